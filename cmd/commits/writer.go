@@ -35,6 +35,7 @@ type Writer struct {
 	find    *selection.Search                   // for --grep; or nil
 	isTrue  func(key string, value []byte) bool // for --where
 	rows    *format.Rows                        // nil: for people
+	columns []format.Column
 	to      format.Options
 	Left    int   // transactions that may still be shown; -1: all
 	most    int   // changes of a transaction that people see
@@ -66,7 +67,8 @@ func NewWriter(ctx context.Context, s *session.Session, o *Options) (*Writer, er
 	if o.Raw {
 		columns = append(columns, "file", "offset", "length", "checksum")
 	}
-	w.rows = s.Rows(session.Columns(columns...)...)
+	w.columns = session.Columns(columns...)
+	w.rows = s.Rows(w.columns...)
 	return w, nil
 }
 
@@ -120,7 +122,7 @@ func (w *Writer) Record(ctx context.Context, r *repair.Record) error {
 		return w.shown()
 	}
 	if len(r.Writes) == 0 && r.Imported == 0 { // a repair lost it, or all of it was forgotten
-		if !all || chosen {
+		if !all || chosen || w.writesCommands() {
 			return nil
 		}
 		if w.rows != nil {
