@@ -123,3 +123,23 @@ func Plural(n int64, noun string) string {
 func HumanPlural(n int64, noun string) string {
 	return HumanCount(n) + strings.TrimPrefix(Plural(n, noun), strconv.FormatInt(n, 10))
 }
+
+// SpelledDuration returns a duration in words, so that nobody can misread its units: "6 minutes", "1 day 12 hours". A
+// year has 365 days.
+func SpelledDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	var parts []string
+	for _, unit := range [...]struct {
+		size time.Duration
+		name string
+	}{{365 * day, "year"}, {day, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}, {time.Second, "second"}, {time.Millisecond, "millisecond"}} {
+		if d >= unit.size {
+			parts = append(parts, Plural(int64(d/unit.size), unit.name))
+			d %= unit.size
+		}
+	}
+	if len(parts) == 0 {
+		return "0 seconds"
+	}
+	return strings.Join(parts, " ")
+}

@@ -65,12 +65,20 @@ func Stored(name, value string) (string, error) {
 	if err := Check(name, value); err != nil || name != Keep {
 		return value, err
 	}
-	_, err := strconv.ParseUint(value[:len(value)-1], 10, 15)
-	if value != keepForever && (err == nil || !strings.ContainsAny(value, "dw")) {
-		return value, nil
-	}
 	keep, err := ParseKeep(value)
-	return keep.String(), err
+	if err != nil {
+		return value, err
+	}
+	_, err = strconv.ParseUint(value[:len(value)-1], 10, 15)
+	isSingleNumber := err == nil
+	hasMonthsOrYears := strings.Contains(value, "mo") || strings.Contains(value, "y")
+	switch {
+	case hasMonthsOrYears && keep%day == 0 && keep/day < 1<<15:
+		return fmt.Sprintf("%dd", keep/day), nil
+	case hasMonthsOrYears, value == keepForever, !isSingleNumber && strings.ContainsAny(value, "dw"):
+		return keep.String(), nil
+	}
+	return value, nil
 }
 
 // Shown returns the value that a user has set. It is the opposite of Stored.

@@ -15,20 +15,22 @@ import (
 // Forever is the longest time span. As a value of Keep it keeps all history.
 const Forever = time.Duration(math.MaxInt64)
 
+const day = 24 * time.Hour
+
 // keepForever is how users write Forever. MANIFEST has the same span as text that kvsh 0.1.0 can read.
 const keepForever = "forever"
 
-// ParseSpan reads a time span: what time.ParseDuration reads, after weeks (w) and days (d) of 24 hours. Examples are 90s,
-// 1h30m, 7d and 1w2d12h. It returns engine.ErrInvalid for anything else, for a negative span, and for one that is longer
-// than Forever.
+// ParseSpan reads a time span: what time.ParseDuration reads, after years (y) of 365 days, months (mo) of 30
+// days, weeks (w) and days (d) of 24 hours. Examples are 90s, 1h30m, 7d, 6mo and 1w2d12h. It returns engine.ErrInvalid
+// for anything else, for a negative span, and for one that is longer than Forever.
 func ParseSpan(text string) (time.Duration, error) {
-	bad := fmt.Errorf("%q is not a time span like 12h or 7d, up to %dd: %w", text, Forever/(24*time.Hour), engine.ErrInvalid)
+	bad := fmt.Errorf("%q is not a time span like 12h or 7d, up to %dd: %w", text, Forever/day, engine.ErrInvalid)
 	total, rest := time.Duration(0), text
 	for _, unit := range []struct {
-		letter string
+		suffix string
 		length time.Duration
-	}{{"w", 7 * 24 * time.Hour}, {"d", 24 * time.Hour}} {
-		number, after, ok := strings.Cut(rest, unit.letter)
+	}{{"y", 365 * day}, {"mo", 30 * day}, {"w", 7 * day}, {"d", day}} {
+		number, after, ok := strings.Cut(rest, unit.suffix)
 		if !ok {
 			continue
 		}
