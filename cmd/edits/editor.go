@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"syscall"
 
 	"kvsh/cmd/advice"
 	"kvsh/cmd/session"
@@ -109,6 +110,10 @@ func askHidden(ctx context.Context, s *session.Session, key string) ([]byte, err
 	value, err := editor.Ask(ctx, "value of "+session.Quoted(key)+" (not shown): ")
 	switch {
 	case errors.Is(err, repl.ErrInterrupt):
+		if s.Origin != session.FromShell && s.Signals != nil {
+			// In raw mode the terminal sends no SIGINT. A calling script stops only if it gets the signal too.
+			_ = syscall.Kill(0, syscall.SIGINT)
+		}
 		return nil, session.Reported(context.Canceled) // the person knows who pressed Ctrl-C
 	case err == nil && value == "" || errors.Is(err, io.EOF):
 		return nil, session.Usagef("no value was typed; '' is an empty value")
