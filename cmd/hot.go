@@ -37,7 +37,7 @@ func runHot(ctx context.Context, s *session.Session, words []string) (handled bo
 		}
 	case "incr":
 		if len(args) == 1 && plainWords(args) {
-			return true, increment(ctx, s, args[0], 1)
+			return true, increment(ctx, s, args[0], 1, 0)
 		}
 	}
 	return false, nil
