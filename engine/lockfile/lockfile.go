@@ -12,6 +12,7 @@ package lockfile
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,6 +35,26 @@ const MaxName = 255
 // IsName reports whether a lock can have this name: that of a file, which does not begin with a dot.
 func IsName(name string) bool {
 	return name != "" && name[0] != '.' && len(name) <= MaxName && !strings.ContainsAny(name, "/\x00")
+}
+
+// NameFor returns the name of the lock that kvsh lock takes for any text, such as a URL or a path. That is the text itself
+// if it satisfies IsName, and otherwise a digest of it.
+func NameFor(text string) string {
+	if IsName(text) {
+		return text
+	}
+	return fmt.Sprintf(".name-%.16x", sha256.Sum256([]byte(text)))
+}
+
+// RemoveIfFree removes the file of a lock unless some process holds the lock. Leaving the file behind is harmless, so it
+// reports no error.
+func RemoveIfFree(database, name string) {
+	f, err := Take(context.Background(), database, name, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	_ = os.Remove(f.Name())
 }
 
 // Take takes a lock of the database in a directory. Those who wait get it in the order in which they came. If that takes
