@@ -1,0 +1,105 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"kvsh/cmd/commits"
+	"kvsh/cmd/selection"
+	"kvsh/cmd/session"
+	"kvsh/engine"
+)
+
+// awaitKeys waits until all keys exist, and returns the first state that has them. Reading that state finds the keys even
+// if somebody has deleted them again since.
+func awaitKeys(ctx context.Context, s *session.Session, keys []string) (session.Moment, error) {
+	if s.Tx != nil {
+		return session.Moment{}, session.Usagef("--await: a transaction does not see the writes of others")
+	}
+	if err := awaitDatabase(ctx, s); err != nil {
+		return session.Moment{}, err
+	}
+	var (
+		rev   engine.Rev
+		found bool
+	)
+	check := func(tx engine.Tx) error {
+		rev, found = tx.Rev(), false
+		for _, key := range keys {
+			_, err := tx.Get(key)
+			if errors.Is(err, engine.ErrNotFound) {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+		}
+		found = true
+		return nil
+	}
+	checkCommit := func(c *engine.Commit) error {
+		setsKey := false
+		for w, err := range c.Writes {
+			if err != nil {
+				return err
+			}
+			setsKey = setsKey || !w.Delete && w.Family == s.Settings.Family && slices.Contains(keys, w.Key)
+		}
+		if !setsKey {
+			return nil
+		}
+		if err := s.ViewAt(ctx, session.Moment{Rev: c.Rev}, check); err != nil || !found {
+			return err
+		}
+		return selection.ErrEnough
+	}
+	for {
+		if err := s.View(ctx, check); err != nil {
+			return session.Moment{}, err
+		}
+		if found {
+			return session.Moment{Rev: rev}, nil
+		}
+		if session.IsMemory(s.Path()) || session.IsSnapshot(s.Path()) {
+			return session.Moment{}, nil // nobody else can write the keys, so they are simply missing
+		}
+		if err := s.ShowAtOnce(); err != nil {
+			return session.Moment{}, err
+		}
+		err := commits.Follow(ctx, s, s.Store, rev, func() error { return nil }, checkCommit)
+		if !errors.Is(err, engine.ErrHistoryGone) && !errors.Is(err, engine.ErrReplaced) {
+			return session.Moment{Rev: rev}, err
+		}
+	}
+}
+
+// databasePoll is how often awaitDatabase looks for the database.
+const databasePoll = 200 * time.Millisecond
+
+// awaitDatabase waits until the database exists. It says so, because the path may be mistyped.
+func awaitDatabase(ctx context.Context, s *session.Session) error {
+	for first := true; ; first = false {
+		err := s.View(ctx, func(engine.Tx) error { return nil })
+		if !errors.Is(err, engine.ErrNoDatabase) {
+			return err
+		}
+		if first {
+			s.Remark("waiting: " + session.Message(err))
+		}
+		if err := pause(ctx, databasePoll); err != nil {
+			return err
+		}
+	}
+}
+
+// pause waits for d. It returns the error of ctx if that ends first.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
