@@ -150,7 +150,7 @@ func EntryRows(s *Session, o format.Options, names ...string) (write func(engine
 // WritesRecords reports whether the mode writes the names of the columns too.
 func (s *Session) WritesRecords() bool {
 	switch s.Settings.Mode {
-	case format.JSONL, format.JSON, format.CSV, format.TSV:
+	case format.JSONL, format.JSON, format.CSV, format.TSV, format.Table, format.Markdown:
 		return true
 	}
 	return false

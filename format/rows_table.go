@@ -1,0 +1,192 @@
+package format
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/olekukonko/tablewriter"
+)
+
+const (
+	// tableSampleRows is how many rows are laid out together. Most results fit, and so have the same widths throughout.
+	tableSampleRows = 10_000
+
+	// maxPadding is the widest that a column is padded. A wider cell sticks out of its column, so that one large value
+	// does not make every row as large.
+	maxPadding = 200
+)
+
+// tableRows writes the modes Table and Markdown. It decides what each cell shows, as mode Pretty does, and lets
+// tablewriter draw one sample of rows at a time.
+type tableRows struct {
+	layout   *prettyRows
+	markdown bool
+	shown    []int  // indexes of the columns that were drawn last
+	widths   []int  // of those columns
+	bottom   []byte // the border that ends the rows so far, not written yet
+}
+
+func newTableRows(mode Mode, o Options, cols []Column) *tableRows {
+	if mode == Markdown {
+		o.Width = 0 // a document is never shortened
+	}
+	t := &tableRows{layout: newPrettyRows(o, cols), markdown: mode == Markdown}
+	t.layout.boxed = true
+	return t
+}
+
+// begin draws the rows. They continue the table if its columns still fit. Otherwise a new table begins, except in
+// Markdown, where columns need not line up.
+func (t *tableRows) begin(dst []byte, rows [][]cell) []byte {
+	if len(rows) == 0 {
+		return dst
+	}
+	t.layout.fit(rows)
+	texts := t.texts(rows)
+	widths := make([]int, len(t.layout.kept))
+	sameColumns := slices.Equal(t.shown, t.layout.kept)
+	if sameColumns {
+		copy(widths, t.widths)
+	}
+	for column, i := range t.layout.kept {
+		for _, row := range texts {
+			widths[column] = max(widths[column], t.paddedWidth(row[column]))
+		}
+		if t.layout.total > 0 {
+			widths[column] = t.layout.widths[i]
+		}
+	}
+	continues := sameColumns && (t.markdown || slices.Equal(widths, t.widths))
+	t.shown, t.widths = t.layout.kept, widths
+	if !continues {
+		dst = t.end(dst)
+	}
+	drawn := t.draw(texts, !continues)
+	if !t.markdown {
+		lastLine := bytes.LastIndexByte(drawn[:len(drawn)-1], '\n') + 1
+		drawn, t.bottom = drawn[:lastLine], drawn[lastLine:]
+	}
+	return append(dst, drawn...)
+}
+
+// row appends nothing, because begin has drawn the row.
+func (t *tableRows) row(dst []byte, _ []cell) ([]byte, error) { return dst, nil }
+
+func (t *tableRows) end(dst []byte) []byte { return append(dst, t.bottom...) }
+
+func (t *tableRows) shortened() bool { return t.layout.cut }
+
+// texts returns the headings, and then the texts of each row.
+func (t *tableRows) texts(rows [][]cell) [][]string {
+	p := t.layout
+	texts := make([][]string, 1+len(rows))
+	for _, i := range p.kept {
+		width := 0
+		if p.total > 0 {
+			width = p.widths[i]
+		}
+		texts[0] = append(texts[0], t.escape(p.heading(i)))
+		for n, row := range rows {
+			text, cut := p.text(i, &row[i], width)
+			p.cut = p.cut || cut
+			texts[1+n] = append(texts[1+n], t.escape(text))
+		}
+	}
+	return texts
+}
+
+func (t *tableRows) escape(text string) string {
+	if t.markdown {
+		return escapeMarkdown(text)
+	}
+	return text
+}
+
+// paddedWidth returns the width that a text asks of its column.
+func (t *tableRows) paddedWidth(text string) int {
+	return min(Width(text), max(maxPadding, t.layout.total))
+}
+
+// draw returns the table that tablewriter draws of the headings and rows in texts.
+//
+// The library measures some emoji differently from terminals, and pads a column to its widest cell. A cell for which
+// either matters is drawn as a placeholder of the right width, a NUL and filler, and put in afterwards. Texts contain no
+// NUL, because control characters are escaped.
+func (t *tableRows) draw(texts [][]string, withHeadings bool) []byte {
+	if !withHeadings {
+		texts = texts[1:]
+	}
+	var replaced []string
+	for _, row := range texts {
+		for column, text := range row {
+			width := t.paddedWidth(text)
+			if width != tablewriter.DisplayWidth(text) {
+				replaced = append(replaced, text)
+				row[column] = "\x00" + strings.Repeat("x", width)
+			}
+		}
+	}
+
+	var out bytes.Buffer
+	w := tablewriter.NewWriter(&out)
+	w.SetAutoWrapText(false)
+	w.SetAutoFormatHeaders(false)
+	w.SetHeaderAlignment(tablewriter.ALIGN_LEFT)
+	w.SetBorders(tablewriter.Border{Left: true, Right: true, Top: withHeadings && !t.markdown, Bottom: !t.markdown})
+	if t.markdown {
+		w.SetCenterSeparator("|")
+	}
+	alignments := make([]int, len(t.shown))
+	for column, i := range t.shown {
+		w.SetColMinWidth(column, t.widths[column])
+		alignments[column] = tablewriter.ALIGN_LEFT
+		if t.layout.alignsRight(i) {
+			alignments[column] = tablewriter.ALIGN_RIGHT
+		}
+	}
+	w.SetColumnAlignment(alignments)
+	if withHeadings {
+		w.SetHeader(texts[0])
+		texts = texts[1:]
+	}
+	w.AppendBulk(texts)
+	w.Render()
+
+	var drawn []byte
+	rest := out.Bytes()
+	for _, text := range replaced {
+		before, after, _ := bytes.Cut(rest, []byte{0})
+		drawn = append(append(drawn, before...), text...)
+		rest = after[t.paddedWidth(text):]
+	}
+	return append(drawn, rest...)
+}
+
+// escapeMarkdown escapes everything in a line of text that GitHub Flavored Markdown could take for the end of a cell,
+// markup, HTML, mathematics or a link.
+func escapeMarkdown(text string) string {
+	var b strings.Builder
+	for i := range len(text) {
+		isMarkup := false
+		switch text[i] {
+		case '\\', '|', '`', '*', '~', '[', ']', '<', '>', '&', '$':
+			isMarkup = true
+		case '_': // within a word, as in user_id, it is plain text
+			isMarkup = i == 0 || i == len(text)-1 || !isAlphanumeric(text[i-1]) || !isAlphanumeric(text[i+1])
+		case ':':
+			isMarkup = strings.HasPrefix(text[i:], "://")
+		case '.':
+			isMarkup = strings.HasSuffix(text[:i], "www")
+		}
+		if isMarkup {
+			b.WriteByte('\\')
+		}
+		b.WriteByte(text[i])
+	}
+	return b.String()
+}
+
+func isAlphanumeric(c byte) bool {
+	return '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+}
