@@ -16,6 +16,7 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
 	"kvsh/format"
 	"kvsh/repl/words"
 )
@@ -89,10 +90,27 @@ func hintOf(err error) (text string, next []string) {
 		return "this database needs a newer kvsh; this one changed nothing", nil
 	case errors.Is(err, engine.ErrTooLarge) && strings.Contains(err.Error(), "transaction"):
 		return "import takes any amount in one transaction", nil
+	case errors.Is(err, engine.ErrShared):
+		return "use a directory that only you can write to, or take the permission from others with chmod go-w", nil
+	case errors.Is(err, fs.ErrPermission) && isOnFAT(err):
+		return fmt.Sprintf("FAT and exFAT get their owner when they are mounted: mount the disk with -o uid=%d,gid=%d", os.Geteuid(), os.Getegid()), nil
 	case errors.Is(err, fs.ErrPermission):
 		return "reading needs read permission on the whole directory, writing also write permission", nil
 	}
 	return "", nil
+}
+
+// isOnFAT reports whether an error is about a file on a FAT or exFAT disk. The file need not exist.
+func isOnFAT(err error) bool {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	if !ok {
+		return false
+	}
+	path := failed.Path
+	for path != filepath.Dir(path) && !vfs.VolumeOf(path).FreeKnown {
+		path = filepath.Dir(path)
+	}
+	return vfs.VolumeOf(path).FAT
 }
 
 // corrected returns the line that was probably meant: of the script or the shell, or for sh.

@@ -8,6 +8,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/log"
+	"kvsh/engine/manifest"
 	"kvsh/engine/recovery"
 	"kvsh/engine/vfs"
 )
@@ -53,6 +54,10 @@ func (db *DB) syncNow() error {
 
 // syncAway is syncLog for a directory that was renamed or removed. replaced is the error that says so.
 func (db *DB) syncAway(replaced error) error {
+	now, err := db.dir.Stat(".")
+	if err == nil && !vfs.SameFile(now, db.home) && db.hasSuccessor() {
+		return nil // vfs.Dir.Hold does nothing on some systems, so db.dir is the new database
+	}
 	if !db.w.doubt {
 		return db.syncLog()
 	}
@@ -73,6 +78,16 @@ func (db *DB) syncAway(replaced error) error {
 		return replaced
 	}
 	return recovery.MakeDurable(db.dir, max(e.Mark.Durable, e.Man.Folded.Rev), e.End)
+}
+
+// hasSuccessor reports whether db.dir holds a database that forget, repair or restore has put in the place of this one
+// after its last commit. The new database was synced before it got its name, so no commit is left to sync.
+func (db *DB) hasSuccessor() bool {
+	man, err := manifest.Read(db.dir)
+	if err != nil {
+		return false
+	}
+	return !man.Ident.Is(&db.ident) && man.Ident.Source() == db.ident.Source() && man.Folded.Rev >= db.w.mark.Pos.Rev
 }
 
 // syncUnsynced syncs the commits that are not on disk yet, and writes to MARK that they are. The

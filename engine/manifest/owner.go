@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"kvsh/engine"
+	"kvsh/engine/vfs"
 )
 
 // CheckOwner returns an *engine.OwnerError if a file or directory belongs to another user. That
@@ -17,9 +18,14 @@ import (
 // files there, and so choose which files it changes. If this process runs as root, the user could
 // become root. SQLite lets root write, and gives its journals to the owner of the database. That
 // is safe there, because SQLite renames nothing.
+//
+// FAT has no links, and its owner is only a mount option. There the permissions alone decide who may write.
 func CheckOwner(path string, info fs.FileInfo) error {
 	// A file system in memory has no owners.
 	if of, ok := info.Sys().(*syscall.Stat_t); ok && int(of.Uid) != os.Geteuid() {
+		if vfs.VolumeOf(path).FAT {
+			return nil
+		}
 		return &engine.OwnerError{Path: path, UID: int(of.Uid), User: UserName(int(of.Uid))}
 	}
 	return nil
@@ -27,7 +33,8 @@ func CheckOwner(path string, info fs.FileInfo) error {
 
 // CheckFolder returns engine.ErrShared if another user, except root, could rename files in a
 // directory. That is possible if the directory, or one above it, belongs to another user, or if
-// others may write to it and it does not have the sticky bit, as /tmp has.
+// others may write to it and it does not have the sticky bit, as /tmp has. Directories on FAT are
+// exempt, as in CheckOwner.
 func CheckFolder(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err == nil {
@@ -41,7 +48,8 @@ func CheckFolder(dir string) error {
 		of := info.Sys().(*syscall.Stat_t)
 		// On many systems each user has a group of their own.
 		others := info.Mode().Perm()&0o002 != 0 || info.Mode().Perm()&0o020 != 0 && int(of.Gid) != os.Getegid()
-		if of.Uid != 0 && int(of.Uid) != os.Geteuid() || others && info.Mode()&fs.ModeSticky == 0 {
+		isShared := of.Uid != 0 && int(of.Uid) != os.Geteuid() || others && info.Mode()&fs.ModeSticky == 0
+		if isShared && !vfs.VolumeOf(path).FAT {
 			return fmt.Errorf("%w: %s belongs to another user or others can write to it", engine.ErrShared, path)
 		}
 		if path == filepath.Dir(path) {

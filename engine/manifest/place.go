@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"hash/fnv"
 	"strings"
 	"syscall"
 	"time"
@@ -22,14 +23,23 @@ const settingPlace = "place"
 type Place struct {
 	Inode uint64
 	Born  int64 // when the directory was created, in Unix nanoseconds; 0: unknown
+
+	// Path is a hash of the path below the mount point. It is only set on file systems whose inode numbers may change
+	// with every mount, and then it identifies the directory instead.
+	Path uint64
 }
 
-func (p Place) String() string { return fmt.Sprintf("%d.%d", p.Inode, p.Born) }
+func (p Place) String() string {
+	if p.Path != 0 {
+		return fmt.Sprintf("%d.%d.%d", p.Inode, p.Born, p.Path)
+	}
+	return fmt.Sprintf("%d.%d", p.Inode, p.Born)
+}
 
 // PlaceIn returns the place in the settings of a snapshot. Version 0.1.0 did not store it.
 func PlaceIn(settings []Setting) (p Place) {
 	m := Manifest{Settings: settings}
-	_, _ = fmt.Sscanf(m.Setting(settingPlace, ""), "%d.%d", &p.Inode, &p.Born)
+	_, _ = fmt.Sscanf(m.Setting(settingPlace, ""), "%d.%d.%d", &p.Inode, &p.Born, &p.Path) // Path is optional
 	return p
 }
 
@@ -41,8 +51,10 @@ func (p Place) Saved(of Place, created time.Time) bool {
 		return true
 	case of == Place{}:
 		return !created.Before(time.Unix(0, p.Born).Truncate(time.Second))
+	case p.Path != 0 && of.Path != 0:
+		return p.Path == of.Path
 	}
-	return p == of
+	return p.Inode == of.Inode && p.Born == of.Born
 }
 
 // PlaceOf returns the place of the database in dir, whose manifest is m.
@@ -64,7 +76,16 @@ func placeOf(dir *vfs.Dir) Place {
 	if !ok {
 		return Place{} // a file system in memory
 	}
-	return Place{Inode: uint64(of.Ino), Born: vfs.BornAt(dir.SystemPath("."))}
+	place := Place{Inode: uint64(of.Ino), Born: vfs.BornAt(dir.SystemPath("."))}
+	if volume := vfs.VolumeOf(dir.SystemPath(".")); !volume.FAT && volume.Network == "" {
+		return place
+	}
+	if path, err := vfs.PathOnVolume(dir.Path()); err == nil {
+		hash := fnv.New64a()
+		hash.Write([]byte(path))
+		place.Path = hash.Sum64()
+	}
+	return place
 }
 
 // SetPlace stores a place in the settings of a snapshot.

@@ -90,3 +90,17 @@ func SyncFile(fsys FS, path string) error {
 	}
 	return Finish(f, nil)
 }
+
+// Copy writes the content of an open file to a new file, and syncs it.
+func Copy(in File, fsys FS, path string) error {
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	out, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL|NoFollow, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(struct{ io.Writer }{out}, io.NewSectionReader(in, 0, info.Size()))
+	return Finish(out, err)
+}

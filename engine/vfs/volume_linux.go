@@ -1,0 +1,59 @@
+package vfs
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+func volumeOf(path string) Volume {
+	var st unix.Statfs_t
+	if unix.Statfs(path, &st) != nil {
+		return Volume{}
+	}
+	v := Volume{Free: int64(st.Bavail) * int64(st.Bsize), FreeKnown: true}
+	switch uint32(st.Type) {
+	case unix.NFS_SUPER_MAGIC:
+		v.Network = "NFS"
+	case unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC:
+		v.Network = "SMB"
+	case unix.V9FS_MAGIC:
+		v.Network = "9P"
+	case unix.CEPH_SUPER_MAGIC:
+		v.Network = "Ceph"
+	case unix.AFS_FS_MAGIC, unix.AFS_SUPER_MAGIC:
+		v.Network = "AFS"
+	case unix.MSDOS_SUPER_MAGIC, unix.EXFAT_SUPER_MAGIC:
+		v.FAT = true
+	case unix.FUSE_SUPER_MAGIC:
+		// All FUSE drivers share this number. Only the mount table tells them apart.
+		mounts, _ := os.ReadFile("/proc/self/mountinfo")
+		fsType := mountType(string(mounts), deviceOf(path))
+		v.Network = networkName(strings.TrimPrefix(fsType, "fuse."))
+		v.FAT = fsType == "fuse.exfat" || fsType == "fuseblk" && !hasAttributes(path)
+	}
+	return v
+}
+
+// mountType returns the type of the file system on a device, such as "fuse.sshfs", or "" if it is not mounted. mounts is
+// the content of /proc/self/mountinfo, see proc_pid_mountinfo(5).
+func mountType(mounts string, device uint64) string {
+	want := fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))
+	for line := range strings.Lines(mounts) {
+		mount, source, _ := strings.Cut(line, " - ")
+		if fields := strings.Fields(mount); len(fields) > 2 && fields[2] == want {
+			fsType, _, _ := strings.Cut(source, " ")
+			return fsType
+		}
+	}
+	return ""
+}
+
+// hasAttributes reports whether a FUSE driver implements extended attributes. The drivers of NTFS and ext4 do, and the
+// driver of exFAT does not. The mount table calls all three "fuseblk".
+func hasAttributes(path string) bool {
+	_, err := unix.Getxattr(path, "system.ntfs_attrib", nil)
+	return err != unix.EOPNOTSUPP
+}

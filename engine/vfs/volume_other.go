@@ -1,0 +1,5 @@
+//go:build !linux && !darwin && !freebsd
+
+package vfs
+
+func volumeOf(string) Volume { return Volume{} }
