@@ -23,14 +23,33 @@ type Child struct {
 	DB      string   // the database, as KVSH_DB; empty: that of the session
 	Stdin   io.Reader
 	Stdout  io.Writer     // nil: that of the session
+	Stderr  *os.File      // nil: that of the session
 	Started func(pid int) // called when the program runs; may be nil
 }
 
 // RunProgram runs a program with the streams of the session. If its exit status is not 0, the error is an *Error with
 // that code.
 func (s *Session) RunProgram(ctx context.Context, c Child) error {
-	if err := s.ShowAtOnce(); err != nil {
+	p, err := s.StartProgram(ctx, c)
+	if err != nil {
 		return err
+	}
+	err = p.Wait()
+	s.Handled = ctx.Err() != nil && p.cmd.ProcessState != nil && p.cmd.ProcessState.Exited()
+	return err
+}
+
+// A Program is a child process that has been started.
+type Program struct {
+	ctx    context.Context
+	cmd    *exec.Cmd
+	copied func() error // waits until the output has been copied
+}
+
+// StartProgram is the first half of RunProgram. The caller must call Wait.
+func (s *Session) StartProgram(ctx context.Context, c Child) (*Program, error) {
+	if err := s.ShowAtOnce(); err != nil {
+		return nil, err
 	}
 	p := exec.CommandContext(ctx, c.Words[0], c.Words[1:]...)
 	p.Env = append(append(os.Environ(), c.Env...), "KVSH_DB="+cmp.Or(c.DB, s.absolutePath()))
@@ -41,33 +60,39 @@ func (s *Session) RunProgram(ctx context.Context, c Child) error {
 	if c.Stdout != nil {
 		p.Stdout = c.Stdout
 	}
+	if c.Stderr != nil {
+		p.Stderr = c.Stderr
+	}
 	p.Cancel = func() error { return s.endChild(ctx, p.Process) }
 	copied := func() error { return nil }
 	if _, isFile := p.Stdout.(*os.File); !isFile {
 		end, wait, err := pipeTo(ctx, p.Stdout)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		p.Stdout, copied = end, wait
 	}
 	signals.Programs.Add(1)
+	if err := p.Start(); err != nil {
+		signals.Programs.Add(-1)
+		_ = copied() // closes the pipe, to which nothing was written
+		return nil, cmp.Or(ctx.Err(), cannotRun(c.Words[0], err))
+	}
+	if c.Started != nil {
+		c.Started(p.Process.Pid)
+	}
+	return &Program{ctx: ctx, cmd: p, copied: copied}, nil
+}
+
+// Wait waits for the program to end, and returns the error that RunProgram describes. It does not use the session, so any
+// goroutine may call it.
+func (p *Program) Wait() error {
 	defer signals.Programs.Add(-1)
-	err := p.Start()
-	if err == nil {
-		if c.Started != nil {
-			c.Started(p.Process.Pid)
-		}
-		err = p.Wait()
+	err := cmp.Or(p.cmd.Wait(), p.copied())
+	if p.cmd.ProcessState == nil {
+		return err
 	}
-	err = cmp.Or(err, copied())
-	switch {
-	case p.ProcessState != nil:
-		s.Handled = ctx.Err() != nil && p.ProcessState.Exited()
-		return childResult(ctx, p.ProcessState, err)
-	case ctx.Err() != nil:
-		return ctx.Err()
-	}
-	return cannotRun(c.Words[0], err)
+	return childResult(p.ctx, p.cmd.ProcessState, err)
 }
 
 // lastOutput is how long kvsh still reads the output of a program that has ended after Ctrl-C, SIGTERM or --timeout.
@@ -105,7 +130,7 @@ func (s *Streams) endChild(ctx context.Context, p *os.Process) error {
 		time.AfterFunc(childGrace, func() { _ = p.Kill() }) // which does nothing once it ended
 		return p.Signal(syscall.Signal(sig))
 	}
-	if s.InTerminal {
+	if s.InTerminal && errors.Is(cause, context.Canceled) { // and not, say, a lost lock
 		return nil
 	}
 	return p.Signal(os.Interrupt)

@@ -4,6 +4,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -38,21 +39,23 @@ type Line struct {
 	mu    sync.Mutex // guards all below, and w
 	at    progress.Progress
 	read  func() int64 // returns at.Done; nil: the engine reports it
+	words string       // shown in place of at, if not empty
 	since time.Time    // start of what is being done
 	shown bool         // the line is on the terminal
 	open  bool         // the last line of other output has not ended
 	ended bool
 
+	ticker     *time.Ticker // nil unless Start made the line
 	quit, gone chan struct{}
 }
 
 // Start shows a line on the terminal w until End is called.
 func Start(w io.Writer, name string) *Line {
 	l := newLine(w, name, time.Now)
-	ticker := time.NewTicker(every)
+	l.ticker = time.NewTicker(every)
 	go func() {
-		defer ticker.Stop()
-		l.run(ticker.C)
+		defer l.ticker.Stop()
+		l.run(l.ticker.C)
 	}()
 	return l
 }
@@ -90,6 +93,34 @@ func (l *Line) End() {
 		close(l.quit)
 		<-l.gone
 	}
+}
+
+// Active reports whether the line exists and has not ended.
+func (l *Line) Active() bool {
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.ended
+}
+
+// Say shows ASCII text that the command has worded itself. An empty text erases the line and stops its timer until the next
+// call, so a command that is idle uses no CPU.
+func (l *Line) Say(words string) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case words == "":
+		l.ticker.Stop()
+		l.erase()
+	case l.words == "":
+		l.ticker.Reset(every)
+	}
+	l.words = words[:min(len(words), width)]
 }
 
 // Context returns a context with which operations of the engine report to the line how far they are.
@@ -136,14 +167,14 @@ func (l *Line) draw() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.now()
-	if l.ended || l.open || now.Sub(l.start) < After || l.at.Doing == "" {
+	if l.ended || l.open || now.Sub(l.start) < After || l.at.Doing == "" && l.words == "" {
 		return
 	}
 	if l.read != nil {
 		l.at.Done = l.read()
 	}
 	// The command does not fail if the terminal does.
-	_, _ = io.WriteString(l.w, eraseLine+text(l.name, l.at, now.Sub(l.since)))
+	_, _ = io.WriteString(l.w, eraseLine+cmp.Or(l.words, text(l.name, l.at, now.Sub(l.since))))
 	l.shown = true
 }
 

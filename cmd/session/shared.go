@@ -1,0 +1,65 @@
+package session
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"io"
+	"os"
+)
+
+// SharedOutput returns a stdout and a stderr for programs that run at the same time, while the command goes on printing
+// remarks and progress. Start the progress line first, print no data meanwhile, and call end after the last program.
+func (s *Session) SharedOutput(ctx context.Context) (stdout, stderr *os.File, end func() error, err error) {
+	if err := s.ShowAtOnce(); err != nil {
+		return nil, nil, nil, err
+	}
+	line, data := s.Progress, s.Data
+	showsProgress := line.Active()
+	var waits []func() error
+	end = func() (err error) {
+		for _, wait := range waits {
+			err = cmp.Or(err, wait())
+		}
+		s.Data = data
+		return err
+	}
+	// share returns w itself if programs can write to it directly, and otherwise a pipe to it.
+	share := func(w io.Writer, isTerminal bool) (*os.File, error) {
+		if f, ok := w.(*os.File); ok && !(isTerminal && showsProgress) {
+			return f, nil
+		}
+		f, wait, err := pipeTo(ctx, writerFunc(func(b []byte) (int, error) {
+			if isTerminal {
+				return line.Write(w, b)
+			}
+			return w.Write(b)
+		}))
+		if err == nil {
+			waits = append(waits, wait)
+		}
+		return f, err
+	}
+	stderr, err = share(s.Err, s.ErrTerminal)
+	switch {
+	case err != nil:
+	case s.Redirected:
+		s.Data = bufio.NewWriter(io.Discard) // every remark flushes Data, and the pipe has its buffer now
+		stdout, err = share(writerFunc(func(b []byte) (int, error) {
+			n, err := data.Write(b)
+			return n, cmp.Or(err, data.Flush())
+		}), false)
+	case s.OutTerminal && showsProgress:
+		stdout = stderr // one pipe keeps the order of the lines
+	default:
+		stdout, err = share(s.Out, false)
+	}
+	if err != nil {
+		return nil, nil, nil, cmp.Or(err, end())
+	}
+	return stdout, stderr, end, nil
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
