@@ -109,7 +109,7 @@ func UnknownFlag(c *cobra.Command, dashes, name string) string {
 	case dashes == "--" && near != "":
 		return "did you mean --" + near + "?"
 	case strings.ReplaceAll(name, "-", "") == "keepttl":
-		return "set clears an expiry, edit keeps it"
+		return "set --keep-ttl changes a value and keeps its expiry"
 	case c.Name() == "set" && slices.Contains([]string{"w", "where", "prefix", "regex", "suffix", "contains"}, name):
 		return `edit changes the values of many keys: kvsh edit -w status=open --parse -- jq '.[].status = "sent"'`
 	case strings.Contains(c.Use, "-- CMD"):

@@ -1,0 +1,169 @@
+package cmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+
+	"kvsh/cmd/selection"
+	"kvsh/cmd/session"
+	"kvsh/cmd/usage"
+	"kvsh/format"
+
+	"github.com/spf13/cobra"
+)
+
+// maxParallel limits -j, because each running job takes a thread and a few file descriptors.
+const maxParallel = 1024
+
+func newWork(s *session.Session) *cobra.Command {
+	var sel selection.Selector
+	w := &worker{s: s}
+	c := &cobra.Command{
+		Use:   "work [PATTERN] -- CMD…",
+		Short: "Run a program for each key, and delete the key when it succeeds",
+		Long: `Runs CMD for each selected key, oldest first. CMD gets the variables KVSH_KEY
+and KVSH_VALUE, and the value as its stdin, as with watch. If CMD exits with 0,
+the key is deleted, unless it was rewritten meanwhile. After the last failed
+try, it moves to failed:KEY. Such keys are selected only by that prefix.
+
+Each job runs at least once: after Ctrl-C or a crash, the same command resumes.
+Workers on one database never run a job at the same time. On a server, the jobs
+of a killed worker are free after half a minute, even if CMD is still running.
+Copies joined by sync share no locks, so each copy runs the job.
+
+work asks first, or needs -y. --dry-run lists the jobs. Keys that are added
+later are run only with --follow. log shows the results, and undo brings a job
+back. Exit status 126 or 127 from CMD stops the worker and fails no job.`,
+		Example: "kvsh work -y -j 4 --tries 3 --prefix user: -- printenv KVSH_KEY\nkvsh work --dry-run 'user:*' -- cat",
+		Annotations: usage.Exits("0 no job failed, 1 a job failed, 6 not confirmed, 126 CMD cannot be run, " +
+			"127 CMD does not exist, 130 Ctrl-C"),
+		RunE: func(c *cobra.Command, args []string) error {
+			before, program := usage.SplitProgram(c, args)
+			sel.Pattern, w.program = usage.Operand(before, ""), program
+			switch {
+			case sel == selection.Selector{}:
+				return session.UsageOf(c, "a selection is missing, such as --prefix job: or '*' for all keys")
+			case w.slots < 1 || w.slots > maxParallel:
+				return session.UsageOf(c, "--jobs must be between 1 and %d", maxParallel)
+			case w.maxTries < 1:
+				return session.UsageOf(c, "--tries must be positive")
+			case w.limit < 1 && c.Flags().Changed("limit"):
+				return session.UsageOf(c, "--limit must be positive")
+			case s.Tx != nil:
+				return session.Usagef("not within a transaction, because each job is committed when it ends")
+			}
+			return work(c.Context(), w, &sel)
+		},
+	}
+	f := c.Flags()
+	f.IntVarP(&w.slots, "jobs", "j", 1, "run up to `N` jobs at once")
+	f.IntVar(&w.maxTries, "tries", 1, "run a job up to `N` times before it fails")
+	f.BoolVar(&w.follow, "follow", false, "keep waiting for new jobs")
+	f.IntVar(&w.limit, "limit", 0, "stop after `N` jobs")
+	sel.BindTests(c)
+	return c
+}
+
+// work finds the jobs, asks the user, runs the jobs and reports the result.
+func work(ctx context.Context, w *worker, sel *selection.Selector) (err error) {
+	s := w.s
+	if err := s.MayWrite(); err != nil {
+		return err
+	}
+	w.queue, err = newJobQueue(ctx, s, sel)
+	if err != nil {
+		return err
+	}
+	if w.follow && !s.Settings.DryRun {
+		if err := awaitDatabase(ctx, s); err != nil {
+			return err
+		}
+	}
+	if err := w.queue.load(ctx); err != nil {
+		return err
+	}
+	jobs := w.queue.waiting
+	if w.limit > 0 {
+		jobs = jobs[:min(len(jobs), w.limit)]
+	}
+	if name := sel.Unseen(); name != "" && len(jobs) > 0 { // with != it selects every key
+		return session.Usagef("no value has the field %s", session.Quoted(name))
+	}
+	if s.Settings.DryRun {
+		return listJobs(s, jobs)
+	}
+	if len(jobs) == 0 && !w.follow {
+		s.Tell("no jobs")
+		return nil
+	}
+	question := fmt.Sprintf("run %s for each and %s", format.Word([]byte(w.program[0])), deletion(int64(len(jobs)), sel, s.Settings.Family))
+	if w.follow {
+		question += ", and any that follow"
+	}
+	if err := s.Confirm(question); err != nil {
+		return err
+	}
+
+	os.Unsetenv("KVSH_VALUE") // of a watch or a worker that runs this one
+	removeFreeJobLocks(s)
+	defer removeFreeJobLocks(s)
+	w.line = s.StartProgress("work")
+	defer w.line.End()
+	var endOutput func() error
+	w.stdout, w.stderr, endOutput, err = s.SharedOutput(ctx)
+	if err != nil {
+		return err
+	}
+	err = w.run(ctx)
+	err = cmp.Or(err, endOutput())
+	w.line.End()
+	return reportWork(ctx, w, err)
+}
+
+func listJobs(s *session.Session, jobs []job) error {
+	rows := s.Rows(session.Columns("key")...)
+	for _, j := range jobs {
+		if err := rows.Row(j.key); err != nil {
+			return err
+		}
+	}
+	if err := rows.Close(); err != nil {
+		return err
+	}
+	s.Remark("dry run: would run " + format.HumanPlural(int64(len(jobs)), "job"))
+	return nil
+}
+
+// reportWork prints the totals of a worker that has ended with err, and returns the error of the command.
+func reportWork(ctx context.Context, w *worker, err error) error {
+	s := w.s
+	totals := w.totals()
+	if w.elsewhere > 0 {
+		totals += fmt.Sprintf(" (%s by others)", format.HumanCount(w.elsewhere))
+	}
+	if err != nil {
+		s.Remark(totals + "; the same command resumes")
+		return err
+	}
+	if !w.follow && w.limit == 0 {
+		left, _, err := w.queue.scan(ctx, w.queue.rev)
+		if err != nil {
+			return err
+		}
+		if len(left) > 0 {
+			s.Remark(format.HumanPlural(int64(len(left)), "job") + " written since the start left for the next run; --follow runs new jobs too")
+		}
+	}
+	if w.failed == 0 {
+		s.Tell(totals)
+		return nil
+	}
+	list := []string{"list", failedPrefix + "*"}
+	if s.Settings.Family != "" {
+		list = slices.Insert(list, 1, "--cf", s.Settings.Family)
+	}
+	return &session.Error{Code: session.ExitNo, Msg: totals, Hint: "list the failed jobs", Next: list}
+}
