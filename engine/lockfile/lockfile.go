@@ -43,8 +43,10 @@ func NameFor(text string) string {
 	if IsName(text) {
 		return text
 	}
-	return fmt.Sprintf(".name-%.16x", sha256.Sum256([]byte(text)))
+	return digestName(text)
 }
+
+func digestName(text string) string { return fmt.Sprintf(".name-%.16x", sha256.Sum256([]byte(text))) }
 
 // RemoveIfFree removes the file of a lock unless some process holds the lock. Leaving the file behind is harmless, so it
 // reports no error.
@@ -123,7 +125,22 @@ func open(ctx context.Context, database, name string) (*os.File, error) {
 	if !hasItsName(folder) { // the database was replaced while this process waited
 		return open(ctx, database, name)
 	}
-	return dir.OpenFile(filepath.Join(manifest.LocksDir, name), os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o600)
+	const flags = os.O_RDWR | os.O_CREATE | unix.O_NOFOLLOW | unix.O_NONBLOCK
+	f, err := dir.OpenFile(filepath.Join(manifest.LocksDir, name), flags, 0o600)
+	if !refusesName(err) {
+		return f, err
+	}
+	f, err = dir.OpenFile(filepath.Join(manifest.LocksDir, digestName(name)), flags, 0o600)
+	if errors.Is(err, fs.ErrNotExist) && hasItsName(folder) {
+		return nil, fmt.Errorf("create the lock file: %v", err) // not wrapped, because Take would try again for ever
+	}
+	return f, err
+}
+
+// refusesName reports whether err is how a file system rejects the name of a new file. FAT and exFAT, for example, allow no
+// colon, and the FUSE driver of exFAT reports that as ENOENT.
+func refusesName(err error) bool {
+	return errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EILSEQ) || errors.Is(err, unix.ENAMETOOLONG)
 }
 
 // Wait is Take for any open file or directory. After an error it closes the file, perhaps later.
