@@ -1,0 +1,203 @@
+package cmd
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"kvsh/cmd/session"
+	"kvsh/scripts/search"
+)
+
+// A testWorker is kvsh work in a process group of its own, running a shell script for each job.
+type testWorker struct {
+	*exec.Cmd
+	out *bufio.Reader
+}
+
+// startWorker starts a worker on the keys job:*. The script can read gate as descriptor 3.
+func startWorker(t *testing.T, path string, gate *os.File, script string, flags ...string) *testWorker {
+	t.Helper()
+	args := append([]string{"work", "-y", "-q", "job:*"}, flags...)
+	p := kvshProcess(t, path, append(args, "--", "sh", "-c", script)...)
+	out, in := testPipe(t)
+	defer in.Close()
+	p.Stdout, p.Stderr, p.ExtraFiles = in, nil, []*os.File{gate}
+	p.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := p.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if p.ProcessState == nil {
+			_ = syscall.Kill(-p.Process.Pid, syscall.SIGKILL)
+			_ = p.Wait()
+		}
+	})
+	return &testWorker{p, bufio.NewReader(out)}
+}
+
+func testPipe(t *testing.T) (r, w *os.File) {
+	t.Helper()
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		r.Close()
+		w.Close()
+	})
+	return r, w
+}
+
+// line returns the next line that a job has printed, or "" once the worker and its programs have ended.
+func (w *testWorker) line() string {
+	line, _ := w.out.ReadString('\n')
+	return strings.TrimSpace(line)
+}
+
+func addJobs(t *testing.T, n int) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "t.kv")
+	args := []string{"-d", path, "mset"}
+	for i := range n {
+		args = append(args, fmt.Sprint("job:", i), "")
+	}
+	if code, _, errs := invoke(t, "", args...); code != session.ExitYes {
+		t.Fatalf("mset = %d: %s", code, errs)
+	}
+	return path
+}
+
+// wantKeys checks the keys of a database, and that it has no lock files.
+func wantKeys(t *testing.T, path, want string) {
+	t.Helper()
+	if _, keys, _ := invoke(t, "", "-d", path, "list"); keys != want {
+		t.Errorf("keys = %q, want %q", keys, want)
+	}
+	if files, err := os.ReadDir(filepath.Join(path, "locks")); err != nil || len(files) > 0 {
+		t.Errorf("lock files = %v, %v, want none", files, err)
+	}
+}
+
+// A job stays locked while any process of it is running, whether its worker or its program was killed. The other jobs go on.
+func TestWorkOrphanKeepsItsJob(t *testing.T) {
+	for _, victim := range []string{"worker", "program"} {
+		t.Run(victim, func(t *testing.T) {
+			path := addJobs(t, 2)
+			gate, open := testPipe(t)
+			// The first run of job:0 hangs in a child of the program, until the gate opens.
+			script := fmt.Sprintf(`mkdir %q 2>/dev/null || exec echo $KVSH_KEY; (echo $$; cat <&3); true`, path+".ran")
+			w := startWorker(t, path, gate, script, "--tries", "2")
+			pid, err := strconv.Atoi(w.line())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if victim == "worker" {
+				_ = w.Process.Kill()
+				_ = w.Wait()
+				w = startWorker(t, path, gate, script)
+			} else if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+				t.Fatal(err)
+			}
+			if got := w.line(); got != "job:1" {
+				t.Fatalf("while the orphan of job:0 is running, the worker ran %q, want job:1", got)
+			}
+			open.Close()
+			if got := w.line(); got != "job:0" {
+				t.Errorf("after the orphan has ended, the worker ran %q, want job:0", got)
+			}
+			if err := w.Wait(); err != nil {
+				t.Errorf("work: %v", err)
+			}
+			wantKeys(t, path, "")
+		})
+	}
+}
+
+// A signal neither fails nor finishes a job, however its program reacts.
+func TestWorkSignalKeepsJobs(t *testing.T) {
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
+		path := addJobs(t, 3)
+		gate, _ := testPipe(t)
+		w := startWorker(t, path, gate, `echo begun; read line <&3`, "-j", "2")
+		w.line()
+		w.line()
+		if err := syscall.Kill(-w.Process.Pid, sig); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := exitStatus(w.Wait()), 128+int(sig); got != want {
+			t.Errorf("after %v: exit status %d, want %d", sig, got, want)
+		}
+		wantKeys(t, path, "job:0\njob:1\njob:2\n")
+	}
+	for _, status := range []string{"0", "1"} {
+		path := addJobs(t, 1)
+		gate, _ := testPipe(t)
+		w := startWorker(t, path, gate, `trap 'exit `+status+`' TERM; echo begun; while :; do sleep 0.01; done`)
+		w.line()
+		_ = w.Process.Signal(syscall.SIGTERM) // which the worker passes on
+		if got := exitStatus(w.Wait()); got != session.ExitTerminated {
+			t.Errorf("program exits with %s: exit status %d, want %d", status, got, session.ExitTerminated)
+		}
+		wantKeys(t, path, "job:0\n")
+	}
+}
+
+// Whenever workers are killed, every job runs to its end, and no two runs of a job overlap.
+func TestWorkSurvivesKills(t *testing.T) {
+	search.Run(t, func(t *testing.T, r *rand.Rand) {
+		const jobs = 40
+		path := addJobs(t, jobs)
+		script := fmt.Sprintf(`note() { echo $KVSH_KEY $1 $$ >>%q; }; note begin; echo begun; sleep 0.01; note end`, path+".runs")
+		start := func() *testWorker { return startWorker(t, path, nil, script, "-j", "2") }
+		workers := []*testWorker{start(), start(), start()}
+		for range 8 {
+			i := r.IntN(len(workers))
+			workers[i].line()
+			pid := workers[i].Process.Pid
+			if r.IntN(2) == 0 {
+				pid = -pid
+			}
+			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have run out of jobs
+			_ = workers[i].Wait()
+			workers[i] = start()
+		}
+		for _, w := range workers {
+			_, _ = io.Copy(io.Discard, w.out)
+			if err := w.Wait(); err != nil {
+				t.Errorf("work: %v", err)
+			}
+		}
+		runs, err := os.ReadFile(path + ".runs")
+		if err != nil {
+			t.Fatal(err)
+		}
+		latestRun, ended := map[string]string{}, map[string]bool{}
+		for line := range strings.Lines(string(runs)) {
+			f := strings.Fields(line)
+			key, event, pid := f[0], f[1], f[2]
+			if event == "begin" {
+				latestRun[key] = pid
+				continue
+			}
+			ended[key] = true
+			if latestRun[key] != pid {
+				t.Errorf("%s: process %s began before process %s had ended", key, latestRun[key], pid)
+			}
+		}
+		if len(ended) != jobs {
+			t.Errorf("%d jobs ran to their end, want %d", len(ended), jobs)
+		}
+		if _, keys, _ := invoke(t, "", "-d", path, "list"); keys != "" {
+			t.Errorf("keys = %q, want none", keys)
+		}
+	})
+}
