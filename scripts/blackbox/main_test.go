@@ -29,9 +29,12 @@ var binary = flag.String("kvsh", "", "program to test; built from this tree unle
 // program is the absolute path of the program under test.
 var program string
 
+// scratch is a directory that lives as long as the tests run.
+var scratch string
+
 // commandLimit is how long one run of the program may take before it counts
 // as hung.
-const commandLimit = 30 * time.Minute
+const commandLimit = 3 * time.Minute
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -55,6 +58,7 @@ func buildAndRun(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	scratch = dir
 	if err := os.Chmod(dir, 0o755); err != nil { // another user runs the program, too
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -112,7 +116,14 @@ func (d db) run(t *testing.T, stdin string, args ...string) result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
 	defer cancel()
-	return finish(t, d.command(ctx, args...), stdin)
+	c := d.command(ctx, args...)
+	c.Cancel = func() error { return c.Process.Signal(syscall.SIGABRT) } // a Go program then prints its goroutines
+	c.WaitDelay = time.Minute
+	r := finish(t, c, stdin)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		t.Errorf("%s hangs:\n%s", describe(c.Args), r.stderr)
+	}
+	return r
 }
 
 // finish runs a prepared command to its end.

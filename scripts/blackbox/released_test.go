@@ -7,43 +7,53 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
-// firstRelease is the commit of 0.1.0. Its program may run beside every later one on the same
-// database: such as in cron, while a new one is in the shell.
-const firstRelease = "e9348aaef1fa7b15c493922bfe67344cb2754466"
+// The commits of 0.1.0 and 0.2.0. Their programs may run beside every later one on the same
+// database: an old one in cron, say, and a new one in the shell.
+const (
+	firstRelease  = "e9348aaef1fa7b15c493922bfe67344cb2754466"
+	secondRelease = "d993c138c70970e334a07ad6c1fa12e2eed032e4"
+)
 
-// buildFirstRelease returns the path of the program of the first release. It skips the test if that
-// cannot be built, such as from a clone without the history.
-func buildFirstRelease(t *testing.T) string {
+// buildRelease returns the path of the program of a release. It skips the test if that cannot be
+// built, such as from a clone without the history.
+func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
-	dir := t.TempDir()
-	build := `cd "$(git rev-parse --show-toplevel)" && git archive -o "$2/source.tar" "$1" &&
-		cd "$2" && tar -xf source.tar && CGO_ENABLED=0 go build -trimpath -o first .`
-	if out, err := exec.Command("sh", "-c", build, "sh", firstRelease, dir).CombinedOutput(); err != nil {
-		t.Skipf("cannot build the first release: %v: %s", err, short(string(out)))
+	dir := filepath.Join(scratch, commit)
+	release := filepath.Join(dir, "kvsh")
+	if _, err := os.Stat(release); err == nil {
+		return release
 	}
-	return filepath.Join(dir, "first")
+	build := `cd "$(git rev-parse --show-toplevel)" && mkdir -p "$2" && git archive -o "$2/source.tar" "$1" &&
+		cd "$2" && tar -xf source.tar && CGO_ENABLED=0 go build -trimpath -o kvsh .`
+	if out, err := exec.Command("sh", "-c", build, "sh", commit, dir).CombinedOutput(); err != nil {
+		t.Skipf("cannot build the release %s: %v: %s", commit, err, short(string(out)))
+	}
+	return release
 }
 
-// TestKillBesideFirstRelease repeats the tests in which processes of one database are killed. Here
-// each process is, at random, this program or the first release.
-func TestKillBesideFirstRelease(t *testing.T) {
-	first, either := buildFirstRelease(t), filepath.Join(t.TempDir(), "kvsh")
+// TestKillBesideReleases repeats the tests in which processes of one database are killed. Here the
+// process ID decides whether a process runs this program or one of the releases.
+func TestKillBesideReleases(t *testing.T) {
+	anyVersion := filepath.Join(t.TempDir(), "kvsh")
 	script := fmt.Sprintf(`#!/bin/sh
-read -r random </proc/sys/kernel/random/uuid
-case $random in [0-7]*) exec %s "$@" ;; esac
+case $(($$ / 7 %% 4)) in
+0) exec %s "$@" ;;
+2) exec %s "$@" ;;
+esac
 exec %s "$@"
-`, first, program)
-	if err := os.WriteFile(either, []byte(script), 0o700); err != nil {
+`, buildRelease(t, firstRelease), buildRelease(t, secondRelease), program)
+	if err := os.WriteFile(anyVersion, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	tests := "^Test(KillEightWriters|KillBesideOthers|KilledImport|ProcessesAreLinearizable|IncrIsCountedOnce|KillSend|KillSync)"
-	out, err := exec.CommandContext(t.Context(), os.Args[0], "-kvsh", either, "-test.v", "-test.run", tests).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), os.Args[0], "-kvsh", anyVersion, "-test.v", "-test.run", tests).CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
-		t.Errorf("with both programs: %v", err)
+		t.Errorf("beside the releases: %v", err)
 	}
 }
 
@@ -77,12 +87,27 @@ var turns = []string{
 	"other config history.keep 1h && kvsh config history.keep | grep 1h",
 }
 
-// TestFirstReleaseInTurn: what one program does to a database, the other one finds there, and goes on.
-func TestFirstReleaseInTurn(t *testing.T) {
-	first, bins := buildFirstRelease(t), [2]string{t.TempDir(), t.TempDir()}
+// pipeTurns sync through a pipe, which the first release could not do.
+var pipeTurns = []string{
+	"kvsh sync --create --once -- other desk.kv sync --stdio && other desk.kv exists tried",
+	"kvsh desk.kv set e 1 && kvsh del d && kvsh sync --once -- other desk.kv sync --stdio",
+	"kvsh exists e && ! kvsh desk.kv exists d",
+	"kvsh set e here && other desk.kv set e there && kvsh sync --once -- other desk.kv sync --stdio",
+	`test "$(kvsh hash)" = "$(other desk.kv hash)"`,
+}
+
+// TestReleasesInTurn: what one program does to a database, the other one finds there, and goes on.
+func TestReleasesInTurn(t *testing.T) {
+	t.Run("first", func(t *testing.T) { takeTurns(t, buildRelease(t, firstRelease), turns) })
+	t.Run("second", func(t *testing.T) { takeTurns(t, buildRelease(t, secondRelease), slices.Concat(turns, pipeTurns)) })
+}
+
+// takeTurns runs the lines alternately with this program and a release, once in each order.
+func takeTurns(t *testing.T, release string, turns []string) {
+	bins := [2]string{t.TempDir(), t.TempDir()}
 	for i, bin := range bins {
 		names := []string{"kvsh", "other"}
-		for j, p := range []string{program, first} {
+		for j, p := range []string{program, release} {
 			if err := os.Symlink(p, filepath.Join(bin, names[(i+j)%2])); err != nil {
 				t.Fatal(err)
 			}

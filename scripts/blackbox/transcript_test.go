@@ -15,22 +15,22 @@ import (
 	"testing"
 )
 
-// The transcripts in testdata/first were written by the first release:
+// Each release has a directory in testdata, with transcripts that it wrote:
 //
-//	go test ./scripts/blackbox -run TestTranscripts -kvsh FIRST -record
+//	go test ./scripts/blackbox -run TestTranscripts/second -kvsh PROGRAM -record
 //
 // Scripts of users rely on each line. So correct an output there only if it was wrong.
 var record = flag.Bool("record", false, "write the transcripts again")
 
 var moment = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?`)
 
-// TestTranscripts: what scripts rely on is the same as in the first release, and databases, snapshots,
-// streams and exports that it wrote can be read, written and repaired. A line that begins with $ is
+// TestTranscripts: what scripts rely on is the same as in each release, and databases, snapshots,
+// streams and exports that a release wrote can be read, written and repaired. A line that begins with $ is
 // run by sh. After it come what it printed to stdout, and its exit code if that was not 0.
 func TestTranscripts(t *testing.T) {
-	for _, name := range []string{"lines.txt", "databases.txt"} {
+	for _, name := range []string{"first/lines.txt", "first/databases.txt", "second/lines.txt", "second/databases.txt"} {
 		t.Run(name, func(t *testing.T) {
-			file, dir, bin := filepath.Join("testdata/first", name), t.TempDir(), t.TempDir()
+			file, dir, bin := filepath.Join("testdata", name), t.TempDir(), t.TempDir()
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
@@ -38,7 +38,7 @@ func TestTranscripts(t *testing.T) {
 			if err := os.Symlink(program, filepath.Join(bin, "kvsh")); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.CopyFS(dir, os.DirFS("testdata/first/db")); err != nil {
+			if err := os.CopyFS(dir, os.DirFS(filepath.Join(filepath.Dir(file), "db"))); err != nil {
 				t.Fatal(err)
 			}
 			var all strings.Builder
