@@ -2,8 +2,10 @@ package server
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -52,7 +54,33 @@ func TestSlowReader(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer ours.Close()
 	go func() { _, _ = ours.Write([]byte("PING\r\n")) }()
-	s.connect(t.Context(), hasty{theirs, time.Minute}).serve()
+	c := &deadlineSpy{Conn: theirs}
+	s.connect(t.Context(), c).serve()
+	if c.wait <= 0 || c.wait > time.Minute {
+		t.Errorf("the server would wait %v for the client to read, want up to a minute", c.wait)
+	}
+	if !errors.Is(c.err, os.ErrDeadlineExceeded) {
+		t.Errorf("writing the answer ended with %v, want the deadline", c.err)
+	}
+}
+
+// A deadlineSpy records how long a write may take, and lets that time pass at once.
+type deadlineSpy struct {
+	net.Conn
+	wait time.Duration
+	err  error // of the last write
+}
+
+func (c *deadlineSpy) SetWriteDeadline(at time.Time) error {
+	c.wait = time.Until(at)
+	return nil
+}
+
+func (c *deadlineSpy) Write(b []byte) (n int, _ error) {
+	if c.err = c.Conn.SetWriteDeadline(time.Now()); c.err == nil {
+		n, c.err = c.Conn.Write(b)
+	}
+	return n, c.err
 }
 
 // TestSlowReaderAtEnd: a client that does not read its answers does not hold up the end of the server.
