@@ -41,7 +41,7 @@ func TestBigLines(t *testing.T) {
 		{"a bad span", "list --wait " + value(50), session.ExitUsage, "kvsh: stdin:1:1: list: --wait: not a time span: \"xxx", "1"},
 		{"an unknown command", value(50), session.ExitUsage, "kvsh: stdin:1:1: unknown command \"xxx", "1"},
 	}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		c := cases[r.IntN(len(cases))]
 		db := filepath.Join(t.TempDir(), fmt.Sprint(r.Uint64(), ".kv"))
 		defer os.RemoveAll(db)

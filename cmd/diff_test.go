@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,21 +16,8 @@ import (
 	"kvsh/engine/history"
 	"kvsh/engine/local"
 	"kvsh/format"
+	"kvsh/scripts/search"
 )
-
-// diffRand is a source that KVSH_SEED repeats. Its seed is in the log.
-func diffRand(t *testing.T) *rand.Rand {
-	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("KVSH_SEED"); s != "" {
-		var err error
-		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
-			t.Fatalf("KVSH_SEED=%q: %v", s, err)
-		}
-	}
-	t.Logf("KVSH_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 2))
-}
 
 // writeRandomly writes to a few random keys of a database: of any bytes, in families,
 // with expiries.
@@ -72,7 +58,7 @@ func writeRandomly(t *testing.T, r *rand.Rand, path string) {
 // A patch makes the state it was made from equal to the other one: keys,
 // values, expiries and families, between revisions and between databases.
 func TestPatchMakesEqual(t *testing.T) {
-	r := diffRand(t)
+	r := search.Rand(t)
 	ask := func(db string, stdin string, want int, words ...string) string {
 		t.Helper()
 		code, out, errs := invoke(t, stdin, append([]string{"-d", db}, words...)...)

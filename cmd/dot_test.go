@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"kvsh/cmd/session"
 	"kvsh/format"
 	"kvsh/repl"
+	"kvsh/scripts/search"
 )
 
 // promptSession is a session as at the prompt of the shell.
@@ -141,9 +141,7 @@ func TestOpen(t *testing.T) {
 
 // The mark of an error stands below a word of its line, or there is none.
 func TestMarkIsBelowAWord(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 1))
+	random := search.Rand(t)
 	s, out, errs := promptSession(t)
 	words := []string{
 		"get", "set", "list", "bogus", "--bad", "-Z", "--limit", "x", "--limit=x", "''", "'two words'", "世界", "\"\\xff\"", "--ttl", "soon", "-1",

@@ -28,7 +28,7 @@ const modelLength = 250
 // every state.
 func TestCommandsAgainstModel(t *testing.T) {
 	var commands, revs int
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 		var run []modelCommand
 		for n := range modelLength {
 			run = append(run, drawCommand(r, n/3))

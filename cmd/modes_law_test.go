@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"kvsh/cmd/session"
 	"kvsh/engine"
 	"kvsh/format/files"
 	"kvsh/repl/words"
+	"kvsh/scripts/search"
 )
 
 // modeSession is a session on a database in memory with pairs, at a terminal of
@@ -149,9 +149,7 @@ func importedPairs(name string) func(t *testing.T, out string) map[string]string
 // long, in a pipe and, but for NUL, at a terminal, which gets no control byte and
 // no escape sequence.
 func TestModesLoseNothing(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := search.Rand(t)
 	for i := range 40 {
 		for name, parse := range losslessModes {
 			pairs := randomPairs(r, name != "nul")
@@ -174,9 +172,7 @@ func TestModesLoseNothing(t *testing.T) {
 // No mode lets a control byte or an escape sequence through to a terminal (nul,
 // which refuses some data, is in TestNoEscapesAtTerminal), for keys and values of any bytes, by any command that shows them.
 func TestTerminalGetsNoControlBytes(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := search.Rand(t)
 	for range 15 {
 		pairs := randomPairs(r, true)
 		run := modeSession(t, true, map[string]string{"NO_COLOR": "1"}, pairs)
@@ -246,9 +242,7 @@ func TestColour(t *testing.T) {
 
 // The rows of grep and of log hold the bytes of values, too.
 func TestRowsOfOtherCommandsLoseNothing(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := search.Rand(t)
 	pairs := randomPairs(r, true)
 	run := modeSession(t, false, nil, pairs)
 	lines := map[string]string{} // by key

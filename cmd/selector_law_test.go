@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"kvsh/cmd/session"
 	"kvsh/repl/words"
+	"kvsh/scripts/search"
 )
 
 // The parts of random keys and conditions: few, so that they often meet.
@@ -185,9 +185,7 @@ func keysOf(t *testing.T, out string, column int) []string {
 // The conditions of a selector hold together, for every command that has one:
 // its keys are those that a plain look at all keys finds, in their order.
 func TestSelectorsAreTheirModel(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := search.Rand(t)
 	const databases, selections = 2, 150
 	hits := 0
 	for i := range databases {

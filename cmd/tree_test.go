@@ -2,21 +2,19 @@ package cmd
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
 
 	"kvsh/cmd/namespace"
 	"kvsh/repl/words"
+	"kvsh/scripts/search"
 )
 
 // Whatever the keys are, the namespaces on each level of a tree hold every key that has
 // names there once, and a name without * holds the keys that begin with it.
 func TestTreeCountsEveryKey(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := search.Rand(t)
 	for range 20 {
 		names := []int{5, 60, 3000}[r.IntN(3)] // in one place
 		keys := map[string]bool{}
@@ -55,9 +53,7 @@ func TestTreeCountsEveryKey(t *testing.T) {
 
 // Whatever the keys are, list finds as many for each pattern of a tree as the tree says.
 func TestTreeCountsAsList(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := search.Rand(t)
 	for n := range 4 {
 		db := fmt.Sprint(t.TempDir(), "/", n, ".kv")
 		var lines strings.Builder

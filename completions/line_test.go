@@ -2,14 +2,13 @@ package completions
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"kvsh/repl/words"
+	"kvsh/scripts/search"
 )
 
 func environment(name string) string {
@@ -52,9 +51,7 @@ func TestSplit(t *testing.T) {
 // What Insert writes extends what was typed, splits into the same words, and
 // is what bash itself takes it for.
 func TestInsertLaw(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := search.Rand(t)
 	parts := []string{"a", "B", "7", " ", "'", `"`, `\`, "$", "`", "!", "*", "?", "[", "]", "{", "}", "~", "#", "&", ";", "|", "<", ">", "(", ")", "世", "é", "\xff", "\x01", "\n", "\t", ":", "=", "^", "%"}
 	var script strings.Builder
 	var want []string

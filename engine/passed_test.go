@@ -11,7 +11,7 @@ import (
 // A search finds the same without the commits that it does not need.
 func TestTimeSearchNeeds(t *testing.T) {
 	left := 0
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 10000, func(t *testing.T, r *rand.Rand) {
 		now := time.UnixMilli(1e12)
 		stamps := []Stamp{Stamp(0).Next(now)}
 		for range 20 + r.IntN(200) {

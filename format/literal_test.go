@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"kvsh/scripts/search"
 )
 
 func TestQuote(t *testing.T) {
@@ -110,9 +112,7 @@ func TestSafe(t *testing.T) {
 
 // Any bytes, quoted, are one line that is safe and reads back equal.
 func TestQuoteAnyBytes(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 0))
+	rnd := search.Rand(t)
 	for range 20000 {
 		checkQuote(t, randomBytes(rnd, 40))
 	}

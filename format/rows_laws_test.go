@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/scripts/search"
+
 	"github.com/clipperhouse/displaywidth"
 )
 
@@ -62,9 +64,7 @@ func randomPairs(rnd *rand.Rand) [][2][]byte {
 // What people and terminals see holds no control byte but the line feed, no
 // escape sequence and no rune that reorders text, and keeps to the width.
 func TestTerminalSafety(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 0))
+	rnd := search.Rand(t)
 	for range 400 {
 		pairs := randomPairs(rnd)
 		for _, mode := range []Mode{Pretty} {
@@ -112,9 +112,7 @@ func checkRowsSafe(t *testing.T, mode Mode, out string, pairs [][2][]byte) {
 
 // Any bytes can be restored from the modes for programs.
 func TestRowsLossless(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 0))
+	rnd := search.Rand(t)
 	for range 1000 {
 		pairs := randomPairs(rnd)
 		for _, c := range []struct {
@@ -350,9 +348,7 @@ func BenchmarkRows(b *testing.B) {
 // A row takes one line of the terminal, whatever its cells: keys and values are shortened
 // and columns are left out. A name that people copy is never shortened.
 func TestRowFitsOnOneLine(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 0))
+	rnd := search.Rand(t)
 	for range 60 {
 		width := 16 + rnd.IntN(120)
 		cols := []Column{{Name: "key", Kind: Bytes}}

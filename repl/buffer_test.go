@@ -1,10 +1,11 @@
 package repl
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	seeds "kvsh/scripts/search"
 
 	"github.com/clipperhouse/displaywidth"
 )
@@ -87,9 +88,7 @@ func (m *model) lineEnd() int {
 // The buffer does what the list of clusters does, and undo leads back through
 // all of it.
 func TestBufferModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := seeds.Rand(t)
 	texts := []string{
 		"a", "b ", "user:42", "é", "e\u0301", "\u0301", "世", "👩‍👩‍👧", "\u200d", "🇩", "🇪", "\n", "\t", "\r", "\xff", "\xe4\xb8", "한", "ᄒ", "ᅡ",
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/clipperhouse/displaywidth"
 
 	"kvsh/repl/screentest"
+	seeds "kvsh/scripts/search"
 )
 
 // editorTokens are what a person does at the editor: text, keys as terminals
@@ -244,11 +245,9 @@ func FuzzEditor(f *testing.F) {
 	})
 }
 
-// TestEditorRandom is FuzzEditor with other keys each time.
+// TestEditorRandom is FuzzEditor with random keys.
 func TestEditorRandom(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := seeds.Rand(t)
 	for range 300 {
 		choice := make([]byte, 2+random.IntN(60))
 		for i := range choice {

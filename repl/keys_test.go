@@ -1,9 +1,10 @@
 package repl
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
+
+	seeds "kvsh/scripts/search"
 
 	"github.com/chzyer/readline"
 )
@@ -112,9 +113,7 @@ var pieces = []string{
 
 // However the bytes of a terminal are cut, the keys are the same.
 func TestKeysSplit(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := seeds.Rand(t)
 	for range 3000 {
 		var in []byte
 		for range 1 + random.IntN(12) {

@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 	"github.com/clipperhouse/displaywidth"
 
 	"kvsh/repl/screentest"
+	seeds "kvsh/scripts/search"
 )
 
 // texts is what lines on a screen are made of.
@@ -19,9 +19,7 @@ var texts = []string{
 // Whatever a frame follows, the screen is the same as if it had been drawn on
 // an empty one: changing rows leaves nothing behind. Above it nothing changes.
 func TestScreenLaw(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := seeds.Rand(t)
 	some := func(n int) string {
 		var b strings.Builder
 		for range random.IntN(n) {

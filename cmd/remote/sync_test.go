@@ -17,7 +17,7 @@ import (
 // end each copy has the latest write of every key.
 func TestSyncThroughRedis(t *testing.T) {
 	deaths := 2
-	if search.Time(t) > time.Minute {
+	if search.Budget(t) > time.Minute {
 		deaths = 20
 	}
 	r := search.Rand(t)

@@ -217,7 +217,7 @@ func TestScan(t *testing.T) {
 	for i := range 100 {
 		c.say("SET", fmt.Sprintf("stays:%d", i), "")
 	}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 200, func(t *testing.T, r *rand.Rand) {
 		seen := ""
 		for cursor := "0"; ; {
 			answer := c.say("SCAN", cursor, "COUNT", fmt.Sprint(1+r.IntN(30)), "MATCH", "stays:*")

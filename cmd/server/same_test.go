@@ -19,7 +19,7 @@ func TestSameAnswers(t *testing.T) {
 	redis, kvsh := connect(t, redisSocket), connect(t, kvshSocket)
 	redis2, kvsh2 := connect(t, redisSocket), connect(t, kvshSocket) // are never in MULTI
 	commands := 0
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
 		s.opening.Lock() // a new store, because the history of the old one makes it slow
 		s.Store.Close()
 		s.Store = local.Memory(local.Options{})

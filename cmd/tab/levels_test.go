@@ -1,7 +1,6 @@
 package tab
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -10,14 +9,13 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/repl"
+	"kvsh/scripts/search"
 )
 
 // The levels are those that a walk over all keys finds, and what lies between
 // the first and the greatest is all there is.
 func TestLevelsLaw(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := search.Rand(t)
 	parts := []string{"a", "b", "user", ":", "/", ".", "\xff", "世", "x y", "1", "2"}
 	some := func(n int) string {
 		var b strings.Builder

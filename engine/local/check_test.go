@@ -150,7 +150,7 @@ func TestCheckFindsFlippedBits(t *testing.T) {
 	names := slices.DeleteFunc(filesOf(t, dir), func(name string) bool {
 		return strings.HasPrefix(name, manifest.QuarantineDir) || name == manifest.RepairLog
 	})
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 100, func(t *testing.T, r *rand.Rand) {
 		name := names[r.IntN(len(names))]
 		path := filepath.Join(dir, name)
 		info, err := os.Stat(path)

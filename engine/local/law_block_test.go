@@ -218,7 +218,7 @@ func TestLawBlocks(t *testing.T) {
 	all := slices.Concat(c.blockDamages(512), c.blockDamages(4096), c.fileDamages(foreign.img))
 	otherBoot := asOtherBoot(t, c.img[log.MarkFile])
 	dir := filepath.Join(lawDir(t), "db")
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 100, func(t *testing.T, r *rand.Rand) {
 		d := all[r.IntN(len(all))]
 		if d.file != log.MarkFile && r.IntN(2) == 0 {
 			d.img = maps.Clone(d.img)

@@ -151,7 +151,7 @@ func (c *crashCase) completes(first engine.Rev, offset int64, then []byte) bool 
 // database can be written.
 func TestLawTornTail(t *testing.T) {
 	c := newCrashCase(t)
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 200, func(t *testing.T, r *rand.Rand) {
 		first, offset, then := c.draw(r)
 		whole, left := c.wholeAt(first, offset)
 		img := c.cut(first, offset, then)
@@ -227,7 +227,7 @@ func (c *crashCase) recovers(t *testing.T, img image, whole, acked engine.Rev, t
 // offset and the revision, and no file changes.
 func TestLawLostAcknowledged(t *testing.T) {
 	c := newCrashCase(t)
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 300, func(t *testing.T, r *rand.Rand) {
 		first, offset, then := c.draw(r)
 		whole, left := c.wholeAt(first, offset)
 		if whole == c.model.rev() {
@@ -254,6 +254,29 @@ func TestLawLostAcknowledged(t *testing.T) {
 			t.Fatalf("%s: %s", c.tag, d)
 		}
 	})
+}
+
+// The last record lacks its last byte. If it was never acknowledged, the next writer moves it to
+// quarantine/. If it was, the database is damaged, and nothing is cut.
+func TestLastByteMissing(t *testing.T) {
+	c := newCrashCase(t)
+	first := c.firsts[len(c.firsts)-1]
+	if len(c.img[log.Dir+"/"+log.SegmentName(first)]) == 0 {
+		first = c.firsts[len(c.firsts)-2]
+	}
+	segment := log.Dir + "/" + log.SegmentName(first)
+	offset := int64(len(c.img[segment]) - 1)
+	whole, left := c.wholeAt(first, offset)
+	img := c.cut(first, offset, nil)
+
+	c.tag = "acknowledged"
+	img[log.MarkFile] = c.mark(t, whole+1)
+	c.refuses(t, img)
+
+	c.tag = "not acknowledged"
+	img[log.MarkFile] = c.mark(t, whole)
+	img.write(t, c.dir)
+	c.recovers(t, img, whole, whole, img[segment][offset-left:])
 }
 
 // A segment that is missing in the middle, or has the content of another one, is never ignored.

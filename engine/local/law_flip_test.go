@@ -314,7 +314,7 @@ func TestLawFlippedBitRead(t *testing.T) {
 	otherBoot := maps.Clone(c.img)
 	otherBoot[log.MarkFile] = asOtherBoot(t, c.img[log.MarkFile])
 	files := slices.DeleteFunc(c.img.files(), func(name string) bool { return len(c.img[name]) == 0 })
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1000, func(t *testing.T, r *rand.Rand) {
 		name := files[r.IntN(len(files))]
 		bit := r.IntN(8 * len(c.img[name]))
 		img, scope := c.img, c.affected(name)
@@ -347,7 +347,7 @@ func TestLawFlippedBitWrite(t *testing.T) {
 		}
 	}
 	slices.Sort(names)
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 100, func(t *testing.T, r *rand.Rand) {
 		name := names[r.IntN(len(names))]
 		if r.IntN(3) == 0 {
 			name = []string{log.MarkFile, manifest.File, manifest.CopyFile}[r.IntN(3)]

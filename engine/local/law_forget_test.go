@@ -18,7 +18,7 @@ import (
 // After ForgetDeleted, no file has a value that the keys had up to the revision of the delete. Everything
 // else reads as before, at every revision, and so do later values of the keys.
 func TestLawForget(t *testing.T) {
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
 		ctx, clock, parent := t.Context(), newLawClock(), lawDir(t)
 		dir := filepath.Join(parent, "a.kv")
 		o := Options{Now: clock.now, sizes: lawSizes}

@@ -38,7 +38,7 @@ func TestLawGap(t *testing.T) {
 		return found, err
 	}
 	skips, folded, older := 0, 0, ""
-	for end := time.Now().Add(search.Time(t)); skips < 300 || folded < 300 || time.Now().Before(end); clock.ms += max(0, r.Int64N(50)-40) {
+	for end := time.Now().Add(search.Budget(t)); skips < 300 || folded < 300 || time.Now().Before(end); clock.ms += max(0, r.Int64N(50)-40) {
 		db, writes := dbs[r.IntN(2)], map[string]*cell{}
 		lo := r.IntN(keys)
 		n := 1 + r.IntN(keys-lo)

@@ -79,12 +79,12 @@ func TestLawGroupFaults(t *testing.T) {
 	const workers = 8
 	var committed, failed [workers]int
 	var group sync.WaitGroup
-	begun := time.Now()
+	end := time.Now().Add(search.Budget(t))
 	for w := range workers {
 		group.Go(func() {
 			own := fmt.Sprint("own", w)
 			// The scheduler decides how many transactions share a write.
-			for n := 0; time.Since(begun) < search.Time(t) || n < 10_000 && !fault.enough(); n++ {
+			for n := 0; n < 300 || time.Now().Before(end) || n < 10_000 && !fault.enough(); n++ {
 				err := dbs[w%2].Update(t.Context(), func(tx engine.Tx) error {
 					for _, key := range []string{own, "all"} {
 						n := 0
@@ -153,10 +153,11 @@ func TestLawLoadBesideWrites(t *testing.T) {
 	defer dbs[1].Close()
 	var loaded, toggled int64
 	done := make(chan struct{})
+	loads := search.Steps(t, 100)
 	var group sync.WaitGroup
 	group.Go(func() {
 		defer close(done)
-		for begun := time.Now(); time.Since(begun) < search.Time(t); {
+		for range loads {
 			res, err := dbs[0].Load(t.Context(), func(yield func(engine.Write, error) bool) {
 				for i := range keys {
 					if !yield(engine.Write{Key: key(i), Value: []byte("loaded")}, nil) {

@@ -393,7 +393,7 @@ func TestLawHandles(t *testing.T) {
 	tmp := lawDir(t)
 	kinds := make(map[string]int)
 	steps := 0
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
 		seeds := make([]uint64, 20+r.IntN(200))
 		for i := range seeds {
 			seeds[i] = r.Uint64()

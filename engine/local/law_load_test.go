@@ -86,7 +86,7 @@ func stateOf(t *testing.T, s engine.Store) (all lawState) {
 // database and in a new one.
 func TestLawLoad(t *testing.T) {
 	dir := filepath.Join(lawDir(t), "db")
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
 		defer os.RemoveAll(dir)
 		clock := newLawClock()
 		db := mustOpen(t, dir, loadOptions(clock))

@@ -357,7 +357,7 @@ func (m *modelRun) compact() {
 // that the database still has.
 func TestLawModel(t *testing.T) {
 	dir := filepath.Join(lawDir(t), "m.kv")
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 		m := newModelRun(t, r, dir)
 		defer m.end()
 		for range 100 + r.IntN(400) {

@@ -18,7 +18,7 @@ import (
 // snapshot, and no history is erased that the settings keep. A value is erased if two later commits are a day apart.
 func TestLawEraseExpired(t *testing.T) {
 	const hour, day = time.Hour, 24 * time.Hour
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
 		now, ahead := time.UnixMilli(newLawClock().ms), time.Duration(0)
 		o := Options{Now: func() time.Time { return now.Add(ahead) }, sizes: lawSizes}
 		o.sizes.keep = 1 << 30
@@ -105,7 +105,7 @@ func TestLawEraseExpired(t *testing.T) {
 // If a clock was wrong for less than a day, a time still means the state that it had with a right clock, apart from the
 // commits that were made meanwhile.
 func TestLawTimeAfterWrongClock(t *testing.T) {
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		now, ahead := time.UnixMilli(newLawClock().ms), time.Duration(0)
 		o := Options{Now: func() time.Time { return now.Add(ahead) }, sizes: lawSizes}
 		o.sizes.keep = 1 << 30

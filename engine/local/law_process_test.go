@@ -98,7 +98,7 @@ func roleWriter(dir, name string) error {
 	})
 	for err == nil {
 		n++
-		size := 10 << rand.IntN(17) // up to 640 KiB, most of it in one key
+		size := 10 << (n * 7 % 17) // up to 640 KiB, most of it in one key
 		err = db.Update(ctx, func(tx engine.Tx) error {
 			for i := range 4 {
 				if err := tx.Set(fmt.Sprintf("%s/%d", name, i), []byte(writerBody(name, n, size/(1+3*i)))); err != nil {
@@ -240,7 +240,7 @@ func TestLawKilledWriters(t *testing.T) {
 		start(fmt.Sprint("w", i), "writer")
 	}
 	start("reader", "reader")
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 		for range r.IntN(60) {
 			<-log.acks
 		}
@@ -342,7 +342,7 @@ func counter(t *testing.T, db *DB) string {
 func TestLawIncrements(t *testing.T) {
 	const processes = 5
 	dir := filepath.Join(lawDir(t), "i.kv")
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 		defer os.RemoveAll(dir)
 		times := 1 + r.IntN(60)
 		var all []*exec.Cmd
@@ -391,8 +391,9 @@ func TestLawManyCommits(t *testing.T) {
 	o.sizes.keep = 64 << 10
 	o.Now = newLawClock().now
 	most := make(map[string]int)
-	n := 0
-	for begun := time.Now(); n < 500 || time.Since(begun) < search.Time(t); n++ {
+	commits := 0
+	for n := range search.Steps(t, 500) {
+		commits++
 		db := mustOpen(t, dir, o)
 		mustUpdate(t, db, map[string]*cell{userIKey(fmt.Sprintf("k%d", n%3000)): {value: fmt.Sprint("value ", n)}})
 		if err := db.Close(); err != nil {
@@ -408,7 +409,7 @@ func TestLawManyCommits(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d commits, most files %v", n, most)
+	t.Logf("%d commits, most files %v", commits, most)
 	// These limits allow a tail of twice the size at which it is folded, a few runs in each tier,
 	// and the history that is kept because of the live data, one segment per file.
 	for sub, limit := range map[string]int{log.Dir: 12, table.Dir: 200, log.HistoryDir: 1000} {

@@ -497,7 +497,7 @@ func TestLawRepair(t *testing.T) {
 	if kinds["nothing to do"] == 0 || kinds["with loss"] == 0 {
 		t.Errorf("the first repairs were %v, want one with a loss", kinds)
 	}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		which := []*flipCase{c, c, forgetful, nested}[r.IntN(4)]
 		harms := make([]harm, 1+max(0, r.IntN(9)-4))
 		for i := range harms {

@@ -46,7 +46,7 @@ func TestLawRepairFaults(t *testing.T) {
 		return err
 	}
 	results := make(map[string]int)
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		run := repairRun{c: c, harms: []harm{c.harm(r)}, dir: dir}
 		if r.IntN(2) == 0 {
 			run.harms[0] = often[r.IntN(len(often))]

@@ -65,7 +65,7 @@ func TestLawRepairFrom(t *testing.T) {
 	c.img = readImage(t, dir)
 	want := c.model.newest().at(c.clock.ms)
 	needed := 0
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 15, func(t *testing.T, r *rand.Rand) {
 		h := c.harm(r)
 		if strings.HasPrefix(h.name, log.Dir) {
 			h = c.harmRecord(t, r, lost)

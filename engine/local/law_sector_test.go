@@ -72,7 +72,7 @@ func (f badSectorFile) Map(size int, whole bool) ([]byte, func() error, error) {
 // or an error with the file. A check reports the file. A write removes nothing that was
 // acknowledged, and a repaired database has no faults.
 func TestLawBadSector(t *testing.T) {
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		ctx, dir := t.Context(), filepath.Join(lawDir(t), "db")
 		o := Options{sizes: sizes{segment: 8 << 10, fold: 64 << 10, slice: 32 << 10, load: 64 << 10, small: 512, keep: 1 << 20}}
 		db := openTest(t, dir, o)

@@ -22,7 +22,7 @@ import (
 func TestLawSurvivor(t *testing.T) {
 	image, dir := survivorImage(t), filepath.Join(lawDir(t), "a.kv")
 	pairs := make(map[string]int) // how often each pair of operations was tested
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 30, func(t *testing.T, r *rand.Rand) {
 		s := &survivorRun{t: t, rand: r, dir: dir, acked: map[string]string{}, open: map[string]string{}}
 		image.write(t, s.dir)
 		for i := range 40 {

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -21,31 +20,22 @@ import (
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
+	"kvsh/scripts/search"
 )
 
 // A law is a sentence that must always hold. The tests in law_*_test.go try to break laws: they try
 // to make the engine lose data, read wrong data, or acknowledge what it has not done. This file has
 // what they share: a model that has every state, and images of directories.
 //
-// Random tests log their seed. KVSH_SEED runs them with the same seed again. Package search says
-// how long they run.
+// Package search decides which seeds the random tests use, and how long they run.
 
 // lawSizes are so low that a few kilobytes of data are enough for every kind of file.
 var lawSizes = sizes{segment: 1 << 10, fold: 4 << 10, slice: 4 << 10, table: 2 << 10, load: 64 << 10, small: 512, keep: 2 << 10, send: 1 << 10}
 
-// lawRand returns a random generator and logs its seed.
+// lawRand returns the random generator of a test.
 func lawRand(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("KVSH_SEED"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatalf("KVSH_SEED=%q: %v", s, err)
-		}
-		seed = n
-	}
-	t.Logf("KVSH_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 1))
+	return search.Rand(t)
 }
 
 // lawDir returns a new directory. If possible, it is in memory, because these tests do not depend

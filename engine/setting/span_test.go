@@ -3,13 +3,13 @@ package setting
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"kvsh/engine"
+	"kvsh/scripts/search"
 )
 
 // keepOf010 is how version 0.1.0 reads history.keep.
@@ -43,9 +43,7 @@ func TestSpans(t *testing.T) {
 			t.Errorf("ParseKeep(%q) = %v, %v, want %v", text, got, err, want)
 		}
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := search.Rand(t)
 	for range 1000 {
 		text := []string{"forever", "7d", "1h"}[r.IntN(3)]
 		if r.IntN(8) > 0 {

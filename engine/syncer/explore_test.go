@@ -80,7 +80,7 @@ func TestShortHistories(t *testing.T) {
 // TestLongHistories: random histories of up to 30 steps break no law.
 func TestLongHistories(t *testing.T) {
 	kinds := [][]step{steps(false, false), steps(true, false), steps(false, true), steps(true, true)}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 15, func(t *testing.T, r *rand.Rand) {
 		for range 1000 {
 			all := kinds[r.IntN(len(kinds))]
 			begin := world{now: start}

@@ -75,7 +75,7 @@ func setLimits(t *testing.T, r *rand.Rand) {
 // TestStores: real databases end with the latest write of each key, whether a transaction, an import or an undo made it, and
 // wherever a sync was killed. Then a sync writes nothing.
 func TestStores(t *testing.T) {
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		setLimits(t, r)
 		now := time.UnixMilli(1_800_000_000_000)
 		tick := func() { now = now.Add(time.Duration(1+r.IntN(1000)) * time.Millisecond) }

@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"kvsh/engine/vfs"
+	"kvsh/scripts/search"
 )
 
 // A scan with Match yields exactly the versions that match.
 func TestScanMatches(t *testing.T) {
-	r := tableRand(t)
+	r := search.Rand(t)
 	for _, compress := range []bool{false, true} {
 		o := smallTable
 		o.Compress = compress
@@ -68,7 +69,7 @@ func (f countedFile) Close() error {
 
 // An open table keeps no file open: a database may have more tables than the limit on open files.
 func TestTableKeepsNoFile(t *testing.T) {
-	r := tableRand(t)
+	r := search.Rand(t)
 	vs := randomVersions(r, 800)
 	for _, gone := range []bool{false, true} {
 		path, _ := writeTable(t, smallTable, vs)

@@ -14,6 +14,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/vfs"
+	"kvsh/scripts/search"
 )
 
 // temporaryFiles lists the files in dir.
@@ -88,7 +89,7 @@ func sorterRecords(r *rand.Rand, n, keys int) []Version {
 }
 
 func TestSorter(t *testing.T) {
-	r := tableRand(t)
+	r := search.Rand(t)
 	for range 60 {
 		n := r.IntN(3000)
 		budget := []int64{1, 3000, 20_000, 1 << 20, 64 << 20}[r.IntN(5)]
@@ -112,7 +113,7 @@ func TestSorter(t *testing.T) {
 
 // Many records are sorted in memory, without runs.
 func TestSorterMany(t *testing.T) {
-	r := tableRand(t)
+	r := search.Rand(t)
 	checkSorted(t, 1<<30, sorterRecords(r, 60_000, 40_000))
 }
 

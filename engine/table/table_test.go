@@ -10,19 +10,11 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/vfs"
+	"kvsh/scripts/search"
 )
-
-// tableRand returns a random generator and logs its seed.
-func tableRand(t testing.TB) *rand.Rand {
-	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
-}
 
 // smallTable are options for tables whose blocks and pages have few versions.
 var smallTable = Options{ID: 7, Database: [16]byte{1, 2, 3}, Kind: KindMerge, Created: 1e12, blockSize: 256, pageSize: 300}
@@ -202,7 +194,7 @@ func selectVersions(vs []Version, o Query) []Version {
 
 // Get and Iter return the versions that were written, for any size of blocks and pages.
 func TestTableRoundTrip(t *testing.T) {
-	r := tableRand(t)
+	r := search.Rand(t)
 	for _, o := range []Options{
 		{},
 		{blockSize: 1, pageSize: 1},

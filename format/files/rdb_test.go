@@ -54,7 +54,7 @@ func TestRDBStrings(t *testing.T) {
 // Ensure that a dump that was cut, or in which any bit is another, is refused.
 func TestRDBDamage(t *testing.T) {
 	file := rdbFile(11, rdbBody)
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1000, func(t *testing.T, r *rand.Rand) {
 		i, bit := r.IntN(len(file)), r.IntN(8)
 		if got, err := imported(t, bytes.NewReader(file[:i]), ImportOptions{Format: RDB}); err == nil {
 			t.Errorf("a dump cut after %d of %d bytes was accepted: %q", i, len(file), show(got))

@@ -112,7 +112,7 @@ func differ(got, want []Record) string {
 // TestLawRoundTrip: any records come back equal through every format, also compressed and
 // in small reads. A file that was cut is refused, or holds exactly the first records.
 func TestLawRoundTrip(t *testing.T) {
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 200, func(t *testing.T, r *rand.Rand) {
 		f := bothWays[r.IntN(len(bothWays))]
 		want := randomRecords(r, f, r.IntN(30))
 		file := exported(t, f, want)
@@ -149,7 +149,7 @@ func TestLawRoundTrip(t *testing.T) {
 // TestLargestRecords: the largest value and the longest key pass in every format, whatever
 // they are made of, and what follows them too. Larger ones are refused.
 func TestLargestRecords(t *testing.T) {
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		f := bothWays[r.IntN(len(bothWays)-1)] // not LMDB, whose keys are shorter
 		part := []string{"a", "\"", "\x01", "\n", "\xff", "\\", "é"}[r.IntN(7)]
 		want := []Record{
@@ -195,7 +195,7 @@ func TestEndlessRecord(t *testing.T) {
 		{Dump, "VERSION=3\nHEADER=END\n ", "61"},
 		{RESP, "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$135266304\r\n", "a"},
 	}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		c := cases[r.IntN(len(cases))]
 		if _, err := imported(t, &endless{c.head, c.again}, ImportOptions{Format: c.format}); err == nil {
 			t.Errorf("%s of endless %q is accepted", c.format, c.again)

@@ -25,7 +25,7 @@ import (
 // Patience is how long a screen may take to become as expected. It is long, for
 // machines that do other things too; nothing waits that long in a test that
 // passes.
-const Patience = 30 * time.Minute
+const Patience = 3 * time.Minute
 
 // A Terminal is a pseudo-terminal with somebody in front of it.
 type Terminal struct {

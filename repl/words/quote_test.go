@@ -1,10 +1,11 @@
 package words
 
 import (
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"kvsh/scripts/search"
 )
 
 func TestAt(t *testing.T) {
@@ -71,9 +72,7 @@ func FuzzReplace(f *testing.F) {
 }
 
 func TestReplaceAnyBytes(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := search.Rand(t)
 	parts := []string{"a", "Z", "0", " ", "\\", "\"", "'", "\n", "\r", "\t", "\x00", "\x1b[0m", "\x7f", "é", "日", "\u202e", "\u0301", "\xff", "\xe2\x82", "\u0085", "{", "-"}
 	for range 5000 {
 		var b strings.Builder

@@ -440,7 +440,7 @@ func (b *beside) follow(t *testing.T, w *watcher) {
 func TestKillBesideOthers(t *testing.T) {
 	kills, acks, replaced := 0, 0, 0
 	took := map[string]time.Duration{}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		b := &beside{db: newDB(t), r: r, took: took, stop: make(chan struct{}), groups: map[string]int{}, saved: map[db]int{}, damaged: map[db]bool{}}
 		b.homes = []db{b.db}
 		b.db.must(t, "", "set", "edited", "x")
@@ -454,7 +454,7 @@ func TestKillBesideOthers(t *testing.T) {
 		end := sync.OnceFunc(func() { close(b.stop); b.wg.Wait() })
 		defer end()
 		begun := time.Now()
-		for k, n := 0, 0; n < besideKills && (n == 0 || time.Since(begun) < search.Time(t)) && !t.Failed(); k++ {
+		for k, n := 0, 0; n < besideKills && (n < 2 || time.Since(begun) < search.Budget(t)) && !t.Failed(); k++ {
 			if b.kill(t, k) {
 				n++
 				kills++

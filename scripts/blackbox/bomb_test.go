@@ -98,7 +98,7 @@ func TestImportBombs(t *testing.T) {
 		{"an endless beginning", "", func() io.Reader { return endless("", "a") }},
 		{"an endless beginning of zeros", "", func() io.Reader { return endless("", "\x00") }},
 	}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		c := bombs[r.IntN(len(bombs))]
 		args := []string{"import", "-"}
 		if c.format != "" {
@@ -132,7 +132,7 @@ func TestEndlessInput(t *testing.T) {
 		{"a comment", nil, func() io.Reader { return endless("# ", "a") }},
 		{"an import", []string{"import", "--format", "csv", "/dev/zero"}, func() io.Reader { return strings.NewReader("") }},
 	}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		c := inputs[r.IntN(len(inputs))]
 		run := runWatched(t, d.command(context.WithoutCancel(t.Context()), c.args...), c.in())
 		run.judge(t, c.what)
@@ -179,7 +179,7 @@ func TestHugeFiles(t *testing.T) {
 		}},
 	}
 	d := db(filepath.Join(t.TempDir(), "test.kv"))
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		defer os.RemoveAll(string(d))
 		if err := os.CopyFS(string(d), os.DirFS(string(from))); err != nil {
 			t.Fatal(err)

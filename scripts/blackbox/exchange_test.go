@@ -172,7 +172,7 @@ func (e *exchanged) serve(t *testing.T) (*bufio.Reader, net.Conn) {
 func TestExchangeBesideOthers(t *testing.T) {
 	e := newExchanged(t)
 	e.must(t, "", "set", "old", "1")
-	e.must(t, "", "config", "fsync", []string{"always", "interval"}[rand.IntN(2)])
+	e.must(t, "", "config", "fsync", []string{"always", "interval"}[search.Rand(t).IntN(2)])
 
 	session := e.open(t, "--wait", "1h")
 	e.count(t, "a session", func() (string, error) { return session.ask("incr session\n") })
@@ -211,7 +211,7 @@ func TestExchangeBesideOthers(t *testing.T) {
 		e.job(t)
 	}
 
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 		e.must(t, "", "--wait", "1h", "set", "secret", "x")
 		e.exchange(t, r, "forget", "-y", "secret")
 	})
@@ -242,7 +242,7 @@ func TestRestoreBesideLocks(t *testing.T) {
 	for range 3 {
 		e.job(t)
 	}
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 		e.must(t, "", "--wait", "1h", "set", "a", "2")
 		e.exchange(t, r, "restore", "--replace", snapshot)
 		if got := strings.TrimSpace(e.must(t, "", "get", "a")); got != "1" && got != "2" {

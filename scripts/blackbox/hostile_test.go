@@ -148,7 +148,7 @@ func TestHostileDirectory(t *testing.T) {
 	names = append(names, planted...)
 	kinds := slices.Sorted(maps.Keys(hostile))
 	runs, refused, worst := 0, 0, int64(0)
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 		name, kind := names[r.IntN(len(names))], kinds[r.IntN(len(kinds))]
 		name = strings.ReplaceAll(name, "{next}", fmt.Sprintf("%020d", 33))
 		name = strings.ReplaceAll(name, "{moved}", entries[0].Name())

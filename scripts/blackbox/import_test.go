@@ -46,7 +46,7 @@ func TestKilledImportIsAllOrNothing(t *testing.T) {
 			took := timeOfImport(t, file)
 
 			all, none, late := 0, 0, 0
-			search.Run(t, func(t *testing.T, r *rand.Rand) {
+			search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 				killed := killImport(t, d, file, time.Duration(r.Int64N(int64(took)*12/10+1)))
 				n := d.count(t, "import/")
 				switch {

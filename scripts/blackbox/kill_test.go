@@ -155,12 +155,12 @@ func (k *killRound) run(t *testing.T, r *rand.Rand, doomed []int) []*writer {
 // there, the others go on, a reader beside them sees no half of a transaction,
 // and the next command needs no help.
 func TestKillEightWriters(t *testing.T) {
-	seed := rand.Uint64()
+	seed := search.Seed(t)
 	var d db
 	var newest [writers]string // value of the cells of each writer; "" before its first
 	var acked, inFlight, visible, reads int
 	lastRev, number := 0, -1
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 		number++
 		if number%roundsPerDB == 0 {
 			d, newest, lastRev = newDB(t), [writers]string{}, 0

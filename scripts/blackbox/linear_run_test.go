@@ -35,7 +35,7 @@ const (
 func TestProcessesAreLinearizable(t *testing.T) {
 	var total tally
 	n := -1
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		n++
 		h := &recording{db: newDB(t), rand: rand.New(rand.NewPCG(r.Uint64(), uint64(n)))}
 		// A killed process leaves the same behind with and without fsync; without

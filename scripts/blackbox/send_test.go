@@ -26,7 +26,7 @@ const killsPerCopy = 10
 // the other one ends.
 func TestKillSend(t *testing.T) {
 	kills, revisions := 0, 0
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		from, to := newDB(t), newDB(t)
 		from.must(t, "", "set", "a", "0")
 		stop, written := make(chan struct{}), make(chan int)

@@ -26,7 +26,7 @@ func TestSignalBeforeOrAfterCommit(t *testing.T) {
 	runs := 0
 	written := []string{"a"}
 	ended := 0
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
 		runs++
 		key := fmt.Sprintf("key:%06d", runs)
 		if d.setUnderSignal(t, r, key) {

@@ -17,7 +17,7 @@ import (
 // Copies that sync with a hub end with the latest write of each key, however often a sync is killed.
 func TestKillSync(t *testing.T) {
 	kills := 0
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		dir := t.TempDir()
 		hub := filepath.Join(dir, "hub.kv")
 		var copies []db

@@ -236,7 +236,7 @@ func TestTabOddKeys(t *testing.T) {
 			}
 			dir := filepath.Dir(string(d))
 			p := sit(t, &sh, dir)
-			search.Run(t, func(t *testing.T, r *rand.Rand) {
+			search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 				key, quote := oddKeys[r.IntN(len(oddKeys))], []string{"", "'", `"`}[r.IntN(3)]
 				if sh.program == "zsh" && quote != "" && !utf8.ValidString(key) {
 					return // zsh could not quote it, and so is not offered it

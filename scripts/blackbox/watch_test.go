@@ -221,7 +221,8 @@ func TestWatchHasNoGapAndNoRepeat(t *testing.T) {
 	whole := d.watch(t, "--after", "0")
 	var pieces []watchRow
 	kills, from := 0, 1
-	for end := time.Now().Add(search.Time(t)); time.Now().Before(end); kills++ {
+	for range search.Steps(t, 2) {
+		kills++
 		w := d.watch(t, "--after", strconv.Itoa(from-1))
 		for range 1 + r.IntN(8000) {
 			pieces = append(pieces, w.next(t))

@@ -1,14 +1,21 @@
-// Package search runs random tests until their time is over.
+// Package search is the source of all random numbers in tests.
 //
-// A search tries one law again and again, each time with other random numbers.
-// It lasts as long as KVSH_SEARCH says: half a second if that is not set, as in
-// make test, longer in make ci, and minutes in make soak. So a slow machine
-// tries less, and no search can run into a time limit.
+// By default a random test is repeatable: it runs a fixed number of rounds from
+// fixed seeds, and one more for each of its seeds in seeds.txt. That is what
+// make test and .ci/run do. Two environment variables change it:
+//
+//	KVSH_SEARCH=1m   draw new seeds, and keep each test going for a minute
+//	KVSH_SEARCH=off  skip all random tests
+//	KVSH_SEED=17     run one round, from this seed
+//
+// A test that fails logs its seed in the form that seeds.txt takes.
 //
 // Other programs should not use this package.
 package search
 
 import (
+	"hash/fnv"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -16,69 +23,126 @@ import (
 	"time"
 )
 
-const defaultTime = 500 * time.Millisecond
+// defaultRounds is the number of rounds of Run.
+const defaultRounds = 10
 
-// Time returns how long one search lasts.
-func Time(t testing.TB) time.Duration {
+// Budget returns how long each test searches with new seeds, or zero if seeds
+// are fixed. It skips the test if random tests are switched off.
+func Budget(t testing.TB) time.Duration {
 	t.Helper()
-	s := os.Getenv("KVSH_SEARCH")
-	if s == "" {
-		return defaultTime
+	setting := os.Getenv("KVSH_SEARCH")
+	switch setting {
+	case "":
+		return 0
+	case "off":
+		t.Skip("KVSH_SEARCH=off")
 	}
-	d, err := time.ParseDuration(s)
+	budget, err := time.ParseDuration(setting)
 	if err != nil {
 		t.Fatalf("KVSH_SEARCH: %v", err)
 	}
-	return d
+	return budget
 }
 
-// Rand returns the random numbers of a test that does not search, and logs their
-// seed: KVSH_SEED set to it gives the same ones.
-func Rand(t testing.TB) *rand.Rand {
+// Seed returns the seed of a test that has no rounds. If seeds.txt lists seeds
+// for the test, Seed first runs the test with each of them in a child process.
+func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed, ok := givenSeed(t)
 	if !ok {
-		seed = rand.Uint64()
+		replayRegressions(t)
+		seed = source(t).Uint64()
 	}
-	t.Logf("KVSH_SEED=%d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
+	t.Cleanup(func() { logIfFailed(t, seed) })
+	return seed
 }
+
+// Rand returns a generator that starts from Seed.
+func Rand(t testing.TB) *rand.Rand {
+	t.Helper()
+	return generator(Seed(t))
+}
+
+// Run is Rounds with the default number of rounds.
+func Run(t *testing.T, round func(t *testing.T, r *rand.Rand)) {
+	t.Helper()
+	Rounds(t, defaultRounds, round)
+}
+
+// Rounds calls round once for each seed of the test in seeds.txt, and then n
+// more times, or until the budget of a search is spent. Each call gets a
+// generator with a seed of its own. Rounds stops at the first failure.
+func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
+	t.Helper()
+	passes := func(seed uint64) bool {
+		defer logIfFailed(t, seed) // also after t.Fatal
+		round(t, generator(seed))
+		return !t.Failed()
+	}
+	if seed, ok := givenSeed(t); ok {
+		passes(seed)
+		return
+	}
+	seeds := source(t)
+	for _, seed := range regressions(t) {
+		if !passes(seed) {
+			return
+		}
+	}
+	for range Steps(t, n) {
+		if !passes(seeds.Uint64()) {
+			return
+		}
+	}
+}
+
+// Steps counts from 0 to n-1. A search goes on counting until its budget is
+// spent. At the end, Steps logs how far it got.
+func Steps(t testing.TB, n int) iter.Seq[int] {
+	t.Helper()
+	budget := Budget(t)
+	return func(yield func(int) bool) {
+		start := time.Now()
+		done := 0
+		for done < n || time.Since(start) < budget {
+			if !yield(done) {
+				return
+			}
+			done++
+		}
+		t.Logf("search: %d rounds", done)
+	}
+}
+
+// source returns the generator of a test's seeds. Outside a search it depends
+// only on the name of the test.
+func source(t testing.TB) *rand.Rand {
+	t.Helper()
+	if Budget(t) > 0 {
+		return generator(rand.Uint64())
+	}
+	name := fnv.New64a()
+	name.Write([]byte(t.Name()))
+	return generator(name.Sum64())
+}
+
+func generator(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
 func givenSeed(t testing.TB) (seed uint64, ok bool) {
 	t.Helper()
-	s := os.Getenv("KVSH_SEED")
-	if s == "" {
+	setting := os.Getenv("KVSH_SEED")
+	if setting == "" {
 		return 0, false
 	}
-	seed, err := strconv.ParseUint(s, 10, 64)
+	seed, err := strconv.ParseUint(setting, 10, 64)
 	if err != nil {
 		t.Fatalf("KVSH_SEED: %v", err)
 	}
 	return seed, true
 }
 
-// Run calls round until the time of the search is over, but at least once. If a
-// round fails, Run logs its seed: with KVSH_SEED set to that seed, Run makes
-// this one round only.
-func Run(t *testing.T, round func(t *testing.T, r *rand.Rand)) {
-	t.Helper()
-	if seed, ok := givenSeed(t); ok {
-		round(t, rand.New(rand.NewPCG(seed, 0)))
-		return
+func logIfFailed(t testing.TB, seed uint64) {
+	if t.Failed() {
+		t.Logf("search: failed with %s KVSH_SEED=%d", topLevelName(t), seed)
 	}
-	var seed uint64
-	defer func() {
-		if t.Failed() {
-			t.Logf("again: KVSH_SEED=%d go test -run '^%s$'", seed, t.Name())
-		}
-	}()
-	rounds := 0
-	for start, end := time.Now(), Time(t); rounds == 0 || time.Since(start) < end; rounds++ {
-		seed = rand.Uint64()
-		round(t, rand.New(rand.NewPCG(seed, 0)))
-		if t.Failed() {
-			return
-		}
-	}
-	t.Logf("%d rounds", rounds)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -32,7 +31,7 @@ func open(t testing.TB, hosts, name string, o store.Options) *store.Store {
 func TestStore(t *testing.T) {
 	t.Parallel()
 	machines := 1
-	if search.Time(t) >= time.Second {
+	if search.Budget(t) > 0 {
 		machines = 3
 	}
 	c, n := etcdtest.Start(t, machines, "--unsafe-no-fsync"), 0
@@ -83,15 +82,16 @@ func TestLimits(t *testing.T) {
 // If the leader is killed while others write, the others elect a new one, and nothing that was acknowledged is lost.
 func TestKillLeader(t *testing.T) {
 	t.Parallel()
+	r, end := search.Rand(t), time.Now().Add(search.Budget(t))
 	c := etcdtest.Start(t, 3)
 	storetest.Outcomes(t, func() engine.Store { return open(t, c.Hosts(), "kill", store.Options{}) }, func() {
 		kills := 0
-		for begin := time.Now(); kills == 0 || time.Since(begin) < search.Time(t); {
-			time.Sleep(rand.N(300 * time.Millisecond))
+		for kills == 0 || time.Now().Before(end) {
+			time.Sleep(time.Duration(r.IntN(300)) * time.Millisecond)
 			if leader := c.Leader(); leader != nil {
 				leader.Kill()
 				kills++
-				time.Sleep(rand.N(700 * time.Millisecond)) // an election takes about half a second
+				time.Sleep(time.Duration(r.IntN(700)) * time.Millisecond) // an election takes about half a second
 				leader.Restart()
 			}
 		}
@@ -113,8 +113,9 @@ func TestProgress(t *testing.T) {
 // Between the program and etcd is a gateway that sometimes does not wait for the answer.
 func TestLostAnswers(t *testing.T) {
 	t.Parallel()
+	loses := storetest.OneInThree(t)
 	server := gateway(t, etcdtest.Start(t, 1, "--unsafe-no-fsync"), func(w http.ResponseWriter, answer []byte) {
-		if rand.IntN(3) == 0 {
+		if loses() {
 			w.WriteHeader(http.StatusGatewayTimeout)
 		}
 		_, _ = w.Write(answer)

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"errors"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -41,8 +40,9 @@ func TestKillMasterOfSentinels(t *testing.T) {
 }
 
 func testKillMaster(t *testing.T, c *redistest.Cluster, address string, move func(name string)) {
+	r := search.Rand(t)
 	kills := 1
-	if search.Time(t) >= time.Second {
+	if search.Budget(t) > 0 {
 		kills = 20
 	}
 	t.Logf("%d kills", kills)
@@ -52,7 +52,7 @@ func testKillMaster(t *testing.T, c *redistest.Cluster, address string, move fun
 		return openWaiting(t, address, wait, store.Options{})
 	}, func() {
 		for range kills {
-			time.Sleep(rand.N(400 * time.Millisecond))
+			time.Sleep(time.Duration(r.IntN(400)) * time.Millisecond)
 			move("kill")
 			c.Replace("kill")
 		}

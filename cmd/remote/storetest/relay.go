@@ -2,14 +2,18 @@ package storetest
 
 import (
 	"io"
-	"math/rand/v2"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
+
+	"kvsh/scripts/search"
 )
 
 // A Relay is an address that leads to a server, as the name of a service does. It can lead new connections to another one.
 type Relay struct {
+	breaks func() bool // decides which pieces are lost
+
 	Addr     string
 	server   atomic.Pointer[string]
 	silenced atomic.Int64 // how many connections were silenced, and all before them
@@ -25,7 +29,7 @@ func NewRelay(t testing.TB, server string) *Relay {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	r := &Relay{Addr: l.Addr().String()}
+	r := &Relay{Addr: l.Addr().String(), breaks: OneInThree(t)}
 	r.LeadTo(server)
 	go func() {
 		for {
@@ -52,7 +56,7 @@ func (r *Relay) pass(to, from net.Conn, n int64, loses bool) {
 	b := make([]byte, 64<<10)
 	for {
 		got, err := from.Read(b)
-		if err != nil || loses && rand.IntN(3) == 0 {
+		if err != nil || loses && r.breaks() {
 			return
 		}
 		if r.silenced.Load() >= n {
@@ -62,6 +66,17 @@ func (r *Relay) pass(to, from net.Conn, n int64, loses bool) {
 		if _, err := to.Write(b[:got]); err != nil {
 			return
 		}
+	}
+}
+
+// OneInThree returns a function that returns true for a random third of its calls. Several goroutines may call it.
+func OneInThree(t testing.TB) func() bool {
+	var mu sync.Mutex
+	r := search.Rand(t)
+	return func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return r.IntN(3) == 0
 	}
 }
 

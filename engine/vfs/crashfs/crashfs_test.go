@@ -11,17 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"kvsh/engine/vfs/crashfs"
+	"kvsh/scripts/search"
 )
-
-// newRand returns a source whose seed is in the log of the test.
-func newRand(t *testing.T) *rand.Rand {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 1))
-}
 
 // A handle is an open file of package os or of an FS.
 type handle interface {
@@ -111,7 +104,7 @@ func kind(err error) string {
 
 // Ensure that an FS does what package os does: the same calls return the same results.
 func TestLikeOS(t *testing.T) {
-	r := newRand(t)
+	r := search.Rand(t)
 	for range 60 {
 		mem := crashfs.Mount(crashfs.NewDisk())
 		both := []system{realSystem(t.TempDir()), memSystem(mem)}

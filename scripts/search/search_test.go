@@ -1,0 +1,62 @@
+package search
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+// firstNumbers returns the first number that each of n rounds draws.
+func firstNumbers(t *testing.T, n int) (numbers []uint64) {
+	Rounds(t, n, func(_ *testing.T, r *rand.Rand) { numbers = append(numbers, r.Uint64()) })
+	return numbers
+}
+
+func TestRoundsAreRepeatable(t *testing.T) {
+	t.Setenv("KVSH_SEARCH", "")
+	t.Setenv("KVSH_SEED", "")
+	first, second := firstNumbers(t, 3), firstNumbers(t, 3)
+	if len(first) != 4 || first[0] != generator(7).Uint64() {
+		t.Fatalf("the rounds drew %v, want the listed seed and then three more", first)
+	}
+	if !slices.Equal(first, second) {
+		t.Errorf("the rounds drew %v, and then %v", first, second)
+	}
+}
+
+func TestSearchDrawsNewSeeds(t *testing.T) {
+	t.Setenv("KVSH_SEARCH", "1ms")
+	t.Setenv("KVSH_SEED", "")
+	first, second := firstNumbers(t, 1), firstNumbers(t, 1)
+	if first[0] == second[0] {
+		t.Errorf("two searches both began with %d", first[0])
+	}
+}
+
+func TestGivenSeedIsTheOnlyRound(t *testing.T) {
+	t.Setenv("KVSH_SEED", "12")
+	got, want := firstNumbers(t, 3), []uint64{generator(12).Uint64()}
+	if !slices.Equal(got, want) {
+		t.Errorf("the rounds drew %v, want %v", got, want)
+	}
+}
+
+func TestListedSeedIsReplayed(t *testing.T) {
+	if witness := os.Getenv("WITNESS"); witness != "" { // in the child process
+		if err := os.WriteFile(witness, []byte(os.Getenv("KVSH_SEED")), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	witness := filepath.Join(t.TempDir(), "seed")
+	t.Setenv("WITNESS", witness)
+	t.Setenv("KVSH_SEARCH", "")
+	t.Setenv("KVSH_SEED", "")
+	replayed.Clear()
+	Seed(t)
+	if got, err := os.ReadFile(witness); string(got) != "7" {
+		t.Errorf("the child process ran with the seed %q, %v, want 7", got, err)
+	}
+}
