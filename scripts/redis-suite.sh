@@ -15,7 +15,7 @@ if [ -z "${REDIS_SOURCE:-}" ]; then
 	echo 'deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian bookworm main' >"$work/apt.list"
 	options=(-qq -o "Dir::Etc::sourcelist=$work/apt.list" -o Dir::Etc::sourceparts=- -o "Dir::State::lists=$work/lists" -o APT::Sandbox::User=)
 	if ! (cd "$work" && apt-get "${options[@]}" update && apt-get "${options[@]}" source --download-only redis) >"$work/apt.log" 2>&1; then
-		echo "--- SKIP: the tests of Redis: no source: $(tail -1 "$work/apt.log")"
+		echo "skipped: the tests of Redis: no source: $(tail -1 "$work/apt.log")"
 		exit 0
 	fi
 	tar -xf "$work"/redis_*.orig.tar.gz -C "$source" --strip-components 1

@@ -1,0 +1,92 @@
+# What .ci/run and .ci/search share: installing programs, running steps, and the verdict.
+# shellcheck shell=bash
+set -uo pipefail
+exec </dev/null
+work=$(mktemp -d) || exit 1
+trap 'rm -rf "$work"' EXIT
+log=$work/log
+passed=() failed=()
+
+# step NAME COMMAND... runs a command and remembers how it ended. A failure does not stop later steps.
+step() {
+	local name=$1 start=$SECONDS
+	shift
+	printf '\n=== %s: %s\n' "$name" "$*"
+	if "$@" 2>&1 | tee -a "$log"; then
+		passed+=("$name")
+	else
+		failed+=("$name")
+	fi
+	printf -- '--- %s took %d s\n' "$name" $((SECONDS - start))
+}
+
+skip() { echo "skipped: $*" | tee -a "$log"; }
+have() { command -v "$1" >/dev/null 2>&1; }
+
+# prepare installs the programs that tests need, where apt and the rights for it are there.
+# A test skips, and says why, if its program is still missing.
+prepare() {
+	if ! have go || ! have git; then
+		echo "FAILED: this needs go and git"
+		exit 1
+	fi
+	local missing=() program packages commit
+	while read -r program packages; do
+		# shellcheck disable=SC2206 # one program may need two packages
+		have "$program" || missing+=($packages)
+	done <<-END
+		make make
+		$(go env CC) gcc libc6-dev
+		strace strace
+		unshare util-linux
+		redis-server redis-server
+		etcd etcd-server
+		tclsh tcl
+		db_load db-util
+		mdb_load lmdb-utils
+		sqlite3 sqlite3
+		jq jq
+		python3 python3
+		mandoc mandoc
+		tmux tmux
+		zsh zsh
+		busybox busybox
+		fish fish
+		bmake bmake
+	END
+	[ -e /usr/share/bash-completion/bash_completion ] || missing+=(bash-completion)
+	if [ ${#missing[@]} -gt 0 ] && have apt-get && [ "$(id -u)" = 0 ]; then
+		echo "installing ${missing[*]}"
+		export DEBIAN_FRONTEND=noninteractive
+		apt-get -qq update >/dev/null 2>&1
+		apt-get -qq install -y --no-install-recommends "${missing[@]}" >/dev/null 2>&1 || echo "apt-get could not install all of them"
+	fi
+	if ! have make; then
+		echo "FAILED: this needs make"
+		exit 1
+	fi
+	# Tests build the releases, which a shallow clone does not have.
+	for commit in $(sed -n 's/.*Release *= "\([0-9a-f]*\)"/\1/p' scripts/blackbox/released_test.go); do
+		git cat-file -e "$commit" 2>/dev/null || git fetch -q --depth 1 origin "$commit" || echo "git could not fetch $commit"
+	done
+	go version
+	git log -1 --format='commit %h %s'
+}
+
+# from_conda PROGRAM VERSION installs a server from conda-forge and prints the path of the program.
+from_conda() {
+	have micromamba && micromamba create -qy -p "$work/$1" -c conda-forge "$1$2" >/dev/null 2>&1 && echo "$work/$1/bin/$1"
+}
+
+# verdict sums up all steps, and fails if any of them failed.
+verdict() {
+	printf '\n=== verdict after %d s\n' "$SECONDS"
+	grep -a '^skipped: ' "$log" | sort -u
+	awk '/^rounds: [0-9]+$/ { n += $2 } END { print "rounds of random tests:", n + 0 }' "$log"
+	echo "passed: ${passed[*]-}"
+	if [ ${#failed[@]} -gt 0 ]; then
+		echo "FAILED: ${failed[*]}"
+		return 1
+	fi
+	echo PASSED
+}

@@ -1,0 +1,119 @@
+// Runtests runs go test, ends it if it hangs, and sums up the results.
+//
+//	go run ./scripts/runtests [-C DIR] [-portable] [-stall DURATION] [-- ARGUMENTS OF go test]
+//
+// It prints a line for each package and the output of the tests that fail. At
+// the end it lists the skipped tests and the totals.
+//
+// A package hangs if none of its tests starts, ends or prints anything for the
+// stall time. Runtests then sends SIGQUIT to all processes of the run, so that
+// each Go program prints its goroutines. Unlike a limit on the whole run, this
+// notices a hang within minutes and still lets a slow machine finish.
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+func main() {
+	dir := flag.String("C", ".", "run go test in this `directory`")
+	portable := flag.Bool("portable", false, "test the code for systems other than Linux")
+	stall := flag.Duration("stall", 4*time.Minute, "how long a package may be silent")
+	flag.Parse()
+	if err := run(os.Stdout, *dir, *portable, *stall, flag.Args()); err != nil {
+		fmt.Fprintf(os.Stderr, "runtests: %v\n", err)
+		os.Exit(1)
+	}
+}
+
+func run(out io.Writer, dir string, portable bool, stall time.Duration, args []string) error {
+	test := exec.Command("go", append([]string{"test", "-json", "-timeout=0"}, args...)...)
+	test.Dir, test.Stderr = dir, os.Stderr
+	test.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if portable {
+		temp, err := os.MkdirTemp("", "kvsh-portable-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(temp)
+		overlay, err := writePortableOverlay(dir, temp)
+		if err != nil {
+			return err
+		}
+		// In GOFLAGS, the overlay also applies to the programs that tests build.
+		test.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay)
+	}
+	stdout, err := test.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer signal.Stop(interrupts)
+	if err := test.Start(); err != nil {
+		return err
+	}
+	signalAll := func(sig syscall.Signal) { _ = syscall.Kill(-test.Process.Pid, sig) }
+
+	results := newReport(out)
+	events := decode(stdout)
+	ticker := time.NewTicker(min(stall/4, time.Second))
+	defer ticker.Stop()
+	var hang error
+	for {
+		select {
+		case e, ok := <-events:
+			if !ok {
+				err := test.Wait()
+				results.printSummary()
+				return errors.Join(hang, err)
+			}
+			results.add(e)
+		case sig := <-interrupts:
+			signalAll(sig.(syscall.Signal))
+		case <-ticker.C:
+			name := results.silentPackage(stall)
+			if name != "" && hang == nil {
+				hang = fmt.Errorf("%s hangs: it was silent for %v", name, stall)
+				signalAll(syscall.SIGQUIT)
+			}
+		}
+	}
+}
+
+// An event is a line of go test -json. See go doc test2json.
+type event struct {
+	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
+}
+
+// decode returns the events in r. A line that is not JSON becomes build output.
+func decode(r io.Reader) <-chan event {
+	events := make(chan event)
+	go func() {
+		defer close(events)
+		lines := bufio.NewReader(r)
+		for {
+			line, err := lines.ReadBytes('\n')
+			var e event
+			if json.Unmarshal(line, &e) != nil {
+				e = event{Action: "build-output", Output: string(line)}
+			}
+			events <- e
+			if err != nil {
+				return
+			}
+		}
+	}()
+	return events
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+// module writes a module with the given files, and returns its directory.
+func module(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	files["go.mod"] = "module sample\n\ngo 1.26\n"
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestSummary(t *testing.T) {
+	dir := module(t, map[string]string{"a_test.go": `package a
+import "testing"
+func TestPass(t *testing.T) { t.Log("hidden"); t.Log("search: 3 rounds") }
+func TestSkip(t *testing.T) { t.Skip("no server") }
+func TestFail(t *testing.T) { t.Error("shown") }
+`})
+	var out strings.Builder
+	if err := run(&out, dir, false, time.Hour, nil); err == nil {
+		t.Error("run returned no error although a test failed")
+	}
+	for _, want := range []string{"shown", "TestSkip: a_test.go:4: no server\n", "rounds: 3\n", "\n1 passed, 1 failed, 1 skipped\n"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the output lacks %q:\n%s", want, &out)
+		}
+	}
+	if strings.Contains(out.String(), "hidden") {
+		t.Errorf("the output has the log of a test that passed:\n%s", &out)
+	}
+}
+
+func TestHangPrintsGoroutines(t *testing.T) {
+	dir := module(t, map[string]string{"a_test.go": `package a
+import ("testing"; "time")
+func TestHang(t *testing.T) { time.Sleep(time.Hour) }
+`})
+	// On a slow machine the signal may come before the test has begun, so try again with more time.
+	for stall := time.Second; ; stall *= 4 {
+		var out strings.Builder
+		err := run(&out, dir, false, stall, nil)
+		if err == nil || !strings.Contains(err.Error(), "sample hangs") {
+			t.Fatalf("run = %v, want a hang:\n%s", err, &out)
+		}
+		if strings.Contains(out.String(), "sample.TestHang(") {
+			return
+		}
+		if stall > time.Minute {
+			t.Fatalf("the output has no stack of the test:\n%s", &out)
+		}
+	}
+}
+
+func TestPortable(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the overlay is for Linux")
+	}
+	dir := module(t, map[string]string{
+		"a_linux.go": "package a\nconst file = `linux`\n",
+		"a_other.go": "//go:build !linux\n\npackage a\nconst file = `other`\n",
+		"a_test.go": `package a
+import ("runtime"; "testing")
+func TestFile(t *testing.T) {
+	if file != "other" || runtime.GOOS == "linux" { t.Error(file, runtime.GOOS) }
+}
+`,
+	})
+	var out strings.Builder
+	if err := run(&out, dir, true, time.Hour, nil); err != nil || !strings.Contains(out.String(), "1 passed") {
+		t.Errorf("run = %v:\n%s", err, &out)
+	}
+}

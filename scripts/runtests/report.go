@@ -1,0 +1,126 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// roundsLine is what package search logs at the end of a random test.
+var roundsLine = regexp.MustCompile(`search: (\d+) rounds\n`)
+
+// A report follows the events of go test and prints what a person needs to see.
+type report struct {
+	out     io.Writer
+	running map[string]*packageRun
+
+	passed, failed int      // top-level tests
+	rounds         int      // of all random tests
+	skipped        []string // tests and subtests, each with its reason
+}
+
+// A packageRun is a package whose tests are running.
+type packageRun struct {
+	lastEvent time.Time
+	output    map[string][]string // of each test that has not ended; "" is the package itself
+}
+
+func newReport(out io.Writer) *report {
+	return &report{out: out, running: map[string]*packageRun{}}
+}
+
+func (r *report) add(e event) {
+	if e.Package == "" {
+		fmt.Fprint(r.out, e.Output) // from the compiler
+		return
+	}
+	p := r.running[e.Package]
+	if p == nil {
+		p = &packageRun{output: map[string][]string{}}
+		r.running[e.Package] = p
+	}
+	p.lastEvent = time.Now()
+	switch e.Action {
+	case "output":
+		r.addOutput(p, e)
+	case "pass", "fail", "skip":
+		if e.Test == "" {
+			r.endPackage(p, e)
+		} else {
+			r.endTest(p, e)
+		}
+	}
+}
+
+func (r *report) addOutput(p *packageRun, e event) {
+	if m := roundsLine.FindStringSubmatch(e.Output); m != nil {
+		n, _ := strconv.Atoi(m[1])
+		r.rounds += n
+	}
+	if !strings.HasPrefix(e.Output, "=== ") && !strings.Contains(e.Output, "--- SKIP: ") {
+		p.output[e.Test] = append(p.output[e.Test], e.Output)
+	}
+}
+
+func (r *report) endTest(p *packageRun, e event) {
+	output := p.output[e.Test]
+	delete(p.output, e.Test)
+	topLevel := !strings.Contains(e.Test, "/")
+	switch e.Action {
+	case "skip":
+		reason := ""
+		if len(output) > 0 {
+			reason = strings.TrimSpace(output[len(output)-1])
+		}
+		r.skipped = append(r.skipped, fmt.Sprintf("%s %s: %s", e.Package, e.Test, reason))
+	case "fail":
+		fmt.Fprint(r.out, strings.Join(output, ""))
+		if topLevel {
+			r.failed++
+		}
+	case "pass":
+		if topLevel {
+			r.passed++
+		}
+	}
+}
+
+func (r *report) endPackage(p *packageRun, e event) {
+	delete(r.running, e.Package)
+	switch e.Action {
+	case "pass":
+		fmt.Fprintf(r.out, "ok    %s  %.1fs\n", e.Package, e.Elapsed)
+	case "fail":
+		// Tests that never ended hold the panic or the dump of the goroutines.
+		for _, test := range slices.Backward(slices.Sorted(maps.Keys(p.output))) {
+			if test != "" {
+				fmt.Fprintf(r.out, "--- UNFINISHED: %s\n", test)
+			}
+			fmt.Fprint(r.out, strings.Join(p.output[test], ""))
+		}
+	}
+}
+
+// silentPackage returns a running package that has had no event for the given time, or "".
+func (r *report) silentPackage(limit time.Duration) string {
+	for name, p := range r.running {
+		if time.Since(p.lastEvent) > limit {
+			return name
+		}
+	}
+	return ""
+}
+
+func (r *report) printSummary() {
+	slices.Sort(r.skipped)
+	for _, line := range r.skipped {
+		fmt.Fprintln(r.out, "skipped:", line)
+	}
+	fmt.Fprintf(r.out, "rounds: %d\n", r.rounds)
+	fmt.Fprintf(r.out, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, len(r.skipped))
+}
