@@ -3,6 +3,7 @@ package format
 import (
 	"bytes"
 	"encoding/base64"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -19,8 +20,9 @@ import (
 // At a terminal also control bytes are not clean, and a row that comes too late for a column shows them escaped: nobody
 // reads that back.
 //
-// A sheet has a ' before each text that a spreadsheet would take for a formula, a number or a date, and before the name
-// of the first column, which tells a reader to take it off.
+// A sheet has a ' before each text that a spreadsheet would take for a formula, a number or a date, also in the header, and
+// before the name of the first column, which tells a reader to take it off. It begins with a byte order mark, without
+// which Excel does not read UTF-8.
 type csvRows struct {
 	sheet    bool
 	crlf     bool // CR before LF is clean
@@ -33,25 +35,47 @@ func (e *csvRows) begin(dst []byte, sample [][]cell) []byte {
 	e.twin = make([]bool, len(e.cols))
 	for _, row := range sample {
 		for i := range row {
-			if row[i].isBytes() && !e.isClean(row[i].b) {
+			// In an export, the text of a field stays in its column, so that the table is the one that was imported.
+			staysInPlace := e.crlf && !e.terminal && row[i].kind == Field && utf8.Valid(row[i].b)
+			if row[i].isBytes() && !e.isClean(row[i].b) && !staysInPlace {
 				e.twin[i] = true
 			}
 		}
 	}
+	if e.sheet && !e.terminal {
+		dst = append(dst, "\ufeff"...)
+	}
 	for i, c := range e.cols {
-		if i > 0 {
-			dst = append(dst, ',')
-		} else if e.sheet {
-			dst = append(dst, SheetMark)
-		}
-		dst = appendCSV(dst, []byte(c.Name))
+		dst = e.appendName(dst, c.Name, i)
 	}
 	for i, c := range e.cols {
 		if e.twin[i] {
-			dst = appendCSV(append(dst, ','), []byte(c.Name+"_b64"))
+			dst = e.appendName(dst, c.Name+"_b64", len(e.cols))
 		}
 	}
 	return append(dst, '\n')
+}
+
+// appendName appends the name of column i to the header.
+func (e *csvRows) appendName(dst []byte, name string, i int) []byte {
+	if i > 0 {
+		dst = append(dst, ',')
+	}
+	if e.terminal {
+		name = Safe(name)
+	}
+	if e.sheet && (i == 0 || needsMark([]byte(name))) {
+		name = string(SheetMark) + name
+	}
+	return e.appendField(dst, []byte(name))
+}
+
+// appendField appends a field. A spreadsheet may also split lines at semicolons and tabs, so a sheet quotes those.
+func (e *csvRows) appendField(dst, b []byte) []byte {
+	if e.sheet && bytes.ContainsAny(b, ";\t") {
+		return appendQuotedCSV(dst, b)
+	}
+	return appendCSV(dst, b)
 }
 
 func (e *csvRows) row(dst []byte, cells []cell) ([]byte, error) {
@@ -64,12 +88,16 @@ func (e *csvRows) row(dst []byte, cells []cell) ([]byte, error) {
 		switch {
 		case !c.isBytes():
 			dst = c.appendPlain(dst)
+		case e.sheet && e.terminal && !e.twin[i] && !e.isClean(c.b):
+			dst = e.appendField(dst, []byte(string(SheetMark)+Safe(string(c.b))))
 		case e.sheet && needsMark(c.b) && (!e.twin[i] || e.isClean(c.b)):
-			dst = appendCSV(dst, append([]byte{SheetMark}, c.b...))
+			dst = e.appendField(dst, append([]byte{SheetMark}, c.b...))
+		case i == 0 && e.isClean(c.b) && looksLikeHeader(e.cols, cells):
+			dst = appendQuotedCSV(dst, c.b)
 		case e.isClean(c.b), !e.twin[i] && !e.terminal:
-			dst = appendCSV(dst, c.b)
+			dst = e.appendField(dst, c.b)
 		case !e.twin[i]:
-			dst = appendCSV(dst, []byte(Safe(string(c.b))))
+			dst = e.appendField(dst, []byte(Safe(string(c.b))))
 		}
 	}
 	for i := range cells {
@@ -103,6 +131,27 @@ func (e *csvRows) isClean(b []byte) bool {
 // SheetMark is what is before a text in a sheet.
 const SheetMark = '\''
 
+// SheetName returns the name of column i of a sheet without its mark. Older sheets mark only the first name, so a mark
+// that the name would not have needed belongs to it.
+func SheetName(written string, i int) string {
+	name, isMarked := strings.CutPrefix(written, string(SheetMark))
+	if isMarked && (i == 0 || needsMark([]byte(name))) {
+		return name
+	}
+	return written
+}
+
+// looksLikeHeader reports whether every cell of a row is the name of a column. Such a row is written in a form that
+// the header does not have, because import takes an exact copy of the header for a header.
+func looksLikeHeader(cols []Column, cells []cell) bool {
+	for i := range cells {
+		if !slices.ContainsFunc(cols, func(c Column) bool { return c.Name == string(cells[i].b) }) {
+			return false
+		}
+	}
+	return true
+}
+
 // IsFormula reports whether a spreadsheet that opens a CSV file takes a field for a formula.
 func IsFormula(b []byte) bool {
 	return len(b) > 1 && (strings.IndexByte("=@\t\r", b[0]) >= 0 || strings.IndexByte("+-", b[0]) >= 0 && (b[1] < '0' || b[1] > '9'))
@@ -118,12 +167,16 @@ func needsMark(b []byte) bool {
 }
 
 // appendCSV appends a field, in quotes where it needs them. Blanks at its ends and a byte order mark need them too,
-// because some readers take those off.
+// because some readers take those off, and so does \N, which is NULL to psql and MySQL.
 func appendCSV(dst, b []byte) []byte {
 	quote := len(b) > 0 && (b[0] == ' ' || b[0] == 0xef || b[0] == '\t' || b[len(b)-1] == ' ' || b[len(b)-1] == '\t') ||
-		bytes.ContainsAny(b, ",\"\r\n")
+		bytes.ContainsAny(b, ",\"\r\n") || string(b) == `\N`
 	if !quote {
 		return append(dst, b...)
 	}
+	return appendQuotedCSV(dst, b)
+}
+
+func appendQuotedCSV(dst, b []byte) []byte {
 	return append(append(append(dst, '"'), bytes.ReplaceAll(b, []byte(`"`), []byte(`""`))...), '"')
 }

@@ -19,7 +19,7 @@ func (e *lineRows) begin(dst []byte, _ [][]cell) []byte {
 		return dst
 	}
 	for i, c := range e.cols {
-		dst = appendTSV(dst, []byte(c.Name))
+		dst = AppendTSV(dst, []byte(c.Name))
 		dst = e.appendAfter(dst, i)
 	}
 	return dst
@@ -43,8 +43,10 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 		case !c.isBytes():
 			dst = c.appendPlain(dst)
 		case c.absent:
+		case e.header && i == 0 && len(c.b) > 0 && looksLikeHeader(e.cols, cells):
+			dst = AppendTSV(fmt.Appendf(dst, `\x%02x`, c.b[0]), c.b[1:])
 		case e.mode == TSV:
-			dst = appendTSV(dst, c.b)
+			dst = AppendTSV(dst, c.b)
 		case e.mode == NUL && bytes.IndexByte(c.b, 0) >= 0:
 			return dst, fmt.Errorf("%s %s %w", e.cols[i].Name, QuoteStart(c.b), ErrNUL)
 		default:
@@ -55,9 +57,9 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 	return dst, nil
 }
 
-// appendTSV appends a field of TSV: \t \n \r \0 and \\ for those bytes, and \xHH for other controls, bytes that are not
+// AppendTSV appends a field of TSV: \t \n \r \0 and \\ for those bytes, and \xHH for other controls, bytes that are not
 // UTF-8, and each byte of a rune that does not print. What is left is clean text on one line.
-func appendTSV(dst, b []byte) []byte {
+func AppendTSV(dst, b []byte) []byte {
 	return words.Escape(dst, b, 0, '\\', func(dst, part []byte) []byte {
 		for _, c := range part {
 			dst = words.AppendEscapedByte(dst, c)

@@ -6,7 +6,6 @@ package columns
 import (
 	"cmp"
 	"context"
-	"io"
 	"slices"
 	"strings"
 
@@ -15,7 +14,6 @@ import (
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
-	"kvsh/format/files"
 
 	"github.com/spf13/cobra"
 )
@@ -130,87 +128,4 @@ func scanSorted(ctx context.Context, s *session.Session, sel *selection.Selector
 		sel.ExplainUnseen(s)
 	}
 	return err
-}
-
-// Export writes a table with a row for each selected key: a column named key, and one for each field of the value.
-// import --key reads it. Without names, Export reads the values twice, the first time to find the fields.
-func Export(ctx context.Context, s *session.Session, sel *selection.Selector, key string, names []string, f files.Format, w io.Writer) error {
-	options := s.Options()
-	options.Terminal = options.Terminal && w == s.Data
-	switch f {
-	case files.CSV, files.Sheet:
-		options.Mode, options.Sheet = format.CSV, f == files.Sheet
-	case files.TSV:
-		options.Mode, options.Header = format.TSV, true
-	case files.JSON:
-		options.Mode = format.JSON
-	case files.JSONL:
-		options.Mode = format.JSONL
-	default:
-		return session.Usagef("--key writes csv, sheet, tsv, json or jsonl, not %s", f)
-	}
-	r, err := sel.Resolve(ctx)
-	if err != nil {
-		return err
-	}
-	r.Borrow = true
-	expiring := int64(0)
-	err = s.ViewAt(ctx, sel.At, func(tx engine.Tx) error {
-		tx = sel.Filter(ctx, tx)
-		if names == nil {
-			if names, err = allFields(tx, r, key); err != nil {
-				return err
-			}
-		}
-		columns := []format.Column{{Name: key, Kind: format.Bytes}}
-		for _, name := range names {
-			columns = append(columns, format.Column{Name: name, Kind: format.Field})
-		}
-		rows, set, cells := format.NewRows(w, options, columns...), field.NewSet(names...), make([]any, len(columns))
-		seen, isEmpty := make([]bool, len(names)), true
-		for e, err := range tx.Scan(r) {
-			if err != nil {
-				return err
-			}
-			cells[0], isEmpty = e.Key, false
-			for i, v := range set.Find(e.Key, e.Value) {
-				cells[i+1], seen[i] = v, seen[i] || v.Kind != field.Missing
-			}
-			if err := rows.Row(cells...); err != nil {
-				return err
-			}
-			if !e.Expires.IsZero() {
-				expiring++
-			}
-		}
-		if at := slices.Index(seen, false); at >= 0 && !isEmpty {
-			selection.RemarkUnseen(s, names[at])
-		}
-		return rows.Close()
-	})
-	if err == nil && expiring > 0 {
-		s.Remark(format.Plural(expiring, "key") + " will expire, which a table of fields cannot say")
-	}
-	return err
-}
-
-// allFields returns the names of all fields in the order of their first value.
-func allFields(tx engine.Tx, r engine.Range, key string) ([]string, error) {
-	learner := field.NewLearner()
-	for e, err := range tx.Scan(r) {
-		if err != nil {
-			return nil, err
-		}
-		learner.Each(e.Value, func(int, field.Value) {})
-	}
-	names := learner.Names()
-	switch {
-	case learner.More:
-		return nil, session.Usagef("the values have more than %d fields", field.MaxFields).
-			WithHint("name those that you want: --fields A,B")
-	case slices.Contains(names, key):
-		return nil, session.Usagef("the values have a field %s too", session.Quoted(key)).
-			WithHint("choose another name for the column with the keys")
-	}
-	return names, nil
 }

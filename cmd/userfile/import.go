@@ -12,6 +12,7 @@ import (
 
 	"kvsh/cmd/backups"
 	"kvsh/cmd/session"
+	"kvsh/engine"
 	"kvsh/format/files"
 
 	"github.com/spf13/cobra"
@@ -85,43 +86,87 @@ func WithHint(c *cobra.Command, s *session.Session, err error) error {
 	if !errors.As(err, &bad) || len(bad.Ways) == 0 {
 		return err
 	}
-	var hint strings.Builder
-	for i, way := range bad.Ways {
-		if i > 0 {
-			hint.WriteByte('\n')
-		}
-		if bad.Name == "" { // the command before the pipe is not known
-			if way.Convert == "" {
-				fmt.Fprintf(&hint, "%s, use %s", way.Text, quotedForShell(way.Flags))
+	return &session.Error{Err: err, Hint: describeWays(c, s, bad.Name, bad.Ways)}
+}
+
+// describeWays returns a hint with a command for each way to import the named file.
+func describeWays(c *cobra.Command, s *session.Session, name string, ways []files.Way) string {
+	lines := make([]string, len(ways))
+	for i, way := range ways {
+		lines[i] = way.Text
+		if name == "" { // the command before the pipe is not known
+			if way.Convert != "" {
+				lines[i] += ", with " + strings.Replace(way.Convert, "%s", "FILE", 1)
 			}
-			continue
-		}
-		next := []string{"import"}
-		c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-			if f.Changed && !slices.Contains(way.Flags, "--"+f.Name) {
-				next = append(next, "--"+f.Name, f.Value.String())
+			if way.Flags != nil {
+				lines[i] += ", use " + quotedForShell(way.Flags)
 			}
-		})
-		next = append(next, way.Flags...)
-		command := ""
-		if way.Convert == "" {
-			command = s.AsTyped(append(next, cmp.Or(way.File, bad.Name))...)
-		} else {
-			if f := files.FormatOfName(strings.TrimSuffix(bad.Name, filepath.Ext(bad.Name))); f != files.Unknown && !c.Flags().Changed("format") {
-				next = append(next, "--format", f.String())
-			}
-			convert := way.Convert
-			program, _, _ := strings.Cut(convert, " ")
-			if slices.Contains([]string{"sed", "jq", "iconv"}, program) && strings.EqualFold(filepath.Ext(bad.Name), ".gz") {
-				convert = "gzip -dc %s | " + strings.TrimSuffix(convert, " %s")
-			}
-			command = s.Piped(fmt.Sprintf(convert, session.ShellWord(bad.Name)), next...)
-		}
-		if hint.WriteString(way.Text); command != "" {
-			hint.WriteString(":\n      " + command)
+		} else if command := commandOfWay(c, s, name, way); command != "" {
+			lines[i] += ":\n      " + command
 		}
 	}
-	return &session.Error{Err: err, Hint: hint.String()}
+	return strings.Join(lines, "\n")
+}
+
+// commandOfWay returns the import that was run, changed by a way.
+func commandOfWay(c *cobra.Command, s *session.Session, name string, way files.Way) string {
+	replaced := way.Flags
+	if slices.Contains(replaced, "--key") || slices.Contains(replaced, "--number") {
+		replaced = append([]string{"--key", "--number"}, replaced...)
+	}
+	next := []string{"import"}
+	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		switch {
+		case !f.Changed || slices.Contains(replaced, "--"+f.Name):
+		case f.Value.Type() != "bool":
+			next = append(next, "--"+f.Name, f.Value.String())
+		case f.Value.String() == "true":
+			next = append(next, "--"+f.Name)
+		}
+	})
+	next = append(next, way.Flags...)
+	if way.Convert == "" {
+		return s.AsTyped(append(next, cmp.Or(way.File, name))...)
+	}
+	if f := files.FormatOfName(strings.TrimSuffix(name, filepath.Ext(name))); f != files.Unknown && !c.Flags().Changed("format") {
+		next = append(next, "--format", f.String())
+	}
+	convert := way.Convert
+	program, _, _ := strings.Cut(convert, " ")
+	if slices.Contains([]string{"jq", "yq", "python3"}, program) && IsCompressed(name) {
+		convert = "gzip -dc %s | " + strings.TrimSuffix(strings.TrimSuffix(convert, " %s"), " <")
+	}
+	return s.Piped(fmt.Sprintf(convert, session.ShellWord(name)), next...)
+}
+
+// NumbersTaken explains the error of an import with --number whose keys exist already. It proposes a prefix that no
+// key has, which is made of the name of the file.
+func NumbersTaken(c *cobra.Command, s *session.Session, err error, name, prefix string) error {
+	stem, _, _ := strings.Cut(filepath.Base(name), ".")
+	stem = prefix + cmp.Or(stem, "import")
+	free := stem + ":"
+	ways := []files.Way{{Text: "to overwrite the earlier rows", Flags: []string{"--on-conflict", "replace"}}}
+	viewErr := s.View(c.Context(), func(tx engine.Tx) error {
+		for n := 2; ; n++ {
+			isTaken := false
+			for _, err := range tx.Scan(engine.Range{Prefix: free, Limit: 1}) {
+				if err != nil {
+					return err
+				}
+				isTaken = true
+			}
+			if !isTaken {
+				return nil
+			}
+			free = fmt.Sprintf("%s-%d:", stem, n)
+		}
+	})
+	if viewErr == nil {
+		ways = slices.Insert(ways, 0, files.Way{Text: "to keep both tables", Flags: []string{"--add-prefix", free}})
+	}
+	return &session.Error{
+		Err: err, Msg: fmt.Sprintf("%v: --number would overwrite the rows of an earlier import", err), Hint: describeWays(c, s, name, ways),
+	}
 }
 
 func quotedForShell(words []string) string {

@@ -109,14 +109,14 @@ func (t *table) hasBoth(a, b byte) bool {
 
 // chooseQuoting finds out what quotes and backslashes mean, as soon as there is one.
 func (t *table) chooseQuoting() error {
-	double, backslash := t.with("double"), t.with("backslash")
+	double, backslash := t.dialect.with("double"), t.dialect.with("backslash")
 	if t.dialect = double; !t.hasEvidence(t.window()[:min(sampleSize, len(t.window()))]) {
 		return nil
 	}
 	t.isCertain = true
 	if t.separator != '\t' {
 		// Quotes are the rule here, and a file with backslashes inside quotes is rare.
-		d, b, s := t.try(double), t.try(t.with("both")), t.try(backslash)
+		d, b, s := t.try(double), t.try(t.dialect.with("both")), t.try(backslash)
 		switch {
 		case b.fault == "" && b.isSure, b.share() > d.share() && b.share() >= s.share():
 			t.dialect = b.dialect
@@ -128,11 +128,20 @@ func (t *table) chooseQuoting() error {
 		}
 		return nil
 	}
+	// Other programs write a header, or quote every field. list -v does neither, unless its first key looks so.
+	mayBeOthers := t.window()[0] == '"' || t.Header == "" && bytes.EqualFold(firstLine(t.window(), ""), []byte("key\tvalue"))
+	if t.isListing && (t.isAsked || !mayBeOthers) {
+		t.dialect = backslash
+		if !t.isAsked && t.differ(backslash, double) >= 0 {
+			t.note(`backslashes are taken as escapes, and quotes as text; --quotes double does the opposite`)
+		}
+		return nil
+	}
 	var left []sample
-	for _, d := range []dialect{backslash, double, t.with("none")} {
+	for _, d := range []dialect{backslash, double, t.dialect.with("none")} {
 		s := t.try(d)
 		switch {
-		case s.isSure && s.fault == "", t.Format == TSV && t.isAsked && d.slashes && s.fault == "":
+		case s.isSure && s.fault == "" && (d.slashes || !t.isListing), t.Format == TSV && t.isAsked && d.slashes && s.fault == "":
 			t.dialect = d // psql and MySQL write so, or it is the format that was asked for
 			if d.slashes && !t.isAsked {
 				t.note(`backslashes are taken as escapes; --quotes double takes them as they are`)
@@ -154,7 +163,8 @@ func (t *table) chooseQuoting() error {
 	if len(left) == 1 {
 		return nil
 	}
-	if t.window()[0] == '"' && t.names == nil && slices.ContainsFunc(left, func(s sample) bool { return s.quotes }) { // names in quotes: all fields are
+	if t.window()[0] == '"' && t.names == nil && (!t.isListing || bytes.HasPrefix(t.window(), []byte("\"key\"\t"))) &&
+		slices.ContainsFunc(left, func(s sample) bool { return s.quotes }) { // names in quotes: all fields are
 		t.dialect = double
 		return nil
 	}
@@ -197,11 +207,10 @@ func (t *table) differ(a, b dialect) int {
 	return -1
 }
 
-// isBlank reports whether a row holds nothing: it is a line of blanks, ;;; as spreadsheets leave them, or
-// the fence of a text that was copied from a chat.
+// isBlank reports whether a row holds nothing: it is a line of blanks, or ;;; as spreadsheets leave them.
 func isBlank(fields [][]byte) bool {
 	if len(fields) == 1 {
-		return len(bytes.TrimSpace(fields[0])) == 0 || bytes.HasPrefix(fields[0], []byte("```"))
+		return len(bytes.TrimSpace(fields[0])) == 0
 	}
 	return len(fields[0]) == 0 && !slices.ContainsFunc(fields, func(b []byte) bool { return len(b) > 0 })
 }
@@ -259,21 +268,4 @@ func number(text []byte) (n float64, ok bool) {
 		}
 	}
 	return float64(digits) / scale, ok
-}
-
-// units returns the number that the digits of a text make, without the signs between them: 123450 for 1,234.50 €.
-func units(text []byte) float64 {
-	if len(text) > 32 {
-		return 0
-	}
-	n, sign := int64(0), 1.0
-	for _, c := range text {
-		switch {
-		case '0' <= c && c <= '9':
-			n = n*10 + int64(c-'0')
-		case c == '-' || c == '(': // of an accountant
-			sign = -1
-		}
-	}
-	return float64(n) * sign
 }

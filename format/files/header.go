@@ -3,10 +3,8 @@ package files
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"kvsh/format"
 )
@@ -14,21 +12,28 @@ import (
 // begin finds out how the table is written, and passes what is above its first record.
 func (t *table) begin() error {
 	if t.Format == Lines { // one column
-		t.separator, t.isCertain, t.sums = '\n', true, make([][2]float64, 1)
+		t.separator, t.isCertain = '\n', true
 		t.Header, t.Key, t.Value = "no", "", ""
-		return t.setNames([][]byte{[]byte("key")})
+		name := "key"
+		if t.Number {
+			name, t.Value = "value", "value"
+		}
+		return t.setNames([]string{name})
 	}
 	line, ended, err := t.nextLine()
 	if err != nil {
 		return err
 	}
+	t.isListing = t.isListing && t.Format == TSV
 	if !ended && len(line) > 0 && (bytes.HasPrefix([]byte(csvHeader), line) || bytes.HasPrefix([]byte(tsvHeader), line)) {
 		return t.fail(len(line), "cut off: no line feed at the end")
 	}
 	line, _ = bytes.CutPrefix(line, []byte{format.SheetMark})
 	t.isOurs = bytes.HasPrefix(line, []byte(csvHeader)) || bytes.HasPrefix(line, []byte(tsvHeader))
-	if rest, ok := bytes.CutPrefix(bytes.Trim(line, "\r\""), []byte("sep=")); ok && len(rest) == 1 && !t.isOurs { // of Excel
-		t.separator = rest[0]
+	if t.isListing {
+		t.separator = '\t'
+	} else if c := separatorLine(line); c != 0 {
+		t.separator = c
 		t.use(min(len(line)+1, len(t.window())))
 	}
 	if t.isOurs {
@@ -38,15 +43,19 @@ func (t *table) begin() error {
 	} else if err := t.chooseDialect(); err != nil {
 		return err
 	}
-	if err := t.findHeader(); err != nil {
-		return err
+	return t.findHeader()
+}
+
+// separatorLine returns the separator that a line like sep=; announces to Excel, or 0.
+func separatorLine(line []byte) byte {
+	if rest, ok := bytes.CutPrefix(bytes.Trim(line, "\r\""), []byte("sep=")); ok && len(rest) == 1 {
+		return rest[0]
 	}
-	t.sums = make([][2]float64, len(t.names))
-	return nil
+	return 0
 }
 
 // drawn finds the line of ----+---- or |----|----| in the first lines of a table.
-var drawn = pattern(`^(?:.*\n){0,2}[ |+:-]*(?:--[ :]?[|+]|[|+][ :]?--)[ |+:-]*\r?\n`)
+var drawn = pattern(`^(?:[^"\n]*\n){0,2}[ |+:-]*(?:--[ :]?[|+]|[|+][ :]?--)[ |+:-]*\r?\n`)
 
 // chooseDialect takes how the table is written from the options, and finds out the rest.
 func (t *table) chooseDialect() (err error) {
@@ -70,149 +79,243 @@ func (t *table) chooseDialect() (err error) {
 	if t.Quotes == "" {
 		return t.chooseQuoting()
 	}
-	t.dialect, t.isCertain = t.with(t.Quotes), true
+	t.dialect, t.isCertain = t.dialect.with(t.Quotes), true
 	return nil
 }
 
-// findHeader takes the first row that has the names of the wanted columns, if none above it is as long:
-// titles and comments are shorter. Without such a row, the first one that is full is the header of another
-// program, or a record.
+// A leadingRow is one of the first non-blank rows of a table.
+type leadingRow struct {
+	at     int // in the window
+	filled int // cells that hold something
+	width  int // cells up to the last of those
+}
+
+// findHeader decides which row is the header, and consumes it and the lines above it. The header is the row that the
+// option Header names, or else the first row with the names of the wanted columns.
 func (t *table) findHeader() error {
-	switch line, err := strconv.ParseInt(t.Header, 10, 64); {
-	case t.Header == "no":
-		return t.withoutHeader()
-	case t.Header != "" && err == nil:
-		for t.lineNumber() < line {
-			text, ended, err := t.nextLine()
-			if err != nil {
-				return err
-			}
-			if !ended {
-				return t.fail(0, fmt.Sprintf("--header %d: the file has fewer lines", line))
-			}
-			t.use(len(text) + 1)
+	if line, err := strconv.ParseInt(t.Header, 10, 64); err == nil {
+		if err := t.skipTo(line); err != nil {
+			return err
 		}
 	}
-	first, most := -1, 0 // the first row that is longer than those above, and how many of its fields are filled
-	isBelowGap := false
-	for rows, at := 0, 0; rows < sampleRows; rows++ {
+	var rows []leadingRow
+	most, isBelowGap := 0, false // most is the largest number of filled cells in a row so far
+	for at := 0; len(rows) < sampleRows && (at < sampleSize || len(rows) == 0); {
 		n, _, err := t.next(at)
+		if err != nil && len(rows) == 0 {
+			return err
+		}
+		if n == 0 { // the end, or a bad row, which is reported when its turn comes
+			break
+		}
+		if !isBlank(t.fields) {
+			r := measure(at, t.fields)
+			// A title has fewer cells than the header. After a blank line, the second of two tables may be the wanted one.
+			mayBeHeader := len(rows) == 0 || !t.isListing && (r.filled > most || isBelowGap && t.Key != "")
+			if t.Header != "no" && (t.Header != "" || mayBeHeader && !t.Number && t.hasWantedNames(at)) {
+				return t.takeHeader(at)
+			}
+			rows, most = append(rows, r), max(most, r.filled)
+		}
+		isBelowGap = isBlank(t.fields)
+		at += n
+	}
+	switch {
+	case len(rows) == 0:
+		return t.fail(0, "the file is empty")
+	case t.Header == "no":
+		return t.withoutHeader(rows)
+	}
+	return t.guessHeader(rows, most)
+}
+
+func measure(at int, fields [][]byte) leadingRow {
+	r := leadingRow{at: at}
+	for i, field := range fields {
+		if len(bytes.TrimSpace(field)) > 0 {
+			r.filled++
+			r.width = i + 1
+		}
+	}
+	return r
+}
+
+// skipTo consumes the lines above the given one.
+func (t *table) skipTo(line int64) error {
+	for t.lineNumber() < line {
+		text, ended, err := t.nextLine()
 		if err != nil {
 			return err
 		}
-		if n == 0 {
-			break
+		if !ended {
+			return t.fail(0, fmt.Sprintf("--header %d: the file has fewer lines", line))
 		}
-		filled, isGap := countFilled(t.fields), isBlank(t.fields)
-		if isLonger := filled > most; !isGap && (isLonger || isBelowGap && t.Key != "") { // the second of two tables may be the wanted one
-			if err := t.setNames(t.fields); t.Header != "" || err == nil && t.hasNames() {
-				return t.takeHeader(at, err)
-			}
-			if isLonger {
-				first, most = at, filled
-			}
-		}
-		isBelowGap = isGap
-		at += n
+		t.skipLines(len(text) + 1)
 	}
-	if first < 0 {
-		return t.fail(0, "the file is empty")
-	}
-	t.use(first)
-	if _, _, err := t.next(0); err != nil {
-		return err
-	}
-	if err := t.setNames(t.fields); err != nil {
-		return err
-	}
-	return t.noHeader()
+	return nil
 }
 
-// takeHeader uses the text up to and with the header, which begins at a place of the window.
-func (t *table) takeHeader(at int, err error) error {
-	if err != nil {
-		return err
+// skipLines consumes n bytes of lines above the header, and counts those that hold something.
+func (t *table) skipLines(n int) {
+	for line := range bytes.Lines(t.window()[:n]) {
+		if len(bytes.Trim(line, " \r\n"+string(t.separator))) > 0 {
+			t.Skipped[aboveHeader]++
+		}
 	}
-	if above := len(bytes.TrimSpace(t.window()[:at])); above > 0 {
-		t.note(fmt.Sprintf("lines above the names of the columns, left out: %d", bytes.Count(t.window()[:at], lineFeed)))
-	}
-	t.use(at)
-	t.headerLine = t.lineNumber()
-	if len(t.fields) > 1 && !slices.ContainsFunc(t.fields[1:], func(b []byte) bool { return len(b) == 0 || b[0] != ' ' }) {
-		t.blanks = true
-	}
+	t.use(n)
+}
+
+// takeHeader consumes the header, which begins at a place of the window, and the lines above it.
+func (t *table) takeHeader(at int) error {
+	t.skipLines(at)
 	n, ended, err := t.next(0)
 	if err != nil {
 		return err
 	}
-	if !ended {
+	isUnpadded := func(start int) bool { return start == n || t.window()[start] != ' ' }
+	if len(t.starts) > 1 && !slices.ContainsFunc(t.starts[1:], isUnpadded) {
+		t.blanks = true
+		if n, ended, err = t.next(0); err != nil {
+			return err
+		}
+	}
+	if !ended && t.isOurs {
 		return t.fail(n, "cut off: no line feed at the end")
 	}
-	if !t.hasNames() { // only with the option Header
-		return t.noHeader()
+	t.header = bytes.Clone(trimRow(t.window()[:n]))
+	t.headerCells = t.sortedCells(t.window()[:n])
+	t.headerLine = t.lineNumber()
+	if t.Skipped[aboveHeader] > 0 {
+		t.headerFlags = t.withHeader()
+	}
+	if err := t.setNames(t.cellNames(0)); err != nil {
+		return err
+	}
+	if !t.hasNames() {
+		return t.missingColumn(t.headerFlags)
+	}
+	if t.isListing { // whose first key may be "key", with the value "value"
+		const doubt = "the first line is taken as the header; if it is a record, as in the output of list -v, use --header no"
+		switch {
+		case t.isAsked || FormatOfName(t.Name) != Unknown:
+			t.note(doubt)
+		case t.eof && n == len(t.window()):
+			return t.failLine("the only line may be a header or a record",
+				Way{Text: "if it is a record", Flags: []string{"--header", "no"}},
+				Way{Text: "if it is a header", Flags: []string{"--header", "1"}})
+		default:
+			t.Warnings = append(t.Warnings, doubt)
+		}
 	}
 	t.use(n)
 	return nil
 }
 
+// withHeader returns the flags that make every row below the header a record.
+func (t *table) withHeader() []string {
+	return []string{"--header", strconv.FormatInt(t.headerLine, 10)}
+}
+
 // withoutHeader names the columns of a table that begins with a record.
-func (t *table) withoutHeader() error {
-	if _, _, err := t.next(0); err != nil {
-		return err
+func (t *table) withoutHeader(rows []leadingRow) error {
+	t.headerFlags = []string{"--header", "no"}
+	width := 2
+	for _, r := range rows {
+		width = max(width, r.width)
 	}
-	names := make([][]byte, len(t.fields))
-	if len(names) == 2 && t.Key == "" && t.Value == "" {
-		names[0], names[1] = []byte("key"), []byte("value")
+	names := make([]string, width)
+	if width == 2 && !t.namesFields() {
+		names = []string{"key", "value"}
 	}
 	if err := t.setNames(names); err != nil {
 		return err
 	}
 	if !t.hasNames() {
-		return t.noHeader()
+		return t.missingColumn(t.headerFlags)
 	}
 	return nil
 }
 
-// noHeader decides what a first row without the wanted names is: a record, if the table has two columns
-// and names do not look so. Otherwise it is an error with the command for each reading.
-func (t *table) noHeader() error {
-	if t.Key != "" && t.key < 0 {
-		return t.noField(t.names, t.Key)
-	}
-	if t.Value != "" && t.value < 0 {
-		return t.noField(t.names, t.Value)
-	}
-	width := len(t.names)
-	for width > 2 && len(t.fields[width-1]) == 0 { // as spreadsheets leave them
-		width--
-	}
-	isRecord := t.Header == "no" || t.isRecord(width)
-	if width == 2 && t.Key == "" && t.Value == "" && t.Header == "" && isRecord {
+// guessHeader handles a table in which no row has the wanted names. Its header, if it has one, is the first row with
+// more than half as many cells as the fullest row; the rows above are titles. If that row looks like a record, the table
+// has no header and so no titles either. A guess is acted on only for --number, and for two columns of records, where
+// it loses nothing. Otherwise it decides the order of the ways in the error.
+func (t *table) guessHeader(rows []leadingRow, most int) error {
+	first := slices.IndexFunc(rows, func(r leadingRow) bool { return 2*r.filled > most || r.width >= most && r.filled == r.width-1 })
+	at := rows[first].at
+	isRecord := t.isListing || t.isRecord(at)
+	hasTwoColumns := !slices.ContainsFunc(rows, func(r leadingRow) bool { return r.width > 2 })
+	switch {
+	case isRecord && hasTwoColumns && !t.namesFields():
 		t.note("the first line is taken as a record; if it has the names of the columns, use --header 1")
-		return t.setNames([][]byte{[]byte("key"), []byte("value")})
+		return t.withoutHeader(rows)
+	case !isRecord && t.Number:
+		return t.takeHeader(at)
 	}
-	e := t.noField(t.names[:width], "key")
-	if isRecord {
-		e.Ways = nil
+
+	if _, _, err := t.next(at); err != nil {
+		return err
 	}
-	if !slices.ContainsFunc(t.names, isLikelyKey) && t.Header == "" {
-		flags := []string{"--header", "no"}
-		if width > 2 {
-			flags = append(flags, "--key", "column1")
+	names := t.cellNames(at)
+	for len(names) > max(rows[first].width, 2) { // spreadsheets leave empty cells at the end
+		names = names[:len(names)-1]
+	}
+	t.use(at)
+	line := strconv.FormatInt(t.lineNumber(), 10)
+	if err := t.setNames(names); err != nil {
+		return err
+	}
+	e := t.missingColumn(nil)
+	if t.Number {
+		e = t.failLine("this line looks like a record, not like a header", Way{Text: "number the records", Flags: []string{"--number"}})
+	}
+	if first > 0 || isRecord {
+		for i := range e.Ways {
+			e.Ways[i].Text = "if line " + line + " is the header, " + e.Ways[i].Text
+			e.Ways[i].Flags = append([]string{"--header", line}, e.Ways[i].Flags...)
 		}
-		e.Ways = append(e.Ways, Way{Text: "if the first line is a record", Flags: flags})
+	}
+	noHeader := Way{Text: "if the table has no header", Flags: []string{"--header", "no"}}
+	switch {
+	case isRecord:
+		e.Ways = append([]Way{noHeader}, e.Ways...)
+	case !slices.ContainsFunc(names, isLikelyKey) && t.Key == "":
+		e.Ways = append(e.Ways, noHeader)
 	}
 	return e
 }
 
-// isRecord reports whether the first row, which was just split, is a record and not the names of the columns. It is one if
+// trimRow returns the text of a row without its line end, and without the byte order mark of a file that began with it.
+func trimRow(text []byte) []byte {
+	return bytes.TrimRight(bytes.TrimPrefix(text, []byte(byteOrderMark)), "\r\n")
+}
+
+// sortedCells returns the cells of the row just split from text as they are written, sorted.
+func (t *table) sortedCells(text []byte) []string {
+	cells := make([]string, len(t.fields))
+	for i := range cells {
+		cells[i] = string(trimRow(t.written(text, i)))
+	}
+	slices.Sort(cells)
+	return cells
+}
+
+// isShuffledHeader reports whether the row just split from text has the cells of the header in another order. If it
+// begins a second table, the rows below it would go into the wrong columns.
+func (t *table) isShuffledHeader(text []byte) bool {
+	_, isName := slices.BinarySearch(t.headerCells, string(trimRow(t.written(text, 0))))
+	return isName && slices.Equal(t.sortedCells(text), t.headerCells)
+}
+
+// isRecord reports whether the row at a place of the window is a record and not the names of the columns. It is one if
 // it has a number, or a field with digits or signs that is made like one below. A word above numbers is a name, and so is a
-// year above other numbers, as in statistics. If none of this shows, two columns of TSV are records, but for two words that
-// columns are called by.
-func (t *table) isRecord(width int) bool {
-	first, next := slices.Clone(t.fields[:width]), row{dialect: t.dialect}
+// year above other numbers, as in statistics. If none of this shows, two columns of TSV are records, unless the first is called id or the like.
+func (t *table) isRecord(at int) bool {
+	top, next := row{dialect: t.dialect}, row{dialect: t.dialect}
+	top.split(t.window()[at:])
+	first, width := top.fields, len(top.fields)
 	rows, numbers, years := 0, make([]int, width), make([]int, width) // how many fields of each column are numbers, and years
-	for text := t.window(); len(text) > 0 && rows < sampleRows; {
+	for text := t.window()[at:]; len(text) > 0 && rows < sampleRows; {
 		n, _, fault := next.split(text)
 		if text = text[n:]; fault != "" {
 			break
@@ -241,114 +344,5 @@ func (t *table) isRecord(width int) bool {
 			return false
 		}
 	}
-	return width == 2 && t.separator == '\t' && !isLikelyKey(string(first[0])) && !(isColumnWord(first[0]) && isColumnWord(first[1]))
-}
-
-// check refuses a row that is longer than the header, and notices one that seems to be the sum of the others.
-func (t *table) check() error {
-	for i := len(t.names); i < len(t.fields); i++ {
-		if len(t.fields[i]) > 0 && t.gap == t.offset && t.began {
-			return t.anotherTable()
-		} else if len(t.fields[i]) > 0 {
-			return t.leftOut(fmt.Sprintf("%d fields, the header has %d", len(t.fields), len(t.names)))
-		}
-	}
-	t.fields = t.fields[:min(len(t.fields), len(t.names))]
-	if t.Header == "" && (len(t.fields) == 1 || t.gap == t.offset) {
-		if err := t.stray(); err != nil {
-			return err
-		}
-	}
-	isSum := false
-	for i, field := range t.fields {
-		if i == t.key {
-			continue
-		}
-		decimal, _ := number(field)
-		for reading, n := range [2]float64{decimal, units(field)} {
-			isSum = isSum || n != 0 && math.Abs(n-t.sums[i][reading]) < 1e-9*math.Abs(n)
-			t.sums[i][reading] += n
-		}
-	}
-	t.sum = nil
-	if isSum && t.Header == "" && t.key >= 0 && t.key < len(t.fields) && isTotal(t.fields[t.key]) {
-		t.sum = t.leftOut("this line seems to be the sum of those above").or(t.asRecord())
-	}
-	return nil
-}
-
-// stray refuses a row alone or below an empty one that seems to be a note, or the names of the columns of another table.
-func (t *table) stray() error {
-	isText := func(field []byte) bool { return !isColumnWord(field) }
-	isNamed := false // a column is called so, too
-	for i, field := range t.fields {
-		isNamed = isNamed || bytes.EqualFold(field, []byte(t.names[i]))
-	}
-	switch filled := countFilled(t.fields); {
-	case len(t.names) == 1 || !t.began:
-	case filled == 1 && bytes.ContainsAny(t.fields[0], " :"):
-		if t.sum != nil {
-			return t.sum
-		}
-		return t.leftOut("this line seems to be a note").or(t.asRecord())
-	case filled > 1 && (!slices.ContainsFunc(t.fields[:filled], isText) || isNamed):
-		return t.anotherTable().or(t.asRecord())
-	}
-	return nil
-}
-
-// anotherTable is the error of a row below an empty one that has the names of other columns.
-func (t *table) anotherTable() *InputError {
-	above, flags := t.lineNumber()-1, []string{"--key", string(t.fields[0])}
-	if t.Value != "" || t.Key == "" && len(t.fields) == 2 {
-		flags = append(flags, "--value", string(t.fields[1]))
-	}
-	return t.failLine("another table seems to begin here",
-		Way{Text: "import the table above", Convert: fmt.Sprintf("sed %dq %%s", above)},
-		Way{Text: "import what is from here on", Convert: fmt.Sprintf("sed 1,%dd %%s", above), Flags: flags})
-}
-
-// asRecord is the way to import all rows below the header.
-func (t *table) asRecord() Way {
-	header := "no"
-	if t.headerLine > 0 {
-		header = strconv.FormatInt(t.headerLine, 10)
-	}
-	return Way{Text: "if it is a record", Flags: []string{"--header", header}}
-}
-
-// countFilled returns how many fields hold something.
-func countFilled(fields [][]byte) (n int) {
-	for _, field := range fields {
-		if len(bytes.TrimSpace(field)) > 0 {
-			n++
-		}
-	}
-	return n
-}
-
-// isTotal reports whether the key of a row is a word for a sum.
-func isTotal(key []byte) bool {
-	text := strings.ToLower(string(key))
-	return slices.ContainsFunc(strings.Fields(`
-		total totaal sum somme som gesamt razem celkem összesen yhteensä ukupno итог всего разом toplam σύνολο المجموع jumlah tổng
-		合计 合計 总计 總計 합계 รวม`), func(word string) bool { return strings.Contains(text, word) })
-}
-
-// end says what was left out, and refuses a last row that seems to be a sum.
-func (t *table) end() error {
-	if t.sum != nil {
-		return t.sum
-	}
-	if len(t.renamed) > 0 {
-		t.note("fields whose name another one has, renamed: " + strings.Join(t.renamed, ", "))
-	}
-	t.count("lines that have the names of the columns again, left out", t.repeated)
-	if t.Format == Lines {
-		t.count("lines with blanks around them, which are left out", t.padded)
-	} else {
-		t.count("keys that begin or end in a blank", t.padded)
-	}
-	t.count(`empty values that were \N`, t.noValues)
-	return nil
+	return width == 2 && t.separator == '\t' && !t.namesFields() && !isLikelyKey(string(first[0]))
 }

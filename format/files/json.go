@@ -14,12 +14,14 @@ import (
 // layout is beside jsonlEncoder, also has a first and a last object that are no records.
 type jsonReader struct {
 	*Importer
-	members []member
-	fault   error           // of a name among them
-	seen    map[string]bool // names of a long object
-	text    []byte          // of the value, if it is not in the window
+	members   []member
+	fault     error           // of a name among them
+	seen      map[string]bool // names of a long object
+	singleKey []string        // the name of the key field, alone
+	text      []byte          // of the value, if it is not in the window
 
 	isArray           bool // the window is in an array
+	isNested          bool // the object is an element of a list inside another object
 	isCoded           bool // the object is of a program that writes base64
 	hasHeader, hasEnd bool
 	count             int64
@@ -142,7 +144,8 @@ func (m *jsonReader) isLast(n int) (bool, error) {
 
 // line takes the object just parsed, whose text is line: a record, or the first or last object of an export.
 func (m *jsonReader) line(line []byte, isOnly bool) (err error) {
-	isRecord := len(m.members) == 0 || m.members[0].name != "kvsh"
+	isRecord := len(m.members) == 0 || m.members[0].name != "kvsh" ||
+		string(m.members[0].value) != `"`+jsonlHeader+`"` && string(m.members[0].value) != `"`+jsonlEnd+`"`
 	if m.hasEnd && !isRecord { // another export after the first one
 		m.hasHeader, m.hasEnd, m.count, m.sum = false, false, 0, 0
 	}

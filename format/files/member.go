@@ -63,11 +63,11 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	return m.fault
 }
 
-// names returns the names of the fields of the object.
-func (m *jsonReader) names() []string {
-	names := make([]string, len(m.members))
+// namesOf returns the names of members.
+func namesOf(members []member) []string {
+	names := make([]string, len(members))
 	for i := range names {
-		names[i] = m.members[i].name
+		names[i] = members[i].name
 	}
 	return names
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kvsh/format"
@@ -16,8 +17,8 @@ import (
 // isOnly means that the file has nothing else.
 func (m *jsonReader) object(isOnly bool) (err error) {
 	switch {
-	case m.Key != "" || m.Value != "":
-		return m.anyObject()
+	case m.namesFields():
+		return m.anyObject(isOnly)
 	case m.member("kvs") != nil && m.member("header") != nil: // of etcdctl -w json
 		return m.elements(m.member("kvs"))
 	}
@@ -29,19 +30,37 @@ func (m *jsonReader) object(isOnly bool) (err error) {
 	if r.Value, err = m.bytes("value"); err != nil {
 		return err
 	}
-	if r.Key == nil || r.Value == nil {
+	if rev, op, ok := m.change(); ok {
+		r.Rev, r.Delete = rev, op == `"del"`
+		if op == "" {
+			m.Skipped[emptyCommit]++
+			return nil
+		}
+	}
+	if r.Key == nil || r.Value == nil && !r.Delete {
 		return m.noRecord(r, isOnly)
 	}
 	return m.putObject(r)
 }
 
-// putObject hands over a record, with the family and the expiry of the object.
+// change returns the revision and the quoted operation if the object is a change that log or watch has printed. A
+// transaction without changes has no operation.
+func (m *jsonReader) change() (rev uint64, op string, ok bool) {
+	op = string(m.member("op"))
+	if op != `"set"` && op != `"del"` && (op != "" || m.member("author") == nil || m.member("key") != nil) {
+		return 0, "", false
+	}
+	rev, err := strconv.ParseUint(string(m.member("rev")), 10, 64)
+	return rev, op, err == nil && rev > 0
+}
+
+// putObject hands over a record, with the family and the expiry of the object. Only a change from a log has r.Rev.
 func (m *jsonReader) putObject(r Record) error {
 	hasRev := m.member("rev") != nil // then time is ours, too
 	for i := range m.members {
 		name, value := m.members[i].name, m.members[i].value
 		switch {
-		case name == "key", name == "value", name == "rev":
+		case name == "key", name == "value", name == "rev", r.Rev > 0 && slices.Contains(logFields, name):
 		case name == "cf":
 			family, err := m.textOf(value)
 			if err != nil {
@@ -57,6 +76,9 @@ func (m *jsonReader) putObject(r Record) error {
 			m.others[name]++
 		}
 	}
+	if r.Rev > 0 {
+		return m.putChange(0, r, r.Rev)
+	}
 	return m.put(0, r)
 }
 
@@ -65,6 +87,9 @@ func (m *jsonReader) elements(array []byte) error {
 	if array[0] != '[' {
 		return m.fail(0, "want an array of keys")
 	}
+	wasNested := m.isNested
+	m.isNested = true
+	defer func() { m.isNested = wasNested }()
 	for element := range (field.Value{Kind: field.List, Raw: array}).Elements() {
 		if err := m.parse(element.Raw, false); err != nil {
 			return err
@@ -79,9 +104,15 @@ func (m *jsonReader) elements(array []byte) error {
 // asOurs gives an object of etcdctl -w json, consul kv export, the API of Consul or the bulk files of Cloudflare the fields
 // of an export. Its value is base64, and an empty one may be null or missing.
 func (m *jsonReader) asOurs() {
-	isEtcd, isBulk := m.member("create_revision") != nil, string(m.member("base64")) == "true"
-	if m.isCoded = isEtcd || isBulk || m.member("flags") != nil || m.member("Flags") != nil; !m.isCoded {
+	isEtcd := m.member("create_revision") != nil && m.hasOnly("key", "value", "create_revision", "mod_revision", "version", "lease")
+	isBulk := string(m.member("base64")) == "true"
+	isConsul := (field.IsNumber(m.member("flags")) || field.IsNumber(m.member("Flags"))) &&
+		m.hasOnly("key", "value", "flags", "lockindex", "createindex", "modifyindex", "session", "namespace", "partition")
+	if m.isCoded = isEtcd || isBulk || isConsul; !m.isCoded {
 		return
+	}
+	if isConsul && !m.began {
+		m.note("values are decoded from base64, as Consul writes them; --key key --value value takes them as they are")
 	}
 	fields := []member{{"value_b64", []byte(`""`)}}
 	for _, f := range m.members {
@@ -97,38 +128,31 @@ func (m *jsonReader) asOurs() {
 	m.members = fields
 }
 
+// hasOnly reports whether the object has no other fields than these, in any case.
+func (m *jsonReader) hasOnly(names ...string) bool {
+	return !slices.ContainsFunc(m.members, func(f member) bool { return !slices.Contains(names, strings.ToLower(f.name)) })
+}
+
+// entriesOfObject converts each field of an object to a record.
+const entriesOfObject = `jq 'to_entries[] | if .value == null then .value = "" else . end' %s`
+
 // noRecord decides what an object without a key or a value is. If nothing else is in the file, its fields are the keys.
 func (m *jsonReader) noRecord(r Record, isOnly bool) error {
-	names := m.names()
-	lists := []string{} // fields that may hold the records
-	for _, member := range m.members {
-		if member.value[0] == '[' && bytes.HasPrefix(bytes.TrimSpace(member.value[1:]), []byte{'{'}) {
-			lists = append(lists, member.name)
-		}
-	}
+	names := namesOf(m.members)
+	lists := m.recordLists(m.members, nil)
 	switch {
-	case m.began && r.Key == nil:
-		return m.noField(names, "key").or(m.withoutNull("key")...)
 	case r.Key != nil:
-		return m.noField(names, "value")
-	case len(lists) == 1:
-		e := m.fail(0, "the records are in the field "+format.QuoteStart([]byte(lists[0])))
-		if format.Word([]byte(lists[0])) == lists[0] { // no other name is safe to paste
-			return e.or(Way{Text: "take them out", Convert: "jq ." + lists[0] + " %s"})
-		}
-		return e
-	case !isOnly || r.Value != nil || len(names) == 0 || slices.ContainsFunc(names, isLikelyKey):
-		e := m.noField(names, "key")
-		if isOnly && r.Value == nil && len(names) > 0 {
-			return e.or(Way{Text: "if each field is a key", Convert: "jq 'to_entries[]' %s"})
-		}
-		return e
+		return m.missingField("value", isOnly)
+	case !isOnly || r.Value != nil || len(names) == 0:
+		return m.missingField("key", isOnly)
+	case len(lists) == 1 && len(lists[0].path) == 1, slices.ContainsFunc(names, isLikelyKey):
+		return m.missingField("key", isOnly).or(Way{Text: "if each field is a key", Convert: entriesOfObject})
 	}
 	m.note("the file is one object, so each of its fields is taken as a key")
 	for _, member := range m.members {
 		if string(member.value) == "null" {
 			return m.failLine("the field "+format.QuoteStart([]byte(member.name))+" is null",
-				Way{Text: "leave such fields out", Convert: "jq 'with_entries(select(.value != null))' %s"})
+				Way{Text: "store null as an empty value", Convert: entriesOfObject})
 		}
 		value, err := m.textOf(member.value)
 		if err != nil {
@@ -180,35 +204,81 @@ func (m *jsonReader) notNull(name string, value []byte) ([]byte, error) {
 	if string(value) != "null" {
 		return m.textOf(value)
 	}
-	return nil, m.failLine("the field "+format.QuoteStart([]byte(name))+" is null", m.withoutNull(name)...)
+	return nil, m.failLine("the field "+format.QuoteStart([]byte(name))+" is null", m.keyWays(namesOf(m.members), m.keyName(), false)...)
 }
 
-// withoutNull is the way to import the records that have a field.
-func (m *jsonReader) withoutNull(name string) []Way {
-	if format.Word([]byte(name)) != name { // no other is safe to paste
+// keyFields returns the names of the fields that make the key, or nil if members lacks one of them.
+func (m *jsonReader) keyFields(members []member) []string {
+	has := func(name string) bool {
+		return slices.ContainsFunc(members, func(f member) bool { return f.name == name })
+	}
+	if m.singleKey == nil {
+		m.singleKey = []string{m.keyName()}
+	}
+	if has(m.keyName()) || has(m.keyName()+"_b64") {
+		return m.singleKey
+	}
+	names := strings.Split(m.keyName(), ",")
+	if slices.ContainsFunc(names, func(name string) bool { return !has(name) }) {
 		return nil
 	}
-	each := ""
-	if m.isArray {
-		each = ".[] | "
-	}
-	return []Way{{Text: "leave such records out", Convert: fmt.Sprintf("jq -c '%sselect(.%s != null)' %%s", each, name)}}
+	return names
 }
 
-// anyObject takes an object of another program.
-func (m *jsonReader) anyObject() (err error) {
-	var r Record
-	for _, name := range []string{m.keyName(), m.Value} {
-		if name != "" && m.member(name) == nil {
-			e := m.noField(m.names(), name)
-			if m.began {
-				return e.or(m.withoutNull(name)...)
-			}
-			return e
+// key returns the key that the named fields make.
+func (m *jsonReader) key(names []string) (key []byte, err error) {
+	switch {
+	case m.Number:
+		return m.nextNumber()
+	case len(names) == 1 && m.member(names[0]) == nil:
+		return m.bytes(names[0]) // as base64
+	case len(names) == 1:
+		return m.notNull(names[0], m.plain(m.member(names[0])))
+	}
+	parts := make([][]byte, len(names))
+	for i, name := range names {
+		if parts[i], err = m.notNull(name, m.plain(m.member(name))); err != nil {
+			return nil, err
 		}
 	}
-	if r.Key, err = m.notNull(m.keyName(), m.plain(m.member(m.keyName()))); err != nil {
+	return JoinKey(nil, parts), nil
+}
+
+// anyObject takes an object whose fields are named by the options. An object without the key, or the only object of a
+// file whose records are numbered, may be a wrapper around the records.
+func (m *jsonReader) anyObject(isOnly bool) (err error) {
+	var names []string
+	if !m.Number {
+		names = m.keyFields(m.members)
+	}
+	if names == nil && !m.isNested && (isOnly || !m.Number) {
+		lists := slices.DeleteFunc(m.recordLists(m.members, nil), func(l recordList) bool { return !m.Number && m.keyFields(l.first) == nil })
+		if len(lists) == 1 {
+			return m.unwrap(lists[0])
+		}
+		if len(lists) > 1 && !m.Number {
+			return m.failLine(fmt.Sprintf("the fields %s and %s both have records; choose one with jq",
+				format.QuoteStart([]byte(strings.Join(lists[0].path, "."))), format.QuoteStart([]byte(strings.Join(lists[1].path, ".")))))
+		}
+	}
+	if names == nil && !m.Number {
+		return m.missingField(m.keyName(), isOnly)
+	}
+	var r Record
+	if r.Key, err = m.key(names); err != nil {
 		return err
+	}
+	if len(r.Key) == 0 {
+		return m.failLine("empty key", m.keyWays(namesOf(m.members), m.keyName(), false)...)
+	}
+	if m.Value != "" && m.member(m.Value) == nil {
+		if r.Value, err = m.bytes(m.Value); err != nil { // as base64
+			return err
+		}
+		if r.Value == nil {
+			return m.missingField(m.Value, isOnly)
+		}
+		return m.put(0, r)
 	}
 	if m.Value != "" {
 		if r.Value, err = m.notNull(m.Value, m.plain(m.member(m.Value))); err != nil {
@@ -218,7 +288,7 @@ func (m *jsonReader) anyObject() (err error) {
 	}
 	m.text = append(m.text[:0], '{')
 	for _, f := range m.members {
-		if f.name == m.keyName() {
+		if len(names) == 1 && (f.name == names[0] || m.member(names[0]) == nil && f.name == names[0]+"_b64") {
 			continue
 		}
 		m.text = append(appendName(m.text, f.name), field.Compact(f.value)...)

@@ -107,6 +107,14 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 	}
 }
 
+// written returns field i as it is written in text, which was just split. The last field includes the rest of text.
+func (r *row) written(text []byte, i int) []byte {
+	if i+1 < len(r.starts) {
+		return bytes.TrimSuffix(bytes.TrimRight(text[r.starts[i]:r.starts[i+1]], " "), []byte{r.separator})
+	}
+	return text[r.starts[i]:]
+}
+
 // find returns where the byte c is in text, from a place on, or the end of text. If backslashes are
 // escapes, c after one is a part of the field, as MySQL writes it.
 func (r *row) find(text []byte, from int, c byte) int {

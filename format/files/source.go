@@ -35,19 +35,24 @@ type InputError struct {
 	Reason string // what is wrong there, for example "open quote"
 	Err    error  // the error of the reader, if that is what is wrong; else nil
 
-	Ways []Way // in which the file can be imported all the same
-}
-
-// A Way to import a file: with more flags of the command import, or as the output of a command of sh, with
-// %s for the name of the file.
-type Way struct {
-	Text    string // when this is right, or what it does
-	Flags   []string
-	Convert string
-	File    string // to import instead; empty: the same
+	Ways   []Way         // in which the file can be imported all the same
+	Others []*InputError // further problems of the file, which the first way solves too
 }
 
 func (e *InputError) Error() string {
+	text := e.first()
+	for _, other := range e.Others {
+		text += "; also "
+		if other.Line > 0 && other.Line != e.Line {
+			text += fmt.Sprintf("in line %d, ", other.Line)
+		}
+		text += other.Reason
+	}
+	return text
+}
+
+// first returns the place and the reason of the first problem.
+func (e *InputError) first() string {
 	name := format.Safe(e.Name)
 	if name == "" {
 		name = "stdin"

@@ -11,7 +11,7 @@ import (
 	"kvsh/format"
 )
 
-// SQL is one transaction of statements for sqlite3, and is only written.
+// SQL is one transaction of statements for sqlite3. The reader takes only what the encoder writes.
 //
 //	BEGIN;
 //	CREATE TABLE IF NOT EXISTS kv (key, value, …, PRIMARY KEY (cf, key));
@@ -34,8 +34,13 @@ CREATE TABLE IF NOT EXISTS kv (
 );
 `
 
+const (
+	sqlInsert = "INSERT OR REPLACE INTO kv VALUES ("
+	sqlEnd    = "COMMIT;\n"
+)
+
 func (e sqlEncoder) write(r *Record) error {
-	b := append(e.w.AvailableBuffer(), "INSERT OR REPLACE INTO kv VALUES ("...)
+	b := append(e.w.AvailableBuffer(), sqlInsert...)
 	b = append(appendSQL(b, r.Key), ',')
 	b = append(appendSQL(b, r.Value), ',')
 	b = append(appendSQLTime(b, r.Expires), ",'"...)
@@ -47,7 +52,7 @@ func (e sqlEncoder) write(r *Record) error {
 }
 
 func (e sqlEncoder) end() error {
-	_, err := e.w.WriteString("COMMIT;\n")
+	_, err := e.w.WriteString(sqlEnd)
 	return err
 }
 
@@ -67,4 +72,77 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 		return append(dst, "NULL"...)
 	}
 	return append(format.AppendTime(append(dst, '\''), t), '\'')
+}
+
+func (m *Importer) readSQL() error {
+	if !bytes.HasPrefix(m.window(), []byte(sqlHeader)) {
+		return m.fail(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
+	}
+	m.use(len(sqlHeader))
+	for {
+		if err := m.atLeast(len(sqlInsert)); err != nil {
+			return err
+		}
+		if m.eof && string(m.window()) == sqlEnd {
+			return nil
+		}
+		cells, n := splitInsert(m.window())
+		for n == 0 && !m.eof && bytes.HasPrefix(m.window(), []byte(sqlInsert)) {
+			if err := m.more(); err != nil {
+				return err
+			}
+			cells, n = splitInsert(m.window())
+		}
+		if len(cells) != 6 {
+			return m.failLine("cut off, or not a statement that export writes")
+		}
+		expires, fault := parseExpiry("expires", cells[2])
+		if fault != "" {
+			return m.failLine(fault)
+		}
+		if err := m.put(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.familyOf(cells[3])}); err != nil {
+			return err
+		}
+		m.use(n)
+	}
+}
+
+// splitInsert returns the values of the statement that text begins with, and its length, or 0 if there is no complete
+// statement. A number or NULL is returned as nil.
+func splitInsert(text []byte) (cells [][]byte, n int) {
+	rest, ok := bytes.CutPrefix(text, []byte(sqlInsert))
+	for ok {
+		var cell []byte
+		if cell, rest, ok = cutSQL(rest); !ok {
+			break
+		}
+		cells = append(cells, cell)
+		if bytes.HasPrefix(rest, []byte(");\n")) {
+			return cells, len(text) - len(rest) + len(");\n")
+		}
+		rest, ok = bytes.CutPrefix(rest, []byte{','})
+	}
+	return nil, 0
+}
+
+// cutSQL decodes the value that text begins with.
+func cutSQL(text []byte) (value, rest []byte, ok bool) {
+	for _, blob := range [][2]string{{"X'", "'"}, {"CAST(X'", "' AS TEXT)"}} {
+		if digits, isBlob := bytes.CutPrefix(text, []byte(blob[0])); isBlob {
+			digits, rest, ok = bytes.Cut(digits, []byte(blob[1]))
+			value, err := hex.AppendDecode(nil, digits)
+			return value, rest, ok && err == nil
+		}
+	}
+	if !bytes.HasPrefix(text, []byte{'\''}) {
+		return nil, bytes.TrimLeft(text, "NUL0123456789"), true
+	}
+	for rest = text; ; value = append(value, '\'') { // a quote inside the string is written twice
+		var part []byte
+		part, rest, ok = bytes.Cut(rest[1:], []byte{'\''})
+		value = append(value, part...)
+		if !bytes.HasPrefix(rest, []byte{'\''}) {
+			return value, rest, ok
+		}
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -28,33 +30,37 @@ const (
 type table struct {
 	*Importer
 	row
-	names     []string        // of the columns
-	known     map[string]bool // the same names
-	longest   int             // the most bytes that one of them may have, with what surrounds it
-	unnamed   []bool          // columns whose name is only their number
-	renamed   []string        // those that another column had, too
-	isOurs    bool
+	columns
+	isOurs    bool  // the header is that of an export
 	isSheet   bool  // a mark before a text is no part of it
 	isCertain bool  // it is known what quotes and backslashes mean
 	looked    int64 // up to here in the file, isPlain says whether text is UTF-8 and needs no such knowledge
 	isPlain   bool
-	isAny     bool // Key or Value is set: the columns below are key, and value or -1 for all others
 
-	key, value, keyBase64, valueBase64, family, expires int // columns from 0, or -1
+	header      []byte // as it is written, without its line end; nil: the table has none
+	headerLine  int64
+	headerCells []string // its fields as they are written, sorted
+	headerFlags []string // the flags that select this header, if it is not the first row
 
-	headerLine int64
-	repeated   int64 // lines that have the names again
-	extra      []int // columns that are left out
-
-	gap      int64 // where the last empty row ends in the file
-	noValues int64 // fields that said \N and became an empty value
-	padded   int64 // keys that begin or end in a blank
-
-	sums [][2]float64 // of the numbers in each column, and of their units
-	sum  *InputError  // of the last row, if it seems to be the sum of the others
+	isBelowGap bool  // a blank row came after a record
+	gapLine    int64 // of the first record below such a row, or 0
+	shortRows  int64 // rows with fewer fields than the header
+	emptyRows  int64 // rows of separators alone
+	longRows   int64 // rows with more fields than the header
+	noValues   int64 // fields that said \N and became an empty value
+	padded     int64 // keys that begin or end in a blank
 
 	decodedKey, decodedValue []byte
+	keyParts                 [][]byte
 }
+
+// Reasons to leave out a row.
+const (
+	aboveHeader    = "lines above the header"
+	repeatedHeader = "repeated headers"
+	codeFence      = "lines that fence a block of code"
+	emptyCommit    = "transactions without changes"
+)
 
 func (t *table) read() error {
 	if t.Format == TSV && t.eof && len(t.window()) == 0 {
@@ -69,7 +75,8 @@ func (t *table) read() error {
 		case err != nil:
 			return err
 		case n == 0:
-			return t.end()
+			t.end()
+			return nil
 		case !ended && t.isOurs:
 			return t.fail(n, "cut off: no line feed at the end")
 		}
@@ -89,13 +96,56 @@ func (t *table) read() error {
 		if !t.isPlain && !utf8.Valid(t.window()[:n]) && t.Encoding != "bytes" {
 			return t.notUTF8()
 		}
-		if isBlank(t.fields) {
-			t.gap = t.offset + int64(n)
-		} else if err := t.record(); err != nil {
+		if err := t.take(t.window()[:n]); err != nil {
 			return err
 		}
 		t.use(n)
 	}
+}
+
+// take accounts for the row just split from text.
+func (t *table) take(text []byte) error {
+	switch {
+	case isBlank(t.fields):
+		if len(t.fields) > 1 {
+			t.emptyRows++
+		}
+		t.isBelowGap = t.began
+		return nil
+	case len(t.fields) == 1 && bytes.HasPrefix(text, []byte("```")):
+		t.Skipped[codeFence]++
+		return nil
+	case t.Header != "" || t.header == nil || len(text) > len(t.header)+len(byteOrderMark+"\r\n"):
+	case bytes.Equal(trimRow(text), t.header):
+		t.Skipped[repeatedHeader]++
+		return nil
+	case len(trimRow(text)) == len(t.header) && t.isShuffledHeader(text):
+		return t.failLine("this line has the names of the columns in another order; import each table separately",
+			Way{Text: "if it is a record", Flags: t.withHeader()})
+	}
+	if t.isBelowGap && t.gapLine == 0 && t.Format != Lines {
+		t.gapLine = t.lineNumber()
+	}
+	return t.record()
+}
+
+// end says what was assumed.
+func (t *table) end() {
+	if len(t.renamed) > 0 {
+		t.note("fields whose name another one has, renamed: " + strings.Join(t.renamed, ", "))
+	}
+	if t.gapLine > 0 {
+		t.note(fmt.Sprintf("line %d is below a blank line; it is stored as a record, like any total or note", t.gapLine))
+	}
+	t.count("rows with fewer fields than the header", t.shortRows)
+	t.count("rows whose cells are all empty, left out", t.emptyRows)
+	t.count("rows with more fields than the header", t.longRows)
+	if t.Format == Lines {
+		t.count("lines with blanks around them, which are left out", t.padded)
+	} else {
+		t.count("keys that begin or end in a blank", t.padded)
+	}
+	t.count(`empty values that were \N`, t.noValues)
 }
 
 // next splits the row at a place of the window. It returns its length with its line end, and whether it
@@ -120,8 +170,8 @@ func (t *table) next(at int) (n int, ended bool, err error) {
 func (t *table) badQuotes(at int, fault string) error {
 	e := t.fail(at, fault)
 	for _, name := range []string{"both", "none", "backslash"} {
-		r := row{dialect: t.with(name)}
-		if _, _, fault := r.split(t.window()); fault == "" && len(r.fields) == len(t.names) && t.Quotes == "" {
+		r := row{dialect: t.dialect.with(name)}
+		if _, _, fault := r.split(t.window()); fault == "" && (len(r.fields) == len(t.names) || t.names == nil) && t.Quotes == "" {
 			return e.or(r.way())
 		}
 	}
@@ -130,27 +180,15 @@ func (t *table) badQuotes(at int, fault string) error {
 
 // notUTF8 is the error of text in the encoding of an old program, which only a person can know.
 func (m *Importer) notUTF8() error {
-	e := m.failLine("text that is not UTF-8",
-		Way{Text: "if it was saved by Windows in Western Europe or America", Flags: []string{"--encoding", "windows-1252"}})
-	if m.Encoding == "" {
-		return e.or(Way{Text: "to keep the bytes as they are", Flags: []string{"--encoding", "bytes"}},
-			Way{Text: "to convert another encoding, here that of Japan", Convert: "iconv -f CP932 -t UTF-8 %s"})
-	}
-	return e
+	return m.failLine("text that is not UTF-8",
+		Way{Text: "if Windows saved it in Western Europe or America (iconv converts other encodings)", Flags: []string{"--encoding", "windows-1252"}},
+		Way{Text: "to keep the bytes as they are", Flags: []string{"--encoding", "bytes"}})
 }
 
 // record takes the row just split.
 func (t *table) record() error {
-	if t.Header == "" && t.isHeader() {
-		t.repeated++
-		return t.setNames(t.fields) // which may be in another order
-	}
-	last := max(t.key, t.value, t.keyBase64, t.valueBase64)
-	if len(t.fields) <= last {
-		return t.leftOut(fmt.Sprintf("%d fields, the header has %d: %s is missing", len(t.fields), len(t.names), format.QuoteStart([]byte(t.names[last]))))
-	}
-	if !t.isOurs {
-		if err := t.check(); err != nil {
+	if len(t.fields) != len(t.names) {
+		if err := t.fitRow(); err != nil {
 			return err
 		}
 	}
@@ -158,12 +196,6 @@ func (t *table) record() error {
 		for i := range t.fields {
 			t.fields[i] = bytes.TrimPrefix(t.fields[i], []byte{format.SheetMark})
 		}
-	}
-	for len(t.fields) < len(t.names) { // spreadsheets leave out empty fields at the end
-		t.fields, t.starts = append(t.fields, []byte{}), append(t.starts, t.starts[0])
-	}
-	if t.isAny {
-		return t.anyRecord()
 	}
 	var r Record
 	var fault string
@@ -173,8 +205,11 @@ func (t *table) record() error {
 	if r.Value, fault = pick(t.fields, t.value, t.valueBase64, &t.decodedValue); fault != "" {
 		return t.fail(t.starts[t.valueBase64], fault)
 	}
-	if t.family >= 0 {
-		r.Family = t.familyOf(t.fields[t.family])
+	if t.namesFields() {
+		return t.anyRecord(&r)
+	}
+	if t.cf >= 0 {
+		r.Family = t.familyOf(t.fields[t.cf])
 	}
 	if t.expires >= 0 && len(t.fields[t.expires]) > 0 {
 		if r.Expires, fault = parseExpiry(strings.ToLower(t.names[t.expires]), t.fields[t.expires]); fault != "" {
@@ -186,13 +221,75 @@ func (t *table) record() error {
 			t.others[t.names[i]]++
 		}
 	}
-	return t.putRow(max(t.key, 0), &r)
+	if t.op >= 0 {
+		return t.change(&r)
+	}
+	return t.putRow(&r)
 }
 
-// putRow hands over a record whose key is in a column.
-func (t *table) putRow(column int, r *Record) error {
+// fitRow gives the row just split as many fields as there are columns, or refuses it.
+func (t *table) fitRow() error {
+	width := len(t.fields)
+	for width > len(t.names) && len(t.fields[width-1]) == 0 {
+		width--
+	}
+	reason := func() string { return fmt.Sprintf("%d fields, the header has %d", len(t.fields), len(t.names)) }
+	last := max(t.key, t.value, t.keyBase64, t.valueBase64)
+	switch {
+	case width <= last:
+		return t.rowError(reason() + ": " + format.QuoteStart([]byte(t.names[last])) + " is missing")
+	case width <= len(t.names):
+	case t.Ragged || t.header == nil && t.makesObjects():
+		if t.header != nil {
+			t.longRows++
+		}
+		for len(t.names) < width {
+			t.addUnnamed()
+		}
+	default:
+		e := t.failLine(reason())
+		if len(t.names) == 1 && t.separator != ',' {
+			e.or(Way{Text: "if the table has one column", Flags: []string{"--separator", ","}})
+		}
+		way := Way{Text: "to keep the extra fields", Flags: []string{"--ragged"}}
+		if t.makesObjects() {
+			return e.or(way)
+		}
+		for _, key := range t.keyWays(t.names, "key", false) {
+			key.Text, key.Flags = way.Text+", and "+key.Text, slices.Concat(way.Flags, t.headerFlags, key.Flags)
+			e.or(key)
+		}
+		return e
+	}
+	if len(t.fields) < len(t.names) && t.header != nil {
+		t.shortRows++
+	}
+	for len(t.fields) < len(t.names) { // spreadsheets leave out empty fields at the end
+		t.fields, t.starts = append(t.fields, []byte{}), append(t.starts, t.starts[0])
+	}
+	t.fields = t.fields[:len(t.names)]
+	return nil
+}
+
+// change takes a row that log has printed.
+func (t *table) change(r *Record) error {
+	op := string(t.fields[t.op])
+	rev, err := strconv.ParseUint(string(t.fields[t.rev]), 10, 64)
+	switch {
+	case err != nil || op != "" && op != "set" && op != "del":
+		return t.rowError("want a revision, and set or del, as log prints them")
+	case op == "":
+		t.Skipped[emptyCommit]++
+		return nil
+	}
+	r.Delete = op == "del"
+	return t.putChange(0, *r, rev)
+}
+
+// putRow hands over the record of the row just split.
+func (t *table) putRow(r *Record) error {
 	if len(r.Key) == 0 {
-		return t.leftOut("empty key")
+		return t.rowError("empty key")
 	}
 	if r.Value == nil && t.value >= 0 {
 		t.noValues++
@@ -203,37 +300,20 @@ func (t *table) putRow(column int, r *Record) error {
 			r.Key = bytes.TrimSpace(r.Key)
 		}
 	}
-	return t.put(t.starts[column], *r)
+	return t.put(t.starts[max(t.key, 0)], *r)
 }
 
-// leftOut is the error of a row that is no record. It shows how to import the others.
-func (t *table) leftOut(reason string) *InputError {
-	if t.sum != nil { // and not the last row, because notes are below
-		return t.sum
-	}
+// rowError is the error of a row that makes no record with these options. It proposes other keys.
+func (t *table) rowError(reason string) *InputError {
 	e := t.failLine(reason)
-	switch {
-	case t.isOurs:
+	if t.isOurs {
 		return e
-	case t.isFoot():
-		return e.or(Way{Text: "leave out this line and those below", Convert: fmt.Sprintf("sed %dq %%s", e.Line-1)})
 	}
-	return e.or(Way{Text: "leave this line out", Convert: fmt.Sprintf("sed %dd %%s", e.Line)})
-}
-
-// isFoot reports whether more lines are below the row that the window begins with, and all of them are notes.
-func (t *table) isFoot() bool {
-	r, rows := row{dialect: t.dialect}, 0
-	for text := t.window(); len(text) > 0; {
-		n, _, fault := r.split(text)
-		if fault != "" || rows > 0 && countFilled(r.fields) > 1 {
-			return false
-		}
-		if text = text[n:]; !isBlank(r.fields) {
-			rows++
-		}
+	for _, way := range t.keyWays(t.names, t.keyName(), false) {
+		way.Flags = slices.Concat(t.headerFlags, way.Flags)
+		e.or(way)
 	}
-	return rows > 1 && t.eof
+	return e
 }
 
 // pick returns the bytes in a column, or those in its base64 twin.
@@ -251,16 +331,28 @@ func pick(fields [][]byte, plain, coded int, decoded *[]byte) (b []byte, fault s
 	return *decoded, ""
 }
 
-// anyRecord takes a row of another program.
-func (t *table) anyRecord() error {
-	r := Record{Key: t.fields[t.key]}
+// anyRecord completes a record whose fields are named by the options. r has the cells of Key and Value, if these are
+// single columns.
+func (t *table) anyRecord(r *Record) (err error) {
+	switch {
+	case t.Number:
+		if r.Key, err = t.nextNumber(); err != nil {
+			return err
+		}
+	case t.keys != nil:
+		t.keyParts = t.keyParts[:0]
+		for _, i := range t.keys {
+			t.keyParts = append(t.keyParts, t.fields[i])
+		}
+		t.keyBuffer = JoinKey(t.keyBuffer[:0], t.keyParts)
+		r.Key = t.keyBuffer
+	}
 	if t.value >= 0 {
-		r.Value = t.fields[t.value]
-		return t.putRow(t.key, &r)
+		return t.putRow(r)
 	}
 	b := append(t.decodedValue[:0], '{')
 	for i, field := range t.fields {
-		if i == t.key || len(field) == 0 && t.unnamed[i] {
+		if i == t.key || i == t.keyBase64 || len(field) == 0 && t.unnamed[i] {
 			continue
 		}
 		if !utf8.Valid(field) {
@@ -274,5 +366,5 @@ func (t *table) anyRecord() error {
 	}
 	t.decodedValue = append(b, '}')
 	r.Value = t.decodedValue
-	return t.putRow(t.key, &r)
+	return t.putRow(r)
 }

@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -18,13 +19,13 @@ func TestTableForms(t *testing.T) {
 		{"UTF-16 without a mark", wide("key,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n"), ""},
 		{"other case and order", "Value|KEY\nred|color\nLondon, UK|place\n12|size", ""},
 		{"blanks after separators", "key, value\ncolor, red\nplace, \"London, UK\"\nsize,  12\n", ""},
-		{"title", "My things,\n,\nkey,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n", "lines above the names of the columns, left out: 2"},
-		{"PowerShell", "#TYPE System.Object\r\n\"key\",\"value\"\r\n\"color\",\"red\"\r\n\"place\",\"London, UK\"\r\n\"size\",\"12\"\r\n", "lines above the names of the columns, left out: 1"},
-		{"sep=", "sep=;\r\nkey;value\r\ncolor;red\r\nplace;London, UK\r\nsize;12\r\n;\r\n", ""},
-		{"one more comma", "key,value,\ncolor,red,\n   \nplace,\"London, UK\",\nsize,12,\n", ""},
-		{"one more column", "key,value,note\ncolor,red,\nplace,\"London, UK\",x\nsize,12\n", "fields left out: note (1); --key key keeps them, as JSON"},
-		{"two files", "key,value\ncolor,red\n\xef\xbb\xbfvalue,key\n\"London, UK\",place\n12,size\n", "lines that have the names of the columns again, left out: 1"},
-		{"two exports", "key,value,expires\ncolor,red,\nplace,\"London, UK\",\nkey,value,expires\nsize,12,\n", "lines that have the names of the columns again, left out: 1"},
+		{"title", "My things,\n,\nkey,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n", "lines above the header (1)"},
+		{"PowerShell", "#TYPE System.Object\r\n\"key\",\"value\"\r\n\"color\",\"red\"\r\n\"place\",\"London, UK\"\r\n\"size\",\"12\"\r\n", "lines above the header (1)"},
+		{"sep=", "sep=;\r\nkey;value\r\ncolor;red\r\nplace;London, UK\r\nsize;12\r\n;\r\n", "rows whose cells are all empty, left out: 1"},
+		{"one more comma", "key,value,\ncolor,red,\n   \nplace,\"London, UK\",\nsize,12,\n", "line 4 is below a blank line; it is stored as a record, like any total or note"},
+		{"one more column", "key,value,note\ncolor,red,\nplace,\"London, UK\",x\nsize,12\n", "rows with fewer fields than the header: 1\nfields left out: note (1); --key key keeps them, as JSON"},
+		{"two files", "key,value\ncolor,red\n\xef\xbb\xbfkey,value\r\nplace,\"London, UK\"\nsize,12\n", "repeated headers (1)"},
+		{"two exports", "key,value,expires\ncolor,red,\nplace,\"London, UK\",\nkey,value,expires\nsize,12,\n", "repeated headers (1)"},
 		{"quotes in TSV", "\"key\"\t\"value\"\n\"color\"\t\"red\"\n\"place\"\t\"London, UK\"\n\"size\"\t\"12\"\n", ""},
 		{"psql", "key\tvalue\ncolor\tred\nplace\tLondon, UK\nsize\t12\n", ""},
 		{"no header", "color\tred\nplace\tLondon, UK\nsize\t12\n", "the first line is taken as a record; if it has the names of the columns, use --header 1"},
@@ -40,7 +41,7 @@ func TestTableForms(t *testing.T) {
 			}
 			got = append(got, Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 		}
-		if s, notes := show(got), strings.Join(m.Notes, "\n"); s != want || notes != test.note {
+		if s, notes := show(got), strings.Join(slices.Concat(m.Notes, m.Warnings), "\n")+m.SkippedText(); s != want || notes != test.note {
 			t.Errorf("%s: import = %q with %q\nwant %q with %q", test.form, s, notes, want, test.note)
 		}
 	}

@@ -87,6 +87,9 @@ func (m *Importer) lineEnds() error {
 	if i < 0 || i+1 == len(text) && !m.eof || text[i] == '\n' || bytes.HasPrefix(text[i:], []byte("\r\n")) {
 		return nil
 	}
+	if bytes.Count(text[:i], []byte{'"'})%2 == 1 || bytes.Contains(text[:i], []byte("='")) {
+		return nil // the CR is inside the quotes of a field or a setting
+	}
 	isDouble := bytes.HasPrefix(text[i:], []byte("\r\r\n"))
 	return m.convert(func(dst []byte, r *bufio.Reader) ([]byte, error) {
 		b, err := r.ReadByte()

@@ -1,0 +1,182 @@
+package files
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"unicode"
+)
+
+// Env is settings, as in a file called .env. Quotes and comments are read as sh reads them, but nothing is expanded
+// or run:
+//
+//	# a comment
+//	export PORT=8080        # another one
+//	HOST="local host"       with \" \\ \$ for " \ $
+//	NAME='it'\''s'
+//
+// A value without leading quote that sh would not read as one word, such as two words or it's, is taken as it is up to
+// a comment, as the dotenv libraries take it. So are JSON and Windows paths, which sh would garble. The two differ on \n
+// inside double quotes, so the user has to say what it is.
+type envReader struct {
+	*Importer
+	variables int64 // values with a $ that sh would replace
+	literals  int64 // values whose quotes or backslashes were kept, although sh would remove them
+}
+
+// cutSetting returns the name in a line of settings and where the value begins. The name is nil if it is no such line.
+func cutSetting(line []byte) (name []byte, value int) {
+	name, rest, found := bytes.Cut(line, []byte{'='})
+	value = len(line) - len(bytes.TrimLeft(rest, " \t"))
+	if name = bytes.TrimSpace(name); bytes.HasPrefix(name, []byte("export ")) {
+		name = bytes.TrimSpace(name[len("export "):])
+	}
+	isOther := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.-", r)
+	}
+	if !found || len(name) == 0 || name[0] <= '9' || bytes.ContainsFunc(name, isOther) {
+		return nil, 0
+	}
+	return name, value
+}
+
+// firstLine returns the first line of text that is neither blank nor a comment, or nil.
+func firstLine(text []byte, commentMarks string) []byte {
+	for line := range bytes.Lines(text) {
+		if line = bytes.TrimSpace(line); len(line) > 0 && strings.IndexByte(commentMarks, line[0]) < 0 {
+			return line
+		}
+	}
+	return nil
+}
+
+func (m *envReader) read() error {
+	for {
+		line, ended, err := m.nextLine()
+		switch {
+		case err != nil:
+			return err
+		case len(line) == 0 && !ended:
+			m.count("values with a $, which is kept as it is", m.variables)
+			m.count("unquoted values whose backslashes or quotes are kept; --quotes none removes them, as sh does", m.literals)
+			return nil
+		}
+		n := len(line)
+		if text := bytes.TrimSpace(line); len(text) > 0 && text[0] != '#' {
+			if n, err = m.setting(line); err != nil {
+				return err
+			}
+		}
+		m.use(min(n+1, len(m.window())))
+	}
+}
+
+// setting takes the setting that the window begins with, in a line, and returns where its last line ends.
+func (m *envReader) setting(line []byte) (n int, err error) {
+	key, start := cutSetting(line)
+	if key == nil {
+		return 0, m.fail(0, "want NAME=VALUE")
+	}
+	key = bytes.Clone(key) // the window may move
+	isQuoted := start < len(line) && (line[start] == '"' || line[start] == '\'')
+	plain := line[start:]
+	for i := start; i < len(line); i++ {
+		if line[i] == '#' && (line[i-1] == ' ' || line[i-1] == '\t') {
+			plain = line[start:i]
+			break
+		}
+	}
+	plain = bytes.TrimSpace(plain)
+	if !isQuoted && !bytes.ContainsAny(plain, `"'\`) {
+		return len(line), m.set(key, plain, bytes.IndexByte(plain, '$') >= 0)
+	}
+
+	plain, n = bytes.Clone(plain), len(line)
+	w := splitWord(m.window()[start:])
+	for w.end == len(m.window())-start && !m.eof && (isQuoted || !w.hasQuotedLines) {
+		if err := m.more(); err != nil {
+			return 0, err
+		}
+		w = splitWord(m.window()[start:])
+	}
+	switch {
+	case !isQuoted && (w.fault != "" || w.hasQuotedLines):
+		return n, m.set(key, plain, bytes.IndexByte(plain, '$') >= 0)
+	case !isQuoted && m.Quotes != "none" && (w.escapesLetter || json.Valid(plain)):
+		m.literals++
+		return n, m.set(key, plain, bytes.IndexByte(plain, '$') >= 0)
+	case w.fault != "":
+		return 0, m.fail(start+w.faultAt, w.fault)
+	case m.Quotes == "none" || bytes.Equal(w.shell, w.dotenv):
+		return start + w.end, m.set(key, w.shell, w.hasVariable)
+	case m.Quotes != "":
+		return start + w.end, m.set(key, w.dotenv, w.hasVariable)
+	}
+	return 0, m.fail(start+1, `\n in this value can be read in two ways`).or(
+		Way{Text: `if \n is a line feed, as dotenv libraries read it`, Flags: []string{"--quotes", "backslash"}},
+		Way{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
+}
+
+func (m *envReader) set(key, value []byte, hasVariable bool) error {
+	if hasVariable {
+		m.variables++
+	}
+	return m.put(0, Record{Key: key, Value: value})
+}
+
+// A shellWord is the value of an assignment after quote removal.
+type shellWord struct {
+	shell  []byte // as sh reads it
+	dotenv []byte // the same, but with \n, \r and \t in double quotes as control characters
+	end    int    // of the last line of the word, before its line feed
+
+	fault   string // why the text is not a single word
+	faultAt int
+
+	hasVariable    bool // sh would expand something
+	hasQuotedLines bool // quotes span several lines
+	escapesLetter  bool // outside of quotes, a backslash is before a character that needs none
+}
+
+// splitWord reads the word that text begins with, and the comment after it.
+func splitWord(text []byte) (w shellWord) {
+	add := func(c ...byte) { w.shell, w.dotenv = append(w.shell, c...), append(w.dotenv, c...) }
+	var quote byte // that is open
+	i := 0
+	for ; i < len(text) && (quote != 0 || strings.IndexByte(" \t\r\n", text[i]) < 0); i++ {
+		switch c := text[i]; {
+		case quote != 0 && c == quote:
+			quote = 0
+		case quote == 0 && (c == '"' || c == '\''):
+			quote, w.faultAt = c, i
+		case c != '\\' || quote == '\'' || i+1 == len(text) || text[i+1] == '\r':
+			w.hasVariable = w.hasVariable || c == '$' && quote != '\''
+			w.hasQuotedLines = w.hasQuotedLines || c == '\n'
+			add(c)
+		default:
+			i++
+			next := text[i]
+			control := strings.IndexByte("nrt", next)
+			switch {
+			case next == '\n': // the line is continued
+			case quote == 0:
+				w.escapesLetter = w.escapesLetter || unicode.IsLetter(rune(next)) || unicode.IsDigit(rune(next)) || next == '.'
+				add(next)
+			case strings.IndexByte("\\\"$`", next) >= 0:
+				add(next)
+			case control >= 0:
+				w.shell, w.dotenv = append(w.shell, c, next), append(w.dotenv, "\n\r\t"[control])
+			default:
+				add(c, next)
+			}
+		}
+	}
+	rest, _, _ := bytes.Cut(text[i:], lineFeed)
+	w.end = i + len(rest)
+	if after := bytes.TrimSpace(rest); len(after) > 0 && after[0] != '#' {
+		w.fault, w.faultAt = "text after a closing quote", i
+	} else if quote != 0 {
+		w.fault = faultOpenQuote
+	}
+	return w
+}

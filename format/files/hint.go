@@ -1,0 +1,245 @@
+package files
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The readers propose ways to import a file that they refuse, without knowing whether these work. Before an error
+// leaves the package, each way is tried on the start of the input. A way that runs into another problem is combined
+// with the ways proposed for that problem, and a way that loses a row is dropped.
+
+const (
+	// trialSize is how many bytes at the start of the input are kept for trials.
+	trialSize = 8 << 20
+
+	// keyTrialBudget is how many bytes may be read in all trials before the search for a unique column is given up.
+	keyTrialBudget = 16 * trialSize
+
+	// maxWays is the most ways that an error lists.
+	maxWays = 4
+)
+
+// A Way is a way to import a file that was refused: with more flags of the import command, through a command that
+// converts it, or by importing another file.
+type Way struct {
+	Text    string   // when this way is right, or what it does
+	Flags   []string // --key and --number each replace both of these flags
+	Convert string   // a command for sh, with %s for the name of the file
+	File    string   // to import instead; empty: the same file
+
+	isColumn bool // it names a column as the key; only the first such way that works is listed
+}
+
+// A recorder is a reader that keeps a copy of the first trialSize bytes.
+type recorder struct {
+	r      io.Reader
+	chunks [][]byte
+	size   int  // bytes read, including those that were not kept
+	eof    bool // r has ended
+}
+
+func (r *recorder) Read(p []byte) (int, error) {
+	n, err := r.r.Read(p)
+	if r.size < trialSize {
+		r.chunks = append(r.chunks, bytes.Clone(p[:n]))
+	}
+	r.size += n
+	r.eof = err == io.EOF
+	return n, err
+}
+
+// errSampleEnd ends a trial on a sample that is only the start of the input.
+var errSampleEnd = errors.New("end of the sample")
+
+// A trials tries options on the start of an input.
+type trials struct {
+	sample  []byte
+	isWhole bool // the sample is all of the input
+	read    int  // bytes read by all trials
+}
+
+// withTestedWays replaces the ways of an InputError by ways that keep every row, and adds the other problems that
+// these ways solve to the error. Conversions by other programs cannot be tried, so the readers propose only
+// conversions that leave nothing out.
+func (m *Importer) withTestedWays(err error) error {
+	e, ok := errors.AsType[*InputError](err)
+	if !ok || m.input == nil || len(e.Ways) == 0 {
+		return err
+	}
+	if !m.input.eof && m.input.size < trialSize {
+		_, _ = io.CopyN(io.Discard, m.input, int64(trialSize-m.input.size)) // after an error the sample is shorter
+	}
+	t := trials{sample: bytes.Join(m.input.chunks, nil)}
+	t.isWhole = m.input.eof && len(t.sample) == m.input.size
+
+	solutions := t.solve(m.asked, nil, e.Ways, maxWays)
+	conversions := slices.DeleteFunc(e.Ways, func(w Way) bool { return w.Convert == "" })
+	e.Ways = nil
+	for _, s := range solutions {
+		e.Ways = append(e.Ways, s.Way)
+	}
+	e.Ways = append(e.Ways, conversions...)
+	if len(solutions) > 0 {
+		problem, _, _ := strings.Cut(e.Reason, ";") // without its details
+		e.Others = slices.DeleteFunc(solutions[0].problems, func(p *InputError) bool { return strings.HasPrefix(p.Reason, problem) })
+	}
+	return err
+}
+
+// A solution is a way that has passed its trial, and the further problems that it solves.
+type solution struct {
+	Way
+	problems []*InputError
+}
+
+// solve returns up to limit solutions that each begin with one of the ways. chosen are the flags of the ways that led
+// here, which a further way must not contradict.
+func (t *trials) solve(asked ImportOptions, chosen []string, ways []Way, limit int) []solution {
+	var solutions []solution
+	hasColumn := false
+	for _, way := range t.ordered(ways) {
+		if len(solutions) >= limit {
+			break
+		}
+		if way.Convert != "" || way.isColumn && (hasColumn || t.read > keyTrialBudget) {
+			continue
+		}
+		flags, ok := addFlags(chosen, way.Flags)
+		if !ok {
+			continue
+		}
+		problem, losesRows := t.run(asked.with(flags))
+		if losesRows {
+			continue
+		}
+		if problem == nil {
+			solutions = append(solutions, solution{Way: Way{Text: way.Text, Flags: flags}})
+			hasColumn = hasColumn || way.isColumn
+			continue
+		}
+		// Only the most likely way is shown with more than one continuation.
+		continuations := 1
+		if len(solutions) == 0 {
+			continuations = min(limit, 2)
+		}
+		for _, s := range t.solve(asked, flags, problem.Ways, continuations) {
+			s.Text = way.Text + ", and " + s.Text
+			s.problems = append([]*InputError{problem}, s.problems...)
+			solutions = append(solutions, s)
+			hasColumn = hasColumn || way.isColumn
+		}
+	}
+	return solutions
+}
+
+// ordered moves --number in front of the columns if the sample is only a part of the input: a column that is unique so
+// far may repeat later. A column with a name like id stays in front.
+func (t *trials) ordered(ways []Way) []Way {
+	number := slices.IndexFunc(ways, func(w Way) bool { return slices.Contains(w.Flags, "--number") })
+	column := slices.IndexFunc(ways, func(w Way) bool { return w.isColumn && !slices.ContainsFunc(w.Flags, isLikelyKey) })
+	if t.isWhole || column < 0 || number < column {
+		return ways
+	}
+	return slices.Concat(ways[:column], ways[number:number+1], ways[column:number], ways[number+1:])
+}
+
+// run imports the sample with the given options. It returns the problem that stops the import, or reports that a row
+// would be lost.
+func (t *trials) run(o ImportOptions) (problem *InputError, losesRows bool) {
+	sample := bytes.NewReader(t.sample)
+	defer func() { t.read += len(t.sample) - sample.Len() }()
+	var r io.Reader = sample
+	if !t.isWhole {
+		r = io.MultiReader(sample, failingReader{errSampleEnd})
+	}
+	m := newImporter(r, o)
+	var keys KeySet
+	m.yield = func(r Record, _ error) bool {
+		return m.IsHistory() || m.Number || keys.Add(r.Family, r.Key)
+	}
+	err := m.open()
+	if err == nil {
+		err = m.read()
+	}
+	if err == errStopped {
+		return nil, true
+	}
+	if err != nil && !errors.Is(err, errSampleEnd) {
+		errors.As(err, &problem)
+	}
+	return problem, false
+}
+
+type failingReader struct{ err error }
+
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
+
+// eachFlag yields the name and value of each flag of a way. The value is empty for a flag that takes none.
+func eachFlag(flags []string) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for i := 0; i < len(flags); i++ {
+			name, value := flags[i], ""
+			if name != "--number" && name != "--ragged" {
+				i++
+				value = flags[i]
+			}
+			if !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// addFlags returns the flags of two ways together. It returns false if the second contradicts the first or adds nothing.
+func addFlags(first, second []string) ([]string, bool) {
+	have := maps.Collect(eachFlag(first))
+	_, hasKey := have["--key"]
+	_, hasNumber := have["--number"]
+	all := slices.Clone(first)
+	for name, value := range eachFlag(second) {
+		old, isSet := have[name]
+		switch {
+		case name == "--key" && hasNumber, name == "--number" && hasKey, isSet && old != value:
+			return nil, false
+		case isSet:
+		case value == "":
+			all = append(all, name)
+		default:
+			all = append(all, name, value)
+		}
+	}
+	return all, len(all) > len(first)
+}
+
+// with returns the options with the flags of a way applied.
+func (o ImportOptions) with(flags []string) ImportOptions {
+	for name, value := range eachFlag(flags) {
+		switch name {
+		case "--key":
+			o.Key, o.Number = value, false
+		case "--number":
+			o.Key, o.Number = "", true
+		case "--value":
+			o.Value = value
+		case "--header":
+			o.Header = value
+		case "--separator":
+			o.Separator = value
+		case "--quotes":
+			o.Quotes = value
+		case "--encoding":
+			o.Encoding = value
+		case "--ragged":
+			o.Ragged = true
+		case "--format":
+			o.Format, _ = ParseFormat(value)
+		}
+	}
+	return o
+}

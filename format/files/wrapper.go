@@ -1,0 +1,84 @@
+package files
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"kvsh/format"
+	"kvsh/format/field"
+)
+
+// A recordList is a list of objects inside another object, as in the response of an API.
+type recordList struct {
+	path  []string // the fields that lead to it
+	array []byte
+	first []member // of its first object
+}
+
+// recordLists returns the lists of objects among members, and in objects up to two levels below them.
+func (m *jsonReader) recordLists(members []member, path []string) (lists []recordList) {
+	for _, f := range members {
+		inner := append(slices.Clone(path), f.name)
+		if f.value[0] == '{' && len(path) < 2 {
+			lists = append(lists, m.recordLists(m.membersOf(f.value), inner)...)
+		}
+		if f.value[0] != '[' {
+			continue
+		}
+		if rest := bytes.TrimSpace(f.value[1:]); rest[0] == '{' {
+			lists = append(lists, recordList{inner, f.value, m.membersOf(rest[:valueEnd(rest)])})
+		}
+	}
+	return lists
+}
+
+// membersOf returns the members of a valid object.
+func (m *jsonReader) membersOf(object []byte) (members []member) {
+	field.Members(object, func(quoted, value []byte) {
+		name, _ := m.unquote(quoted) // a bad name is reported if the object is imported
+		members = append(members, member{string(name), value})
+	})
+	return members
+}
+
+// unwrap takes the records of a list inside the object, and counts the fields around the list as left out.
+func (m *jsonReader) unwrap(list recordList) error {
+	if !m.began {
+		m.note("the records are taken from the field " + format.QuoteStart([]byte(strings.Join(list.path, "."))))
+	}
+	members := m.members
+	for depth, name := range list.path {
+		var inner []byte
+		for _, f := range members {
+			if f.name == name {
+				inner = f.value
+			} else {
+				m.others[strings.Join(append(list.path[:depth:depth], f.name), ".")]++
+			}
+		}
+		members = m.membersOf(inner)
+	}
+	return m.elements(list.array)
+}
+
+// missingField is the error of an object without a field that the record needs.
+func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
+	names := namesOf(m.members)
+	if lists := m.recordLists(m.members, nil); len(lists) == 1 && !m.began && !m.isNested && !m.isArray &&
+		!slices.ContainsFunc(names, isLikelyKey) {
+		inner := namesOf(lists[0].first)
+		e := m.noField(inner, want, m.keyWays(inner, want, true))
+		where := "the records are in the field " + format.QuoteStart([]byte(strings.Join(lists[0].path, ".")))
+		e.Reason = where + ": " + e.Reason
+		if slices.Contains(inner, want) {
+			e.Reason = where
+		}
+		if !isOnly {
+			e.Ways = slices.DeleteFunc(e.Ways, func(w Way) bool { return !w.isColumn }) // --number would count the pages
+			e.or(m.keyWays(names, want, false)...)
+		}
+		return e
+	}
+	return m.noField(names, want, m.keyWays(names, want, !m.began))
+}
