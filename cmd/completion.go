@@ -17,7 +17,7 @@ func newCompletion(s *session.Session) *cobra.Command {
 		Long: `Prints a script for your shell, which completes commands, flags, files, column
 families, revisions and keys, a level of their namespace at a time. To try it:
 
-  source <(kvsh completion bash)
+  eval "$(kvsh completion bash)"
   source <(kvsh completion zsh)        after compinit
   kvsh completion fish | source
 

@@ -8,6 +8,13 @@ import (
 	"strings"
 )
 
+const formulaHeader = `# Homebrew installs a formula only from a tap. To make a local one:
+#
+#   brew tap-new local/kvsh
+#   cp kvsh* "$(brew --repository local/kvsh)/Formula/"
+#   brew install local/kvsh/kvsh
+`
+
 // writeFormula writes kvsh.rb, with which Homebrew installs the archives: https://docs.brew.sh/Formula-Cookbook
 func (r *release) writeFormula(archives map[string]string) error {
 	base := r.address
@@ -15,6 +22,7 @@ func (r *release) writeFormula(archives map[string]string) error {
 		base = "file://#{__dir__}" // of the formula
 	}
 	var b strings.Builder
+	b.WriteString(formulaHeader)
 	fmt.Fprintf(&b, "class Kvsh < Formula\n  desc %q\n  version %q\n  license %q\n", summary, packageVersion(r.version), license)
 	for _, system := range []struct{ goos, name string }{{"darwin", "macos"}, {"linux", "linux"}} {
 		for _, machine := range []struct{ goarch, name string }{{"arm64", "arm"}, {"amd64", "intel"}} {

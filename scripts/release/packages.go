@@ -3,17 +3,27 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 )
 
 const (
 	summary = "Durable key-value database in a directory, driven from the shell"
 	license = "MIT"
+
+	maintainer = "The kvsh authors <root@localhost>"
+	changeNote = "See CHANGELOG.md."
+
+	description = `kvsh keeps keys and values in a directory, needs no server, and is safe to
+use from many scripts at once. Every write is a durable transaction that can
+be inspected and undone.`
 )
 
 // packages makes a .deb and an .rpm of the staged files for an architecture of Linux, and returns their names.
@@ -28,56 +38,47 @@ func (r *release) packages(stage, goarch string) (names []string, err error) {
 	return names, nil
 }
 
+// An object is a part of nfpm's configuration. JSON is valid YAML.
+type object = map[string]any
+
 // pack makes a package with nfpm: https://nfpm.goreleaser.com/docs/configuration/
 func (r *release) pack(stage, goarch, format, to string) error {
-	type object = map[string]any
-	var contents []object
-	err := filepath.WalkDir(stage, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
+	temp, err := os.MkdirTemp("", "kvsh-package-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+	files, err := r.packageFiles(stage, format)
+	if err != nil {
+		return err
+	}
+	contents, err := r.writeContents(files, format, temp)
+	if err != nil {
+		return err
+	}
+	version := packageVersion(r.version)
+	config := object{
+		"name": "kvsh", "arch": goarch, "platform": "linux", "section": "database", "priority": "optional",
+		"version": version, "version_schema": "none", "mtime": r.time,
+		"maintainer": maintainer, "description": summary + "\n" + description, "license": license, "contents": contents,
+		"rpm": object{"buildhost": "localhost", "group": "Applications/Databases"},
+	}
+	if format == "rpm" {
+		changelog := filepath.Join(temp, "changelog.yaml")
+		config["changelog"] = changelog
+		entry := object{"semver": version + "-1", "date": r.time, "packager": maintainer, "changes": []object{{"note": changeNote}}}
+		if err := writeJSON(changelog, []object{entry}); err != nil {
 			return err
 		}
-		below, err := filepath.Rel(stage, path)
-		to := packaged(filepath.ToSlash(below), format)
-		info := object{"mode": 0o644, "mtime": r.time}
-		if d.IsDir() || strings.HasPrefix(to, "/usr/bin/") {
-			info["mode"] = 0o755
-		}
-		switch {
-		case to == "" || err != nil:
-		case !d.IsDir():
-			contents = append(contents, object{"src": path, "dst": to, "file_info": info})
-		case strings.HasPrefix(to, "/usr/share/doc/kvsh"): // all others are those of the system
-			contents = append(contents, object{"dst": to, "type": "dir", "file_info": info})
-		}
-		return err
-	})
-	if err != nil {
-		return err
 	}
-	config, err := json.Marshal(object{ // which is YAML, too
-		"name": "kvsh", "arch": goarch, "platform": "linux", "section": "database", "priority": "optional",
-		"version": packageVersion(r.version), "version_schema": "none", "mtime": r.time,
-		"maintainer": "The kvsh authors <root@localhost>", "description": summary, "license": license, "contents": contents,
-		"rpm": object{"buildhost": "localhost"},
-	})
-	if err != nil {
-		return err
-	}
-	f, err := os.CreateTemp("", "kvsh-package-*.yaml")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	if err := os.WriteFile(f.Name(), config, 0o600); err != nil {
-		return err
-	}
-	if err := f.Close(); err != nil {
+	configFile := filepath.Join(temp, "nfpm.yaml")
+	if err := writeJSON(configFile, config); err != nil {
 		return err
 	}
 	if to, err = filepath.Abs(to); err != nil {
 		return err
 	}
-	c := exec.Command("go", "tool", "-modfile=scripts/tools.mod", "nfpm", "package", "-f", f.Name(), "-p", format, "-t", to)
+	c := exec.Command("go", "tool", "-modfile=scripts/tools.mod", "nfpm", "package", "-f", configFile, "-p", format, "-t", to)
 	c.Dir = r.root
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("nfpm: %w\n%s", err, out)
@@ -85,17 +86,40 @@ func (r *release) pack(stage, goarch, format, to string) error {
 	return nil
 }
 
-// packaged returns where a package puts a staged file, or "" if it has none.
-func packaged(name, format string) string {
-	switch {
-	case strings.HasSuffix(name, "/FILES"): // install.sh needs it, and must not remove what a package has installed
-		return ""
-	case format == "deb" && strings.HasSuffix(name, "/LICENSE"):
-		return "/usr/share/doc/kvsh/copyright"
-	case format == "deb":
-		name = strings.Replace(name, "zsh/site-functions", "zsh/vendor-completions", 1)
+// writeContents writes the files into temp, and returns nfpm's list of them.
+func (r *release) writeContents(files map[string][]byte, format, temp string) ([]object, error) {
+	var contents []object
+	ownDirs := map[string]bool{} // all other directories belong to the system
+	for i, name := range slices.Sorted(maps.Keys(files)) {
+		source := filepath.Join(temp, strconv.Itoa(i))
+		if err := os.WriteFile(source, files[name], 0o600); err != nil {
+			return nil, err
+		}
+		mode := 0o644
+		if strings.HasPrefix(name, "/usr/bin/") {
+			mode = 0o755
+		}
+		file := object{"src": source, "dst": name, "file_info": object{"mode": mode, "mtime": r.time}}
+		if format == "rpm" && (strings.HasPrefix(name, docDir) || strings.HasPrefix(name, manDir)) {
+			file["type"] = "doc"
+		}
+		contents = append(contents, file)
+		for dir := path.Dir(name); strings.HasPrefix(dir+"/", docDir); dir = path.Dir(dir) {
+			ownDirs[dir] = true
+		}
 	}
-	return "/usr/" + name
+	for _, dir := range slices.Sorted(maps.Keys(ownDirs)) {
+		contents = append(contents, object{"dst": dir, "type": "dir", "file_info": object{"mode": 0o755, "mtime": r.time}})
+	}
+	return contents, nil
+}
+
+func writeJSON(name string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(name, text, 0o600)
 }
 
 // described is what git describe says of a commit after a tag: the tag, how many commits ago it was, and the commit.

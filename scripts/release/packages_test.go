@@ -19,7 +19,7 @@ func unpacksDeb(t *testing.T, name string) {
 	if got := run(t, dir, nil, filepath.Join(dir, "usr/bin/kvsh"), "version"); got != "kvsh v9.9.9\n" {
 		t.Errorf("kvsh version in the package printed %q", got)
 	}
-	for _, name := range []string{"man/man1/kvsh.1", "zsh/vendor-completions/_kvsh", "doc/kvsh/copyright"} {
+	for _, name := range []string{"man/man1/kvsh.1.gz", "doc/kvsh/changelog.gz", "zsh/vendor-completions/_kvsh", "doc/kvsh/copyright"} {
 		if _, err := os.Stat(filepath.Join(dir, "usr/share", name)); err != nil {
 			t.Error(err)
 		}
