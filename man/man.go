@@ -23,15 +23,19 @@ type Page struct {
 }
 
 // A Section is plain text, then terms with their meaning. Empty lines separate paragraphs, and a paragraph whose lines are
-// indented is kept line by line. An empty section is left out.
+// indented is kept line by line. Elsewhere, text in backquotes is set in bold. An empty section is left out.
 type Section struct {
-	Title string // for example "Options"; printed in capitals
+	Title string // for example "Options"; printed in capitals. If empty, the previous section continues.
 	Text  string
 	Items []Item
 }
 
 // An Item is a term such as "-n, --newline" and its meaning.
-type Item struct{ Term, Text string }
+type Item struct {
+	Term   string
+	Text   string // line breaks are kept
+	Bullet bool   // Term is a list marker, so Text needs only a small indent
+}
 
 // Literal returns text as one paragraph that is kept line by line.
 func Literal(text string) string {
@@ -57,13 +61,33 @@ func (p Page) Roff() []byte {
 		if s.Text == "" && len(s.Items) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, ".SH %s\n", escape(strings.ToUpper(s.Title)))
+		if s.Title != "" {
+			fmt.Fprintf(&b, ".SH %s\n", escape(strings.ToUpper(s.Title)))
+		} else if s.Text != "" {
+			b.WriteString(".PP\n")
+		}
 		writeText(&b, s.Text)
 		for _, item := range s.Items {
-			fmt.Fprintf(&b, ".TP\n%s\n%s\n", escape(item.Term), escape(item.Text))
+			writeItem(&b, item)
 		}
 	}
 	return b.Bytes()
+}
+
+func writeItem(b *bytes.Buffer, item Item) {
+	request := ".TP"
+	if item.Bullet {
+		request = ".TP 4"
+	}
+	fmt.Fprintf(b, "%s\n%s\n", request, escapeProse(item.Term))
+	for i, line := range strings.Split(item.Text, "\n") {
+		if i > 0 {
+			b.WriteString(".br\n")
+		}
+		if line != "" {
+			fmt.Fprintf(b, "%s\n", escapeProse(line))
+		}
+	}
 }
 
 // writeText writes paragraphs; one whose first line is indented stays as it is.
@@ -81,7 +105,7 @@ func writeText(b *bytes.Buffer, text string) {
 			continue
 		}
 		for _, line := range lines {
-			fmt.Fprintf(b, "%s\n", escape(strings.TrimSpace(line)))
+			fmt.Fprintf(b, "%s\n", escapeProse(strings.TrimSpace(line)))
 		}
 	}
 }
@@ -104,6 +128,16 @@ func writeLiteral(b *bytes.Buffer, lines []string) {
 		fmt.Fprintf(b, "%s\n", escape(strings.TrimRight(strings.ReplaceAll(line[indent:], "\t", "    "), " ")))
 	}
 	b.WriteString(".fi\n.RE\n")
+}
+
+// escapeProse is like escape, but sets text between backquotes in bold.
+func escapeProse(s string) string {
+	before, rest, _ := strings.Cut(s, "`")
+	code, after, closed := strings.Cut(rest, "`")
+	if !closed {
+		return escape(s)
+	}
+	return escape(before) + `\fB` + escape(code) + `\fR` + escapeProse(after)
 }
 
 // escape makes text stand for itself: no escapes, no requests at the start of

@@ -17,7 +17,7 @@ func full() Page {
 		Sections: []Section{
 			{Title: "Synopsis", Text: Literal("kvsh snapshot save [flags] [FILE|DIR]\nkvsh -h")},
 			{Title: "Description", Text: "First paragraph with \\n and 'quotes'.\n.not a request\n\nSecond.\n\n    indented  as is\n      more"},
-			{Title: "Options", Items: []Item{{"-q, --quiet", "say nothing"}, {"--keep D", ".hidden ones too"}}},
+			{Title: "Options", Items: []Item{{Term: "-q, --quiet", Text: "say `nothing`"}, {Term: "--keep D", Text: ".hidden ones too"}}},
 			{Title: "Commands", Text: Literal("")},
 			{Title: "Examples", Text: Literal("  kvsh snapshot save 'a b'.kvs\n  kvsh get K > f   # a ~ and a ^\n\n  'kvsh'")},
 			{Title: "Exit status", Text: Literal("0  done\n3  no space")},

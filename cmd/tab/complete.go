@@ -15,6 +15,7 @@ import (
 	"kvsh/cmd/dot"
 	"kvsh/cmd/session"
 	"kvsh/cmd/settings"
+	"kvsh/docs"
 	"kvsh/format"
 	"kvsh/format/files"
 	"kvsh/repl"
@@ -56,7 +57,7 @@ var placeholders = map[string]kind{
 	"FILE": kindFiles, "PATH": kindFiles, "DIR": kindFiles, "FILE|DIR": kindFiles, "FILE|DIR|-": kindFiles, "DB": kindFiles,
 	"REV": kindRevisions, "R": kindRevisions,
 	"A": kindStates, "B": kindStates,
-	"FIELD": kindFields, "FIELDS": kindFields, "TEST": kindTests, "COMMAND": kindCommands, "M": kindModes, "F": kindFormats,
+	"FIELD": kindFields, "FIELDS": kindFields, "TEST": kindTests, "COMMAND|TOPIC": kindCommands, "M": kindModes, "F": kindFormats,
 }
 
 // namedKinds are the kinds of NAME and FROM, and of FILE after snapshot, which depend on the command.
@@ -186,9 +187,17 @@ func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k ki
 	case kindFormats:
 		return fixed(word, plainCandidates(files.FormatNames()...))
 	case kindCommands:
-		return fixed(word, children(root))
+		return fixed(word, append(children(root), topicCandidates()...))
 	}
 	return nil
+}
+
+func topicCandidates() []repl.Candidate {
+	var all []repl.Candidate
+	for _, topic := range docs.Topics() {
+		all = append(all, repl.Candidate{Text: topic.Name, Note: topic.Summary})
+	}
+	return all
 }
 
 func completeDot(s *session.Session, before []string, word string) lookup {

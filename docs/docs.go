@@ -1,0 +1,86 @@
+// Package docs turns sections of the manual into help topics, so that "kvsh help", the man pages and the Markdown
+// pages in this directory share one source.
+//
+// A comment above a heading marks a topic and gives its one-line summary:
+//
+//	<!-- help modes: Output modes -->
+//	## Output modes
+//
+// The topic ends at the next heading of the same or a higher level. No page is parsed until a topic is requested.
+//
+// Other programs should not use this package.
+package docs
+
+import (
+	"embed"
+	"slices"
+	"strings"
+)
+
+//go:embed import-export.md queries.md reference.md scripting.md shell.md
+var pages embed.FS
+
+// topicPages names the page that holds each topic, in the order in which help lists them.
+var topicPages = []struct{ name, page string }{
+	{"shell", "shell.md"},
+	{"patterns", "reference.md"},
+	{"where", "queries.md"},
+	{"modes", "scripting.md"},
+	{"formats", "import-export.md"},
+	{"times", "reference.md"},
+	{"environment", "reference.md"},
+	{"scripts", "scripting.md"},
+}
+
+// A Topic is a page or section of the manual that is also available as "kvsh help NAME".
+type Topic struct {
+	Name    string
+	Summary string // one line, capitalised, without a full stop
+	page    string
+	heading Block
+	body    []Block
+}
+
+// Topics returns all help topics.
+func Topics() []Topic {
+	var topics []Topic
+	for _, entry := range topicPages {
+		if topic, ok := Lookup(entry.name); ok {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
+// Lookup returns the topic with the given name.
+func Lookup(name string) (Topic, bool) {
+	for _, entry := range topicPages {
+		if entry.name != name {
+			continue
+		}
+		source, err := pages.ReadFile(entry.page)
+		if err != nil {
+			panic(err) // the go:embed directive does not list the page
+		}
+		return findTopic(name, entry.page, Parse(string(source)))
+	}
+	return Topic{}, false
+}
+
+// findTopic extracts the section that is marked as the named topic from the blocks of a page.
+func findTopic(name, page string, blocks []Block) (Topic, bool) {
+	for i := 1; i < len(blocks); i++ {
+		marker, heading := blocks[i-1], blocks[i]
+		summary, marked := strings.CutPrefix(marker.Text, "help "+name+": ")
+		if !marked || marker.Kind != Comment || heading.Kind != Heading {
+			continue
+		}
+		body := blocks[i+1:]
+		end := slices.IndexFunc(body, func(b Block) bool { return b.Kind == Heading && b.Level <= heading.Level })
+		if end >= 0 {
+			body = body[:end]
+		}
+		return Topic{Name: name, Summary: summary, page: page, heading: heading, body: body}, true
+	}
+	return Topic{}, false
+}
