@@ -32,7 +32,7 @@ for page in man/*.[15]; do
 	place "$page" "share/man/man${page##*.}/${page#man/}"
 done
 # The pages that the README names lie where its links lead.
-for file in README.md CHANGELOG.md LICENSE CONTRIBUTING.md man/guide.md man/promises.md engine/TESTING.md scripts/picture/session.svg; do
+for file in README.md CHANGELOG.md LICENSE CONTRIBUTING.md docs/*.md man/guide.md man/promises.md engine/TESTING.md scripts/picture/session.svg; do
 	place "$file" "$docs/$file"
 done
 echo "$docs/FILES" >>"$prefix/$docs/FILES"

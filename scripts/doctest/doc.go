@@ -1,0 +1,29 @@
+// Package doctest tests the documentation. In every Markdown file of the repository, links and source paths must
+// resolve, and examples must print what the page shows. To test one page:
+//
+//	go test ./scripts/doctest -run Pages/backup.md
+//
+// # Examples
+//
+// In a code block, a line that begins with "$ " is a command, and the lines below it are its output. Here-documents and
+// lines that end in \, | or && continue a command. The commands of a page run in order in one bash process, which starts
+// in an empty directory. Their output goes to a terminal of 80 columns. Output lines that begin with a kvsh prompt, such
+// as "notes.kv> ", are typed into the interactive shell.
+//
+// In the expected output, "…" matches any text within a line, and a line of just "…" matches any number of lines.
+// Timestamps, ages, sizes and hexadecimal IDs match any other of their kind, and the notices "created DB" and "OK rev N"
+// may be left out. A command must exit with 0, unless its output shows a "kvsh: " error or "echo $?" follows it.
+//
+// Comments, which readers do not see, control the test:
+//
+//	<!-- setup: COMMANDS -->    run commands that must succeed, and ignore their output
+//	<!-- exit: 1 4 -->          allow these exit statuses in the next block
+//	<!-- not run: REASON -->    skip the next block; required if it has a kvsh command without "$ "
+//	<!-- stdout: pipe -->       from here on, output is not a terminal; "stdout: terminal" switches back
+//
+// Examples stay on this machine. The programs in scripts/stand-ins replace ssh, curl and others. The directories /srv,
+// /mnt and /media are redirected to temporary ones. redis:// and etcd:// addresses and redis-cli lead to servers that
+// the test starts.
+//
+// Other programs should not use this package.
+package doctest
