@@ -21,11 +21,8 @@ type Moment struct {
 
 func (m Moment) IsNow() bool { return m == Moment{} }
 
-// MomentHelp explains in the help of a command how to name a moment.
-const MomentHelp = `A state of the past is named by a revision (913), by how long ago it was (10m,
-2h, 3d), or by a time: 2026-11-21T08:00:00Z, or in the local time zone
-2026-11-21, '2026-11-21 08:00' or 08:00, which is today. Keys that expired later
-are there as they were.`
+// MomentHelp refers the help of a command to the topic that explains moments.
+const MomentHelp = `See "kvsh help times" for how to write a revision, a time or an age.`
 
 // ParseMoment reads a revision, a time span before now, or a time.
 func ParseMoment(text string, now time.Time) (Moment, error) {
