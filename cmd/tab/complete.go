@@ -15,7 +15,6 @@ import (
 	"kvsh/cmd/dot"
 	"kvsh/cmd/session"
 	"kvsh/cmd/settings"
-	"kvsh/docs"
 	"kvsh/format"
 	"kvsh/format/files"
 	"kvsh/repl"
@@ -187,17 +186,9 @@ func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k ki
 	case kindFormats:
 		return fixed(word, plainCandidates(files.FormatNames()...))
 	case kindCommands:
-		return fixed(word, append(children(root), topicCandidates()...))
+		return fixed(word, children(root))
 	}
 	return nil
-}
-
-func topicCandidates() []repl.Candidate {
-	var all []repl.Candidate
-	for _, topic := range docs.Topics() {
-		all = append(all, repl.Candidate{Text: topic.Name, Note: topic.Summary})
-	}
-	return all
 }
 
 func completeDot(s *session.Session, before []string, word string) lookup {
