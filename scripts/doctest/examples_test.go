@@ -142,7 +142,6 @@ var variableText = []struct {
 }
 
 var (
-	padding      = regexp.MustCompile(`[ \t]+`)
 	finalPadding = regexp.MustCompile(`(?m)[ \t]+$`)
 	rule         = regexp.MustCompile(`─+`)
 )
@@ -153,19 +152,17 @@ var optionalNotices = []*regexp.Regexp{
 	regexp.MustCompile(`(?m)^OK rev \S+\n`),
 }
 
-// normalize removes from output what may differ between a run and the page. On a terminal, that includes the widths of
-// columns, which depend on variable text.
-func normalize(output string, terminal bool) string {
+// normalize removes from output what may differ between a run and the page.
+func normalize(output string) string {
 	for _, v := range variableText {
 		output = v.pattern.ReplaceAllString(output, v.kind)
 	}
-	if terminal {
-		output = rule.ReplaceAllString(padding.ReplaceAllString(output, " "), "─")
-	}
+	output = rule.ReplaceAllString(output, "─")
 	return strings.TrimRight(finalPadding.ReplaceAllString(output, ""), "\n") + "\n"
 }
 
-// matches reports whether output is what a page shows.
+// matches reports whether output is what a page shows. On a terminal, all white space is equivalent, because padding and
+// line wrapping depend on variable text.
 func matches(output, shown string, terminal bool) bool {
 	for _, notice := range optionalNotices {
 		if !notice.MatchString(shown) {
@@ -173,14 +170,17 @@ func matches(output, shown string, terminal bool) bool {
 		}
 	}
 	var pattern strings.Builder
-	for line := range strings.Lines(normalize(shown, terminal)) {
-		if strings.TrimSpace(line) == "…" {
-			pattern.WriteString(`(.*\n)*`)
-		} else {
-			pattern.WriteString(strings.ReplaceAll(regexp.QuoteMeta(line), "…", ".*"))
+	for line := range strings.Lines(normalize(shown)) {
+		linePattern := strings.ReplaceAll(regexp.QuoteMeta(line), "…", ".*")
+		switch {
+		case strings.TrimSpace(line) == "…":
+			linePattern = `(.*\n)*`
+		case terminal:
+			linePattern = `\s*` + strings.Join(strings.Fields(linePattern), `\s+`) + `\s`
 		}
+		pattern.WriteString(linePattern)
 	}
-	return regexp.MustCompile("^" + pattern.String() + "$").MatchString(normalize(output, terminal))
+	return regexp.MustCompile("^" + pattern.String() + "$").MatchString(normalize(output))
 }
 
 func TestMatches(t *testing.T) {
@@ -201,6 +201,12 @@ func TestMatches(t *testing.T) {
 	} {
 		if got := matches(c.output, c.shown, false); got != c.want {
 			t.Errorf("matches(%q, %q) = %v, want %v", c.output, c.shown, got, c.want)
+		}
+	}
+	const wrapped = "saved a:  3\n  keys\n"
+	for shown, want := range map[string]bool{"saved a: 3 keys": true, "saved a: 3keys": false, "saved a: 3": false, "": false} {
+		if got := matches(wrapped, shown, true); got != want {
+			t.Errorf("matches(%q, %q) on a terminal = %v, want %v", wrapped, shown, got, want)
 		}
 	}
 }
