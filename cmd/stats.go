@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"kvsh/cmd/summary"
 	"kvsh/cmd/usage"
 	"kvsh/engine"
-	"kvsh/format"
 	"kvsh/format/field"
 
 	"github.com/spf13/cobra"
@@ -24,6 +22,7 @@ func newStats(s *session.Session) *cobra.Command {
 	var (
 		sel        selection.Selector
 		by, sortBy string
+		each       bool
 	)
 	c := &cobra.Command{
 		Use:   "stats [PATTERN] [FIELD…]",
@@ -32,9 +31,12 @@ func newStats(s *session.Session) *cobra.Command {
 values it has, and how these are spread. With a FIELD it prints the sum, the
 average, the median and so on, and a bar for each value or range. --by does that
 for each group, such as a month or a city, and --limit counts the groups then.
+Times are grouped by period. Numbers are grouped in ranges if there are more
+than 500 different ones and they are not IDs; --each turns both off.
 
 A word with a * is the PATTERN of keys, the others are fields: customer.city is
-the city in customer. Numbers in text count as numbers. A ~ is an estimate.
+the city in customer. Numbers in text count as numbers, and so does each element
+of an array. A ~ is an estimate.
 
 ` + selection.WhereHelp,
 		Example:     "kvsh stats\nkvsh stats 'order:*' total\nkvsh stats total --by status -w 'total>100'",
@@ -46,8 +48,10 @@ the city in customer. Numbers in text count as numbers. A ~ is an estimate.
 				return session.UsageOf(c, "--by takes one FIELD")
 			case sortBy != "" && (by == "" || !slices.Contains(summary.GroupOrders, sortBy)):
 				return session.UsageOf(c, "--sort goes with --by, and is one of %s", strings.Join(summary.GroupOrders, ", "))
+			case each && by == "":
+				return session.UsageOf(c, "--each goes with --by")
 			case by != "":
-				return groupBy(c.Context(), s, &sel, strings.Join(names, ""), by, sortBy)
+				return groupBy(c.Context(), s, &sel, &summary.Grouping{By: by, Of: strings.Join(names, ""), SortBy: sortBy}, each)
 			case len(names) > 0:
 				return describe(c.Context(), s, &sel, names)
 			}
@@ -55,35 +59,8 @@ the city in customer. Numbers in text count as numbers. A ~ is an estimate.
 		},
 	}
 	c.Flags().StringVar(&by, "by", "", "a row for each value of `FIELD`, or for ranges of numbers and times")
+	c.Flags().BoolVar(&each, "each", false, "with --by: a row for each value, never ranges or periods")
 	c.Flags().StringVar(&sortBy, "sort", "", "with --by: what is sorted and drawn: `keys`, sum, avg, median or max")
-	sel.Bind(c)
-	sel.At.BindAt(c)
-	return c
-}
-
-func newSum(s *session.Session) *cobra.Command {
-	var sel selection.Selector
-	c := &cobra.Command{
-		Use:         "sum [PATTERN] FIELD",
-		Short:       "Add up a field of the values",
-		Long:        "Prints the sum of the numbers that a field has. A word with a * is the PATTERN\nof keys.\n\n" + selection.WhereHelp,
-		Example:     "kvsh sum 'order:*' total\nkvsh sum total -w status=paid",
-		Annotations: usage.Exits("0, 1 there is no number"),
-		RunE: func(c *cobra.Command, args []string) error {
-			names := fieldsOf(&sel, args)
-			if len(names) != 1 {
-				return session.UsageOf(c, "one FIELD is needed, and a PATTERN has a *")
-			}
-			all, err := summarize(c.Context(), s, "sum", &sel, names)
-			if err != nil {
-				return err
-			}
-			if all[0].Numbers.N == 0 {
-				return selection.NoField(s, names[0], "has a number in")
-			}
-			return s.Row([]format.Column{{Name: "sum", Kind: format.Field}}, field.Value{Kind: field.Number, Raw: []byte(all[0].Numbers.Sum())})
-		},
-	}
 	sel.Bind(c)
 	sel.At.BindAt(c)
 	return c
@@ -97,20 +74,15 @@ func fieldsOf(sel *selection.Selector, words []string) []string {
 	return words
 }
 
-func summarize(ctx context.Context, s *session.Session, command string, sel *selection.Selector, names []string) ([]field.Summary, error) {
+// describe writes the numbers of fields. For a single field, it also writes the values.
+func describe(ctx context.Context, s *session.Session, sel *selection.Selector, names []string) error {
 	set, all := field.NewSet(names...), make([]field.Summary, len(names))
-	err := selection.Scan(ctx, s, command, sel, func(e *engine.Entry) error {
+	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
 		for i, v := range set.Find(e.Key, e.Value) {
-			all[i].Add(v)
+			all[i].Add(e.Key, v)
 		}
 		return nil
 	})
-	return all, err
-}
-
-// describe writes the numbers of fields. For a single field, it also writes the values.
-func describe(ctx context.Context, s *session.Session, sel *selection.Selector, names []string) error {
-	all, err := summarize(ctx, s, "stats", sel, names)
 	if err != nil {
 		return err
 	}
@@ -123,11 +95,31 @@ func describe(ctx context.Context, s *session.Session, sel *selection.Selector, 
 	for i, name := range names {
 		t.Add("", name, &all[i])
 	}
-	if err := t.Close(); err != nil || len(names) > 1 || !s.ForPeople() {
+	if err := t.Close(); err != nil {
 		return err
 	}
+	for i, name := range names {
+		warnAboutFigures(s, name, &all[i])
+	}
+	if len(names) > 1 || !s.ForPeople() {
+		return nil
+	}
 	fmt.Fprintln(s.Data)
-	return writeGroupsBy(ctx, s, sel, "", names[0], "keys", 0, &all[0])
+	return writeGroups(ctx, s, sel, &summary.Grouping{By: names[0], Groups: field.NewGroups(names[0], &all[0], field.Histogram)})
+}
+
+// warnAboutFigures says which values the minimum, maximum and other figures of a field leave out or only estimate.
+func warnAboutFigures(s *session.Session, name string, f *field.Summary) {
+	class, figures := field.NumberClass, &f.Numbers
+	if f.Times.N > f.Numbers.N {
+		class, figures = field.TimeClass, &f.Times
+	}
+	if figures.N > 0 {
+		warnSkipped(s, name, class, f.Mix.Except(class))
+	}
+	if figures.Sampled() {
+		s.Remark("the median of " + session.Quoted(name) + " is an estimate")
+	}
 }
 
 func overview(ctx context.Context, s *session.Session, sel *selection.Selector) error {
@@ -150,7 +142,7 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 			if !strings.HasPrefix(e.Key, k.Prefix) {
 				k = kinds[slices.IndexFunc(kinds, func(k *namespace.Kind) bool { return strings.HasPrefix(e.Key, k.Prefix) })]
 			}
-			k.Add(e.Value)
+			k.Add(e.Key, e.Value)
 		}
 		return nil
 	})
@@ -158,7 +150,6 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 	if err != nil {
 		return err
 	}
-	sel.ExplainUnseen(s)
 	t := summary.NewTable(s, false)
 	for _, k := range kinds {
 		if k.Keys == 0 {
@@ -167,56 +158,60 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 		if len(kinds) > 1 || s.ForPeople() {
 			t.Begin(glob.Escape(k.Prefix)+"*", k.Keys)
 		}
-		for i, f := range k.Fields {
-			if f.Filled > 0 {
-				t.Add(glob.Escape(k.Prefix)+"*", k.Learner.Names()[i], f)
-			}
-		}
+		t.AddAll(glob.Escape(k.Prefix)+"*", k.Learner.Names(), k.Fields)
 		if k.Learner.More {
-			s.Remark(fmt.Sprintf("%s* has more than %d fields; only the first are shown", k.Prefix, field.MaxFields))
+			s.Remark(fmt.Sprintf("%s* has more than %d fields, or very long names; only the first are shown", k.Prefix, field.MaxFields))
 		}
 	}
-	return t.Close()
+	if err := t.Close(); err != nil || s.ForPeople() { // people see pictures, not figures
+		return err
+	}
+	for _, k := range kinds {
+		for i, f := range k.Fields {
+			warnAboutFigures(s, k.Learner.Names()[i], f)
+		}
+	}
+	return nil
 }
 
-// groupBy writes a row for each group of values of the field by, with the numbers of the field name if that is not "".
-func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, name, by, sortBy string) error {
-	most := sel.Limit        // of the groups
-	sel.Limit = min(most, 0) // Resolve refuses one below zero
-	all, err := summarize(ctx, s, "stats", sel, []string{by})
+// groupBy reads the field g.By to choose the groups, and then writes them.
+func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, g *summary.Grouping, each bool) error {
+	g.Limit = sel.Limit
+	sel.Limit = min(g.Limit, 0) // Resolve refuses one below zero
+	set, by := field.NewSet(g.By), field.NewSurvey()
+	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
+		by.Add(e.Key, set.Find(e.Key, e.Value)[0])
+		if by.Mix[field.TextClass].N > 0 { // each value gets a group, whatever follows
+			return selection.ErrEnough
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	if all[0].Filled == 0 {
-		return selection.NoField(s, by, "has")
+	if by.Filled == 0 {
+		return selection.NoField(s, g.By, "has")
 	}
-	if sortBy == "" {
-		sortBy = "keys"
-		if name != "" {
-			sortBy = "sum"
-		}
+	detail := field.Table
+	if each {
+		detail = field.EachValue
 	}
-	return writeGroupsBy(ctx, s, sel, name, by, sortBy, most, &all[0])
+	g.Groups = field.NewGroups(g.By, by, detail)
+	return writeGroups(ctx, s, sel, g)
 }
 
-// writeGroupsBy is groupBy for a field that summarize has read. It writes at most most groups; 0 means all.
-func writeGroupsBy(ctx context.Context, s *session.Session, sel *selection.Selector, name, by, sortBy string, most int, of *field.Summary) error {
-	set, groups := field.NewSet(by, cmp.Or(name, field.Key)), field.NewGroups(of)
-	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
-		found := set.Find(e.Key, e.Value)
-		return groups.Each(found[0], func(g *field.Group) {
-			g.Keys++
-			if name != "" {
-				for v := range found[1].Elements() {
-					if number, ok := v.Number(); ok {
-						g.Numbers.AddNumber(number)
-					}
-				}
-			}
-		})
-	})
+// writeGroups puts the selected keys into groups, and writes a row for each group.
+func writeGroups(ctx context.Context, s *session.Session, sel *selection.Selector, g *summary.Grouping) error {
+	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error { return g.Add(e.Key, e.Value) })
 	if err != nil {
-		return fmt.Errorf("stats --by %s: %w", by, err)
+		return fmt.Errorf("stats --by %s: %w", g.By, err)
 	}
-	return summary.WriteGroups(s, groups, name, by, sortBy, most)
+	if err := g.Write(s); err != nil {
+		return err
+	}
+	if g.Of != "" && !g.Seen {
+		selection.RemarkUnseen(s, g.Of)
+	}
+	warnSkipped(s, g.Of, field.NumberClass, g.Skipped)
+	return nil
 }

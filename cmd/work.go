@@ -89,8 +89,8 @@ func work(ctx context.Context, w *worker, sel *selection.Selector) (err error) {
 	if w.limit > 0 {
 		jobs = jobs[:min(len(jobs), w.limit)]
 	}
-	if name := sel.Unseen(); name != "" && len(jobs) > 0 { // with != it selects every key
-		return session.Usagef("no value has the field %s", session.Quoted(name))
+	if err := sel.Where.Refusal(); err != nil && len(jobs) > 0 {
+		return err
 	}
 	if s.Settings.DryRun {
 		return listJobs(s, jobs)

@@ -16,17 +16,21 @@ type Kind struct {
 	Keys    int64
 	Learner *field.Learner
 	Fields  []*field.Summary
+
+	budget *field.Budget // shared by all kinds
 }
 
-func (k *Kind) Add(value []byte) {
-	if k.Keys++; k.Learner == nil {
+// Add adds the fields of a value to their summaries.
+func (k *Kind) Add(key string, value []byte) {
+	k.Keys++
+	if k.Learner == nil {
 		k.Learner = field.NewLearner()
 	}
 	k.Learner.Each(value, func(i int, v field.Value) {
 		for i >= len(k.Fields) {
-			k.Fields = append(k.Fields, &field.Summary{})
+			k.Fields = append(k.Fields, k.budget.NewSummary())
 		}
-		k.Fields[i].Add(v)
+		k.Fields[i].Add(key, v)
 	})
 }
 
@@ -36,7 +40,8 @@ const mostKinds = 12
 // Kinds finds the kinds of keys, with one read for each kind. All keys are one kind if there are too many kinds, if r
 // selects some of the keys, or if a key begins with a digit, as times and numbers do.
 func Kinds(tx engine.Tx, r engine.Range) (kinds []*Kind, err error) {
-	one := []*Kind{{Prefix: r.Prefix}}
+	budget := new(field.Budget)
+	one := []*Kind{{Prefix: r.Prefix, budget: budget}}
 	if r.Prefix != "" || r.Match != nil || r.Limit > 0 {
 		return one, nil
 	}
@@ -47,7 +52,7 @@ func Kinds(tx engine.Tx, r engine.Range) (kinds []*Kind, err error) {
 			if err != nil || at < 0 || e.Key[0] >= '0' && e.Key[0] <= '9' || len(kinds) == mostKinds {
 				return one, err
 			}
-			kinds = append(kinds, &Kind{Prefix: e.Key[:at+1]})
+			kinds = append(kinds, &Kind{Prefix: e.Key[:at+1], budget: budget})
 			next, found = e.Key[:at]+string(e.Key[at]+1), true
 		}
 	}

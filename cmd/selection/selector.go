@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"kvsh/cmd/glob"
 	"kvsh/cmd/session"
@@ -180,7 +179,7 @@ func Scan(ctx context.Context, s *session.Session, command string, sel *Selector
 	}
 	p := s.StartProgress(command)
 	defer p.End()
-	err = s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
+	return s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
 		for e, err := range sel.Filter(ctx, p.Scanning(tx)).Scan(r) {
 			if err == nil {
 				err = f(&e)
@@ -194,10 +193,6 @@ func Scan(ctx context.Context, s *session.Session, command string, sel *Selector
 		}
 		return nil
 	})
-	if err == nil {
-		sel.ExplainUnseen(s)
-	}
-	return err
 }
 
 func Unique(keys []string) []string {
@@ -219,61 +214,4 @@ func Unique(keys []string) []string {
 func Families(tx engine.Tx) ([]string, error) {
 	all, err := tx.Families()
 	return slices.DeleteFunc(all, engine.IsReserved), err
-}
-
-func (sel *Selector) BindWhere(c *cobra.Command) {
-	c.Flags().FuncP("where", "w", "only values for which `TEST` is true, like 'total>100'; repeatable", func(text string) error {
-		if sel.Where == nil {
-			sel.Where = &Conditions{}
-		}
-		return sel.Where.add(text, time.Now())
-	})
-}
-
-// Unseen returns a field of --where that no value has, or "". Its name is probably wrong.
-func (sel *Selector) Unseen() (name string) {
-	if sel.Where != nil {
-		if i := slices.Index(sel.Where.seen, false); i >= 0 {
-			return sel.Where.names[i]
-		}
-	}
-	return ""
-}
-
-// ExplainUnseen tells the user if no value has a field of --where, or if numbers or times are compared with a text.
-func (sel *Selector) ExplainUnseen(s *session.Session) {
-	if name := sel.Unseen(); name != "" {
-		RemarkUnseen(s, name)
-	}
-	if sel.Where == nil {
-		return
-	}
-	for i, c := range sel.Where.tests {
-		if c.odd != "" {
-			s.Remark(fmt.Sprintf("%s: %s is no %s that kvsh knows, as the values of %s are",
-				session.Quoted(sel.Where.texts[i]), session.Quoted(string(c.text)), c.odd, session.Quoted(sel.Where.names[i])))
-		}
-	}
-}
-
-// Filter returns a transaction that only has the entries for which --where is true.
-func (sel *Selector) Filter(ctx context.Context, tx engine.Tx) engine.Tx {
-	if sel.Where == nil {
-		return tx
-	}
-	return &filteredTx{tx, ctx, sel.Where}
-}
-
-func RemarkUnseen(s *session.Session, name string) {
-	s.Remark("no value has the field " + session.Quoted(name) + "; stats shows the fields, and key is the key")
-}
-
-// NoField returns the answer "no", after a remark that no value has the field.
-func NoField(s *session.Session, name, has string) error {
-	if has == "has" {
-		RemarkUnseen(s, name)
-	} else {
-		s.Remark("no value " + has + " the field " + session.Quoted(name) + "; stats shows the fields")
-	}
-	return session.ErrNo
 }

@@ -1,206 +1,155 @@
 package selection
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"iter"
-	"regexp"
 	"strings"
-	"sync"
 	"time"
 
-	"kvsh/cmd/glob"
-	"kvsh/cmd/session"
 	"kvsh/engine"
 	"kvsh/format/field"
+
+	"github.com/spf13/cobra"
 )
 
 // WhereHelp explains conditions in the help of a command.
 const WhereHelp = `--where compares a field of a JSON value: total>100, 'name=A*', status!=open,
-customer.city=Rome, created>=2026-11, created>-7d (in the last week). email= is
-true if there is no email. Other values have one field, value; key is the key.`
+'status in open,paid', customer.city=Rome, created=2026, created>-7d (in the
+last week). email=null is true if there is no email, and 'v="3.1"' only for
+exactly that text. Other values have one field, value; key is the key. Values
+that cannot be compared are counted on stderr.`
 
-// Conditions are those of --where. All of them must be true.
+// Conditions are the arguments of --where. All of them must be true.
 type Conditions struct {
-	texts []string
-	names []string // of the fields
-	tests []condition
-	seen  []bool // whether any value had the field
+	all    []*condition
+	tested bool // the command got as far as testing values
 }
 
-// A condition compares a field with a text.
-type condition struct {
-	operator   string
-	text       []byte // for = and != a pattern
-	isPattern  bool   // it is more than a text
-	isNumber   bool
-	begin, end time.Time // the span of time that the text names; zero: none
-	odd        string    // what the text is not, although the values are: a number or a time
+// BindWhere declares --where. WarnAfter makes the command report what the conditions could not compare.
+func (sel *Selector) BindWhere(c *cobra.Command) {
+	c.Flags().VarP(whereFlag{sel}, "where", "w", "only values for which `TEST` is true, like 'total>100'; repeatable")
 }
 
-// secondTest finds the second condition in a text like SQL.
-var secondTest = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)(\s(and|or|&&|\|\|)\s+|,\s*)[\w.]+\s*[=<>!]`)
-})
+// A whereFlag adds each of its arguments to the conditions of a Selector.
+type whereFlag struct{ sel *Selector }
 
-func (w *Conditions) add(text string, now time.Time) error {
-	at := strings.IndexAny(text, "=<>!")
-	operator := ""
-	for _, o := range []string{"!=", "<>", "<=", ">=", "==", "=", "<", ">"} {
-		if at > 0 && strings.HasPrefix(text[at:], o) {
-			operator = o
-			break
-		}
+func (whereFlag) String() string { return "" }
+func (whereFlag) Type() string   { return "func" }
+
+func (f whereFlag) Set(text string) error {
+	c, err := parseCondition(text, time.Now())
+	if err != nil {
+		return err
 	}
-	if operator == "" {
-		return session.Usagef("not a condition: %s", session.Quoted(text)).
-			WithHint("a condition is a field, one of = != < <= > >=, and a value. It needs quotes: 'total>100'")
+	if f.sel.Where == nil {
+		f.sel.Where = &Conditions{}
 	}
-	value := strings.TrimSpace(text[at+len(operator):])
-	if n := len(value); n > 1 && (value[0] == '"' || value[0] == '\'') && value[n-1] == value[0] && strings.IndexByte(value[1:], value[0]) == n-2 {
-		value = value[1 : n-1] // as in SQL and jq
-	} else if second := secondTest().FindString(value); second != "" {
-		return session.Usagef("%s: each --where has one condition", session.Quoted(text)).
-			WithHint("for conditions that must all be true, repeat it: -w A -w B; a value with an = needs quotes: 'name=\"a, b=c\"'")
-	}
-	switch operator {
-	case "==":
-		operator = "="
-	case "<>":
-		operator = "!="
-	}
-	c := condition{operator: operator, text: []byte(value)}
-	switch strings.Trim(operator, "=") {
-	case "<", ">":
-		if value == "" {
-			return session.Usagef("%s: the value is missing", session.Quoted(text))
-		}
-	default:
-		if err := glob.Check(c.text); err != nil {
-			return session.Usagef("%s: %v", session.Quoted(text), err)
-		}
-		c.isPattern = strings.ContainsAny(value, `*?[\`)
-	}
-	if c.isNumber = field.IsNumber(c.text); !c.isNumber {
-		var err error
-		if c.begin, c.end, err = timeSpan(value, now); err != nil {
-			return err
-		}
-	}
-	w.texts, w.names = append(w.texts, text), append(w.names, strings.TrimSpace(text[:at]))
-	w.tests, w.seen = append(w.tests, c), append(w.seen, false)
+	f.sel.Where.all = append(f.sel.Where.all, c)
 	return nil
 }
 
-// timeSpan returns the month, day or moment that a text names. -7d is seven days ago. For another text, both are zero.
-func timeSpan(text string, now time.Time) (begin, end time.Time, err error) {
-	if ago, found := strings.CutPrefix(text, "-"); found {
-		if d, err := session.ParseDuration(ago); err == nil {
-			return now.Add(-d), now.Add(-d), nil
+func (w *Conditions) String() string {
+	var texts []string
+	for _, c := range w.all {
+		texts = append(texts, c.text)
+	}
+	return strings.Join(texts, " and ")
+}
+
+// Tester returns a function that tests an entry. Only one goroutine may test entries at a time.
+func (w *Conditions) Tester(ctx context.Context) func(key string, value []byte) bool {
+	if w == nil {
+		return func(string, []byte) bool { return true }
+	}
+	w.tested = true
+	var names []string
+	for _, c := range w.all {
+		names = append(names, c.name)
+	}
+	set := field.NewSet(names...)
+	return func(key string, value []byte) bool {
+		selected, doubted := true, false
+		for i, v := range set.Find(key, value) {
+			c := w.all[i]
+			c.test(ctx, v)
+			selected = selected && c.outcome.isTrue
+			doubted = doubted || c.outcome.doubt != field.NoDoubt
+		}
+		if doubted {
+			w.countDoubts(key, selected)
+		}
+		return selected
+	}
+}
+
+// countDoubts records the doubts about the current key that could have changed whether it is selected.
+func (w *Conditions) countDoubts(key string, selected bool) {
+	for _, c := range w.all {
+		o := &c.outcome
+		if o.doubt == field.NoDoubt || w.excludedApartFrom(c) {
+			continue
+		}
+		c.findings.doubted[o.doubt].Add(key, o.value)
+		if selected {
+			c.findings.selected[o.doubt].Add(key, o.value)
 		}
 	}
-	day := text
-	if len(text) == len("2006-01") {
-		day += "-01"
-	}
-	begin, err = session.ParseTime(day)
-	switch {
-	case errors.Is(err, session.ErrLocalTime):
-		return begin, end, err
-	case err != nil:
-		return begin, end, nil
-	case day != text:
-		end = begin.AddDate(0, 1, 0)
-	case len(text) == len(time.DateOnly):
-		end = begin.AddDate(0, 0, 1)
-	default:
-		end = begin.Add(time.Millisecond)
-	}
-	return begin, end, nil
 }
 
-func (w *Conditions) String() string { return strings.Join(w.texts, " and ") }
-
-func (c *condition) isTrue(ctx context.Context, v field.Value) bool {
-	if strings.HasPrefix(c.operator, "!") {
-		return !c.equals(ctx, v)
-	}
-	if c.operator == "=" {
-		return c.equals(ctx, v)
-	}
-	order, ok := c.compare(v)
-	return ok && (order < 0 && c.operator[0] == '<' || order > 0 && c.operator[0] == '>' || order == 0 && len(c.operator) == 2)
-}
-
-// equals reports whether a field, or an element of its list, equals the text.
-func (c *condition) equals(ctx context.Context, v field.Value) bool {
-	if len(c.text) == 0 || v.Empty() {
-		return len(c.text) == 0 && v.Empty()
-	}
-	for e := range v.Elements() {
-		order, comparable := c.compare(e)
-		switch {
-		case comparable && (c.isNumber || !c.begin.IsZero()):
-			if order == 0 {
-				return true
-			}
-		case !c.isPattern && bytes.Equal(c.text, e.Text()), c.isPattern && glob.Match(ctx, c.text, e.Text()):
+// excludedApartFrom reports whether a condition other than c is certainly false for the current key.
+func (w *Conditions) excludedApartFrom(c *condition) bool {
+	for _, other := range w.all {
+		if other != c && !other.outcome.isTrue && other.outcome.doubt != field.Incomparable {
 			return true
 		}
 	}
 	return false
 }
 
-// compare compares a field with the text: -1 is less, 0 equal, 1 greater. ok is false if their kinds differ.
-func (c *condition) compare(v field.Value) (order int, ok bool) {
-	if v.Empty() || v.Kind != field.Number && v.Kind != field.String && v.Kind != field.Text {
-		return 0, false
+// restart forgets the counts of an earlier scan, so that a command that reads the values twice counts each once.
+func (w *Conditions) restart() {
+	for _, c := range w.all {
+		clear(c.findings.doubted[:])
+		clear(c.findings.selected[:])
 	}
-	number, isNumber := v.Number()
-	if c.isNumber {
-		if !isNumber {
-			return 0, false
-		}
-		return field.CompareNumbers(number, c.text), true
+}
+
+// Filter returns a transaction that only has the entries for which --where is true.
+func (sel *Selector) Filter(ctx context.Context, tx engine.Tx) engine.Tx {
+	if sel.Where == nil {
+		return tx
 	}
-	if !c.begin.IsZero() {
-		t, ok := v.Time()
-		if isNumber {
-			t, ok = v.Unix()
-		}
-		switch {
-		case !ok:
-			return 0, false
-		case t.Before(c.begin):
-			return -1, true
-		case t.Before(c.end) || t.Equal(c.begin):
-			return 0, true
-		}
-		return 1, true
+	return &filteredTx{Tx: tx, ctx: ctx, where: sel.Where}
+}
+
+// StrictFilter is Filter for commands that change the selected keys. Its scans end with an error if the conditions may
+// have selected keys that the user did not mean.
+func (sel *Selector) StrictFilter(ctx context.Context, tx engine.Tx) engine.Tx {
+	if sel.Where == nil {
+		return tx
 	}
-	if c.operator != "=" && c.operator != "!=" { // a text has no place among numbers and times
-		if _, isTime := v.Time(); isNumber {
-			c.odd = "number"
-		} else if isTime {
-			c.odd = "time"
-		}
-	}
-	return bytes.Compare(v.Text(), c.text), !isNumber && c.odd == ""
+	return &filteredTx{Tx: tx, ctx: ctx, where: sel.Where, strict: true}
 }
 
 type filteredTx struct {
 	engine.Tx
-	ctx   context.Context
-	where *Conditions
+	ctx       context.Context
+	where     *Conditions
+	strict    bool
+	continues bool // this is a further column family, whose counts add to the earlier ones
 }
 
-func (t *filteredTx) In(family string) engine.Tx { return &filteredTx{t.Tx.In(family), t.ctx, t.where} }
+func (t *filteredTx) In(family string) engine.Tx {
+	return &filteredTx{Tx: t.Tx.In(family), ctx: t.ctx, where: t.where, strict: t.strict, continues: true}
+}
 
 func (t *filteredTx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 	limit, keysOnly := r.Limit, r.KeysOnly
 	r.Limit, r.KeysOnly = 0, false
 	return func(yield func(engine.Entry, error) bool) {
+		if !t.continues {
+			t.where.restart()
+		}
 		isTrue, n := t.where.Tester(t.ctx), 0
 		for e, err := range t.Tx.Scan(r) {
 			if err == nil && !isTrue(e.Key, e.Value) {
@@ -209,26 +158,20 @@ func (t *filteredTx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 			if keysOnly {
 				e.Value = nil
 			}
-			if n++; !yield(e, err) || err != nil || n == limit {
+			if !yield(e, err) || err != nil {
 				return
 			}
+			n++
+			if n == limit {
+				break
+			}
 		}
-	}
-}
-
-// Tester returns a function that tests an entry. Only one goroutine may use it.
-func (w *Conditions) Tester(ctx context.Context) func(key string, value []byte) bool {
-	if w == nil {
-		return func(string, []byte) bool { return true }
-	}
-	set := field.NewSet(w.names...)
-	return func(key string, value []byte) bool {
-		all := true
-		for i, v := range set.Find(key, value) {
-			w.seen[i] = w.seen[i] || v.Kind != field.Missing
-			all = all && w.tests[i].isTrue(ctx, v)
+		if !t.strict {
+			return
 		}
-		return all
+		if err := t.where.Refusal(); err != nil {
+			yield(engine.Entry{}, err)
+		}
 	}
 }
 

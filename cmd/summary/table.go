@@ -4,6 +4,7 @@
 package summary
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -51,6 +52,41 @@ func (t *Table) Begin(pattern string, keys int64) {
 	}
 }
 
+// AddAll writes the fields of the keys of a pattern. People see one line in place of a long tail of rare fields.
+func (t *Table) AddAll(pattern string, names []string, fields []*field.Summary) {
+	var folded map[*field.Summary]bool
+	if t.pictures {
+		folded = rareFields(fields, t.keys)
+	}
+	for i, f := range fields {
+		if f.Filled > 0 && !folded[f] {
+			t.Add(pattern, names[i], f)
+		}
+	}
+	if len(folded) > 0 {
+		more := format.HumanPlural(int64(len(folded)), "rare field")
+		_ = t.rows.Row(word("  … "+more), nil, nil, nil, word("--json shows all"))
+	}
+}
+
+// maxFieldLines is how many fields are shown before rare ones are folded.
+const maxFieldLines = 18
+
+// rareFields returns the fields that are not among the maxFieldLines commonest, and that only one key or fewer than 5%
+// of the keys have.
+func rareFields(fields []*field.Summary, keys int64) map[*field.Summary]bool {
+	byFrequency := slices.Clone(fields)
+	slices.SortStableFunc(byFrequency, func(a, b *field.Summary) int { return cmp.Compare(b.Filled, a.Filled) })
+	rare := make(map[*field.Summary]bool)
+	for _, f := range byFrequency[min(maxFieldLines, len(fields)):] {
+		if f.Filled == 1 || f.Filled > 0 && f.Filled*20 < keys {
+			rare[f] = true
+		}
+	}
+	return rare
+}
+
+// Add writes the row of one field.
 func (t *Table) Add(pattern, name string, f *field.Summary) {
 	different, exact := f.Different()
 	if t.pictures {
@@ -63,8 +99,8 @@ func (t *Table) Add(pattern, name string, f *field.Summary) {
 	}
 	var numbers [5]string // min, median, avg, max, sum
 	switch n := &f.Numbers; {
-	case n.N > 0:
-		numbers = [...]string{n.Smallest(), n.Median(), n.Average(), n.Largest(), n.Sum()}
+	case n.N > 0 && n.N >= f.Times.N:
+		numbers = [...]string{n.Smallest(), n.Median(), n.Average(), n.Largest(), n.Sum.String()}
 	case f.Times.N > 0:
 		numbers = [...]string{timeText(f.Times.Min), timeText(f.Times.Quantile(0.5)), "", timeText(f.Times.Max), ""}
 	}
@@ -118,23 +154,19 @@ func about(n int64, exact bool) string {
 func picture(f *field.Summary) string {
 	different, _ := f.Different()
 	for _, n := range []*field.Numbers{&f.Numbers, &f.Times} {
-		if n.N < f.Filled || different <= 6 {
+		if n.N < f.Values() || f.HasCodes() || different <= 6 {
 			continue
 		}
 		low, high := format.HumanNumber(n.Smallest()), format.HumanNumber(n.Largest())
 		if n == &f.Times {
 			low, high = time.UnixMilli(int64(n.Min)).Format(time.DateOnly), time.UnixMilli(int64(n.Max)).Format(time.DateOnly)
 		}
-		end := n.Max
-		if far := n.Quantile(0.99); far-n.Min < (n.Max-n.Min)/2 { // a few large ones would leave one bar for all others
-			end = far
-		}
-		return low + " " + Bars(" ▁▂▃▄▅▆▇█", n.Spread(end, 10)) + " " + high
+		return low + " " + Bars(" ▁▂▃▄▅▆▇█", n.Spread(n.BulkEnd(), 10)) + " " + high
 	}
 	var parts []string
 	for _, top := range f.Top(5) {
 		part := format.Cut(format.Safe(top.Text), 30)
-		if percent := (top.N*100 + f.Filled/2) / f.Filled; percent > 0 {
+		if percent := (top.N*100 + f.Values()/2) / f.Values(); percent > 0 {
 			part += fmt.Sprintf(" %d%%", percent)
 		}
 		parts = append(parts, part)
@@ -153,85 +185,3 @@ func Bars[N int | int64](levels string, numbers []N) (bars string) {
 	}
 	return bars
 }
-
-// WriteGroups writes a row for each group. People also see a bar for the number sortBy.
-func WriteGroups(s *session.Session, groups *field.Groups, name, by, sortBy string, limit int) error {
-	people := s.ForPeople()
-	all := groups.All(func(g *field.Group) float64 { return weight(g, sortBy) })
-	columns := []format.Column{{Name: by, Kind: format.Field}, {Name: "keys", Kind: format.Field}}
-	if people {
-		columns = append(columns, format.Column{Name: " ", Kind: format.Share})
-	}
-	if name != "" {
-		for _, number := range GroupOrders[1:] {
-			columns = append(columns, format.Column{Name: number, Kind: format.Field})
-		}
-	}
-	largest, hidden := 0.0, int64(0)
-	if limit > 0 {
-		all = all[:min(limit, len(all))]
-	} else if most := max(s.ScreenHeight()-8, 10); people && !groups.Ordered && len(all) > most {
-		all, hidden = all[:most], int64(len(all)-most)
-	}
-	for _, g := range all {
-		if g.Name != "" {
-			largest = max(largest, weight(g, sortBy))
-		}
-	}
-	if name != "" && s.Options().Width > 0 { // a bar has 20 columns: leave room for the numbers
-		largest *= 20 / float64(min(max(s.Options().Width-70, 6), 20))
-	}
-	rows := s.Rows(columns...)
-	for _, g := range all {
-		cells := []any{word(g.Name), numberCell(s, fmt.Sprint(g.Keys))}
-		if people {
-			if cells = append(cells, nil); g.Name == "" { // no bar, which could be longer than all others
-				cells[0] = word("(none)")
-			} else if share := weight(g, sortBy); share > 0 {
-				cells[2] = share / largest
-			}
-		} else if g.Name == "" {
-			cells[0] = nil
-		}
-		if name != "" {
-			numbers := [4]string{}
-			if n := &g.Numbers; n.N > 0 {
-				numbers = [...]string{n.Sum(), n.Average(), n.Median(), n.Largest()}
-			}
-			for _, text := range numbers {
-				cells = append(cells, numberCell(s, text))
-			}
-		}
-		if err := rows.Row(cells...); err != nil {
-			return err
-		}
-	}
-	if err := rows.Close(); err != nil {
-		return err
-	}
-	if hidden > 0 {
-		s.Remark(format.Plural(hidden, "smaller group") + " not shown; --json shows all")
-	}
-	return nil
-}
-
-// weight returns the number of a group that --sort names.
-func weight(g *field.Group, by string) float64 {
-	n := &g.Numbers
-	switch {
-	case by == "keys":
-		return float64(g.Keys)
-	case n.N == 0:
-		return 0
-	case by == "avg":
-		return n.Total() / float64(n.N)
-	case by == "median":
-		return n.Quantile(0.5)
-	case by == "max":
-		return n.Max
-	}
-	return n.Total()
-}
-
-// GroupOrders are the values of --sort for groups.
-var GroupOrders = []string{"keys", "sum", "avg", "median", "max"}

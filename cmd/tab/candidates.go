@@ -254,7 +254,7 @@ func completeFields(s *session.Session, family, word string, isTest bool) lookup
 					if err != nil {
 						return err
 					}
-					k.Add(e.Value)
+					k.Add(e.Key, e.Value)
 				}
 			}
 			return nil

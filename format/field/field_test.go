@@ -21,6 +21,7 @@ func TestFind(t *testing.T) {
 		{`{"a":{"b":1}}`, "a.b", "1"},
 		{`{"a.b":2,"a":{"b":1}}`, "a.b", "2"},
 		{`{"a":{"b":1},"a.b":2}`, "a.b", "2"},
+		{`{"deps":{"lodash.merge":{"v":1}}}`, "deps.lodash.merge.v", "1"},
 		{`{"\u0061":"x\ny"}`, "a", "x\ny"},
 		{`{"a\"b":"é"}`, `a"b`, "é"},
 		{`{"id":9007199254740993}`, "id", "9007199254740993"},
@@ -58,7 +59,7 @@ func TestLawSameAsJSON(t *testing.T) {
 		`"a long text, and its end"`, "\xff", `[{"b":2}]`,
 	}
 	set, learner := NewSet("a", "b.a", "a.b"), NewLearner()
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 1500, func(t *testing.T, r *rand.Rand) {
 		for range 100 {
 			text := []byte(`{"a":`)
 			for range r.IntN(8) {
@@ -91,7 +92,7 @@ func TestLawSameAsJSON(t *testing.T) {
 // the same text.
 func TestLawMembers(t *testing.T) {
 	const bytesOfJSON = "{}[]\",:\\/ubfnrt0123456789.-+eE \t\r\n\x00\x1f\x7f\xe9\xff"
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 300, func(t *testing.T, r *rand.Rand) {
 		for range 100 {
 			text := appendRandom(nil, r, 4)
 			for range r.IntN(3) { // few of these changes leave it valid
@@ -197,8 +198,18 @@ func TestCompare(t *testing.T) {
 		{"null", "z", 1},
 		{"[]", "1", 1},
 		{`"7"`, "7.0", 0},
+		{"0", "-0", 0},
+		{"-0.0", "0e5", 0},
+		{"03", "4", -1},
+		{"0.10000000000000000001", "0.1", 1},
+		{"1e400", "2e400", -1},
+		{"2026-03-01T10:00:00+02:00", "2026-03-01T09:00:00Z", -1},
+		{"2026-03-01", "1e9", 1},
+		{"2026-03-01", "0x", -1},
+		{"[9,[1]]", "2", -1},
 	} {
-		got := whole([]byte(c.a)).Compare(whole([]byte(c.b)))
+		a, b := NewSortKey(whole([]byte(c.a)), false), NewSortKey(whole([]byte(c.b)), false)
+		got := a.Compare(&b, false)
 		if got < 0 != (c.want < 0) || got > 0 != (c.want > 0) {
 			t.Errorf("%s is compared with %s: %d, want %d", c.a, c.b, got, c.want)
 		}

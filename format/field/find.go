@@ -1,15 +1,12 @@
 package field
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // A Set reads fields with certain names. Use it from one goroutine.
 type Set struct {
 	reader
 	names []string
-	nodes [][2]*node // of each name: the field a.b, and b in a
+	nodes [][]*node // of each name, in order of preference: the field a.b, then b in a
 	found []Value
 }
 
@@ -17,20 +14,33 @@ type Set struct {
 func NewSet(names ...string) *Set {
 	s := &Set{names: names, found: make([]Value, len(names))}
 	for _, name := range names {
-		if name == Key {
-			s.nodes = append(s.nodes, [2]*node{})
-			continue
+		var nodes []*node
+		if name != Key {
+			nodes = s.root.want(strings.TrimPrefix(name, "."))
 		}
-		name = strings.TrimPrefix(name, ".")
-		inner := &s.root
-		for part := range strings.SplitSeq(name, ".") {
-			inner = inner.add(part)
-		}
-		one := s.root.add(name)
-		one.wanted, inner.wanted = true, true
-		s.nodes = append(s.nodes, [2]*node{one, inner})
+		s.nodes = append(s.nodes, nodes)
 	}
 	return s
+}
+
+// maxAmbiguousDots limits the work for a path: each dot may separate two names or be part of one, which doubles the
+// readings.
+const maxAmbiguousDots = 5
+
+// want marks every reading of a path below n as wanted, and returns their nodes, longest first name first. With more
+// than maxAmbiguousDots dots left, the next name is either all of the path or ends at its first dot.
+func (n *node) want(path string) []*node {
+	whole := n.add(path)
+	whole.wanted = true
+	nodes := []*node{whole}
+	last := strings.LastIndexByte(path, '.')
+	if strings.Count(path, ".") > maxAmbiguousDots {
+		last = strings.IndexByte(path, '.')
+	}
+	for dot := last; dot >= 0; dot = strings.LastIndexByte(path[:dot], '.') {
+		nodes = append(nodes, n.add(path[:dot]).want(path[dot+1:])...)
+	}
+	return nodes
 }
 
 // Find returns the fields in the order of their names. They are valid until the next call.
@@ -41,8 +51,11 @@ func (s *Set) Find(key string, value []byte) []Value {
 		case name == Key:
 			s.found[i] = Value{Text, []byte(key)}
 		case isObject:
-			if s.found[i] = s.hit(s.nodes[i][0]); s.found[i].Kind == Missing {
-				s.found[i] = s.hit(s.nodes[i][1])
+			for _, n := range s.nodes[i] {
+				s.found[i] = s.hit(n)
+				if s.found[i].Kind != Missing {
+					break
+				}
 			}
 		case name == Whole:
 			s.found[i] = whole(value)
@@ -78,43 +91,57 @@ func (s *Set) hit(n *node) (v Value) {
 // A Learner reads all fields, but none within lists. Use it from one goroutine.
 type Learner struct {
 	reader
-	names []string
-	More  bool // there are more than MaxFields, which are left out
+	names     []string
+	nameBytes int  // the total length of names
+	More      bool // some fields were left out, because there are more than MaxFields or their names are too long
 }
 
 // MaxFields is how many fields a Learner knows. Objects whose names are ids can have any number.
 const MaxFields = 1000
 
+// maxNameBytes limits the total length of the names. Each name repeats the names of the objects around it, so in a
+// deep value the total grows with the square of the depth.
+const maxNameBytes = 1 << 20
+
 // NewLearner returns a Learner.
 func NewLearner() *Learner {
 	l := &Learner{}
 	l.learn = func(parent *node, name string) *node {
-		if len(l.names) == MaxFields {
+		length := len(name)
+		if parent != &l.root {
+			length += len(l.names[parent.number]) + len(".")
+		}
+		if len(l.names) >= MaxFields || l.nameBytes+length > maxNameBytes {
 			l.More = true
 			return nil
 		}
-		k := parent.add(name)
-		k.wanted, k.number = true, len(l.names)
-		for p := parent; p != &l.root; p = p.parent {
-			name = p.name + "." + name
-		}
-		if parent == &l.root && name == Key {
-			name = "." + name
-		}
-		l.names = append(l.names, name)
-		return k
+		return l.add(parent, name)
 	}
 	return l
+}
+
+// add gives a new field its number.
+func (l *Learner) add(parent *node, name string) *node {
+	k := parent.add(name)
+	k.wanted, k.number = true, len(l.names)
+	switch {
+	case parent != &l.root:
+		name = l.names[parent.number] + "." + name
+	case name == Key:
+		name = "." + name
+	}
+	l.names, l.nameBytes = append(l.names, name), l.nameBytes+len(name)
+	return k
 }
 
 // Each calls f with each field of a value and its number. An object is left out if its fields are not.
 func (l *Learner) Each(value []byte, f func(number int, v Value)) {
 	if !l.read(value) {
-		number := slices.Index(l.names, Whole)
-		if number < 0 {
-			number = l.learn(&l.root, Whole).number
+		k := l.root.kid([]byte(Whole))
+		if k == nil {
+			k = l.add(&l.root, Whole) // even beyond MaxFields, or these values would not show at all
 		}
-		f(number, whole(value))
+		f(k.number, whole(value))
 		return
 	}
 	for _, h := range l.hits {

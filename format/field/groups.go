@@ -4,126 +4,171 @@ import (
 	"cmp"
 	"errors"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
-	"time"
+	"strings"
 )
 
-// A Group is the values that have the same text in a field, or whose numbers or times there are near each other.
+// A Group is the keys whose values in a field are equal, or fall into the same range or period.
 type Group struct {
-	Name    string  // the text, or where the range begins; "": the field is empty
-	Keys    int64   // how many values there are
-	Numbers Numbers // of another field
-	place   float64 // among the groups
+	Name     string  // the value, range or period; "": the field is empty
+	Spelling string  // the value as it is stored, if that is always the same and differs from Name: 3.10 for 3.1
+	Keys     int64   // how many keys there are
+	Numbers  Numbers // of another field
+
+	place             SortKey // among the groups
+	lastKey, lastPair int64   // the serial numbers of the key and the pair that were added last
+	written           string  // the spelling of the first value that is a number in a string
 }
 
-// Groups puts values into groups by a field.
+// Groups puts keys into groups by a field.
 type Groups struct {
-	Ordered bool // they are ranges of numbers or times, and not texts
-	name    func(Value) (name string, place float64)
-	all     map[string]*Group
+	Ordered bool      // the groups have a natural order, because they are numbers or times
+	Merged  [2]string // two spellings of a number in strings that share a group, such as 3.1 and 3.10; or empty
+
+	class     Class                              // of all values; TextClass if they are mixed
+	bucket    func(dst []byte, s *scalar) []byte // appends the name of a range or period; nil: one group per value
+	all       map[string]*Group
+	key, pair int64 // the serial numbers of the current key and pair
+	value     scalar
+	name      []byte
 }
 
-const (
-	mostGroups  = 1_000_000
-	mostNumbers = 20 // that have a group each
-	mostRanges  = 12
-	mostPeriods = 62
-)
+const maxGroups = 1_000_000
 
 // ErrGroups means that a field has too many different values for groups.
 var ErrGroups = errors.New("more than a million different values")
 
-// NewGroups chooses the groups for a field that was summed up.
-func NewGroups(s *Summary) *Groups {
-	g := &Groups{all: make(map[string]*Group), name: func(v Value) (string, float64) { return string(v.Text()), 0 }}
-	different, _ := s.Different()
-	switch n, t := &s.Numbers, &s.Times; {
-	case t.N > 0 && t.N == s.Filled:
-		g.Ordered, g.name = true, periods(t)
-	case n.N == 0 || n.N < s.Filled:
-	case different <= mostNumbers:
-		g.Ordered, g.name = true, func(v Value) (string, float64) {
-			text, _ := v.Number()
-			x, _ := parseNumber(text)
-			return strconv.FormatFloat(x, 'f', -1, 64), x
+// A Detail says how finely numbers and times are grouped.
+type Detail uint8
+
+// The levels of detail.
+const (
+	Histogram Detail = iota // few enough rows for one screen
+	Table                   // a row for each ID, and for each number if there are at most maxTableRows
+	EachValue               // never ranges or periods
+)
+
+const (
+	maxHistogramRows = 20
+	maxTableRows     = 500
+)
+
+// NewGroups chooses the groups for the named field, which s summarizes.
+func NewGroups(name string, s *Summary, detail Detail) *Groups {
+	g := &Groups{class: TextClass, all: make(map[string]*Group)}
+	distinct, _ := s.Different()
+	switch {
+	case s.Only(TimeClass):
+		g.class, g.Ordered = TimeClass, true
+		if detail != EachValue {
+			g.bucket = periods(&s.Times)
 		}
-	default:
-		g.Ordered, g.name = true, ranges(n)
+	case s.Only(NumberClass):
+		g.class = NumberClass
+		few := distinct <= maxHistogramRows || detail != Histogram && distinct <= maxTableRows
+		if !few && detail != EachValue && !holdsIDs(name, s) {
+			g.bucket = ranges(&s.Numbers, !s.fractions)
+		}
+		g.Ordered = few || g.bucket != nil
 	}
 	return g
 }
 
-// ranges returns ranges of the same round size. The last one has no end, so that a few large numbers do not leave all others in the
-// first one.
-func ranges(n *Numbers) func(Value) (string, float64) {
-	end := n.Max
-	if far := n.Quantile(0.99); far-n.Min < (n.Max-n.Min)/2 {
-		end = far
+// holdsIDs reports whether the numbers of a field identify things, so that ranges of them would mean nothing.
+func holdsIDs(name string, s *Summary) bool {
+	if s.fractions {
+		return false
 	}
-	size := math.Pow(10, math.Floor(math.Log10((end-n.Min)/mostRanges)))
-	for i := 0; math.Floor(end/size)-math.Floor(n.Min/size) >= mostRanges; i++ {
-		size *= []float64{2, 2.5, 2}[i%3]
+	if s.codes || s.Numbers.Max >= 1e15 {
+		return true
 	}
-	last := math.Floor(end / size)
-	return func(v Value) (string, float64) {
-		text, _ := v.Number()
-		x, _ := parseNumber(text)
-		place := min(math.Floor(x/size), last)
-		return strconv.FormatFloat(math.Round(place*size*1e9)/1e9, 'f', -1, 64), place
+	lower := strings.ToLower(name)
+	lastWord := lower[strings.LastIndexAny(lower, "._- ")+1:]
+	return slices.Contains([]string{"id", "ids", "uid", "gid", "pid", "userid", "code", "zip", "zipcode", "postcode"}, lastWord) ||
+		strings.HasSuffix(name, "Id") || strings.HasSuffix(name, "ID")
+}
+
+// NextKey begins the next key. A group counts each key once, however many of its elements belong there.
+func (g *Groups) NextKey() { g.key++ }
+
+// NextPair begins the next pair of a field to group by and a field to add up. A key has several pairs if both fields
+// are in the elements of an array.
+func (g *Groups) NextPair() { g.pair++ }
+
+// Add counts the current key in the group of v, which is not a list. It returns the group, and whether the current
+// pair is new to the group.
+func (g *Groups) Add(v Value) (group *Group, isNew bool, err error) {
+	s := &g.value
+	name := g.nameOf(v)
+	group = g.all[string(name)]
+	if group == nil {
+		if len(g.all) == maxGroups {
+			return nil, false, ErrGroups
+		}
+		group = &Group{Name: string(name)}
+		if g.class != TextClass {
+			s.text = slices.Clone(s.text)
+			group.place = s.sortKey()
+		}
+		g.all[group.Name] = group
+	}
+	if g.class == NumberClass && g.bucket == nil && s.class == NumberClass && v.Kind != Number {
+		g.noteSpelling(group, s.text)
+	}
+	if group.lastKey != g.key {
+		group.Keys++
+	}
+	isNew = group.lastPair != g.pair
+	group.lastKey, group.lastPair = g.key, g.pair
+	return group, isNew, nil
+}
+
+// nameOf returns the name of the group of v, which is valid until the next call.
+func (g *Groups) nameOf(v Value) []byte {
+	if g.class == TextClass && v.Kind != Number { // among texts, the version 3.10 is not 3.1
+		if v.Empty() {
+			return nil
+		}
+		return v.Text()
+	}
+	s := &g.value
+	s.classify(v)
+	if g.bucket != nil && s.class == g.class {
+		g.name = g.bucket(g.name[:0], s)
+	} else {
+		g.name = s.appendIdentity(g.name[:0])
+	}
+	return g.name
+}
+
+func (g *Groups) noteSpelling(group *Group, text []byte) {
+	switch group.written {
+	case string(text):
+	case "":
+		group.written = string(text)
+		if group.written != group.Name {
+			group.Spelling = group.written
+		}
+	default:
+		group.Spelling = ""
+		if g.Merged[0] == "" {
+			g.Merged = [2]string{group.written, string(text)}
+		}
 	}
 }
 
-// layoutsOfPeriods are the names of minutes, hours, days, months and years.
-var layoutsOfPeriods = []string{"2006-01-02 15:04", "2006-01-02 15h", "2006-01-02", "2006-01", "2006"}
-
-// periods returns the shortest periods of which there are not too many.
-func periods(t *Numbers) func(Value) (string, float64) {
-	span := time.Duration(t.Max-t.Min) * time.Millisecond
-	day := 24 * time.Hour
-	layout := layoutsOfPeriods[len(layoutsOfPeriods)-1]
-	for i, length := range []time.Duration{time.Minute, time.Hour, day, 30 * day} {
-		if span/length < mostPeriods {
-			layout = layoutsOfPeriods[i]
-			break
-		}
-	}
-	return func(v Value) (string, float64) {
-		at, _ := v.Time()
-		return at.Local().Format(layout), float64(at.Unix())
-	}
-}
-
-// Each calls f with the group of a value, and with that of each element of a list.
-func (g *Groups) Each(v Value, f func(*Group)) error {
-	if v.Empty() {
-		v = Value{}
-	}
-	for e := range v.Elements() {
-		name, place := "", math.Inf(1)
-		if !e.Empty() {
-			name, place = g.name(e)
-		}
-		group := g.all[name]
-		if group == nil {
-			if len(g.all) == mostGroups {
-				return ErrGroups
-			}
-			group = &Group{Name: name, place: place}
-			g.all[name] = group
-		}
-		f(group)
-	}
-	return nil
-}
-
-// All returns the groups: ranges in their order, and others by weight, the heaviest first. Values without the field come last.
+// All returns the groups, the heaviest first, or in their natural order if weight is nil. The keys without the field
+// come last.
 func (g *Groups) All(weight func(*Group) float64) []*Group {
 	return slices.SortedFunc(maps.Values(g.all), func(a, b *Group) int {
-		if g.Ordered || a.Name == "" || b.Name == "" {
-			return cmp.Compare(a.place, b.place)
+		if a.Name == "" || b.Name == "" {
+			return cmp.Compare(b.Name, a.Name)
 		}
-		return cmp.Or(cmp.Compare(weight(b), weight(a)), cmp.Compare(a.Name, b.Name))
+		if weight != nil {
+			if order := cmp.Compare(weight(b), weight(a)); order != 0 {
+				return order
+			}
+		}
+		return cmp.Or(a.place.Compare(&b.place, false), cmp.Compare(a.Name, b.Name))
 	})
 }

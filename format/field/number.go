@@ -1,69 +1,221 @@
 package field
 
 import (
-	"bytes"
 	"cmp"
 	"strconv"
+	"strings"
 )
 
-// IsNumber reports whether a text is a number of JSON: 007, +1, 1,000 and 1.2.3 are not.
+// IsNumber reports whether text is a number in JSON syntax: 007, +1, 1,000 and 1.2.3 are not.
 func IsNumber(text []byte) bool {
 	return len(text) > 0 && text[0] <= '9' && numberEnd(text, 0) == len(text)
 }
 
-// parseNumber returns a number and how many decimals its text has.
-func parseNumber(text []byte) (x float64, decimals int) {
-	if mantissa, decimals, ok := parseDecimal(text); ok {
-		return float64(mantissa) / tens[decimals], decimals // both are exact, so this is the nearest number
-	}
-	x, _ = strconv.ParseFloat(string(text), 64)
-	return x, 0
+// A decimal is an exact number of any length. Its value is 0.DIGITS × 10^point, where DIGITS is head followed by tail,
+// without leading or trailing zeros. Zero has no digits. All slices point into the parsed text.
+type decimal struct {
+	text       []byte
+	head, tail []byte
+	point      int
+	scale      int // decimal places as written: 2 for 1.50, 3 for 1e-3
+	negative   bool
+
+	// code marks a spelling that identifies something rather than measuring it, such as the postcode 01234, the phone
+	// number +4930123 or the airport 0E8.
+	code bool
 }
 
-// tens are the powers of ten up to 10^15.
-var tens = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15}
+// maxExponentDigits keeps exponents within the range of an int.
+const maxExponentDigits = 8
 
-// parseDecimal reads a number with up to 15 digits and without an exponent as a whole number and how many of its digits are
-// decimals.
-func parseDecimal(text []byte) (mantissa int64, decimals int, ok bool) {
-	digits, point := 0, false
-	for _, c := range text {
-		switch {
-		case c >= '0' && c <= '9':
-			mantissa, digits = mantissa*10+int64(c-'0'), digits+1
-			if point {
-				decimals++
-			}
-		case c == '.':
-			point = true
-		case c != '-':
-			return 0, 0, false
-		}
-		if digits > 15 {
-			return 0, 0, false
-		}
+// parse sets d to the number in text, and reports whether there is one. Besides JSON syntax it accepts leading zeros,
+// a plus sign, and a point with digits on one side only.
+func (d *decimal) parse(text []byte) bool {
+	if len(text) == 0 || text[0] > '9' {
+		return false
 	}
-	if text[0] == '-' {
-		mantissa = -mantissa
+	start := 0
+	if text[0] == '-' || text[0] == '+' {
+		start = 1
 	}
-	return mantissa, decimals, true
+	end := digitsEnd(text, start)
+	head, tail := text[start:end], text[end:end]
+	if end < len(text) && text[end] == '.' {
+		tail = text[end+1 : digitsEnd(text, end+1)]
+		end += 1 + len(tail)
+	}
+	exponent, ok := parseExponent(text[end:])
+	if !ok || len(head)+len(tail) == 0 {
+		return false
+	}
+	d.text, d.negative = text, text[0] == '-'
+	d.scale = max(len(tail)-exponent, 0)
+	zeroThenExponent := len(text) > 2 && end == 1 && text[0] == '0' && isDigit(text[2])
+	d.code = text[0] == '+' || len(head) > 1 && head[0] == '0' || zeroThenExponent
+
+	head = trimLeadingZeros(head)
+	d.point = len(head) + exponent
+	if len(head) == 0 {
+		significant := trimLeadingZeros(tail)
+		d.point -= len(tail) - len(significant)
+		tail = significant
+	}
+	tail = trimTrailingZeros(tail)
+	if len(tail) == 0 {
+		head = trimTrailingZeros(head)
+	}
+	d.head, d.tail = head, tail
+	if d.digits() == 0 {
+		d.point, d.negative = 0, false
+	}
+	return true
 }
 
-// CompareNumbers compares the texts of two numbers. Whole numbers of any length are compared exactly.
-func CompareNumbers(a, b []byte) int {
-	x, _ := parseNumber(a)
-	y, _ := parseNumber(b)
+// parseExponent parses the end of a number, which is empty or like e-7.
+func parseExponent(text []byte) (exponent int, ok bool) {
+	if len(text) == 0 {
+		return 0, true
+	}
+	if text[0]|0x20 != 'e' || len(text) > len("e-")+maxExponentDigits {
+		return 0, false
+	}
+	exponent, err := strconv.Atoi(string(text[1:]))
+	return exponent, err == nil
+}
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
+
+func trimLeadingZeros(digits []byte) []byte {
+	for len(digits) > 0 && digits[0] == '0' {
+		digits = digits[1:]
+	}
+	return digits
+}
+
+func trimTrailingZeros(digits []byte) []byte {
+	for len(digits) > 0 && digits[len(digits)-1] == '0' {
+		digits = digits[:len(digits)-1]
+	}
+	return digits
+}
+
+// digits returns the number of significant digits.
+func (d *decimal) digits() int { return len(d.head) + len(d.tail) }
+
+func (d *decimal) digit(i int) byte {
+	if i < len(d.head) {
+		return d.head[i]
+	}
+	return d.tail[i-len(d.head)]
+}
+
+func (d *decimal) isInteger() bool { return d.point >= d.digits() }
+
+func (d *decimal) sign() int {
 	switch {
-	case x != y:
-		return cmp.Compare(x, y)
-	case bytes.ContainsAny(a, ".eE") || bytes.ContainsAny(b, ".eE"):
+	case d.negative:
+		return -1
+	case d.digits() == 0:
 		return 0
-	case len(a) != len(b) && a[0] == '-':
-		return len(b) - len(a)
-	case len(a) != len(b):
-		return len(a) - len(b)
-	case a[0] == '-':
-		return bytes.Compare(b, a)
 	}
-	return bytes.Compare(a, b)
+	return 1
+}
+
+// compare returns -1, 0 or 1 if d is less than, equal to or greater than e.
+func (d *decimal) compare(e *decimal) int {
+	sign := d.sign()
+	if sign != e.sign() {
+		return cmp.Compare(sign, e.sign())
+	}
+	if d.point != e.point {
+		return sign * cmp.Compare(d.point, e.point)
+	}
+	for i := range min(d.digits(), e.digits()) {
+		if a, b := d.digit(i), e.digit(i); a != b {
+			return sign * cmp.Compare(a, b)
+		}
+	}
+	return sign * cmp.Compare(d.digits(), e.digits())
+}
+
+// compareNumbers compares two texts that are known to be numbers.
+func compareNumbers(a, b []byte) int {
+	var x, y decimal
+	x.parse(a)
+	y.parse(b)
+	return x.compare(&y)
+}
+
+const (
+	floatDigits = 15 // a float64 holds every integer of this many digits
+	intDigits   = 18 // and so does an int64
+)
+
+// powersOfTen has every power of ten that fits an int64.
+var powersOfTen = [intDigits + 1]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
+
+// mantissa returns the significant digits as a signed integer. There must be at most intDigits of them.
+func (d *decimal) mantissa() (m int64) {
+	for _, c := range d.head {
+		m = m*10 + int64(c-'0')
+	}
+	for _, c := range d.tail {
+		m = m*10 + int64(c-'0')
+	}
+	if d.negative {
+		return -m
+	}
+	return m
+}
+
+// float returns the nearest float64, which is infinite if d is too large.
+func (d *decimal) float() float64 {
+	exponent := d.point - d.digits()
+	if d.digits() > floatDigits || exponent > intDigits || exponent < -intDigits {
+		x, _ := strconv.ParseFloat(string(d.text), 64)
+		return x
+	}
+	// Both operands are exact, so the result is correctly rounded.
+	if exponent < 0 {
+		return float64(d.mantissa()) / float64(powersOfTen[-exponent])
+	}
+	return float64(d.mantissa()) * float64(powersOfTen[exponent])
+}
+
+// maxPadding is the most zeros that appendCanonical writes in place of an exponent.
+const maxPadding = 30
+
+// appendCanonical appends d in JSON syntax. Equal numbers have the same canonical form.
+func (d *decimal) appendCanonical(dst []byte) []byte {
+	if d.digits() == 0 {
+		return append(dst, '0')
+	}
+	if d.negative {
+		dst = append(dst, '-')
+	}
+	point, exponent := d.point, 0
+	if point < -maxPadding || point > d.digits()+maxPadding {
+		point, exponent = 1, point-1
+	}
+	if point <= 0 {
+		dst = append(append(dst, "0."...), strings.Repeat("0", -point)...)
+	}
+	for i := range d.digits() {
+		if i > 0 && i == point {
+			dst = append(dst, '.')
+		}
+		dst = append(dst, d.digit(i))
+	}
+	dst = append(dst, strings.Repeat("0", max(point-d.digits(), 0))...)
+	if exponent != 0 {
+		dst = strconv.AppendInt(append(dst, 'e'), int64(exponent), 10)
+	}
+	return dst
+}
+
+// canonical returns the canonical form of a text that is known to be a number.
+func canonical(text string) string {
+	var d decimal
+	d.parse([]byte(text))
+	return string(d.appendCanonical(nil))
 }

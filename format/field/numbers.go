@@ -1,6 +1,7 @@
 package field
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 	"slices"
@@ -8,44 +9,41 @@ import (
 	"strings"
 )
 
-// Numbers sums up numbers or times. Its texts have the decimals of the data: 0.1 and 0.2 are 0.3.
+// Numbers summarizes numbers or times.
 type Numbers struct {
-	N        int64
-	Min, Max float64 // of times, in milliseconds since 1970
-	low      string  // the texts of both
-	high     string
-	decimals int
-	sums     [16]int64 // of numbers with so many decimals, in units of the last one
-	rest     float64   // the sum of all others
-	sample   []float64 // all numbers, or a random part of them
-	sorted   bool
-	random   uint64
+	N         int64
+	Min, Max  float64 // of times, in milliseconds since 1970
+	Sum       Sum     // of numbers
+	low, high []byte  // the texts of the smallest and the largest number
+
+	sample      []float64 // all numbers, or a random subset of them
+	sampleLimit int       // 0: maxSample
+	sorted      bool
+	random      uint64
 }
 
-// sampleSize is how many numbers are kept for the median, which is exact up to there.
-const sampleSize = 1 << 16
+// maxSample is how many numbers are kept for the median, which is exact up to there.
+const maxSample = 1 << 22
 
-// AddNumber adds the text of a number.
-func (s *Numbers) AddNumber(text []byte) {
-	mantissa, decimals, ok := parseDecimal(text)
-	x := 0.0
-	if ok {
-		x = float64(mantissa) / tens[decimals]
-		sum := s.sums[decimals] + mantissa
-		if (sum^mantissa)&(sum^s.sums[decimals]) < 0 { // an overflow
-			s.rest += float64(s.sums[decimals]) / tens[decimals]
-			sum = mantissa
-		}
-		s.sums[decimals], s.decimals = sum, max(s.decimals, decimals)
-	} else {
-		x, _ = parseNumber(text)
-		s.rest += x
+// Add adds v, which is not a list, and reports whether it is a number that can be added.
+func (s *Numbers) Add(v Value) bool {
+	var d decimal
+	if !d.parse(v.Text()) || !d.addable() {
+		return false
 	}
-	if s.N == 0 || x < s.Min || x == s.Min && !ok && CompareNumbers(text, []byte(s.low)) < 0 {
-		s.low = string(text)
+	s.addNumber(&d)
+	return true
+}
+
+func (s *Numbers) addNumber(d *decimal) {
+	s.Sum.add(d)
+	x := d.float()
+	rounded := d.digits() > floatDigits // then different numbers may have the same x
+	if s.N == 0 || x < s.Min || x == s.Min && (rounded || len(s.low) > floatDigits) && compareNumbers(d.text, s.low) < 0 {
+		s.low = append(s.low[:0], d.text...)
 	}
-	if s.N == 0 || x > s.Max || x == s.Max && !ok && CompareNumbers(text, []byte(s.high)) > 0 {
-		s.high = string(text)
+	if s.N == 0 || x > s.Max || x == s.Max && (rounded || len(s.high) > floatDigits) && compareNumbers(d.text, s.high) > 0 {
+		s.high = append(s.high[:0], d.text...)
 	}
 	s.add(x)
 }
@@ -55,17 +53,38 @@ func (s *Numbers) add(x float64) {
 		s.Min, s.Max = x, x
 	}
 	s.N, s.Min, s.Max = s.N+1, min(s.Min, x), max(s.Max, x)
-	if len(s.sample) < sampleSize {
+	if len(s.sample) < cmp.Or(s.sampleLimit, maxSample) {
 		s.sample, s.sorted = append(s.sample, x), false
 		return
 	}
-	s.random = s.random*6364136223846793005 + 1442695040888963407 // the same for the same data
-	if at, _ := bits.Mul64(s.random, uint64(s.N)); at < sampleSize {
+	if at := s.randomBelow(s.N); at < int64(len(s.sample)) {
 		s.sample[at], s.sorted = x, false
 	}
 }
 
-// Quantile returns the number below which a share q of them is. There must be one.
+// randomBelow returns the next number of a fixed sequence, so that the same data gives the same estimates.
+func (s *Numbers) randomBelow(n int64) int64 {
+	s.random = s.random*6364136223846793005 + 1442695040888963407
+	at, _ := bits.Mul64(s.random, uint64(n))
+	return int64(at)
+}
+
+// limitSample lowers the size of the sample to limit, by dropping random numbers.
+func (s *Numbers) limitSample(limit int) {
+	s.sampleLimit = limit
+	if len(s.sample) <= limit {
+		return
+	}
+	for n := len(s.sample); n > limit; n-- {
+		s.sample[s.randomBelow(int64(n))] = s.sample[n-1]
+	}
+	s.sample, s.sorted = slices.Clone(s.sample[:limit]), false
+}
+
+// Sampled reports whether quantiles are estimates.
+func (s *Numbers) Sampled() bool { return int64(len(s.sample)) < s.N }
+
+// Quantile returns the number below which a share q of the numbers lies. There must be at least one number.
 func (s *Numbers) Quantile(q float64) float64 {
 	if !s.sorted {
 		slices.Sort(s.sample)
@@ -79,71 +98,60 @@ func (s *Numbers) Quantile(q float64) float64 {
 	return x
 }
 
-// Total returns the sum as a number.
-func (s *Numbers) Total() float64 {
-	sum := s.rest
-	for decimals, n := range s.sums {
-		sum += float64(n) / tens[decimals]
+// BulkEnd returns where a histogram should end: at the largest number, or at the 99th percentile if a few outliers
+// would squeeze all other numbers into the first bar.
+func (s *Numbers) BulkEnd() float64 {
+	if far := s.Quantile(0.99); far > s.Min && far-s.Min < (s.Max-s.Min)/2 {
+		return far
 	}
-	return sum
+	return s.Max
 }
 
-// Sum returns the exact sum, unless the numbers have more than 15 digits.
-func (s *Numbers) Sum() string {
-	units := int64(0)
-	for decimals, n := range s.sums[:s.decimals+1] {
-		for ; decimals < s.decimals && n > math.MinInt64/10 && n < math.MaxInt64/10; decimals++ {
-			n *= 10
-		}
-		sum := units + n
-		if decimals < s.decimals || (sum^units)&(sum^n) < 0 {
-			return short(s.Total(), s.decimals)
-		}
-		units = sum
+// Smallest and Largest return numbers as they were written, if that is JSON syntax.
+func (s *Numbers) Smallest() string { return inJSONSyntax(s.low) }
+func (s *Numbers) Largest() string  { return inJSONSyntax(s.high) }
+
+func inJSONSyntax(number []byte) string {
+	if len(number) == 0 || IsNumber(number) {
+		return string(number)
 	}
-	if s.rest != 0 {
-		return short(s.Total(), s.decimals)
+	return canonical(string(number))
+}
+
+// Average and Median return numbers that are rounded to the precision of the data.
+func (s *Numbers) Average() string { return rounded(s.Sum.Float()/float64(s.N), s.Sum.scale) }
+func (s *Numbers) Median() string  { return rounded(s.Quantile(0.5), s.Sum.scale) }
+
+// rounded formats x with scale decimal places, but at least two. If scale is 0, trailing zeros are dropped. It never
+// pads x with digits that a float64 does not hold.
+func rounded(x float64, scale int) string {
+	places := max(scale, 2)
+	units := math.Abs(x) * math.Pow10(places)
+	switch {
+	case math.Abs(x) >= 1e15:
+		return strconv.FormatFloat(x, 'g', floatDigits, 64)
+	case units >= 1e15 || places > intDigits:
+		return canonical(strconv.FormatFloat(x, 'e', -1, 64))
+	case x != 0 && math.Abs(x) < 0.01 && units < 1e6:
+		return strconv.FormatFloat(x, 'g', 6, 64)
+	case units < 1e12:
+		x *= 1 + 1e-14 // round halves up: 44.995 is a little less in binary
 	}
-	text := strconv.FormatInt(units, 10)
-	if s.decimals == 0 {
+	text := strconv.FormatFloat(x, 'f', places, 64)
+	if scale > 0 {
 		return text
 	}
-	digits, negative := strings.CutPrefix(text, "-")
-	if missing := s.decimals + 1 - len(digits); missing > 0 {
-		digits = strings.Repeat("0", missing) + digits
-	}
-	text = digits[:len(digits)-s.decimals] + "." + digits[len(digits)-s.decimals:]
-	if negative {
-		text = "-" + text
-	}
-	return text
+	return strings.TrimSuffix(strings.TrimSuffix(text, "0"), ".0")
 }
 
-// Smallest, Largest, Average and Median return the texts of numbers.
-func (s *Numbers) Smallest() string { return s.low }
-func (s *Numbers) Largest() string  { return s.high }
-func (s *Numbers) Average() string  { return short(s.Total()/float64(s.N), s.decimals) }
-func (s *Numbers) Median() string   { return short(s.Quantile(0.5), s.decimals) }
-
-// short returns a number with so many decimals, but at least two; if the data has none, with up to two.
-func short(x float64, decimals int) string {
-	x *= 1 + 1e-14 // 44.995 is a little less in binary
-	switch {
-	case math.Abs(x) >= 1e15, x != 0 && math.Abs(x) < 0.01:
-		return strconv.FormatFloat(x, 'g', 6, 64)
-	case decimals > 0:
-		return strconv.FormatFloat(x, 'f', max(decimals, 2), 64)
-	}
-	return strings.TrimSuffix(strings.TrimSuffix(strconv.FormatFloat(x, 'f', 2, 64), "0"), ".0")
-}
-
-// Spread returns how many numbers of the sample are in each of n equal parts up to an end. What is above it counts in the last.
+// Spread returns how many numbers of the sample are in each of n equal parts up to end. Larger numbers count in the
+// last part.
 func (s *Numbers) Spread(end float64, n int) []int {
 	parts := make([]int, n)
 	for _, x := range s.sample {
 		at := 0.0
-		if end > s.Min {
-			at = (x - s.Min) / (end - s.Min) * float64(n)
+		if end/2 > s.Min/2 { // halves, because the difference of two floats can overflow
+			at = (x/2 - s.Min/2) / (end/2 - s.Min/2) * float64(n)
 		}
 		parts[int(min(at, float64(n-1)))]++
 	}

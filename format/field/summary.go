@@ -6,43 +6,139 @@ import (
 	"slices"
 )
 
-// A Summary says what the values of a field are.
+// A Summary describes the values of a field. Each element of a list counts as a value, except in Filled and Type.
 type Summary struct {
-	Filled  int64 // values that are not empty
+	Filled  int64 // keys whose field is not empty
+	Mix     Mix   // numbers that are too large to add count as text
 	Numbers Numbers
 	Times   Numbers
-	kinds   [Text + 1]int64
-	counts  map[string]*tally   // of texts; the rare ones are forgotten
-	most    int                 // how many texts there may be before that
-	rounds  int64               // how often it was done
-	hashes  map[uint64]struct{} // of different texts: those below 1<<(64-halved)
-	halved  uint
+
+	types     [len(typeNames)]int64
+	codes     bool // some numbers are codes
+	fractions bool // some numbers are not integers
+
+	counts       map[string]*frequency // by text; rare texts are forgotten
+	countedBytes int                   // the total length of these texts
+	pruneAt      int                   // the size of counts at which that happens next
+	prunings     int64
+
+	hashes map[uint64]struct{} // of distinct texts, but only those below 1<<(64-halved)
+	halved uint
+
+	budget *Budget // nil: none
+	survey bool    // see NewSurvey
 }
 
-// A tally is how many values have a text: n, and up to missed more that came before it was last forgotten. This is the lossy
-// counting of Manku and Motwani.
-type tally struct{ n, missed int64 }
+// NewSurvey returns a faster Summary that keeps only what NewGroups needs: no frequencies, a small sample, and no count
+// of distinct values beyond the number that can get a row each.
+func NewSurvey() *Summary {
+	s := &Summary{survey: true}
+	s.Numbers.limitSample(surveySample)
+	s.Times.limitSample(1)
+	return s
+}
+
+const surveySample = 1 << 14
+
+// A frequency says that a text occurred n times, and up to missed times more before it was last forgotten. This is the
+// lossy counting of Manku and Motwani.
+type frequency struct{ n, missed int64 }
 
 const (
-	mostCounts = 1000
-	longText   = 200   // texts that are longer are not counted
-	mostHashes = 16384 // up to which the number is exact; beyond, the error is about 1 %
+	maxCounts = 1000
+	longText  = 200   // longer texts are not counted
+	maxHashes = 16384 // up to here the number of distinct texts is exact; beyond, the error is about 1%
 )
 
-// Add adds a value.
-func (s *Summary) Add(v Value) {
+// typeNames are the results of Type. The first three are the names of the classes.
+var typeNames = [...]string{"number", "time", "text", "bool", "list", "object"}
+
+// Add adds the field of one key.
+func (s *Summary) Add(key string, v Value) {
 	if v.Empty() {
 		return
 	}
 	s.Filled++
-	s.kinds[v.Kind]++
-	text := v.Text()
-	s.count(text)
-	if number, ok := v.Number(); ok {
-		s.Numbers.AddNumber(number)
-	} else if t, ok := v.Time(); ok {
-		s.Times.add(float64(t.UnixMilli()))
+	var leaf scalar
+	for e := range v.Leaves() {
+		leaf.classify(e)
+		s.addScalar(&leaf)
+		if leaf.class != EmptyClass {
+			s.Mix[leaf.class].Add(key, e)
+		}
 	}
+	s.types[typeOf(v.Kind, &leaf)]++
+	if s.budget != nil {
+		s.budget.charge(len(v.Raw))
+	}
+}
+
+// typeOf returns the index in typeNames for a value of the given kind, which is s unless it is a list.
+func typeOf(kind Kind, s *scalar) int {
+	switch {
+	case kind == Bool:
+		return 3
+	case kind == List:
+		return 4
+	case kind == Object:
+		return 5
+	case s.class == NumberClass && s.number.code:
+		return int(TextClass)
+	}
+	return int(s.class)
+}
+
+// addScalar adds one value, and reclassifies it as text if it is a number that cannot be added.
+func (s *Summary) addScalar(leaf *scalar) {
+	switch {
+	case leaf.class == EmptyClass:
+		return
+	case leaf.class == TimeClass:
+		s.Times.add(float64(leaf.time.UnixMilli()))
+	case leaf.class == NumberClass && leaf.number.addable():
+		s.Numbers.addNumber(&leaf.number)
+		s.codes = s.codes || leaf.number.code
+		s.fractions = s.fractions || !leaf.number.isInteger()
+	default:
+		leaf.class = TextClass
+	}
+	switch {
+	case !s.survey:
+		s.count(leaf.text)
+	case leaf.class == NumberClass && len(s.hashes) <= maxTableRows:
+		s.note(hash(leaf.text))
+	}
+}
+
+// Values returns how many values were added, counting each element of a list.
+func (s *Summary) Values() int64 { return s.Mix.Except(EmptyClass).N }
+
+// Only reports whether there are values, and all are of the given class.
+func (s *Summary) Only(class Class) bool {
+	return s.Mix[class].N > 0 && s.Mix[class].N == s.Values()
+}
+
+// HasCodes reports whether some numbers are codes, such as 01234.
+func (s *Summary) HasCodes() bool { return s.codes }
+
+// limit returns a limit as lowered by the budget.
+func (s *Summary) limit(n int) int {
+	if s.budget == nil {
+		return n
+	}
+	return n >> s.budget.halvings
+}
+
+// shrink applies the current limits of the budget.
+func (s *Summary) shrink() {
+	s.Numbers.limitSample(s.limit(budgetedSample))
+	s.Times.limitSample(s.limit(budgetedSample))
+	s.pruneHashes()
+	for len(s.counts) > s.limit(maxCounts) {
+		s.pruneCounts()
+	}
+	// A map never gives memory back, so move the rest to new ones.
+	s.hashes, s.counts = maps.Collect(maps.All(s.hashes)), maps.Collect(maps.All(s.counts))
 }
 
 func (s *Summary) count(text []byte) {
@@ -54,18 +150,29 @@ func (s *Summary) count(text []byte) {
 	if len(text) > longText {
 		return
 	}
-	if len(s.counts) >= max(s.most, mostCounts) {
-		s.rounds++
-		maps.DeleteFunc(s.counts, func(_ string, t *tally) bool { return t.n+t.missed <= s.rounds })
-		s.most = 2 * len(s.counts)
+	if len(s.counts) >= max(s.pruneAt, s.limit(maxCounts)) {
+		s.pruneCounts()
 	}
 	if s.counts == nil {
-		s.counts = make(map[string]*tally)
+		s.counts = make(map[string]*frequency)
 	}
-	s.counts[string(text)] = &tally{1, s.rounds}
+	s.counts[string(text)] = &frequency{1, s.prunings}
+	s.countedBytes += len(text)
 }
 
-// note remembers the hash of a text. If there are too many, only those below half of the limit stay.
+// pruneCounts forgets the rarest texts.
+func (s *Summary) pruneCounts() {
+	s.prunings++
+	for text, f := range s.counts {
+		if f.n+f.missed <= s.prunings {
+			delete(s.counts, text)
+			s.countedBytes -= len(text)
+		}
+	}
+	s.pruneAt = 2 * len(s.counts)
+}
+
+// note remembers the hash of a text.
 func (s *Summary) note(h uint64) {
 	if h>>(64-s.halved) != 0 {
 		return
@@ -73,7 +180,13 @@ func (s *Summary) note(h uint64) {
 	if s.hashes == nil {
 		s.hashes = make(map[uint64]struct{})
 	}
-	for s.hashes[h] = struct{}{}; len(s.hashes) > mostHashes; {
+	s.hashes[h] = struct{}{}
+	s.pruneHashes()
+}
+
+// pruneHashes halves the range of the hashes that are kept until there are few enough.
+func (s *Summary) pruneHashes() {
+	for len(s.hashes) > s.limit(maxHashes) {
 		s.halved++
 		maps.DeleteFunc(s.hashes, func(h uint64, _ struct{}) bool { return h>>(64-s.halved) != 0 })
 	}
@@ -112,13 +225,5 @@ func (s *Summary) Top(most int) (top []Count) {
 
 // Type returns what most values are: text, number, time, bool, list or object.
 func (s *Summary) Type() string {
-	types := []Count{
-		{"number", s.Numbers.N},
-		{"time", s.Times.N},
-		{"text", s.kinds[String] + s.kinds[Text] + s.kinds[Number] - s.Numbers.N - s.Times.N},
-		{"bool", s.kinds[Bool]},
-		{"list", s.kinds[List]},
-		{"object", s.kinds[Object]},
-	}
-	return slices.MaxFunc(types, func(a, b Count) int { return cmp.Compare(a.N, b.N) }).Text
+	return typeNames[slices.Index(s.types[:], slices.Max(s.types[:]))]
 }

@@ -11,7 +11,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"iter"
-	"time"
 )
 
 // Key and Whole are fields of every entry, also if its value is no JSON object. A field of an object that is called key is
@@ -85,20 +84,6 @@ func (v Value) Empty() bool {
 	return len(v.Raw) == 0
 }
 
-// Number returns the text of a number. A text that JSON would take for a number is one, since a table has only texts.
-func (v Value) Number() (text []byte, ok bool) {
-	switch text = v.Raw; v.Kind {
-	case Number:
-		return text, true
-	case String:
-		text = text[1 : len(text)-1]
-	case Text:
-	default:
-		return nil, false
-	}
-	return text, IsNumber(text)
-}
-
 // Elements yields the elements of a list, and any other value itself.
 func (v Value) Elements() iter.Seq[Value] {
 	return func(yield func(Value) bool) {
@@ -119,59 +104,39 @@ func (v Value) Elements() iter.Seq[Value] {
 	}
 }
 
-// layouts are those of times in data, beside RFC 3339. Without a zone, a time is local.
-var layouts = []string{"2006-01-02 15:04:05", time.DateOnly, "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", "2006-01"}
-
-// Time returns the time that a text has.
-func (v Value) Time() (t time.Time, ok bool) {
-	if v.Kind != String && v.Kind != Text {
-		return t, false
+// Leaves is like Elements, but it also flattens lists within lists. It yields an empty list itself, so that a field
+// always has at least one leaf.
+func (v Value) Leaves() iter.Seq[Value] {
+	return func(yield func(Value) bool) {
+		for leaf, next := v.firstLeaf(); yield(leaf) && next < len(v.Raw); {
+			leaf, next = v.leafAt(next)
+		}
 	}
-	text := v.Text()
-	if len(text) < len("2006-01") || len(text) > 40 || text[4] != '-' && text[4] != '/' || text[0] < '0' || text[0] > '9' {
-		return t, false
-	}
-	if text[4] == '/' {
-		text = bytes.ReplaceAll(text, []byte("/"), []byte("-"))
-	}
-	t, err := time.Parse(time.RFC3339, string(text))
-	for i := 0; err != nil && i < len(layouts); i++ {
-		t, err = time.ParseInLocation(layouts[i], string(text), time.Local)
-	}
-	return t, err == nil
 }
 
-// Unix returns the time that a number has as the seconds or milliseconds since 1970, beginning with 1973.
-func (v Value) Unix() (t time.Time, ok bool) {
-	text, ok := v.Number()
-	if !ok {
-		return t, false
+// firstLeaf returns the first leaf of v and the offset of the second.
+func (v Value) firstLeaf() (leaf Value, next int) {
+	if v.Kind != List {
+		return v, len(v.Raw)
 	}
-	x, _ := parseNumber(text)
-	if x < 1e11 {
-		x *= 1000
+	start := skipListSyntax(v.Raw, 0)
+	if start == len(v.Raw) {
+		return Value{List, []byte("[]")}, start
 	}
-	return time.UnixMilli(int64(x)), x >= 1e11 && x < 1e15
+	return v.leafAt(start)
 }
 
-// Compare orders fields: numbers, then texts by their bytes, then those that are empty.
-func (v Value) Compare(w Value) int {
-	a, isNumber := v.Number()
-	b, isOther := w.Number()
-	switch {
-	case v.Empty() || w.Empty():
-		return rank(v.Empty()) - rank(w.Empty())
-	case isNumber && isOther:
-		return CompareNumbers(a, b)
-	case isNumber != isOther:
-		return rank(isOther) - rank(isNumber)
-	}
-	return bytes.Compare(v.Text(), w.Text())
+// leafAt returns the leaf of a list at offset i and the offset of the next.
+func (v Value) leafAt(i int) (leaf Value, next int) {
+	r := reader{text: v.Raw}
+	end := r.value(i, nil, 0)
+	return Value{kindOf(v.Raw[i]), v.Raw[i:end]}, skipListSyntax(v.Raw, end)
 }
 
-func rank(last bool) int {
-	if last {
-		return 1
+// skipListSyntax skips brackets, commas and white space in valid JSON.
+func skipListSyntax(t []byte, i int) int {
+	for i < len(t) && (t[i] <= ' ' || t[i] == '[' || t[i] == ']' || t[i] == ',') {
+		i++
 	}
-	return 0
+	return i
 }

@@ -1,0 +1,178 @@
+package cmd
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"kvsh/scripts/search"
+)
+
+// A sqlField is a field of one type, which kvsh and sqlite3 compare in the same way.
+type sqlField struct {
+	name     string
+	function string // that makes a value comparable in SQL
+	isString bool
+	draw     func(*rand.Rand) string
+}
+
+func sqlFields() []sqlField {
+	return []sqlField{
+		{name: "n", draw: func(r *rand.Rand) string {
+			return strconv.Itoa(oneOf(r, 0, 1, -1)*(1<<53) + r.IntN(4)) // neighbours that a float64 cannot tell apart
+		}},
+		{name: "x", draw: func(r *rand.Rand) string { // quarters, which sqlite3 adds without rounding
+			return strconv.FormatFloat(float64(r.IntN(30)-10)/4, oneOf[byte](r, 'f', 'e'), -1, 64)
+		}},
+		{name: "s", isString: true, draw: func(r *rand.Rand) string { return oneOf(r, "open", "Open", "paid", "p", "été") }},
+		{name: "at", function: "julianday", isString: true, draw: func(r *rand.Rand) string {
+			at := time.Date(2026, 3, 1, r.IntN(4), 0, 0, r.IntN(2)*5e8, time.UTC)
+			zone := time.FixedZone("", oneOf(r, 0, 330, -480)*60)
+			return at.In(zone).Format(oneOf(r, time.RFC3339Nano, "2006-01-02 15:04:05.999-07:00"))
+		}},
+	}
+}
+
+func (f sqlField) column() string { return f.function + "(json_extract(v,'$." + f.name + "'))" }
+
+func (f sqlField) literal(text string) string {
+	if f.isString {
+		text = "'" + text + "'"
+	}
+	return f.function + "(" + text + ")"
+}
+
+func drawDocument(r *rand.Rand) string {
+	var members, tags []string
+	for _, f := range sqlFields() {
+		text := f.draw(r)
+		if f.isString {
+			text = `"` + text + `"`
+		}
+		if r.IntN(10) > 0 {
+			members = append(members, `"`+f.name+`":`+oneOf(r, text, text, text, text, "null"))
+		}
+	}
+	for range r.IntN(4) {
+		tags = append(tags, strconv.Itoa(r.IntN(6)))
+	}
+	return "{" + strings.Join(append(members, `"tags":[`+strings.Join(tags, ",")+"]"), ",") + "}"
+}
+
+// drawCondition returns the same condition for --where and for SQL.
+func drawCondition(r *rand.Rand) (test, sql string) {
+	f := oneOf(r, sqlFields()...)
+	a, b, operator := f.draw(r), f.draw(r), oneOf(r, "=", "<", "<=", ">", ">=")
+	list := "(" + f.literal(a) + "," + f.literal(b) + ")"
+	switch r.IntN(9) {
+	case 0:
+		return f.name + "=null", f.column() + " is null"
+	case 1:
+		return f.name + "!=null", f.column() + " is not null"
+	case 2:
+		return f.name + "!=" + a, f.column() + " is not " + f.literal(a)
+	case 3:
+		return f.name + " in " + a + "," + b, f.column() + " in " + list
+	case 4:
+		return f.name + " not in " + a + "," + b, "coalesce(" + f.column() + " not in " + list + ",1)"
+	case 5:
+		return "tags" + operator + "3", "exists(select 1 from json_each(v,'$.tags') where value" + operator + "3)"
+	case 6:
+		return "tags!=3", "not exists(select 1 from json_each(v,'$.tags') where value=3)"
+	}
+	return f.name + operator + a, f.column() + operator + f.literal(a)
+}
+
+// A question is one query in both languages. Both answers are rows with tabs between their columns.
+type question struct {
+	words   []string
+	sql     string
+	columns int // to compare
+}
+
+func drawQuestions(r *rand.Rand) (all []question) {
+	for range 10 {
+		first, firstSQL := drawCondition(r)
+		second, secondSQL := drawCondition(r)
+		a, b := oneOf(r, sqlFields()...), oneOf(r, sqlFields()...)
+		from := " from kv where " + firstSQL
+		all = append(all,
+			question{[]string{"list", "-w", first, "-w", second}, "select k" + from + " and " + secondSQL + " order by k", 1},
+			question{
+				[]string{"list", "-w", first, "--sort", a.name + ",-" + b.name},
+				"select k" + from + " order by " + a.column() + " nulls last, " + b.column() + " desc nulls last, k", 1,
+			})
+	}
+	fields := sqlFields()
+	n, x, s := fields[0].column(), fields[1].column(), fields[2].column()
+	return append(all,
+		question{[]string{"sum", "n"}, "select sum(" + n + ") from kv", 1},
+		question{[]string{"sum", "x"}, "select sum(" + x + ") from kv", 1},
+		question{[]string{"sum", "tags"}, "select sum(value) from kv, json_each(v,'$.tags')", 1},
+		question{[]string{"stats", "x", "--by", "n"}, "select " + n + " g, count(*), sum(" + x + ") from kv group by g order by g nulls last", 3},
+		question{
+			[]string{"stats", "n", "--by", "s", "--sort", "keys"},
+			"select " + s + " g, count(*) c, sum(" + n + ") from kv group by g order by g is null, c desc, g", 3,
+		},
+		question{
+			[]string{"stats", "--by", "tags"},
+			"select value g, count(distinct k) from kv left join json_each(v,'$.tags') group by g order by g nulls last", 2,
+		})
+}
+
+// answerRows splits an answer into rows of at most so many columns, and drops the trailing zeros of decimals.
+func answerRows(text string, columns int) (rows []string) {
+	for line := range strings.Lines(text) {
+		cells := strings.Split(strings.TrimSuffix(line, "\n"), "\t")[:columns]
+		for i, cell := range cells {
+			if strings.Contains(cell, ".") {
+				cells[i] = strings.TrimSuffix(strings.TrimRight(cell, "0"), ".")
+			}
+		}
+		rows = append(rows, strings.Join(cells, "|"))
+	}
+	return rows
+}
+
+// On fields of one type, with nulls, missing fields and arrays, kvsh gives the answers of sqlite3.
+func TestLawQueriesMatchSQLite(t *testing.T) {
+	if _, err := exec.LookPath("sqlite3"); err != nil {
+		t.Skip("sqlite3 is not installed")
+	}
+	search.Run(t, func(t *testing.T, r *rand.Rand) {
+		run, words := querySession(t), []string{"mset"}
+		script := ".mode tabs\ncreate table kv(k, v);\n"
+		for i := range 60 {
+			key, value := fmt.Sprintf("k%02d", i), drawDocument(r)
+			words = append(words, key, value)
+			script += "insert into kv values('" + key + "','" + value + "');\n"
+		}
+		run(words...)
+		questions := drawQuestions(r)
+		for _, q := range questions {
+			script += q.sql + ";\nselect 'END';\n"
+		}
+		sqlite := exec.Command("sqlite3", "-bail", "-init", "/dev/null", ":memory:")
+		sqlite.Stdin = strings.NewReader(script)
+		output, err := sqlite.Output()
+		if err != nil {
+			t.Fatalf("sqlite3: %v", err)
+		}
+		answers := strings.Split(string(output), "END\n")
+		for i, q := range questions {
+			out, errs, code := run(q.words...)
+			if code != 0 && strings.Contains(errs, "no value has the field") {
+				continue // the few selected values all lack the field to sort by
+			}
+			got, want := answerRows(out, q.columns), answerRows(answers[i], q.columns)
+			if code != 0 || errs != "" || !slices.Equal(got, want) {
+				t.Fatalf("%q = %q, exit status %d, %q\n%s = %q\nthe data: %q", q.words, got, code, errs, q.sql, want, words[1:])
+			}
+		}
+	})
+}

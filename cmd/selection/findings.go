@@ -1,0 +1,205 @@
+package selection
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/session"
+	"kvsh/format"
+	"kvsh/format/field"
+
+	"github.com/spf13/cobra"
+)
+
+// findings are what a condition has noticed about the values that it tested. They lead to warnings and refusals, but
+// never change the result for a key.
+type findings struct {
+	seen           bool  // some value had the field
+	filled, asText int64 // how many fields were not empty, and how many of them raised field.AsText
+
+	// These cover the latest scan only, and leave out keys that another condition excludes anyway.
+	doubted  [field.QuotedGlob + 1]field.Tally
+	selected [field.QuotedGlob + 1]field.Tally // the doubted values whose keys were selected
+}
+
+func (f *findings) observe(v field.Value, doubt field.Doubt) {
+	f.seen = f.seen || v.Kind != field.Missing
+	if !v.Empty() {
+		f.filled++
+	}
+	if doubt == field.AsText {
+		f.asText++
+	}
+}
+
+// A problem is a reason to distrust the result of a condition.
+type problem struct {
+	text, hint string
+	unsafe     bool // the condition may have selected keys that the user did not mean
+}
+
+func (c *condition) problems() (all []problem) {
+	if !c.findings.seen { // with != it would select every key
+		return []problem{{"no value has the field " + session.Quoted(c.name), fieldsHint, true}}
+	}
+	for _, t := range c.terms {
+		at := slices.IndexFunc(t.parts, func(part *term) bool { return part.matched })
+		if at >= 0 && !t.matched {
+			all = append(all, problem{
+				text:   fmt.Sprintf("no value is %s, but some are %s", session.Quoted(t.text), session.Quoted(t.parts[at].text)),
+				hint:   "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes",
+				unsafe: c.negated,
+			})
+		}
+	}
+	for doubt, tally := range c.findings.doubted {
+		if tally.N > 0 && c.matters(field.Doubt(doubt)) {
+			p := c.describe(field.Doubt(doubt), tally)
+			p.unsafe = c.findings.selected[doubt].N > 0
+			all = append(all, p)
+		}
+	}
+	for i := range all {
+		all[i].text = session.Shortened(c.text) + ": " + all[i].text
+	}
+	return all
+}
+
+// matters reports whether a doubt is worth a warning, now that the values are known.
+func (c *condition) matters(doubt field.Doubt) bool {
+	switch doubt {
+	case field.AsText: // one film called 300 is no reason to doubt title>=M, nor is age=NA if some ages are NA
+		matched := slices.ContainsFunc(c.terms, func(t *term) bool { return t.matched })
+		return !matched && 2*c.findings.asText > c.findings.filled
+	case field.YearOrNumber:
+		return namesTime(c.name)
+	}
+	return true
+}
+
+// namesTime reports whether the name of a field suggests that it holds times.
+func namesTime(name string) bool {
+	lower := strings.ToLower(name)
+	lastWord := lower[strings.LastIndexAny(lower, "._- ")+1:]
+	mentions := func(word string) bool { return strings.Contains(lower, word) }
+	return lastWord == "at" || lastWord == "ts" || strings.HasSuffix(name, "At") ||
+		slices.ContainsFunc([]string{"time", "date", "created", "modified", "expir", "epoch"}, mentions)
+}
+
+func (c *condition) describe(doubt field.Doubt, t field.Tally) problem {
+	values, example := format.HumanPlural(t.N, "value"), Example(t)
+	switch doubt {
+	case field.Spelling:
+		return problem{
+			text: "the same number is spelled differently in " + values + example,
+			hint: "a code like 03 equals only itself; double quotes compare the exact text, and >= with <= the number",
+		}
+	case field.YearOrNumber:
+		return problem{
+			text: "the year was compared as a number with " + values + " that may be Unix time" + example,
+			hint: "name a month to compare times, as in 'created>=2026-01'",
+		}
+	case field.AsText:
+		return problem{
+			text: "the field holds numbers or times, but " + values + " had to be compared as text" + example,
+			hint: "write a number like 1200.5, or a time like 2026-11-03 or -7d; after = and !=, double quotes ask for text",
+		}
+	case field.QuotedGlob:
+		return problem{
+			text: "in double quotes, * and ? are no wildcards; as a glob it would match " + values + " more" + example,
+			hint: `leave out the quotes for a glob, or write \* and \? without quotes for the characters themselves`,
+		}
+	}
+	p := problem{text: values + " cannot be compared"}
+	switch operand := c.terms[0]; operand.operand.Class() {
+	case field.NumberClass:
+		p.text += " with a number" + example
+		p.hint = "after = and !=, double quotes compare the text; another -w can leave these values out"
+	case field.TimeClass:
+		p.text += " with a time" + example
+		p.hint = "a glob like '2026-03*' compares the text; another -w can leave these values out"
+	default:
+		p.text += example
+		p.hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; another -w can leave these values out"
+	}
+	return p
+}
+
+// Example returns the end of a message that shows the example of a tally.
+func Example(t field.Tally) string {
+	intro := ", such as "
+	if t.N == 1 {
+		intro = ": "
+	}
+	return intro + session.Quoted(t.Text) + " in key " + session.Quoted(t.Key)
+}
+
+// Refusal returns an error if the conditions may have selected keys that the user did not mean. w may be nil.
+func (w *Conditions) Refusal() error {
+	if w == nil {
+		return nil
+	}
+	for _, c := range w.all {
+		for _, p := range c.problems() {
+			if p.unsafe {
+				return session.Usagef("%s; nothing was changed", p.text).WithHint(p.hint)
+			}
+		}
+	}
+	return nil
+}
+
+// WarnAfter makes a command with --where print the problems of its conditions once it has answered, and returns it.
+func WarnAfter(s *session.Session, c *cobra.Command) *cobra.Command {
+	flag := c.Flags().Lookup("where")
+	if flag == nil {
+		return c
+	}
+	where, ok := flag.Value.(whereFlag)
+	if !ok {
+		return c
+	}
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		err := run(c, args)
+		if w := where.sel.Where; w != nil && w.tested && (err == nil || session.IsAnswer(err)) {
+			w.warn(s)
+		}
+		return err
+	}
+	return c
+}
+
+func (w *Conditions) warn(s *session.Session) {
+	for _, c := range w.all {
+		for _, p := range c.problems() {
+			s.Remark(p.text)
+			s.Remark("hint: " + p.hint)
+		}
+	}
+}
+
+// ExplainEmpty tells a person that no value met the conditions, unless a warning will give a better reason.
+func (sel *Selector) ExplainEmpty(s *session.Session) {
+	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return !c.findings.seen }) {
+		s.Tell("no value with " + sel.Where.String())
+	}
+}
+
+const fieldsHint = "stats shows the fields, and key is the key"
+
+// RemarkUnseen tells the user that no value has a field.
+func RemarkUnseen(s *session.Session, name string) {
+	s.Remark("no value has the field " + session.Quoted(name) + "; " + fieldsHint)
+}
+
+// NoField returns the answer "no", after a remark that no value has the field.
+func NoField(s *session.Session, name, has string) error {
+	if has == "has" {
+		RemarkUnseen(s, name)
+	} else {
+		s.Remark("no value " + has + " the field " + session.Quoted(name) + "; stats shows the fields")
+	}
+	return session.ErrNo
+}

@@ -1,0 +1,293 @@
+package field
+
+// This file defines how values compare. Filters, sorting and grouping all go through it.
+//
+// A value has one of four classes, whatever its JSON type, because an imported table holds only strings:
+//
+//	number  80, "80.00", 8e1, "03"    compared exactly
+//	time    "2026-03-05 10:00:00+01"  compared as an instant; a day or month stands for its beginning
+//	text    anything else             compared byte by byte
+//	empty   missing, null, "" or []   has no order, and sorts last
+//
+// The operand of a condition chooses the comparison:
+//
+//	operand                compares
+//	null, or empty         equal to an empty value; null also equals that text
+//	in double quotes       equal to exactly this text, unless it is a time; ordering ignores the quotes
+//	number                 with numbers; a code such as 01234 orders as a number, but equals only itself
+//	year                   with numbers as a number, and with times as a span
+//	month, day or instant  with times, and with numbers that can be Unix times, as a span
+//	other text             with the text of any value
+//
+// Every other pair is Incomparable: neither equal, less nor greater. No result depends on any other value.
+
+import (
+	"bytes"
+	"cmp"
+	"time"
+)
+
+// A Class says how a value compares. The classes are declared in sort order.
+type Class uint8
+
+// The classes of values.
+const (
+	NumberClass Class = iota
+	TimeClass
+	TextClass
+	EmptyClass
+)
+
+func (c Class) String() string { return [...]string{"number", "time", "text", "empty"}[c] }
+
+// A scalar is a classified value that is not a list.
+type scalar struct {
+	class  Class
+	text   []byte
+	number decimal   // if class is NumberClass
+	time   time.Time // if class is TimeClass
+}
+
+// classify sets s to v, which is not a list.
+func (s *scalar) classify(v Value) {
+	if v.Empty() {
+		s.class, s.text = EmptyClass, nil
+		return
+	}
+	s.class, s.text = TextClass, v.Text()
+	if s.number.parse(s.text) {
+		s.class = NumberClass
+		s.number.code = s.number.code && v.Kind != Number
+	} else if t, _, ok := parseTime(s.text); ok {
+		s.class, s.time = TimeClass, t
+	}
+}
+
+// A Doubt is a reason why the result of a comparison may not be what the user meant.
+type Doubt uint8
+
+// The doubts.
+const (
+	NoDoubt      Doubt = iota
+	Incomparable       // the value has no place on the operand's scale, as "N/A" has none among numbers
+	Spelling           // the same number is written in two ways, and the spelling may matter: 03 and 3
+	YearOrNumber       // a year was compared as a number with what looks like a Unix time
+	AsText             // a number or time was compared with a word, as text
+	QuotedGlob         // the value matches a quoted operand only if that is read as a glob
+)
+
+// A Quoting says how an operand was written.
+type Quoting uint8
+
+// The ways to write an operand.
+const (
+	Bare         Quoting = iota
+	SingleQuoted         // like Bare, except that null is only a word
+	DoubleQuoted         // exactly this text
+)
+
+// An Operand is the right side of a condition. Use it from one goroutine.
+type Operand struct {
+	text       []byte
+	quoting    Quoting
+	isNumber   bool
+	number     decimal
+	isSpan     bool
+	begin, end time.Time // end is exclusive
+	numberLike bool      // it is neither, but begins like a number or a time: 1,000, $5, 11/3/2026
+	value      scalar    // the value that is being compared
+}
+
+// NewOperand parses an operand, given without its quotes.
+func NewOperand(text string, quoting Quoting) *Operand {
+	o := &Operand{text: []byte(text), quoting: quoting}
+	o.isNumber = o.number.parse(o.text)
+	begin, p, isSpan := parseTime(o.text)
+	if len(text) == len("2006") && digitsEnd(o.text, 0) == len(text) && !o.number.code {
+		begin, p, isSpan = startOfDay(int(o.number.float()), time.January, 1), toYear, true
+	}
+	if isSpan {
+		o.isSpan, o.begin, o.end = true, begin, spanEnd(begin, p)
+	}
+	unsigned := bytes.TrimLeft(o.text, "+-.$€£¥ ")
+	o.numberLike = !o.isNumber && !o.isSpan && len(unsigned) > 0 && isDigit(unsigned[0])
+	return o
+}
+
+// InstantOperand returns the operand for an instant that the user wrote as text, such as -7d.
+func InstantOperand(text string, t time.Time) *Operand {
+	return &Operand{text: []byte(text), isSpan: true, begin: t, end: spanEnd(t, toInstant)}
+}
+
+// Class returns the class of the values that o is meant for. A year counts as a number.
+func (o *Operand) Class() Class {
+	switch {
+	case o.isNumber:
+		return NumberClass
+	case o.isSpan:
+		return TimeClass
+	case len(o.text) == 0 || o.quoting == Bare && string(o.text) == "null":
+		return EmptyClass
+	}
+	return TextClass
+}
+
+// Equal reports whether v, which is not a list, equals o.
+func (o *Operand) Equal(v Value) (bool, Doubt) {
+	class := o.Class()
+	if v.Empty() {
+		return class == EmptyClass, NoDoubt
+	}
+	if bytes.Equal(v.Text(), o.text) {
+		return true, NoDoubt
+	}
+	if class == EmptyClass {
+		return false, NoDoubt
+	}
+	s := &o.value
+	s.classify(v)
+	switch {
+	case o.quoting == DoubleQuoted && class != TimeClass && (!o.isSpan || s.class != TimeClass):
+		return false, NoDoubt
+	case class == TextClass && s.class == TextClass:
+		return false, NoDoubt
+	case class == TextClass:
+		return false, AsText
+	case class == NumberClass && o.number.code && s.class == TextClass: // one code among others, such as 0E8 and JFK
+		return false, NoDoubt
+	}
+	order, doubt := o.compare(s)
+	switch {
+	case doubt == Incomparable || order != 0:
+		return false, doubt
+	case class != NumberClass || s.class != NumberClass:
+		return true, doubt
+	case o.number.code && s.number.code:
+		return false, NoDoubt
+	case o.number.code || s.number.code:
+		return false, Spelling
+	case o.quoting == SingleQuoted && v.Kind != Number: // in SQL, '3.1' is not '3.10'
+		return true, Spelling
+	}
+	return true, doubt
+}
+
+// Compare returns -1, 0 or 1 if v is before, within or after o. v is neither a list nor empty. The order means nothing
+// if the doubt is Incomparable.
+func (o *Operand) Compare(v Value) (order int, doubt Doubt) {
+	if v.Kind == Object {
+		return 0, Incomparable
+	}
+	o.value.classify(v)
+	return o.compare(&o.value)
+}
+
+func (o *Operand) compare(s *scalar) (order int, doubt Doubt) {
+	switch {
+	case o.isNumber && s.class == NumberClass:
+		if o.isSpan && looksLikeUnixTime(&s.number) {
+			doubt = YearOrNumber
+		}
+		return s.number.compare(&o.number), doubt
+	case o.isSpan && s.class == TimeClass:
+		return o.compareTime(s.time), NoDoubt
+	case o.isSpan && s.class == NumberClass:
+		if t, ok := unixTime(&s.number); ok {
+			return o.compareTime(t), NoDoubt
+		}
+		return 0, Incomparable
+	case o.isNumber || o.isSpan, o.numberLike && s.class != TextClass:
+		return 0, Incomparable
+	case s.class != TextClass:
+		doubt = AsText
+	}
+	return bytes.Compare(s.text, o.text), doubt
+}
+
+// looksLikeUnixTime reports whether d has as many digits as the present has in seconds or milliseconds.
+func looksLikeUnixTime(d *decimal) bool { return !d.negative && (d.point == 10 || d.point == 13) }
+
+func (o *Operand) compareTime(t time.Time) int {
+	switch {
+	case t.Before(o.begin):
+		return -1
+	case t.Before(o.end):
+		return 0
+	}
+	return 1
+}
+
+// A SortKey is a value that has been parsed once for many comparisons. It refers to the bytes of the value.
+type SortKey struct {
+	Class Class
+	nanos int32   // of a time
+	rough float64 // a number, rounded, or the Unix seconds of a time
+	text  []byte  // of a number or a text
+}
+
+// NewSortKey returns the sort key of v. A list sorts by the element that would come first by itself.
+func NewSortKey(v Value, descending bool) SortKey {
+	first := SortKey{Class: EmptyClass}
+	var s scalar
+	for e := range v.Leaves() {
+		s.classify(e)
+		if key := s.sortKey(); key.Compare(&first, descending) < 0 {
+			first = key
+		}
+	}
+	return first
+}
+
+// TimeSortKey returns the sort key of a time. The zero time is empty.
+func TimeSortKey(t time.Time) SortKey {
+	if t.IsZero() {
+		return SortKey{Class: EmptyClass}
+	}
+	return SortKey{Class: TimeClass, rough: float64(t.Unix()), nanos: int32(t.Nanosecond())}
+}
+
+// IntSortKey returns the sort key of a count, which is below 2^53.
+func IntSortKey(n int) SortKey { return SortKey{Class: NumberClass, rough: float64(n)} }
+
+func (s *scalar) sortKey() SortKey {
+	switch s.class {
+	case NumberClass:
+		return SortKey{Class: NumberClass, rough: s.number.float(), text: s.text}
+	case TimeClass:
+		return SortKey{Class: TimeClass, rough: float64(s.time.Unix()), nanos: int32(s.time.Nanosecond())}
+	}
+	return SortKey{Class: s.class, text: s.text}
+}
+
+// Compare orders numbers before times, and times before texts. Empty values come last in both directions.
+func (k *SortKey) Compare(other *SortKey, descending bool) (order int) {
+	switch {
+	case k.Class == EmptyClass || other.Class == EmptyClass:
+		return cmp.Compare(k.Class, other.Class)
+	case k.Class != other.Class:
+		order = cmp.Compare(k.Class, other.Class)
+	case k.Class == TextClass:
+		order = bytes.Compare(k.text, other.text)
+	case k.rough != other.rough: // rounding never reverses an order
+		order = cmp.Compare(k.rough, other.rough)
+	case k.Class == TimeClass:
+		order = cmp.Compare(k.nanos, other.nanos)
+	case !bytes.Equal(k.text, other.text):
+		order = compareNumbers(k.text, other.text)
+	}
+	if descending {
+		return -order
+	}
+	return order
+}
+
+// appendIdentity appends a text that s shares with exactly the values that equal it.
+func (s *scalar) appendIdentity(dst []byte) []byte {
+	switch {
+	case s.class == NumberClass && !s.number.code:
+		return s.number.appendCanonical(dst)
+	case s.class == TimeClass:
+		return s.time.UTC().AppendFormat(dst, time.RFC3339Nano)
+	}
+	return append(dst, s.text...)
+}

@@ -1,0 +1,45 @@
+package field
+
+import "strings"
+
+// A Tally counts values that the user should hear about, and keeps the first as an example.
+type Tally struct {
+	N         int64
+	Key, Text string // of the example; a long Text is cut off
+}
+
+// Add counts a value of the given key.
+func (t *Tally) Add(key string, v Value) {
+	if t.N == 0 {
+		text := v.Text()
+		t.Key, t.Text = strings.Clone(key), string(text[:min(len(text), longText)])
+	}
+	t.N++
+}
+
+// A Mix counts the values of each class that is not empty.
+type Mix [EmptyClass]Tally
+
+// Except returns the total of all classes but one.
+func (m *Mix) Except(class Class) (others Tally) {
+	for c, t := range m {
+		switch {
+		case Class(c) == class:
+		case others.N == 0:
+			others = t
+		default:
+			others.N += t.N
+		}
+	}
+	return others
+}
+
+// Commonest returns the class that most values have.
+func (m *Mix) Commonest() (class Class) {
+	for c, t := range m {
+		if t.N > m[class].N {
+			class = Class(c)
+		}
+	}
+	return class
+}

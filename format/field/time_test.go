@@ -1,0 +1,47 @@
+package field
+
+import (
+	"testing"
+	"time"
+)
+
+func TestParseTime(t *testing.T) {
+	utc := time.Date(2026, 3, 5, 10, 0, 0, 0, time.UTC)
+	local := time.Date(2026, 3, 5, 10, 0, 0, 0, time.Local)
+	for text, want := range map[string]time.Time{
+		"2026-03-05T10:00:00Z":                utc,
+		"2026-03-05t10:00:00z":                utc,
+		"2026-03-05T10:00Z":                   utc,
+		"2026-03-05 10:00:00+00":              utc,
+		"2026-03-05 15:30:00+05:30":           utc,
+		"2026-03-05 10:53:28+00:53:28":        utc,
+		"2026-03-05 02:00:00 -0800":           utc,
+		"2026-03-05 10:00:00 UTC":             utc,
+		"2026-03-05 11:00:00 +0100 CET":       utc,
+		"Thu Mar 5 11:00:00 2026 +0100":       utc,
+		"Thu, 5 Mar 2026 11:00:00 +0100":      utc,
+		"Thu, 05 Mar 2026 10:00:00 GMT":       utc,
+		"2026-03-05 10:00:00.123456+00:00":    utc.Add(123456 * time.Microsecond),
+		"2026-03-05T10:00:00.0000000019Z":     utc.Add(1),
+		"2026-03-05 10:00:00,250":             local.Add(250 * time.Millisecond),
+		"2026-03-05 10:00":                    local,
+		"2026/03/05 10:00:00":                 local,
+		"Thu Mar  5 10:00:00 2026":            local,
+		"1912-04-15":                          time.Date(1912, 4, 15, 0, 0, 0, 0, time.Local),
+		"2024-02-29":                          time.Date(2024, 2, 29, 0, 0, 0, 0, time.Local),
+		"2026-02-29":                          {},
+		"2026-13":                             {},
+		"2026-03-05 24:00":                    {},
+		"2026-03-05 10:00:00 EST":             {},
+		"2026-03-05 10:00:00+1":               {},
+		"2026-03-05 10:00:00.":                {},
+		"2026-03-05 10:00:00+01:00 and later": {},
+		"2026-03-05-notes":                    {},
+		"03/05/2026":                          {},
+	} {
+		got, _, ok := parseTime([]byte(text))
+		if ok == want.IsZero() || ok && !got.Equal(want) {
+			t.Errorf("parseTime(%q) = %v, %v, want %v", text, got, ok, want)
+		}
+	}
+}
