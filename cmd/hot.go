@@ -17,7 +17,7 @@ func runHot(ctx context.Context, s *session.Session, words []string) (handled bo
 	switch words[0] {
 	case "get":
 		if len(args) > 0 && plainWords(args) {
-			return true, getValues(ctx, s, args, nil, session.Moment{})
+			return true, getValues(ctx, s, args, "", nil, session.Moment{})
 		}
 	case "exists":
 		if len(args) > 0 && plainWords(args) {
@@ -25,7 +25,7 @@ func runHot(ctx context.Context, s *session.Session, words []string) (handled bo
 		}
 	case "del":
 		if len(args) > 0 && plainWords(args) && !isPattern(ctx, s, args) {
-			return true, deleteKeys(ctx, s, args)
+			return true, deleteKeys(ctx, s, args, "")
 		}
 	case "set": // after the key a dash begins no flag
 		if len(args) == 2 && plainWords(args[:1]) {
@@ -37,7 +37,7 @@ func runHot(ctx context.Context, s *session.Session, words []string) (handled bo
 		}
 	case "incr":
 		if len(args) == 1 && plainWords(args) {
-			return true, increment(ctx, s, args[0], 1, 0)
+			return true, increment(ctx, s, args[0], "", 1, 0)
 		}
 	}
 	return false, nil

@@ -27,7 +27,11 @@ set --if-absent: setnx create
 set --ttl: setex psetex
 set --if-value: cas replace
 set --old: getset
-get: mget cat read fetch print
+set --field: hset hmset hsetnx json.set
+get: mget cat read fetch print hgetall
+get --field: hget hmget hexists json.get
+incr --field: hincrby json.numincrby
+del --field: hdel json.del
 mset --if-absent: msetnx
 forget: purge shred
 del: delete remove unlink erase drop

@@ -1,0 +1,148 @@
+package cmd
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"unicode/utf8"
+
+	"kvsh/cmd/session"
+	"kvsh/engine"
+	"kvsh/format/field"
+
+	"github.com/spf13/cobra"
+)
+
+// A fieldFlag is the --field of get, set, incr and del: the path of one field in a JSON value. If it is empty, its
+// methods work on the whole value, so each command has one code path for both.
+type fieldFlag string
+
+func (f *fieldFlag) bind(c *cobra.Command, usage string) {
+	c.Flags().FuncP("field", "F", usage, session.Parsed(f, func(path string) (fieldFlag, error) {
+		switch {
+		case *f != "":
+			return "", session.Usagef("only one field can be named")
+		case !utf8.ValidString(path):
+			return "", session.Usagef("the name is not valid UTF-8")
+		}
+		return fieldFlag(path), nil
+	}))
+}
+
+// errNoField matches the answer "no" for a key that exists, but lacks the field.
+var errNoField = errors.New("field not found")
+
+// notFound converts an error of package field for a command that needs the field to exist.
+func (f fieldFlag) notFound(err error) error {
+	text := "no field " + session.Quoted(string(f))
+	switch {
+	case errors.Is(err, field.ErrNotJSON):
+		text += ": " + err.Error()
+	case !errors.Is(err, field.ErrMissing):
+		return f.refusal(err)
+	}
+	return &session.Error{Code: session.ExitNo, Msg: text, Err: errNoField}
+}
+
+// refusal converts an error of package field into a usage error.
+func (f fieldFlag) refusal(err error) error {
+	if e := (*session.Error)(nil); err == nil || errors.As(err, &e) {
+		return err
+	}
+	return session.Usagef("field %s: %v", session.Quoted(string(f)), err)
+}
+
+// read returns the field of a value. A string loses its quotes, unless asJSON is set.
+func (f fieldFlag) read(value []byte, asJSON bool) ([]byte, error) {
+	if f == "" {
+		return value, nil
+	}
+	v, err := field.Get(value, string(f))
+	switch {
+	case err != nil:
+		return nil, f.notFound(err)
+	case asJSON:
+		return v.Raw, nil
+	}
+	return v.Text(), nil
+}
+
+// put changes the field in the value of old, or in an empty object if the key does not exist.
+func (f fieldFlag) put(old engine.Entry, exists bool, change func(field.Value) ([]byte, error)) ([]byte, error) {
+	if !exists {
+		old.Value = []byte("{}")
+	}
+	value, err := field.Put(old.Value, string(f), change)
+	return value, f.refusal(err)
+}
+
+// set returns the value of old with the field replaced by text, which is JSON if isJSON is set and otherwise a string.
+func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) ([]byte, error) {
+	if f == "" {
+		return text, nil
+	}
+	return f.put(old, exists, func(current field.Value) ([]byte, error) {
+		switch {
+		case !utf8.Valid(text):
+			return nil, session.Usagef("the value is not valid UTF-8, which JSON cannot hold")
+		case isJSON:
+			v := field.Parse(text)
+			if v.Kind == field.Text {
+				return nil, session.Usagef("--parse: not JSON: %s", session.Quoted(string(text))).
+					WithHint(`a JSON string needs double quotes, as in '"dark"'; without --parse, the value is a string`)
+			}
+			return v.Raw, nil
+		case current.Kind != field.Missing && current.Kind != field.Null && current.Kind != field.String:
+			return nil, session.Usagef("field %s is %s, and would become a string", session.Quoted(string(f)), current.Kind.Describe()).
+				WithHint(`add --parse before the key to write JSON, such as 5433, true or '"a string"'`)
+		}
+		return field.Quote(string(text)), nil
+	})
+}
+
+// add returns the value of old with n added to the integer in the field, and the sum. A field that is missing or null
+// counts as 0, and an integer in a string stays in a string.
+func (f fieldFlag) add(old engine.Entry, exists bool, n int64) (value []byte, sum int64, err error) {
+	if f == "" {
+		sum = n
+		if exists {
+			sum, err = addInteger(old.Value, n)
+		}
+		return strconv.AppendInt(nil, sum, 10), sum, err
+	}
+	value, err = f.put(old, exists, func(current field.Value) (text []byte, err error) {
+		switch {
+		case current.Kind == field.Missing || current.Kind == field.Null:
+			sum = n
+		case !field.IsNumber(current.Text()): // a code such as "007" would lose its zeros
+			err = errNotInteger(current.Text())
+		default:
+			sum, err = addInteger(current.Text(), n)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("field %s: %w", session.Quoted(string(f)), err)
+		}
+		if current.Kind == field.String {
+			return field.Quote(strconv.FormatInt(sum, 10)), nil
+		}
+		return strconv.AppendInt(nil, sum, 10), nil
+	})
+	return value, sum, err
+}
+
+// delete removes the field from the value of e, or the whole key.
+func (f fieldFlag) delete(tx engine.Tx, e engine.Entry) error {
+	if f == "" {
+		return tx.Delete(e.Key)
+	}
+	value, err := field.Delete(e.Value, string(f))
+	if err != nil {
+		return f.notFound(err)
+	}
+	return (&engine.Write{Key: e.Key, Value: value, Expires: e.Expires}).Apply(tx)
+}
+
+// isAbsent reports whether err says that a key or its field does not exist.
+func isAbsent(err error) bool {
+	return errors.Is(err, engine.ErrNotFound) || errors.Is(err, errNoField)
+}
