@@ -14,11 +14,18 @@ import (
 	"time"
 
 	"kvsh/engine/backup"
+	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 
 // Suffix is how the names of snapshots end.
 const Suffix = ".kvs"
+
+// EncryptedFormats and OtherFormats are extensions that other programs give to files. kvsh neither reads nor writes them.
+var (
+	EncryptedFormats = []string{".age", ".gpg", ".pgp", ".enc"}
+	OtherFormats     = []string{".age", ".gpg", ".pgp", ".enc", ".zst", ".xz", ".bz2", ".lz4", ".zip", ".7z"}
+)
 
 // SavedTime is the format of the time in the name of a backup that "snapshot save" writes to a directory, as in
 // notes-20261121T031700Z.kvs.
@@ -27,8 +34,9 @@ const SavedTime = "-20060102T150405Z"
 // A Backup is a snapshot in a directory.
 type Backup struct {
 	backup.Info
-	Name string // of the database, if "snapshot save" chose the name of the file
-	Err  error  // what is wrong with it; then nothing but path and name is known
+	Packed bool   // compressed with gzip
+	Name   string // of the database, if "snapshot save" chose the name of the file
+	Err    error  // what is wrong with it; then nothing but path and name is known
 }
 
 func (b Backup) String() string {
@@ -38,7 +46,8 @@ func (b Backup) String() string {
 // Continues reports whether b can be a later state of the database that older was made of. Stamps grow with revisions,
 // unless somebody restored a copy of the directory.
 func (b *Backup) Continues(older Backup) bool {
-	sameName := b.Name == older.Name || b.Name == "" || older.Name == ""
+	isRenamed := b.Place != manifest.Place{} && older.Place != manifest.Place{} && b.Place.Saved(older.Place, older.Created)
+	sameName := b.Name == older.Name || b.Name == "" || older.Name == "" || isRenamed
 	later := b.Rev > older.Rev && b.Stamp > older.Stamp || b.Rev == older.Rev && b.Stamp == older.Stamp
 	return b.Source == older.Source && sameName && later
 }
@@ -49,23 +58,34 @@ func (b *Backup) IsOfSame(older Backup) bool {
 	return b.Source == older.Source && b.Name == older.Name && b.Place.Saved(older.Place, older.Created)
 }
 
-// Read reads the description of a backup, and verifies both ends of the file.
-func Read(path string) (b Backup) {
-	if b.Info, b.Err = backup.InfoOf(nil, path); b.Err != nil {
-		b.Info = backup.Info{Path: path}
+// Read reads the description of a backup, and verifies both ends of the file. If it is packed, that takes reading all of it.
+func Read(path string) Backup {
+	b := Backup{Info: backup.Info{Path: path}, Packed: isPacked(path), Name: savedName(path)}
+	info, err := b.describe(context.Background(), func(path string) (backup.Info, error) { return backup.InfoOf(nil, path) })
+	if err != nil {
+		b.Err = err
+		return b
 	}
-	stem := DatabaseName(path)
-	if i := len(stem) - len(SavedTime); i > 0 {
-		if _, err := time.Parse(SavedTime, stem[i:]); err == nil {
-			b.Name = stem[:i]
-		}
-	}
+	b.Info = info
 	return b
+}
+
+// savedName returns the name of the database in a file name that "snapshot save" has chosen, or "" for another name.
+func savedName(path string) string {
+	stem := DatabaseName(strings.TrimSuffix(path, ".gz"))
+	i := len(stem) - len(SavedTime)
+	if i <= 0 {
+		return ""
+	}
+	if _, err := time.Parse(SavedTime, stem[i:]); err != nil {
+		return ""
+	}
+	return stem[:i]
 }
 
 // Verify reads every byte of a backup.
 func (b *Backup) Verify(ctx context.Context) error {
-	_, err := backup.Verify(ctx, nil, b.Path)
+	_, err := b.describe(ctx, func(path string) (backup.Info, error) { return backup.Verify(ctx, nil, path) })
 	return err
 }
 
@@ -75,20 +95,51 @@ func DatabaseName(path string) string {
 }
 
 // In returns the backups in a directory, the newest state first, and the unreadable ones last.
-func In(dir string) (list []Backup, err error) {
+func In(dir string) ([]Backup, error) {
+	paths, err := pathsIn(dir)
+	return readAll(paths), err
+}
+
+// Recent is In without the packed backups that a later one of the same name supersedes. Those take long to read.
+func Recent(dir string) ([]Backup, error) {
+	paths, err := pathsIn(dir)
+	latest := make(map[string]string) // by name; the paths are sorted, so the last one is the latest
+	for _, path := range paths {
+		latest[savedName(path)] = path
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		name := savedName(path)
+		return strings.HasSuffix(path, PackedSuffix) && name != "" && latest[name] != path
+	})
+	return readAll(paths), err
+}
+
+// pathsIn returns the sorted paths of the files in a directory that are named like backups.
+func pathsIn(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
-		if filepath.Ext(e.Name()) == Suffix {
-			list = append(list, Read(filepath.Join(dir, e.Name())))
+		name := e.Name()
+		if strings.HasPrefix(name, "._") {
+			continue // macOS keeps the attributes of NAME in ._NAME on disks that cannot store them
 		}
+		if strings.HasSuffix(name, Suffix) || strings.HasSuffix(name, PackedSuffix) {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	return paths, nil
+}
+
+func readAll(paths []string) (list []Backup) {
+	for _, path := range paths {
+		list = append(list, Read(path))
 	}
 	slices.SortStableFunc(list, func(a, b Backup) int {
 		return cmp.Or(cmp.Compare(b.Rev, a.Rev), b.Created.Compare(a.Created), strings.Compare(b.Path, a.Path))
 	})
-	return list, nil
+	return list
 }
 
 // Leftovers returns the temporary files in a directory that match a pattern and that no process uses.

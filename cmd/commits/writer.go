@@ -40,6 +40,8 @@ type Writer struct {
 	Left    int   // transactions that may still be shown; -1: all
 	most    int   // changes of a transaction that people see
 	damaged error // the first thing that could not be read
+
+	uncommitted []cutOff // still to be shown, the newest first
 }
 
 // NewWriter returns a Writer for the output of the session. Call End after the last transaction.
@@ -101,6 +103,9 @@ func (w *Writer) Flush() error {
 
 // End finishes the output. It returns err, or the first error that was kept.
 func (w *Writer) End(err error) error {
+	if err == nil && w.Left != 0 {
+		w.uncommittedAfter(time.Time{})
+	}
 	if w.rows != nil {
 		err = cmp.Or(err, w.rows.Close())
 	}
@@ -113,6 +118,7 @@ func (w *Writer) Record(ctx context.Context, r *repair.Record) error {
 		w.unreadable(r)
 		return ctx.Err()
 	}
+	w.uncommittedAfter(r.Stamp.Time())
 	key, family := w.o.Key, w.s.Settings.Family
 	chosen := key != "" || family != "" || w.o.Sel.Where != nil // not all changes are wanted
 	all := w.find == nil || w.find.Match([]byte(r.Author)) || w.find.Match([]byte(r.Message))

@@ -164,4 +164,5 @@ func Greet(ctx context.Context, s *session.Session) {
 	case errors.Is(err, engine.ErrUnavailable): // a server that does not answer
 		s.Report(err)
 	}
+	s.AdviseOfRemnants(s.Remnants(ctx))
 }

@@ -5,14 +5,11 @@
 package origin
 
 import (
-	"compress/gzip"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"kvsh/cmd/backups"
@@ -30,11 +27,12 @@ type Options struct {
 	At      session.Moment
 	To      string
 	Replace bool
+	Keys    []string // the flags that select keys, as they were typed
 }
 
 // Command returns a restore command with the same flags for another backup.
 func (o *Options) Command(from string) []string {
-	words := []string{"restore", from}
+	words := append([]string{"restore", from}, o.Keys...)
 	if o.Replace {
 		words = append(words, "--replace")
 	} else if o.To != "" {
@@ -65,54 +63,69 @@ func CanRestore(s *session.Session, target string, replace bool) error {
 	return err
 }
 
-// Find finds the state to restore. It returns the path of a snapshot, or else a function that writes the snapshot.
-func Find(c *cobra.Command, s *session.Session, from string, o *Options, target string) (snapshot string, save func(context.Context, string) error, err error) {
+// A Found is a state to restore.
+type Found struct {
+	backups.Backup // only Path and Source are set if the state is not in a snapshot file
+
+	// Save writes the state to a new snapshot file. It is nil if the file at Path can be used as it is.
+	Save func(ctx context.Context, path string) error
+
+	Chosen bool // Find chose the file from a directory
+}
+
+// Find finds the state to restore to target.
+func Find(c *cobra.Command, s *session.Session, from string, o *Options, target string) (Found, error) {
 	at := o.At
+	found := Found{Backup: backups.Backup{Info: backup.Info{Path: from}}}
 	if from == "-" {
 		if !at.IsNow() {
-			return "", nil, session.Usagef("--at is not for a snapshot from stdin, which holds one state")
+			return found, session.Usagef("--at is not for a snapshot from stdin, which holds one state")
 		}
 		in, err := s.InputFile(c, from)
-		return from, func(_ context.Context, path string) error {
-			return userfile.Replace(path, func(w io.Writer) error {
-				_, err := io.Copy(w, in)
-				return err
-			})
-		}, err
+		found.Save = func(ctx context.Context, path string) error {
+			return userfile.Replace(path, func(w io.Writer) error { return backups.Unpack(ctx, w, in, "stdin") })
+		}
+		return found, err
 	}
 	if session.IsURL(from) {
-		return "", nil, &session.Error{Err: session.ErrOnServer, Hint: "copy the database", Next: []string{"sync", "--once", from}}
+		return found, &session.Error{Err: session.ErrOnServer, Hint: "copy the database", Next: []string{"sync", "--once", from}}
 	}
 	info, err := os.Stat(from)
 	if err != nil {
-		return "", nil, err
+		return found, err
 	}
-	if !info.IsDir() && at.IsNow() {
-		err := backups.Read(from).Err
-		if errors.Is(err, backup.ErrNoSnapshot) && filepath.Ext(from) == ".gz" {
-			return from, func(_ context.Context, path string) error { return gunzip(from, path) }, nil
+	if !info.IsDir() {
+		b := backups.Read(from)
+		switch {
+		case at.IsNow(), b.Packed && b.Err != nil:
+			return inFile(b), b.Err
+		case b.Packed:
+			_, err := newestOf([]backups.Backup{b}, from, o)
+			return inFile(b), err
 		}
-		return from, nil, err
 	}
 	if own, err := os.Stat(target); err == nil && os.SameFile(own, info) && at.IsNow() {
-		return "", nil, session.Usagef("%s is the database itself: --at says which earlier state", session.Quoted(from))
+		return found, session.Usagef("%s is the database itself: --at says which earlier state", session.Quoted(from))
 	}
 	db, err := local.Open(from, local.Options{ReadOnly: true, Notice: s.Remark})
 	if errors.Is(err, engine.ErrNoDatabase) {
-		newest, err := NewestIn(s, from, o)
-		return newest.Path, nil, err
+		newest, err := choose(s, from, o)
+		found = inFile(newest)
+		found.Chosen = true
+		return found, err
 	}
 	if err != nil {
-		return "", nil, session.OfFile(from, err)
+		return found, session.OfFile(from, err)
 	}
 	defer db.Close()
+	found.Source = db.Source()
 	rev := engine.Newest
 	if !at.IsNow() {
 		if rev, err = session.RevOf(c.Context(), db, at); err == nil {
 			err = db.ViewAt(c.Context(), rev, func(engine.Tx) error { return nil })
 		}
 	}
-	return from, func(ctx context.Context, path string) error {
+	found.Save = func(ctx context.Context, path string) error {
 		db, err := local.Open(from, local.Options{ReadOnly: true})
 		if err != nil {
 			return err
@@ -120,77 +133,24 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 		defer db.Close()
 		_, err = db.SnapshotAt(ctx, path, rev)
 		return err
-	}, err
+	}
+	return found, err
 }
 
-func gunzip(from, to string) error {
-	f, err := os.Open(from)
-	if err != nil {
-		return err
+// inFile returns the state in a snapshot file.
+func inFile(b backups.Backup) Found {
+	found := Found{Backup: b}
+	if b.Packed {
+		found.Save = func(ctx context.Context, path string) error { return backups.UnpackFile(ctx, b.Path, path) }
 	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
-	if err != nil {
-		return fmt.Errorf("%s: %w", from, err)
-	}
-	return userfile.Replace(to, func(w io.Writer) error {
-		_, err := io.Copy(w, z)
-		return err
-	})
-}
-
-// NewestIn returns the snapshot in a directory with the newest state up to o.At. If there are snapshots of several
-// databases, it takes those with the name of this one. It returns an error if it is not certain which one is the
-// newest.
-func NewestIn(s *session.Session, dir string, o *Options) (newest backups.Backup, err error) {
-	all, err := backups.In(dir)
-	if err != nil {
-		return newest, err
-	}
-	name := backups.DatabaseName(s.Path())
-	if slices.ContainsFunc(all, func(b backups.Backup) bool { return b.Name == name }) {
-		all = slices.DeleteFunc(all, func(b backups.Backup) bool { return b.Name != name && b.Name != "" })
-	}
-	var damaged, other, later backups.Backup
-	for _, b := range all {
-		switch {
-		case b.Err != nil:
-			damaged = b
-		case o.At.Rev != 0 && b.Rev > o.At.Rev, !o.At.Time.IsZero() && b.Stamp.Time().After(o.At.Time):
-			later = b
-		case newest.Path == "":
-			newest = b
-		case other.Path == "" && !(newest.Continues(b) && newest.Place.Saved(b.Place, b.Created)):
-			other = b
-		}
-	}
-	last := newest
-	if other.Stamp.Time().After(newest.Stamp.Time()) {
-		last = other
-	}
-	switch {
-	case newest.Path == "" && later.Path != "":
-		return newest, &session.Error{Code: session.ExitNo, Msg: fmt.Sprintf("the earliest state in %s is that of %s", session.Quoted(dir), later)}
-	case newest.Path == "" && damaged.Path == "":
-		return newest, session.Refusedf("%s holds no snapshot", session.Quoted(dir))
-	case newest.Path == "":
-		return newest, &session.Error{Code: session.ExitDamaged, Msg: session.Quoted(dir) + " holds no intact snapshot", Err: damaged.Err}
-	case other.Path != "":
-		return newest, session.Refusedf("%s and %s are not of the same history: either could be the newest", newest, other).
-			WithHint("restore the one that was written last", o.Command(last.Path)...)
-	case damaged.Path != "":
-		return newest, &session.Error{
-			Code: session.ExitDamaged, Err: damaged.Err, Msg: fmt.Sprintf("%s is damaged and may be newer than %s", damaged.Path, newest),
-			Hint: "restore the newest intact state", Next: o.Command(newest.Path),
-		}
-	}
-	return newest, nil
+	return found
 }
 
 // A Given is the backups that the user names with --from.
 type Given struct {
-	Paths []string
-	temps []string // directories, each with a snapshot that had to be made of a path
+	Paths   []string
+	Backups []backups.Backup // what Options has found at Paths
+	temps   []string         // directories, each with a snapshot that had to be made of a path
 }
 
 // Options adds the backups to the options of a repair: files, databases, and the best snapshot of each directory.
@@ -210,21 +170,30 @@ func (g *Given) Options(c *cobra.Command, s *session.Session, o *repair.Options)
 				as.At.Rev = damaged.Rev
 			}
 		default:
-			all, err := backups.In(path)
+			all, err := backups.Recent(path)
 			if err != nil {
 				return err
 			}
 			for _, b := range all {
-				o.AnyOf = append(o.AnyOf, b.Path)
+				if errors.Is(b.Err, os.ErrPermission) {
+					return unreadable(b)
+				}
+				file, err := g.fileOf(c.Context(), inFile(b))
+				if err == nil {
+					o.AnyOf = append(o.AnyOf, file)
+				} else if b.Err == nil {
+					return err
+				}
 			}
-			if len(all) == 0 {
+			if len(o.AnyOf) == 0 {
 				return g.NoSnapshot()
 			}
 			continue
 		}
-		file, save, err := Find(c, s, path, &as, "")
-		if err == nil && save != nil {
-			file, err = g.make(c.Context(), filepath.Base(path), save)
+		var file string
+		found, err := Find(c, s, path, &as, "")
+		if err == nil {
+			file, err = g.fileOf(c.Context(), found)
 		}
 		if errors.Is(err, backup.ErrNoSnapshot) {
 			return &session.Error{
@@ -240,14 +209,21 @@ func (g *Given) Options(c *cobra.Command, s *session.Session, o *repair.Options)
 	return nil
 }
 
-func (g *Given) make(ctx context.Context, name string, save func(context.Context, string) error) (file string, err error) {
+// fileOf returns a snapshot file with a state, which it writes to a temporary directory if there is none.
+func (g *Given) fileOf(ctx context.Context, found Found) (file string, err error) {
+	if found.Err == nil {
+		g.Backups = append(g.Backups, found.Backup)
+	}
+	if found.Save == nil {
+		return found.Path, nil
+	}
 	dir, err := os.MkdirTemp("", "kvsh-repair-")
 	if err != nil {
 		return "", err
 	}
 	g.temps = append(g.temps, dir)
-	file = filepath.Join(dir, name)
-	if err := save(ctx, file); err != nil {
+	file = filepath.Join(dir, filepath.Base(found.Path))
+	if err := found.Save(ctx, file); err != nil {
 		return "", err
 	}
 	return file, backups.Read(file).Err

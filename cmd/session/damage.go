@@ -24,7 +24,7 @@ func CopyIntact(path string) []string {
 func NewestBackup(db, source string, isUsable func(*backups.Backup) bool) (newest backups.Backup) {
 	name := backups.DatabaseName(db)
 	for _, dir := range []string{filepath.Dir(db), filepath.Join(filepath.Dir(db), "backups")} {
-		list, _ := backups.In(dir) // no directory or no permission: no backup
+		list, _ := backups.Recent(dir) // no directory or no permission: no backup
 		for _, b := range list {
 			isOurs := strings.HasSuffix(b.Source, source)
 			if source == "" {

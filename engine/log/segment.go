@@ -122,7 +122,6 @@ const ScanBuffer = 64 << 10
 // an interrupted write leaves, or damage. Only the caller can tell, by MARK and later records.
 type BadPlace struct {
 	At     Position // after the last good record
-	size   int64    // of the segment
 	Reason string
 	Newer  bool // the record is intact, but a newer version of kvsh wrote it
 
@@ -148,12 +147,14 @@ func (b *BadPlace) Corrupt(dir string) error {
 
 // A segmentScanner reads the records of one segment in order.
 type segmentScanner struct {
-	f    vfs.File
-	At   Position // after the last record that was read
-	end  int64    // offset where the scan ends
-	buf  []byte   // reused; may be nil
-	data []byte   // the part of buf that is not yet parsed
-	Rec  Record   // the last record that was read
+	f      vfs.File
+	At     Position // after the last record that was read
+	end    int64    // offset where the scan ends
+	wanted int64    // offset where it should end; after end if the file is too short
+	size   int64    // of the file
+	buf    []byte   // reused; may be nil
+	data   []byte   // the part of buf that is not yet parsed
+	Rec    Record   // the last record that was read
 }
 
 // scanSegment begins a scan of an open segment at a position. The scan ends at offset end, or
@@ -164,14 +165,13 @@ func scanSegment(f vfs.File, at Position, end int64, buf []byte) (*segmentScanne
 		f.Close()
 		return nil, err
 	}
-	size := info.Size()
 	if end < 0 {
-		end = size
-	} else if end > size {
-		f.Close()
-		return nil, &BadPlace{At: at, size: size, Reason: fmt.Sprintf("the file ends at byte %d, but acknowledged records end at %d", size, end)}
+		end = info.Size()
 	}
-	return &segmentScanner{f: f, At: at, end: end, buf: buf[:cap(buf)]}, nil
+	s := &segmentScanner{f: f, At: at, wanted: end, size: info.Size(), buf: buf[:cap(buf)]}
+	// If the file is too short, read the records that are there, so that the error names the first one that is not.
+	s.end = min(end, max(s.size, at.Offset))
+	return s, nil
 }
 
 // Close closes the segment. s.Rec must not be used after that.
@@ -181,6 +181,9 @@ func (s *segmentScanner) Close() { s.f.Close() }
 // false at the end, and a *BadPlace if the next bytes are not the next record.
 func (s *segmentScanner) Next() (bool, error) {
 	if s.At.Offset == s.end {
+		if s.wanted > s.end {
+			return false, s.truncated()
+		}
 		return false, nil
 	}
 	if err := s.fill(16); err != nil {
@@ -188,12 +191,18 @@ func (s *segmentScanner) Next() (bool, error) {
 	}
 	n, length, short, err := parseFrame(s.data[:min(len(s.data), 10)])
 	if err != nil {
+		if short && s.wanted > s.end {
+			return false, s.truncated()
+		}
 		if short {
 			err = errors.New("cut inside a record")
 		}
 		return false, s.bad(err)
 	}
 	if left := s.end - s.At.Offset; int64(n)+int64(length) > left {
+		if s.wanted > s.end {
+			return false, s.truncated()
+		}
 		return false, s.bad(fmt.Errorf("cut inside a record: want %d bytes, have %d", length, left-int64(n)))
 	}
 	if err := s.fill(n + length); err != nil {
@@ -249,9 +258,14 @@ func (s *segmentScanner) fill(n int) error {
 	return s.bad(errors.New("the file was truncated while it was being read"))
 }
 
+// truncated returns the error for a file that ends before the acknowledged records do.
+func (s *segmentScanner) truncated() error {
+	return s.bad(fmt.Errorf("the file ends at byte %d, but acknowledged records end at %d", s.size, s.wanted))
+}
+
 func (s *segmentScanner) bad(reason error) error {
 	return &BadPlace{
-		At: s.At, size: s.end, Reason: reason.Error(),
+		At: s.At, Reason: reason.Error(),
 		Newer: errors.Is(reason, engine.ErrNewer), Unreadable: reason == vfs.ErrUnreadable,
 	}
 }

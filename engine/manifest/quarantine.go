@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,6 +51,43 @@ func Quarantine(dir *vfs.Dir, file string, offset int64, data []byte, reason str
 		return err
 	}
 	return dir.SyncDir(".")
+}
+
+// A QuarantinedFile is a file in QuarantineDir. Time and Note are zero if RepairLog has no line about it.
+type QuarantinedFile struct {
+	Name string    // path below the database
+	Time time.Time // when Quarantine wrote it
+	Note string    // the reason that was passed to Quarantine
+}
+
+// ListQuarantine returns the files in QuarantineDir, the oldest first.
+func ListQuarantine(dir *vfs.Dir) (files []QuarantinedFile, err error) {
+	entries, err := dir.ReadDir(QuarantineDir)
+	if err != nil || len(entries) == 0 {
+		return nil, err
+	}
+	text, _ := ReadFile(dir, RepairLog) // the files can be read without it
+	logged := make(map[string]QuarantinedFile)
+	for line := range strings.Lines(string(text)) {
+		parts := strings.SplitN(strings.TrimSuffix(line, "\n"), ": ", 3)
+		if len(parts) < 3 {
+			continue
+		}
+		when, name, _ := strings.Cut(parts[0], " ")
+		moved, _ := time.Parse(time.RFC3339, when)
+		logged[name] = QuarantinedFile{Time: moved, Note: parts[2]}
+	}
+	for _, e := range entries {
+		if !e.Type().IsRegular() || strings.HasPrefix(e.Name(), ".") {
+			continue
+		}
+		name := QuarantineDir + "/" + e.Name()
+		file := logged[name]
+		file.Name = name
+		files = append(files, file)
+	}
+	slices.SortStableFunc(files, func(a, b QuarantinedFile) int { return a.Time.Compare(b.Time) })
+	return files, nil
 }
 
 // appendLine appends a line to a text file.

@@ -64,6 +64,9 @@ func (c *checker) log() error {
 	if c.end == nil {
 		c.Rev = w.last.Rev
 	}
+	if n := len(c.Faults); n > 0 && c.marked && w.last.Rev+1 < c.mark.Pos.Rev {
+		c.Faults[n-1].AtLeast = true // several records are missing at the end
+	}
 	c.Keys += int64(len(w.keys))
 	return nil
 }
@@ -161,7 +164,7 @@ func (w *logCheck) piece(p *log.Piece) error {
 		if reason != "" && len(keys) < maxFaultKeys {
 			keys = append(keys, string(o.Key))
 		}
-		if o.Op != log.OpIngest && (c.man == nil || r.Rev > c.man.Folded.Rev) {
+		if isUserWrite(o) && (c.man == nil || r.Rev > c.man.Folded.Rev) {
 			w.keys[string(table.AppendKey(nil, string(o.Family), string(o.Key)))] = struct{}{}
 		}
 		return nil
@@ -201,7 +204,7 @@ func (w *logCheck) bad(p *log.Piece) {
 		}
 	}
 	note := func(o *log.Operation) error {
-		if o.Op == log.OpIngest {
+		if !isUserWrite(o) {
 			return nil
 		}
 		w.keys[string(table.AppendKey(nil, string(o.Family), string(o.Key)))] = struct{}{}
@@ -218,9 +221,26 @@ func (w *logCheck) bad(p *log.Piece) {
 		for _, o := range log.GuessOperations(p.Raw) {
 			_ = note(&o)
 		}
+		f.AtLeast = !isOneWholeRecord(p)
 	}
 	w.unproven = w.unproven || f.Acknowledged == AcknowledgedUnknown
 	c.add(f)
+}
+
+// isUserWrite reports whether an operation writes a key outside the reserved column families.
+func isUserWrite(o *log.Operation) bool {
+	return o.Op != log.OpIngest && !engine.IsReserved(string(o.Family))
+}
+
+// isOneWholeRecord reports whether a damaged piece of the log is a single record all of whose operations can be decoded.
+// Otherwise it had more keys than can be named.
+func isOneWholeRecord(p *log.Piece) bool {
+	fragments := log.Salvage(p.Raw)
+	if len(fragments) != 1 {
+		return false
+	}
+	f := &fragments[0]
+	return f.Rev != 0 && !f.Truncated && len(f.Ops) == f.Count
 }
 
 // add adds a fault of the log to the report. If recovery has already reported that place, add only
@@ -228,7 +248,7 @@ func (w *logCheck) bad(p *log.Piece) {
 func (c *checker) add(f Fault) {
 	for i := range c.Faults {
 		if g := &c.Faults[i]; g.File == f.File && g.Offset == f.Offset {
-			g.Keys, g.Affected, g.OnlyHistory = f.Keys, f.Affected, f.OnlyHistory
+			g.Keys, g.Affected, g.AtLeast, g.OnlyHistory = f.Keys, f.Affected, f.AtLeast, f.OnlyHistory
 			return
 		}
 	}

@@ -92,12 +92,13 @@ func (c *checker) verify(tables []*table.Table) {
 					}
 				})
 				prefetch()
+				keys := t.UserKeys(ctx)
 				c.mu.Lock()
 				c.Files++
 				c.Tables++
 				c.Bytes += t.Info.Size
 				c.Entries += int64(t.Info.Entries)
-				c.Keys += int64(t.Info.Keys)
+				c.Keys += keys
 				c.mu.Unlock()
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -105,4 +106,16 @@ func (f osFile) Unlock() error {
 		return &fs.PathError{Op: "unlock", Path: f.Name(), Err: err}
 	}
 	return nil
+}
+
+// GiveTo makes a file that root has created belong to the owner of another file, who could not read it otherwise. It does
+// nothing for other users, and on file systems that do not allow it.
+func GiveTo(f File, like fs.FileInfo) {
+	file, isOS := f.(osFile)
+	if !isOS || like == nil || os.Geteuid() != 0 {
+		return
+	}
+	if of, ok := like.Sys().(*syscall.Stat_t); ok && of.Uid != 0 {
+		_ = file.Chown(int(of.Uid), int(of.Gid))
+	}
 }

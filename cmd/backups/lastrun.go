@@ -1,0 +1,56 @@
+package backups
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"kvsh/engine/vfs"
+)
+
+// If the database has not changed, "snapshot save DIR" saves nothing. It notes the run in the hidden file
+// .NAME.last-run instead, so that monitoring can tell an idle database from a backup job that has stopped. The file has one
+// line: which state was found unchanged (source, revision and stamp), and when (RFC 3339). The modification time of the
+// snapshot would not do, because copying a file changes it.
+
+func (b *Backup) lastRunFile() string {
+	return filepath.Join(filepath.Dir(b.Path), "."+b.Name+".last-run")
+}
+
+func (b *Backup) state() string { return fmt.Sprintf("%s %d %d ", b.Source, b.Rev, uint64(b.Stamp)) }
+
+// NoteRun records that the backup still had the newest state of its database at a time.
+func (b *Backup) NoteRun(now time.Time) error {
+	path := b.lastRunFile()
+	temp := path + ".new"
+	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // whoever can read the snapshot needs it
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(b.state() + now.UTC().Format(time.RFC3339Nano) + "\n")
+	if err := vfs.Finish(vfs.NewFile(f), err); err != nil {
+		return err
+	}
+	return os.Rename(temp, path)
+}
+
+// LastRun returns the last time at which the backup is known to have had the newest state of its database.
+func (b *Backup) LastRun() time.Time {
+	if b.Name == "" {
+		return b.Created
+	}
+	line, _ := vfs.ReadFrom(vfs.OS, b.lastRunFile(), 0)
+	text, ok := strings.CutPrefix(strings.TrimSpace(string(line)), b.state())
+	noted, err := time.Parse(time.RFC3339Nano, text)
+	if !ok || err != nil || noted.Before(b.Created) {
+		return b.Created
+	}
+	return noted
+}

@@ -1,0 +1,48 @@
+package cmd
+
+import (
+	"fmt"
+
+	"kvsh/cmd/backups"
+	"kvsh/cmd/session"
+	"kvsh/engine"
+	"kvsh/engine/recovery"
+	"kvsh/engine/vfs"
+)
+
+// newerBackup returns the newest backup of the database that has a later revision than its log, or one without a path. It
+// looks among the given backups, and if there are none, beside the database and in backups/ there.
+func newerBackup(s *session.Session, given []backups.Backup) (newer backups.Backup) {
+	db := backups.Identify(s.Path())
+	if db.Source == "" {
+		return newer
+	}
+	if len(given) == 0 {
+		given = []backups.Backup{session.NewestBackup(s.Path(), db.Source, nil)}
+	}
+	// Read the end of the log after the backups: other processes may be writing and saving.
+	dir := vfs.At(vfs.OS, s.Path())
+	end, err := recovery.Inspect(dir, vfs.BootOf(dir))
+	if err != nil {
+		return newer
+	}
+	for _, b := range given {
+		if b.Source == db.Source && b.Rev > max(end.End.Rev, newer.Rev) {
+			newer = b
+		}
+	}
+	return newer
+}
+
+// behindError says that a backup is newer than the database, whose log ends at rev.
+func behindError(s *session.Session, newer backups.Backup, rev engine.Rev) *session.Error {
+	return &session.Error{
+		Code: session.ExitDamaged, // without engine.ErrDamaged, because no file is
+		Msg:  fmt.Sprintf("%s ends at revision %d, but its backup %s is newer: the database is an incomplete or older copy", s.Path(), rev, newer),
+	}
+}
+
+// endUnknownText says what follows from the loss of MARK, for a log that ends at rev.
+func endUnknownText(rev engine.Rev) string {
+	return fmt.Sprintf("MARK cannot be read, so a loss of transactions after revision %d cannot be ruled out; repair --from compares the database with a backup", rev)
+}

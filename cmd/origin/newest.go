@@ -1,0 +1,137 @@
+package origin
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/backups"
+	"kvsh/cmd/session"
+	"kvsh/engine"
+	"kvsh/engine/backup"
+)
+
+// NewestIn returns the snapshot in a directory with the newest state up to o.At. If there are snapshots of several
+// databases, it takes those of this one. It returns an error if it is not certain which one is the newest.
+func NewestIn(s *session.Session, dir string, o *Options) (backups.Backup, error) {
+	all, err := backups.In(dir)
+	if err != nil {
+		return backups.Backup{}, err
+	}
+	return newestOf(backups.Identify(s.Path()).Candidates(all), dir, o)
+}
+
+func newestOf(all []backups.Backup, dir string, o *Options) (newest backups.Backup, err error) {
+	var damaged, other, later backups.Backup
+	for _, b := range all {
+		switch {
+		case b.Err != nil && !errors.Is(b.Err, engine.ErrDamaged) && !errors.Is(b.Err, backup.ErrNoSnapshot):
+			return newest, unreadable(b) // it may be intact, and the newest
+		case b.Err != nil:
+			damaged = b
+		case o.isLater(b):
+			later = b
+		case newest.Path == "":
+			newest = b
+		case other.Path == "" && !(newest.Continues(b) && newest.Place.Saved(b.Place, b.Created)):
+			other = b
+		}
+	}
+	last := newest
+	if other.Stamp.Time().After(newest.Stamp.Time()) {
+		last = other
+	}
+	switch {
+	case newest.Path == "" && later.Path != "":
+		return newest, &session.Error{Code: session.ExitNo, Msg: fmt.Sprintf("the earliest state in %s is that of %s", session.Quoted(dir), later)}
+	case newest.Path == "" && damaged.Path == "":
+		return newest, session.Refusedf("%s holds no snapshot", session.Quoted(dir))
+	case newest.Path == "":
+		return newest, &session.Error{Code: session.ExitDamaged, Msg: session.Quoted(dir) + " holds no intact snapshot", Err: damaged.Err}
+	case other.Path != "":
+		e := session.Refusedf("%s and %s are not of the same history: either could be the newest", newest, other)
+		if newest.Database() != other.Database() { // the later one may be of an empty database that replaced a lost one
+			return newest, e.WithHint(fmt.Sprintf("they are of different databases, with %d and %d keys; compare them, then restore a file by its name", newest.Keys, other.Keys),
+				"snapshot", "ls", dir)
+		}
+		return newest, e.WithHint("restore the one that was written last", o.Command(last.Path)...)
+	case damaged.Path != "":
+		return newest, &session.Error{
+			Code: session.ExitDamaged, Err: damaged.Err, Msg: fmt.Sprintf("%s is damaged and may be newer than %s", damaged.Path, newest),
+			Hint: "restore the newest intact state", Next: o.Command(newest.Path),
+		}
+	}
+	return newest, nil
+}
+
+// isLater reports whether a snapshot has a state after o.At.
+func (o *Options) isLater(b backups.Backup) bool {
+	return o.At.Rev != 0 && b.Rev > o.At.Rev || !o.At.Time.IsZero() && b.Stamp.Time().After(o.At.Time)
+}
+
+// unreadable returns the error for a snapshot that cannot be read although it is not known to be damaged.
+func unreadable(b backups.Backup) error {
+	e := &session.Error{Err: fmt.Errorf("cannot read a snapshot that may be the newest: %w", b.Err)}
+	if errors.Is(b.Err, os.ErrPermission) {
+		e.Hint = "run this as root or as the owner of that file, or name the snapshot to restore"
+	}
+	return e
+}
+
+// choose is NewestIn, and tells the user which snapshot it takes and which newer files it passes over.
+func choose(s *session.Session, dir string, o *Options) (backups.Backup, error) {
+	all, err := backups.In(dir)
+	if err != nil {
+		return backups.Backup{}, err
+	}
+	chosen, err := newestOf(backups.Identify(s.Path()).Candidates(all), dir, o)
+	if err != nil {
+		return chosen, err
+	}
+	s.Remark("using " + chosen.String())
+	// A directory may hold hundreds of newer files, so name one of each database and count the rest.
+	var newer []backups.Backup
+	count := make(map[string]int)
+	for _, b := range slices.Backward(all) {
+		if b.Err != nil || !b.Created.After(chosen.Created) || b.Source == chosen.Source && b.Stamp == chosen.Stamp {
+			continue
+		}
+		if count[b.Source] == 0 {
+			newer = append(newer, b)
+		}
+		count[b.Source]++
+	}
+	for _, b := range newer {
+		text := "passed over " + b.String()
+		if more := count[b.Source] - 1; more > 0 {
+			text += fmt.Sprintf(" and %d more", more)
+		}
+		if o.isLater(b) && b.Source == chosen.Source {
+			s.Remark(text + ": later than --at")
+		} else {
+			s.Remark(text + ": newer, but of another database or copy")
+		}
+	}
+	for _, path := range unknownFormats(dir, chosen.Created) {
+		s.Warn("passed over " + path + ": it is newer, but only .kvs and .kvs.gz can be read; decompress or decrypt it first")
+	}
+	return chosen, nil
+}
+
+// unknownFormats returns the files that were modified after a time and look like snapshots that another program has
+// compressed or encrypted, such as notes.kvs.zst.
+func unknownFormats(dir string, after time.Time) (paths []string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		name := e.Name()
+		isWrapped := strings.Contains(name, backups.Suffix+".") && slices.Contains(backups.OtherFormats, filepath.Ext(name))
+		if info, err := e.Info(); err == nil && isWrapped && name[0] != '.' && info.ModTime().After(after) {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	return paths
+}

@@ -1,0 +1,197 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"path/filepath"
+
+	"kvsh/cmd/difference"
+	"kvsh/cmd/origin"
+	"kvsh/cmd/selection"
+	"kvsh/cmd/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/format"
+
+	"github.com/spf13/cobra"
+)
+
+// A keyRestore says which keys restore copies from a backup into the existing database.
+type keyRestore struct {
+	keys   []string
+	prefix string
+	delete bool // also delete the selected keys that the backup lacks
+}
+
+// flags returns the flags that select the same keys.
+func (k *keyRestore) flags() (words []string) {
+	for _, key := range k.keys {
+		words = append(words, "--key", key)
+	}
+	if len(k.keys) == 0 {
+		words = append(words, "--prefix", k.prefix)
+	}
+	if k.delete {
+		words = append(words, "--delete")
+	}
+	return words
+}
+
+// ranges returns the selected keys as ranges that do not overlap.
+func (k *keyRestore) ranges() (ranges []engine.Range) {
+	if len(k.keys) == 0 {
+		return []engine.Range{{Prefix: k.prefix}}
+	}
+	for _, key := range selection.Unique(k.keys) {
+		ranges = append(ranges, engine.Range{From: key, To: key + "\x00"})
+	}
+	return ranges
+}
+
+// restoreKeys gives the selected keys the values that they have in a backup, as one transaction.
+func restoreKeys(c *cobra.Command, s *session.Session, from string, o *origin.Options, k *keyRestore) error {
+	if err := s.MayWrite(); err != nil {
+		return err
+	}
+	if s.Tx != nil {
+		return session.Usagef("not within a transaction")
+	}
+	for _, key := range k.keys {
+		if err := engine.CheckKey(key); err != nil {
+			return fmt.Errorf("--key: %w", err)
+		}
+	}
+	store, err := s.Open(session.ToRead)
+	if err != nil {
+		return err
+	}
+	ctx := c.Context()
+	found, err := origin.Find(c, s, s.Database(from), o, s.Path())
+	if err != nil {
+		return err
+	}
+	snapshot := found.Path
+	if found.Save != nil {
+		dir, err := os.MkdirTemp("", "kvsh-restore-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		snapshot = filepath.Join(dir, filepath.Base(found.Path))
+		if err := found.Save(ctx, snapshot); err != nil {
+			return session.OfFile(found.Path, err)
+		}
+	}
+	if err := confirmSource(ctx, s, found, o, s.Path(), "restore keys of"); err != nil {
+		return err
+	}
+	if s.Settings.Message == "" {
+		ctx = engine.WithMessage(ctx, "restore from "+filepath.Base(found.Path))
+	}
+	return difference.ViewSide(ctx, s, difference.Side{Path: snapshot}, func(saved engine.Tx) error {
+		return k.apply(ctx, s, store, s.Family(saved), found.Path)
+	})
+}
+
+// apply makes the selected keys of store equal to those of saved, the backup that is called name.
+func (k *keyRestore) apply(ctx context.Context, s *session.Session, store session.Store, saved engine.Tx, name string) error {
+	if err := k.checkSaved(saved, name); err != nil {
+		return err
+	}
+	var (
+		result engine.LoadResult
+		spared int64
+	)
+	err := s.View(ctx, func(now engine.Tx) (err error) {
+		changes := k.differences(ctx, now, saved, &spared)
+		if s.Settings.DryRun {
+			return showDifferences(s, changes)
+		}
+		result, err = store.Load(ctx, writesOf(s.Settings.Family, changes), engine.Replace)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if spared > 0 {
+		s.Remark(fmt.Sprintf("kept %s that the backup lacks; --delete removes such keys", format.Plural(spared, "key")))
+	}
+	switch changed := result.Added + result.Changed + result.Deleted; {
+	case s.Settings.DryRun:
+	case changed == 0:
+		s.Remark("nothing to restore: the keys are as in " + name)
+		return nil
+	default:
+		s.Committed = true
+		s.Remark(fmt.Sprintf("restored %s from %s: %d added, %d changed, %d deleted", format.Plural(changed, "key"), name, result.Added, result.Changed, result.Deleted))
+		s.Tell("to take this back:", s.AsTyped("undo", "--rev", fmt.Sprint(result.Rev)))
+	}
+	return s.Acknowledge(session.Written{Rev: result.Rev, Dry: s.Settings.DryRun})
+}
+
+// checkSaved returns an error if the backup has nothing for a key or the prefix, which is more likely a typo or the wrong
+// backup than a wish to delete.
+func (k *keyRestore) checkSaved(saved engine.Tx, name string) error {
+	for _, r := range k.ranges() {
+		r.Limit = 1
+		n, err := saved.Count(r)
+		switch {
+		case err != nil:
+			return err
+		case n == 0 && len(k.keys) > 0:
+			return session.AnswerNo("%s has no key %s; nothing was written", name, session.Quoted(r.From))
+		case n == 0:
+			return session.AnswerNo("%s has no key that begins with %s; nothing was written", name, session.Quoted(k.prefix))
+		}
+	}
+	return nil
+}
+
+// differences yields the changes that the restore makes. It counts in spared the keys that only the database has and that
+// are not to be deleted.
+func (k *keyRestore) differences(ctx context.Context, now, saved engine.Tx, spared *int64) iter.Seq2[history.Difference, error] {
+	return func(yield func(history.Difference, error) bool) {
+		*spared = 0
+		for _, r := range k.ranges() {
+			for d, err := range history.Diff(ctx, now, saved, r) {
+				if err == nil && d.New == nil && !k.delete {
+					*spared++
+					continue
+				}
+				if !yield(d, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+func writesOf(family string, changes iter.Seq2[history.Difference, error]) iter.Seq2[engine.Write, error] {
+	return func(yield func(engine.Write, error) bool) {
+		for d, err := range changes {
+			w := engine.Write{Family: family, Key: d.Key, Delete: d.New == nil}
+			if d.New != nil {
+				w.Value, w.Expires = d.New.Value, d.New.Expires
+			}
+			if !yield(w, err) {
+				return
+			}
+		}
+	}
+}
+
+func showDifferences(s *session.Session, changes iter.Seq2[history.Difference, error]) error {
+	write, end := difference.Rows(s)
+	for d, err := range changes {
+		if err == nil {
+			err = write(s.Settings.Family, d)
+		}
+		if err != nil {
+			return errors.Join(err, end())
+		}
+	}
+	return end()
+}

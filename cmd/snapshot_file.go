@@ -1,0 +1,66 @@
+package cmd
+
+import (
+	"cmp"
+	"compress/gzip"
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/backups"
+	"kvsh/cmd/session"
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/local"
+)
+
+// checkSaveName refuses a name for a snapshot that promises encryption, and warns of names that are misleading otherwise.
+func checkSaveName(s *session.Session, target string) error {
+	ext := strings.ToLower(filepath.Ext(target))
+	switch {
+	case slices.Contains(backups.EncryptedFormats, ext):
+		e := session.Refusedf("%s would not be encrypted, whatever its name says", session.Quoted(target))
+		encrypt := "gpg --symmetric -o "
+		if ext == ".age" {
+			encrypt = "age --passphrase -o "
+		}
+		e.Hint = "encrypt the snapshot with another program:\n      " + s.AsTyped("snapshot", "save", "-") + " | " + encrypt + session.ShellWord(target)
+		return e
+	case slices.Contains(backups.OtherFormats, ext):
+		s.Warn(target + " will be a plain snapshot, whatever its name says; only .gz is compressed")
+	}
+	host, _, hasColon := strings.Cut(target, ":")
+	isTime := hasColon && strings.Contains(host, "-") && strings.ContainsAny(host[len(host)-1:], "0123456789") && !strings.Contains(target, "/")
+	if hasColon && host != "" && !strings.Contains(host, "/") && !isTime {
+		s.Warn(target + ` is a file on this machine, not HOST:PATH; for another machine, pipe "snapshot save -" into ssh`)
+	}
+	return nil
+}
+
+// saveFile saves a snapshot of db, which is at the path database, in a new file, compressed with gzip if its name ends in .gz.
+func saveFile(ctx context.Context, db *local.DB, database, target string) (backup.Info, error) {
+	if !strings.EqualFold(filepath.Ext(target), ".gz") {
+		return db.Snapshot(ctx, target)
+	}
+	var saved backup.Info
+	err := backup.SaveStream(target, database, func(out io.Writer) (err error) {
+		z := gzip.NewWriter(out)
+		saved, err = db.WriteSnapshot(ctx, z, engine.Newest)
+		return cmp.Or(err, z.Close())
+	}, func(temp string) error {
+		written := backups.Backup{Info: backup.Info{Path: temp}, Packed: true}
+		return written.Verify(ctx)
+	})
+	if err != nil {
+		return saved, err
+	}
+	file, err := os.Stat(target)
+	if err != nil {
+		return saved, err
+	}
+	saved.Path, saved.Size = target, file.Size()
+	return saved, nil
+}

@@ -1,0 +1,130 @@
+package log
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"kvsh/engine"
+)
+
+// A Fragment is what can be decoded of one record in bytes that may be truncated or damaged. Its slices point into those
+// bytes. Unless Bad is empty, no checksum covers them, and any field may be wrong.
+type Fragment struct {
+	Record             // the header; Rev is 0 if it cannot be read
+	Ops    []Operation // the operations that can be read completely
+
+	// Partial is the operation in which the bytes end, with as much of its key and value as is there, or nil.
+	Partial *Operation
+
+	Offset   int64 // where the fragment begins
+	Readable int64 // where the part that can be decoded ends
+	End      int64 // where the fragment ends
+
+	Bad       string // what is wrong; empty for an intact record
+	Truncated bool   // the bytes end before the record does
+}
+
+// Salvage splits a part of a segment into records, and decodes as much of each as it can. Unlike Walk, it does not
+// require the records to continue a log.
+func Salvage(data []byte) (fragments []Fragment) {
+	for offset := 0; offset < len(data); {
+		f := salvageFirst(data[offset:])
+		f.Offset = int64(offset)
+		f.Readable += f.Offset
+		f.End += f.Offset
+		fragments = append(fragments, f)
+		offset = int(f.End)
+	}
+	return fragments
+}
+
+// salvageFirst returns the fragment at the start of data, which is not empty.
+func salvageFirst(data []byte) Fragment {
+	n, length, short, err := parseFrame(data[:min(len(data), binary.MaxVarintLen64)])
+	if err != nil || !beginsLikeRecord(data[n:]) {
+		f := Fragment{Bad: "not a transaction", Truncated: short, End: int64(len(data))}
+		if i := searchRecord(data[1:], 0, func(*Record) bool { return true }); i >= 0 {
+			f.End = int64(i + 1)
+		}
+		return f
+	}
+	end := min(n+length, len(data))
+	f := decodeUnverified(data[:end], n)
+	f.End, f.Truncated = int64(end), end < n+length
+	var verified Record
+	if f.Truncated {
+		f.Bad = fmt.Sprintf("cut off after %d of %d bytes", end, n+length)
+	} else if err := verified.Parse(data[n:end]); err != nil {
+		f.Bad, f.Partial = err.Error(), nil
+	} else {
+		f.Record, f.Readable = verified, f.End
+	}
+	return f
+}
+
+// beginsLikeRecord reports whether b can be the beginning of a record, however short it is.
+func beginsLikeRecord(b []byte) bool {
+	n := min(len(b), len(recordMagic))
+	return string(b[:n]) == recordMagic[:n]
+}
+
+// decodeUnverified decodes the record that begins at offset start of frame, up to the first byte that makes no sense.
+func decodeUnverified(frame []byte, start int) (f Fragment) {
+	data, le := frame[start:], binary.LittleEndian
+	if len(data) < recordHeaderSize {
+		return f
+	}
+	f.Rev, f.Stamp, f.Origin = engine.Rev(le.Uint64(data[4:])), engine.Stamp(le.Uint64(data[12:])), le.Uint64(data[20:])
+	f.Prev = le.Uint32(data[28:])
+	body := operationsAt(data)
+	message := min(recordHeaderSize+int(data[32]), len(data))
+	f.Author, f.Message = data[recordHeaderSize:message], data[message:min(body-4, len(data))]
+	if body > len(data) {
+		f.Readable = int64(len(frame))
+		return f
+	}
+	f.Count = int(le.Uint32(data[body-4:]))
+	rest := data[body:]
+	for {
+		var o Operation
+		n, err := parseOperation(rest, &o)
+		if err != nil {
+			break
+		}
+		f.Ops, rest = append(f.Ops, o), rest[n:]
+	}
+	f.Readable = int64(len(frame) - len(rest))
+	if len(f.Ops) < f.Count {
+		f.Partial = partialOperation(rest)
+	}
+	return f
+}
+
+// partialOperation decodes an operation that extends past the end of b. It returns nil if b has no byte of the key.
+func partialOperation(b []byte) *Operation {
+	if len(b) < 2 || Op(b[0]) != OpSet && Op(b[0]) != OpDelete && Op(b[0]) != OpSetExpiring {
+		return nil
+	}
+	op, family := Op(b[0]), int(b[1])
+	key := OpSize(op, family, 0, 0)
+	if len(b) <= key {
+		return nil
+	}
+	value := min(key+int(binary.LittleEndian.Uint16(b[2+family:])), len(b))
+	return &Operation{Op: op, Family: b[2 : 2+family], Key: b[key:value], Value: b[value:]}
+}
+
+// GuessOperations decodes as many operations of a damaged record as it can, so that a message
+// can name keys. raw is Piece.Raw. The operations may be wrong.
+func GuessOperations(raw []byte) (ops []Operation) {
+	n, _, _, err := parseFrame(raw[:min(len(raw), binary.MaxVarintLen64)])
+	if err != nil || !beginsLikeRecord(raw[n:]) {
+		return nil
+	}
+	for _, o := range decodeUnverified(raw, n).Ops { // the length may be what is damaged, so read past it
+		if o.Op != OpIngest && engine.CheckFamily(string(o.Family)) == nil {
+			ops = append(ops, o)
+		}
+	}
+	return ops
+}
