@@ -31,6 +31,9 @@ place completions/kvsh.fish share/fish/vendor_completions.d/kvsh.fish
 for page in man/*.[15]; do
 	place "$page" "share/man/man${page##*.}/${page#man/}"
 done
+for file in scripts/backup/* scripts/restore-drill.sh; do
+	place "$file" "$docs/examples/${file##*/}"
+done
 # The pages that the README names lie where its links lead.
 for file in README.md CHANGELOG.md LICENSE CONTRIBUTING.md docs/*.md man/guide.md man/promises.md engine/TESTING.md scripts/picture/session.svg; do
 	place "$file" "$docs/$file"

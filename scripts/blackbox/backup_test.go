@@ -80,7 +80,7 @@ func TestBackupsWhileOthersWrite(t *testing.T) {
 // The drill restores what the nightly backup left, is silent with -q, and
 // notices a backup that is not what was saved.
 func TestRestoreDrill(t *testing.T) {
-	need(t, "sh", "awk", "mktemp")
+	need(t, "sh", "sed", "mktemp")
 	d := newDB(t)
 	dir := filepath.Join(filepath.Dir(string(d)), "my backups")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -121,7 +121,8 @@ func TestRestoreDrill(t *testing.T) {
 // user that are not on every machine.
 func TestSystemdUnits(t *testing.T) {
 	need(t, "systemd-analyze")
-	out, err := exec.Command("systemd-analyze", "verify", "../backup/kvsh-backup.service", "../backup/kvsh-backup.timer").CombinedOutput()
+	out, err := exec.Command("systemd-analyze", "verify", "../backup/kvsh-backup.service", "../backup/kvsh-backup.timer",
+		"../backup/kvsh-backup-check.service", "../backup/kvsh-backup-check.timer").CombinedOutput()
 	for line := range strings.Lines(string(out)) {
 		if !strings.Contains(line, "/usr/local/bin/kvsh is not executable") && !strings.Contains(line, "man ") {
 			t.Errorf("systemd-analyze verify (%v): %s", err, line)
