@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"kvsh/cmd/session"
 	"kvsh/engine"
+	"kvsh/engine/repair"
 	"kvsh/format"
 )
 
@@ -45,6 +47,9 @@ func writeScript(ctx context.Context, s *session.Session, all []cutOff) error {
 		s.Remark(`a transaction is incomplete, so it has no "commit": add the missing changes and that line to apply it`)
 	}
 	s.Advise("review the commands, then run the file, for example:", apply)
+	if from := all[0].from; from.Kind != repair.TornTail {
+		s.Remark("when you no longer need it, you can delete " + filepath.Join(s.Path(), from.File))
+	}
 	return nil
 }
 
