@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,25 +26,26 @@ const jobLockPrefix = ".job-"
 // as long as the program or any of its children is running.
 type claim struct {
 	job
-	lockName string
-	held     context.Context // ends when the worker is interrupted or the lock is lost
-	file     *os.File        // nil on a server and in memory
-	unlock   func()
+	held   context.Context // ends when the worker is interrupted or the lock is lost
+	file   *os.File        // nil on a server and in memory
+	unlock func()
 
 	entry       engine.Entry // what the program was given
 	result      error        // of the program
 	interrupted bool         // the program was told to stop, so its result says nothing about the job
+	lifeline    *os.File     // a pipe that the program inherits: it reads EOF once all processes of the job have ended
+	hasOrphans  bool         // the program was cut short, and its children are still at work
 }
 
 // take locks a job and starts it, unless another process has it or has finished it.
 func (w *worker) take(ctx context.Context, j job) error {
-	c := &claim{job: j, lockName: jobLockPrefix + digest(w.s.Settings.Family, j.key)}
+	c := &claim{job: j}
 	if isJob, err := w.read(ctx, c); err != nil || !isJob { // cheaper than a lock
 		return err
 	}
-	isLocked := false
+	lockName, isLocked := jobLockPrefix+digest(w.s.Settings.Family, j.key), false
 	err := w.persist(ctx, func() (err error) {
-		c.held, c.file, c.unlock, err = hold(ctx, w.s, c.lockName, 0)
+		c.held, c.file, c.unlock, err = hold(ctx, w.s, lockName, 0)
 		isLocked = errors.Is(err, engine.ErrBusy)
 		if isLocked {
 			return nil
@@ -114,21 +116,49 @@ func (w *worker) start(ctx context.Context, c *claim) error {
 			_ = pause(c.held, signalDelay(c.result))
 		}
 		c.interrupted = c.held.Err() != nil
+		if c.interrupted || session.ExitCode(c.result) > 128 { // also a shell whose child was killed
+			briefly, cancel := context.WithTimeout(context.Background(), orphanGrace)
+			defer cancel()
+			c.awaitOrphans(briefly)
+		}
 		w.ended <- c
 	}()
 	return nil
 }
 
+// startProgram starts a program that inherits the lock file and a new lifeline.
 func (w *worker) startProgram(c *claim, child session.Child) (*session.Program, error) {
 	child.Stdout, child.Stderr = w.stdout, w.stderr
-	if c.file != nil {
-		end, err := inherit(c.file)
+	c.lifeline.Close() // of the try before, if any
+	r, inherited, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer inherited.Close()
+	c.lifeline = r
+	for _, f := range []*os.File{inherited, c.file} {
+		if f == nil {
+			continue
+		}
+		end, err := inherit(f)
 		if err != nil {
 			return nil, err
 		}
 		defer end() // before the program of another job starts
 	}
 	return w.s.StartProgram(c.held, child)
+}
+
+// orphanGrace is how long the children of a killed program may take to die before they count as orphans.
+const orphanGrace = 100 * time.Millisecond
+
+// awaitOrphans waits until all processes of the job have ended or ctx does, and sets c.hasOrphans.
+func (c *claim) awaitOrphans(ctx context.Context) {
+	lifeline := c.lifeline
+	_ = lifeline.SetReadDeadline(time.Time{})
+	defer context.AfterFunc(ctx, func() { _ = lifeline.SetReadDeadline(time.Now()) })()
+	_, err := io.Copy(io.Discard, lifeline)
+	c.hasOrphans = err != nil
 }
 
 // signalDelay returns how long to wait before a failure counts. Ctrl-C and service managers signal the worker and its
@@ -152,6 +182,15 @@ func (w *worker) finish(ctx context.Context, c *claim) error {
 		}
 	case c.result == nil:
 		return w.commit(ctx, c)
+	case c.hasOrphans: // the next try must not overlap with them
+		w.s.Remark(fmt.Sprintf("%s: %v; waiting for the processes that it started", session.Quoted(c.key), c.result))
+		w.running++
+		go func() {
+			c.awaitOrphans(c.held)
+			c.interrupted = c.held.Err() != nil
+			w.ended <- c
+		}()
+		return nil
 	case code == 126 || code == 127: // a shell could not start the program
 		stop = &session.Error{Code: code, Msg: fmt.Sprintf("stopped at %s: exit status %d means that a program could not be run", session.Quoted(c.key), code)}
 	case hasNoReader(w.stdout) || hasNoReader(w.stderr): // as in work | head, where every job would fail
@@ -163,18 +202,13 @@ func (w *worker) finish(ctx context.Context, c *claim) error {
 		c.tries++
 		w.s.Remark(fmt.Sprintf("%s: %v in try %d of %d", session.Quoted(c.key), c.result, c.tries, w.maxTries))
 		// Keeping the lock keeps other workers from adding tries of their own.
-		if w.stop == nil && !c.mayHaveOrphans() {
+		if w.stop == nil {
 			return w.start(ctx, c)
 		}
 	}
 	w.putBack(c)
 	w.release(c)
 	return stop
-}
-
-// mayHaveOrphans reports whether a program was cut short, so that its children may still be at work and hold the lock file.
-func (c *claim) mayHaveOrphans() bool {
-	return c.file != nil && (c.interrupted || session.ExitCode(c.result) > 128)
 }
 
 // hasNoReader reports whether f is a pipe whose other end is closed.
@@ -242,14 +276,13 @@ func (c *claim) settle(tx engine.Tx) (note string, err error) {
 func (w *worker) putBack(c *claim) { w.queue.due = append(w.queue.due, c.job) }
 
 // release frees the lock of a job and removes its file. A daemon left behind by a program that ended by itself keeps only
-// the removed file, and so blocks nobody. The orphans of a killed program keep the lock.
+// the removed file, and so blocks nobody. The orphans of a program that was cut short keep the lock.
 func (w *worker) release(c *claim) {
-	if c.mayHaveOrphans() {
-		c.unlock()
-		lockfile.RemoveIfFree(w.s.Path(), c.lockName)
-		return
-	}
-	if c.file != nil {
+	c.lifeline.Close()
+	switch {
+	case c.hasOrphans && c.file == nil:
+		return // they cannot inherit a lock on a server, so it is left to expire
+	case !c.hasOrphans && c.file != nil:
 		_ = os.Remove(c.file.Name()) // or removeFreeJobLocks does
 	}
 	c.unlock()

@@ -42,13 +42,14 @@ type jobQueue struct {
 	waiting []job         // not looked at yet
 	locked  []job         // another process held their locks
 	due     []job         // were locked, and go before waiting
-	backoff time.Duration // from now until the locked jobs are due
+	backoff time.Duration // of polling the locked jobs
 }
 
 // A killed worker announces nothing, so the locks of other processes are polled, with exponential backoff.
 const (
 	minLockPoll = 10 * time.Millisecond
 	maxLockPoll = time.Second
+	perLockPoll = 20 * time.Millisecond // added for each lock, so that polling hundreds on a server leaves time for jobs
 )
 
 func newJobQueue(ctx context.Context, s *session.Session, sel *selection.Selector) (*jobQueue, error) {
@@ -107,6 +108,14 @@ func (q *jobQueue) pop() job {
 	j := (*from)[0]
 	*from = (*from)[1:]
 	return j
+}
+
+// pollTimer returns a channel that fires when retryLocked should be called, or nil if no poll is needed yet.
+func (q *jobQueue) pollTimer() <-chan time.Time {
+	if len(q.locked) == 0 || len(q.due) > 0 {
+		return nil
+	}
+	return time.After(q.backoff + time.Duration(len(q.locked))*perLockPoll)
 }
 
 // retryLocked makes the locked jobs due.

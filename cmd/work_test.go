@@ -30,7 +30,7 @@ func startWorker(t *testing.T, path string, gate *os.File, script string, flags 
 	p := kvshProcess(t, path, append(args, "--", "sh", "-c", script)...)
 	out, in := testPipe(t)
 	defer in.Close()
-	p.Stdout, p.Stderr, p.ExtraFiles = in, nil, []*os.File{gate}
+	p.Stdout, p.Stderr, p.ExtraFiles = in, in, []*os.File{gate}
 	p.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
@@ -57,10 +57,18 @@ func testPipe(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// line returns the next line that a job has printed, or "" once the worker and its programs have ended.
+// line returns the next line of stdout or stderr, or "" once the worker and its programs have ended.
 func (w *testWorker) line() string {
 	line, _ := w.out.ReadString('\n')
 	return strings.TrimSpace(line)
+}
+
+func (w *testWorker) wantSuccess(t *testing.T) {
+	t.Helper()
+	rest, _ := io.ReadAll(w.out)
+	if err := w.Wait(); err != nil {
+		t.Errorf("work: %v\n%s", err, rest)
+	}
 }
 
 func addJobs(t *testing.T, n int) (path string) {
@@ -87,39 +95,55 @@ func wantKeys(t *testing.T, path, want string) {
 	}
 }
 
-// A job stays locked while any process of it is running, whether its worker or its program was killed. The other jobs go on.
-func TestWorkOrphanKeepsItsJob(t *testing.T) {
-	for _, victim := range []string{"worker", "program"} {
-		t.Run(victim, func(t *testing.T) {
-			path := addJobs(t, 2)
-			gate, open := testPipe(t)
-			// The first run of job:0 hangs in a child of the program, until the gate opens.
-			script := fmt.Sprintf(`mkdir %q 2>/dev/null || exec echo $KVSH_KEY; (echo $$; cat <&3); true`, path+".ran")
-			w := startWorker(t, path, gate, script, "--tries", "2")
-			pid, err := strconv.Atoi(w.line())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if victim == "worker" {
-				_ = w.Process.Kill()
-				_ = w.Wait()
-				w = startWorker(t, path, gate, script)
-			} else if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-				t.Fatal(err)
-			}
-			if got := w.line(); got != "job:1" {
-				t.Fatalf("while the orphan of job:0 is running, the worker ran %q, want job:1", got)
-			}
-			open.Close()
-			if got := w.line(); got != "job:0" {
-				t.Errorf("after the orphan has ended, the worker ran %q, want job:0", got)
-			}
-			if err := w.Wait(); err != nil {
-				t.Errorf("work: %v", err)
-			}
-			wantKeys(t, path, "")
-		})
+// orphanScript hangs in a child of the program until the gate opens, but only in the first run of all.
+func orphanScript(path string) string {
+	return fmt.Sprintf(`mkdir %q 2>/dev/null || exec echo $KVSH_KEY; (echo $$; cat <&3; echo orphan ends); true`, path+".ran")
+}
+
+func (w *testWorker) wantLine(t *testing.T, want string) {
+	t.Helper()
+	if got := w.line(); got != want {
+		t.Fatalf("the worker printed %q, want %q", got, want)
 	}
+}
+
+// A job stays locked while the program of a dead worker goes on. The other jobs are run meanwhile.
+func TestWorkOrphanKeepsItsJob(t *testing.T) {
+	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		path := addJobs(t, 2)
+		gate, open := testPipe(t)
+		w := startWorker(t, path, gate, orphanScript(path))
+		w.line()
+		_ = w.Process.Signal(sig)
+		_ = w.Wait()
+		w = startWorker(t, path, gate, orphanScript(path))
+		w.wantLine(t, "job:1")
+		open.Close()
+		w.wantLine(t, "job:0")
+		w.wantSuccess(t)
+		wantKeys(t, path, "")
+	}
+}
+
+// The next try waits for the children of a killed program.
+func TestWorkRetryWaitsForOrphans(t *testing.T) {
+	path := addJobs(t, 1)
+	gate, open := testPipe(t)
+	w := startWorker(t, path, gate, orphanScript(path), "--tries", "2", "--quiet=false")
+	pid, err := strconv.Atoi(w.line())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	w.wantLine(t, `"job:0": exit status 137; waiting for the processes that it started`)
+	open.Close()
+	w.wantLine(t, "orphan ends")
+	w.wantLine(t, `"job:0": exit status 137 in try 1 of 2`)
+	w.wantLine(t, "job:0")
+	w.wantSuccess(t)
+	wantKeys(t, path, "")
 }
 
 // A signal neither fails nor finishes a job, however its program reacts.
@@ -153,7 +177,7 @@ func TestWorkSignalKeepsJobs(t *testing.T) {
 
 // Whenever workers are killed, every job runs to its end, and no two runs of a job overlap.
 func TestWorkSurvivesKills(t *testing.T) {
-	search.Run(t, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 		const jobs = 40
 		path := addJobs(t, jobs)
 		script := fmt.Sprintf(`note() { echo $KVSH_KEY $1 $$ >>%q; }; note begin; echo begun; sleep 0.01; note end`, path+".runs")
@@ -171,10 +195,7 @@ func TestWorkSurvivesKills(t *testing.T) {
 			workers[i] = start()
 		}
 		for _, w := range workers {
-			_, _ = io.Copy(io.Discard, w.out)
-			if err := w.Wait(); err != nil {
-				t.Errorf("work: %v", err)
-			}
+			w.wantSuccess(t)
 		}
 		runs, err := os.ReadFile(path + ".runs")
 		if err != nil {

@@ -55,8 +55,8 @@ func (w *worker) run(ctx context.Context) error {
 			return w.stop
 		}
 		w.showProgress(began)
-		if poll == nil && len(q.locked) > 0 {
-			poll = time.After(q.backoff)
+		if poll == nil {
+			poll = q.pollTimer()
 		}
 		// A nil channel disables its case.
 		var next, canceled <-chan struct{}
