@@ -48,7 +48,8 @@ func Parse(root *cobra.Command, words []string) Line {
 			continue
 		case strings.HasPrefix(word, "-") && (len(l.Operands) == 0 || FindFlag(l.Command, word) != nil):
 			l.Roles[i] = Flag
-			if f, value, inline := flagIn(l.Command, word); inline {
+			f, value, inline := flagIn(l.Command, word)
+			if f != nil && inline { // f is nil for an unknown flag, and for a switch, as in --quiet=false
 				l.Values[f.Name] = value
 			} else {
 				l.Flag = f
