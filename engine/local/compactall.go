@@ -48,6 +48,11 @@ func (db *DB) Compact(ctx context.Context, o CompactOptions) (err error) {
 	if err := db.canWrite(); err != nil {
 		return err
 	}
+	if o.Keep != nil && *o.Keep == 0 {
+		if err := db.dropLosingValues(ctx); err != nil {
+			return err
+		}
+	}
 	unlock, err := db.lockTables(ctx, db.opts.wait())
 	if err != nil {
 		return fmt.Errorf("wait for a merge of tables: %w", err)

@@ -68,6 +68,9 @@ const (
 // ErrReceiverEnded is returned by Send if answers ended before the receiver had everything.
 var ErrReceiverEnded = errors.New("the receiver ended before it had everything")
 
+// ErrNotAnAnswer is returned by Send if answers has other data, such as the output of a login script.
+var ErrNotAnAnswer = errors.New("no answer of receive")
+
 var (
 	// ErrNewCopy is returned by Receive if the database at the path cannot be continued with the stream.
 	ErrNewCopy = errors.New("a new copy is needed")
@@ -218,7 +221,7 @@ func readAnswer(r io.Reader) (engine.Rev, error) {
 		return 0, ErrReceiverEnded
 	}
 	if binary.LittleEndian.Uint32(b[8:]) != crc32.ChecksumIEEE(b[:8]) {
-		return 0, fmt.Errorf("the receiver wrote %q, which is no answer of receive", b)
+		return 0, fmt.Errorf("the receiver wrote %q, which is %w", b, ErrNotAnAnswer)
 	}
 	return engine.Rev(binary.LittleEndian.Uint64(b[:])), nil
 }

@@ -10,11 +10,15 @@
 // or a pipe to another machine (pipe.go). The ends remember up to where they were equal. That only saves work: a sync may end
 // anywhere, a copy may go back to any earlier state, and then they compare everything.
 //
-// These keys are in the family:
+// A note also has the lineage of its write (lineage.go), which tells whether the author had seen another write. If a write loses to
+// one whose author had not seen it (collision.go), the merge (merge.go) keeps it as a [Conflict] in the family .conflicts.
+//
+// These keys are in the family .sync:
 //
 //	=FAMILY\x00KEY  the note about a key
 //	#HASH           the same, if the name is too long for a key
 //	!               up to which revision every write has a note; until then, merges of tables keep how keys have ended
 //	@ID             up to where this store and the store ID were equal
+//	@ID/FAMILY      the same for a sync of one family
 //	<IDS            a position of version 0.1.0, which is ignored
 package syncer

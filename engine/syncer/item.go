@@ -27,6 +27,8 @@ type item struct {
 	value  []byte
 	author string // of the write, if it is known
 	gone   bool   // the store has no value: it was deleted, or has expired and is removed
+
+	contested bool // in a request to read: the write may be part of a conflict, so its author is needed
 }
 
 // split returns the family and the key.
@@ -58,7 +60,8 @@ func isNote(id string) bool { return strings.HasPrefix(id, "=") || strings.HasPr
 //	0       8     stamp
 //	8       8     tag
 //	16      1     1 if the write was a delete, else 0
-//	17      -     family, NUL, key; only if that is too long for the key of the note
+//	17      -     family, NUL, key; only if that is too long for the key of the note. Otherwise a packedLineage,
+//	              which older releases skip
 //	-       -     uvarints: revision of the write, or 0 for that of the note; expiry; the version that the writer had
 //	              seen; the version that the store had lost before. Zeros at the end are left out
 //	-1      1     number of bytes of the uvarints
@@ -71,6 +74,8 @@ func (x *item) encode() []byte {
 	}
 	if x.id[0] == '#' {
 		b = append(b, x.name...)
+	} else {
+		b = append(b, x.lineage...)
 	}
 	begin, end := len(b), len(b)
 	for _, n := range []uint64{uint64(x.of), uint64(x.expires), uint64(x.base), uint64(x.lost)} {
@@ -99,6 +104,8 @@ func parse(e *engine.Entry) (x item) {
 	at := max(len(b)-1-int(b[len(b)-1]), 0)
 	if x.name != "" {
 		x.name = x.name[:at]
+	} else {
+		x.lineage = packedLineage(b[:at])
 	}
 	var rest [4]uint64
 	for i, b := 0, b[at:len(b)-1]; i < len(rest) && len(b) > 0; i++ {

@@ -120,3 +120,37 @@ func (w *world) meet() {
 		}
 	}
 }
+
+// valueOf returns the value of a write, given its number plus 1. No two writes have the same value.
+func valueOf(write int8) []byte { return []byte{'v', byte(write)} }
+
+// witness notes that a copy has seen a write, given its number plus 1.
+func (c *cell) witness(w *world, write int8) { c.witnessed |= 1<<(write-1) | w.all[write-1].saw }
+
+// conflictCounts counts the decisions that the conflict law has checked, in all histories so far.
+var conflictCounts struct{ recorded, unneeded, falseAfterDamage int }
+
+// checkRecord checks a recorded conflict between two writes, given their numbers plus 1. It may be false only if a copy has lost
+// its notes or writes, or has gone back to a state without them.
+func (w *world) checkRecord(winner, loser int8) {
+	conflictCounts.recorded++
+	switch {
+	case winner != loser && w.all[winner-1].saw&(1<<(loser-1)) == 0:
+	case w.blind || w.lostFresh:
+		conflictCounts.falseAfterDamage++
+	case w.slip == "":
+		w.slip = fmt.Sprintf("false conflict: the author of write %d had seen write %d", winner-1, loser-1)
+	}
+}
+
+// checkNoRecord checks that a write may replace key k in copy i without a conflict record. hasValue says
+// that the sender still had the value of the write.
+func (w *world) checkNoRecord(i, k int, winner, loser int8, hasValue bool) {
+	conflictCounts.unneeded++
+	won, lost := &w.all[winner-1], &w.all[loser-1]
+	winnerExists := hasValue && !won.del && (won.until == 0 || won.until > w.now+w.sites[i].skew)
+	differs := winner != loser && (w.visible(i, k) || lost.del && winnerExists)
+	if differs && won.saw&(1<<(loser-1)) == 0 && w.slip == "" {
+		w.slip = fmt.Sprintf("missed conflict: write %d replaces %d in copy %d, and its author had not seen it", winner-1, loser-1, i)
+	}
+}

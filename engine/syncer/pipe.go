@@ -34,43 +34,75 @@ func (e *NoAnswerError) Error() string {
 	return fmt.Sprintf("the other side wrote %q, which is no answer of sync --stdio", e.Got)
 }
 
+// A pipe is one side of a connection. It reads and writes frames.
 type pipe struct {
 	in      *bufio.Reader
 	out     io.Writer
 	writing sync.Mutex // held while a frame is written to out
-	create  bool
-	close   func() error
 }
 
-// openPipe greets the other side.
-func openPipe(in io.Reader, out io.Writer) (*pipe, error) {
-	if _, err := io.WriteString(out, magic); err != nil {
-		return nil, &NoAnswerError{}
+// maxBanner is how many bytes a login script may print before the other side greets.
+const maxBanner = 64 << 10
+
+// openPipe greets the other side. It skips up to maxSkipped bytes before the answer, and returns them.
+func openPipe(in io.Reader, out io.Writer, maxSkipped int) (p *pipe, skipped string, err error) {
+	_, writeErr := io.WriteString(out, magic) // even if this fails, the output may say why
+	p = &pipe{in: bufio.NewReaderSize(in, 1<<16), out: out}
+	var got []byte
+	for !bytes.HasSuffix(got, []byte(magic)) {
+		c, err := p.in.ReadByte()
+		if err == nil {
+			got = append(got, c)
+		}
+		if err != nil || len(got) >= maxSkipped+len(magic) && !bytes.HasSuffix(got, []byte(magic)) {
+			return nil, "", &NoAnswerError{string(got[:min(len(got), 100)])}
+		}
 	}
-	p := &pipe{in: bufio.NewReaderSize(in, 1<<16), out: out}
-	got := make([]byte, len(magic))
-	if n, err := io.ReadFull(p.in, got); err != nil || string(got) != magic {
-		return nil, &NoAnswerError{string(got[:n])}
+	if writeErr != nil {
+		return nil, "", &NoAnswerError{}
 	}
-	return p, nil
+	return p, string(got[:len(got)-len(magic)]), nil
 }
 
-func (p *pipe) call(ctx context.Context, o op, in []item) ([]item, error) {
+// A pipeEnd is the end for a store behind a pipe.
+type pipeEnd struct {
+	*pipe
+	watchdog *watchdog
+	close    func() error
+	create   bool // ask the other side to create the store
+	dryRun   bool
+	extended bool // the other side has accepted the extensions
+}
+
+var errOldServer = fmt.Errorf("a dry run needs a newer kvsh on the other side: %w", engine.ErrUnsupported)
+
+func (p *pipeEnd) call(ctx context.Context, o op, in []item) ([]item, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if o == opSynced && !p.extended {
+		return nil, nil
+	}
 	if o == opID {
-		in = []item{{gone: p.create}}
+		in = []item{{gone: p.create, value: []byte{offerExtensions | flagIf(p.dryRun, offerDryRun)}}}
 		p.create = false
 	}
-	if err := p.write(appendItems([]byte{byte(o)}, in)); err != nil {
+	if p.extended || o == opWait || o == opID {
+		p.watchdog.start(silenceLimit)
+	} else {
+		p.watchdog.start(oldServerLimit)
+	}
+	defer p.watchdog.stop()
+	if err := p.write(appendItems([]byte{byte(o)}, in, p.extended)); err != nil {
 		return nil, p.ended(ctx)
 	}
 	if o == opWait {
-		defer context.AfterFunc(ctx, func() { _ = p.write(appendItems([]byte{byte(opStop)}, nil)) })()
-		defer time.AfterFunc(3*longWait, func() { p.close() }).Stop()
+		defer context.AfterFunc(ctx, func() { _ = p.write(appendItems([]byte{byte(opStop)}, nil, false)) })()
 	}
 	b, err := p.read()
+	for err == nil && len(b) == 0 { // a heartbeat
+		b, err = p.read()
+	}
 	if err != nil {
 		return nil, p.ended(ctx)
 	}
@@ -82,14 +114,22 @@ func (p *pipe) call(ctx context.Context, o op, in []item) ([]item, error) {
 	case class > 0:
 		return nil, &OtherError{&pipeError{string(text), pipeErrors[class-1]}}
 	}
+	if o == opID {
+		p.extended = offerIn(out)&offerExtensions != 0
+		if p.dryRun && offerIn(out)&offerDryRun == 0 {
+			return nil, errOldServer
+		}
+	}
 	return out, nil
 }
 
 // isAnswer reports whether a call with so many items can have an answer with so many.
 func isAnswer(o op, in, out int) bool {
 	switch o {
-	case opList, opWait:
+	case opList, opWait, opSynced:
 		return true
+	case opRead:
+		return out > 0 && out <= in
 	case opSums:
 		return out > 0 && (in == 0 || in == out)
 	}
@@ -97,13 +137,42 @@ func isAnswer(o op, in, out int) bool {
 }
 
 // ended returns why the connection has ended.
-func (p *pipe) ended(ctx context.Context) error {
-	return cmp.Or(p.close(), ctx.Err(), fmt.Errorf("the connection has ended: %w", engine.ErrUnavailable))
+func (p *pipeEnd) ended(ctx context.Context) error {
+	closeErr := p.close()
+	if p.watchdog.silence() > 0 {
+		return &SilenceError{Duration: p.watchdog.silence()}
+	}
+	return cmp.Or(closeErr, ctx.Err(), fmt.Errorf("the connection has ended: %w", engine.ErrUnavailable))
+}
+
+// A SilenceError says that a connection was given up because nothing arrived for too long.
+type SilenceError struct{ Duration time.Duration }
+
+func (e *SilenceError) Error() string {
+	return fmt.Sprintf("the connection was silent for %s, and has been closed", e.Duration)
+}
+
+func (e *SilenceError) Unwrap() error { return engine.ErrUnavailable }
+
+// sendHeartbeats writes empty frames until ctx ends.
+func (p *pipe) sendHeartbeats(ctx context.Context, every time.Duration) {
+	ticker := time.NewTicker(every)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if p.write(nil) != nil {
+			return
+		}
+	}
 }
 
 // Serve answers a sync on another machine until that ends. open opens the store, and may create it if the other side wants that.
 func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Reader, out io.Writer) error {
-	p, err := openPipe(in, out)
+	p, _, err := openPipe(in, out, 0)
 	if err != nil {
 		return err
 	}
@@ -125,6 +194,7 @@ func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Rea
 		}
 	}()
 	var s *storeEnd
+	var offer byte
 	for b, more := <-calls; more; {
 		d := decoder{b: b}
 		o, items := op(d.byte()), d.items()
@@ -134,9 +204,14 @@ func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Rea
 		var answer []item
 		err, b = nil, nil
 		if s == nil {
+			offer = offerIn(items)
+			if offer&offerExtensions != 0 {
+				go p.sendHeartbeats(ctx, heartbeatEvery)
+			}
 			var store Store
-			if store, err = open(items[0].gone); err == nil {
-				s = &storeEnd{Store: store, live: ctx}
+			store, err = open(items[0].gone)
+			if err == nil {
+				s = &storeEnd{Store: store, live: ctx, forOldClient: offer&offerExtensions == 0, dryRun: offer&offerDryRun != 0}
 			}
 		}
 		switch {
@@ -157,8 +232,11 @@ func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Rea
 		case o != opStop:
 			answer, err = s.call(ctx, o, items)
 		}
+		if o == opID && err == nil && offer != 0 {
+			answer[0].value = []byte{offer}
+		}
 		if o != opStop {
-			if err := p.write(appendAnswer(answer, err)); err != nil {
+			if err := p.write(appendAnswer(answer, err, offer&offerExtensions != 0)); err != nil {
 				return err
 			}
 		}
@@ -201,26 +279,37 @@ func (p *pipe) read() ([]byte, error) {
 func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, error), create bool, o Options) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	var conn io.ReadWriteCloser
-	hangUp := func() (err error) {
-		if conn != nil {
-			err = conn.Close()
-			conn = nil
-		}
-		return err
-	}
-	defer hangUp()
+	hangUp := func() error { return nil }
+	defer func() { hangUp() }()
 	connect := func(a Store) (_, _ end, err error) {
-		if conn, err = dial(); err != nil {
+		conn, err := dial()
+		if err != nil {
 			return nil, nil, err
 		}
-		p, err := openPipe(conn, conn)
+		closeOnce := sync.OnceValue(conn.Close)
+		keepOpen := context.AfterFunc(ctx, func() { closeOnce() }) // a read or write may be blocked
+		hangUp = func() error {
+			keepOpen()
+			return closeOnce()
+		}
+		guarded := newWatchdog(conn, closeOnce)
+		guarded.start(cmp.Or(o.LoginTime, silenceLimit))
+		p, banner, err := openPipe(guarded, guarded, maxBanner)
+		guarded.stop()
+		var wrong *NoAnswerError
+		if errors.As(err, &wrong) && wrong.Got == "" && guarded.silence() > 0 {
+			return nil, nil, &SilenceError{Duration: guarded.silence()}
+		}
 		if err != nil {
 			return nil, nil, errors.Join(hangUp(), err)
 		}
-		p.create, p.close = create, conn.Close
+		if banner != "" {
+			o.notice(fmt.Sprintf("ignored %.60q from the other side: a login script there, such as .bashrc, prints text", banner))
+		}
+		dryRun := o.DryRun != nil
+		there := &pipeEnd{pipe: p, watchdog: guarded, close: closeOnce, create: create && !dryRun, dryRun: dryRun}
 		create = false
-		return &storeEnd{Store: a, live: ctx}, p, nil
+		return &storeEnd{Store: a, live: ctx, dryRun: dryRun}, there, nil
 	}
 	here, there, err := connect(a)
 	if err != nil {

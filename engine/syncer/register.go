@@ -28,6 +28,7 @@ type note struct {
 	of      engine.Rev   // the transaction of this store that made the write
 	deleted bool
 	expires int64 // Unix milliseconds; 0: never
+	lineage packedLineage
 }
 
 // isLive reports whether the note says that the key has a value.
@@ -53,6 +54,7 @@ type place struct {
 	now     int64      // Unix milliseconds
 	noted   engine.Rev // every write up to here has a note, unless the note was lost
 	certain bool       // only writes after that can make a note wrong
+	writer  uint32     // identifies the store in lineages; not 0
 }
 
 // isAfter reports whether a time is not in the future, or by less than a minute, as clocks of several machines can be.
@@ -67,6 +69,15 @@ const wall = engine.Stamp(1)<<58 - 1
 // look returns the right note for the last write of a key, given the note that is there. No other function decides what a
 // store knows. It decides by records alone: a key that is missing without a record of its end was lost.
 func (p *place) look(n note, e last) note {
+	current := p.currentVersion(n, e)
+	if current != n {
+		current.descendFrom(&n, p.writer)
+	}
+	return current
+}
+
+// currentVersion is look without the lineage of a new note.
+func (p *place) currentVersion(n note, e last) note {
 	seen := max(n.stamp, n.base, n.lost)
 	switch {
 	case e.rev > n.of: // written here since
@@ -96,8 +107,14 @@ func (p *place) hides(n *note, e *last) bool {
 }
 
 // take makes n, the note of a write from another copy, that of this one. If a write was lost here, the next one must still
-// count more than that one did.
-func (n *note) take(here *note) {
+// count more than that one did. isConflict says that the write here lost in a conflict.
+func (n *note) take(here *note, isConflict bool) {
+	n.clearLocalKnowledge()
+	// The next write here has seen everything that this copy knew. A first write that is no conflict is left out, so that two
+	// copies that imported the same data keep small notes.
+	if isConflict || here.base != 0 || here.lineage != "" {
+		n.addDefeated(here)
+	}
 	if n.lost = here.lost; here.stamp <= unknown {
 		n.lost = here.base
 	}

@@ -38,10 +38,11 @@ func Restored(ctx context.Context, restored, old Store) (n int, err error) {
 	if to.id, err = restored.ID(ctx); err != nil {
 		return 0, err
 	}
+	to.writer = writerOf(restored, to.id)
 	var changed []item
 	err = old.View(ctx, func(was engine.Tx) error {
 		return restored.View(ctx, func(is engine.Tx) (err error) {
-			changed, n, err = differences(was, is, to.id)
+			changed, n, err = differences(was, is, to.id, to.writer)
 			return err
 		})
 	})
@@ -61,10 +62,10 @@ func Restored(ctx context.Context, restored, old Store) (n int, err error) {
 	})
 }
 
-// differences returns the notes that a restored store needs, and how many keys it has changed. id is that of the store.
-func differences(was, is engine.Tx, id uint64) (notes []item, n int, err error) {
+// differences returns the notes that a restored store needs, and how many keys it has changed. id and writer identify the store.
+func differences(was, is engine.Tx, id uint64, writer uint32) (notes []item, n int, err error) {
 	now := engine.Stamp(0).Next(time.Now())
-	p, err := new(storeEnd).placeIn(was)
+	p, err := (&storeEnd{writer: writer}).placeIn(was)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -79,6 +80,7 @@ func differences(was, is engine.Tx, id uint64) (notes []item, n int, err error) 
 		isLive := e.Live(is.Now())
 		if isLive || old.isLive(p.now) {
 			next.note = note{version: version{max(now, old.stamp+1), id}, base: max(old.stamp, old.base), of: e.Rev, deleted: !isLive}
+			next.descendFrom(&old.note, writer)
 			if isLive && !e.Expires.IsZero() {
 				next.expires = e.Expires.UnixMilli()
 			}

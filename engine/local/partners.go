@@ -1,0 +1,79 @@
+package local
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
+)
+
+// Each sync partner has its own JSON file in manifest.PartnersDir, so syncs with different partners need no lock.
+const partnerExt = ".json"
+
+// RecordSync implements history.PartnerLog.
+func (db *DB) RecordSync(ctx context.Context, partner string) error {
+	db = db.opened()
+	done, err := db.use(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if db.isReadOnly() || !db.exists.Load() {
+		return engine.ErrReadOnly
+	}
+	if err := db.canWrite(); err != nil {
+		return err
+	}
+	content, err := json.Marshal(history.Partner{Name: partner, LastSync: db.opts.now().UTC()})
+	if err != nil {
+		return err
+	}
+	if err := manifest.MakeFolders(db.dir, manifest.PartnersDir); err != nil {
+		return err
+	}
+	sum := sha256.Sum256([]byte(partner))
+	return vfs.Replace(db.dir, filepath.Join(manifest.PartnersDir, hex.EncodeToString(sum[:8])+partnerExt), content)
+}
+
+// Partners implements history.PartnerLog. It skips files that it cannot read: the next sync replaces them.
+func (db *DB) Partners(ctx context.Context) ([]history.Partner, error) {
+	db = db.opened()
+	done, err := db.use(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if db.isSnapshot() {
+		return nil, nil
+	}
+	entries, err := db.dir.ReadDir(manifest.PartnersDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	var partners []history.Partner
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) != partnerExt || !e.Type().IsRegular() {
+			continue
+		}
+		var p history.Partner
+		content, err := vfs.ReadFrom(db.dir, filepath.Join(manifest.PartnersDir, e.Name()), 0)
+		if err == nil && json.Unmarshal(content, &p) == nil {
+			partners = append(partners, p)
+		}
+	}
+	return partners, err
+}
+
+// Location implements syncer.Located.
+func (db *DB) Location() uint64 {
+	place := new(manifest.Manifest).PlaceOf(db.opened().dir)
+	return place.Inode<<32 ^ uint64(place.Born)
+}

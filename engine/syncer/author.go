@@ -1,0 +1,89 @@
+package syncer
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+)
+
+// Notes do not store authors, because that would add half to their size. The commit that merges writes names their authors in
+// its message instead, so the author of a write is known for as long as the history keeps that commit.
+const (
+	anonymousMerge = "sync"
+	mergeFrom      = "sync from "
+	otherAuthors   = "others"
+	maxAuthors     = 3 // in one message
+)
+
+// mergeMessage returns the message of the commit that merges items.
+func mergeMessage(items []item) string {
+	authors := make(map[string]bool)
+	for i := range items {
+		if i > 0 && items[i].author == items[i-1].author {
+			continue
+		}
+		for author := range strings.SplitSeq(items[i].author, " or ") {
+			authors[author] = true
+		}
+	}
+	someUnknown := authors[""] || authors[otherAuthors]
+	delete(authors, "")
+	delete(authors, otherAuthors)
+	names := slices.Sorted(maps.Keys(authors))
+	if len(names) == 0 || len(names) > maxAuthors {
+		return anonymousMerge
+	}
+	if someUnknown {
+		names = append(names, otherAuthors)
+	}
+	return mergeFrom + strings.Join(names, ", ")
+}
+
+// originalAuthor returns who made the writes of a commit, which may have merged them from another copy.
+func originalAuthor(c *engine.Commit) string {
+	if names, ok := strings.CutPrefix(c.Message, mergeFrom); ok {
+		return strings.ReplaceAll(names, ", ", " or ")
+	}
+	if c.Message == anonymousMerge {
+		return ""
+	}
+	return c.Author
+}
+
+// authorOf returns the original author of a revision, or "" if the commit cannot be read.
+func (s *storeEnd) authorOf(ctx context.Context, rev engine.Rev) string {
+	author, ok := s.authorByRev[rev]
+	if ok {
+		return author
+	}
+	if c, err := s.Commit(ctx, rev); err == nil {
+		author = originalAuthor(&c)
+	}
+	if s.authorByRev == nil {
+		s.authorByRev = make(map[engine.Rev]string)
+	}
+	s.authorByRev[rev] = author
+	return author
+}
+
+// maxAuthorLookups is how many commits a read looks up for keys that are not part of a conflict.
+const maxAuthorLookups = 64
+
+// addAuthors fills in the authors that the news did not have: all of them if that is cheap, and otherwise those of the contested
+// keys. items answers the first len(items) of keys.
+func (s *storeEnd) addAuthors(ctx context.Context, items, keys []item) {
+	revs := make(map[engine.Rev]bool)
+	for i := 0; i < len(items) && len(revs) <= maxAuthorLookups; i++ {
+		if items[i].author == "" {
+			revs[items[i].of] = true
+		}
+	}
+	for i := len(items) - 1; i >= 0; i-- { // newest first, which is the order in which a local store caches commits
+		if items[i].author == "" && items[i].of != 0 && (keys[i].contested || len(revs) <= maxAuthorLookups) {
+			items[i].author = s.authorOf(ctx, items[i].of)
+		}
+	}
+}

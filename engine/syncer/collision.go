@@ -1,0 +1,86 @@
+package syncer
+
+import (
+	"bytes"
+	"errors"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// A collision says what is lost when one write of a key wins over another.
+type collision uint8
+
+const (
+	noCollision   collision = iota
+	lostWrite               // a different value, or a delete
+	lostIncrement           // both sides changed an integer to the same value
+)
+
+// collide reports what is lost when winner wins over loser. Both items have their values.
+func (p *place) collide(winner, loser *item) collision {
+	isStale := loser.stamp == unknown && loser.base != 0 // an old value that damage has brought to light
+	if loser.stamp == 0 || isStale || winner.hasSeen(&loser.note) {
+		return noCollision
+	}
+	winnerExists := !winner.gone && winner.isLive(p.now)
+	loserExists := !loser.gone && loser.isLive(p.now)
+	switch {
+	case !loserExists && loser.deleted && winnerExists:
+		return lostWrite
+	case !loserExists: // both sides have deleted the key, or the losing value has expired
+		return noCollision
+	case !winnerExists, !bytes.Equal(winner.value, loser.value), (winner.expires == 0) != (loser.expires == 0):
+		return lostWrite
+	}
+	// Two first writes with one tag come from copies of one directory, so they may share a value that was never noted.
+	shareVersion := winner.base != 0 && loser.base != 0 || winner.tag == loser.tag
+	if shareVersion && isInteger(loser.value) {
+		return lostIncrement
+	}
+	return noCollision
+}
+
+// mayCollide is collide for notes without values. It also reports false if the winner's copy has dealt with the loser before.
+func mayCollide(winner, loser *note) bool {
+	return !(winner.deleted && loser.deleted) && !winner.hasSeen(loser) && !winner.hasDefeated(loser)
+}
+
+func isInteger(value []byte) bool {
+	digits := bytes.TrimPrefix(bytes.TrimSpace(value), []byte("-"))
+	return len(digits) > 0 && len(bytes.Trim(digits, "0123456789")) == 0
+}
+
+// maxLookBack is how many earlier versions isUnchanged examines.
+const maxLookBack = 8
+
+// isUnchanged reports whether a key still has the value of the last version that the author of other had seen. Then both sides
+// have only written the old integer again, and no increment is lost. It reports false if the history cannot tell.
+func isUnchanged(tx engine.Tx, here *state, other *note) (bool, error) {
+	past, ok := tx.(history.Tx)
+	if !ok {
+		return false, nil
+	}
+	keyFamily, key := here.split()
+	rev := here.newest.rev
+	for i := 0; i < maxLookBack && rev > 1; i++ {
+		entry, err := past.VersionAt(family, here.id, rev-1)
+		if err != nil {
+			return false, ignoreHistoryGone(err)
+		}
+		previous := parse(&entry)
+		if other.hasSeen(&previous.note) {
+			shared, err := past.VersionAt(keyFamily, key, previous.of)
+			return err == nil && bytes.Equal(shared.Value, here.value), ignoreHistoryGone(err)
+		}
+		rev = previous.of
+	}
+	return false, nil
+}
+
+func ignoreHistoryGone(err error) error {
+	if errors.Is(err, engine.ErrHistoryGone) {
+		return nil
+	}
+	return err
+}

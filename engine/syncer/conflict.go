@@ -1,0 +1,140 @@
+package syncer
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// MaxConflicts is the number of conflicts that a store keeps. Further conflicts are reported, but not recorded.
+const MaxConflicts = 10_000
+
+// A Conflict records that a write lost to another one whose author had not seen it. Each store has its own records: they are
+// made by both stores of the sync that finds the conflict, and by every store in which the losing write is replaced later.
+type Conflict struct {
+	ID            string // tells the conflicts of one key apart; the same in all stores
+	Family, Key   string
+	Winner, Loser Side
+	LostIncrement bool // both sides changed an integer to the same value
+
+	name string // the key of the record, without its prefix
+}
+
+// A Side describes one of the two writes of a conflict.
+type Side struct {
+	Author  string    `json:"author,omitempty"` // empty if unknown; "a or b" if a sync merged the writes of several authors
+	Time    time.Time `json:"time,omitzero"`    // by the author's clock; zero if unknown
+	Deleted bool      `json:"deleted,omitempty"`
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+// A conflictRecord is a Conflict as it is stored, in JSON.
+type conflictRecord struct {
+	Family        string `json:"family"`
+	Key           []byte `json:"key"` // need not be UTF-8
+	Winner        Side   `json:"winner"`
+	Loser         Side   `json:"loser"`
+	LostIncrement bool   `json:"lost_increment,omitempty"`
+}
+
+func sideOf(x *item) Side {
+	s := Side{Author: x.author, Deleted: x.deleted}
+	if x.stamp > unknown {
+		s.Time = x.stamp.Time().UTC()
+	}
+	if x.expires != 0 {
+		s.Expires = time.UnixMilli(x.expires).UTC()
+	}
+	return s
+}
+
+// Conflicts returns all conflicts of a store, sorted by family, key and the time of the losing write.
+func Conflicts(tx engine.Tx) ([]Conflict, error) { return readConflicts(tx, "") }
+
+// ConflictsOf returns the conflicts of one key, sorted by the time of the losing write.
+func ConflictsOf(tx engine.Tx, family, key string) ([]Conflict, error) {
+	return readConflicts(tx, history.ConflictHash(family, key))
+}
+
+func readConflicts(tx engine.Tx, hash string) ([]Conflict, error) {
+	var all []Conflict
+	for e, err := range tx.In(history.ConflictFamily).Scan(engine.Range{Prefix: history.ConflictRecordPrefix + hash}) {
+		if err != nil {
+			return nil, err
+		}
+		var r conflictRecord
+		if err := json.Unmarshal(e.Value, &r); err != nil {
+			return nil, fmt.Errorf("conflict record %q: %w", e.Key, engine.ErrDamaged)
+		}
+		name := e.Key[len(history.ConflictRecordPrefix):]
+		id := sha256.Sum256([]byte(name))
+		all = append(all, Conflict{
+			ID: hex.EncodeToString(id[:3]), Family: r.Family, Key: string(r.Key),
+			Winner: r.Winner, Loser: r.Loser, LostIncrement: r.LostIncrement, name: name,
+		})
+	}
+	slices.SortStableFunc(all, func(a, b Conflict) int {
+		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key), a.Loser.Time.Compare(b.Loser.Time))
+	})
+	return all, nil
+}
+
+// LosingValue returns the value that lost. It returns engine.ErrNotFound if the losing write was a delete, or if the value is
+// not stored: a compaction without history has removed it, or the store had no room for it.
+func (c *Conflict) LosingValue(tx engine.Tx) ([]byte, error) {
+	e, err := tx.In(history.ConflictFamily).Get(history.ConflictValuePrefix + c.name)
+	return e.Value, err
+}
+
+// Errors of [Conflict.Take].
+var (
+	ErrValueRemoved = errors.New("the losing value is no longer stored in this database")
+	ErrValueExpired = errors.New("the losing value has expired")
+)
+
+// Take repeats the losing write, with its expiry, and removes the record. The next sync passes the write on like any other.
+func (c *Conflict) Take(tx engine.Tx) error {
+	w := engine.Write{Key: c.Key, Delete: c.Loser.Deleted, Expires: c.Loser.Expires}
+	if !w.Expires.IsZero() && !w.Expires.After(tx.Now()) {
+		return ErrValueExpired
+	}
+	if !w.Delete {
+		value, err := c.LosingValue(tx)
+		if errors.Is(err, engine.ErrNotFound) {
+			return ErrValueRemoved
+		}
+		if err != nil {
+			return err
+		}
+		w.Value = value
+	}
+	if err := w.Apply(tx.In(c.Family)); err != nil {
+		return err
+	}
+	return c.Dismiss(tx)
+}
+
+// Dismiss removes the record and leaves the key as it is.
+func (c *Conflict) Dismiss(tx engine.Tx) error {
+	for _, w := range c.deletes() {
+		if err := w.Apply(tx.In(w.Family)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Conflict) deletes() []engine.Write {
+	return []engine.Write{
+		{Family: history.ConflictFamily, Key: history.ConflictRecordPrefix + c.name, Delete: true},
+		{Family: history.ConflictFamily, Key: history.ConflictValuePrefix + c.name, Delete: true},
+	}
+}

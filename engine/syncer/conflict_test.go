@@ -1,0 +1,297 @@
+package syncer
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/scripts/search"
+)
+
+// TestConflictLaw: in histories with many writes of few keys, a conflict is recorded exactly if a write replaces a different one
+// that its author had not seen. Without damage, that also holds if every lineage is reduced to a plain version vector.
+func TestConflictLaw(t *testing.T) {
+	defer func(n int) { exactSpans = n }(exactSpans)
+	defaultSpans := exactSpans
+	histories := 0
+	conflictCounts.recorded, conflictCounts.unneeded, conflictCounts.falseAfterDamage = 0, 0, 0
+	search.Run(t, func(t *testing.T, r *rand.Rand) {
+		for range 200 {
+			damage := r.IntN(2) == 0
+			all := steps(r.IntN(2) == 0, damage)
+			exactSpans = defaultSpans
+			if !damage && r.IntN(2) == 0 {
+				exactSpans = 0
+			}
+			path := make([]uint8, 20+r.IntN(60))
+			for i := range path {
+				path[i] = uint8(r.IntN(len(all)))
+			}
+			check := func(path []uint8) error {
+				if slip := (world{now: start}).after(all, path); slip != "" {
+					return errors.New(slip)
+				}
+				return nil
+			}
+			histories++
+			if err := check(path); err != nil {
+				path, err = search.Shrink(path, err, check)
+				t.Fatalf("%v, with %d exact spans after%s", err, exactSpans, describe(all, path))
+			}
+		}
+	})
+	t.Logf("%d histories: %+v", histories, conflictCounts)
+	if conflictCounts.recorded == 0 || conflictCounts.unneeded == 0 {
+		t.Error("the histories do not exercise the law")
+	}
+}
+
+// authoredStores returns stores in memory with the given authors. Their common clock advances at every reading.
+func authoredStores(t *testing.T, authors ...string) []*local.DB {
+	now := time.Now()
+	clock := func() time.Time {
+		now = now.Add(time.Millisecond)
+		return now
+	}
+	var all []*local.DB
+	for _, author := range authors {
+		db := local.Memory(local.Options{Author: author, Now: clock})
+		t.Cleanup(func() { db.Close() })
+		all = append(all, db)
+	}
+	return all
+}
+
+func setValue(t *testing.T, s engine.Store, key, value string) {
+	t.Helper()
+	if err := engine.Set(t.Context(), s, key, []byte(value)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wantConflicts compares the conflicts of a store with lines of the form "key: value by loser, lost to winner".
+func wantConflicts(t *testing.T, s engine.Store, want ...string) {
+	t.Helper()
+	var got []string
+	err := s.View(t.Context(), func(tx engine.Tx) error {
+		conflicts, err := Conflicts(tx)
+		for _, c := range conflicts {
+			value, _ := c.LosingValue(tx)
+			got = append(got, fmt.Sprintf("%s: %s by %s, lost to %s", c.Key, value, c.Loser.Author, c.Winner.Author))
+		}
+		return err
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("Conflicts() = %q, %v, want %q", got, err, want)
+	}
+}
+
+// TestConflictThroughHub: every copy that meets both writes keeps the loser and the authors, however often the winner wrote.
+// Taking the losing value in one copy clears the record in all of them.
+func TestConflictThroughHub(t *testing.T) {
+	all := authoredStores(t, "ada", "bob", "hub")
+	ada, bob, hub := all[0], all[1], all[2]
+	setValue(t, ada, "k", "start")
+	syncOnce(t, ada, hub)
+	syncOnce(t, bob, hub)
+	setValue(t, ada, "k", "offline")
+	for i := range 50 {
+		setValue(t, bob, "k", fmt.Sprint("v", i))
+		syncOnce(t, bob, hub)
+	}
+	syncOnce(t, ada, hub)
+	wantConflicts(t, ada, "k: offline by ada, lost to bob")
+	wantConflicts(t, hub, "k: offline by ada, lost to bob")
+	err := ada.Update(t.Context(), func(tx engine.Tx) error {
+		conflicts, err := ConflictsOf(tx, "", "k")
+		if err != nil {
+			return err
+		}
+		return conflicts[0].Take(tx)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	syncOnce(t, ada, hub)
+	syncOnce(t, bob, hub)
+	for _, db := range all {
+		wantConflicts(t, db)
+		if value, err := engine.Get(t.Context(), db, "k"); string(value) != "offline" {
+			t.Errorf("Get(k) = %q, %v, want offline", value, err)
+		}
+	}
+}
+
+// TestTakingTurns: copies that sync before and after they write get no conflict, even if they stay away for many writes.
+func TestTakingTurns(t *testing.T) {
+	r := search.Rand(t)
+	all := authoredStores(t, "a", "b", "c", "d", "hub")
+	hub := all[4]
+	for turn := range 40 {
+		db := all[r.IntN(4)]
+		for i := range 1 + r.IntN(10) {
+			syncOnce(t, db, hub)
+			setValue(t, db, "k", fmt.Sprint(100*turn+i))
+		}
+		syncOnce(t, db, hub)
+	}
+	for _, db := range all {
+		syncOnce(t, db, hub)
+		wantConflicts(t, db)
+	}
+}
+
+// TestCopiedDirectory: a conflict is found between two copies of one directory, although they have the same ID.
+func TestCopiedDirectory(t *testing.T) {
+	dir := t.TempDir()
+	hub := authoredStores(t, "hub")[0]
+	original := openPath(t, filepath.Join(dir, "original.kv"))
+	for _, value := range []string{"first", "second"} {
+		setValue(t, original, "k", value)
+		syncOnce(t, original, hub)
+	}
+	if err := os.CopyFS(filepath.Join(dir, "copy.kv"), os.DirFS(filepath.Join(dir, "original.kv"))); err != nil {
+		t.Fatal(err)
+	}
+	copied := openPath(t, filepath.Join(dir, "copy.kv"))
+	setValue(t, copied, "k", "offline")
+	for i := range 3 * exactSpans {
+		setValue(t, original, "k", fmt.Sprint("v", i))
+		syncOnce(t, original, hub)
+	}
+	if got := syncOnce(t, copied, hub); len(got[0].Conflicts) != 1 {
+		t.Errorf("the copy has the conflicts %v, want one", got[0].Conflicts)
+	}
+}
+
+// TestEqualValues: equal values conflict only if they are integers that both sides changed from a shared version.
+func TestEqualValues(t *testing.T) {
+	for _, test := range []struct {
+		shared, written string
+		want            []string
+	}{
+		{"10", "11", []string{"k: 11 by a, lost to b"}},
+		{"10", "10", nil},
+		{"", "11", nil},
+		{"old", "new", nil},
+	} {
+		all := authoredStores(t, "a", "b")
+		if test.shared != "" {
+			setValue(t, all[0], "k", test.shared)
+		}
+		syncOnce(t, all[0], all[1])
+		setValue(t, all[0], "k", test.written)
+		setValue(t, all[1], "k", test.written)
+		syncOnce(t, all[0], all[1])
+		wantConflicts(t, all[0], test.want...)
+		wantConflicts(t, all[1], test.want...)
+	}
+}
+
+// TestConflictLimit: conflicts beyond MaxConflicts are reported, and the earlier records stay.
+func TestConflictLimit(t *testing.T) {
+	all := authoredStores(t, "a", "b")
+	for i, db := range all {
+		err := db.Update(t.Context(), func(tx engine.Tx) error {
+			for k := range MaxConflicts + 3 {
+				if err := tx.Set(fmt.Sprint(k), []byte{'a' + byte(i)}); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, got := range syncOnce(t, all[0], all[1]) {
+		if len(got.Conflicts) != MaxConflicts+3 || got.Unrecorded != 3 {
+			t.Errorf("%d conflicts, of which %d are unrecorded, want %d and 3", len(got.Conflicts), got.Unrecorded, MaxConflicts+3)
+		}
+	}
+}
+
+// TestLargestConflict: two values of the maximum size do not fit in one transaction, but they still sync, and the winner's
+// store keeps the losing value.
+func TestLargestConflict(t *testing.T) {
+	all := authoredStores(t, "a", "b")
+	for i, db := range all {
+		value := make([]byte, engine.MaxValueSize)
+		value[0] = byte(i)
+		if err := engine.Set(t.Context(), db, "k", value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	syncOnce(t, all[0], all[1])
+	wantConflicts(t, all[0], "k:  by a, lost to b")
+	err := all[1].View(t.Context(), func(tx engine.Tx) error {
+		conflicts, err := Conflicts(tx)
+		if err != nil || len(conflicts) != 1 {
+			return fmt.Errorf("Conflicts() = %v, %w", conflicts, err)
+		}
+		_, err = conflicts[0].LosingValue(tx)
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// TestDryRun: a dry run writes nothing, and names exactly the keys that the sync then changes, within one family or in all.
+func TestDryRun(t *testing.T) {
+	search.Run(t, func(t *testing.T, r *rand.Rand) {
+		setLimits(t, r)
+		all := authoredStores(t, "a", "b")
+		for range 4 {
+			for range r.IntN(8) {
+				db := all[r.IntN(2)]
+				if err := writeSome(t.Context(), r, db, time.Now(), contentOf(t, db)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			revisions := func() (revs [2]engine.Rev) {
+				revs[0], _ = engine.NewestRev(t.Context(), all[0])
+				revs[1], _ = engine.NewestRev(t.Context(), all[1])
+				return revs
+			}
+			revsBefore := revisions()
+			before := []map[string]string{contentOf(t, all[0]), contentOf(t, all[1])}
+			announced := map[bool]map[string]bool{true: {}, false: {}}
+			o := Options{Once: true, Family: []string{"", "f"}[r.IntN(2)]}
+			o.DryRun = func(c Change) error {
+				announced[c.Incoming][c.Family+"/"+c.Key] = true
+				return nil
+			}
+			if err := Sync(t.Context(), all[0], all[1], o); err != nil || revisions() != revsBefore {
+				t.Fatalf("dry run = %v, and moves the revisions from %v to %v", err, revsBefore, revisions())
+			}
+			o.DryRun = nil
+			if err := Sync(t.Context(), all[0], all[1], o); err != nil {
+				t.Fatal(err)
+			}
+			for i, db := range all {
+				after, changed := contentOf(t, db), map[string]bool{}
+				for _, key := range slices.Concat(slices.Collect(maps.Keys(after)), slices.Collect(maps.Keys(before[i]))) {
+					if after[key] == before[i][key] {
+						continue
+					}
+					changed[key] = true
+					if o.Family != "" && key[0] == '/' {
+						t.Fatalf("a sync of the family f changes %.20q", key)
+					}
+				}
+				if !maps.Equal(changed, announced[i == 0]) {
+					t.Fatalf("store %d: the sync changes %.20v, but the dry run announced %.20v", i, changed, announced[i == 0])
+				}
+			}
+		}
+	})
+}

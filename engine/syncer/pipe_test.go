@@ -1,0 +1,138 @@
+package syncer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"kvsh/engine"
+)
+
+// A tappedConn records what is written to it, and discards it once it is silenced.
+type tappedConn struct {
+	net.Conn
+	sent     *bytes.Buffer
+	silenced *atomic.Bool
+}
+
+func (c tappedConn) Write(b []byte) (int, error) {
+	if c.sent != nil {
+		c.sent.Write(b)
+	}
+	if c.silenced != nil && c.silenced.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+// serveOverTCP returns the client side of a loopback connection to Serve. silenced cuts off the answers.
+func serveOverTCP(t *testing.T, open func(bool) (Store, error), silenced *atomic.Bool) net.Conn {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Skip("no loopback network:", err)
+	}
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer server.Close()
+		_ = Serve(t.Context(), open, server, tappedConn{Conn: server, silenced: silenced})
+	}()
+	t.Cleanup(func() { <-done })
+	return client
+}
+
+func shortenSilence(t *testing.T) {
+	every, limit := heartbeatEvery, silenceLimit
+	t.Cleanup(func() { heartbeatEvery, silenceLimit = every, limit })
+	heartbeatEvery, silenceLimit = 10*time.Millisecond, time.Second
+}
+
+// TestSilentConnection: a running sync gives up a connection that goes silent, says so, and continues on a new one.
+func TestSilentConnection(t *testing.T) {
+	shortenSilence(t)
+	here, there := openPath(t, t.TempDir()+"/here.kv"), openPath(t, t.TempDir()+"/there.kv")
+	mustSet(t, here, "before")
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stop()
+	var silenced *atomic.Bool
+	dial := func() (io.ReadWriteCloser, error) {
+		silenced = new(atomic.Bool)
+		return serveOverTCP(t, func(bool) (Store, error) { return there, nil }, silenced), nil
+	}
+	var notices []string
+	rounds := 0
+	o := Options{
+		Reopen: func() (Store, Store, error) { return here, nil, nil },
+		Notice: func(text string) { notices = append(notices, text) },
+		InSync: func(Arrived, Arrived) {
+			rounds++
+			if rounds > 1 {
+				stop()
+				return
+			}
+			silenced.Store(true)
+			mustSet(t, there, "after")
+		},
+	}
+	if err := SyncPipe(ctx, here, dial, false, o); !errors.Is(err, context.Canceled) {
+		t.Fatalf("SyncPipe() = %v", err)
+	}
+	if _, err := engine.Get(t.Context(), here, "after"); err != nil || len(notices) == 0 || !strings.Contains(notices[0], "silent") {
+		t.Errorf("Get(after) = %v, with the notices %q", err, notices)
+	}
+}
+
+// TestBusyServer: heartbeats keep a connection open while the other side works for longer than the limit.
+func TestBusyServer(t *testing.T) {
+	shortenSilence(t)
+	here, there := openPath(t, t.TempDir()+"/here.kv"), openPath(t, t.TempDir()+"/there.kv")
+	busy := 2 * silenceLimit
+	dial := func() (io.ReadWriteCloser, error) {
+		return serveOverTCP(t, func(bool) (Store, error) { <-time.After(busy); return there, nil }, nil), nil
+	}
+	if err := SyncPipe(t.Context(), here, dial, false, Options{Once: true}); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestFamilyStaysPrivate: a sync of one family sends no byte about the keys of another.
+func TestFamilyStaysPrivate(t *testing.T) {
+	defer func(n int) { rangeKeys = n }(rangeKeys)
+	rangeKeys = 1
+	here, there := openPath(t, t.TempDir()+"/here.kv"), openPath(t, t.TempDir()+"/there.kv")
+	mustSet(t, there, "theirs")
+	var sent bytes.Buffer
+	dial := func() (io.ReadWriteCloser, error) {
+		return tappedConn{Conn: serveOverTCP(t, func(bool) (Store, error) { return there, nil }, nil), sent: &sent}, nil
+	}
+	for _, key := range []string{"one", "two", strings.Repeat("k", engine.MaxKeySize)} {
+		err := here.Update(t.Context(), func(tx engine.Tx) error {
+			return errors.Join(tx.In("secret").Set(key, []byte("secret")), tx.In("shared").Set(key, nil))
+		})
+		if err == nil {
+			err = SyncPipe(t.Context(), here, dial, false, Options{Once: true, Family: "shared"})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := len(contentOf(t, there)); n != 4 || bytes.Contains(sent.Bytes(), []byte("secret")) {
+		t.Errorf("the other store has %d keys, want 4, or the private family is in the calls", n)
+	}
+}

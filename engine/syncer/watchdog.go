@@ -1,0 +1,75 @@
+package syncer
+
+import (
+	"io"
+	"sync/atomic"
+	"time"
+)
+
+// Limits for a silent connection. Tests lower them.
+var (
+	heartbeatEvery = 10 * time.Second // Serve sends an empty frame this often, even while it works on a call
+	silenceLimit   = 45 * time.Second // more than twice longWait
+
+	// An older release sends no heartbeats, and may work on one call for minutes.
+	oldServerLimit = 10 * time.Minute
+)
+
+// A watchdog wraps a connection, and closes it if no byte moves for too long during a call.
+type watchdog struct {
+	conn    io.ReadWriter
+	timer   *time.Timer
+	limit   atomic.Int64 // a time.Duration; 0 between calls
+	expired atomic.Int64 // the limit that was exceeded, or 0
+}
+
+func newWatchdog(conn io.ReadWriter, hangUp func() error) *watchdog {
+	w := &watchdog{conn: conn}
+	w.timer = time.AfterFunc(time.Hour, func() {
+		limit := w.limit.Load()
+		if limit != 0 {
+			w.expired.Store(limit)
+			hangUp()
+		}
+	})
+	w.timer.Stop()
+	return w
+}
+
+func (w *watchdog) start(limit time.Duration) {
+	w.limit.Store(int64(limit))
+	w.timer.Reset(limit)
+}
+
+func (w *watchdog) stop() {
+	w.limit.Store(0)
+	w.timer.Stop()
+}
+
+// silence returns how long the connection was silent before the watchdog closed it, or 0.
+func (w *watchdog) silence() time.Duration { return time.Duration(w.expired.Load()) }
+
+func (w *watchdog) restart() {
+	limit := w.limit.Load()
+	if limit != 0 {
+		w.timer.Reset(time.Duration(limit))
+	}
+}
+
+func (w *watchdog) Read(b []byte) (int, error) {
+	defer w.restart()
+	return w.conn.Read(b)
+}
+
+// writeChunk is small enough that a slow connection is not taken for a dead one.
+const writeChunk = 64 << 10
+
+func (w *watchdog) Write(b []byte) (written int, err error) {
+	for written < len(b) && err == nil {
+		var n int
+		n, err = w.conn.Write(b[written:min(written+writeChunk, len(b))])
+		written += n
+		w.restart()
+	}
+	return written, err
+}
