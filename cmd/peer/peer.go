@@ -12,13 +12,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
-	"time"
+	"sync/atomic"
 
 	"kvsh/cmd/session"
 	"kvsh/engine"
+	"kvsh/engine/local"
 	"kvsh/engine/syncer"
-	"kvsh/format"
 
 	"github.com/spf13/cobra"
 )
@@ -33,45 +32,79 @@ type Options struct {
 	Create, Stdio bool
 }
 
-// tellArrived reports what a sync did, and which keys were written in both databases.
-func tellArrived(s *session.Session, here, there syncer.Arrived) {
-	s.Remark(fmt.Sprintf("in sync: %s received, %d sent", format.Plural(int64(here.Keys), "key"), there.Keys))
-	if both := here.Both + there.Both; both > 0 {
-		s.Remark("written in both: " + listed(append(here.Names, there.Names...), both) + `; the later value counts, and "history" has the other one where it was written`)
+// Sync syncs with the database that an operand names: a directory, a URL or HOST:PATH.
+func Sync(c *cobra.Command, s *session.Session, name string, o Options) error {
+	if !LooksRemote(name) || isLocalAfterAll(s, name) {
+		return syncStores(c.Context(), s, s.Database(name), o)
 	}
-	for i, a := range []syncer.Arrived{here, there} {
-		name := []string{"this database", "the other database"}[i]
-		if a.Lost > 0 {
-			s.Remark(fmt.Sprintf("%s had lost %s: now it has them again", name, format.Plural(int64(a.Lost), "key")))
-		}
-		if len(a.Back) > 0 {
-			var keys []string
-			for _, w := range a.Back {
-				keys = append(keys, w.Key)
-			}
-			s.Remark("perhaps deleted in " + name + " long ago, and back now: " + listed(keys, len(keys)) + `; "del" deletes them again, everywhere`)
-		}
+	remote, err := ParseRemote(name)
+	if err != nil {
+		return err
 	}
-	if there.Ahead.Abs() > time.Minute {
-		s.Remark(fmt.Sprintf("the clock of the other machine is wrong by %s, or that of this one: if a key is written in both, the wrong value may count",
-			there.Ahead.Abs().Round(time.Second)))
-	}
+	return syncProgram(c.Context(), s, remote.Command("sync", "--stdio"), name, &remote, o)
 }
 
-func listed(keys []string, n int) string {
-	var names []string
-	for _, key := range keys[:min(len(keys), 5)] {
-		names = append(names, session.Quoted(key))
-	}
-	if more := n - len(names); more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+// SyncOver syncs with a database on another machine. The program runs "kvsh DB sync --stdio" there.
+func SyncOver(c *cobra.Command, s *session.Session, program []string, o Options) error {
+	return syncProgram(c.Context(), s, program, strings.TrimSuffix(strings.Join(program, " "), " sync --stdio"), nil, o)
 }
 
-func Sync(c *cobra.Command, s *session.Session, path string, o Options) error {
-	path = s.Database(path)
-	here, err := s.Open(session.ToWrite)
+// openHere opens the database of the session for a sync.
+func openHere(s *session.Session) (session.Store, error) {
+	if err := engine.CheckFamily(s.Settings.Family); err != nil {
+		return nil, err
+	}
+	if s.Settings.DryRun && !engine.IsReserved(s.Settings.Family) {
+		store, err := s.OpenOrEmpty()
+		if err == nil && session.IsURL(s.Path()) && isMissing(s.Running, store) {
+			return local.Memory(local.Options{}), nil
+		}
+		return store, err
+	}
+	return s.Open(session.ToWrite)
+}
+
+// isMissing reports whether a server answers, and has no database under the name of the store.
+func isMissing(ctx context.Context, store session.Store) bool {
+	return errors.Is(store.View(ctx, func(engine.Tx) error { return nil }), engine.ErrNoDatabase)
+}
+
+// run completes the options of a sync with the partner of the given name, and calls sync with them.
+func run(s *session.Session, o syncer.Options, partner string, sync func(syncer.Options) error) error {
+	own := absolute(s.Path())
+	if session.HasFiles(own) == nil {
+		host, _ := os.Hostname()
+		own = host + ":" + own
+	}
+	o.Family, o.Names, o.Notice = s.Settings.Family, [2]string{own, partner}, s.Remark
+	o.Merged = func(here, there syncer.Arrived) { reportRound(s, here, there, o.Once) }
+	if !s.Settings.DryRun {
+		err := sync(o)
+		if errors.As(err, new(*syncer.TooLargeError)) {
+			return &session.Error{Err: err, Hint: "all other keys are in sync. etcd accepts values of about 500,000 bytes; delete or shorten this one"}
+		}
+		return err
+	}
+	p := newPreview(s)
+	o.DryRun = p.add
+	if err := sync(o); err != nil {
+		return err
+	}
+	return p.close()
+}
+
+// absolute returns the absolute path of a directory. Other names of databases stay as they are.
+func absolute(path string) string {
+	abs, err := filepath.Abs(path)
+	if err != nil || session.HasFiles(path) != nil {
+		return path
+	}
+	return abs
+}
+
+// syncStores syncs with a database that this process opens itself.
+func syncStores(ctx context.Context, s *session.Session, path string, o Options) error {
+	here, err := openHere(s)
 	if err != nil {
 		return err
 	}
@@ -80,34 +113,37 @@ func Sync(c *cobra.Command, s *session.Session, path string, o Options) error {
 	if path == s.Path() || errA == nil && errB == nil && os.SameFile(a, b) {
 		return session.Usagef("%s is the same database", session.Quoted(path))
 	}
-	key := s.OpenedAs
-	key.Path = path
-	there, err := openOther(c.Context(), s, key, o.Create)
+	key := session.OpenKey{Path: path, ReadOnly: s.Settings.ReadOnly, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	there, err := openOther(ctx, s, key, o.Create && !s.Settings.DryRun)
+	if o.Create && s.Settings.DryRun && errors.Is(err, engine.ErrNoDatabase) {
+		there, err = local.Memory(local.Options{}), nil
+	}
 	if err != nil {
 		return &session.Error{Err: err, DB: path}
 	}
 	defer func() { there.Close() }()
 	if o.Create && !session.IsURL(path) {
-		if _, err := there.ID(c.Context()); err != nil { // creates it now, because Reopen does not
+		if _, err := there.ID(ctx); err != nil { // creates it now, because Reopen does not
 			return &session.Error{Err: err, DB: path}
 		}
 	}
-	o.Notice, o.InSync = s.Remark, func(a, b syncer.Arrived) { tellArrived(s, a, b) }
+	o.InSync = func(a, b syncer.Arrived) { reportInSync(s, a, b) }
 	o.Reopen = func() (_, _ syncer.Store, err error) {
 		there.Close()
 		here, err := s.Reopen()
 		if err != nil {
 			return nil, nil, err
 		}
-		again, err := session.OpenStore(key, session.ToRead, s.Remark)
+		// A server that answers without the database has lost it. A missing directory may be on an unmounted disk.
+		again, err := session.OpenStore(key, session.Access(o.Create && session.IsURL(path)), s.Remark)
 		if err != nil {
 			return nil, nil, err
 		}
 		there = again
 		return here, there, nil
 	}
-	err = syncer.Sync(c.Context(), here, there, o.Options)
-	if other := (*syncer.OtherError)(nil); errors.As(err, &other) {
+	err = run(s, o.Options, absolute(path), func(o syncer.Options) error { return syncer.Sync(ctx, here, there, o) })
+	if errors.As(err, new(*syncer.OtherError)) {
 		return &session.Error{Err: err, DB: path}
 	}
 	return err
@@ -118,12 +154,9 @@ func openOther(ctx context.Context, s *session.Session, key session.OpenKey, cre
 	info, err := os.Stat(key.Path)
 	isFolder := err == nil && info.IsDir() && filepath.Ext(filepath.Clean(key.Path)) != ".kv"
 	store, err := session.OpenStore(key, session.Access(create && !isFolder), s.Remark)
-	if err == nil && !create && session.IsURL(key.Path) {
-		// If the server does not answer, Sync says so.
-		if missing := store.View(ctx, func(engine.Tx) error { return nil }); errors.Is(missing, engine.ErrNoDatabase) {
-			store.Close()
-			err = missing
-		}
+	if err == nil && !create && session.IsURL(key.Path) && isMissing(ctx, store) { // if the server does not answer, Sync says so
+		store.Close()
+		err = session.NoDatabase(key.Path)
 	}
 	if !errors.Is(err, engine.ErrNoDatabase) {
 		return store, err
@@ -157,22 +190,27 @@ func Answer(c *cobra.Command, s *session.Session, o *Options) error {
 	}, in, s.Out)
 }
 
-// SyncOver syncs with a database on another machine. The program runs "kvsh DB sync --stdio" there.
-func SyncOver(c *cobra.Command, s *session.Session, program []string, o Options) error {
-	here, err := s.Open(session.ToWrite)
+// syncProgram syncs through a program. partner is the name under which it is recorded. remote is nil unless the program is
+// the ssh command for HOST:PATH.
+func syncProgram(ctx context.Context, s *session.Session, program []string, partner string, remote *Remote, o Options) error {
+	here, err := openHere(s)
 	if err != nil {
 		return err
 	}
-	wasInSync := false
-	o.Notice, o.InSync = s.Remark, func(a, b syncer.Arrived) { wasInSync = true; tellArrived(s, a, b) }
+	var wasInSync atomic.Bool // a watchdog may close the connection from another goroutine
+	o.LoginTime = loginTime(s)
+	o.InSync = func(a, b syncer.Arrived) {
+		wasInSync.Store(true)
+		reportInSync(s, a, b)
+	}
 	o.Reopen = func() (again, _ syncer.Store, err error) {
 		again, err = s.Reopen()
 		return again, nil, err
 	}
 	dial := func() (io.ReadWriteCloser, error) {
-		conn, err := dialProgram(c.Context(), s, program, func(err error) error {
+		conn, err := dialProgram(ctx, s, program, func(err error) error {
 			var e *session.Error
-			if err != nil && (wasInSync || errors.As(err, &e) && e.Code == sshFailed) {
+			if err != nil && (wasInSync.Load() || errors.As(err, &e) && e.Code == sshFailed) {
 				return fmt.Errorf("the connection has ended with %w: %w", err, engine.ErrUnavailable)
 			}
 			return err
@@ -180,18 +218,29 @@ func SyncOver(c *cobra.Command, s *session.Session, program []string, o Options)
 		if err != nil {
 			return nil, err
 		}
-		if !wasInSync {
+		if !wasInSync.Load() && remote == nil {
 			conn.Reader = s.AnswersOf(program[0], "kvsh DB sync --stdio", conn.Reader)
 		}
 		return conn, nil
 	}
-	err = syncer.SyncPipe(c.Context(), here, dial, o.Create, o.Options)
+	err = run(s, o.Options, partner, func(options syncer.Options) error {
+		err := syncer.SyncPipe(ctx, here, dial, o.Create, options)
+		if options.DryRun != nil && o.Create && errors.Is(err, engine.ErrNoDatabase) {
+			return syncer.Sync(ctx, here, local.Memory(local.Options{}), options)
+		}
+		return err
+	})
+	if remote != nil && ctx.Err() == nil {
+		if explained := remote.Explain(s, err, "sync", "sync", "--stdio"); explained != nil {
+			return explained
+		}
+	}
 	var (
 		none  *syncer.NoAnswerError
 		other *syncer.OtherError
 	)
 	switch {
-	case c.Context().Err() != nil:
+	case ctx.Err() != nil:
 	case errors.As(err, &none):
 		return withoutAnswer(s, program, err, none)
 	case errors.Is(err, engine.ErrNoDatabase) && !o.Create:
@@ -215,12 +264,12 @@ func hintThere(err error) string {
 	return ""
 }
 
-// sshFailed is the exit status of ssh without a connection.
-const sshFailed = 255
-
 // withoutAnswer adds a hint to an error: how to copy kvsh to the other machine.
 func withoutAnswer(s *session.Session, program []string, err error, none *syncer.NoAnswerError) error {
 	e := &session.Error{Code: session.ExitIO, Msg: none.Error(), Hint: `the program must run "kvsh DB sync --stdio", of this version or a later one`}
+	if none.Got != "" {
+		e.Hint += "; " + loginScriptHint
+	}
 	if ended := session.Find(err, func(e *session.Error) bool { return e.Code != 0 }); ended != nil {
 		if !session.IsSaid(ended) {
 			return ended // the program cannot be run
@@ -229,52 +278,10 @@ func withoutAnswer(s *session.Session, program []string, err error, none *syncer
 	}
 	self, selfErr := os.Executable()
 	at := slices.Index(program, "kvsh")
-	if line := Line(s); program[0] == "ssh" && at > 1 && selfErr == nil {
+	if line := Line(s); none.Got == "" && program[0] == "ssh" && at > 1 && selfErr == nil {
 		line[len(line)-len(program)+at] = "./kvsh"
 		e.Hint = fmt.Sprintf("perhaps there is no kvsh, or an older one. Copy this one with \"scp %s %s:kvsh\", and then", self, program[at-1])
 		e.Fix = &session.LineFix{Cut: len(line), Tail: line}
 	}
 	return e
-}
-
-// A programConn is a connection to the stdin and stdout of a program.
-type programConn struct {
-	io.Reader
-	io.Writer
-	close func() error
-}
-
-func (p *programConn) Close() error { return p.close() }
-
-// dialProgram starts a program. Close returns the error of the program, after explain has changed it.
-func dialProgram(ctx context.Context, s *session.Session, program []string, explain func(error) error) (*programConn, error) {
-	stdin, to, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	answers, stdout, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	ctx, stop := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-	go func() {
-		err := s.RunProgram(ctx, session.Child{Words: program, Stdin: stdin, Stdout: stdout, Started: func(int) { stdin.Close(); stdout.Close() }})
-		stdin.Close() // if the program did not start
-		stdout.Close()
-		ended <- err
-	}()
-	return &programConn{answers, to, sync.OnceValue(func() error {
-		to.Close()
-		defer answers.Close()
-		defer stop()
-		select {
-		case err := <-ended:
-			return explain(err)
-		case <-time.After(5 * time.Second): // the connection may be dead
-			stop()
-			<-ended
-			return nil
-		}
-	})}, nil
 }

@@ -1,0 +1,270 @@
+package cmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/commits"
+	"kvsh/cmd/peer"
+	"kvsh/cmd/selection"
+	"kvsh/cmd/session"
+	"kvsh/cmd/usage"
+	"kvsh/engine"
+	"kvsh/engine/syncer"
+	"kvsh/format"
+
+	"github.com/spf13/cobra"
+)
+
+func newConflicts(s *session.Session) *cobra.Command {
+	var (
+		filter             conflictFilter
+		take, dismiss, all bool
+	)
+	c := &cobra.Command{
+		Use:   "conflicts [KEY…]",
+		Short: "List or resolve the writes that lost in a sync",
+		Long: `When two copies change a key without having seen each other's write, sync keeps
+the later write and records the other as a conflict. This command lists the
+conflicts with the current value, the value that lost, and who wrote each when.
+Without KEY or --cf, it lists those of all column families.
+
+--take writes the value that lost; the next sync passes it on, and clears the
+conflict in the other copies. --dismiss keeps the current value, and removes the
+record from this copy only. If both sides changed an integer to the same value,
+an increment may be lost: correct it with incr, and then dismiss the conflict.
+
+A record stays until it is resolved, whatever history.keep says. forget and
+compact --keep 0s remove the value that lost. A database keeps 10,000 records.`,
+		Example:     "kvsh conflicts\nkvsh conflicts --json\nkvsh conflicts --dismiss --all",
+		Annotations: usage.Exits("0, 1 KEY has no conflict, 6 the value that lost is gone"),
+		RunE: func(c *cobra.Command, keys []string) error {
+			filter.family, filter.keys = s.Settings.Family, selection.Unique(keys)
+			if err := usage.OneOf(c, "take", "dismiss"); err != nil {
+				return err
+			}
+			switch {
+			case all && len(keys) > 0:
+				return session.UsageOf(c, "KEY and --all exclude each other")
+			case !take && !dismiss:
+				return listConflicts(c.Context(), s, &filter)
+			case len(keys) == 0 && !all && filter.id == "":
+				return session.UsageOf(c, "KEY, --id or --all is missing")
+			}
+			return resolveConflicts(c.Context(), s, &filter, take)
+		},
+	}
+	c.Flags().BoolVar(&take, "take", false, "write the value that lost, and remove the record")
+	c.Flags().BoolVar(&dismiss, "dismiss", false, "keep the current value, and remove the record")
+	c.Flags().BoolVar(&all, "all", false, "take or dismiss all conflicts")
+	c.Flags().StringVar(&filter.id, "id", "", "only the conflict `ID`, if a key has several")
+	s.Settings.BindCommit(c)
+	return c
+}
+
+// A conflictFilter selects conflicts. Without keys and family, it covers all families.
+type conflictFilter struct {
+	family string
+	keys   []string
+	id     string
+}
+
+// find returns the selected conflicts. It is an error if a key or the id has none.
+func (f *conflictFilter) find(tx engine.Tx) ([]syncer.Conflict, error) {
+	var found []syncer.Conflict
+	if len(f.keys) == 0 {
+		all, err := syncer.Conflicts(tx)
+		if err != nil {
+			return nil, err
+		}
+		found = slices.DeleteFunc(all, func(c syncer.Conflict) bool { return f.family != "" && c.Family != f.family })
+	}
+	for _, key := range f.keys {
+		conflicts, err := syncer.ConflictsOf(tx, f.family, key)
+		if err != nil {
+			return nil, err
+		}
+		if len(conflicts) == 0 {
+			return nil, &session.Error{
+				Code: session.ExitNo, Msg: session.Quoted(key) + " has no conflict",
+				Hint: "list the conflicts of all column families", Next: []string{"conflicts"},
+			}
+		}
+		found = append(found, conflicts...)
+	}
+	if f.id == "" {
+		return found, nil
+	}
+	found = slices.DeleteFunc(found, func(c syncer.Conflict) bool { return c.ID != f.id })
+	switch {
+	case len(found) == 0:
+		return nil, session.AnswerNo("no conflict has the id %s", session.Quoted(f.id))
+	case len(found) > 1:
+		return nil, session.Usagef("several conflicts have the id %s: name the key too", f.id)
+	}
+	return found, nil
+}
+
+func resolveConflicts(ctx context.Context, s *session.Session, filter *conflictFilter, take bool) error {
+	if _, err := s.Open(session.ToRead); err != nil { // resolving creates no database
+		return err
+	}
+	resolve, done := (*syncer.Conflict).Dismiss, "dismissed"
+	if take {
+		resolve, done = (*syncer.Conflict).Take, "took the losing write of"
+	}
+	if s.Settings.Message == "" {
+		ctx = engine.WithMessage(ctx, "resolve a sync conflict")
+	}
+	count := 0
+	written, err := s.Update(ctx, func(tx engine.Tx) error {
+		conflicts, err := filter.find(tx)
+		if err != nil {
+			return err
+		}
+		count = len(conflicts)
+		for i, c := range conflicts {
+			if take && i > 0 && c.Family == conflicts[i-1].Family && c.Key == conflicts[i-1].Key {
+				return session.Usagef("%s has several conflicts", session.Quoted(c.Key)).
+					WithHint("choose one with --id; this lists them", peer.CommandFor(c, "conflicts")...)
+			}
+			if take && c.LostIncrement {
+				return session.Refusedf("both sides changed %s to the same number, so there is no other value to take", session.Quoted(c.Key)).
+					WithHint("add the lost amount with incr, and then dismiss the conflict", peer.CommandFor(c, "conflicts", "--dismiss")...)
+			}
+			err := resolve(&c, tx)
+			if errors.Is(err, syncer.ErrValueRemoved) || errors.Is(err, syncer.ErrValueExpired) {
+				return session.Refusedf("%s: %v", session.Quoted(c.Key), err)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if !written.Dry {
+		s.Tell(done + " " + format.Plural(int64(count), "conflict"))
+	}
+	return s.Acknowledge(written)
+}
+
+// conflictValues are the two values of a conflict. A value is nil if there is none.
+type conflictValues struct{ current, lost []byte }
+
+func valuesOfConflict(tx engine.Tx, c *syncer.Conflict) (conflictValues, error) {
+	var values conflictValues
+	entry, err := tx.In(c.Family).Get(c.Key)
+	if err == nil {
+		values.current = append([]byte{}, entry.Value...)
+	} else if !errors.Is(err, engine.ErrNotFound) {
+		return values, err
+	}
+	lost, err := c.LosingValue(tx)
+	if err == nil {
+		values.lost = append([]byte{}, lost...)
+	} else if !errors.Is(err, engine.ErrNotFound) {
+		return values, err
+	}
+	return values, nil
+}
+
+func listConflicts(ctx context.Context, s *session.Session, filter *conflictFilter) error {
+	return s.View(ctx, func(tx engine.Tx) error {
+		conflicts, err := filter.find(tx)
+		if err != nil {
+			return err
+		}
+		if s.ForPeople() {
+			return showConflicts(s, tx, conflicts, len(filter.keys) > 0)
+		}
+		rows := s.Rows(
+			format.Column{Name: "id", Kind: format.Text}, format.Column{Name: "cf", Kind: format.Text},
+			format.Column{Name: "key", Kind: format.Bytes}, format.Column{Name: "value", Kind: format.Bytes},
+			format.Column{Name: "author", Kind: format.Text}, format.Column{Name: "time", Kind: format.Time},
+			format.Column{Name: "lost_op", Kind: format.Text}, format.Column{Name: "lost_value", Kind: format.Bytes},
+			format.Column{Name: "lost_author", Kind: format.Text}, format.Column{Name: "lost_time", Kind: format.Time},
+		)
+		for _, c := range conflicts {
+			values, err := valuesOfConflict(tx, &c)
+			if err != nil {
+				return err
+			}
+			lostOp := commits.Op(c.Loser.Deleted)
+			if c.LostIncrement {
+				lostOp = "incr"
+			}
+			err = rows.Row(c.ID, c.Family, c.Key,
+				commits.Value(values.current == nil, values.current), commits.OrAbsent(c.Winner.Author), c.Winner.Time,
+				lostOp, commits.Value(values.lost == nil, values.lost), commits.OrAbsent(c.Loser.Author), c.Loser.Time)
+			if err != nil {
+				return err
+			}
+		}
+		return rows.Close()
+	})
+}
+
+// showConflicts lists conflicts for a person. Unless whole is set, it shortens each value to one line.
+func showConflicts(s *session.Session, tx engine.Tx, conflicts []syncer.Conflict, whole bool) error {
+	if len(conflicts) == 0 {
+		s.Remark("no conflicts")
+		return nil
+	}
+	shortened := false
+	showValue := func(value []byte, missing string) string {
+		if value == nil {
+			return "(" + missing + ")"
+		}
+		text := format.Word(value)
+		width := max(s.Options().Width, 80) - 10
+		if whole || format.Width(text) <= width {
+			return text
+		}
+		shortened = true
+		return format.Cut(text, width-1) + "…"
+	}
+	for _, c := range conflicts {
+		values, err := valuesOfConflict(tx, &c)
+		if err != nil {
+			return err
+		}
+		title := []string{format.Word([]byte(c.Key))}
+		if c.Family != "" {
+			title = append(title, "family "+c.Family)
+		}
+		title = append(title, "id "+c.ID)
+		if c.LostIncrement {
+			title = append(title, "an increment may be lost")
+		}
+		missing := "no longer stored"
+		if c.Loser.Deleted {
+			missing = "deleted"
+		}
+		fmt.Fprintf(s.Data, "%s\n  now   %s\n  lost  %s\n        %s\n        %s\n\n", strings.Join(title, ", "),
+			showValue(values.current, "deleted"), showValue(values.lost, missing),
+			describeSide("written by", c.Loser), describeSide("replaced by", c.Winner))
+	}
+	first := conflicts[0]
+	if shortened {
+		s.Tell("long values are shortened; name a key to see them in full")
+	}
+	s.Tell("to take the value that lost, or to keep the current one:",
+		s.AsTyped(peer.CommandFor(first, "conflicts", "--take")...), s.AsTyped(peer.CommandFor(first, "conflicts", "--dismiss")...))
+	return nil
+}
+
+func describeSide(verb string, side syncer.Side) string {
+	text := verb + " " + format.Safe(cmp.Or(side.Author, "an unknown author"))
+	if side.Time.IsZero() {
+		return text
+	}
+	return fmt.Sprintf("%s, %s (%s)", text, session.Ago(time.Now(), side.Time), side.Time.Local().Format(time.DateTime))
+}

@@ -1,0 +1,131 @@
+package peer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/session"
+	"kvsh/engine/syncer"
+	"kvsh/format"
+)
+
+// warn prints a remark even with --quiet, so that cron mails it. Each of the commands gets a line of its own.
+func warn(s *session.Session, text string, commands ...string) {
+	loud := *s
+	loud.Settings.Quiet = false
+	loud.Advise(text, commands...)
+}
+
+var sideNames = [2]string{"this database", "the other database"}
+
+// reportInSync reports what a sync did, apart from conflicts.
+func reportInSync(s *session.Session, here, there syncer.Arrived) {
+	text := fmt.Sprintf("in sync: %s received, %d sent", format.Plural(int64(here.Keys), "key"), there.Keys)
+	if s.Settings.Family != "" {
+		text += " (only the family " + s.Settings.Family + ")"
+	}
+	s.Remark(text)
+	for i, a := range []syncer.Arrived{here, there} {
+		if a.Lost > 0 {
+			s.Remark(fmt.Sprintf("%s had lost %s: now it has them again", sideNames[i], format.Plural(int64(a.Lost), "key")))
+		}
+		if len(a.Back) > 0 {
+			var keys []syncer.KeyName
+			for _, w := range a.Back {
+				keys = append(keys, syncer.KeyName{Family: w.Family, Key: w.Key})
+			}
+			s.Remark("perhaps deleted in " + sideNames[i] + " long ago, and back now: " + listKeys(keys) + `; "del" deletes them again, everywhere`)
+		}
+	}
+	if there.Ahead.Abs() > time.Minute {
+		s.Remark(fmt.Sprintf("the clock of the other machine is wrong by %s, or that of this one: if a key is written in both, the wrong value may count",
+			there.Ahead.Abs().Round(time.Second)))
+	}
+}
+
+// reportRound reports the conflicts of one round of a sync, and for a running sync the values that were too large.
+func reportRound(s *session.Session, here, there syncer.Arrived, once bool) {
+	isHere := make(map[syncer.KeyName]bool)
+	for _, key := range here.Conflicts {
+		isHere[key] = true
+	}
+	onlyThere := slices.DeleteFunc(slices.Clone(there.Conflicts), func(key syncer.KeyName) bool { return isHere[key] })
+	if len(here.Conflicts) > 0 {
+		list := []string{"conflicts"}
+		if s.Settings.Family != "" {
+			list = append(list, "--cf", s.Settings.Family)
+		}
+		warn(s, "conflict: "+listKeys(here.Conflicts)+" written in both; the later write counts. To see both values:", s.AsTyped(list...))
+	}
+	if len(onlyThere) > 0 {
+		warn(s, "conflict: "+listKeys(onlyThere)+` written in both; the later write counts. "conflicts" or "history" in the other database shows the value that lost`)
+	}
+	for i, a := range []syncer.Arrived{here, there} {
+		if a.Unrecorded > 0 {
+			warn(s, fmt.Sprintf(`%s already has %s conflicts, so %s more were not recorded there: dismiss some. "history" shows the values that lost where they were written`,
+				sideNames[i], format.HumanCount(syncer.MaxConflicts), format.HumanCount(int64(a.Unrecorded))))
+		}
+		if len(a.TooLarge) > 0 && (!once || len(a.TooLarge) > 1) { // the error of --once names the first one
+			warn(s, "not synced, because the value is too large for "+sideNames[i]+": "+listKeys(a.TooLarge))
+		}
+	}
+}
+
+// listKeys names the first few keys.
+func listKeys(keys []syncer.KeyName) string {
+	var names []string
+	for _, k := range keys[:min(len(keys), 5)] {
+		name := session.Quoted(k.Key)
+		if k.Family != "" {
+			name += " in " + k.Family
+		}
+		names = append(names, name)
+	}
+	if len(keys) > len(names) {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(keys)-len(names))
+	}
+	return strings.Join(names, ", ")
+}
+
+// A preview prints the writes of a dry run.
+type preview struct {
+	s                         *session.Session
+	rows                      *format.Rows
+	received, sent, conflicts int64
+}
+
+func newPreview(s *session.Session) *preview {
+	return &preview{s: s, rows: s.Rows(session.Columns("direction", "change", "cf", "key")...)}
+}
+
+func (p *preview) add(c syncer.Change) error {
+	direction := "send"
+	if c.Incoming {
+		direction = "receive"
+		p.received++
+	} else {
+		p.sent++
+	}
+	change := "add"
+	switch {
+	case c.Conflict:
+		change = "conflict"
+		p.conflicts++
+	case c.Delete:
+		change = "delete"
+	case c.Replaces:
+		change = "replace"
+	}
+	return p.rows.Row(direction, change, c.Family, c.Key)
+}
+
+func (p *preview) close() error {
+	if err := p.rows.Close(); err != nil {
+		return err
+	}
+	p.s.Remark(fmt.Sprintf("dry run: would receive %s and send %d, with %s; nothing was written",
+		format.Plural(p.received, "key"), p.sent, format.Plural(p.conflicts, "conflict")))
+	return nil
+}
