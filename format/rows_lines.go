@@ -19,7 +19,11 @@ func (e *lineRows) begin(dst []byte, _ [][]cell) []byte {
 		return dst
 	}
 	for i, c := range e.cols {
-		dst = AppendTSV(dst, []byte(c.Name))
+		name := AppendTSV(nil, []byte(c.Name))
+		if len(bytes.TrimSpace(name)) < len(name) { // readers trim the blanks around a name
+			name = bytes.ReplaceAll(name, []byte(" "), []byte(`\x20`))
+		}
+		dst = append(dst, name...)
 		dst = e.appendAfter(dst, i)
 	}
 	return dst

@@ -12,7 +12,7 @@ import (
 
 // The readers propose ways to import a file that they refuse, without knowing whether these work. Before an error
 // leaves the package, each way is tried on the start of the input. A way that runs into another problem is combined
-// with the ways proposed for that problem, and a way that loses a row is dropped.
+// with the ways proposed for that problem, and a way that still loses a row is dropped.
 
 const (
 	// trialSize is how many bytes at the start of the input are kept for trials.
@@ -114,10 +114,7 @@ func (t *trials) solve(asked ImportOptions, chosen []string, ways []Way, limit i
 		if !ok {
 			continue
 		}
-		problem, losesRows := t.run(asked.with(flags))
-		if losesRows {
-			continue
-		}
+		problem := t.run(asked.with(flags))
 		if problem == nil {
 			solutions = append(solutions, solution{Way: Way{Text: way.Text, Flags: flags}})
 			hasColumn = hasColumn || way.isColumn
@@ -149,9 +146,9 @@ func (t *trials) ordered(ways []Way) []Way {
 	return slices.Concat(ways[:column], ways[number:number+1], ways[column:number], ways[number+1:])
 }
 
-// run imports the sample with the given options. It returns the problem that stops the import, or reports that a row
-// would be lost.
-func (t *trials) run(o ImportOptions) (problem *InputError, losesRows bool) {
+// run imports the sample with the given options. It returns the problem that stops the import or would lose a
+// row, or nil.
+func (t *trials) run(o ImportOptions) (problem *InputError) {
 	sample := bytes.NewReader(t.sample)
 	defer func() { t.read += len(t.sample) - sample.Len() }()
 	var r io.Reader = sample
@@ -161,19 +158,25 @@ func (t *trials) run(o ImportOptions) (problem *InputError, losesRows bool) {
 	m := newImporter(r, o)
 	var keys KeySet
 	m.yield = func(r Record, _ error) bool {
-		return m.IsHistory() || m.Number || keys.Add(r.Family, r.Key)
+		// In a file of settings, no option would keep a name that is set twice.
+		mayRepeat := m.IsHistory() || m.otherKeys == nil && !m.isAsked
+		return mayRepeat || m.Number || keys.Add(r.Family, r.Key)
 	}
 	err := m.open()
 	if err == nil {
 		err = m.read()
 	}
 	if err == errStopped {
-		return nil, true
+		problem = m.failLine("the key of an earlier record")
+		if m.otherKeys != nil {
+			problem.or(m.otherKeys()...)
+		}
+		return problem
 	}
 	if err != nil && !errors.Is(err, errSampleEnd) {
 		errors.As(err, &problem)
 	}
-	return problem, false
+	return problem
 }
 
 type failingReader struct{ err error }

@@ -30,6 +30,7 @@ type jsonReader struct {
 
 func (m *jsonReader) read() error {
 	m.seen = map[string]bool{}
+	m.otherKeys = func() []Way { return m.keyWays(namesOf(m.members), m.keyName(), false) }
 	for isFirst := true; ; isFirst = false {
 		c, err := m.next()
 		switch {

@@ -204,7 +204,7 @@ func (m *jsonReader) notNull(name string, value []byte) ([]byte, error) {
 	if string(value) != "null" {
 		return m.textOf(value)
 	}
-	return nil, m.failLine("the field "+format.QuoteStart([]byte(name))+" is null", m.keyWays(namesOf(m.members), m.keyName(), false)...)
+	return nil, m.failLine("the field "+format.QuoteStart([]byte(name))+" is null", m.otherKeys()...)
 }
 
 // keyFields returns the names of the fields that make the key, or nil if members lacks one of them.
@@ -269,7 +269,7 @@ func (m *jsonReader) anyObject(isOnly bool) (err error) {
 		return err
 	}
 	if len(r.Key) == 0 {
-		return m.failLine("empty key", m.keyWays(namesOf(m.members), m.keyName(), false)...)
+		return m.failLine("empty key", m.otherKeys()...)
 	}
 	if m.Value != "" && m.member(m.Value) == nil {
 		if r.Value, err = m.bytes(m.Value); err != nil { // as base64

@@ -66,6 +66,7 @@ func (t *table) read() error {
 	if t.Format == TSV && t.eof && len(t.window()) == 0 {
 		return nil // of no keys, kvsh prints nothing
 	}
+	t.otherKeys = t.rekey
 	if err := t.begin(); err != nil {
 		return err
 	}
@@ -305,15 +306,23 @@ func (t *table) putRow(r *Record) error {
 
 // rowError is the error of a row that makes no record with these options. It proposes other keys.
 func (t *table) rowError(reason string) *InputError {
-	e := t.failLine(reason)
 	if t.isOurs {
-		return e
+		return t.failLine(reason)
 	}
-	for _, way := range t.keyWays(t.names, t.keyName(), false) {
-		way.Flags = slices.Concat(t.headerFlags, way.Flags)
-		e.or(way)
+	return t.failLine(reason, t.rekey()...)
+}
+
+// rekey returns the ways to import the table with another key.
+func (t *table) rekey() []Way {
+	names := t.names
+	if t.Format == Lines {
+		names = nil
 	}
-	return e
+	ways := t.keyWays(names, t.keyName(), false)
+	for i := range ways {
+		ways[i].Flags = slices.Concat(t.headerFlags, ways[i].Flags)
+	}
+	return ways
 }
 
 // pick returns the bytes in a column, or those in its base64 twin.

@@ -35,8 +35,11 @@ func (m *Importer) decode() error {
 }
 
 // isWide reports whether text is UTF-16 without a mark at its start: each second byte, from the given
-// one on, is 0, and the others are ASCII that prints.
+// one on, is 0, and the others are ASCII that prints. It has lines, unlike short keys and values that end in NUL.
 func isWide(text []byte, zero int) bool {
+	if !bytes.ContainsAny(text, "\r\n") {
+		return false
+	}
 	text = text[:min(len(text), 64)&^1]
 	for i, b := range text {
 		if i%2 == zero && b != 0 || i%2 != zero && (b >= 0x7f || b < ' ' && !strings.ContainsRune("\t\r\n", rune(b))) {

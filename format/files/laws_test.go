@@ -1,0 +1,165 @@
+package files
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"kvsh/scripts/search"
+)
+
+// A randomTable is a file as people save tables, and what the test knows about it.
+type randomTable struct {
+	text []byte
+	rows int // that are not blank, including titles and headers
+}
+
+// newRandomTable returns a table whose cells are often empty, repeated, or the names of columns.
+func newRandomTable(r *rand.Rand) randomTable {
+	words := []string{"key", "value", "id", "name", "en", "", "", "7", "2.5", "a b", "Total", "a=b", "#", "M\xfcller", "x\ny", "a;b"}
+	names := slices.Clone(words[:6])
+	if r.IntN(2) == 0 {
+		r.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	}
+	names = names[:2+r.IntN(3)]
+	var b bytes.Buffer
+	w := csv.NewWriter(&b)
+	w.Comma, w.UseCRLF = rune(",;\t|"[r.IntN(4)]), r.IntN(2) == 0
+	var table randomTable
+	write := func(row []string) {
+		if strings.Join(row, "") != "" {
+			table.rows++
+		}
+		w.Write(row)
+	}
+	if r.IntN(4) == 0 {
+		write(append([]string{"My report"}, make([]string, r.IntN(len(names)))...))
+	}
+	if r.IntN(5) > 0 {
+		write(names)
+	}
+	for i := range 1 + r.IntN(6) {
+		row := make([]string, len(names))
+		for j := range row {
+			if row[j] = words[r.IntN(len(words))]; r.IntN(3) == 0 {
+				row[j] = fmt.Sprint("k", i)
+			}
+		}
+		switch r.IntN(12) {
+		case 0:
+			row = names
+		case 1:
+			row = append(row, "more")
+		case 2:
+			row = make([]string, len(names))
+		}
+		write(row)
+	}
+	w.Flush()
+	table.text = b.Bytes()
+	return table
+}
+
+// accounted imports a table, and returns the keys of its records, how many rows were skipped, and whether a row was
+// taken as the header.
+func accounted(text []byte, o ImportOptions) (keys []string, skipped map[string]int64, hasHeader bool, err error) {
+	m, err := NewImporter(bytes.NewReader(text), o)
+	if err != nil {
+		return nil, nil, false, err
+	}
+	for r, err := range m.Records() {
+		if err != nil {
+			return nil, nil, false, err
+		}
+		keys = append(keys, string(r.Key))
+	}
+	isRecord := slices.ContainsFunc(m.Notes, func(note string) bool { return strings.HasPrefix(note, "the first line is taken as a record") })
+	return keys, m.Skipped, o.Header != "no" && !isRecord, nil
+}
+
+// tableOptions returns options that a user might try on a random table.
+func tableOptions(r *rand.Rand, text []byte) ImportOptions {
+	o := []ImportOptions{{}, {}, {Key: "id"}, {Key: "key"}, {Key: "name", Value: "en"}, {Key: "key,value"}, {Number: true}}[r.IntN(7)]
+	o.Format = CSV
+	for _, separator := range []string{"|", "\t", ",", ";"} { // only ; can also be within a cell
+		if o.Separator == "" && bytes.Contains(text, []byte(separator)) {
+			o.Separator = separator
+		}
+	}
+	o.Quotes = "double"
+	return o
+}
+
+// Every row that is not blank is a record, the header, or counted as skipped.
+func TestLawConservation(t *testing.T) {
+	search.Run(t, func(t *testing.T, r *rand.Rand) {
+		for range 100 {
+			table := newRandomTable(r)
+			table.text = bytes.ReplaceAll(bytes.ReplaceAll(table.text, []byte("x\r\ny"), []byte("xy")), []byte("x\ny"), []byte("xy")) // titles are counted in lines
+			o := tableOptions(r, table.text)
+			o.Encoding, o.Ragged = "windows-1252", r.IntN(2) == 0
+			keys, skipped, hasHeader, err := accounted(table.text, o)
+			if err != nil {
+				continue
+			}
+			sum := int64(len(keys)) + skipped[aboveHeader] + skipped[repeatedHeader]
+			if hasHeader {
+				sum++
+			}
+			if sum != int64(table.rows) {
+				t.Fatalf("%q with %+v: %d records, header %v, skipped %v; want %d rows in all", table.text, o, len(keys), hasHeader, skipped, table.rows)
+			}
+			copies := int64(0) // the most copies that any line has
+			lines := strings.Split(string(table.text), "\n")
+			for _, line := range lines {
+				copies = max(copies, int64(len(lines)-len(slices.DeleteFunc(slices.Clone(lines), func(s string) bool { return s == line }))-1))
+			}
+			if skipped[repeatedHeader] > copies {
+				t.Fatalf("%q with %+v: %d repeated headers, but no line has more than %d copies", table.text, o, skipped[repeatedHeader], copies)
+			}
+		}
+	})
+}
+
+// A refused table has a way, and each way imports it at the next attempt without overwriting a record.
+func TestLawHintsKeepEveryRow(t *testing.T) {
+	search.Run(t, func(t *testing.T, r *rand.Rand) {
+		for range 30 {
+			table := newRandomTable(r)
+			o := tableOptions(r, table.text)
+			o.Value = "" // no way replaces a --value that names no column
+			_, _, _, err := accounted(table.text, o)
+			bad, ok := errors.AsType[*InputError](err)
+			if !ok || table.rows == 0 {
+				continue
+			}
+			if len(bad.Ways) == 0 {
+				t.Fatalf("%q with %+v: %v has no way", table.text, o, err)
+			}
+			for _, way := range bad.Ways {
+				keys, _, _, err := accounted(table.text, o.with(way.Flags))
+				slices.Sort(keys)
+				if distinct := len(slices.Compact(slices.Clone(keys))); err != nil || distinct != len(keys) {
+					t.Fatalf("%q with %+v and the way %q: %d keys of %d records, %v", table.text, o, way.Flags, distinct, len(keys), err)
+				}
+			}
+		}
+	})
+}
+
+// A column that is unique at the start of a long file may repeat later, so numbering is proposed first.
+func TestWaysOfLongFile(t *testing.T) {
+	text := []byte("name,size,note\n")
+	for i := 0; len(text) < trialSize+2*readSize; i++ {
+		text = fmt.Appendf(text, "n%d,1,%0500d\n", i, 0)
+	}
+	_, err := imported(t, bytes.NewReader(text), ImportOptions{})
+	if got := ways(err); !strings.HasPrefix(got, "--number | --key name") {
+		t.Errorf("the ways are %s, want --number before --key name", got)
+	}
+}

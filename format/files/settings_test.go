@@ -1,0 +1,118 @@
+package files
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"kvsh/scripts/search"
+)
+
+// pickText returns up to n of the parts, joined.
+func pickText(r *rand.Rand, n int, parts ...string) string {
+	var b strings.Builder
+	for range r.IntN(n + 1) {
+		b.WriteString(parts[r.IntN(len(parts))])
+	}
+	return b.String()
+}
+
+// checkAgainst compares the import of a file with what another program has printed as keys and values that end in NUL.
+func checkAgainst(t *testing.T, f Format, file string, printed []byte) {
+	t.Helper()
+	got, want := lastRecords(mustImport(t, f, []byte(file))), lastRecords(mustImport(t, NUL, printed))
+	if d := differ(got, want); d != "" || len(want) == 0 {
+		for i := range min(len(got), len(want)) {
+			if differ(got[i:i+1], want[i:i+1]) != "" {
+				t.Fatalf("%s: read %q = %q, want %q = %q, in\n%s", f, got[i].Key, got[i].Value, want[i].Key, want[i].Value, file)
+			}
+		}
+		t.Fatalf("%s: %s in\n%s", f, d, file)
+	}
+}
+
+// Quotes and comments of a .env file mean what they mean to sh.
+func TestEnvAsSh(t *testing.T) {
+	needPrograms(t, "settings are read as sh reads them", "sh")
+	r := search.Rand(t)
+	var file, print strings.Builder
+	for i := range 500 {
+		value := ""
+		for range r.IntN(4) {
+			lineFeed := "\n"
+			if !strings.HasPrefix(value, `"`) && !strings.HasPrefix(value, "'") && value != "" {
+				lineFeed = "" // only a value that begins with a quote may span lines
+			}
+			switch r.IntN(3) {
+			case 0:
+				value += pickText(r, 3, "a", "#", "=", "é", `\ `, `\'`, `\"`, `\\`, `\#`, `\$`)
+			case 1:
+				value += "'" + pickText(r, 3, "a", " #", `"`, `\`, "$x", "\t", "`", lineFeed) + "'"
+			case 2:
+				value += `"` + pickText(r, 3, "a", " #", "'", `\"`, `\\`, `\$`, "\\`", `\a`, lineFeed) + `"`
+			}
+		}
+		fmt.Fprintf(&file, "%sV%d=%s%s\n", pickText(r, 1, "export ", "  ", "# it's\n", "\n"), i, value, pickText(r, 1, " ", " # it's", "\t# \"", "  #"))
+		fmt.Fprintf(&print, "printf 'V%d\\0%%s\\0' \"$V%d\"\n", i, i)
+	}
+	checkAgainst(t, Env, file.String(), run(t, []byte(file.String()+print.String()), "sh"))
+}
+
+// Values that sh would garble, or not read as one word, are kept as they are.
+func TestEnvBeyondSh(t *testing.T) {
+	for _, value := range []string{"two words", "it's", `{"a":"b"}`, `C:\Users\ada`, `say "hi" twice`, "$(rm x)", "a;b&c"} {
+		got := mustImport(t, Env, []byte("A="+value+" # note\nB=it's\n"))
+		if want := "A=" + value + " B=it's"; show(got) != want {
+			t.Errorf("import = %s, want %s", show(got), want)
+		}
+	}
+}
+
+func TestPropertiesAsJava(t *testing.T) {
+	needPrograms(t, "properties are read as Java reads them", "java", "javac")
+	const program = `public class Print { public static void main(String[] args) throws Exception {
+		var p = new java.util.Properties();
+		p.load(new java.io.InputStreamReader(System.in, "UTF-8"));
+		for (var name : p.stringPropertyNames()) System.out.write((name + "\0" + p.getProperty(name) + "\0").getBytes("UTF-8"));
+		System.out.flush();
+	} }`
+	source := filepath.Join(t.TempDir(), "Print.java")
+	if err := os.WriteFile(source, []byte(program), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := search.Rand(t)
+	var file strings.Builder
+	for i := range 500 {
+		fmt.Fprintf(&file, "%sk%d%s%s", pickText(r, 2, " ", "\t", "\n", "# note\\\n", "! note\n"), i,
+			pickText(r, 8, "a", " ", "=", ":", "#", "!", "é", `"`, "\f", `\ `, `\=`, `\:`, `\\`, `\n`, `\t`, `\q`, `\u00fc`, `\ud83d\ude00`, "\\\n  x", "\\\r\n#"),
+			[]string{"\n", "\r\n", "\r"}[r.IntN(3)])
+	}
+	text := "first=1\n" + file.String() + "last=a\\"
+	checkAgainst(t, Properties, text, run(t, []byte(text), "java", source))
+}
+
+func TestINIAsPython(t *testing.T) {
+	needPrograms(t, "INI files are read as Python reads them", "python3")
+	const program = `
+import configparser, sys
+p = configparser.ConfigParser(interpolation=None)
+p.optionxform = str
+p.read_string(sys.stdin.buffer.read().decode())
+for section in p.sections():
+    for name, value in p[section].items():
+        sys.stdout.buffer.write(f"{section}.{name}\0{value}\0".encode())`
+	r := search.Rand(t)
+	var file bytes.Buffer
+	for i := range 300 {
+		if i%5 == 0 {
+			fmt.Fprintf(&file, "[section %d]\n", i)
+		}
+		fmt.Fprintf(&file, "Name%d%s%s\n%s", i%5, []string{"=", " = ", ": "}[r.IntN(3)],
+			pickText(r, 4, "a", " ", "=", ":", " ; b", `"`, "é", "[c]"), pickText(r, 3, "\n", "; note\n", "# note\n", "  more\n", "  a = b\n"))
+	}
+	checkAgainst(t, INI, file.String(), run(t, file.Bytes(), "python3", "-c", program))
+}
