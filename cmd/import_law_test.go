@@ -86,11 +86,11 @@ func (l *lawSession) pairs() map[string]string {
 	return pairs
 }
 
-// checkComesBack imports text from a file whose name says nothing. The result must be want, or a refusal with a way
+// checkComesBack imports text from a file with the given name. The result must be want, or a refusal with a way
 // that gives want.
-func checkComesBack(t *testing.T, how []string, text string, want map[string]string, flags ...string) {
+func checkComesBack(t *testing.T, how []string, name, text string, want map[string]string, flags ...string) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "data")
+	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,11 @@ func TestLawOutputComesBack(t *testing.T) {
 			}
 			for _, command := range commands {
 				how := strings.Fields(command)
-				checkComesBack(t, how, l.run(how...), pairs)
+				var flags []string
+				if strings.HasSuffix(command, "nul") { // which is never detected
+					flags = []string{"--format", "nul"}
+				}
+				checkComesBack(t, how, "data", l.run(how...), pairs, flags...)
 			}
 		}
 		var commands []string
@@ -167,7 +171,7 @@ func TestLawHistoryComesBack(t *testing.T) {
 		}
 		for _, command := range []string{"log -m kvsh", "log --json", "log -m json", "log -m csv", "diff --patch 2"} {
 			how := strings.Fields(command)
-			checkComesBack(t, how, l.run(how...), l.pairs())
+			checkComesBack(t, how, "data", l.run(how...), l.pairs())
 		}
 	})
 }
@@ -210,7 +214,7 @@ func TestLawTableComesBack(t *testing.T) {
 		}
 		for f := range strings.FieldsSeq("csv sheet tsv json jsonl") {
 			how := append([]string{"export", "--format", f}, flags...)
-			checkComesBack(t, how, l.run(how...), pairs, flags...)
+			checkComesBack(t, how, "data."+f, l.run(how...), pairs, flags...)
 		}
 	})
 }

@@ -23,6 +23,9 @@ func (e *lineRows) begin(dst []byte, _ [][]cell) []byte {
 		if len(bytes.TrimSpace(name)) < len(name) { // readers trim the blanks around a name
 			name = bytes.ReplaceAll(name, []byte(" "), []byte(`\x20`))
 		}
+		if bytes.HasPrefix(name, []byte{'"'}) { // readers take this for a table in which every cell is quoted
+			name = append([]byte(`\x22`), name[1:]...)
+		}
 		dst = append(dst, name...)
 		dst = e.appendAfter(dst, i)
 	}
@@ -47,7 +50,7 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 		case !c.isBytes():
 			dst = c.appendPlain(dst)
 		case c.absent:
-		case e.header && i == 0 && len(c.b) > 0 && looksLikeHeader(e.cols, cells):
+		case e.header && len(c.b) > 0 && (i == 0 && looksLikeHeader(e.cols, cells) || looksQuoted(c.b)):
 			dst = AppendTSV(fmt.Appendf(dst, `\x%02x`, c.b[0]), c.b[1:])
 		case e.mode == TSV:
 			dst = AppendTSV(dst, c.b)
@@ -60,6 +63,10 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 	}
 	return dst, nil
 }
+
+// looksQuoted reports whether a cell is written like "a ""b""", from which a reader would conclude that quotes in this
+// table are those of CSV.
+func looksQuoted(b []byte) bool { return b[0] == '"' && bytes.Contains(b[1:], []byte(`""`)) }
 
 // AppendTSV appends a field of TSV: \t \n \r \0 and \\ for those bytes, and \xHH for other controls, bytes that are not
 // UTF-8, and each byte of a rune that does not print. What is left is clean text on one line.

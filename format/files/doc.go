@@ -3,8 +3,9 @@
 //
 // An Exporter writes records and an Importer reads them, both in memory that the largest
 // record decides. The same bytes come back through every format that is both written and
-// read. An Importer refuses what has no single meaning, and says where that is and, if it
-// can, how the file could be imported. What a format looks like, and which cuts of a file
+// read. An Importer accounts for every row: it is a record, the header, or counted as skipped.
+// It refuses what has no single meaning, and says where that is and how the file could be
+// imported; each such way has been tried on the input. What a format looks like, and which cuts of a file
 // show, is said beside its encoder or reader.
 //
 // Other programs should not use this package.

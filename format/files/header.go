@@ -307,42 +307,42 @@ func (t *table) isShuffledHeader(text []byte) bool {
 	return isName && slices.Equal(t.sortedCells(text), t.headerCells)
 }
 
-// isRecord reports whether the row at a place of the window is a record and not the names of the columns. It is one if
-// it has a number, or a field with digits or signs that is made like one below. A word above numbers is a name, and so is a
-// year above other numbers, as in statistics. If none of this shows, two columns of TSV are records, unless the first is called id or the like.
+// isRecord reports whether the row at a place of the window is a record and not a header. Each column has a vote. It
+// is for a record if the cell is a number, or has digits or signs in the same pattern as a cell below. It is for a
+// header if the cell is a text above numbers. A year above other numbers is a name, as in statistics. Without votes, two
+// columns of TSV are records, unless the first is called id or the like.
 func (t *table) isRecord(at int) bool {
-	top, next := row{dialect: t.dialect}, row{dialect: t.dialect}
-	top.split(t.window()[at:])
-	first, width := top.fields, len(top.fields)
-	rows, numbers, years := 0, make([]int, width), make([]int, width) // how many fields of each column are numbers, and years
-	for text := t.window()[at:]; len(text) > 0 && rows < sampleRows; {
-		n, _, fault := next.split(text)
-		if text = text[n:]; fault != "" {
+	r := row{dialect: t.dialect}
+	var shapes [][]string // of the filled cells of each column; the first is that of the row in question
+	firstCell := ""
+	for rows, text := 0, t.window()[at:]; len(text) > 0 && rows < sampleRows; rows++ {
+		n, _, fault := r.split(text)
+		if fault != "" {
 			break
 		}
-		if isBlank(next.fields) {
-			continue
+		if rows == 0 {
+			shapes, firstCell = make([][]string, len(r.fields)), string(r.fields[0])
 		}
-		for i := range min(width, len(next.fields)) {
-			switch s := shape(next.fields[i]); {
-			case s == "0" && rows == 0, rows > 0 && s == shape(first[i]) && !isWord(s) && s != aYear:
-				return true
-			case s == aYear:
-				years[i]++
-				numbers[i]++
-			case s == "0":
-				numbers[i]++
+		for i := range min(len(shapes), len(r.fields)) {
+			if s := shape(bytes.TrimSpace(r.fields[i])); s != "" || rows == 0 {
+				shapes[i] = append(shapes[i], s)
 			}
 		}
-		rows++
+		text = text[n:]
 	}
-	for i, field := range first {
-		if shape(field) == aYear && years[i] == rows {
-			return true
-		}
-		if rows > 2 && numbers[i] == rows-1 && isWord(shape(field)) {
-			return false
+	forRecord, forHeader := 0, 0
+	for _, column := range shapes {
+		top, below := column[0], column[1:]
+		hasText := slices.ContainsFunc(below, func(s string) bool { return s != "0" && s != aYear })
+		switch {
+		case top == "0", top == aYear && !hasText && !slices.Contains(below, "0"), top != aYear && !isWord(top) && slices.Contains(below, top):
+			forRecord++
+		case top != "" && len(below) > 0 && !hasText:
+			forHeader++
 		}
 	}
-	return width == 2 && t.separator == '\t' && !t.namesFields() && !isLikelyKey(string(first[0]))
+	if forRecord+forHeader == 0 {
+		return len(shapes) == 2 && t.separator == '\t' && !t.namesFields() && !isLikelyKey(firstCell)
+	}
+	return forRecord >= forHeader
 }

@@ -251,7 +251,7 @@ func (m *jsonReader) anyObject(isOnly bool) (err error) {
 	if !m.Number {
 		names = m.keyFields(m.members)
 	}
-	if names == nil && !m.isNested && (isOnly || !m.Number) {
+	if names == nil && !m.isNested && (isOnly && m.Format != JSONL || !m.Number) {
 		lists := slices.DeleteFunc(m.recordLists(m.members, nil), func(l recordList) bool { return !m.Number && m.keyFields(l.first) == nil })
 		if len(lists) == 1 {
 			return m.unwrap(lists[0])

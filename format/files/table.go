@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"kvsh/format"
@@ -42,13 +43,14 @@ type table struct {
 	headerCells []string // its fields as they are written, sorted
 	headerFlags []string // the flags that select this header, if it is not the first row
 
-	isBelowGap bool  // a blank row came after a record
-	gapLine    int64 // of the first record below such a row, or 0
-	shortRows  int64 // rows with fewer fields than the header
-	emptyRows  int64 // rows of separators alone
-	longRows   int64 // rows with more fields than the header
-	noValues   int64 // fields that said \N and became an empty value
-	padded     int64 // keys that begin or end in a blank
+	lastLabel  []byte // the start of the first cell of the last record
+	isBelowGap bool   // a blank row came after a record
+	gapLine    int64  // of the first record below such a row, or 0
+	shortRows  int64  // rows with fewer fields than the header
+	emptyRows  int64  // rows of separators alone
+	longRows   int64  // rows with more fields than the header
+	noValues   int64  // fields that said \N and became an empty value
+	padded     int64  // keys that begin or end in a blank
 
 	decodedKey, decodedValue []byte
 	keyParts                 [][]byte
@@ -127,6 +129,7 @@ func (t *table) take(text []byte) error {
 	if t.isBelowGap && t.gapLine == 0 && t.Format != Lines {
 		t.gapLine = t.lineNumber()
 	}
+	t.lastLabel = append(t.lastLabel[:0], t.fields[0][:min(len(t.fields[0]), 32)]...)
 	return t.record()
 }
 
@@ -138,6 +141,9 @@ func (t *table) end() {
 	if t.gapLine > 0 {
 		t.note(fmt.Sprintf("line %d is below a blank line; it is stored as a record, like any total or note", t.gapLine))
 	}
+	if t.header != nil && !t.isOurs && isTotal(t.lastLabel) {
+		t.note("the last row, " + format.QuoteStart(t.lastLabel) + ", may be a total; it is stored as a record")
+	}
 	t.count("rows with fewer fields than the header", t.shortRows)
 	t.count("rows whose cells are all empty, left out", t.emptyRows)
 	t.count("rows with more fields than the header", t.longRows)
@@ -147,6 +153,13 @@ func (t *table) end() {
 		t.count("keys that begin or end in a blank", t.padded)
 	}
 	t.count(`empty values that were \N`, t.noValues)
+}
+
+// isTotal reports whether a label has a word for a sum.
+func isTotal(label []byte) bool {
+	totals := strings.Fields(`total totale totaal sum summe somme gesamt razem celkem összesen yhteensä итого всего toplam 合计 合計 总计 합계`)
+	words := strings.FieldsFunc(strings.ToLower(string(label)), func(r rune) bool { return !unicode.IsLetter(r) })
+	return slices.ContainsFunc(words, func(word string) bool { return slices.Contains(totals, word) })
 }
 
 // next splits the row at a place of the window. It returns its length with its line end, and whether it

@@ -47,6 +47,24 @@ func TestTableForms(t *testing.T) {
 	}
 }
 
+// A row that may be a total is stored like any other, and the user is told.
+func TestTotalIsARecord(t *testing.T) {
+	m, err := NewImporter(strings.NewReader("key,value\na,1\nGrand total,1\n"), ImportOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 0
+	for _, err := range m.Records() {
+		if err != nil {
+			t.Fatal(err)
+		}
+		n++
+	}
+	if notes := strings.Join(m.Notes, "\n"); n != 2 || !strings.Contains(notes, `"Grand total", may be a total`) {
+		t.Errorf("import = %d records with the notes %q, want 2 and a note on the total", n, notes)
+	}
+}
+
 // TestBackslashes: in TSV, a backslash is an escape if the file can only be meant so, and a letter if it is none.
 func TestBackslashes(t *testing.T) {
 	for text, want := range map[string]string{`C:\\new`: `C:\new`, `yes,\nno`: "yes,\nno", `a\r\nb`: "a\r\nb", `\d+`: `\d+`} {

@@ -68,7 +68,10 @@ func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 	if lists := m.recordLists(m.members, nil); len(lists) == 1 && !m.began && !m.isNested && !m.isArray &&
 		!slices.ContainsFunc(names, isLikelyKey) {
 		inner := namesOf(lists[0].first)
-		e := m.noField(inner, want, m.keyWays(inner, want, true))
+		ways := slices.DeleteFunc(m.keyWays(inner, want, true), func(w Way) bool {
+			return w.isColumn && slices.Contains(names, w.Flags[1]) // it would make the wrapper the only record
+		})
+		e := m.noField(inner, want, ways)
 		where := "the records are in the field " + format.QuoteStart([]byte(strings.Join(lists[0].path, ".")))
 		e.Reason = where + ": " + e.Reason
 		if slices.Contains(inner, want) {
