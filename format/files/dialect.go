@@ -141,14 +141,14 @@ func (t *table) chooseQuoting() error {
 	for _, d := range []dialect{backslash, double, t.dialect.with("none")} {
 		s := t.try(d)
 		switch {
-		case s.isSure && s.fault == "" && (d.slashes || !t.isListing), t.Format == TSV && t.isAsked && d.slashes && s.fault == "":
+		case s.fault != "" || len(left) > 0 && s.share() < left[0].share():
+			continue
+		case s.isSure && (d.slashes || !t.isListing), t.Format == TSV && t.isAsked && d.slashes:
 			t.dialect = d // psql and MySQL write so, or it is the format that was asked for
 			if d.slashes && !t.isAsked {
 				t.note(`backslashes are taken as escapes; --quotes double takes them as they are`)
 			}
 			return nil
-		case s.fault != "" || len(left) > 0 && s.share() < left[0].share():
-			continue
 		case len(left) > 0 && s.share() > left[0].share():
 			left = left[:0]
 		}
