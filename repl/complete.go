@@ -24,6 +24,9 @@ type Completion struct {
 	// Greatest, if not empty, says that there are more candidates: all of them
 	// lie between the first one and this, in the order of their bytes.
 	Greatest string
+
+	// Incomplete says that the search was cut short, so there may be any other candidates.
+	Incomplete bool
 }
 
 // common returns the text that all candidates begin with. It ends with a complete character.
@@ -112,17 +115,20 @@ func (e *lineEditor) complete(found *Completion) {
 	switch len(candidates) {
 	case 0:
 		e.message = "nothing to complete"
+		if found.Incomplete {
+			e.message = "nothing found in time; not everything was searched"
+		}
 		return
 	case 1:
-		if found.Greatest == "" {
+		if found.Greatest == "" && !found.Incomplete {
 			e.putCandidate(l.start, candidates[0], true)
 			return
 		}
 	}
-	if common := found.common(); len(common) > len(l.word) && strings.HasPrefix(common, l.word) {
+	if common := found.common(); !found.Incomplete && len(common) > len(l.word) && strings.HasPrefix(common, l.word) {
 		b.replace(l.start, b.cursor, words.Replace(b.text[l.start:b.cursor], common, true))
 	}
-	e.menu = &menu{candidates: candidates, more: found.Greatest != "", start: l.start, before: b.state, selected: -1}
+	e.menu = &menu{candidates: candidates, more: found.Greatest != "" || found.Incomplete, start: l.start, before: b.state, selected: -1}
 }
 
 // putCandidate replaces the word from start to the cursor. If next is true, it also adds the space before the next

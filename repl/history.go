@@ -48,7 +48,7 @@ func openHistory(file string) (*history, error) {
 		h.file = ""
 		return h, err
 	}
-	decode := strings.NewReplacer(`\\`, `\`, `\n`, "\n")
+	decode := entryDecoder()
 	for line := range bytes.Lines(b) {
 		// Another shell is writing a line without a newline, or was killed while it did.
 		if text, whole := bytes.CutSuffix(line, []byte{'\n'}); whole && len(text) > 0 {
@@ -145,6 +145,9 @@ func (h *history) findNext(at int, match func(entry string) bool) int {
 func encodeEntry(entry string) string {
 	return strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(entry)
 }
+
+// entryDecoder returns a replacer that reverses encodeEntry.
+func entryDecoder() *strings.Replacer { return strings.NewReplacer(`\\`, `\`, `\n`, "\n") }
 
 // appendHistory appends a line to the file. If the file is larger than maxBytes, it first drops the older half.
 func appendHistory(name, line string, maxBytes int64) error {

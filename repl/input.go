@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -21,7 +22,8 @@ const escapeTimeout = 50 * time.Millisecond
 // called. So it reads one byte at a time, except within a paste.
 type input struct {
 	fd    int
-	alarm [2]int // a pipe: a byte in it interrupts the wait
+	alarm [2]int      // a pipe: a byte in it interrupts the wait
+	vi    atomic.Bool // the line is edited with the keys of vi
 
 	// Used by Read alone.
 	decoder decoder
@@ -114,12 +116,15 @@ func (in *input) wait() bool {
 	return !in.closed
 }
 
+// stopsAfter reports whether nothing is read after a key until proceed is called. In vi, v may start another editor.
+func (in *input) stopsAfter(key rune) bool { return endsReading(key) || key == 'v' && in.vi.Load() }
+
 // encode encodes the decoded keys, up to one after which reading must stop.
 func (in *input) encode() {
 	in.encoded = in.encoded[:0]
 	for i, key := range in.keys {
 		in.encoded = utf8.AppendRune(in.encoded, key)
-		if endsReading(key) {
+		if in.stopsAfter(key) {
 			in.mu.Lock()
 			in.held = true
 			in.mu.Unlock()
@@ -170,6 +175,7 @@ func (in *input) fill() error {
 	case err != nil || n <= 0:
 		return io.EOF // a terminal that is gone
 	}
+	in.decoder.noAlt = in.vi.Load()
 	in.keys = in.decoder.feed(in.keys, buffer[:n])
 	return nil
 }

@@ -92,6 +92,7 @@ type decoder struct {
 	pasting bool
 	cr      bool // the last byte of the paste was a carriage return
 	prefix  bool // Ctrl-X came before
+	noAlt   bool // Escape and a character are two keys, however fast they are typed
 }
 
 // feed decodes more bytes, and appends the keys that are complete.
@@ -137,6 +138,8 @@ func (d *decoder) flush(keys []rune) []rune {
 func (d *decoder) key(keys []rune, in []byte) (more []rune, n int) {
 	c := in[0]
 	switch {
+	case c == '\x1b' && d.noAlt && len(in) > 1 && in[1] != '[' && in[1] != 'O':
+		return d.add(keys, keyEscape), 1
 	case c == '\x1b':
 		key, n := escaped(in)
 		d.pasting = key == keyPaste

@@ -10,19 +10,27 @@ import (
 
 // A walk goes through the history with the arrow keys.
 type walk struct {
-	on    bool
-	at    int    // place of the entry that is shown
-	shown string // its text: once that is changed, the walk is over
-	draft string // what was typed before it began; only entries that begin so are shown
+	on     bool
+	at     int    // place of the entry that is shown
+	shown  string // its text: once that is changed, the walk is over
+	draft  string // what was typed before it began
+	prefix string // only entries that begin with it are shown
 }
 
 // older shows the next older entry that begins like the line.
-func (e *lineEditor) older() bool {
-	w := &e.walk
-	if !w.on || w.shown != e.buffer.text {
-		*w = walk{at: len(e.history.entries), draft: e.buffer.text, shown: e.buffer.text}
+func (e *lineEditor) older() bool { return e.olderWith(e.buffer.text) }
+
+// continueWalk begins a walk over the entries with a prefix, unless the line is still that of an earlier walk.
+func (e *lineEditor) continueWalk(prefix string) {
+	if !e.walk.on || e.walk.shown != e.buffer.text {
+		e.walk = walk{at: len(e.history.entries), draft: e.buffer.text, shown: e.buffer.text, prefix: prefix}
 	}
-	at := e.history.find(w.at, e.fits)
+}
+
+// olderWith shows the next older entry of the walk that continueWalk chooses.
+func (e *lineEditor) olderWith(prefix string) bool {
+	e.continueWalk(prefix)
+	at := e.history.find(e.walk.at, e.fits)
 	if at < 0 {
 		return false
 	}
@@ -48,7 +56,7 @@ func (e *lineEditor) newer() bool {
 
 // fits reports whether the walk shows an entry.
 func (e *lineEditor) fits(entry string) bool {
-	return entry != e.buffer.text && strings.HasPrefix(entry, e.walk.draft)
+	return entry != e.buffer.text && strings.HasPrefix(entry, e.walk.prefix)
 }
 
 func (e *lineEditor) visit(at int, text string) {
@@ -62,6 +70,7 @@ type search struct {
 	at     int // place of the entry shown; the number of entries: none was found yet
 	failed bool
 	from   state // the line as it was before
+	vi     bool  // begun with / in vi's command mode
 }
 
 func (e *lineEditor) startSearch() bool {
@@ -110,6 +119,9 @@ func (e *lineEditor) find(at int) {
 // meaning.
 func (e *lineEditor) searchKey(key rune) bool {
 	s := e.search
+	if s.vi && e.viSearchKey(key) {
+		return true
+	}
 	switch key {
 	case readline.CharEnter, readline.CharCtrlJ:
 		e.endSearch()
@@ -130,9 +142,7 @@ func (e *lineEditor) searchKey(key rune) bool {
 	case keyEscape, readline.CharTab:
 		e.endSearch()
 	case readline.CharBell:
-		e.buffer.set(s.from.text)
-		e.buffer.move(s.from.cursor)
-		e.search = nil
+		e.cancelSearch()
 	case readline.CharCtrlL:
 		return false
 	default:
@@ -140,6 +150,13 @@ func (e *lineEditor) searchKey(key rune) bool {
 		return false
 	}
 	return true
+}
+
+// cancelSearch ends the search and restores the line.
+func (e *lineEditor) cancelSearch() {
+	e.buffer.set(e.search.from.text)
+	e.buffer.move(e.search.from.cursor)
+	e.search = nil
 }
 
 // endSearch ends the search and keeps the entry as the line. The arrow keys go on from that entry.

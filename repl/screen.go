@@ -15,7 +15,8 @@ type screen struct {
 	rows   []row // what is shown
 	cursor int   // the row it stands on
 	column int
-	width  int // of the terminal when that was drawn
+	width  int    // of the terminal when that was drawn
+	shape  string // the code that set the shape of the cursor; empty: it has the user's shape
 }
 
 func (s *screen) write(b []byte) error {
@@ -35,6 +36,22 @@ const (
 	pastesOff   = "\x1b[?2004l"
 	bell        = "\a"
 )
+
+// The codes for the shape of the cursor (DECSCUSR).
+const (
+	defaultCursor = "\x1b[0 q"
+	blockCursor   = "\x1b[2 q"
+	barCursor     = "\x1b[6 q"
+)
+
+// setShape changes the shape of the cursor until the line ends.
+func (s *screen) setShape(code string) error {
+	if code == s.shape {
+		return nil
+	}
+	s.shape = code
+	return s.write([]byte(code))
+}
 
 // move appends the code that moves the cursor by rows: up if negative.
 func move(b []byte, rows int) []byte {
@@ -148,6 +165,9 @@ func (s *screen) forget(b []byte, width int) []byte {
 // end leaves the text on the screen, and moves the cursor to a new row.
 func (s *screen) end(note string) error {
 	b := move(nil, len(s.rows)-1-s.cursor)
+	if s.shape != "" {
+		b, s.shape = append(b, defaultCursor...), ""
+	}
 	b = append(b, note+"\r\n"+pastesOff...)
 	s.rows, s.cursor, s.column = nil, 0, 0
 	return s.write(b)
@@ -156,4 +176,10 @@ func (s *screen) end(note string) error {
 func (s *screen) clear() error {
 	s.rows, s.cursor, s.column = nil, 0, 0
 	return s.write([]byte(eraseScreen))
+}
+
+// ClearScreen erases a terminal while no line is being edited.
+func ClearScreen(terminal io.Writer) error {
+	_, err := io.WriteString(terminal, eraseScreen)
+	return err
 }

@@ -1,0 +1,254 @@
+package repl
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// clusters is a text split into grapheme clusters, which vi commands count. Positions are indexes of clusters.
+type clusters struct {
+	all    []string
+	cursor int
+}
+
+func splitClusters(s state) clusters {
+	var t clusters
+	for offset := 0; offset < len(s.text); {
+		c := cluster(s.text[offset:])
+		t.all = append(t.all, c)
+		offset += len(c)
+		if offset <= s.cursor {
+			t.cursor++
+		}
+	}
+	return t
+}
+
+// offset returns the byte offset of a position.
+func (t *clusters) offset(position int) (offset int) {
+	for _, c := range t.all[:position] {
+		offset += len(c)
+	}
+	return offset
+}
+
+// at returns the cluster at a position, or "" outside the text.
+func (t *clusters) at(position int) string {
+	if position < 0 || position >= len(t.all) {
+		return ""
+	}
+	return t.all[position]
+}
+
+// skip moves from a position in steps of 1 or -1 while the cluster there is wanted, at most to just outside the text.
+func (t *clusters) skip(position, step int, wanted func(cluster string) bool) int {
+	for t.at(position) != "" && wanted(t.at(position)) {
+		position += step
+	}
+	return position
+}
+
+func isInLine(c string) bool { return c != "\n" }
+
+func isBlank(c string) bool { return c == " " || c == "\t" || c == "\n" }
+
+func isWordCharacter(c string) bool {
+	r, _ := utf8.DecodeRuneInString(c)
+	return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r)
+}
+
+func (t *clusters) lineStart() int { return t.skip(t.cursor-1, -1, isInLine) + 1 }
+
+func (t *clusters) lineEnd() int { return t.skip(t.cursor, 1, isInLine) }
+
+// skipRun moves over the word or the blanks at a position. Punctuation forms words of its own, unless big is set.
+func (t *clusters) skipRun(position, step int, big bool) int {
+	first := t.at(position)
+	return t.skip(position, step, func(c string) bool {
+		return isBlank(c) == isBlank(first) && (big || isWordCharacter(c) == isWordCharacter(first))
+	})
+}
+
+// word returns the position after one of the motions w, b and e, or W, B and E.
+func (t *clusters) word(position int, key rune) int {
+	big := unicode.IsUpper(key)
+	switch unicode.ToLower(key) {
+	case 'w':
+		return t.skip(t.skipRun(position, 1, big), 1, isBlank)
+	case 'b':
+		return t.skipRun(t.skip(position-1, -1, isBlank), -1, big) + 1
+	}
+	return min(t.skipRun(t.skip(position+1, 1, isBlank), 1, big), len(t.all)) - 1
+}
+
+// motion returns where a motion leads. If inclusive is set, an operator also applies to the character there.
+func (v *viState) motion(t *clusters, c viCommand) (to int, inclusive, ok bool) {
+	switch c.key {
+	case 'h':
+		return max(t.cursor-c.times(), t.lineStart()), false, true
+	case 'l', ' ':
+		return min(t.cursor+c.times(), t.lineEnd()), false, true
+	case '0':
+		return t.lineStart(), false, true
+	case '^':
+		return min(t.skip(t.lineStart(), 1, isBlank), t.lineEnd()), false, true
+	case '$':
+		return t.lineEnd(), false, true
+	case '|':
+		return min(t.lineStart()+c.times()-1, t.lineEnd()), false, true
+	case 'w', 'W', 'b', 'B', 'e', 'E':
+		to = t.cursor
+		for range c.times() {
+			to = max(t.word(to, c.key), 0)
+		}
+		return to, unicode.ToLower(c.key) == 'e', true
+	case 'f', 'F', 't', 'T':
+		v.lastFind = c
+		return t.find(c, false)
+	case ';', ',':
+		again := v.lastFind
+		again.count = c.count
+		if c.key == ',' {
+			again.key = swapCase(again.key)
+		}
+		return t.find(again, true)
+	case '%':
+		to, ok = t.matchingBracket()
+		return to, true, ok
+	}
+	return 0, false, false
+}
+
+// find is motion for f, F, t and T. A repeated t or T passes the character that it stopped at.
+func (t *clusters) find(c viCommand, repeated bool) (to int, inclusive, ok bool) {
+	step, wanted := 1, string(c.argument)
+	if unicode.IsUpper(c.key) {
+		step = -1
+	}
+	stopsBefore := unicode.ToLower(c.key) == 't'
+	to = t.cursor
+	if repeated && stopsBefore {
+		to += step
+	}
+	for range c.times() {
+		to = t.skip(to+step, step, func(c string) bool { return c != wanted && isInLine(c) })
+		if t.at(to) != wanted {
+			return 0, false, false
+		}
+	}
+	if stopsBefore {
+		to -= step
+	}
+	return to, step > 0, true
+}
+
+// brackets has each opening bracket at an even index, followed by its closing bracket.
+const brackets = "()[]{}"
+
+// matchingBracket returns the position of the partner of the first bracket at or after the cursor.
+func (t *clusters) matchingBracket() (position int, ok bool) {
+	from := t.skip(t.cursor, 1, func(c string) bool { return !strings.Contains(brackets, c) })
+	if t.at(from) == "" {
+		return 0, false
+	}
+	i := strings.Index(brackets, t.at(from))
+	if i%2 == 0 {
+		return t.unmatched(from+1, 1, i+1)
+	}
+	return t.unmatched(from-1, -1, i-1)
+}
+
+// unmatched returns the first position, from a position on, of the bracket brackets[i] without a partner on the way.
+func (t *clusters) unmatched(from, step, i int) (position int, ok bool) {
+	depth := 1
+	position = t.skip(from, step, func(c string) bool {
+		switch c {
+		case string(brackets[i]):
+			depth--
+		case string(brackets[i^1]):
+			depth++
+		}
+		return depth > 0
+	})
+	return position, depth == 0
+}
+
+// selection returns the positions that an operator applies to, from first (inclusive) to last (exclusive).
+func (v *viState) selection(t *clusters, c viCommand) (first, last int, ok bool) {
+	switch {
+	case c.key == c.operator: // the whole line; dd also removes a line break
+		first, last = t.lineStart(), t.lineEnd()
+		if c.key == 'd' && last < len(t.all) {
+			last++
+		} else if c.key == 'd' && first > 0 {
+			first--
+		}
+		return first, last, true
+	case c.key == 'i', c.key == 'a':
+		return t.textObject(c.argument, c.key == 'a')
+	case c.operator == 'c' && unicode.ToLower(c.key) == 'w' && !isBlank(t.at(t.cursor)): // cw keeps the blanks after the word
+		last = t.cursor
+		for range c.times() {
+			last = t.skipRun(t.skip(last, 1, isBlank), 1, c.key == 'W')
+		}
+		return t.cursor, last, true
+	}
+	to, inclusive, ok := v.motion(t, c)
+	first, last = min(t.cursor, to), max(t.cursor, to)
+	if inclusive {
+		last = min(last+1, len(t.all))
+	}
+	return first, last, ok
+}
+
+// textObject returns the word, the quoted text or the text in brackets at the cursor. If around is set, it includes the
+// blanks beside the word, the quotes or the brackets.
+func (t *clusters) textObject(kind rune, around bool) (first, last int, ok bool) {
+	if kind == 'w' || kind == 'W' {
+		return t.wordObject(kind == 'W', around)
+	}
+	opening, closing, ok := t.delimiters(kind)
+	if around {
+		return opening, closing + 1, ok
+	}
+	return opening + 1, closing, ok
+}
+
+func (t *clusters) wordObject(big, around bool) (first, last int, ok bool) {
+	if t.at(t.cursor) == "" {
+		return 0, 0, false
+	}
+	first, last = t.skipRun(t.cursor, -1, big)+1, t.skipRun(t.cursor, 1, big)
+	switch {
+	case !around:
+	case isBlank(t.at(t.cursor)) || isBlank(t.at(last)):
+		last = t.skipRun(last, 1, big)
+	default:
+		first = t.skip(first-1, -1, isBlank) + 1
+	}
+	return first, last, true
+}
+
+// delimiters returns the positions of the brackets around the cursor, or of the quotes around or after it.
+func (t *clusters) delimiters(kind rune) (opening, closing int, ok bool) {
+	if strings.ContainsRune(brackets, kind) {
+		i := strings.IndexRune(brackets, kind) &^ 1
+		from := t.cursor
+		if t.at(from) == string(brackets[i+1]) {
+			from--
+		}
+		opening, opened := t.unmatched(from, -1, i)
+		closing, closed := t.unmatched(opening+1, 1, i+1)
+		return opening, closing, opened && closed
+	}
+	if kind != '"' && kind != '\'' {
+		return 0, 0, false
+	}
+	isNoQuote := func(c string) bool { return c != string(kind) }
+	for closing = -1; closing < t.cursor; {
+		opening = t.skip(closing+1, 1, isNoQuote)
+		closing = t.skip(opening+1, 1, isNoQuote)
+	}
+	return opening, closing, closing < len(t.all)
+}
