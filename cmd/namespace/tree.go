@@ -194,7 +194,11 @@ type Row struct {
 	*Namespace
 	Pattern string // for list
 	Level   int    // from 1
-	Literal string // what the pattern begins with, if the keys are counted again
+	Literal string // what the pattern begins with, if its matches have to be counted
+
+	// Matches is the number of keys that list finds for Pattern, see CountMatches. It exceeds Keys if the pattern also
+	// matches keys of other rows.
+	Matches int64
 }
 
 // Rows returns the namespaces as they are shown, the largest first.
@@ -227,27 +231,30 @@ func (t *Tree) rows(rows []Row, n *Namespace, start string, level int) []Row {
 	return rows
 }
 
-// Recounted returns the rows with the number of keys that list finds for their patterns. The pattern of several names
-// can match further keys, so count counts those rows again. Each pattern comes once.
-func Recounted(rows []Row, count func([]Row) error) ([]Row, error) {
-	var kept, again []Row
+// CountMatches returns the rows with Matches set, and each pattern only once. The pattern of several names can match
+// further keys, so count has to count the matches of those rows.
+func CountMatches(rows []Row, count func([]*Row) error) ([]Row, error) {
 	seen := map[string]bool{}
-	for _, row := range rows {
-		if seen[row.Pattern] {
-			continue
-		}
+	rows = slices.DeleteFunc(rows, func(row Row) bool {
+		repeated := seen[row.Pattern]
 		seen[row.Pattern] = true
+		return repeated
+	})
+	var uncertain []*Row
+	for i := range rows {
+		row := &rows[i]
 		literal, rest := glob.Cut([]byte(row.Pattern))
 		if len(rest) > 1 || len(rest) == 1 && row.own == "" {
-			row.Namespace, row.Literal = &Namespace{}, literal
-			again = append(again, row)
+			row.Literal = literal
+			uncertain = append(uncertain, row)
+		} else {
+			row.Matches = row.Keys
 		}
-		kept = append(kept, row)
 	}
-	if len(again) == 0 {
-		return kept, nil
+	if len(uncertain) == 0 {
+		return rows, nil
 	}
-	return kept, count(again)
+	return rows, count(uncertain)
 }
 
 // Largest returns the rows with the most keys, in their old order, and how many it left out. A parent has more keys
