@@ -108,13 +108,14 @@ func (s *Session) CanHide() bool {
 
 // connection is the open store and the open transaction.
 type connection struct {
-	Store     Store         // nil until it is needed
-	OpenedAs  OpenKey       // what Store was opened with
-	Damaged   bool          // the shell has found the database damaged, and is read-only since then
-	Tx        engine.OpenTx // of begin, or nil
-	Atomic    bool          // --atomic has begun Tx, so no command may end it
-	Committed bool          // a command has committed a transaction
-	author    string        // of the commits; empty: not needed yet
+	Store     Store              // nil until it is needed
+	OpenedAs  OpenKey            // what Store was opened with
+	Damaged   bool               // the shell has found the database damaged, and is read-only since then
+	Tx        engine.OpenTx      // of begin, or nil
+	queued    map[QueuedKey]bool // the keys that commands have written in Tx
+	Atomic    bool               // --atomic has begun Tx, so no command may end it
+	Committed bool               // a command has committed a transaction
+	author    string             // of the commits; empty: not needed yet
 }
 
 // CloseStore closes the store, if it is open. The next command that needs it opens it again.
@@ -139,5 +140,5 @@ func (c *connection) EndTx() {
 	if c.Tx != nil {
 		c.Tx.Rollback()
 	}
-	c.Tx, c.Atomic = nil, false
+	c.Tx, c.queued, c.Atomic = nil, nil, false
 }

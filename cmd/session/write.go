@@ -1,9 +1,12 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"kvsh/engine"
@@ -25,11 +28,11 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (Written
 		if s.Settings.DryRun && !s.Atomic {
 			return Written{}, Usagef("--dry-run is not for a transaction: rollback discards it")
 		}
-		staged := &stagedTx{Tx: s.Family(s.Tx.WithContext(ctx))}
+		staged := &stagedTx{Tx: s.Family(s.Tx.WithContext(ctx)), family: s.Settings.Family}
 		if err := fn(staged); err != nil {
 			return Written{}, s.NotQueued(err)
 		}
-		return Written{queued: true}, staged.apply()
+		return Written{queued: true}, s.queue(staged)
 	}
 	if s.Settings.DryRun {
 		return s.rehearse(ctx, fn)
@@ -113,6 +116,7 @@ func (s *Session) Acknowledge(w Written) error {
 // nothing to the open transaction. Reads do not see these writes: commands read before they write.
 type stagedTx struct {
 	engine.Tx
+	family string
 	root   *stagedTx // holds the writes, if this is another family of it
 	writes []stagedWrite
 }
@@ -127,10 +131,11 @@ func (t *stagedTx) In(family string) engine.Tx {
 	if t.root != nil {
 		root = t.root
 	}
-	return &stagedTx{Tx: t.Tx.In(family), root: root}
+	return &stagedTx{Tx: t.Tx.In(family), family: family, root: root}
 }
 
 func (t *stagedTx) add(write engine.Write) error {
+	write.Family = t.family
 	w := stagedWrite{t.Tx, write}
 	if t.root != nil {
 		t = t.root
@@ -145,12 +150,12 @@ func (t *stagedTx) add(write engine.Write) error {
 	return nil
 }
 
-// Set implements engine.Tx. The value must not change until apply is called.
+// Set implements engine.Tx. The value must not change until the write is queued.
 func (t *stagedTx) Set(key string, value []byte) error {
 	return t.add(engine.Write{Key: key, Value: value})
 }
 
-// SetExpiring implements engine.Tx. The value must not change until apply is called.
+// SetExpiring implements engine.Tx. The value must not change until the write is queued.
 func (t *stagedTx) SetExpiring(key string, value []byte, at time.Time) error {
 	return t.add(engine.Write{Key: key, Value: value, Expires: at})
 }
@@ -159,12 +164,26 @@ func (t *stagedTx) Delete(key string) error {
 	return t.add(engine.Write{Key: key, Delete: true})
 }
 
-// apply writes to the transaction below.
-func (t *stagedTx) apply() error {
+// queue adds the writes of a command to the open transaction.
+func (c *connection) queue(t *stagedTx) error {
+	if c.queued == nil {
+		c.queued = map[QueuedKey]bool{}
+	}
 	for _, w := range t.writes {
 		if err := w.Apply(w.tx); err != nil {
 			return err
 		}
+		c.queued[QueuedKey{w.Family, w.Key}] = true
 	}
 	return nil
+}
+
+// A QueuedKey is a key that the open transaction sets or deletes.
+type QueuedKey struct{ Family, Key string }
+
+// QueuedKeys returns the keys that the open transaction writes, sorted by family and key.
+func (c *connection) QueuedKeys() []QueuedKey {
+	return slices.SortedFunc(maps.Keys(c.queued), func(a, b QueuedKey) int {
+		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key))
+	})
 }
