@@ -28,6 +28,8 @@ type Runner struct {
 	Tree      cmdline.Tree
 	Hot       func(ctx context.Context, s *session.Session, words []string) (handled bool, err error) // runs a line without a tree if it can
 	IsCommand func(word string) bool
+
+	explained map[string]bool // the notes on translated commands that the shell has shown
 }
 
 // maxReading limits how deep files with .read can read one another. So a file that reads itself is an error.

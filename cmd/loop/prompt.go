@@ -7,12 +7,12 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"kvsh/cmd/dot"
 	"kvsh/cmd/edits"
 	"kvsh/cmd/session"
+	"kvsh/cmd/settings"
 	"kvsh/cmd/tab"
 	"kvsh/engine"
 	"kvsh/format"
@@ -113,12 +113,8 @@ func prompt(s *session.Session) string {
 // shellCommand runs a command and reports its error. Ctrl-C cancels ctx, and SIGTERM also shellCtx. As in a script, the
 // answer "no" is no failure.
 func (r *Runner) shellCommand(ctx, shellCtx context.Context, s *session.Session, source string, c words.Command) (failed, quit bool) {
-	words := c.Texts(nil)
-	if len(words) == 1 && slices.Contains(dot.ExitWords, words[0]) {
-		words[0] = ".quit"
-	}
 	damaged := s.Damaged
-	err := s.Redirect(ctx, c, func() error { return r.Line(ctx, s, words) })
+	err := r.typedCommand(ctx, s, c)
 	if damaged && !s.Damaged {
 		s.Settings.ReadOnly = false // which greet had set
 	}
@@ -223,14 +219,12 @@ func (r *Runner) terminalEditor(s *session.Session) (repl.Editor, error) {
 	if in == nil || !s.OutTerminal || !s.MovesCursor() {
 		return repl.NewPlainEditor(s.In, s.Notes, os.Interrupt), nil
 	}
-	history := s.UserDir("XDG_STATE_HOME", ".local", "state")
-	if history != "" {
-		history = filepath.Join(history, "kvsh", "history")
-	}
 	root := tab.Root(s, r.Tree)
 	return repl.NewEditor(repl.EditorOptions{
 		In: in, Out: s.Out,
-		HistoryFile: history,
+		HistoryFile: s.HistoryFile(),
+		Scope:       s.HistoryScope,
+		Vi:          func() bool { return settings.Keymap(s) == "vi" },
 		Colors:      s.Colors(),
 		Classify:    func(typed []string) []repl.Style { return tab.Classify(root, typed) },
 		Hint:        func(text string) string { return tab.HintAfter(root, text) },

@@ -31,21 +31,7 @@ func (s *Session) Redirect(ctx context.Context, c words.Command, run func() erro
 	defer func() { s.Redirected = false }()
 	switch c.Redirect {
 	case words.ToFile, words.AddFile:
-		if err := s.Outside(c.Target); err != nil {
-			return err
-		}
-		flags := os.O_CREATE | os.O_WRONLY | os.O_TRUNC
-		if c.Redirect == words.AddFile {
-			flags = os.O_CREATE | os.O_WRONLY | os.O_APPEND
-		}
-		f, err := os.OpenFile(c.Target, flags, 0o666)
-		if err != nil {
-			return err
-		}
-		s.Data.Reset(f)
-		err = errors.Join(run(), s.Data.Flush())
-		s.Data.Reset(s.dataOut())
-		return errors.Join(err, f.Close())
+		return s.runToFile(c.Target, c.Redirect == words.AddFile, run)
 	case words.ToPipe:
 		p := s.newPager(ctx, c.Target)
 		p.isNamed = true

@@ -34,6 +34,7 @@ type Settings struct {
 	ShowVersion bool
 	Pager       string        // the program for long output; empty: that of the environment
 	Prompt      string        // of the shell; %d is the database with its state
+	Keymap      string        // of the shell: emacs or vi; empty: not chosen yet
 	TabTime     time.Duration // how long Tab may search for keys; 0: the usual time
 }
 
