@@ -16,8 +16,14 @@ _kvsh() {
 		_files
 		return
 	fi
+	# zsh would drop keys that only contain the word, or replace the word by
+	# what they all begin with.
+	if [[ $answer[1] == inside ]]; then
+		look=(-U)
+		(($#answer > 2)) && compstate[insert]=menu
+	fi
 	shift answer
-	[[ -n ${(M)answer:#*$'\t'*} ]] && look=(-l) # there are notes
+	[[ -n ${(M)answer:#*$'\t'*} ]] && look+=(-l) # there are notes
 	for line in "${answer[@]}"; do
 		shown=${(V)line%%$'\t'*}
 		((width = ${(m)#shown} > width ? ${(m)#shown} : width))

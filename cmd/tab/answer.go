@@ -28,7 +28,7 @@ import (
 //
 // LINE is what was typed up to the cursor. Of bash, WORD is the end of it that is replaced, TYPE its COMP_TYPE and
 // COLUMNS the width of the terminal. The first line of the answer is files if the shell is to complete a file by
-// itself. Each other line is a text, for zsh and fish with a note after a tab. After a text that ends with one of : / .
+// itself, and inside if the texts contain the word but do not begin with it. Each other line is a text, for zsh and fish with a note after a tab. After a text that ends with one of : / .
 // more can follow in the same word.
 const tabWord = "__tab"
 
@@ -136,6 +136,8 @@ func writeTab(ctx context.Context, s *session.Session, tree cmdline.Tree, line *
 		var k kind
 		if all, k = candidatesOf(ctx, &s.Streams, tree, line.Words[1:], line.Word); k == kindFiles {
 			header = "files"
+		} else if k == kindKeys && len(all) > 0 && !strings.HasPrefix(all[0].Text, line.Word) {
+			header = "inside"
 		}
 	}
 	switch shell {
@@ -201,6 +203,9 @@ func writeBash(s *session.Session, line *completions.Line, header string, all []
 		texts = append(texts, c.Text)
 	}
 	texts = line.Inserts(texts, func(i int) bool { return !all[i].Partial })
+	if header == "inside" && slices.ContainsFunc(texts, func(text string) bool { return !strings.HasPrefix(text, line.Raw[:kept]) }) {
+		return // bash cannot replace the beginning of the word
+	}
 	for i, text := range texts {
 		texts[i] = text[min(kept, len(text)):]
 		width = max(width, format.Width(texts[i]))
@@ -211,6 +216,10 @@ func writeBash(s *session.Session, line *completions.Line, header string, all []
 			text = withNote(text, note, min(width, columns/2), columns)
 		}
 		fmt.Fprintln(s.Data, text)
+	}
+	if header == "inside" && !bare {
+		// bash would replace the word by what all candidates begin with. With this one, that is nothing, and the word stays.
+		fmt.Fprintln(s.Data, " ")
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/advice"
 	"kvsh/cmd/backups"
 	"kvsh/cmd/cmdline"
 	"kvsh/cmd/dot"
@@ -72,6 +73,7 @@ func Complete(s *session.Session, root *cobra.Command, line string) func(context
 	if !ok {
 		return nil
 	}
+	before = translate(root, before)
 	if dot.Is(before) {
 		return completeDot(s, before, word)
 	}
@@ -108,6 +110,7 @@ func completeWord(s *session.Session, root *cobra.Command, before []string, word
 				all = append(all, repl.Candidate{Text: d.Name(), Note: d.Short})
 			}
 			all = append(all, plainCandidates(dot.ExitWords...)...)
+			all = append(all, repl.Candidate{Text: advice.ClearWord, Note: "Clear the screen"})
 		}
 		return fixed(word, all), kindNone
 	}
@@ -131,9 +134,11 @@ func completeOperand(s *session.Session, root *cobra.Command, l *cmdline.Line, w
 		k = own
 	}
 	if name == "PATTERN" && strings.Contains(c.Use, "FIELD") {
-		return either(completeKind(s, root, l, k, word), completeKind(s, root, l, kindFields, word)), k
+		return preferPrefix(word, either(completeKind(s, root, l, k, word), completeKind(s, root, l, kindFields, word))), k
 	}
 	switch {
+	case l.Ended && strings.Contains(c.Use, "CMD") && l.Roles[len(l.Roles)-1] == cmdline.End && !strings.Contains(word, "/"):
+		return completePrograms(s.Getenv("PATH"), word), kindNone
 	case l.Ended && strings.Contains(c.Use, "CMD"):
 		k = kindFiles
 	case session.CommandName(c) == "mset" && n%2 == 0:
@@ -166,7 +171,7 @@ func completeFlag(s *session.Session, l *cmdline.Line, f *pflag.Flag, word strin
 func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k kind, word string) lookup {
 	switch k {
 	case kindKeys:
-		return completeLevels(s, cmp.Or(l.Values["cf"], s.Settings.Family), word)
+		return completeKeys(s, l, word)
 	case kindFiles:
 		return completeFiles(word, "")
 	case kindSnapshots:

@@ -1,12 +1,14 @@
 package tab
 
 import (
-	"bytes"
+	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"kvsh/cmd/cmdline"
 	"kvsh/cmd/namespace"
 	"kvsh/cmd/session"
 	"kvsh/engine"
@@ -20,52 +22,43 @@ var LevelsTime = 40 * time.Millisecond
 // countLimit is the most keys of a level that are counted.
 const countLimit = 1000
 
-// completeLevels completes a key one level at a time: first user:, and at the next Tab the names after it.
-func completeLevels(s *session.Session, family, word string) func(context.Context) repl.Completion {
+// readsDeleted has the commands whose KEY may be a key that no longer exists.
+var readsDeleted = []string{"history", "undo", "forget"}
+
+// completeKeys completes a key one level at a time: first user:, and at the next Tab the names after it. If no key
+// begins with the word, it finds the keys that contain it. After --at, the keys are those of that state.
+func completeKeys(s *session.Session, l *cmdline.Line, word string) lookup {
 	store, err := s.Open(session.ToRead)
 	if err != nil {
 		return nil
 	}
-	anywhere := s.Origin == session.FromShell // other shells drop what does not begin with the word
-	patience := LevelsTime
-	if s.Settings.TabTime > 0 {
-		patience = s.Settings.TabTime
-	}
+	family := cmp.Or(l.Values["cf"], s.Settings.Family)
+	at, _ := session.MomentBeforeNow(l.Values["at"]) // the present, if there is no valid --at
+	wantsDeleted := slices.Contains(readsDeleted, session.CommandName(l.Command))
+	showsValues := s.Origin == session.FromShell
+	patience := cmp.Or(s.Settings.TabTime, LevelsTime)
 	return func(ctx context.Context) (found repl.Completion) {
-		_ = store.View(ctx, func(tx engine.Tx) (err error) {
-			if family != "" {
-				tx = tx.In(family)
+		_ = session.ViewMoment(ctx, store, at, func(tx engine.Tx) (err error) {
+			tx = tx.In(family)
+			if wantsDeleted {
+				tx = includeDeleted(ctx, tx, family)
 			}
 			deadline := time.Now().Add(patience)
-			if found, err = levels(tx, word, deadline); err != nil {
+			found, err = levels(tx, word, deadline)
+			if err != nil {
 				return err
 			}
-			if len(found.Candidates) == 0 && word != "" && anywhere {
-				found.Candidates = keysWith(ctx, tx, word, deadline)
+			if len(found.Candidates) == 0 && word != "" {
+				found = keysContaining(ctx, tx, word, deadline)
 			}
 			countLevels(tx, found.Candidates, deadline)
-			if anywhere {
+			if showsValues {
 				noteValues(tx, found.Candidates, deadline)
 			}
 			return nil
 		})
 		return found
 	}
-}
-
-// keysWith returns the keys that contain a text. It stops at the deadline.
-func keysWith(ctx context.Context, tx engine.Tx, text string, deadline time.Time) []repl.Candidate {
-	ctx, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	var found []repl.Candidate
-	match := func(key []byte) bool { return bytes.Contains(key, []byte(text)) }
-	for e, err := range tx.WithContext(ctx).Scan(engine.Range{KeysOnly: true, Limit: completionLimit, Match: match}) {
-		if err != nil {
-			break
-		}
-		found = append(found, repl.Candidate{Text: e.Key})
-	}
-	return found
 }
 
 // levels returns the next level of the keys with a prefix. It skips from one level to the next, so its time does not
@@ -78,7 +71,7 @@ func levels(tx engine.Tx, prefix string, deadline time.Time) (found repl.Complet
 		}
 		if n := len(found.Candidates); n == completionLimit || n > 0 && time.Now().After(deadline) {
 			last, _, err := edgeKey(tx, engine.Range{Prefix: prefix, Reverse: true})
-			found.Greatest = last
+			found.Greatest = max(last, e) // e is greater if both it and all later keys are deleted
 			return found, err
 		}
 		c := repl.Candidate{Text: e}
@@ -145,7 +138,9 @@ func noteValues(tx engine.Tx, all []repl.Candidate, deadline time.Time) {
 			if err != nil {
 				return
 			}
-			if e.Size > mostNoted {
+			if e.Deleted {
+				all[i].Note = "(deleted)"
+			} else if e.Size > mostNoted {
 				all[i].Note = format.HumanSize(int64(e.Size))
 			} else if e, err = tx.Get(e.Key); err == nil {
 				all[i].Note, _ = format.Brief(format.Column{Name: "value", Kind: format.Bytes}, e.Value, 2*noteWidth)

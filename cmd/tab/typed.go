@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kvsh/cmd/advice"
 	"kvsh/cmd/cmdline"
 	"kvsh/cmd/dot"
 	"kvsh/repl"
@@ -17,12 +18,38 @@ import (
 
 // Classify returns the style of each word of a command.
 func Classify(root *cobra.Command, typed []string) []repl.Style {
+	line := translate(root, typed)
+	ofLine := classify(root, line)
+	// A translation replaces the first words, so the two lines are matched from their ends.
+	styles := make([]repl.Style, len(typed))
+	for i, word := range typed {
+		j := i + len(line) - len(typed)
+		styles[i] = repl.CommandOK
+		if j >= 0 && line[j] == word {
+			styles[i] = ofLine[j]
+		}
+	}
+	return styles
+}
+
+// translate returns the words that the prompt runs for the typed ones.
+func translate(root *cobra.Command, typed []string) []string {
+	line, _ := advice.Translate(root, typed, func(word string) bool {
+		return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) }) ||
+			slices.Contains(dot.ExitWords, word)
+	})
+	return line
+}
+
+// classify is Classify for a command in kvsh's own spelling.
+func classify(root *cobra.Command, typed []string) []repl.Style {
+	ofPrompt := slices.Concat(dot.Names(), dot.ExitWords, []string{advice.ClearWord, "!"})
 	styles := make([]repl.Style, len(typed))
 	l := cmdline.Parse(root, typed)
 	for i, word := range typed {
 		_, notNumber := strconv.ParseFloat(word, 64)
 		switch {
-		case l.Roles[i] == cmdline.Command, i == 0 && slices.Contains(append(dot.Names(), dot.ExitWords...), word):
+		case l.Roles[i] == cmdline.Command, i == 0 && slices.Contains(ofPrompt, word):
 			styles[i] = repl.CommandOK
 		case l.Command == root && l.Roles[i] == cmdline.Operand && word == l.Operands[0] && !dot.Is(typed):
 			styles[i] = repl.Unknown
@@ -53,6 +80,7 @@ func HintAfter(root *cobra.Command, text string) string {
 	if word != "" {
 		typed = append(typed, word)
 	}
+	typed = translate(root, typed)
 	l := cmdline.Parse(root, typed)
 	switch {
 	case len(typed) == 1 && dot.Is(typed):
