@@ -37,9 +37,6 @@ tsv: tabs
 jsonl: jsonlines
 `
 
-// ClearWord clears the screen at the prompt, as Ctrl-L does.
-const ClearWord = "clear"
-
 // Translate rewrites a line that was typed at the prompt in the spelling of another program, or pasted from sh. note
 // tells the user kvsh's own spelling, and is empty if nothing changed. root has the flags of all commands.
 func Translate(root *cobra.Command, typed []string, isCommand func(word string) bool) (line []string, note string) {
@@ -57,7 +54,7 @@ func Translate(root *cobra.Command, typed []string, isCommand func(word string) 
 		return withDatabaseFlag(root, line[1:]), `at this prompt, you can leave out "kvsh"`
 	case word == "EXEC" && len(line) == 1: // of Redis; kvsh's exec needs a program
 		meant = "commit"
-	case meant == "" && word != lower && (isCommand(lower) || lower == ClearWord):
+	case meant == "" && word != lower && isCommand(lower):
 		return slices.Concat([]string{lower}, line[1:]), "kvsh spells its commands in lower case"
 	case meant == "":
 		return line, ""

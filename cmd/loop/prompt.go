@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/dot"
 	"kvsh/cmd/edits"
 	"kvsh/cmd/session"
-	"kvsh/cmd/settings"
 	"kvsh/cmd/tab"
 	"kvsh/engine"
 	"kvsh/format"
@@ -224,7 +223,7 @@ func (r *Runner) terminalEditor(s *session.Session) (repl.Editor, error) {
 		In: in, Out: s.Out,
 		HistoryFile: s.HistoryFile(),
 		Scope:       s.HistoryScope,
-		Vi:          func() bool { return settings.Keymap(s) == "vi" },
+		Vi:          func() bool { return s.Keymap() == "vi" },
 		Colors:      s.Colors(),
 		Classify:    func(typed []string) []repl.Style { return tab.Classify(root, typed) },
 		Hint:        func(text string) string { return tab.HintAfter(root, text) },

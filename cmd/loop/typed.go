@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"kvsh/cmd/advice"
 	"kvsh/cmd/cmdline"
 	"kvsh/cmd/dot"
 	"kvsh/cmd/session"
@@ -26,7 +25,7 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, c words.C
 	switch {
 	case len(line) == 0:
 		return session.Usagef("kvsh is running already").WithHint(`"help" lists the commands`)
-	case len(line) == 1 && line[0] == advice.ClearWord:
+	case len(line) == 1 && line[0] == dot.ClearWord:
 		return clearScreen(s)
 	case len(line) == 1 && slices.Contains(dot.ExitWords, line[0]):
 		line = []string{".quit"}
@@ -39,9 +38,7 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, c words.C
 
 // translate returns a line in kvsh's own spelling, and mentions each such spelling the first time that it is needed.
 func (r *Runner) translate(s *session.Session, typed []string) []string {
-	line, note := advice.Translate(r.Tree(s, typed), typed, func(word string) bool {
-		return r.IsCommand(word) || slices.Contains(dot.ExitWords, word)
-	})
+	line, note := dot.Translate(r.Tree(s, typed), typed, r.IsCommand)
 	if note != "" && !r.explained[note] {
 		if r.explained == nil {
 			r.explained = map[string]bool{}

@@ -13,7 +13,6 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/setting"
 	"kvsh/format"
-	"kvsh/repl"
 )
 
 // A Setting is a setting of the shell.
@@ -68,7 +67,7 @@ func OfShell() []Setting {
 		},
 		{
 			Name: "keymap", About: "the keys that edit a line: emacs or vi", Words: []string{"emacs", "vi"},
-			get: Keymap,
+			get: (*session.Session).Keymap,
 			set: func(s *session.Session, value string) error {
 				if value != "emacs" && value != "vi" {
 					return badWord("neither emacs nor vi:", value, "")
@@ -94,17 +93,6 @@ func OfShell() []Setting {
 			},
 		},
 	}
-}
-
-// Keymap returns the keymap of the shell. Until .set chooses one, it is the editing mode in the user's inputrc.
-func Keymap(s *session.Session) string {
-	if s.Settings.Keymap == "" {
-		s.Settings.Keymap = "emacs"
-		if repl.InputrcSelectsVi(s.Getenv) {
-			s.Settings.Keymap = "vi"
-		}
-	}
-	return s.Settings.Keymap
 }
 
 func Named(name string) *Setting {

@@ -198,14 +198,17 @@ func writeBash(s *session.Session, line *completions.Line, header string, all []
 	if !strings.HasSuffix(line.Raw, word) {
 		kept = 0
 	}
+	if header == "inside" {
+		// The candidates continue only that part of the word which bash keeps.
+		start := completions.Split("bash", "kvsh "+line.Raw[:kept], s.Getenv)
+		line = &start
+		all = slices.DeleteFunc(all, func(c repl.Candidate) bool { return !strings.HasPrefix(c.Text, start.Word) })
+	}
 	texts, width := make([]string, 0, len(all)), 0
 	for _, c := range all {
 		texts = append(texts, c.Text)
 	}
 	texts = line.Inserts(texts, func(i int) bool { return !all[i].Partial })
-	if header == "inside" && slices.ContainsFunc(texts, func(text string) bool { return !strings.HasPrefix(text, line.Raw[:kept]) }) {
-		return // bash cannot replace the beginning of the word
-	}
 	for i, text := range texts {
 		texts[i] = text[min(kept, len(text)):]
 		width = max(width, format.Width(texts[i]))
@@ -217,7 +220,7 @@ func writeBash(s *session.Session, line *completions.Line, header string, all []
 		}
 		fmt.Fprintln(s.Data, text)
 	}
-	if header == "inside" && !bare {
+	if header == "inside" && !bare && len(all) > 0 {
 		// bash would replace the word by what all candidates begin with. With this one, that is nothing, and the word stays.
 		fmt.Fprintln(s.Data, " ")
 	}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/advice"
 	"kvsh/cmd/backups"
 	"kvsh/cmd/cmdline"
 	"kvsh/cmd/dot"
@@ -110,7 +109,7 @@ func completeWord(s *session.Session, root *cobra.Command, before []string, word
 				all = append(all, repl.Candidate{Text: d.Name(), Note: d.Short})
 			}
 			all = append(all, plainCandidates(dot.ExitWords...)...)
-			all = append(all, repl.Candidate{Text: advice.ClearWord, Note: "Clear the screen"})
+			all = append(all, repl.Candidate{Text: dot.ClearWord, Note: "Clear the screen"})
 		}
 		return fixed(word, all), kindNone
 	}

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"kvsh/cmd/advice"
 	"kvsh/cmd/cmdline"
 	"kvsh/cmd/dot"
 	"kvsh/repl"
@@ -34,16 +33,15 @@ func Classify(root *cobra.Command, typed []string) []repl.Style {
 
 // translate returns the words that the prompt runs for the typed ones.
 func translate(root *cobra.Command, typed []string) []string {
-	line, _ := advice.Translate(root, typed, func(word string) bool {
-		return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) }) ||
-			slices.Contains(dot.ExitWords, word)
+	line, _ := dot.Translate(root, typed, func(word string) bool {
+		return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) })
 	})
 	return line
 }
 
 // classify is Classify for a command in kvsh's own spelling.
 func classify(root *cobra.Command, typed []string) []repl.Style {
-	ofPrompt := slices.Concat(dot.Names(), dot.ExitWords, []string{advice.ClearWord, "!"})
+	ofPrompt := slices.Concat(dot.Names(), dot.ExitWords, []string{dot.ClearWord, "!"})
 	styles := make([]repl.Style, len(typed))
 	l := cmdline.Parse(root, typed)
 	for i, word := range typed {

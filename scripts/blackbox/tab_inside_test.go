@@ -19,6 +19,7 @@ func TestTabBeyondPrefixes(t *testing.T) {
 			p := sit(t, &sh, filepath.Dir(string(d)))
 			for keys, want := range map[string]string{
 				"get cutpre\t":     "get strings.CutPrefix",
+				"get 'cutpre\t":    "get strings.CutPrefix",
 				"history go\t":     "history gone",
 				"get --at 1 gon\t": "get --at 1 gone",
 				"exec -- mkfif\t":  "exec -- mkfifo",

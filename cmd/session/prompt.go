@@ -1,6 +1,21 @@
 package session
 
-import "path/filepath"
+import (
+	"path/filepath"
+
+	"kvsh/repl"
+)
+
+// Keymap returns the keymap of the shell. Until .set chooses one, it is the editing mode in the user's inputrc.
+func (s *Session) Keymap() string {
+	if s.Settings.Keymap == "" {
+		s.Settings.Keymap = "emacs"
+		if repl.InputrcSelectsVi(s.Getenv) {
+			s.Settings.Keymap = "vi"
+		}
+	}
+	return s.Settings.Keymap
+}
 
 // HistoryFile returns the file with the commands that were typed at the prompt, or "" if the user has no directory for
 // it.
