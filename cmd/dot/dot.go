@@ -143,17 +143,20 @@ const countTime = 100 * time.Millisecond
 // Greet tells the user how many keys a database has, or that it does not exist or is damaged. A damaged database
 // becomes read-only until it is repaired.
 func Greet(ctx context.Context, s *session.Session) {
-	keys := int64(0)
+	keys, counted := int64(0), false
 	err := s.View(ctx, func(tx engine.Tx) error {
 		if _, err := tx.Get("\x00"); !errors.Is(err, engine.ErrNotFound) { // any key: the end of the log is read for it
 			return err
 		}
 		ctx, stop := context.WithTimeout(ctx, countTime)
 		defer stop()
-		keys, _ = tx.WithContext(ctx).Count(engine.Range{}) // 0 if that takes too long
+		n, err := tx.WithContext(ctx).Count(engine.Range{})
+		keys, counted = n, err == nil
 		return nil
 	})
 	switch {
+	case err == nil && !counted: // counting took too long, so keys is only a part
+		s.Remark(`"count" counts the keys, "tree" shows how they are grouped`)
 	case err == nil && keys > 0:
 		s.Remark(format.Plural(keys, "key") + `; "tree" shows how they are grouped`)
 	case errors.Is(err, engine.ErrNoDatabase):
