@@ -32,12 +32,21 @@ func checkSaveName(s *session.Session, target string) error {
 	case slices.Contains(backups.OtherFormats, ext):
 		s.Warn(target + " will be a plain snapshot, whatever its name says; only .gz is compressed")
 	}
-	host, _, hasColon := strings.Cut(target, ":")
-	isTime := hasColon && strings.Contains(host, "-") && strings.ContainsAny(host[len(host)-1:], "0123456789") && !strings.Contains(target, "/")
-	if hasColon && host != "" && !strings.Contains(host, "/") && !isTime {
-		s.Warn(target + ` is a file on this machine, not HOST:PATH; for another machine, pipe "snapshot save -" into ssh`)
+	if looksLikeHostPath(target) {
+		s.Warn(target + ` is a path on this machine, not HOST:PATH; for another machine, pipe "snapshot save -" into ssh`)
 	}
 	return nil
+}
+
+// looksLikeHostPath reports whether scp would take a name for a file on another machine. A colon between two digits is
+// more likely part of a time.
+func looksLikeHostPath(name string) bool {
+	host, path, ok := strings.Cut(name, ":")
+	if !ok || host == "" || strings.Contains(host, "/") {
+		return false
+	}
+	const digits = "0123456789"
+	return strings.TrimRight(host, digits) == host || strings.TrimLeft(path, digits) == path
 }
 
 // saveFile saves a snapshot of db, which is at the path database, in a new file, compressed with gzip if its name ends in .gz.

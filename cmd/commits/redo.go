@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"kvsh/cmd/session"
 	"kvsh/engine"
@@ -129,7 +130,10 @@ func commandOf(e *engine.Write) string {
 	if !e.Expires.IsZero() {
 		line = append(format.AppendTime(append(line, "--expires-at "...), e.Expires), ' ')
 	}
-	line = format.AppendQuote(append(line, "-- "...), []byte(e.Key))
+	if strings.HasPrefix(e.Key, "-") { // quotes do not keep a key from being read as a flag
+		line = append(line, "-- "...)
+	}
+	line = format.AppendQuote(line, []byte(e.Key))
 	if !e.Delete {
 		line = format.AppendQuote(append(line, ' '), e.Value)
 	}

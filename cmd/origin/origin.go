@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"kvsh/cmd/backups"
@@ -171,6 +172,9 @@ func (g *Given) Options(c *cobra.Command, s *session.Session, o *repair.Options)
 			}
 		default:
 			all, err := backups.Recent(path)
+			if slices.ContainsFunc(all, func(b backups.Backup) bool { return b.Err != nil }) {
+				all, err = backups.In(path) // an older packed one may be the best that is left
+			}
 			if err != nil {
 				return err
 			}

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/backups"
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
@@ -72,7 +74,10 @@ func OfFile(path string, err error) error {
 			continue
 		}
 		of := &Error{Msg: path + ": " + reason, Err: e}
-		if errors.Is(e, engine.ErrDamaged) {
+		switch {
+		case strings.HasSuffix(path, backups.PackedSuffix) && errors.Is(e, backup.ErrNoSnapshot):
+			of.Hint = "restore reads a compressed snapshot; to read it like a database, run gunzip first"
+		case errors.Is(e, engine.ErrDamaged) && !strings.HasSuffix(path, backups.PackedSuffix):
 			of.Hint, of.Next = CopyHint, CopyIntact(path)
 		}
 		return of
