@@ -68,9 +68,11 @@ func (c *condition) problems() (all []problem) {
 
 // matters reports whether a doubt is worth a warning, now that the values are known.
 func (c *condition) matters(doubt field.Doubt) bool {
+	matched := slices.ContainsFunc(c.terms, func(t *term) bool { return t.matched })
 	switch doubt {
+	case field.Keyword: // the data itself may spell it that way
+		return !matched
 	case field.AsText: // one film called 300 is no reason to doubt title>=M, nor is age=NA if some ages are NA
-		matched := slices.ContainsFunc(c.terms, func(t *term) bool { return t.matched })
 		return !matched && 2*c.findings.asText > c.findings.filled
 	case field.YearOrNumber:
 		return namesTime(c.name)
@@ -104,6 +106,11 @@ func (c *condition) describe(doubt field.Doubt, t field.Tally) problem {
 		return problem{
 			text: "the field holds numbers or times, but " + values + " had to be compared as text" + example,
 			hint: "write a number like 1200.5, or a time like 2026-11-03 or -7d; after = and !=, double quotes ask for text",
+		}
+	case field.Keyword:
+		return problem{
+			text: "no value has exactly this text, but it may be meant to match " + values + example,
+			hint: "null, in lower case, matches a missing or empty field; true and false must be spelled as in the data",
 		}
 	case field.QuotedGlob:
 		return problem{

@@ -24,6 +24,8 @@ package field
 import (
 	"bytes"
 	"cmp"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -55,11 +57,11 @@ func (s *scalar) classify(v Value) {
 		return
 	}
 	s.class, s.text = TextClass, v.Text()
-	if s.number.parse(s.text) {
+	if t, _, ok := parseTime(s.text); ok {
+		s.class, s.time = TimeClass, t
+	} else if s.number.parse(s.text) {
 		s.class = NumberClass
 		s.number.code = s.number.code && v.Kind != Number
-	} else if t, _, ok := parseTime(s.text); ok {
-		s.class, s.time = TimeClass, t
 	}
 }
 
@@ -73,6 +75,7 @@ const (
 	Spelling           // the same number is written in two ways, and the spelling may matter: 03 and 3
 	YearOrNumber       // a year was compared as a number with what looks like a Unix time
 	AsText             // a number or time was compared with a word, as text
+	Keyword            // the value would be equal if null, true or false were spelled as in another language
 	QuotedGlob         // the value matches a quoted operand only if that is read as a glob
 )
 
@@ -95,6 +98,8 @@ type Operand struct {
 	isSpan     bool
 	begin, end time.Time // end is exclusive
 	numberLike bool      // it is neither, but begins like a number or a time: 1,000, $5, 11/3/2026
+	nullLike   bool      // NULL, None, nil or undefined, which are only text
+	boolLike   bool      // true or false in any case
 	value      scalar    // the value that is being compared
 }
 
@@ -108,6 +113,11 @@ func NewOperand(text string, quoting Quoting) *Operand {
 	}
 	if isSpan {
 		o.isSpan, o.begin, o.end = true, begin, spanEnd(begin, p)
+	}
+	if quoting == Bare {
+		word := strings.ToLower(text)
+		o.nullLike = text != "null" && slices.Contains([]string{"null", "none", "nil", "undefined"}, word)
+		o.boolLike = word == "true" || word == "false"
 	}
 	unsigned := bytes.TrimLeft(o.text, "+-.$€£¥ ")
 	o.numberLike = !o.isNumber && !o.isSpan && len(unsigned) > 0 && isDigit(unsigned[0])
@@ -136,6 +146,9 @@ func (o *Operand) Class() Class {
 func (o *Operand) Equal(v Value) (bool, Doubt) {
 	class := o.Class()
 	if v.Empty() {
+		if o.nullLike {
+			return false, Keyword
+		}
 		return class == EmptyClass, NoDoubt
 	}
 	if bytes.Equal(v.Text(), o.text) {
@@ -143,6 +156,9 @@ func (o *Operand) Equal(v Value) (bool, Doubt) {
 	}
 	if class == EmptyClass {
 		return false, NoDoubt
+	}
+	if o.boolLike && bytes.EqualFold(v.Text(), o.text) {
+		return false, Keyword
 	}
 	s := &o.value
 	s.classify(v)

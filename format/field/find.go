@@ -73,13 +73,13 @@ func (s *Set) hit(n *node) (v Value) {
 		switch {
 		case h.node != n:
 		case v.Kind == Missing:
-			v = h.Value
+			v = s.valueOf(h)
 		default:
 			if !several {
 				v = Value{List, append([]byte{'['}, v.Raw...)}
 			}
 			several = true
-			v.Raw = append(append(v.Raw, ','), h.Raw...)
+			v.Raw = append(append(v.Raw, ','), s.valueOf(h).Raw...)
 		}
 	}
 	if several {
@@ -145,8 +145,8 @@ func (l *Learner) Each(value []byte, f func(number int, v Value)) {
 		return
 	}
 	for _, h := range l.hits {
-		if h.Kind != Object || len(h.kids) == 0 {
-			f(h.number, h.Value)
+		if v := l.valueOf(h); v.Kind != Object || len(h.kids) == 0 {
+			f(h.number, v)
 		}
 	}
 }

@@ -17,6 +17,7 @@ type Group struct {
 
 	place             SortKey // among the groups
 	lastKey, lastPair int64   // the serial numbers of the key and the pair that were added last
+	weight            float64 // set by All
 	written           string  // the spelling of the first value that is a number in a string
 }
 
@@ -160,14 +161,17 @@ func (g *Groups) noteSpelling(group *Group, text []byte) {
 // All returns the groups, the heaviest first, or in their natural order if weight is nil. The keys without the field
 // come last.
 func (g *Groups) All(weight func(*Group) float64) []*Group {
+	if weight != nil {
+		for _, group := range g.all {
+			group.weight = weight(group)
+		}
+	}
 	return slices.SortedFunc(maps.Values(g.all), func(a, b *Group) int {
 		if a.Name == "" || b.Name == "" {
 			return cmp.Compare(b.Name, a.Name)
 		}
-		if weight != nil {
-			if order := cmp.Compare(weight(b), weight(a)); order != 0 {
-				return order
-			}
+		if a.weight != b.weight {
+			return cmp.Compare(b.weight, a.weight)
 		}
 		return cmp.Or(a.place.Compare(&b.place, false), cmp.Compare(a.Name, b.Name))
 	})

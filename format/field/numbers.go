@@ -18,7 +18,6 @@ type Numbers struct {
 
 	sample      []float64 // all numbers, or a random subset of them
 	sampleLimit int       // 0: maxSample
-	sorted      bool
 	random      uint64
 }
 
@@ -54,11 +53,11 @@ func (s *Numbers) add(x float64) {
 	}
 	s.N, s.Min, s.Max = s.N+1, min(s.Min, x), max(s.Max, x)
 	if len(s.sample) < cmp.Or(s.sampleLimit, maxSample) {
-		s.sample, s.sorted = append(s.sample, x), false
+		s.sample = append(s.sample, x)
 		return
 	}
 	if at := s.randomBelow(s.N); at < int64(len(s.sample)) {
-		s.sample[at], s.sorted = x, false
+		s.sample[at] = x
 	}
 }
 
@@ -78,7 +77,7 @@ func (s *Numbers) limitSample(limit int) {
 	for n := len(s.sample); n > limit; n-- {
 		s.sample[s.randomBelow(int64(n))] = s.sample[n-1]
 	}
-	s.sample, s.sorted = slices.Clone(s.sample[:limit]), false
+	s.sample = slices.Clone(s.sample[:limit])
 }
 
 // Sampled reports whether quantiles are estimates.
@@ -86,16 +85,43 @@ func (s *Numbers) Sampled() bool { return int64(len(s.sample)) < s.N }
 
 // Quantile returns the number below which a share q of the numbers lies. There must be at least one number.
 func (s *Numbers) Quantile(q float64) float64 {
-	if !s.sorted {
-		slices.Sort(s.sample)
-		s.sorted = true
-	}
 	low, part := math.Modf(q * float64(len(s.sample)-1))
-	x := s.sample[int(low)]
+	x := s.nthSmallest(int(low))
 	if part > 0 {
-		x += part * (s.sample[int(low)+1] - x)
+		next := slices.Min(s.sample[int(low)+1:])
+		x += 2 * part * (next/2 - x/2) // halves, because the difference of two floats can overflow
 	}
 	return x
+}
+
+// nthSmallest returns the number that would have index n in the sorted sample, and moves all larger numbers behind that
+// index. This is Hoare's quickselect, which takes linear time on average.
+func (s *Numbers) nthSmallest(n int) float64 {
+	a := s.sample
+	for low, high := 0, len(a)-1; low < high; {
+		pivot := a[low+int(s.randomBelow(int64(high-low+1)))]
+		i, j := low, high
+		for i <= j {
+			for a[i] < pivot {
+				i++
+			}
+			for a[j] > pivot {
+				j--
+			}
+			if i <= j {
+				a[i], a[j] = a[j], a[i]
+				i, j = i+1, j-1
+			}
+		}
+		if n >= i {
+			low = i
+		} else if n <= j {
+			high = j
+		} else {
+			break
+		}
+	}
+	return a[n]
 }
 
 // BulkEnd returns where a histogram should end: at the largest number, or at the 99th percentile if a few outliers

@@ -59,11 +59,13 @@ func (n *node) add(name string) *node {
 	return k
 }
 
-// A hit is a field that was found.
+// A hit is a field that was found. It is small, because an array can give millions of them.
 type hit struct {
 	*node
-	Value
+	start, end int32 // in the text
 }
+
+func (r *reader) valueOf(h hit) Value { return Value{kindOf(r.text[h.start]), r.text[h.start:h.end]} }
 
 // A reader finds fields while it checks that a text is JSON, as encoding/json does.
 type reader struct {
@@ -130,7 +132,7 @@ func (r *reader) value(i int, n *node, depth int) (end int) {
 		end = wordEnd(r.text, i)
 	}
 	if n != nil && n.wanted && end > 0 {
-		r.hits = append(r.hits, hit{n, Value{kind, r.text[i:end]}})
+		r.hits = append(r.hits, hit{n, int32(i), int32(end)})
 	}
 	return end
 }

@@ -22,10 +22,11 @@ type Sum struct {
 const (
 	maxIntegerDigits = 309
 	maxScale         = 400
+	maxNumberLength  = 1000
 )
 
 func (d *decimal) addable() bool {
-	return d.scale <= maxScale && (d.point < maxIntegerDigits || !math.IsInf(d.float(), 0))
+	return len(d.text) <= maxNumberLength && d.scale <= maxScale && (d.point < maxIntegerDigits || !math.IsInf(d.float(), 0))
 }
 
 // Add adds v, which is not a list, and reports whether it is a number that can be added.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -46,6 +47,25 @@ func TestLawRangesHoldTheirNumbers(t *testing.T) {
 		}
 		if n := len(groups.All(nil)); n > maxRanges+1 {
 			t.Fatalf("%d ranges, want at most %d", n, maxRanges+1)
+		}
+	})
+}
+
+func TestLawMedianIsTheMiddle(t *testing.T) {
+	search.Rounds(t, 200, func(t *testing.T, r *rand.Rand) {
+		var (
+			n      Numbers
+			sorted []float64
+		)
+		distinct := 1 + r.IntN(100)
+		for i := range 1 + r.IntN(60) {
+			sorted = append(sorted, float64(r.IntN(distinct)))
+			n.add(sorted[i])
+		}
+		slices.Sort(sorted)
+		want := (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+		if got := n.Quantile(0.5); got != want {
+			t.Fatalf("the median of %v = %v, want %v", sorted, got, want)
 		}
 	})
 }

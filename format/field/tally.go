@@ -5,14 +5,14 @@ import "strings"
 // A Tally counts values that the user should hear about, and keeps the first as an example.
 type Tally struct {
 	N         int64
-	Key, Text string // of the example; a long Text is cut off
+	Key, Text string // of the example; cut off if they are long
 }
 
 // Add counts a value of the given key.
 func (t *Tally) Add(key string, v Value) {
 	if t.N == 0 {
 		text := v.Text()
-		t.Key, t.Text = strings.Clone(key), string(text[:min(len(text), longText)])
+		t.Key, t.Text = strings.Clone(key[:min(len(key), longText)]), string(text[:min(len(text), longText)])
 	}
 	t.N++
 }
