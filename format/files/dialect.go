@@ -85,7 +85,7 @@ func (t *table) chooseSeparator() error {
 			s = plain
 		}
 		switch {
-		case s.share() > share:
+		case s.share() > share, s.share() == share && share > 0 && s.quotes && !best.quotes: // the other one is within quotes
 			best, share = s, s.share()
 		case s.share() == share && share > 0 && best.separator != '\t' && t.names == nil && t.hasBoth(best.separator, separator):
 			e := t.failLine("the fields may be separated by " + string(best.separator) + " or by " + string(separator))
