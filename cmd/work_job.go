@@ -159,6 +159,9 @@ func (c *claim) awaitOrphans(ctx context.Context) {
 	defer context.AfterFunc(ctx, func() { _ = lifeline.SetReadDeadline(time.Now()) })()
 	_, err := io.Copy(io.Discard, lifeline)
 	c.hasOrphans = err != nil
+	if !c.hasOrphans {
+		time.Sleep(orphanGrace) // the last process may still be closing its other files, and so hold locks of its own
+	}
 }
 
 // signalDelay returns how long to wait before a failure counts. Ctrl-C and service managers signal the worker and its
