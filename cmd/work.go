@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 
 	"kvsh/cmd/selection"
@@ -107,7 +106,6 @@ func work(ctx context.Context, w *worker, sel *selection.Selector) (err error) {
 		return err
 	}
 
-	os.Unsetenv("KVSH_VALUE") // of a watch or a worker that runs this one
 	removeFreeJobLocks(s)
 	defer removeFreeJobLocks(s)
 	w.line = s.StartProgress("work")
