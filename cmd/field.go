@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -88,8 +89,7 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 		case isJSON:
 			v := field.Parse(text)
 			if v.Kind == field.Text {
-				return nil, session.Usagef("--parse: not JSON: %s", session.Quoted(string(text))).
-					WithHint(`a JSON string needs double quotes, as in '"dark"'; without --parse, the value is a string`)
+				return nil, errNotJSON(text)
 			}
 			return v.Raw, nil
 		case current.Kind != field.Missing && current.Kind != field.Null && current.Kind != field.String:
@@ -98,6 +98,17 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 		}
 		return field.Quote(string(text)), nil
 	})
+}
+
+// errNotJSON says where and why text is not JSON.
+func errNotJSON(text []byte) error {
+	cause := ""
+	var syntax *json.SyntaxError
+	if errors.As(json.Unmarshal(text, new(json.RawMessage)), &syntax) {
+		cause = fmt.Sprintf(": %v at byte %d", syntax, syntax.Offset)
+	}
+	return session.Usagef("--parse: %s is not JSON%s", session.Quoted(string(text)), cause).
+		WithHint(`a JSON string needs double quotes, as in '"dark"'; without --parse, the value is a string`)
 }
 
 // add returns the value of old with n added to the integer in the field, and the sum. A field that is missing or null

@@ -178,10 +178,10 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, g *summary.Grouping, each bool) error {
 	g.Limit = sel.Limit
 	sel.Limit = min(g.Limit, 0) // Resolve refuses one below zero
-	set, by := field.NewSet(g.By), field.NewSurvey()
+	set, by := field.NewSet(g.By), field.NewSurvey(g.By)
 	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
 		by.Add(e.Key, set.Find(e.Key, e.Value)[0])
-		if by.Mix[field.TextClass].N > 0 { // each value gets a group, whatever follows
+		if by.Settled() {
 			return selection.ErrEnough
 		}
 		return nil

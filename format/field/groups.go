@@ -77,12 +77,11 @@ func NewGroups(name string, s *Summary, detail Detail) *Groups {
 
 // holdsIDs reports whether the numbers of a field identify things, so that ranges of them would mean nothing.
 func holdsIDs(name string, s *Summary) bool {
-	if s.fractions {
-		return false
-	}
-	if s.codes || s.Numbers.Max >= 1e15 {
-		return true
-	}
+	return namesID(name) || !s.fractions && (s.codes || s.Numbers.Max >= 1e15)
+}
+
+// namesID reports whether the name of a field suggests that it holds IDs.
+func namesID(name string) bool {
 	lower := strings.ToLower(name)
 	lastWord := lower[strings.LastIndexAny(lower, "._- ")+1:]
 	return slices.Contains([]string{"id", "ids", "uid", "gid", "pid", "userid", "code", "zip", "zipcode", "postcode"}, lastWord) ||

@@ -1,6 +1,7 @@
 package field
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
 	"strconv"
@@ -74,6 +75,7 @@ type reader struct {
 	learn   func(parent *node, name string) *node // for a field that was never seen; nil: only known fields are wanted
 	hits    []hit
 	objects uint64 // that were read
+	escapes bool   // the text has a backslash, so names may need decoding
 }
 
 // read finds the fields of an object. It returns false if the text is none.
@@ -83,6 +85,7 @@ func (r *reader) read(text []byte) bool {
 	if i == len(text) || text[i] != '{' {
 		return false
 	}
+	r.escapes = bytes.IndexByte(text, '\\') >= 0
 	i = r.members(i, &r.root, 1)
 	return i > 0 && skip(text, i) == len(text)
 }
@@ -185,7 +188,10 @@ func nameEnd(t []byte, i int) (end, value int) {
 
 // member returns the field with a name in quotes, or nil. If an object has a name twice, the last one counts.
 func (r *reader) member(n *node, quoted []byte, object uint64) *node {
-	name := Value{String, quoted}.Text()
+	name := quoted[1 : len(quoted)-1]
+	if r.escapes {
+		name = Value{String, quoted}.Text()
+	}
 	k := n.kid(name)
 	if k == nil && r.learn != nil {
 		k = r.learn(n, string(name))

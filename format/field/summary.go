@@ -27,15 +27,21 @@ type Summary struct {
 
 	budget *Budget // nil: none
 	survey bool    // see NewSurvey
+	ofIDs  bool    // the survey is of a field whose name suggests IDs
 }
 
 // NewSurvey returns a faster Summary that keeps only what NewGroups needs: no frequencies, a small sample, and no count
 // of distinct values beyond the number that can get a row each.
-func NewSurvey() *Summary {
-	s := &Summary{survey: true}
+func NewSurvey(name string) *Summary {
+	s := &Summary{survey: true, ofIDs: namesID(name)}
 	s.Numbers.limitSample(surveySample)
 	s.Times.limitSample(1)
 	return s
+}
+
+// Settled reports whether a survey can stop, because each value will get its own group whatever follows.
+func (s *Summary) Settled() bool {
+	return s.Mix[TextClass].N > 0 || s.ofIDs && len(s.hashes) > maxTableRows
 }
 
 const surveySample = 1 << 14
