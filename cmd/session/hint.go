@@ -52,6 +52,8 @@ func (s *Session) hint(err error) string {
 		if at := slices.Index(s.Args, cmp.Or(s.LineDB, s.Settings.DB)); at >= 0 && s.Origin == FromArgs {
 			text, command = "name a new directory in it", Typed(slices.Concat([]string{"kvsh"}, s.Args[:at], []string{inside}, s.Args[at+1:]), false)
 		}
+	case text == "" && fillsDatabase(err, cmp.Or(s.LineDB, s.Path())):
+		return s.fullDiskHint()
 	case text == "" && errors.Is(err, engine.ErrDamaged):
 		return s.DamageHint("see what is affected", "check")
 	}

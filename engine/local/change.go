@@ -47,9 +47,15 @@ func (db *DB) changeManifest(ctx context.Context, change func(next *manifest.Man
 		if db.w.manFile, err = db.dir.Stat(manifest.CopyFile); err != nil {
 			db.w.drop() // the next writer reads it again
 		}
-		err = errors.Join(err, db.archiveSegments(), db.removeOrphans())
-		return errors.Join(err, log.WriteMark(db.dir, &db.w.markFile, &db.w.mark))
+		return errors.Join(err, db.removeUnused())
 	})
+}
+
+// removeUnused archives or deletes the files that MANIFEST no longer needs, and updates MARK. The caller holds the write
+// lock, and the manifest is durable.
+func (db *DB) removeUnused() error {
+	err := errors.Join(db.archiveSegments(), db.removeOrphans())
+	return errors.Join(err, log.WriteMark(db.dir, &db.w.markFile, &db.w.mark))
 }
 
 // archiveSegments moves the segments that are completely folded to history/. It deletes the segments
@@ -112,6 +118,9 @@ func (db *DB) moveSegment(from, to string) error {
 
 // prune deletes the segments of history/ that only have records before from.
 func (db *DB) prune(from engine.Rev) error {
+	if from == 1 {
+		return nil
+	}
 	history, _, err := log.ListSegments(db.dir, log.HistoryDir)
 	if err != nil {
 		return err

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"kvsh/engine"
@@ -13,6 +15,7 @@ import (
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
 	"kvsh/engine/vfs"
+	"kvsh/engine/view"
 )
 
 // CompactOptions are the options of Compact.
@@ -23,9 +26,15 @@ type CompactOptions struct {
 	Keep *time.Duration
 }
 
+// purges reports whether no old value may stay in any file.
+func (o CompactOptions) purges() bool { return o.Keep != nil && *o.Keep == 0 }
+
 // Compact writes the tail of the log to tables, removes old history, and merges all tables into one
 // run. Other processes can read and write meanwhile. If another process is merging tables, Compact
 // waits for it, and returns a *engine.BusyError after Options.Wait.
+//
+// If the disk has no room for a merge, Compact removes the same old values file by file. If there is not even room for
+// that, it returns a *SpaceError.
 func (db *DB) Compact(ctx context.Context, o CompactOptions) (err error) {
 	db = db.opened()
 	defer func() { err = db.explainMissing(err) }()
@@ -48,7 +57,7 @@ func (db *DB) Compact(ctx context.Context, o CompactOptions) (err error) {
 	if err := db.canWrite(); err != nil {
 		return err
 	}
-	if o.Keep != nil && *o.Keep == 0 {
+	if o.purges() {
 		if err := db.dropLosingValues(ctx); err != nil {
 			return err
 		}
@@ -58,22 +67,36 @@ func (db *DB) Compact(ctx context.Context, o CompactOptions) (err error) {
 		return fmt.Errorf("wait for a merge of tables: %w", err)
 	}
 	defer unlock()
-	if err := db.exclusive(ctx, db.endSegment); err != nil {
+	err = db.compact(ctx, o)
+	if manifest.IsDiskFull(err) {
+		return db.compactFullDisk(ctx, o)
+	}
+	return err
+}
+
+// compact is Compact for a disk with enough room. The caller holds the lock on tables/.
+func (db *DB) compact(ctx context.Context, o CompactOptions) error {
+	if err := db.foldAll(ctx); err != nil {
 		return err
 	}
-	if err := db.fold(ctx); err != nil {
-		return err
-	}
-	if err := db.trimHistory(ctx, o.Keep); err != nil {
+	if err := db.trimHistory(ctx, o.Keep, db.changeManifest); err != nil {
 		return err
 	}
 	if err := db.mergeAll(ctx); err != nil {
 		return err
 	}
-	if o.Keep != nil && *o.Keep == 0 {
+	if o.purges() {
 		return db.emptyQuarantine()
 	}
 	return nil
+}
+
+// foldAll folds the tail, so that all segments with records can be archived.
+func (db *DB) foldAll(ctx context.Context) error {
+	if err := db.exclusive(ctx, db.endSegment); err != nil {
+		return err
+	}
+	return db.fold(ctx)
 }
 
 // endSegment starts a new segment of the log, so that the old one can be removed after the fold.
@@ -111,24 +134,26 @@ func (db *DB) emptyQuarantine() error {
 	return errors.Join(err, db.dir.SyncDir(manifest.QuarantineDir))
 }
 
-// trimHistory removes the history that is older than keep. If keep is nil, it removes what the
-// settings no longer keep.
-func (db *DB) trimHistory(ctx context.Context, keep *time.Duration) error {
+// compactCut finds the history that is older than keep. If keep is nil, it finds what the settings no longer keep.
+func (db *DB) compactCut(ctx context.Context, b *view.Base, keep *time.Duration) (manifest.HistoryCut, error) {
+	if keep == nil {
+		return db.oldHistory(ctx, b, trimLimits{})
+	}
+	return db.historyBefore(ctx, b.Man, db.opts.now(), *keep, 0, 0)
+}
+
+// trimHistory removes the history that compactCut finds. apply is changeManifest or changeOnFullDisk.
+func (db *DB) trimHistory(ctx context.Context, keep *time.Duration, apply func(context.Context, func(*manifest.Manifest) error) error) error {
 	b, _, err := db.reload()
 	if err != nil {
 		return err
 	}
 	defer b.Release()
-	var cut manifest.HistoryCut
-	if keep != nil {
-		cut, err = db.historyBefore(ctx, b.Man, db.opts.now(), *keep, 0)
-	} else {
-		cut, err = db.oldHistory(ctx, b, b.Man.HistoryBytes)
-	}
+	cut, err := db.compactCut(ctx, b, keep)
 	if err != nil || cut.From <= b.Man.HistoryFrom {
 		return err
 	}
-	return db.changeManifest(ctx, func(next *manifest.Manifest) error {
+	return apply(ctx, func(next *manifest.Manifest) error {
 		next.TrimHistory(b.Man, cut)
 		return nil
 	})
@@ -136,7 +161,7 @@ func (db *DB) trimHistory(ctx context.Context, keep *time.Duration) error {
 
 // mergeAll finishes the merge in progress, if there is one. Then it merges all runs into one.
 func (db *DB) mergeAll(ctx context.Context) error {
-	var out uint64 // the run that replaces all others
+	begun := false // the merge of all runs
 	for first := true; ; first = false {
 		b, _, err := db.reload()
 		if err != nil {
@@ -145,21 +170,16 @@ func (db *DB) mergeAll(ctx context.Context) error {
 		if first {
 			ctx = progress.Begin(ctx, progress.Progress{Doing: "merge", Total: b.Man.TableEntries()})
 		}
-		state := b.Man.Merge
-		if state == nil {
-			if out != 0 || len(b.Runs) == 0 {
-				b.Release()
-				return nil
-			}
-			state = &manifest.Merge{Out: b.Man.NextRun()}
-			for _, r := range b.Runs {
-				state.In = append(state.In, r.ID)
-			}
-			out = state.Out
+		m := merger{db: db, base: b, state: b.Man.Merge, size: manifest.MaxTableSize, rewrite: true}
+		if m.state == nil && !begun {
+			m.state, m.isSweep = newMerge(b.Man, slices.Collect(maps.Keys(b.Man.Runs()))), true
+			begun = true
 		}
-		err = db.advance(ctx, b, state, manifest.MaxTableSize)
+		if m.state != nil {
+			_, err = m.step(ctx)
+		}
 		b.Release()
-		if err != nil {
+		if err != nil || m.state == nil {
 			return err
 		}
 	}

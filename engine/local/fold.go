@@ -28,7 +28,7 @@ func (db *DB) fold(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cut, err := db.oldHistory(ctx, b, b.Man.HistoryBytes+t.bytes)
+	cut, err := db.oldHistory(ctx, b, trimLimits{added: t.bytes, work: max(db.opts.sizes.slice, 2*t.bytes)})
 	if errors.Is(err, engine.ErrDamaged) {
 		// A segment of history/ is damaged. Fold anyway, because otherwise the tail would grow. But
 		// delete no history until the segment is repaired.

@@ -73,7 +73,8 @@ func FuzzManifest(f *testing.F) {
 		}
 		m.FirstReadable()
 		m.NextRun()
-		nextMerge(m, 1<<20)
+		nextMerge(m, &defaultSizes)
+		nextSweep(m, &defaultSizes)
 		view.NewRuns(m.Tables, nil)
 	})
 }

@@ -121,6 +121,7 @@ func (db *DB) commitRound(r *round) {
 	}
 	if r.err = db.w.commit(db, r); r.err == nil {
 		db.publish(r)
+		db.noteCommit(r)
 	}
 }
 

@@ -95,3 +95,14 @@ func foldedRev(t *testing.T, db *DB) engine.Rev {
 	defer b.Release()
 	return b.Man.Folded.Rev
 }
+
+// maintain folds the tail, and then merges for the work of some slices.
+func (db *DB) maintain(ctx context.Context, slices int) error {
+	return db.maintainWithin(ctx, true, int64(slices)*db.opts.sizes.slice)
+}
+
+// mergeSlice does one step of a merge. more is false if there was nothing to merge.
+func (db *DB) mergeSlice(ctx context.Context, size int64) (more bool, err error) {
+	cost, err := db.mergeStep(ctx, size)
+	return cost > 0, err
+}

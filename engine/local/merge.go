@@ -2,98 +2,192 @@ package local
 
 import (
 	"context"
+	"errors"
+	"math"
+	"runtime/debug"
 	"slices"
 
-	"kvsh/engine/log"
+	"kvsh/engine"
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
 	"kvsh/engine/table"
 	"kvsh/engine/view"
 )
 
-// Tables are merged in runs. A run is a list of tables whose keys do not overlap. When there are
-// mergeFan runs of similar size, they are merged into one (tiered merging; O'Neil et al., "The
-// Log-Structured Merge-Tree", 1996).
+// Tables are merged in runs. A run is a list of tables whose keys do not overlap. schedule.go chooses the runs.
 //
-// A merge works in slices of the key range. It writes each slice to a new table, and marks its keys
-// as moved in the old runs. So a commit does only a limited part of a merge, however large the runs
-// are. nextMerge chooses the runs.
-const mergeFan = 4
+// A merge works in steps, in the order of the keys, so a commit does only a limited part of it however large the runs are.
+// Each step does one of three things:
+//
+//   - It writes a slice of the key range to a new table, and marks these keys as moved in the old runs (slice.go).
+//   - It hands tables over to the new run as they are, if there is nothing to merge or drop in them.
+//   - It moves some versions of a key that has too many for a slice to a run of their own (longkey.go).
 
-// mergeSlice continues the merge in progress, or begins the next one. It writes one table of about
-// size bytes. more is false if there is nothing to merge.
-func (db *DB) mergeSlice(ctx context.Context, size int64) (more bool, err error) {
-	b, _, err := db.reload()
-	if err != nil {
-		return false, err
-	}
-	defer b.Release()
-	state := b.Man.Merge
-	if state == nil {
-		if state = nextMerge(b.Man, db.opts.sizes.fold); state == nil {
-			return false, nil
-		}
-	}
-	return true, db.advance(ctx, b, state, size)
+// A merger does one step of a merge.
+type merger struct {
+	db      *DB
+	base    *view.Base
+	state   *manifest.Merge
+	in      *view.Selection // the tables that are left to merge
+	size    int64           // limit for the bytes that the step writes
+	isSweep bool            // the merge begins with this step, and it is a sweep
+	rewrite bool            // hand no table over, so that every block is read and verified
 }
 
-// advance writes the next slice of a merge.
-func (db *DB) advance(ctx context.Context, b *view.Base, state *manifest.Merge, size int64) error {
-	w := db.tables(table.KindMerge)
-	w.Run, w.Size = state.Out, size
+// maxTablesPerStep is how many tables a step may open in order to hand them over or drop them.
+const maxTablesPerStep = 64
+
+// mergeStep continues the merge in progress, or begins the next one. It writes about size bytes. cost is the work that was
+// done, in bytes. It is 0 if there is nothing to merge.
+func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error) {
+	b, _, err := db.reload()
+	if err != nil {
+		return 0, err
+	}
+	defer b.Release()
+	step := func(state *manifest.Merge, isSweep bool) (int64, error) {
+		m := merger{db: db, base: b, state: state, size: size, isSweep: isSweep}
+		cost, err := m.step(ctx)
+		return max(cost, size/8, 1), err // replacing MANIFEST is work too
+	}
+	if b.Man.Merge != nil {
+		return step(b.Man.Merge, false)
+	}
+	if sweep := nextSweep(b.Man, &db.opts.sizes); sweep != nil {
+		cost, err = step(sweep, true)
+		if !errors.Is(err, engine.ErrDamaged) && !manifest.IsDiskFull(err) {
+			return cost, err
+		}
+	}
+	// If a sweep cannot begin, small runs can perhaps be merged all the same.
+	if tier := nextMerge(b.Man, &db.opts.sizes); tier != nil {
+		return step(tier, false)
+	}
+	return 0, err
+}
+
+// step does the next step of the merge, and returns its cost in bytes.
+func (m *merger) step(ctx context.Context) (cost int64, err error) {
+	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+	m.in = m.base.Select(m.state.Reads)
+	s, err := m.planSlice(ctx, nil)
+	switch {
+	case err != nil:
+		return 0, err
+	case s.last == nil && s.reusable != nil:
+		return 0, m.handOver(ctx, s.reusable)
+	case s.last == nil && s.longKey != nil:
+		return m.splitKey(ctx, s.longKey)
+	}
+	step := manifest.MergeStep{UpTo: string(s.last)}
+	if s.isEnd {
+		step.UpTo = afterAllKeys
+	}
+	src := m.in.Source(table.Query{Hi: append([]byte(step.UpTo), 0), KeysOnly: !s.keepsValues})
+	return s.cost(), m.write(ctx, table.Retained(src, m.in.Retention(m.db.opts.now())), step)
+}
+
+// afterAllKeys is greater than every internal key, because the names of families are ASCII.
+const afterAllKeys = "\xff"
+
+// write writes the versions of a step to a table, and commits the step.
+func (m *merger) write(ctx context.Context, src table.Source, step manifest.MergeStep) error {
+	w, err := m.db.writeTable(ctx, src)
 	defer w.Close()
-	done, n := true, 0
-	err := table.Each(ctx, b.MergeSource(state, db.opts.now()), func(v *table.Version) error {
-		if n++; n%table.CheckEvery == 0 {
-			progress.Add(ctx, table.CheckEvery)
-		}
-		if w.IsFull(v) {
-			done = false
-			return log.ErrStop
-		}
-		return w.Add(v)
-	})
-	if err != nil && err != log.ErrStop {
+	if err != nil {
 		return err
 	}
-	if err := w.Finish(); err != nil {
-		return err
-	}
-	return db.changeManifest(ctx, func(next *manifest.Manifest) error {
+	step.Tables = w.Tables
+	return m.commit(ctx, step, w.Rename)
+}
+
+// commit records a step in MANIFEST. publish gives the new tables their names.
+func (m *merger) commit(ctx context.Context, step manifest.MergeStep, publish func() error) error {
+	return m.db.changeManifest(ctx, func(next *manifest.Manifest) error {
 		gap := next.Gap()
-		if err := next.AdvanceMerge(b.Man, state, w.Tables, done); err != nil {
+		if err := next.AdvanceMerge(m.base.Man, m.state, step); err != nil {
 			return err
 		}
 		next.SetGap(gap) // a merge keeps what readers find
-		return w.Rename()
+		if m.isSweep {
+			next.UpdateUpkeep(func(u *manifest.Upkeep) { u.SweptAt, u.Trimmed = next.Passed().Seen, 0 })
+		}
+		return publish()
 	})
+}
+
+// handOver adds a table to the new run without rewriting it, and the reusable tables that follow it directly.
+func (m *merger) handOver(ctx context.Context, l *view.LazyTable) error {
+	var step manifest.MergeStep
+	for l != nil && len(step.Tables) < maxTablesPerStep {
+		step.Tables, step.UpTo = append(step.Tables, l.Line), l.Line.Last
+		next, err := m.planSlice(ctx, append([]byte(l.Line.Last), 0))
+		if err != nil {
+			return err
+		}
+		if next.last != nil {
+			break
+		}
+		l = next.reusable
+	}
+	return m.commit(ctx, step, func() error { return nil })
+}
+
+// isReusable reports whether the merge would write the versions of a table again as they are. Small tables are never
+// reused, so that their number stays low.
+func (m *merger) isReusable(l *view.LazyTable) (bool, error) {
+	if m.rewrite || tableCost(&l.Line) < m.db.opts.sizes.slice/2 {
+		return false, nil
+	}
+	return isUnchangedByMerge(m.in, l, m.base.Man)
+}
+
+// isUnchangedByMerge reports whether a merge of the selected tables neither adds a version to l nor drops one.
+func isUnchangedByMerge(in *view.Selection, l *view.LazyTable, man *manifest.Manifest) (bool, error) {
+	if l.Line.IsPartlyMoved() {
+		return false, nil
+	}
+	t, err := l.Open()
+	if err != nil {
+		return false, err
+	}
+	onlyLive := t.Info.Keys == t.Info.Entries && t.Info.Deletes == 0 && t.Info.Expiring == 0
+	if !onlyLive && l.Line.MinRev <= man.FirstReadable() {
+		return false, nil
+	}
+	overlaps, err := in.Overlaps(l)
+	return !overlaps, err
+}
+
+// tablesOf returns the selected tables in the order of compare.
+func tablesOf(s *view.Selection, compare func(a, b *manifest.TableLine) int) (all []*view.LazyTable) {
+	for _, r := range s.Runs {
+		all = append(all, r.Tables...)
+	}
+	slices.SortFunc(all, func(a, b *view.LazyTable) int { return compare(&a.Line, &b.Line) })
+	return all
+}
+
+// writeTable writes the versions of a source to one table, or to none if there are none. The caller must close the writer,
+// even after an error.
+func (db *DB) writeTable(ctx context.Context, src table.Source) (*manifest.RunWriter, error) {
+	w := db.tables(table.KindMerge)
+	w.Size = math.MaxInt64
+	n := 0
+	err := table.Each(ctx, src, func(v *table.Version) error {
+		n++
+		if n%table.CheckEvery == 0 {
+			progress.Add(ctx, table.CheckEvery)
+		}
+		return w.Add(v)
+	})
+	if err != nil {
+		return w, err
+	}
+	return w, w.Finish()
 }
 
 // tables returns a writer for new tables of the database.
 func (db *DB) tables(kind table.Kind) *manifest.RunWriter {
 	return &manifest.RunWriter{Dir: db.dir, Database: db.ident.ID, Kind: kind, Created: db.opts.now(), Size: db.opts.sizes.table}
-}
-
-// nextMerge chooses the runs to merge next. The runs of a tier have similar sizes. nextMerge takes
-// the lowest tier with mergeFan runs or more. If there is none, it returns nil.
-func nextMerge(m *manifest.Manifest, foldSize int64) *manifest.Merge {
-	sizes := make(map[uint64]int64)
-	for i := range m.Tables {
-		sizes[m.Tables[i].Run] += m.Tables[i].Ref.Size
-	}
-	tiers := make(map[int][]uint64)
-	for id, size := range sizes {
-		tier := 0
-		for limit := 2 * foldSize; size > limit; limit *= mergeFan {
-			tier++
-		}
-		tiers[tier] = append(tiers[tier], id)
-	}
-	for tier := range 40 {
-		if ids := tiers[tier]; len(ids) >= mergeFan {
-			slices.Sort(ids)
-			return &manifest.Merge{Out: m.NextRun(), In: ids}
-		}
-	}
-	return nil
 }

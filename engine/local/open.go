@@ -65,6 +65,9 @@ func (db *DB) Close() error {
 	}
 	db.closed = true
 	close(db.changed)
+	if db.idle != nil {
+		db.idle.Stop()
+	}
 	db.mu.Unlock()
 	db.users.Wait()
 	db.turn.Lock()

@@ -288,8 +288,10 @@ func (r *receiver) commit(ctx context.Context) error {
 	if err := r.answer(); err != nil {
 		return err
 	}
-	if ingested || db.foldDue.Load() {
+	if ingested {
 		db.maintainAfter(ctx)
+	} else {
+		db.maintainIfDue(ctx)
 	}
 	return nil
 }

@@ -120,6 +120,7 @@ func TestReopenEveryMethod(t *testing.T) {
 		"LoadUpTo":       func() error { _, err := db.LoadUpTo(ctx, itemsOf(nil, nil), 1); return err },
 		"Newest":         func() error { _, _, err := db.Newest(ctx); return err },
 		"Place":          func() error { _, err := db.Place(); return err },
+		"Reclaimable":    func() error { _, err := db.Reclaimable(ctx, CompactOptions{}); return err },
 		"Replaced":       func() error { return nil },
 		"RevAt":          func() error { _, err := db.RevAt(ctx, time.Now()); return err },
 		"Send":           func() error { _, err := db.Send(ctx, discard{}, nil, false); return err },

@@ -31,6 +31,9 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	if first < core.rev {
 		err = db.searchTime(ctx, &s, from, newest)
 	}
+	if err == nil {
+		err = s.Err()
+	}
 	if err == nil && s.Found == 0 {
 		err = history.NoStateAt(t, core.now, first, begin)
 	}

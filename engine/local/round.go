@@ -25,6 +25,8 @@ type round struct {
 	inMem   int
 	ingests []log.Record // the records that ingest tables
 
+	ingested int64 // size of those tables, in bytes
+
 	done chan struct{} // closed when err is set
 	err  error
 }
@@ -55,6 +57,7 @@ func (r *round) add(rec log.Record, ops []log.Operation) {
 		if ops[i].Op == log.OpIngest {
 			rec.Body, rec.Count = log.AppendOperation(nil, &ops[i]), 1
 			r.ingests = append(r.ingests, rec)
+			r.ingested += ops[i].Table.Size
 			continue
 		}
 		v := view.VersionOf(&rec, &ops[i])

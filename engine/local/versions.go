@@ -2,10 +2,13 @@ package local
 
 import (
 	"context"
+	"errors"
 	"iter"
 
 	"kvsh/engine"
+	"kvsh/engine/log"
 	"kvsh/engine/table"
+	"kvsh/engine/view"
 )
 
 // Versions implements history.Store. Of the versions from before the beginning of history, it yields
@@ -59,6 +62,14 @@ func (c *txCore) versionsOnce(ctx context.Context, o *table.Query, below *engine
 	if err != nil {
 		return err
 	}
+	if stored {
+		trimmed, err := c.trimmedVersions(ctx, o)
+		if err != nil {
+			table.Merge(sources, false).Close()
+			return err
+		}
+		sources = append(sources, table.FromSlice(trimmed, false))
+	}
 	src := table.Merge(sources, false)
 	defer src.Close()
 	first := c.base.Man.FirstReadable()
@@ -84,4 +95,38 @@ func (c *txCore) versionsOnce(ctx context.Context, o *table.Query, below *engine
 		return nil
 	}
 	return src.Err()
+}
+
+// trimmedVersions returns the sorted versions of a range in the records that are no longer part of the history. Such records
+// stay on the disk until their whole segment is removed, which may be after a sweep has dropped them from the tables.
+func (c *txCore) trimmedVersions(ctx context.Context, o *table.Query) (found []table.Version, err error) {
+	last := c.base.Man.FirstReadable()
+	if last == 0 || c.db.isSnapshot() {
+		return nil, nil
+	}
+	firsts, err := log.AllSegments(c.db.dir)
+	if err != nil {
+		return nil, err
+	}
+	var ikey []byte
+	collect := func(r *log.Record) error {
+		return r.Each(func(op *log.Operation) error {
+			ikey = table.AppendKey(ikey[:0], op.Family, op.Key)
+			if op.Op != log.OpIngest && o.Has(ikey) {
+				found = append(found, view.CopyVersion(view.VersionOf(r, op)))
+			}
+			return nil
+		})
+	}
+	for i, first := range firsts {
+		end := last
+		if i+1 < len(firsts) {
+			end = min(last, firsts[i+1]-1)
+		}
+		if err := view.Records(ctx, c.db.dir, first, end, collect); err != nil && !errors.Is(err, engine.ErrHistoryGone) {
+			return nil, err
+		}
+	}
+	table.Sort(found)
+	return found, nil
 }

@@ -42,28 +42,74 @@ func (m *Manifest) NextRun() uint64 {
 	return next
 }
 
-// AdvanceMerge adds tables with the next slice of a merge to the new run. It marks their keys as
-// moved in the old runs. If done is set, all keys have moved, and AdvanceMerge removes the old runs. seen is
-// the manifest from which the slice was made.
-func (m *Manifest) AdvanceMerge(seen *Manifest, state *Merge, tables []TableLine, done bool) error {
+// Runs returns the tables of each run.
+func (m *Manifest) Runs() map[uint64][]*TableLine {
+	runs := make(map[uint64][]*TableLine)
+	for i := range m.Tables {
+		runs[m.Tables[i].Run] = append(runs[m.Tables[i].Run], &m.Tables[i])
+	}
+	return runs
+}
+
+// Reads reports whether a table is an input of the merge.
+func (m *Merge) Reads(l *TableLine) bool { return slices.Contains(m.In, l.Run) }
+
+// HasOneKey reports whether all versions of the table are of the same key.
+func (l *TableLine) HasOneKey() bool { return l.First == l.Last }
+
+// IsPartlyMoved reports whether a merge has moved some keys of the table to another one.
+func (l *TableLine) IsPartlyMoved() bool { return l.Lower != "" && l.Lower >= l.First }
+
+// A MergeStep says which versions a step of a merge has moved, and where they are now.
+type MergeStep struct {
+	UpTo   string      // the keys up to and including this one have moved
+	Only   []uint64    // if not nil, they have moved out of only these tables, and to a run of their own
+	Tables []TableLine // the tables that have them now
+}
+
+// AdvanceMerge adds the tables of a step, and marks their keys as moved in the old runs. It removes the tables whose keys
+// have all moved, and ends the merge if none is left. seen is the manifest from which the step was made.
+func (m *Manifest) AdvanceMerge(seen *Manifest, state *Merge, step MergeStep) error {
 	if m.Folded.Rev < seen.Folded.Rev || !sameMerge(m, seen) {
 		return ErrManifestReplaced
 	}
 	m.Merge = state
-	upTo := ""
-	if len(tables) > 0 {
-		upTo = tables[len(tables)-1].Last
+	run, upTo := state.Out, step.UpTo
+	if step.Only != nil {
+		run = m.NextRun()
 	}
-	m.Tables = slices.DeleteFunc(m.Tables, func(t TableLine) bool {
-		return slices.Contains(state.In, t.Run) && (done || t.Last <= upTo)
-	})
+	isSource := func(t *TableLine) bool {
+		return state.Reads(t) && t.First <= upTo && (step.Only == nil || slices.Contains(step.Only, t.Ref.ID))
+	}
+	m.Tables = slices.DeleteFunc(m.Tables, func(t TableLine) bool { return isSource(&t) && t.Last <= upTo })
 	for i := range m.Tables {
-		if slices.Contains(state.In, m.Tables[i].Run) {
+		if isSource(&m.Tables[i]) {
 			m.Tables[i].Lower = upTo
 		}
 	}
-	m.Tables = append(m.Tables, tables...)
-	if done {
+	for _, t := range step.Tables {
+		t.Run, t.Lower = run, ""
+		m.Tables = append(m.Tables, t)
+	}
+	if !slices.ContainsFunc(m.Tables, func(t TableLine) bool { return state.Reads(&t) }) {
+		m.Merge = nil
+	}
+	return nil
+}
+
+// ReplaceTable puts tables with some of the versions of a table in its place. seen is the manifest from which they were
+// made. A merge in progress is given up as soon as no table depends on it, because it would take space.
+func (m *Manifest) ReplaceTable(seen *Manifest, id uint64, tables []TableLine) error {
+	i := slices.IndexFunc(m.Tables, func(t TableLine) bool { return t.Ref.ID == id })
+	if i < 0 || !sameMerge(m, seen) {
+		return ErrManifestReplaced
+	}
+	run := m.Tables[i].Run
+	m.Tables = slices.Replace(m.Tables, i, i+1, tables...)
+	for j := range tables {
+		m.Tables[i+j].Run = run
+	}
+	if !slices.ContainsFunc(m.Tables, func(t TableLine) bool { return t.IsPartlyMoved() }) {
 		m.Merge = nil
 	}
 	return nil
@@ -90,6 +136,7 @@ type HistoryCut struct {
 	From  engine.Rev   // the first revision to keep
 	Stamp engine.Stamp // of the revision before From
 	Bytes int64        // size of the deleted records and tables
+	More  bool         // the search was ended early, and later records may be ready to be deleted too
 }
 
 // TrimHistory removes old history from the manifest. seen is the manifest from which cut was
@@ -98,6 +145,7 @@ func (m *Manifest) TrimHistory(seen *Manifest, cut HistoryCut) {
 	if m.HistoryFrom == seen.HistoryFrom && cut.From > m.HistoryFrom {
 		m.HistoryFrom, m.HistoryStamp = cut.From, cut.Stamp
 		m.HistoryBytes = max(m.HistoryBytes-cut.Bytes, 0) // a repair may have made records larger
+		m.UpdateUpkeep(func(u *Upkeep) { u.Trimmed, u.Trimming = u.Trimmed+cut.Bytes, cut.More })
 	}
 }
 

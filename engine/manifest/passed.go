@@ -12,11 +12,15 @@ const settingPassed = "passed"
 
 // Passed returns which time has passed, as far as the commits in the tables prove it.
 func (m *Manifest) Passed() (p engine.Passed) {
-	_, _ = fmt.Sscanf(m.Setting(settingPassed, ""), "%d %d", &p.Until, &p.Seen) // without the setting, nothing is certain
+	_, _ = fmt.Sscanf(m.Setting(settingPassed, ""), "%d %d %d", &p.Until, &p.Seen, &p.Doubt) // without the setting, nothing is certain
 	return p
 }
 
 // SetPassed stores what Passed returns.
 func (m *Manifest) SetPassed(p engine.Passed) {
-	m.Set(settingPassed, fmt.Sprintf("%d %d", p.Until, p.Seen))
+	text := fmt.Sprintf("%d %d", p.Until, p.Seen)
+	if p.Doubt != 0 {
+		text += fmt.Sprintf(" %d", p.Doubt)
+	}
+	m.Set(settingPassed, text)
 }

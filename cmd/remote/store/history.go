@@ -139,6 +139,9 @@ func (s *Store) revAt(ctx context.Context, t *tx, head Head, at time.Time) (engi
 				rev = r.Rev + 1
 			}
 		}
+		if err := search.Err(); err != nil {
+			return 0, err
+		}
 		if search.Found == 0 {
 			return 0, history.NoStateAt(at, t.now, head.First, first.Stamp)
 		}

@@ -1,0 +1,56 @@
+package local
+
+import (
+	"time"
+
+	"kvsh/engine/vfs"
+)
+
+// A DB keeps the tables and segments of the last state that it has read open. If another process removes them, their space
+// is not free until they are closed. A DB that is in use notices that at its next read. For an idle one, a timer does.
+
+const idleCheckEvery = 2 * time.Second
+
+// watchIdle starts the timer. The caller holds mu, and has just set db.base.
+func (db *DB) watchIdle() {
+	switch {
+	case db.opts.FS != vfs.OS || !db.exists.Load() || db.isSnapshot():
+	case db.idle == nil:
+		db.idle = time.AfterFunc(idleCheckEvery, db.releaseIfStale)
+	default:
+		db.idle.Reset(idleCheckEvery)
+	}
+}
+
+// releaseIfStale closes the files of the last state if MANIFEST has changed, or if the database is gone. Transactions that
+// are running keep their files. The next read loads the state again.
+func (db *DB) releaseIfStale() {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.closed || db.base == nil {
+		return
+	}
+	if !db.isBaseStale() {
+		db.idle.Reset(idleCheckEvery)
+		return
+	}
+	db.base.Release()
+	db.base, db.seen = nil, ""
+	db.cache.Keep(func(uint64) bool { return false })
+}
+
+// isBaseStale reports whether db.base may have files that were removed. The caller holds mu.
+func (db *DB) isBaseStale() bool {
+	now, err := db.opts.FS.Stat(db.path)
+	if err != nil || !vfs.SameFile(now, db.home) {
+		return true
+	}
+	mark, seen, err := db.fingerprint()
+	if err != nil {
+		return true
+	}
+	if mark == nil {
+		return seen != db.seen
+	}
+	return mark.Generation != db.base.Man.Generation
+}

@@ -1,0 +1,140 @@
+package main
+
+// upkeepMutants let maintenance drop too much, keep too much, or trust a wrong clock.
+var upkeepMutants = []mutant{
+	{
+		name: "upkeep: by age", promise: "P8 an old value leaves the disk", file: "engine/local/schedule.go",
+		old: "s.ages && isNewDay(s.passed, r.stamp)", new: "false",
+		tests: "^TestOldValueLeavesByAge$",
+	},
+	{
+		name: "upkeep: the segment ends each day", promise: "P8 an old value leaves the disk", file: "engine/local/maintain.go",
+		old: "if isNewDay { //", new: "if false { //",
+		tests: "^TestOldValueLeavesByAge$",
+	},
+	{
+		name: "upkeep: every commit continues a merge", promise: "P8 an old value leaves the disk", file: "engine/local/schedule.go",
+		old: "db.due.steps.Store(s.hasWork)", new: "db.due.steps.Store(false)",
+		tests: "^TestSweep$",
+	},
+	{
+		name: "upkeep: a failed step is not repeated", promise: "P4 a commit does bounded work", file: "engine/local/schedule.go",
+		old: "if u.Stalled == m.Folded.Rev {", new: "if false {",
+		tests: "^TestMaintenanceStalls$",
+	},
+	{
+		name: "upkeep: history is trimmed in steps", promise: "P4 a commit does bounded work", file: "engine/local/retention.go",
+		old: "work > 0 && read >= work &&", new: "work < 0 && read >= work &&",
+		tests: "^TestTrimInSteps$",
+	},
+	{
+		name: "upkeep: the newest commit is not trimmed", promise: "P5 a watch reads every commit", file: "engine/local/retention.go",
+		old: "max(keep, limits.minKeep)", new: "keep",
+		tests: "^TestDailyTrimKeepsNewestCommit$",
+	},
+	{
+		name: "upkeep: a key counts once as live data", promise: "P8 history does not fill the disk", file: "engine/local/retention.go",
+		old: "ownTables[line.First] = max(ownTables[line.First], line.Ref.Size/line.Ref.Entries)", new: "ownTables[line.First] += line.Ref.Size",
+		tests: "^TestLargeValueIsBounded$",
+	},
+	{
+		name: "merge: a step ends within a key", promise: "P4 a commit does bounded work", file: "engine/local/slice.go",
+		old: "if p.keyCost > 0 && p.keyCost", new: "if p.keyCost < 0 && p.keyCost",
+		tests: "^TestLongKey$",
+	},
+	{
+		name: "merge: a long key keeps what history needs", promise: "P1 every kept revision can be read", file: "engine/local/longkey.go",
+		old: "oldest = v.Rev\n", new: "oldest = v.Rev + 1\n",
+		tests: "^TestLongKeyKeepsOldestState$",
+	},
+	{
+		name: "merge: a long key leaves only the tables that were copied", promise: "P1 every kept revision can be read", file: "engine/manifest/change.go",
+		old: "(step.Only == nil || slices.Contains(step.Only, t.Ref.ID))", new: "true",
+		tests: "^TestLongKey$",
+	},
+	{
+		name: "merge: a long key gets a run of its own", promise: "P1 the tables of a run do not overlap", file: "engine/manifest/change.go",
+		old: "run = m.NextRun()\n\t}\n\tisSource", new: "run = state.Out\n\t}\n\tisSource",
+		tests: "^TestLongKey$",
+	},
+	{
+		name: "merge: a table that others overlap is not reused", promise: "P1 nothing is lost in a merge", file: "engine/local/merge.go",
+		old: "return !overlaps, err", new: "return !overlaps || true, err",
+		tests: "^TestSweep$",
+	},
+	{
+		name: "merge: a table with dead versions is not reused", promise: "P8 an old value leaves the disk", file: "engine/local/merge.go",
+		old: "if !onlyLive && l.Line.MinRev", new: "if !onlyLive && false && l.Line.MinRev",
+		tests: "^TestSweepDropsExpired$",
+	},
+	{
+		name: "merge: a partly moved table is not reused", promise: "P1 nothing is read twice", file: "engine/local/merge.go",
+		old: "if l.Line.IsPartlyMoved() {", new: "if false {",
+		tests: "^TestPartlyMovedTableChanges$",
+	},
+	{
+		name: "full disk: a version is replaced only by a newer one", promise: "P1 the current value stays", file: "engine/view/selection.go",
+		old: "found && other.Rev > v.Rev {", new: "found {",
+		tests: "^TestIsReplaced$",
+	},
+	{
+		name: "full disk: a version is replaced only before history", promise: "P1 every kept revision can be read", file: "engine/view/selection.go",
+		old: "r.get(v.Key, s.base.Man.FirstReadable(), &other)", new: "r.get(v.Key, table.Newest, &other)",
+		tests: "^TestIsReplaced$",
+	},
+	{
+		name: "full disk: the valid MANIFEST stays", promise: "P1 after a crash the old or the new is there", file: "engine/manifest/fulldisk.go",
+		old: "spare = stale.File", new: "spare = File",
+		tests: "^TestCompactFullDisk$",
+	},
+	{
+		name: "full disk: MARK announces the change", promise: "P6 nothing remembered is trusted", file: "engine/local/fulldisk.go",
+		old: "mark.Generation = man.Generation", new: "_ = man",
+		tests: "^TestFullDiskChangeIsAnnounced$",
+	},
+	{
+		name: "full disk: temporary files go first", promise: "P8 a full disk has a way out", file: "engine/local/fulldisk.go",
+		old: "filepath.Ext(e.Name()) != \".tmp\"", new: "filepath.Ext(e.Name()) != \".none\"",
+		tests: "^TestCompactFullDisk$",
+	},
+	{
+		name: "forget: trimmed records are searched", promise: "P8 a stored value can be erased", file: "engine/local/versions.go",
+		old: "\tif stored {\n", new: "\tif stored && false {\n",
+		tests: "^TestStoredVersions$",
+	},
+	{
+		name: "idle: removed tables are closed", promise: "P8 freed space is free", file: "engine/local/idle.go",
+		old: "return mark.Generation != db.base.Man.Generation", new: "return false",
+		tests: "^TestIdleReleasesTables$",
+	},
+	{
+		name: "clock: a bound in the future", promise: "P1 a clock that was wrong erases nothing", file: "engine/passed.go",
+		old: " || p.Until > now.UnixMilli()", new: "",
+		tests: "^TestFutureBoundErasesNothing$",
+	},
+	{
+		name: "clock: a contradicted bound", promise: "P1 a clock that was wrong erases nothing", file: "engine/passed.go",
+		old: "p.Doubt != 0 || p.Until", new: "p.Until",
+		tests: "^TestPassedInDoubt$",
+	},
+	{
+		name: "clock: a wrong bound is replaced", promise: "P8 an old value leaves the disk", file: "engine/passed.go",
+		old: "case ms >= p.Doubt+day:", new: "case false:",
+		tests: "^TestRetentionHeals$",
+	},
+	{
+		name: "clock: a held stamp tells its lag", promise: "P4 a time means the state of that time", file: "engine/stamp.go",
+		old: "return s.held(back)", new: "return s + stepOnTime",
+		tests: "^TestManyClockCorrections$",
+	},
+	{
+		name: "clock: an unclear time is refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
+		old: "if s.found.isSaturated() {", new: "if false {",
+		tests: "^TestTimeSearchRefusesOldHeldStamps$",
+	},
+	{
+		name: "clock: rival days are refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
+		old: "s.unclear = s.rival", new: "s.unclear = 0",
+		tests: "^TestTimeSearchRefusesRivalDays$",
+	},
+}
