@@ -100,6 +100,7 @@ func WriteHelp(w io.Writer) {
 	for _, d := range Commands() {
 		fmt.Fprintf(w, "%-20s  %s\n", d.Usage, d.Short)
 	}
+	fmt.Fprintf(w, "%-20s  %s\n", "!CMD", "At the prompt, run a command of sh")
 	fmt.Fprint(w, "\nSettings:\n")
 	for _, set := range settings.OfShell() {
 		fmt.Fprintf(w, "  %-18s  %s\n", set.Name, set.About)

@@ -65,7 +65,7 @@ func (set *Settings) Bind(root *cobra.Command) {
 	f.BoolVar(&set.Parse, "parse", set.Parse, "in JSON, show values that are JSON as JSON, not as strings")
 	f.BoolFuncP("null", "0", "items end in NUL, the same as --mode nul", sets(&set.Mode, format.NUL))
 	f.BoolVar(&set.Newline, "newline", set.Newline, "a value ends in a newline, also in a file")
-	f.BoolVarP(&set.Quiet, "quiet", "q", set.Quiet, "no remarks, errors only")
+	f.BoolVarP(&set.Quiet, "quiet", "q", set.Quiet, "print only errors; a false condition is just exit status 1")
 	f.BoolVarP(&set.Yes, "yes", "y", set.Yes, "do not ask")
 	f.BoolVar(&set.DryRun, "dry-run", set.DryRun, "do all but the writing")
 	f.BoolFunc("readonly", "refuse to write", sets(&set.ReadOnly, true)) // no line of a script and no later word turns it off

@@ -2,6 +2,7 @@ package tab
 
 import (
 	"context"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,27 +15,33 @@ import (
 // completePrograms completes the name of a program in the directories of path, a value of PATH.
 func completePrograms(path, word string) lookup {
 	return func(context.Context) (found repl.Completion) {
-		var names []string
+		files := map[string][]string{} // by name
 		for _, dir := range filepath.SplitList(path) {
 			if !filepath.IsAbs(dir) { // kvsh does not run programs from there
 				continue
 			}
 			entries, _ := os.ReadDir(dir) // PATH often names directories that do not exist
 			for _, e := range entries {
-				if !strings.HasPrefix(e.Name(), word) {
-					continue
-				}
-				if _, err := exec.LookPath(filepath.Join(dir, e.Name())); err == nil {
-					names = append(names, e.Name())
+				if strings.HasPrefix(e.Name(), word) {
+					files[e.Name()] = append(files[e.Name()], filepath.Join(dir, e.Name()))
 				}
 			}
 		}
-		slices.Sort(names)
-		names = slices.Compact(names)
-		if len(names) > completionLimit {
-			names, found.Greatest = names[:completionLimit], names[len(names)-1]
+		names := slices.Sorted(maps.Keys(files))
+		for _, name := range names {
+			if len(found.Candidates) == completionLimit {
+				found.Greatest = names[len(names)-1]
+				break
+			}
+			if slices.ContainsFunc(files[name], isExecutable) {
+				found.Candidates = append(found.Candidates, repl.Candidate{Text: name})
+			}
 		}
-		found.Candidates = plainCandidates(names...)
 		return found
 	}
+}
+
+func isExecutable(file string) bool {
+	_, err := exec.LookPath(file)
+	return err == nil
 }
