@@ -115,6 +115,9 @@ func Named(command, key string, err error) error {
 	if !strings.HasPrefix(err.Error(), command+" ") {
 		err = fmt.Errorf("%s %s: %w", command, Quoted(key), err)
 	}
+	if errors.Is(err, engine.ErrNotFound) {
+		err = &missingKeyError{err, key}
+	}
 	if !strings.ContainsAny(key, "*?[") || !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}

@@ -82,6 +82,9 @@ func NoDatabase(path string) error {
 		path = absolute // it may have been meant in another directory
 	}
 	e := &Error{Code: ExitIO, Msg: "no database at " + path, Err: engine.ErrNoDatabase, Hint: "the first write creates it"}
+	if IsURL(path) {
+		e.Hint += "; " + ownKeysHint
+	}
 	if entries, err := os.ReadDir(path); err == nil && len(entries) > 0 {
 		e.Hint = "other files are in that directory, and no database is made among them"
 	}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,7 +97,7 @@ func (s *Session) ReportAt(err error, shown string) {
 		place = format.Safe(s.At.String()) + ": "
 	}
 	fmt.Fprintf(s.Notes, "%s\n%s", s.wrapped("kvsh: "+place+Message(err)), shown)
-	if h := s.hint(err); h != "" {
+	if h := cmp.Or(s.hint(err), s.serverHint(err)); h != "" {
 		fmt.Fprintln(s.Notes, s.wrapped("hint: "+h))
 	}
 }

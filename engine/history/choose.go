@@ -110,6 +110,13 @@ func (u *undo) chooseLast(p Tx, n int) error {
 
 // findMerged notes which revisions after one and up to another one were merged from another store.
 func (u *undo) findMerged(p Tx, after, upTo engine.Rev) error {
+	if lister, ok := p.(FamilyLister); ok {
+		revs, err := lister.RevsInFamily(SyncFamily, after, upTo)
+		for _, rev := range revs {
+			u.merged[rev] = true
+		}
+		return err
+	}
 	return p.ChangedKeys(after, upTo, func(family, key string) (bool, error) {
 		for at := upTo; family == SyncFamily && at > after; {
 			e, err := p.VersionAt(family, key, at)

@@ -88,6 +88,12 @@ type Reader interface {
 	ReadAhead(keys [][2]string) error
 }
 
+// A FamilyLister is a Tx that can tell which transactions wrote to a column family without looking up each of their keys.
+type FamilyLister interface {
+	// RevsInFamily returns the revisions after one and up to another one that wrote to a family.
+	RevsInFamily(family string, after, upTo engine.Rev) ([]engine.Rev, error)
+}
+
 // txOf returns a transaction as a Tx. If it cannot read the past, the error is engine.ErrUnsupported.
 func txOf(tx engine.Tx) (Tx, error) {
 	if p, ok := tx.(Tx); ok {

@@ -87,6 +87,16 @@ func readConflicts(tx engine.Tx, hash string) ([]Conflict, error) {
 	return all, nil
 }
 
+// ConflictKeys returns the keys in history.ConflictFamily that hold the conflicts of a key, for deleting them with it.
+func ConflictKeys(tx engine.Tx, family, key string) ([]string, error) {
+	conflicts, err := ConflictsOf(tx, family, key)
+	var keys []string
+	for _, c := range conflicts {
+		keys = append(keys, history.ConflictRecordPrefix+c.name, history.ConflictValuePrefix+c.name)
+	}
+	return keys, err
+}
+
 // LosingValue returns the value that lost. It returns engine.ErrNotFound if the losing write was a delete, or if the value is
 // not stored: a compaction without history has removed it, or the store had no room for it.
 func (c *Conflict) LosingValue(tx engine.Tx) ([]byte, error) {

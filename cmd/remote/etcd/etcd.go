@@ -247,7 +247,7 @@ func (b *backend) Commit(ctx context.Context, t *store.Transaction) (a store.Ans
 	}
 	rev, stamp := h.Newest+1, max(h.Stamp, t.After).Next(t.Now)
 	ops := []operation{put(b.prefix+"h", fmt.Sprint(rev, " ", stamp))}
-	record := fmt.Appendf(nil, "%s %d %d %d %s%s", t.ID, stamp, len(t.Author), len(t.Message), t.Author, t.Message)
+	record := recordHeader(t.ID, stamp, t.Author, t.Message)
 	for i, w := range t.Writes {
 		old := store.DecodeVersion(w.Key, olds[i])
 		w.Rev, w.Stamp = rev, stamp
@@ -282,6 +282,11 @@ func (b *backend) Commit(ctx context.Context, t *store.Transaction) (a store.Ans
 		return store.Answer{Rev: rev}, nil
 	}
 	return store.Answer{Committed: true, Rev: rev}, err
+}
+
+// recordHeader returns the text of a transaction in the log up to its changes.
+func recordHeader(id string, stamp engine.Stamp, author, message string) []byte {
+	return fmt.Appendf(nil, "%s %d %d %d %s%s", id, stamp, len(author), len(message), author, message)
 }
 
 // record reads a transaction as Commit writes it.
@@ -326,6 +331,31 @@ func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
 		store.Pause(ctx, pause) // the next call tells what the matter is
 	}
 	return ctx.Err()
+}
+
+func (b *backend) Rewrite(ctx context.Context, records []store.Record) (err error) {
+	defer store.CheckForm(&err)
+	for _, record := range records {
+		key := b.logKey(record.Rev)
+		r, err := b.txn(ctx, nil, read(key, ""))
+		if err != nil {
+			return err
+		}
+		if len(r.found[0]) == 0 {
+			continue
+		}
+		text := string(recordHeader(record.ID, record.Stamp, record.Author, record.Message)) + store.EncodeChanges(record.Changes)
+		if _, err := b.txn(ctx, unchanged(key, r.found[0][0].mod), put(key, text)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *backend) HasForeignKey(ctx context.Context, key string) (found bool, err error) {
+	defer store.CheckForm(&err)
+	r, err := b.txn(ctx, nil, read(key, ""))
+	return err == nil && len(r.found[0]) > 0, err
 }
 
 func (b *backend) Setting(ctx context.Context, name string) (string, error) {

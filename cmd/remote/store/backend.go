@@ -47,6 +47,12 @@ type Backend interface {
 	// now is later than the time of the server, it removes nothing: the clock of the client is wrong.
 	Trim(ctx context.Context, first engine.Rev, t, now time.Time) error
 
+	// Rewrite replaces the changes of some transactions in the log. It skips those that have been trimmed.
+	Rewrite(ctx context.Context, records []Record) error
+
+	// HasForeignKey reports whether the server has a key of this name outside all databases of kvsh.
+	HasForeignKey(ctx context.Context, key string) (bool, error)
+
 	// Setting returns a setting of the database, or "" if it was never set.
 	Setting(ctx context.Context, name string) (string, error)
 	SetSetting(ctx context.Context, name, value string) error

@@ -49,6 +49,15 @@ func (s *Store) Close() error {
 	return s.b.Close()
 }
 
+// HasForeignKey reports whether another program keeps a key of this name on the server.
+func (s *Store) HasForeignKey(ctx context.Context, key string) (bool, error) {
+	if err := s.use(ctx); err != nil {
+		return false, err
+	}
+	defer s.users.Done()
+	return s.b.HasForeignKey(ctx, key)
+}
+
 // use registers a call, so that Close waits for it. Call s.users.Done at the end.
 func (s *Store) use(ctx context.Context) error {
 	s.mu.Lock()

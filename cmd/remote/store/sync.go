@@ -1,0 +1,59 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+var (
+	_ history.PartnerLog   = (*Store)(nil)
+	_ history.FamilyLister = (*tx)(nil)
+)
+
+// partnersSetting holds the partner log as JSON. If two syncs update it at once, one update may be lost until its next sync.
+const partnersSetting = "sync.partners"
+
+// RecordSync implements history.PartnerLog.
+func (s *Store) RecordSync(ctx context.Context, partner string) error {
+	if s.o.ReadOnly {
+		return engine.ErrReadOnly
+	}
+	partners, err := s.Partners(ctx)
+	if err != nil {
+		return err
+	}
+	partners = slices.DeleteFunc(partners, func(p history.Partner) bool { return p.Name == partner })
+	text, err := json.Marshal(append(partners, history.Partner{Name: partner, LastSync: s.o.Now().UTC()}))
+	if err != nil {
+		return err
+	}
+	return s.b.SetSetting(ctx, partnersSetting, string(text))
+}
+
+// Partners implements history.PartnerLog. A log that cannot be parsed counts as empty.
+func (s *Store) Partners(ctx context.Context) ([]history.Partner, error) {
+	text, err := s.b.Setting(ctx, partnersSetting)
+	var partners []history.Partner
+	if err != nil || json.Unmarshal([]byte(text), &partners) != nil {
+		return nil, err
+	}
+	return partners, nil
+}
+
+// RevsInFamily implements history.FamilyLister.
+func (t *tx) RevsInFamily(family string, after, upTo engine.Rev) ([]engine.Rev, error) {
+	var revs []engine.Rev
+	prefix := family + "\x00"
+	err := t.s.records(t.ctx, &after, upTo, func(r *Record) error {
+		if slices.ContainsFunc(r.Changes, func(c Change) bool { return strings.HasPrefix(c.New.Key, prefix) }) {
+			revs = append(revs, r.Rev)
+		}
+		return nil
+	})
+	return revs, err
+}

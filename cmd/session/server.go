@@ -1,0 +1,41 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"kvsh/engine"
+)
+
+// ownKeysHint explains why a database on a server lacks the keys that an application keeps there.
+const ownKeysHint = "on a server, kvsh sees only the keys that kvsh wrote; for the keys of other programs use redis-cli or etcdctl"
+
+// A missingKeyError is engine.ErrNotFound with the key that it is about.
+type missingKeyError struct {
+	error
+	key string
+}
+
+func (e *missingKeyError) Unwrap() error { return e.error }
+
+// serverHint returns ownKeysHint if that is the likely reason for a missing key: the database is empty, or another program
+// has a key of that name on the server. Otherwise it returns "".
+func (s *Session) serverHint(err error) string {
+	server, isServer := s.Store.(interface {
+		HasForeignKey(ctx context.Context, key string) (bool, error)
+	})
+	missing, isMissing := errors.AsType[*missingKeyError](err)
+	if !isServer || !isMissing {
+		return ""
+	}
+	ctx, stop := context.WithTimeout(context.Background(), 2*time.Second)
+	defer stop()
+	if found, err := server.HasForeignKey(ctx, missing.key); found && err == nil {
+		return "the server has a key of that name, but " + ownKeysHint
+	}
+	if rev, err := engine.NewestRev(ctx, s.Store); rev == 0 && err == nil {
+		return ownKeysHint
+	}
+	return ""
+}
