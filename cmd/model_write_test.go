@@ -133,12 +133,17 @@ func (m *model) transfer(name string, from, to modelKey, force bool) modelOutcom
 	return modelOutcome{}
 }
 
-// load is an import of lines with a key and a value. The last line of a key counts.
+// load is an import of lines with a key and a value. The last line of a key counts, unless a conflict
+// is to fail.
 func (m *model) load(family, data string, f modelFlags) modelOutcome {
 	change, last := modelChange{}, map[modelKey]string{}
 	for line := range strings.Lines(data) {
 		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-		last[modelKey{family, f.flags["--add-prefix"] + key}] = value
+		k := modelKey{family, f.flags["--add-prefix"] + key}
+		if _, ok := last[k]; ok && f.flags["--on-conflict"] == "fail" {
+			return modelOutcome{code: session.ExitRefused}
+		}
+		last[k] = value
 	}
 	for k, value := range last {
 		old, found := m.state().get(k, m.now)

@@ -334,10 +334,11 @@ func (t *table) isRecord(at int) bool {
 	for _, column := range shapes {
 		top, below := column[0], column[1:]
 		hasText := slices.ContainsFunc(below, func(s string) bool { return s != "0" && s != aYear })
+		isEnough := len(below) > 1 || len(below) == 1 && len(shapes) > 2 // two settings may well be a text and a number
 		switch {
 		case top == "0", top == aYear && !hasText && !slices.Contains(below, "0"), top != aYear && !isWord(top) && slices.Contains(below, top):
 			forRecord++
-		case top != "" && len(below) > 0 && !hasText:
+		case top != "" && isEnough && !hasText:
 			forHeader++
 		}
 	}
