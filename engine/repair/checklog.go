@@ -221,7 +221,7 @@ func (w *logCheck) bad(p *log.Piece) {
 		for _, o := range log.GuessOperations(p.Raw) {
 			_ = note(&o)
 		}
-		f.AtLeast = !isOneWholeRecord(p)
+		f.AtLeast = f.Acknowledged != AcknowledgedNo && !isOneWholeRecord(p)
 	}
 	w.unproven = w.unproven || f.Acknowledged == AcknowledgedUnknown
 	c.add(f)
