@@ -1,6 +1,7 @@
 package syncer
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -128,6 +129,51 @@ func TestConflictThroughHub(t *testing.T) {
 			t.Errorf("Get(k) = %q, %v, want offline", value, err)
 		}
 	}
+}
+
+// A lineageless end drops the lineages, as an older release does.
+type lineageless struct{ end }
+
+func (e lineageless) call(ctx context.Context, o op, in []item) ([]item, error) {
+	for i := range in {
+		in[i].lineage = ""
+	}
+	out, err := e.end.call(ctx, o, in)
+	for i := range out {
+		out[i].lineage = ""
+	}
+	return out, err
+}
+
+// TestConflictThroughOldHub: without lineages, copies that take turns still get no conflict, and a write that never left its
+// copy is still recorded when it loses to a writer who wrote twice.
+func TestConflictThroughOldHub(t *testing.T) {
+	all := authoredStores(t, "ada", "bob", "hub")
+	ada, bob, hub := all[0], all[1], all[2]
+	syncWithHub := func(db *local.DB) {
+		x := exchange{ends: [2]end{&storeEnd{Store: db}, lineageless{&storeEnd{Store: hub}}}}
+		if err := x.run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	writeTwice := func(db *local.DB) {
+		for _, value := range []string{"first", "second"} {
+			syncWithHub(db)
+			setValue(t, db, "k", value)
+			syncWithHub(db)
+		}
+	}
+	for range 3 {
+		writeTwice(ada)
+		writeTwice(bob)
+	}
+	syncWithHub(ada)
+	wantConflicts(t, ada)
+	setValue(t, ada, "k", "offline")
+	writeTwice(bob)
+	syncWithHub(ada)
+	wantConflicts(t, ada, "k: offline by ada, lost to bob")
+	wantConflicts(t, bob)
 }
 
 // TestTakingTurns: copies that sync before and after they write get no conflict, even if they stay away for many writes.

@@ -77,6 +77,9 @@ func (n *note) descendFrom(parent *note, writer uint32) {
 
 // addDefeated records that loser has lost to n in this copy.
 func (n *note) addDefeated(loser *note) {
+	if len(loser.lineage) <= writerSize && n.hasSeen(loser) {
+		return // the usual case: n knows all that loser knows
+	}
 	ancestors := lineageOf(n).ancestors
 	news := slices.DeleteFunc(loser.knownWrites(), func(s span) bool { return containsSpan(ancestors, s) })
 	l := n.lineage.unpack()
@@ -92,7 +95,7 @@ func (n *note) addRejected(loser note) {
 
 // clearLocalKnowledge removes the part of the lineage that belongs to the copy that n came from.
 func (n *note) clearLocalKnowledge() {
-	if n.lineage == "" {
+	if len(n.lineage) <= writerSize {
 		return
 	}
 	l := n.lineage.unpack()
@@ -174,6 +177,8 @@ func compactSpans(spans []span) []span {
 // the lineage. The index after the last one introduces a new number in 4 bytes.
 type packedLineage string
 
+const writerSize = 4
+
 func (l *lineage) pack() packedLineage {
 	spans := slices.Concat(l.ancestors, l.defeated)
 	if l.writer == 0 && len(spans) == 0 {
@@ -205,14 +210,14 @@ func (l *lineage) pack() packedLineage {
 
 // unpack decodes a lineage. A malformed one is treated like the missing lineage of an older release.
 func (p packedLineage) unpack() lineage {
-	if len(p) < 4 {
+	if len(p) < writerSize {
 		return lineage{}
 	}
-	d := decoder{b: []byte(p)}
-	l := lineage{writer: d.uint32()}
-	if len(d.b) == 0 {
+	l := lineage{writer: binary.BigEndian.Uint32([]byte(p[:writerSize]))}
+	if len(p) == writerSize {
 		return l
 	}
+	d := decoder{b: []byte(p[writerSize:])}
 	numbers := []uint32{0, l.writer}
 	readNumber := func() uint32 {
 		i := int(d.byte())

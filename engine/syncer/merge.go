@@ -125,7 +125,7 @@ func (m *merge) run(items []item) error {
 func (m *merge) adopt(incoming *item, here *state) error {
 	m.result.written++
 	result := outcome{id: incoming.id, name: incoming.name, recovered: here.stamp <= unknown && here.base != 0}
-	if err := m.recordConflict(incoming, &here.item, here, &result); err != nil {
+	if err := m.recordConflict(m.narrowAncestors(incoming, here), &here.item, here, &result); err != nil {
 		return err
 	}
 	if result.conflict || result.recovered {
@@ -150,6 +150,19 @@ func (m *merge) adopt(incoming *item, here *state) error {
 	}
 	m.write(incoming.write(m.tx.Now(), m.store.keep))
 	return nil
+}
+
+// narrowAncestors improves on the ancestors of a write that has passed through an older release, which says only that its author
+// had seen a certain stamp. The author cannot have seen a write that has never left this store, even if that write is earlier.
+func (m *merge) narrowAncestors(incoming *item, here *state) *item {
+	isMadeHere := here.tag == m.store.id || here.lineage.unpack().writer == m.store.writer
+	isUnshared := isMadeHere && m.store.sharedUpTo != 0 && here.of > m.store.sharedUpTo
+	if incoming.lineage != "" || !isUnshared || incoming.base < here.stamp {
+		return incoming
+	}
+	narrowed := *incoming
+	narrowed.base = here.stamp - 1
+	return &narrowed
 }
 
 // reject keeps what is here.
