@@ -136,7 +136,7 @@ func (w *world) checkRecord(winner, loser int8) {
 	conflictCounts.recorded++
 	switch {
 	case winner != loser && w.all[winner-1].saw&(1<<(loser-1)) == 0:
-	case w.blind || w.lostFresh:
+	case w.blind || w.lostLineage:
 		conflictCounts.falseAfterDamage++
 	case w.slip == "":
 		w.slip = fmt.Sprintf("false conflict: the author of write %d had seen write %d", winner-1, loser-1)

@@ -131,11 +131,12 @@ func (m *merge) adopt(incoming *item, here *state) error {
 	if result.conflict || result.recovered {
 		m.result.outcomes = append(m.result.outcomes, result)
 	}
-	incoming.take(&here.note, result.conflict)
+	sameValue := !here.gone && !incoming.gone && here.newest.expires == incoming.expires && bytes.Equal(here.value, incoming.value)
+	incoming.take(&here.note, sameValue)
 	incoming.of = 0 // this transaction
 	switch {
 	case here.gone && incoming.gone:
-	case !here.gone && !incoming.gone && here.newest.expires == incoming.expires && bytes.Equal(here.value, incoming.value):
+	case sameValue:
 		incoming.of = here.newest.rev
 	default:
 		keyFamily, key := incoming.split()

@@ -107,12 +107,12 @@ func (p *place) hides(n *note, e *last) bool {
 }
 
 // take makes n, the note of a write from another copy, that of this one. If a write was lost here, the next one must still
-// count more than that one did. isConflict says that the write here lost in a conflict.
-func (n *note) take(here *note, isConflict bool) {
+// count more than that one did. sameValue says that both writes have the same value.
+func (n *note) take(here *note, sameValue bool) {
 	n.clearLocalKnowledge()
-	// The next write here has seen everything that this copy knew. A first write that is no conflict is left out, so that two
+	// The next write here has seen everything that this copy knew. A first write of the same value is left out, so that two
 	// copies that imported the same data keep small notes.
-	if isConflict || here.base != 0 || here.lineage != "" {
+	if here.base != 0 || here.lineage != "" || here.stamp != 0 && !sameValue {
 		n.addDefeated(here)
 	}
 	if n.lost = here.lost; here.stamp <= unknown {

@@ -78,7 +78,7 @@ func (w *world) lose(i int) bool {
 		return false
 	}
 	s.repaired()
-	w.lostFresh = w.lostFresh || c.fresh != 0
+	w.lostLineage = w.lostLineage || c.fresh != 0 || c.older != 0
 	c.last, c.by, c.under, c.older = c.under, c.older, last{}, 0
 	if c.seen &^= c.fresh; c.by != 0 { // nothing is left that knows of the fresh ones
 		c.seen |= 1<<(c.by-1) | w.all[c.by-1].past
