@@ -58,7 +58,12 @@ of an array. A ~ is an estimate.
 			return overview(c.Context(), s, &sel)
 		},
 	}
-	c.Flags().StringVar(&by, "by", "", "a row for each value of `FIELD`, or for ranges of numbers and times")
+	c.Flags().Func("by", "a row for each value of `FIELD`, or for ranges of numbers and times", session.Parsed(&by, func(name string) (string, error) {
+		if by != "" {
+			return "", session.Usagef("groups are made by one field").WithHint("-w selects one value of another field: --by city -w status=paid")
+		}
+		return name, nil
+	}))
 	c.Flags().BoolVar(&each, "each", false, "with --by: a row for each value, never ranges or periods")
 	c.Flags().StringVar(&sortBy, "sort", "", "with --by: what is sorted and drawn: `keys`, sum, avg, median or max")
 	sel.Bind(c)

@@ -46,8 +46,9 @@ type sortField struct {
 	// the fields that the argument would otherwise list, and has no effect if no value has such a field.
 	literal bool
 
-	seen bool
-	mix  field.Mix
+	seen       bool
+	mix        field.Mix
+	misordered field.Tally // texts that look like dates, amounts or versions
 }
 
 // Bind declares --sort.
@@ -153,7 +154,7 @@ func (o *Order) Scan(ctx context.Context, s *session.Session, sel *selection.Sel
 		return nil
 	})
 	if err == nil {
-		o.warnMixed(s)
+		o.warn(s)
 	}
 	return err
 }
@@ -208,6 +209,9 @@ func (f *sortField) key(e *engine.Entry, v field.Value) field.SortKey {
 	if key.Class != field.EmptyClass {
 		f.mix[key.Class].Add(e.Key, v)
 	}
+	if key.Misorders() {
+		f.misordered.Add(e.Key, v)
+	}
 	return key
 }
 
@@ -231,9 +235,14 @@ func (o *Order) unseen() string {
 	return ""
 }
 
-// warnMixed tells the user about fields whose values are not all numbers, all times or all texts.
-func (o *Order) warnMixed(s *session.Session) {
+// warn tells the user about fields whose values are not all numbers, all times or all texts, or whose order as text is
+// probably not the order that was meant.
+func (o *Order) warn(s *session.Session) {
 	for _, f := range o.by {
+		if 2*f.misordered.N > f.mix[field.TextClass].N {
+			s.Remark(fmt.Sprintf("dates, amounts and versions in this form are sorted as text, where 10 comes before 9; that affects %s of %s%s",
+				format.HumanPlural(f.misordered.N, "value"), session.Quoted(f.name), selection.Example(f.misordered)))
+		}
 		class := f.mix.Commonest()
 		if others := f.mix.Except(class); others.N > 0 {
 			s.Remark(fmt.Sprintf("%s is mostly of type %s, apart from %s%s; numbers sort before times, and times before text",

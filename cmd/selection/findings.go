@@ -15,8 +15,9 @@ import (
 // findings are what a condition has noticed about the values that it tested. They lead to warnings and refusals, but
 // never change the result for a key.
 type findings struct {
-	seen           bool  // some value had the field
-	filled, asText int64 // how many fields were not empty, and how many of them raised field.AsText
+	seen   bool                        // some value had the field
+	filled int64                       // how many fields were not empty
+	raised [field.QuotedGlob + 1]int64 // how many fields raised each doubt
 
 	// These cover the latest scan only, and leave out keys that another condition excludes anyway.
 	doubted  [field.QuotedGlob + 1]field.Tally
@@ -28,9 +29,7 @@ func (f *findings) observe(v field.Value, doubt field.Doubt) {
 	if !v.Empty() {
 		f.filled++
 	}
-	if doubt == field.AsText {
-		f.asText++
-	}
+	f.raised[doubt]++
 }
 
 // A problem is a reason to distrust the result of a condition.
@@ -69,13 +68,14 @@ func (c *condition) problems() (all []problem) {
 // matters reports whether a doubt is worth a warning, now that the values are known.
 func (c *condition) matters(doubt field.Doubt) bool {
 	matched := slices.ContainsFunc(c.terms, func(t *term) bool { return t.matched })
+	mostValues := 2*c.findings.raised[doubt] > c.findings.filled
 	switch doubt {
 	case field.Keyword: // the data itself may spell it that way
 		return !matched
 	case field.AsText: // one film called 300 is no reason to doubt title>=M, nor is age=NA if some ages are NA
-		return !matched && 2*c.findings.asText > c.findings.filled
+		return !matched && mostValues
 	case field.YearOrNumber:
-		return namesTime(c.name)
+		return mostValues || namesTime(c.name)
 	}
 	return true
 }
@@ -111,6 +111,11 @@ func (c *condition) describe(doubt field.Doubt, t field.Tally) problem {
 		return problem{
 			text: "no value has exactly this text, but it may be meant to match " + values + example,
 			hint: "null, in lower case, matches a missing or empty field; true and false must be spelled as in the data",
+		}
+	case field.TextOrder:
+		return problem{
+			text: "dates, amounts and versions in this form are compared as text, where 10 comes before 9; that affects " + values + example,
+			hint: "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob like '*/2013'",
 		}
 	case field.QuotedGlob:
 		return problem{

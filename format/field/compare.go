@@ -76,6 +76,7 @@ const (
 	YearOrNumber       // a year was compared as a number with what looks like a Unix time
 	AsText             // a number or time was compared with a word, as text
 	Keyword            // the value would be equal if null, true or false were spelled as in another language
+	TextOrder          // a date, amount or version in a form that has no class of its own was ordered as text
 	QuotedGlob         // the value matches a quoted operand only if that is read as a glob
 )
 
@@ -120,7 +121,7 @@ func NewOperand(text string, quoting Quoting) *Operand {
 		o.boolLike = word == "true" || word == "false"
 	}
 	unsigned := bytes.TrimLeft(o.text, "+-.$€£¥ ")
-	o.numberLike = !o.isNumber && !o.isSpan && len(unsigned) > 0 && isDigit(unsigned[0])
+	o.numberLike = !o.isNumber && !o.isSpan && (len(unsigned) > 0 && isDigit(unsigned[0]) || Misorders(o.text))
 	return o
 }
 
@@ -201,7 +202,7 @@ func (o *Operand) Compare(v Value) (order int, doubt Doubt) {
 func (o *Operand) compare(s *scalar) (order int, doubt Doubt) {
 	switch {
 	case o.isNumber && s.class == NumberClass:
-		if o.isSpan && looksLikeUnixTime(&s.number) {
+		if o.isSpan && looksLikeUnixTime(&s.number) && o.begin.Year() >= 1970 && o.begin.Year() <= 2100 {
 			doubt = YearOrNumber
 		}
 		return s.number.compare(&o.number), doubt
@@ -216,6 +217,8 @@ func (o *Operand) compare(s *scalar) (order int, doubt Doubt) {
 		return 0, Incomparable
 	case s.class != TextClass:
 		doubt = AsText
+	case o.numberLike && Misorders(s.text):
+		doubt = TextOrder
 	}
 	return bytes.Compare(s.text, o.text), doubt
 }
@@ -253,6 +256,9 @@ func NewSortKey(v Value, descending bool) SortKey {
 	}
 	return first
 }
+
+// Misorders reports whether k is a text that looks like a date, an amount or a version.
+func (k *SortKey) Misorders() bool { return k.Class == TextClass && Misorders(k.text) }
 
 // TimeSortKey returns the sort key of a time. The zero time is empty.
 func TimeSortKey(t time.Time) SortKey {

@@ -176,6 +176,8 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	switch {
 	case slices.Contains(names, ""):
 		return nil, errors.New("a name in the path is empty")
+	case slices.ContainsFunc(names, hasSubscript):
+		return nil, errors.New("an element of an array is written a.0, not a[0]")
 	case p.crossesArray(doc):
 		return nil, p.errNeedsIndex()
 	case len(names) > 0 && !isContainer(doc[p.start]) && kindOf(doc[p.start]) != Null:
@@ -194,6 +196,16 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 		return nil, fmt.Errorf("the value would be nested more than %d levels deep", maxDepth)
 	}
 	return doc, err
+}
+
+// hasSubscript reports whether a name ends as a[0], a[] or a["b"] do in jq. Creating such a field is surely a mistake.
+func hasSubscript(name string) bool {
+	open := strings.LastIndexByte(name, '[')
+	if open < 0 || !strings.HasSuffix(name, "]") {
+		return false
+	}
+	subscript := name[open+1 : len(name)-1]
+	return strings.Trim(subscript, "-*0123456789") == "" || subscript[0] == '"' || subscript[0] == '\''
 }
 
 // nest wraps value in one object for each name.

@@ -46,7 +46,7 @@ func isWeekday(text []byte) bool {
 
 // parseWeekdayTime parses the times of git log, e-mail, HTTP and ctime.
 func parseWeekdayTime(text string) (time.Time, bool) {
-	for _, layout := range [...]string{"Mon Jan _2 15:04:05 2006 -0700", "Mon, _2 Jan 2006 15:04:05 -0700", time.ANSIC} {
+	for _, layout := range [...]string{"Mon Jan _2 15:04:05 2006 -0700", "Mon, _2 Jan 2006 15:04:05 -0700", time.ANSIC, time.RubyDate} {
 		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
 			return t, true
 		}

@@ -19,6 +19,7 @@ func TestParseTime(t *testing.T) {
 		"2026-03-05 10:00:00 UTC":             utc,
 		"2026-03-05 11:00:00 +0100 CET":       utc,
 		"Thu Mar 5 11:00:00 2026 +0100":       utc,
+		"Thu Mar 05 10:00:00 +0000 2026":      utc,
 		"Thu, 5 Mar 2026 11:00:00 +0100":      utc,
 		"Thu, 05 Mar 2026 10:00:00 GMT":       utc,
 		"2026-03-05 10:00:00.123456+00:00":    utc.Add(123456 * time.Microsecond),

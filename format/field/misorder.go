@@ -1,0 +1,48 @@
+package field
+
+import (
+	"bytes"
+	"strings"
+)
+
+// Misorders reports whether text looks like a date, an amount or a version whose order as text is not its real order:
+// 1/10/2014, Mar 5 2026, 999,282, $50, 12% or v10.0.0. Texts that begin with a year, or with a two-digit hour, order
+// well as they are.
+func Misorders(text []byte) bool {
+	if startsWithMonth(text) {
+		rest := bytes.TrimLeft(bytes.TrimLeftFunc(text, isLetter), " .-/")
+		return digitsEnd(rest, 0) > 0
+	}
+	number := bytes.TrimLeft(text, "+-($€£¥ vV^~")
+	digits := digitsEnd(number, 0)
+	if digits == 0 {
+		return false
+	}
+	prefix, rest := text[:len(text)-len(number)], number[digits:]
+	const units = "$€£¥%"
+	switch {
+	case bytes.ContainsAny(prefix, units) || bytes.IndexAny(bytes.TrimLeft(rest, " "), units) == 0:
+		return true
+	case len(rest) < 2, digits == 4 && (rest[0] == '-' || rest[0] == '/'), digits == 2 && rest[0] == ':':
+		return false
+	}
+	return strings.IndexByte(".,/-:' ", rest[0]) >= 0 && (isDigit(rest[1]) || startsWithMonth(rest[1:]))
+}
+
+func isLetter(r rune) bool { return r|0x20 >= 'a' && r|0x20 <= 'z' }
+
+// startsWithMonth reports whether the first word of text is the English name of a month, or an abbreviation of one.
+func startsWithMonth(text []byte) bool {
+	word := text[:len(text)-len(bytes.TrimLeftFunc(text, isLetter))]
+	if len(word) < len("May") || len(word) > len("September") {
+		return false
+	}
+	for _, month := range [...]string{
+		"January", "February", "March", "April", "May", "June", "July", "August", "September", "October", "November", "December",
+	} {
+		if len(word) <= len(month) && word[0]|0x20 == month[0]|0x20 && strings.EqualFold(string(word), month[:len(word)]) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,19 @@
+package field
+
+import "testing"
+
+func TestMisorders(t *testing.T) {
+	for want, texts := range map[bool][]string{
+		true: {
+			"1/10/2014", "05.03.2026", "5-Mar-2026", "5 March 2026", "Mar 5, 2026", "1/1/2013 9:00 PM", "9:30",
+			"999,282", "1 200,50", "$50", "-$5.10", "50 €", "12%", "10.0.0", "v1.2", "^7.3.5", "1.2.3-beta",
+		},
+		false: {"", "M", "Rope", "Mars 2", "May", "3fa4", "12 Monkeys", "09:30", "2026-03-05-notes", "2026-W10", "N/A", "$"},
+	} {
+		for _, text := range texts {
+			if got := Misorders([]byte(text)); got != want {
+				t.Errorf("Misorders(%q) = %v, want %v", text, got, want)
+			}
+		}
+	}
+}
