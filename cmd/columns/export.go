@@ -22,7 +22,7 @@ import (
 // A Table says how Export turns keys and values back into the table that import has made them of.
 type Table struct {
 	Key    string   // the column of the keys, or the columns that they were joined from; empty: the keys are left out
-	Fields []string // the other columns; nil: all top-level fields
+	Fields []string // the other columns, and those of Key that are not to come first; nil: all top-level fields
 }
 
 // Export writes a row for each selected key. It reads the values twice, the first time to find the columns.
@@ -76,6 +76,8 @@ type layout struct {
 	fields []string
 	paths  bool // fields were named by the user, and may lead into objects and lists
 
+	keyNamed map[string]bool // top-level fields of the values that have the name of a key column
+
 	expiring, plain int64 // how many keys expire, and how many values are not objects
 }
 
@@ -120,7 +122,7 @@ func fieldValue(raw []byte) field.Value {
 // findLayout reads the entries to find the columns. A key of several columns needs no column of its own if the values
 // still have these fields. Otherwise it is split, and if not every key can be, the list is taken as a single name.
 func findLayout(tx engine.Tx, r engine.Range, t Table, asObjects bool) (*layout, error) {
-	l := &layout{fields: t.Fields, paths: t.Fields != nil}
+	l := &layout{fields: t.Fields, paths: t.Fields != nil, keyNamed: map[string]bool{}}
 	parts := strings.Split(t.Key, ",")
 	isInValues, canSplit := len(parts) > 1, len(parts) > 1
 	known := map[string]bool{}
@@ -138,9 +140,13 @@ func findLayout(tx engine.Tx, r engine.Range, t Table, asObjects bool) (*layout,
 		}
 		isInValues = isInValues && endsInFields(e.Key, parts, members)
 		canSplit = canSplit && len(files.SplitKey([]byte(e.Key))) == len(parts)
-		for i := 0; i < len(members) && !l.paths; i++ {
+		for i := range members {
 			name := members[i].name()
-			if known[string(name)] || asObjects && string(name) != t.Key && !slices.Contains(parts, string(name)) {
+			isKeyName := string(name) == t.Key || slices.Contains(parts, string(name))
+			if isKeyName {
+				l.keyNamed[string(name)] = true
+			}
+			if l.paths || known[string(name)] || asObjects && !isKeyName {
 				continue
 			}
 			if len(l.fields) == maxColumns {
@@ -191,26 +197,44 @@ func (l *layout) keyCells(key string) [][]byte {
 	return [][]byte{[]byte(key)}[:len(l.keys)]
 }
 
+// arrange returns the names of all columns, and the position of each key column. A key column comes first, unless its
+// name is among the fields and no value has such a field.
+func (l *layout) arrange() (names []string, keyAt []int) {
+	isPlaced := func(key string) bool { return slices.Contains(l.fields, key) && !l.keyNamed[key] }
+	names = slices.Concat(slices.DeleteFunc(slices.Clone(l.keys), isPlaced), l.fields)
+	first := 0
+	for _, key := range l.keys {
+		if isPlaced(key) {
+			keyAt = append(keyAt, slices.Index(names, key))
+		} else {
+			keyAt = append(keyAt, first)
+			first++
+		}
+	}
+	return names, keyAt
+}
+
 // writeRows writes the entries with the same columns in every row.
 func (l *layout) writeRows(s *session.Session, tx engine.Tx, r engine.Range, w io.Writer, o format.Options) error {
+	names, keyAt := l.arrange()
 	var columns []format.Column
-	for _, name := range l.keys {
-		columns = append(columns, format.Column{Name: name, Kind: format.Bytes})
-	}
 	index := map[string]int{}
-	for i, name := range l.fields {
+	for i, name := range names {
 		index[name] = i
 		columns = append(columns, format.Column{Name: name, Kind: format.Field})
+	}
+	for _, at := range keyAt {
+		columns[at].Kind = format.Bytes
 	}
 	if len(columns) == 0 {
 		return nil
 	}
 	var set *field.Set
 	if l.paths {
-		set = field.NewSet(l.fields...)
+		set = field.NewSet(names...)
 	}
 	rows, cells := format.NewRows(w, o, columns...), make([]any, len(columns))
-	values, seen, isEmpty := make([]field.Value, len(l.fields)), make([]bool, len(l.fields)), true
+	values, seen, isEmpty := make([]field.Value, len(names)), make([]bool, len(names)), true
 	var members []member
 	for e, err := range tx.Scan(r) {
 		if err != nil {
@@ -226,18 +250,18 @@ func (l *layout) writeRows(s *session.Session, tx engine.Tx, r engine.Range, w i
 				values[index[string(members[i].name())]] = members[i].value
 			}
 		}
-		for i, cell := range l.keyCells(e.Key) {
-			cells[i] = cell
-		}
 		for i, v := range values {
-			cells[len(l.keys)+i], seen[i] = v, seen[i] || v.Kind != field.Missing
+			cells[i], seen[i] = v, seen[i] || v.Kind != field.Missing
+		}
+		for i, cell := range l.keyCells(e.Key) {
+			cells[keyAt[i]], seen[keyAt[i]] = cell, true
 		}
 		if err := rows.Row(cells...); err != nil {
 			return err
 		}
 	}
 	if at := slices.Index(seen, false); at >= 0 && !isEmpty {
-		selection.RemarkUnseen(s, l.fields[at])
+		selection.RemarkUnseen(s, names[at])
 	}
 	return rows.Close()
 }

@@ -2,7 +2,9 @@ package files
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"unicode"
 )
@@ -17,11 +19,12 @@ import (
 //
 // A value without leading quote that sh would not read as one word, such as two words or it's, is taken as it is up to
 // a comment, as the dotenv libraries take it. So are JSON and Windows paths, which sh would garble. The two differ on \n
-// inside double quotes, so the user has to say what it is.
+// inside double quotes, so the user has to say what it is. A warning counts the settings that are not read as sh would.
 type envReader struct {
 	*Importer
 	variables int64 // values with a $ that sh would replace
-	literals  int64 // values whose quotes or backslashes were kept, although sh would remove them
+	unlike    int64 // settings that sh would read differently in another respect
+	firstLine int64 // of the first of those
 }
 
 // cutSetting returns the name in a line of settings and where the value begins. The name is nil if it is no such line.
@@ -58,7 +61,9 @@ func (m *envReader) read() error {
 			return err
 		case len(line) == 0 && !ended:
 			m.count("values with a $, which is kept as it is", m.variables)
-			m.count("unquoted values whose backslashes or quotes are kept; --quotes none removes them, as sh does", m.literals)
+			if m.unlike > 0 {
+				m.warn(fmt.Sprintf("settings taken as they are written, which sh would read differently: %d, the first in line %d", m.unlike, m.firstLine))
+			}
 			return nil
 		}
 		n := len(line)
@@ -87,41 +92,45 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 		}
 	}
 	plain = bytes.TrimSpace(plain)
-	if !isQuoted && !bytes.ContainsAny(plain, `"'\`) {
-		return len(line), m.set(key, plain, bytes.IndexByte(plain, '$') >= 0)
-	}
-
 	plain, n = bytes.Clone(plain), len(line)
-	w := splitWord(m.window()[start:])
-	for w.end == len(m.window())-start && !m.eof && (isQuoted || !w.hasQuotedLines) {
+	// To sh, the line is a command if the name has other signs than _, or if blanks are around the =.
+	isAssignment := !bytes.ContainsAny(key, ".-") && (len(plain) == 0 || bytes.HasSuffix(line[:start], []byte(string(key)+"=")))
+
+	w := splitWord(plain)
+	for isQuoted || bytes.ContainsAny(plain, `"'\`) { // the word may go on below this line
+		w = splitWord(m.window()[start:])
+		if w.end < len(m.window())-start || m.eof || !isQuoted && w.hasQuotedLines {
+			n = start + w.end
+			break
+		}
 		if err := m.more(); err != nil {
 			return 0, err
 		}
-		w = splitWord(m.window()[start:])
 	}
+	value, isAsSh := w.shell, isAssignment && !w.isExpanded
 	switch {
-	case !isQuoted && (w.fault != "" || w.hasQuotedLines):
-		return n, m.set(key, plain, bytes.IndexByte(plain, '$') >= 0)
-	case !isQuoted && m.Quotes != "none" && (w.escapesLetter || json.Valid(plain)):
-		m.literals++
-		return n, m.set(key, plain, bytes.IndexByte(plain, '$') >= 0)
+	case !isQuoted && (w.fault != "" || w.hasQuotedLines || m.Quotes != "none" && (w.escapesLetter || json.Valid(plain))):
+		value, n = plain, len(line)
+		isAsSh = isAsSh && w.fault == "" && bytes.Equal(plain, w.shell)
+		w.hasVariable = bytes.IndexByte(plain, '$') >= 0
 	case w.fault != "":
 		return 0, m.fail(start+w.faultAt, w.fault)
 	case m.Quotes == "none" || bytes.Equal(w.shell, w.dotenv):
-		return start + w.end, m.set(key, w.shell, w.hasVariable)
 	case m.Quotes != "":
-		return start + w.end, m.set(key, w.dotenv, w.hasVariable)
+		value = w.dotenv
+	default:
+		return 0, m.fail(start+1, `\n in this value can be read in two ways`).or(
+			Way{Text: `if \n is a line feed, as dotenv libraries read it`, Flags: []string{"--quotes", "backslash"}},
+			Way{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
 	}
-	return 0, m.fail(start+1, `\n in this value can be read in two ways`).or(
-		Way{Text: `if \n is a line feed, as dotenv libraries read it`, Flags: []string{"--quotes", "backslash"}},
-		Way{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
-}
-
-func (m *envReader) set(key, value []byte, hasVariable bool) error {
-	if hasVariable {
+	if w.hasVariable {
 		m.variables++
 	}
-	return m.put(0, Record{Key: key, Value: value})
+	if !isAsSh {
+		m.unlike++
+		m.firstLine = cmp.Or(m.firstLine, m.lineNumber())
+	}
+	return n, m.put(0, Record{Key: key, Value: value})
 }
 
 // A shellWord is the value of an assignment after quote removal.
@@ -133,7 +142,8 @@ type shellWord struct {
 	fault   string // why the text is not a single word
 	faultAt int
 
-	hasVariable    bool // sh would expand something
+	hasVariable    bool // sh would expand a $
+	isExpanded     bool // sh would expand a ~, or run a command in backquotes
 	hasQuotedLines bool // quotes span several lines
 	escapesLetter  bool // outside of quotes, a backslash is before a character that needs none
 }
@@ -143,7 +153,7 @@ func splitWord(text []byte) (w shellWord) {
 	add := func(c ...byte) { w.shell, w.dotenv = append(w.shell, c...), append(w.dotenv, c...) }
 	var quote byte // that is open
 	i := 0
-	for ; i < len(text) && (quote != 0 || strings.IndexByte(" \t\r\n", text[i]) < 0); i++ {
+	for ; i < len(text) && (quote != 0 || strings.IndexByte(" \t\r\n;&|<>()", text[i]) < 0); i++ {
 		switch c := text[i]; {
 		case quote != 0 && c == quote:
 			quote = 0
@@ -151,6 +161,7 @@ func splitWord(text []byte) (w shellWord) {
 			quote, w.faultAt = c, i
 		case c != '\\' || quote == '\'' || i+1 == len(text) || text[i+1] == '\r':
 			w.hasVariable = w.hasVariable || c == '$' && quote != '\''
+			w.isExpanded = w.isExpanded || c == '`' && quote != '\'' || c == '~' && quote == 0 && (i == 0 || text[i-1] == ':')
 			w.hasQuotedLines = w.hasQuotedLines || c == '\n'
 			add(c)
 		default:

@@ -204,7 +204,7 @@ func (t *table) takeHeader(at int) error {
 				Way{Text: "if it is a record", Flags: []string{"--header", "no"}},
 				Way{Text: "if it is a header", Flags: []string{"--header", "1"}})
 		default:
-			t.Warnings = append(t.Warnings, doubt)
+			t.warn(doubt)
 		}
 	}
 	t.use(n)
@@ -279,7 +279,7 @@ func (t *table) guessHeader(rows []leadingRow, most int) error {
 	switch {
 	case isRecord:
 		e.Ways = append([]Way{noHeader}, e.Ways...)
-	case !slices.ContainsFunc(names, isLikelyKey) && t.Key == "":
+	case len(rows) == 1, !slices.ContainsFunc(names, isLikelyKey) && t.Key == "":
 		e.Ways = append(e.Ways, noHeader)
 	}
 	return e

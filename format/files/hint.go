@@ -12,7 +12,7 @@ import (
 
 // The readers propose ways to import a file that they refuse, without knowing whether these work. Before an error
 // leaves the package, each way is tried on the start of the input. A way that runs into another problem is combined
-// with the ways proposed for that problem, and a way that still loses a row is dropped.
+// with the ways proposed for that problem, and a way that still loses a row, or stores none, is dropped.
 
 const (
 	// trialSize is how many bytes at the start of the input are kept for trials.
@@ -62,11 +62,13 @@ type trials struct {
 	sample  []byte
 	isWhole bool // the sample is all of the input
 	read    int  // bytes read by all trials
+
+	obstacle *InputError // the first problem that a trial met and that no way solves
 }
 
 // withTestedWays replaces the ways of an InputError by ways that keep every row, and adds the other problems that
-// these ways solve to the error. Conversions by other programs cannot be tried, so the readers propose only
-// conversions that leave nothing out.
+// these ways solve to the error, or else the problem that stops them. Conversions by other programs cannot be tried, so
+// the readers propose only conversions that leave nothing out.
 func (m *Importer) withTestedWays(err error) error {
 	e, ok := errors.AsType[*InputError](err)
 	if !ok || m.input == nil || len(e.Ways) == 0 {
@@ -86,9 +88,12 @@ func (m *Importer) withTestedWays(err error) error {
 	}
 	e.Ways = append(e.Ways, conversions...)
 	if len(solutions) > 0 {
-		problem, _, _ := strings.Cut(e.Reason, ";") // without its details
-		e.Others = slices.DeleteFunc(solutions[0].problems, func(p *InputError) bool { return strings.HasPrefix(p.Reason, problem) })
+		e.Others = solutions[0].problems
+	} else if t.obstacle != nil {
+		e.Others = []*InputError{t.obstacle}
 	}
+	problem, _, _ := strings.Cut(e.Reason, ";") // without its details
+	e.Others = slices.DeleteFunc(e.Others, func(p *InputError) bool { return strings.HasPrefix(p.Reason, problem) })
 	return err
 }
 
@@ -119,6 +124,9 @@ func (t *trials) solve(asked ImportOptions, chosen []string, ways []Way, limit i
 			solutions = append(solutions, solution{Way: Way{Text: way.Text, Flags: flags}})
 			hasColumn = hasColumn || way.isColumn
 			continue
+		}
+		if t.obstacle == nil && len(problem.Ways) == 0 {
+			t.obstacle = problem
 		}
 		// Only the most likely way is shown with more than one continuation.
 		continuations := 1
@@ -165,6 +173,9 @@ func (t *trials) run(o ImportOptions) (problem *InputError) {
 	err := m.open()
 	if err == nil {
 		err = m.read()
+	}
+	if err == nil && !m.began {
+		return &InputError{Reason: "the file has no records"}
 	}
 	if err == errStopped {
 		problem = m.failLine("the key of an earlier record")

@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"hash/crc32"
 	"strconv"
@@ -23,6 +24,7 @@ type jsonReader struct {
 	isArray           bool // the window is in an array
 	isNested          bool // the object is an element of a list inside another object
 	isCoded           bool // the object is of a program that writes base64
+	isParsed          bool // the input has turned out to be the output of --parse
 	hasHeader, hasEnd bool
 	count             int64
 	sum               uint32
@@ -30,7 +32,7 @@ type jsonReader struct {
 
 func (m *jsonReader) read() error {
 	m.seen = map[string]bool{}
-	m.otherKeys = func() []Way { return m.keyWays(namesOf(m.members), m.keyName(), false) }
+	m.otherKeys = func() []Way { return m.fieldWays(m.members, m.keyName(), false) }
 	for isFirst := true; ; isFirst = false {
 		c, err := m.next()
 		switch {
@@ -63,14 +65,29 @@ func (m *jsonReader) read() error {
 			}
 			isSplit = false // the object may have moved
 		}
-		if err := m.parse(m.window()[:n], isSplit); err != nil {
-			return err
-		}
-		if err := m.line(m.window()[:n], isOnly); err != nil {
+		if err := m.take(m.window()[:n], isSplit, isOnly); err != nil {
 			return err
 		}
 		m.use(n)
 	}
+}
+
+// take takes a value of the file. An element of an array needs no fields if its number is the key.
+func (m *jsonReader) take(text []byte, isSplit, isOnly bool) (err error) {
+	if m.Number && m.Value == "" && m.isArray && text[0] != '{' && json.Valid(text) && utf8.Valid(text) {
+		var r Record
+		if r.Key, err = m.nextNumber(); err != nil {
+			return err
+		}
+		if r.Value, err = m.textOf(text); err != nil {
+			return err
+		}
+		return m.put(0, r)
+	}
+	if err := m.parse(text, isSplit); err != nil {
+		return err
+	}
+	return m.line(text, isOnly)
 }
 
 // next passes white space, and the fence of a text that was copied from a chat. It returns the byte after it, or 0 at

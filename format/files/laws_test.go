@@ -126,7 +126,7 @@ func TestLawConservation(t *testing.T) {
 	})
 }
 
-// A refused table has a way, and each way imports it at the next attempt without overwriting a record.
+// A refused table has a way, and each way imports it at the next attempt with at least one record and without overwriting any.
 func TestLawHintsKeepEveryRow(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
 		for range 30 {
@@ -144,7 +144,7 @@ func TestLawHintsKeepEveryRow(t *testing.T) {
 			for _, way := range bad.Ways {
 				keys, _, _, err := accounted(table.text, o.with(way.Flags))
 				slices.Sort(keys)
-				if distinct := len(slices.Compact(slices.Clone(keys))); err != nil || distinct != len(keys) {
+				if distinct := len(slices.Compact(slices.Clone(keys))); err != nil || distinct != len(keys) || distinct == 0 {
 					t.Fatalf("%q with %+v and the way %q: %d keys of %d records, %v", table.text, o, way.Flags, distinct, len(keys), err)
 				}
 			}

@@ -56,9 +56,9 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	if !isObject {
 		e := m.fail(0, "want an object")
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
-			return e.or(Way{Text: "if each text is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
+			e.or(Way{Text: "if each text is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
-		return e
+		return e.or(Way{Text: "number the elements", Flags: []string{"--number"}})
 	}
 	return m.fault
 }

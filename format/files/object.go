@@ -195,6 +195,12 @@ func (m *jsonReader) bytes(name string) ([]byte, error) {
 		return b, nil
 	case value == nil:
 		return nil, nil
+	case name == "value" && value[0] != '"' && field.IsNumber(m.member("rev")) && m.member("time") != nil:
+		if !m.isParsed {
+			m.warn("the input was printed with --parse, so JSON values have lost their spacing, and JSON strings their quotes")
+		}
+		m.isParsed = true
+		return m.textOf(value)
 	}
 	return m.notNull(name, value)
 }
@@ -204,7 +210,13 @@ func (m *jsonReader) notNull(name string, value []byte) ([]byte, error) {
 	if string(value) != "null" {
 		return m.textOf(value)
 	}
-	return nil, m.failLine("the field "+format.QuoteStart([]byte(name))+" is null", m.otherKeys()...)
+	ways := m.otherKeys()
+	if name == "value" && !m.namesFields() {
+		for i := range ways {
+			ways[i].Text = "to store every value inside a JSON object, " + ways[i].Text
+		}
+	}
+	return nil, m.failLine("the field "+format.QuoteStart([]byte(name))+" is null", ways...)
 }
 
 // keyFields returns the names of the fields that make the key, or nil if members lacks one of them.

@@ -72,6 +72,28 @@ func TestEnvBeyondSh(t *testing.T) {
 	}
 }
 
+// A setting that is not read as sh reads it gets a warning, and no other does.
+func TestEnvWarnsUnlikeSh(t *testing.T) {
+	for line, warns := range map[string]bool{
+		"A=1 B=2": true, "export A=1;": true, "A=3;D=4": true, "A=a&b": true, "A=~/x": true, "A=a:~/x": true, "A=`date`": true,
+		"A = 1": true, `A= "1"`: true, "A-B=x": true, `A={"a":"b"}`: true, `A=C:\temp`: true, "A=it's": true,
+		"A=1": false, "A=": false, "A= # note": false, "A=a~b # a;b": false, "A='~ ;`'": false, `A="a;b"`: false, `A=a\;b`: false,
+	} {
+		m, err := NewImporter(strings.NewReader("FIRST=1\n"+line+"\n"), ImportOptions{Format: Env})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range m.Records() {
+			if err != nil {
+				t.Errorf("import of %s = %v", line, err)
+			}
+		}
+		if got := strings.Join(m.Warnings, "; "); strings.HasSuffix(got, "differently: 1, the first in line 2") != warns {
+			t.Errorf("import of %s warns %q, want a warning: %v", line, got, warns)
+		}
+	}
+}
+
 func TestPropertiesAsJava(t *testing.T) {
 	needPrograms(t, "properties are read as Java reads them", "java", "javac")
 	const program = `public class Print { public static void main(String[] args) throws Exception {

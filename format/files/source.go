@@ -36,7 +36,7 @@ type InputError struct {
 	Err    error  // the error of the reader, if that is what is wrong; else nil
 
 	Ways   []Way         // in which the file can be imported all the same
-	Others []*InputError // further problems of the file, which the first way solves too
+	Others []*InputError // further problems of the file, which the first way solves too, or which stop every way
 }
 
 func (e *InputError) Error() string {

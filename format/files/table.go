@@ -49,6 +49,7 @@ type table struct {
 	shortRows  int64  // rows with fewer fields than the header
 	emptyRows  int64  // rows of separators alone
 	longRows   int64  // rows with more fields than the header
+	brokenRows int64  // rows of several lines, in a file whose lines end in CR
 	noValues   int64  // fields that said \N and became an empty value
 	padded     int64  // keys that begin or end in a blank
 
@@ -129,12 +130,18 @@ func (t *table) take(text []byte) error {
 	if t.isBelowGap && t.gapLine == 0 && t.Format != Lines {
 		t.gapLine = t.lineNumber()
 	}
+	if t.endsInCR && bytes.Contains(trimRow(text), lineFeed) {
+		t.brokenRows++
+	}
 	t.lastLabel = append(t.lastLabel[:0], t.fields[0][:min(len(t.fields[0]), 32)]...)
 	return t.record()
 }
 
 // end says what was assumed.
 func (t *table) end() {
+	if t.header != nil && !t.began && t.namesFields() && t.Header == "" {
+		t.warn("the only row was taken as the header; if it is a record, use --header no")
+	}
 	if len(t.renamed) > 0 {
 		t.note("fields whose name another one has, renamed: " + strings.Join(t.renamed, ", "))
 	}
@@ -147,6 +154,7 @@ func (t *table) end() {
 	t.count("rows with fewer fields than the header", t.shortRows)
 	t.count("rows whose cells are all empty, left out", t.emptyRows)
 	t.count("rows with more fields than the header", t.longRows)
+	t.count("rows with a line break in a cell, where CR is stored as LF", t.brokenRows)
 	if t.Format == Lines {
 		t.count("lines with blanks around them, which are left out", t.padded)
 	} else {
@@ -372,9 +380,13 @@ func (t *table) anyRecord(r *Record) (err error) {
 	if t.value >= 0 {
 		return t.putRow(r)
 	}
+	width := len(t.fields) // without the separators that pad a row; other empty cells keep the later ones in place
+	for width > 0 && t.unnamed[width-1] && len(t.fields[width-1]) == 0 {
+		width--
+	}
 	b := append(t.decodedValue[:0], '{')
-	for i, field := range t.fields {
-		if i == t.key || i == t.keyBase64 || len(field) == 0 && t.unnamed[i] {
+	for i, field := range t.fields[:width] {
+		if i == t.key || i == t.keyBase64 {
 			continue
 		}
 		if !utf8.Valid(field) {

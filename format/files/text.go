@@ -94,6 +94,7 @@ func (m *Importer) lineEnds() error {
 		return nil // the CR is inside the quotes of a field or a setting
 	}
 	isDouble := bytes.HasPrefix(text[i:], []byte("\r\r\n"))
+	m.endsInCR = !isDouble
 	return m.convert(func(dst []byte, r *bufio.Reader) ([]byte, error) {
 		b, err := r.ReadByte()
 		if err != nil {

@@ -68,7 +68,7 @@ func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 	if lists := m.recordLists(m.members, nil); len(lists) == 1 && !m.began && !m.isNested && !m.isArray &&
 		!slices.ContainsFunc(names, isLikelyKey) {
 		inner := namesOf(lists[0].first)
-		ways := slices.DeleteFunc(m.keyWays(inner, want, true), func(w Way) bool {
+		ways := slices.DeleteFunc(m.fieldWays(lists[0].first, want, true), func(w Way) bool {
 			return w.isColumn && slices.Contains(names, w.Flags[1]) // it would make the wrapper the only record
 		})
 		e := m.noField(inner, want, ways)
@@ -79,9 +79,20 @@ func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 		}
 		if !isOnly {
 			e.Ways = slices.DeleteFunc(e.Ways, func(w Way) bool { return !w.isColumn }) // --number would count the pages
-			e.or(m.keyWays(names, want, false)...)
+			e.or(m.fieldWays(m.members, want, false)...)
 		}
 		return e
 	}
-	return m.noField(names, want, m.keyWays(names, want, !m.began))
+	return m.noField(names, want, m.fieldWays(m.members, want, !m.began))
+}
+
+// fieldWays is keyWays for the members of an object. It proposes no object or list as the key, which would turn it into
+// a string.
+func (m *jsonReader) fieldWays(members []member, want string, mayPair bool) []Way {
+	isNested := map[string]bool{}
+	for _, f := range members {
+		first := m.plain(f.value)[0]
+		isNested[f.name] = first == '{' || first == '['
+	}
+	return slices.DeleteFunc(m.keyWays(namesOf(members), want, mayPair), func(w Way) bool { return w.isColumn && isNested[w.Flags[1]] })
 }
