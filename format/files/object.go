@@ -145,7 +145,7 @@ func (m *jsonReader) noRecord(r Record, isOnly bool) error {
 		return m.missingField("value", isOnly)
 	case !isOnly || r.Value != nil || len(names) == 0:
 		return m.missingField("key", isOnly)
-	case len(lists) == 1 && len(lists[0].path) == 1, slices.ContainsFunc(names, isLikelyKey):
+	case len(lists) == 1 && len(lists[0].path) == 1, m.hasID():
 		return m.missingField("key", isOnly).or(Way{Text: "if each field is a key", Convert: entriesOfObject})
 	}
 	m.note("the file is one object, so each of its fields is taken as a key")

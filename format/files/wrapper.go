@@ -65,8 +65,7 @@ func (m *jsonReader) unwrap(list recordList) error {
 // missingField is the error of an object without a field that the record needs.
 func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 	names := namesOf(m.members)
-	if lists := m.recordLists(m.members, nil); len(lists) == 1 && !m.began && !m.isNested && !m.isArray &&
-		!slices.ContainsFunc(names, isLikelyKey) {
+	if lists := m.recordLists(m.members, nil); len(lists) == 1 && !m.began && !m.isNested && !m.isArray && !m.hasID() {
 		inner := namesOf(lists[0].first)
 		ways := slices.DeleteFunc(m.fieldWays(lists[0].first, want, true), func(w Way) bool {
 			return w.isColumn && slices.Contains(names, w.Flags[1]) // it would make the wrapper the only record
@@ -86,13 +85,23 @@ func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 	return m.noField(names, want, m.fieldWays(m.members, want, !m.began))
 }
 
+// isScalar reports whether a member holds neither an object nor a list.
+func (m *jsonReader) isScalar(f member) bool {
+	first := m.plain(f.value)[0]
+	return first != '{' && first != '['
+}
+
+// hasID reports whether the object has a field that identifies it, by its name and its value.
+func (m *jsonReader) hasID() bool {
+	return slices.ContainsFunc(m.members, func(f member) bool { return isLikelyKey(f.name) && m.isScalar(f) })
+}
+
 // fieldWays is keyWays for the members of an object. It proposes no object or list as the key, which would turn it into
 // a string.
 func (m *jsonReader) fieldWays(members []member, want string, mayPair bool) []Way {
 	isNested := map[string]bool{}
 	for _, f := range members {
-		first := m.plain(f.value)[0]
-		isNested[f.name] = first == '{' || first == '['
+		isNested[f.name] = !m.isScalar(f)
 	}
 	return slices.DeleteFunc(m.keyWays(namesOf(members), want, mayPair), func(w Way) bool { return w.isColumn && isNested[w.Flags[1]] })
 }
