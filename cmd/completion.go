@@ -13,21 +13,20 @@ import (
 func newCompletion(s *session.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion bash|zsh|fish",
-		Short: "Print a shell completion script",
-		Long: `Prints a script for your shell, which completes commands, flags, files, column
-families, revisions and keys, a level of their namespace at a time. To try it:
+		Short: "Print a tab completion script for bash, zsh or fish",
+		Long: `The script completes commands, flags, files, keys, fields and revisions. To load
+it, add the line for your shell to its startup file:
 
-  eval "$(kvsh completion bash)"
-  source <(kvsh completion zsh)        after compinit
-  kvsh completion fish | source
+  eval "$(kvsh completion bash)"    # ~/.bashrc
+  source <(kvsh completion zsh)     # ~/.zshrc, after compinit
+  kvsh completion fish | source     # ~/.config/fish/config.fish
 
-To keep it, put that line into ~/.bashrc, ~/.zshrc or, for fish, into
-~/.config/fish/config.fish. "make install" puts the scripts where the shells
-find them by themselves. Tab waits 100 ms for the database; KVSH_TAB_TIME=1s
-gives a slow disk more.`,
-		Example:     "kvsh completion bash\nkvsh completion fish",
+"make install" installs the scripts where these shells load them automatically.
+Completion stops searching after 100 ms. Set KVSH_TAB_TIME to change that.`,
+		Example: `kvsh completion bash > kvsh.bash
+kvsh completion fish > kvsh.fish`,
 		ValidArgs:   []string{"bash", "zsh", "fish"},
-		Annotations: usage.Exits("0, 2 unknown shell"),
+		Annotations: usage.Exits("0 success, 2 unknown shell"),
 		RunE: func(c *cobra.Command, args []string) error {
 			script, ok := completions.Script(args[0])
 			if !ok {

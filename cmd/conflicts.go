@@ -28,21 +28,19 @@ func newConflicts(s *session.Session) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "conflicts [KEY…]",
-		Short: "List or resolve the writes that lost in a sync",
-		Long: `When two copies change a key without having seen each other's write, sync keeps
-the later write and records the other as a conflict. This command lists the
-conflicts with the current value, the value that lost, and who wrote each when.
-Without KEY or --cf, it lists those of all column families.
+		Short: "List and resolve sync conflicts",
+		Long: `When two databases change the same key independently, sync keeps the last write
+and records the other as a conflict. This command shows the current and losing
+values. It covers all column families unless you give KEY or --cf.
 
---take writes the value that lost; the next sync passes it on, and clears the
-conflict in the other copies. --dismiss keeps the current value, and removes the
-record from this copy only. If both sides changed an integer to the same value,
-an increment may be lost: correct it with incr, and then dismiss the conflict.
+--take writes the losing value, which then syncs like any other write. --dismiss
+keeps the current value and removes the record from this database only. A lost
+increment cannot be taken: correct the counter with incr, then dismiss it.
 
-A record stays until it is resolved, whatever history.keep says. forget and
-compact --keep 0s remove the value that lost. A database keeps 10,000 records.`,
+A database records up to 10,000 conflicts, and they outlive history.keep. forget
+and compact --keep 0s erase the losing values.`,
 		Example:     "kvsh conflicts\nkvsh conflicts --json\nkvsh conflicts --dismiss --all",
-		Annotations: usage.Exits("0, 1 KEY has no conflict, 6 the value that lost is gone"),
+		Annotations: usage.Exits("0 success, 1 KEY has no conflict, 6 the losing value is unavailable or cannot be taken"),
 		RunE: func(c *cobra.Command, keys []string) error {
 			filter.family, filter.keys = s.Settings.Family, selection.Unique(keys)
 			if err := usage.OneOf(c, "take", "dismiss"); err != nil {
@@ -59,10 +57,10 @@ compact --keep 0s remove the value that lost. A database keeps 10,000 records.`,
 			return resolveConflicts(c.Context(), s, &filter, take)
 		},
 	}
-	c.Flags().BoolVar(&take, "take", false, "write the value that lost, and remove the record")
-	c.Flags().BoolVar(&dismiss, "dismiss", false, "keep the current value, and remove the record")
-	c.Flags().BoolVar(&all, "all", false, "take or dismiss all conflicts")
-	c.Flags().StringVar(&filter.id, "id", "", "only the conflict `ID`, if a key has several")
+	c.Flags().BoolVar(&take, "take", false, "restore the losing write and remove the record")
+	c.Flags().BoolVar(&dismiss, "dismiss", false, "keep the current value and remove the record")
+	c.Flags().BoolVar(&all, "all", false, "take or dismiss every conflict")
+	c.Flags().StringVar(&filter.id, "id", "", "select conflict `ID` when a key has several")
 	s.Settings.BindCommit(c)
 	return c
 }

@@ -14,9 +14,9 @@ func newShell(s *session.Session, run func(context.Context, *session.Session) er
 		Use:     "shell",
 		Short:   "Open the interactive shell",
 		Example: "kvsh shell\nkvsh --readonly shell",
-		Long: `Opens the interactive shell, as "kvsh notes.kv" does on a terminal. See
-"kvsh help shell" for its keys, pipes and settings.`,
-		Annotations: usage.Exits("0, 2 not at a terminal"),
+		Long: `Opens a prompt with line editing, history and tab completion. Running kvsh on a
+terminal without a command does the same. See "kvsh help shell".`,
+		Annotations: usage.Exits("0 success, 2 stdin is not a terminal"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
 			case s.Origin == session.FromShell:

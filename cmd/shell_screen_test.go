@@ -331,5 +331,5 @@ func TestShellShowsWhatIsThere(t *testing.T) {
 	})
 	again := exec.Command("kvsh", p.Args[1])
 	again.Env = p.Env
-	screentest.Start(t, 60, 16, again).WaitText(`2 keys; "tree" shows how they are grouped`)
+	screentest.Start(t, 60, 16, again).WaitText(`2 keys; run "tree" for an overview`)
 }

@@ -26,21 +26,24 @@ func newStats(s *session.Session) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "stats [PATTERN] [FIELD…]",
-		Short: "Show what is in the values",
-		Long: `Shows each field of the JSON values: how many have it, how many different
-values it has, and how these are spread. With a FIELD it prints the sum, the
-average, the median and so on, and a bar for each value or range. --by does that
-for each group, such as a month or a city, and --limit counts the groups then.
-Times are grouped by period. Numbers are grouped in ranges if there are more
-than 500 different ones and they are not IDs; --each turns both off.
+		Short: "Summarise the fields of JSON values and imported tables",
+		Long: `Without FIELD, gives an overview of every field: how many keys have it, how many
+distinct values it has, and how they are distributed. Start here with unfamiliar
+data. An argument that contains * is a glob that selects keys.
 
-A word with a * is the PATTERN of keys, the others are fields: customer.city is
-the city in customer. Numbers in text count as numbers, and so does each element
-of an array. A ~ is an estimate.
+With FIELD, reports figures such as the sum, average, median and maximum, with a
+histogram on a terminal. Sums, minimums and maximums are exact. On very large
+data, medians and distinct counts are estimated, and kvsh marks them as such.
 
-` + selection.WhereHelp,
-		Example:     "kvsh stats\nkvsh stats 'order:*' total\nkvsh stats total --by status -w 'total>100'",
-		Annotations: usage.Exits("0, 1 no value has the field"),
+--by groups the keys by another field, and --limit then counts groups. Times are
+grouped into periods. Numbers are grouped into ranges if there are more than 500
+distinct ones and they do not look like IDs.
+
+See "kvsh help where" for fields and conditions.`,
+		Example: `kvsh stats
+kvsh stats 'order:*' total
+kvsh stats total --by status -w 'total>100'`,
+		Annotations: usage.Exits("0 success, 1 no value has the field"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			switch {
@@ -58,14 +61,14 @@ of an array. A ~ is an estimate.
 			return overview(c.Context(), s, &sel)
 		},
 	}
-	c.Flags().Func("by", "a row for each value of `FIELD`, or for ranges of numbers and times", session.Parsed(&by, func(name string) (string, error) {
+	c.Flags().Func("by", "group keys by the value of `FIELD`", session.Parsed(&by, func(name string) (string, error) {
 		if by != "" {
 			return "", session.Usagef("groups are made by one field").WithHint("-w selects one value of another field: --by city -w status=paid")
 		}
 		return name, nil
 	}))
-	c.Flags().BoolVar(&each, "each", false, "with --by: a row for each value, never ranges or periods")
-	c.Flags().StringVar(&sortBy, "sort", "", "with --by: what is sorted and drawn: `keys`, sum, avg, median or max")
+	c.Flags().BoolVar(&each, "each", false, "with --by, show a row per value instead of ranges or periods")
+	c.Flags().StringVar(&sortBy, "sort", "", "with --by, sort and chart the groups by `keys`, sum, avg, median or max")
 	sel.Bind(c)
 	sel.At.BindAt(c)
 	return c

@@ -18,14 +18,14 @@ func newSum(s *session.Session) *cobra.Command {
 	var sel selection.Selector
 	c := &cobra.Command{
 		Use:   "sum [PATTERN] FIELD",
-		Short: "Add up a field of the values",
-		Long: `Prints the exact sum of the numbers in a field, including numbers in text and
-each element of an array. Values that are not numbers are left out, and counted
-on stderr. A word with a * is the PATTERN of keys.
-
-` + selection.WhereHelp,
-		Example:     "kvsh sum 'order:*' total\nkvsh sum total -w status=paid",
-		Annotations: usage.Exits("0, 1 there is no number"),
+		Short: "Add up a numeric field",
+		Long: `Prints the exact decimal sum of FIELD over the selected keys. Numbers stored as
+strings are included, and so is every element of an array. Anything else is
+skipped and reported on stderr. For values that are plain numbers, use "value"
+as FIELD. See "kvsh help where" for fields and conditions.`,
+		Example: `kvsh sum 'order:*' total
+kvsh sum total -w status=paid`,
+		Annotations: usage.Exits("0 success, 1 no numbers found"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			if len(names) != 1 {

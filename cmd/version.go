@@ -16,9 +16,9 @@ var Version string
 func newVersion(s *session.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:         "version",
-		Short:       "Print the version",
+		Short:       "Print the version of kvsh",
 		Example:     "kvsh version\nkvsh version --json",
-		Annotations: usage.Exits("0"),
+		Annotations: usage.Exits("0 success"),
 		RunE:        func(*cobra.Command, []string) error { return version(s) },
 	}
 }

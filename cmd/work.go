@@ -22,23 +22,24 @@ func newWork(s *session.Session) *cobra.Command {
 	w := &worker{s: s}
 	c := &cobra.Command{
 		Use:   "work [PATTERN] -- CMD…",
-		Short: "Run a program for each key, and delete the key when it succeeds",
-		Long: `Runs CMD for each selected key, oldest first. CMD gets the variables KVSH_KEY
-and KVSH_VALUE, and the value as its stdin, as with watch. If CMD exits with 0,
-the key is deleted, unless it was rewritten meanwhile. After the last failed
-try, it moves to failed:KEY. Such keys are selected only by that prefix.
+		Short: "Process keys as a job queue",
+		Long: `Runs CMD once for each selected key, oldest write first. To enqueue a job, write
+a key. CMD gets the value on stdin, along with KVSH_KEY, KVSH_VALUE and
+KVSH_REV. kvsh asks for confirmation before it starts, unless you pass -y.
 
-Each job runs at least once: after Ctrl-C or a crash, the same command resumes.
-Workers on one database never run a job at the same time. On a server, the jobs
-of a killed worker are free after half a minute, even if CMD is still running.
-Copies joined by sync share no locks, so each copy runs the job.
+When CMD succeeds, the key is deleted, unless it was rewritten in the meantime.
+When the last attempt fails, the key is moved to failed:KEY. To requeue the
+failures, run "mv --prefix failed:job: job:". Stopping a worker leaves its
+running jobs in the queue.
 
-work asks first, or needs -y. --dry-run lists the jobs. Keys that are added
-later are run only with --follow. log shows the results, and undo brings a job
-back. Exit status 126 or 127 from CMD stops the worker and fails no job.`,
-		Example: "kvsh work -y -j 4 --tries 3 --prefix user: -- printenv KVSH_KEY\nkvsh work --dry-run 'user:*' -- cat",
-		Annotations: usage.Exits("0 no job failed, 1 a job failed, 6 not confirmed, 126 CMD cannot be run, " +
-			"127 CMD does not exist, 130 Ctrl-C"),
+Any number of workers can share a queue, because each job is locked while it
+runs. Delivery is at least once: a job can run again after a crash, so make it
+idempotent. Without --follow, a worker handles only the keys that existed when
+it started.`,
+		Example: `kvsh work -y 'job:*' -- ./run-job
+kvsh work -y -j 4 --tries 3 --prefix job: -- ./run-job
+kvsh work --dry-run 'job:*' -- ./run-job`,
+		Annotations: usage.Exits("0 no job failed, 1 a job failed, 6 not confirmed, 126 CMD is not executable, 127 CMD not found, 130 interrupted"),
 		RunE: func(c *cobra.Command, args []string) error {
 			before, program := usage.SplitProgram(c, args)
 			sel.Pattern, w.program = usage.Operand(before, ""), program
@@ -58,9 +59,9 @@ back. Exit status 126 or 127 from CMD stops the worker and fails no job.`,
 		},
 	}
 	f := c.Flags()
-	f.IntVarP(&w.slots, "jobs", "j", 1, "run up to `N` jobs at once")
-	f.IntVar(&w.maxTries, "tries", 1, "run a job up to `N` times before it fails")
-	f.BoolVar(&w.follow, "follow", false, "keep waiting for new jobs")
+	f.IntVarP(&w.slots, "jobs", "j", 1, "run up to `N` jobs in parallel")
+	f.IntVar(&w.maxTries, "tries", 1, "make up to `N` attempts per job")
+	f.BoolVar(&w.follow, "follow", false, "keep running and pick up keys as they are written")
 	f.IntVar(&w.limit, "limit", 0, "stop after `N` jobs")
 	sel.BindTests(c)
 	return c

@@ -35,7 +35,7 @@ func UnknownCommand(c *cobra.Command, word string) error {
 		meant = lower
 	}
 	if near := likely(c, word); word == "kvsh" {
-		e.Hint = `leave out "kvsh": a line here begins with the command`
+		e.Hint = `leave out "kvsh": start the line with the command`
 	} else if word == "clear" || word == "cls" {
 		e.Hint = "in the shell, Ctrl-L clears the screen"
 	} else if meant != "" {
@@ -69,7 +69,7 @@ func UnknownFirst(s *session.Session, root *cobra.Command, word string, rest []s
 		hint := meantAsDatabase(word, guessed)
 		isCommand := len(rest) > 0 && slices.Contains(cmdline.ChildNames(root), rest[0])
 		if hint == "" && !guessed && (isCommand || strings.Contains(word, ".")) {
-			hint = "a database whose name does not end in .kv is named with -d"
+			hint = "use -d for a database whose name does not end in .kv"
 		}
 		if hint != "" {
 			e.Hint, e.Fix = hint, &session.LineFix{Cut: 1 + len(rest), Tail: slices.Concat([]string{"-d", word}, rest)}
@@ -111,9 +111,9 @@ func UnknownFlag(c *cobra.Command, dashes, name string) string {
 	case strings.ReplaceAll(name, "-", "") == "keepttl":
 		return "set --keep-ttl changes a value and keeps its expiry"
 	case c.Name() == "set" && slices.Contains([]string{"w", "where", "prefix", "regex", "suffix", "contains"}, name):
-		return `edit changes the values of many keys: kvsh edit -w status=open --parse -- jq '.[].status = "sent"'`
+		return `to change many keys, use edit: kvsh edit -w status=open --parse -- jq '.[].status = "sent"'`
 	case strings.Contains(c.Use, "-- CMD"):
-		return "-- comes before a program and its flags: " + c.Use
+		return "put -- before the program and its flags: " + c.Use
 	case c.HasParent() && strings.Contains(c.Use, "KEY"): // a KEY or VALUE may begin with a dash
 		return "-- ends the flags: " + session.CommandName(c) + " -- " + dashes + session.Shortened(name) + " …"
 	}
@@ -175,11 +175,11 @@ func meantAsDatabase(word string, sure bool) string {
 	}
 	switch {
 	case session.IsDatabase(word):
-		return "that is a database; name it with -d, or with a / after its name"
+		return "that is a database; select it with -d, or add a / after its name"
 	case sure:
 		return ""
 	default:
-		return "that is a directory; name a database with -d"
+		return "that is a directory; to use it as a database, pass -d"
 	}
 }
 
@@ -210,7 +210,7 @@ func Database(s *session.Session, line *cmdline.Line, args []string, err error) 
 		s.Report(err)
 		err = session.Reported(err)
 	}
-	s.Advise(session.Quoted(database)+" is a database here; its name comes before the command:", session.Typed(fixed, false))
+	s.Advise(session.Quoted(database)+" is a database; put its name before the command:", session.Typed(fixed, false))
 	return err
 }
 

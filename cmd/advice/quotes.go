@@ -13,7 +13,7 @@ import (
 // curlyQuotes are the quotes of word processors. They are ordinary letters for kvsh and sh.
 const (
 	curlyQuotes   = "“”„"
-	noCurlyQuotes = `“ and ” are letters here: only ' and " are quotes`
+	noCurlyQuotes = `“ and ” are ordinary characters: use ' or " for quoting`
 )
 
 // mostQuoted is the longest text, in bytes, that a hint repeats.

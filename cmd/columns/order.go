@@ -53,7 +53,7 @@ type sortField struct {
 
 // Bind declares --sort.
 func (o *Order) Bind(c *cobra.Command) {
-	c.Flags().Func("sort", "sort by these `FIELDS`, such as city,-total (- is descending), or by size or expires", o.add)
+	c.Flags().Func("sort", "sort by `FIELDS`, such as city,-total (- for descending); repeatable", o.add)
 }
 
 func (o *Order) add(text string) error {

@@ -29,14 +29,14 @@ type Command struct {
 // Commands returns all dot-commands, in the order of .help.
 func Commands() []Command {
 	return []Command{
-		{".help", "List these commands", func(_ context.Context, s *session.Session, _ []string) error {
+		{".help", "List dot commands and settings", func(_ context.Context, s *session.Session, _ []string) error {
 			WriteHelp(s.Data)
 			return nil
 		}},
-		{".open DB", "Go on with another database", open},
-		{".read FILE", "Run the commands of a file", nil},
+		{".open DB", "Switch to another database", open},
+		{".read FILE", "Run the commands in a file", nil},
 		{".set [NAME [VALUE]]", "Show or change a setting", settings.Set},
-		{".quit", "Leave the shell; in a file, end that", func(context.Context, *session.Session, []string) error { return ErrQuit }},
+		{".quit", "Exit the shell, or end the current script", func(context.Context, *session.Session, []string) error { return ErrQuit }},
 	}
 }
 
@@ -83,7 +83,7 @@ func Run(ctx context.Context, s *session.Session, words []string, read func(file
 // unknownDot returns the error about a dot-command that does not exist. Many dot-commands of sqlite3 are settings or
 // commands here.
 func unknownDot(name string, isCommand func(word string) bool) error {
-	e := &session.Error{Code: session.ExitUsage, Msg: "unknown command " + session.Quoted(name), Hint: `".help" lists the commands with a dot`, Word: name}
+	e := &session.Error{Code: session.ExitUsage, Msg: "unknown command " + session.Quoted(name), Hint: `".help" lists the dot commands`, Word: name}
 	meant := strings.TrimPrefix(name, ".")
 	switch {
 	case settings.Named(meant) != nil:
@@ -100,7 +100,7 @@ func WriteHelp(w io.Writer) {
 	for _, d := range Commands() {
 		fmt.Fprintf(w, "%-20s  %s\n", d.Usage, d.Short)
 	}
-	fmt.Fprintf(w, "%-20s  %s\n", "!CMD", "At the prompt, run a command of sh")
+	fmt.Fprintf(w, "%-20s  %s\n", "!CMD", "Run a system command (interactive shell only)")
 	fmt.Fprint(w, "\nSettings:\n")
 	for _, set := range settings.OfShell() {
 		fmt.Fprintf(w, "  %-18s  %s\n", set.Name, set.About)
@@ -113,7 +113,7 @@ func open(ctx context.Context, s *session.Session, args []string) error {
 	case args[0] == "":
 		return &session.Error{Code: session.ExitUsage, Msg: `.open: not a path: ""`, Word: args[0]}
 	case s.Tx != nil:
-		return session.Refusedf(".open: a transaction is open").WithHint("commit or rollback ends it")
+		return session.Refusedf(".open: a transaction is open").WithHint("run commit or rollback first")
 	}
 	key := session.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.Damaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
 	store, err := session.OpenStore(key, session.ToRead, s.Remark)
@@ -157,9 +157,9 @@ func Greet(ctx context.Context, s *session.Session) {
 	})
 	switch {
 	case err == nil && !counted: // counting took too long, so keys is only a part
-		s.Remark(`"count" counts the keys, "tree" shows how they are grouped`)
+		s.Remark(`run "count" for the number of keys, or "tree" for an overview`)
 	case err == nil && keys > 0:
-		s.Remark(format.Plural(keys, "key") + `; "tree" shows how they are grouped`)
+		s.Remark(format.Plural(keys, "key") + `; run "tree" for an overview`)
 	case errors.Is(err, engine.ErrNoDatabase):
 		s.Remark(s.Path() + " does not exist yet; the first write creates it")
 	case errors.Is(err, engine.ErrDamaged) && !s.Settings.ReadOnly:

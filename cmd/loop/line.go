@@ -81,7 +81,7 @@ func (r *Runner) Line(ctx context.Context, s *session.Session, words []string) e
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		noteDB()
 		if s.Tx != nil && s.Path() != path {
-			return session.Usagef("--db: a transaction is open in %s", session.Quoted(path)).WithHint("commit or rollback ends it")
+			return session.Usagef("--db: a transaction is open in %s", session.Quoted(path)).WithHint("run commit or rollback first")
 		}
 		return nil
 	}

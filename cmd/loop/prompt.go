@@ -39,7 +39,7 @@ func (r *Runner) Shell(ctx context.Context, s *session.Session) error {
 	if s.OutTerminal {
 		s.AskUser = func(question string) (string, error) { return editor.Ask(ctx, question) }
 	}
-	s.Remark(`"help" lists the commands, Ctrl-D leaves`)
+	s.Remark(`type "help" for commands, Ctrl-D to exit`)
 	starting, stop := signal.NotifyContext(ctx, os.Interrupt)
 	dot.Greet(starting, s)
 	if dir := s.UserDir("XDG_CONFIG_HOME", ".config"); dir != "" {

@@ -38,20 +38,20 @@ type Selector struct {
 func (sel *Selector) Bind(c *cobra.Command) {
 	sel.BindTests(c)
 	f := c.Flags()
-	f.IntVar(&sel.Limit, "limit", 0, "at most `N` keys")
-	f.BoolVar(&sel.reverse, "reverse", false, "from the last key to the first")
+	f.IntVar(&sel.Limit, "limit", 0, "stop after `N` keys")
+	f.BoolVar(&sel.reverse, "reverse", false, "reverse the order of the keys")
 }
 
 // BindTests declares the flags that can test a single key and its value, for commands that do not read keys in order.
 func (sel *Selector) BindTests(c *cobra.Command) {
 	sel.BindWhere(c)
 	f := c.Flags()
-	f.StringVar(&sel.Prefix, "prefix", "", "only keys that begin with `P`")
-	f.StringVar(&sel.Suffix, "suffix", "", "only keys that end in `S`")
-	f.StringVar(&sel.Contains, "contains", "", "only keys that contain `T`")
-	f.StringVar(&sel.Regex, "regex", "", "only keys that match the regular expression `RE`")
-	f.StringVar(&sel.From, "from", "", "only keys from `A` on, including A")
-	f.StringVar(&sel.To, "to", "", "only keys before `B`")
+	f.StringVar(&sel.Prefix, "prefix", "", "select keys that start with `P`")
+	f.StringVar(&sel.Suffix, "suffix", "", "select keys that end with `S`")
+	f.StringVar(&sel.Contains, "contains", "", "select keys that contain `T`")
+	f.StringVar(&sel.Regex, "regex", "", "select keys that match the regular expression `RE`")
+	f.StringVar(&sel.From, "from", "", "start at key `A` (inclusive)")
+	f.StringVar(&sel.To, "to", "", "stop at key `B` (exclusive)")
 }
 
 // Tester returns a function that reports whether a key is selected. It ignores the limit and the order.

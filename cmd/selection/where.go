@@ -12,13 +12,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// WhereHelp explains conditions in the help of a command.
-const WhereHelp = `--where compares a field of a JSON value: total>100, 'name=A*', status!=open,
-'status in open,paid', customer.city=Rome, created=2026, created>-7d (in the
-last week). email=null is true if there is no email, and 'v="3.1"' only for
-exactly that text. Other values have one field, value; key is the key. Values
-that cannot be compared are counted on stderr.`
-
 // Conditions are the arguments of --where. All of them must be true.
 type Conditions struct {
 	all    []*condition
@@ -27,7 +20,7 @@ type Conditions struct {
 
 // BindWhere declares --where. WarnAfter makes the command report what the conditions could not compare.
 func (sel *Selector) BindWhere(c *cobra.Command) {
-	c.Flags().VarP(whereFlag{sel}, "where", "w", "only values for which `TEST` is true, like 'total>100'; repeatable")
+	c.Flags().VarP(whereFlag{sel}, "where", "w", "select values that satisfy `TEST`, such as 'total>100'; repeatable")
 }
 
 // A whereFlag adds each of its arguments to the conditions of a Selector.

@@ -48,9 +48,9 @@ func (s *Session) hint(err error) string {
 		command = s.AsTyped(next...)
 	case text == "" && errors.Is(err, local.ErrOtherFiles):
 		inside := filepath.Join(cmp.Or(s.LineDB, s.Path()), "data.kv")
-		text = "name a new directory in it, such as " + inside
+		text = "use a new subdirectory, such as " + inside
 		if at := slices.Index(s.Args, cmp.Or(s.LineDB, s.Settings.DB)); at >= 0 && s.Origin == FromArgs {
-			text, command = "name a new directory in it", Typed(slices.Concat([]string{"kvsh"}, s.Args[:at], []string{inside}, s.Args[at+1:]), false)
+			text, command = "use a new subdirectory", Typed(slices.Concat([]string{"kvsh"}, s.Args[:at], []string{inside}, s.Args[at+1:]), false)
 		}
 	case text == "" && fillsDatabase(err, cmp.Or(s.LineDB, s.Path())):
 		return s.fullDiskHint()
@@ -71,7 +71,7 @@ func hintOf(err error) (text string, next []string) {
 	var syntax *words.SyntaxError
 	switch {
 	case errors.As(err, &syntax) && syntax.ShellOnly != "":
-		return "quote it to mean the word: '" + syntax.ShellOnly + "'", nil
+		return "to use it literally, quote it: '" + syntax.ShellOnly + "'", nil
 	case errors.Is(err, engine.ErrReplica):
 		return "to make it independent", []string{"config", "replica", "off"}
 	case errors.Is(err, engine.ErrBeforeFirst):
@@ -79,25 +79,25 @@ func hintOf(err error) (text string, next []string) {
 	case errors.Is(err, engine.ErrHistoryGone):
 		return "see how long history is kept", []string{"config", "history.keep"}
 	case errors.Is(err, engine.ErrTooLarge) && strings.Contains(err.Error(), "accepts no transaction"): // a server
-		return "do it in parts, as with import --batch 100 or del --limit 1000 -y", nil
+		return "use smaller transactions, such as import --batch 100 or del --limit 1000 -y", nil
 	case Find(err, func(e *Error) bool { return e.Code != 0 }) != nil:
 		return "", nil // what the command says is all there is to say
 	case errors.Is(err, engine.ErrUnknownOutcome):
-		return "look before trying again: the write may be there", nil
+		return "the write may have committed; check before you retry", nil
 	case errors.Is(err, engine.ErrConflict):
 		return "nothing was written; run the transaction again", nil
 	case errors.Is(err, engine.ErrBusy):
-		return "--wait 5m waits longer", nil
+		return "to wait longer, use --wait 5m", nil
 	case errors.Is(err, engine.ErrNewer):
-		return "this database needs a newer kvsh; this one changed nothing", nil
+		return "this database needs a newer version of kvsh; nothing was changed", nil
 	case errors.Is(err, engine.ErrTooLarge) && strings.Contains(err.Error(), "transaction"):
-		return "import takes any amount in one transaction", nil
+		return "use import, which has no transaction size limit", nil
 	case errors.Is(err, engine.ErrShared):
-		return "use a directory that only you can write to, or take the permission from others with chmod go-w", nil
+		return "use a directory that only you can write to, or restrict this one with chmod go-w", nil
 	case errors.Is(err, fs.ErrPermission) && isOnFAT(err):
-		return fmt.Sprintf("FAT and exFAT get their owner when they are mounted: mount the disk with -o uid=%d,gid=%d", os.Geteuid(), os.Getegid()), nil
+		return fmt.Sprintf("on FAT and exFAT, ownership is set at mount time: mount the disk with -o uid=%d,gid=%d", os.Geteuid(), os.Getegid()), nil
 	case errors.Is(err, fs.ErrPermission):
-		return "reading needs read permission on the whole directory, writing also write permission", nil
+		return "you need read permission on the whole directory, and write permission to change it", nil
 	}
 	return "", nil
 }
@@ -174,7 +174,7 @@ func makeMovable(e *backup.FixedError) (text, command string) {
 	}
 	if !e.Mount {
 		moved := ShellWord(path + ".moved")
-		return "while nobody uses it, this copies it out of the image", "mv " + ShellWord(path) + " " + moved + " && mv " + moved + " " + ShellWord(path)
+		return "stop all processes that use the database, then copy it out of the image", "mv " + ShellWord(path) + " " + moved + " && mv " + moved + " " + ShellWord(path)
 	}
 	const folder = "data.kv"
 	var names []string
@@ -184,6 +184,6 @@ func makeMovable(e *backup.FixedError) (text, command string) {
 			names = append(names, e.Name())
 		}
 	}
-	return "while nobody uses it, this moves it into a folder; use " + Quoted(filepath.Join(path, folder)) + " from then on",
+	return "stop all processes that use the database, move it into a subdirectory, and use " + Quoted(filepath.Join(path, folder)) + " from then on",
 		"(cd " + ShellWord(path) + " && mkdir " + folder + " && mv " + strings.Join(names, " ") + " " + folder + ")"
 }

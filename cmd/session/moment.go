@@ -21,9 +21,6 @@ type Moment struct {
 
 func (m Moment) IsNow() bool { return m == Moment{} }
 
-// MomentHelp refers the help of a command to the topic that explains moments.
-const MomentHelp = `See "kvsh help times" for how to write a revision, a time or an age.`
-
 // ParseMoment reads a revision, a time span before now, or a time.
 func ParseMoment(text string, now time.Time) (Moment, error) {
 	if rev, err := strconv.ParseUint(text, 10, 64); err == nil {
@@ -51,7 +48,7 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 
 // BindAt declares the flag of commands that can read the past.
 func (m *Moment) BindAt(c *cobra.Command) {
-	c.Flags().Func("at", "the state at revision `R`, at a time, or so long ago as 10m", Parsed(m, MomentBeforeNow))
+	c.Flags().Func("at", "read as of `R`: a revision, a time, or an age such as 10m", Parsed(m, MomentBeforeNow))
 }
 
 // MomentBeforeNow is ParseMoment for time spans that end now.

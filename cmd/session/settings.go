@@ -59,22 +59,22 @@ func (set *Settings) EngineWait() time.Duration {
 // Bind declares the flags that every command takes.
 func (set *Settings) Bind(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.StringVarP(&set.DB, "db", "d", set.DB, "the database at `PATH` or redis://HOST/NAME, else that of KVSH_DB, else a default one in your home directory; mem: is one in memory")
-	f.FuncP("mode", "m", "data is written as `M`: "+modeList, Parsed(&set.Mode, parseMode))
-	f.BoolFunc("json", "the same as --mode jsonl", sets(&set.Mode, format.JSONL))
-	f.BoolVar(&set.Parse, "parse", set.Parse, "in JSON, show values that are JSON as JSON, not as strings")
-	f.BoolFuncP("null", "0", "items end in NUL, the same as --mode nul", sets(&set.Mode, format.NUL))
-	f.BoolVar(&set.Newline, "newline", set.Newline, "a value ends in a newline, also in a file")
-	f.BoolVarP(&set.Quiet, "quiet", "q", set.Quiet, "print only errors; a false condition is just exit status 1")
-	f.BoolVarP(&set.Yes, "yes", "y", set.Yes, "do not ask")
-	f.BoolVar(&set.DryRun, "dry-run", set.DryRun, "do all but the writing")
-	f.BoolFunc("readonly", "refuse to write", sets(&set.ReadOnly, true)) // no line of a script and no later word turns it off
-	f.StringVar(&set.Family, "cf", set.Family, "the column family `NAME`")
-	f.Func("wait", "wait up to `D`, like 5m, for the lock (default 30s)", Parsed(&set.Wait, ParseDuration))
-	f.Func("timeout", "give up after `D`, like 10m", Parsed(&set.Timeout, ParseDuration))
-	f.BoolVar(&set.NoColor, "no-color", set.NoColor, "no colour")
-	f.BoolVar(&set.Timer, "timer", set.Timer, "say how long the command took")
-	f.BoolP("help", "h", false, "explain the command") // what cobra looks for
+	f.StringVarP(&set.DB, "db", "d", set.DB, "use the database at `PATH`, a redis:// or etcd:// URL, or mem: for one in memory (default: $KVSH_DB, then ~/.local/share/kvsh/default.kv)")
+	f.FuncP("mode", "m", "use output mode `M`: "+modeList, Parsed(&set.Mode, parseMode))
+	f.BoolFunc("json", "print one JSON object per line (-m jsonl)", sets(&set.Mode, format.JSONL))
+	f.BoolVar(&set.Parse, "parse", set.Parse, "treat values as JSON rather than as strings")
+	f.BoolFuncP("null", "0", "end each item with a NUL, for xargs -0 (-m nul)", sets(&set.Mode, format.NUL))
+	f.BoolVar(&set.Newline, "newline", set.Newline, "end a single value with a newline, even in a pipe or file")
+	f.BoolVarP(&set.Quiet, "quiet", "q", set.Quiet, "suppress notices, but not errors; a false condition exits with 1 silently")
+	f.BoolVarP(&set.Yes, "yes", "y", set.Yes, "skip confirmation prompts")
+	f.BoolVar(&set.DryRun, "dry-run", set.DryRun, "show what would change, without writing")
+	f.BoolFunc("readonly", "refuse all writes", sets(&set.ReadOnly, true)) // no line of a script and no later word turns it off
+	f.StringVar(&set.Family, "cf", set.Family, "use the column family `NAME`")
+	f.Func("wait", "wait up to `D`, such as 5m, for a lock (default 30s)", Parsed(&set.Wait, ParseDuration))
+	f.Func("timeout", "give up after duration `D`, with exit status 124", Parsed(&set.Timeout, ParseDuration))
+	f.BoolVar(&set.NoColor, "no-color", set.NoColor, "disable colour")
+	f.BoolVar(&set.Timer, "timer", set.Timer, "report how long the command took")
+	f.BoolP("help", "h", false, "show help") // what cobra looks for
 }
 
 // sets returns the function of a flag without a value. With =false the flag does nothing.
@@ -91,26 +91,26 @@ func sets[T any](target *T, value T) func(text string) error {
 // BindDoor declares the flags that are given before or without a command.
 func (set *Settings) BindDoor(root *cobra.Command) {
 	f := root.Flags()
-	f.FuncP("command", "c", "run the commands `CMD`; repeatable", Parsed(&set.Scripts, func(text string) ([]Script, error) {
+	f.FuncP("command", "c", "run `CMD` as a script; repeatable", Parsed(&set.Scripts, func(text string) ([]Script, error) {
 		return append(set.Scripts, Script{Name: "-c", Text: text}), nil
 	}))
-	f.FuncP("file", "f", "run the commands of `FILE`, - for stdin; repeatable", Parsed(&set.Scripts, func(name string) ([]Script, error) {
+	f.FuncP("file", "f", "run the script in `FILE` (- for stdin); repeatable", Parsed(&set.Scripts, func(name string) ([]Script, error) {
 		return append(set.Scripts, Script{Name: name, File: true}), nil
 	}))
-	f.BoolVarP(&set.KeepGoing, "keep-going", "k", false, "a script goes on after an error")
-	f.BoolVar(&set.Atomic, "atomic", false, "a script is one transaction")
+	f.BoolVarP(&set.KeepGoing, "keep-going", "k", false, "continue a script after an error")
+	f.BoolVar(&set.Atomic, "atomic", false, "run the whole script as one transaction")
 	set.BindMessage(root)
 	f.BoolVar(&set.ShowVersion, "version", false, "print the version")
 }
 
 // BindCommit declares the flags that writing commands have.
 func (set *Settings) BindCommit(c *cobra.Command) {
-	c.Flags().BoolVar(&set.ShowRev, "rev", set.ShowRev, "print the revision of the commit")
+	c.Flags().BoolVar(&set.ShowRev, "rev", set.ShowRev, "print the committed revision")
 	set.BindMessage(c)
 }
 
 func (set *Settings) BindMessage(c *cobra.Command) {
-	c.Flags().StringVarP(&set.Message, "message", "M", set.Message, "note `WHY` for log and history")
+	c.Flags().StringVarP(&set.Message, "message", "M", set.Message, "record the message `WHY` with the transaction")
 }
 
 // modeList has the output modes for help. It is a variable because every line of a script declares its flags again.

@@ -27,7 +27,7 @@ type Setting struct {
 func OfShell() []Setting {
 	return []Setting{
 		{
-			Name: "mode", About: "how data is written, as with -m", Words: format.ModeNames(),
+			Name: "mode", About: "output mode, as with -m", Words: format.ModeNames(),
 			get: func(s *session.Session) string { return s.Settings.Mode.String() },
 			set: func(s *session.Session, value string) error {
 				m, err := format.ParseMode(value)
@@ -39,7 +39,7 @@ func OfShell() []Setting {
 			},
 		},
 		{
-			Name: "cf", About: "the column family that commands use; '' is the default one",
+			Name: "cf", About: "current column family; '' selects the default",
 			get: func(s *session.Session) string { return s.Settings.Family },
 			set: func(s *session.Session, value string) error {
 				err := engine.CheckFamily(value)
@@ -50,7 +50,7 @@ func OfShell() []Setting {
 			},
 		},
 		{
-			Name: "timer", About: "on: say how long each command takes", Words: []string{"on", "off"},
+			Name: "timer", About: "report how long each command takes: on or off", Words: []string{"on", "off"},
 			get: func(s *session.Session) string {
 				if s.Settings.Timer {
 					return "on"
@@ -66,7 +66,7 @@ func OfShell() []Setting {
 			},
 		},
 		{
-			Name: "keymap", About: "the keys that edit a line: emacs or vi", Words: []string{"emacs", "vi"},
+			Name: "keymap", About: "key bindings: emacs or vi", Words: []string{"emacs", "vi"},
 			get: (*session.Session).Keymap,
 			set: func(s *session.Session, value string) error {
 				if value != "emacs" && value != "vi" {
@@ -77,7 +77,7 @@ func OfShell() []Setting {
 			},
 		},
 		{
-			Name: "pager", About: "the program that shows long output, or off", Words: []string{"off"},
+			Name: "pager", About: "pager for long output, or off", Words: []string{"off"},
 			get: (*session.Session).PagerProgram,
 			set: func(s *session.Session, value string) error {
 				s.Settings.Pager = value
@@ -85,7 +85,7 @@ func OfShell() []Setting {
 			},
 		},
 		{
-			Name: "prompt", About: "the prompt; %d in it is the database with its state",
+			Name: "prompt", About: "prompt text; %d expands to the database and its state",
 			get: func(s *session.Session) string { return s.Settings.Prompt },
 			set: func(s *session.Session, value string) error {
 				s.Settings.Prompt = value

@@ -15,6 +15,7 @@ import (
 	"kvsh/cmd/dot"
 	"kvsh/cmd/session"
 	"kvsh/cmd/settings"
+	"kvsh/docs"
 	"kvsh/format"
 	"kvsh/format/files"
 	"kvsh/repl"
@@ -190,9 +191,20 @@ func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k ki
 	case kindFormats:
 		return fixed(word, plainCandidates(files.FormatNames()...))
 	case kindCommands:
-		return fixed(word, children(root))
+		return fixed(word, helpSubjects(root))
 	}
 	return nil
+}
+
+// helpSubjects returns the commands and help topics. A name that is both, such as shell, appears once.
+func helpSubjects(root *cobra.Command) []repl.Candidate {
+	all := children(root)
+	for _, topic := range docs.Topics() {
+		if !slices.ContainsFunc(all, func(c repl.Candidate) bool { return c.Text == topic.Name }) {
+			all = append(all, repl.Candidate{Text: topic.Name, Note: topic.Summary})
+		}
+	}
+	return all
 }
 
 func completeDot(s *session.Session, before []string, word string) lookup {
