@@ -150,10 +150,10 @@ func (db *DB) shrinkTable(ctx context.Context, t shrinkingTable) (err error) {
 	}
 	defer b.Release()
 	w, err := db.writeTable(ctx, db.keptOfTable(b, t.id, false))
-	defer w.Close()
 	if err != nil {
 		return err
 	}
+	defer w.Close()
 	return db.changeOnFullDisk(ctx, func(next *manifest.Manifest) error {
 		gap := next.Gap()
 		if err := next.ReplaceTable(b.Man, t.id, w.Tables); err != nil {

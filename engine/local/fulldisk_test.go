@@ -24,6 +24,12 @@ func (l *life) writeFile(path string, data []byte) {
 	}
 }
 
+// tearLog appends the start of a record to the log, as a killed writer does. Recovery needs room to quarantine it.
+func (l *life) tearLog() {
+	path := fmt.Sprintf("a.kv/log/%020d", l.db.w.mark.Pos.Segment)
+	l.writeFile(path, append(l.disk.files()[path], "torn"...))
+}
+
 // overwrite writes a large value some times.
 func (l *life) overwrite(times int) {
 	for range times {
@@ -50,11 +56,11 @@ func TestCompactFullDisk(t *testing.T) {
 		"killed import": func(l *life) {
 			l.overwrite(1)
 			l.writeFile("a.kv/tables/0000000000000001.tmp", make([]byte, 50_000))
+			l.tearLog()
 		},
 		"killed writer": func(l *life) {
 			l.overwrite(40)
-			path := fmt.Sprintf("a.kv/log/%020d", l.db.w.mark.Pos.Segment)
-			l.writeFile(path, append(l.disk.files()[path], "torn"...))
+			l.tearLog()
 		},
 		"damaged MANIFEST.copy": func(l *life) {
 			l.overwrite(40)
@@ -175,6 +181,23 @@ func TestReclaimable(t *testing.T) {
 					t.Errorf("Reclaimable = %d, but Compact freed %d", got, freed)
 				}
 			})
+		}
+	}
+}
+
+// If others take the room that removing a copy of MANIFEST has made, the intact copy is still there.
+func TestFullDiskKeepsValidManifest(t *testing.T) {
+	for _, damaged := range []string{manifest.File, manifest.CopyFile} {
+		l := newLife(t)
+		l.overwrite(1)
+		man := l.manifest()
+		l.writeFile("a.kv/"+damaged, []byte("damaged"))
+		l.disk.capacity = 1
+		if err := manifest.WriteOnFullDisk(l.db.dir, man.Clone()); !manifest.IsDiskFull(err) {
+			t.Fatalf("WriteOnFullDisk = %v, want no space", err)
+		}
+		if got, err := manifest.Read(l.db.dir); err != nil || got.Generation != man.Generation {
+			t.Errorf("with %s damaged: Read = %v, want the old manifest", damaged, err)
 		}
 	}
 }

@@ -93,10 +93,10 @@ const afterAllKeys = "\xff"
 // write writes the versions of a step to a table, and commits the step.
 func (m *merger) write(ctx context.Context, src table.Source, step manifest.MergeStep) error {
 	w, err := m.db.writeTable(ctx, src)
-	defer w.Close()
 	if err != nil {
 		return err
 	}
+	defer w.Close()
 	step.Tables = w.Tables
 	return m.commit(ctx, step, w.Rename)
 }
@@ -168,8 +168,7 @@ func tablesOf(s *view.Selection, compare func(a, b *manifest.TableLine) int) (al
 	return all
 }
 
-// writeTable writes the versions of a source to one table, or to none if there are none. The caller must close the writer,
-// even after an error.
+// writeTable writes the versions of a source to one table, or to none if there are none. The caller must close the writer.
 func (db *DB) writeTable(ctx context.Context, src table.Source) (*manifest.RunWriter, error) {
 	w := db.tables(table.KindMerge)
 	w.Size = math.MaxInt64
@@ -181,10 +180,14 @@ func (db *DB) writeTable(ctx context.Context, src table.Source) (*manifest.RunWr
 		}
 		return w.Add(v)
 	})
-	if err != nil {
-		return w, err
+	if err == nil {
+		err = w.Finish()
 	}
-	return w, w.Finish()
+	if err != nil {
+		w.Close()
+		return nil, err
+	}
+	return w, nil
 }
 
 // tables returns a writer for new tables of the database.

@@ -85,7 +85,7 @@ var upkeepMutants = []mutant{
 	{
 		name: "full disk: the valid MANIFEST stays", promise: "P1 after a crash the old or the new is there", file: "engine/manifest/fulldisk.go",
 		old: "spare = stale.File", new: "spare = File",
-		tests: "^TestCompactFullDisk$",
+		tests: "^TestFullDiskKeepsValidManifest$",
 	},
 	{
 		name: "full disk: MARK announces the change", promise: "P6 nothing remembered is trusted", file: "engine/local/fulldisk.go",
