@@ -53,20 +53,18 @@ func (db *DB) Commit(ctx context.Context, rev engine.Rev) (c engine.Commit, err 
 
 // readCommits returns the commits from the start of the segment that holds rev up to rev.
 func (db *DB) readCommits(ctx context.Context, rev engine.Rev) (all []engine.Commit, err error) {
-	var firsts []engine.Rev
-	if !db.isSnapshot() {
-		if firsts, err = log.AllSegments(db.dir); err != nil {
-			return nil, err
-		}
-	}
-	i, ok := slices.BinarySearch(firsts, rev)
-	if !ok {
-		i--
-	}
-	if i < 0 {
+	if db.isSnapshot() {
 		return nil, fmt.Errorf("revision %d: %w", rev, engine.ErrHistoryGone)
 	}
-	err = view.Records(ctx, db.dir, firsts[i], rev, func(r *log.Record) error {
+	firsts, err := log.AllSegments(db.dir)
+	if err != nil {
+		return nil, err
+	}
+	from := rev // if no segment has it, view.Records finds out whether it has expired or is lost
+	if i, ok := slices.BinarySearch(firsts, rev); !ok && i > 0 {
+		from = firsts[i-1]
+	}
+	err = view.Records(ctx, db.dir, from, rev, func(r *log.Record) error {
 		all = append(all, commitOf(r))
 		return nil
 	})
