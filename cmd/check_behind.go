@@ -6,6 +6,8 @@ import (
 	"kvsh/cmd/backups"
 	"kvsh/cmd/session"
 	"kvsh/engine"
+	"kvsh/engine/log"
+	"kvsh/engine/manifest"
 	"kvsh/engine/recovery"
 	"kvsh/engine/vfs"
 )
@@ -40,6 +42,20 @@ func behindError(s *session.Session, newer backups.Backup, rev engine.Rev) *sess
 		Code: session.ExitDamaged, // without engine.ErrDamaged, because no file is
 		Msg:  fmt.Sprintf("%s ends at revision %d, but its backup %s is newer: the database is an incomplete or older copy", s.Path(), rev, newer),
 	}
+}
+
+// isEndUnknown reports whether the database has lost MARK, like repair.Report.EndUnknown but without a check.
+func isEndUnknown(s *session.Session) bool {
+	if session.HasFiles(s.Path()) != nil {
+		return false
+	}
+	dir := vfs.At(vfs.OS, s.Path())
+	man, err := manifest.Read(dir)
+	if err != nil {
+		return false
+	}
+	_, reason, err := log.MarkOf(dir, man.Ident.Copy)
+	return err == nil && reason != ""
 }
 
 // endUnknownText says what follows from the loss of MARK, for a log that ends at rev.

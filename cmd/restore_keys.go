@@ -23,7 +23,17 @@ import (
 type keyRestore struct {
 	keys   []string
 	prefix string
+	all    bool // the whole column family
 	delete bool // also delete the selected keys that the backup lacks
+}
+
+// setPrefix sets --prefix. It refuses an empty one, which may come from a variable that is not set.
+func (k *keyRestore) setPrefix(prefix string) error {
+	if prefix == "" {
+		return session.Usagef("the value is empty; --all restores a whole column family")
+	}
+	k.prefix = prefix
+	return nil
 }
 
 // flags returns the flags that select the same keys.
@@ -31,8 +41,11 @@ func (k *keyRestore) flags() (words []string) {
 	for _, key := range k.keys {
 		words = append(words, "--key", key)
 	}
-	if len(k.keys) == 0 {
+	if k.prefix != "" {
 		words = append(words, "--prefix", k.prefix)
+	}
+	if k.all {
+		words = append(words, "--all")
 	}
 	if k.delete {
 		words = append(words, "--delete")
@@ -143,6 +156,8 @@ func (k *keyRestore) checkSaved(saved engine.Tx, name string) error {
 			return err
 		case n == 0 && len(k.keys) > 0:
 			return session.AnswerNo("%s has no key %s; nothing was written", name, session.Quoted(r.From))
+		case n == 0 && k.all:
+			return session.AnswerNo("%s has no keys in this column family; nothing was written", name)
 		case n == 0:
 			return session.AnswerNo("%s has no key that begins with %s; nothing was written", name, session.Quoted(k.prefix))
 		}

@@ -20,7 +20,8 @@ const clockSlack = time.Hour
 func checkAge(ctx context.Context, s *session.Session, place string, intact []backups.Backup, maxAge time.Duration) error {
 	groups := make(map[string][]backups.Backup) // by the name of the database
 	_, inEnvironment := s.LookupEnv("KVSH_DB")
-	if s.Settings.DB != "" || inEnvironment {
+	isNamed := s.Settings.DB != "" || inEnvironment
+	if isNamed {
 		db := backups.Identify(s.Path())
 		groups[s.Path()] = slices.DeleteFunc(slices.Clone(intact), func(b backups.Backup) bool {
 			if db.Source == "" { // it is missing, or on another machine
@@ -41,8 +42,46 @@ func checkAge(ctx context.Context, s *session.Session, place string, intact []ba
 		if err := checkCurrent(place, name, groups[name], now, maxAge); err != nil {
 			return err
 		}
+		if isNamed || name == "" {
+			continue
+		}
+		if err := checkNamesakes(s, place, name, groups[name], now, maxAge); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// checkNamesakes returns an error unless each of the databases that are saved under one name has a current backup. For
+// a copy of a database it only warns, because the copy may be the same database before it was moved or restored.
+func checkNamesakes(s *session.Session, place, name string, all []backups.Backup, now time.Time, maxAge time.Duration) error {
+	const advice = "if it is no longer in use, move its snapshots to another directory"
+	sameDatabase := func(a, b backups.Backup) bool { return a.Database() == b.Database() }
+	sameCopy := func(a, b backups.Backup) bool { return a.IsOfSame(b) }
+	for _, database := range partition(all, sameDatabase) {
+		if err := checkCurrent(place, "one of the databases named "+name, database, now, maxAge); err != nil {
+			return err.WithHint("check that its backup job runs; " + advice)
+		}
+		for _, one := range partition(database, sameCopy) {
+			if err := checkCurrent(place, "one copy of "+name, one, now, maxAge); err != nil {
+				s.Warn(err.Msg + "; " + advice)
+			}
+		}
+	}
+	return nil
+}
+
+// partition groups backups. Each one joins the first group whose first member it belongs with.
+func partition(all []backups.Backup, belongs func(first, b backups.Backup) bool) (groups [][]backups.Backup) {
+	for _, b := range all {
+		i := slices.IndexFunc(groups, func(group []backups.Backup) bool { return belongs(group[0], b) })
+		if i < 0 {
+			groups = append(groups, []backups.Backup{b})
+		} else {
+			groups[i] = append(groups[i], b)
+		}
+	}
+	return groups
 }
 
 // hadState reports whether the history of the database has the state in a backup. So a backup from before the database was
@@ -52,7 +91,7 @@ func hadState(ctx context.Context, s *session.Session, b backups.Backup) bool {
 	return err == nil && db.Source() == b.Source && db.Follows(ctx, b.Rev, b.Stamp) == nil
 }
 
-func checkCurrent(place, name string, all []backups.Backup, now time.Time, maxAge time.Duration) error {
+func checkCurrent(place, name string, all []backups.Backup, now time.Time, maxAge time.Duration) *session.Error {
 	var newest backups.Backup
 	var lastRun time.Time
 	for _, b := range all {

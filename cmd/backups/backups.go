@@ -6,13 +6,16 @@ package backups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
@@ -62,12 +65,33 @@ func (b *Backup) IsOfSame(older Backup) bool {
 func Read(path string) Backup {
 	b := Backup{Info: backup.Info{Path: path}, Packed: isPacked(path), Name: savedName(path)}
 	info, err := b.describe(context.Background(), func(path string) (backup.Info, error) { return backup.InfoOf(nil, path) })
+	if errors.Is(err, backup.ErrNoSnapshot) && b.wasSnapshot() {
+		err = &engine.CorruptError{File: filepath.Base(path), Reason: "the file is empty or was overwritten"}
+	}
 	if err != nil {
 		b.Err = err
 		return b
 	}
 	b.Info = info
 	return b
+}
+
+// wasSnapshot reports whether a file that does not look like a snapshot must have been one: "snapshot save" has named it,
+// or it is empty and named like a snapshot.
+func (b *Backup) wasSnapshot() bool {
+	info, err := os.Stat(b.Path)
+	return err == nil && info.Mode().IsRegular() && hasSuffix(b.Path) && (b.Name != "" || info.Size() == 0)
+}
+
+// IsOpaque reports whether a damaged snapshot is of no use to check and repair, because it is compressed with gzip,
+// nothing in it can be recognized, or it came from a pipe.
+func IsOpaque(path string) bool {
+	_, err := backup.InfoOf(nil, path)
+	return errors.Is(err, backup.ErrNoSnapshot) || errors.Is(err, fs.ErrNotExist)
+}
+
+func hasSuffix(path string) bool {
+	return strings.HasSuffix(path, Suffix) || strings.HasSuffix(path, PackedSuffix)
 }
 
 // savedName returns the name of the database in a file name that "snapshot save" has chosen, or "" for another name.
@@ -125,7 +149,7 @@ func pathsIn(dir string) (paths []string, err error) {
 		if strings.HasPrefix(name, "._") {
 			continue // macOS keeps the attributes of NAME in ._NAME on disks that cannot store them
 		}
-		if strings.HasSuffix(name, Suffix) || strings.HasSuffix(name, PackedSuffix) {
+		if hasSuffix(name) {
 			paths = append(paths, filepath.Join(dir, name))
 		}
 	}

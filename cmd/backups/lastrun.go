@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,17 +15,28 @@ import (
 
 // If the database has not changed, "snapshot save DIR" saves nothing. It notes the run in the hidden file
 // .NAME.last-run instead, so that monitoring can tell an idle database from a backup job that has stopped. The file has one
-// line: which state was found unchanged (source, revision and stamp), and when (RFC 3339). The modification time of the
-// snapshot would not do, because copying a file changes it.
+// line for each database of that name: the database (source and place), the state that was found unchanged (revision and
+// stamp), and when (RFC 3339). The modification time of the snapshot would not do, because copying a file changes it.
 
 func (b *Backup) lastRunFile() string {
 	return filepath.Join(filepath.Dir(b.Path), "."+b.Name+".last-run")
 }
 
-func (b *Backup) state() string { return fmt.Sprintf("%s %d %d ", b.Source, b.Rev, uint64(b.Stamp)) }
+// origin and state return the beginnings of a line: up to the database, and up to the time.
+func (b *Backup) origin() string { return fmt.Sprintf("%s %s ", b.Source, b.Place) }
+
+func (b *Backup) state() string { return fmt.Sprintf("%s%d %d ", b.origin(), b.Rev, uint64(b.Stamp)) }
+
+// notedRuns returns the lines of the file, which need not exist.
+func (b *Backup) notedRuns() []string {
+	text, _ := vfs.ReadFrom(vfs.OS, b.lastRunFile(), 0)
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+}
 
 // NoteRun records that the backup still had the newest state of its database at a time.
 func (b *Backup) NoteRun(now time.Time) error {
+	lines := slices.DeleteFunc(b.notedRuns(), func(line string) bool { return strings.HasPrefix(line, b.origin()) })
+	lines = append(lines, b.state()+now.UTC().Format(time.RFC3339Nano))
 	path := b.lastRunFile()
 	temp := path + ".new"
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -34,7 +46,7 @@ func (b *Backup) NoteRun(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(b.state() + now.UTC().Format(time.RFC3339Nano) + "\n")
+	_, err = f.WriteString(strings.Join(lines, "\n") + "\n")
 	if err := vfs.Finish(vfs.NewFile(f), err); err != nil {
 		return err
 	}
@@ -46,11 +58,12 @@ func (b *Backup) LastRun() time.Time {
 	if b.Name == "" {
 		return b.Created
 	}
-	line, _ := vfs.ReadFrom(vfs.OS, b.lastRunFile(), 0)
-	text, ok := strings.CutPrefix(strings.TrimSpace(string(line)), b.state())
-	noted, err := time.Parse(time.RFC3339Nano, text)
-	if !ok || err != nil || noted.Before(b.Created) {
-		return b.Created
+	for _, line := range b.notedRuns() {
+		text, ok := strings.CutPrefix(line, b.state())
+		noted, err := time.Parse(time.RFC3339Nano, text)
+		if ok && err == nil && noted.After(b.Created) {
+			return noted
+		}
 	}
-	return noted
+	return b.Created
 }

@@ -31,4 +31,11 @@ func TestLastRun(t *testing.T) {
 			t.Errorf("LastRun of %s at revision %d = %v, want %v", other.Source, other.Rev, got, created)
 		}
 	}
+	run := b.LastRun()
+	if err := foreign.NoteRun(run.Add(time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.LastRun(); !got.Equal(run) {
+		t.Errorf("LastRun after a run of another database with that name = %v, want %v", got, run)
+	}
 }

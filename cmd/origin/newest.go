@@ -32,7 +32,9 @@ func newestOf(all []backups.Backup, dir string, o *Options) (newest backups.Back
 		case b.Err != nil && !errors.Is(b.Err, engine.ErrDamaged) && !errors.Is(b.Err, backup.ErrNoSnapshot):
 			return newest, unreadable(b) // it may be intact, and the newest
 		case b.Err != nil:
-			damaged = b
+			if b.Path > damaged.Path { // by its name, the latest
+				damaged = b
+			}
 		case o.isLater(b):
 			later = b
 		case newest.Path == "":
@@ -51,7 +53,10 @@ func newestOf(all []backups.Backup, dir string, o *Options) (newest backups.Back
 	case newest.Path == "" && damaged.Path == "":
 		return newest, session.Refusedf("%s holds no snapshot", session.Quoted(dir))
 	case newest.Path == "":
-		return newest, &session.Error{Code: session.ExitDamaged, Msg: session.Quoted(dir) + " holds no intact snapshot", Err: damaged.Err}
+		return newest, &session.Error{
+			Code: session.ExitDamaged, Msg: session.Quoted(dir) + " holds no intact snapshot", Err: damaged.Err,
+			Hint: "see what is wrong with each file", Next: []string{"snapshot", "verify", dir},
+		}
 	case other.Path != "":
 		e := session.Refusedf("%s and %s are not of the same history: either could be the newest", newest, other)
 		if newest.Database() != other.Database() { // the later one may be of an empty database that replaced a lost one
@@ -60,8 +65,12 @@ func newestOf(all []backups.Backup, dir string, o *Options) (newest backups.Back
 		}
 		return newest, e.WithHint("restore the one that was written last", o.Command(last.Path)...)
 	case damaged.Path != "":
+		text := fmt.Sprintf("%s is damaged and may be newer than %s", damaged.Path, newest)
+		if damaged.Name != "" && damaged.Name == newest.Name && damaged.Path < newest.Path {
+			text += "; its name says that it is older, but the clock may have been wrong"
+		}
 		return newest, &session.Error{
-			Code: session.ExitDamaged, Err: damaged.Err, Msg: fmt.Sprintf("%s is damaged and may be newer than %s", damaged.Path, newest),
+			Code: session.ExitDamaged, Err: damaged.Err, Msg: text,
 			Hint: "restore the newest intact state", Next: o.Command(newest.Path),
 		}
 	}

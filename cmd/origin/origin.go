@@ -84,7 +84,8 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 		}
 		in, err := s.InputFile(c, from)
 		found.Save = func(ctx context.Context, path string) error {
-			return userfile.Replace(path, func(w io.Writer) error { return backups.Unpack(ctx, w, in, "stdin") })
+			err := userfile.Replace(path, func(w io.Writer) error { return backups.Unpack(ctx, w, in, "stdin") })
+			return session.OfFile("stdin", err)
 		}
 		return found, err
 	}
@@ -99,7 +100,7 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 		b := backups.Read(from)
 		switch {
 		case at.IsNow(), b.Packed && b.Err != nil:
-			return inFile(b), b.Err
+			return inFile(b), session.OfFile(from, b.Err)
 		case b.Packed:
 			_, err := newestOf([]backups.Backup{b}, from, o)
 			return inFile(b), err
@@ -116,7 +117,7 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 		return found, err
 	}
 	if err != nil {
-		return found, session.OfFile(from, err)
+		return found, ofSource(from, session.OfFile(from, err))
 	}
 	defer db.Close()
 	found.Source = db.Source()
@@ -133,9 +134,17 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 		}
 		defer db.Close()
 		_, err = db.SnapshotAt(ctx, path, rev)
-		return err
+		return ofSource(from, err)
 	}
-	return found, err
+	return found, ofSource(from, err)
+}
+
+// ofSource makes the hint for damage name the database that is restored from, and not the one of the session.
+func ofSource(from string, err error) error {
+	if errors.Is(err, engine.ErrDamaged) {
+		return &session.Error{Err: err, DB: from}
+	}
+	return err
 }
 
 // inFile returns the state in a snapshot file.

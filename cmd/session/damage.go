@@ -13,6 +13,9 @@ import (
 // CopyHint is the hint for a damaged snapshot. Its command is CopyIntact.
 const CopyHint = "another snapshot may be intact; copy what is intact of this one to a new database"
 
+// OtherSnapshotHint is the hint for a damaged snapshot that repair cannot read.
+const OtherSnapshotHint = "another snapshot may be intact"
+
 // CopyIntact returns the words of a command that copies the intact part of the database at a path to a new database.
 func CopyIntact(path string) []string {
 	return []string{"-d", path, "repair", "--to", strings.TrimSuffix(path, filepath.Ext(path)) + "-repaired.kv"}

@@ -77,7 +77,9 @@ func OfFile(path string, err error) error {
 		switch {
 		case strings.HasSuffix(path, backups.PackedSuffix) && errors.Is(e, backup.ErrNoSnapshot):
 			of.Hint = "restore reads a compressed snapshot; to read it like a database, run gunzip first"
-		case errors.Is(e, engine.ErrDamaged) && !strings.HasSuffix(path, backups.PackedSuffix):
+		case errors.Is(e, engine.ErrDamaged) && backups.IsOpaque(path):
+			of.Hint = OtherSnapshotHint
+		case errors.Is(e, engine.ErrDamaged):
 			of.Hint, of.Next = CopyHint, CopyIntact(path)
 		}
 		return of
