@@ -254,12 +254,12 @@ func (w *worker) commit(ctx context.Context, c *claim) error {
 	return nil
 }
 
-// settle writes the result of a job to tx. If a failed job stays where it is, the note may say why.
+// settle writes the result of a job to tx. If a failed job is not moved, the note may say why.
 func (c *claim) settle(tx engine.Tx) (note string, err error) {
 	e, err := tx.Get(c.key)
 	switch {
 	case errors.Is(err, engine.ErrNotFound):
-		return "", nil
+		return "; the key has expired or was deleted meanwhile", nil
 	case err != nil:
 		return "", err
 	case e.Rev != c.entry.Rev || !e.Same(&c.entry): // a restore can reuse a revision
@@ -284,7 +284,9 @@ func (w *worker) release(c *claim) {
 	c.lifeline.Close()
 	switch {
 	case c.hasOrphans && c.file == nil:
-		return // they cannot inherit a lock on a server, so it is left to expire
+		// They cannot inherit a lock on a server, so it is left to expire.
+		w.s.Remark(session.Quoted(c.key) + " stays locked for up to 30 seconds, because processes that it started are still running")
+		return
 	case !c.hasOrphans && c.file != nil:
 		_ = os.Remove(c.file.Name()) // or removeFreeJobLocks does
 	}

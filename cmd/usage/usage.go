@@ -103,11 +103,14 @@ func Finish(c *cobra.Command) *cobra.Command {
 // NotEmpty returns an error for an empty operand or flag. Most often, it comes from a variable that is not set: del -y
 // --prefix "$UNSET" must not delete all keys. Only values and the words of CMD may be empty.
 func NotEmpty(c *cobra.Command, words []string) error {
-	if dash := c.ArgsLenAtDash(); dash >= 0 && strings.Contains(c.Use, "-- CMD") {
-		words = words[:dash]
+	if strings.Contains(c.Use, "-- CMD") {
+		words, _ = SplitProgram(c, words)
 	}
 	for i, word := range words {
 		if name := cmdline.OperandName(c, i); word == "" && name != "VALUE" {
+			if name == "FROM" && c.Flags().Changed("prefix") { // mv --prefix OLD NEW
+				name = "the new prefix"
+			}
 			return session.UsageOf(c, "%s is empty", name)
 		}
 	}
@@ -226,10 +229,15 @@ func Operand(args []string, otherwise string) string {
 }
 
 // SplitProgram returns the operands before --, and the program with its arguments after it, if there is one.
+// A command that needs exactly one operand also accepts "-- OPERAND -- CMD", so that the operand may begin with a dash.
 func SplitProgram(c *cobra.Command, args []string) (operands, program []string) {
 	at := c.ArgsLenAtDash()
 	if at < 0 {
 		return args, nil
+	}
+	least, most := cmdline.Operands(c)
+	if at == 0 && least == 1 && most == 1 && len(args) > 1 && args[1] == "--" {
+		return args[:1], args[2:]
 	}
 	return args[:at], args[at:]
 }
