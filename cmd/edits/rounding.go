@@ -1,0 +1,26 @@
+package edits
+
+import (
+	"fmt"
+
+	"kvsh/cmd/session"
+	"kvsh/format/field"
+)
+
+// CheckRounding returns an error if a program has rounded a number in the new values to a float64.
+func CheckRounding(program string, all []Entry) error {
+	before, after := make([][]byte, len(all)), make([][]byte, len(all))
+	for i, e := range all {
+		before[i], after[i] = e.Old.Value, e.Value
+	}
+	r, ok := field.FindRounding(before, after)
+	if !ok {
+		return nil
+	}
+	return &session.Error{
+		Code: session.ExitBadInput,
+		Msg: fmt.Sprintf("%s seems to have rounded %s to %s in key %s; nothing was written",
+			session.Quoted(program), session.Shortened(r.Old), session.Shortened(r.New), session.Quoted(all[r.Index].Old.Key)),
+		Hint: "set -F changes one field and keeps every other digit; edit --force writes the output as it is",
+	}
+}

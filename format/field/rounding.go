@@ -1,0 +1,153 @@
+package field
+
+import (
+	"iter"
+	"math"
+)
+
+// A Rounding is a number that was replaced by a different one with the same float64 value. Programs that read all JSON
+// numbers as float64, such as jq 1.6, do this to long IDs.
+type Rounding struct {
+	Index    int // of the new value
+	Old, New string
+}
+
+// FindRounding compares values before and after a change, and returns a number that was rounded. A new spelling, such
+// as 1.5 for 1.50, is not a rounding. It ignores values that are not JSON or a sequence of JSON texts.
+func FindRounding(before, after [][]byte) (Rounding, bool) {
+	// Two different numbers can only share a float64 if one of them is too precise for it.
+	atRisk := make(map[float64]bool)
+	for _, values := range [][][]byte{before, after} {
+		for n := range numbersIn(values) {
+			if n.digits() > floatDigits || n.point > maxSafeExponent || n.point < -maxSafeExponent {
+				atRisk[n.nearest()] = true
+			}
+		}
+	}
+	if len(atRisk) == 0 {
+		return Rounding{}, false
+	}
+	old, current := occurrences(before, atRisk), occurrences(after, atRisk)
+	if r, ok := matchRounded(old, current, func(o occurrence) location { return o.location }); ok {
+		return r, true
+	}
+	// The program may also have renamed the field, or moved it to another value.
+	return matchRounded(old, current, func(occurrence) location { return location{} })
+}
+
+// maxSafeExponent is a power of ten up to which, in both directions, a float64 has its full precision.
+const maxSafeExponent = 300
+
+// A location says roughly where a number is: in which value, and after which member name.
+type location struct {
+	index int
+	name  string
+}
+
+// An occurrence is a number at a location.
+type occurrence struct {
+	location
+	text, canonical string
+	float           float64
+	quoted          bool
+}
+
+func occurrences(values [][]byte, wanted map[float64]bool) (all []occurrence) {
+	for n := range numbersIn(values) {
+		if x := n.nearest(); wanted[x] {
+			all = append(all, occurrence{location{n.index, string(n.name)}, string(n.text), string(n.appendCanonical(nil)), x, n.quoted})
+		}
+	}
+	return all
+}
+
+// matchRounded looks for a number that has become rarer in a scope, while another with the same float64 has become
+// more frequent there.
+func matchRounded(before, after []occurrence, scope func(occurrence) location) (Rounding, bool) {
+	type exact struct {
+		location
+		canonical string
+	}
+	gained := make(map[exact]int)
+	for _, o := range before {
+		gained[exact{scope(o), o.canonical}]--
+	}
+	for _, o := range after {
+		gained[exact{scope(o), o.canonical}]++
+	}
+	type approximate struct {
+		location
+		float float64
+	}
+	lost := make(map[approximate]occurrence)
+	for _, o := range before {
+		at := approximate{scope(o), o.float}
+		if other, ok := lost[at]; gained[exact{scope(o), o.canonical}] < 0 && (!ok || other.quoted) {
+			lost[at] = o
+		}
+	}
+	for _, o := range after {
+		old, ok := lost[approximate{scope(o), o.float}]
+		// Programs do not round strings, so a change from one string to another is deliberate.
+		if ok && gained[exact{scope(o), o.canonical}] > 0 && !(old.quoted && o.quoted) {
+			return Rounding{o.index, old.text, o.text}, true
+		}
+	}
+	return Rounding{}, false
+}
+
+// A jsonNumber is a number in a JSON text, or a string that holds one.
+type jsonNumber struct {
+	decimal
+	index  int    // of the value
+	name   []byte // the last member name before the number
+	quoted bool
+}
+
+// nearest returns the nearest finite float64, which is what jq makes of a number that is too large.
+func (n *jsonNumber) nearest() float64 {
+	return max(-math.MaxFloat64, min(n.float(), math.MaxFloat64))
+}
+
+// numbersIn yields the numbers of the values that are JSON. Each is valid until the next.
+func numbersIn(values [][]byte) iter.Seq[*jsonNumber] {
+	return func(yield func(*jsonNumber) bool) {
+		for index, text := range values {
+			if !isJSONSequence(text) {
+				continue
+			}
+			n := jsonNumber{index: index}
+			for i, end := 0, 0; i < len(text); i = end {
+				var token []byte
+				switch c := text[i]; {
+				case c == '"':
+					end = stringEnd(text, i)
+					token, n.quoted = text[i+1:end-1], true
+					if after(text, skip(text, end), ':') > 0 {
+						n.name, token = token, nil
+					}
+				case c == '-' || isDigit(c):
+					end = numberEnd(text, i)
+					token, n.quoted = text[i:end], false
+				default:
+					end = i + 1
+				}
+				if n.parse(token) && !yield(&n) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// isJSONSequence reports whether text consists of JSON values, as the input and the output of jq do.
+func isJSONSequence(text []byte) bool {
+	r := reader{text: text}
+	for i := skip(text, 0); i < len(text); i = skip(text, i) {
+		i = r.value(i, nil, 0)
+		if i < 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,50 @@
+package field
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+)
+
+func TestFindRounding(t *testing.T) {
+	// X and Y are the same float64, and | separates values.
+	ids := strings.NewReplacer("X", "932386786193547264", "Y", "932386786193547300")
+	for _, c := range []struct{ before, after, want string }{
+		{`{"id":X}`, `{"id":Y}`, "X Y"},
+		{`X`, "Y\n", "X Y"},
+		{`{"a":[{"id":-X}]}`, `{"a": [{"id": -Y}]}`, "-X -Y"},
+		{`{"id":X}`, `{"renamed":Y}`, "X Y"},
+		{`{"id":X}|1`, `1|{"id":Y}`, "X Y"},
+		{`{"id":X,"id_str":"X"}`, `{"id":Y,"id_str":"X"}`, "X Y"},
+		{`{"id":X,"other":Y}`, `{"id":Y}`, "X Y"},
+		{`[X,Y]`, `[Y,Y]`, "X Y"},
+		{`{"id":"X"}`, `{"id":Y}`, "X Y"},
+		{`{"id":X}`, `{"id":"Y"}`, "X Y"},
+		{"{}\n{\"id\":X}", "{}\n{\"id\":Y}", "X Y"},
+		{`0.10000000000000000001`, `0.1`, "0.10000000000000000001 0.1"},
+		{`9007199254740993`, `9007199254740992`, "9007199254740993 9007199254740992"},
+		{`1e999`, `1.7976931348623157e+308`, "1e999 1.7976931348623157e+308"},
+		{`1e-999`, `0`, "1e-999 0"},
+
+		{`[1.50,1e2,-0,100000000000000000000,Y]`, `[1.5,100,0,1e+20,9.323867861935473e+17]`, ""},
+		{`{"id":X}`, `{"id":7}`, ""},
+		{`{"id":X}`, `{"id":"X"}`, ""},
+		{`{"id":"X"}`, `{"id":"Y"}`, ""},
+		{`[X,Y]`, `[Y,X]`, ""},
+		{`[X,Y]`, `[Y]`, ""},
+		{`[X]`, `[X,Y]`, ""},
+		{`{"a":X,"b":Y}`, `{"c":X,"d":Y}`, ""},
+		{`{"X":1}`, `{"Y":1}`, ""},
+		{`id "X`, `id "Y`, ""},
+		{`{"id":X}`, ``, ""},
+	} {
+		values := func(text string) [][]byte { return bytes.Split([]byte(ids.Replace(text)), []byte("|")) }
+		got := ""
+		if r, ok := FindRounding(values(c.before), values(c.after)); ok {
+			got = r.Old + " " + r.New
+		}
+		if want := ids.Replace(c.want); got != want {
+			t.Errorf("FindRounding(%s, %s) = %q, want %q", c.before, c.after, got, want)
+		}
+	}
+}
