@@ -35,9 +35,9 @@ With FIELD, reports figures such as the sum, average, median and maximum, with a
 histogram on a terminal. Sums, minimums and maximums are exact. On very large
 data, medians and distinct counts are estimated, and kvsh marks them as such.
 
---by groups the keys by another field, and --limit then counts groups. Times are
-grouped into periods. Numbers are grouped into ranges if there are more than 500
-distinct ones and they do not look like IDs.
+--by groups the keys by another field, and --limit and --reverse then apply to
+the groups. Times are grouped into periods. Numbers are grouped into ranges if
+there are more than 500 distinct ones and they do not look like IDs.
 
 See "kvsh help where" for fields and conditions.`,
 		Example: `kvsh stats
@@ -51,6 +51,8 @@ kvsh stats total --by status -w 'total>100'`,
 				return session.UsageOf(c, "--by takes one FIELD")
 			case sortBy != "" && (by == "" || !slices.Contains(summary.GroupOrders, sortBy)):
 				return session.UsageOf(c, "--sort goes with --by, and is one of %s", strings.Join(summary.GroupOrders, ", "))
+			case sortBy != "" && sortBy != "keys" && len(names) == 0:
+				return session.UsageOf(c, "--sort %s needs a FIELD, as in: stats total --by city --sort %[1]s", sortBy)
 			case each && by == "":
 				return session.UsageOf(c, "--each goes with --by")
 			case by != "":
@@ -69,6 +71,7 @@ kvsh stats total --by status -w 'total>100'`,
 	}))
 	c.Flags().BoolVar(&each, "each", false, "with --by, show a row per value instead of ranges or periods")
 	c.Flags().StringVar(&sortBy, "sort", "", "with --by, sort and chart the groups by `keys`, sum, avg, median or max")
+	selection.Once(c, "groups are sorted by one figure", "sort")
 	sel.Bind(c)
 	sel.At.BindAt(c)
 	return c
@@ -184,10 +187,13 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 
 // groupBy reads the field g.By to choose the groups, and then writes them.
 func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, g *summary.Grouping, each bool) error {
-	g.Limit = sel.Limit
-	sel.Limit = min(g.Limit, 0) // Resolve refuses one below zero
+	r, err := sel.Resolve(ctx)
+	if err != nil {
+		return err
+	}
+	g.Limit, g.Reverse, sel.Limit = r.Limit, r.Reverse, 0
 	set, by := field.NewSet(g.By), field.NewSurvey(g.By)
-	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
+	err = selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
 		by.Add(e.Key, set.Find(e.Key, e.Value)[0])
 		if by.Settled() {
 			return selection.ErrEnough

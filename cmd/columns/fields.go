@@ -17,7 +17,7 @@ const WholeValue = "\x00"
 
 func Bind(c *cobra.Command, names *[]string, usage string) {
 	c.Flags().Func("fields", usage, func(text string) error {
-		*names = strings.Split(text, ",")
+		*names = append(*names, strings.Split(text, ",")...)
 		if slices.Contains(*names, "") {
 			return session.Usagef("a name is empty")
 		}

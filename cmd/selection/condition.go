@@ -16,19 +16,25 @@ type condition struct {
 	negated  bool   // != and not in
 	terms    []*term
 
+	operandField string // the operand, if it could be the name of another field
+
 	outcome  outcome // for the current key
 	findings findings
 }
 
 // A term is one operand of a condition.
 type term struct {
-	text       string
-	operand    *field.Operand
-	glob       []byte  // nil if the operand is no glob
-	quotedGlob []byte  // the operand, if only its quotes keep it from being a glob
-	parts      []*term // what the operand would list if its commas or bars were separators
+	text        string
+	quoting     field.Quoting
+	operand     *field.Operand
+	glob        []byte  // nil if the operand is no glob
+	quotedGlob  []byte  // the operand, if only its quotes keep it from being a glob
+	parts       []*term // what the operand would list if its commas, bars or spaces were separators
+	bracketGlob []byte  // the glob with its brackets escaped; nil if it has no set
+	like        *term   // the glob that the operand would be if % were a wildcard, as in SQL
 
-	matched bool // some value has equalled it
+	matched         bool // some value has equalled it
+	bracketsMatched bool // some value has matched bracketGlob
 }
 
 // An outcome is the result of a condition for one key.
@@ -81,6 +87,13 @@ func (t *term) equal(ctx context.Context, v field.Value) (equal bool, doubt fiel
 	} else {
 		equal, doubt = t.operand.Equal(v)
 	}
+	if t.bracketGlob != nil && !v.Empty() {
+		literally := glob.Match(ctx, t.bracketGlob, v.Text())
+		t.bracketsMatched = t.bracketsMatched || literally
+		if literally != equal {
+			doubt = field.Brackets
+		}
+	}
 	if equal {
 		t.matched = true
 		return true, doubt
@@ -91,6 +104,9 @@ func (t *term) equal(ctx context.Context, v field.Value) (equal bool, doubt fiel
 	if !t.matched {
 		for _, part := range t.parts {
 			part.equal(ctx, v) // sets part.matched
+		}
+		if t.like != nil {
+			t.like.equal(ctx, v)
 		}
 	}
 	return false, doubt

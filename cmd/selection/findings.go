@@ -15,9 +15,10 @@ import (
 // findings are what a condition has noticed about the values that it tested. They lead to warnings and refusals, but
 // never change the result for a key.
 type findings struct {
-	seen   bool                        // some value had the field
-	filled int64                       // how many fields were not empty
-	raised [field.QuotedGlob + 1]int64 // how many fields raised each doubt
+	seen        bool                        // some value had the field
+	operandSeen bool                        // some value had a field named like the operand
+	filled      int64                       // how many fields were not empty
+	raised      [field.QuotedGlob + 1]int64 // how many fields raised each doubt
 
 	// These cover the latest scan only, and leave out keys that another condition excludes anyway.
 	doubted  [field.QuotedGlob + 1]field.Tally
@@ -43,13 +44,9 @@ func (c *condition) problems() (all []problem) {
 		return []problem{{"no value has the field " + session.Quoted(c.name), fieldsHint, true}}
 	}
 	for _, t := range c.terms {
-		at := slices.IndexFunc(t.parts, func(part *term) bool { return part.matched })
-		if at >= 0 && !t.matched {
-			all = append(all, problem{
-				text:   fmt.Sprintf("no value is %s, but some are %s", session.Quoted(t.text), session.Quoted(t.parts[at].text)),
-				hint:   "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes",
-				unsafe: c.negated,
-			})
+		if p, ok := c.misreading(t); ok {
+			p.unsafe = c.negated || c.operator != "=" // after =, the operand has selected nothing
+			all = append(all, p)
 		}
 	}
 	for doubt, tally := range c.findings.doubted {
@@ -65,6 +62,28 @@ func (c *condition) problems() (all []problem) {
 	return all
 }
 
+// misreading explains an operand that no value equals, if it makes sense in the syntax of another language.
+func (c *condition) misreading(t *term) (p problem, ok bool) {
+	operand := session.Quoted(t.text)
+	part := slices.IndexFunc(t.parts, func(part *term) bool { return part.matched })
+	switch {
+	case t.matched:
+	case c.findings.operandSeen:
+		p.text = operand + " is the name of a field, but was compared as text"
+		p.hint = "a condition cannot compare two fields; if you mean the text, put it in double quotes"
+	case t.like != nil && t.like.matched:
+		p.text = "no value is " + operand + ", and % is not a wildcard"
+		p.hint = "the glob " + session.Quoted(t.like.text) + " matches some values; if you mean the text, put it in double quotes"
+	case c.operator == "=" && t.quoting == field.Bare && strings.HasPrefix(t.text, "~") && !strings.HasPrefix(t.text, "~/"):
+		p.text = "no value is " + operand + ", and ~ does not start a regular expression"
+		p.hint = "use a glob like 'name=*ada*', or grep; if you mean the text, put it in double quotes"
+	case part >= 0:
+		p.text = fmt.Sprintf("no value is %s, but some are %s", operand, session.Quoted(t.parts[part].text))
+		p.hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
+	}
+	return p, p.text != ""
+}
+
 // matters reports whether a doubt is worth a warning, now that the values are known.
 func (c *condition) matters(doubt field.Doubt) bool {
 	matched := slices.ContainsFunc(c.terms, func(t *term) bool { return t.matched })
@@ -76,6 +95,8 @@ func (c *condition) matters(doubt field.Doubt) bool {
 		return !matched && mostValues
 	case field.YearOrNumber:
 		return mostValues || namesTime(c.name)
+	case field.Brackets: // a set is what it seems, unless the data has the same brackets
+		return slices.ContainsFunc(c.terms, func(t *term) bool { return t.bracketsMatched })
 	}
 	return true
 }
@@ -116,6 +137,11 @@ func (c *condition) describe(doubt field.Doubt, t field.Tally) problem {
 		return problem{
 			text: "dates, amounts and versions in this form are compared as text, where 10 comes before 9; that affects " + values + example,
 			hint: "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob like '*/2013'",
+		}
+	case field.Brackets:
+		return problem{
+			text: "[...] matches one character of a set, but some values contain these very brackets; that affects " + values + example,
+			hint: `write \[ for the bracket itself, as in '*\[bot]'; if you mean the set, write it another way, as in [tob]`,
 		}
 	case field.QuotedGlob:
 		return problem{

@@ -62,7 +62,13 @@ func parseComparison(text, name, operator, operand string, now time.Time) (*cond
 	case c.operator != "=" && operand == "":
 		return nil, session.Usagef("%s: the value is missing", session.Quoted(text))
 	}
-	return c, c.addTerm(operand, quoting, now)
+	if err := c.addTerm(operand, quoting, now); err != nil {
+		return nil, err
+	}
+	if t := c.terms[0]; quoting == field.Bare && t.glob == nil && t.operand.Class() == field.TextClass && operand != c.name {
+		c.operandField = operand
+	}
+	return c, nil
 }
 
 func errSecondTest(text string) error {
@@ -138,17 +144,25 @@ func (c *condition) addTerm(text string, quoting field.Quoting, now time.Time) e
 	}
 	t, err := newTerm(text, quoting, c.operator == "=", now)
 	if err != nil {
-		return session.Usagef("%s: %v", session.Quoted(c.text), err)
+		if strings.HasSuffix(text, "[]") {
+			return session.Usagef("%s: in a glob, [] is an empty set", session.Quoted(c.text)).
+				WithHint(`an empty array equals the empty operand, as in 'tags=' or 'tags!='; double quotes ask for the text`)
+		}
+		return session.Usagef("%s: %v", session.Quoted(c.text), err).WithHint("double quotes turn off the glob")
 	}
-	if c.operator == "=" && quoting == field.Bare && strings.ContainsAny(text, ",| ") {
-		t.parts = partsOf(text, now)
+	if c.operator == "=" && quoting == field.Bare && strings.ContainsAny(text, ",| \t\n") {
+		t.parts = c.partsOf(t, now)
+	}
+	if c.operator == "=" && quoting != field.DoubleQuoted && strings.Contains(text, "%") {
+		t.like = &term{text: strings.ReplaceAll(text, "%", "*")}
+		t.like.glob = []byte(t.like.text)
 	}
 	c.terms = append(c.terms, t)
 	return nil
 }
 
 func newTerm(text string, quoting field.Quoting, allowGlob bool, now time.Time) (*term, error) {
-	t := &term{text: text, operand: field.NewOperand(text, quoting)}
+	t := &term{text: text, quoting: quoting, operand: field.NewOperand(text, quoting)}
 	if ago, ok := strings.CutPrefix(text, "-"); ok && t.operand.Class() == field.TextClass {
 		if d, err := session.ParseDuration(ago); err == nil {
 			t.operand = field.InstantOperand(text, now.Add(-d))
@@ -162,20 +176,32 @@ func newTerm(text string, quoting field.Quoting, allowGlob bool, now time.Time) 
 		}
 	case strings.ContainsAny(text, `*?[\`):
 		t.glob = []byte(text)
+		if escaped := escapeBrackets(text); escaped != text {
+			t.bracketGlob = []byte(escaped)
+		}
 		return t, glob.Check(t.glob)
 	}
 	return t, nil
 }
 
+// escapeBrackets returns a glob in which each [ stands for itself.
+func escapeBrackets(pattern string) string {
+	return strings.NewReplacer(`\\`, `\\`, `\[`, `\[`, `[`, `\[`).Replace(pattern)
+}
+
 // partsOf returns the values that an operand would list if it were meant as a list.
-func partsOf(text string, now time.Time) (parts []*term) {
-	pieces := alternatives().Split(text, -1)
+func (c *condition) partsOf(t *term, now time.Time) (parts []*term) {
+	pieces := alternatives().Split(t.text, -1)
+	// Spaces are ordinary in a time, and in a search such as 'name=Ada L*' that may well find nothing.
+	if len(pieces) == 1 && t.operand.Class() == field.TextClass && (t.glob == nil || c.negated) {
+		pieces = strings.Fields(t.text)
+	}
 	if len(pieces) == 1 {
 		return nil
 	}
 	for _, piece := range pieces {
 		piece, quoting := unquote(strings.Trim(piece, "(){}[] "))
-		if part, err := newTerm(piece, quoting, true, now); err == nil && piece != "" {
+		if part, err := newTerm(piece, quoting, true, now); err == nil && strings.Trim(piece, "*") != "" {
 			parts = append(parts, part)
 		}
 	}

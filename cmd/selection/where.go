@@ -59,12 +59,21 @@ func (w *Conditions) Tester(ctx context.Context) func(key string, value []byte) 
 	for _, c := range w.all {
 		names = append(names, c.name)
 	}
+	var mayNameField []*condition
+	for _, c := range w.all {
+		if c.operandField != "" {
+			names, mayNameField = append(names, c.operandField), append(mayNameField, c)
+		}
+	}
 	set := field.NewSet(names...)
 	return func(key string, value []byte) bool {
 		selected, doubted := true, false
-		for i, v := range set.Find(key, value) {
-			c := w.all[i]
-			c.test(ctx, v)
+		found := set.Find(key, value)
+		for i, c := range mayNameField {
+			c.findings.operandSeen = c.findings.operandSeen || found[len(w.all)+i].Kind != field.Missing
+		}
+		for i, c := range w.all {
+			c.test(ctx, found[i])
 			selected = selected && c.outcome.isTrue
 			doubted = doubted || c.outcome.doubt != field.NoDoubt
 		}

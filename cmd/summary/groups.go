@@ -19,6 +19,7 @@ type Grouping struct {
 	Of      string // "": only count the keys
 	SortBy  string // one of GroupOrders; "": the natural order if there is one, and otherwise the largest first
 	Limit   int    // of the groups; 0: all
+	Reverse bool   // flips the order before Limit applies
 	Groups  *field.Groups
 	Seen    bool        // some value has the field Of
 	Skipped field.Tally // the values of Of that cannot be added
@@ -139,7 +140,7 @@ func (g *Grouping) Write(s *session.Session) error {
 	if natural {
 		weight = nil
 	}
-	all, hidden := g.Groups.All(weight), 0
+	all, hidden := g.Groups.All(weight, g.Reverse), 0
 	screenful := max(s.ScreenHeight()-8, 10)
 	if g.Limit > 0 {
 		all = all[:min(g.Limit, len(all))]
@@ -166,7 +167,11 @@ func (g *Grouping) Write(s *session.Session) error {
 		return err
 	}
 	if hidden > 0 {
-		s.Remark(format.Plural(int64(hidden), "smaller group") + " not shown; --json shows all")
+		noun := "smaller group"
+		if g.Reverse {
+			noun = "larger group"
+		}
+		s.Remark(format.Plural(int64(hidden), noun) + " not shown; --json shows all")
 	}
 	if sampled {
 		s.Remark("the medians of the largest groups are estimates")

@@ -77,6 +77,7 @@ const (
 	AsText             // a number or time was compared with a word, as text
 	Keyword            // the value would be equal if null, true or false were spelled as in another language
 	TextOrder          // a date, amount or version in a form that has no class of its own was ordered as text
+	Brackets           // the result would differ if the brackets in a glob stood for themselves
 	QuotedGlob         // the value matches a quoted operand only if that is read as a glob
 )
 

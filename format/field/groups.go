@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 )
@@ -157,9 +158,10 @@ func (g *Groups) noteSpelling(group *Group, text []byte) {
 	}
 }
 
-// All returns the groups, the heaviest first, or in their natural order if weight is nil. The keys without the field
-// come last.
-func (g *Groups) All(weight func(*Group) float64) []*Group {
+// All returns the groups, the heaviest first, or in their natural order if weight is nil. reverse flips that order.
+// Either way, groups that weigh -Inf because they have no figure follow the others, and the keys without the field come
+// last.
+func (g *Groups) All(weight func(*Group) float64, reverse bool) []*Group {
 	if weight != nil {
 		for _, group := range g.all {
 			group.weight = weight(group)
@@ -168,6 +170,9 @@ func (g *Groups) All(weight func(*Group) float64) []*Group {
 	return slices.SortedFunc(maps.Values(g.all), func(a, b *Group) int {
 		if a.Name == "" || b.Name == "" {
 			return cmp.Compare(b.Name, a.Name)
+		}
+		if reverse && !math.IsInf(a.weight, -1) && !math.IsInf(b.weight, -1) {
+			a, b = b, a
 		}
 		if a.weight != b.weight {
 			return cmp.Compare(b.weight, a.weight)

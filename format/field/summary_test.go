@@ -45,7 +45,7 @@ func TestLawRangesHoldTheirNumbers(t *testing.T) {
 				t.Fatalf("%s is in the group %q", v.Raw, group.Name)
 			}
 		}
-		if n := len(groups.All(nil)); n > maxRanges+1 {
+		if n := len(groups.All(nil, false)); n > maxRanges+1 {
 			t.Fatalf("%d ranges, want at most %d", n, maxRanges+1)
 		}
 	})
