@@ -1,14 +1,15 @@
-package edits
+package cmd
 
 import (
 	"fmt"
 
+	"kvsh/cmd/edits"
 	"kvsh/cmd/session"
 	"kvsh/format/field"
 )
 
-// CheckRounding returns an error if a program has rounded a number in the new values to a float64.
-func CheckRounding(program string, all []Entry) error {
+// checkRounding returns an error if a program has rounded a number in the new values to a float64.
+func checkRounding(program string, all []edits.Entry) error {
 	before, after := make([][]byte, len(all)), make([][]byte, len(all))
 	for i, e := range all {
 		before[i], after[i] = e.Old.Value, e.Value
