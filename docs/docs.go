@@ -6,7 +6,8 @@
 //	<!-- help modes: Output modes -->
 //	## Output modes
 //
-// The topic ends at the next heading of the same or a higher level. No page is parsed until a topic is requested.
+// The topic ends at the next heading of the same or a higher level. In addition, each page that README.md lists is a
+// guide, which help can show and search. No page is parsed until it is requested.
 //
 // Other programs should not use this package.
 package docs
@@ -17,7 +18,7 @@ import (
 	"strings"
 )
 
-//go:embed import-export.md queries.md reference.md scripting.md shell.md
+//go:embed *.md
 var pages embed.FS
 
 // topicPages names the page that holds each topic, in the order in which help lists them.
@@ -58,13 +59,17 @@ func Lookup(name string) (Topic, bool) {
 		if entry.name != name {
 			continue
 		}
-		source, err := pages.ReadFile(entry.page)
-		if err != nil {
-			panic(err) // the go:embed directive does not list the page
-		}
-		return findTopic(name, entry.page, Parse(string(source)))
+		return findTopic(name, entry.page, readPage(entry.page))
 	}
 	return Topic{}, false
+}
+
+func readPage(page string) []Block {
+	source, err := pages.ReadFile(page)
+	if err != nil {
+		panic(err) // topicPages or README.md names a page that does not exist
+	}
+	return Parse(string(source))
 }
 
 // findTopic extracts the section that is marked as the named topic from the blocks of a page.
@@ -75,12 +80,17 @@ func findTopic(name, page string, blocks []Block) (Topic, bool) {
 		if !marked || marker.Kind != Comment || heading.Kind != Heading {
 			continue
 		}
-		body := blocks[i+1:]
-		end := slices.IndexFunc(body, func(b Block) bool { return b.Kind == Heading && b.Level <= heading.Level })
-		if end >= 0 {
-			body = body[:end]
-		}
-		return Topic{Name: name, Summary: summary, page: page, heading: heading, body: body}, true
+		return Topic{Name: name, Summary: summary, page: page, heading: heading, body: sectionBody(blocks[i:])}, true
 	}
 	return Topic{}, false
+}
+
+// sectionBody returns the blocks that belong to the heading blocks[0].
+func sectionBody(blocks []Block) []Block {
+	heading, body := blocks[0], blocks[1:]
+	end := slices.IndexFunc(body, func(b Block) bool { return b.Kind == Heading && b.Level <= heading.Level })
+	if end < 0 {
+		return body
+	}
+	return body[:end]
 }

@@ -83,7 +83,7 @@ func sampleTopic(t *testing.T) Topic {
 func TestText(t *testing.T) {
 	want := strings.ReplaceAll(`Text with strong and emphasised words, 'a*b*[c](d)', 2 * 3 *
 4, a local link, the shell ('kvsh help shell') and backups
-(docs/backup.md).
+('kvsh help backup cron').
 
   - first item, which is long enough to be wrapped when it
     is rendered

@@ -89,7 +89,8 @@ func (t Topic) plainBlocks() []Block {
 	return blocks
 }
 
-// linkText spells out a link for a reader who cannot click on it. A link to another topic becomes its help command.
+// linkText spells out a link for a reader who cannot click on it. A link to another topic or guide becomes its help
+// command.
 func (t Topic) linkText(label, target string) string {
 	if strings.Contains(target, "://") {
 		return label + " (" + target + ")"
@@ -103,6 +104,11 @@ func (t Topic) linkText(label, target string) string {
 			return label
 		default:
 			return label + " (`kvsh help " + other.Name + "`)"
+		}
+	}
+	for _, guide := range Guides() {
+		if guide.page == page {
+			return label + " (`kvsh help " + strings.TrimSpace(guide.Name+" "+anchor) + "`)"
 		}
 	}
 	return label + " (" + path.Join("docs", page) + ")"

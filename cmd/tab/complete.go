@@ -196,10 +196,10 @@ func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k ki
 	return nil
 }
 
-// helpSubjects returns the commands and help topics. A name that is both, such as shell, appears once.
+// helpSubjects returns the commands, help topics and guides. A name that they share, such as shell, appears once.
 func helpSubjects(root *cobra.Command) []repl.Candidate {
 	all := children(root)
-	for _, topic := range docs.Topics() {
+	for _, topic := range slices.Concat(docs.Topics(), docs.Guides()) {
 		if !slices.ContainsFunc(all, func(c repl.Candidate) bool { return c.Text == topic.Name }) {
 			all = append(all, repl.Candidate{Text: topic.Name, Note: topic.Summary})
 		}

@@ -1,0 +1,138 @@
+package docs
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Guides returns the pages of the manual, in the order of the table in README.md. It reads no other page, so only Name
+// and Summary are set; use Guide to get the text.
+func Guides() []Topic {
+	var guides []Topic
+	for _, block := range readPage("README.md") {
+		if block.Kind != Table {
+			continue
+		}
+		for _, row := range block.Rows[1:] {
+			page := Inline(row[0], func(_, target string) string { return target })
+			summary := withoutBackquotes(row[1])
+			guides = append(guides, Topic{Name: strings.TrimSuffix(page, ".md"), Summary: strings.ToUpper(summary[:1]) + summary[1:], page: page})
+		}
+	}
+	return guides
+}
+
+// Guide returns a whole page of the manual as a topic. Its name is the file name without ".md".
+func Guide(name string) (Topic, bool) {
+	for _, guide := range Guides() {
+		if guide.Name == name {
+			return guide.withText(), true
+		}
+	}
+	return Topic{}, false
+}
+
+// withText returns a guide with the blocks of its page.
+func (t Topic) withText() Topic {
+	blocks := readPage(t.page)
+	title := slices.IndexFunc(blocks, func(b Block) bool { return b.Kind == Heading })
+	t.heading, t.body = blocks[title], blocks[title+1:]
+	return t
+}
+
+// Section returns the first section of a topic whose heading has the given anchor, including its subsections.
+func (t Topic) Section(anchor string) (Topic, bool) {
+	i := slices.IndexFunc(t.body, func(b Block) bool { return b.Kind == Heading && Anchor(b.Text) == anchor })
+	if i < 0 {
+		return Topic{}, false
+	}
+	t.heading, t.body = t.body[i], sectionBody(t.body[i:])
+	return t, true
+}
+
+// Anchors returns the anchors of the headings within a topic.
+func (t Topic) Anchors() []string {
+	var anchors []string
+	for _, block := range t.body {
+		if block.Kind == Heading {
+			anchors = append(anchors, Anchor(block.Text))
+		}
+	}
+	return anchors
+}
+
+// A Match is a section of a guide that mentions a phrase.
+type Match struct {
+	Guide  string
+	Anchor string // empty for the title and introduction of the guide
+
+	inHeading bool
+	mentions  int
+}
+
+// Search returns the sections that contain the words of phrase in a row, ignoring case, punctuation and plural endings.
+// Sections that have the phrase in their heading come first, and then those that mention it most often.
+func Search(phrase string) []Match {
+	wanted := searchWords(phrase)
+	if len(wanted) == 0 {
+		return nil
+	}
+	var matches []Match
+	for _, guide := range Guides() {
+		for _, block := range readPage(guide.page) {
+			if block.Kind == Comment {
+				continue
+			}
+			text := block.Text + " " + strings.Join(slices.Concat(block.Rows...), " ")
+			if block.Kind != Code {
+				text = Inline(text, func(label, _ string) string { return label })
+			}
+			mentions := countPhrase(searchWords(text), wanted)
+			if block.Kind == Heading {
+				section := Match{Guide: guide.Name, inHeading: mentions > 0}
+				if block.Level > 1 {
+					section.Anchor = Anchor(block.Text)
+				}
+				matches = append(matches, section)
+			}
+			matches[len(matches)-1].mentions += mentions // every page begins with its title
+		}
+	}
+	matches = slices.DeleteFunc(matches, func(m Match) bool { return m.mentions == 0 })
+	slices.SortStableFunc(matches, func(a, b Match) int {
+		switch {
+		case a.inHeading && b.inHeading: // the index lists the guides for new users first
+			return 0
+		case a.inHeading:
+			return -1
+		case b.inHeading:
+			return 1
+		}
+		return cmp.Compare(b.mentions, a.mentions)
+	})
+	return matches
+}
+
+// searchWords splits text into lower-case words without their plural endings.
+func searchWords(text string) []string {
+	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	for i, word := range words {
+		if stem, ok := strings.CutSuffix(word, "ies"); ok {
+			words[i] = stem + "y"
+		} else if len(word) > 3 {
+			words[i] = strings.TrimSuffix(word, "s")
+		}
+	}
+	return words
+}
+
+func countPhrase(words, phrase []string) (n int) {
+	for i := 0; i+len(phrase) <= len(words); i++ {
+		if slices.Equal(words[i:i+len(phrase)], phrase) {
+			n++
+		}
+	}
+	return n
+}
