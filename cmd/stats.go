@@ -43,7 +43,7 @@ See "kvsh help where" for fields and conditions.`,
 		Example: `kvsh stats
 kvsh stats 'order:*' total
 kvsh stats total --by status -w 'total>100'`,
-		Annotations: usage.Exits("0 success, 1 no value has the field"),
+		Annotations: usage.Exits("0 success, 1 no key matches or no value has the field"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			switch {
@@ -95,6 +95,9 @@ func describe(ctx context.Context, s *session.Session, sel *selection.Selector, 
 		return nil
 	})
 	if err != nil {
+		return err
+	}
+	if err := sel.RequireKeys(s); err != nil {
 		return err
 	}
 	for i, name := range names {
@@ -201,6 +204,9 @@ func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, g
 		return nil
 	})
 	if err != nil {
+		return err
+	}
+	if err := sel.RequireKeys(s); err != nil {
 		return err
 	}
 	if by.Filled == 0 {

@@ -225,11 +225,20 @@ func (sel *Selector) ExplainEmpty(s *session.Session) {
 	}
 }
 
-const fieldsHint = "stats shows the fields, and key is the key"
+const fieldsHint = `stats lists the fields; an imported --key column is called "key"`
 
 // RemarkUnseen tells the user that no value has a field.
 func RemarkUnseen(s *session.Session, name string) {
 	s.Remark("no value has the field " + session.Quoted(name) + "; " + fieldsHint)
+}
+
+// RequireKeys returns the answer "no", after a remark, if Scan has selected no key. Call it before blaming a field.
+func (sel *Selector) RequireKeys(s *session.Session) error {
+	if sel.found {
+		return nil
+	}
+	s.Remark("no key matches the selection")
+	return session.ErrNo
 }
 
 // NoField returns the answer "no", after a remark that no value has the field.
@@ -237,7 +246,7 @@ func NoField(s *session.Session, name, has string) error {
 	if has == "has" {
 		RemarkUnseen(s, name)
 	} else {
-		s.Remark("no value " + has + " the field " + session.Quoted(name) + "; stats shows the fields")
+		s.Remark("no value " + has + " the field " + session.Quoted(name) + "; stats lists the fields")
 	}
 	return session.ErrNo
 }

@@ -33,6 +33,8 @@ type Selector struct {
 	reverse  bool
 	At       session.Moment // the state to read
 	Where    *Conditions    // of the values; nil: none
+
+	found bool // Scan has selected a key
 }
 
 func (sel *Selector) Bind(c *cobra.Command) {
@@ -183,6 +185,7 @@ func Scan(ctx context.Context, s *session.Session, command string, sel *Selector
 	return s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
 		for e, err := range sel.Filter(ctx, p.Scanning(tx)).Scan(r) {
 			if err == nil {
+				sel.found = true
 				err = f(&e)
 			}
 			if errors.Is(err, ErrEnough) {
