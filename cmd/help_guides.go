@@ -49,7 +49,7 @@ func pointToGuides(s *session.Session, args []string) error {
 	}
 	lines := []string{"the guides mention it here:"}
 	if command := advice.Synonym(phrase); command != "" {
-		lines[0] = fmt.Sprintf("did you mean %q? The guides also mention it here:", command)
+		lines[0] = fmt.Sprintf("the closest command is %q, and the guides mention it here:", command)
 	}
 	for _, match := range matches[:min(len(matches), maxSections)] {
 		lines = append(lines, strings.TrimSpace(program+"help "+match.Guide+" "+match.Anchor))

@@ -57,7 +57,8 @@ var placeholders = map[string]kind{
 	"FILE": kindFiles, "PATH": kindFiles, "DIR": kindFiles, "FILE|DIR": kindFiles, "FILE|DIR|-": kindFiles, "DB": kindFiles,
 	"REV": kindRevisions, "R": kindRevisions,
 	"A": kindStates, "B": kindStates,
-	"FIELD": kindFields, "FIELDS": kindFields, "TEST": kindTests, "COMMAND|TOPIC": kindCommands, "M": kindModes, "F": kindFormats,
+	"FIELD": kindFields, "FIELDS": kindFields, "TEST": kindTests, "COMMAND|TOPIC": kindCommands, "COMMAND|TOPIC|GUIDE": kindCommands,
+	"M": kindModes, "F": kindFormats,
 }
 
 // namedKinds are the kinds of NAME and FROM, and of FILE after snapshot, which depend on the command.
