@@ -38,7 +38,7 @@ func TestBigLines(t *testing.T) {
 		{"a word too many", "get a; count a " + value(50), session.ExitUsage, "kvsh: stdin:1:8: count: unexpected argument \"xxx", "1"},
 		{"an unknown flag", "count --" + value(50), session.ExitUsage, "kvsh: stdin:1:1: count: unknown flag --xxx", "1"},
 		{"a bad number", "list --limit " + value(50), session.ExitUsage, "kvsh: stdin:1:1: list: --limit: not a number: \"xxx", "1"},
-		{"a bad span", "list --wait " + value(50), session.ExitUsage, "kvsh: stdin:1:1: list: --wait: not a time span: \"xxx", "1"},
+		{"a bad span", "list --wait " + value(50), session.ExitUsage, "kvsh: stdin:1:1: list: --wait: not a duration: \"xxx", "1"},
 		{"an unknown command", value(50), session.ExitUsage, "kvsh: stdin:1:1: unknown command \"xxx", "1"},
 	}
 	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {

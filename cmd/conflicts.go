@@ -48,11 +48,11 @@ and compact --keep 0s erase the losing values.`,
 			}
 			switch {
 			case all && len(keys) > 0:
-				return session.UsageOf(c, "KEY and --all exclude each other")
+				return session.UsageOf(c, "KEY and --all cannot be used together")
 			case !take && !dismiss:
 				return listConflicts(c.Context(), s, &filter)
 			case len(keys) == 0 && !all && filter.id == "":
-				return session.UsageOf(c, "KEY, --id or --all is missing")
+				return session.UsageOf(c, "specify KEY, --id or --all")
 			}
 			return resolveConflicts(c.Context(), s, &filter, take)
 		},

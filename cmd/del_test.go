@@ -50,7 +50,7 @@ func TestOnlyConfirmedKeysAreDeleted(t *testing.T) {
 		if got := strings.Join(strings.Fields(out.String()), " "); got != c.left {
 			t.Errorf("%s leaves %s, want %s", c.line, got, c.left)
 		}
-		if said := fmt.Sprint(errs); c.left != "" && !strings.Contains(said, "changed after the question and were not deleted") {
+		if said := fmt.Sprint(errs); c.left != "" && !strings.Contains(said, "changed after the confirmation prompt and were not deleted") {
 			t.Errorf("%s says %q, want it to say that keys were kept", c.line, said)
 		}
 	}

@@ -111,7 +111,7 @@ func TestOpen(t *testing.T) {
 		".open " + file:                 "file.kv",
 		"begin; .open " + dir + "/x.kv": "a transaction is open",
 		".open ''":                      "not a path",
-		"get a > " + one + "/MANIFEST":  "is in the directory of the database",
+		"get a > " + one + "/MANIFEST":  "is inside the database directory",
 	} {
 		if _, said := prompted(t, s, out, errs, line); !strings.Contains(said, want) {
 			t.Errorf("%s says %q, want %q", line, said, want)

@@ -22,7 +22,7 @@ func (f *fieldFlag) bind(c *cobra.Command, usage string) {
 	c.Flags().FuncP("field", "F", usage, session.Parsed(f, func(path string) (fieldFlag, error) {
 		switch {
 		case *f != "":
-			return "", session.Usagef("only one field can be named")
+			return "", session.Usagef("only one field can be specified")
 		case !utf8.ValidString(path):
 			return "", session.Usagef("the name is not valid UTF-8")
 		}

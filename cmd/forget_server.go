@@ -43,7 +43,7 @@ func forgetOnServer(ctx context.Context, s *session.Session, keys []string) erro
 	if strings.HasPrefix(s.Path(), "etcd") {
 		s.Remark(`etcd keeps its own old revisions until "etcdctl compaction" and "etcdctl defrag"; its write-ahead log and snapshots may hold the values too`)
 	} else {
-		s.Remark(`the files of Redis hold the values until they are rewritten: run "redis-cli bgrewriteaof" and "redis-cli bgsave", also on its replicas`)
+		s.Remark(`Redis keeps the values in its files until they are rewritten: run "redis-cli bgrewriteaof" and "redis-cli bgsave", also on its replicas`)
 	}
 	return nil
 }
@@ -58,10 +58,10 @@ func confirmForget(ctx context.Context, s *session.Session, store engine.Store, 
 		return "", err
 	}
 	if isSynced {
-		s.Remark("copies in sync with this one keep the old values in their history: run forget there too")
+		s.Remark("databases that sync with this one keep the old values in their history: run forget there too")
 	}
 	what = format.HumanPlural(int64(keys), "key") + " with " + format.HumanPlural(values, "value")
-	if err := s.Confirm("remove " + what + " for good"); err != nil {
+	if err := s.Confirm("permanently remove " + what); err != nil {
 		return "", err
 	}
 	if s.Settings.DryRun {

@@ -16,7 +16,7 @@ import (
 // if somebody has deleted them again since.
 func awaitKeys(ctx context.Context, s *session.Session, keys []string) (session.Moment, error) {
 	if s.Tx != nil {
-		return session.Moment{}, session.Usagef("--await: a transaction does not see the writes of others")
+		return session.Moment{}, session.Usagef("--await: a transaction cannot see writes by other processes")
 	}
 	if err := awaitDatabase(ctx, s); err != nil {
 		return session.Moment{}, err

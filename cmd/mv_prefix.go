@@ -93,7 +93,7 @@ func (t *prefixTransfer) load(ctx context.Context, s *session.Session, command s
 		return err
 	})
 	if errors.Is(err, engine.ErrConflict) {
-		err = &session.Error{Err: err, Msg: "the database was written to meanwhile", Hint: "nothing was changed; stop the other writers and try again"}
+		err = &session.Error{Err: err, Msg: "another process wrote to the database in the meantime", Hint: "nothing was changed; stop the other writers and try again"}
 	}
 	return session.Written{Rev: result.Rev, Dry: s.Settings.DryRun}, err
 }

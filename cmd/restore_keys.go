@@ -70,7 +70,7 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *origin.Op
 		return err
 	}
 	if s.Tx != nil {
-		return session.Usagef("not within a transaction")
+		return session.Usagef("not allowed inside a transaction")
 	}
 	for _, key := range k.keys {
 		if err := engine.CheckKey(key); err != nil {
@@ -130,17 +130,17 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		return err
 	}
 	if spared > 0 {
-		s.Remark(fmt.Sprintf("kept %s that the backup lacks; --delete removes such keys", format.Plural(spared, "key")))
+		s.Remark(fmt.Sprintf("kept %s not found in the backup; --delete removes such keys", format.Plural(spared, "key")))
 	}
 	switch changed := result.Added + result.Changed + result.Deleted; {
 	case s.Settings.DryRun:
 	case changed == 0:
-		s.Remark("nothing to restore: the keys are as in " + name)
+		s.Remark("nothing to restore: the keys already match " + name)
 		return nil
 	default:
 		s.Committed = true
 		s.Remark(fmt.Sprintf("restored %s from %s: %d added, %d changed, %d deleted", format.Plural(changed, "key"), name, result.Added, result.Changed, result.Deleted))
-		s.Tell("to take this back:", s.AsTyped("undo", "--rev", fmt.Sprint(result.Rev)))
+		s.Tell("to undo this:", s.AsTyped("undo", "--rev", fmt.Sprint(result.Rev)))
 	}
 	return s.Acknowledge(session.Written{Rev: result.Rev, Dry: s.Settings.DryRun})
 }

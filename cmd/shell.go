@@ -20,7 +20,7 @@ terminal without a command does the same. See "kvsh help shell".`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
 			case s.Origin == session.FromShell:
-				return session.Usagef("shell: this is the shell")
+				return session.Usagef("shell: you are already in the shell")
 			case s.Origin == session.FromScript || !s.InTerminal:
 				return session.Usagef("shell: stdin is not a terminal")
 			}

@@ -27,7 +27,7 @@ func TestShellAcceptsOtherSpellings(t *testing.T) {
 	do(t, term, "GET user:1", "Ada")
 	do(t, term, "KEYS *", "user:1")
 	do(t, term, "keys u*; DBSIZE", "1")
-	for _, note := range []string{"kvsh spells its commands in lower case", "kvsh spells keys as: list"} {
+	for _, note := range []string{"kvsh commands are lower case", "kvsh spells keys as: list"} {
 		if n := strings.Count(term.Output(), note); n != 1 {
 			t.Errorf("%q was said %d times, want once", note, n)
 		}

@@ -57,13 +57,13 @@ func TestShellCommands(t *testing.T) {
 	term.Finish("set a 1\r")
 	term.WaitLine("t.kv(tx:1)> |")
 	term.Finish("exit\r")
-	term.WaitText("leave without commit and discard 1 queued write? [y/N]")
+	term.WaitText("exit without committing and discard 1 queued write? [y/N]")
 	term.Finish("n\r")
 	term.WaitLine("t.kv(tx:1)> |")
 	term.Type("\x0c")
 	term.Wait("only the prompt", func(s screentest.Screen) bool { return s.Row == 0 && s.Rows[0] == "t.kv(tx:1)>" })
 	term.Finish("\x04")
-	term.WaitText("leave without commit and discard 1 queued write? [y/N]")
+	term.WaitText("exit without committing and discard 1 queued write? [y/N]")
 	term.Finish("\x04") // the second time it is meant
 	if err := p.Wait(); err != nil {
 		t.Errorf("the shell ended with %v, want nil", err)

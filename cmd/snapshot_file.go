@@ -22,7 +22,7 @@ func checkSaveName(s *session.Session, target string) error {
 	ext := strings.ToLower(filepath.Ext(target))
 	switch {
 	case slices.Contains(backups.EncryptedFormats, ext):
-		e := session.Refusedf("%s would not be encrypted, whatever its name says", session.Quoted(target))
+		e := session.Refusedf("%s would not be encrypted, despite its extension", session.Quoted(target))
 		encrypt := "gpg --symmetric -o "
 		if ext == ".age" {
 			encrypt = "age --passphrase -o "
@@ -30,7 +30,7 @@ func checkSaveName(s *session.Session, target string) error {
 		e.Hint = "encrypt the snapshot with another program:\n      " + s.AsTyped("snapshot", "save", "-") + " | " + encrypt + session.ShellWord(target)
 		return e
 	case slices.Contains(backups.OtherFormats, ext):
-		s.Warn(target + " will be a plain snapshot, whatever its name says; only .gz is compressed")
+		s.Warn(target + " will be a plain snapshot, despite its extension; only .gz is compressed")
 	}
 	if looksLikeHostPath(target) {
 		s.Warn(target + ` is a path on this machine, not HOST:PATH; for another machine, pipe "snapshot save -" into ssh`)

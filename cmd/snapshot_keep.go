@@ -44,7 +44,7 @@ func parseKeep(text string) (rules keepRules, err error) {
 		count, err := strconv.ParseUint(number, 10, 31)
 		if err != nil || count == 0 || period == nil {
 			return nil, session.Usagef("--keep: not a rule: %q", word).
-				WithHint("rules are like 7d,4w,6mo: one a day for 7 days, one a week for 4 weeks, one a month for 6 months")
+				WithHint("for example, 7d,4w,6mo keeps one a day for 7 days, one a week for 4 weeks, one a month for 6 months")
 		}
 		rules = append(rules, keepRule{int(count), period})
 	}

@@ -45,7 +45,7 @@ kvsh work --dry-run 'job:*' -- ./run-job`,
 			sel.Pattern, w.program = usage.Operand(before, ""), program
 			switch {
 			case sel == selection.Selector{}:
-				return session.UsageOf(c, "a selection is missing, such as --prefix job: or '*' for all keys")
+				return session.UsageOf(c, "specify which keys to process, such as --prefix job: or '*' for all keys")
 			case w.slots < 1 || w.slots > maxParallel:
 				return session.UsageOf(c, "--jobs must be between 1 and %d", maxParallel)
 			case w.maxTries < 1:
@@ -53,7 +53,7 @@ kvsh work --dry-run 'job:*' -- ./run-job`,
 			case w.limit < 1 && c.Flags().Changed("limit"):
 				return session.UsageOf(c, "--limit must be positive")
 			case s.Tx != nil:
-				return session.Usagef("not within a transaction, because each job is committed when it ends")
+				return session.Usagef("not allowed inside a transaction, because each job is committed when it ends")
 			}
 			return work(c.Context(), w, &sel)
 		},
@@ -144,7 +144,7 @@ func reportWork(ctx context.Context, w *worker, err error) error {
 		totals += fmt.Sprintf(" (%s by others)", format.HumanCount(w.elsewhere))
 	}
 	if err != nil {
-		s.Remark(totals + "; the same command resumes")
+		s.Remark(totals + "; run the same command to resume")
 		return err
 	}
 	if !w.follow && w.limit == 0 {
@@ -153,7 +153,7 @@ func reportWork(ctx context.Context, w *worker, err error) error {
 			return err
 		}
 		if len(left) > 0 {
-			s.Remark(format.HumanPlural(int64(len(left)), "job") + " written since the start left for the next run; --follow runs new jobs too")
+			s.Remark(format.HumanPlural(int64(len(left)), "job") + " added during this run left for the next one; --follow runs new jobs too")
 		}
 	}
 	if w.failed == 0 {

@@ -203,7 +203,7 @@ func (w *worker) finish(ctx context.Context, c *claim) error {
 		return w.commit(ctx, c)
 	default:
 		c.tries++
-		w.s.Remark(fmt.Sprintf("%s: %v in try %d of %d", session.Quoted(c.key), c.result, c.tries, w.maxTries))
+		w.s.Remark(fmt.Sprintf("%s: %v on attempt %d of %d", session.Quoted(c.key), c.result, c.tries, w.maxTries))
 		// Keeping the lock keeps other workers from adding tries of their own.
 		if w.stop == nil {
 			return w.start(ctx, c)
@@ -229,7 +229,7 @@ func (w *worker) commit(ctx context.Context, c *claim) error {
 		outcome = "failed: " + c.result.Error()
 	}
 	if c.result != nil && c.tries > 1 {
-		outcome += fmt.Sprintf(" after %d tries", c.tries)
+		outcome += fmt.Sprintf(" after %d attempts", c.tries)
 	}
 	// The work is done, so Ctrl-C does not keep it from being recorded.
 	recording := engine.WithMessage(context.WithoutCancel(ctx), "work: "+outcome)
@@ -259,17 +259,17 @@ func (c *claim) settle(tx engine.Tx) (note string, err error) {
 	e, err := tx.Get(c.key)
 	switch {
 	case errors.Is(err, engine.ErrNotFound):
-		return "; the key has expired or was deleted meanwhile", nil
+		return "; the key expired or was deleted in the meantime", nil
 	case err != nil:
 		return "", err
 	case e.Rev != c.entry.Rev || !e.Same(&c.entry): // a restore can reuse a revision
-		return "; it stays, because it was rewritten meanwhile", nil
+		return "; the key was kept, because it was rewritten in the meantime", nil
 	case c.result == nil:
 		return "", tx.Delete(c.key)
 	case strings.HasPrefix(c.key, failedPrefix):
 		return "", nil
 	case engine.CheckKey(failedPrefix+c.key) != nil:
-		return "; it stays, because the key is too long for a prefix", nil
+		return "; the key was kept, because it is too long to add a prefix to", nil
 	}
 	moved := engine.Write{Key: failedPrefix + c.key, Value: e.Value, Expires: e.Expires}
 	return "", errors.Join(moved.Apply(tx), tx.Delete(c.key))

@@ -140,7 +140,7 @@ func TestWorkRetryWaitsForOrphans(t *testing.T) {
 	w.wantLine(t, `"job:0": exit status 137; waiting for the processes that it started`)
 	open.Close()
 	w.wantLine(t, "orphan ends")
-	w.wantLine(t, `"job:0": exit status 137 in try 1 of 2`)
+	w.wantLine(t, `"job:0": exit status 137 on attempt 1 of 2`)
 	w.wantLine(t, "job:0")
 	w.wantSuccess(t)
 	wantKeys(t, path, "")

@@ -55,7 +55,7 @@ func Translate(root *cobra.Command, typed []string, isCommand func(word string) 
 	case word == "EXEC" && len(line) == 1: // of Redis; kvsh's exec needs a program
 		meant = "commit"
 	case meant == "" && word != lower && isCommand(lower):
-		return slices.Concat([]string{lower}, line[1:]), "kvsh spells its commands in lower case"
+		return slices.Concat([]string{lower}, line[1:]), "kvsh commands are lower case"
 	case meant == "":
 		return line, ""
 	}

@@ -62,7 +62,7 @@ func Export(ctx context.Context, s *session.Session, sel *selection.Selector, t 
 		return err
 	}
 	if l.expiring > 0 {
-		s.Remark(format.Plural(l.expiring, "key") + " will expire, which a table of fields cannot say")
+		s.Remark(format.Plural(l.expiring, "key") + " will expire, but this export does not include TTLs")
 	}
 	if l.plain > 0 && t.Fields == nil {
 		s.Remark(fmt.Sprintf("values that are not JSON objects, written in the column value: %d; import --value value reads them", l.plain))
@@ -151,7 +151,7 @@ func findLayout(tx engine.Tx, r engine.Range, t Table, asObjects bool) (*layout,
 			}
 			if len(l.fields) == maxColumns {
 				return nil, session.Usagef("the values have more than %d fields", maxColumns).
-					WithHint("name those that you want with --fields A,B, or write --format jsonl")
+					WithHint("choose the fields with --fields A,B, or write --format jsonl")
 			}
 			known[string(name)] = true
 			l.fields = append(l.fields, string(name))
@@ -165,8 +165,8 @@ func findLayout(tx engine.Tx, r engine.Range, t Table, asObjects bool) (*layout,
 	case canSplit && !slices.ContainsFunc(parts, func(name string) bool { return known[name] }):
 		l.keys = parts
 	case known[t.Key]:
-		return nil, session.Usagef("the values have a field %s too", session.Quoted(t.Key)).
-			WithHint("choose another name for the column with the keys, or leave the keys out with --number")
+		return nil, session.Usagef("the values already have a field named %s", session.Quoted(t.Key)).
+			WithHint("choose another name for the key column, or leave the keys out with --number")
 	default:
 		l.keys = []string{t.Key}
 	}

@@ -58,7 +58,7 @@ func ShowUncommitted(ctx context.Context, s *session.Session, file string) error
 		remnants = slices.DeleteFunc(remnants, func(r repair.Remnant) bool { return !isNamed(s.Path(), r.File, file) })
 		if len(remnants) == 0 {
 			e := &session.Error{Code: session.ExitNo, Msg: "the database has no uncommitted transactions in " + session.Quoted(file)}
-			return e.WithHint("see which files have some", "log", "--uncommitted")
+			return e.WithHint("list the files that have any", "log", "--uncommitted")
 		}
 	}
 	all, err := readCutOff(ctx, remnants)

@@ -164,10 +164,10 @@ func ParseSide(text string) (Side, error) {
 	}
 	at, err := session.ParseMoment(text, time.Now())
 	if err != nil {
-		err = session.Usagef("not a revision, moment or database: %q", text).
-			WithHint("say 913, 10m (ago), '2026-01-31 08:00', or the name of a file with a / or with .kv or .kvs")
+		err = session.Usagef("not a revision, time or database: %q", text).
+			WithHint("use a revision (913), an age (10m), a time ('2026-01-31 08:00'), or a path that contains / or ends in .kv or .kvs")
 		if a, b, ok := strings.Cut(text, ".."); ok && a != "" && b != "" {
-			err = &session.Error{Err: err, Hint: "two states are two words", Next: []string{"diff", a, b}}
+			err = &session.Error{Err: err, Hint: "pass the two revisions as separate arguments", Next: []string{"diff", a, b}}
 		}
 	}
 	return Side{at: at}, err

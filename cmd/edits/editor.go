@@ -35,8 +35,8 @@ func ExplainVi(s *session.Session) error {
 	if isChosen || editor != "vi" || s.AskUser == nil {
 		return nil
 	}
-	s.Remark("The editor vi opens. Type Esc :wq Enter to save and leave, or Esc :q! Enter to leave without saving. $EDITOR names another editor.")
-	_, err := s.AskUser("Press Enter to go on ")
+	s.Remark("Opening vi. Type Esc :wq Enter to save and quit, or Esc :q! Enter to quit without saving. Set $EDITOR to use another editor.")
+	_, err := s.AskUser("Press Enter to continue ")
 	return err
 }
 
@@ -69,7 +69,7 @@ func ValueOperand(c *cobra.Command, s *session.Session, args []string, file stri
 	}
 	switch {
 	case len(args) > 1 && file != "":
-		return nil, session.UsageOf(c, "VALUE and --file or -i exclude each other")
+		return nil, session.UsageOf(c, "VALUE cannot be used with --file or -i")
 	case len(args) > 1:
 		return []byte(args[1]), nil
 	case file == "":

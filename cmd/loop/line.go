@@ -38,7 +38,7 @@ const maxReading = 16
 // read runs the commands of a file. An open transaction stays open.
 func (r *Runner) read(ctx context.Context, s *session.Session, file string) error {
 	if s.FilesRead == maxReading {
-		return session.Usagef(".read %s: files read one another %d deep", session.Quoted(file), maxReading)
+		return session.Usagef(".read %s: scripts are nested %d levels deep", session.Quoted(file), maxReading)
 	}
 	at := s.At
 	s.FilesRead++
@@ -206,7 +206,7 @@ func Execute(ctx context.Context, s *session.Session, root *cobra.Command, words
 		}
 		inFront := root.Flags().Changed("message")
 		if inFront && c.Flags().Lookup("message") == nil {
-			return session.UsageOf(c, "--message is for commands that write")
+			return session.UsageOf(c, "--message only applies to commands that write")
 		}
 		if inFront || c.Flags().Changed("message") {
 			if err := checkMessage(s, c); err != nil {
@@ -231,7 +231,7 @@ func checkMessage(s *session.Session, c *cobra.Command) error {
 	case n > engine.MaxMessageSize:
 		return session.UsageOf(c, "--message: %d bytes, the limit is %d", n, engine.MaxMessageSize)
 	case s.Tx != nil && c.Name() != "commit":
-		return session.UsageOf(c, "--message: a transaction has one message: give it to commit, or beside --atomic")
+		return session.UsageOf(c, "--message: a transaction has one message: pass it to commit, or together with --atomic")
 	}
 	return nil
 }

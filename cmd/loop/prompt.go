@@ -153,7 +153,7 @@ func leave(s *session.Session) bool {
 	if s.Tx == nil || s.Tx.Writes() == 0 || s.AskUser == nil || s.Settings.Yes {
 		return true
 	}
-	answer, err := s.AskUser(fmt.Sprintf("leave without commit and discard %s? [y/N] ", format.HumanPlural(int64(s.Tx.Writes()), "queued write")))
+	answer, err := s.AskUser(fmt.Sprintf("exit without committing and discard %s? [y/N] ", format.HumanPlural(int64(s.Tx.Writes()), "queued write")))
 	return session.IsYes(answer) || err != nil && !errors.Is(err, repl.ErrInterrupt)
 }
 

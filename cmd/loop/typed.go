@@ -24,7 +24,7 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, c words.C
 	line := r.translate(s, c.Texts(nil))
 	switch {
 	case len(line) == 0:
-		return session.Usagef("kvsh is running already").WithHint(`"help" lists the commands`)
+		return session.Usagef("you are already in the kvsh shell").WithHint(`"help" lists the commands`)
 	case len(line) == 1 && line[0] == dot.ClearWord:
 		return clearScreen(s)
 	case len(line) == 1 && slices.Contains(dot.ExitWords, line[0]):

@@ -49,7 +49,7 @@ func newestOf(all []backups.Backup, dir string, o *Options) (newest backups.Back
 	}
 	switch {
 	case newest.Path == "" && later.Path != "":
-		return newest, &session.Error{Code: session.ExitNo, Msg: fmt.Sprintf("the earliest state in %s is that of %s", session.Quoted(dir), later)}
+		return newest, &session.Error{Code: session.ExitNo, Msg: fmt.Sprintf("the earliest state in %s is from %s", session.Quoted(dir), later)}
 	case newest.Path == "" && damaged.Path == "":
 		return newest, session.Refusedf("%s holds no snapshot", session.Quoted(dir))
 	case newest.Path == "":
@@ -58,9 +58,9 @@ func newestOf(all []backups.Backup, dir string, o *Options) (newest backups.Back
 			Hint: "see what is wrong with each file", Next: []string{"snapshot", "verify", dir},
 		}
 	case other.Path != "":
-		e := session.Refusedf("%s and %s are not of the same history: either could be the newest", newest, other)
+		e := session.Refusedf("%s and %s have different histories: either could be the newest", newest, other)
 		if newest.Database() != other.Database() { // the later one may be of an empty database that replaced a lost one
-			return newest, e.WithHint(fmt.Sprintf("they are of different databases, with %d and %d keys; compare them, then restore a file by its name", newest.Keys, other.Keys),
+			return newest, e.WithHint(fmt.Sprintf("they come from different databases, with %d and %d keys; compare them, then restore a file by its name", newest.Keys, other.Keys),
 				"snapshot", "ls", dir)
 		}
 		return newest, e.WithHint("restore the one that was written last", o.Command(last.Path)...)
@@ -115,18 +115,18 @@ func choose(s *session.Session, dir string, o *Options) (backups.Backup, error) 
 		count[b.Source]++
 	}
 	for _, b := range newer {
-		text := "passed over " + b.String()
+		text := "skipped " + b.String()
 		if more := count[b.Source] - 1; more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
 		if o.isLater(b) && b.Source == chosen.Source {
 			s.Remark(text + ": later than --at")
 		} else {
-			s.Remark(text + ": newer, but of another database or copy")
+			s.Remark(text + ": newer, but from another database or copy")
 		}
 	}
 	for _, path := range unknownFormats(dir, chosen.Created) {
-		s.Warn("passed over " + path + ": it is newer, but only .kvs and .kvs.gz can be read; decompress or decrypt it first")
+		s.Warn("skipped " + path + ": it is newer, but only .kvs and .kvs.gz can be read; decompress or decrypt it first")
 	}
 	return chosen, nil
 }

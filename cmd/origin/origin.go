@@ -52,14 +52,14 @@ func CanRestore(s *session.Session, target string, replace bool) error {
 	case s.Settings.ReadOnly:
 		return engine.ErrReadOnly
 	case s.Tx != nil:
-		return session.Usagef("not within a transaction")
+		return session.Usagef("not allowed inside a transaction")
 	case replace:
 		return nil
 	}
 	err := backup.CanRestore(target)
 	if errors.Is(err, engine.ErrExists) {
 		return session.Refusedf("%s exists", session.Quoted(target)).
-			WithHint("--replace keeps it under another name; --to makes another database")
+			WithHint("--replace keeps it under another name; --to creates a separate database")
 	}
 	return err
 }
@@ -80,7 +80,7 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 	found := Found{Backup: backups.Backup{Info: backup.Info{Path: from}}}
 	if from == "-" {
 		if !at.IsNow() {
-			return found, session.Usagef("--at is not for a snapshot from stdin, which holds one state")
+			return found, session.Usagef("--at cannot be used with a snapshot from stdin, which holds only one state")
 		}
 		in, err := s.InputFile(c, from)
 		found.Save = func(ctx context.Context, path string) error {
@@ -107,7 +107,7 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 		}
 	}
 	if own, err := os.Stat(target); err == nil && os.SameFile(own, info) && at.IsNow() {
-		return found, session.Usagef("%s is the database itself: --at says which earlier state", session.Quoted(from))
+		return found, session.Usagef("%s is the database itself: use --at to choose an earlier state", session.Quoted(from))
 	}
 	db, err := local.Open(from, local.Options{ReadOnly: true, Notice: s.Remark})
 	if errors.Is(err, engine.ErrNoDatabase) {

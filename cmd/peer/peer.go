@@ -172,7 +172,7 @@ func openOther(ctx context.Context, s *session.Session, key session.OpenKey, cre
 // orCreate adds a hint to the error about a missing database: the line of sync that creates it.
 func orCreate(s *session.Session, err error, line []string) error {
 	fix := &session.LineFix{Cut: len(Line(s)), Tail: slices.Insert(line, 1, "--create")}
-	return &session.Error{Err: err, Hint: "if that is the right place, create it", Fix: fix}
+	return &session.Error{Err: err, Hint: "if the path is correct, create it", Fix: fix}
 }
 
 // Answer answers the sync of another machine. That machine reports the error if the database cannot be opened.
@@ -266,7 +266,7 @@ func hintThere(err error) string {
 
 // withoutAnswer adds a hint to an error: how to copy kvsh to the other machine.
 func withoutAnswer(s *session.Session, program []string, err error, none *syncer.NoAnswerError) error {
-	e := &session.Error{Code: session.ExitIO, Msg: none.Error(), Hint: `the program must run "kvsh DB sync --stdio", of this version or a later one`}
+	e := &session.Error{Code: session.ExitIO, Msg: none.Error(), Hint: `the program must run "kvsh DB sync --stdio", using this version of kvsh or a later one`}
 	if none.Got != "" {
 		e.Hint += "; " + loginScriptHint
 	}
@@ -280,7 +280,7 @@ func withoutAnswer(s *session.Session, program []string, err error, none *syncer
 	at := slices.Index(program, "kvsh")
 	if line := Line(s); none.Got == "" && program[0] == "ssh" && at > 1 && selfErr == nil {
 		line[len(line)-len(program)+at] = "./kvsh"
-		e.Hint = fmt.Sprintf("perhaps there is no kvsh, or an older one. Copy this one with \"scp %s %s:kvsh\", and then", self, program[at-1])
+		e.Hint = fmt.Sprintf("kvsh may be missing or out of date on that host. Copy this binary with \"scp %s %s:kvsh\", and then", self, program[at-1])
 		e.Fix = &session.LineFix{Cut: len(line), Tail: line}
 	}
 	return e

@@ -29,18 +29,18 @@ func reportInSync(s *session.Session, here, there syncer.Arrived) {
 	s.Remark(text)
 	for i, a := range []syncer.Arrived{here, there} {
 		if a.Lost > 0 {
-			s.Remark(fmt.Sprintf("%s had lost %s: now it has them again", sideNames[i], format.Plural(int64(a.Lost), "key")))
+			s.Remark(fmt.Sprintf("%s had lost %s, which this sync restored", sideNames[i], format.Plural(int64(a.Lost), "key")))
 		}
 		if len(a.Back) > 0 {
 			var keys []syncer.KeyName
 			for _, w := range a.Back {
 				keys = append(keys, syncer.KeyName{Family: w.Family, Key: w.Key})
 			}
-			s.Remark("perhaps deleted in " + sideNames[i] + " long ago, and back now: " + listKeys(keys) + `; "del" deletes them again, everywhere`)
+			s.Remark("restored keys that may have been deleted in " + sideNames[i] + " long ago: " + listKeys(keys) + `; "del" deletes them again, everywhere`)
 		}
 	}
 	if there.Ahead.Abs() > time.Minute {
-		s.Remark(fmt.Sprintf("the clock of the other machine is wrong by %s, or that of this one: if a key is written in both, the wrong value may count",
+		s.Remark(fmt.Sprintf("the clocks of the two machines differ by %s: if a key is changed on both sides, the wrong write may win",
 			there.Ahead.Abs().Round(time.Second)))
 	}
 }
@@ -57,10 +57,10 @@ func reportRound(s *session.Session, here, there syncer.Arrived, once bool) {
 		if s.Settings.Family != "" {
 			list = append(list, "--cf", s.Settings.Family)
 		}
-		warn(s, "conflict: "+listKeys(here.Conflicts)+" written in both; the later write counts. To see both values:", s.AsTyped(list...))
+		warn(s, "conflict: "+listKeys(here.Conflicts)+" written in both databases; last write wins. To see both values:", s.AsTyped(list...))
 	}
 	if len(onlyThere) > 0 {
-		warn(s, "conflict: "+listKeys(onlyThere)+` written in both; the later write counts. "conflicts" or "history" in the other database shows the value that lost`)
+		warn(s, "conflict: "+listKeys(onlyThere)+` written in both databases; last write wins. "conflicts" or "history" in the other database shows the value that lost`)
 	}
 	for i, a := range []syncer.Arrived{here, there} {
 		if a.Unrecorded > 0 {

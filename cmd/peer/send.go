@@ -60,9 +60,9 @@ func Send(ctx context.Context, s *session.Session, db *local.DB, program []strin
 	case programErr != nil && sending.Err() == nil:
 		err = programErr
 	case endedEarly:
-		err = &session.Error{Code: session.ExitIO, Msg: session.Quoted(program[0]) + " ended before it had everything"}
+		err = &session.Error{Code: session.ExitIO, Msg: session.Quoted(program[0]) + " exited before the transfer was complete"}
 	}
 	return rev, err
 }
 
-const loginScriptHint = "if a login script on the other side, such as .bashrc, prints this text, let it print only in interactive shells"
+const loginScriptHint = "if a login script on the other side, such as .bashrc, prints this text, make it print only in interactive shells"

@@ -39,7 +39,7 @@ func ParseRemote(name string) (Remote, error) {
 		return Remote{}, session.Usagef("%s is not a valid host name", session.Quoted(host)).
 			WithHint("HOST:PATH means ssh; for a local path with a colon, put ./ in front")
 	case path == "":
-		return Remote{}, session.Usagef("%s: the path of the database is missing after the colon", session.Quoted(name))
+		return Remote{}, session.Usagef("%s: the database path is missing after the colon", session.Quoted(name))
 	}
 	return Remote{Host: host, Path: path}, nil
 }

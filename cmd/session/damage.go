@@ -11,7 +11,7 @@ import (
 )
 
 // CopyHint is the hint for a damaged snapshot. Its command is CopyIntact.
-const CopyHint = "another snapshot may be intact; copy what is intact of this one to a new database"
+const CopyHint = "another snapshot may be intact; copy the intact part of this one to a new database"
 
 // OtherSnapshotHint is the hint for a damaged snapshot that repair cannot read.
 const OtherSnapshotHint = "another snapshot may be intact"

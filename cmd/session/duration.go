@@ -10,10 +10,10 @@ import (
 
 // ParseDuration reads a time span like 90s or 7d. Its error has a hint.
 func ParseDuration(text string) (time.Duration, error) {
-	bad := Usagef("not a time span: %s", Quoted(text))
-	bad.Hint = "a time span is like 90s, 10m, 1h30m, 7d, 2w, 6mo or 1y, up to 106751d"
+	bad := Usagef("not a duration: %s", Quoted(text))
+	bad.Hint = "use a duration such as 90s, 10m, 1h30m, 7d, 2w, 6mo or 1y, up to 106751d"
 	if _, err := strconv.ParseUint(text, 10, 31); err == nil {
-		bad.Hint = fmt.Sprintf("with a unit: %ss are seconds, %sm minutes, %sh hours, %sd days", text, text, text, text)
+		bad.Hint = fmt.Sprintf("add a unit: %ss for seconds, %sm for minutes, %sh for hours, %sd for days", text, text, text, text)
 	}
 	d, err := setting.ParseSpan(text)
 	if err != nil {

@@ -110,7 +110,7 @@ func Message(err error) string {
 	case errors.Is(err, context.Canceled) && !errors.Is(err, engine.ErrUnknownOutcome):
 		return "interrupted"
 	case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, engine.ErrUnknownOutcome):
-		return format.Safe(strings.Replace(err.Error(), context.DeadlineExceeded.Error(), "time is up", 1))
+		return format.Safe(strings.Replace(err.Error(), context.DeadlineExceeded.Error(), "timed out", 1))
 	}
 	return format.Safe(err.Error())
 }

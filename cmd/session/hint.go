@@ -41,7 +41,7 @@ func (s *Session) hint(err error) string {
 	case errors.As(err, &fixed):
 		text, command = makeMovable(fixed)
 	case errors.As(err, &syntax) && syntax.Fixed != "" && format.Safe(syntax.Fixed) == syntax.Fixed:
-		text, command = "perhaps you mean", syntax.Fixed
+		text, command = "did you mean", syntax.Fixed
 	case wrong != nil:
 		command = s.corrected(wrong.Fix)
 	case len(next) > 0:

@@ -42,7 +42,7 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 	if t, err := ParseTime(text); err == nil || errors.Is(err, ErrLocalTime) {
 		return Moment{Time: t}, err
 	}
-	return Moment{}, Usagef("not a revision or moment: %q", text).
+	return Moment{}, Usagef("not a revision or time: %q", text).
 		WithHint("say 913, 10m (ago), 2026-01-31, '2026-01-31 08:00' or 2026-01-31T08:00:00Z")
 }
 
@@ -60,7 +60,7 @@ func (s *Session) ViewAt(ctx context.Context, at Moment, fn func(engine.Tx) erro
 		return s.View(ctx, fn)
 	}
 	if s.Tx != nil {
-		return Usagef("--at: not within a transaction, which reads one state")
+		return Usagef("--at cannot be used inside a transaction")
 	}
 	store, err := s.Open(ToRead)
 	if err != nil {

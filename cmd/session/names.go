@@ -42,7 +42,7 @@ func checkScheme(path string) error {
 	if !isURL || IsURL(path) || strings.Contains(scheme, "/") {
 		return nil
 	}
-	return Usagef("unknown kind of address: %s", Quoted(path)).
+	return Usagef("unknown URL scheme: %s", Quoted(path)).
 		WithHint("a database on a server is redis://HOST/NAME or etcd://HOST/NAME, or with TLS rediss:// or etcds://")
 }
 
@@ -73,8 +73,8 @@ func NamesDatabase(word string) bool {
 	return strings.ContainsRune(word, '/') || strings.HasSuffix(word, ".kv") || strings.HasSuffix(word, ".kvs")
 }
 
-var ErrNoName = Usagef("no database is named").
-	WithHint("name it as the first word, with -d PATH or in KVSH_DB; without a home directory of your own there is no default")
+var ErrNoName = Usagef("no database specified").
+	WithHint("give it as the first argument, with -d PATH or in KVSH_DB; there is no default database unless you own your home directory")
 
 // NoDatabase returns the error of reading a database that does not exist.
 func NoDatabase(path string) error {
@@ -86,7 +86,7 @@ func NoDatabase(path string) error {
 		e.Hint += "; " + ownKeysHint
 	}
 	if entries, err := os.ReadDir(path); err == nil && len(entries) > 0 {
-		e.Hint = "other files are in that directory, and no database is made among them"
+		e.Hint = "that directory contains other files, so kvsh will not create a database in it"
 	}
 	return e
 }

@@ -96,8 +96,8 @@ func (s *Session) Outside(target string) error {
 	dir, err := filepath.Abs(target)
 	for ; err == nil; dir = filepath.Dir(dir) {
 		if info, err := os.Stat(dir); err == nil && os.SameFile(info, database) {
-			return Refusedf("%s is in the directory of the database", Quoted(target)).
-				WithHint("name a file elsewhere: one there is lost with the database")
+			return Refusedf("%s is inside the database directory", Quoted(target)).
+				WithHint("choose a path outside it: a file stored there would be lost along with the database")
 		}
 		if dir == filepath.Dir(dir) {
 			break

@@ -14,7 +14,7 @@ func (s *Session) Options() format.Options {
 		o.Terminal = true
 		o.Width = s.Width()
 		o.Color = s.Colors() && s.Getenv("TERM") != "" // else nobody said what it can show
-		o.Cut = func() { s.Remark("shortened to the width; --json shows everything") }
+		o.Cut = func() { s.Remark("shortened to fit the terminal; --json shows everything") }
 	} else if s.Getenv("CLICOLOR_FORCE") != "" && s.Getenv("CLICOLOR_FORCE") != "0" {
 		o.Color = s.Colors()
 	}

@@ -119,7 +119,7 @@ var modeList = strings.Join(format.ModeNames(), " ")
 func parseMode(text string) (format.Mode, error) {
 	m, err := format.ParseMode(text)
 	if err != nil {
-		err = Usagef("unknown mode %s", Quoted(text)).WithHint("modes are " + modeList + "; -M notes a message")
+		err = Usagef("unknown mode %s", Quoted(text)).WithHint("modes are " + modeList + "; to record a message, use -M")
 	}
 	return m, err
 }

@@ -35,8 +35,8 @@ func (s *Session) MayWrite() error {
 	case s.Settings.ReadOnly:
 		return engine.ErrReadOnly
 	case engine.IsReserved(s.Settings.Family):
-		return Refusedf("the family %s is the database's own", Quoted(s.Settings.Family)).
-			WithHint("it can be read; names that begin with a dot are reserved")
+		return Refusedf("column family %s is internal to the database", Quoted(s.Settings.Family)).
+			WithHint("you can read it, but names that begin with a dot are reserved")
 	}
 	return nil
 }

@@ -20,8 +20,8 @@ func ParseTime(text string) (time.Time, error) {
 			return t.Truncate(time.Millisecond), err
 		}
 	}
-	return time.Time{}, Usagef("not a moment: %s", Quoted(text)).
-		WithHint("a moment is like 2030-01-31T08:00:00Z, '2030-01-31 08:00' or 2030-01-31")
+	return time.Time{}, Usagef("not a valid time: %s", Quoted(text)).
+		WithHint("use a time such as 2030-01-31T08:00:00Z, '2030-01-31 08:00' or 2030-01-31")
 }
 
 // ErrLocalTime is the error of a local time that is not one certain moment.
@@ -47,8 +47,8 @@ func localTime(wall time.Time, isDay bool) (time.Time, error) {
 		return found[0], nil
 	case len(found) == 2:
 		return time.Time{}, &Error{
-			Code: ExitUsage, Err: ErrLocalTime, Msg: text + " comes twice, because the clocks are set back",
-			Hint: "say which one: " + found[0].Format(time.RFC3339) + " or " + found[1].Format(time.RFC3339),
+			Code: ExitUsage, Err: ErrLocalTime, Msg: text + " is ambiguous: it occurs twice when the clocks go back",
+			Hint: "specify which one: " + found[0].Format(time.RFC3339) + " or " + found[1].Format(time.RFC3339),
 		}
 	}
 	_, next := wall.Add(-day).Local().ZoneBounds()
@@ -56,8 +56,8 @@ func localTime(wall time.Time, isDay bool) (time.Time, error) {
 		return next, nil
 	}
 	return time.Time{}, &Error{
-		Code: ExitUsage, Err: ErrLocalTime, Msg: text + " never comes, because the clocks are set forward",
-		Hint: "the next moment is " + next.Format(time.RFC3339),
+		Code: ExitUsage, Err: ErrLocalTime, Msg: text + " does not exist: it is skipped when the clocks go forward",
+		Hint: "the next valid time is " + next.Format(time.RFC3339),
 	}
 }
 
@@ -68,7 +68,7 @@ func checkZone() error {
 		return nil
 	}
 	return &Error{
-		Code: ExitUsage, Err: ErrLocalTime, Msg: "TZ is no time zone: " + Quoted(zone),
+		Code: ExitUsage, Err: ErrLocalTime, Msg: "TZ is not a valid time zone: " + Quoted(zone),
 		Hint: "set TZ to a name like Europe/Berlin, or add the offset to the time, as in 2030-01-31T08:00:00+01:00",
 	}
 }

@@ -26,7 +26,7 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (Written
 	}
 	if s.Tx != nil {
 		if s.Settings.DryRun && !s.Atomic {
-			return Written{}, Usagef("--dry-run is not for a transaction: rollback discards it")
+			return Written{}, Usagef("--dry-run cannot be used inside a transaction; use rollback to discard the changes")
 		}
 		staged := &stagedTx{Tx: s.Family(s.Tx.WithContext(ctx)), family: s.Settings.Family}
 		if err := fn(staged); err != nil {
@@ -66,7 +66,7 @@ func (s *Session) NotQueued(err error) error {
 	if s.Tx == nil || !IsAnswer(err) || DiscardsTx(err) {
 		return err
 	}
-	e := &Error{Err: err, Hint: "the transaction goes on without this write; rollback discards the others too"}
+	e := &Error{Err: err, Hint: "the transaction continues without this write; rollback discards the others too"}
 	if s.Origin == FromScript || s.FilesRead > 0 {
 		e.discards, e.Hint = true, "the transaction was discarded, and the script ends here"
 	}

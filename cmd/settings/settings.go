@@ -59,7 +59,7 @@ func OfShell() []Setting {
 			},
 			set: func(s *session.Session, value string) error {
 				if value != "on" && value != "off" {
-					return badWord("neither on nor off:", value, "")
+					return badWord("expected on or off, got", value, "")
 				}
 				s.Settings.Timer = value == "on"
 				return nil
@@ -70,7 +70,7 @@ func OfShell() []Setting {
 			get: (*session.Session).Keymap,
 			set: func(s *session.Session, value string) error {
 				if value != "emacs" && value != "vi" {
-					return badWord("neither emacs nor vi:", value, "")
+					return badWord("expected emacs or vi, got", value, "")
 				}
 				s.Settings.Keymap = value
 				return nil

@@ -173,7 +173,7 @@ func FrontFlagError(root *cobra.Command, words []string, err error) error {
 	// The word that was taken for the command may be the value of the unknown flag.
 	e := FlagError(root, err).(*session.Error)
 	if !strings.HasPrefix(e.Hint, "did you mean") {
-		e.Hint = `before a command only the flags of every command are allowed; "help --all" lists them`
+		e.Hint = `only global flags can come before the command; "help --all" lists them`
 	}
 	return e
 }
@@ -268,7 +268,7 @@ func OneOf(c *cobra.Command, names ...string) error {
 			continue
 		}
 		if given != "" {
-			return session.UsageOf(c, "--%s and --%s exclude each other", given, name)
+			return session.UsageOf(c, "--%s and --%s cannot be used together", given, name)
 		}
 		given = name
 	}
@@ -276,4 +276,4 @@ func OneOf(c *cobra.Command, names ...string) error {
 }
 
 // WhichCopy is in the help of sync, send and snapshot.
-const WhichCopy = "sync: both are written to. send: an exact copy elsewhere. snapshot: a backup."
+const WhichCopy = "sync is two-way, send maintains a read-only replica, and snapshot makes a backup"

@@ -43,9 +43,9 @@ func OpenImport(c *cobra.Command, s *session.Session, name string, o *files.Impo
 		bad.Reason, bad.Ways = "this is a directory", waysIntoDirectory(name)
 	case filepath.Ext(name) == backups.Suffix:
 		bad.Reason = "this is a snapshot"
-		bad.Ways = []files.Way{{Text: "restore makes a database of it; this adds its keys to yours", Convert: "kvsh -d %s export --all"}}
+		bad.Ways = []files.Way{{Text: "use restore to turn it into a database, or add its keys to yours", Convert: "kvsh -d %s export --all"}}
 	case ok && files.IsRedisPart(name):
-		bad.Reason = "this is one of several files of Redis, which belong together: the base file, and the increments after it"
+		bad.Reason = "this is one part of a multi-part Redis AOF, which consists of a base file and incremental files"
 		if files.HasRedisFiles(filepath.Dir(name)) {
 			bad.Ways = []files.Way{{Text: "import them all", File: filepath.Dir(name)}}
 		}
@@ -64,7 +64,7 @@ func waysIntoDirectory(dir string) (ways []files.Way) {
 	case hasFile(dir, "data.mdb"):
 		return []files.Way{{Text: "import an LMDB database", Convert: "mdb_dump %s"}}
 	case files.HasRedisFiles(filepath.Join(dir, "appendonlydir")):
-		ways = []files.Way{{Text: "if it is of Redis with appendonly yes", File: filepath.Join(dir, "appendonlydir")}}
+		ways = []files.Way{{Text: "if it is a Redis append-only directory", File: filepath.Join(dir, "appendonlydir")}}
 	}
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {

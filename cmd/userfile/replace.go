@@ -26,7 +26,7 @@ import (
 func Replace(name string, write func(io.Writer) error) error {
 	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
 		if info.Mode()&fs.ModeSymlink != 0 && isOfOther(info) {
-			return session.Refusedf("%s is a link of another user", session.Quoted(name))
+			return session.Refusedf("%s is a symbolic link owned by another user", session.Quoted(name))
 		}
 		f, target, err := openSpecial(name)
 		if err != nil {

@@ -207,7 +207,7 @@ func (c *client) login(ctx context.Context, host string) (token string, err erro
 	c.token, c.public = token, public
 	c.mu.Unlock()
 	if public && c.Notice != nil {
-		c.Notice("the server needs no password: anybody who can reach it can use it")
+		c.Notice("the server needs no password: anyone who can reach it can use it")
 	}
 	return token, nil
 }

@@ -28,7 +28,7 @@ func (c *client) login() []greeting {
 	}
 	return []greeting{{command, func(_ any, err error) error {
 		if refused, _ := errors.AsType[refusal](err); strings.HasPrefix(string(refused), "ERR AUTH") {
-			c.tell("the server needs no password: anybody who can reach it can use it")
+			c.tell("the server needs no password: anyone who can reach it can use it")
 			return nil
 		}
 		if err != nil && c.Password == "" {
@@ -79,8 +79,8 @@ func (c *client) checkInfo(answer any, err error) error {
 	c.forgets = infoField(text, "aof_enabled") == "0"
 	c.mu.Unlock()
 	if policy := infoField(text, "maxmemory_policy"); strings.HasPrefix(policy, "allkeys") && infoField(text, "maxmemory") != "0" {
-		c.tell("the server removes keys, also those of databases, when its memory is full: its maxmemory-policy is " + policy + ", and only noeviction " +
-			"and volatile-* keep a database")
+		c.tell("the server evicts keys, including kvsh's, when it runs out of memory: its maxmemory-policy is " + policy + ", and only noeviction " +
+			"and volatile-* are safe")
 	}
 	return err
 }
