@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 )
 
 // Notes do not store authors, because that would add half to their size. The commit that merges writes names their authors in
@@ -53,10 +54,36 @@ func originalAuthor(c *engine.Commit) string {
 	return c.Author
 }
 
+// findAuthorRev returns the revision whose commit names the author of a key's current write, or 0 if that cannot be found.
+// Usually that commit wrote the value. But a merge of the value that a store already has writes only the note, so the value's
+// commit then belongs to an earlier write.
+func findAuthorRev(tx engine.Tx, s *state) engine.Rev {
+	isMadeHere := s.version == version{s.newest.stamp & wall, s.newest.origin} || s.tag == s.newest.tag
+	if s.gone || isMadeHere || s.noteRev == s.of {
+		return s.of
+	}
+	if len(s.lineage.unpack().defeated) == 0 {
+		return s.noteRev
+	}
+	// The note is stored again for each write that loses to it, so look for its first version.
+	past, ok := tx.(history.Tx)
+	for rev := s.noteRev; ok && rev > 0; {
+		entry, err := past.VersionAt(family, s.id, rev-1)
+		if err != nil {
+			break
+		}
+		if parse(&entry).version != s.version {
+			return rev
+		}
+		rev = entry.Rev
+	}
+	return 0
+}
+
 // authorOf returns the original author of a revision, or "" if the commit cannot be read.
 func (s *storeEnd) authorOf(ctx context.Context, rev engine.Rev) string {
 	author, ok := s.authorByRev[rev]
-	if ok {
+	if ok || rev == 0 {
 		return author
 	}
 	if c, err := s.Commit(ctx, rev); err == nil {
@@ -78,12 +105,12 @@ func (s *storeEnd) addAuthors(ctx context.Context, items, keys []item) {
 	revs := make(map[engine.Rev]bool)
 	for i := 0; i < len(items) && len(revs) <= maxAuthorLookups; i++ {
 		if items[i].author == "" {
-			revs[items[i].of] = true
+			revs[items[i].authorRev] = true
 		}
 	}
 	for i := len(items) - 1; i >= 0; i-- { // newest first, which is the order in which a local store caches commits
-		if items[i].author == "" && items[i].of != 0 && (keys[i].contested || len(revs) <= maxAuthorLookups) {
-			items[i].author = s.authorOf(ctx, items[i].of)
+		if items[i].author == "" && (keys[i].contested || len(revs) <= maxAuthorLookups) {
+			items[i].author = s.authorOf(ctx, items[i].authorRev)
 		}
 	}
 }

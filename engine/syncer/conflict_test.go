@@ -242,6 +242,30 @@ func TestEqualValues(t *testing.T) {
 	}
 }
 
+// TestAuthorOfEqualValue: when a sync brings a newer write of the value that a copy already has, later conflicts name the author
+// of the newer write, in that copy and in the copies that get the write from there.
+func TestAuthorOfEqualValue(t *testing.T) {
+	all := authoredStores(t, "ann", "bob", "cy", "dee", "relay")
+	ann, bob, cy, dee, relay := all[0], all[1], all[2], all[3], all[4]
+	setValue(t, ann, "k", "start")
+	for _, db := range all[1:] {
+		syncOnce(t, ann, db)
+	}
+	setValue(t, dee, "k", "early")
+	setValue(t, ann, "k", "same")
+	setValue(t, bob, "k", "same")
+	setValue(t, cy, "k", "late")
+	syncOnce(t, ann, bob)
+	syncOnce(t, ann, relay)
+	syncOnce(t, ann, dee) // stores ann's note again, in a commit that names dee
+	wantConflicts(t, dee, "k: early by dee, lost to bob")
+	syncOnce(t, ann, cy)
+	wantConflicts(t, ann, "k: early by dee, lost to bob", "k: same by bob, lost to cy")
+	wantConflicts(t, cy, "k: same by bob, lost to cy")
+	syncOnce(t, relay, cy)
+	wantConflicts(t, relay, "k: same by bob, lost to cy")
+}
+
 // TestConflictLimit: conflicts beyond MaxConflicts are reported, and the earlier records stay.
 func TestConflictLimit(t *testing.T) {
 	all := authoredStores(t, "a", "b")

@@ -28,6 +28,9 @@ type item struct {
 	author string // of the write, if it is known
 	gone   bool   // the store has no value: it was deleted, or has expired and is removed
 
+	noteRev   engine.Rev // the transaction that stored the note
+	authorRev engine.Rev // the transaction that names the author; see findAuthorRev
+
 	contested bool // in a request to read: the write may be part of a conflict, so its author is needed
 }
 
@@ -94,6 +97,7 @@ func parse(e *engine.Entry) (x item) {
 		return x
 	}
 	x.stamp, x.tag, x.deleted = engine.Stamp(binary.BigEndian.Uint64(b))&wall, binary.BigEndian.Uint64(b[8:]), b[16] == 1
+	x.noteRev = e.Rev
 	x.of, x.base = e.Rev, x.stamp-1 // an older version does not say what the writer had seen
 	if b = b[17:]; e.Key[0] == '#' {
 		x.name = string(b)

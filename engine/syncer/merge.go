@@ -15,7 +15,7 @@ import (
 // A putResult says what a store did with the items that it was given.
 type putResult struct {
 	position item // of the store afterwards
-	written  int  // number of items that won
+	written  int  // number of items that won, and changed their key or caused a conflict
 	deferred bool // an item won but came without its value, so it must be offered again; see takes
 	outcomes []outcome
 }
@@ -123,10 +123,12 @@ func (m *merge) run(items []item) error {
 
 // adopt replaces what is here with an incoming write.
 func (m *merge) adopt(incoming *item, here *state) error {
-	m.result.written++
 	result := outcome{id: incoming.id, name: incoming.name, recovered: here.stamp <= unknown && here.base != 0}
 	if err := m.recordConflict(m.narrowAncestors(incoming, here), &here.item, here, &result); err != nil {
 		return err
+	}
+	if result.conflict || m.place.changesKey(incoming, &here.item) {
+		m.result.written++
 	}
 	if result.conflict || result.recovered {
 		m.result.outcomes = append(m.result.outcomes, result)
@@ -151,6 +153,15 @@ func (m *merge) adopt(incoming *item, here *state) error {
 	}
 	m.write(incoming.write(m.tx.Now(), m.store.keep))
 	return nil
+}
+
+// changesKey reports whether readers see a difference when incoming replaces old. A sync and its dry run both count by this rule.
+func (p *place) changesKey(incoming, old *item) bool {
+	exists, existed := !incoming.gone && incoming.isLive(p.now), !old.gone && old.isLive(p.now)
+	if !exists || !existed {
+		return exists != existed
+	}
+	return incoming.expires != old.expires || !bytes.Equal(incoming.value, old.value)
 }
 
 // narrowAncestors improves on the ancestors of a write that has passed through an older release, which says only that its author
@@ -213,7 +224,7 @@ func (m *merge) recordConflict(winner, loser *item, here *state, result *outcome
 		return nil
 	}
 	m.conflictCount++
-	here.author = m.store.authorOf(m.ctx, here.of)
+	here.author = m.store.authorOf(m.ctx, findAuthorRev(m.tx, here))
 	keyFamily, key := winner.split()
 	record, err := json.Marshal(conflictRecord{
 		Family: keyFamily, Key: []byte(key), Winner: sideOf(winner), Loser: sideOf(loser), LostIncrement: kind == lostIncrement,

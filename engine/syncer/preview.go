@@ -1,7 +1,6 @@
 package syncer
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/setting"
 )
 
 // A Change is a write that a sync would make.
@@ -65,8 +65,7 @@ func previewBatch(ctx context.Context, target end, sources []item, p *place, inc
 				Replaces: !old.gone && old.isLive(p.now),
 				Conflict: p.collide(from, old) != noCollision,
 			}
-			sameValue := change.Replaces && !change.Delete && bytes.Equal(from.value, old.value) && from.expires == old.expires
-			if !change.Conflict && (sameValue || change.Delete && !change.Replaces) {
+			if !change.Conflict && !p.changesKey(from, old) {
 				continue
 			}
 			change.Family, change.Key = from.split()
@@ -82,6 +81,9 @@ func previewBatch(ctx context.Context, target end, sources []item, p *place, inc
 // dryRunCall answers the calls of a preview. It computes the notes that a sync would write, and keeps them in memory.
 func (s *storeEnd) dryRunCall(ctx context.Context, o op, in []item) ([]item, error) {
 	if s.dryRunNotes == nil {
+		if err := refuseReplica(ctx, s.Store); err != nil {
+			return nil, err
+		}
 		if err := s.computeNotes(ctx); err != nil {
 			return nil, err
 		}
@@ -112,6 +114,20 @@ func (s *storeEnd) dryRunCall(ctx context.Context, o op, in []item) ([]item, err
 		return items, err
 	}
 	return nil, engine.ErrReadOnly
+}
+
+// refuseReplica returns the error that a real sync would get from a replica. A sync writes its notes to both stores, even if
+// all keys travel in one direction.
+func refuseReplica(ctx context.Context, s Store) error {
+	configurable, ok := s.(setting.Store)
+	if !ok {
+		return nil
+	}
+	settings, err := configurable.Settings(ctx)
+	if slices.Contains(settings, setting.Setting{Name: setting.Replica, Value: "on"}) {
+		return engine.ErrReplica
+	}
+	return err
 }
 
 func (s *storeEnd) computeNotes(ctx context.Context) error {

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -100,6 +101,28 @@ var pipeTurns = []string{
 func TestReleasesInTurn(t *testing.T) {
 	t.Run("first", func(t *testing.T) { takeTurns(t, buildRelease(t, firstRelease), turns) })
 	t.Run("second", func(t *testing.T) { takeTurns(t, buildRelease(t, secondRelease), slices.Concat(turns, pipeTurns)) })
+}
+
+// TestDryRunWithOldPeer: 0.2.0 does not know dry runs and would write its notes, so the sync is refused before it changes anything.
+func TestDryRunWithOldPeer(t *testing.T) {
+	release, dir := buildRelease(t, secondRelease), t.TempDir()
+	run := func(line string) result {
+		c := exec.CommandContext(t.Context(), "sh", "-c", line)
+		c.Dir, c.Env = dir, append(environment(dir), "NEW="+program, "OLD="+release)
+		return finish(t, c, "")
+	}
+	if r := run(`"$NEW" here.kv set a 1 && "$OLD" there.kv set b 2`); r.code != 0 {
+		t.Fatalf("cannot create the databases: %+v", r)
+	}
+	const checksums = "find here.kv there.kv -type f -exec cksum {} + | sort"
+	before := run(checksums)
+	r := run(`"$NEW" here.kv sync --dry-run -- "$OLD" there.kv sync --stdio`)
+	if r.code != 6 || r.stdout != "" || !strings.Contains(r.stderr, "needs a newer kvsh on the other side") {
+		t.Errorf("dry run = %+v, want status 6 and a request for a newer kvsh", r)
+	}
+	if after := run(checksums); after != before || before.stdout == "" {
+		t.Errorf("the dry run changed the files from %+v to %+v", before, after)
+	}
 }
 
 // takeTurns runs the lines alternately with this program and a release, once in each order.
