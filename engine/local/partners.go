@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -15,8 +16,13 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// Each sync partner has its own JSON file in manifest.PartnersDir, so syncs with different partners need no lock.
-const partnerExt = ".json"
+// Each sync partner has its own JSON file, so syncs with different partners need no lock. The files are in manifest.LocksDir,
+// because the check of older releases warns about unknown names elsewhere. They cannot have a folder of their own there:
+// a replacement of the database makes a hard link to each entry.
+const (
+	partnerPrefix = ".partner-"
+	partnerExt    = ".json"
+)
 
 // RecordSync implements history.PartnerLog.
 func (db *DB) RecordSync(ctx context.Context, partner string) error {
@@ -36,11 +42,11 @@ func (db *DB) RecordSync(ctx context.Context, partner string) error {
 	if err != nil {
 		return err
 	}
-	if err := manifest.MakeFolders(db.dir, manifest.PartnersDir); err != nil {
+	if err := manifest.MakeFolders(db.dir, manifest.LocksDir); err != nil {
 		return err
 	}
 	sum := sha256.Sum256([]byte(partner))
-	return vfs.Replace(db.dir, filepath.Join(manifest.PartnersDir, hex.EncodeToString(sum[:8])+partnerExt), content)
+	return vfs.Replace(db.dir, filepath.Join(manifest.LocksDir, partnerPrefix+hex.EncodeToString(sum[:8])+partnerExt), content)
 }
 
 // Partners implements history.PartnerLog. It skips files that it cannot read: the next sync replaces them.
@@ -54,17 +60,17 @@ func (db *DB) Partners(ctx context.Context) ([]history.Partner, error) {
 	if db.isSnapshot() {
 		return nil, nil
 	}
-	entries, err := db.dir.ReadDir(manifest.PartnersDir)
+	entries, err := db.dir.ReadDir(manifest.LocksDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	var partners []history.Partner
 	for _, e := range entries {
-		if filepath.Ext(e.Name()) != partnerExt || !e.Type().IsRegular() {
+		if !strings.HasPrefix(e.Name(), partnerPrefix) || filepath.Ext(e.Name()) != partnerExt || !e.Type().IsRegular() {
 			continue
 		}
 		var p history.Partner
-		content, err := vfs.ReadFrom(db.dir, filepath.Join(manifest.PartnersDir, e.Name()), 0)
+		content, err := vfs.ReadFrom(db.dir, filepath.Join(manifest.LocksDir, e.Name()), 0)
 		if err == nil && json.Unmarshal(content, &p) == nil {
 			partners = append(partners, p)
 		}

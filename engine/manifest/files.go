@@ -16,9 +16,6 @@ import (
 // the database. Programs that use the engine can put lock files of their own there.
 const LocksDir = "locks"
 
-// PartnersDir has the time of the last sync with each partner. It holds no data, and may be removed.
-const PartnersDir = "sync-partners"
-
 // LocksWait is how long to wait for the lock of the folder locks/ itself, which everybody holds only for a moment. See
 // package backup.
 const LocksWait = 10 * time.Second
@@ -31,7 +28,7 @@ const UnfinishedFile = "UNFINISHED"
 // IsOwn reports whether a database has a file or folder of this name at its top level.
 func IsOwn(name string) bool {
 	switch name {
-	case File, CopyFile, log.MarkFile, log.Dir, log.HistoryDir, table.Dir, QuarantineDir, LocksDir, PartnersDir,
+	case File, CopyFile, log.MarkFile, log.Dir, log.HistoryDir, table.Dir, QuarantineDir, LocksDir,
 		File + ".new", CopyFile + ".new", UnfinishedFile, RepairLog:
 		return true
 	}
@@ -51,7 +48,7 @@ func CheckPlain(dir *vfs.Dir) (foreign []string, err error) {
 		name, kind := e.Name(), e.Type()
 		isPlain := kind.IsRegular()
 		switch name {
-		case log.Dir, log.HistoryDir, table.Dir, QuarantineDir, LocksDir, PartnersDir:
+		case log.Dir, log.HistoryDir, table.Dir, QuarantineDir, LocksDir:
 			isPlain = kind.IsDir()
 		}
 		if !IsOwn(name) {

@@ -83,6 +83,7 @@ var turns = []string{
 	"kvsh send -- other copy.kv receive && other send -- kvsh copy.kv receive",
 	`test "$(kvsh hash)" = "$(other copy.kv hash)"`,
 	"kvsh sync --create --once usb.kv; other usb.kv set d 1; other sync --once usb.kv; kvsh exists d",
+	"kvsh snapshot save synced.kvs && other restore --replace synced.kvs",
 	"kvsh -y try -- other set tried 1 && other exists tried",
 	"kvsh compact --keep 0s",
 	"other config history.keep 1h && kvsh config history.keep | grep 1h",
