@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"kvsh/engine"
@@ -33,10 +34,12 @@ func containsFold(text string) func(key []byte) bool {
 		exact := []byte(text)
 		return func(key []byte) bool { return bytes.Contains(key, exact) }
 	}
-	lower := []byte(strings.ToLower(text))
-	if utf8.RuneCount(lower) < len(lower) {
-		return func(key []byte) bool { return bytes.Contains(bytes.ToLower(key), lower) }
+	lower := []byte(strings.Map(fold, text))
+	containsFolded := func(key []byte) bool { return bytes.Contains(bytes.Map(fold, key), lower) }
+	if !isASCII(lower) {
+		return containsFolded
 	}
+	hasVariants := bytes.ContainsAny(lower, "iks") // İ, ı, ſ and the Kelvin sign fold to ASCII
 	// An ASCII text is compared in place, so that many more keys can be searched before the deadline.
 	const caseBit = 'a' - 'A'
 	first, last := lower[0]|caseBit, lower[len(lower)-1]|caseBit
@@ -46,8 +49,15 @@ func containsFold(text string) func(key []byte) bool {
 				return true
 			}
 		}
-		return false
+		return hasVariants && !isASCII(key) && containsFolded(key)
 	}
+}
+
+// fold maps all cases of a letter to one. Going through upper case also unites σ with ς, and i with ı.
+func fold(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }
+
+func isASCII(text []byte) bool {
+	return !slices.ContainsFunc(text, func(c byte) bool { return c >= utf8.RuneSelf })
 }
 
 // preferPrefix returns a lookup that leaves out the candidates that only contain a word, if others begin with it.

@@ -19,6 +19,11 @@ func TestContainsFold(t *testing.T) {
 		{"strings.CutPrefix", "fixx", false},
 		{"a{b", "[", false}, // which differ only in the bit for case
 		{"GRÖSSE", "rös", true},
+		{"tr:İtalya", "İtalya", true},
+		{"tr:İzmir", "izmir", true},
+		{"tr:İzmir", "izmit", false},
+		{"Diyarbakır", "BAKIR", true},
+		{"el:Κύπρος", "ΚΎΠΡΟΣ", true},
 		{"a\xffb", "\xffb", true},
 		{"a\xfeb", "\xffb", false},
 	} {
