@@ -193,7 +193,7 @@ func Database(s *session.Session, line *cmdline.Line, args []string, err error) 
 	at := slices.IndexFunc(line.Operands, func(word string) bool {
 		return session.IsDatabase(word) || strings.HasSuffix(word, ".kvs") && session.IsSnapshot(word)
 	})
-	if at < 0 {
+	if at < 0 || cmdline.IsPathOperand(line.Command, at) {
 		return err
 	}
 	database := line.Operands[at]
