@@ -71,6 +71,9 @@ func (s *Shell) Run(ctx context.Context) error {
 		if source != "" && source[0] != ' ' {
 			s.Editor.Remember(source)
 		}
+		if syntax == nil {
+			syntax = words.FindShSyntax(source, commands)
+		}
 		if syntax != nil {
 			s.Syntax(source, syntax)
 			continue

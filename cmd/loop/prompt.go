@@ -113,7 +113,7 @@ func prompt(s *session.Session) string {
 // answer "no" is no failure.
 func (r *Runner) shellCommand(ctx, shellCtx context.Context, s *session.Session, source string, c words.Command) (failed, quit bool) {
 	damaged := s.Damaged
-	err := r.typedCommand(ctx, s, c)
+	err := r.typedCommand(ctx, s, source, c)
 	if damaged && !s.Damaged {
 		s.Settings.ReadOnly = false // which greet had set
 	}

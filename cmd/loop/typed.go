@@ -14,7 +14,7 @@ import (
 
 // typedCommand runs a command that was typed at the prompt. Unlike a script, the prompt accepts redirections, commands
 // of sh, and the spellings of other programs.
-func (r *Runner) typedCommand(ctx context.Context, s *session.Session, c words.Command) error {
+func (r *Runner) typedCommand(ctx context.Context, s *session.Session, source string, c words.Command) error {
 	if c.Redirect == words.ToSh {
 		if c.Target == "" {
 			return session.Usagef(`no command after "!"`).WithHint("!ls runs ls in sh")
@@ -32,6 +32,15 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, c words.C
 	}
 	if err := r.checkRedirect(s, c, line); err != nil {
 		return err
+	}
+	if c.Redirect == words.ToPipe {
+		if err := checkPipe(s, c.Target); err != nil {
+			return err
+		}
+	}
+	line = r.expandHome(s, c, source, line)
+	if startsAtHome(source[c.File.Start:c.File.End]) {
+		c.Target = withHome(s, c.Target)
 	}
 	return s.Redirect(ctx, c, func() error { return r.Line(ctx, s, line) })
 }

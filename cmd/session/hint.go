@@ -70,6 +70,8 @@ func hintOf(err error) (text string, next []string) {
 	}
 	var syntax *words.SyntaxError
 	switch {
+	case errors.As(err, &syntax) && syntax.Hint != "":
+		return syntax.Hint, nil
 	case errors.As(err, &syntax) && syntax.ShellOnly != "":
 		return "to use it literally, quote it: '" + syntax.ShellOnly + "'", nil
 	case errors.Is(err, engine.ErrReplica):

@@ -103,13 +103,21 @@ func (s *Session) Acknowledge(w Written) error {
 	case w.Dry:
 		s.Remark("dry run: nothing was written")
 	case w.queued:
-		s.Tell("queued")
+		s.tellOutcome("queued")
 	case s.Settings.ShowRev:
 		return s.Number("rev", int64(w.Rev))
 	default:
-		s.Tell(fmt.Sprintf("OK rev %d", w.Rev))
+		s.tellOutcome(fmt.Sprintf("OK rev %d", w.Rev))
 	}
 	return nil
+}
+
+// tellOutcome is like Tell, but also prints when the output is redirected at the prompt. Otherwise, a program that
+// fails after a | would make it look as if nothing had been written.
+func (s *Session) tellOutcome(text string) {
+	if s.OutTerminal {
+		s.Remark(text)
+	}
 }
 
 // A stagedTx keeps the writes of one command until the command has succeeded. So a command that fails halfway writes

@@ -1,0 +1,164 @@
+package words
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// IsFromSh reports whether a command starts with the name of the program, as a line copied from sh does.
+func (c Command) IsFromSh() bool {
+	w := c.Words
+	return w[0].Text == "kvsh" || len(w) > 1 && w[0].Text == "$" && w[1].Text == "kvsh"
+}
+
+// FindShSyntax returns an error for the first sh syntax in commands that kvsh would mistake for data, or nil. The
+// commands were split from src. The prompt refuses such input; in scripts it is data.
+func FindShSyntax(src string, commands []Command) *SyntaxError {
+	for _, c := range commands {
+		for i, w := range c.Words {
+			at, mark := shSyntaxIn(src, w, c.IsFromSh())
+			if mark == "" {
+				continue
+			}
+			e := shSyntaxError(at, mark)
+			if mark == "<" && at == w.Start {
+				e.Fixed = withFileOperand(src, c.Words[:i], c.Words[i:])
+			}
+			return e
+		}
+		switch c.Redirect {
+		case ToFile, AddFile:
+			if at, mark := shSyntaxIn(src, c.File, c.IsFromSh()); mark != "" {
+				return shSyntaxError(at, mark)
+			}
+		case ToPipe:
+			if c.Target[0] == '|' || c.Target[0] == '&' {
+				end := c.Words[len(c.Words)-1].End
+				return shSyntaxError(end+strings.IndexByte(src[end:], '|'), "|"+c.Target[:1])
+			}
+		}
+	}
+	return nil
+}
+
+func shSyntaxError(at int, mark string) *SyntaxError {
+	hint := "to run the line in sh, start it with !kvsh"
+	switch mark {
+	case "&&":
+		hint = `separate commands with ";", or ` + hint
+	case "|", ">":
+		hint = "to redirect the output, put a space before " + mark
+	}
+	return &SyntaxError{
+		Offset: at,
+		Reason: fmt.Sprintf("'%s' is sh syntax that does not work here; nothing was run", mark),
+		Hint:   hint + "; if it is data, put the word in single quotes",
+	}
+}
+
+// shSyntaxIn returns the sh syntax in a word and its offset in src. mark is empty if there is none. Unless the line is
+// from sh, characters that are common in data pass, as in a=1&b=2, auth0|7, age>30 and $5.
+func shSyntaxIn(src string, w Word, fromSh bool) (at int, mark string) {
+	s := splitter{src: src[:w.End], pos: w.Start}
+	if beginsJSON(src[w.Start]) {
+		if n, err := s.jsonLength(); err == nil {
+			s.pos += n
+		}
+	}
+	for s.pos < w.End && isQuote(src[s.pos]) { // Split has accepted the word, so its quotes are closed
+		open := s.pos
+		if src[open] == '\'' {
+			_, _ = s.literal()
+			continue
+		}
+		_, _ = s.escaped()
+		if i, mark := inDoubleQuotes(src[open:s.pos]); fromSh && mark != "" {
+			return open + i, mark
+		}
+	}
+	for at := s.pos; at < w.End; at++ {
+		if mark := unquotedMark(src[w.Start:at], src[at:w.End], fromSh); mark != "" {
+			if mark[0] == '>' && isDescriptor(src[w.Start:at]) {
+				return w.Start, src[w.Start : at+1]
+			}
+			return at, mark
+		}
+	}
+	return 0, ""
+}
+
+// unquotedMark returns the sh syntax at the start of rest, or "". before and rest are the two parts of a word.
+func unquotedMark(before, rest string, fromSh bool) string {
+	isFirst, isLast := before == "", len(rest) == 1
+	var isSyntax bool
+	switch rest[0] {
+	case '&', '|':
+		if !isLast && rest[1] == rest[0] {
+			return rest[:2]
+		}
+		isSyntax = fromSh || isFirst || isLast
+	case '<':
+		isSyntax = fromSh || isFirst
+	case '>':
+		isSyntax = fromSh || isDescriptor(before)
+	case '\\':
+		isSyntax = fromSh || isLast // it would escape a space or continue the line
+	case '`':
+		isSyntax = true
+	case '$':
+		isSyntax = isExpansion(rest) && (fromSh || strings.IndexByte("({", rest[1]) >= 0 || isFirst && 'A' <= rest[1] && rest[1] <= 'Z')
+	}
+	if isSyntax {
+		return rest[:1]
+	}
+	return ""
+}
+
+// inDoubleQuotes returns the first part of a double-quoted text that sh and kvsh read differently, and its offset.
+func inDoubleQuotes(text string) (at int, mark string) {
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\' && (text[i+1] == '"' || text[i+1] == '\\'):
+			i++
+		case c == '\\', c == '`', isExpansion(text[i:]):
+			return i, text[i : i+1]
+		}
+	}
+	return 0, ""
+}
+
+// isExpansion reports whether text starts with a parameter expansion or command substitution of sh.
+func isExpansion(text string) bool {
+	if len(text) < 2 || text[0] != '$' {
+		return false
+	}
+	c := text[1]
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("_({?$!@*#", c) >= 0
+}
+
+func isDescriptor(text string) bool { return len(text) == 1 && '0' <= text[0] && text[0] <= '9' }
+
+// withFileOperand rewrites "set KEY < FILE" and "import < FILE" so that the command opens the file itself. input is the
+// words from < on. It returns "" for any other command.
+func withFileOperand(src string, command, input []Word) string {
+	file := strings.TrimSpace(src[input[0].Start+1 : input[len(input)-1].End])
+	if file == "" || strings.ContainsAny(file, " \t<>&|()$`") {
+		return ""
+	}
+	var line []string
+	for _, w := range command {
+		if !slices.Contains([]string{"-i", "--stdin", "-"}, w.Text) {
+			line = append(line, src[w.Start:w.End])
+		}
+	}
+	switch n := len(line); {
+	case n >= 2 && line[n-2] == "set":
+		line = slices.Insert(line, n-1, "--file", file)
+	case n >= 1 && line[n-1] == "import":
+		line = append(line, file)
+	default:
+		return ""
+	}
+	return strings.Join(line, " ")
+}

@@ -1,0 +1,56 @@
+package words
+
+import (
+	"strings"
+	"testing"
+)
+
+func findIn(t *testing.T, src string) *SyntaxError {
+	t.Helper()
+	commands, err := Split(nil, src, ShellDoor)
+	if err != nil {
+		t.Fatalf("Split(%q): %v", src, err)
+	}
+	return FindShSyntax(src, commands)
+}
+
+func TestFindShSyntax(t *testing.T) {
+	// ‸ marks the offset of the error.
+	for _, marked := range []string{
+		"del a ‸&& get b", "del a‸&&get b", "del 'a'‸&& get b", `mset a {"b":1}‸&& get b`, "set a 1; del a ‸&",
+		"del a‸& get b", "del a ‸&>f", "del a ‸|| echo", "del a‸|| echo", "del a ‸|& cat", "del a‸| wc",
+		"del a ‸2> f", "del a ‸2>&1", "del a ‸1>>f", "get a >‸&2", "get a > ‸$HOME/f", "get a > f‸&",
+		"del ‸< keys", "set a ‸<<EOF\nb\nEOF", "del ‸<(ls a)", "del ‸$(cat keys)", "del a:‸${ID}", "del ‸`cat keys`",
+		"set a ‸$HOME", `del my‸\ key`, "del a ‸\\\n b",
+		"kvsh del a‸|tee log", "kvsh set a b‸>f", "$ kvsh set a:‸$id 1", `kvsh set a "x ‸$HOME"`, `kvsh set a "\"‸$(date)"`,
+		`kvsh set a "C:‸\new"`, `get a; kvsh del a‸\*`,
+	} {
+		src := strings.Replace(marked, "‸", "", 1)
+		if e, want := findIn(t, src), strings.Index(marked, "‸"); e == nil || e.Offset != want {
+			t.Errorf("FindShSyntax(%q) = %#v, want an error at %d", src, e, want)
+		}
+	}
+	for _, src := range []string{
+		`mset '&&' "||" '2>' "<" '$(a)' "$HOME" "a\n" ''`, "set u http://h/?a=1&b=2", "get auth0|7", "list -w age>30 -w n<4",
+		"mset price $5 $ref $", `set j {"a": "$(b) && c <d>"}`, `kvsh set j {"a": "$b"}`, `list a\* [a-z]*`, `\q`,
+		"get a | cat && echo $HOME 2>&1", "!a && b", "get a # b && c", `$ kvsh set '$a' "5$ \"b\" \\"`, "kvsh grep a$ > f",
+	} {
+		if e := findIn(t, src); e != nil {
+			t.Errorf("FindShSyntax(%q) = %v, want nil", src, e)
+		}
+	}
+}
+
+func TestFindShSyntaxSuggestsFile(t *testing.T) {
+	for src, want := range map[string]string{
+		"set w < j":         "set --file j w",
+		"kvsh set -i w <j":  "kvsh set --file j w",
+		"import - < a.csv":  "import a.csv",
+		"set rule a < b":    "",
+		"set w <b>bold</b>": "",
+	} {
+		if e := findIn(t, src); e == nil || e.Fixed != want {
+			t.Errorf("FindShSyntax(%q) = %#v, want the line %q", src, e, want)
+		}
+	}
+}
