@@ -71,7 +71,7 @@ kvsh stats total --by status -w 'total>100'`,
 	}))
 	c.Flags().BoolVar(&each, "each", false, "with --by, show a row per value instead of ranges or periods")
 	c.Flags().StringVar(&sortBy, "sort", "", "with --by, sort and chart the groups by `keys`, sum, avg, median or max")
-	selection.Once(c, "groups are sorted by one figure", "sort")
+	selection.WarnIfRepeated(c, "sort")
 	sel.Bind(c)
 	sel.At.BindAt(c)
 	return c

@@ -54,7 +54,7 @@ func (sel *Selector) BindTests(c *cobra.Command) {
 	f.StringVar(&sel.Regex, "regex", "", "select keys that match the regular expression `RE`")
 	f.StringVar(&sel.From, "from", "", "start at key `A` (inclusive)")
 	f.StringVar(&sel.To, "to", "", "stop at key `B` (exclusive)")
-	Once(c, "combine different flags, or use one --regex such as '^(a|b)'", "prefix", "suffix", "contains", "regex", "from", "to")
+	WarnIfRepeated(c, "prefix", "suffix", "contains", "regex", "from", "to")
 }
 
 // Tester returns a function that reports whether a key is selected. It ignores the limit and the order.
