@@ -131,7 +131,7 @@ func warnAboutFigures(s *session.Session, name string, f *field.Summary) {
 	if figures.N > 0 {
 		warnSkipped(s, name, class, f.Mix.Except(class))
 	}
-	if figures.Sampled() {
+	if figures.MedianIsEstimate() {
 		s.Remark("the median of " + session.Quoted(name) + " is an estimate")
 	}
 }

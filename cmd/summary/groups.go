@@ -161,7 +161,7 @@ func (g *Grouping) Write(s *session.Session) error {
 		if err := rows.Row(g.cells(s, group, fullBar)...); err != nil {
 			return err
 		}
-		sampled = sampled || group.Numbers.Sampled()
+		sampled = sampled || group.Numbers.MedianIsEstimate()
 	}
 	if err := rows.Close(); err != nil {
 		return err

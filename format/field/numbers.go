@@ -3,6 +3,7 @@ package field
 import (
 	"cmp"
 	"math"
+	"math/big"
 	"math/bits"
 	"slices"
 	"strconv"
@@ -80,8 +81,14 @@ func (s *Numbers) limitSample(limit int) {
 	s.sample = slices.Clone(s.sample[:limit])
 }
 
-// Sampled reports whether quantiles are estimates.
-func (s *Numbers) Sampled() bool { return int64(len(s.sample)) < s.N }
+// maxExactInteger is the limit below which a float64 holds every integer.
+const maxExactInteger = 1 << 53
+
+// MedianIsEstimate reports whether the median comes from a sample, or is too large for a float64 to hold all its digits.
+func (s *Numbers) MedianIsEstimate() bool {
+	isSample := int64(len(s.sample)) < s.N
+	return isSample || max(s.Max, -s.Min) >= maxExactInteger && math.Abs(s.Quantile(0.5)) >= maxExactInteger
+}
 
 // Quantile returns the number below which a share q of the numbers lies. There must be at least one number.
 func (s *Numbers) Quantile(q float64) float64 {
@@ -144,9 +151,19 @@ func inJSONSyntax(number []byte) string {
 	return canonical(string(number))
 }
 
-// Average and Median return numbers that are rounded to the precision of the data.
-func (s *Numbers) Average() string { return rounded(s.Sum.Float()/float64(s.N), s.Sum.scale) }
-func (s *Numbers) Median() string  { return rounded(s.Quantile(0.5), s.Sum.scale) }
+// Average returns the mean, rounded to the precision of the data.
+func (s *Numbers) Average() string {
+	x := s.Sum.Float() / float64(s.N)
+	if math.Abs(x) < 1e13 || math.Abs(x) >= 1e40 {
+		return rounded(x, s.Sum.scale)
+	}
+	// For IDs and times in nanoseconds, a float64 has too few digits.
+	exact, _ := new(big.Rat).SetString(s.Sum.String())
+	return canonical(exact.Quo(exact, big.NewRat(s.N, 1)).FloatString(max(s.Sum.scale, 2)))
+}
+
+// Median returns the median, rounded to the precision of the data.
+func (s *Numbers) Median() string { return rounded(s.Quantile(0.5), s.Sum.scale) }
 
 // rounded formats x with scale decimal places, but at least two. If scale is 0, trailing zeros are dropped. It never
 // pads x with digits that a float64 does not hold.
@@ -154,7 +171,7 @@ func rounded(x float64, scale int) string {
 	places := max(scale, 2)
 	units := math.Abs(x) * math.Pow10(places)
 	switch {
-	case math.Abs(x) >= 1e15:
+	case math.Abs(x) >= maxExactInteger:
 		return strconv.FormatFloat(x, 'g', floatDigits, 64)
 	case units >= 1e15 || places > intDigits:
 		return canonical(strconv.FormatFloat(x, 'e', -1, 64))
