@@ -174,7 +174,7 @@ func (g *Grouping) Write(s *session.Session) error {
 		s.Remark(format.Plural(int64(hidden), noun) + " not shown; --json shows all")
 	}
 	if sampled {
-		s.Remark("the medians of the largest groups are estimates")
+		s.Remark("some of the medians are estimates")
 	}
 	if merged := g.Groups.Merged; merged[0] != "" {
 		s.Remark(fmt.Sprintf("%s and %s are the same number, so they are in one group", session.Quoted(merged[0]), session.Quoted(merged[1])))

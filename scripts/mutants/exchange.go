@@ -29,7 +29,7 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "forget: what was set meanwhile stays", promise: "P1 what was answered stays", file: "engine/local/forget.go",
-		old: "return at <= f.upTo && f.keys", new: "return f.keys",
+		old: "return at <= f.upTo && f.isErasable", new: "return f.isErasable",
 		tests: "^TestLawForget$",
 	},
 	{
