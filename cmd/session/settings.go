@@ -72,7 +72,7 @@ func (set *Settings) Bind(root *cobra.Command) {
 	f.StringVar(&set.Family, "cf", set.Family, "use the column family `NAME`")
 	f.Func("wait", "wait up to `D`, such as 5m, for a lock (default 30s)", Parsed(&set.Wait, ParseDuration))
 	f.Func("timeout", "give up after duration `D`, with exit status 124", Parsed(&set.Timeout, ParseDuration))
-	f.BoolVar(&set.NoColor, "no-color", set.NoColor, "disable colour")
+	f.BoolVar(&set.NoColor, "no-color", set.NoColor, "disable color")
 	f.BoolVar(&set.Timer, "timer", set.Timer, "report how long the command took")
 	f.BoolP("help", "h", false, "show help") // what cobra looks for
 }
