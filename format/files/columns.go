@@ -28,7 +28,7 @@ type columns struct {
 	key, value, keyBase64, valueBase64, cf, expires, op, rev int
 
 	keys  []int // the columns of a composite key, or nil
-	extra []int // columns that are left out
+	extra []int // columns that are left out, unless the value is an object of all columns
 }
 
 // column returns the column of a name, or -1. Case and surrounding blanks count only if two names differ in them.
@@ -125,7 +125,6 @@ func (t *table) unusedName(name string, i int) string {
 // assignColumns finds the columns that the options ask for.
 func (t *table) assignColumns() {
 	t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.expires, t.op, t.rev = -1, -1, -1, -1, -1, -1, -1, -1
-	t.extra = nil
 	if !t.Number {
 		t.key, t.keyBase64 = t.column(t.keyName()), t.column(t.keyName()+"_b64")
 	}
@@ -137,24 +136,33 @@ func (t *table) assignColumns() {
 	if t.Value != "" {
 		t.value, t.valueBase64 = t.column(t.Value), t.column(t.Value+"_b64")
 	}
-	if t.namesFields() {
-		return
+	var history []string // columns that describe a change and are no part of the record
+	if !t.namesFields() {
+		history = t.assignOurColumns()
 	}
+	t.extra = nil
+	used := append([]int{t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.expires}, t.keys...)
+	for i, name := range t.names {
+		if !slices.Contains(used, i) && !slices.Contains(history, strings.ToLower(name)) {
+			t.extra = append(t.extra, i)
+		}
+	}
+}
+
+// assignOurColumns finds the columns of an export. It returns the names of those that get or log has added.
+func (t *table) assignOurColumns() []string {
 	t.value, t.valueBase64, t.cf = t.column("value"), t.column("value_b64"), t.column("cf")
 	for _, name := range expiryFields {
 		t.expires = max(t.expires, t.column(name))
 	}
-	hasRevision := t.column("rev") >= 0 && t.column("time") >= 0 // as get and log print them
-	if hasRevision && t.column("author") >= 0 {
-		t.op, t.rev = t.column("op"), t.column("rev")
+	switch {
+	case t.column("rev") < 0 || t.column("time") < 0:
+		return nil
+	case t.column("author") < 0 || t.column("op") < 0:
+		return []string{"rev", "time"}
 	}
-	for i, name := range t.names {
-		name = strings.ToLower(strings.TrimSpace(name))
-		isUsed := slices.Contains(ourFields, name) && (hasRevision || name != "rev" && name != "time")
-		if !isUsed && (t.op < 0 || !slices.Contains(logFields, name)) {
-			t.extra = append(t.extra, i)
-		}
-	}
+	t.op, t.rev = t.column("op"), t.column("rev")
+	return logFields
 }
 
 // makesObjects reports whether the value of a record is an object of its fields.
@@ -177,7 +185,7 @@ func (t *table) missingColumn(flags []string) *InputError {
 	} else if i := slices.Index(t.keys, -1); i >= 0 {
 		want = strings.Split(t.Key, ",")[i]
 	}
-	ways := t.keyWays(t.names, want, true)
+	ways := t.keyWays(t.names, want)
 	for i := range ways {
 		ways[i].Flags = slices.Concat(flags, ways[i].Flags)
 	}

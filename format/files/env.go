@@ -27,6 +27,9 @@ type envReader struct {
 	firstLine int64 // of the first of those
 }
 
+// bareExport finds a line like export NAME, which sets nothing.
+var bareExport = pattern(`^export([ \t]+[A-Za-z_]\w*)+([ \t]+#.*)?$`)
+
 // cutSetting returns the name in a line of settings and where the value begins. The name is nil if it is no such line.
 func cutSetting(line []byte) (name []byte, value int) {
 	name, rest, found := bytes.Cut(line, []byte{'='})
@@ -79,6 +82,10 @@ func (m *envReader) read() error {
 // setting takes the setting that the window begins with, in a line, and returns where its last line ends.
 func (m *envReader) setting(line []byte) (n int, err error) {
 	key, start := cutSetting(line)
+	if key == nil && bareExport().Match(bytes.TrimSpace(line)) {
+		m.Skipped["export lines without a value"]++
+		return len(line), nil
+	}
 	if key == nil {
 		return 0, m.fail(0, "want NAME=VALUE")
 	}
@@ -119,8 +126,8 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 	case m.Quotes != "":
 		value = w.dotenv
 	default:
-		return 0, m.fail(start+1, `\n in this value can be read in two ways`).or(
-			Way{Text: `if \n is a line feed, as dotenv libraries read it`, Flags: []string{"--quotes", "backslash"}},
+		return 0, m.fail(start+1, w.escape+" in this value can be read in two ways").or(
+			Way{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
 			Way{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
 	}
 	if w.hasVariable {
@@ -138,6 +145,8 @@ type shellWord struct {
 	shell  []byte // as sh reads it
 	dotenv []byte // the same, but with \n, \r and \t in double quotes as control characters
 	end    int    // of the last line of the word, before its line feed
+
+	escape, meaning string // the last of those three escapes, and the name of its character
 
 	fault   string // why the text is not a single word
 	faultAt int
@@ -177,6 +186,7 @@ func splitWord(text []byte) (w shellWord) {
 				add(next)
 			case control >= 0:
 				w.shell, w.dotenv = append(w.shell, c, next), append(w.dotenv, "\n\r\t"[control])
+				w.escape, w.meaning = string(text[i-1:i+1]), []string{"a line feed", "a carriage return", "a tab"}[control]
 			default:
 				add(c, next)
 			}

@@ -12,7 +12,7 @@ import (
 
 // The readers propose ways to import a file that they refuse, without knowing whether these work. Before an error
 // leaves the package, each way is tried on the start of the input. A way that runs into another problem is combined
-// with the ways proposed for that problem, and a way that still loses a row, or stores none, is dropped.
+// with the ways proposed for that problem, and a way that still loses a row or a field, or stores nothing, is dropped.
 
 const (
 	// trialSize is how many bytes at the start of the input are kept for trials.
@@ -66,8 +66,8 @@ type trials struct {
 	obstacle *InputError // the first problem that a trial met and that no way solves
 }
 
-// withTestedWays replaces the ways of an InputError by ways that keep every row, and adds the other problems that
-// these ways solve to the error, or else the problem that stops them. Conversions by other programs cannot be tried, so
+// withTestedWays replaces the ways of an InputError by ways that keep every row and field, and adds the other problems
+// that these ways solve to the error, or else the problem that stops them. Conversions by other programs cannot be tried, so
 // the readers propose only conversions that leave nothing out.
 func (m *Importer) withTestedWays(err error) error {
 	e, ok := errors.AsType[*InputError](err)
@@ -155,7 +155,7 @@ func (t *trials) ordered(ways []Way) []Way {
 }
 
 // run imports the sample with the given options. It returns the problem that stops the import or would lose a
-// row, or nil.
+// row or a field, or nil. Fields that the user has left out with --value do not count, nor do those around a list of records.
 func (t *trials) run(o ImportOptions) (problem *InputError) {
 	sample := bytes.NewReader(t.sample)
 	defer func() { t.read += len(t.sample) - sample.Len() }()
@@ -165,7 +165,12 @@ func (t *trials) run(o ImportOptions) (problem *InputError) {
 	}
 	m := newImporter(r, o)
 	var keys KeySet
+	loss := "the key of an earlier record"
 	m.yield = func(r Record, _ error) bool {
+		if len(m.others) > 0 && !m.namesFields() {
+			loss = "fields besides the key and the value"
+			return false
+		}
 		// In a file of settings, no option would keep a name that is set twice.
 		mayRepeat := m.IsHistory() || m.otherKeys == nil && !m.isAsked
 		return mayRepeat || m.Number || keys.Add(r.Family, r.Key)
@@ -178,7 +183,7 @@ func (t *trials) run(o ImportOptions) (problem *InputError) {
 		return &InputError{Reason: "the file has no records"}
 	}
 	if err == errStopped {
-		problem = m.failLine("the key of an earlier record")
+		problem = m.failLine(loss)
 		if m.otherKeys != nil {
 			problem.or(m.otherKeys()...)
 		}

@@ -114,8 +114,8 @@ func (m *Importer) noField(names []string, want string, ways []Way) *InputError 
 }
 
 // keyWays proposes each field as the key, the most likely first, and then the number of the record. want is the field
-// that is missing or empty. If mayPair is set, the second of two fields is proposed as the value.
-func (m *Importer) keyWays(names []string, want string, mayPair bool) (ways []Way) {
+// that is missing or empty. No way adds --value, which would leave out the other fields and the name of this one.
+func (m *Importer) keyWays(names []string, want string) (ways []Way) {
 	if want == m.Value {
 		for _, name := range names {
 			if isLike(name, want) {
@@ -140,13 +140,7 @@ func (m *Importer) keyWays(names []string, want string, mayPair bool) (ways []Wa
 		if name == "" || name == "value" || name == m.Key || name == m.Value || format.Safe(name) != name {
 			continue
 		}
-		way := Way{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true}
-		if mayPair && len(names) == 2 && m.Value == "" {
-			if other := names[1-slices.Index(names, name)]; other != "" && format.Safe(other) == other {
-				ways = append(ways, Way{Text: way.Text, Flags: []string{"--key", name, "--value", other}, isColumn: true})
-			}
-		}
-		ways = append(ways, way)
+		ways = append(ways, Way{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true})
 	}
 	return append(ways, Way{Text: "number the records", Flags: []string{"--number"}})
 }

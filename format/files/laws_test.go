@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +48,7 @@ func newRandomTable(r *rand.Rand) randomTable {
 		row := make([]string, len(names))
 		for j := range row {
 			if row[j] = words[r.IntN(len(words))]; r.IntN(3) == 0 {
-				row[j] = fmt.Sprint("k", i)
+				row[j] = fmt.Sprint("k", i, "c", j)
 			}
 		}
 		switch r.IntN(12) {
@@ -126,7 +127,8 @@ func TestLawConservation(t *testing.T) {
 	})
 }
 
-// A refused table has a way, and each way imports it at the next attempt with at least one record and without overwriting any.
+// A refused table has a way, and each way imports it at the next attempt with at least one record, without overwriting any,
+// and with all the cells of each.
 func TestLawHintsKeepEveryRow(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
 		for range 30 {
@@ -147,9 +149,88 @@ func TestLawHintsKeepEveryRow(t *testing.T) {
 				if distinct := len(slices.Compact(slices.Clone(keys))); err != nil || distinct != len(keys) || distinct == 0 {
 					t.Fatalf("%q with %+v and the way %q: %d keys of %d records, %v", table.text, o, way.Flags, distinct, len(keys), err)
 				}
+				if cell, _ := lostCell(t, table.text, o.with(way.Flags)); cell != "" {
+					t.Fatalf("%q with %+v and the way %q: the cell %s is lost", table.text, o, way.Flags, cell)
+				}
 			}
 		}
 	})
+}
+
+var (
+	markedCell = regexp.MustCompile(`k\dc\d`)       // a cell of a random table that tells its row and column
+	markedName = regexp.MustCompile(`"k\dc\d\w*":`) // such a cell as the name of a field
+)
+
+// lostCell imports a file. It returns a marked cell that is in no record although its row is below the header, or "",
+// and the warnings. A file that is refused loses nothing.
+func lostCell(t *testing.T, text []byte, o ImportOptions) (cell, warnings string) {
+	t.Helper()
+	m, err := NewImporter(bytes.NewReader(text), o)
+	if err != nil {
+		return "", ""
+	}
+	var stored []byte
+	for r, err := range m.Records() {
+		if err != nil {
+			return "", ""
+		}
+		stored = fmt.Appendf(stored, "%s %s\n", r.Key, markedName.ReplaceAll(r.Value, nil))
+	}
+	warnings = strings.Join(m.Warnings, "\n")
+	cells := markedCell.FindAll(text, -1)
+	first := markedCell.Find(stored) // the rows before it may be titles and the header
+	for _, c := range cells {
+		if first != nil && c[1] >= first[1] && !bytes.Contains(stored, c) {
+			return string(c), warnings
+		}
+	}
+	return "", warnings
+}
+
+// Every cell of a record is stored, or a warning says that fields were left out.
+func TestLawCellsAreAccountedFor(t *testing.T) {
+	search.Run(t, func(t *testing.T, r *rand.Rand) {
+		for range 100 {
+			table := newRandomTable(r)
+			o := tableOptions(r, table.text)
+			o.Encoding, o.Ragged, o.Value = "windows-1252", true, []string{"", "value"}[r.IntN(2)]
+			if cell, warnings := lostCell(t, table.text, o); cell != "" && !strings.Contains(warnings, "fields left out") {
+				t.Fatalf("%q with %+v: the cell %s is lost, with the warnings %q", table.text, o, cell, warnings)
+			}
+		}
+	})
+}
+
+// What an import leaves out, or finds irregular, is named and counted.
+func TestCounts(t *testing.T) {
+	for _, test := range []struct {
+		o          ImportOptions
+		file, want string
+	}{
+		{ImportOptions{Key: "id", Value: "name"}, `{"id":1,"name":"Ada"} {"id":2,"name":"Bob","email":"b@x"}`, "fields left out: email (1)"},
+		{ImportOptions{Key: "a,b", Value: "v"}, `{"a":1,"b":2,"v_b64":"MQ=="}`, ""},
+		{ImportOptions{Key: "id", Value: "name"}, "id,name,\n1,Ada,\n2,Bob,note\n", "fields left out: column3 (1)"},
+		{ImportOptions{Key: "a,b", Value: "v"}, "a,b,v\n1,2,3\n", ""},
+		{ImportOptions{}, "key,value,Value\na,1,2\n", "fields left out: Value (1); --key key keeps them, as JSON"},
+		{ImportOptions{}, `{"key":"a","flags":0,"value":""} {"key":"b","flags":7,"value":""}`, "values are decoded from base64, as Consul writes them; --key key --value value takes them as they are\nfields left out: flags (1); --key key keeps them, as JSON"},
+		{ImportOptions{Key: "id", Ragged: true}, "id,name\n1,Ada,x\n2,Bob,y\n3,Cy,z\n", "rows with more fields than the header: 3"},
+		{ImportOptions{Key: "a", Ragged: true}, "a,b,c\n1,2\n3,4,5,6\n7,8,9\n", "rows with fewer fields than the header: 1\nrows with more fields than the header: 1"},
+		{ImportOptions{Format: Env}, "A=1\nexport A\nexport A B # a=b\n", "export lines without a value (2)"},
+	} {
+		m, err := NewImporter(strings.NewReader(test.file), test.o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range m.Records() {
+			if err != nil {
+				t.Errorf("import of %q = %v", test.file, err)
+			}
+		}
+		if got := strings.Join(slices.Concat(m.Notes, m.Warnings), "\n") + m.SkippedText(); got != test.want {
+			t.Errorf("import of %q says %q, want %q", test.file, got, test.want)
+		}
+	}
 }
 
 // A column that is unique at the start of a long file may repeat later, so numbering is proposed first.

@@ -121,7 +121,7 @@ func (m *jsonReader) asOurs() {
 			fields[0].value = f.value
 		case name == "key" && isEtcd:
 			fields = append(fields, member{"key_b64", f.value})
-		case name == "key", name == "lease", isBulk && name != "value" && name != "base64":
+		case name == "key", name == "lease", name == "flags" && string(f.value) != "0", isBulk && name != "value" && name != "base64":
 			fields = append(fields, member{name, f.value})
 		}
 	}
@@ -188,7 +188,7 @@ func (m *jsonReader) bytes(name string) ([]byte, error) {
 		switch {
 		case err != nil && m.isCoded:
 			return nil, m.fail(0, "the "+name+" is no base64, which this kind of file has").or(
-				Way{Text: "to take it as it is", Flags: []string{"--key", "key", "--value", "value"}})
+				Way{Text: "to take it as it is", Flags: []string{"--key", "key"}})
 		case err != nil:
 			return nil, m.fail(0, "bad base64 in "+name+"_b64")
 		}
@@ -290,17 +290,22 @@ func (m *jsonReader) anyObject(isOnly bool) (err error) {
 		if r.Value == nil {
 			return m.missingField(m.Value, isOnly)
 		}
-		return m.put(0, r)
-	}
-	if m.Value != "" {
+	} else if m.Value != "" {
 		if r.Value, err = m.notNull(m.Value, m.plain(m.member(m.Value))); err != nil {
 			return err
+		}
+	}
+	if m.Value != "" {
+		for _, f := range m.members {
+			if !m.supplies(f, m.Value) && !slices.ContainsFunc(names, func(name string) bool { return m.supplies(f, name) }) {
+				m.others[f.name]++
+			}
 		}
 		return m.put(0, r)
 	}
 	m.text = append(m.text[:0], '{')
 	for _, f := range m.members {
-		if len(names) == 1 && (f.name == names[0] || m.member(names[0]) == nil && f.name == names[0]+"_b64") {
+		if len(names) == 1 && m.supplies(f, names[0]) {
 			continue
 		}
 		m.text = append(appendName(m.text, f.name), field.Compact(f.value)...)
@@ -308,6 +313,11 @@ func (m *jsonReader) anyObject(isOnly bool) (err error) {
 	m.text = append(m.text, '}')
 	r.Value = m.text
 	return m.put(0, r)
+}
+
+// supplies reports whether f is the field of this name, or stands in for it as base64.
+func (m *jsonReader) supplies(f member, name string) bool {
+	return f.name == name || f.name == name+"_b64" && m.member(name) == nil
 }
 
 // plain returns what MongoDB wraps in an object for its type, such as {"$oid":"5f…"}, or value as it is.

@@ -94,6 +94,16 @@ func TestEnvWarnsUnlikeSh(t *testing.T) {
 	}
 }
 
+// The error of an ambiguous escape names the one that the value has.
+func TestEnvNamesTheEscape(t *testing.T) {
+	for _, escape := range []string{`\n`, `\r`, `\t`} {
+		_, err := imported(t, strings.NewReader(`A="a`+escape+`b"`), ImportOptions{Format: Env})
+		if err == nil || !strings.Contains(err.Error(), escape+" in this value") {
+			t.Errorf("import of a value with %s = %v", escape, err)
+		}
+	}
+}
+
 func TestPropertiesAsJava(t *testing.T) {
 	needPrograms(t, "properties are read as Java reads them", "java", "javac")
 	const program = `public class Print { public static void main(String[] args) throws Exception {

@@ -209,6 +209,11 @@ func (m *Importer) notUTF8() error {
 
 // record takes the row just split.
 func (t *table) record() error {
+	if t.header != nil && len(t.fields) < len(t.headerCells) {
+		t.shortRows++
+	} else if t.header != nil && slices.ContainsFunc(t.fields[len(t.headerCells):], func(b []byte) bool { return len(b) > 0 }) {
+		t.longRows++
+	}
 	if len(t.fields) != len(t.names) {
 		if err := t.fitRow(); err != nil {
 			return err
@@ -227,6 +232,13 @@ func (t *table) record() error {
 	if r.Value, fault = pick(t.fields, t.value, t.valueBase64, &t.decodedValue); fault != "" {
 		return t.fail(t.starts[t.valueBase64], fault)
 	}
+	if !t.makesObjects() {
+		for _, i := range t.extra {
+			if len(t.fields[i]) > 0 {
+				t.others[t.names[i]]++
+			}
+		}
+	}
 	if t.namesFields() {
 		return t.anyRecord(&r)
 	}
@@ -236,11 +248,6 @@ func (t *table) record() error {
 	if t.expires >= 0 && len(t.fields[t.expires]) > 0 {
 		if r.Expires, fault = parseExpiry(strings.ToLower(t.names[t.expires]), t.fields[t.expires]); fault != "" {
 			return t.fail(t.starts[t.expires], fault)
-		}
-	}
-	for _, i := range t.extra {
-		if len(t.fields[i]) > 0 {
-			t.others[t.names[i]]++
 		}
 	}
 	if t.op >= 0 {
@@ -262,9 +269,6 @@ func (t *table) fitRow() error {
 		return t.rowError(reason() + ": " + format.QuoteStart([]byte(t.names[last])) + " is missing")
 	case width <= len(t.names):
 	case t.Ragged || t.header == nil && t.makesObjects():
-		if t.header != nil {
-			t.longRows++
-		}
 		for len(t.names) < width {
 			t.addUnnamed()
 		}
@@ -277,14 +281,11 @@ func (t *table) fitRow() error {
 		if t.makesObjects() {
 			return e.or(way)
 		}
-		for _, key := range t.keyWays(t.names, "key", false) {
+		for _, key := range t.keyWays(t.names, "key") {
 			key.Text, key.Flags = way.Text+", and "+key.Text, slices.Concat(way.Flags, t.headerFlags, key.Flags)
 			e.or(key)
 		}
 		return e
-	}
-	if len(t.fields) < len(t.names) && t.header != nil {
-		t.shortRows++
 	}
 	for len(t.fields) < len(t.names) { // spreadsheets leave out empty fields at the end
 		t.fields, t.starts = append(t.fields, []byte{}), append(t.starts, t.starts[0])
@@ -339,7 +340,7 @@ func (t *table) rekey() []Way {
 	if t.Format == Lines {
 		names = nil
 	}
-	ways := t.keyWays(names, t.keyName(), false)
+	ways := t.keyWays(names, t.keyName())
 	for i := range ways {
 		ways[i].Flags = slices.Concat(t.headerFlags, ways[i].Flags)
 	}
