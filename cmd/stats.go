@@ -26,14 +26,14 @@ func newStats(s *session.Session) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "stats [PATTERN] [FIELD…]",
-		Short: "Summarise the fields of JSON values and imported tables",
+		Short: "Summarize the fields of JSON values and imported tables",
 		Long: `Without FIELD, gives an overview of every field: how many keys have it, how many
 distinct values it has, and how they are distributed. Start here with unfamiliar
 data. An argument that contains * is a glob that selects keys.
 
 With FIELD, reports figures such as the sum, average, median and maximum, with a
 histogram on a terminal. Sums, minimums and maximums are exact. On very large
-data, medians and distinct counts are estimated, and kvsh marks them as such.
+inputs, medians and distinct counts are estimated, and kvsh marks them as such.
 
 --by groups the keys by another field, and --limit and --reverse then apply to
 the groups. Times are grouped into periods. Numbers are grouped into ranges if
