@@ -46,6 +46,12 @@ and compact --keep 0s erase the losing values.`,
 			if err := usage.OneOf(c, "take", "dismiss"); err != nil {
 				return err
 			}
+			filter.command = []string{"conflicts"}
+			if take {
+				filter.command = append(filter.command, "--take")
+			} else if dismiss {
+				filter.command = append(filter.command, "--dismiss")
+			}
 			switch {
 			case all && len(keys) > 0:
 				return session.UsageOf(c, "KEY and --all cannot be used together")
@@ -70,6 +76,8 @@ type conflictFilter struct {
 	family string
 	keys   []string
 	id     string
+
+	command []string // the command and its action, for hints
 }
 
 // find returns the selected conflicts. It is an error if a key or the id has none.
@@ -88,10 +96,7 @@ func (f *conflictFilter) find(tx engine.Tx) ([]syncer.Conflict, error) {
 			return nil, err
 		}
 		if len(conflicts) == 0 {
-			return nil, &session.Error{
-				Code: session.ExitNo, Msg: session.Quoted(key) + " has no conflict",
-				Hint: "list the conflicts of all column families", Next: []string{"conflicts"},
-			}
+			return nil, f.noConflict(tx, key)
 		}
 		found = append(found, conflicts...)
 	}
@@ -106,6 +111,29 @@ func (f *conflictFilter) find(tx engine.Tx) ([]syncer.Conflict, error) {
 		return nil, session.Usagef("several conflicts have the id %s: name the key too", f.id)
 	}
 	return found, nil
+}
+
+// noConflict returns the error for a key that has no conflict in the selected family. If the key has a conflict in one
+// other family, the hint repeats the command for that family.
+func (f *conflictFilter) noConflict(tx engine.Tx, key string) error {
+	all, err := syncer.Conflicts(tx)
+	if err != nil {
+		return err
+	}
+	e := &session.Error{Code: session.ExitNo, Msg: session.Quoted(key) + " has no conflict"}
+	elsewhere := slices.DeleteFunc(all, func(c syncer.Conflict) bool { return c.Key != key })
+	if len(elsewhere) > 0 {
+		e.Msg += " in this column family"
+	}
+	elsewhere = slices.CompactFunc(elsewhere, func(a, b syncer.Conflict) bool { return a.Family == b.Family })
+	if len(elsewhere) != 1 {
+		return e.WithHint("list the conflicts of all column families", "conflicts")
+	}
+	c := elsewhere[0]
+	if c.Family == "" {
+		return e.WithHint("it has one in the default family; repeat the command with no family selected")
+	}
+	return e.WithHint("it has one in family "+session.Quoted(c.Family), peer.CommandFor(c, f.command...)...)
 }
 
 func resolveConflicts(ctx context.Context, s *session.Session, filter *conflictFilter, take bool) error {

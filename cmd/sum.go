@@ -22,7 +22,9 @@ func newSum(s *session.Session) *cobra.Command {
 		Long: `Prints the exact decimal sum of FIELD over the selected keys. Numbers stored as
 strings are included, and so is every element of an array. Anything else is
 skipped and reported on stderr. For values that are plain numbers, use "value"
-as FIELD. See "kvsh help where" for fields and conditions.`,
+as FIELD. See "kvsh help where" for fields and conditions.
+
+For a sum per group, use "stats FIELD --by GROUP".`,
 		Example: `kvsh sum 'order:*' total
 kvsh sum total -w status=paid`,
 		Annotations: usage.Exits("0 success, 1 no numbers found"),
@@ -54,6 +56,9 @@ func sumField(ctx context.Context, s *session.Session, sel *selection.Selector, 
 		return nil
 	})
 	if err != nil {
+		return err
+	}
+	if err := sel.RequireKeys(s); err != nil {
 		return err
 	}
 	if sum.N == 0 {

@@ -106,6 +106,10 @@ func likely(c *cobra.Command, word string) []string {
 func UnknownFlag(c *cobra.Command, dashes, name string) string {
 	near := nearFlag(c, name)
 	switch {
+	case name == "by" && c.Name() == "sum":
+		return "for a sum per group, use stats FIELD --by GROUP"
+	case name == "by" && c.Name() == "count":
+		return "for a count per group, use stats --by GROUP"
 	case dashes == "--" && near != "":
 		return "did you mean --" + near + "?"
 	case strings.ReplaceAll(name, "-", "") == "keepttl":
