@@ -34,8 +34,9 @@ and records the other as a conflict. This command shows the current and losing
 values. It covers all column families unless you give KEY or --cf.
 
 --take writes the losing value, which then syncs like any other write. --dismiss
-keeps the current value and removes the record from this database only. A lost
-increment cannot be taken: correct the counter with incr, then dismiss it.
+keeps the current value and removes the record from this database only. --take
+cannot restore a lost increment: correct the counter with incr, then dismiss the
+conflict.
 
 A database records up to 10,000 conflicts, and they outlive history.keep. forget
 and compact --keep 0s erase the losing values.`,
