@@ -1,7 +1,9 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +11,9 @@ import (
 
 	"kvsh/cmd/backups"
 	"kvsh/cmd/session"
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/local"
 )
 
 // clockSlack is how far in the future a backup may seem to be, because the clocks of two machines differ. One that is
@@ -18,31 +23,23 @@ const clockSlack = time.Hour
 // checkAge returns an error unless the intact backups from one place include a current one. If the user has named a
 // database, the backup must be of that database. Otherwise every database that is saved there regularly needs one.
 func checkAge(ctx context.Context, s *session.Session, place string, intact []backups.Backup, maxAge time.Duration) error {
-	groups := make(map[string][]backups.Backup) // by the name of the database
-	_, inEnvironment := s.LookupEnv("KVSH_DB")
-	isNamed := s.Settings.DB != "" || inEnvironment
-	if isNamed {
-		db := backups.Identify(s.Path())
-		groups[s.Path()] = slices.DeleteFunc(slices.Clone(intact), func(b backups.Backup) bool {
-			if db.Source == "" { // it is missing, or on another machine
-				return b.Name != db.Name
-			}
-			return !db.Made(b) && !hadState(ctx, s, b)
-		})
-	} else {
-		for _, b := range intact {
-			groups[b.Name] = append(groups[b.Name], b)
-		}
-		if len(groups) > 1 {
-			delete(groups, "") // files that somebody saved once, by hand
-		}
-	}
+	warnOfDivergence(s, intact)
 	now := time.Now()
+	if _, inEnvironment := s.LookupEnv("KVSH_DB"); s.Settings.DB != "" || inEnvironment {
+		return checkNamed(ctx, s, place, intact, now, maxAge)
+	}
+	groups := make(map[string][]backups.Backup) // by the name of the database
+	for _, b := range intact {
+		groups[b.Name] = append(groups[b.Name], b)
+	}
+	if len(groups) > 1 {
+		delete(groups, "") // files that somebody saved once, by hand
+	}
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		if err := checkCurrent(place, name, groups[name], now, maxAge); err != nil {
 			return err
 		}
-		if isNamed || name == "" {
+		if name == "" {
 			continue
 		}
 		if err := checkNamesakes(s, place, name, groups[name], now, maxAge); err != nil {
@@ -50,6 +47,72 @@ func checkAge(ctx context.Context, s *session.Session, place string, intact []ba
 		}
 	}
 	return nil
+}
+
+// checkNamed returns an error unless there is a current backup of the session's database. That takes reading the
+// database, because neither the name of a backup nor its identifier tells it apart from a stale copy.
+func checkNamed(ctx context.Context, s *session.Session, place string, intact []backups.Backup, now time.Time, maxAge time.Duration) error {
+	db, err := s.Files()
+	if err == nil {
+		_, _, err = db.Newest(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot tell which backups are of %s: %w", s.Path(), err)
+	}
+	identity := backups.Identify(s.Path())
+	var own []backups.Backup
+	hint := ""
+	for _, b := range intact {
+		ok, err := isBackupOf(ctx, db, identity, b)
+		switch {
+		case err != nil:
+			return err
+		case ok:
+			own = append(own, b)
+		case b.Database() == identity.ID() && now.Sub(b.LastRun()) <= maxAge:
+			hint = fmt.Sprintf("%s is recent, but is of another copy or history of this database; check which path the backup job saves", b.Path)
+		}
+	}
+	if err := checkCurrent(place, s.Path(), own, now, maxAge); err != nil {
+		err.Hint = cmp.Or(hint, err.Hint)
+		return err
+	}
+	return nil
+}
+
+// isBackupOf reports whether b held the newest state of db at its last run. So a backup from before the database was
+// moved counts, but not one of a copy that had fallen behind, nor one of a history that the database no longer has.
+func isBackupOf(ctx context.Context, db *local.DB, identity backups.Database, b backups.Backup) (bool, error) {
+	if b.Source != identity.Source {
+		return false, nil
+	}
+	rev := b.Rev // the revision of db at the last run
+	err := db.Follows(ctx, b.Rev, b.Stamp)
+	if err == nil && !identity.Made(b) {
+		rev, _, err = db.Newest(ctx)
+		if err == nil && rev != b.Rev {
+			rev, err = db.RevAt(ctx, b.LastRun())
+		}
+	}
+	switch {
+	case errors.Is(err, engine.ErrHistoryGone): // nothing is left to compare it with
+		return identity.Made(b), nil
+	case errors.Is(err, backup.ErrOtherHistory), errors.Is(err, engine.ErrNotYet):
+		return false, nil
+	}
+	return err == nil && rev == b.Rev, err
+}
+
+// warnOfDivergence warns of each database whose backups, sorted as by backups.In, are not all of one history.
+func warnOfDivergence(s *session.Session, all []backups.Backup) {
+	sameSource := func(a, b backups.Backup) bool { return a.Source == b.Source && a.Name == b.Name }
+	for _, group := range partition(all, sameSource) {
+		newest := group[0]
+		i := slices.IndexFunc(group, func(b backups.Backup) bool { return !newest.Continues(b) })
+		if i >= 0 {
+			s.Warn(fmt.Sprintf("%s and %s have diverged, so restore cannot choose between them; move the unwanted history to another directory", newest, group[i]))
+		}
+	}
 }
 
 // checkNamesakes returns an error unless each of the databases that are saved under one name has a current backup. For
@@ -82,13 +145,6 @@ func partition(all []backups.Backup, belongs func(first, b backups.Backup) bool)
 		}
 	}
 	return groups
-}
-
-// hadState reports whether the history of the database has the state in a backup. So a backup from before the database was
-// moved to another disk still counts.
-func hadState(ctx context.Context, s *session.Session, b backups.Backup) bool {
-	db, err := s.Files()
-	return err == nil && db.Source() == b.Source && db.Follows(ctx, b.Rev, b.Stamp) == nil
 }
 
 func checkCurrent(place, name string, all []backups.Backup, now time.Time, maxAge time.Duration) *session.Error {
