@@ -222,6 +222,7 @@ func (w *logCheck) bad(p *log.Piece) {
 			_ = note(&o)
 		}
 		f.AtLeast = f.Acknowledged != AcknowledgedNo && !isOneWholeRecord(p)
+		f.Unverified = f.Acknowledged != AcknowledgedNo && len(f.Keys) > 0
 	}
 	w.unproven = w.unproven || f.Acknowledged == AcknowledgedUnknown
 	c.add(f)
@@ -248,7 +249,8 @@ func isOneWholeRecord(p *log.Piece) bool {
 func (c *checker) add(f Fault) {
 	for i := range c.Faults {
 		if g := &c.Faults[i]; g.File == f.File && g.Offset == f.Offset {
-			g.Keys, g.Affected, g.AtLeast, g.OnlyHistory = f.Keys, f.Affected, f.AtLeast, f.OnlyHistory
+			g.Keys, g.Affected, g.AtLeast = f.Keys, f.Affected, f.AtLeast
+			g.Unverified, g.OnlyHistory = f.Unverified, f.OnlyHistory
 			return
 		}
 	}
