@@ -52,7 +52,9 @@ prepare() {
 		zsh zsh
 		busybox busybox
 		fish fish
-		bmake bmake
+		javac default-jdk-headless
+		mount.exfat-fuse exfat-fuse
+		mkfs.exfat exfatprogs
 	END
 	[ -e /usr/share/bash-completion/bash_completion ] || missing+=(bash-completion)
 	if [ ${#missing[@]} -gt 0 ] && have apt-get && [ "$(id -u)" = 0 ]; then

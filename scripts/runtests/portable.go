@@ -11,10 +11,6 @@ import (
 	"strings"
 )
 
-// kernelSpecific are files whose counterparts for other systems make system
-// calls that Linux does not have. The overlay leaves them as they are.
-var kernelSpecific = regexp.MustCompile(`^(engine/vfs/boot_|repl/screentest/mode_)`)
-
 var buildConstraint = regexp.MustCompile(`(?m)^//go:build .*$`)
 
 // writePortableOverlay writes an overlay for go build into temp and returns its
@@ -31,7 +27,7 @@ func writePortableOverlay(root, temp string) (string, error) {
 			return err
 		}
 		name := filepath.ToSlash(strings.TrimPrefix(path, root+string(filepath.Separator)))
-		if strings.HasPrefix(name, "scripts/") || strings.Contains(name, "/testdata/") || kernelSpecific.MatchString(name) {
+		if strings.HasPrefix(name, "scripts/") || strings.Contains(name, "/testdata/") || needsBSDKernel(path) {
 			return nil
 		}
 		source, err := os.ReadFile(path)
@@ -64,6 +60,16 @@ func writePortableOverlay(root, temp string) (string, error) {
 	}
 	overlay := filepath.Join(temp, "overlay.json")
 	return overlay, os.WriteFile(overlay, list, 0o600)
+}
+
+// needsBSDKernel reports whether path is NAME_SYSTEM.go and there is a NAME_bsd.go
+// beside it. That file makes system calls that Linux does not have, so the
+// overlay leaves the whole group as it is.
+func needsBSDKernel(path string) bool {
+	dir, file := filepath.Split(path)
+	name, _, _ := strings.Cut(file, "_")
+	_, err := os.Stat(filepath.Join(dir, name+"_bsd.go"))
+	return err == nil
 }
 
 func builtFor(goos, path string) bool {
