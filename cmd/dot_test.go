@@ -51,7 +51,7 @@ func TestDotCommands(t *testing.T) {
 		{".set mode", "auto\n", ""},
 		{".read lines; .set mode; .set mode auto; get a", "csv\n1\n", ""},
 		{".set mode loud", "", "kvsh: .set mode: unknown mode \"loud\"\n  .set mode loud\n            ^\nhint: modes are " + strings.Join(format.ModeNames(), " ") + "\n"},
-		{"memo date", "", "kvsh: memo: unexpected argument \"date\"\n  memo date\n       ^\nhint: a program comes after --:\n      memo -- date\n"},
+		{"memo date", "", "kvsh: memo: unexpected argument \"date\"\n  memo date\n       ^\nhint: put -- before the program:\n      memo -- date\n"},
 		{".set bogus", "", "kvsh: .set: unknown setting \"bogus\"\n  .set bogus\n       ^\nhint: \".set\" lists them\n"},
 		{".mode", "auto\n", "kvsh spells .mode as: .set mode\n"},
 		{".pager", "", "kvsh: unknown command \".pager\"\n  .pager\n  ^\nhint: did you mean \".set pager\"?\n"},

@@ -97,7 +97,7 @@ func checkComesBack(t *testing.T, how []string, name, text string, want map[stri
 	load := func(more ...string) (map[string]string, error) {
 		l := newLawSession(t, session.MemoryName)
 		_, err := l.try(slices.Concat([]string{"import"}, flags, more, []string{path})...)
-		if strings.Contains(l.errs.String(), "the first line is taken as the header") {
+		if strings.Contains(l.errs.String(), "the first line is treated as the header") {
 			// A listing that begins with the key "key" and the value "value" is also a table with a header.
 			l = newLawSession(t, session.MemoryName)
 			_, err = l.try(slices.Concat([]string{"import", "--header", "no"}, more, []string{path})...)

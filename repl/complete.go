@@ -116,7 +116,7 @@ func (e *lineEditor) complete(found *Completion) {
 	case 0:
 		e.message = "nothing to complete"
 		if found.Incomplete {
-			e.message = "nothing found in time; not everything was searched"
+			e.message = "no matches before the search timed out"
 		}
 		return
 	case 1:

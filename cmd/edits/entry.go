@@ -57,7 +57,7 @@ func Read(ctx context.Context, s *session.Session, keys []string) ([]Entry, erro
 }
 
 // ErrChanged means that somebody else changed a key during the edit.
-var ErrChanged = session.Refusedf("changed by somebody else meanwhile, nothing was written")
+var ErrChanged = session.Refusedf("changed by another process in the meantime; nothing was written")
 
 // Write writes the new values. If a key has changed since Read, it returns ErrChanged and writes nothing.
 func Write(ctx context.Context, s *session.Session, all []Entry) (session.Written, error) {
@@ -134,7 +134,7 @@ func (t Text) Take(text []byte, all []Entry) error {
 	}
 	var values map[string]json.RawMessage
 	if err := json.Unmarshal(text, &values); err != nil || values == nil || !utf8.Valid(text) {
-		return errors.New("not one JSON object of keys and values")
+		return errors.New("expected a single JSON object of keys and values")
 	}
 	for i := range all {
 		e := &all[i]
@@ -157,7 +157,7 @@ func (t Text) Take(text []byte, all []Entry) error {
 		}
 	}
 	for key := range values {
-		return fmt.Errorf("key %s is not one of those to edit", session.Quoted(key))
+		return fmt.Errorf("key %s is not among the keys being edited", session.Quoted(key))
 	}
 	return nil
 }

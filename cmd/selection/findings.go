@@ -126,7 +126,7 @@ func (c *condition) describe(doubt field.Doubt, t field.Tally) problem {
 	case field.AsText:
 		return problem{
 			text: "the field holds numbers or times, but " + values + " had to be compared as text" + example,
-			hint: "write a number like 1200.5, or a time like 2026-11-03 or -7d; after = and !=, double quotes ask for text",
+			hint: "write a number like 1200.5, or a time like 2026-11-03 or -7d; after = and !=, double quotes force a text comparison",
 		}
 	case field.Keyword:
 		return problem{
@@ -145,7 +145,7 @@ func (c *condition) describe(doubt field.Doubt, t field.Tally) problem {
 		}
 	case field.QuotedGlob:
 		return problem{
-			text: "in double quotes, * and ? are no wildcards; as a glob it would match " + values + " more" + example,
+			text: "in double quotes, * and ? are not wildcards; as a glob it would match " + values + " more" + example,
 			hint: `leave out the quotes for a glob, or write \* and \? without quotes for the characters themselves`,
 		}
 	}

@@ -79,7 +79,7 @@ func (sel *Selector) IsUsed(c *cobra.Command) bool {
 // the engine reads only selected keys. Match has the other conditions and ends with ctx.
 func (sel *Selector) Resolve(ctx context.Context) (r engine.Range, err error) {
 	if sel.Limit < 0 {
-		return r, session.Usagef("--limit %d: below zero", sel.Limit)
+		return r, session.Usagef("--limit %d: must not be negative", sel.Limit)
 	}
 	r = engine.Range{From: sel.From, To: sel.To, Prefix: sel.Prefix, Reverse: sel.reverse, Limit: sel.Limit}
 	var tests []func([]byte) bool

@@ -92,7 +92,7 @@ func parseIn(text, name, list string, now time.Time) (*condition, error) {
 		case quoting != field.Bare:
 		case operand == "": // most likely an unset shell variable
 			return nil, session.Usagef("%s: a value in the list is empty", session.Quoted(text)).
-				WithHint("null stands for an empty or missing field")
+				WithHint("use null to match an empty or missing field")
 		case strings.ContainsAny(operand, `"=<>`) || operand[0] == '\'':
 			return nil, session.Usagef("%s: cannot read the value %s", session.Quoted(text), session.Quoted(operand)).
 				WithHint(`commas separate the values, and quotes go around a whole value: 'city in "Rome, Italy",Oslo'`)

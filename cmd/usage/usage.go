@@ -249,7 +249,7 @@ func BeforeProgram(min, max int, must bool) cobra.PositionalArgs {
 		if err := Operands(min, max)(c, before); err != nil {
 			var e *session.Error
 			if max >= 0 && len(args) > max && c.ArgsLenAtDash() < 0 && c.Flags().NFlag() == 0 && errors.As(err, &e) {
-				e.Hint, e.Fix = "a program comes after --", &session.LineFix{Cut: len(args) - max, Tail: append([]string{"--"}, args[max:]...)}
+				e.Hint, e.Fix = "put -- before the program", &session.LineFix{Cut: len(args) - max, Tail: append([]string{"--"}, args[max:]...)}
 			}
 			return err
 		}

@@ -22,7 +22,7 @@ func (e *FixedError) Error() string {
 	if e.Mount {
 		return fmt.Sprintf("%s is a mount point, which cannot be renamed", e.Path)
 	}
-	return fmt.Sprintf("%s belongs to the image of a container, and cannot be renamed", e.Path)
+	return fmt.Sprintf("%s is part of a container image and cannot be renamed", e.Path)
 }
 
 // checkFixed returns a *FixedError if the directory at path cannot be renamed. err is the error of making the

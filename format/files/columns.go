@@ -89,7 +89,7 @@ func (t *table) setNames(names []string) error {
 		isWanted := strings.EqualFold(name, t.keyName()) && !t.Number || strings.EqualFold(name, t.Value) ||
 			!t.namesFields() && slices.Contains(ourFields, strings.ToLower(name))
 		if t.known[name] && isWanted {
-			return t.failLine("two columns are called "+format.QuoteStart([]byte(name)), Way{Text: "number the records", Flags: []string{"--number"}})
+			return t.failLine("two columns are named "+format.QuoteStart([]byte(name)), Way{Text: "number the records", Flags: []string{"--number"}})
 		}
 		if t.known[name] {
 			name = t.unusedName(name, i)

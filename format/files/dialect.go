@@ -124,7 +124,7 @@ func (t *table) chooseQuoting() error {
 			t.dialect = backslash
 		}
 		if t.slashes {
-			t.note(`backslashes are taken as escapes; --quotes double takes them as they are`)
+			t.note(`backslashes are treated as escapes; --quotes double keeps them literal`)
 		}
 		return nil
 	}
@@ -133,7 +133,7 @@ func (t *table) chooseQuoting() error {
 	if t.isListing && (t.isAsked || !mayBeOthers) {
 		t.dialect = backslash
 		if !t.isAsked && t.differ(backslash, double) >= 0 {
-			t.note(`backslashes are taken as escapes, and quotes as text; --quotes double does the opposite`)
+			t.note(`backslashes are treated as escapes, and quotes as text; --quotes double does the opposite`)
 		}
 		return nil
 	}
@@ -146,7 +146,7 @@ func (t *table) chooseQuoting() error {
 		case s.isSure && (d.slashes || !t.isListing), t.Format == TSV && t.isAsked && d.slashes:
 			t.dialect = d // psql and MySQL write so, or it is the format that was asked for
 			if d.slashes && !t.isAsked {
-				t.note(`backslashes are taken as escapes; --quotes double takes them as they are`)
+				t.note(`backslashes are treated as escapes; --quotes double keeps them literal`)
 			}
 			return nil
 		case len(left) > 0 && s.share() > left[0].share():
@@ -172,7 +172,7 @@ func (t *table) chooseQuoting() error {
 	for _, s := range left[1:] {
 		at = min(at, t.differ(left[0].dialect, s.dialect))
 	}
-	e := t.fail(at, "this field can be read in several ways")
+	e := t.fail(at, "this field is ambiguous")
 	for _, s := range left {
 		e.Ways = append(e.Ways, s.way())
 	}

@@ -50,7 +50,7 @@ type dumpEncoder struct {
 
 func (e *dumpEncoder) write(r *Record) error {
 	if e.isLMDB && len(r.Key) > lmdbMaxKey {
-		return fmt.Errorf("key %s has %d bytes, LMDB takes %d", format.QuoteStart(r.Key), len(r.Key), lmdbMaxKey)
+		return fmt.Errorf("key %s has %d bytes, but LMDB allows only %d", format.QuoteStart(r.Key), len(r.Key), lmdbMaxKey)
 	}
 	if !e.isOpen || r.Family != e.family {
 		e.begin(r.Family)
@@ -104,7 +104,7 @@ func (m *dumpReader) read() error {
 		case line == nil && hasAny:
 			return nil
 		case string(line) != dumpVersion:
-			return m.fail(0, "want "+dumpVersion+", with which a dump begins")
+			return m.fail(0, "expected "+dumpVersion+" at the start of the dump")
 		}
 		m.use(len(line) + 1)
 		if err := m.header(); err != nil {
@@ -148,18 +148,18 @@ func (m *dumpReader) header() error {
 		switch string(name) {
 		case "HEADER":
 			if m.isPrint && isLMDB {
-				return m.fail(0, "mdb_dump -p of some versions can be read in two ways: dump without -p")
+				return m.fail(0, "mdb_dump -p output is ambiguous in some versions: dump without -p")
 			}
 			m.use(len(line) + 1)
 			return nil
 		case "format":
 			m.isPrint = string(text) == "print"
 			if !m.isPrint && string(text) != "bytevalue" {
-				fault = "want format=bytevalue or format=print"
+				fault = "expected format=bytevalue or format=print"
 			}
 		case "type":
 			if t := string(text); t != "btree" && t != "hash" {
-				fault = "a database without keys: want type=btree or type=hash"
+				fault = "a database without keys: expected type=btree or type=hash"
 			}
 		case "database", "subdatabase":
 			if m.family = string(text); m.family == dumpDefault {
@@ -190,7 +190,7 @@ func (m *dumpReader) data() error {
 			return nil
 		}
 		if len(line) == 0 || line[0] != ' ' {
-			return m.fail(0, "want a key or value after a space, or "+dumpDataEnd+" after the last value")
+			return m.fail(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
 		}
 		to := &m.key
 		if isValue {
@@ -198,7 +198,7 @@ func (m *dumpReader) data() error {
 		}
 		ok := false
 		if *to, ok = m.decode((*to)[:0], line[1:]); !ok {
-			return m.fail(1, "no hexadecimal digits")
+			return m.fail(1, "expected hexadecimal digits")
 		}
 		if isValue {
 			if err := m.put(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {

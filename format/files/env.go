@@ -63,9 +63,9 @@ func (m *envReader) read() error {
 		case err != nil:
 			return err
 		case len(line) == 0 && !ended:
-			m.count("values with a $, which is kept as it is", m.variables)
+			m.count("values with a $, which is not expanded", m.variables)
 			if m.unlike > 0 {
-				m.warn(fmt.Sprintf("settings taken as they are written, which sh would read differently: %d, the first in line %d", m.unlike, m.firstLine))
+				m.warn(fmt.Sprintf("settings imported literally, which sh would read differently: %d, the first in line %d", m.unlike, m.firstLine))
 			}
 			return nil
 		}
@@ -126,7 +126,7 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 	case m.Quotes != "":
 		value = w.dotenv
 	default:
-		return 0, m.fail(start+1, w.escape+" in this value can be read in two ways").or(
+		return 0, m.fail(start+1, w.escape+" in this value is ambiguous").or(
 			Way{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
 			Way{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
 	}

@@ -66,7 +66,7 @@ func (t *table) chooseDialect() (err error) {
 		return t.fail(0, "the file is empty")
 	}
 	if drawn().Match(t.window()) {
-		return t.fail(0, "this table is drawn for people; psql --csv, mysql --batch and sqlite3 -csv write one for programs")
+		return t.fail(0, "this table is formatted for display; use psql --csv, mysql --batch or sqlite3 -csv for machine-readable output")
 	}
 	if t.Separator != "" {
 		t.separator = t.Separator[0]
@@ -195,7 +195,7 @@ func (t *table) takeHeader(at int) error {
 		return t.missingColumn(t.headerFlags)
 	}
 	if t.isListing { // whose first key may be "key", with the value "value"
-		const doubt = "the first line is taken as the header; if it is a record, as in the output of list -v, use --header no"
+		const doubt = "the first line is treated as the header; if it is a record, as in the output of list -v, use --header no"
 		switch {
 		case t.isAsked || FormatOfName(t.Name) != Unknown:
 			t.note(doubt)
@@ -247,7 +247,7 @@ func (t *table) guessHeader(rows []leadingRow, most int) error {
 	hasTwoColumns := !slices.ContainsFunc(rows, func(r leadingRow) bool { return r.width > 2 })
 	switch {
 	case isRecord && hasTwoColumns && !t.namesFields():
-		t.note("the first line is taken as a record; if it has the names of the columns, use --header 1")
+		t.note("the first line is treated as a record; if it contains the column names, use --header 1")
 		return t.withoutHeader(rows)
 	case !isRecord && t.Number:
 		return t.takeHeader(at)

@@ -72,7 +72,7 @@ func (m *Importer) readINI() error {
 		}
 		if !ended {
 			err := flush()
-			m.count("values with quotes or a comment, which are kept as a part of the value", doubtful)
+			m.count("values with quotes or a comment, which are kept as part of the value", doubtful)
 			return err
 		}
 		m.use(len(line) + 1)

@@ -187,11 +187,11 @@ func (m *jsonReader) line(line []byte, isOnly bool) (err error) {
 	case isEnd && len(m.window()) == len(line):
 		return m.fail(len(line), "cut off: no line feed after the end record")
 	case isEnd && (string(m.member("count")) != strconv.FormatInt(m.count, 10) || string(m.member("checksum")) != fmt.Sprintf(`"%08x"`, m.sum)):
-		return m.fail(0, "checksum mismatch: the records are not as they were written; remove the first and last line to import them all the same")
+		return m.fail(0, "checksum mismatch: the records were modified after the export; remove the first and last lines to import them anyway")
 	case !isEnd && (m.hasHeader || m.count > 0):
 		return m.fail(0, "a header after the first line: are these two exports?")
 	case !isEnd && string(m.member("version")) != strconv.Itoa(jsonlVersion):
-		return m.fail(0, fmt.Sprintf("version %s of the format, this program reads %d", m.member("version"), jsonlVersion))
+		return m.fail(0, fmt.Sprintf("the file has format version %s, but this kvsh reads version %d", m.member("version"), jsonlVersion))
 	}
 	m.hasHeader, m.hasEnd = true, isEnd
 	return nil

@@ -61,7 +61,7 @@ const lastNumber = 999_999_999
 // nextNumber returns the key of the next numbered record.
 func (m *Importer) nextNumber() ([]byte, error) {
 	if m.numbered == lastNumber {
-		return nil, m.failLine(fmt.Sprintf("--number counts at most %d records", lastNumber))
+		return nil, m.failLine(fmt.Sprintf("--number supports at most %d records", lastNumber))
 	}
 	m.numbered++
 	m.keyBuffer = fmt.Appendf(m.keyBuffer[:0], "%09d", m.numbered)
@@ -110,7 +110,7 @@ func (m *Importer) noField(names []string, want string, ways []Way) *InputError 
 	if len(names) > maxNamesShown {
 		shown = append(shown, "…")
 	}
-	return m.failLine(fmt.Sprintf("no field %s; there are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), ways...)
+	return m.failLine(fmt.Sprintf("no field %s; the fields are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), ways...)
 }
 
 // keyWays proposes each field as the key, the most likely first, and then the number of the record. want is the field

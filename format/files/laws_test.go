@@ -79,7 +79,7 @@ func accounted(text []byte, o ImportOptions) (keys []string, skipped map[string]
 		}
 		keys = append(keys, string(r.Key))
 	}
-	isRecord := slices.ContainsFunc(m.Notes, func(note string) bool { return strings.HasPrefix(note, "the first line is taken as a record") })
+	isRecord := slices.ContainsFunc(m.Notes, func(note string) bool { return strings.HasPrefix(note, "the first line is treated as a record") })
 	return keys, m.Skipped, o.Header != "no" && !isRecord, nil
 }
 
@@ -213,7 +213,7 @@ func TestCounts(t *testing.T) {
 		{ImportOptions{Key: "id", Value: "name"}, "id,name,\n1,Ada,\n2,Bob,note\n", "fields left out: column3 (1)"},
 		{ImportOptions{Key: "a,b", Value: "v"}, "a,b,v\n1,2,3\n", ""},
 		{ImportOptions{}, "key,value,Value\na,1,2\n", "fields left out: Value (1); --key key keeps them, as JSON"},
-		{ImportOptions{}, `{"key":"a","flags":0,"value":""} {"key":"b","flags":7,"value":""}`, "values are decoded from base64, as Consul writes them; --key key --value value takes them as they are\nfields left out: flags (1); --key key keeps them, as JSON"},
+		{ImportOptions{}, `{"key":"a","flags":0,"value":""} {"key":"b","flags":7,"value":""}`, "values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded\nfields left out: flags (1); --key key keeps them, as JSON"},
 		{ImportOptions{Key: "id", Ragged: true}, "id,name\n1,Ada,x\n2,Bob,y\n3,Cy,z\n", "rows with more fields than the header: 3"},
 		{ImportOptions{Key: "a", Ragged: true}, "a,b,c\n1,2\n3,4,5,6\n7,8,9\n", "rows with fewer fields than the header: 1\nrows with more fields than the header: 1"},
 		{ImportOptions{Format: Env}, "A=1\nexport A\nexport A B # a=b\n", "export lines without a value (2)"},

@@ -31,7 +31,7 @@ func (m *jsonReader) add(quoted, value []byte) {
 	}
 	name, err := m.unquote(quoted)
 	if err == nil && m.has(name) {
-		err = m.fail(0, "two fields are called "+format.QuoteStart(name))
+		err = m.fail(0, "two fields are named "+format.QuoteStart(name))
 	}
 	if m.fault = err; err == nil {
 		m.members = append(m.members, member{nameOf(name), value})
@@ -54,9 +54,9 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		return m.notUTF8()
 	}
 	if !isObject {
-		e := m.fail(0, "want an object")
+		e := m.fail(0, "expected an object")
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
-			e.or(Way{Text: "if each text is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
+			e.or(Way{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
 		return e.or(Way{Text: "number the elements", Flags: []string{"--number"}})
 	}
@@ -128,7 +128,7 @@ func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	// Package json replaces half of a surrogate pair, which is no character.
 	const replacement = "\ufffd"
 	if n := strings.Count(text, replacement); n > 0 && n > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`)) {
-		return nil, m.fail(0, `half of a surrogate pair (\ud800 to \udfff) is no character`)
+		return nil, m.fail(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
 	}
 	return []byte(text), nil
 }

@@ -85,7 +85,7 @@ func (m *jsonReader) putObject(r Record) error {
 // elements takes the objects in an array.
 func (m *jsonReader) elements(array []byte) error {
 	if array[0] != '[' {
-		return m.fail(0, "want an array of keys")
+		return m.fail(0, "expected an array of keys")
 	}
 	wasNested := m.isNested
 	m.isNested = true
@@ -112,7 +112,7 @@ func (m *jsonReader) asOurs() {
 		return
 	}
 	if isConsul && !m.began {
-		m.note("values are decoded from base64, as Consul writes them; --key key --value value takes them as they are")
+		m.note("values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded")
 	}
 	fields := []member{{"value_b64", []byte(`""`)}}
 	for _, f := range m.members {
@@ -148,7 +148,7 @@ func (m *jsonReader) noRecord(r Record, isOnly bool) error {
 	case len(lists) == 1 && len(lists[0].path) == 1, m.hasID():
 		return m.missingField("key", isOnly).or(Way{Text: "if each field is a key", Convert: entriesOfObject})
 	}
-	m.note("the file is one object, so each of its fields is taken as a key")
+	m.note("the file is one object, so each of its fields is treated as a key")
 	for _, member := range m.members {
 		if string(member.value) == "null" {
 			return m.failLine("the field "+format.QuoteStart([]byte(member.name))+" is null",
@@ -187,8 +187,8 @@ func (m *jsonReader) bytes(name string) ([]byte, error) {
 		b, err := base64.StdEncoding.AppendDecode([]byte{}, text)
 		switch {
 		case err != nil && m.isCoded:
-			return nil, m.fail(0, "the "+name+" is no base64, which this kind of file has").or(
-				Way{Text: "to take it as it is", Flags: []string{"--key", "key"}})
+			return nil, m.fail(0, "the "+name+" is not valid base64, which this kind of file requires").or(
+				Way{Text: "to import it without decoding", Flags: []string{"--key", "key"}})
 		case err != nil:
 			return nil, m.fail(0, "bad base64 in "+name+"_b64")
 		}

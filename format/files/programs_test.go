@@ -140,7 +140,7 @@ func TestDumpBerkeleyDB(t *testing.T) {
 
 // Ensure that mdb_load takes a dump, and that what mdb_dump writes comes back.
 func TestDumpLMDB(t *testing.T) {
-	needPrograms(t, "LMDB takes a dump and gives it back", "mdb_load", "mdb_dump")
+	needPrograms(t, "but LMDB allows only a dump and gives it back", "mdb_load", "mdb_dump")
 	rnd := rand.New(rand.NewPCG(1, 0))
 	const longestKey = 511 // of LMDB
 	named := distinctRecords(rnd, 300, longestKey)

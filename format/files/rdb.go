@@ -51,7 +51,7 @@ func (m *redisReader) dump() error {
 	m.isValkey = isValkey
 	version, err := strconv.Atoi(string(bytes.TrimPrefix(number, []byte(rdbMagic))))
 	if err != nil || version < 1 {
-		return m.fail(0, "no version of a dump: "+format.QuoteStart(head))
+		return m.fail(0, "invalid RDB version: "+format.QuoteStart(head))
 	}
 	var expires int64 // of the value that comes next, as in redis.Value
 	for {
@@ -175,7 +175,7 @@ func (m *redisReader) length() (n uint64, isEncoded bool, err error) {
 	case first >= 0xc0 && first <= 0xc3:
 		return uint64(first & 3), true, nil
 	default:
-		return 0, false, m.fail(0, fmt.Sprintf("byte %#02x where a length begins", first))
+		return 0, false, m.fail(0, fmt.Sprintf("byte %#02x where a length was expected", first))
 	}
 	b, err = m.take(more)
 	for _, c := range b {

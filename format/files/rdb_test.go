@@ -70,19 +70,19 @@ func TestRDBDamage(t *testing.T) {
 // Ensure that bad dumps are refused with what is wrong.
 func TestRDBErrors(t *testing.T) {
 	for _, test := range []struct{ file, want string }{
-		{"x", "data: want REDIS"},
+		{"x", "data: expected REDIS"},
 		{"REDIS0013", `data: byte 9: cut off inside the dump`},
-		{"REDISabcd", `data: byte 9: no version of a dump: "REDISabcd"`},
+		{"REDISabcd", `data: byte 9: invalid RDB version: "REDISabcd"`},
 		{"REDIS0011\xff12345678", "data: byte 18: checksum mismatch"},
 		{string(rdbFile(11, "\x08\x01a")), `data: byte 12: unknown type 8`},
 		{string(rdbFile(11, "\xf6")), `data: byte 10: unknown type 246`},
 		{string(rdbFile(11, "\x00\x00\x01b")), `data: byte 13: empty key`},
 		{string(rdbFile(11, "\x00\x80\x00\x01\x00\x00")), `data: byte 15: a string of 65536 bytes, the limit is 65535`},
 		{string(rdbFile(11, "\x00\x01a\x81\x00\x00\x00\x00\x02\x00\x00\x01")), `data: byte 21: a string of 33554433 bytes`},
-		{string(rdbFile(11, "\x00\x01a\xc4")), `data: byte 13: byte 0xc4 where a length begins`},
+		{string(rdbFile(11, "\x00\x01a\xc4")), `data: byte 13: byte 0xc4 where a length was expected`},
 		{string(rdbFile(11, "\x00\x01a\xc3\x02\x0a\x00z")), `data: byte 17: bad compressed data`},
 		{string(rdbFile(11, "\x02\x01s\x02\x01a\x01b")), `data: byte 12: set of key "s": only strings can be imported`},
-		{string(rdbFile(11, "")) + "x", `data: byte 18: no command`},
+		{string(rdbFile(11, "")) + "x", `data: byte 18: not a Redis protocol command`},
 	} {
 		wantRefused(t, RDB, test.file, test.want)
 	}

@@ -97,7 +97,7 @@ func (m *redisReader) module() error {
 			return err
 		}
 		if code > 5 {
-			return m.fail(0, fmt.Sprintf("unknown data of a module: %d", code))
+			return m.fail(0, fmt.Sprintf("unknown module data: %d", code))
 		}
 		if err := m.pass([]string{"n", "n", "4", "8", "s"}[code-1]); err != nil {
 			return err

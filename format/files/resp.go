@@ -88,7 +88,7 @@ func (m *redisReader) read() error {
 		}
 		m.db = ""
 	} else if m.Format == RDB {
-		return m.fail(0, "want "+rdbMagic+", with which a Redis dump begins")
+		return m.fail(0, "expected "+rdbMagic+" at the start of a Redis dump")
 	}
 	for {
 		n, err := m.command()
@@ -122,7 +122,7 @@ func (m *redisReader) command() (n int, err error) {
 		m.words, n, err = m.parser.Next(m.window())
 		switch {
 		case err != nil || n > 0 && len(m.words) == 0:
-			return 0, m.fail(m.parser.At(), "no command of the Redis protocol")
+			return 0, m.fail(m.parser.At(), "not a Redis protocol command")
 		case n > 0:
 			return n, nil
 		case m.eof && len(m.window()) == 0:
@@ -146,7 +146,7 @@ func (m *redisReader) do() error {
 	case "SELECT":
 		n, err := strconv.ParseUint(string(bytes.Join(args, []byte{' '})), 10, 31)
 		if err != nil {
-			return m.fail(0, "SELECT with no number of a database")
+			return m.fail(0, "SELECT without a database number")
 		}
 		m.choose(n)
 		return nil
@@ -175,7 +175,7 @@ func (m *redisReader) do() error {
 	if isOfOtherType(name) {
 		return m.skip(format.Safe(name), bytes.Join(args[:min(len(args), 1)], nil))
 	}
-	return m.fail(0, format.Safe(name)+" is not known and may change a string: save a dump of the server, dump.rdb, and import that")
+	return m.fail(0, format.Safe(name)+" is an unknown command that may change a string: save a dump of the server, dump.rdb, and import that")
 }
 
 // isOfOtherType reports whether a command changes only lists, sets, hashes, sorted sets, streams or arrays. A command
@@ -293,6 +293,6 @@ func (m *redisReader) remove(db, key string) error {
 
 // forgotten refuses a command that needs a value from long ago.
 func (m *redisReader) forgotten() error {
-	return m.fail(0, fmt.Sprintf("%s needs a value that came more than %d MiB before: let Redis write the file again with BGREWRITEAOF",
+	return m.fail(0, fmt.Sprintf("%s needs a value from more than %d MiB earlier in the file: run BGREWRITEAOF to have Redis rewrite it",
 		format.Safe(string(m.words[0])), knownLimit>>20))
 }

@@ -17,10 +17,10 @@ type dialect struct {
 
 // quotings are the ways to write a field.
 var quotings = []struct{ name, when string }{
-	{"double", `if quotes are around a field, as Excel writes them`},
-	{"backslash", `if \n is a line feed and quotes are letters, as psql and mysql write them`},
+	{"double", `if fields are quoted, as Excel writes them`},
+	{"backslash", `if \n is a line feed and quotes are literal, as psql and mysql write them`},
 	{"both", `if \n is a line feed and \" a quote`},
-	{"none", `if quotes and backslashes are letters`},
+	{"none", `if quotes and backslashes are literal`},
 }
 
 // with returns the dialect with another way to write a field.
@@ -43,7 +43,7 @@ func (d dialect) way() Way {
 const (
 	faultOpenQuote = "a quote is still open at the end of the file"
 	faultAfter     = "text after a closing quote (a quote inside quotes is written twice)"
-	faultBackslash = `a backslash that is no escape (a backslash is written \\)`
+	faultBackslash = `invalid escape sequence (a backslash is written \\)`
 
 	// maxColumns bounds the fields of a row, of which each costs more memory than its bytes.
 	maxColumns = 100_000

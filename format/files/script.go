@@ -47,10 +47,10 @@ func (m *Importer) goTo(at words.Position) {
 
 // command takes a command of a script.
 func (m *Importer) command(c []words.Word) error {
-	usage, operands := "want set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
+	usage, operands := "expected set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
 	r := Record{Delete: c[0].Text == "del"}
 	if r.Delete {
-		usage, operands = "want del [--cf NAME] KEY", 1
+		usage, operands = "expected del [--cf NAME] KEY", 1
 	} else if c[0].Text != "set" {
 		return m.fail(0, "only set and del commands can be imported")
 	}

@@ -61,7 +61,7 @@ type table struct {
 const (
 	aboveHeader    = "lines above the header"
 	repeatedHeader = "repeated headers"
-	codeFence      = "lines that fence a block of code"
+	codeFence      = "code fence lines"
 	emptyCommit    = "transactions without changes"
 )
 
@@ -124,7 +124,7 @@ func (t *table) take(text []byte) error {
 		t.Skipped[repeatedHeader]++
 		return nil
 	case len(trimRow(text)) == len(t.header) && t.isShuffledHeader(text):
-		return t.failLine("this line has the names of the columns in another order; import each table separately",
+		return t.failLine("this line has the column names in a different order; import each table separately",
 			Way{Text: "if it is a record", Flags: t.withHeader()})
 	}
 	if t.isBelowGap && t.gapLine == 0 && t.Format != Lines {
@@ -140,10 +140,10 @@ func (t *table) take(text []byte) error {
 // end says what was assumed.
 func (t *table) end() {
 	if t.header != nil && !t.began && t.namesFields() && t.Header == "" {
-		t.warn("the only row was taken as the header; if it is a record, use --header no")
+		t.warn("the only row was treated as the header; if it is a record, use --header no")
 	}
 	if len(t.renamed) > 0 {
-		t.note("fields whose name another one has, renamed: " + strings.Join(t.renamed, ", "))
+		t.note("renamed fields with duplicate names: " + strings.Join(t.renamed, ", "))
 	}
 	if t.gapLine > 0 {
 		t.note(fmt.Sprintf("line %d is below a blank line; it is stored as a record, like any total or note", t.gapLine))
@@ -156,9 +156,9 @@ func (t *table) end() {
 	t.count("rows with more fields than the header", t.longRows)
 	t.count("rows with a line break in a cell, where CR is stored as LF", t.brokenRows)
 	if t.Format == Lines {
-		t.count("lines with blanks around them, which are left out", t.padded)
+		t.count("lines with leading or trailing whitespace, which was trimmed", t.padded)
 	} else {
-		t.count("keys that begin or end in a blank", t.padded)
+		t.count("keys with leading or trailing whitespace", t.padded)
 	}
 	t.count(`empty values that were \N`, t.noValues)
 }
@@ -300,7 +300,7 @@ func (t *table) change(r *Record) error {
 	rev, err := strconv.ParseUint(string(t.fields[t.rev]), 10, 64)
 	switch {
 	case err != nil || op != "" && op != "set" && op != "del":
-		return t.rowError("want a revision, and set or del, as log prints them")
+		return t.rowError("expected a revision, and set or del, as log prints them")
 	case op == "":
 		t.Skipped[emptyCommit]++
 		return nil

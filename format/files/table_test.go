@@ -28,7 +28,7 @@ func TestTableForms(t *testing.T) {
 		{"two exports", "key,value,expires\ncolor,red,\nplace,\"London, UK\",\nkey,value,expires\nsize,12,\n", "repeated headers (1)"},
 		{"quotes in TSV", "\"key\"\t\"value\"\n\"color\"\t\"red\"\n\"place\"\t\"London, UK\"\n\"size\"\t\"12\"\n", ""},
 		{"psql", "key\tvalue\ncolor\tred\nplace\tLondon, UK\nsize\t12\n", ""},
-		{"no header", "color\tred\nplace\tLondon, UK\nsize\t12\n", "the first line is taken as a record; if it has the names of the columns, use --header 1"},
+		{"no header", "color\tred\nplace\tLondon, UK\nsize\t12\n", "the first line is treated as a record; if it contains the column names, use --header 1"},
 	} {
 		m, err := NewImporter(strings.NewReader(test.file), ImportOptions{})
 		if err != nil {

@@ -277,7 +277,7 @@ func TestScriptPositions(t *testing.T) {
 	}
 	want := []string{
 		"file:1:1 a", "file:3:3 b", "file:3:6 c", "file:4:5 d", `file:5:4: unknown escape "\\q" in "…"`, "file:6:1 f",
-		"file:7:1 g", "file:8:1 x:", "file:9:1 }", "file:10:5: a quote within a word: put quotes around the whole word", "file:11:1 i", "file:14:1 k",
+		"file:7:1 g", "file:8:1 x:", "file:9:1 }", "file:10:5: a quote inside a word: put quotes around the whole word", "file:11:1 i", "file:14:1 k",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("Script(%q) = %q, want %q", src, got, want)
