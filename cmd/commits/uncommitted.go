@@ -184,7 +184,7 @@ func (c cutOff) facts() (lines []string) {
 		lines = append(lines, "INCOMPLETE and not verified: "+format.Safe(c.Bad))
 	default:
 		lines = append(lines, "INCOMPLETE and not verified: "+format.Safe(c.Bad),
-			fmt.Sprintf("%s of %s can be read, up to byte %d", format.HumanCount(int64(len(c.Writes))), format.HumanPlural(c.Changes, "change"), c.Readable))
+			fmt.Sprintf("%s of %s can be read, from the first %d bytes", format.HumanCount(int64(len(c.Writes))), format.HumanPlural(c.Changes, "change"), c.Readable-c.Offset))
 	}
 	if c.Imported > 0 {
 		lines = append(lines, "an import of "+format.Plural(c.Imported, "key")+", which are not in the log: run the import again")
