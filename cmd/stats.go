@@ -50,11 +50,11 @@ kvsh stats total --by status -w 'total>100'`,
 			case by != "" && len(names) > 1:
 				return session.UsageOf(c, "--by takes one FIELD")
 			case sortBy != "" && (by == "" || !slices.Contains(summary.GroupOrders, sortBy)):
-				return session.UsageOf(c, "--sort goes with --by, and is one of %s", strings.Join(summary.GroupOrders, ", "))
+				return session.UsageOf(c, "--sort requires --by, and must be one of %s", strings.Join(summary.GroupOrders, ", "))
 			case sortBy != "" && sortBy != "keys" && len(names) == 0:
 				return session.UsageOf(c, "--sort %s needs a FIELD, as in: stats total --by city --sort %[1]s", sortBy)
 			case each && by == "":
-				return session.UsageOf(c, "--each goes with --by")
+				return session.UsageOf(c, "--each requires --by")
 			case by != "":
 				return groupBy(c.Context(), s, &sel, &summary.Grouping{By: by, Of: strings.Join(names, ""), SortBy: sortBy}, each)
 			case len(names) > 0:
@@ -65,7 +65,7 @@ kvsh stats total --by status -w 'total>100'`,
 	}
 	c.Flags().Func("by", "group keys by the value of `FIELD`", session.Parsed(&by, func(name string) (string, error) {
 		if by != "" {
-			return "", session.Usagef("groups are made by one field").WithHint("-w selects one value of another field: --by city -w status=paid")
+			return "", session.Usagef("you can group by only one field").WithHint("-w selects one value of another field: --by city -w status=paid")
 		}
 		return name, nil
 	}))
