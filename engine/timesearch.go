@@ -10,6 +10,9 @@ import (
 // A clock may have been wrong. If a commit has an earlier time than the one before it, the clock was ahead before, and was
 // set right. But if two earlier commits a day apart say that its time had passed, its own clock was late. So it was if it is
 // a day earlier than the first commit, since nothing is known from before that.
+//
+// A commit with a wrong clock was made at an unknown time between its neighbours. If it directly follows the result, it may
+// have been made before At, and the search fails.
 type TimeSearch struct {
 	At    time.Time
 	Now   time.Time
@@ -19,6 +22,8 @@ type TimeSearch struct {
 	passed   Passed
 	previous Stamp // of the last call of Add
 	found    Stamp // of Found
+	foundAt  int64 // the clock of Found, in Unix milliseconds
+	nextAt   int64 // the clock of the commit after Found; 0: there is none, or its clock was wrong
 	unclear  Rev   // a commit after Found that may or may not have been made before At; 0: none
 
 	// Consecutive commits that contradict passed are ignored. But if they go on for a day, they have as much proof as the
@@ -34,15 +39,57 @@ func (s *TimeSearch) Add(rev Rev, stamp Stamp) {
 	switch {
 	case stamp.mayBeHeld() && stamp.Time().After(s.At) && previous.isSaturated():
 		s.addHeld(rev, stamp, previous)
-	case s.isBeforeBegin(stamp) || stamp.Time().After(s.Now):
+	case s.isBeforeBegin(stamp) || stamp.Time().After(s.Now.Add(clockSlack)):
+		s.addUndated(rev)
+	case stamp.Time().After(s.Now):
+		s.addLater(rev, stamp)
 	case s.passed.Contradicts(stamp):
 		s.addLate(rev, stamp)
+		s.addUndated(rev)
 	default:
 		s.lateSince, s.rival = 0, 0
 		s.passed.Add(stamp)
-		if !stamp.Time().After(s.At) {
-			s.Found, s.found, s.unclear = rev, stamp, 0
+		if stamp.Time().After(s.At) {
+			s.addLater(rev, stamp)
+		} else {
+			s.accept(rev, stamp, stamp.millis())
 		}
+	}
+}
+
+// clockSlack is how far a clock may be off without counting as wrong, as in Stamp.Next.
+const clockSlack = time.Minute
+
+// accept makes a commit the result. clock is when it was made, in Unix milliseconds.
+func (s *TimeSearch) accept(rev Rev, stamp Stamp, clock int64) {
+	s.Found, s.found, s.foundAt, s.nextAt, s.unclear = rev, stamp, clock, 0, 0
+}
+
+// addLater handles a commit whose clock was after At.
+func (s *TimeSearch) addLater(rev Rev, clock Stamp) {
+	switch {
+	case rev == s.Found+1:
+		s.nextAt = clock.millis()
+	case clock.millis() < s.nextAt-clockSlack.Milliseconds(): // the clock of the commit after Found was ahead
+		s.doubtNext()
+	}
+}
+
+// addUndated handles a commit whose clock was wrong.
+func (s *TimeSearch) addUndated(rev Rev) {
+	switch {
+	case s.Found != 0 && s.Now.Sub(s.At) < time.Second: // every commit was made before the present
+		s.accept(rev, s.found, s.foundAt)
+	case rev == s.Found+1:
+		s.doubtNext()
+	}
+}
+
+// doubtNext records that the commit after Found may have been made before At. Stamps are only exact to clockSlack, so a
+// time that close to Found still means Found.
+func (s *TimeSearch) doubtNext() {
+	if s.Found != 0 && s.unclear == 0 && s.At.UnixMilli()-s.foundAt >= clockSlack.Milliseconds() {
+		s.unclear = s.Found + 1
 	}
 }
 
@@ -73,11 +120,14 @@ func (s *TimeSearch) addHeld(rev Rev, stamp, previous Stamp) {
 		if s.found.isSaturated() { // otherwise At is before the first stamp that could be held
 			s.unclear = rev
 		}
-	case earliest.Time().After(s.At) || s.isBeforeBegin(latest) || s.passed.Contradicts(latest):
+	case s.isBeforeBegin(latest) || s.passed.Contradicts(latest):
+		s.addUndated(rev)
+	case earliest.Time().After(s.At):
+		s.addLater(rev, latest)
 	case latest.Time().After(s.At):
 		s.unclear = rev
 	default:
-		s.Found, s.found, s.unclear = rev, stamp, 0
+		s.accept(rev, stamp, earliest.millis())
 	}
 }
 

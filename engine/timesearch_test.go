@@ -83,3 +83,37 @@ func TestPassedInDoubt(t *testing.T) {
 		t.Errorf("Proven = %v at %v, want at most two days earlier", got, now)
 	}
 }
+
+// A commit with a wrong clock may have been made at any time between its neighbours. Those times are refused.
+func TestTimeSearchRefusesUndatedCommits(t *testing.T) {
+	const refused = 0
+	hour := func(n float64) time.Time { return time.UnixMilli(1e12).Add(time.Duration(n * float64(time.Hour))) }
+	for _, test := range []struct {
+		name   string
+		clocks []float64       // of the commits, in hours; the present is 200
+		want   map[float64]Rev // for each hour
+	}{
+		{"before the first commit", []float64{100, -9000}, map[float64]Rev{100: 1, 101: refused, 199: refused, 200: 2}},
+		{"corrected since", []float64{100, -9000, 150}, map[float64]Rev{149: refused, 150: 3, 199: 3}},
+		{"late", []float64{0, 50, 100, 10, 150}, map[float64]Rev{20: 1, 99: 2, 120: refused, 160: 5}},
+		{"in the future", []float64{0, 100, 9000}, map[float64]Rev{99: 1, 199: refused, 200: 3}},
+		{"ahead, and overtaken since", []float64{0, 20, 5}, map[float64]Rev{3: refused, 6: 3, 30: 3}},
+		{"seconds ahead", []float64{0, 200.01}, map[float64]Rev{199: 1}},
+	} {
+		var stamps []Stamp
+		last := Stamp(0)
+		for _, n := range test.clocks {
+			last = last.Next(hour(n))
+			stamps = append(stamps, last)
+		}
+		for n, want := range test.want {
+			rev, err := searchStamps(stamps, hour(n), hour(200))
+			if errors.Is(err, ErrAmbiguousTime) {
+				rev, err = refused, nil
+			}
+			if err != nil || rev != want {
+				t.Errorf("%s: hour %v = %d, %v, want %d (0 is a refusal)", test.name, n, rev, err, want)
+			}
+		}
+	}
+}

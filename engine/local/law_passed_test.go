@@ -1,6 +1,7 @@
 package local
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -102,8 +103,8 @@ func TestLawEraseExpired(t *testing.T) {
 	})
 }
 
-// If a clock was wrong for less than a day, a time still means the state that it had with a right clock, apart from the
-// commits that were made meanwhile.
+// If a clock was wrong for less than a day, a time still means the state that it had with a right clock. Only a time
+// next to the commits with the wrong clock may be refused.
 func TestLawTimeAfterWrongClock(t *testing.T) {
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		now, ahead := time.UnixMilli(newLawClock().ms), time.Duration(0)
@@ -151,8 +152,10 @@ func TestLawTimeAfterWrongClock(t *testing.T) {
 				at, next = right[i+1].at.Add(-1), right[i+1].rev
 			}
 			at = right[i].at.Add(time.Duration(r.Int64N(int64(at.Sub(right[i].at)) + 1)))
-			if rev, err := db.RevAt(t.Context(), at); err != nil || rev < right[i].rev || rev >= next {
-				t.Fatalf("RevAt(%v) = %d, %v, want %d", at, rev, err, right[i].rev)
+			rev, errAt := db.RevAt(t.Context(), at)
+			isRefused := errors.Is(errAt, engine.ErrAmbiguousTime) && i+1 < len(right) && next > right[i].rev+1
+			if !isRefused && (errAt != nil || rev < right[i].rev || rev >= next) {
+				t.Fatalf("RevAt(%v) = %d, %v, want %d", at, rev, errAt, right[i].rev)
 			}
 			// RevAt leaves out commits that do not matter.
 			whole := engine.TimeSearch{At: at, Now: now}
@@ -163,7 +166,7 @@ func TestLawTimeAfterWrongClock(t *testing.T) {
 				whole.Add(r.Rev, r.Stamp)
 				return nil
 			})
-			if rev, _ := db.RevAt(t.Context(), at); err != nil || rev != whole.Found {
+			if err != nil || isRefused != (whole.Err() != nil) || !isRefused && rev != whole.Found {
 				t.Fatalf("RevAt(%v) = %d, but all commits say %d, %v", at, rev, whole.Found, err)
 			}
 		}
