@@ -166,14 +166,19 @@ func (l *life) oldestDead() time.Time {
 }
 
 // deadline returns the latest time at which a value that died at a time may still be in the files, as the manual states it:
-// after history.keep, 4 more writes that are a day apart (10 if the tables are large), and then a write for each quarter
+// history.keep from the first commit at or after that time,
+// 4 more writes that are a day apart (10 if the tables are large), and then a write for each quarter
 // of a slice in the tables. ok is false if that time has not come yet.
 func (l *life) deadline(death time.Time) (at time.Time, ok bool) {
 	days, writes := 4, 4*l.tableMax/ageingSizes.slice
 	if l.tableMax > largeSlices*ageingSizes.slice {
 		days = 10
 	}
-	next := death.Add(defaultKeep)
+	first := slices.IndexFunc(l.commits, func(c lifeCommit) bool { return !c.at.Before(death) })
+	if first < 0 {
+		return time.Time{}, false
+	}
+	next := l.commits[first].at.Add(defaultKeep)
 	for _, c := range l.commits {
 		switch {
 		case days == 0:
@@ -268,6 +273,14 @@ var lives = map[string]func(l *life, r *rand.Rand){
 		l.run(20, 6*time.Hour, func(int) { l.set("counter", l.value(0, 0)) })
 		l.write(deletes(old))
 		l.run(40, 6*time.Hour, func(int) { l.set("counter", l.value(0, 0)) })
+	},
+	"bursts and pauses": func(l *life, r *rand.Rand) {
+		for range 8 {
+			l.run(1+r.IntN(8), time.Duration(5+r.IntN(25))*time.Hour, func(int) {
+				l.set(fmt.Sprint(r.IntN(5)), l.value(20, time.Duration(r.IntN(2)*r.IntN(15))*oneDay))
+			})
+			l.now = l.now.Add(time.Duration(r.IntN(30*24)) * time.Hour)
+		}
 	},
 	"two writes a year": func(l *life, _ *rand.Rand) {
 		l.run(10*365, 183*oneDay, func(int) { l.set("token", l.value(20, 0)) })

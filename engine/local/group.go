@@ -119,6 +119,9 @@ func (db *DB) commitRound(r *round) {
 	if len(r.records) == 0 {
 		return
 	}
+	if r.err = db.separateDays(r); r.err != nil {
+		return
+	}
 	if r.err = db.w.commit(db, r); r.err == nil {
 		db.publish(r)
 		db.noteCommit(r)

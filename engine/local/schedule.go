@@ -1,6 +1,7 @@
 package local
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -14,8 +15,8 @@ import (
 // Bytes written: a tail of sizes.fold bytes is folded. When there are mergeFan runs of similar size, they are merged into
 // one (tiered merging; O'Neil et al., "The Log-Structured Merge-Tree", 1996).
 //
-// Age: the first commit of each day folds the tail however short it is, ends the segment, and removes the history that has
-// become too old.
+// Age: the first commit of each day folds the tail however short it is, and removes the history that has become too old.
+// History is removed in whole segments, so the records of different days go to different segments.
 //
 // Dead data: removing history leaves versions in the tables that nobody can read. A sweep drops them. It is a merge of all
 // runs. It begins when the removed history amounts to a third of the tables, and otherwise once a day. If the tables are
@@ -48,6 +49,29 @@ func (db *DB) noteCommit(r *round) {
 	db.due.day.Store(s.ages && isNewDay(s.passed, r.stamp))
 	db.due.steps.Store(s.hasWork)
 	db.due.written.Store(r.size + r.ingested)
+}
+
+// separateDays starts a new segment for a round if the previous commit is from another day. Otherwise the first commit after
+// a pause would keep the old records of its segment on the disk for another history.keep. The caller holds the write lock.
+func (db *DB) separateDays(r *round) error {
+	w := &db.w
+	created := w.man.Ident.Created
+	if w.mark.Pos.Offset == 0 || dayOf(r.start.Stamp, created) == dayOf(r.stamp, created) {
+		return nil
+	}
+	if keep, err := keepOf(w.man); err != nil || keep == setting.Forever {
+		return nil
+	}
+	if err := db.endSegment(); err != nil {
+		return fmt.Errorf("write the log: %w", db.dir.WithUserPaths(err))
+	}
+	return w.openLog(db)
+}
+
+// dayOf numbers the day of a stamp. Days begin at the time of day at which the database was created.
+func dayOf(stamp engine.Stamp, created time.Time) int64 {
+	day := oneDay.Milliseconds()
+	return (stamp.Time().UnixMilli() + day - created.UnixMilli()%day) / day
 }
 
 // isNewDay reports whether a commit proves that another day has passed, or shows that the clock was corrected by that much.

@@ -44,6 +44,43 @@ func TestOldValueLeavesByAge(t *testing.T) {
 	}
 }
 
+// The first commit after a pause does not keep older records on the disk.
+func TestOldValueLeavesAfterPause(t *testing.T) {
+	l := newLife(t)
+	l.set("token", l.value(10, 0))
+	l.set("token", l.value(10, 0))
+	replaced := l.now
+	l.tick(20 * oneDay)
+	for range 3 {
+		l.tick(25 * time.Hour)
+	}
+	if oldest := l.oldestDead(); !oldest.After(replaced) {
+		t.Errorf("the value that was replaced at %v is still on the disk", oldest)
+	}
+	l.checkState()
+}
+
+// A value that expires during a pause is part of the last revision before the pause. It stays as long as that revision is
+// readable, which is history.keep from the next commit on, and then leaves within the usual bound.
+func TestExpiredValueLeavesAfterPause(t *testing.T) {
+	l := newLife(t)
+	l.set("token", l.value(10, 10*oneDay))
+	expiry := l.now.Add(10 * oneDay)
+	l.tick(20 * oneDay)
+	for range 6 {
+		l.tick(oneDay)
+	}
+	if got, _, err := dump(l.db, 1); err != nil || len(got) != 1 {
+		t.Errorf("revision 1, which was the newest 6 days ago = %v, %v, want the token", got, err)
+	}
+	for range 4 {
+		l.tick(oneDay)
+	}
+	if oldest := l.oldestDead(); !oldest.After(expiry) {
+		t.Errorf("the value that expired at %v is still on the disk", oldest)
+	}
+}
+
 // A sweep goes on with each commit, and does not rewrite the tables that have nothing to drop.
 func TestSweep(t *testing.T) {
 	l := newLife(t)

@@ -8,9 +8,9 @@ var upkeepMutants = []mutant{
 		tests: "^TestOldValueLeavesByAge$",
 	},
 	{
-		name: "upkeep: the segment ends each day", promise: "P8 an old value leaves the disk", file: "engine/local/maintain.go",
-		old: "if isNewDay { //", new: "if false { //",
-		tests: "^TestOldValueLeavesByAge$",
+		name: "upkeep: the segment ends each day", promise: "P8 an old value leaves the disk", file: "engine/local/group.go",
+		old: "r.err = db.separateDays(r)", new: "r.err = nil",
+		tests: "^TestOldValueLeavesAfterPause$",
 	},
 	{
 		name: "upkeep: every commit continues a merge", promise: "P8 an old value leaves the disk", file: "engine/local/schedule.go",
@@ -131,6 +131,11 @@ var upkeepMutants = []mutant{
 		name: "clock: an unclear time is refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
 		old: "if s.found.isSaturated() {", new: "if false {",
 		tests: "^TestTimeSearchRefusesOldHeldStamps$",
+	},
+	{
+		name: "clock: a time next to a wrong clock is refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
+		old: "s.unclear = s.Found + 1", new: "s.unclear = 0",
+		tests: "^TestTimeSearchRefusesUndatedCommits$",
 	},
 	{
 		name: "clock: rival days are refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
