@@ -162,8 +162,8 @@ func TestStoredVersions(t *testing.T) {
 	mustUpdate(t, db, map[string]*cell{"\x00pw": {value: "secret"}})
 	mustUpdate(t, db, map[string]*cell{"\x00pw": nil})
 	cut := 0
-	for n := range 300 {
-		clock.ms += 24 * 3600 * 1000
+	for n := range 100 {
+		clock.ms += 5 * 3600 * 1000 // several commits a day, so that history begins within a segment
 		mustUpdate(t, db, map[string]*cell{fmt.Sprintf("\x00%d", n): {value: fmt.Sprintf("%0200d", n)}})
 		isStored, seen := false, 0
 		for _, data := range readImage(t, dir) {
@@ -178,7 +178,7 @@ func TestStoredVersions(t *testing.T) {
 			}
 		}
 		if isStored && seen == 0 {
-			t.Fatalf("after %d days a file holds the value, and StoredVersions does not yield it", n)
+			t.Fatalf("after %d commits a file holds the value, and StoredVersions does not yield it", n)
 		}
 		for range db.Versions(t.Context(), "", "pw") {
 			seen--
