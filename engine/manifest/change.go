@@ -121,9 +121,9 @@ func sameMerge(m, seen *Manifest) bool {
 	if (m.Merge == nil) != (seen.Merge == nil) {
 		return false
 	}
-	for i := range seen.Tables {
+	for _, was := range seen.Tables {
 		if !slices.ContainsFunc(m.Tables, func(t TableLine) bool {
-			return t.Ref.ID == seen.Tables[i].Ref.ID && t.Lower == seen.Tables[i].Lower
+			return t.Ref.ID == was.Ref.ID && t.Run == was.Run && t.Lower == was.Lower
 		}) {
 			return false
 		}
