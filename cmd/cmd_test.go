@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -73,6 +74,13 @@ func TestScripts(t *testing.T) {
 			e.Setenv("KVSH_TAB_TIME", "1h")
 			e.Setenv("KVSH_AUTHOR", "jo")
 			return nil
+		},
+		// Unlike the built-in [linux], this is false when the code for other systems is tested on Linux.
+		Condition: func(name string) (bool, error) {
+			if name != "linuxcode" {
+				return false, fmt.Errorf("unknown condition %q", name)
+			}
+			return runtime.GOOS == "linux", nil
 		},
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,

@@ -169,6 +169,7 @@ func TestLawQueriesMatchSQLite(t *testing.T) {
 			if code != 0 && strings.Contains(errs, "no value has the field") {
 				continue // the few selected values all lack the field to sort by
 			}
+			errs = strings.TrimPrefix(errs, "some of the medians are estimates\n") // true of integers beyond 2^53; medians are not compared
 			got, want := answerRows(out, q.columns), answerRows(answers[i], q.columns)
 			if code != 0 || errs != "" || !slices.Equal(got, want) {
 				t.Fatalf("%q = %q, exit status %d, %q\n%s = %q\nthe data: %q", q.words, got, code, errs, q.sql, want, words[1:])

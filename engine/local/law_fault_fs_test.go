@@ -204,8 +204,12 @@ func (s *faultFS) OpenFile(name string, flag int, perm fs.FileMode) (f vfs.File,
 }
 
 func (s *faultFS) Link(f vfs.File, name string) error {
+	linker, ok := s.FS.(vfs.Linker)
+	if !ok {
+		return errors.ErrUnsupported
+	}
 	return s.change("link "+filepath.Base(name), func() error {
-		return s.FS.(vfs.Linker).Link(f.(*faultFile).File, name)
+		return linker.Link(f.(*faultFile).File, name)
 	})
 }
 
