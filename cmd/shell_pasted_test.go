@@ -43,3 +43,44 @@ func TestShellExpandsHome(t *testing.T) {
 	term.Finish(".open ~/other.kv\r")
 	term.WaitText("1 key;")
 }
+
+func TestShellRedirectsOnlyResults(t *testing.T) {
+	dir := t.TempDir()
+	term := shellIn(t, dir, "t.kv")
+	do(t, term, "set a 1", "OK rev 1")
+	if err := os.Symlink("linked", filepath.Join(dir, "link")); err != nil {
+		t.Fatal(err)
+	}
+	for _, failing := range []string{
+		"nosuch", "$ date", "get", "get --nosuch a", "get missing", ".nosuch", "-m csv list --regex '('", "-m json get a --at x",
+	} {
+		for _, target := range []string{"| touch started", "> created", ">> link"} {
+			term.Finish(failing + " " + target + "\r")
+		}
+		for _, name := range []string{"started", "created", "linked"} {
+			if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+				t.Fatalf("%s failed, but the file %q exists", failing, name)
+			}
+		}
+	}
+	do(t, term, "list 'z*' | wc -l | tr -d ' '", "0")
+	do(t, term, "grep z | echo ran", "ran")
+	do(t, term, "list 'z*' > link; !ls linked", "linked")
+	do(t, term, "del a > none/f", "kvsh: open none/f: no such file or directory")
+	do(t, term, "get a", "1")
+}
+
+func TestShellHintsAtWhatWasMeant(t *testing.T) {
+	term := shellIn(t, t.TempDir(), "t.kv")
+	const toSh = "hint: to run the line in sh, start it with "
+	do(t, term, "$ date | kvsh t.kv set -i a", toSh+`"!date"`)
+	do(t, term, "$ kvsh t.kv --atomic -c 'incr a; incr b'", toSh+`"!kvsh"`)
+	do(t, term, "echo a > f", toSh+`"!echo"`)
+	do(t, term, `kvsh -c "get a"`, toSh+`"!kvsh"`)
+	do(t, term, "kvsh set a -c", "OK rev 1")
+	do(t, term, "DECR c", `hint: did you mean "incr KEY -1"?`)
+	for _, n := range "0123456789" {
+		term.Finish(strings.ReplaceAll("mset a/x# 1 a/y# 1 car:# 1\r", "#", string(n)))
+	}
+	do(t, term, "tree", "11 keys are not grouped; try --sep :")
+}

@@ -23,7 +23,8 @@ func TestSynonymsLeadToCommands(t *testing.T) {
 	for word := range strings.FieldsSeq(string(source)) {
 		if meant := advice.Synonym(word); meant != "" {
 			count++
-			words := strings.Fields(meant)
+			command, _, _ := strings.Cut(meant, " KEY")
+			words := strings.Fields(command)
 			if dot.Is(words) {
 				if !slices.Contains(dot.Names(), words[0]) {
 					t.Errorf("%q leads to %q, which is no dot-command", word, meant)

@@ -3,6 +3,7 @@ package repl
 import (
 	"fmt"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/clipperhouse/displaywidth"
@@ -49,6 +50,31 @@ func apart(piece string) int {
 	width := 0
 	for _, r := range piece {
 		width += displaywidth.Rune(r)
+	}
+	return width
+}
+
+// clusterWidth returns the columns that a cluster takes. In Indic scripts and Thai, a cluster can have several letters
+// and spacing vowel signs, and terminals give each of them a column.
+func clusterWidth(p string) int {
+	first, size := utf8.DecodeRuneInString(p)
+	width := displaywidth.String(p)
+	if width != 1 || !unicode.IsLetter(first) {
+		return width
+	}
+	for _, r := range p[size:] {
+		if unicode.In(r, unicode.Mc, unicode.Lo) && !unicode.Is(unicode.Hangul, r) {
+			width++
+		}
+	}
+	return width
+}
+
+// textWidth returns the columns that a text takes.
+func textWidth(text string) (width int) {
+	for text != "" {
+		p := cluster(text)
+		width, text = width+clusterWidth(p), text[len(p):]
 	}
 	return width
 }
@@ -121,7 +147,7 @@ func (c *canvas) shape(p string) (shown string, width int) {
 			shown += fmt.Sprintf(`\x%02X`, b)
 		}
 	default:
-		if width := displaywidth.String(p); width > 0 {
+		if width := clusterWidth(p); width > 0 && width <= c.width {
 			return p, width
 		}
 		for _, r := range p {
@@ -233,7 +259,7 @@ func (f frame) fit(below []item, colors bool) frame {
 		c.writeShort(lead, style)
 		for i, part := range item.parts {
 			if i > 0 {
-				c.writeShort(strings.Repeat(" ", max(widths[i-1]-displaywidth.String(item.parts[i-1]), 0)+2), Plain)
+				c.writeShort(strings.Repeat(" ", max(widths[i-1]-textWidth(item.parts[i-1]), 0)+2), Plain)
 				style = faint
 			}
 			c.writeShort(part, style)
@@ -253,7 +279,7 @@ func columnWidths(items []item) []int {
 			if i == len(widths) {
 				widths = append(widths, 0)
 			}
-			widths[i] = min(max(widths[i], displaywidth.String(part)), widest)
+			widths[i] = min(max(widths[i], textWidth(part)), widest)
 		}
 	}
 	return widths

@@ -4,8 +4,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-
-	"github.com/clipperhouse/displaywidth"
 )
 
 // A screen is the part of a terminal in which a line is edited. It knows what is shown there, and writes only the
@@ -138,7 +136,7 @@ func appendRow(b []byte, text string) []byte {
 			continue
 		}
 		p := cluster(text)
-		width := displaywidth.String(p)
+		width := clusterWidth(p)
 		column, text = column+width, text[len(p):]
 		if apart(p) == width {
 			b = append(b, p...)

@@ -42,7 +42,9 @@ count: dbsize size len wc
 exists: has contains
 show: type object strlen describe stat
 ttl: expire expireat pexpire pexpireat pttl persist lease touch
-incr: decr incrby decrby increment inc
+incr: incrby increment inc
+incr KEY -1: decr decrement dec
+incr KEY -N: decrby
 mv: rename renamenx move
 cp: copy
 del --all: flushdb flushall truncate wipe

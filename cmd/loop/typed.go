@@ -30,6 +30,9 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, source st
 	case len(line) == 1 && slices.Contains(dot.ExitWords, line[0]):
 		line = []string{".quit"}
 	}
+	if err := r.checkNeedsSh(s, c, line); err != nil {
+		return err
+	}
 	if err := r.checkRedirect(s, c, line); err != nil {
 		return err
 	}

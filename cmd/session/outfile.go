@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"syscall"
 
 	"kvsh/format"
 )
@@ -14,48 +16,77 @@ func (s *Session) runToFile(name string, appends bool, run func() error) error {
 	if err := s.Outside(name); err != nil {
 		return err
 	}
-	// Open the file first: if that fails, the command must not have changed the database.
-	_, err := os.Lstat(name)
-	created := errors.Is(err, fs.ErrNotExist)
-	flags := os.O_CREATE | os.O_WRONLY
-	if appends {
-		flags |= os.O_APPEND
-	}
-	f, err := os.OpenFile(name, flags, 0o666)
+	// Check the file first: if it cannot be written, the command must not have changed the database.
+	out, err := openOutFile(name, appends)
 	if err != nil {
 		return err
 	}
-	info, err := f.Stat()
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	isRegular := info.Mode().IsRegular() // unlike /dev/null
-	out := &outFile{file: f, stale: isRegular && !appends}
 	s.Data.Reset(out)
 	err = errors.Join(run(), s.Data.Flush())
 	s.Data.Reset(s.dataOut())
-	if err != nil && !errors.Is(err, ErrNo) && out.written == 0 {
-		if created {
-			err = errors.Join(err, os.Remove(name))
-		}
-		return errors.Join(err, f.Close())
+	if completed(err) {
+		err = errors.Join(err, out.begin())
 	}
-	err = errors.Join(err, out.truncate(), f.Close())
-	if err == nil && isRegular && s.OutTerminal {
+	if out.file != nil {
+		err = errors.Join(err, out.file.Close())
+	}
+	if err == nil && out.isRegular && s.OutTerminal {
 		s.Remark("wrote " + format.HumanSize(out.written) + " to " + Quoted(name))
 	}
 	return err
 }
 
-// An outFile is a file whose old content is removed only when there is new content.
+// An outFile is a file that is created or emptied only when there is new content.
 type outFile struct {
-	file    *os.File
-	stale   bool // the old content is still to be removed
-	written int64
+	name      string
+	flags     int
+	file      *os.File // nil until a new file is created
+	isRegular bool     // unlike /dev/null
+	stale     bool     // the old content is still to be removed
+	written   int64
+}
+
+// openOutFile opens a file, or checks that it can be created. It changes nothing.
+func openOutFile(name string, appends bool) (*outFile, error) {
+	o := &outFile{name: name, flags: os.O_WRONLY, isRegular: true}
+	if appends {
+		o.flags |= os.O_APPEND
+	}
+	f, err := os.OpenFile(name, o.flags, 0)
+	if errors.Is(err, fs.ErrNotExist) && name != "" {
+		return o, checkCreatable(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	o.file, o.isRegular = f, info.Mode().IsRegular()
+	o.stale = o.isRegular && !appends
+	return o, nil
+}
+
+// checkCreatable returns an error if the directory of a missing file does not accept new files. It follows a dangling
+// symbolic link, as open does.
+func checkCreatable(name string) error {
+	dir, _ := filepath.Split(name)
+	if target, err := os.Readlink(name); err == nil {
+		if !filepath.IsAbs(target) {
+			target = dir + target
+		}
+		return checkCreatable(target)
+	}
+	const writeAndSearch = 0o3
+	if err := syscall.Access(dir+".", writeAndSearch); err != nil {
+		return &fs.PathError{Op: "open", Path: name, Err: err}
+	}
+	return nil
 }
 
 func (o *outFile) Write(b []byte) (int, error) {
-	if err := o.truncate(); err != nil {
+	if err := o.begin(); err != nil {
 		return 0, err
 	}
 	n, err := o.file.Write(b)
@@ -63,10 +94,14 @@ func (o *outFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func (o *outFile) truncate() error {
-	if !o.stale {
-		return nil
+// begin creates or empties the file, unless that has been done.
+func (o *outFile) begin() (err error) {
+	switch {
+	case o.file == nil:
+		o.file, err = os.OpenFile(o.name, o.flags|os.O_CREATE, 0o666)
+	case o.stale:
+		o.stale = false
+		err = o.file.Truncate(0)
 	}
-	o.stale = false
-	return o.file.Truncate(0)
+	return err
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // A pager is between a command and a program that reads its output: one that the line names, or the pager of the user.
-// The pager of the user starts only if the output may not fit the screen.
+// A named program starts with the first output. The pager of the user starts only if the output may not fit the screen.
 type pager struct {
 	Streams
 	ctx      context.Context // of the command
@@ -83,14 +83,13 @@ func (p *pager) start() error {
 	return nil
 }
 
-// Write takes output of the command. It holds the output back until there may be more than the screen can show.
+// Write takes output of the command. For the user's pager, it holds the output back while it fits the screen.
 func (p *pager) Write(b []byte) (int, error) {
 	if p.to != nil {
 		return p.to.Write(b)
 	}
 	p.held = append(p.held, b...)
-	mostRows := bytes.Count(p.held, []byte{'\n'}) + len(p.held)/max(p.Width(), 1)
-	if mostRows < p.Height() {
+	if !p.isNamed && p.fitsScreen() {
 		return len(b), nil
 	}
 	if err := p.start(); err != nil {
@@ -100,9 +99,14 @@ func (p *pager) Write(b []byte) (int, error) {
 	return len(b), err
 }
 
-// release writes the output to the terminal from now on, unless the program shows it already.
+func (p *pager) fitsScreen() bool {
+	mostRows := bytes.Count(p.held, []byte{'\n'}) + len(p.held)/max(p.Width(), 1)
+	return mostRows < p.Height()
+}
+
+// release writes the output to the terminal from now on, unless it belongs to a program.
 func (p *pager) release() error {
-	if p.to != nil {
+	if p.to != nil || p.isNamed {
 		return nil
 	}
 	p.to = p.terminal

@@ -25,7 +25,8 @@ func (s *Session) PagerProgram() string {
 }
 
 // Redirect runs a command of the shell and sends its data where the line says: to a file, to a program, or to the
-// terminal by way of the pager.
+// terminal by way of the pager. A command that fails before it prints anything neither touches the file nor starts the
+// program.
 func (s *Session) Redirect(ctx context.Context, c words.Command, run func() error) error {
 	s.Redirected = c.Redirect != words.ToOutput
 	defer func() { s.Redirected = false }()
@@ -35,9 +36,6 @@ func (s *Session) Redirect(ctx context.Context, c words.Command, run func() erro
 	case words.ToPipe:
 		p := s.newPager(ctx, c.Target)
 		p.isNamed = true
-		if err := p.start(); err != nil {
-			return err
-		}
 		return s.runPaged(p, run)
 	}
 	if s.InTerminal && s.OutTerminal && s.Height != nil && s.Getenv("TERM") != "dumb" {
@@ -60,10 +58,16 @@ func (s *Session) runPaged(p *pager, run func() error) error {
 	s.Data.Reset(p)
 	err := run()
 	err = cmp.Or(err, s.ShowAtOnce())
+	if p.isNamed && p.program == nil && completed(err) {
+		err = cmp.Or(p.start(), err) // empty output is a result too
+	}
 	s.Data.Reset(s.dataOut())
 	s.pager = nil
 	return p.end(err)
 }
+
+// completed reports whether a command that returned err ran to its end, even if its answer was "no".
+func completed(err error) bool { return err == nil || errors.Is(err, ErrNo) }
 
 // Paged runs a command of the process. It shows long output page by page, as Git does.
 func (s *Session) Paged(ctx context.Context, run func() error) error {

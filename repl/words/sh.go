@@ -104,6 +104,8 @@ func unquotedMark(before, rest string, fromSh bool) string {
 		isSyntax = fromSh || isDescriptor(before)
 	case '\\':
 		isSyntax = fromSh || isLast // it would escape a space or continue the line
+	case '{':
+		isSyntax = fromSh && isBraceExpansion(rest)
 	case '`':
 		isSyntax = true
 	case '$':
@@ -135,6 +137,25 @@ func isExpansion(text string) bool {
 	}
 	c := text[1]
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("_({?$!@*#", c) >= 0
+}
+
+// isBraceExpansion reports whether text, which starts with {, is a list or a range that bash and zsh expand.
+func isBraceExpansion(text string) bool {
+	inside := text[:max(strings.LastIndexByte(text, '}'), 0)]
+	depth := 0
+	for i := range len(inside) {
+		switch {
+		case inside[i] == '{':
+			depth++
+		case inside[i] == '}' && depth == 1:
+			return false
+		case inside[i] == '}':
+			depth--
+		case inside[i] == ',', strings.HasPrefix(inside[i:], ".."):
+			return true
+		}
+	}
+	return false
 }
 
 func isDescriptor(text string) bool { return len(text) == 1 && '0' <= text[0] && text[0] <= '9' }

@@ -24,6 +24,7 @@ func TestFindShSyntax(t *testing.T) {
 		"set a ‸$HOME", `del my‸\ key`, "del a ‸\\\n b",
 		"kvsh del a‸|tee log", "kvsh set a b‸>f", "$ kvsh set a:‸$id 1", `kvsh set a "x ‸$HOME"`, `kvsh set a "\"‸$(date)"`,
 		`kvsh set a "C:‸\new"`, `get a; kvsh del a‸\*`,
+		"$ kvsh mset a‸{1,2} b", "kvsh del k‸{1..9}", "kvsh del ‸{a,b}:1", "kvsh del {u}:‸{a,}", "kvsh get a > f‸{1,2}",
 	} {
 		src := strings.Replace(marked, "‸", "", 1)
 		if e, want := findIn(t, src), strings.Index(marked, "‸"); e == nil || e.Offset != want {
@@ -34,6 +35,7 @@ func TestFindShSyntax(t *testing.T) {
 		`mset '&&' "||" '2>' "<" '$(a)' "$HOME" "a\n" ''`, "set u http://h/?a=1&b=2", "get auth0|7", "list -w age>30 -w n<4",
 		"mset price $5 $ref $", `set j {"a": "$(b) && c <d>"}`, `kvsh set j {"a": "$b"}`, `list a\* [a-z]*`, `\q`,
 		"get a | cat && echo $HOME 2>&1", "!a && b", "get a # b && c", `$ kvsh set '$a' "5$ \"b\" \\"`, "kvsh grep a$ > f",
+		"set a{1,2} b", "kvsh mset {u}:a,{v} {} 'a{1,2}' b{1,", `kvsh set j {"a":1,"b":2}`,
 	} {
 		if e := findIn(t, src); e != nil {
 			t.Errorf("FindShSyntax(%q) = %v, want nil", src, e)
