@@ -185,8 +185,12 @@ func Answer(c *cobra.Command, s *session.Session, o *Options) error {
 	if err := s.ShowAtOnce(); err != nil {
 		return err
 	}
-	return syncer.Serve(c.Context(), func(create bool) (syncer.Store, error) {
-		return s.Open(session.Access(create || o.Create))
+	serve := syncer.Serve
+	if o.Create {
+		serve = syncer.ServeOrCreate
+	}
+	return serve(c.Context(), func(create bool) (syncer.Store, error) {
+		return s.Open(session.Access(create))
 	}, in, s.Out)
 }
 
@@ -231,7 +235,7 @@ func syncProgram(ctx context.Context, s *session.Session, program []string, part
 		return err
 	})
 	if remote != nil && ctx.Err() == nil {
-		if explained := remote.Explain(s, err, "sync", "sync", "--stdio"); explained != nil {
+		if explained := remote.Explain(s, err, "sync", "--stdio"); explained != nil {
 			return explained
 		}
 	}

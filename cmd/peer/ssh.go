@@ -2,6 +2,7 @@ package peer
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -12,6 +13,8 @@ import (
 type Remote struct {
 	Host string // as ssh takes it, perhaps with USER@
 	Path string
+
+	operand string // as the user wrote it
 }
 
 // LooksRemote reports whether a name has the form HOST:PATH. As in rsync and git, that means a colon before the first slash.
@@ -41,21 +44,38 @@ func ParseRemote(name string) (Remote, error) {
 	case path == "":
 		return Remote{}, session.Usagef("%s: the database path is missing after the colon", session.Quoted(name))
 	}
-	return Remote{Host: host, Path: path}, nil
+	return Remote{Host: host, Path: path, operand: name}, nil
 }
 
 // Command returns the ssh command that runs kvsh with the given arguments on the remote database.
 func (r Remote) Command(args ...string) []string {
-	path := session.ShellWord(r.Path)
-	if rest, ok := strings.CutPrefix(r.Path, "~/"); ok {
-		path = "~/" + session.ShellWord(rest) // the remote shell expands the tilde
-	} else if r.Path[0] != '/' {
-		path = session.ShellWord("./" + r.Path) // so that it is neither a flag nor a URL
-	}
 	return []string{
 		"ssh", "-T", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3", "--", r.Host,
-		"kvsh -d " + path + " " + strings.Join(args, " "),
+		"kvsh -d " + r.quotedPath() + " " + strings.Join(args, " "),
 	}
+}
+
+// quotedPath returns the path as a word for the remote shell.
+func (r Remote) quotedPath() string {
+	if rest, ok := strings.CutPrefix(r.Path, "~/"); ok {
+		return "~/" + session.ShellWord(rest) // the remote shell expands the tilde
+	}
+	if r.Path[0] != '/' {
+		return session.ShellWord("./" + r.Path) // so that it is neither a flag nor a URL
+	}
+	return session.ShellWord(r.Path)
+}
+
+// spelledOut returns a fix that replaces HOST:PATH in the user's line with an ssh command. The command goes at the end,
+// after any flags that followed the operand.
+func (r Remote) spelledOut(line, args []string) *session.LineFix {
+	ssh := []string{"--", "ssh", r.Host, "/path/to/kvsh", "-d", r.quotedPath()}
+	for i, word := range slices.Backward(line) {
+		if word == r.operand {
+			return &session.LineFix{Cut: len(line) - i, Tail: slices.Concat(line[i+1:], ssh, args)}
+		}
+	}
+	return nil
 }
 
 // The exit statuses of ssh that have a hint.
@@ -66,7 +86,7 @@ const (
 
 // Explain describes the failure of the command that Command returned, if its exit status tells the cause. Otherwise it returns
 // nil. args are those of Command.
-func (r Remote) Explain(s *session.Session, err error, command string, args ...string) error {
+func (r Remote) Explain(s *session.Session, err error, args ...string) error {
 	exit := session.Find(err, func(e *session.Error) bool { return e.Code != 0 })
 	if exit == nil || !session.IsSaid(exit) {
 		return nil
@@ -78,10 +98,10 @@ func (r Remote) Explain(s *session.Session, err error, command string, args ...s
 			Hint: "HOST:PATH means ssh; ports and keys are set in ~/.ssh/config. For a local path with a colon, put ./ in front",
 		}
 	case commandNotFound:
-		line := append([]string{command, "--", "ssh", r.Host, "/path/to/kvsh", "-d", session.ShellWord(r.Path)}, args...)
 		return &session.Error{
 			Code: commandNotFound, Msg: "kvsh is not in the PATH on " + r.Host,
-			Hint: "ssh runs commands without reading .profile. Install kvsh in /usr/local/bin there, or give its full path", Next: line,
+			Hint: "ssh runs commands without reading .profile. Install kvsh in /usr/local/bin there, or give its full path",
+			Fix:  r.spelledOut(s.Line, args),
 		}
 	}
 	return nil

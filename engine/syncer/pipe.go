@@ -172,6 +172,15 @@ func (p *pipe) sendHeartbeats(ctx context.Context, every time.Duration) {
 
 // Serve answers a sync on another machine until that ends. open opens the store, and may create it if the other side wants that.
 func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Reader, out io.Writer) error {
+	return serve(ctx, open, false, in, out)
+}
+
+// ServeOrCreate is like Serve, but asks open to create the store even if the other side does not, except in a dry run.
+func ServeOrCreate(ctx context.Context, open func(create bool) (Store, error), in io.Reader, out io.Writer) error {
+	return serve(ctx, open, true, in, out)
+}
+
+func serve(ctx context.Context, open func(create bool) (Store, error), create bool, in io.Reader, out io.Writer) error {
 	p, _, err := openPipe(in, out, 0)
 	if err != nil {
 		return err
@@ -209,7 +218,7 @@ func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Rea
 				go p.sendHeartbeats(ctx, heartbeatEvery)
 			}
 			var store Store
-			store, err = open(items[0].gone)
+			store, err = open(items[0].gone || create && offer&offerDryRun == 0)
 			if err == nil {
 				s = &storeEnd{Store: store, live: ctx, forOldClient: offer&offerExtensions == 0, dryRun: offer&offerDryRun != 0}
 			}
