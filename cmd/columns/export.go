@@ -93,30 +93,12 @@ func (m *member) name() []byte { return field.Value{Kind: field.String, Raw: m.q
 func appendMembers(dst []member, value []byte) (members []member, isObject bool) {
 	members = dst
 	isObject = utf8.Valid(value) && field.Members(value, func(name, raw []byte) {
-		members = append(members, member{name, fieldValue(raw)})
+		members = append(members, member{name, field.Value{Kind: field.KindOf(raw[0]), Raw: raw}})
 	})
 	if !isObject {
 		members = append(dst, member{[]byte(`"value"`), field.Value{Kind: field.Text, Raw: value}})
 	}
 	return members, isObject
-}
-
-// fieldValue returns the field that a JSON text is.
-func fieldValue(raw []byte) field.Value {
-	v := field.Value{Kind: field.Number, Raw: raw}
-	switch raw[0] {
-	case '"':
-		v.Kind = field.String
-	case '{':
-		v.Kind = field.Object
-	case '[':
-		v.Kind = field.List
-	case 't', 'f':
-		v.Kind = field.Bool
-	case 'n':
-		v.Kind = field.Null
-	}
-	return v
 }
 
 // findLayout reads the entries to find the columns. A key of several columns needs no column of its own if the values

@@ -274,6 +274,3 @@ func OneOf(c *cobra.Command, names ...string) error {
 	}
 	return nil
 }
-
-// WhichCopy is in the help of sync, send and snapshot.
-const WhichCopy = "sync is two-way, send maintains a read-only replica, and snapshot makes a backup"

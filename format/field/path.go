@@ -146,7 +146,7 @@ func Get(doc []byte, path string) (Value, error) {
 	case err != nil:
 		return Value{}, err
 	case p.rest == "":
-		return Value{kindOf(doc[p.start]), doc[p.start:p.end]}, nil
+		return Value{KindOf(doc[p.start]), doc[p.start:p.end]}, nil
 	case p.crossesArray(doc):
 		wrapped := slices.Concat([]byte(`{"a":`), doc[p.start:p.end], []byte("}"))
 		if v := NewSet("a."+p.rest).Find("", wrapped)[0]; v.Kind != Missing {
@@ -169,7 +169,7 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 		names []string // to create
 	)
 	if p.rest == "" {
-		old = Value{kindOf(doc[p.start]), doc[p.start:p.end]}
+		old = Value{KindOf(doc[p.start]), doc[p.start:p.end]}
 	} else {
 		names = strings.Split(p.rest, ".")
 	}
@@ -180,8 +180,8 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 		return nil, errors.New("an element of an array is written a.0, not a[0]")
 	case p.crossesArray(doc):
 		return nil, p.errNeedsIndex()
-	case len(names) > 0 && !isContainer(doc[p.start]) && kindOf(doc[p.start]) != Null:
-		return nil, fmt.Errorf("%s is %s, not an object", p.describe(), kindOf(doc[p.start]).Describe())
+	case len(names) > 0 && !isContainer(doc[p.start]) && KindOf(doc[p.start]) != Null:
+		return nil, fmt.Errorf("%s is %s, not an object", p.describe(), KindOf(doc[p.start]).Describe())
 	}
 	value, err := change(old)
 	if err != nil {

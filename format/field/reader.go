@@ -66,7 +66,7 @@ type hit struct {
 	start, end int32 // in the text
 }
 
-func (r *reader) valueOf(h hit) Value { return Value{kindOf(r.text[h.start]), r.text[h.start:h.end]} }
+func (r *reader) valueOf(h hit) Value { return Value{KindOf(r.text[h.start]), r.text[h.start:h.end]} }
 
 // A reader finds fields while it checks that a text is JSON, as encoding/json does.
 type reader struct {
@@ -95,7 +95,7 @@ func whole(text []byte) Value {
 	if i := skip(text, 0); i < len(text) {
 		r := reader{text: text}
 		if end := r.value(i, nil, 0); end > 0 && skip(text, end) == len(text) {
-			return Value{kindOf(text[i]), text[i:end]}
+			return Value{KindOf(text[i]), text[i:end]}
 		}
 	}
 	return Value{Text, text}
@@ -118,7 +118,7 @@ func (r *reader) value(i int, n *node, depth int) (end int) {
 	if i >= len(r.text) {
 		return -1
 	}
-	kind := kindOf(r.text[i])
+	kind := KindOf(r.text[i])
 	if depth == maxDepth && (kind == List || kind == Object) {
 		return -1
 	}

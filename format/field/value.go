@@ -41,8 +41,8 @@ type Value struct {
 	Raw  []byte // JSON, but for Text
 }
 
-// kindOf returns the kind of a JSON value by its first byte.
-func kindOf(first byte) Kind {
+// KindOf returns the kind of a JSON value by its first byte.
+func KindOf(first byte) Kind {
 	switch first {
 	case '"':
 		return String
@@ -94,7 +94,7 @@ func (v Value) Elements() iter.Seq[Value] {
 		r := reader{text: v.Raw}
 		for i := skip(v.Raw, 1); v.Raw[i] != ']'; {
 			end := r.value(i, nil, 0)
-			if !yield(Value{kindOf(v.Raw[i]), v.Raw[i:end]}) {
+			if !yield(Value{KindOf(v.Raw[i]), v.Raw[i:end]}) {
 				return
 			}
 			if i = skip(v.Raw, end); v.Raw[i] == ',' {
@@ -130,7 +130,7 @@ func (v Value) firstLeaf() (leaf Value, next int) {
 func (v Value) leafAt(i int) (leaf Value, next int) {
 	r := reader{text: v.Raw}
 	end := r.value(i, nil, 0)
-	return Value{kindOf(v.Raw[i]), v.Raw[i:end]}, skipListSyntax(v.Raw, end)
+	return Value{KindOf(v.Raw[i]), v.Raw[i:end]}, skipListSyntax(v.Raw, end)
 }
 
 // skipListSyntax skips brackets, commas and white space in valid JSON.
