@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"kvsh/engine"
@@ -15,6 +16,9 @@ import (
 // A DB that has mapped MARK sees every commit of others. If MARK is truncated or overwritten, the
 // process continues and can still read.
 func TestLiveMark(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("MARK is mapped only on Linux")
+	}
 	dir := filepath.Join(t.TempDir(), "t.kv")
 	db, other := openTest(t, dir, Options{}), openTest(t, dir, Options{})
 	write := func(value string) {
