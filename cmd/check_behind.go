@@ -1,11 +1,13 @@
 package cmd
 
 import (
+	"context"
 	"fmt"
 
 	"kvsh/cmd/backups"
 	"kvsh/cmd/session"
 	"kvsh/engine"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/recovery"
@@ -45,17 +47,34 @@ func behindError(s *session.Session, newer backups.Backup, rev engine.Rev) *sess
 }
 
 // isEndUnknown reports whether the database has lost MARK, like repair.Report.EndUnknown but without a check.
-func isEndUnknown(s *session.Session) bool {
-	if session.HasFiles(s.Path()) != nil {
+func isEndUnknown(path string) bool {
+	if session.HasFiles(path) != nil {
 		return false
 	}
-	dir := vfs.At(vfs.OS, s.Path())
+	dir := vfs.At(vfs.OS, path)
 	man, err := manifest.Read(dir)
 	if err != nil {
 		return false
 	}
 	_, reason, err := log.MarkOf(dir, man.Ident.Copy)
 	return err == nil && reason != ""
+}
+
+// warnOfUnknownEnd warns if the database at path has lost MARK. It returns an error if the end of its log is damaged too.
+func warnOfUnknownEnd(ctx context.Context, s *session.Session, path string) error {
+	if !isEndUnknown(path) {
+		return nil
+	}
+	db, err := local.Open(path, local.Options{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	rev, _, err := db.Newest(ctx)
+	if err == nil {
+		s.Warn(endUnknownText(rev))
+	}
+	return err
 }
 
 // endUnknownText says what follows from the loss of MARK, for a log that ends at rev.

@@ -105,6 +105,9 @@ func (r retention) countOld(ctx context.Context, store history.Store) (int64, er
 	if err == nil && r.span > 0 {
 		last, err = store.RevAt(ctx, time.Now().Add(-r.span))
 	}
+	if lost, ok := errors.AsType[*history.LostTimeError](err); ok {
+		last, err = lost.Gap.Last, nil // they may all be old enough
+	}
 	if errors.Is(err, engine.ErrHistoryGone) {
 		return 0, nil
 	}

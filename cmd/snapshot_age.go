@@ -13,6 +13,7 @@ import (
 	"kvsh/cmd/session"
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/history"
 	"kvsh/engine/local"
 )
 
@@ -95,7 +96,7 @@ func isBackupOf(ctx context.Context, db *local.DB, identity backups.Database, b 
 		}
 	}
 	switch {
-	case errors.Is(err, engine.ErrHistoryGone): // nothing is left to compare it with
+	case errors.Is(err, engine.ErrHistoryGone), errors.As(err, new(*history.LostTimeError)): // nothing is left to compare it with
 		return identity.Made(b), nil
 	case errors.Is(err, backup.ErrOtherHistory), errors.Is(err, engine.ErrNotYet):
 		return false, nil

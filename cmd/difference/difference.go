@@ -192,7 +192,7 @@ func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine
 		if err != nil {
 			return err
 		}
-		return session.ViewMoment(ctx, store, side.at, fn)
+		return s.ViewMoment(ctx, store, side.at, fn)
 	}
 	key := s.OpenedAs
 	key.Path, key.ReadOnly = s.Database(side.Path), true
@@ -214,6 +214,7 @@ func viewLastCommit(ctx context.Context, s *session.Session, fn func(from, to en
 	if err != nil || newest == 0 {
 		return err
 	}
+	s.WarnOfLoss(ctx, store, newest-1, newest)
 	return store.ViewAt(ctx, newest, func(to engine.Tx) error {
 		return store.ViewAt(ctx, newest-1, func(from engine.Tx) error { return fn(from, to) })
 	})

@@ -126,6 +126,9 @@ func Find(c *cobra.Command, s *session.Session, from string, o *Options, target 
 		if rev, err = session.RevOf(c.Context(), db, at); err == nil {
 			err = db.ViewAt(c.Context(), rev, func(engine.Tx) error { return nil })
 		}
+		if err == nil {
+			s.WarnOfLoss(c.Context(), db, rev)
+		}
 	}
 	found.Save = func(ctx context.Context, path string) error {
 		db, err := local.Open(from, local.Options{ReadOnly: true})

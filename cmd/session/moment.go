@@ -66,7 +66,7 @@ func (s *Session) ViewAt(ctx context.Context, at Moment, fn func(engine.Tx) erro
 	if err != nil {
 		return err
 	}
-	return ViewMoment(ctx, store, at, func(tx engine.Tx) error { return fn(s.Family(tx)) })
+	return s.ViewMoment(ctx, store, at, func(tx engine.Tx) error { return fn(s.Family(tx)) })
 }
 
 // ViewMoment runs fn on the state that a store had at a moment.

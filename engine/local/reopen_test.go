@@ -137,6 +137,7 @@ func TestReopenEveryMethod(t *testing.T) {
 		"Versions":       func() error { return lastError(db.Versions(ctx, "", "k")) },
 		"View":           func() error { return db.View(ctx, func(engine.Tx) error { return nil }) },
 		"ViewAt":         func() error { return db.ViewAt(ctx, 1, func(engine.Tx) error { return nil }) },
+		"Gaps":           func() error { _, err := db.Gaps(ctx); return err },
 		"ViewTime":       func() error { return db.ViewTime(ctx, time.Now(), func(engine.Tx) error { return nil }) },
 		"Watch":          func() error { return firstError(db.Watch(ctx, 0)) },
 		"WriteSnapshot":  func() error { _, err := db.WriteSnapshot(ctx, discard{}, 1); return err },

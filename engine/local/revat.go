@@ -34,6 +34,9 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	if err == nil {
 		err = s.Err()
 	}
+	if err == nil && (s.Found != 0 || first == 1) {
+		err = core.checkTimeKnown(ctx, t, s.Found)
+	}
 	if err == nil && s.Found == 0 {
 		err = history.NoStateAt(t, core.now, first, begin)
 	}

@@ -1,0 +1,23 @@
+package engine
+
+import "fmt"
+
+// A Gap is a range of revisions, including both ends, of which a repair has lost something.
+type Gap struct {
+	First, Last Rev
+
+	// Inexact means that the states at these revisions may lack changes. Otherwise the gap is in the log: it is not
+	// known when, by whom and why they were committed. A revision can be in a gap of each kind.
+	Inexact bool
+}
+
+// Has reports whether a revision is in the gap.
+func (g Gap) Has(rev Rev) bool { return g.First <= rev && rev <= g.Last }
+
+// String returns a text such as "revision 2" or "revisions 2 to 5".
+func (g Gap) String() string {
+	if g.First == g.Last {
+		return fmt.Sprintf("revision %d", g.First)
+	}
+	return fmt.Sprintf("revisions %d to %d", g.First, g.Last)
+}

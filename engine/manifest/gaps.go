@@ -1,0 +1,43 @@
+package manifest
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"kvsh/engine"
+)
+
+// settingGaps lists what repairs have lost of the history, for example "log:2-3,state:2-7".
+const settingGaps = "repair.gaps"
+
+// RebuiltBefore returns a time by which the database had been created or last repaired. Created is rounded down.
+func (m *Manifest) RebuiltBefore() time.Time { return m.Ident.Created.Add(time.Second) }
+
+// Gaps returns the gaps that repairs have recorded. Older releases did not record them.
+func (m *Manifest) Gaps() []engine.Gap {
+	var gaps []engine.Gap
+	for field := range strings.SplitSeq(m.Setting(settingGaps, ""), ",") {
+		kind, revs, _ := strings.Cut(field, ":")
+		gap := engine.Gap{Inexact: kind == "state"}
+		if _, err := fmt.Sscanf(revs, "%d-%d", &gap.First, &gap.Last); err == nil {
+			gaps = append(gaps, gap)
+		}
+	}
+	return gaps
+}
+
+// SetGaps records gaps. It leaves out those that end before the kept history.
+func (m *Manifest) SetGaps(gaps []engine.Gap) {
+	var fields []string
+	for _, gap := range gaps {
+		kind := "log"
+		if gap.Inexact {
+			kind = "state"
+		}
+		if gap.Last >= m.FirstReadable() {
+			fields = append(fields, fmt.Sprintf("%s:%d-%d", kind, gap.First, gap.Last))
+		}
+	}
+	m.Set(settingGaps, strings.Join(fields, ","))
+}
