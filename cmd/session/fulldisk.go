@@ -28,6 +28,6 @@ func fillsDatabase(err error, db string) bool {
 
 // fullDiskHint names the commands that free space, first the one that loses nothing.
 func (s *Session) fullDiskHint() string {
-	return "the disk is full; remove the old values that are no longer kept:\n      " + s.AsTyped("compact") +
+	return "the disk is full; free space on it, or remove the values that are no longer kept:\n      " + s.AsTyped("compact") +
 		"\n      or all old values, which undo and --at need:\n      " + s.AsTyped("compact", "--keep", "0s")
 }

@@ -118,7 +118,7 @@ func (db *DB) findShrinking(ctx context.Context) (found []shrinkingTable, err er
 		stored := int64(t.Info.KeyBytes + t.Info.ValueBytes)
 		t.Release()
 		kept := int64(0)
-		err = table.Each(ctx, db.keptOfTable(b, line.Ref.ID, true), func(v *table.Version) error {
+		err = table.Each(ctx, db.keptOfTable(ctx, b, line.Ref.ID, true), func(v *table.Version) error {
 			kept += int64(len(v.Key) + v.Size)
 			return nil
 		})
@@ -134,9 +134,9 @@ func (db *DB) findShrinking(ctx context.Context) (found []shrinkingTable, err er
 }
 
 // keptOfTable yields the versions of one table that are still needed.
-func (db *DB) keptOfTable(b *view.Base, id uint64, keysOnly bool) table.Source {
+func (db *DB) keptOfTable(ctx context.Context, b *view.Base, id uint64, keysOnly bool) table.Source {
 	one := b.Select(hasID(id))
-	retention := one.Retention(db.opts.now())
+	retention := db.retention(ctx, b.Man, one)
 	retention.Replaced = one.IsReplaced
 	return table.Retained(one.Source(table.Query{KeysOnly: keysOnly}), retention)
 }
@@ -149,7 +149,7 @@ func (db *DB) shrinkTable(ctx context.Context, t shrinkingTable) (err error) {
 		return err
 	}
 	defer b.Release()
-	w, err := db.writeTable(ctx, db.keptOfTable(b, t.id, false))
+	w, err := db.writeTable(ctx, db.keptOfTable(ctx, b, t.id, false))
 	if err != nil {
 		return err
 	}

@@ -60,12 +60,7 @@ func (m *modelRun) want(at engine.Rev) lawState {
 // seenAt returns the time that decides which keys have expired in an earlier state. Clocks may have
 // been wrong.
 func (m *modelRun) seenAt(at engine.Rev) int64 {
-	_, begin, err := m.db().Beginning(m.ctx)
-	if err != nil {
-		m.failf("Beginning = %v", err)
-	}
-	now := m.clock.now()
-	return max(m.model.stamps[at].SeenAt(now).UnixMilli(), begin.SeenAt(now).UnixMilli())
+	return m.model.stamps[at].SeenAt(m.clock.now()).UnixMilli()
 }
 
 // unsure returns the keys of an earlier state that may be missing, because a merge may have dropped

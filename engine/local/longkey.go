@@ -53,7 +53,7 @@ func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err err
 		}
 	}
 	src := &newerSource{m.base.Select(hasID(copied...)).Source(query), oldest}
-	retention := m.base.Select(hasID(step.Only...)).Retention(m.db.opts.now())
+	retention := m.db.retention(ctx, m.base.Man, m.base.Select(hasID(step.Only...)))
 	return cost, m.write(ctx, table.Retained(src, retention), step)
 }
 

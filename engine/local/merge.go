@@ -29,6 +29,7 @@ type merger struct {
 	base    *view.Base
 	state   *manifest.Merge
 	in      *view.Selection // the tables that are left to merge
+	keep    table.Retention // the same for planning the step and for writing it
 	size    int64           // limit for the bytes that the step writes
 	isSweep bool            // the merge begins with this step, and it is a sweep
 	rewrite bool            // hand no table over, so that every block is read and verified
@@ -70,6 +71,7 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 func (m *merger) step(ctx context.Context) (cost int64, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
 	m.in = m.base.Select(m.state.Reads)
+	m.keep = m.db.retention(ctx, m.base.Man, m.in)
 	s, err := m.planSlice(ctx, nil)
 	switch {
 	case err != nil:
@@ -84,7 +86,7 @@ func (m *merger) step(ctx context.Context) (cost int64, err error) {
 		step.UpTo = afterAllKeys
 	}
 	src := m.in.Source(table.Query{Hi: append([]byte(step.UpTo), 0), KeysOnly: !s.keepsValues})
-	return s.cost(), m.write(ctx, table.Retained(src, m.in.Retention(m.db.opts.now())), step)
+	return s.cost(), m.write(ctx, table.Retained(src, m.keep), step)
 }
 
 // afterAllKeys is greater than every internal key, because the names of families are ASCII.

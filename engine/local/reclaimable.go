@@ -94,7 +94,7 @@ func (db *DB) mergedSize(ctx context.Context, b *view.Base, tail []table.Version
 	changed := b.Select(func(l *manifest.TableLine) bool { return !unchanged[l.Ref.ID] })
 	src := table.Merge([]table.Source{table.FromSlice(tail, false), changed.Source(table.Query{KeysOnly: true})}, false)
 	var sizer table.Sizer
-	err = table.Each(ctx, table.Retained(src, all.Retention(db.opts.now())), func(v *table.Version) error {
+	err = table.Each(ctx, table.Retained(src, db.retention(ctx, b.Man, all)), func(v *table.Version) error {
 		sizer.Add(v)
 		return nil
 	})

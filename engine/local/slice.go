@@ -42,7 +42,7 @@ func (m *merger) planSlice(ctx context.Context, from []byte) (*slice, error) {
 		merger: m,
 		ahead:  tablesOf(m.in, func(a, b *manifest.TableLine) int { return strings.Compare(a.First, b.First) }),
 	}
-	retention := m.in.Retention(m.db.opts.now())
+	retention := m.keep
 	retention.Bottom = func([]byte) bool { return false } // tombstones are small, and the lookups are slow
 	err := table.Each(ctx, table.Retained(p, retention), func(v *table.Version) error {
 		p.kept += int64(len(v.Key) + v.Size + table.VersionWeight)

@@ -89,7 +89,7 @@ func (c *txCore) versionsOnce(ctx context.Context, o *table.Query, below *engine
 			continue
 		}
 		// This version was current at the beginning of history. Do not yield older ones.
-		if v.Live(c.base.Man.HistoryStamp.SeenAt(c.now).UnixMilli()) {
+		if v.Live(c.base.Man.HistoryStamp.SeenAt(c.now).UnixMilli()) || v.Live(c.db.earliestTime(ctx, c.base.Man).UnixMilli()) {
 			f(v)
 		}
 		return nil

@@ -72,12 +72,7 @@ func (db *DB) viewPast(core *txCore, at engine.Rev) error {
 	if err != nil {
 		return err
 	}
-	then := stamp.SeenAt(core.now)
-	// Merges have dropped the keys that had expired when history began.
-	if begin := core.base.Man.HistoryStamp.SeenAt(core.now); begin.After(then) {
-		then = begin
-	}
-	core.rev, core.now = at, then
+	core.rev, core.now = at, stamp.SeenAt(core.now)
 	return nil
 }
 
