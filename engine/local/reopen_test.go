@@ -113,6 +113,7 @@ func TestReopenEveryMethod(t *testing.T) {
 		"Commit":         func() error { _, err := db.Commit(ctx, 1); return err },
 		"Compact":        func() error { return db.Compact(ctx, CompactOptions{}) },
 		"DryLoad":        func() error { _, err := db.DryLoad(ctx, itemsOf(nil, nil), engine.Replace); return err },
+		"Expired":        func() error { _, _, err := db.Expired(ctx); return err },
 		"Follows":        func() error { return db.Follows(ctx, 0, 0) },
 		"ID":             func() error { _, err := db.ID(ctx); return err },
 		"Load":           func() error { _, err := db.Load(ctx, itemsOf(nil, nil), engine.Replace); return err },
