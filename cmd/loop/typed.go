@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"kvsh/cmd/cmdline"
 	"kvsh/cmd/dot"
@@ -74,6 +75,9 @@ func (r *Runner) checkRedirect(s *session.Session, c words.Command, line []strin
 		return nil
 	}
 	mark := map[words.Redirect]string{words.ToPipe: "|", words.ToFile: ">", words.AddFile: ">>"}[c.Redirect]
+	if bound, ok := strings.CutPrefix(c.Target, "="); ok && mark == ">" {
+		mark, c.Target = ">=", bound
+	}
 	last := len(line) - 1
 	quoted := append(line[:last:last], line[last]+" "+mark+" "+c.Target)
 
@@ -84,8 +88,8 @@ func (r *Runner) checkRedirect(s *session.Session, c words.Command, line []strin
 	}
 	_, notNumber := strconv.ParseFloat(c.Target, 64)
 	switch {
-	case mark == ">" && notNumber == nil && l.Values["where"] == line[last]:
-		return session.Usagef("%s: > %s would write to a file", name, c.Target).WithHint("a comparison needs quotes", quoted...)
+	case (mark == ">=" || mark == ">" && notNumber == nil) && l.Values["where"] == line[last]:
+		return session.Usagef("%s: %s %s would write to a file", name, mark, c.Target).WithHint("a comparison needs quotes", quoted...)
 	case printsData(name, operands) || hasFlag(&l, line, "old", "rev", "help"):
 		return nil
 	}

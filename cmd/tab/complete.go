@@ -135,13 +135,15 @@ func completeOperand(s *session.Session, root *cobra.Command, l *cmdline.Line, w
 		k = own
 	}
 	if name == "PATTERN" && strings.Contains(c.Use, "FIELD") {
-		return preferPrefix(word, either(completeKind(s, root, l, k, word), completeKind(s, root, l, kindFields, word))), k
+		return completePatternOrField(s, l, word), k
 	}
 	switch {
 	case l.Ended && strings.Contains(c.Use, "CMD") && l.Roles[len(l.Roles)-1] == cmdline.End && !strings.Contains(word, "/"):
 		return completePrograms(s.Getenv("PATH"), word), kindNone
 	case l.Ended && strings.Contains(c.Use, "CMD"):
 		k = kindFiles
+	case name == "PATTERN", session.CommandName(c) == "del" && hasSelection(l): // with a selection, KEY is a glob
+		return completePattern(s, l, word), k
 	case session.CommandName(c) == "mset" && n%2 == 0:
 		k = kindKeys
 	case session.CommandName(c) == "config" && n == 1:

@@ -43,22 +43,23 @@ func FindShSyntax(src string, commands []Command) *SyntaxError {
 }
 
 func shSyntaxError(at int, mark string) *SyntaxError {
-	hint := "to run the line in sh, start it with !kvsh"
+	problem, hint := "is sh syntax that does not work here", "to run the line in sh, start it with !kvsh"
 	switch mark {
 	case "&&":
 		hint = `separate commands with ";", or ` + hint
 	case "|", ">":
-		hint = "to redirect the output, put a space before " + mark
+		problem, hint = "inside a word is ambiguous", "to redirect the output, put a space before "+mark
 	}
 	return &SyntaxError{
 		Offset: at,
-		Reason: fmt.Sprintf("'%s' is sh syntax that does not work here; nothing was run", mark),
+		Reason: fmt.Sprintf("'%s' %s; nothing was run", mark, problem),
 		Hint:   hint + "; if it is data, put the word in single quotes",
 	}
 }
 
 // shSyntaxIn returns the sh syntax in a word and its offset in src. mark is empty if there is none. Unless the line is
-// from sh, characters that are common in data pass, as in a=1&b=2, auth0|7, age>30 and $5.
+// from sh, characters that are common in data pass, as in a=1&b=2, n<4 and $5. | and > never pass, because
+// "list u:*|sort" would silently select other keys.
 func shSyntaxIn(src string, w Word, fromSh bool) (at int, mark string) {
 	s := splitter{src: src[:w.End], pos: w.Start}
 	if beginsJSON(src[w.Start]) {
@@ -97,11 +98,11 @@ func unquotedMark(before, rest string, fromSh bool) string {
 		if !isLast && rest[1] == rest[0] {
 			return rest[:2]
 		}
-		isSyntax = fromSh || isFirst || isLast
+		isSyntax = rest[0] == '|' || fromSh || isFirst || isLast
 	case '<':
 		isSyntax = fromSh || isFirst
 	case '>':
-		isSyntax = fromSh || isDescriptor(before)
+		isSyntax = true
 	case '\\':
 		isSyntax = fromSh || isLast // it would escape a space or continue the line
 	case '{':
