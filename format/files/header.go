@@ -279,7 +279,7 @@ func (t *table) guessHeader(rows []leadingRow, most int) error {
 	switch {
 	case isRecord:
 		e.Ways = append([]Way{noHeader}, e.Ways...)
-	case len(rows) == 1, !slices.ContainsFunc(names, isLikelyKey) && t.Key == "":
+	case first == len(rows)-1, !slices.ContainsFunc(names, isLikelyKey) && t.Key == "":
 		e.Ways = append(e.Ways, noHeader)
 	}
 	return e
