@@ -17,6 +17,9 @@ func (c Command) IsFromSh() bool {
 func FindShSyntax(src string, commands []Command) *SyntaxError {
 	for _, c := range commands {
 		for i, w := range c.Words {
+			if i > 0 && !c.IsFromSh() && (c.Words[i-1].Text == "-w" || c.Words[i-1].Text == "--where") {
+				w = afterGreaterThan(src, w)
+			}
 			at, mark := shSyntaxIn(src, w, c.IsFromSh())
 			if mark == "" {
 				continue
@@ -40,6 +43,17 @@ func FindShSyntax(src string, commands []Command) *SyntaxError {
 		}
 	}
 	return nil
+}
+
+// afterGreaterThan returns the part of a condition such as age>30 that follows its operator. It returns other
+// conditions whole.
+func afterGreaterThan(src string, condition Word) Word {
+	text := src[condition.Start:condition.End]
+	i := strings.IndexAny(text, `>=<|&$'"`+"`")
+	if i > 0 && text[i] == '>' && i+1 < len(text) {
+		condition.Start += i + 1
+	}
+	return condition
 }
 
 func shSyntaxError(at int, mark string) *SyntaxError {

@@ -23,7 +23,7 @@ func TestFindShSyntax(t *testing.T) {
 		"del ‸< keys", "set a ‸<<EOF\nb\nEOF", "del ‸<(ls a)", "del ‸$(cat keys)", "del a:‸${ID}", "del ‸`cat keys`",
 		"set a ‸$HOME", `del my‸\ key`, "del a ‸\\\n b",
 		"list u:*‸|sort", "count u:*‸>n", "count u:*‸>>n", "list‸|wc -l", "list 'u:*'‸|sort", "list [a-z]*‸|sort", "list [1]‸>f",
-		"count --prefix u‸|cat", "count -w a=b‸>n", "list -w age‸>30", "get auth0‸|7", "get a > f‸|g",
+		"count --prefix u‸|cat", "count -w a=b‸>n", "list -w age>30‸>f", "list -w age>30‸|cat", "kvsh list -w age‸>30", "get auth0‸|7", "get a > f‸|g",
 		"kvsh del a‸|tee log", "kvsh set a b‸>f", "$ kvsh set a:‸$id 1", `kvsh set a "x ‸$HOME"`, `kvsh set a "\"‸$(date)"`,
 		`kvsh set a "C:‸\new"`, `get a; kvsh del a‸\*`,
 		"$ kvsh mset a‸{1,2} b", "kvsh del k‸{1..9}", "kvsh del ‸{a,b}:1", "kvsh del {u}:‸{a,}", "kvsh get a > f‸{1,2}",
@@ -34,7 +34,7 @@ func TestFindShSyntax(t *testing.T) {
 		}
 	}
 	for _, src := range []string{
-		`mset '&&' "||" '2>' "<" '$(a)' "$HOME" "a\n" ''`, "set u http://h/?a=1&b=2", "get 'auth0|7'", "list -w 'age>30' -w n<4",
+		`mset '&&' "||" '2>' "<" '$(a)' "$HOME" "a\n" ''`, "set u http://h/?a=1&b=2", "get 'auth0|7'", "list -w 'age>30' -w n<4", "list -w age>30 --where n>=4",
 		`set j {"a": "b|c>d"}`, `set j ["|", ">"]`, "list u:* |sort", "count u:* >n",
 		"mset price $5 $ref $", `set j {"a": "$(b) && c <d>"}`, `kvsh set j {"a": "$b"}`, `list a\* [a-z]*`, `\q`,
 		"get a | cat && echo $HOME 2>&1", "!a && b", "get a # b && c", `$ kvsh set '$a' "5$ \"b\" \\"`, "kvsh grep a$ > f",
