@@ -167,7 +167,7 @@ kvsh -q shop.kv check >/dev/null
 
 step "A damaged file is noticed, never read as data, and repaired without loss."
 state shop.kv >before
-kvsh shop.kv compact >/dev/null
+kvsh -q shop.kv compact >/dev/null
 table=shop.kv/tables/$(ls -S shop.kv/tables | head -n 1)
 head -c 500 /dev/zero | dd of="$table" bs=1 seek=$(($(wc -c <"$table") / 3)) conv=notrunc 2>/dev/null
 status=0
