@@ -110,7 +110,7 @@ func (set *Settings) BindCommit(c *cobra.Command) {
 }
 
 func (set *Settings) BindMessage(c *cobra.Command) {
-	c.Flags().StringVarP(&set.Message, "message", "M", set.Message, "record the message `WHY` with the transaction")
+	c.Flags().StringVarP(&set.Message, "message", "M", set.Message, "record the message `MSG` with the transaction")
 }
 
 // modeList has the output modes for help. It is a variable because every line of a script declares its flags again.
