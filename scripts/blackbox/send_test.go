@@ -131,13 +131,15 @@ func compareCopy(t *testing.T, r *rand.Rand, from, to db) {
 	t.Helper()
 	same := func(args ...string) string {
 		t.Helper()
+		args = append([]string{"-q"}, args...) // or log mentions the writes that a kill cut off in the copy
 		got, want := to.run(t, "", args...), from.run(t, "", args...)
 		if got != want || want.code > 1 {
 			a, b := got.stdout, want.stdout
 			for n := strings.IndexByte(a, '\n') + 1; n > 0 && strings.HasPrefix(b, a[:n]); n = strings.IndexByte(a, '\n') + 1 {
 				a, b = a[n:], b[n:]
 			}
-			t.Errorf("%s: the copy says, after equal lines, %d\n%s\nwant %d\n%s", describe(args), got.code, short(a), want.code, short(b))
+			t.Errorf("%s: the copy says, after equal lines, %d\n%s\nwant %d\n%s\nstderr %q, want %q",
+				describe(args), got.code, short(a), want.code, short(b), got.stderr, want.stderr)
 		}
 		return want.stdout
 	}
