@@ -9,6 +9,10 @@ type Gap struct {
 	// Inexact means that the states at these revisions may lack changes. Otherwise the gap is in the log: it is not
 	// known when, by whom and why they were committed. A revision can be in a gap of each kind.
 	Inexact bool
+
+	// OpenEnd means that the repair could not tell whether the log ended at Last. Later transactions may be lost, and
+	// their revisions are used again. Such a gap has one revision and is also Inexact.
+	OpenEnd bool
 }
 
 // Has reports whether a revision is in the gap.

@@ -13,6 +13,7 @@ import (
 	"kvsh/cmd/selection"
 	"kvsh/cmd/session"
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/repair"
 	"kvsh/format"
 )
@@ -41,7 +42,8 @@ type Writer struct {
 	most    int   // changes of a transaction that people see
 	damaged error // the first thing that could not be read
 
-	uncommitted []cutOff // still to be shown, the newest first
+	uncommitted []cutOff   // still to be shown, the newest first
+	oldest      engine.Rev // of the records so far, whether selected or not
 }
 
 // NewWriter returns a Writer for the output of the session. Call End after the last transaction.
@@ -52,7 +54,7 @@ func NewWriter(ctx context.Context, s *session.Session, o *Options) (*Writer, er
 	if err := session.HasFiles(s.Path()); o.Raw && err != nil {
 		return nil, fmt.Errorf("--raw: %w", err)
 	}
-	w := &Writer{s: s, o: o, Left: o.Limit, most: 10, isTrue: o.Sel.Where.Tester(ctx)}
+	w := &Writer{s: s, o: o, Left: o.Limit, most: 10, oldest: engine.Newest, isTrue: o.Sel.Where.Tester(ctx)}
 	if o.Grep != nil {
 		w.find = selection.Until(ctx, o.Grep)
 	}
@@ -112,15 +114,29 @@ func (w *Writer) End(err error) error {
 	return cmp.Or(err, w.damaged)
 }
 
+// WarnOfGaps warns about what a repair has lost of a span, unless the output shows it. It ignores the part of the span
+// that is beyond the limit.
+func (w *Writer) WarnOfGaps(ctx context.Context, store history.Store, from, to engine.Rev) {
+	if w.Left == 0 {
+		from = w.oldest
+	}
+	w.s.WarnOfLostRecords(ctx, store, from, to, !w.choosesChanges() && w.find == nil && !w.writesCommands())
+}
+
+// choosesChanges reports whether only some changes of a transaction are wanted.
+func (w *Writer) choosesChanges() bool {
+	return w.o.Key != "" || w.s.Settings.Family != "" || w.o.Sel.Where != nil
+}
+
 // Record writes a transaction if one of its changes is selected.
 func (w *Writer) Record(ctx context.Context, r *repair.Record) error {
 	if r.Bad != "" {
 		w.unreadable(r)
 		return ctx.Err()
 	}
+	w.oldest = min(w.oldest, r.Rev)
 	w.uncommittedAfter(r.Stamp.Time())
-	key, family := w.o.Key, w.s.Settings.Family
-	chosen := key != "" || family != "" || w.o.Sel.Where != nil // not all changes are wanted
+	key, family, chosen := w.o.Key, w.s.Settings.Family, w.choosesChanges()
 	all := w.find == nil || w.find.Match([]byte(r.Author)) || w.find.Match([]byte(r.Message))
 	if r.Imported > 0 && all && !chosen && w.rows == nil && w.most < math.MaxInt {
 		w.head(r)

@@ -27,10 +27,12 @@ func (s *Session) WarnOfLoss(ctx context.Context, store history.Store, revs ...e
 	for _, gap := range gapsOf(ctx, store) {
 		switch i := slices.IndexFunc(revs, gap.Has); {
 		case i < 0:
+		case gap.OpenEnd:
+			warning = "this state may be out of date: " + lossOf(gap)
 		case gap.Inexact:
-			s.Warn(fmt.Sprintf("the state at revision %d may be wrong: a repair may have lost changes of %s", revs[i], gap))
+			s.Warn(fmt.Sprintf("the state at revision %d may be wrong: %s", revs[i], lossOf(gap)))
 			return
-		default:
+		case warning == "":
 			warning = fmt.Sprintf("a repair lost the time of revision %d, so it is not certain which keys had expired by then", revs[i])
 		}
 	}
@@ -42,10 +44,38 @@ func (s *Session) WarnOfLoss(ctx context.Context, store history.Store, revs ...e
 // WarnOfLostVersions warns if a repair may have lost versions of any key.
 func (s *Session) WarnOfLostVersions(ctx context.Context, store history.Store) {
 	for _, gap := range gapsOf(ctx, store) {
-		if gap.Inexact {
-			s.Warn(fmt.Sprintf("versions may be missing: a repair may have lost changes of %s", gap))
+		if gap.Inexact || beginsIn(ctx, store, gap) {
+			s.Warn("versions may be missing: " + lossOf(gap))
 		}
 	}
+}
+
+// WarnOfLostRecords warns if a repair may have lost transactions in a range of the log. If listed is true, the caller
+// shows the records that stand in for lost ones, so only gaps without such records need a warning.
+func (s *Session) WarnOfLostRecords(ctx context.Context, store history.Store, from, to engine.Rev, listed bool) {
+	for _, gap := range gapsOf(ctx, store) {
+		isHidden := !gap.Inexact && from <= gap.Last && (!listed || beginsIn(ctx, store, gap))
+		if gap.First <= to && (isHidden || gap.OpenEnd && from <= gap.Last+1) {
+			s.Warn("changes may be missing: " + lossOf(gap))
+		}
+	}
+}
+
+// beginsIn reports whether history begins in a gap, as it does after a repair that has lost the oldest segments.
+func beginsIn(ctx context.Context, store history.Store, gap engine.Gap) bool {
+	first, _, err := store.Beginning(ctx)
+	return err == nil && first > 1 && gap.Has(first)
+}
+
+// lossOf says what a gap lacks.
+func lossOf(gap engine.Gap) string {
+	switch {
+	case gap.OpenEnd:
+		return fmt.Sprintf("a repair may have lost transactions after %s", gap)
+	case gap.Inexact:
+		return fmt.Sprintf("a repair may have lost changes of %s", gap)
+	}
+	return fmt.Sprintf("a repair lost the log of %s", gap)
 }
 
 // ViewMoment is like the function ViewMoment, but warns if a repair has lost something of a past state.

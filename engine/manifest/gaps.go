@@ -8,7 +8,7 @@ import (
 	"kvsh/engine"
 )
 
-// settingGaps lists what repairs have lost of the history, for example "log:2-3,state:2-7".
+// settingGaps lists what repairs have lost of the history, for example "log:2-3,state:2-7,end:7-7".
 const settingGaps = "repair.gaps"
 
 // RebuiltBefore returns a time by which the database had been created or last repaired. Created is rounded down.
@@ -19,7 +19,7 @@ func (m *Manifest) Gaps() []engine.Gap {
 	var gaps []engine.Gap
 	for field := range strings.SplitSeq(m.Setting(settingGaps, ""), ",") {
 		kind, revs, _ := strings.Cut(field, ":")
-		gap := engine.Gap{Inexact: kind == "state"}
+		gap := engine.Gap{Inexact: kind == "state" || kind == "end", OpenEnd: kind == "end"}
 		if _, err := fmt.Sscanf(revs, "%d-%d", &gap.First, &gap.Last); err == nil {
 			gaps = append(gaps, gap)
 		}
@@ -32,7 +32,10 @@ func (m *Manifest) SetGaps(gaps []engine.Gap) {
 	var fields []string
 	for _, gap := range gaps {
 		kind := "log"
-		if gap.Inexact {
+		switch {
+		case gap.OpenEnd:
+			kind = "end"
+		case gap.Inexact:
 			kind = "state"
 		}
 		if gap.Last >= m.FirstReadable() {
