@@ -109,7 +109,7 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *origin.Op
 	})
 }
 
-// apply makes the selected keys of store equal to those of saved, the backup that is called name.
+// apply makes the selected keys of store equal to the same keys in saved, the backup called name.
 func (k *keyRestore) apply(ctx context.Context, s *session.Session, store session.Store, saved engine.Tx, name string) error {
 	if err := k.checkSaved(saved, name); err != nil {
 		return err

@@ -118,7 +118,7 @@ func (r retention) countOld(ctx context.Context, store history.Store) (int64, er
 	if err != nil || first > last {
 		return 0, err
 	}
-	// The first readable state is that of the newest removed revision, or of revision 1 if none was removed.
+	// The first readable state is the newest removed revision, or revision 1 if none was removed.
 	count := int64(last - first)
 	if first == 1 {
 		if _, err := store.Commit(ctx, first); err == nil {

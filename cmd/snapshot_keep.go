@@ -19,7 +19,7 @@ type keepRule struct {
 // have a backup, as in restic and borg: when no backups are made any more, none are removed.
 type keepRules []keepRule
 
-// keepPeriods are the units of --keep. Days, weeks, months and years are those of the local calendar, weeks begin on
+// keepPeriods are the units of --keep. Days, weeks, months and years follow the local calendar, weeks begin on
 // Monday.
 var keepPeriods = map[byte]func(time.Time) string{
 	'h': func(t time.Time) string { return t.UTC().Format("2006-01-02T15") },

@@ -109,7 +109,7 @@ func (w *worker) watchAgain(ctx context.Context, err error) error {
 	return nil
 }
 
-// persist calls f again while the server is away or the database is busy: for as long as --wait says, or with --follow for
+// persist calls f again while the server is down or the database is busy: for as long as --wait says, or with --follow for
 // ever. Calling f twice must be harmless.
 func (w *worker) persist(ctx context.Context, f func() error) error {
 	began := time.Now()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The widths are those of wcswidth in the C library.
+// The widths match wcswidth in the C library.
 func TestSpacingMarksTakeColumns(t *testing.T) {
 	for text, want := range map[string]int{"दि": 2, "दिल्ली": 5, "தமிழ்": 4, "น้ำ": 2, "e\u0301": 1, "\u1112\u1161\u11ab": 2} {
 		v := view{text: text, cursor: len(text)}

@@ -20,7 +20,7 @@ type walk struct {
 // older shows the next older entry that begins like the line.
 func (e *lineEditor) older() bool { return e.olderWith(e.buffer.text) }
 
-// continueWalk begins a walk over the entries with a prefix, unless the line is still that of an earlier walk.
+// continueWalk begins a walk over the entries with a prefix, unless the line is unchanged since an earlier walk.
 func (e *lineEditor) continueWalk(prefix string) {
 	if !e.walk.on || e.walk.shown != e.buffer.text {
 		e.walk = walk{at: len(e.history.entries), draft: e.buffer.text, shown: e.buffer.text, prefix: prefix}

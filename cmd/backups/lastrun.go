@@ -42,7 +42,7 @@ func (b *Backup) NoteRun(now time.Time) error {
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // whoever can read the snapshot needs it
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // every reader of the snapshot needs it
 	if err != nil {
 		return err
 	}

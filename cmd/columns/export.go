@@ -22,7 +22,7 @@ import (
 // A Table says how Export turns keys and values back into the table that import has made them of.
 type Table struct {
 	Key    string   // the column of the keys, or the columns that they were joined from; empty: the keys are left out
-	Fields []string // the other columns, and those of Key that are not to come first; nil: all top-level fields
+	Fields []string // the other columns, and any key columns that should not come first; nil: all top-level fields
 }
 
 // Export writes a row for each selected key. It reads the values twice, the first time to find the columns.

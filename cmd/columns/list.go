@@ -55,7 +55,7 @@ type listWriter struct {
 	cells []any
 }
 
-// newListWriter returns a writer for the named columns, with those of sorted that are not among them in front.
+// newListWriter returns a writer for the named columns, preceded by any sort fields that are not among them.
 func newListWriter(s *session.Session, names, sorted []string) *listWriter {
 	sorted = slices.DeleteFunc(sorted, func(name string) bool { return name == field.Key || slices.Contains(names, name) })
 	names = slices.Concat(sorted, names)

@@ -74,7 +74,7 @@ func (o *Order) add(text string) error {
 // IsSet reports whether --sort was given.
 func (o *Order) IsSet() bool { return len(o.by) > 0 }
 
-// PreferKeyProperties makes size and expires mean those of the key, even if values have such fields.
+// PreferKeyProperties makes size and expires refer to the key's size and expiry, even if values have such fields.
 func (o *Order) PreferKeyProperties() {
 	for i, f := range o.by {
 		if property := keyProperty(f.name); property != "" {
@@ -83,7 +83,7 @@ func (o *Order) PreferKeyProperties() {
 	}
 }
 
-// resolve makes size and expires mean those of the key, unless a selected value has such a field.
+// resolve makes size and expires refer to the key's size and expiry, unless a selected value has such a field.
 func (o *Order) resolve(ctx context.Context, s *session.Session, sel *selection.Selector) error {
 	for i, f := range o.by {
 		property := keyProperty(f.name)

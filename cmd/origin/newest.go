@@ -16,7 +16,7 @@ import (
 )
 
 // NewestIn returns the snapshot in a directory with the newest state up to o.At. If there are snapshots of several
-// databases, it takes those of this one. It returns an error if it is not certain which one is the newest.
+// databases, it takes this database's snapshots. It returns an error if it is not certain which one is the newest.
 func NewestIn(s *session.Session, dir string, o *Options) (backups.Backup, error) {
 	all, err := backups.In(dir)
 	if err != nil {

@@ -22,8 +22,8 @@ type Child struct {
 	Env     []string // added to the environment of kvsh
 	DB      string   // the database, as KVSH_DB; empty: that of the session
 	Stdin   io.Reader
-	Stdout  io.Writer     // nil: that of the session
-	Stderr  *os.File      // nil: that of the session
+	Stdout  io.Writer     // nil: the session's stderr
+	Stderr  *os.File      // nil: the session's stderr
 	Started func(pid int) // called when the program runs; may be nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // fillsDatabase reports whether an error says that there is no room for a file of the database. A full disk under another
-// file, such as that of an export, is not helped by compact.
+// file, such as an export, is not helped by compact.
 func fillsDatabase(err error, db string) bool {
 	failed, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !manifest.IsDiskFull(err) {

@@ -26,7 +26,7 @@ const countLimit = 1000
 var readsDeleted = []string{"history", "undo", "forget"}
 
 // completeKeys completes a key one level at a time: first user:, and at the next Tab the names after it. If no key
-// begins with the word, it finds the keys that contain it. After --at, the keys are those of that state.
+// begins with the word, it finds the keys that contain it. After --at, the keys come from that state.
 func completeKeys(s *session.Session, l *cmdline.Line, word string) lookup {
 	store, err := s.Open(session.ToRead)
 	if err != nil {

@@ -145,7 +145,7 @@ func strayLogs(ctx context.Context, dir *vfs.Dir) (found []Remnant, err error) {
 	return found, nil
 }
 
-// A strayFile says what a file in log/ or history/ is whose name is not that of a segment.
+// A strayFile classifies a file in log/ or history/ that is not named like a segment.
 type strayFile struct {
 	isLog   bool
 	isOurs  bool // it is a log of this database

@@ -99,7 +99,7 @@ func (s *storeEnd) authorOf(ctx context.Context, rev engine.Rev) string {
 // maxAuthorLookups is how many commits a read looks up for keys that are not part of a conflict.
 const maxAuthorLookups = 64
 
-// addAuthors fills in the authors that the news did not have: all of them if that is cheap, and otherwise those of the contested
+// addAuthors fills in the authors that the news did not have: all of them if that is cheap, and otherwise only for the contested
 // keys. items answers the first len(items) of keys.
 func (s *storeEnd) addAuthors(ctx context.Context, items, keys []item) {
 	revs := make(map[engine.Rev]bool)

@@ -11,7 +11,7 @@ import (
 	"kvsh/format"
 )
 
-// ourFields are the fields of an export, and those of other programs that mean the same.
+// ourFields are the fields of an export, and their equivalents in other programs.
 var ourFields = []string{"key", "key_b64", "value", "value_b64", "cf", "rev", "time", "expires", "expiration", "ttl", "expiration_ttl"}
 
 // logFields are the fields that log prints about a change besides the record.

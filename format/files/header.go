@@ -313,7 +313,7 @@ func (t *table) isShuffledHeader(text []byte) bool {
 // columns of TSV are records, unless the first is called id or the like.
 func (t *table) isRecord(at int) bool {
 	r := row{dialect: t.dialect}
-	var shapes [][]string // of the filled cells of each column; the first is that of the row in question
+	var shapes [][]string // of the filled cells of each column; the first belongs to the row in question
 	firstCell := ""
 	for rows, text := 0, t.window()[at:]; len(text) > 0 && rows < sampleRows; rows++ {
 		n, _, fault := r.split(text)

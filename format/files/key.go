@@ -55,7 +55,7 @@ func SplitKey(key []byte) [][]byte {
 	return cells
 }
 
-// A numbered key is padded to nine digits, so that the order of the keys is that of the file.
+// A numbered key is padded to nine digits, so that the keys sort in file order.
 const lastNumber = 999_999_999
 
 // nextNumber returns the key of the next numbered record.

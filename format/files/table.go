@@ -32,7 +32,7 @@ type table struct {
 	*Importer
 	row
 	columns
-	isOurs    bool  // the header is that of an export
+	isOurs    bool  // the file has an export's header
 	isSheet   bool  // a mark before a text is no part of it
 	isCertain bool  // it is known what quotes and backslashes mean
 	looked    int64 // up to here in the file, isPlain says whether text is UTF-8 and needs no such knowledge
