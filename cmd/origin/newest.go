@@ -119,7 +119,7 @@ func choose(s *session.Session, dir string, o *Options) (backups.Backup, error) 
 		if more := count[b.Source] - 1; more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
-		if o.isLater(b) && b.Source == chosen.Source {
+		if o.isLater(b) {
 			s.Remark(text + ": later than --at")
 		} else {
 			s.Remark(text + ": newer, but from another database or copy")
