@@ -229,31 +229,37 @@ func TestLawLostAcknowledged(t *testing.T) {
 	c := newCrashCase(t)
 	search.Rounds(t, 300, func(t *testing.T, r *rand.Rand) {
 		first, offset, then := c.draw(r)
-		whole, left := c.wholeAt(first, offset)
-		if whole == c.model.rev() {
-			return
-		}
-		img := c.cut(first, offset, then)
-		img[log.MarkFile] = c.mark(t, c.model.rev())
-		img.write(t, c.dir)
-		db := mustOpen(t, c.dir, Options{MustExist: true, Now: newLawClock().now, sizes: lawSizes})
-		defer db.Close()
-		_, err := updateAll(db, map[string]*cell{userIKey("next"): {value: "n"}})
-		var bad *engine.CorruptError
-		if !errors.As(err, &bad) || errors.Is(err, engine.ErrUnknownOutcome) {
-			t.Fatalf("%s: Update = %v, want damaged", c.tag, err)
-		}
-		name := log.Dir + "/" + log.SegmentName(first)
-		if bad.File != name || bad.Offset != offset-left || bad.Rev != whole+1 {
-			t.Fatalf("%s: %v, want %s, byte %d, revision %d", c.tag, err, name, offset-left, whole+1)
-		}
-		if got, rev, err := dump(db, engine.Newest); !errors.Is(err, engine.ErrDamaged) {
-			t.Fatalf("%s: read revision %d with %d keys, %v, want damaged", c.tag, rev, len(got), err)
-		}
-		if d := img.changed(readImage(t, c.dir)); d != "" {
-			t.Fatalf("%s: %s", c.tag, d)
-		}
+		c.reportsLoss(t, first, offset, then)
 	})
+}
+
+// reportsLoss cuts the log although all of it was acknowledged, and checks the errors.
+func (c *crashCase) reportsLoss(t *testing.T, first engine.Rev, offset int64, then []byte) {
+	t.Helper()
+	whole, left := c.wholeAt(first, offset)
+	if whole == c.model.rev() {
+		return
+	}
+	img := c.cut(first, offset, then)
+	img[log.MarkFile] = c.mark(t, c.model.rev())
+	img.write(t, c.dir)
+	db := mustOpen(t, c.dir, Options{MustExist: true, Now: newLawClock().now, sizes: lawSizes})
+	defer db.Close()
+	_, err := updateAll(db, map[string]*cell{userIKey("next"): {value: "n"}})
+	var bad *engine.CorruptError
+	if !errors.As(err, &bad) || errors.Is(err, engine.ErrUnknownOutcome) {
+		t.Fatalf("%s: Update = %v, want damaged", c.tag, err)
+	}
+	name := log.Dir + "/" + log.SegmentName(first)
+	if bad.File != name || bad.Offset != offset-left || bad.Rev != whole+1 {
+		t.Fatalf("%s: %v, want %s, byte %d, revision %d", c.tag, err, name, offset-left, whole+1)
+	}
+	if got, rev, err := dump(db, engine.Newest); !errors.Is(err, engine.ErrDamaged) {
+		t.Fatalf("%s: read revision %d with %d keys, %v, want damaged", c.tag, rev, len(got), err)
+	}
+	if d := img.changed(readImage(t, c.dir)); d != "" {
+		t.Fatalf("%s: %s", c.tag, d)
+	}
 }
 
 // The last record lacks its last byte. If it was never acknowledged, the next writer moves it to
@@ -270,8 +276,10 @@ func TestLastByteMissing(t *testing.T) {
 	img := c.cut(first, offset, nil)
 
 	c.tag = "acknowledged"
-	img[log.MarkFile] = c.mark(t, whole+1)
-	c.refuses(t, img)
+	c.reportsLoss(t, first, offset, nil)
+	c.tag, c.boot = "acknowledged before a restart", true
+	c.reportsLoss(t, first, offset, nil)
+	c.boot = false
 
 	c.tag = "not acknowledged"
 	img[log.MarkFile] = c.mark(t, whole)
