@@ -42,8 +42,9 @@ type Writer struct {
 	most    int   // changes of a transaction that people see
 	damaged error // the first thing that could not be read
 
-	uncommitted []cutOff   // still to be shown, the newest first
-	oldest      engine.Rev // of the records so far, whether selected or not
+	uncommitted []cutOff     // still to be shown, the newest first
+	oldest      engine.Rev   // of the records so far, whether selected or not
+	imports     []engine.Rev // the large imports among them
 }
 
 // NewWriter returns a Writer for the output of the session. Call End after the last transaction.
@@ -121,6 +122,7 @@ func (w *Writer) WarnOfGaps(ctx context.Context, store history.Store, from, to e
 		from = w.oldest
 	}
 	w.s.WarnOfLostRecords(ctx, store, from, to, !w.choosesChanges() && w.find == nil && !w.writesCommands())
+	w.s.WarnOfLostImports(ctx, store, w.imports)
 }
 
 // choosesChanges reports whether only some changes of a transaction are wanted.
@@ -135,6 +137,9 @@ func (w *Writer) Record(ctx context.Context, r *repair.Record) error {
 		return ctx.Err()
 	}
 	w.oldest = min(w.oldest, r.Rev)
+	if r.Imported > 0 {
+		w.imports = append(w.imports, r.Rev)
+	}
 	w.uncommittedAfter(r.Stamp.Time())
 	key, family, chosen := w.o.Key, w.s.Settings.Family, w.choosesChanges()
 	all := w.find == nil || w.find.Match([]byte(r.Author)) || w.find.Match([]byte(r.Message))

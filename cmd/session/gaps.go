@@ -61,6 +61,19 @@ func (s *Session) WarnOfLostRecords(ctx context.Context, store history.Store, fr
 	}
 }
 
+// WarnOfLostImports warns if a repair may have lost changes of the imports with the given revisions. Their records can
+// be intact all the same, because a large import keeps its changes in a table.
+func (s *Session) WarnOfLostImports(ctx context.Context, store history.Store, revs []engine.Rev) {
+	if len(revs) == 0 {
+		return
+	}
+	for _, gap := range gapsOf(ctx, store) {
+		if gap.Inexact && slices.ContainsFunc(revs, gap.Has) {
+			s.Warn("changes may be missing: " + lossOf(gap))
+		}
+	}
+}
+
 // beginsIn reports whether history begins in a gap, as it does after a repair that has lost the oldest segments.
 func beginsIn(ctx context.Context, store history.Store, gap engine.Gap) bool {
 	first, _, err := store.Beginning(ctx)
