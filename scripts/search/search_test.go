@@ -27,7 +27,7 @@ func TestRoundsAreRepeatable(t *testing.T) {
 }
 
 func TestSearchDrawsNewSeeds(t *testing.T) {
-	t.Setenv("KVSH_SEARCH", "1ms")
+	t.Setenv("KVSH_SEARCH", "1ns")
 	t.Setenv("KVSH_SEED", "")
 	first, second := firstNumbers(t, 1), firstNumbers(t, 1)
 	if first[0] == second[0] {
