@@ -46,6 +46,7 @@ prepare() {
 		mdb_load lmdb-utils
 		sqlite3 sqlite3
 		jq jq
+		age age
 		python3 python3
 		mandoc mandoc
 		tmux tmux

@@ -1,0 +1,82 @@
+// Package secret encrypts values with age (https://age-encryption.org/v1) and finds the user's age identity.
+//
+// A secret is an ordinary value: Marker, followed by a binary age file in standard, padded base64. It is one line of ASCII, so
+// every export format carries it unchanged, and the engine needs to know nothing about it. Stock age decrypts it:
+//
+//	cut -d: -f2 | base64 -d | age -d -i ~/.config/kvsh/identity
+//
+// Other programs should not use this package.
+package secret
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+
+	"filippo.io/age"
+)
+
+const (
+	// Marker begins every secret. An age file that a user stores, binary or armored, lacks it and so remains a plain value.
+	Marker = "kvsh-secret-v1:"
+
+	// Placeholder is what people see instead of a secret.
+	Placeholder = "(secret)"
+
+	// MaxSize is the most bytes of plain text in a secret. With base64, it still fits in the largest value.
+	MaxSize = 16 << 20
+)
+
+var (
+	// ErrWrongIdentity means that none of the identities can decrypt a secret. Damage to the age header can look the same.
+	ErrWrongIdentity = errors.New("the secret was encrypted with another key, or is damaged")
+
+	// ErrDamaged means that a secret was truncated or modified.
+	ErrDamaged = errors.New("the secret is damaged")
+)
+
+// Is reports whether value is a secret. Only the marker counts, so a damaged secret is never mistaken for a plain value.
+func Is(value []byte) bool {
+	return len(value) >= len(Marker) && string(value[:len(Marker)]) == Marker
+}
+
+// Encrypt returns plain as a secret that only the recipient's identity can decrypt.
+func Encrypt(plain []byte, to age.Recipient) ([]byte, error) {
+	value := bytes.NewBufferString(Marker)
+	text := base64.NewEncoder(base64.StdEncoding, value)
+	w, err := age.Encrypt(text, to)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := w.Write(plain); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(w.Close(), text.Close()); err != nil {
+		return nil, err
+	}
+	return value.Bytes(), nil
+}
+
+// Decrypt returns the plain text of a secret, but only after all of it has been authenticated. The error is ErrWrongIdentity
+// or ErrDamaged.
+func Decrypt(value []byte, identities []age.Identity) ([]byte, error) {
+	file, err := base64.StdEncoding.Strict().AppendDecode(nil, bytes.TrimPrefix(value, []byte(Marker)))
+	if err != nil {
+		return nil, fmt.Errorf("%w: invalid base64", ErrDamaged)
+	}
+	// The errors of age quote the header, which is of no use to the user.
+	r, err := age.Decrypt(bytes.NewReader(file), identities...)
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
+		return nil, ErrWrongIdentity
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: invalid age header", ErrDamaged)
+	}
+	plain, err := io.ReadAll(r)
+	if err != nil {
+		return nil, fmt.Errorf("%w: it was truncated or modified", ErrDamaged)
+	}
+	return plain, nil
+}

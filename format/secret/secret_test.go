@@ -1,0 +1,144 @@
+package secret
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"filippo.io/age"
+)
+
+func newIdentity(t *testing.T) *age.X25519Identity {
+	t.Helper()
+	identity, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return identity
+}
+
+func TestRoundTrip(t *testing.T) {
+	identity := newIdentity(t)
+	for _, plain := range []string{"", "token", "a\x00\xff\n", strings.Repeat("x", 64<<10), strings.Repeat("x", 64<<10+1)} {
+		value, err := Encrypt([]byte(plain), identity.Recipient())
+		if err != nil || !Is(value) {
+			t.Fatalf("Encrypt(%.20q) = %.20q, %v, want a secret", plain, value, err)
+		}
+		if got, err := Decrypt(value, []age.Identity{identity}); err != nil || string(got) != plain {
+			t.Errorf("Decrypt = %.20q, %v, want %.20q", got, err, plain)
+		}
+		if _, err := Decrypt(value, []age.Identity{newIdentity(t)}); !errors.Is(err, ErrWrongIdentity) {
+			t.Errorf("Decrypt with another identity = %v, want %v", err, ErrWrongIdentity)
+		}
+	}
+}
+
+// A secret that is truncated or changed at any byte after the marker is still a secret, and does not decrypt.
+func TestDamageIsDetected(t *testing.T) {
+	identity := newIdentity(t)
+	value, err := Encrypt([]byte("token"), identity.Recipient())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := len(Marker); i < len(value); i++ {
+		flipped := bytes.Clone(value)
+		flipped[i] ^= 1
+		for _, damaged := range [][]byte{flipped, value[:i]} {
+			got, err := Decrypt(damaged, []age.Identity{identity})
+			if !Is(damaged) || got != nil || !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrWrongIdentity) {
+				t.Errorf("Decrypt(%q) = %q, %v, want an error", damaged, got, err)
+			}
+		}
+	}
+}
+
+func TestOrdinaryValuesAreNotSecrets(t *testing.T) {
+	file := "age-encryption.org/v1\n-> X25519 "
+	for _, value := range []string{
+		"", Placeholder, "secret:x", "kvsh-secret", " " + Marker, file, base64.StdEncoding.EncodeToString([]byte(file)),
+		"-----BEGIN AGE ENCRYPTED FILE-----\n",
+	} {
+		if Is([]byte(value)) {
+			t.Errorf("Is(%q) = true, want false", value)
+		}
+	}
+}
+
+func TestLocate(t *testing.T) {
+	for _, c := range []struct {
+		env  map[string]string
+		want Source // zero: an error
+	}{
+		{map[string]string{"HOME": "/h"}, Source{File: "/h/.config/kvsh/identity"}},
+		{map[string]string{"HOME": "/h", "XDG_CONFIG_HOME": "/c"}, Source{File: "/c/kvsh/identity"}},
+		{map[string]string{"HOME": "/h", FileVariable: "f"}, Source{File: "f"}},
+		{map[string]string{"HOME": "/h", CommandVariable: "c"}, Source{Command: "c"}},
+		{map[string]string{FileVariable: "f", CommandVariable: "c"}, Source{}},
+		{map[string]string{FileVariable: newIdentity(t).String()}, Source{}},
+		{nil, Source{}},
+	} {
+		got, err := Locate(func(name string) string { return c.env[name] })
+		if got != c.want || (err != nil) != (c.want == Source{}) {
+			t.Errorf("Locate(%v) = %#v, %v, want %#v", c.env, got, err, c.want)
+		}
+	}
+}
+
+// Of several concurrent creators one wins, and all of them load the winner's identity.
+func TestCreateNeverReplaces(t *testing.T) {
+	source := Source{File: filepath.Join(t.TempDir(), "config", "kvsh", "identity")}
+	if _, err := source.Load(t.Context(), io.Discard); !errors.Is(err, ErrNoIdentity) {
+		t.Fatalf("Load = %v, want %v", err, ErrNoIdentity)
+	}
+	var winners atomic.Int32
+	var wg sync.WaitGroup
+	loaded := make([]string, 4)
+	for i := range loaded {
+		wg.Go(func() {
+			created, err := source.Create()
+			if created {
+				winners.Add(1)
+			}
+			identities, loadErr := source.Load(t.Context(), io.Discard)
+			if err := errors.Join(err, loadErr); err != nil {
+				t.Error(err)
+				return
+			}
+			loaded[i] = identities[0].(*age.X25519Identity).String()
+		})
+	}
+	wg.Wait()
+	for _, identity := range loaded {
+		if identity != loaded[0] || winners.Load() != 1 {
+			t.Fatalf("%d identities were created, and loaded: %q", winners.Load(), loaded)
+		}
+	}
+	if info, err := os.Stat(source.File); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("Stat = %v, %v, want mode 0600", info, err)
+	}
+}
+
+func TestLoadFromCommand(t *testing.T) {
+	key := newIdentity(t).String()
+	for command, wantErr := range map[string]string{
+		"echo " + key:              "",
+		"echo " + key + "; exit 3": "exit status 3",
+		"echo hunter2":             "is not an age identity",
+		"true":                     "is not an age identity",
+	} {
+		_, err := Source{Command: command}.Load(t.Context(), io.Discard)
+		switch {
+		case (err == nil) != (wantErr == ""), err != nil && !strings.Contains(err.Error(), wantErr):
+			t.Errorf("Load(%q) = %v, want %q", command, err, wantErr)
+		case err != nil && (strings.Contains(err.Error(), key) || strings.Contains(err.Error(), "hunter2")):
+			t.Errorf("Load(%q) = %v, which reveals the output", command, err)
+		}
+	}
+}
