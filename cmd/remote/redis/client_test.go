@@ -63,7 +63,7 @@ func TestAddressOfAnotherMaster(t *testing.T) {
 // When a cluster has moved the keys of a database to another server, and not yet told everybody, it can be used.
 func TestMoving(t *testing.T) {
 	t.Parallel()
-	c := redistest.StartCluster(t, 15*time.Second)
+	c := redistest.StartCluster(t, redistest.NoFailover)
 	db := openAt(t, redistest.Addrs(c.Servers)+"/moving", store.Options{})
 	if err := engine.Set(t.Context(), db, "a", []byte("1")); err != nil {
 		t.Fatal(err)

@@ -20,6 +20,10 @@ type Cluster struct {
 	Sentinels []*Server // nil: the servers do that
 }
 
+// NoFailover is a timeout for StartCluster that even a very busy machine does not reach. A failover drops the commits
+// that the replica has not received, so a test that expects every commit to last must not provoke one.
+const NoFailover = 10 * time.Minute
+
 // StartCluster starts three masters with a replica each. The others replace a master that does not answer for some time.
 func StartCluster(t testing.TB, timeout time.Duration) *Cluster {
 	t.Helper()
