@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/scripts/search"
 )

@@ -16,10 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/loop"
-	"kvsh/cmd/session"
-	"kvsh/cmd/signals"
-	"kvsh/cmd/tab"
+	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/shell"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/repair"
@@ -58,7 +57,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"kvsh": func() {
 			if os.Getenv(inTime) == "" {
-				tab.LevelsTime = time.Hour
+				shell.CompletionTimeLimit = time.Hour
 			}
 			os.Exit(Main(os.Args[1:]))
 		},
@@ -206,7 +205,7 @@ func TestExitCodes(t *testing.T) {
 		{context.DeadlineExceeded, 124},
 		{context.Canceled, 130},
 		{syscall.EPIPE, 141},
-		{signals.Error(syscall.SIGTERM), 143},
+		{proc.SignalError(syscall.SIGTERM), 143},
 	} {
 		err := c.err
 		if err != nil {
@@ -299,7 +298,7 @@ func TestHotLinesAreTheSame(t *testing.T) {
 					}
 				}
 				if !handled {
-					err = loop.Execute(t.Context(), s, newRoot(s, line), line)
+					err = shell.Execute(t.Context(), s, newRoot(s, line), line)
 				}
 				if err != nil {
 					s.Report(err)

@@ -3,7 +3,7 @@ package cmd
 import (
 	"context"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine/local"
 	"kvsh/engine/setting"
 	"kvsh/format"
@@ -58,6 +58,6 @@ func adviseOfUnconfirmed(ctx context.Context, s *session.Session, db *local.DB, 
 		return
 	}
 	if u := findUnconfirmed(ctx, db); u.bytes > max(freed, 0) {
-		s.Advise(u.explain()+":", s.AsTyped(u.command()...))
+		s.NoteWithCommands(u.explain()+":", s.AsTyped(u.command()...))
 	}
 }

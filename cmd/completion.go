@@ -3,8 +3,8 @@ package cmd
 import (
 	"io"
 
-	"kvsh/cmd/session"
-	"kvsh/cmd/usage"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
 	"kvsh/completions"
 
 	"github.com/spf13/cobra"
@@ -26,7 +26,7 @@ Completion stops searching after 100 ms. Set KVSH_TAB_TIME to change that.`,
 		Example: `kvsh completion bash > kvsh.bash
 kvsh completion fish > kvsh.fish`,
 		ValidArgs:   []string{"bash", "zsh", "fish"},
-		Annotations: usage.Exits("0 success, 2 unknown shell"),
+		Annotations: cmdline.Exits("0 success, 2 unknown shell"),
 		RunE: func(c *cobra.Command, args []string) error {
 			script, ok := completions.Script(args[0])
 			if !ok {

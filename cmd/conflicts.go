@@ -9,11 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/commits"
-	"kvsh/cmd/peer"
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
-	"kvsh/cmd/usage"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/report"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/syncer"
 	"kvsh/format"
@@ -41,10 +40,10 @@ conflict.
 A database records up to 10,000 conflicts, and they outlive history.keep. forget
 and compact --keep 0s erase the losing values.`,
 		Example:     "kvsh conflicts\nkvsh conflicts --json\nkvsh conflicts --dismiss --all",
-		Annotations: usage.Exits("0 success, 1 KEY has no conflict, 6 the losing value is unavailable or cannot be taken"),
+		Annotations: cmdline.Exits("0 success, 1 KEY has no conflict, 6 the losing value is unavailable or cannot be taken"),
 		RunE: func(c *cobra.Command, keys []string) error {
-			filter.family, filter.keys = s.Settings.Family, selection.Unique(keys)
-			if err := usage.OneOf(c, "take", "dismiss"); err != nil {
+			filter.family, filter.keys = s.Settings.Family, query.Unique(keys)
+			if err := cmdline.CheckExclusive(c, "take", "dismiss"); err != nil {
 				return err
 			}
 			filter.command = []string{"conflicts"}
@@ -134,7 +133,7 @@ func (f *conflictFilter) noConflict(tx engine.Tx, key string) error {
 	if c.Family == "" {
 		return e.WithHint("it has one in the default family; repeat the command with no family selected")
 	}
-	return e.WithHint("it has one in family "+session.Quoted(c.Family), peer.CommandFor(c, f.command...)...)
+	return e.WithHint("it has one in family "+session.Quoted(c.Family), conflictCommand(c, f.command...)...)
 }
 
 func resolveConflicts(ctx context.Context, s *session.Session, filter *conflictFilter, take bool) error {
@@ -158,11 +157,11 @@ func resolveConflicts(ctx context.Context, s *session.Session, filter *conflictF
 		for i, c := range conflicts {
 			if take && i > 0 && c.Family == conflicts[i-1].Family && c.Key == conflicts[i-1].Key {
 				return session.Usagef("%s has several conflicts", session.Quoted(c.Key)).
-					WithHint("choose one with --id; this lists them", peer.CommandFor(c, "conflicts")...)
+					WithHint("choose one with --id; this lists them", conflictCommand(c, "conflicts")...)
 			}
 			if take && c.LostIncrement {
 				return session.Refusedf("both sides changed %s to the same number, so there is no other value to take", session.Quoted(c.Key)).
-					WithHint("add the lost amount with incr, and then dismiss the conflict", peer.CommandFor(c, "conflicts", "--dismiss")...)
+					WithHint("add the lost amount with incr, and then dismiss the conflict", conflictCommand(c, "conflicts", "--dismiss")...)
 			}
 			err := resolve(&c, tx)
 			if errors.Is(err, syncer.ErrValueRemoved) || errors.Is(err, syncer.ErrValueExpired) {
@@ -178,7 +177,7 @@ func resolveConflicts(ctx context.Context, s *session.Session, filter *conflictF
 		return err
 	}
 	if !written.Dry {
-		s.Tell(done + " " + format.Plural(int64(count), "conflict"))
+		s.NoteIfTerminal(done + " " + format.Plural(int64(count), "conflict"))
 	}
 	return s.Acknowledge(written)
 }
@@ -224,13 +223,13 @@ func listConflicts(ctx context.Context, s *session.Session, filter *conflictFilt
 			if err != nil {
 				return err
 			}
-			lostOp := commits.Op(c.Loser.Deleted)
+			lostOp := report.OpName(c.Loser.Deleted)
 			if c.LostIncrement {
 				lostOp = "incr"
 			}
 			err = rows.Row(c.ID, c.Family, c.Key,
-				commits.Value(values.current == nil, values.current), commits.OrAbsent(c.Winner.Author), c.Winner.Time,
-				lostOp, commits.Value(values.lost == nil, values.lost), commits.OrAbsent(c.Loser.Author), c.Loser.Time)
+				report.ValueCell(values.current == nil, values.current), report.OrAbsent(c.Winner.Author), c.Winner.Time,
+				lostOp, report.ValueCell(values.lost == nil, values.lost), report.OrAbsent(c.Loser.Author), c.Loser.Time)
 			if err != nil {
 				return err
 			}
@@ -242,7 +241,7 @@ func listConflicts(ctx context.Context, s *session.Session, filter *conflictFilt
 // showConflicts lists conflicts for a person. Unless whole is set, it shortens each value to one line.
 func showConflicts(s *session.Session, tx engine.Tx, conflicts []syncer.Conflict, whole bool) error {
 	if len(conflicts) == 0 {
-		s.Remark("no conflicts")
+		s.Note("no conflicts")
 		return nil
 	}
 	shortened := false
@@ -281,10 +280,10 @@ func showConflicts(s *session.Session, tx engine.Tx, conflicts []syncer.Conflict
 	}
 	first := conflicts[0]
 	if shortened {
-		s.Tell("long values are shortened; name a key to see them in full")
+		s.NoteIfTerminal("long values are shortened; name a key to see them in full")
 	}
-	s.Tell("to take the value that lost, or to keep the current one:",
-		s.AsTyped(peer.CommandFor(first, "conflicts", "--take")...), s.AsTyped(peer.CommandFor(first, "conflicts", "--dismiss")...))
+	s.NoteIfTerminal("to take the value that lost, or to keep the current one:",
+		s.AsTyped(conflictCommand(first, "conflicts", "--take")...), s.AsTyped(conflictCommand(first, "conflicts", "--dismiss")...))
 	return nil
 }
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/difference"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/report"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
@@ -107,7 +107,7 @@ func TestDifferenceLineFits(t *testing.T) {
 	for _, d := range []history.Difference{
 		{Key: "k", New: changed}, {Key: long, Old: old}, {Key: "k", Old: old, New: changed}, {Key: long, Old: old, New: changed},
 	} {
-		line := difference.Line(&format.Options{Width: 100}, "family", d)
+		line := report.DiffLine(&format.Options{Width: 100}, "family", d)
 		if n := len([]rune(line)); n > 100 || strings.ContainsAny(line, "\x1b\n") {
 			t.Errorf("a line of %d characters: %q", n, line)
 		}
@@ -116,10 +116,10 @@ func TestDifferenceLineFits(t *testing.T) {
 		}
 	}
 	changed.Value = []byte(long + "end")
-	if line := difference.Line(&format.Options{Width: 100}, "", history.Difference{Key: "k", Old: old, New: changed}); !strings.HasSuffix(line, "end") {
+	if line := report.DiffLine(&format.Options{Width: 100}, "", history.Difference{Key: "k", Old: old, New: changed}); !strings.HasSuffix(line, "end") {
 		t.Errorf("%q does not show the difference", line)
 	}
-	if got, want := difference.Line(&format.Options{}, "", history.Difference{Key: "a b", Old: old, New: old}), `~ "a b" `; !strings.HasPrefix(got, want) || !strings.HasSuffix(got, " (ttl)") {
+	if got, want := report.DiffLine(&format.Options{}, "", history.Difference{Key: "a b", Old: old, New: old}), `~ "a b" `; !strings.HasPrefix(got, want) || !strings.HasSuffix(got, " (ttl)") {
 		t.Errorf("a line for another expiry = %q, want %q… (ttl)", got, want)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/repl"
 	"kvsh/repl/words"
 )
@@ -151,7 +151,7 @@ var doorWays = []doorWay{
 	}},
 	{"the prompt", runAtPrompt},
 	{"arguments", func(t *testing.T, line string, streams session.Streams) int {
-		commands, err := words.Split(nil, line, words.ScriptDoor)
+		commands, err := words.Split(nil, line, words.ScriptGrammar)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -311,7 +311,7 @@ var hinted = regexp.MustCompile(`(?m)^      .*\n`)
 
 func compareDoors(t *testing.T, base string, files map[string]string, line string, terminal bool) {
 	t.Helper()
-	commands, err := words.Split(nil, line, words.ScriptDoor)
+	commands, err := words.Split(nil, line, words.ScriptGrammar)
 	if err != nil {
 		t.Fatalf("%s: %v", line, err)
 	}

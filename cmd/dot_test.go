@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
 	"kvsh/format"
 	"kvsh/repl"
 	"kvsh/scripts/search"
@@ -212,16 +212,16 @@ func TestMarkIsBelowAWord(t *testing.T) {
 func TestDeletionInWords(t *testing.T) {
 	for _, c := range []struct {
 		n      int64
-		sel    selection.Selector
+		sel    query.Selector
 		family string
 		want   string
 	}{
-		{1234567, selection.Selector{}, "", "delete all 1,234,567 keys"},
-		{1, selection.Selector{}, "", "delete 1 key"},
-		{100, selection.Selector{Limit: 100}, "drafts", "delete 100 keys of family drafts"},
-		{1000, selection.Selector{Prefix: "user:"}, "", "delete 1,000 keys with prefix user:"},
-		{2, selection.Selector{Pattern: "a*", Suffix: "two words", From: "a", To: "b"}, "", `delete 2 keys matching "a*", with suffix "two words", from a on, before b`},
-		{2, selection.Selector{Contains: "x", Regex: "^y"}, "", `delete 2 keys containing x, matching the expression "^y"`},
+		{1234567, query.Selector{}, "", "delete all 1,234,567 keys"},
+		{1, query.Selector{}, "", "delete 1 key"},
+		{100, query.Selector{Limit: 100}, "drafts", "delete 100 keys of family drafts"},
+		{1000, query.Selector{Prefix: "user:"}, "", "delete 1,000 keys with prefix user:"},
+		{2, query.Selector{Pattern: "a*", Suffix: "two words", From: "a", To: "b"}, "", `delete 2 keys matching "a*", with suffix "two words", from a on, before b`},
+		{2, query.Selector{Contains: "x", Regex: "^y"}, "", `delete 2 keys containing x, matching the expression "^y"`},
 	} {
 		if got := deletion(c.n, &c.sel, c.family); got != c.want {
 			t.Errorf("deletion(%d, %+v) = %q, want %q", c.n, c.sel, got, c.want)

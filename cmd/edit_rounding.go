@@ -3,8 +3,8 @@ package cmd
 import (
 	"fmt"
 
-	"kvsh/cmd/edits"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/edits"
+	"kvsh/cmd/internal/session"
 	"kvsh/format/field"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // No command lets a control sequence out of a key, a value or the words of the

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/format"
 	"kvsh/repl"
 	"kvsh/repl/words"
@@ -39,7 +39,7 @@ func (x *secrets) eraseFromHistory(s *session.Session) {
 	}
 	n, err := repl.EraseHistory(file, x.revealedBy)
 	if n > 0 {
-		s.Remark("removed " + format.Plural(int64(n), "command") + " from the history of the kvsh shell")
+		s.Note("removed " + format.Plural(int64(n), "command") + " from the history of the kvsh shell")
 	}
 	if err != nil { // the keys are gone, so the command has not failed; but -q must not hide this
 		s.Report(&session.Error{Err: err, Hint: "the values may still be in " + format.Safe(file)})
@@ -50,7 +50,7 @@ func (x *secrets) eraseFromHistory(s *session.Session) {
 // hold a variant of the value that the database never saw.
 func (x *secrets) revealedBy(line string) bool {
 	typed := strings.Fields(line)
-	commands, _ := words.Split(nil, line, words.ShellDoor) // a line with a syntax error is matched by its fields
+	commands, _ := words.Split(nil, line, words.ShellGrammar) // a line with a syntax error is matched by its fields
 	for _, c := range commands {
 		typed = c.Texts(typed)
 	}

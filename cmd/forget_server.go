@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/syncer"
 	"kvsh/format"
@@ -38,12 +38,12 @@ func forgetOnServer(ctx context.Context, s *session.Session, keys []string) erro
 	if err := server.Forget(ctx, s.Settings.Family, keys); err != nil {
 		return err
 	}
-	s.Remark("removed " + what)
+	s.Note("removed " + what)
 	forgotten.eraseFromHistory(s)
 	if strings.HasPrefix(s.Path(), "etcd") {
-		s.Remark(`etcd keeps its own old revisions until "etcdctl compaction" and "etcdctl defrag"; its write-ahead log and snapshots may hold the values too`)
+		s.Note(`etcd keeps its own old revisions until "etcdctl compaction" and "etcdctl defrag"; its write-ahead log and snapshots may hold the values too`)
 	} else {
-		s.Remark(`Redis keeps the values in its files until they are rewritten: run "redis-cli bgrewriteaof" and "redis-cli bgsave", also on its replicas`)
+		s.Note(`Redis keeps the values in its files until they are rewritten: run "redis-cli bgrewriteaof" and "redis-cli bgsave", also on its replicas`)
 	}
 	return nil
 }
@@ -58,14 +58,14 @@ func confirmForget(ctx context.Context, s *session.Session, store engine.Store, 
 		return "", err
 	}
 	if isSynced {
-		s.Remark("databases that sync with this one keep the old values in their history: run forget there too")
+		s.Note("databases that sync with this one keep the old values in their history: run forget there too")
 	}
 	what = format.HumanPlural(int64(keys), "key") + " with " + format.HumanPlural(values, "value")
 	if err := s.Confirm("permanently remove " + what); err != nil {
 		return "", err
 	}
 	if s.Settings.DryRun {
-		s.Remark("dry run: would remove " + what)
+		s.Note("dry run: would remove " + what)
 	}
 	return what, nil
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/cmd/commits"
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/report"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 )
 
@@ -53,7 +53,7 @@ func awaitKeys(ctx context.Context, s *session.Session, keys []string) (session.
 		if err := s.ViewAt(ctx, session.Moment{Rev: c.Rev}, check); err != nil || !found {
 			return err
 		}
-		return selection.ErrEnough
+		return query.ErrEnough
 	}
 	for {
 		if err := s.View(ctx, check); err != nil {
@@ -68,7 +68,7 @@ func awaitKeys(ctx context.Context, s *session.Session, keys []string) (session.
 		if err := s.ShowAtOnce(); err != nil {
 			return session.Moment{}, err
 		}
-		err := commits.Follow(ctx, s, s.Store, rev, func() error { return nil }, checkCommit)
+		err := report.FollowCommits(ctx, s, s.Store, rev, func() error { return nil }, checkCommit)
 		if !errors.Is(err, engine.ErrHistoryGone) && !errors.Is(err, engine.ErrReplaced) {
 			return session.Moment{Rev: rev}, err
 		}
@@ -86,7 +86,7 @@ func awaitDatabase(ctx context.Context, s *session.Session) error {
 			return err
 		}
 		if first {
-			s.Remark("waiting: " + session.Message(err))
+			s.Note("waiting: " + session.Message(err))
 		}
 		if err := pause(ctx, databasePoll); err != nil {
 			return err

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/dot"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/shell"
 	"kvsh/engine"
 )
 
@@ -30,7 +30,7 @@ func TestGreetingHasNoPartialCount(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Store = slowStore{store}
-	dot.Greet(t.Context(), s)
+	shell.Greet(t.Context(), s)
 	if got := errs.String(); strings.Contains(got, "255") || !strings.Contains(got, `"count"`) {
 		t.Errorf("the greeting is %q, want a pointer to count and no number", got)
 	}

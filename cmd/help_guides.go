@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/advice"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
 	"kvsh/docs"
 )
 
@@ -48,7 +48,7 @@ func pointToGuides(s *session.Session, args []string) error {
 		program = ""
 	}
 	lines := []string{"the guides mention it here:"}
-	if command := advice.Synonym(phrase); command != "" {
+	if command := cmdline.Synonym(phrase); command != "" {
 		lines[0] = fmt.Sprintf("the closest command is %q, and the guides mention it here:", command)
 	}
 	for _, match := range matches[:min(len(matches), maxSections)] {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // Building the tree of commands takes longer than many a command, and a script

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/files"
@@ -106,12 +106,12 @@ func checkComesBack(t *testing.T, how []string, name, text string, want map[stri
 	}
 	got, err := load()
 	if bad, ok := errors.AsType[*files.InputError](err); ok {
-		for _, way := range bad.Ways {
+		for _, way := range bad.Suggestions {
 			if got, err := load(way.Flags...); err == nil && maps.Equal(got, want) {
 				return
 			}
 		}
-		t.Fatalf("%q wrote %q, which is refused without a way that works: %v %v", how, text, err, bad.Ways)
+		t.Fatalf("%q wrote %q, which is refused without a way that works: %v %v", how, text, err, bad.Suggestions)
 	}
 	if err != nil || !maps.Equal(got, want) {
 		t.Fatalf("%q wrote %q, which comes back as %q, %v\nwant %q", how, text, got, err, want)

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // testDirectory makes a database with a key in a directory and returns its path.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // log -f shows what other processes commit, each transaction once and at

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // lookingLines are the commands that look at files which may be damaged.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // A modelKey is a key of a family.

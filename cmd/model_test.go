@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/format"

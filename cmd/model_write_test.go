@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 func (m *model) set(k modelKey, f modelFlags) (want modelOutcome, defined bool) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/files"
 	"kvsh/repl/words"
@@ -104,7 +104,7 @@ var losslessModes = map[string]func(t *testing.T, out string) map[string]string{
 // pairsOfWords are the pairs of lines "set KEY VALUE".
 func pairsOfWords(t *testing.T, out string) map[string]string {
 	t.Helper()
-	commands, err := words.Split(nil, out, words.ScriptDoor)
+	commands, err := words.Split(nil, out, words.ScriptGrammar)
 	if err != nil {
 		t.Fatal(err)
 	}

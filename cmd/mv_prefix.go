@@ -7,7 +7,7 @@ import (
 	"iter"
 	"strings"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
-	"kvsh/cmd/userfile"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/userfile"
 )
 
 // Writing to a database of another user is refused, and the hint is the same command

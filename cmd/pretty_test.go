@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/format"
 )
 

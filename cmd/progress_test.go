@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
-	"kvsh/cmd/status"
+	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/session"
 )
 
 // Every command that may read all there is says how far it is.
@@ -20,7 +20,7 @@ func TestProgressOfCommands(t *testing.T) {
 	})
 	defer s.Close()
 	s.Origin = session.FromScript
-	run := func(words ...string) *status.Line {
+	run := func(words ...string) *proc.StatusLine {
 		t.Helper()
 		s.Progress = nil
 		if err := runLine(t.Context(), s, words); err != nil && !session.IsAnswer(err) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/scripts/search"
 )
 

@@ -5,7 +5,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
 )
@@ -27,7 +27,7 @@ func writeReadable(s *session.Session, o format.Options, e engine.Entry) error {
 		if _, err := fmt.Fprintln(s.Data, format.Cut(escaped, o.Width-format.Width(size))+size); err != nil {
 			return err
 		}
-		s.Tell("for a hex dump:", s.AsTyped("show", e.Key))
+		s.NoteIfTerminal("for a hex dump:", s.AsTyped("show", e.Key))
 		return nil
 	}
 	return format.WriteValue(s.Data, o, e.Key, e.Value)

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"kvsh/cmd/difference"
-	"kvsh/cmd/origin"
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/report"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/userfile"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/format"
@@ -58,14 +58,14 @@ func (k *keyRestore) ranges() (ranges []engine.Range) {
 	if len(k.keys) == 0 {
 		return []engine.Range{{Prefix: k.prefix}}
 	}
-	for _, key := range selection.Unique(k.keys) {
+	for _, key := range query.Unique(k.keys) {
 		ranges = append(ranges, engine.Range{From: key, To: key + "\x00"})
 	}
 	return ranges
 }
 
 // restoreKeys gives the selected keys the values that they have in a backup, as one transaction.
-func restoreKeys(c *cobra.Command, s *session.Session, from string, o *origin.Options, k *keyRestore) error {
+func restoreKeys(c *cobra.Command, s *session.Session, from string, o *userfile.SourceOptions, k *keyRestore) error {
 	if err := s.MayWrite(); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *origin.Op
 		return err
 	}
 	ctx := c.Context()
-	found, err := origin.Find(c, s, s.Database(from), o, s.Path())
+	found, err := userfile.FindSource(c, s, s.Database(from), o, s.Path())
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *origin.Op
 	if s.Settings.Message == "" {
 		ctx = engine.WithMessage(ctx, "restore from "+filepath.Base(found.Path))
 	}
-	return difference.ViewSide(ctx, s, difference.Side{Path: snapshot}, func(saved engine.Tx) error {
+	return report.ViewSide(ctx, s, report.Side{Path: snapshot}, func(saved engine.Tx) error {
 		return k.apply(ctx, s, store, s.Family(saved), found.Path)
 	})
 }
@@ -130,17 +130,17 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		return err
 	}
 	if spared > 0 {
-		s.Remark(fmt.Sprintf("kept %s not found in the backup; --delete removes such keys", format.Plural(spared, "key")))
+		s.Note(fmt.Sprintf("kept %s not found in the backup; --delete removes such keys", format.Plural(spared, "key")))
 	}
 	switch changed := result.Added + result.Changed + result.Deleted; {
 	case s.Settings.DryRun:
 	case changed == 0:
-		s.Remark("nothing to restore: the keys already match " + name)
+		s.Note("nothing to restore: the keys already match " + name)
 		return nil
 	default:
 		s.Committed = true
-		s.Remark(fmt.Sprintf("restored %s from %s: %d added, %d changed, %d deleted", format.Plural(changed, "key"), name, result.Added, result.Changed, result.Deleted))
-		s.Tell("to undo this:", s.AsTyped("undo", "--rev", fmt.Sprint(result.Rev)))
+		s.Note(fmt.Sprintf("restored %s from %s: %d added, %d changed, %d deleted", format.Plural(changed, "key"), name, result.Added, result.Changed, result.Deleted))
+		s.NoteIfTerminal("to undo this:", s.AsTyped("undo", "--rev", fmt.Sprint(result.Rev)))
 	}
 	return s.Acknowledge(session.Written{Rev: result.Rev, Dry: s.Settings.DryRun})
 }
@@ -199,7 +199,7 @@ func writesOf(family string, changes iter.Seq2[history.Difference, error]) iter.
 }
 
 func showDifferences(s *session.Session, changes iter.Seq2[history.Difference, error]) error {
-	write, end := difference.Rows(s)
+	write, end := report.DiffRows(s)
 	for d, err := range changes {
 		if err == nil {
 			err = write(s.Settings.Family, d)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/setting"
@@ -47,9 +47,9 @@ func (r retention) announce(ctx context.Context, s *session.Session, store histo
 		return err
 	}
 	if s.Settings.DryRun {
-		s.Remark("would remove " + old)
+		s.Note("would remove " + old)
 	} else {
-		s.Remark("removing " + old)
+		s.Note("removing " + old)
 	}
 	return nil
 }
@@ -65,9 +65,9 @@ func (r retention) announceSetting(ctx context.Context, s *session.Session) erro
 	if err := r.confirm(s, "let later writes remove "+old); err != nil {
 		return err
 	}
-	tell := s.Tell
+	tell := s.NoteIfTerminal
 	if r.isAmbiguous() {
-		tell = s.Advise
+		tell = s.NoteWithCommands
 	}
 	tell("later writes remove " + old)
 	return nil
@@ -78,7 +78,7 @@ func (r retention) confirm(s *session.Session, action string) error {
 	if !r.isAmbiguous() {
 		return nil
 	}
-	s.Remark(fmt.Sprintf("%s means %s; for months, write %so", r.text, format.SpelledDuration(r.span), r.text))
+	s.Note(fmt.Sprintf("%s means %s; for months, write %so", r.text, format.SpelledDuration(r.span), r.text))
 	if s.AskUser == nil {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/repl/words"
 	"kvsh/scripts/search"
 )
@@ -161,7 +161,7 @@ func rowsOf(t *testing.T, out string) [][]string {
 	for line := range strings.Lines(out) {
 		var cells []string
 		for _, cell := range strings.Split(strings.TrimSuffix(line, "\n"), "\t") {
-			commands, err := words.Split(nil, `"`+strings.ReplaceAll(cell, `"`, `\"`)+`"`, words.ScriptDoor)
+			commands, err := words.Split(nil, `"`+strings.ReplaceAll(cell, `"`, `\"`)+`"`, words.ScriptGrammar)
 			if err != nil {
 				t.Fatalf("cell %q: %v", cell, err)
 			}
@@ -274,7 +274,7 @@ func checkSelection(t *testing.T, run func(...string) (string, int), keys []stri
 func exportedKeys(t *testing.T, out string) []string {
 	t.Helper()
 	var keys []string
-	commands, err := words.Split(nil, out, words.ScriptDoor)
+	commands, err := words.Split(nil, out, words.ScriptGrammar)
 	if err != nil {
 		t.Fatalf("%q is no input: %v", out, err)
 	}

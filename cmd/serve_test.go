@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine/vfs"
 	"kvsh/repl/screentest"
 )

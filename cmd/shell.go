@@ -3,8 +3,8 @@ package cmd
 import (
 	"context"
 
-	"kvsh/cmd/session"
-	"kvsh/cmd/usage"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
 
 	"github.com/spf13/cobra"
 )
@@ -16,7 +16,7 @@ func newShell(s *session.Session, run func(context.Context, *session.Session) er
 		Example: "kvsh shell\nkvsh --readonly shell",
 		Long: `Opens a prompt with line editing, history and tab completion. Running kvsh on a
 terminal without a command does the same. See "kvsh help shell".`,
-		Annotations: usage.Exits("0 success, 2 stdin is not a terminal"),
+		Annotations: cmdline.Exits("0 success, 2 stdin is not a terminal"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
 			case s.Origin == session.FromShell:

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // In a shell that made itself read-only since the database is damaged, a write

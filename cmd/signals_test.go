@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // signalCalls notes what a session asks of Signals.

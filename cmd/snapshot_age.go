@@ -9,8 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/cmd/backups"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/history"
@@ -23,13 +22,13 @@ const clockSlack = time.Hour
 
 // checkAge returns an error unless the intact backups from one place include a current one. If the user has named a
 // database, the backup must be of that database. Otherwise every database that is saved there regularly needs one.
-func checkAge(ctx context.Context, s *session.Session, place string, intact []backups.Backup, maxAge time.Duration) error {
+func checkAge(ctx context.Context, s *session.Session, place string, intact []session.Backup, maxAge time.Duration) error {
 	warnOfDivergence(s, intact)
 	now := time.Now()
 	if _, inEnvironment := s.LookupEnv("KVSH_DB"); s.Settings.DB != "" || inEnvironment {
 		return checkNamed(ctx, s, place, intact, now, maxAge)
 	}
-	groups := make(map[string][]backups.Backup) // by the name of the database
+	groups := make(map[string][]session.Backup) // by the name of the database
 	for _, b := range intact {
 		groups[b.Name] = append(groups[b.Name], b)
 	}
@@ -52,7 +51,7 @@ func checkAge(ctx context.Context, s *session.Session, place string, intact []ba
 
 // checkNamed returns an error unless there is a current backup of the session's database. That takes reading the
 // database, because neither the name of a backup nor its identifier tells it apart from a stale copy.
-func checkNamed(ctx context.Context, s *session.Session, place string, intact []backups.Backup, now time.Time, maxAge time.Duration) error {
+func checkNamed(ctx context.Context, s *session.Session, place string, intact []session.Backup, now time.Time, maxAge time.Duration) error {
 	db, err := s.Files()
 	if err == nil {
 		_, _, err = db.Newest(ctx)
@@ -60,8 +59,8 @@ func checkNamed(ctx context.Context, s *session.Session, place string, intact []
 	if err != nil {
 		return fmt.Errorf("cannot tell which backups are of %s: %w", s.Path(), err)
 	}
-	identity := backups.Identify(s.Path())
-	var own []backups.Backup
+	identity := session.Identify(s.Path())
+	var own []session.Backup
 	hint := ""
 	for _, b := range intact {
 		ok, err := isBackupOf(ctx, db, identity, b)
@@ -83,7 +82,7 @@ func checkNamed(ctx context.Context, s *session.Session, place string, intact []
 
 // isBackupOf reports whether b held the newest state of db at its last run. So a backup from before the database was
 // moved counts, but not one of a copy that had fallen behind, nor one of a history that the database no longer has.
-func isBackupOf(ctx context.Context, db *local.DB, identity backups.Database, b backups.Backup) (bool, error) {
+func isBackupOf(ctx context.Context, db *local.DB, identity session.Identity, b session.Backup) (bool, error) {
 	if b.Source != identity.Source {
 		return false, nil
 	}
@@ -104,12 +103,12 @@ func isBackupOf(ctx context.Context, db *local.DB, identity backups.Database, b 
 	return err == nil && rev == b.Rev, err
 }
 
-// warnOfDivergence warns of each database whose backups, sorted as by backups.In, are not all of one history.
-func warnOfDivergence(s *session.Session, all []backups.Backup) {
-	sameSource := func(a, b backups.Backup) bool { return a.Source == b.Source && a.Name == b.Name }
+// warnOfDivergence warns of each database whose backups, sorted as by session.ListBackups, are not all of one history.
+func warnOfDivergence(s *session.Session, all []session.Backup) {
+	sameSource := func(a, b session.Backup) bool { return a.Source == b.Source && a.Name == b.Name }
 	for _, group := range partition(all, sameSource) {
 		newest := group[0]
-		i := slices.IndexFunc(group, func(b backups.Backup) bool { return !newest.Continues(b) })
+		i := slices.IndexFunc(group, func(b session.Backup) bool { return !newest.Continues(b) })
 		if i >= 0 {
 			s.Warn(fmt.Sprintf("%s and %s have diverged, so restore cannot choose between them; move the unwanted history to another directory", newest, group[i]))
 		}
@@ -118,10 +117,10 @@ func warnOfDivergence(s *session.Session, all []backups.Backup) {
 
 // checkNamesakes returns an error unless each of the databases that are saved under one name has a current backup. For
 // a copy of a database it only warns, because the copy may be the same database before it was moved or restored.
-func checkNamesakes(s *session.Session, place, name string, all []backups.Backup, now time.Time, maxAge time.Duration) error {
+func checkNamesakes(s *session.Session, place, name string, all []session.Backup, now time.Time, maxAge time.Duration) error {
 	const advice = "if it is no longer in use, move its snapshots to another directory"
-	sameDatabase := func(a, b backups.Backup) bool { return a.Database() == b.Database() }
-	sameCopy := func(a, b backups.Backup) bool { return a.IsOfSame(b) }
+	sameDatabase := func(a, b session.Backup) bool { return a.Database() == b.Database() }
+	sameCopy := func(a, b session.Backup) bool { return a.IsOfSame(b) }
 	for _, database := range partition(all, sameDatabase) {
 		if err := checkCurrent(place, "one of the databases named "+name, database, now, maxAge); err != nil {
 			return err.WithHint("check that its backup job runs; " + advice)
@@ -136,11 +135,11 @@ func checkNamesakes(s *session.Session, place, name string, all []backups.Backup
 }
 
 // partition groups backups. Each one joins the first group whose first member it belongs with.
-func partition(all []backups.Backup, belongs func(first, b backups.Backup) bool) (groups [][]backups.Backup) {
+func partition(all []session.Backup, belongs func(first, b session.Backup) bool) (groups [][]session.Backup) {
 	for _, b := range all {
-		i := slices.IndexFunc(groups, func(group []backups.Backup) bool { return belongs(group[0], b) })
+		i := slices.IndexFunc(groups, func(group []session.Backup) bool { return belongs(group[0], b) })
 		if i < 0 {
-			groups = append(groups, []backups.Backup{b})
+			groups = append(groups, []session.Backup{b})
 		} else {
 			groups[i] = append(groups[i], b)
 		}
@@ -148,8 +147,8 @@ func partition(all []backups.Backup, belongs func(first, b backups.Backup) bool)
 	return groups
 }
 
-func checkCurrent(place, name string, all []backups.Backup, now time.Time, maxAge time.Duration) *session.Error {
-	var newest backups.Backup
+func checkCurrent(place, name string, all []session.Backup, now time.Time, maxAge time.Duration) *session.Error {
+	var newest session.Backup
 	var lastRun time.Time
 	for _, b := range all {
 		if run := b.LastRun(); run.After(lastRun) && run.Before(now.Add(clockSlack)) {

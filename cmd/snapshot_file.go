@@ -10,8 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/backups"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
@@ -21,7 +20,7 @@ import (
 func checkSaveName(s *session.Session, target string) error {
 	ext := strings.ToLower(filepath.Ext(target))
 	switch {
-	case slices.Contains(backups.EncryptedFormats, ext):
+	case slices.Contains(session.EncryptedFormats, ext):
 		e := session.Refusedf("%s would not be encrypted, despite its extension", session.Quoted(target))
 		encrypt := "gpg --symmetric -o "
 		if ext == ".age" {
@@ -29,7 +28,7 @@ func checkSaveName(s *session.Session, target string) error {
 		}
 		e.Hint = "encrypt the snapshot with another program:\n      " + s.AsTyped("snapshot", "save", "-") + " | " + encrypt + session.ShellWord(target)
 		return e
-	case slices.Contains(backups.OtherFormats, ext):
+	case slices.Contains(session.OtherFormats, ext):
 		s.Warn(target + " will be a plain snapshot, despite its extension; only .gz is compressed")
 	}
 	if looksLikeHostPath(target) {
@@ -60,7 +59,7 @@ func saveFile(ctx context.Context, db *local.DB, database, target string) (backu
 		saved, err = db.WriteSnapshot(ctx, z, engine.Newest)
 		return cmp.Or(err, z.Close())
 	}, func(temp string) error {
-		written := backups.Backup{Info: backup.Info{Path: temp}, Packed: true}
+		written := session.Backup{Info: backup.Info{Path: temp}, Packed: true}
 		return written.Verify(ctx)
 	})
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // A keepRule keeps the newest backup of each of so many periods.

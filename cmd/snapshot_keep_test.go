@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/backups"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
@@ -133,7 +133,7 @@ func TestRemoveOldBackups(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := removeOld(filepath.Join(dir, "b"), backups.Backup{Info: backup.Info{Source: mine}, Name: "mine"}, rules); err != nil {
+	if _, err := removeOld(filepath.Join(dir, "b"), session.Backup{Info: backup.Info{Source: mine}, Name: "mine"}, rules); err != nil {
 		t.Fatal(err)
 	}
 	entries, err := os.ReadDir(filepath.Join(dir, "b"))

@@ -6,12 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/glob"
-	"kvsh/cmd/namespace"
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
-	"kvsh/cmd/summary"
-	"kvsh/cmd/usage"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/report"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/field"
 
@@ -20,7 +18,7 @@ import (
 
 func newStats(s *session.Session) *cobra.Command {
 	var (
-		sel        selection.Selector
+		sel        query.Selector
 		by, sortBy string
 		each       bool
 	)
@@ -43,20 +41,20 @@ See "kvsh help where" for fields and conditions.`,
 		Example: `kvsh stats
 kvsh stats 'order:*' total
 kvsh stats total --by status -w 'total>100'`,
-		Annotations: usage.Exits("0 success, 1 no key matches or no value has the field"),
+		Annotations: cmdline.Exits("0 success, 1 no key matches or no value has the field"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			switch {
 			case by != "" && len(names) > 1:
 				return session.UsageOf(c, "--by takes one FIELD")
-			case sortBy != "" && (by == "" || !slices.Contains(summary.GroupOrders, sortBy)):
-				return session.UsageOf(c, "--sort requires --by, and must be one of %s", strings.Join(summary.GroupOrders, ", "))
+			case sortBy != "" && (by == "" || !slices.Contains(report.GroupOrders, sortBy)):
+				return session.UsageOf(c, "--sort requires --by, and must be one of %s", strings.Join(report.GroupOrders, ", "))
 			case sortBy != "" && sortBy != "keys" && len(names) == 0:
 				return session.UsageOf(c, "--sort %s needs a FIELD, as in: stats total --by city --sort %[1]s", sortBy)
 			case each && by == "":
 				return session.UsageOf(c, "--each requires --by")
 			case by != "":
-				return groupBy(c.Context(), s, &sel, &summary.Grouping{By: by, Of: strings.Join(names, ""), SortBy: sortBy}, each)
+				return groupBy(c.Context(), s, &sel, &report.Grouping{By: by, Of: strings.Join(names, ""), SortBy: sortBy}, each)
 			case len(names) > 0:
 				return describe(c.Context(), s, &sel, names)
 			}
@@ -71,14 +69,14 @@ kvsh stats total --by status -w 'total>100'`,
 	}))
 	c.Flags().BoolVar(&each, "each", false, "with --by, show a row per value instead of ranges or periods")
 	c.Flags().StringVar(&sortBy, "sort", "", "with --by, sort and chart the groups by `keys`, sum, avg, median or max")
-	selection.WarnIfRepeated(c, "sort")
+	query.WarnIfRepeated(c, "sort")
 	sel.Bind(c)
 	sel.At.BindAt(c)
 	return c
 }
 
 // fieldsOf takes the first word as the pattern if it has a star, and returns the others.
-func fieldsOf(sel *selection.Selector, words []string) []string {
+func fieldsOf(sel *query.Selector, words []string) []string {
 	if len(words) > 0 && strings.ContainsAny(words[0], "*?[") {
 		sel.Pattern, words = words[0], words[1:]
 	}
@@ -86,9 +84,9 @@ func fieldsOf(sel *selection.Selector, words []string) []string {
 }
 
 // describe writes the numbers of fields. For a single field, it also writes the values.
-func describe(ctx context.Context, s *session.Session, sel *selection.Selector, names []string) error {
+func describe(ctx context.Context, s *session.Session, sel *query.Selector, names []string) error {
 	set, all := field.NewSet(names...), make([]field.Summary, len(names))
-	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
+	err := query.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
 		for i, v := range set.Find(e.Key, e.Value) {
 			all[i].Add(e.Key, v)
 		}
@@ -102,10 +100,10 @@ func describe(ctx context.Context, s *session.Session, sel *selection.Selector, 
 	}
 	for i, name := range names {
 		if all[i].Filled == 0 {
-			return selection.NoField(s, name, "has")
+			return query.NoField(s, name, "has")
 		}
 	}
-	t := summary.NewTable(s, true)
+	t := report.NewSummary(s, true)
 	for i, name := range names {
 		t.Add("", name, &all[i])
 	}
@@ -119,7 +117,7 @@ func describe(ctx context.Context, s *session.Session, sel *selection.Selector, 
 		return nil
 	}
 	fmt.Fprintln(s.Data)
-	return writeGroups(ctx, s, sel, &summary.Grouping{By: names[0], Groups: field.NewGroups(names[0], &all[0], field.Histogram)})
+	return writeGroups(ctx, s, sel, &report.Grouping{By: names[0], Groups: field.NewGroups(names[0], &all[0], field.Histogram)})
 }
 
 // warnAboutFigures says which values the minimum, maximum and other figures of a field leave out or only estimate.
@@ -132,20 +130,20 @@ func warnAboutFigures(s *session.Session, name string, f *field.Summary) {
 		warnSkipped(s, name, class, f.Mix.Except(class))
 	}
 	if figures.MedianIsEstimate() {
-		s.Remark("the median of " + session.Quoted(name) + " is an estimate")
+		s.Note("the median of " + session.Quoted(name) + " is an estimate")
 	}
 }
 
-func overview(ctx context.Context, s *session.Session, sel *selection.Selector) error {
+func overview(ctx context.Context, s *session.Session, sel *query.Selector) error {
 	r, err := sel.Resolve(ctx)
 	if err != nil {
 		return err
 	}
 	r.Borrow = true
-	var kinds []*namespace.Kind
+	var kinds []*query.Kind
 	p := s.StartProgress("stats")
 	err = s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) (err error) {
-		if kinds, err = namespace.Kinds(tx, r); err != nil {
+		if kinds, err = query.Kinds(tx, r); err != nil {
 			return err
 		}
 		k := kinds[0]
@@ -154,7 +152,7 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 				return err
 			}
 			if !strings.HasPrefix(e.Key, k.Prefix) {
-				k = kinds[slices.IndexFunc(kinds, func(k *namespace.Kind) bool { return strings.HasPrefix(e.Key, k.Prefix) })]
+				k = kinds[slices.IndexFunc(kinds, func(k *query.Kind) bool { return strings.HasPrefix(e.Key, k.Prefix) })]
 			}
 			k.Add(e.Key, e.Value)
 		}
@@ -164,17 +162,17 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 	if err != nil {
 		return err
 	}
-	t := summary.NewTable(s, false)
+	t := report.NewSummary(s, false)
 	for _, k := range kinds {
 		if k.Keys == 0 {
 			continue
 		}
 		if len(kinds) > 1 || s.ForPeople() {
-			t.Begin(glob.Escape(k.Prefix)+"*", k.Keys)
+			t.Begin(query.EscapeGlob(k.Prefix)+"*", k.Keys)
 		}
-		t.AddAll(glob.Escape(k.Prefix)+"*", k.Learner.Names(), k.Fields)
+		t.AddAll(query.EscapeGlob(k.Prefix)+"*", k.Learner.Names(), k.Fields)
 		if k.Learner.More {
-			s.Remark(fmt.Sprintf("%s* has more than %d fields, or very long names; only the first are shown", k.Prefix, field.MaxFields))
+			s.Note(fmt.Sprintf("%s* has more than %d fields, or very long names; only the first are shown", k.Prefix, field.MaxFields))
 		}
 	}
 	if err := t.Close(); err != nil || s.ForPeople() { // people see pictures, not figures
@@ -189,17 +187,17 @@ func overview(ctx context.Context, s *session.Session, sel *selection.Selector) 
 }
 
 // groupBy reads the field g.By to choose the groups, and then writes them.
-func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, g *summary.Grouping, each bool) error {
+func groupBy(ctx context.Context, s *session.Session, sel *query.Selector, g *report.Grouping, each bool) error {
 	r, err := sel.Resolve(ctx)
 	if err != nil {
 		return err
 	}
 	g.Limit, g.Reverse, sel.Limit = r.Limit, r.Reverse, 0
 	set, by := field.NewSet(g.By), field.NewSurvey(g.By)
-	err = selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
+	err = query.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
 		by.Add(e.Key, set.Find(e.Key, e.Value)[0])
 		if by.Settled() {
-			return selection.ErrEnough
+			return query.ErrEnough
 		}
 		return nil
 	})
@@ -210,7 +208,7 @@ func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, g
 		return err
 	}
 	if by.Filled == 0 {
-		return selection.NoField(s, g.By, "has")
+		return query.NoField(s, g.By, "has")
 	}
 	detail := field.Table
 	if each {
@@ -221,8 +219,8 @@ func groupBy(ctx context.Context, s *session.Session, sel *selection.Selector, g
 }
 
 // writeGroups puts the selected keys into groups, and writes a row for each group.
-func writeGroups(ctx context.Context, s *session.Session, sel *selection.Selector, g *summary.Grouping) error {
-	err := selection.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error { return g.Add(e.Key, e.Value) })
+func writeGroups(ctx context.Context, s *session.Session, sel *query.Selector, g *report.Grouping) error {
+	err := query.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error { return g.Add(e.Key, e.Value) })
 	if err != nil {
 		return fmt.Errorf("stats --by %s: %w", g.By, err)
 	}
@@ -230,7 +228,7 @@ func writeGroups(ctx context.Context, s *session.Session, sel *selection.Selecto
 		return err
 	}
 	if g.Of != "" && !g.Seen {
-		selection.RemarkUnseen(s, g.Of)
+		query.NoteUnseenField(s, g.Of)
 	}
 	warnSkipped(s, g.Of, field.NumberClass, g.Skipped)
 	return nil

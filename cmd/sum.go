@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
-	"kvsh/cmd/usage"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
@@ -15,7 +15,7 @@ import (
 )
 
 func newSum(s *session.Session) *cobra.Command {
-	var sel selection.Selector
+	var sel query.Selector
 	c := &cobra.Command{
 		Use:   "sum [PATTERN] FIELD",
 		Short: "Add up a numeric field",
@@ -27,7 +27,7 @@ as FIELD. See "kvsh help where" for fields and conditions.
 For a sum per group, use "stats FIELD --by GROUP".`,
 		Example: `kvsh sum 'order:*' total
 kvsh sum total -w status=paid`,
-		Annotations: usage.Exits("0 success, 1 no numbers found"),
+		Annotations: cmdline.Exits("0 success, 1 no numbers found"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			if len(names) != 1 {
@@ -41,13 +41,13 @@ kvsh sum total -w status=paid`,
 	return c
 }
 
-func sumField(ctx context.Context, s *session.Session, sel *selection.Selector, name string) error {
+func sumField(ctx context.Context, s *session.Session, sel *query.Selector, name string) error {
 	var (
 		sum     field.Sum
 		skipped field.Tally
 	)
 	set := field.NewSet(name)
-	err := selection.Scan(ctx, s, "sum", sel, func(e *engine.Entry) error {
+	err := query.Scan(ctx, s, "sum", sel, func(e *engine.Entry) error {
 		for v := range set.Find(e.Key, e.Value)[0].Leaves() {
 			if !v.Empty() && !sum.Add(v) {
 				skipped.Add(e.Key, v)
@@ -63,7 +63,7 @@ func sumField(ctx context.Context, s *session.Session, sel *selection.Selector, 
 	}
 	if sum.N == 0 {
 		warnSkipped(s, name, field.NumberClass, skipped)
-		return selection.NoField(s, name, "has a number in")
+		return query.NoField(s, name, "has a number in")
 	}
 	err = s.Row([]format.Column{{Name: "sum", Kind: format.Field}}, field.Value{Kind: field.Number, Raw: []byte(sum.String())})
 	if err == nil {
@@ -75,7 +75,7 @@ func sumField(ctx context.Context, s *session.Session, sel *selection.Selector, 
 // warnSkipped reports the values of a field that were left out of a result because they are not of the given class.
 func warnSkipped(s *session.Session, name string, class field.Class, skipped field.Tally) {
 	if skipped.N > 0 {
-		s.Remark(fmt.Sprintf("left out %s of %s that cannot be read as a %s%s",
-			format.HumanPlural(skipped.N, "value"), session.Quoted(name), class, selection.Example(skipped)))
+		s.Note(fmt.Sprintf("left out %s of %s that cannot be read as a %s%s",
+			format.HumanPlural(skipped.N, "value"), session.Quoted(name), class, query.Example(skipped)))
 	}
 }

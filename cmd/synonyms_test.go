@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/advice"
-	"kvsh/cmd/dot"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/shell"
 )
 
 // Each word of another program leads to a command that there is, and none of
 // them is one itself.
 func TestSynonymsLeadToCommands(t *testing.T) {
-	source, err := os.ReadFile("advice/synonyms.go")
+	source, err := os.ReadFile("internal/cmdline/suggest_synonyms.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,12 +21,12 @@ func TestSynonymsLeadToCommands(t *testing.T) {
 	root := newRoot(s, nil)
 	count := 0
 	for word := range strings.FieldsSeq(string(source)) {
-		if meant := advice.Synonym(word); meant != "" {
+		if meant := cmdline.Synonym(word); meant != "" {
 			count++
 			command, _, _ := strings.Cut(meant, " KEY")
 			words := strings.Fields(command)
-			if dot.Is(words) {
-				if !slices.Contains(dot.Names(), words[0]) {
+			if shell.IsDotCommand(words) {
+				if !slices.Contains(shell.DotCommandNames(), words[0]) {
 					t.Errorf("%q leads to %q, which is no dot-command", word, meant)
 				}
 				continue
@@ -39,7 +39,7 @@ func TestSynonymsLeadToCommands(t *testing.T) {
 				t.Errorf("%q leads to %q, which is no command: %v", word, meant, err)
 			}
 		}
-		if advice.Synonym(word) != "" && isCommand(word) {
+		if cmdline.Synonym(word) != "" && isCommand(word) {
 			t.Errorf("%q is a synonym and a command", word)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/namespace"
+	"kvsh/cmd/internal/query"
 	"kvsh/repl/words"
 	"kvsh/scripts/search"
 )
@@ -27,7 +27,7 @@ func TestTreeCountsEveryKey(t *testing.T) {
 			}
 			keys[key] = true
 		}
-		tree := namespace.NewTree(":", "")
+		tree := query.NewTree(":", "")
 		for key := range keys { // in any order
 			tree.Add(key, 1)
 		}

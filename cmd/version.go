@@ -4,8 +4,8 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"kvsh/cmd/session"
-	"kvsh/cmd/usage"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
 
 	"github.com/spf13/cobra"
 )
@@ -18,7 +18,7 @@ func newVersion(s *session.Session) *cobra.Command {
 		Use:         "version",
 		Short:       "Print the version of kvsh",
 		Example:     "kvsh version\nkvsh version --json",
-		Annotations: usage.Exits("0 success"),
+		Annotations: cmdline.Exits("0 success"),
 		RunE:        func(*cobra.Command, []string) error { return version(s) },
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 )
 
 // A watch sees what other processes commit, each change once and at once, and

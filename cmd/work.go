@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
-	"kvsh/cmd/usage"
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
 	"kvsh/format"
 
 	"github.com/spf13/cobra"
@@ -18,7 +18,7 @@ import (
 const maxParallel = 1024
 
 func newWork(s *session.Session) *cobra.Command {
-	var sel selection.Selector
+	var sel query.Selector
 	w := &worker{s: s}
 	c := &cobra.Command{
 		Use:   "work [PATTERN] -- CMD…",
@@ -39,12 +39,12 @@ it started.`,
 		Example: `kvsh work -y 'job:*' -- ./run-job
 kvsh work -y -j 4 --tries 3 --prefix job: -- ./run-job
 kvsh work --dry-run 'job:*' -- ./run-job`,
-		Annotations: usage.Exits("0 no job failed, 1 a job failed, 6 not confirmed, 126 CMD is not executable, 127 CMD not found, 130 interrupted"),
+		Annotations: cmdline.Exits("0 no job failed, 1 a job failed, 6 not confirmed, 126 CMD is not executable, 127 CMD not found, 130 interrupted"),
 		RunE: func(c *cobra.Command, args []string) error {
-			before, program := usage.SplitProgram(c, args)
-			sel.Pattern, w.program = usage.Operand(before, ""), program
+			before, program := cmdline.SplitProgram(c, args)
+			sel.Pattern, w.program = cmdline.OptionalOperand(before, ""), program
 			switch {
-			case sel == selection.Selector{}:
+			case sel == query.Selector{}:
 				return session.UsageOf(c, "specify which keys to process, such as --prefix job: or '*' for all keys")
 			case w.slots < 1 || w.slots > maxParallel:
 				return session.UsageOf(c, "--jobs must be between 1 and %d", maxParallel)
@@ -68,7 +68,7 @@ kvsh work --dry-run 'job:*' -- ./run-job`,
 }
 
 // work finds the jobs, asks the user, runs the jobs and reports the result.
-func work(ctx context.Context, w *worker, sel *selection.Selector) (err error) {
+func work(ctx context.Context, w *worker, sel *query.Selector) (err error) {
 	s := w.s
 	if err := s.MayWrite(); err != nil {
 		return err
@@ -96,7 +96,7 @@ func work(ctx context.Context, w *worker, sel *selection.Selector) (err error) {
 		return listJobs(s, jobs)
 	}
 	if len(jobs) == 0 && !w.follow {
-		s.Tell("no jobs")
+		s.NoteIfTerminal("no jobs")
 		return nil
 	}
 	question := fmt.Sprintf("run %s for each and %s", format.Word([]byte(w.program[0])), deletion(int64(len(jobs)), sel, s.Settings.Family))
@@ -132,7 +132,7 @@ func listJobs(s *session.Session, jobs []job) error {
 	if err := rows.Close(); err != nil {
 		return err
 	}
-	s.Remark("dry run: would run " + format.HumanPlural(int64(len(jobs)), "job"))
+	s.Note("dry run: would run " + format.HumanPlural(int64(len(jobs)), "job"))
 	return nil
 }
 
@@ -144,7 +144,7 @@ func reportWork(ctx context.Context, w *worker, err error) error {
 		totals += fmt.Sprintf(" (%s by others)", format.HumanCount(w.elsewhere))
 	}
 	if err != nil {
-		s.Remark(totals + "; run the same command to resume")
+		s.Note(totals + "; run the same command to resume")
 		return err
 	}
 	if !w.follow && w.limit == 0 {
@@ -153,11 +153,11 @@ func reportWork(ctx context.Context, w *worker, err error) error {
 			return err
 		}
 		if len(left) > 0 {
-			s.Remark(format.HumanPlural(int64(len(left)), "job") + " added during this run left for the next one; --follow runs new jobs too")
+			s.Note(format.HumanPlural(int64(len(left)), "job") + " added during this run left for the next one; --follow runs new jobs too")
 		}
 	}
 	if w.failed == 0 {
-		s.Tell(totals)
+		s.NoteIfTerminal(totals)
 		return nil
 	}
 	list := []string{"list", failedPrefix + "*"}

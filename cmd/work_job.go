@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/lockfile"
 	"kvsh/engine/manifest"
@@ -181,12 +181,12 @@ func (w *worker) finish(ctx context.Context, c *claim) error {
 	switch {
 	case c.interrupted:
 		if ctx.Err() == nil {
-			w.s.Remark(fmt.Sprintf("%s will run again: %s", session.Quoted(c.key), session.Message(context.Cause(c.held))))
+			w.s.Note(fmt.Sprintf("%s will run again: %s", session.Quoted(c.key), session.Message(context.Cause(c.held))))
 		}
 	case c.result == nil:
 		return w.commit(ctx, c)
 	case c.hasOrphans: // the next try must not overlap with them
-		w.s.Remark(fmt.Sprintf("%s: %v; waiting for the processes that it started", session.Quoted(c.key), c.result))
+		w.s.Note(fmt.Sprintf("%s: %v; waiting for the processes that it started", session.Quoted(c.key), c.result))
 		w.running++
 		go func() {
 			c.awaitOrphans(c.held)
@@ -203,7 +203,7 @@ func (w *worker) finish(ctx context.Context, c *claim) error {
 		return w.commit(ctx, c)
 	default:
 		c.tries++
-		w.s.Remark(fmt.Sprintf("%s: %v on attempt %d of %d", session.Quoted(c.key), c.result, c.tries, w.maxTries))
+		w.s.Note(fmt.Sprintf("%s: %v on attempt %d of %d", session.Quoted(c.key), c.result, c.tries, w.maxTries))
 		// Keeping the lock keeps other workers from adding tries of their own.
 		if w.stop == nil {
 			return w.start(ctx, c)
@@ -250,7 +250,7 @@ func (w *worker) commit(ctx context.Context, c *claim) error {
 		return nil
 	}
 	w.failed++
-	w.s.Remark(session.Quoted(c.key) + " " + outcome + note)
+	w.s.Note(session.Quoted(c.key) + " " + outcome + note)
 	return nil
 }
 
@@ -285,7 +285,7 @@ func (w *worker) release(c *claim) {
 	switch {
 	case c.hasOrphans && c.file == nil:
 		// They cannot inherit a lock on a server, so it is left to expire.
-		w.s.Remark(session.Quoted(c.key) + " stays locked for up to 30 seconds, because processes that it started are still running")
+		w.s.Note(session.Quoted(c.key) + " stays locked for up to 30 seconds, because processes that it started are still running")
 		return
 	case !c.hasOrphans && c.file != nil:
 		_ = os.Remove(c.file.Name()) // or removeFreeJobLocks does

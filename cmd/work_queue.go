@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/selection"
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 )
 
@@ -33,7 +33,7 @@ func compareJobs(a, b job) int {
 // many are waiting. It may therefore be stale: the worker reads each key again before it runs the job.
 type jobQueue struct {
 	s            *session.Session
-	sel          *selection.Selector
+	sel          *query.Selector
 	keys         engine.Range
 	selectsKey   func(key string) bool
 	selectsValue func(key string, value []byte) bool
@@ -52,7 +52,7 @@ const (
 	perLockPoll = 20 * time.Millisecond // added for each lock, so that polling hundreds on a server leaves time for jobs
 )
 
-func newJobQueue(ctx context.Context, s *session.Session, sel *selection.Selector) (*jobQueue, error) {
+func newJobQueue(ctx context.Context, s *session.Session, sel *query.Selector) (*jobQueue, error) {
 	keys, err := sel.Resolve(ctx)
 	if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"kvsh/cmd/session"
+	"kvsh/cmd/internal/session"
 	"kvsh/scripts/search"
 )
 

@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
-	"kvsh/cmd/session"
-	"kvsh/cmd/status"
+	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
 )
@@ -28,7 +28,7 @@ type worker struct {
 	arrivals       <-chan arrival // nil without follow
 	ended          chan *claim    // receives each running job when its program has ended
 	stdout, stderr *os.File       // of the programs
-	line           *status.Line
+	line           *proc.StatusLine
 	stop           error // why no more programs are started
 
 	running      int
@@ -44,7 +44,7 @@ func (w *worker) run(ctx context.Context) error {
 	defer endWatch()
 	if w.follow {
 		w.arrivals = q.watch(watching)
-		w.s.Tell("waiting for jobs until Ctrl-C")
+		w.s.NoteIfTerminal("waiting for jobs until Ctrl-C")
 	}
 	var poll <-chan time.Time
 	for {
@@ -121,7 +121,7 @@ func (w *worker) persist(ctx context.Context, f func() error) error {
 			return err
 		}
 		if first {
-			w.s.Remark("waiting: " + session.Message(err))
+			w.s.Note("waiting: " + session.Message(err))
 		}
 		if err := pause(ctx, time.Second); err != nil {
 			return err

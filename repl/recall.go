@@ -214,7 +214,7 @@ func (e *lineEditor) insertLastWord() bool {
 
 // lastWordOf returns the last word of a source as it was typed.
 func lastWordOf(source string) string {
-	commands, err := words.Split(nil, source, words.ShellDoor)
+	commands, err := words.Split(nil, source, words.ShellGrammar)
 	if err != nil || len(commands) == 0 {
 		return ""
 	}

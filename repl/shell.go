@@ -60,7 +60,7 @@ func (s *Shell) Run(ctx context.Context) error {
 		default:
 			text += line
 		}
-		commands, splitErr := words.Split(nil, text, words.ShellDoor)
+		commands, splitErr := words.Split(nil, text, words.ShellGrammar)
 		var syntax *words.SyntaxError
 		if errors.As(splitErr, &syntax) && syntax.Open && err == nil {
 			text += "\n"

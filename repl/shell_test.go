@@ -117,7 +117,7 @@ func TestMark(t *testing.T) {
 		{"set 世\t\"\\q\"", `set 世  "\q"`, "         ^"},
 		{"set k 'a\nb' \"\\q\" c\nd", "b' \"\\q\" c", "    ^"},
 	} {
-		_, err := words.Split(nil, c.src, words.ShellDoor)
+		_, err := words.Split(nil, c.src, words.ShellGrammar)
 		var syntax *words.SyntaxError
 		if !errors.As(err, &syntax) {
 			t.Fatalf("Split(%q) = %v, want a syntax error", c.src, err)

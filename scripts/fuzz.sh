@@ -12,7 +12,7 @@ time=${1:-30s}
 pattern=${2:-.}
 failed=
 ran=0
-for package in $(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./engine/... ./format/... ./repl/... ./cmd ./cmd/server); do
+for package in $(go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./engine/... ./format/... ./repl/... ./cmd ./cmd/internal/server); do
 	grep -qs '^func Fuzz' "$package"/*_test.go || continue
 	for name in $(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\)(.*/\1/p' "$package"/*_test.go | grep -- "$pattern"); do
 		echo "=== $name ($package)"

@@ -89,7 +89,7 @@ func (t *table) setNames(names []string) error {
 		isWanted := strings.EqualFold(name, t.keyName()) && !t.Number || strings.EqualFold(name, t.Value) ||
 			!t.namesFields() && slices.Contains(ourFields, strings.ToLower(name))
 		if t.known[name] && isWanted {
-			return t.failLine("two columns are named "+format.QuoteStart([]byte(name)), Way{Text: "number the records", Flags: []string{"--number"}})
+			return t.failLine("two columns are named "+format.QuoteStart([]byte(name)), Suggestion{Text: "number the records", Flags: []string{"--number"}})
 		}
 		if t.known[name] {
 			name = t.unusedName(name, i)
@@ -185,7 +185,7 @@ func (t *table) missingColumn(flags []string) *InputError {
 	} else if i := slices.Index(t.keys, -1); i >= 0 {
 		want = strings.Split(t.Key, ",")[i]
 	}
-	ways := t.keyWays(t.names, want)
+	ways := t.keySuggestions(t.names, want)
 	for i := range ways {
 		ways[i].Flags = slices.Concat(flags, ways[i].Flags)
 	}

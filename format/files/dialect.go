@@ -90,7 +90,7 @@ func (t *table) chooseSeparator() error {
 		case s.share() == share && share > 0 && best.separator != '\t' && t.names == nil && t.hasBoth(best.separator, separator):
 			e := t.failLine("the fields may be separated by " + string(best.separator) + " or by " + string(separator))
 			for _, c := range []byte{best.separator, separator} {
-				e.Ways = append(e.Ways, Way{Text: "if it is " + string(c), Flags: []string{"--separator", string(c)}})
+				e.Suggestions = append(e.Suggestions, Suggestion{Text: "if it is " + string(c), Flags: []string{"--separator", string(c)}})
 			}
 			return e
 		}
@@ -174,7 +174,7 @@ func (t *table) chooseQuoting() error {
 	}
 	e := t.fail(at, "this field is ambiguous")
 	for _, s := range left {
-		e.Ways = append(e.Ways, s.way())
+		e.Suggestions = append(e.Suggestions, s.suggestion())
 	}
 	return e
 }

@@ -127,8 +127,8 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 		value = w.dotenv
 	default:
 		return 0, m.fail(start+1, w.escape+" in this value is ambiguous").or(
-			Way{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
-			Way{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
+			Suggestion{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
+			Suggestion{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
 	}
 	if w.hasVariable {
 		m.variables++

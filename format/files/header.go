@@ -201,8 +201,8 @@ func (t *table) takeHeader(at int) error {
 			t.note(doubt)
 		case t.eof && n == len(t.window()):
 			return t.failLine("the only line may be a header or a record",
-				Way{Text: "if it is a record", Flags: []string{"--header", "no"}},
-				Way{Text: "if it is a header", Flags: []string{"--header", "1"}})
+				Suggestion{Text: "if it is a record", Flags: []string{"--header", "no"}},
+				Suggestion{Text: "if it is a header", Flags: []string{"--header", "1"}})
 		default:
 			t.warn(doubt)
 		}
@@ -267,20 +267,20 @@ func (t *table) guessHeader(rows []leadingRow, most int) error {
 	}
 	e := t.missingColumn(nil)
 	if t.Number {
-		e = t.failLine("this line looks like a record, not like a header", Way{Text: "number the records", Flags: []string{"--number"}})
+		e = t.failLine("this line looks like a record, not like a header", Suggestion{Text: "number the records", Flags: []string{"--number"}})
 	}
 	if first > 0 || isRecord {
-		for i := range e.Ways {
-			e.Ways[i].Text = "if line " + line + " is the header, " + e.Ways[i].Text
-			e.Ways[i].Flags = append([]string{"--header", line}, e.Ways[i].Flags...)
+		for i := range e.Suggestions {
+			e.Suggestions[i].Text = "if line " + line + " is the header, " + e.Suggestions[i].Text
+			e.Suggestions[i].Flags = append([]string{"--header", line}, e.Suggestions[i].Flags...)
 		}
 	}
-	noHeader := Way{Text: "if the table has no header", Flags: []string{"--header", "no"}}
+	noHeader := Suggestion{Text: "if the table has no header", Flags: []string{"--header", "no"}}
 	switch {
 	case isRecord:
-		e.Ways = append([]Way{noHeader}, e.Ways...)
+		e.Suggestions = append([]Suggestion{noHeader}, e.Suggestions...)
 	case first == len(rows)-1, !slices.ContainsFunc(names, isLikelyKey) && t.Key == "":
-		e.Ways = append(e.Ways, noHeader)
+		e.Suggestions = append(e.Suggestions, noHeader)
 	}
 	return e
 }

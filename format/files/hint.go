@@ -21,13 +21,13 @@ const (
 	// keyTrialBudget is how many bytes may be read in all trials before the search for a unique column is given up.
 	keyTrialBudget = 16 * trialSize
 
-	// maxWays is the most ways that an error lists.
-	maxWays = 4
+	// maxSuggestions is the most ways that an error lists.
+	maxSuggestions = 4
 )
 
-// A Way is a way to import a file that was refused: with more flags of the import command, through a command that
+// A Suggestion is a way to import a file that was refused: with more flags of the import command, through a command that
 // converts it, or by importing another file.
-type Way struct {
+type Suggestion struct {
 	Text    string   // when this way is right, or what it does
 	Flags   []string // --key and --number each replace both of these flags
 	Convert string   // a command for sh, with %s for the name of the file
@@ -66,12 +66,12 @@ type trials struct {
 	obstacle *InputError // the first problem that a trial met and that no way solves
 }
 
-// withTestedWays replaces the ways of an InputError by ways that keep every row and field, and adds the other problems
+// withTestedSuggestions replaces the ways of an InputError by ways that keep every row and field, and adds the other problems
 // that these ways solve to the error, or else the problem that stops them. Conversions by other programs cannot be tried, so
 // the readers propose only conversions that leave nothing out.
-func (m *Importer) withTestedWays(err error) error {
+func (m *Importer) withTestedSuggestions(err error) error {
 	e, ok := errors.AsType[*InputError](err)
-	if !ok || m.input == nil || len(e.Ways) == 0 {
+	if !ok || m.input == nil || len(e.Suggestions) == 0 {
 		return err
 	}
 	if !m.input.eof && m.input.size < trialSize {
@@ -80,13 +80,13 @@ func (m *Importer) withTestedWays(err error) error {
 	t := trials{sample: bytes.Join(m.input.chunks, nil)}
 	t.isWhole = m.input.eof && len(t.sample) == m.input.size
 
-	solutions := t.solve(m.asked, nil, e.Ways, maxWays)
-	conversions := slices.DeleteFunc(e.Ways, func(w Way) bool { return w.Convert == "" })
-	e.Ways = nil
+	solutions := t.solve(m.asked, nil, e.Suggestions, maxSuggestions)
+	conversions := slices.DeleteFunc(e.Suggestions, func(w Suggestion) bool { return w.Convert == "" })
+	e.Suggestions = nil
 	for _, s := range solutions {
-		e.Ways = append(e.Ways, s.Way)
+		e.Suggestions = append(e.Suggestions, s.Suggestion)
 	}
-	e.Ways = append(e.Ways, conversions...)
+	e.Suggestions = append(e.Suggestions, conversions...)
 	if len(solutions) > 0 {
 		e.Others = solutions[0].problems
 	} else if t.obstacle != nil {
@@ -99,13 +99,13 @@ func (m *Importer) withTestedWays(err error) error {
 
 // A solution is a way that has passed its trial, and the further problems that it solves.
 type solution struct {
-	Way
+	Suggestion
 	problems []*InputError
 }
 
 // solve returns up to limit solutions that each begin with one of the ways. chosen are the flags of the ways that led
 // here, which a further way must not contradict.
-func (t *trials) solve(asked ImportOptions, chosen []string, ways []Way, limit int) []solution {
+func (t *trials) solve(asked ImportOptions, chosen []string, ways []Suggestion, limit int) []solution {
 	var solutions []solution
 	hasColumn := false
 	for _, way := range t.ordered(ways) {
@@ -121,11 +121,11 @@ func (t *trials) solve(asked ImportOptions, chosen []string, ways []Way, limit i
 		}
 		problem := t.run(asked.with(flags))
 		if problem == nil {
-			solutions = append(solutions, solution{Way: Way{Text: way.Text, Flags: flags}})
+			solutions = append(solutions, solution{Suggestion: Suggestion{Text: way.Text, Flags: flags}})
 			hasColumn = hasColumn || way.isColumn
 			continue
 		}
-		if t.obstacle == nil && len(problem.Ways) == 0 {
+		if t.obstacle == nil && len(problem.Suggestions) == 0 {
 			t.obstacle = problem
 		}
 		// Only the most likely way is shown with more than one continuation.
@@ -133,7 +133,7 @@ func (t *trials) solve(asked ImportOptions, chosen []string, ways []Way, limit i
 		if len(solutions) == 0 {
 			continuations = min(limit, 2)
 		}
-		for _, s := range t.solve(asked, flags, problem.Ways, continuations) {
+		for _, s := range t.solve(asked, flags, problem.Suggestions, continuations) {
 			s.Text = way.Text + ", and " + s.Text
 			s.problems = append([]*InputError{problem}, s.problems...)
 			solutions = append(solutions, s)
@@ -145,9 +145,9 @@ func (t *trials) solve(asked ImportOptions, chosen []string, ways []Way, limit i
 
 // ordered moves --number in front of the columns if the sample is only a part of the input: a column that is unique so
 // far may repeat later. A column with a name like id stays in front.
-func (t *trials) ordered(ways []Way) []Way {
-	number := slices.IndexFunc(ways, func(w Way) bool { return slices.Contains(w.Flags, "--number") })
-	column := slices.IndexFunc(ways, func(w Way) bool { return w.isColumn && !slices.ContainsFunc(w.Flags, isLikelyKey) })
+func (t *trials) ordered(ways []Suggestion) []Suggestion {
+	number := slices.IndexFunc(ways, func(w Suggestion) bool { return slices.Contains(w.Flags, "--number") })
+	column := slices.IndexFunc(ways, func(w Suggestion) bool { return w.isColumn && !slices.ContainsFunc(w.Flags, isLikelyKey) })
 	if t.isWhole || column < 0 || number < column {
 		return ways
 	}

@@ -32,7 +32,7 @@ type jsonReader struct {
 
 func (m *jsonReader) read() error {
 	m.seen = map[string]bool{}
-	m.otherKeys = func() []Way { return m.fieldWays(m.members, m.keyName()) }
+	m.otherKeys = func() []Suggestion { return m.fieldSuggestions(m.members, m.keyName()) }
 	for isFirst := true; ; isFirst = false {
 		c, err := m.next()
 		switch {

@@ -97,7 +97,7 @@ func (s *KeySet) Add(family string, key []byte) bool {
 const maxNamesShown = 20
 
 // noField is the error of a file, or of one record, without the field that is to be the key or the value.
-func (m *Importer) noField(names []string, want string, ways []Way) *InputError {
+func (m *Importer) noField(names []string, want string, ways []Suggestion) *InputError {
 	if m.began { // the others have it
 		return m.failLine("this record has no field "+format.QuoteStart([]byte(want)), ways...)
 	}
@@ -113,13 +113,13 @@ func (m *Importer) noField(names []string, want string, ways []Way) *InputError 
 	return m.failLine(fmt.Sprintf("no field %s; the fields are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), ways...)
 }
 
-// keyWays proposes each field as the key, the most likely first, and then the number of the record. want is the field
+// keySuggestions proposes each field as the key, the most likely first, and then the number of the record. want is the field
 // that is missing or empty. No way adds --value, which would leave out the other fields and the name of this one.
-func (m *Importer) keyWays(names []string, want string) (ways []Way) {
+func (m *Importer) keySuggestions(names []string, want string) (ways []Suggestion) {
 	if want == m.Value {
 		for _, name := range names {
 			if isLike(name, want) {
-				ways = append(ways, Way{Text: "name the field that is the value", Flags: []string{"--value", name}})
+				ways = append(ways, Suggestion{Text: "name the field that is the value", Flags: []string{"--value", name}})
 			}
 		}
 		return ways
@@ -140,9 +140,9 @@ func (m *Importer) keyWays(names []string, want string) (ways []Way) {
 		if name == "" || name == "value" || name == m.Key || name == m.Value || format.Safe(name) != name {
 			continue
 		}
-		ways = append(ways, Way{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true})
+		ways = append(ways, Suggestion{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true})
 	}
-	return append(ways, Way{Text: "number the records", Flags: []string{"--number"}})
+	return append(ways, Suggestion{Text: "number the records", Flags: []string{"--number"}})
 }
 
 // isLike reports whether want could be name mistyped: more than half of it is the same, from

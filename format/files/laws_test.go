@@ -140,10 +140,10 @@ func TestLawHintsKeepEveryRow(t *testing.T) {
 			if !ok || table.rows == 0 {
 				continue
 			}
-			if len(bad.Ways) == 0 {
+			if len(bad.Suggestions) == 0 {
 				t.Fatalf("%q with %+v: %v has no way", table.text, o, err)
 			}
-			for _, way := range bad.Ways {
+			for _, way := range bad.Suggestions {
 				keys, _, _, err := accounted(table.text, o.with(way.Flags))
 				slices.Sort(keys)
 				if distinct := len(slices.Compact(slices.Clone(keys))); err != nil || distinct != len(keys) || distinct == 0 {

@@ -56,9 +56,9 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	if !isObject {
 		e := m.fail(0, "expected an object")
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
-			e.or(Way{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
+			e.or(Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
-		return e.or(Way{Text: "number the elements", Flags: []string{"--number"}})
+		return e.or(Suggestion{Text: "number the elements", Flags: []string{"--number"}})
 	}
 	return m.fault
 }

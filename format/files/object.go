@@ -146,13 +146,13 @@ func (m *jsonReader) noRecord(r Record, isOnly bool) error {
 	case !isOnly || r.Value != nil || len(names) == 0:
 		return m.missingField("key", isOnly)
 	case len(lists) == 1 && len(lists[0].path) == 1, m.hasID():
-		return m.missingField("key", isOnly).or(Way{Text: "if each field is a key", Convert: entriesOfObject})
+		return m.missingField("key", isOnly).or(Suggestion{Text: "if each field is a key", Convert: entriesOfObject})
 	}
 	m.note("the file is one object, so each of its fields is treated as a key")
 	for _, member := range m.members {
 		if string(member.value) == "null" {
 			return m.failLine("the field "+format.QuoteStart([]byte(member.name))+" is null",
-				Way{Text: "store null as an empty value", Convert: entriesOfObject})
+				Suggestion{Text: "store null as an empty value", Convert: entriesOfObject})
 		}
 		value, err := m.textOf(member.value)
 		if err != nil {
@@ -188,7 +188,7 @@ func (m *jsonReader) bytes(name string) ([]byte, error) {
 		switch {
 		case err != nil && m.isCoded:
 			return nil, m.fail(0, "the "+name+" is not valid base64, which this kind of file requires").or(
-				Way{Text: "to import it without decoding", Flags: []string{"--key", "key"}})
+				Suggestion{Text: "to import it without decoding", Flags: []string{"--key", "key"}})
 		case err != nil:
 			return nil, m.fail(0, "bad base64 in "+name+"_b64")
 		}

@@ -30,14 +30,14 @@ func (d dialect) with(quoting string) dialect {
 	return d
 }
 
-// way says when a field is written in this way, and how to ask for that.
-func (d dialect) way() Way {
+// suggestion says when a field is written in this way, and how to ask for that.
+func (d dialect) suggestion() Suggestion {
 	for _, q := range quotings {
 		if d.with(q.name) == d {
-			return Way{Text: q.when, Flags: []string{"--quotes", q.name}}
+			return Suggestion{Text: q.when, Flags: []string{"--quotes", q.name}}
 		}
 	}
-	return Way{}
+	return Suggestion{}
 }
 
 const (

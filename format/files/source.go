@@ -35,8 +35,8 @@ type InputError struct {
 	Reason string // what is wrong there, for example "open quote"
 	Err    error  // the error of the reader, if that is what is wrong; else nil
 
-	Ways   []Way         // in which the file can be imported all the same
-	Others []*InputError // further problems of the file, which the first way solves too, or which stop every way
+	Suggestions []Suggestion  // in which the file can be imported all the same
+	Others      []*InputError // further problems of the file, which the first way solves too, or which stop every way
 }
 
 func (e *InputError) Error() string {
@@ -187,15 +187,15 @@ func (s *source) fail(at int, reason string) *InputError {
 }
 
 // failLine returns an error of the line or record that the window begins with.
-func (s *source) failLine(reason string, ways ...Way) *InputError {
+func (s *source) failLine(reason string, ways ...Suggestion) *InputError {
 	e := s.fail(0, reason)
 	e.Column = 0
 	return e.or(ways...)
 }
 
 // or adds ways to import the file.
-func (e *InputError) or(ways ...Way) *InputError {
-	e.Ways = append(e.Ways, ways...)
+func (e *InputError) or(ways ...Suggestion) *InputError {
+	e.Suggestions = append(e.Suggestions, ways...)
 	return e
 }
 

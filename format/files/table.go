@@ -125,7 +125,7 @@ func (t *table) take(text []byte) error {
 		return nil
 	case len(trimRow(text)) == len(t.header) && t.isShuffledHeader(text):
 		return t.failLine("this line has the column names in a different order; import each table separately",
-			Way{Text: "if it is a record", Flags: t.withHeader()})
+			Suggestion{Text: "if it is a record", Flags: t.withHeader()})
 	}
 	if t.isBelowGap && t.gapLine == 0 && t.Format != Lines {
 		t.gapLine = t.lineNumber()
@@ -194,7 +194,7 @@ func (t *table) badQuotes(at int, fault string) error {
 	for _, name := range []string{"both", "none", "backslash"} {
 		r := row{dialect: t.dialect.with(name)}
 		if _, _, fault := r.split(t.window()); fault == "" && (len(r.fields) == len(t.names) || t.names == nil) && t.Quotes == "" {
-			return e.or(r.way())
+			return e.or(r.suggestion())
 		}
 	}
 	return e
@@ -203,8 +203,8 @@ func (t *table) badQuotes(at int, fault string) error {
 // notUTF8 is the error of text in the encoding of an old program, which only a person can know.
 func (m *Importer) notUTF8() error {
 	return m.failLine("text that is not UTF-8",
-		Way{Text: "if Windows saved it in Western Europe or America (iconv converts other encodings)", Flags: []string{"--encoding", "windows-1252"}},
-		Way{Text: "to keep the bytes as they are", Flags: []string{"--encoding", "bytes"}})
+		Suggestion{Text: "if Windows saved it in Western Europe or America (iconv converts other encodings)", Flags: []string{"--encoding", "windows-1252"}},
+		Suggestion{Text: "to keep the bytes as they are", Flags: []string{"--encoding", "bytes"}})
 }
 
 // record takes the row just split.
@@ -275,13 +275,13 @@ func (t *table) fitRow() error {
 	default:
 		e := t.failLine(reason())
 		if len(t.names) == 1 && t.separator != ',' {
-			e.or(Way{Text: "if the table has one column", Flags: []string{"--separator", ","}})
+			e.or(Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}})
 		}
-		way := Way{Text: "to keep the extra fields", Flags: []string{"--ragged"}}
+		way := Suggestion{Text: "to keep the extra fields", Flags: []string{"--ragged"}}
 		if t.makesObjects() {
 			return e.or(way)
 		}
-		for _, key := range t.keyWays(t.names, "key") {
+		for _, key := range t.keySuggestions(t.names, "key") {
 			key.Text, key.Flags = way.Text+", and "+key.Text, slices.Concat(way.Flags, t.headerFlags, key.Flags)
 			e.or(key)
 		}
@@ -335,12 +335,12 @@ func (t *table) rowError(reason string) *InputError {
 }
 
 // rekey returns the ways to import the table with another key.
-func (t *table) rekey() []Way {
+func (t *table) rekey() []Suggestion {
 	names := t.names
 	if t.Format == Lines {
 		names = nil
 	}
-	ways := t.keyWays(names, t.keyName())
+	ways := t.keySuggestions(names, t.keyName())
 	for i := range ways {
 		ways[i].Flags = slices.Concat(t.headerFlags, ways[i].Flags)
 	}

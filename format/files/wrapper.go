@@ -67,7 +67,7 @@ func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 	names := namesOf(m.members)
 	if lists := m.recordLists(m.members, nil); len(lists) == 1 && !m.began && !m.isNested && !m.isArray && !m.hasID() {
 		inner := namesOf(lists[0].first)
-		ways := slices.DeleteFunc(m.fieldWays(lists[0].first, want), func(w Way) bool {
+		ways := slices.DeleteFunc(m.fieldSuggestions(lists[0].first, want), func(w Suggestion) bool {
 			return w.isColumn && slices.Contains(names, w.Flags[1]) // it would make the wrapper the only record
 		})
 		e := m.noField(inner, want, ways)
@@ -77,12 +77,12 @@ func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 			e.Reason = where
 		}
 		if !isOnly {
-			e.Ways = slices.DeleteFunc(e.Ways, func(w Way) bool { return !w.isColumn }) // --number would count the pages
-			e.or(m.fieldWays(m.members, want)...)
+			e.Suggestions = slices.DeleteFunc(e.Suggestions, func(w Suggestion) bool { return !w.isColumn }) // --number would count the pages
+			e.or(m.fieldSuggestions(m.members, want)...)
 		}
 		return e
 	}
-	return m.noField(names, want, m.fieldWays(m.members, want))
+	return m.noField(names, want, m.fieldSuggestions(m.members, want))
 }
 
 // isScalar reports whether a member holds neither an object nor a list.
@@ -96,12 +96,12 @@ func (m *jsonReader) hasID() bool {
 	return slices.ContainsFunc(m.members, func(f member) bool { return isLikelyKey(f.name) && m.isScalar(f) })
 }
 
-// fieldWays is keyWays for the members of an object. It proposes no object or list as the key, which would turn it into
+// fieldSuggestions is keySuggestions for the members of an object. It proposes no object or list as the key, which would turn it into
 // a string.
-func (m *jsonReader) fieldWays(members []member, want string) []Way {
+func (m *jsonReader) fieldSuggestions(members []member, want string) []Suggestion {
 	isNested := map[string]bool{}
 	for _, f := range members {
 		isNested[f.name] = !m.isScalar(f)
 	}
-	return slices.DeleteFunc(m.keyWays(namesOf(members), want), func(w Way) bool { return w.isColumn && isNested[w.Flags[1]] })
+	return slices.DeleteFunc(m.keySuggestions(namesOf(members), want), func(w Suggestion) bool { return w.isColumn && isNested[w.Flags[1]] })
 }

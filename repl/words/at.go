@@ -9,11 +9,11 @@ import (
 // the byte offset of the word. ok is false if the source does not end in a command, but, for example, in a comment.
 func At(src string) (before []string, word string, start int, ok bool) {
 	whole := src
-	commands, err := Split(nil, whole, ShellDoor)
+	commands, err := Split(nil, whole, ShellGrammar)
 	var syntax *SyntaxError
 	if errors.As(err, &syntax) && syntax.Open {
 		whole += src[syntax.Offset : syntax.Offset+1]
-		commands, err = Split(nil, whole, ShellDoor)
+		commands, err = Split(nil, whole, ShellGrammar)
 	}
 	if err != nil {
 		return nil, "", 0, false

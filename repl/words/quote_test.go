@@ -87,7 +87,7 @@ func checkReplace(t *testing.T, text string) {
 	t.Helper()
 	for _, typed := range []string{"", "x", "'", `"`} {
 		word := Replace(typed, text, false)
-		got, err := Split(nil, "k "+word, ShellDoor)
+		got, err := Split(nil, "k "+word, ShellGrammar)
 		if err != nil || len(got) != 1 || len(got[0].Words) != 2 || got[0].Words[1].Text != text {
 			t.Errorf("Replace(%q, %q) = %s, which splits into %q, %v", typed, text, word, texts(got), err)
 		}

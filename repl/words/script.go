@@ -108,7 +108,7 @@ func (s *Script) load() {
 	s.lines, s.next = 0, 0
 	s.text.Reset() // words share the memory of the last one
 	s.read()
-	split := splitter{src: s.text.String(), door: ScriptDoor, commands: s.commands[:0], words: s.words[:0], script: s}
+	split := splitter{src: s.text.String(), grammar: ScriptGrammar, commands: s.commands[:0], words: s.words[:0], script: s}
 	err := split.run()
 	s.commands, s.at.text = split.commands, split.src
 	switch {

@@ -7,7 +7,7 @@ import (
 
 func findIn(t *testing.T, src string) *SyntaxError {
 	t.Helper()
-	commands, err := Split(nil, src, ShellDoor)
+	commands, err := Split(nil, src, ShellGrammar)
 	if err != nil {
 		t.Fatalf("Split(%q): %v", src, err)
 	}

@@ -50,7 +50,7 @@ func TestSplit(t *testing.T) {
 		{"a|b x>y x& &x 2>&1", [][]string{{"a|b", "x>y", "x&", "&x", "2>&1"}}},
 		{"a # | > &", [][]string{{"a"}}},
 	} {
-		got, err := Split(nil, c.src, ScriptDoor)
+		got, err := Split(nil, c.src, ScriptGrammar)
 		if err != nil || !slices.EqualFunc(texts(got), c.want, slices.Equal) {
 			t.Errorf("Split(%q) = %q, %v, want %q", c.src, texts(got), err, c.want)
 		}
@@ -74,7 +74,7 @@ func TestSplitErrors(t *testing.T) {
 		{`a "\ud83dx\u0041"`, 3, false},
 		{"a \"\\\n\"", 3, false},
 	} {
-		_, err := Split(nil, c.src, ScriptDoor)
+		_, err := Split(nil, c.src, ScriptGrammar)
 		var syntax *SyntaxError
 		if !errors.As(err, &syntax) || syntax.Offset != c.offset || syntax.Open != c.open {
 			t.Errorf("Split(%q) = %#v, want offset %d, open %v", c.src, err, c.offset, c.open)
@@ -107,7 +107,7 @@ func TestSplitStrayQuotes(t *testing.T) {
 		{`set j {"a":1}"b"`, 7, `set j '{"a":1}"b"'`},
 		{`set j {"a":1`, 7, `set j '{"a":1'`},
 	} {
-		got, err := Split(nil, c.src, ScriptDoor)
+		got, err := Split(nil, c.src, ScriptGrammar)
 		var syntax *SyntaxError
 		if !errors.As(err, &syntax) || syntax.Offset != c.offset || syntax.Fixed != c.fixed || syntax.Open {
 			t.Errorf("Split(%q) = %q, %#v, want offset %d and the line %q", c.src, texts(got), err, c.offset, c.fixed)
@@ -135,7 +135,7 @@ func TestSplitRefusesShellWords(t *testing.T) {
 		{"set & 1", 4, "&"},
 		{"a 'b\nc' |", 8, "|"},
 	} {
-		got, err := Split(nil, c.src, ScriptDoor)
+		got, err := Split(nil, c.src, ScriptGrammar)
 		var syntax *SyntaxError
 		if !errors.As(err, &syntax) || syntax.Offset != c.offset || syntax.ShellOnly != c.word || syntax.Open {
 			t.Errorf("Split(%q) = %q, %#v, want offset %d, word %q", c.src, texts(got), err, c.offset, c.word)
@@ -159,7 +159,7 @@ func TestSplitRedirects(t *testing.T) {
 		{src: "> f", bad: true},
 		{src: "list > a b", bad: true},
 	} {
-		got, err := Split(nil, c.src, ShellDoor)
+		got, err := Split(nil, c.src, ShellGrammar)
 		switch {
 		case c.bad && err == nil:
 			t.Errorf("Split(%q) = %v, want an error", c.src, got)
@@ -172,7 +172,7 @@ func TestSplitRedirects(t *testing.T) {
 // The place of a word is the source it was made of.
 func TestWordPlaces(t *testing.T) {
 	const src = `set  'a b'"c" d;get e`
-	got, err := Split(nil, src, ScriptDoor)
+	got, err := Split(nil, src, ScriptGrammar)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,8 +209,8 @@ func FuzzSplitQuoted(f *testing.F) {
 			}
 		}
 		b.WriteByte('"')
-		for _, door := range []Door{ScriptDoor, ShellDoor} {
-			got, err := Split(nil, "k "+b.String(), door)
+		for _, grammar := range []Grammar{ScriptGrammar, ShellGrammar} {
+			got, err := Split(nil, "k "+b.String(), grammar)
 			if err != nil || len(got) != 1 || len(got[0].Words) != 2 || got[0].Words[1].Text != s {
 				t.Fatalf("Split(%q) = %q, %v, want %q", b.String(), texts(got), err, s)
 			}
@@ -225,7 +225,7 @@ func FuzzScriptIsSplit(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, src string) {
-		whole, err := Split(nil, src, ScriptDoor)
+		whole, err := Split(nil, src, ScriptGrammar)
 		var syntax *SyntaxError
 		if errors.As(err, &syntax) {
 			if syntax.Offset < 0 || syntax.Offset >= len(src) {
@@ -243,7 +243,7 @@ func FuzzScriptIsSplit(f *testing.F) {
 		if !slices.EqualFunc(lines, texts(whole), slices.Equal) {
 			t.Fatalf("Script(%q) = %q, Split = %q", src, lines, texts(whole))
 		}
-		atShell, err := Split(nil, src, ShellDoor)
+		atShell, err := Split(nil, src, ShellGrammar)
 		if errors.As(err, &syntax) && syntax.Open {
 			return // JSON may go on there
 		}

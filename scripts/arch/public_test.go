@@ -14,9 +14,12 @@ var public = []string{
 	"kvsh/engine/progress", "kvsh/engine/repair", "kvsh/engine/syncer", "kvsh/engine/vfs",
 }
 
-// The comment of every other package says that it is not for other programs.
+// The comment of every other package says that it is not for other programs, unless Go already enforces that.
 func TestCommentsSayWhatIsPublic(t *testing.T) {
 	for _, p := range list(t, ".") {
+		if strings.Contains(p.ImportPath, "/internal/") {
+			continue
+		}
 		said := false
 		for _, name := range p.GoFiles {
 			text, err := os.ReadFile(filepath.Join(p.Dir, name))

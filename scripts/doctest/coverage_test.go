@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/dot"
-	"kvsh/cmd/settings"
 	"kvsh/docs"
 	"kvsh/engine/setting"
 	"kvsh/format"
@@ -21,11 +19,8 @@ func TestCoverage(t *testing.T) {
 	pages := slices.DeleteFunc(repositoryFiles(t, ".md"), func(path string) bool { return !strings.HasPrefix(path, "docs/") })
 	manual := concatenate(t, pages)
 	commands, flags := commandsAndFlags(t)
-	var settingNames []string
+	dotCommands, settingNames := dotCommandsAndSettings(t)
 	for _, s := range setting.Defaults {
-		settingNames = append(settingNames, s.Name)
-	}
-	for _, s := range settings.OfShell() {
 		settingNames = append(settingNames, s.Name)
 	}
 	for _, c := range []struct {
@@ -37,7 +32,7 @@ func TestCoverage(t *testing.T) {
 	}{
 		{"commands", commands, 50, "(`|`kvsh |\\$ kvsh \\S+ )", manual},
 		{"flags", flags, 80, `[^\w-]`, manual},
-		{"dot commands", dot.Names(), 5, "(`|> )", manual},
+		{"dot commands", dotCommands, 5, "(`|> )", manual},
 		{"settings", settingNames, 8, "(`|`config |`\\.set )", manual},
 		{"modes in help modes", format.ModeNames(), 10, `\W`, topicText("modes")},
 		{"variables in help environment", environmentVariables(t), 25, `\W`, topicText("environment")},
@@ -82,6 +77,23 @@ func commandsAndFlags(t *testing.T) (commands, flags []string) {
 	}
 	slices.Sort(flags)
 	return commands, slices.Compact(flags)
+}
+
+// dotCommandsAndSettings returns the dot commands and the shell settings that .help lists.
+func dotCommandsAndSettings(t *testing.T) (commands, settings []string) {
+	build(t, buildKvsh)
+	help := exec.Command(filepath.Join(binDir, "kvsh"), "-d", ":memory:", "-c", ".help")
+	out, err := help.Output()
+	must(t, err)
+	commands = regexp.MustCompile(`(?m)^\.\w+`).FindAllString(string(out), -1)
+	_, settingsHelp, _ := strings.Cut(string(out), "\nSettings:\n")
+	for _, m := range regexp.MustCompile(`(?m)^  (\w+)`).FindAllStringSubmatch(settingsHelp, -1) {
+		settings = append(settings, m[1])
+	}
+	if len(settings) == 0 {
+		t.Fatalf(".help lists no settings:\n%s", out)
+	}
+	return commands, settings
 }
 
 // environmentVariables returns the variables that the source of the commands reads or sets.

@@ -1,0 +1,221 @@
+package cmdline
+
+import (
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+type role uint8
+
+const (
+	Operand role = iota
+	Command      // the name of the command, or of one below it
+	Flag
+	Value // of the flag before it
+	End   // --
+)
+
+// A Line is a parsed line, which may be incomplete. The command checks the words, not Parse.
+type Line struct {
+	Command  *cobra.Command // that the words name; the root if they name none
+	Roles    []role         // of each word
+	Operands []string
+	Values   map[string]string // of the flags, by their long names
+	Flag     *pflag.Flag       // whose value the next word is; nil: none
+	Ended    bool              // -- came
+}
+
+// Parse finds the command of a line below root, and the role of each word.
+func Parse(root *cobra.Command, words []string) Line {
+	l := Line{Command: root, Roles: make([]role, len(words)), Values: map[string]string{}}
+	for i, word := range words {
+		switch {
+		case l.Flag != nil:
+			l.Roles[i], l.Values[l.Flag.Name], l.Flag = Value, word, nil
+			continue
+		case l.Ended:
+		case word == "--":
+			l.Roles[i], l.Ended = End, true
+			continue
+		case strings.HasPrefix(word, "-") && (len(l.Operands) == 0 || FindFlag(l.Command, word) != nil):
+			l.Roles[i] = Flag
+			f, value, inline := flagIn(l.Command, word)
+			if f != nil && inline { // f is nil for an unknown flag, and for a switch, as in --quiet=false
+				l.Values[f.Name] = value
+			} else {
+				l.Flag = f
+			}
+			continue
+		case len(l.Operands) == 0:
+			isNamed := func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) }
+			if at := slices.IndexFunc(l.Command.Commands(), isNamed); at >= 0 {
+				l.Roles[i], l.Command = Command, l.Command.Commands()[at]
+				continue
+			}
+		}
+		l.Operands = append(l.Operands, word)
+	}
+	return l
+}
+
+// FirstWord returns the index of the first word that is neither a flag nor the value of a flag, or len(words). It names
+// the database or the command.
+func FirstWord(root *cobra.Command, words []string) int {
+	for i := 0; i < len(words); i++ {
+		switch word := words[i]; {
+		case word == "--":
+			return len(words)
+		case !strings.HasPrefix(word, "-") || word == "-":
+			return i
+		case takesNext(root, word):
+			i++
+		}
+	}
+	return len(words)
+}
+
+// takesNext reports whether the next word is the value of this flag.
+func takesNext(c *cobra.Command, word string) bool {
+	f, _, inline := flagIn(c, word)
+	return f != nil && !inline
+}
+
+// flagIn returns the flag in a word if that flag takes a value, and the value if it is in the same word, as in
+// --db=PATH and -qdPATH.
+func flagIn(c *cobra.Command, word string) (f *pflag.Flag, value string, inline bool) {
+	if strings.HasPrefix(word, "--") {
+		_, value, inline = strings.Cut(word, "=")
+		f = FindFlag(c, word)
+		if f != nil && f.NoOptDefVal != "" {
+			f = nil
+		}
+		return f, value, inline
+	}
+	for i := 1; i < len(word); i++ {
+		f := FindFlag(c, "-"+word[i:])
+		if f == nil {
+			break
+		}
+		if f.NoOptDefVal == "" {
+			value := word[i+1:]
+			return f, strings.TrimPrefix(value, "="), value != ""
+		}
+	}
+	return nil, "", false
+}
+
+// FindFlag returns the flag of a command that a word names, or nil.
+func FindFlag(c *cobra.Command, word string) *pflag.Flag {
+	name, _, _ := strings.Cut(word, "=")
+	inherited := c.InheritedFlags() // which also adds those of the parents to its own
+	switch {
+	case strings.HasPrefix(name, "--") && len(name) > 2:
+		if f := c.Flags().Lookup(name[2:]); f != nil {
+			return f
+		}
+		return inherited.Lookup(name[2:])
+	case strings.HasPrefix(name, "-") && len(name) > 1 && name[1] < 0x80 && name[1] != '-':
+		if f := c.Flags().ShorthandLookup(name[1:2]); f != nil {
+			return f
+		}
+		return inherited.ShorthandLookup(name[1:2])
+	}
+	return nil
+}
+
+func ChildNames(c *cobra.Command) []string {
+	var names []string
+	for _, child := range c.Commands() {
+		if child.IsAvailableCommand() {
+			names = append(names, child.Name())
+		}
+	}
+	return names
+}
+
+// OperandName returns the name of operand i, from 0, in the usage of a command.
+func OperandName(c *cobra.Command, i int) string {
+	if !c.HasParent() {
+		return "DB or COMMAND"
+	}
+	for n, name := range strings.Fields(c.Use)[1:] {
+		if n == i || strings.HasSuffix(name, "…") {
+			name, _, _ = strings.Cut(strings.Trim(name, "[]…"), "[") // of [REV[..REV]] the first
+			return name
+		}
+	}
+	return "a word"
+}
+
+// OperandNames returns how many operands the usage of a command names, without a program after --. max < 0 means no limit.
+func OperandNames(c *cobra.Command) (min, max int) {
+	for _, name := range strings.Fields(c.Use)[1:] {
+		if strings.HasSuffix(name, "--") {
+			break
+		}
+		if name[0] != '[' {
+			min++
+		}
+		if max++; strings.Contains(name, "…") {
+			return min, -1
+		}
+	}
+	return min, max
+}
+
+// SplitFlags separates the flags of a command and their values from the other words. If a value is missing, both are nil.
+func SplitFlags(c *cobra.Command, words []string) (flags, others []string) {
+	for i := 0; i < len(words); i++ {
+		if !IsFlagOf(c, words[i]) {
+			others = append(others, words[i])
+			continue
+		}
+		flags = append(flags, words[i])
+		if takesNext(c, words[i]) {
+			if i++; i == len(words) {
+				return nil, nil // the value is missing
+			}
+			flags = append(flags, words[i])
+		}
+	}
+	return flags, others
+}
+
+// IsFlagOf reports whether a word before the first operand would be a flag of the command.
+func IsFlagOf(c *cobra.Command, word string) bool {
+	return LooksLikeFlag(word) && FindFlag(c, word) != nil
+}
+
+// LooksLikeFlag reports whether a word has the form of a flag. A negative number has not.
+func LooksLikeFlag(word string) bool {
+	name, ok := strings.CutPrefix(word, "-")
+	name = strings.TrimPrefix(name, "-")
+	return ok && name != "" && (name[0] >= 'a' && name[0] <= 'z' || name[0] >= 'A' && name[0] <= 'Z')
+}
+
+// CommandWord returns the word that names the command, or "".
+func CommandWord(root *cobra.Command, words []string) string {
+	if i := FirstWord(root, words); i < len(words) {
+		return words[i]
+	}
+	return ""
+}
+
+// A Tree returns a root with the flags of all commands, and below it the command that the words name, or all commands.
+type Tree func(s *session.Session, words []string, more ...func(*cobra.Command)) *cobra.Command
+
+// TakeDatabase removes the first word of the arguments if it names the database, and sets the database of the settings.
+// root has the flags that may come before.
+func TakeDatabase(set *session.Settings, root *cobra.Command, args []string) []string {
+	i := FirstWord(root, args)
+	if i == len(args) || !session.NamesDatabase(args[i]) {
+		return args
+	}
+	set.DB = args[i]
+	return append(args[:i:i], args[i+1:]...)
+}

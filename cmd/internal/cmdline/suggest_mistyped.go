@@ -1,0 +1,248 @@
+package cmdline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// UnknownCommand returns the error about a word that is no command below c, with the probable command as its hint.
+func UnknownCommand(c *cobra.Command, word string) error {
+	e := &session.Error{Code: session.ExitUsage, Msg: "unknown command " + session.Quoted(word), Word: word}
+	if c.HasParent() {
+		e.Msg = c.Name() + ": " + e.Msg
+	}
+	meant := Synonym(word)
+	if c.HasParent() {
+		meant = lookUp(childSynonyms, word)
+	}
+	if lower := strings.ToLower(word); lower != word && slices.Contains(ChildNames(c), lower) {
+		meant = lower
+	}
+	if near := likely(c, word); word == "kvsh" {
+		e.Hint = `leave out "kvsh": start the line with the command`
+	} else if word == "clear" || word == "cls" {
+		e.Hint = "in the shell, Ctrl-L clears the screen"
+	} else if meant != "" {
+		e.Hint = fmt.Sprintf("did you mean %q?", meant)
+	} else if len(near) > 0 {
+		// Of several equally near commands, take the first in the order of help, which begins with the everyday ones.
+		e.Hint = fmt.Sprintf("did you mean %q?", slices.MinFunc(near, func(a, b string) int {
+			return mistyped(strings.ToLower(word), a) - mistyped(strings.ToLower(word), b)
+		}))
+	} else if c.HasParent() {
+		e.Hint = fmt.Sprintf("%s has %s", c.Name(), strings.Join(ChildNames(c), ", "))
+	} else {
+		e.Hint = `"help" lists the commands`
+	}
+	return e
+}
+
+// UnknownFirst is UnknownCommand for the first word of a line. In the arguments of the process, it may be a database.
+func UnknownFirst(s *session.Session, root *cobra.Command, word string, rest []string) error {
+	err := UnknownCommand(root, word)
+	var e *session.Error
+	if line := append([]string{word}, rest...); errors.As(err, &e) && SuggestForAssignment(e, line) {
+		e.Hint, e.Fix.Tail = "did you mean", append([]string{"set"}, e.Fix.Tail...)
+		return err
+	}
+	if s.Origin == session.FromArgs && errors.As(err, &e) {
+		if strings.HasPrefix(e.Hint, `did you mean ".`) {
+			e.Hint = `"help" lists the commands` // dot-commands are of the shell and of scripts
+		}
+		guessed := strings.HasPrefix(e.Hint, "did you mean")
+		hint := meantAsDatabase(word, guessed)
+		isCommand := len(rest) > 0 && slices.Contains(ChildNames(root), rest[0])
+		if hint == "" && !guessed && (isCommand || strings.Contains(word, ".")) {
+			hint = "use -d for a database whose name does not end in .kv"
+		}
+		if hint != "" {
+			e.Hint, e.Fix = hint, &session.LineFix{Cut: 1 + len(rest), Tail: slices.Concat([]string{"-d", word}, rest)}
+		}
+	}
+	return err
+}
+
+// mistyped returns how far a word is from a name. The beginning of a name has distance 0.
+func mistyped(word, name string) int {
+	if len(word) > 1 && strings.HasPrefix(name, word) {
+		return 0
+	}
+	return editDistance(word, name)
+}
+
+// maxMistyped is the longest word, in bytes, that is compared with names.
+const maxMistyped = 64
+
+// likely returns the commands below c that a word could mean.
+func likely(c *cobra.Command, word string) []string {
+	if len(word) > maxMistyped {
+		return nil
+	}
+	names := ChildNames(c)
+	if !c.HasParent() {
+		names = append(names, "help") // which the library adds by itself
+	}
+	most := min(2, (len(word)+1)/3) // one letter of three may be wrong
+	return slices.DeleteFunc(names, func(name string) bool { return mistyped(strings.ToLower(word), name) > most })
+}
+
+// UnknownFlagHint returns the hint about a flag that a command does not have, or "".
+func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
+	near := nearFlag(c, name)
+	switch {
+	case name == "by" && c.Name() == "sum":
+		return "for a sum per group, use stats FIELD --by GROUP"
+	case name == "by" && c.Name() == "count":
+		return "for a count per group, use stats --by GROUP"
+	case dashes == "--" && near != "":
+		return "did you mean --" + near + "?"
+	case strings.ReplaceAll(name, "-", "") == "keepttl":
+		return "set --keep-ttl changes a value and keeps its expiry"
+	case c.Name() == "set" && slices.Contains([]string{"w", "where", "prefix", "regex", "suffix", "contains"}, name):
+		return `to change many keys, use edit: kvsh edit -w status=open --parse -- jq '.[].status = "sent"'`
+	case strings.Contains(c.Use, "-- CMD"):
+		return "put -- before the program and its flags: " + c.Use
+	case c.HasParent() && strings.Contains(c.Use, "KEY"): // a KEY or VALUE may begin with a dash
+		return "-- ends the flags: " + session.CommandName(c) + " -- " + dashes + session.Shortened(name) + " …"
+	}
+	return ""
+}
+
+// nearFlag returns the flag of a command whose name is most like a wrong one, or "".
+func nearFlag(c *cobra.Command, name string) string {
+	inRedis := map[string]string{"nx": "if-absent", "xx": "if-exists", "ex": "ttl"}[strings.ToLower(name)]
+	if inRedis != "" && c.Flags().Lookup(inRedis) != nil {
+		return inRedis
+	}
+	best, bestDistance := "", min(3, 1+(len(name)+1)/3) // as for the names of commands
+	if len(name) > maxMistyped {
+		return best
+	}
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		d := editDistance(name, f.Name)
+		if strings.HasPrefix(f.Name, name) && len(name) > 2 {
+			d = 1
+		}
+		if d < bestDistance && !f.Hidden {
+			best, bestDistance = f.Name, d
+		}
+	})
+	return best
+}
+
+// editDistance returns how many bytes to insert, delete, replace, or swap with their neighbour to turn a into b.
+func editDistance(a, b string) int {
+	before, row := make([]int, len(b)+1), make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		next := make([]int, len(b)+1)
+		next[0] = i + 1
+		for j := range len(b) {
+			cost := row[j]
+			if a[i] != b[j] {
+				cost = 1 + min(row[j], next[j], row[j+1])
+			}
+			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
+				cost = min(cost, 1+before[j-1])
+			}
+			next[j+1] = cost
+		}
+		before, row = row, next
+	}
+	return row[len(b)]
+}
+
+// meantAsDatabase returns the hint about an unknown command that is the name of a directory: perhaps it was meant as
+// the database. It returns "" if there is no such directory or, with sure set, if the directory is no database.
+func meantAsDatabase(word string, sure bool) string {
+	info, err := os.Stat(word)
+	if err != nil || !info.IsDir() {
+		return ""
+	}
+	switch {
+	case session.IsDatabase(word):
+		return "that is a database; select it with -d, or add a / after its name"
+	case sure:
+		return ""
+	default:
+		return "that is a directory; to use it as a database, pass -d"
+	}
+}
+
+// NoteDatabaseOperand tells the user that an operand, which was taken for a key or pattern, is the name of a database here. Many
+// programs expect the database after the command. It says nothing if the line names a database.
+func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err error) error {
+	if s.Settings.DB != "" || !line.Command.HasParent() || line.Command.Args == nil ||
+		slices.ContainsFunc([]string{"FILE", "DIR", "DB", "CMD"}, func(name string) bool { return strings.Contains(line.Command.Use, name) }) {
+		return err
+	}
+	at := slices.IndexFunc(line.Operands, func(word string) bool {
+		return session.IsDatabase(word) || strings.HasSuffix(word, ".kvs") && session.IsSnapshot(word)
+	})
+	if at < 0 || IsPathOperand(line.Command, at) {
+		return err
+	}
+	database := line.Operands[at]
+	fixed := []string{"kvsh", database}
+	if !session.NamesDatabase(database) {
+		fixed = []string{"kvsh", "-d", database}
+	}
+	others := slices.Delete(slices.Clone(line.Operands), at, at+1)
+	if needed, _ := OperandNames(line.Command); len(others) >= needed && line.Command.Args(line.Command, others) == nil {
+		at = slices.Index(args, database)
+		fixed = slices.Concat(fixed, args[:at], args[at+1:])
+	}
+	if err != nil {
+		s.Report(err)
+		err = session.Reported(err)
+	}
+	s.NoteWithCommands(session.Quoted(database)+" is a database; put its name before the command:", session.Typed(fixed, false))
+	return err
+}
+
+// mostCompared limits how many keys SuggestSimilarKey reads.
+const mostCompared = 10_000
+
+// SuggestSimilarKey adds a hint to err, the error about a missing key: the key that was probably meant. That is one with other
+// capitals, with the spaces between the typed words, or without curly quotes. It returns nil if there is none.
+func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err error) error {
+	if !s.OutTerminal || s.Redirected {
+		return nil
+	}
+	text := strings.Trim(strings.Join(typed, " "), curlyQuotes)
+	for e, scanErr := range tx.Scan(engine.Range{KeysOnly: true, Limit: mostCompared}) {
+		if scanErr == nil && strings.EqualFold(e.Key, text) {
+			return &session.Error{Err: err, Hint: fmt.Sprintf("did you mean %s?", session.Quoted(e.Key))}
+		}
+	}
+	return nil
+}
+
+// SuggestDeletedKey adds a hint to err, the error about a missing key: the command that restores the key. It returns nil if
+// the key was never deleted.
+func SuggestDeletedKey(ctx context.Context, s *session.Session, key string, err error) error {
+	if !s.OutTerminal || s.Redirected {
+		return nil
+	}
+	for v, versionErr := range s.Store.Versions(ctx, s.Settings.Family, key) {
+		if versionErr != nil || !v.Deleted {
+			break
+		}
+		ago, back := session.Ago(time.Now(), v.Stamp.Time()), s.AsTyped("undo", key)
+		return &session.Error{Err: err, Hint: fmt.Sprintf("it was deleted %s; to get it back:\n      %s", ago, back)}
+	}
+	return nil
+}

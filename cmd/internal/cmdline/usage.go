@@ -1,0 +1,271 @@
+package cmdline
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Exits returns the annotation with the exit codes, which the help shows.
+func Exits(text string) map[string]string {
+	if rest, bare := strings.CutPrefix(text, "0"); bare && !strings.HasPrefix(rest, " ") {
+		text = "0 done" + rest
+	}
+	return map[string]string{"exits": text}
+}
+
+// Most commands watch for signals, which starts threads and takes a quarter of a millisecond. These do not need to,
+// because a signal can end them at once.
+const (
+	OnlyReads = "reads a few keys"             // a signal ends it as it ends any program
+	OneCommit = "writes one small transaction" // so does a signal before the commit, and none gets between, see Signals
+)
+
+func Quick(how string, annotations map[string]string) map[string]string {
+	annotations["quick"] = how
+	return annotations
+}
+
+// ParentCommand returns a command that only has other commands, such as snapshot.
+func ParentCommand(c *cobra.Command, children ...*cobra.Command) *cobra.Command {
+	c.Args = cobra.ArbitraryArgs
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return UnknownCommand(c, args[0])
+		}
+		name := session.CommandName(c)
+		return session.Usagef("%s: a command is missing", name).
+			WithHint("usage: " + name + " " + strings.Join(ChildNames(c), "|") + " …")
+	}
+	c.AddCommand(children...)
+	return c
+}
+
+// OperandRange checks the number of operands. max < 0 means no limit.
+func OperandRange(min, max int) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		switch {
+		case len(args) < min:
+			return session.UsageOf(c, "%s is missing", OperandName(c, len(args)))
+		case max >= 0 && len(args) > max:
+			e := ExtraWordError(c, args, args[max])
+			if max == 1 && strings.HasSuffix(OperandName(c, 0), "KEY") && c.Flags().NFlag() == 0 {
+				SuggestQuotedKey(e, args)
+			}
+			return e
+		}
+		return nil
+	}
+}
+
+// declared checks the number of operands, and whether there is a program, by the usage of a command.
+func declared(c *cobra.Command) cobra.PositionalArgs {
+	min, max := OperandNames(c)
+	if strings.Contains(c.Use, "-- CMD") {
+		return OperandsBeforeProgram(min, max, !strings.Contains(c.Use, "[-- CMD"))
+	}
+	return OperandRange(min, max)
+}
+
+// AddOperandChecks makes a command and those below it reject empty words and, unless the command has a check of its own, operands
+// that its usage does not name. It adds the names of the commands to their errors.
+func AddOperandChecks(c *cobra.Command) *cobra.Command {
+	args, run := c.Args, c.RunE
+	if args == nil {
+		args = declared(c)
+	}
+	c.Args = func(c *cobra.Command, words []string) error {
+		if err := CheckNotEmpty(c, words); err != nil {
+			return err
+		}
+		return args(c, words)
+	}
+	c.RunE = func(c *cobra.Command, words []string) error {
+		return session.OfCommand(session.CommandName(c), run(c, words))
+	}
+	for _, child := range c.Commands() {
+		AddOperandChecks(child)
+	}
+	return c
+}
+
+// CheckNotEmpty returns an error for an empty operand or flag. Most often, it comes from a variable that is not set: del -y
+// --prefix "$UNSET" must not delete all keys. Only values and the words of CMD may be empty.
+func CheckNotEmpty(c *cobra.Command, words []string) error {
+	if strings.Contains(c.Use, "-- CMD") {
+		words, _ = SplitProgram(c, words)
+	}
+	for i, word := range words {
+		if name := OperandName(c, i); word == "" && name != "VALUE" {
+			if name == "FROM" && c.Flags().Changed("prefix") { // mv --prefix OLD NEW
+				name = "the new prefix"
+			}
+			return session.UsageOf(c, "%s is empty", name)
+		}
+	}
+	empty := ""
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Changed && f.Value.Type() == "string" && f.Value.String() == "" {
+			if name, _ := pflag.UnquoteUsage(f); name != "V" { // V is a value, which may be empty
+				empty = f.Name
+			}
+		}
+	})
+	if empty != "" {
+		return session.UsageOf(c, "--%s is empty", empty)
+	}
+	return nil
+}
+
+func ExtraWordError(c *cobra.Command, args []string, word string) *session.Error {
+	e := OperandError(c, args, "unexpected argument %s", session.Quoted(word))
+	e.Word = word
+	return e
+}
+
+// OperandError returns a usage error about operands. If a flag is among them, its hint says that flags come before KEY.
+func OperandError(c *cobra.Command, args []string, f string, a ...any) *session.Error {
+	e := session.UsageOf(c, f, a...)
+	if c.ArgsLenAtDash() >= 0 || len(args) == 0 || !slices.ContainsFunc(args[1:], LooksLikeFlag) {
+		return e
+	}
+	e.Hint = "flags come before KEY: " + session.UsageLine(c)
+	needed, _ := OperandNames(c)
+	if flags, others := SplitFlags(c, args); len(flags) > 0 && len(others) >= needed && c.Args(c, others) == nil {
+		e.Hint = "flags come before KEY"
+		e.Fix = &session.LineFix{Cut: len(args), Tail: append(flags, others...)}
+	}
+	return e
+}
+
+// FrontFlagError rewrites the error of the library about a flag before the command. Other errors stay as they are.
+func FrontFlagError(root *cobra.Command, words []string, err error) error {
+	var (
+		missing *pflag.NotExistError
+		noValue *pflag.ValueRequiredError
+		invalid *pflag.InvalidValueError
+		syntax  *pflag.InvalidSyntaxError
+	)
+	isMissing := errors.As(err, &missing)
+	if !isMissing && !errors.As(err, &noValue) && !errors.As(err, &invalid) && !errors.As(err, &syntax) {
+		return err
+	}
+	c := root
+	if word := CommandWord(root, words); word != "" {
+		if found, _, findErr := root.Find([]string{word}); findErr == nil {
+			c = found
+		}
+	}
+	if !isMissing || c.HasSubCommands() {
+		return FlagError(c, err)
+	}
+	// The word that was taken for the command may be the value of the unknown flag.
+	e := FlagError(root, err).(*session.Error)
+	if !strings.HasPrefix(e.Hint, "did you mean") {
+		e.Hint = `only global flags can come before the command; "help --all" lists them`
+	}
+	return e
+}
+
+// FlagError rewrites an error of the library about a flag.
+func FlagError(c *cobra.Command, err error) error {
+	var (
+		missing *pflag.NotExistError
+		noValue *pflag.ValueRequiredError
+		invalid *pflag.InvalidValueError
+	)
+	switch {
+	case errors.As(err, &missing):
+		name, dashes := missing.GetSpecifiedName(), dashesOf(missing.GetSpecifiedShortnames())
+		e := session.UsageOf(c, "unknown flag %s%s", dashes, session.Shortened(name))
+		e.Word = dashes + name
+		if hint := UnknownFlagHint(c, dashes, name); hint != "" {
+			e.Hint = hint
+		}
+		return e
+	case errors.As(err, &noValue):
+		return session.UsageOf(c, "a value for %s%s is missing", dashesOf(noValue.GetSpecifiedShortnames()), noValue.GetSpecifiedName())
+	case errors.As(err, &invalid):
+		var e *session.Error
+		if errors.As(invalid.Unwrap(), &e) {
+			err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, e)
+			if c.HasParent() { // messages begin with kvsh anyway
+				err = session.OfCommand(session.CommandName(c), err)
+			}
+			return &session.Error{Err: err, Word: invalid.GetValue()}
+		}
+		e = session.UsageOf(c, "--%s: not a number: %s", invalid.GetFlag().Name, session.Quoted(invalid.GetValue()))
+		e.Word = invalid.GetValue()
+		return e
+	}
+	return session.UsageOf(c, "%v", err)
+}
+
+// dashesOf returns the dashes of a flag in a group of short flags, or of a long flag, which is in no group.
+func dashesOf(group string) string {
+	if group != "" {
+		return "-"
+	}
+	return "--"
+}
+
+// OptionalOperand returns the operand of a command that takes at most one. Without an operand, it returns another text.
+func OptionalOperand(args []string, otherwise string) string {
+	if len(args) == 0 {
+		return otherwise
+	}
+	return args[0]
+}
+
+// SplitProgram returns the operands before --, and the program with its arguments after it, if there is one.
+// A command that needs exactly one operand also accepts "-- OPERAND -- CMD", so that the operand may begin with a dash.
+func SplitProgram(c *cobra.Command, args []string) (operands, program []string) {
+	at := c.ArgsLenAtDash()
+	if at < 0 {
+		return args, nil
+	}
+	least, most := OperandNames(c)
+	if at == 0 && least == 1 && most == 1 && len(args) > 1 && args[1] == "--" {
+		return args[:1], args[2:]
+	}
+	return args[:at], args[at:]
+}
+
+// OperandsBeforeProgram checks the number of operands before --. With must, a program has to follow.
+func OperandsBeforeProgram(min, max int, must bool) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		before, program := SplitProgram(c, args)
+		if err := OperandRange(min, max)(c, before); err != nil {
+			var e *session.Error
+			if max >= 0 && len(args) > max && c.ArgsLenAtDash() < 0 && c.Flags().NFlag() == 0 && errors.As(err, &e) {
+				e.Hint, e.Fix = "put -- before the program", &session.LineFix{Cut: len(args) - max, Tail: append([]string{"--"}, args[max:]...)}
+			}
+			return err
+		}
+		if len(program) == 0 && (must || c.ArgsLenAtDash() >= 0) {
+			return session.UsageOf(c, "-- CMD is missing")
+		}
+		return nil
+	}
+}
+
+// CheckExclusive returns an error if more than one of some flags is given.
+func CheckExclusive(c *cobra.Command, names ...string) error {
+	given := ""
+	for _, name := range names {
+		if !c.Flags().Changed(name) {
+			continue
+		}
+		if given != "" {
+			return session.UsageOf(c, "--%s and --%s cannot be used together", given, name)
+		}
+		given = name
+	}
+	return nil
+}

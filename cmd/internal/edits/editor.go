@@ -1,0 +1,121 @@
+package edits
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/repl"
+
+	"github.com/spf13/cobra"
+)
+
+func userEditor(s *session.Streams) (editor string, isChosen bool) {
+	if editor = cmp.Or(s.Getenv("VISUAL"), s.Getenv("EDITOR")); editor != "" {
+		return editor, true
+	}
+	if _, err := exec.LookPath("nano"); err == nil {
+		return "nano", false
+	}
+	return "vi", false
+}
+
+// ExplainVi tells the user how to leave vi, unless the user has chosen an editor.
+func ExplainVi(s *session.Session) error {
+	editor, isChosen := userEditor(&s.Streams)
+	if isChosen || editor != "vi" || s.AskUser == nil {
+		return nil
+	}
+	s.Note("Opening vi. Type Esc :wq Enter to save and quit, or Esc :q! Enter to quit without saving. Set $EDITOR to use another editor.")
+	_, err := s.AskUser("Press Enter to continue ")
+	return err
+}
+
+// RunEditor writes a text to a new file, runs the user's editor on it, and returns the new text. sh splits the
+// variable, which may contain flags.
+func RunEditor(ctx context.Context, s *session.Session, file string, text []byte) ([]byte, error) {
+	editor, isChosen := userEditor(&s.Streams)
+	if !isChosen && !s.InTerminal { // it would wait for keys for ever
+		return nil, session.Refusedf("%s needs a terminal", editor).WithHint("edit KEY -- CMD changes a value without one")
+	}
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		return nil, err
+	}
+	err := s.RunProgram(ctx, session.Child{Words: []string{"/bin/sh", "-c", editor + ` "$1"`, "sh", file}, Stdin: s.ChildStdin()})
+	var program *session.Error
+	if errors.As(err, &program) {
+		return nil, fmt.Errorf("editor %q: %s, nothing was written", editor, program)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return os.ReadFile(file)
+}
+
+// ValueOperand returns the value to write: the word, or the content of a file. It reads stdin only with -i or --file,
+// because stdin may be the script.
+func ValueOperand(c *cobra.Command, s *session.Session, args []string, file string) ([]byte, error) {
+	if err := cmdline.CheckExclusive(c, "file", "stdin"); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(args) > 1 && file != "":
+		return nil, session.UsageOf(c, "VALUE cannot be used with --file or -i")
+	case len(args) > 1:
+		return []byte(args[1]), nil
+	case file == "":
+		e := session.UsageOf(c, "VALUE is missing")
+		if !cmdline.SuggestForAssignment(e, args) {
+			e.Hint = "-i reads the value from stdin; '' is an empty value"
+			if s.Origin == session.FromShell {
+				e.Hint, e.Next = "'' is an empty value; to write it in an editor", []string{"edit", args[0]}
+			}
+		}
+		return nil, e
+	}
+	if c.Flags().Changed("stdin") && s.CanHide() {
+		return askHidden(c.Context(), s, args[0])
+	}
+	f, err := s.InputFile(c, file)
+	if e := (*session.Error)(nil); s.Origin == session.FromShell && file == "-" && errors.As(err, &e) {
+		e.Hint, e.Next = "write the value in an editor", []string{"edit", args[0]}
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, engine.MaxValueSize+1)) // one byte too many: the engine refuses it
+	if err != nil {
+		return nil, fmt.Errorf("read value: %w", err)
+	}
+	return b, nil
+}
+
+func askHidden(ctx context.Context, s *session.Session, key string) ([]byte, error) {
+	s.WatchSignals()
+	editor, err := repl.NewEditor(repl.EditorOptions{In: s.StdinFile, Out: s.Notes, Hidden: true})
+	if err != nil {
+		return nil, err
+	}
+	defer editor.Close()
+	value, err := editor.Ask(ctx, "value of "+session.Quoted(key)+" (not shown): ")
+	switch {
+	case errors.Is(err, repl.ErrInterrupt):
+		if s.Origin != session.FromShell && s.Signals != nil {
+			// In raw mode the terminal sends no SIGINT. A calling script stops only if it gets the signal too.
+			_ = syscall.Kill(0, syscall.SIGINT)
+		}
+		return nil, session.Reported(context.Canceled) // the person knows who pressed Ctrl-C
+	case err == nil && value == "" || errors.Is(err, io.EOF):
+		return nil, session.Usagef("no value was typed; '' is an empty value")
+	}
+	return []byte(value), err
+}

@@ -1,0 +1,175 @@
+// Package edits gets new values for keys: from an operand, a file, a program or the user's editor. It writes edited
+// values only if nobody else has changed the keys meanwhile.
+package edits
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+type Entry struct {
+	Old    engine.Entry
+	Exists bool
+	Value  []byte // the new value; nil: delete the key
+}
+
+func (e *Entry) Difference() (d history.Difference, changed bool) {
+	d.Key = e.Old.Key
+	if e.Exists {
+		d.Old = &e.Old
+	}
+	if e.Value != nil {
+		d.New = &engine.Entry{Key: e.Old.Key, Value: e.Value, Expires: e.Old.Expires}
+	}
+	return d, e.Exists != (e.Value != nil) || !bytes.Equal(e.Value, e.Old.Value)
+}
+
+// Read reads keys from one state of the database.
+func Read(ctx context.Context, s *session.Session, keys []string) ([]Entry, error) {
+	all := make([]Entry, len(keys))
+	err := s.View(ctx, func(tx engine.Tx) error {
+		for i, key := range keys {
+			e, err := tx.Get(key)
+			if err != nil && !errors.Is(err, engine.ErrNotFound) {
+				return fmt.Errorf("%s: %w", session.Quoted(key), err)
+			}
+			all[i] = Entry{Old: e, Exists: err == nil}
+		}
+		return nil
+	})
+	for i, key := range keys {
+		all[i].Old.Key = key
+	}
+	if errors.Is(err, engine.ErrNoDatabase) {
+		return all, nil // the write creates it
+	}
+	return all, err
+}
+
+// ErrChanged means that somebody else changed a key during the edit.
+var ErrChanged = session.Refusedf("changed by another process in the meantime; nothing was written")
+
+// Write writes the new values. If a key has changed since Read, it returns ErrChanged and writes nothing.
+func Write(ctx context.Context, s *session.Session, all []Entry) (session.Written, error) {
+	return s.Update(ctx, func(tx engine.Tx) error {
+		for _, e := range all {
+			d, _ := e.Difference()
+			if err := Apply(tx, d); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Apply changes a key from one state to another. If somebody else has changed the key, it returns ErrChanged.
+func Apply(tx engine.Tx, d history.Difference) error {
+	now, err := tx.Get(d.Key)
+	exists := err == nil
+	switch {
+	case err != nil && !errors.Is(err, engine.ErrNotFound):
+		return err
+	case exists != (d.Old != nil), exists && (now.Rev != d.Old.Rev || !bytes.Equal(now.Value, d.Old.Value)):
+		return ErrChanged
+	case d.New == nil && exists:
+		return tx.Delete(d.Key)
+	case d.New == nil, exists && bytes.Equal(d.New.Value, now.Value) && d.New.Expires.Equal(now.Expires):
+		return nil
+	}
+	return (&engine.Write{Key: d.Key, Value: d.New.Value, Expires: d.New.Expires}).Apply(tx)
+}
+
+// A Text says how values are written for a program or a person.
+type Text struct {
+	Object bool // one JSON object with all keys; otherwise the value of the only key
+	Parse  bool // values that are JSON are part of the object, and no strings
+	Indent string
+}
+
+// Of returns the text with the old values.
+func (t Text) Of(all []Entry) ([]byte, error) {
+	if !t.Object {
+		return all[0].Old.Value, nil
+	}
+	values := make(map[string]any)
+	for _, e := range all {
+		if !utf8.ValidString(e.Old.Key) || !utf8.Valid(e.Old.Value) {
+			return nil, session.Refusedf("%s is binary, which JSON cannot hold", session.Quoted(e.Old.Key)).WithHint("edit one key at a time")
+		}
+		switch {
+		case !e.Exists:
+		case t.Parse && json.Valid(e.Old.Value):
+			values[e.Old.Key] = json.RawMessage(e.Old.Value)
+		default:
+			values[e.Old.Key] = string(e.Old.Value)
+		}
+	}
+	var b bytes.Buffer
+	encoder := json.NewEncoder(&b)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", t.Indent)
+	err := encoder.Encode(values)
+	return b.Bytes(), err
+}
+
+// Take reads the new values from a text.
+func (t Text) Take(text []byte, all []Entry) error {
+	if !t.Object {
+		old := all[0].Old.Value
+		all[0].Value = WithoutNewline(text, old)
+		if compact := withoutSpaces(old); t.Parse && json.Valid(text) && bytes.Equal(old, compact) && len(old) > 0 { // jq adds spaces
+			all[0].Value = withoutSpaces(text)
+		}
+		return nil
+	}
+	var values map[string]json.RawMessage
+	if err := json.Unmarshal(text, &values); err != nil || values == nil || !utf8.Valid(text) {
+		return errors.New("expected a single JSON object of keys and values")
+	}
+	for i := range all {
+		e := &all[i]
+		raw, exists := values[e.Old.Key]
+		delete(values, e.Old.Key)
+		isJSON := t.Parse && json.Valid(e.Old.Value) // then it was no string in the object
+		switch {
+		case !exists || string(raw) == "null" && !isJSON:
+			e.Value = nil
+		case raw[0] == '"' && !isJSON:
+			var value string
+			if err := json.Unmarshal(raw, &value); err != nil {
+				return err
+			}
+			e.Value = []byte(value)
+		default:
+			if e.Value = withoutSpaces(raw); isJSON && bytes.Equal(e.Value, withoutSpaces(e.Old.Value)) {
+				e.Value = e.Old.Value // only the spaces have changed
+			}
+		}
+	}
+	for key := range values {
+		return fmt.Errorf("key %s is not among the keys being edited", session.Quoted(key))
+	}
+	return nil
+}
+
+func withoutSpaces(text []byte) []byte {
+	var b bytes.Buffer
+	_ = json.Compact(&b, text)
+	return b.Bytes()
+}
+
+// WithoutNewline removes a final newline, which editors add, if the old value had none. It never returns nil.
+func WithoutNewline(value, old []byte) []byte {
+	if !bytes.HasSuffix(old, []byte{'\n'}) {
+		value = bytes.TrimSuffix(value, []byte{'\n'})
+	}
+	return append([]byte{}, value...)
+}

@@ -1,0 +1,163 @@
+package proc
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// An SignalError is the cause of a context that a signal has ended. After Ctrl-C, the cause is context.Canceled.
+type SignalError syscall.Signal
+
+func (e SignalError) Error() string {
+	if syscall.Signal(e) == syscall.SIGHUP {
+		return "the terminal was closed"
+	}
+	return "terminated"
+}
+
+// DieOf ends the process by a signal. So the shell that runs it knows that a signal has ended the command, and ends its
+// script too. DieOf returns if the signal cannot end the process.
+func DieOf(sig syscall.Signal) {
+	if os.Getpid() == 1 { // as in a container: the kernel does not deliver such signals to process 1
+		return
+	}
+	signal.Reset(sig)
+	if sig == syscall.SIGPIPE { // Go ignores it unless a write to stdout causes it
+		if r, w, err := os.Pipe(); err == nil && r.Close() == nil && unix.Dup2(int(w.Fd()), 1) == nil {
+			_, _ = os.Stdout.Write([]byte{0})
+		}
+		return
+	}
+	unnote(sig)
+	if unix.Kill(os.Getpid(), sig) == nil && !signal.Ignored(sig) {
+		time.Sleep(time.Second) // another thread may take the signal
+	}
+}
+
+// ForegroundChildren is the number of running child processes that share the terminal. Ctrl-C reaches them too, and they may
+// handle it and go on. So a second Ctrl-C does not end kvsh while one of them runs.
+var ForegroundChildren atomic.Int32
+
+// lateWatch is the delay of WatchLate: several times the duration of a short command, and too short for a person
+// to press a key twice.
+const lateWatch = 10 * time.Millisecond
+
+// endingSignals are the signals that end the process.
+var endingSignals = []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
+
+// A SignalWatcher cancels the context of the process when a signal arrives. Before the first call of a method, a signal
+// ends the process at once, like any program.
+type SignalWatcher struct {
+	Cancel  context.CancelCauseFunc // of the context of the process
+	inShell atomic.Bool
+
+	mu      sync.Mutex            // guards all below
+	signals chan os.Signal        // nil: they are not watched
+	ended   chan struct{}         // closed when endOn returns
+	noted   func() syscall.Signal // of noteSignals; nil: Hold was not called
+}
+
+// KeepInterrupts is called when the shell begins. From then on, Ctrl-C cancels only the command that runs, and no longer
+// the context of the process.
+func (w *SignalWatcher) KeepInterrupts() { w.inShell.Store(true) }
+
+// WatchLate calls Watch soon. Watch starts threads, which takes a tenth of the time of a command that writes one key. So
+// such a command calls WatchLate when it begins, and Hold before the commit.
+func (w *SignalWatcher) WatchLate() { time.AfterFunc(lateWatch, w.Watch) }
+
+// Watch makes the next signal cancel the context of the process. A second call does nothing.
+func (w *SignalWatcher) Watch() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.signals != nil || w.noted != nil {
+		return
+	}
+	w.signals, w.ended = make(chan os.Signal, 1), make(chan struct{})
+	notify(w.signals)
+	// A library may write to stdout directly, and not by way of Unkilled. If the pipe is closed, that must not end the
+	// process either. To ignore the signal would be wrong, because child processes would ignore it too.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	go w.endOn(w.signals)
+}
+
+func notify(c chan<- os.Signal) {
+	for _, sig := range endingSignals {
+		if !signal.Ignored(sig) { // as by nohup, or by & in a script
+			signal.Notify(c, sig)
+		}
+	}
+}
+
+// Hold keeps the first signal from ending the process until End is called, so that a commit can finish.
+func (w *SignalWatcher) Hold() {
+	w.mu.Lock()
+	if w.signals == nil && w.noted == nil {
+		w.noted = noteSignals(endingSignals)
+	}
+	isHeld := w.noted != nil
+	w.mu.Unlock()
+	if !isHeld {
+		w.Watch()
+	}
+}
+
+// End is called when the command has finished. If a signal has arrived since Hold, End cancels the context. A later one has
+// no effect for a moment: the process ends, and its exit code must say what the command did.
+func (w *SignalWatcher) End() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.noted != nil {
+		if sig := w.noted(); sig != 0 {
+			w.cancel(sig)
+		}
+	} else if w.signals != nil {
+		notify(make(chan os.Signal, 1))
+		time.AfterFunc(time.Second, func() { signal.Reset() }) // if stderr blocks
+		signal.Stop(w.signals)
+		close(w.signals)
+		<-w.ended
+	}
+}
+
+func (w *SignalWatcher) cancel(sig os.Signal) {
+	if sig == os.Interrupt {
+		w.Cancel(context.Canceled)
+	} else {
+		w.Cancel(SignalError(sig.(syscall.Signal)))
+	}
+}
+
+// endOn cancels the context of the process at the first signal, and ends the process at the second one. Ctrl-C has no
+// effect here in the shell, and neither has a second Ctrl-C while a program runs.
+func (w *SignalWatcher) endOn(signals <-chan os.Signal) {
+	defer close(w.ended)
+	isFirst := true
+	for sig := range signals {
+		switch isInterrupt := sig == os.Interrupt; {
+		case isInterrupt && w.inShell.Load(): // the shell cancels its command
+		case isFirst:
+			w.cancel(sig)
+			isFirst = false
+		case isInterrupt && ForegroundChildren.Load() > 0:
+		default:
+			DieOf(sig.(syscall.Signal))
+		}
+	}
+}
+
+// WithoutSIGPIPE returns a copy of stdout or stderr with another file descriptor. Go ends the process if a write to descriptor
+// 1 or 2 fails because the pipe is closed, unless the process watches SIGPIPE. That would take a short command too long.
+func WithoutSIGPIPE(f *os.File) *os.File {
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 3)
+	if err != nil {
+		return f
+	}
+	return os.NewFile(uintptr(fd), f.Name())
+}

@@ -1,0 +1,128 @@
+package query
+
+import (
+	"context"
+
+	"kvsh/format/field"
+)
+
+// A condition tests one field. Package field defines how a single value compares with an operand; a condition adds
+// globs, lists of operands and negation.
+type condition struct {
+	text     string // as the user wrote it
+	name     string // of the field
+	operator string // =, <, <=, > or >=
+	negated  bool   // != and not in
+	terms    []*term
+
+	operandField string // the operand, if it could be the name of another field
+
+	outcome  outcome // for the current key
+	findings findings
+}
+
+// A term is one operand of a condition.
+type term struct {
+	text        string
+	quoting     field.Quoting
+	operand     *field.Operand
+	glob        []byte  // nil if the operand is no glob
+	quotedGlob  []byte  // the operand, if only its quotes keep it from being a glob
+	parts       []*term // what the operand would list if its commas, bars or spaces were separators
+	bracketGlob []byte  // the glob with its brackets escaped; nil if it has no set
+	like        *term   // the glob that the operand would be if % were a wildcard, as in SQL
+
+	matched         bool // some value has equalled it
+	bracketsMatched bool // some value has matched bracketGlob
+}
+
+// An outcome is the result of a condition for one key.
+type outcome struct {
+	isTrue bool
+	doubt  field.Doubt
+	value  field.Value // the element that raised the doubt
+}
+
+// test sets c.outcome for a field. An array passes if any of its elements does, and negation applies after that.
+func (c *condition) test(ctx context.Context, v field.Value) {
+	o := &c.outcome
+	o.isTrue, o.doubt = false, field.NoDoubt
+	if v.Kind != field.List {
+		c.testElement(ctx, v)
+	} else {
+		for e := range v.Leaves() {
+			c.testElement(ctx, e)
+		}
+	}
+	o.isTrue = o.isTrue != c.negated
+	c.findings.observe(v, o.doubt)
+}
+
+// testElement merges the result for one element into c.outcome. A certain match removes all doubts.
+func (c *condition) testElement(ctx context.Context, v field.Value) {
+	o := &c.outcome
+	for _, t := range c.terms {
+		var (
+			passes bool
+			doubt  field.Doubt
+		)
+		if c.operator == "=" {
+			passes, doubt = t.equal(ctx, v)
+		} else {
+			passes, doubt = t.inOrder(c.operator, v)
+		}
+		switch {
+		case passes && (!o.isTrue || doubt == field.NoDoubt):
+			o.isTrue, o.doubt, o.value = true, doubt, v
+		case !o.isTrue && doubt != field.NoDoubt && (o.doubt == field.NoDoubt || o.doubt == field.AsText):
+			o.doubt, o.value = doubt, v
+		}
+	}
+}
+
+func (t *term) equal(ctx context.Context, v field.Value) (equal bool, doubt field.Doubt) {
+	if t.glob != nil {
+		equal = !v.Empty() && (string(v.Text()) == t.text || MatchGlob(ctx, t.glob, v.Text()))
+	} else {
+		equal, doubt = t.operand.Equal(v)
+	}
+	if t.bracketGlob != nil && !v.Empty() {
+		literally := MatchGlob(ctx, t.bracketGlob, v.Text())
+		t.bracketsMatched = t.bracketsMatched || literally
+		if literally != equal {
+			doubt = field.Brackets
+		}
+	}
+	if equal {
+		t.matched = true
+		return true, doubt
+	}
+	if t.quotedGlob != nil && !v.Empty() && MatchGlob(ctx, t.quotedGlob, v.Text()) {
+		doubt = field.QuotedGlob
+	}
+	if !t.matched {
+		for _, part := range t.parts {
+			part.equal(ctx, v) // sets part.matched
+		}
+		if t.like != nil {
+			t.like.equal(ctx, v)
+		}
+	}
+	return false, doubt
+}
+
+func (t *term) inOrder(operator string, v field.Value) (bool, field.Doubt) {
+	if v.Empty() {
+		return false, field.NoDoubt
+	}
+	order, doubt := t.operand.Compare(v)
+	switch {
+	case doubt == field.Incomparable:
+		return false, doubt
+	case order < 0:
+		return operator[0] == '<', doubt
+	case order > 0:
+		return operator[0] == '>', doubt
+	}
+	return len(operator) == len("<="), doubt
+}

@@ -1,0 +1,252 @@
+package query
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/format"
+	"kvsh/format/field"
+
+	"github.com/spf13/cobra"
+)
+
+// findings are what a condition has noticed about the values that it tested. They lead to warnings and refusals, but
+// never change the result for a key.
+type findings struct {
+	seen        bool                        // some value had the field
+	operandSeen bool                        // some value had a field named like the operand
+	filled      int64                       // how many fields were not empty
+	raised      [field.QuotedGlob + 1]int64 // how many fields raised each doubt
+
+	// These cover the latest scan only, and leave out keys that another condition excludes anyway.
+	doubted  [field.QuotedGlob + 1]field.Tally
+	selected [field.QuotedGlob + 1]field.Tally // the doubted values whose keys were selected
+}
+
+func (f *findings) observe(v field.Value, doubt field.Doubt) {
+	f.seen = f.seen || v.Kind != field.Missing
+	if !v.Empty() {
+		f.filled++
+	}
+	f.raised[doubt]++
+}
+
+// A problem is a reason to distrust the result of a condition.
+type problem struct {
+	text, hint string
+	unsafe     bool // the condition may have selected keys that the user did not mean
+}
+
+func (c *condition) problems() (all []problem) {
+	if !c.findings.seen { // with != it would select every key
+		return []problem{{"no value has the field " + session.Quoted(c.name), fieldsHint, true}}
+	}
+	for _, t := range c.terms {
+		if p, ok := c.misreading(t); ok {
+			p.unsafe = c.negated || c.operator != "=" // after =, the operand has selected nothing
+			all = append(all, p)
+		}
+	}
+	for doubt, tally := range c.findings.doubted {
+		if tally.N > 0 && c.matters(field.Doubt(doubt)) {
+			p := c.describe(field.Doubt(doubt), tally)
+			p.unsafe = c.findings.selected[doubt].N > 0
+			all = append(all, p)
+		}
+	}
+	for i := range all {
+		all[i].text = session.Shortened(c.text) + ": " + all[i].text
+	}
+	return all
+}
+
+// misreading explains an operand that no value equals, if it makes sense in the syntax of another language.
+func (c *condition) misreading(t *term) (p problem, ok bool) {
+	operand := session.Quoted(t.text)
+	part := slices.IndexFunc(t.parts, func(part *term) bool { return part.matched })
+	switch {
+	case t.matched:
+	case c.findings.operandSeen:
+		p.text = operand + " is the name of a field, but was compared as text"
+		p.hint = "a condition cannot compare two fields; if you mean the text, put it in double quotes"
+	case t.like != nil && t.like.matched:
+		p.text = "no value is " + operand + ", and % is not a wildcard"
+		p.hint = "the glob " + session.Quoted(t.like.text) + " matches some values; if you mean the text, put it in double quotes"
+	case c.operator == "=" && t.quoting == field.Bare && strings.HasPrefix(t.text, "~") && !strings.HasPrefix(t.text, "~/"):
+		p.text = "no value is " + operand + ", and ~ does not start a regular expression"
+		p.hint = "use a glob like 'name=*ada*', or grep; if you mean the text, put it in double quotes"
+	case part >= 0:
+		p.text = fmt.Sprintf("no value is %s, but some are %s", operand, session.Quoted(t.parts[part].text))
+		p.hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
+	}
+	return p, p.text != ""
+}
+
+// matters reports whether a doubt is worth a warning, now that the values are known.
+func (c *condition) matters(doubt field.Doubt) bool {
+	matched := slices.ContainsFunc(c.terms, func(t *term) bool { return t.matched })
+	mostValues := 2*c.findings.raised[doubt] > c.findings.filled
+	switch doubt {
+	case field.Keyword: // the data itself may spell it that way
+		return !matched
+	case field.AsText: // one film called 300 is no reason to doubt title>=M, nor is age=NA if some ages are NA
+		return !matched && mostValues
+	case field.YearOrNumber:
+		return mostValues || namesTime(c.name)
+	case field.Brackets: // a set is what it seems, unless the data has the same brackets
+		return slices.ContainsFunc(c.terms, func(t *term) bool { return t.bracketsMatched })
+	}
+	return true
+}
+
+// namesTime reports whether the name of a field suggests that it holds times.
+func namesTime(name string) bool {
+	lower := strings.ToLower(name)
+	lastWord := lower[strings.LastIndexAny(lower, "._- ")+1:]
+	mentions := func(word string) bool { return strings.Contains(lower, word) }
+	return lastWord == "at" || lastWord == "ts" || strings.HasSuffix(name, "At") ||
+		slices.ContainsFunc([]string{"time", "date", "created", "modified", "expir", "epoch"}, mentions)
+}
+
+func (c *condition) describe(doubt field.Doubt, t field.Tally) problem {
+	values, example := format.HumanPlural(t.N, "value"), Example(t)
+	switch doubt {
+	case field.Spelling:
+		return problem{
+			text: "the same number is spelled differently in " + values + example,
+			hint: "a code like 03 equals only itself; double quotes compare the exact text, and >= with <= the number",
+		}
+	case field.YearOrNumber:
+		return problem{
+			text: "the year was compared as a number with " + values + " that may be Unix time" + example,
+			hint: "name a month to compare times, as in 'created>=2026-01'",
+		}
+	case field.AsText:
+		return problem{
+			text: "the field holds numbers or times, but " + values + " had to be compared as text" + example,
+			hint: "write a number like 1200.5, or a time like 2026-11-03 or -7d; after = and !=, double quotes force a text comparison",
+		}
+	case field.Keyword:
+		return problem{
+			text: "no value has exactly this text, but it may be meant to match " + values + example,
+			hint: "null, in lower case, matches a missing or empty field; true and false must be spelled as in the data",
+		}
+	case field.TextOrder:
+		return problem{
+			text: "dates, amounts and versions in this form are compared as text, where 10 comes before 9; that affects " + values + example,
+			hint: "kvsh orders numbers like 1200.5 and times like 2026-11-03; convert the field, or select with a glob like '*/2013'",
+		}
+	case field.Brackets:
+		return problem{
+			text: "[...] matches one character of a set, but some values contain these very brackets; that affects " + values + example,
+			hint: `write \[ for the bracket itself, as in '*\[bot]'; if you mean the set, write it another way, as in [tob]`,
+		}
+	case field.QuotedGlob:
+		return problem{
+			text: "in double quotes, * and ? are not wildcards; as a glob it would match " + values + " more" + example,
+			hint: `leave out the quotes for a glob, or write \* and \? without quotes for the characters themselves`,
+		}
+	}
+	p := problem{text: values + " cannot be compared"}
+	switch operand := c.terms[0]; operand.operand.Class() {
+	case field.NumberClass:
+		p.text += " with a number" + example
+		p.hint = "after = and !=, double quotes compare the text; another -w can leave these values out"
+	case field.TimeClass:
+		p.text += " with a time" + example
+		p.hint = "a glob like '2026-03*' compares the text; another -w can leave these values out"
+	default:
+		p.text += example
+		p.hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; another -w can leave these values out"
+	}
+	return p
+}
+
+// Example returns the end of a message that shows the example of a tally.
+func Example(t field.Tally) string {
+	intro := ", such as "
+	if t.N == 1 {
+		intro = ": "
+	}
+	return intro + session.Quoted(t.Text) + " in key " + session.Quoted(t.Key)
+}
+
+// Refusal returns an error if the conditions may have selected keys that the user did not mean. w may be nil.
+func (w *Conditions) Refusal() error {
+	if w == nil {
+		return nil
+	}
+	for _, c := range w.all {
+		for _, p := range c.problems() {
+			if p.unsafe {
+				return session.Usagef("%s; nothing was changed", p.text).WithHint(p.hint)
+			}
+		}
+	}
+	return nil
+}
+
+// WarnAfter makes a command with --where print the problems of its conditions once it has answered, and returns it.
+func WarnAfter(s *session.Session, c *cobra.Command) *cobra.Command {
+	flag := c.Flags().Lookup("where")
+	if flag == nil {
+		return c
+	}
+	where, ok := flag.Value.(whereFlag)
+	if !ok {
+		return c
+	}
+	run := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		err := run(c, args)
+		if w := where.sel.Where; w != nil && w.tested && (err == nil || session.IsAnswer(err)) {
+			w.warn(s)
+		}
+		return err
+	}
+	return c
+}
+
+func (w *Conditions) warn(s *session.Session) {
+	for _, c := range w.all {
+		for _, p := range c.problems() {
+			s.Note(p.text)
+			s.Note("hint: " + p.hint)
+		}
+	}
+}
+
+// ExplainEmpty tells a person that no value met the conditions, unless a warning will give a better reason.
+func (sel *Selector) ExplainEmpty(s *session.Session) {
+	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return !c.findings.seen }) {
+		s.NoteIfTerminal("no value with " + sel.Where.String())
+	}
+}
+
+const fieldsHint = `stats lists the fields; an imported --key column is called "key"`
+
+// NoteUnseenField tells the user that no value has a field.
+func NoteUnseenField(s *session.Session, name string) {
+	s.Note("no value has the field " + session.Quoted(name) + "; " + fieldsHint)
+}
+
+// RequireKeys returns the answer "no", after a remark, if Scan has selected no key. Call it before blaming a field.
+func (sel *Selector) RequireKeys(s *session.Session) error {
+	if sel.found {
+		return nil
+	}
+	s.Note("no key matches the selection")
+	return session.ErrNo
+}
+
+// NoField returns the answer "no", after a remark that no value has the field.
+func NoField(s *session.Session, name, has string) error {
+	if has == "has" {
+		NoteUnseenField(s, name)
+	} else {
+		s.Note("no value " + has + " the field " + session.Quoted(name) + "; stats lists the fields")
+	}
+	return session.ErrNo
+}

@@ -1,0 +1,133 @@
+package query
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+	"unicode/utf8"
+)
+
+// EscapeGlob returns the pattern that only a text matches.
+func EscapeGlob(text string) string {
+	return strings.NewReplacer(`*`, `\*`, `?`, `\?`, `[`, `\[`, `\`, `\\`).Replace(text)
+}
+
+// CheckGlob returns an error if a pattern ends too early. Match takes such a pattern as if its last set were closed.
+func CheckGlob(pattern []byte) error {
+	for len(pattern) > 0 {
+		n, _ := matchOne(pattern, 0)
+		switch {
+		case n > len(pattern):
+			return errors.New(`"[" is not closed`)
+		case string(pattern) == `\`:
+			return errors.New(`nothing after "\"`)
+		}
+		pattern = pattern[n:]
+	}
+	return nil
+}
+
+// CutGlob returns the text that every match of a pattern begins with, and the rest of the pattern.
+func CutGlob(pattern []byte) (literal string, rest []byte) {
+	var b []byte
+	for i := 0; i < len(pattern); i++ {
+		switch pattern[i] {
+		case '*', '?', '[':
+			return string(b), pattern[i:]
+		case '\\':
+			i = min(i+1, len(pattern)-1)
+		}
+		b = append(b, pattern[i])
+	}
+	return string(b), nil
+}
+
+// In a glob pattern, * matches any text, ? matches one character, [a-z] matches a character in the set, [!a-z] or [^a-z]
+// matches a character outside it, and \ escapes the next character. A byte that is not valid UTF-8 counts as one character.
+
+// MatchGlob reports whether a pattern matches a whole key. After a mismatch it goes back to the last star only. So the time it
+// takes is at most in proportion to the product of both lengths. It returns true if the context ends before, as
+// engine.Range wants it.
+func MatchGlob(ctx context.Context, pattern, key []byte) bool {
+	p, star, from := 0, -1, 0 // from is the place in key where the last star ends
+	steps := 0                // since the last look at ctx
+	for at := 0; at < len(key); {
+		if p < len(pattern) && pattern[p] == '*' {
+			star, from = p, at
+			p++
+			continue
+		}
+		c, size := char(key[at:])
+		n, ok := matchOne(pattern[p:], c)
+		if steps += n + 1; steps > 1<<16 {
+			steps = 0
+			if ctx.Err() != nil {
+				return true
+			}
+		}
+		if ok {
+			p = min(p+n, len(pattern))
+			at += size
+			continue
+		}
+		if star < 0 {
+			return false
+		}
+		_, size = char(key[from:])
+		from += size
+		p, at = star+1, from
+	}
+	return len(bytes.Trim(pattern[p:], "*")) == 0
+}
+
+// matchOne compares a character with what a pattern begins with, and returns the length of that. If it is a set that is not
+// closed, the length is greater than that of the pattern.
+func matchOne(pattern []byte, c rune) (n int, ok bool) {
+	switch {
+	case len(pattern) == 0:
+		return 0, false
+	case pattern[0] == '?':
+		return 1, true
+	case pattern[0] != '[' && pattern[0] != '\\' && pattern[0] < utf8.RuneSelf: // nearly always
+		return 1, rune(pattern[0]) == c
+	case pattern[0] != '[':
+		p, n := escaped(pattern)
+		return n, p == c
+	}
+	i, not := 1, len(pattern) > 1 && (pattern[1] == '!' || pattern[1] == '^')
+	if not {
+		i++
+	}
+	for first := i; i < len(pattern) && (pattern[i] != ']' || i == first); { // a ] that comes first is itself
+		low, size := escaped(pattern[i:])
+		high := low
+		if i += size; i+1 < len(pattern) && pattern[i] == '-' && pattern[i+1] != ']' {
+			high, size = escaped(pattern[i+1:])
+			i += 1 + size
+		}
+		ok = ok || low <= c && c <= high
+	}
+	return i + 1, ok != not
+}
+
+// escaped returns the first character of a pattern, or the one after a \, and the length.
+func escaped(pattern []byte) (c rune, size int) {
+	if pattern[0] == '\\' && len(pattern) > 1 {
+		c, size = char(pattern[1:])
+		return c, size + 1
+	}
+	return char(pattern)
+}
+
+// char returns the first character of a text and its size. A byte that is not UTF-8 is a negative number.
+func char(text []byte) (rune, int) {
+	if text[0] < utf8.RuneSelf {
+		return rune(text[0]), 1
+	}
+	c, n := utf8.DecodeRune(text)
+	if c == utf8.RuneError && n == 1 {
+		return -1 - rune(text[0]), 1
+	}
+	return c, n
+}

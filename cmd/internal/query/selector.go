@@ -1,0 +1,217 @@
+package query
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+
+	"github.com/spf13/cobra"
+)
+
+// A Selector selects the keys for which all its conditions are true.
+type Selector struct {
+	Pattern  string // glob for the whole key; empty: all keys
+	Prefix   string
+	Suffix   string
+	Contains string
+	Regex    string
+	From     string // inclusive
+	To       string // exclusive; empty: to the last
+	Limit    int    // 0: no limit
+	reverse  bool
+	At       session.Moment // the state to read
+	Where    *Conditions    // of the values; nil: none
+
+	found bool // Scan has selected a key
+}
+
+func (sel *Selector) Bind(c *cobra.Command) {
+	sel.BindTests(c)
+	f := c.Flags()
+	f.IntVar(&sel.Limit, "limit", 0, "stop after `N` keys")
+	f.BoolVar(&sel.reverse, "reverse", false, "reverse the order of the keys")
+}
+
+// BindTests declares the flags that can test a single key and its value, for commands that do not read keys in order.
+func (sel *Selector) BindTests(c *cobra.Command) {
+	sel.BindWhere(c)
+	f := c.Flags()
+	f.StringVar(&sel.Prefix, "prefix", "", "select keys that start with `P`")
+	f.StringVar(&sel.Suffix, "suffix", "", "select keys that end with `S`")
+	f.StringVar(&sel.Contains, "contains", "", "select keys that contain `T`")
+	f.StringVar(&sel.Regex, "regex", "", "select keys that match the regular expression `RE`")
+	f.StringVar(&sel.From, "from", "", "start at key `A` (inclusive)")
+	f.StringVar(&sel.To, "to", "", "stop at key `B` (exclusive)")
+	WarnIfRepeated(c, "prefix", "suffix", "contains", "regex", "from", "to")
+}
+
+// Tester returns a function that reports whether a key is selected. It ignores the limit and the order.
+func (sel *Selector) Tester(ctx context.Context) (func(key string) bool, error) {
+	r, err := sel.Resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return func(key string) bool {
+		return strings.HasPrefix(key, r.Prefix) && key >= r.From && (r.To == "" || key < r.To) &&
+			(r.Match == nil || r.Match([]byte(key)))
+	}, nil
+}
+
+// IsUsed reports whether the user gave a flag that selects keys. --reverse does not.
+func (sel *Selector) IsUsed(c *cobra.Command) bool {
+	names := []string{"prefix", "suffix", "contains", "regex", "from", "to", "limit", "where"}
+	return slices.ContainsFunc(names, c.Flags().Changed)
+}
+
+// Resolve returns the range of the engine for the conditions. Where it can, it narrows the ends of the range, so that
+// the engine reads only selected keys. Match has the other conditions and ends with ctx.
+func (sel *Selector) Resolve(ctx context.Context) (r engine.Range, err error) {
+	if sel.Limit < 0 {
+		return r, session.Usagef("--limit %d: must not be negative", sel.Limit)
+	}
+	r = engine.Range{From: sel.From, To: sel.To, Prefix: sel.Prefix, Reverse: sel.reverse, Limit: sel.Limit}
+	var tests []func([]byte) bool
+	if sel.Pattern != "" {
+		pattern := []byte(sel.Pattern)
+		if err := CheckGlob(pattern); err != nil {
+			return r, session.Usagef("pattern %s: %v", session.Quoted(sel.Pattern), err)
+		}
+		prefix, rest := CutGlob(pattern)
+		switch {
+		case strings.HasPrefix(prefix, r.Prefix):
+			r.Prefix = prefix
+		case !strings.HasPrefix(r.Prefix, prefix):
+			return engine.Range{From: "\x00", To: "\x00"}, nil // no key begins with both
+		}
+		if string(rest) != "*" { // which matches every key with the prefix
+			tests = append(tests, func(key []byte) bool { return MatchGlob(ctx, pattern, key) })
+		}
+	}
+	if sel.Suffix != "" {
+		suffix := []byte(sel.Suffix)
+		last := suffix[len(suffix)-1]
+		tests = append(tests, func(key []byte) bool {
+			// Most keys fail at the last byte, without a call.
+			return len(key) > 0 && key[len(key)-1] == last && bytes.HasSuffix(key, suffix)
+		})
+	}
+	if sel.Contains != "" {
+		part := []byte(sel.Contains)
+		tests = append(tests, func(key []byte) bool { return bytes.Contains(key, part) })
+	}
+	if sel.Regex != "" {
+		re, err := ParseRegexp(sel.Regex)
+		if err != nil {
+			return r, fmt.Errorf("--regex: %w", err)
+		}
+		tests = append(tests, NewSearch(ctx, re).Match)
+	}
+	r.Match = all(tests)
+	return r, nil
+}
+
+func ParseRegexp(text string) (*regexp.Regexp, error) {
+	re, err := regexp.Compile(text)
+	if err != nil {
+		return nil, session.Usagef("not a regular expression: %s", strings.TrimPrefix(err.Error(), "error parsing regexp: "))
+	}
+	return re, nil
+}
+
+// ExplainNone tells the user if a pattern matches no key, but keys begin with it.
+func (sel *Selector) ExplainNone(s *session.Session, tx engine.Tx) error {
+	key, rest := CutGlob([]byte(sel.Pattern))
+	if key == "" || len(rest) > 0 {
+		return nil
+	}
+	n, err := tx.Count(engine.Range{Prefix: key})
+	if err != nil || n == 0 {
+		return err
+	}
+	begin := "keys begin"
+	if n == 1 {
+		begin = "key begins"
+	}
+	s.Note(fmt.Sprintf("no key %s; %s %s with it: %s", session.Quoted(key), format.HumanCount(n), begin, session.Typed([]string{"list", sel.Pattern + "*"}, s.Origin == session.FromShell)))
+	return nil
+}
+
+// all returns the test that all tests pass, or nil if there are none.
+func all(tests []func([]byte) bool) func([]byte) bool {
+	switch len(tests) {
+	case 0:
+		return nil
+	case 1:
+		return tests[0]
+	}
+	return func(key []byte) bool {
+		for _, test := range tests {
+			if !test(key) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+// ErrEnough ends a scan without an error.
+var ErrEnough = errors.New("enough")
+
+// Scan calls f with the selected entries until f returns ErrEnough, and shows a person how many were read. The entries are
+// borrowed, as engine.Range says. change may change the range that is read.
+func Scan(ctx context.Context, s *session.Session, command string, sel *Selector, f func(*engine.Entry) error, change ...func(*engine.Range)) error {
+	r, err := sel.Resolve(ctx)
+	if err != nil {
+		return err
+	}
+	r.Borrow = true
+	for _, f := range change {
+		f(&r)
+	}
+	p := s.StartProgress(command)
+	defer p.End()
+	return s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
+		for e, err := range sel.Filter(ctx, p.Scanning(tx)).Scan(r) {
+			if err == nil {
+				sel.found = true
+				err = f(&e)
+			}
+			if errors.Is(err, ErrEnough) {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func Unique(keys []string) []string {
+	if len(keys) < 2 {
+		return keys
+	}
+	seen := make(map[string]bool, len(keys))
+	kept := make([]string, 0, len(keys))
+	for _, key := range keys {
+		if !seen[key] {
+			seen[key] = true
+			kept = append(kept, key)
+		}
+	}
+	return kept
+}
+
+// Families returns all column families except the default one and those of the database itself.
+func Families(tx engine.Tx) ([]string, error) {
+	all, err := tx.Families()
+	return slices.DeleteFunc(all, engine.IsReserved), err
+}

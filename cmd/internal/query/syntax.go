@@ -1,0 +1,208 @@
+package query
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/format/field"
+)
+
+// secondTest finds a second condition in an operand, as in SQL.
+var secondTest = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)(\s(and|or|&&|\|\|)\s+|,\s*)[\w.]+\s*[=<>!]`)
+})
+
+// inTest splits FIELD in LIST and FIELD not in LIST. The name of the field may itself contain " in ", so the keyword is
+// the last one before the first comma or quote.
+var inTest = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?is)^([^=<>!,"]*[^=<>!,"\s])\s+in(\s+\S.*|\(.*)$`)
+})
+
+// alternatives finds the separators with which people try to list several values after = or !=.
+var alternatives = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)[,|]|\s(and|or)\s`) })
+
+// parseCondition parses the argument of --where.
+func parseCondition(text string, now time.Time) (*condition, error) {
+	at := strings.IndexAny(text, "=<>!")
+	if at < 0 || strings.ContainsAny(text[:at], `"'`) { // an operator between quotes may be part of a list
+		if match := inTest().FindStringSubmatch(text); match != nil {
+			return parseIn(text, match[1], match[2], now)
+		}
+	}
+	for _, operator := range []string{"!=", "<>", "<=", ">=", "==", "=", "<", ">"} {
+		if at > 0 && strings.HasPrefix(text[at:], operator) {
+			return parseComparison(text, text[:at], operator, text[at+len(operator):], now)
+		}
+	}
+	return nil, session.Usagef("not a condition: %s", session.Quoted(text)).
+		WithHint("a condition is a field, one of = != < <= > >=, and a value, or like 'status in open,paid'. It needs quotes: 'total>100'")
+}
+
+func parseComparison(text, name, operator, operand string, now time.Time) (*condition, error) {
+	if strings.HasPrefix(operand, "=") {
+		return nil, session.Usagef("%s: there is no operator %s=", session.Quoted(text), operator).
+			WithHint(`use one of = != < <= > >=; a value that begins with = needs quotes: 'formula="=A1"'`)
+	}
+	c := &condition{text: text, name: strings.TrimSpace(name), operator: operator}
+	switch operator {
+	case "!=", "<>":
+		c.operator, c.negated = "=", true
+	case "==":
+		c.operator = "="
+	}
+	operand, quoting := unquote(operand)
+	switch {
+	case quoting == field.Bare && strings.ContainsAny(operand, "=<>!") && secondTest().MatchString(operand):
+		return nil, errSecondTest(text)
+	case c.operator != "=" && operand == "":
+		return nil, session.Usagef("%s: the value is missing", session.Quoted(text))
+	}
+	if err := c.addTerm(operand, quoting, now); err != nil {
+		return nil, err
+	}
+	if t := c.terms[0]; quoting == field.Bare && t.glob == nil && t.operand.Class() == field.TextClass && operand != c.name {
+		c.operandField = operand
+	}
+	return c, nil
+}
+
+func errSecondTest(text string) error {
+	return session.Usagef("%s: each --where has one condition", session.Quoted(text)).
+		WithHint("for conditions that must all be true, repeat it: -w A -w B; a value with an = needs quotes: 'name=\"a, b=c\"'")
+}
+
+func parseIn(text, name, list string, now time.Time) (*condition, error) {
+	c := &condition{text: text, name: strings.TrimSpace(name), operator: "="}
+	if words := strings.Fields(name); len(words) > 1 && strings.EqualFold(words[len(words)-1], "not") {
+		c.name, c.negated = strings.TrimSpace(c.name[:len(c.name)-len("not")]), true
+	}
+	list = strings.TrimSpace(list)
+	isArray := strings.HasPrefix(list, "[") && strings.HasSuffix(list, "]") && strings.ContainsAny(list, `,"'`)
+	if isArray || strings.HasPrefix(list, "(") && strings.HasSuffix(list, ")") {
+		list = list[1 : len(list)-1]
+	}
+	for _, item := range splitList(list) {
+		operand, quoting := unquote(item)
+		switch {
+		case quoting != field.Bare:
+		case operand == "": // most likely an unset shell variable
+			return nil, session.Usagef("%s: a value in the list is empty", session.Quoted(text)).
+				WithHint("use null to match an empty or missing field")
+		case strings.ContainsAny(operand, `"=<>`) || operand[0] == '\'':
+			return nil, session.Usagef("%s: cannot read the value %s", session.Quoted(text), session.Quoted(operand)).
+				WithHint(`commas separate the values, and quotes go around a whole value: 'city in "Rome, Italy",Oslo'`)
+		}
+		if err := c.addTerm(operand, quoting, now); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// splitList splits a list at the commas that are not within a quoted item.
+func splitList(list string) (items []string) {
+	for {
+		list = strings.TrimSpace(list)
+		quoted := 0
+		if list != "" && (list[0] == '"' || list[0] == '\'') {
+			quoted = 1 + strings.IndexByte(list[1:], list[0])
+		}
+		comma := strings.IndexByte(list[quoted:], ',')
+		if comma < 0 {
+			return append(items, list)
+		}
+		items, list = append(items, list[:quoted+comma]), list[quoted+comma+1:]
+	}
+}
+
+// unquote removes the white space and the quotes around an operand.
+func unquote(text string) (string, field.Quoting) {
+	text = strings.TrimSpace(text)
+	n := len(text)
+	switch {
+	case n < 2 || strings.IndexByte(text[1:], text[0]) != n-2:
+	case text[0] == '"':
+		return text[1 : n-1], field.DoubleQuoted
+	case text[0] == '\'':
+		return text[1 : n-1], field.SingleQuoted
+	}
+	return text, field.Bare
+}
+
+// addTerm adds an operand to the condition.
+func (c *condition) addTerm(text string, quoting field.Quoting, now time.Time) error {
+	// Package session knows the local times that occur twice or never.
+	for _, moment := range []string{text, text + "-01"} {
+		if _, err := session.ParseTime(moment); errors.Is(err, session.ErrLocalTime) {
+			return err
+		}
+	}
+	t, err := newTerm(text, quoting, c.operator == "=", now)
+	if err != nil {
+		if strings.HasSuffix(text, "[]") {
+			return session.Usagef("%s: in a glob, [] is an empty set", session.Quoted(c.text)).
+				WithHint(`an empty array equals the empty operand, as in 'tags=' or 'tags!='; double quotes ask for the text`)
+		}
+		return session.Usagef("%s: %v", session.Quoted(c.text), err).WithHint("double quotes turn off the glob")
+	}
+	if c.operator == "=" && quoting == field.Bare && strings.ContainsAny(text, ",| \t\n") {
+		t.parts = c.partsOf(t, now)
+	}
+	if c.operator == "=" && quoting != field.DoubleQuoted && strings.Contains(text, "%") {
+		t.like = &term{text: strings.ReplaceAll(text, "%", "*")}
+		t.like.glob = []byte(t.like.text)
+	}
+	c.terms = append(c.terms, t)
+	return nil
+}
+
+func newTerm(text string, quoting field.Quoting, allowGlob bool, now time.Time) (*term, error) {
+	t := &term{text: text, quoting: quoting, operand: field.NewOperand(text, quoting)}
+	if ago, ok := strings.CutPrefix(text, "-"); ok && t.operand.Class() == field.TextClass {
+		if d, err := session.ParseDuration(ago); err == nil {
+			t.operand = field.InstantOperand(text, now.Add(-d))
+		}
+	}
+	switch {
+	case !allowGlob:
+	case quoting == field.DoubleQuoted:
+		if strings.ContainsAny(text, "*?") {
+			t.quotedGlob = []byte(text)
+		}
+	case strings.ContainsAny(text, `*?[\`):
+		t.glob = []byte(text)
+		if escaped := escapeBrackets(text); escaped != text {
+			t.bracketGlob = []byte(escaped)
+		}
+		return t, CheckGlob(t.glob)
+	}
+	return t, nil
+}
+
+// escapeBrackets returns a glob in which each [ stands for itself.
+func escapeBrackets(pattern string) string {
+	return strings.NewReplacer(`\\`, `\\`, `\[`, `\[`, `[`, `\[`).Replace(pattern)
+}
+
+// partsOf returns the values that an operand would list if it were meant as a list.
+func (c *condition) partsOf(t *term, now time.Time) (parts []*term) {
+	pieces := alternatives().Split(t.text, -1)
+	// Spaces are ordinary in a time, and in a search such as 'name=Ada L*' that may well find nothing.
+	if len(pieces) == 1 && t.operand.Class() == field.TextClass && (t.glob == nil || c.negated) {
+		pieces = strings.Fields(t.text)
+	}
+	if len(pieces) == 1 {
+		return nil
+	}
+	for _, piece := range pieces {
+		piece, quoting := unquote(strings.Trim(piece, "(){}[] "))
+		if part, err := newTerm(piece, quoting, true, now); err == nil && strings.Trim(piece, "*") != "" {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}

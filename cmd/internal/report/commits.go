@@ -1,0 +1,139 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/engine/repair"
+)
+
+// FollowCommits calls f with each transaction after a revision, and waits for more, until f returns query.ErrEnough. It
+// calls flush after each. If a server does not answer, Follow waits for the server too. If the database was replaced by
+// one with the same history, as by forget, it goes on there.
+func FollowCommits(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, flush func() error, f func(*engine.Commit) error) error {
+	told := false
+	stamp := stampOf(ctx, store, after)
+	watch := func() error {
+		for change, err := range store.Watch(ctx, after) {
+			if err == nil {
+				err = f(&change)
+			}
+			if err = cmp.Or(err, flush()); err != nil {
+				return err
+			}
+			after, stamp, told = change.Rev, change.Stamp, false
+		}
+		return nil
+	}
+	for {
+		err := watch()
+		if errors.Is(err, query.ErrEnough) {
+			return nil
+		}
+		if errors.Is(err, engine.ErrReplaced) {
+			s.Refresh()
+			if db, openErr := s.Files(); openErr == nil && db.Follows(ctx, after, stamp) == nil {
+				store = db
+				continue
+			}
+		}
+		if !errors.Is(err, engine.ErrUnavailable) || errors.Is(err, engine.ErrReplaced) {
+			return err
+		}
+		if !told {
+			s.Note("waiting: " + session.Message(err))
+			told = true
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// stampOf returns the stamp of a revision, or 0 if it is not known.
+func stampOf(ctx context.Context, store engine.Store, rev engine.Rev) engine.Stamp {
+	if db, ok := store.(*local.DB); ok {
+		if c, err := db.Commit(ctx, rev); err == nil {
+			return c.Stamp
+		}
+	}
+	return 0
+}
+
+// EachCommit calls f with the transactions between two revisions, the newest first, until f returns query.ErrEnough.
+// Those of a directory are read from its files, which may be damaged.
+func EachCommit(ctx context.Context, s *session.Session, from, to engine.Rev, f func(*repair.Record) error) (err error) {
+	defer func() {
+		if errors.Is(err, query.ErrEnough) {
+			err = nil
+		}
+	}()
+	server, ok := s.Store.(interface {
+		Commits(ctx context.Context, from, to engine.Rev) iter.Seq2[engine.Commit, error]
+	})
+	if !ok {
+		return repair.Records(ctx, nil, s.Path(), from, to, f)
+	}
+	for c, err := range server.Commits(ctx, from, to) {
+		if err != nil {
+			return err
+		}
+		r := &repair.Record{Rev: c.Rev, Stamp: c.Stamp, Author: c.Author, Message: c.Message}
+		for w, err := range c.Writes {
+			if err != nil {
+				return err
+			}
+			r.Writes = append(r.Writes, w)
+		}
+		if err := f(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func OpName(isDelete bool) string {
+	if isDelete {
+		return "del"
+	}
+	return "set"
+}
+
+// ValueCell returns the cell of a written value. After a delete, it is absent.
+func ValueCell(isDelete bool, value []byte) any {
+	if isDelete {
+		return nil
+	}
+	return value
+}
+
+// OrAbsent returns the cell of a text. An empty text is an absent cell.
+func OrAbsent(text string) any {
+	if text == "" {
+		return nil
+	}
+	return text
+}
+
+// NoteHistoryStart tells the user where history begins, if earlier revisions are gone.
+func NoteHistoryStart(ctx context.Context, s *session.Session) error {
+	store, err := s.Open(session.ToRead)
+	if err != nil {
+		return err
+	}
+	first, stamp, err := store.Beginning(ctx)
+	if first > 1 {
+		s.NoteIfTerminal(fmt.Sprintf("history begins at revision %d (%s)", first, stamp.Time().Local().Format(time.DateTime)))
+	}
+	return err
+}

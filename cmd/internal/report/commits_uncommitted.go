@@ -1,0 +1,240 @@
+package report
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/repair"
+	"kvsh/format"
+)
+
+// A cutOff is a transaction that is not part of the database, and the remnant that it is in.
+type cutOff struct {
+	*repair.Uncommitted
+	from *repair.Remnant
+}
+
+// readCutOff returns the transactions of some remnants, in the order of the remnants.
+func readCutOff(ctx context.Context, remnants []repair.Remnant) (all []cutOff, err error) {
+	for i := range remnants {
+		found, err := remnants[i].Transactions(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for j := range found {
+			// The notes of sync can neither be reviewed nor applied.
+			u := &found[j]
+			read := len(u.Writes)
+			u.Writes = slices.DeleteFunc(u.Writes, func(e engine.Write) bool { return engine.IsReserved(e.Family) })
+			u.Changes -= int64(read - len(u.Writes))
+			all = append(all, cutOff{u, &remnants[i]})
+		}
+	}
+	return all, nil
+}
+
+// ShowUncommitted writes the transactions that are in the files of the database but not part of it. If file is not empty,
+// it writes only the transactions in that file.
+func ShowUncommitted(ctx context.Context, s *session.Session, file string) error {
+	if err := session.HasFiles(s.Path()); err != nil {
+		return err
+	}
+	if err := hasLog(s.Path()); err != nil {
+		return err
+	}
+	remnants, err := repair.Remnants(ctx, nil, s.Path())
+	if err != nil {
+		return err
+	}
+	if file != "" {
+		remnants = slices.DeleteFunc(remnants, func(r repair.Remnant) bool { return !isNamed(s.Path(), r.File, file) })
+		if len(remnants) == 0 {
+			e := &session.Error{Code: session.ExitNo, Msg: "the database has no uncommitted transactions in " + session.Quoted(file)}
+			return e.WithHint("list the files that have any", "log", "--uncommitted")
+		}
+	}
+	all, err := readCutOff(ctx, remnants)
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		s.Note("no uncommitted transactions")
+	}
+	w := &CommitWriter{s: s, o: new(CommitOptions), to: s.Options(), most: 10}
+	switch mode := s.Settings.Mode; {
+	case mode == format.Kvsh && len(remnants) > 1:
+		return session.Usagef("%s have uncommitted transactions: name one", format.Plural(int64(len(remnants)), "file")).
+			WithHint("see what they hold", "log", "--uncommitted")
+	case mode == format.Kvsh:
+		return writeScript(ctx, s, all)
+	case mode == format.Env:
+		return session.Usagef("--uncommitted: mode env cannot mark what is incomplete; use -m kvsh")
+	case mode != format.Auto && mode != format.Pretty:
+		return writeCutOffRows(s, all)
+	case file != "":
+		w.most = math.MaxInt
+	}
+	for i, c := range all {
+		w.cutOff(c)
+		if isLast := i+1 == len(all) || all[i+1].from != c.from; isLast && len(c.Writes) > 0 {
+			s.NoteWithCommands("to review and apply it, save it as commands:", s.AsTyped("log", "--uncommitted", c.File, "-m", "kvsh")+" > redo.kvsh")
+		}
+	}
+	return nil
+}
+
+// isNamed reports whether the user means a file of the database: by its path below the database, or by any other path.
+func isNamed(db, file, name string) bool {
+	if name == file || name == filepath.Base(file) {
+		return true
+	}
+	inside, err := os.Stat(filepath.Join(db, file))
+	named, namedErr := os.Stat(name)
+	return err == nil && namedErr == nil && os.SameFile(inside, named)
+}
+
+// IncludeUncommitted makes w show people the uncommitted transactions too, each at the place in the history where it was
+// attempted. Programs and searches get only a remark.
+func (w *CommitWriter) IncludeUncommitted(ctx context.Context) error {
+	remnants := w.s.Remnants(ctx)
+	if len(remnants) == 0 {
+		return nil
+	}
+	if w.rows != nil || w.find != nil || w.o.Key != "" || w.o.Sel.Where != nil || w.s.Settings.Family != "" {
+		w.s.NoteRemnants(remnants)
+		return nil
+	}
+	all, err := readCutOff(ctx, remnants)
+	slices.SortStableFunc(all, func(a, b cutOff) int { return b.place().Compare(a.place()) })
+	w.uncommitted = all
+	return err
+}
+
+// place returns the time at which the transaction appears in the history.
+func (c cutOff) place() time.Time {
+	switch {
+	case c.from.Kind != repair.Quarantined: // nobody has dealt with it yet, so it comes first
+		return time.Now().AddDate(1000, 0, 0)
+	case c.Rev == 0:
+		return c.from.Time
+	}
+	return c.Stamp.Time()
+}
+
+// uncommittedAfter writes the uncommitted transactions that are not older than t and were not written yet.
+func (w *CommitWriter) uncommittedAfter(t time.Time) {
+	for len(w.uncommitted) > 0 && !w.uncommitted[0].place().Before(t) {
+		w.cutOff(w.uncommitted[0])
+		w.uncommitted = w.uncommitted[1:]
+	}
+}
+
+// cutOff writes an uncommitted transaction for people. A bar sets all its lines apart from the committed ones.
+func (w *CommitWriter) cutOff(c cutOff) {
+	bar := session.Paint(&w.to, session.Red, "!")
+	fmt.Fprintln(w.s.Data, session.Paint(&w.to, session.Red, "! NOT COMMITTED")+"  "+format.Safe(c.where()))
+	for _, fact := range c.facts() {
+		fmt.Fprintln(w.s.Data, bar+" "+fact)
+	}
+	narrow := *w
+	if narrow.to.Width > 1 {
+		narrow.to.Width-- // for the bar
+	}
+	for i := range c.Writes[:min(len(c.Writes), w.most)] {
+		fmt.Fprintln(w.s.Data, bar+narrow.change(&c.Writes[i]))
+	}
+	if more := len(c.Writes) - w.most; more > 0 {
+		fmt.Fprintf(w.s.Data, "%s  … %d more: log --uncommitted %s shows all\n", bar, more, format.Word([]byte(c.File)))
+	}
+	if c.Partial != nil {
+		fmt.Fprintln(w.s.Data, bar+" the bytes end within the next change, which begins:")
+		fmt.Fprintln(w.s.Data, bar+narrow.change(c.Partial))
+	}
+}
+
+func (c cutOff) where() string {
+	if c.from.Kind == repair.Quarantined && c.Offset == 0 {
+		return c.File
+	}
+	return fmt.Sprintf("%s: %s at byte %d", c.from.Kind, c.File, c.Offset)
+}
+
+// facts returns what is known about the transaction apart from its changes, as lines that are safe for a terminal.
+func (c cutOff) facts() (lines []string) {
+	if c.Rev == 0 {
+		return []string{fmt.Sprintf("%s that cannot be decoded: %s", format.Plural(c.Length, "byte"), format.Safe(c.Bad)), c.acknowledgement()}
+	}
+	lines = []string{fmt.Sprintf("meant as rev %d  %s  %s", c.Rev, c.Stamp.Time().Local().Format(time.DateTime), format.Safe(c.Author))}
+	for line := range strings.Lines(strings.TrimSpace(c.Message)) {
+		lines = append(lines, "message: "+format.Safe(strings.TrimSuffix(line, "\n")))
+	}
+	lines = append(lines, c.acknowledgement())
+	switch {
+	case c.Bad == "":
+		lines = append(lines, "complete, and its checksum is correct; not verified against the database")
+	case c.Imported > 0:
+		lines = append(lines, "INCOMPLETE and not verified: "+format.Safe(c.Bad))
+	default:
+		lines = append(lines, "INCOMPLETE and not verified: "+format.Safe(c.Bad),
+			fmt.Sprintf("%s of %s can be read, from the first %d bytes", format.HumanCount(int64(len(c.Writes))), format.HumanPlural(c.Changes, "change"), c.Readable-c.Offset))
+	}
+	if c.Imported > 0 {
+		lines = append(lines, "an import of "+format.Plural(c.Imported, "key")+", which are not in the log: run the import again")
+	}
+	return lines
+}
+
+func (c cutOff) acknowledgement() string {
+	switch {
+	case c.from.Acknowledged == repair.AcknowledgedNo:
+		return "never acknowledged: its writer was not told that it had succeeded"
+	case c.from.Acknowledged == repair.AcknowledgedYes:
+		return `acknowledged, but lost in a power failure: fsync was not "always"`
+	case c.from.Kind == repair.StrayLog:
+		return "probably acknowledged on the machine that wrote this file"
+	}
+	return "it is not known whether it was acknowledged"
+}
+
+// writeCutOffRows writes a row for each change, or one for a transaction of which no change can be read. The change in
+// which the bytes end has the op "partial".
+func writeCutOffRows(s *session.Session, all []cutOff) error {
+	rows := s.Rows(session.Columns("state", "acknowledged", "file", "offset", "rev", "time", "author", "message", "op", "cf", "key", "value", "expires")...)
+	for _, c := range all {
+		state := "complete"
+		if c.Bad != "" {
+			state = "incomplete"
+		}
+		head := []any{state, c.from.Acknowledged, c.File, c.Offset, nil, nil, nil, nil}
+		if c.Rev != 0 {
+			head = append(head[:4], uint64(c.Rev), c.Stamp.Time(), c.Author, OrAbsent(c.Message))
+		}
+		row := func(op string, e *engine.Write) error {
+			return rows.Row(append(head, op, OrAbsent(e.Family), e.Key, ValueCell(e.Delete, e.Value), e.Expires)...)
+		}
+		for i := range c.Writes {
+			if err := row(OpName(c.Writes[i].Delete), &c.Writes[i]); err != nil {
+				return err
+			}
+		}
+		var err error
+		switch {
+		case c.Partial != nil:
+			err = row("partial", c.Partial)
+		case len(c.Writes) == 0:
+			err = rows.Row(append(head, nil, nil, nil, nil, nil)...)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return rows.Close()
+}

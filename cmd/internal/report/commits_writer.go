@@ -1,0 +1,302 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/repair"
+	"kvsh/format"
+)
+
+type CommitOptions struct {
+	From, To engine.Rev // 0: open
+	Limit    int        // transactions; -1: all
+	Follow   bool
+	Raw      bool
+	Key      string
+	Grep     *regexp.Regexp // or nil
+	Sel      query.Selector
+}
+
+// A CommitWriter writes the selected transactions: a few lines for people, or a row for each change.
+type CommitWriter struct {
+	s       *session.Session
+	o       *CommitOptions
+	store   engine.Store                        // nil: it cannot be opened
+	find    *query.Search                       // for --grep; or nil
+	isTrue  func(key string, value []byte) bool // for --where
+	rows    *format.Rows                        // nil: for people
+	columns []format.Column
+	to      format.Options
+	Left    int   // transactions that may still be shown; -1: all
+	most    int   // changes of a transaction that people see
+	damaged error // the first thing that could not be read
+
+	uncommitted []cutOff     // still to be shown, the newest first
+	oldest      engine.Rev   // of the records so far, whether selected or not
+	imports     []engine.Rev // the large imports among them
+}
+
+// NewCommitWriter returns a Writer for the output of the session. Call End after the last transaction.
+func NewCommitWriter(ctx context.Context, s *session.Session, o *CommitOptions) (*CommitWriter, error) {
+	if err := hasLog(s.Path()); err != nil {
+		return nil, err
+	}
+	if err := session.HasFiles(s.Path()); o.Raw && err != nil {
+		return nil, fmt.Errorf("--raw: %w", err)
+	}
+	w := &CommitWriter{s: s, o: o, Left: o.Limit, most: 10, oldest: engine.Newest, isTrue: o.Sel.Where.Tester(ctx)}
+	if o.Grep != nil {
+		w.find = query.NewSearch(ctx, o.Grep)
+	}
+	if o.From != 0 && o.From == o.To {
+		w.most = math.MaxInt
+	}
+	if store, err := s.Open(session.ToRead); err == nil {
+		w.store = store
+	}
+	if w.to = s.Options(); s.ForPeople() {
+		return w, nil
+	}
+	columns := []string{"rev", "time", "author", "message", "op", "cf", "key", "value", "expires"}
+	if o.Raw {
+		columns = append(columns, "file", "offset", "length", "checksum")
+	}
+	w.columns = session.Columns(columns...)
+	w.rows = s.Rows(w.columns...)
+	return w, nil
+}
+
+// imported calls f with each change of an import. The log has only the number of changes.
+func (w *CommitWriter) imported(ctx context.Context, rev engine.Rev, f func(engine.Write) error) error {
+	if w.store == nil {
+		return engine.ErrUnavailable
+	}
+	return FollowCommits(ctx, w.s, w.store, rev-1, func() error { return nil }, func(c *engine.Commit) error {
+		for e, err := range c.Writes {
+			if err == nil {
+				err = f(e)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return query.ErrEnough
+	})
+}
+
+func (w *CommitWriter) Flush() error {
+	if w.rows != nil {
+		if err := w.rows.Flush(); err != nil {
+			return err
+		}
+	}
+	return w.s.ShowAtOnce()
+}
+
+// End finishes the output. It returns err, or the first error that was kept.
+func (w *CommitWriter) End(err error) error {
+	if err == nil && w.Left != 0 {
+		w.uncommittedAfter(time.Time{})
+	}
+	if w.rows != nil {
+		err = cmp.Or(err, w.rows.Close())
+	}
+	return cmp.Or(err, w.damaged)
+}
+
+// WarnOfGaps warns about what a repair has lost of a span, unless the output shows it. It ignores the part of the span
+// that is beyond the limit.
+func (w *CommitWriter) WarnOfGaps(ctx context.Context, store history.Store, from, to engine.Rev) {
+	if w.Left == 0 {
+		from = w.oldest
+	}
+	w.s.WarnOfLostRecords(ctx, store, from, to, !w.choosesChanges() && w.find == nil && !w.writesCommands())
+	w.s.WarnOfLostImports(ctx, store, w.imports)
+}
+
+// choosesChanges reports whether only some changes of a transaction are wanted.
+func (w *CommitWriter) choosesChanges() bool {
+	return w.o.Key != "" || w.s.Settings.Family != "" || w.o.Sel.Where != nil
+}
+
+// Record writes a transaction if one of its changes is selected.
+func (w *CommitWriter) Record(ctx context.Context, r *repair.Record) error {
+	if r.Bad != "" {
+		w.unreadable(r)
+		return ctx.Err()
+	}
+	w.oldest = min(w.oldest, r.Rev)
+	if r.Imported > 0 {
+		w.imports = append(w.imports, r.Rev)
+	}
+	w.uncommittedAfter(r.Stamp.Time())
+	key, family, chosen := w.o.Key, w.s.Settings.Family, w.choosesChanges()
+	all := w.find == nil || w.find.Match([]byte(r.Author)) || w.find.Match([]byte(r.Message))
+	if r.Imported > 0 && all && !chosen && w.rows == nil && w.most < math.MaxInt {
+		w.head(r)
+		fmt.Fprintf(w.s.Data, "  import %s\n", format.Plural(r.Imported, "key"))
+		return w.shown()
+	}
+	if len(r.Writes) == 0 && r.Imported == 0 { // a repair lost it, or all of it was forgotten
+		if !all || chosen || w.writesCommands() {
+			return nil
+		}
+		if w.rows != nil {
+			return w.rows.Row(w.cells(r, nil)...)
+		}
+		w.head(r)
+		return w.shown()
+	}
+	n := 0
+	each := func(e engine.Write) error {
+		switch {
+		case key != "" && e.Key != key, (key != "" || family != "") && e.Family != family:
+			return nil
+		case family == "" && engine.IsReserved(e.Family), !w.isTrue(e.Key, e.Value):
+			return nil
+		case !all && !w.find.Match([]byte(e.Key)) && !w.find.Match(e.Value):
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		}
+		if n++; w.rows != nil {
+			return w.rows.Row(w.cells(r, &e)...)
+		}
+		if n == 1 {
+			w.head(r)
+		}
+		if n <= w.most {
+			fmt.Fprintln(w.s.Data, w.change(&e))
+		}
+		return ctx.Err() // an error of the output shows at the next flush
+	}
+	for i := range r.Writes {
+		if err := each(r.Writes[i]); err != nil {
+			return err
+		}
+	}
+	if r.Imported > 0 {
+		switch err := w.imported(ctx, r.Rev, each); {
+		case errors.Is(err, engine.ErrDamaged):
+			w.damage(err)
+		case errors.Is(err, engine.ErrHistoryGone), errors.Is(err, engine.ErrUnavailable):
+			w.s.Note(fmt.Sprintf("rev %d: the %s of an import cannot be read", r.Rev, format.Plural(r.Imported, "key")))
+		case err != nil:
+			return err
+		}
+	}
+	if n == 0 {
+		return nil
+	}
+	if n > w.most && w.rows == nil {
+		fmt.Fprintf(w.s.Data, "  … %d more: log %d shows all\n", n-w.most, r.Rev)
+	}
+	return w.shown()
+}
+
+// damage keeps the first error about damage for end, and reports the others.
+func (w *CommitWriter) damage(err error) {
+	if w.damaged == nil {
+		w.damaged = err
+	} else if w.rows != nil {
+		w.s.Note(err.Error())
+	}
+}
+
+// shown counts a transaction, and returns query.ErrEnough at the limit.
+func (w *CommitWriter) shown() error {
+	if w.Left--; w.Left == 0 {
+		return query.ErrEnough
+	}
+	return nil
+}
+
+// cells returns the row of a change, or, if e is nil, of a transaction without changes.
+func (w *CommitWriter) cells(r *repair.Record, e *engine.Write) []any {
+	cells := []any{uint64(r.Rev), r.Stamp.Time(), r.Author, OrAbsent(r.Message), nil, nil, nil, nil, nil}
+	if e != nil {
+		cells = append(cells[:4], OpName(e.Delete), OrAbsent(e.Family), e.Key, ValueCell(e.Delete, e.Value), e.Expires)
+	}
+	if w.o.Raw {
+		cells = append(cells, r.File, r.Offset, r.Length, fmt.Sprintf("%08x", r.Checksum))
+	}
+	return cells
+}
+
+// head writes the first line of a transaction for people. If the message does not fit, it follows on lines of its own.
+func (w *CommitWriter) head(r *repair.Record) {
+	rev := fmt.Sprintf("rev %d", r.Rev)
+	rest := fmt.Sprintf("  %s  %s", r.Stamp.Time().Local().Format(time.DateTime), format.Safe(r.Author))
+	if w.o.Raw {
+		rest += fmt.Sprintf("  %s:%d+%d  %08x", r.File, r.Offset, r.Length, r.Checksum)
+	}
+	message := strings.Split(strings.TrimSpace(r.Message), "\n")
+	first := "  " + format.Safe(message[0])
+	if len(message) == 1 && (first == "  " || w.to.Width == 0 || format.Width(rev+rest+first) <= w.to.Width) {
+		rest, message = strings.TrimRight(rest+first, " "), nil
+	}
+	fmt.Fprintln(w.s.Data, session.Paint(&w.to, session.Yellow, rev)+rest)
+	for _, line := range message {
+		fmt.Fprintln(w.s.Data, strings.TrimRight("    "+format.Safe(line), " "))
+	}
+}
+
+func (w *CommitWriter) change(e *engine.Write) string {
+	family := ""
+	if e.Family != "" {
+		family = e.Family + "/"
+	}
+	key, used := format.Brief(format.Column{Name: "key"}, []byte(e.Key), w.to.Width/2)
+	key = family + key
+	if e.Delete {
+		return "  " + session.Paint(&w.to, session.Red, "del") + " " + key
+	}
+	until := ""
+	if !e.Expires.IsZero() {
+		until = "  (until " + e.Expires.Local().Format(time.DateTime) + ")"
+	}
+	room := 0
+	if w.to.Width > 0 {
+		room = max(w.to.Width-len("  set  ")-len(family)-used-len(until), 1)
+	}
+	value, _ := format.Brief(format.Column{Name: "value"}, e.Value, room)
+	return "  " + session.Paint(&w.to, session.Green, "set") + " " + key + " " + value + until
+}
+
+// unreadable reports a damaged transaction, and the keys that it probably changed.
+func (w *CommitWriter) unreadable(r *repair.Record) {
+	w.damage(&engine.CorruptError{File: r.File, Offset: r.Offset, Rev: r.Rev, Reason: r.Bad})
+	if w.rows != nil {
+		return
+	}
+	text := fmt.Sprintf("rev %d cannot be read: %s at byte %d: %s", r.Rev, r.File, r.Offset, r.Bad)
+	fmt.Fprintln(w.s.Data, session.Paint(&w.to, session.Red, text))
+	for i := range r.Writes {
+		fmt.Fprintln(w.s.Data, w.change(&r.Writes[i])+"?")
+	}
+}
+
+// hasLog returns an error for databases without a log: those in memory, and snapshots.
+func hasLog(path string) error {
+	if session.IsURL(path) {
+		return nil
+	}
+	if err := session.OnDisk(path); err != nil {
+		return err
+	}
+	if session.IsSnapshot(path) {
+		return session.Refusedf("a snapshot has no log")
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/format"
+	"kvsh/format/files"
+)
+
+// EachDiff calls f with each difference of two states in a range of keys, in one family, or in all if family is empty.
+func EachDiff(ctx context.Context, family string, from, to engine.Tx, r engine.Range, f func(family string, d history.Difference) error) error {
+	families, err := families(family, from, to)
+	if err != nil {
+		return err
+	}
+	for _, family := range families {
+		for d, err := range history.Diff(ctx, from.In(family), to.In(family), r) {
+			if err == nil {
+				err = f(family, d)
+			}
+			if err != nil {
+				return err
+			}
+			if r.Limit == 1 {
+				return nil
+			}
+			r.Limit = max(r.Limit-1, 0)
+		}
+	}
+	return nil
+}
+
+// families returns the families to compare: the chosen one, or all except those of the database itself.
+func families(chosen string, from, to engine.Tx) ([]string, error) {
+	if chosen != "" {
+		return []string{chosen}, nil
+	}
+	a, err := query.Families(from)
+	if err != nil {
+		return nil, err
+	}
+	b, err := query.Families(to)
+	if err != nil {
+		return nil, err
+	}
+	all := append(append([]string{""}, a...), b...)
+	slices.Sort(all)
+	return slices.Compact(all), nil
+}
+
+// DiffRows returns a function that writes a difference: a line for people, or a row for programs, in jsonl unless another
+// mode was chosen. Call end after the last difference.
+func DiffRows(s *session.Session) (write func(family string, d history.Difference) error, end func() error) {
+	o := s.Options()
+	if s.ForPeople() {
+		return func(family string, d history.Difference) error {
+			_, err := io.WriteString(s.Data, DiffLine(&o, family, d)+"\n")
+			return err
+		}, func() error { return nil }
+	}
+	if o.Mode == format.Auto {
+		o.Mode = format.JSONL
+	}
+	rows := format.NewRows(s.Data, o, session.Columns("op", "cf", "key", "old", "new", "rev", "old_expires", "expires")...)
+	return func(family string, d history.Difference) error { return rows.Row(cells(family, d)...) }, rows.Close
+}
+
+func mark(d history.Difference) string {
+	switch {
+	case d.Old == nil:
+		return "+"
+	case d.New == nil:
+		return "-"
+	}
+	return "~"
+}
+
+func cells(family string, d history.Difference) []any {
+	cells := []any{mark(d), nil, d.Key, nil, nil, nil, nil, nil}
+	if family != "" {
+		cells[1] = family
+	}
+	if d.Old != nil {
+		cells[3], cells[6] = d.Old.Value, d.Old.Expires
+	}
+	if d.New != nil {
+		cells[4], cells[5], cells[7] = d.New.Value, session.Known(d.New.Rev), d.New.Expires
+	}
+	return cells
+}
+
+// DiffLine returns a difference for people, shortened to the width of the terminal: "+ user:2 Grace", "- drafts/old text"
+// or "~ visits 41 -> 42".
+func DiffLine(o *format.Options, family string, d history.Difference) string {
+	if family != "" {
+		family = format.Safe(family) + "/"
+	}
+	type side struct{ color, value string }
+	var sides []side
+	if d.Old != nil {
+		sides = append(sides, side{session.Red, string(d.Old.Value)})
+	}
+	if d.New != nil {
+		sides = append(sides, side{session.Green, string(d.New.Value)})
+	}
+	expiry := ""
+	if len(sides) == 2 && sides[0].value == sides[1].value {
+		sides, expiry = sides[1:], " (ttl)" // nothing else can differ
+	}
+	const arrow = " -> "
+	// The key gets at most half of the line, the values get the rest.
+	key, used := format.Brief(format.Column{Name: "key"}, []byte(d.Key), o.Width/2)
+	room := 0
+	if o.Width > 0 {
+		used += len("+ ") + len(family) + len(" ") + len(expiry) + len(arrow)*(len(sides)-1)
+		room = max((o.Width-used)/len(sides), 1)
+	}
+	first, last := sides[0], sides[len(sides)-1]
+	before, after := format.Change([]byte(first.value), []byte(last.value), room)
+	values := session.Paint(o, last.color, after)
+	if len(sides) == 2 {
+		values = session.Paint(o, first.color, before) + arrow + values
+	}
+	line := mark(d) + " " + family + key
+	if len(sides) == 1 && expiry == "" {
+		line = session.Paint(o, sides[0].color, line)
+	}
+	return line + " " + values + expiry
+}
+
+// DiffPatch is Rows for a file that import reads.
+func DiffPatch(s *session.Session) (write func(family string, d history.Difference) error, end func() error, err error) {
+	x, err := files.NewExporter(s.Data, files.Kvsh, files.ExportOptions{})
+	return func(family string, d history.Difference) error {
+		r := files.Record{Family: family, Key: []byte(d.Key), Delete: d.New == nil}
+		if d.New != nil {
+			r.Value, r.Expires = d.New.Value, d.New.Expires
+		}
+		return x.Write(r)
+	}, x.Close, err
+}
+
+// A Side is one of the two states to compare: a moment of this database, or the newest state of another one.
+type Side struct {
+	at   session.Moment
+	Path string // of the other database or snapshot; empty: this one
+}
+
+func ParseSide(text string) (Side, error) {
+	if session.NamesDatabase(text) {
+		return Side{Path: text}, nil
+	}
+	at, err := session.ParseMoment(text, time.Now())
+	if err != nil {
+		err = session.Usagef("not a revision, time or database: %q", text).
+			WithHint("use a revision (913), an age (10m), a time ('2026-01-31 08:00'), or a path that contains / or ends in .kv or .kvs")
+		if a, b, ok := strings.Cut(text, ".."); ok && a != "" && b != "" {
+			err = &session.Error{Err: err, Hint: "pass the two revisions as separate arguments", Next: []string{"diff", a, b}}
+		}
+	}
+	return Side{at: at}, err
+}
+
+// ViewSides runs fn on the two states that the operands of diff name.
+func ViewSides(ctx context.Context, s *session.Session, sides []Side, fn func(from, to engine.Tx) error) error {
+	switch len(sides) {
+	case 0:
+		return viewLastCommit(ctx, s, fn)
+	case 1:
+		sides = append(sides, Side{})
+	}
+	return ViewSide(ctx, s, sides[0], func(from engine.Tx) error {
+		return ViewSide(ctx, s, sides[1], func(to engine.Tx) error { return fn(from, to) })
+	})
+}
+
+func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine.Tx) error) (err error) {
+	if side.Path == "" {
+		store, err := s.Open(session.ToRead)
+		if err != nil {
+			return err
+		}
+		return s.ViewMoment(ctx, store, side.at, fn)
+	}
+	key := s.OpenedAs
+	key.Path, key.ReadOnly = s.Database(side.Path), true
+	store, err := session.OpenStore(key, session.ToRead, s.Note)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	return store.View(ctx, fn)
+}
+
+// viewLastCommit runs fn on the states before and after the last commit. Before the first, the database was empty.
+func viewLastCommit(ctx context.Context, s *session.Session, fn func(from, to engine.Tx) error) error {
+	store, err := s.Open(session.ToRead)
+	if err != nil {
+		return err
+	}
+	newest, err := engine.NewestRev(ctx, store)
+	if err != nil || newest == 0 {
+		return err
+	}
+	s.WarnOfLoss(ctx, store, newest-1, newest)
+	return store.ViewAt(ctx, newest, func(to engine.Tx) error {
+		return store.ViewAt(ctx, newest-1, func(from engine.Tx) error { return fn(from, to) })
+	})
+}

@@ -1,0 +1,229 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/format"
+	"kvsh/format/field"
+)
+
+// GroupOrders are the values of --sort for groups.
+var GroupOrders = []string{"keys", "sum", "avg", "median", "max"}
+
+// A Grouping puts keys into groups by one field, and adds up another field in each group.
+type Grouping struct {
+	By      string
+	Of      string // "": only count the keys
+	SortBy  string // one of GroupOrders; "": the natural order if there is one, and otherwise the largest first
+	Limit   int    // of the groups; 0: all
+	Reverse bool   // flips the order before Limit applies
+	Groups  *field.Groups
+	Seen    bool        // some value has the field Of
+	Skipped field.Tally // the values of Of that cannot be added
+
+	fields   *field.Set // By, Of, and the array that both may lead through
+	elements *field.Set // By and Of within an element of that array; nil if there can be none
+}
+
+// prepare creates the sets. If By and Of are items.sku and items.price, each price belongs to the sku beside it, and not
+// to every sku of the same key.
+func (g *Grouping) prepare() {
+	if g.Of == "" {
+		g.fields = field.NewSet(g.By)
+		return
+	}
+	shared := 0
+	for i := 0; i < min(len(g.By), len(g.Of)) && g.By[i] == g.Of[i]; i++ {
+		if g.By[i] == '.' {
+			shared = i
+		}
+	}
+	if shared == 0 || isIndex(g.By[shared+1:]) || isIndex(g.Of[shared+1:]) {
+		g.fields = field.NewSet(g.By, g.Of)
+		return
+	}
+	g.fields, g.elements = field.NewSet(g.By, g.Of, g.By[:shared]), field.NewSet(g.By[shared:], g.Of[shared:])
+}
+
+// isIndex reports whether a path begins with an array index.
+func isIndex(path string) bool {
+	first, _, _ := strings.Cut(path, ".")
+	return strings.Trim(first, "0123456789") == ""
+}
+
+// Add puts a key into the group of its value, or of each element of an array.
+func (g *Grouping) Add(key string, value []byte) error {
+	if g.fields == nil {
+		g.prepare()
+	}
+	g.Groups.NextKey()
+	found := g.fields.Find(key, value)
+	if g.Of == "" {
+		return g.addPair(key, found[0], field.Value{})
+	}
+	g.Seen = g.Seen || found[1].Kind != field.Missing
+	if g.elements == nil || found[2].Kind != field.List {
+		return g.addPair(key, found[0], found[1])
+	}
+	for e := range found[2].Leaves() {
+		pair := g.elements.Find(key, e.Raw)
+		if err := g.addPair(key, pair[0], pair[1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addPair adds the numbers in of to each group of by, once.
+func (g *Grouping) addPair(key string, by, of field.Value) error {
+	g.Groups.NextPair()
+	countSkipped := true
+	for e := range by.Leaves() {
+		group, isNew, err := g.Groups.Add(e)
+		switch {
+		case err != nil:
+			return err
+		case g.By == g.Of:
+			g.addNumbers(group, key, e, true)
+		case isNew:
+			g.addNumbers(group, key, of, countSkipped)
+			countSkipped = false
+		}
+	}
+	return nil
+}
+
+func (g *Grouping) addNumbers(group *field.Group, key string, v field.Value, countSkipped bool) {
+	for e := range v.Leaves() {
+		if !e.Empty() && !group.Numbers.Add(e) && countSkipped {
+			g.Skipped.Add(key, e)
+		}
+	}
+}
+
+// measure returns the figure that is drawn as a bar.
+func (g *Grouping) measure() string {
+	switch {
+	case g.SortBy != "":
+		return g.SortBy
+	case g.Of != "":
+		return "sum"
+	}
+	return "keys"
+}
+
+// weight returns the measure of a group.
+func (g *Grouping) weight(group *field.Group) float64 {
+	n := &group.Numbers
+	switch measure := g.measure(); {
+	case measure == "keys":
+		return float64(group.Keys)
+	case n.N == 0:
+		return math.Inf(-1)
+	case measure == "avg":
+		return n.Sum.Float() / float64(n.N)
+	case measure == "median":
+		return n.Quantile(0.5)
+	case measure == "max":
+		return n.Max
+	}
+	return n.Sum.Float()
+}
+
+// Write writes a row for each group. People also see a bar for the figure that the groups are sorted by.
+func (g *Grouping) Write(s *session.Session) error {
+	people, natural := s.ForPeople(), g.Groups.Ordered && g.SortBy == ""
+	weight := g.weight
+	if natural {
+		weight = nil
+	}
+	all, hidden := g.Groups.All(weight, g.Reverse), 0
+	screenful := max(s.ScreenHeight()-8, 10)
+	if g.Limit > 0 {
+		all = all[:min(g.Limit, len(all))]
+	} else if people && !g.Groups.Ordered && len(all) > screenful {
+		all, hidden = all[:screenful], len(all)-screenful
+	}
+	fullBar := 0.0
+	for _, group := range all {
+		if people && group.Name != "" {
+			fullBar = max(fullBar, g.weight(group))
+		}
+	}
+	if g.Of != "" && s.Options().Width > 0 { // a bar has 20 columns: leave room for the numbers
+		fullBar *= 20 / float64(min(max(s.Options().Width-70, 6), 20))
+	}
+	rows, sampled := s.Rows(g.columns(people)...), false
+	for _, group := range all {
+		if err := rows.Row(g.cells(s, group, fullBar)...); err != nil {
+			return err
+		}
+		sampled = sampled || group.Numbers.MedianIsEstimate()
+	}
+	if err := rows.Close(); err != nil {
+		return err
+	}
+	if hidden > 0 {
+		noun := "smaller group"
+		if g.Reverse {
+			noun = "larger group"
+		}
+		s.Note(format.Plural(int64(hidden), noun) + " not shown; --json shows all")
+	}
+	if sampled {
+		s.Note("some of the medians are estimates")
+	}
+	if merged := g.Groups.Merged; merged[0] != "" {
+		s.Note(fmt.Sprintf("%s and %s are the same number, so they are in one group", session.Quoted(merged[0]), session.Quoted(merged[1])))
+	}
+	return nil
+}
+
+func (g *Grouping) columns(people bool) []format.Column {
+	columns := []format.Column{{Name: g.By, Kind: format.Field}, {Name: "keys", Kind: format.Field}}
+	if people {
+		columns = append(columns, format.Column{Name: " ", Kind: format.Share})
+	}
+	if g.Of != "" {
+		for _, name := range GroupOrders[1:] {
+			columns = append(columns, format.Column{Name: name, Kind: format.Field})
+		}
+	}
+	return columns
+}
+
+func (g *Grouping) cells(s *session.Session, group *field.Group, fullBar float64) []any {
+	cells := []any{word(group.Name), numberCell(s, fmt.Sprint(group.Keys))}
+	switch {
+	case !s.ForPeople():
+		if group.Name == "" {
+			cells[0] = nil
+		}
+	case group.Name == "": // no bar, which could be longer than all others
+		cells[0] = word("(none)")
+		cells = append(cells, nil)
+	default:
+		if group.Spelling != "" {
+			cells[0] = word(group.Spelling)
+		}
+		var bar any
+		if share := g.weight(group) / fullBar; share > 0 {
+			bar = share
+		}
+		cells = append(cells, bar)
+	}
+	if g.Of == "" {
+		return cells
+	}
+	var numbers [4]string
+	if n := &group.Numbers; n.N > 0 {
+		numbers = [...]string{n.Sum.String(), n.Average(), n.Median(), n.Largest()}
+	}
+	for _, text := range numbers {
+		cells = append(cells, numberCell(s, text))
+	}
+	return cells
+}

@@ -1,0 +1,150 @@
+// Package server answers Redis clients on a store.
+//
+// Database 0 is the default column family, and database n is the family dbn. Commands that arrive together on a
+// connection are one transaction, and their answers are sent after the commit.
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kvsh/engine"
+)
+
+const (
+	// maxClients is how many clients may be connected. Each takes a file, and the store needs some, too.
+	maxClients = 1000
+
+	// loginTime is how long a client has to give the password. Clients without it must not keep others out for long.
+	loginTime = 5 * time.Second
+
+	// endTime is how long clients have to read the last answers when the server ends.
+	endTime = 5 * time.Second
+)
+
+// A Server answers clients on a store.
+type Server struct {
+	Store    engine.Store
+	Reopen   func() (engine.Store, error) // opens the store again after it was replaced, and creates none; may be nil
+	Password string                       // empty: none is needed
+	Family   string                       // the column family that is database 0
+	Err      io.Writer                    // gets the stack if a client meets a bug
+
+	opening sync.RWMutex // guards Store
+
+	readers atomic.Int64  // clients that read
+	large   chan struct{} // has an element for each client that reads large values; its capacity is maxLarge()
+
+	ending sync.Once // sets until
+	until  time.Time // when the last answers must be sent
+
+	mu      sync.Mutex // guards all below
+	clients map[*conn]struct{}
+	memory  int // bytes that the clients take
+	lastID  int64
+	cursors cursors
+}
+
+// Serve answers clients until the context ends. Then it closes l, ends the commands that have arrived, and returns nil.
+func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	defer limitMemory()()
+	s.clients = map[*conn]struct{}{}
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer context.AfterFunc(ctx, func() {
+		l.Close()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for c := range s.clients {
+			c.stop()
+		}
+	})()
+	for {
+		client, err := l.Accept()
+		switch {
+		case ctx.Err() != nil:
+			if err == nil {
+				client.Close()
+			}
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return err
+		case err != nil: // for example, too many files are open
+			time.Sleep(100 * time.Millisecond)
+			continue
+		}
+		c := s.connect(ctx, client)
+		if c == nil {
+			client.Close()
+			continue
+		}
+		running.Go(func() {
+			defer func() {
+				if p := recover(); p != nil { // the other clients have done nothing wrong
+					fmt.Fprintf(s.Err, "kvsh: a client was disconnected because of a bug: %v\n%s", p, debug.Stack())
+				}
+				s.mu.Lock()
+				s.forget(c)
+				s.mu.Unlock()
+				client.Close()
+			}()
+			c.serve()
+		})
+	}
+}
+
+// lastWrite returns when the last answers must be sent. The first call decides.
+func (s *Server) lastWrite() time.Time {
+	s.ending.Do(func() { s.until = time.Now().Add(endTime) })
+	return s.until
+}
+
+// connect registers a client. It returns nil if there are too many.
+func (s *Server) connect(ctx context.Context, client net.Conn) *conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.clients) >= maxClients {
+		_ = client.SetWriteDeadline(time.Now().Add(time.Second))
+		_, _ = client.Write([]byte("-ERR max number of clients reached\r\n"))
+		return nil
+	}
+	if s.large == nil {
+		s.large = make(chan struct{}, maxLarge())
+	}
+	s.lastID++
+	c := newConn(ctx, s, client, s.lastID)
+	s.clients[c] = struct{}{}
+	return c
+}
+
+// store returns the open store.
+func (s *Server) store() engine.Store {
+	s.opening.RLock()
+	defer s.opening.RUnlock()
+	return s.Store
+}
+
+// reopen reports whether there is another store after err, an error of a store.
+func (s *Server) reopen(store engine.Store, err error) bool {
+	if s.Reopen == nil || !errors.Is(err, engine.ErrReplaced) && !errors.Is(err, engine.ErrClosed) {
+		return false
+	}
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.Store != store {
+		return true // another client has reopened it
+	}
+	next, err := s.Reopen()
+	if err != nil {
+		return false
+	}
+	s.Store = next
+	return true
+}

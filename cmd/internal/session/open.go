@@ -1,0 +1,128 @@
+package session
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/local"
+	"kvsh/engine/setting"
+	"kvsh/engine/syncer"
+	"kvsh/format"
+)
+
+// An OpenKey says which store to open, and how.
+type OpenKey struct {
+	Path     string
+	ReadOnly bool
+	Wait     time.Duration
+	Author   string // of the commits
+}
+
+// An Access says what a command needs.
+type Access bool
+
+const (
+	ToRead  Access = false // it must be there
+	ToWrite Access = true  // it is created if it is not there
+)
+
+// A Store is a database: in a directory, in memory, or on a server.
+type Store interface {
+	syncer.Store
+	setting.Store
+	engine.DryLoader
+}
+
+// OpenStore opens the store at a path. If there is no database, the error is engine.ErrNoDatabase for ToRead. For
+// ToWrite there is no error, and the first commit creates the database.
+func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
+	if IsMemory(key.Path) {
+		return local.Memory(local.Options{Author: key.Author}), nil
+	}
+	if err := checkScheme(key.Path); err != nil {
+		return nil, err
+	}
+	if IsURL(key.Path) {
+		return openURL(key, want, notice)
+	}
+	db, err := local.Open(key.Path, local.Options{
+		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, Notice: notice, Author: key.Author,
+	})
+	if want == ToRead && errors.Is(err, engine.ErrNoDatabase) {
+		return nil, NoDatabase(key.Path)
+	}
+	if err != nil {
+		return nil, OfFile(key.Path, err) // and not a nil *local.DB within the interface
+	}
+	return db, nil
+}
+
+// OfFile returns an error about the database at a path. The message of an error about a single file, such as a
+// snapshot, begins with the name of the file: OfFile replaces the name by the path.
+func OfFile(path string, err error) error {
+	for e := err; e != nil; e = errors.Unwrap(e) {
+		reason, ok := strings.CutPrefix(e.Error(), filepath.Base(path)+": ")
+		if !ok {
+			continue
+		}
+		of := &Error{Msg: path + ": " + reason, Err: e}
+		switch {
+		case strings.HasSuffix(path, GzipSnapshotSuffix) && errors.Is(e, backup.ErrNoSnapshot):
+			of.Hint = "restore reads a compressed snapshot; to read it like a database, run gunzip first"
+		case errors.Is(e, engine.ErrDamaged) && IsOpaqueSnapshot(path):
+			of.Hint = OtherSnapshotHint
+		case errors.Is(e, engine.ErrDamaged):
+			of.Hint, of.Next = CopyHint, CopyIntact(path)
+		}
+		return of
+	}
+	return err
+}
+
+// OpenURL opens a database on a server. Only the program kvsh-remote sets it, because the code for networks would make
+// every start of kvsh slower. Reading a database that does not exist returns missing, unless that is nil.
+var OpenURL func(key OpenKey, missing error, notice func(string)) (engine.Store, error)
+
+// remoteProgram is the program that sets OpenURL.
+const remoteProgram = "kvsh-remote"
+
+func openURL(key OpenKey, want Access, notice func(string)) (Store, error) {
+	if OpenURL != nil {
+		var missing error
+		if want == ToRead {
+			missing = NoDatabase(key.Path)
+		}
+		store, err := OpenURL(key, missing, notice)
+		if err != nil {
+			return nil, err
+		}
+		return store.(Store), nil
+	}
+	if FindRemote() != "" {
+		return nil, Usagef("a database on a server must be named when kvsh starts").WithHint("kvsh " + format.Safe(ShellWord(key.Path)))
+	}
+	return nil, &Error{
+		Code: ExitIO,
+		Msg:  fmt.Sprintf("%s: the program %s is missing", key.Path, remoteProgram),
+		Hint: "it comes with kvsh; put it in the same directory or on the PATH",
+	}
+}
+
+// FindRemote returns the path of kvsh-remote, or "". It looks beside this program first, and then on the PATH.
+func FindRemote() string {
+	if own, err := os.Executable(); err == nil {
+		path := filepath.Join(filepath.Dir(own), remoteProgram)
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+	}
+	path, _ := exec.LookPath(remoteProgram)
+	return path
+}

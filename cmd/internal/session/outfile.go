@@ -1,0 +1,107 @@
+package session
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"kvsh/format"
+)
+
+// runToFile runs a command of the shell with its data redirected to a file. If the command fails before it has printed
+// anything, the file is neither created nor emptied.
+func (s *Session) runToFile(name string, appends bool, run func() error) error {
+	if err := s.Outside(name); err != nil {
+		return err
+	}
+	// Check the file first: if it cannot be written, the command must not have changed the database.
+	out, err := openOutFile(name, appends)
+	if err != nil {
+		return err
+	}
+	s.Data.Reset(out)
+	err = errors.Join(run(), s.Data.Flush())
+	s.Data.Reset(s.dataOut())
+	if completed(err) {
+		err = errors.Join(err, out.begin())
+	}
+	if out.file != nil {
+		err = errors.Join(err, out.file.Close())
+	}
+	if err == nil && out.isRegular && s.OutTerminal {
+		s.Note("wrote " + format.HumanSize(out.written) + " to " + Quoted(name))
+	}
+	return err
+}
+
+// An outFile is a file that is created or emptied only when there is new content.
+type outFile struct {
+	name      string
+	flags     int
+	file      *os.File // nil until a new file is created
+	isRegular bool     // unlike /dev/null
+	stale     bool     // the old content is still to be removed
+	written   int64
+}
+
+// openOutFile opens a file, or checks that it can be created. It changes nothing.
+func openOutFile(name string, appends bool) (*outFile, error) {
+	o := &outFile{name: name, flags: os.O_WRONLY, isRegular: true}
+	if appends {
+		o.flags |= os.O_APPEND
+	}
+	f, err := os.OpenFile(name, o.flags, 0)
+	if errors.Is(err, fs.ErrNotExist) && name != "" {
+		return o, checkCreatable(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	o.file, o.isRegular = f, info.Mode().IsRegular()
+	o.stale = o.isRegular && !appends
+	return o, nil
+}
+
+// checkCreatable returns an error if the directory of a missing file does not accept new files. It follows a dangling
+// symbolic link, as open does.
+func checkCreatable(name string) error {
+	dir, _ := filepath.Split(name)
+	if target, err := os.Readlink(name); err == nil {
+		if !filepath.IsAbs(target) {
+			target = dir + target
+		}
+		return checkCreatable(target)
+	}
+	const writeAndSearch = 0o3
+	if err := syscall.Access(dir+".", writeAndSearch); err != nil {
+		return &fs.PathError{Op: "open", Path: name, Err: err}
+	}
+	return nil
+}
+
+func (o *outFile) Write(b []byte) (int, error) {
+	if err := o.begin(); err != nil {
+		return 0, err
+	}
+	n, err := o.file.Write(b)
+	o.written += int64(n)
+	return n, err
+}
+
+// begin creates or empties the file, unless that has been done.
+func (o *outFile) begin() (err error) {
+	switch {
+	case o.file == nil:
+		o.file, err = os.OpenFile(o.name, o.flags|os.O_CREATE, 0o666)
+	case o.stale:
+		o.stale = false
+		err = o.file.Truncate(0)
+	}
+	return err
+}

@@ -1,0 +1,143 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+	"kvsh/engine/setting"
+	"kvsh/format"
+)
+
+// A ShellSetting is a setting of the shell.
+type ShellSetting struct {
+	Name  string
+	About string
+	Words []string // for Tab; nil: any value
+	get   func(*Session) string
+	set   func(s *Session, value string) error // an error does not name the setting
+}
+
+func ShellSettings() []ShellSetting {
+	return []ShellSetting{
+		{
+			Name: "mode", About: "output mode, as with -m", Words: format.ModeNames(),
+			get: func(s *Session) string { return s.Settings.Mode.String() },
+			set: func(s *Session, value string) error {
+				m, err := format.ParseMode(value)
+				if err != nil {
+					return badWord("unknown mode", value, "modes are "+strings.Join(format.ModeNames(), " "))
+				}
+				s.Settings.Mode = m
+				return nil
+			},
+		},
+		{
+			Name: "cf", About: "current column family; '' selects the default",
+			get: func(s *Session) string { return s.Settings.Family },
+			set: func(s *Session, value string) error {
+				err := engine.CheckFamily(value)
+				if err == nil {
+					s.Settings.Family = value
+				}
+				return err
+			},
+		},
+		{
+			Name: "timer", About: "report how long each command takes: on or off", Words: []string{"on", "off"},
+			get: func(s *Session) string {
+				if s.Settings.Timer {
+					return "on"
+				}
+				return "off"
+			},
+			set: func(s *Session, value string) error {
+				if value != "on" && value != "off" {
+					return badWord("expected on or off, got", value, "")
+				}
+				s.Settings.Timer = value == "on"
+				return nil
+			},
+		},
+		{
+			Name: "keymap", About: "key bindings: emacs or vi", Words: []string{"emacs", "vi"},
+			get: (*Session).Keymap,
+			set: func(s *Session, value string) error {
+				if value != "emacs" && value != "vi" {
+					return badWord("expected emacs or vi, got", value, "")
+				}
+				s.Settings.Keymap = value
+				return nil
+			},
+		},
+		{
+			Name: "pager", About: "pager for long output, or off", Words: []string{"off"},
+			get: (*Session).PagerProgram,
+			set: func(s *Session, value string) error {
+				s.Settings.Pager = value
+				return nil
+			},
+		},
+		{
+			Name: "prompt", About: "prompt text; %d expands to the database and its state",
+			get: func(s *Session) string { return s.Settings.Prompt },
+			set: func(s *Session, value string) error {
+				s.Settings.Prompt = value
+				return nil
+			},
+		},
+	}
+}
+
+func FindShellSetting(name string) *ShellSetting {
+	all := ShellSettings()
+	i := slices.IndexFunc(all, func(set ShellSetting) bool { return set.Name == name })
+	if i < 0 {
+		return nil
+	}
+	return &all[i]
+}
+
+// SetShellSetting runs the command .set [NAME [VALUE]].
+func SetShellSetting(_ context.Context, s *Session, args []string) error {
+	if len(args) == 0 {
+		var settings []setting.Setting
+		for _, set := range ShellSettings() {
+			settings = append(settings, setting.Setting{Name: set.Name, Value: set.get(s)})
+		}
+		return WriteSettings(s, settings)
+	}
+	set := FindShellSetting(args[0])
+	switch {
+	case set == nil:
+		return badWord(".set: unknown setting", args[0], `".set" lists them`)
+	case len(args) == 1:
+		_, err := fmt.Fprintln(s.Data, format.Safe(set.get(s)))
+		return err
+	}
+	return OfCommand(".set "+set.Name, set.set(s, args[1]))
+}
+
+func badWord(reason, word, hint string) error {
+	return &Error{Code: ExitUsage, Msg: reason + " " + Quoted(word), Hint: hint, Word: word}
+}
+
+// SettingsStore returns the store of the session, or an error if it has no settings.
+func SettingsStore(s *Session) (setting.Store, error) {
+	if IsMemory(s.Path()) {
+		return nil, ErrInMemory
+	}
+	return s.Open(ToRead) // which creates no database
+}
+
+func WriteSettings(s *Session, settings []setting.Setting) error {
+	rows := s.Rows(format.Column{Name: "name", Kind: format.Text}, format.Column{Name: "value", Kind: format.Text})
+	for _, set := range settings {
+		if err := rows.Row(set.Name, set.Value); err != nil {
+			return err
+		}
+	}
+	return rows.Close()
+}

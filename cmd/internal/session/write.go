@@ -1,0 +1,197 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"kvsh/engine"
+)
+
+type Written struct {
+	Rev    engine.Rev // of the commit, or of the state if nothing was written
+	queued bool       // in the open transaction
+	Dry    bool       // nothing was to be written
+}
+
+// Update runs fn on the open transaction, or in a transaction of its own. If fn returns an error, nothing of it is
+// written. fn may run more than once, so it must change nothing but the transaction.
+func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (Written, error) {
+	if err := s.MayWrite(); err != nil {
+		return Written{}, err
+	}
+	if s.Tx != nil {
+		if s.Settings.DryRun && !s.Atomic {
+			return Written{}, Usagef("--dry-run cannot be used inside a transaction; use rollback to discard the changes")
+		}
+		staged := &stagedTx{Tx: s.Family(s.Tx.WithContext(ctx)), family: s.Settings.Family}
+		if err := fn(staged); err != nil {
+			return Written{}, s.NotQueued(err)
+		}
+		return Written{queued: true}, s.queue(staged)
+	}
+	if s.Settings.DryRun {
+		return s.rehearse(ctx, fn)
+	}
+	store, err := s.Open(ToWrite)
+	if err != nil {
+		return Written{}, err
+	}
+	began := false
+	var w Written
+	err = store.Update(ctx, func(tx engine.Tx) error {
+		began = true
+		tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
+		err := fn(s.Family(tx))
+		if err == nil && s.Signals != nil {
+			s.Signals.Hold() // what follows is the commit
+		}
+		return err
+	})
+	if !began && errors.Is(err, engine.ErrReplaced) {
+		s.Refresh()
+		return s.Update(ctx, fn)
+	}
+	return w, err
+}
+
+// NotQueued returns the error of a command that wanted to write. If the answer is "no" within a transaction, as of set
+// with a condition, this write is missing in the transaction. A person can decide to commit the rest. A script cannot,
+// so the error discards its transaction.
+func (s *Session) NotQueued(err error) error {
+	if s.Tx == nil || !IsAnswer(err) || DiscardsTx(err) {
+		return err
+	}
+	e := &Error{Err: err, Hint: "the transaction continues without this write; rollback discards the others too"}
+	if s.Origin == FromScript || s.FilesRead > 0 {
+		e.discards, e.Hint = true, "the transaction was discarded, and the script ends here"
+	}
+	return e
+}
+
+func (s *Session) Commit(ctx context.Context) (w Written, err error) {
+	s.Tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
+	err = s.Tx.Commit(ctx)
+	return w, err
+}
+
+// rehearse runs fn as Update does, and discards the writes. It creates no database.
+func (s *Session) rehearse(ctx context.Context, fn func(engine.Tx) error) (Written, error) {
+	tx, err := s.begin(ctx, s.OpenOrEmpty)
+	if err != nil {
+		return Written{}, err
+	}
+	defer tx.Rollback()
+	return Written{Rev: tx.Rev(), Dry: true}, fn(s.Family(tx))
+}
+
+// Change is Update, and tells the user what it did.
+func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
+	w, err := s.Update(ctx, fn)
+	if err != nil {
+		return err
+	}
+	return s.Acknowledge(w)
+}
+
+func (s *Session) Acknowledge(w Written) error {
+	switch {
+	case w.Dry:
+		s.Note("dry run: nothing was written")
+	case w.queued:
+		s.tellOutcome("queued")
+	case s.Settings.ShowRev:
+		return s.Number("rev", int64(w.Rev))
+	default:
+		s.tellOutcome(fmt.Sprintf("OK rev %d", w.Rev))
+	}
+	return nil
+}
+
+// tellOutcome is like NoteIfTerminal, but also prints when the output is redirected at the prompt. Otherwise, a program that
+// fails after a | would make it look as if nothing had been written.
+func (s *Session) tellOutcome(text string) {
+	if s.OutTerminal {
+		s.Note(text)
+	}
+}
+
+// A stagedTx keeps the writes of one command until the command has succeeded. So a command that fails halfway writes
+// nothing to the open transaction. Reads do not see these writes: commands read before they write.
+type stagedTx struct {
+	engine.Tx
+	family string
+	root   *stagedTx // holds the writes, if this is another family of it
+	writes []stagedWrite
+}
+
+type stagedWrite struct {
+	tx engine.Tx // of the column family
+	engine.Write
+}
+
+func (t *stagedTx) In(family string) engine.Tx {
+	root := t
+	if t.root != nil {
+		root = t.root
+	}
+	return &stagedTx{Tx: t.Tx.In(family), family: family, root: root}
+}
+
+func (t *stagedTx) add(write engine.Write) error {
+	write.Family = t.family
+	w := stagedWrite{t.Tx, write}
+	if t.root != nil {
+		t = t.root
+	}
+	if err := engine.CheckKey(w.Key); err != nil {
+		return err
+	}
+	if err := engine.CheckValue(w.Value); err != nil {
+		return err
+	}
+	t.writes = append(t.writes, w)
+	return nil
+}
+
+// Set implements engine.Tx. The value must not change until the write is queued.
+func (t *stagedTx) Set(key string, value []byte) error {
+	return t.add(engine.Write{Key: key, Value: value})
+}
+
+// SetExpiring implements engine.Tx. The value must not change until the write is queued.
+func (t *stagedTx) SetExpiring(key string, value []byte, at time.Time) error {
+	return t.add(engine.Write{Key: key, Value: value, Expires: at})
+}
+
+func (t *stagedTx) Delete(key string) error {
+	return t.add(engine.Write{Key: key, Delete: true})
+}
+
+// queue adds the writes of a command to the open transaction.
+func (c *connection) queue(t *stagedTx) error {
+	if c.queued == nil {
+		c.queued = map[QueuedKey]bool{}
+	}
+	for _, w := range t.writes {
+		if err := w.Apply(w.tx); err != nil {
+			return err
+		}
+		c.queued[QueuedKey{w.Family, w.Key}] = true
+	}
+	return nil
+}
+
+// A QueuedKey is a key that the open transaction sets or deletes.
+type QueuedKey struct{ Family, Key string }
+
+// QueuedKeys returns the keys that the open transaction writes, sorted by family and key.
+func (c *connection) QueuedKeys() []QueuedKey {
+	return slices.SortedFunc(maps.Keys(c.queued), func(a, b QueuedKey) int {
+		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key))
+	})
+}

@@ -1,0 +1,289 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/report"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/repair"
+	"kvsh/format"
+	"kvsh/format/field"
+	"kvsh/repl"
+)
+
+// Tab offers the newest revisions, at most revisionsShown. To find those that begin with the typed digits, it reads up
+// to revisionsRead.
+const (
+	revisionsShown = 10
+	revisionsRead  = 1000
+)
+
+// settingValues has the settings with only a few values.
+var settingValues = map[string][]string{"fsync": {"always", "interval", "never"}}
+
+// completeFiles completes the name of a file with one of the suffixes, one directory at a time. "" is for all files.
+func completeFiles(word string, suffixes ...string) lookup {
+	dir, base := filepath.Split(word)
+	return func(context.Context) repl.Completion {
+		var found repl.Completion
+		in := dir
+		if in == "" {
+			in = "."
+		}
+		entries, err := os.ReadDir(in)
+		if err != nil {
+			return found
+		}
+		for _, e := range entries {
+			if !strings.HasPrefix(e.Name(), base) || base == "" && strings.HasPrefix(e.Name(), ".") {
+				continue
+			}
+			isDir := e.IsDir()
+			if e.Type()&os.ModeSymlink != 0 {
+				info, err := os.Stat(filepath.Join(in, e.Name()))
+				isDir = err == nil && info.IsDir()
+			}
+			ends := func(suffix string) bool { return strings.HasSuffix(e.Name(), suffix) }
+			if !isDir && !slices.ContainsFunc(suffixes, ends) {
+				continue
+			}
+			c := repl.Candidate{Text: dir + e.Name(), Partial: isDir}
+			if isDir {
+				c.Text += "/"
+			}
+			if len(found.Candidates) == completionLimit {
+				found.Greatest = c.Text // entries are sorted; the last of them stays
+				continue
+			}
+			found.Candidates = append(found.Candidates, c)
+		}
+		return found
+	}
+}
+
+func completeFamilies(s *session.Session, word string) lookup {
+	store, err := s.Open(session.ToRead)
+	if err != nil {
+		return nil
+	}
+	return func(ctx context.Context) (found repl.Completion) {
+		_ = store.View(ctx, func(tx engine.Tx) error {
+			families, err := query.Families(tx)
+			found = fixed(word, plainCandidates(families...))(ctx)
+			return err
+		})
+		return found
+	}
+}
+
+func completeSettings(s *session.Session, word string) lookup {
+	db, err := session.SettingsStore(s)
+	if err != nil {
+		return nil
+	}
+	return func(ctx context.Context) repl.Completion {
+		settings, err := db.Settings(ctx)
+		if err != nil {
+			return repl.Completion{}
+		}
+		var all []repl.Candidate
+		for _, setting := range settings {
+			all = append(all, repl.Candidate{Text: setting.Name, Note: setting.Value})
+		}
+		return fixed(word, all)(ctx)
+	}
+}
+
+// completeRevisions completes a revision. It offers the newest, with their time and first change.
+func completeRevisions(s *session.Session, word string) lookup {
+	store, err := s.Open(session.ToRead)
+	if err != nil || session.IsMemory(s.Path()) {
+		return nil
+	}
+	span := ""
+	if i := strings.LastIndex(word, ".."); i >= 0 { // the end of REV..REV
+		span, word = word[:i+2], word[i+2:]
+	}
+	find := func(ctx context.Context) (found repl.Completion) {
+		newest, err := engine.NewestRev(ctx, store)
+		if err != nil || newest == 0 {
+			return found
+		}
+		read := engine.Rev(revisionsShown)
+		if word != "" {
+			read = revisionsRead
+		}
+		from, now := engine.Rev(1), time.Now()
+		if newest > read {
+			from = newest - read + 1
+		}
+		_ = report.EachCommit(ctx, s, from, newest, func(r *repair.Record) error {
+			text := strconv.FormatUint(uint64(r.Rev), 10)
+			if r.Bad == "" && strings.HasPrefix(text, word) {
+				found.Candidates = append(found.Candidates, repl.Candidate{Text: text, Note: revisionNote(r, now)})
+			}
+			if len(found.Candidates) == revisionsShown {
+				return query.ErrEnough
+			}
+			return ctx.Err()
+		})
+		return found
+	}
+	return prepend(span, find)
+}
+
+// noteWidth is the width of a key in a note, in columns.
+const noteWidth = 24
+
+// revisionNote returns the time of a transaction, and its message or first change.
+func revisionNote(r *repair.Record, now time.Time) string {
+	t := r.Stamp.Time()
+	note := t.Local().Format(time.DateTime)
+	if age := now.Sub(t); age < 24*time.Hour {
+		note = t.Local().Format(time.TimeOnly)
+		if age >= time.Second {
+			note += ", " + format.HumanAge(now, t) + " ago"
+		}
+	}
+	switch more := len(r.Writes) - 1; {
+	case r.Message != "":
+		first, _, _ := strings.Cut(r.Message, "\n")
+		note += ", " + format.Cut(format.Safe(first), noteWidth)
+	case more < 0:
+		note += ", import"
+	default:
+		key, _ := format.Brief(format.Column{Name: "key", Kind: format.Bytes}, []byte(r.Writes[0].Key), noteWidth)
+		note += ", " + report.OpName(r.Writes[0].Delete) + " " + key
+		if more > 0 {
+			note += fmt.Sprintf(" and %d more", more)
+		}
+	}
+	return note
+}
+
+// A lookup finds the candidates for a word. It may run at the same time as commands, because it only uses a store. It
+// ignores the open transaction, whose commit would otherwise depend on keys that no command has read. If it fails, it finds
+// nothing: Tab is no place for messages.
+type lookup func(context.Context) repl.Completion
+
+// completionLimit is the most candidates that Tab offers.
+const completionLimit = 200
+
+// fixed returns the lookup of a list: the candidates that begin with a word.
+func fixed(word string, all []repl.Candidate) lookup {
+	some := slices.DeleteFunc(slices.Clone(all), func(c repl.Candidate) bool { return !strings.HasPrefix(c.Text, word) })
+	return func(context.Context) repl.Completion { return repl.Completion{Candidates: some} }
+}
+
+func plainCandidates(texts ...string) []repl.Candidate {
+	all := make([]repl.Candidate, 0, len(texts))
+	for _, text := range texts {
+		all = append(all, repl.Candidate{Text: text})
+	}
+	return all
+}
+
+// prepend returns a lookup that puts a text before each candidate.
+func prepend(text string, find lookup) lookup {
+	if find == nil {
+		return nil
+	}
+	return func(ctx context.Context) repl.Completion {
+		found := find(ctx)
+		for i := range found.Candidates {
+			found.Candidates[i].Text = text + found.Candidates[i].Text
+		}
+		if found.Greatest != "" {
+			found.Greatest = text + found.Greatest
+		}
+		return found
+	}
+}
+
+// either returns a lookup with the candidates of both.
+func either(a, b lookup) lookup {
+	return func(ctx context.Context) (found repl.Completion) {
+		for _, find := range []lookup{a, b} {
+			if find != nil {
+				found.Candidates = append(found.Candidates, find(ctx).Candidates...)
+			}
+		}
+		return found
+	}
+}
+
+// sampledValues is how many values Tab reads of each kind of keys to find fields.
+const sampledValues = 200
+
+// completeFields completes the name of a field, or the last one in a list with commas. In a test such as status=open,
+// it also completes the value.
+func completeFields(s *session.Session, family, word string, isTest bool) lookup {
+	store, err := s.Open(session.ToRead)
+	if err != nil {
+		return nil
+	}
+	before, value := "", ""
+	name, inValue := word, false
+	if at := strings.IndexAny(word, "=<>!"); at > 0 && isTest {
+		value = strings.TrimLeft(word[at:], "=<>!")
+		name, inValue = word[:at], true
+		before = strings.TrimSuffix(word, value)
+	} else if at := strings.LastIndexByte(word, ','); at >= 0 {
+		before, name = word[:at+1], word[at+1:]
+	}
+	find := func(ctx context.Context) (found repl.Completion) {
+		var kinds []*query.Kind
+		err := store.View(ctx, func(tx engine.Tx) (err error) {
+			tx = tx.In(family)
+			if kinds, err = query.Kinds(tx, engine.Range{}); err != nil {
+				return err
+			}
+			for _, k := range kinds {
+				for e, err := range tx.Scan(engine.Range{Prefix: k.Prefix, Limit: sampledValues, Borrow: true}) {
+					if err != nil {
+						return err
+					}
+					k.Add(e.Key, e.Value)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return found
+		}
+		seen := map[string]bool{}
+		add := func(text, note, begin string) {
+			if strings.HasPrefix(text, begin) && !seen[text] {
+				seen[text] = true
+				found.Candidates = append(found.Candidates, repl.Candidate{Text: text, Note: note, Partial: isTest && !inValue})
+			}
+		}
+		for _, k := range kinds {
+			for i, f := range k.Fields {
+				switch known := k.Learner.Names()[i]; {
+				case f.Filled == 0: // an object, which has fields of its own
+				case !inValue:
+					add(known, f.Type(), name)
+				case known == name:
+					for _, top := range f.Top(20) {
+						add(top.Text, "", value)
+					}
+				}
+			}
+		}
+		if !inValue {
+			add(field.Key, "the key", name)
+		}
+		return found
+	}
+	return prepend(before, find)
+}

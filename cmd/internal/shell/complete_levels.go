@@ -1,0 +1,150 @@
+package shell
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/repl"
+)
+
+// CompletionTimeLimit limits how long Tab searches and counts levels of keys. Tests raise it for slow machines.
+var CompletionTimeLimit = 40 * time.Millisecond
+
+// countLimit is the most keys of a level that are counted.
+const countLimit = 1000
+
+// readsDeleted has the commands whose KEY may be a key that no longer exists.
+var readsDeleted = []string{"history", "undo", "forget"}
+
+// completeKeys completes a key one level at a time: first user:, and at the next Tab the names after it. If no key
+// begins with the word, it finds the keys that contain it. After --at, the keys come from that state.
+func completeKeys(s *session.Session, l *cmdline.Line, word string) lookup {
+	store, err := s.Open(session.ToRead)
+	if err != nil {
+		return nil
+	}
+	family := cmp.Or(l.Values["cf"], s.Settings.Family)
+	at, _ := session.MomentBeforeNow(l.Values["at"]) // the present, if there is no valid --at
+	wantsDeleted := slices.Contains(readsDeleted, session.CommandName(l.Command))
+	showsValues := s.Origin == session.FromShell
+	patience := cmp.Or(s.Settings.TabTime, CompletionTimeLimit)
+	return func(ctx context.Context) (found repl.Completion) {
+		_ = session.ViewMoment(ctx, store, at, func(tx engine.Tx) (err error) {
+			tx = tx.In(family)
+			if wantsDeleted {
+				tx = includeDeleted(ctx, tx, family)
+			}
+			deadline := time.Now().Add(patience)
+			found, err = levels(tx, word, deadline)
+			if err != nil {
+				return err
+			}
+			if len(found.Candidates) == 0 && word != "" {
+				found = keysContaining(ctx, tx, word, deadline)
+			}
+			countLevels(tx, found.Candidates, deadline)
+			if showsValues {
+				noteValues(tx, found.Candidates, deadline)
+			}
+			return nil
+		})
+		return found
+	}
+}
+
+// levels returns the next level of the keys with a prefix. It skips from one level to the next, so its time does not
+// depend on the number of keys. It stops at the deadline.
+func levels(tx engine.Tx, prefix string, deadline time.Time) (found repl.Completion, err error) {
+	for from := ""; ; {
+		e, ok, err := edgeKey(tx, engine.Range{Prefix: prefix, From: from})
+		if err != nil || !ok {
+			return found, err
+		}
+		if n := len(found.Candidates); n == completionLimit || n > 0 && time.Now().After(deadline) {
+			last, _, err := edgeKey(tx, engine.Range{Prefix: prefix, Reverse: true})
+			found.Greatest = max(last, e) // e is greater if both it and all later keys are deleted
+			return found, err
+		}
+		c := repl.Candidate{Text: e}
+		if i := strings.IndexAny(e[len(prefix):], query.Separators); i >= 0 {
+			// A key that ends with a separator is a level too.
+			c = repl.Candidate{Text: e[:len(prefix)+i+1], Partial: true}
+			_, from = (&engine.Range{Prefix: c.Text}).Bounds()
+		} else {
+			from = e + "\x00"
+		}
+		found.Candidates = append(found.Candidates, c)
+		if from == "" {
+			return found, nil
+		}
+	}
+}
+
+func edgeKey(tx engine.Tx, r engine.Range) (key string, ok bool, err error) {
+	r.KeysOnly, r.Limit = true, 1
+	for e, err := range tx.Scan(r) {
+		return e.Key, err == nil, err
+	}
+	return "", false, nil
+}
+
+// countLevels notes the number of keys of each level, until the deadline. It replaces a level of one key by that key.
+func countLevels(tx engine.Tx, all []repl.Candidate, deadline time.Time) {
+	for i := range all {
+		if !all[i].Partial {
+			continue
+		}
+		if time.Now().After(deadline) {
+			return
+		}
+		n, err := tx.Count(engine.Range{Prefix: all[i].Text, Limit: countLimit + 1})
+		switch {
+		case err != nil:
+			return
+		case n == 1: // no level, but the key itself
+			if key, ok, err := edgeKey(tx, engine.Range{Prefix: all[i].Text}); ok && err == nil {
+				all[i] = repl.Candidate{Text: key}
+			}
+		case n > countLimit:
+			all[i].Note = "over " + strconv.Itoa(countLimit) + " keys"
+		default:
+			all[i].Note = format.Plural(n, "key")
+		}
+	}
+}
+
+// mostNoted is the size of the largest value that Tab reads for a note, in bytes.
+const mostNoted = 64 << 10
+
+// noteValues notes the value of each key, until the deadline.
+func noteValues(tx engine.Tx, all []repl.Candidate, deadline time.Time) {
+	for i := range all {
+		if all[i].Partial {
+			continue
+		}
+		if time.Now().After(deadline) {
+			return
+		}
+		for e, err := range tx.Scan(engine.Range{Prefix: all[i].Text, KeysOnly: true, Limit: 1}) {
+			if err != nil {
+				return
+			}
+			if e.Deleted {
+				all[i].Note = "(deleted)"
+			} else if e.Size > mostNoted {
+				all[i].Note = format.HumanSize(int64(e.Size))
+			} else if e, err = tx.Get(e.Key); err == nil {
+				all[i].Note, _ = format.Brief(format.Column{Name: "value", Kind: format.Bytes}, e.Value, 2*noteWidth)
+			}
+		}
+	}
+}

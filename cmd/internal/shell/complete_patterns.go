@@ -1,0 +1,85 @@
+package shell
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/repl"
+
+	"github.com/spf13/cobra"
+)
+
+// completePattern completes a key where a glob is expected. Each candidate is escaped so that it matches only itself.
+// The word may be the start of the key, or the start of the escaped key that an earlier Tab inserted.
+func completePattern(s *session.Session, l *cmdline.Line, word string) lookup {
+	prefix, endsInEscape := unescape(word)
+	find := completeKeys(s, l, prefix)
+	if find == nil {
+		return nil
+	}
+	escape := func(key string) string {
+		if strings.HasPrefix(key, "-") && !l.Ended { // it would be read as a flag
+			return `\` + query.EscapeGlob(key)
+		}
+		return query.EscapeGlob(key)
+	}
+	return func(ctx context.Context) repl.Completion {
+		found := find(ctx)
+		for i, c := range found.Candidates {
+			found.Candidates[i].Text = escape(c.Text)
+		}
+		found.Greatest = escape(found.Greatest)
+		if endsInEscape {
+			start := escape(prefix) + `\`
+			found.Candidates = slices.DeleteFunc(found.Candidates, func(c repl.Candidate) bool { return !strings.HasPrefix(c.Text, start) })
+		}
+		return found
+	}
+}
+
+// unescape removes the escapes that completePattern adds. endsInEscape reports whether the word stops halfway through one.
+func unescape(word string) (text string, endsInEscape bool) {
+	var b strings.Builder
+	for i := 0; i < len(word); i++ {
+		if word[i] == '\\' {
+			if i+1 == len(word) {
+				return b.String(), true
+			}
+			if strings.IndexByte(`*?[\-`, word[i+1]) >= 0 {
+				i++
+			}
+		}
+		b.WriteByte(word[i])
+	}
+	return b.String(), false
+}
+
+// completePatternOrField completes the first operand of stats and sum. They read a word without *, ? or [ as a field,
+// so such a key is not offered.
+func completePatternOrField(s *session.Session, l *cmdline.Line, word string) lookup {
+	keys := either(completePattern(s, l, word), nil)
+	patterns := func(ctx context.Context) repl.Completion {
+		found := keys(ctx)
+		found.Candidates = slices.DeleteFunc(found.Candidates, func(c repl.Candidate) bool {
+			return !c.Partial && !strings.ContainsAny(c.Text, "*?[")
+		})
+		return found
+	}
+	return preferPrefix(word, either(patterns, completeKind(s, nil, l, kindFields, word)))
+}
+
+// hasSelection reports whether a line has a flag that selects keys, such as --where.
+func hasSelection(l *cmdline.Line) bool {
+	selecting := &cobra.Command{}
+	new(query.Selector).Bind(selecting)
+	for name := range l.Values {
+		if selecting.Flags().Lookup(name) != nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,106 @@
+package shell
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/repl"
+	"kvsh/repl/words"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// Classify returns the style of each word of a command.
+func Classify(root *cobra.Command, typed []string) []repl.Style {
+	line := translate(root, typed)
+	ofLine := classify(root, line)
+	// A translation replaces the first words, so the two lines are matched from their ends.
+	styles := make([]repl.Style, len(typed))
+	for i, word := range typed {
+		j := i + len(line) - len(typed)
+		styles[i] = repl.CommandOK
+		if j >= 0 && line[j] == word {
+			styles[i] = ofLine[j]
+		}
+	}
+	return styles
+}
+
+// translate returns the words that the prompt runs for the typed ones.
+func translate(root *cobra.Command, typed []string) []string {
+	line, _ := Translate(root, typed, func(word string) bool {
+		return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) })
+	})
+	return line
+}
+
+// classify is Classify for a command in kvsh's own spelling.
+func classify(root *cobra.Command, typed []string) []repl.Style {
+	ofPrompt := slices.Concat(DotCommandNames(), ExitWords, []string{ClearWord, "!"})
+	styles := make([]repl.Style, len(typed))
+	l := cmdline.Parse(root, typed)
+	for i, word := range typed {
+		_, notNumber := strconv.ParseFloat(word, 64)
+		switch {
+		case l.Roles[i] == cmdline.Command, i == 0 && slices.Contains(ofPrompt, word):
+			styles[i] = repl.CommandOK
+		case l.Command == root && l.Roles[i] == cmdline.Operand && word == l.Operands[0] && !IsDotCommand(typed):
+			styles[i] = repl.Unknown
+			return styles
+		case l.Roles[i] == cmdline.Flag && cmdline.FindFlag(l.Command, word) != nil:
+			styles[i] = repl.Flag
+		case notNumber == nil:
+			styles[i] = repl.Number
+		case i == 0:
+			styles[i] = repl.Unknown // a dot-command that does not exist
+		}
+	}
+	return styles
+}
+
+// HintAfter returns the operands that are still missing in the last command of a text, as the help names them.
+func HintAfter(root *cobra.Command, text string) string {
+	var syntax *words.SyntaxError
+	if strings.HasSuffix(text, "\n") {
+		if _, err := words.Split(nil, text, words.ShellGrammar); errors.As(err, &syntax) && syntax.Open {
+			return "the quote is still open; Ctrl-C cancels"
+		}
+	}
+	typed, word, _, ok := words.At(text)
+	if !ok {
+		return ""
+	}
+	if word != "" {
+		typed = append(typed, word)
+	}
+	typed = translate(root, typed)
+	l := cmdline.Parse(root, typed)
+	switch {
+	case len(typed) == 1 && IsDotCommand(typed):
+		for _, d := range DotCommands() {
+			if d.Name() == typed[0] {
+				return strings.TrimSpace(strings.TrimPrefix(d.Usage, typed[0]))
+			}
+		}
+		return ""
+	case l.Flag != nil:
+		name, _ := pflag.UnquoteUsage(l.Flag)
+		return name
+	case l.Command == root, l.Command.HasAvailableSubCommands() && len(l.Operands) > 0:
+		return ""
+	case l.Command.HasAvailableSubCommands():
+		return strings.Join(cmdline.ChildNames(l.Command), "|")
+	}
+	expected := strings.Fields(l.Command.Use)[1:]
+	for range l.Operands {
+		if len(expected) == 0 || strings.Contains(expected[0], "…") { // it may come again
+			break
+		}
+		expected = expected[1:]
+	}
+	return strings.Join(expected, " ")
+}

@@ -1,0 +1,168 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+)
+
+// A DotCommand is a dot-command. It has no flags. Scripts can use it too, for example to choose the output mode.
+type DotCommand struct {
+	Usage string // its name and the words that may follow
+	Short string
+	run   func(ctx context.Context, s *session.Session, args []string) error // nil: .read, which the loop does
+}
+
+// DotCommands returns all dot-commands, in the order of .help.
+func DotCommands() []DotCommand {
+	return []DotCommand{
+		{".help", "List dot commands and settings", func(_ context.Context, s *session.Session, _ []string) error {
+			WriteDotHelp(s.Data)
+			return nil
+		}},
+		{".open DB", "Switch to another database", openDatabase},
+		{".read FILE", "Run the commands in a file", nil},
+		{".set [NAME [VALUE]]", "Show or change a setting", session.SetShellSetting},
+		{".quit", "Exit the shell, or end the current script", func(context.Context, *session.Session, []string) error { return ErrQuit }},
+	}
+}
+
+func (d *DotCommand) Name() string { return strings.Fields(d.Usage)[0] }
+
+// ErrQuit ends the shell, or the script that contains .quit.
+var ErrQuit = errors.New("quit")
+
+func IsDotCommand(words []string) bool { return len(words) > 0 && strings.HasPrefix(words[0], ".") }
+
+func DotCommandNames() []string {
+	var names []string
+	for _, d := range DotCommands() {
+		names = append(names, d.Name())
+	}
+	return names
+}
+
+// RunDotCommand runs a dot-command. Its settings hold from the next line on. read runs the commands of a file, and isCommand
+// reports whether a word without a dot is a command.
+func RunDotCommand(ctx context.Context, s *session.Session, words []string, read func(file string) error, isCommand func(word string) bool) error {
+	all := DotCommands()
+	i := slices.Index(DotCommandNames(), words[0])
+	if i < 0 {
+		return unknownDot(words[0], isCommand)
+	}
+	d, args := all[i], words[1:]
+	operands := strings.Fields(d.Usage)[1:]
+	switch {
+	case len(args) < len(operands) && operands[len(args)][0] != '[':
+		return session.Usagef("%s: %s is missing", words[0], operands[len(args)]).WithHint("usage: " + d.Usage)
+	case len(args) > len(operands):
+		word := args[len(operands)]
+		e := session.Usagef("%s: unexpected argument %s", words[0], session.Quoted(word)).WithHint("usage: " + d.Usage)
+		e.Word = word
+		return e
+	}
+	if d.run == nil {
+		return read(args[0])
+	}
+	return d.run(ctx, s, args)
+}
+
+// unknownDot returns the error about a dot-command that does not exist. Many dot-commands of sqlite3 are settings or
+// commands here.
+func unknownDot(name string, isCommand func(word string) bool) error {
+	e := &session.Error{Code: session.ExitUsage, Msg: "unknown command " + session.Quoted(name), Hint: `".help" lists the dot commands`, Word: name}
+	meant := strings.TrimPrefix(name, ".")
+	switch {
+	case session.FindShellSetting(meant) != nil:
+		e.Hint = fmt.Sprintf("did you mean %q?", ".set "+meant)
+	case isCommand(meant):
+		e.Hint = fmt.Sprintf("did you mean %q?", meant)
+	case cmdline.Synonym(meant) != "":
+		e.Hint = fmt.Sprintf("did you mean %q?", cmdline.Synonym(meant))
+	}
+	return e
+}
+
+func WriteDotHelp(w io.Writer) {
+	for _, d := range DotCommands() {
+		fmt.Fprintf(w, "%-20s  %s\n", d.Usage, d.Short)
+	}
+	fmt.Fprintf(w, "%-20s  %s\n", "!CMD", "Run a system command (interactive shell only)")
+	fmt.Fprint(w, "\nSettings:\n")
+	for _, set := range session.ShellSettings() {
+		fmt.Fprintf(w, "  %-18s  %s\n", set.Name, set.About)
+	}
+}
+
+// openDatabase continues with another database. If that cannot be opened, the old one stays open.
+func openDatabase(ctx context.Context, s *session.Session, args []string) error {
+	switch {
+	case args[0] == "":
+		return &session.Error{Code: session.ExitUsage, Msg: `.open: not a path: ""`, Word: args[0]}
+	case s.Tx != nil:
+		return session.Refusedf(".open: a transaction is open").WithHint("run commit or rollback first")
+	}
+	key := session.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.Damaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	store, err := session.OpenStore(key, session.ToRead, s.Note)
+	if errors.Is(err, engine.ErrNoDatabase) {
+		store, err = nil, nil // the first write creates it
+	}
+	if err != nil {
+		return fmt.Errorf(".open %s: %w", session.Quoted(args[0]), err)
+	}
+	if err := s.CloseStore(); err != nil {
+		if store != nil {
+			err = errors.Join(err, store.Close())
+		}
+		return err
+	}
+	s.Store, s.OpenedAs = store, key
+	s.Settings.DB, s.Settings.ReadOnly, s.Settings.Family, s.Damaged = args[0], key.ReadOnly, "", false
+	Greet(ctx, s)
+	return nil
+}
+
+// ExitWords end the shell, as .quit does.
+var ExitWords = []string{"exit", "quit"}
+
+// countTime limits how long Greet counts keys.
+const countTime = 100 * time.Millisecond
+
+// Greet tells the user how many keys a database has, or that it does not exist or is damaged. A damaged database
+// becomes read-only until it is repaired.
+func Greet(ctx context.Context, s *session.Session) {
+	keys, counted := int64(0), false
+	err := s.View(ctx, func(tx engine.Tx) error {
+		if _, err := tx.Get("\x00"); !errors.Is(err, engine.ErrNotFound) { // any key: the end of the log is read for it
+			return err
+		}
+		ctx, stop := context.WithTimeout(ctx, countTime)
+		defer stop()
+		n, err := tx.WithContext(ctx).Count(engine.Range{})
+		keys, counted = n, err == nil
+		return nil
+	})
+	switch {
+	case err == nil && !counted: // counting took too long, so keys is only a part
+		s.Note(`run "count" for the number of keys, or "tree" for an overview`)
+	case err == nil && keys > 0:
+		s.Note(format.Plural(keys, "key") + `; run "tree" for an overview`)
+	case errors.Is(err, engine.ErrNoDatabase):
+		s.Note(s.Path() + " does not exist yet; the first write creates it")
+	case errors.Is(err, engine.ErrDamaged) && !s.Settings.ReadOnly:
+		s.Damaged, s.Settings.ReadOnly = true, true
+		s.Note("damaged: " + session.Message(err) + "; opened read-only; \"check\" shows what is affected and what to do")
+	case errors.Is(err, engine.ErrUnavailable): // a server that does not answer
+		s.Report(err)
+	}
+	s.NoteRemnants(s.Remnants(ctx))
+}

@@ -1,0 +1,243 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+
+	"kvsh/cmd/internal/edits"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/repl"
+	"kvsh/repl/words"
+)
+
+// Shell runs the interactive shell. Errors of commands are not errors of the shell.
+func (r *Runner) Shell(ctx context.Context, s *session.Session) error {
+	if s.Path() == "" {
+		return session.ErrNoName
+	}
+	s.Origin = session.FromShell
+	if s.Signals != nil {
+		s.Signals.KeepInterrupts()
+	}
+	editor, err := s.Editor, error(nil)
+	if editor == nil {
+		editor, err = r.terminalEditor(s)
+	}
+	if err != nil {
+		return fmt.Errorf("shell: %w", err)
+	}
+	defer editor.Close()
+	if s.OutTerminal {
+		s.AskUser = func(question string) (string, error) { return editor.Ask(ctx, question) }
+	}
+	s.Note(`type "help" for commands, Ctrl-D to exit`)
+	starting, stop := signal.NotifyContext(ctx, os.Interrupt)
+	Greet(starting, s)
+	if dir := s.UserDir("XDG_CONFIG_HOME", ".config"); dir != "" {
+		rc := filepath.Join(dir, "kvsh", "rc")
+		if _, err := os.Stat(rc); err == nil {
+			if err := r.read(starting, s, rc); err != nil {
+				s.Report(err)
+			}
+		}
+	}
+	stop()
+	loop := r.Loop(ctx, s, editor)
+	err = loop.Run(ctx)
+	if s.Tx != nil && s.Tx.Writes() > 0 {
+		s.Note(fmt.Sprintf("the open transaction was discarded with %s", format.Plural(int64(s.Tx.Writes()), "write")))
+	}
+	return err
+}
+
+// Loop returns the loop that runs the lines of an editor.
+func (r *Runner) Loop(ctx context.Context, s *session.Session, editor repl.Editor) repl.Shell {
+	// Ctrl-C ends all commands of one input, even if it comes between two of them.
+	var typed context.Context
+	stop := func() {}
+	return repl.Shell{
+		Editor: editor,
+		Prompt: func() string {
+			stop()
+			typed = nil
+			return prompt(s)
+		},
+		Do: func(source string, c words.Command) (failed, quit bool) {
+			if typed == nil {
+				typed, stop = signal.NotifyContext(ctx, os.Interrupt)
+			}
+			failed, quit = r.shellCommand(typed, ctx, s, source, c)
+			if failed && typed.Err() == nil {
+				editor.Failed(source)
+			}
+			return failed || typed.Err() != nil, quit
+		},
+		Skipped: func(source string, rest []words.Command) { s.Note(skipped(source, rest)) },
+		Syntax: func(source string, e *words.SyntaxError) {
+			editor.Failed(source)
+			s.ReportAt(e, marked(&s.Streams, source, e.Offset))
+			if strings.Contains(source, "\n") {
+				s.Note("none of these lines was run")
+			}
+		},
+		Leave: func() bool { return leave(s) },
+	}
+}
+
+// prompt flushes the output and returns the prompt: the database with its family and state, as in notes.kv(tx:3)> .
+func prompt(s *session.Session) string {
+	_ = s.Data.Flush()
+	db := filepath.Base(s.Path())
+	if s.Settings.Family != "" {
+		db += ":" + s.Settings.Family
+	}
+	switch {
+	case s.Tx != nil:
+		db += fmt.Sprintf("(tx:%d)", s.Tx.Writes())
+	case s.Settings.ReadOnly:
+		db += "[ro]"
+	}
+	return format.Safe(strings.ReplaceAll(s.Settings.Prompt, "%d", db))
+}
+
+// shellCommand runs a command and reports its error. Ctrl-C cancels ctx, and SIGTERM also shellCtx. As in a script, the
+// answer "no" is no failure.
+func (r *Runner) shellCommand(ctx, shellCtx context.Context, s *session.Session, source string, c words.Command) (failed, quit bool) {
+	damaged := s.Damaged
+	err := r.typedCommand(ctx, s, source, c)
+	if damaged && !s.Damaged {
+		s.Settings.ReadOnly = false // which greet had set
+	}
+	err = errors.Join(err, s.Data.Flush())
+	if err != nil && ctx.Err() != nil && shellCtx.Err() == nil {
+		fmt.Fprintln(s.Notes) // the terminal has shown ^C
+	}
+	switch {
+	case errors.Is(err, ErrQuit):
+		return false, leave(s)
+	case err == nil:
+		return false, false
+	case ctx.Err() != nil && shellCtx.Err() == nil && errors.Is(err, context.Canceled) && !errors.Is(err, engine.ErrUnknownOutcome):
+		return true, false // the person knows who pressed Ctrl-C
+	}
+	err = WithCancelCause(ctx, err)
+	shown := ""
+	if at, ok := wrongWord(c, err); ok {
+		shown = marked(&s.Streams, source, at)
+	}
+	s.ReportAt(err, shown)
+	return !session.IsAnswer(err), false
+}
+
+func skipped(source string, rest []words.Command) string {
+	first := rest[0].Words
+	line, _, _ := strings.Cut(source[first[0].Start:first[len(first)-1].End], "\n")
+	text := "not run: " + format.Cut(format.Safe(line), 50)
+	if more := len(rest) - 1; more > 0 {
+		text += " and " + format.Plural(int64(more), "more command")
+	}
+	return text
+}
+
+// leave reports whether the shell may end. It asks if there are uncommitted writes. A second Ctrl-D means yes.
+func leave(s *session.Session) bool {
+	if s.Tx == nil || s.Tx.Writes() == 0 || s.AskUser == nil || s.Settings.Yes {
+		return true
+	}
+	answer, err := s.AskUser(fmt.Sprintf("exit without committing and discard %s? [y/N] ", format.HumanPlural(int64(s.Tx.Writes()), "queued write")))
+	return session.IsYes(answer) || err != nil && !errors.Is(err, repl.ErrInterrupt)
+}
+
+// marked returns the line of the source at an offset, and below it a mark at that place. It returns "" if the terminal
+// is too narrow for them.
+func marked(s *session.Streams, source string, offset int) string {
+	line, mark := repl.Mark(source, offset)
+	if s.OutTerminal && s.Width != nil && len(line)+2 > s.Width() {
+		return ""
+	}
+	return "  " + line + "\n  " + mark + "\n"
+}
+
+// wrongWord returns the offset of the word that an error is about. ok is false if the error is not about a word, or
+// could be about several.
+func wrongWord(c words.Command, err error) (offset int, ok bool) {
+	usage := session.Find(err, func(e *session.Error) bool { return e.Code == session.ExitUsage })
+	if usage == nil && !errors.Is(err, engine.ErrInvalid) {
+		return 0, false
+	}
+	found := 0
+	for _, w := range c.Words {
+		within := -1
+		if usage != nil && usage.Word != "" {
+			within = placeIn(w, usage.Word)
+		} else if strings.Contains(err.Error(), session.Quoted(w.Text)) {
+			within = 0
+		}
+		if within >= 0 {
+			offset = w.Start + within
+			found++
+		}
+	}
+	return offset, found == 1
+}
+
+// placeIn returns the offset of the wrong text in a word, or -1. The wrong text can be the word, a flag before its
+// value, the value, or a letter of short flags.
+func placeIn(w words.Word, wrong string) int {
+	if w.Text == wrong {
+		return 0
+	}
+	name, value, hasValue := strings.Cut(w.Text, "=")
+	switch {
+	case !strings.HasPrefix(w.Text, "-"):
+		return -1
+	case hasValue && name == wrong:
+		return 0
+	case hasValue && value == wrong && !w.Quoted:
+		return len(name) + 1
+	case hasValue && value == wrong:
+		return 0
+	case len(wrong) == 2 && wrong[0] == '-' && !strings.HasPrefix(name, "--") && strings.Contains(name, wrong[1:]):
+		return 0
+	}
+	return -1
+}
+
+// terminalEditor returns an editor for the terminal, or one without keys if the terminal cannot move its cursor.
+func (r *Runner) terminalEditor(s *session.Session) (repl.Editor, error) {
+	in := s.StdinFile
+	if in == nil || !s.OutTerminal || !s.MovesCursor() {
+		return repl.NewPlainEditor(s.In, s.Notes, os.Interrupt), nil
+	}
+	root := CompletionRoot(s, r.Tree)
+	return repl.NewEditor(repl.EditorOptions{
+		In: in, Out: s.Out,
+		HistoryFile: s.HistoryFile(),
+		Scope:       s.HistoryScope,
+		Vi:          func() bool { return s.Keymap() == "vi" },
+		Colors:      s.Colors(),
+		Classify:    func(typed []string) []repl.Style { return Classify(root, typed) },
+		Hint:        func(text string) string { return HintAfter(root, text) },
+		Complete: func(line string) func(context.Context) repl.Completion {
+			return Complete(s, root, line)
+		},
+		Edit: func(text string) (string, error) { return editLine(s, text) },
+	})
+}
+
+func editLine(s *session.Session, text string) (string, error) {
+	dir, err := os.MkdirTemp("", "kvsh-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(dir)
+	b, err := edits.RunEditor(context.Background(), s, filepath.Join(dir, "line.kvsh"), []byte(text+"\n"))
+	return strings.TrimRight(string(b), "\n"), err
+}

@@ -1,0 +1,246 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/repl/words"
+
+	"github.com/spf13/cobra"
+)
+
+// A Runner runs lines. Its fields know the commands.
+type Runner struct {
+	Tree      cmdline.Tree
+	Hot       func(ctx context.Context, s *session.Session, words []string) (handled bool, err error) // runs a line without a tree if it can
+	IsCommand func(word string) bool
+
+	explained map[string]bool // the notes on translated commands that the shell has shown
+}
+
+// maxReading limits how deep files with .read can read one another. So a file that reads itself is an error.
+const maxReading = 16
+
+// read runs the commands of a file. An open transaction stays open.
+func (r *Runner) read(ctx context.Context, s *session.Session, file string) error {
+	if s.FilesRead == maxReading {
+		return session.Usagef(".read %s: scripts are nested %d levels deep", session.Quoted(file), maxReading)
+	}
+	at := s.At
+	s.FilesRead++
+	defer func() {
+		s.FilesRead--
+		s.At = at
+	}()
+	s.At = nil
+	var run scriptRun
+	if err := r.script(ctx, s, session.Script{Name: file, File: true}, &run); err != nil {
+		return err
+	}
+	return run.result()
+}
+
+// Line runs a line of a script or of the shell. The flags of the line hold for this line only.
+func (r *Runner) Line(ctx context.Context, s *session.Session, words []string) error {
+	s.LineDB = ""
+	if IsDotCommand(words) {
+		return RunDotCommand(ctx, s, words, func(file string) error { return r.read(ctx, s, file) }, r.IsCommand)
+	}
+	start := time.Now()
+	if handled, err := r.Hot(ctx, s, words); handled {
+		ReportTime(s, start)
+		return err
+	}
+	s.Refresh()
+	saved := s.Settings
+	noteDB := func() {
+		if s.Settings.DB != saved.DB {
+			s.LineDB = s.Settings.DB
+		}
+	}
+	defer func() {
+		noteDB() // again, because a flag may be wrong
+		s.Settings = saved
+	}()
+	root := r.Tree(s, words)
+	path := s.Path()
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		noteDB()
+		if s.Tx != nil && s.Path() != path {
+			return session.Usagef("--db: a transaction is open in %s", session.Quoted(path)).WithHint("run commit or rollback first")
+		}
+		return nil
+	}
+	err := Execute(ctx, s, root, words)
+	ReportTime(s, start)
+	return err
+}
+
+// scriptRun is the result of the scripts so far.
+type scriptRun struct {
+	firstError error    // reported
+	answer     error    // of the last command, if it was a "no"
+	conflict   error    // a transaction that was lost: the exit code tells of it
+	words      []string // of the last command, kept to reuse their memory
+}
+
+// result returns the first error, or else "no" if that was the answer of the last command or a transaction was lost.
+func (run *scriptRun) result() error {
+	switch {
+	case run.firstError != nil:
+		return session.Reported(run.firstError)
+	case run.conflict != nil || run.answer != nil:
+		return session.ErrNo
+	}
+	return nil
+}
+
+// script runs one script. It returns only an error that ends all scripts. With --keep-going, that is the end of the
+// context or of the output.
+func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Script, run *scriptRun) error {
+	name, in, err := openScript(s, sc)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	text := words.NewScript(name, in)
+	for {
+		c, err := text.Next()
+		if err == io.EOF {
+			return nil
+		}
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err == nil {
+			run.words = c.Texts(run.words[:0])
+			err = r.Line(ctx, s, run.words)
+		}
+		switch {
+		case errors.Is(err, ErrQuit):
+			return nil
+		case err == nil:
+			run.answer = nil
+			continue
+		}
+		if err := scriptError(ctx, s, c, err, run); err != nil {
+			return err
+		}
+	}
+}
+
+// scriptError reports the error of a command, or a syntax error. It returns nil if the script continues.
+func scriptError(ctx context.Context, s *session.Session, c words.ScriptCommand, err error, run *scriptRun) error {
+	if len(c.Words) > 0 && !session.IsSaid(err) {
+		at := c.Position()
+		s.At = &at
+	}
+	switch code := session.ExitCode(WithCancelCause(ctx, err)); {
+	case session.IsAnswer(err) && !session.DiscardsTx(err):
+		s.Report(err)
+		if errors.Is(err, engine.ErrConflict) {
+			run.conflict = err
+		}
+		run.answer = err
+		s.At = nil
+		return nil
+	case code == session.ExitClosedPipe, ctx.Err() != nil:
+		return WithCancelCause(ctx, err)
+	}
+	s.Report(err)
+	s.At = nil
+	if session.DiscardsTx(err) {
+		if session.IsSaid(err) { // a program ended with status 1, and may have said nothing
+			s.Note("the transaction was discarded, and the script ends here")
+		}
+		s.EndTx()
+		return session.Reported(err)
+	}
+	if !s.Settings.KeepGoing {
+		if s.Origin == session.FromScript && s.Tx != nil && s.Tx.Writes() > 0 {
+			s.Note(fmt.Sprintf("the open transaction was discarded with %s", format.Plural(int64(s.Tx.Writes()), "write")))
+		}
+		return session.Reported(err)
+	}
+	if run.firstError == nil {
+		run.firstError = err
+	}
+	return nil
+}
+
+// openScript opens a script. name is its name in messages.
+func openScript(s *session.Session, sc session.Script) (name string, in io.ReadCloser, err error) {
+	switch {
+	case !sc.File:
+		return sc.Name, io.NopCloser(strings.NewReader(sc.Text)), nil
+	case sc.Name == "-":
+		return "stdin", io.NopCloser(s.In), nil
+	}
+	f, err := os.Open(sc.Name)
+	return sc.Name, f, err
+}
+
+// Execute runs the command that words name. --timeout ends the command and all its reads.
+func Execute(ctx context.Context, s *session.Session, root *cobra.Command, words []string) error {
+	s.Line = words
+	before, cancel := root.PersistentPreRunE, context.CancelFunc(func() {})
+	defer func() { cancel() }()
+	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {
+		if s.Settings.Timeout > 0 {
+			ctx, cancel = context.WithTimeout(ctx, s.Settings.Timeout)
+			c.SetContext(ctx)
+		}
+		inFront := root.Flags().Changed("message")
+		if inFront && c.Flags().Lookup("message") == nil {
+			return session.UsageOf(c, "--message only applies to commands that write")
+		}
+		if inFront || c.Flags().Changed("message") {
+			if err := checkMessage(s, c); err != nil {
+				return err
+			}
+			c.SetContext(engine.WithMessage(ctx, s.Settings.Message))
+		}
+		if before == nil {
+			return nil
+		}
+		return before(c, args)
+	}
+	root.SetArgs(words)
+	return cmdline.FrontFlagError(root, words, root.ExecuteContext(ctx))
+}
+
+// checkMessage returns an error for a --message that would be lost or that is too long.
+func checkMessage(s *session.Session, c *cobra.Command) error {
+	switch n := len(s.Settings.Message); {
+	case n == 0:
+		return session.UsageOf(c, "--message is empty")
+	case n > engine.MaxMessageSize:
+		return session.UsageOf(c, "--message: %d bytes, the limit is %d", n, engine.MaxMessageSize)
+	case s.Tx != nil && c.Name() != "commit":
+		return session.UsageOf(c, "--message: a transaction has one message: pass it to commit, or together with --atomic")
+	}
+	return nil
+}
+
+func ReportTime(s *session.Session, start time.Time) {
+	if s.Settings.Timer {
+		fmt.Fprintf(s.Notes, "time: %v\n", time.Since(start).Round(time.Microsecond))
+	}
+}
+
+// WithCancelCause adds to err why the context has ended, if that caused err.
+func WithCancelCause(ctx context.Context, err error) error {
+	if cause := context.Cause(ctx); err != nil && cause != nil && errors.Is(err, context.Canceled) {
+		return fmt.Errorf("%w: %w", cause, err)
+	}
+	return err
+}

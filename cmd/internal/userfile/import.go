@@ -1,0 +1,186 @@
+package userfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format/files"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// OpenImport opens the input of an import, and sets Name and perhaps Format of the options. file is for messages and
+// for the size; it may be nil.
+func OpenImport(c *cobra.Command, s *session.Session, name string, o *files.ImportOptions) (in io.ReadCloser, file *os.File, err error) {
+	if in, err = s.InputFile(c, name); err != nil {
+		return nil, nil, err
+	}
+	o.Name = name
+	file, ok := in.(*os.File)
+	if !ok {
+		o.Name, file = "", s.StdinFile
+	}
+	bad := &files.InputError{Name: name}
+	info, err := file.Stat()
+	switch {
+	case err == nil && info.IsDir():
+		if files.HasRedisFiles(name) {
+			in.Close()
+			o.Format = files.RESP
+			in, err = files.RedisFiles(name)
+			return in, nil, err
+		}
+		bad.Reason, bad.Suggestions = "this is a directory", directorySuggestions(name)
+	case filepath.Ext(name) == session.SnapshotSuffix:
+		bad.Reason = "this is a snapshot"
+		bad.Suggestions = []files.Suggestion{{Text: "use restore to turn it into a database, or add its keys to yours", Convert: "kvsh -d %s export --all"}}
+	case ok && files.IsRedisPart(name):
+		bad.Reason = "this is one part of a multi-part Redis AOF, which consists of a base file and incremental files"
+		if files.HasRedisFiles(filepath.Dir(name)) {
+			bad.Suggestions = []files.Suggestion{{Text: "import them all", File: filepath.Dir(name)}}
+		}
+	default:
+		return in, file, nil
+	}
+	in.Close()
+	return nil, nil, WithHint(c, s, bad)
+}
+
+// directorySuggestions returns the commands that import the files in a directory.
+func directorySuggestions(dir string) (ways []files.Suggestion) {
+	switch {
+	case session.IsDatabase(dir):
+		return []files.Suggestion{{Text: "import a database", Convert: "kvsh -d %s export --all"}}
+	case hasFile(dir, "data.mdb"):
+		return []files.Suggestion{{Text: "import an LMDB database", Convert: "mdb_dump %s"}}
+	case files.HasRedisFiles(filepath.Join(dir, "appendonlydir")):
+		ways = []files.Suggestion{{Text: "if it is a Redis append-only directory", File: filepath.Join(dir, "appendonlydir")}}
+	}
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if len(ways) < 3 && entry.Type().IsRegular() && files.FormatOfName(entry.Name()) != files.Unknown {
+			ways = append(ways, files.Suggestion{Text: "import a file in it", File: filepath.Join(dir, entry.Name())})
+		}
+	}
+	return ways
+}
+
+func hasFile(dir, name string) bool {
+	_, err := os.Stat(filepath.Join(dir, name))
+	return err == nil
+}
+
+// WithHint adds a hint to an error about the input: the commands that would import it.
+func WithHint(c *cobra.Command, s *session.Session, err error) error {
+	var bad *files.InputError
+	if !errors.As(err, &bad) || len(bad.Suggestions) == 0 {
+		return err
+	}
+	return &session.Error{Err: err, Hint: describeSuggestions(c, s, bad.Name, bad.Suggestions)}
+}
+
+// describeSuggestions returns a hint with a command for each way to import the named file.
+func describeSuggestions(c *cobra.Command, s *session.Session, name string, ways []files.Suggestion) string {
+	lines := make([]string, len(ways))
+	for i, way := range ways {
+		lines[i] = way.Text
+		if name == "" { // the command before the pipe is not known
+			if way.Convert != "" {
+				lines[i] += ", with " + strings.Replace(way.Convert, "%s", "FILE", 1)
+			}
+			if way.Flags != nil {
+				lines[i] += ", use " + quotedForShell(way.Flags)
+			}
+		} else if command := suggestedCommand(c, s, name, way); command != "" {
+			lines[i] += ":\n      " + command
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// suggestedCommand returns the import that was run, changed by a way.
+func suggestedCommand(c *cobra.Command, s *session.Session, name string, way files.Suggestion) string {
+	replaced := way.Flags
+	if slices.Contains(replaced, "--key") || slices.Contains(replaced, "--number") {
+		replaced = append([]string{"--key", "--number"}, replaced...)
+	}
+	next := []string{"import"}
+	c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		switch {
+		case !f.Changed || slices.Contains(replaced, "--"+f.Name):
+		case f.Value.Type() != "bool":
+			next = append(next, "--"+f.Name, f.Value.String())
+		case f.Value.String() == "true":
+			next = append(next, "--"+f.Name)
+		}
+	})
+	next = append(next, way.Flags...)
+	if way.Convert == "" {
+		return s.AsTyped(append(next, cmp.Or(way.File, name))...)
+	}
+	if f := files.FormatOfName(strings.TrimSuffix(name, filepath.Ext(name))); f != files.Unknown && !c.Flags().Changed("format") {
+		next = append(next, "--format", f.String())
+	}
+	convert := way.Convert
+	program, _, _ := strings.Cut(convert, " ")
+	if slices.Contains([]string{"jq", "yq", "python3"}, program) && IsCompressed(name) {
+		convert = "gzip -dc %s | " + strings.TrimSuffix(strings.TrimSuffix(convert, " %s"), " <")
+	}
+	return s.Piped(fmt.Sprintf(convert, session.ShellWord(name)), next...)
+}
+
+// NumbersTaken explains the error of an import with --number whose keys exist already. It proposes a prefix that no
+// key has, which is made of the name of the file.
+func NumbersTaken(c *cobra.Command, s *session.Session, err error, name, prefix string) error {
+	stem, _, _ := strings.Cut(filepath.Base(name), ".")
+	stem = prefix + cmp.Or(stem, "import")
+	free := stem + ":"
+	ways := []files.Suggestion{{Text: "to overwrite the earlier rows", Flags: []string{"--on-conflict", "replace"}}}
+	viewErr := s.View(c.Context(), func(tx engine.Tx) error {
+		for n := 2; ; n++ {
+			isTaken := false
+			for _, err := range tx.Scan(engine.Range{Prefix: free, Limit: 1}) {
+				if err != nil {
+					return err
+				}
+				isTaken = true
+			}
+			if !isTaken {
+				return nil
+			}
+			free = fmt.Sprintf("%s-%d:", stem, n)
+		}
+	})
+	if viewErr == nil {
+		ways = slices.Insert(ways, 0, files.Suggestion{Text: "to keep both tables", Flags: []string{"--add-prefix", free}})
+	}
+	return &session.Error{
+		Err: err, Msg: fmt.Sprintf("%v: --number would overwrite the rows of an earlier import", err), Hint: describeSuggestions(c, s, name, ways),
+	}
+}
+
+func quotedForShell(words []string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = session.ShellWord(word)
+	}
+	return strings.Join(quoted, " ")
+}
+
+func ParseFormat(name string) (files.Format, error) {
+	f, err := files.ParseFormat(name)
+	if err != nil {
+		err = session.Usagef("--format: unknown format %s", session.Quoted(name)).
+			WithHint("formats are " + strings.Join(files.FormatNames(), " "))
+	}
+	return f, err
+}

@@ -1,0 +1,110 @@
+package userfile
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
+)
+
+// Replace creates or replaces a file. The file appears complete or not at all: write writes to a temporary file in the
+// same directory, which is synced and renamed. Replace follows a symbolic link, and writes directly to a pipe or
+// /dev/null.
+func Replace(name string, write func(io.Writer) error) error {
+	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
+		if info.Mode()&fs.ModeSymlink != 0 && isOfOther(info) {
+			return session.Refusedf("%s is a symbolic link owned by another user", session.Quoted(name))
+		}
+		f, target, err := openSpecial(name)
+		if err != nil {
+			return err
+		}
+		if target == "" {
+			return errors.Join(write(f), f.Close())
+		}
+		f.Close()
+		name = target
+	}
+	// Use one handle for the directory: another user may own it, and replace it by a link.
+	dir, err := os.OpenRoot(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	base := filepath.Base(name)
+	temp := fmt.Sprintf(".%s.%08x.tmp", base, rand.Uint32())
+	f, err := dir.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		var path *fs.PathError
+		if errors.As(err, &path) {
+			path.Path = name // not the temporary name
+		}
+		return err
+	}
+	defer dir.Remove(temp) // fails if the file was renamed
+	defer f.Close()
+	if err := write(f); err != nil {
+		return err
+	}
+	// Keep the mode of the old file, unless it belongs to another user, who perhaps wants to read the new one.
+	if old, err := dir.Lstat(base); err == nil && manifest.CheckOwner(name, old) == nil {
+		if err := f.Chmod(old.Mode().Perm()); err != nil {
+			return err
+		}
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	if err := f.Close(); err != nil {
+		return err
+	}
+	if err := dir.Rename(temp, base); err != nil {
+		return err
+	}
+	return vfs.OS.SyncDir(filepath.Dir(name))
+}
+
+// openSpecial opens a pipe, a device or a link. If a link leads to a regular file, target is its name. The system
+// follows the link, because it refuses links of other users in shared folders, such as /tmp.
+func openSpecial(name string) (f *os.File, target string, err error) {
+	// Appending makes no difference for a pipe or a device, and does not truncate a file that another process uses.
+	f, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, "", err
+	}
+	opened, err := f.Stat()
+	if err != nil {
+		f.Close()
+		return nil, "", err
+	}
+	// A link below /dev or /proc leads to an open file of a process.
+	path := filepath.Clean(name)
+	if opened.Mode().IsRegular() && !strings.HasPrefix(path, "/dev/") && !strings.HasPrefix(path, "/proc/") {
+		if target, err = filepath.EvalSymlinks(name); err == nil {
+			if info, err := os.Lstat(target); err == nil && os.SameFile(info, opened) {
+				return f, target, nil
+			}
+		}
+	}
+	return f, "", nil
+}
+
+func IsStdout(name string) bool {
+	return name == "-" || slices.Contains([]string{"/dev/stdout", "/dev/fd/1", "/proc/self/fd/1"}, filepath.Clean(name))
+}
+
+// isOfOther reports whether a file belongs neither to this user nor to root.
+func isOfOther(info fs.FileInfo) bool {
+	var owner *engine.OwnerError
+	return errors.As(manifest.CheckOwner("", info), &owner) && owner.UID != 0
+}

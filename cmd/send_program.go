@@ -1,0 +1,68 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"syscall"
+	"time"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/engine/syncer"
+)
+
+// sendToProgram sends the database to a program that runs receive, and returns the revision of the copy.
+func sendToProgram(ctx context.Context, s *session.Session, db *local.DB, program []string, follow bool) (engine.Rev, error) {
+	// The program gets the end of a pipe itself. With a goroutine that copies its stdin, send would notice the end of
+	// the program only at the next transaction.
+	in, to, err := os.Pipe()
+	if err != nil {
+		return 0, err
+	}
+	answers, out := io.Pipe()
+	child := session.Child{Words: program, Stdin: in, Stdout: out, Started: func(int) { in.Close() }}
+	sending, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	if follow { // without it, the program may go on with other work after receive has ended
+		timer := time.AfterFunc(loginTime(s), func() { giveUp(errGivenUp) })
+		defer timer.Stop()
+		child.Stdout = &heartbeatMonitor{answers: out, timer: timer, limit: silenceLimit}
+	}
+	ended := make(chan error, 1)
+	go func() {
+		err := s.RunProgram(sending, child)
+		in.Close() // if the program did not start
+		out.Close()
+		ended <- err
+	}()
+	stop := context.AfterFunc(sending, func() { to.Close() }) // the program may not read any more
+	defer stop()
+	rev, err := db.Send(sending, to, s.AnswersOf(program[0], "kvsh COPY receive", answers), follow)
+	wentSilent := sending.Err() != nil && ctx.Err() == nil
+	to.Close()
+	answers.Close()
+	if err != nil {
+		defer time.AfterFunc(closeGrace, func() { giveUp(errGivenUp) }).Stop()
+	}
+	programErr := <-ended
+	endedEarly := errors.Is(err, local.ErrReceiverEnded) || errors.Is(err, syscall.EPIPE)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		err = ctx.Err()
+	case wentSilent:
+		err = &session.Error{Err: &syncer.SilenceError{Duration: silenceLimit}, Hint: "run the same command again to continue the copy"}
+	case errors.Is(err, local.ErrNotAnAnswer):
+		err = &session.Error{Err: err, Hint: loginScriptHint}
+	case err != nil && !endedEarly:
+	case programErr != nil && sending.Err() == nil:
+		err = programErr
+	case endedEarly:
+		err = &session.Error{Code: session.ExitIO, Msg: session.Quoted(program[0]) + " exited before the transfer was complete"}
+	}
+	return rev, err
+}
+
+const loginScriptHint = "if a login script on the other side, such as .bashrc, prints this text, make it print only in interactive shells"

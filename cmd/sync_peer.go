@@ -1,0 +1,288 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/engine/syncer"
+
+	"github.com/spf13/cobra"
+)
+
+// syncCommandLine returns the words of the line, beginning with sync.
+func syncCommandLine(s *session.Session) []string {
+	return slices.Clone(s.Line[slices.Index(s.Line, "sync"):])
+}
+
+type syncOptions struct {
+	syncer.Options
+	Create, Stdio bool
+}
+
+// syncWith syncs with the database that an operand names: a directory, a URL or HOST:PATH.
+func syncWith(c *cobra.Command, s *session.Session, name string, o syncOptions) error {
+	if !isSSHTarget(name) || isLocalAfterAll(s, name) {
+		return syncStores(c.Context(), s, s.Database(name), o)
+	}
+	remote, err := parseSSHTarget(name)
+	if err != nil {
+		return err
+	}
+	return syncProgram(c.Context(), s, remote.Command("sync", "--stdio"), name, &remote, o)
+}
+
+// syncOverProgram syncs with a database on another machine. The program runs "kvsh DB sync --stdio" there.
+func syncOverProgram(c *cobra.Command, s *session.Session, program []string, o syncOptions) error {
+	return syncProgram(c.Context(), s, program, strings.TrimSuffix(strings.Join(program, " "), " sync --stdio"), nil, o)
+}
+
+// openHere opens the database of the session for a sync.
+func openHere(s *session.Session) (session.Store, error) {
+	if err := engine.CheckFamily(s.Settings.Family); err != nil {
+		return nil, err
+	}
+	if s.Settings.DryRun && !engine.IsReserved(s.Settings.Family) {
+		store, err := s.OpenOrEmpty()
+		if err == nil && session.IsURL(s.Path()) && isMissing(s.Running, store) {
+			return local.Memory(local.Options{}), nil
+		}
+		return store, err
+	}
+	return s.Open(session.ToWrite)
+}
+
+// isMissing reports whether a server answers, and has no database under the name of the store.
+func isMissing(ctx context.Context, store session.Store) bool {
+	return errors.Is(store.View(ctx, func(engine.Tx) error { return nil }), engine.ErrNoDatabase)
+}
+
+// runSync completes the options of a sync with the partner of the given name, and calls sync with them.
+func runSync(s *session.Session, o syncer.Options, partner string, sync func(syncer.Options) error) error {
+	own := absolutePath(s.Path())
+	if session.HasFiles(own) == nil {
+		host, _ := os.Hostname()
+		own = host + ":" + own
+	}
+	o.Family, o.Names, o.Notice = s.Settings.Family, [2]string{own, partner}, s.Note
+	o.Merged = func(here, there syncer.Arrived) { reportRound(s, here, there, o.Once) }
+	if !s.Settings.DryRun {
+		err := sync(o)
+		if errors.As(err, new(*syncer.TooLargeError)) {
+			return &session.Error{Err: err, Hint: "all other keys are in sync. etcd accepts values of about 500,000 bytes; delete or shorten this one"}
+		}
+		return err
+	}
+	p := newSyncPreview(s)
+	o.DryRun = p.add
+	if err := sync(o); err != nil {
+		return err
+	}
+	return p.close()
+}
+
+// absolutePath returns the absolute path of a directory. Other names of databases stay as they are.
+func absolutePath(path string) string {
+	abs, err := filepath.Abs(path)
+	if err != nil || session.HasFiles(path) != nil {
+		return path
+	}
+	return abs
+}
+
+// syncStores syncs with a database that this process opens itself.
+func syncStores(ctx context.Context, s *session.Session, path string, o syncOptions) error {
+	here, err := openHere(s)
+	if err != nil {
+		return err
+	}
+	a, errA := os.Stat(s.Path())
+	b, errB := os.Stat(path)
+	if path == s.Path() || errA == nil && errB == nil && os.SameFile(a, b) {
+		return session.Usagef("%s is the same database", session.Quoted(path))
+	}
+	key := session.OpenKey{Path: path, ReadOnly: s.Settings.ReadOnly, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	there, err := openOther(ctx, s, key, o.Create && !s.Settings.DryRun)
+	if o.Create && s.Settings.DryRun && errors.Is(err, engine.ErrNoDatabase) {
+		there, err = local.Memory(local.Options{}), nil
+	}
+	if err != nil {
+		return &session.Error{Err: err, DB: path}
+	}
+	defer func() { there.Close() }()
+	if o.Create && !session.IsURL(path) {
+		if _, err := there.ID(ctx); err != nil { // creates it now, because Reopen does not
+			return &session.Error{Err: err, DB: path}
+		}
+	}
+	o.InSync = func(a, b syncer.Arrived) { reportInSync(s, a, b) }
+	o.Reopen = func() (_, _ syncer.Store, err error) {
+		there.Close()
+		here, err := s.Reopen()
+		if err != nil {
+			return nil, nil, err
+		}
+		// A server that answers without the database has lost it. A missing directory may be on an unmounted disk.
+		again, err := session.OpenStore(key, session.Access(o.Create && session.IsURL(path)), s.Note)
+		if err != nil {
+			return nil, nil, err
+		}
+		there = again
+		return here, there, nil
+	}
+	err = runSync(s, o.Options, absolutePath(path), func(o syncer.Options) error { return syncer.Sync(ctx, here, there, o) })
+	if errors.As(err, new(*syncer.OtherError)) {
+		return &session.Error{Err: err, DB: path}
+	}
+	return err
+}
+
+// openOther opens the other database. It creates none unless asked to: the name may be mistyped, or a disk not mounted.
+func openOther(ctx context.Context, s *session.Session, key session.OpenKey, create bool) (session.Store, error) {
+	info, err := os.Stat(key.Path)
+	isFolder := err == nil && info.IsDir() && filepath.Ext(filepath.Clean(key.Path)) != ".kv"
+	store, err := session.OpenStore(key, session.Access(create && !isFolder), s.Note)
+	if err == nil && !create && session.IsURL(key.Path) && isMissing(ctx, store) { // if the server does not answer, Sync says so
+		store.Close()
+		err = session.NoDatabase(key.Path)
+	}
+	if !errors.Is(err, engine.ErrNoDatabase) {
+		return store, err
+	}
+	line := slices.DeleteFunc(syncCommandLine(s), func(word string) bool { return word == "--create" })
+	if isFolder {
+		name := strings.TrimSuffix(filepath.Base(s.Path()), ".kv") + ".kv"
+		line[slices.Index(line, key.Path)] = filepath.Join(key.Path, name)
+	}
+	return nil, orCreate(s, err, line)
+}
+
+// orCreate adds a hint to the error about a missing database: the line of sync that creates it.
+func orCreate(s *session.Session, err error, line []string) error {
+	fix := &session.LineFix{Cut: len(syncCommandLine(s)), Tail: slices.Insert(line, 1, "--create")}
+	return &session.Error{Err: err, Hint: "if the path is correct, create it", Fix: fix}
+}
+
+// answerSync answers the sync of another machine. That machine reports the error if the database cannot be opened.
+func answerSync(c *cobra.Command, s *session.Session, o *syncOptions) error {
+	in, err := s.InputFile(c, "-")
+	if err != nil {
+		return err
+	}
+	// Serve reads and writes at once, and a read of s.In flushes s.Data.
+	if err := s.ShowAtOnce(); err != nil {
+		return err
+	}
+	serve := syncer.Serve
+	if o.Create {
+		serve = syncer.ServeOrCreate
+	}
+	return serve(c.Context(), func(create bool) (syncer.Store, error) {
+		return s.Open(session.Access(create))
+	}, in, s.Out)
+}
+
+// syncProgram syncs through a program. partner is the name under which it is recorded. remote is nil unless the program is
+// the ssh command for HOST:PATH.
+func syncProgram(ctx context.Context, s *session.Session, program []string, partner string, remote *sshTarget, o syncOptions) error {
+	here, err := openHere(s)
+	if err != nil {
+		return err
+	}
+	var wasInSync atomic.Bool // a watchdog may close the connection from another goroutine
+	o.LoginTime = loginTime(s)
+	o.InSync = func(a, b syncer.Arrived) {
+		wasInSync.Store(true)
+		reportInSync(s, a, b)
+	}
+	o.Reopen = func() (again, _ syncer.Store, err error) {
+		again, err = s.Reopen()
+		return again, nil, err
+	}
+	dial := func() (io.ReadWriteCloser, error) {
+		conn, err := dialProgram(ctx, s, program, func(err error) error {
+			var e *session.Error
+			if err != nil && (wasInSync.Load() || errors.As(err, &e) && e.Code == sshFailed) {
+				return fmt.Errorf("the connection has ended with %w: %w", err, engine.ErrUnavailable)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		if !wasInSync.Load() && remote == nil {
+			conn.Reader = s.AnswersOf(program[0], "kvsh DB sync --stdio", conn.Reader)
+		}
+		return conn, nil
+	}
+	err = runSync(s, o.Options, partner, func(options syncer.Options) error {
+		err := syncer.SyncPipe(ctx, here, dial, o.Create, options)
+		if options.DryRun != nil && o.Create && errors.Is(err, engine.ErrNoDatabase) {
+			return syncer.Sync(ctx, here, local.Memory(local.Options{}), options)
+		}
+		return err
+	})
+	if remote != nil && ctx.Err() == nil {
+		if explained := remote.Explain(s, err, "sync", "--stdio"); explained != nil {
+			return explained
+		}
+	}
+	var (
+		none  *syncer.NoAnswerError
+		other *syncer.OtherError
+	)
+	switch {
+	case ctx.Err() != nil:
+	case errors.As(err, &none):
+		return withoutAnswer(s, program, err, none)
+	case errors.Is(err, engine.ErrNoDatabase) && !o.Create:
+		return orCreate(s, err, syncCommandLine(s))
+	case errors.As(err, &other):
+		return &session.Error{Err: err, Hint: hintThere(err)}
+	}
+	return err
+}
+
+// hintThere returns a hint for an error of the database on the other machine, where a command on this one would not help.
+func hintThere(err error) string {
+	switch {
+	case errors.Is(err, engine.ErrReplica):
+		return `"kvsh DB config replica off" on the other side makes it independent`
+	case errors.Is(err, engine.ErrDamaged):
+		return `"kvsh DB check" on the other side shows what is affected`
+	case errors.Is(err, engine.ErrBusy):
+		return `"kvsh DB --wait 5m sync --stdio" on the other side waits longer`
+	}
+	return ""
+}
+
+// withoutAnswer adds a hint to an error: how to copy kvsh to the other machine.
+func withoutAnswer(s *session.Session, program []string, err error, none *syncer.NoAnswerError) error {
+	e := &session.Error{Code: session.ExitIO, Msg: none.Error(), Hint: `the program must run "kvsh DB sync --stdio", using this version of kvsh or a later one`}
+	if none.Got != "" {
+		e.Hint += "; " + loginScriptHint
+	}
+	if ended := session.Find(err, func(e *session.Error) bool { return e.Code != 0 }); ended != nil {
+		if !session.IsSaid(ended) {
+			return ended // the program cannot be run
+		}
+		e.Code = ended.Code
+	}
+	self, selfErr := os.Executable()
+	at := slices.Index(program, "kvsh")
+	if line := syncCommandLine(s); none.Got == "" && program[0] == "ssh" && at > 1 && selfErr == nil {
+		line[len(line)-len(program)+at] = "./kvsh"
+		e.Hint = fmt.Sprintf("kvsh may be missing or out of date on that host. Copy this binary with \"scp %s %s:kvsh\", and then", self, program[at-1])
+		e.Fix = &session.LineFix{Cut: len(line), Tail: line}
+	}
+	return e
+}

@@ -1,0 +1,119 @@
+package cmd
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"unicode"
+
+	"kvsh/cmd/internal/session"
+)
+
+// A sshTarget is a database on another machine, written as HOST:PATH.
+type sshTarget struct {
+	Host string // as ssh takes it, perhaps with USER@
+	Path string
+
+	operand string // as the user wrote it
+}
+
+// isSSHTarget reports whether a name has the form HOST:PATH. As in rsync and git, that means a colon before the first slash.
+func isSSHTarget(name string) bool {
+	host, path, hasColon := strings.Cut(name, ":")
+	return hasColon && host != "" && !strings.Contains(host, "/") && !strings.HasPrefix(path, "//") && !session.IsMemory(name)
+}
+
+// parseSSHTarget splits a name for which isSSHTarget is true. An IPv6 address is written in brackets.
+func parseSSHTarget(name string) (sshTarget, error) {
+	host, path, _ := strings.Cut(name, ":")
+	if user, rest, ok := strings.Cut(name, "["); ok && strings.Contains(host, "[") {
+		address, rest, ok := strings.Cut(rest, "]:")
+		if !ok {
+			return sshTarget{}, session.Usagef("%s: an IPv6 address is written as [ADDRESS]:PATH", session.Quoted(name))
+		}
+		host, path = user+address, rest
+	}
+	machine := host[strings.LastIndexByte(host, '@')+1:]
+	isSpecial := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("@.-_:%+", r)
+	}
+	switch {
+	case machine == "" || host[0] == '-' || machine[0] == '-' || strings.ContainsFunc(host, isSpecial):
+		return sshTarget{}, session.Usagef("%s is not a valid host name", session.Quoted(host)).
+			WithHint("HOST:PATH means ssh; for a local path with a colon, put ./ in front")
+	case path == "":
+		return sshTarget{}, session.Usagef("%s: the database path is missing after the colon", session.Quoted(name))
+	}
+	return sshTarget{Host: host, Path: path, operand: name}, nil
+}
+
+// Command returns the ssh command that runs kvsh with the given arguments on the remote database.
+func (r sshTarget) Command(args ...string) []string {
+	return []string{
+		"ssh", "-T", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3", "--", r.Host,
+		"kvsh -d " + r.quotedPath() + " " + strings.Join(args, " "),
+	}
+}
+
+// quotedPath returns the path as a word for the remote shell.
+func (r sshTarget) quotedPath() string {
+	if rest, ok := strings.CutPrefix(r.Path, "~/"); ok {
+		return "~/" + session.ShellWord(rest) // the remote shell expands the tilde
+	}
+	if r.Path[0] != '/' {
+		return session.ShellWord("./" + r.Path) // so that it is neither a flag nor a URL
+	}
+	return session.ShellWord(r.Path)
+}
+
+// spelledOut returns a fix that replaces HOST:PATH in the user's line with an ssh command. The command goes at the end,
+// after any flags that followed the operand.
+func (r sshTarget) spelledOut(line, args []string) *session.LineFix {
+	ssh := []string{"--", "ssh", r.Host, "/path/to/kvsh", "-d", r.quotedPath()}
+	for i, word := range slices.Backward(line) {
+		if word == r.operand {
+			return &session.LineFix{Cut: len(line) - i, Tail: slices.Concat(line[i+1:], ssh, args)}
+		}
+	}
+	return nil
+}
+
+// The exit statuses of ssh that have a hint.
+const (
+	commandNotFound = 127 // of the remote shell
+	sshFailed       = 255
+)
+
+// Explain describes the failure of the command that Command returned, if its exit status tells the cause. Otherwise it returns
+// nil. args are passed to Command.
+func (r sshTarget) Explain(s *session.Session, err error, args ...string) error {
+	exit := session.Find(err, func(e *session.Error) bool { return e.Code != 0 })
+	if exit == nil || !session.IsSaid(exit) {
+		return nil
+	}
+	switch exit.Code {
+	case sshFailed:
+		return &session.Error{
+			Code: session.ExitIO, Msg: "the ssh connection to " + r.Host + " failed",
+			Hint: "HOST:PATH means ssh; ports and keys are set in ~/.ssh/config. For a local path with a colon, put ./ in front",
+		}
+	case commandNotFound:
+		return &session.Error{
+			Code: commandNotFound, Msg: "kvsh is not in the PATH on " + r.Host,
+			Hint: "ssh runs commands without reading .profile. Install kvsh in /usr/local/bin there, or give its full path",
+			Fix:  r.spelledOut(s.Line, args),
+		}
+	}
+	return nil
+}
+
+// isLocalAfterAll reports whether a name of the form HOST:PATH exists on this machine, and warns about it. Earlier releases
+// created such directories.
+func isLocalAfterAll(s *session.Session, name string) bool {
+	if _, err := os.Lstat(name); err != nil {
+		return false
+	}
+	warnWithCommands(s, "warning: "+session.Quoted(name)+" is a directory on this machine, so ssh is not used. "+
+		"Put ./ in front if that is what you mean; otherwise rename the directory")
+	return true
+}
