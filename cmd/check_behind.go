@@ -47,7 +47,7 @@ func behindError(s *session.Session, newer session.Backup, rev engine.Rev) *sess
 
 // isEndUnknown reports whether the database has lost MARK, like repair.Report.EndUnknown but without a check.
 func isEndUnknown(path string) bool {
-	if session.HasFiles(path) != nil {
+	if session.CheckHasFiles(path) != nil {
 		return false
 	}
 	dir := vfs.At(vfs.OS, path)

@@ -30,7 +30,7 @@ kvsh completion fish > kvsh.fish`,
 		RunE: func(c *cobra.Command, args []string) error {
 			script, ok := completions.Script(args[0])
 			if !ok {
-				return session.UsageOf(c, "unknown shell %s", session.Quoted(args[0]))
+				return session.CommandUsagef(c, "unknown shell %s", session.Quoted(args[0]))
 			}
 			_, err := io.WriteString(s.Data, script)
 			return err

@@ -54,11 +54,11 @@ and compact --keep 0s erase the losing values.`,
 			}
 			switch {
 			case all && len(keys) > 0:
-				return session.UsageOf(c, "KEY and --all cannot be used together")
+				return session.CommandUsagef(c, "KEY and --all cannot be used together")
 			case !take && !dismiss:
 				return listConflicts(c.Context(), s, &filter)
 			case len(keys) == 0 && !all && filter.id == "":
-				return session.UsageOf(c, "specify KEY, --id or --all")
+				return session.CommandUsagef(c, "specify KEY, --id or --all")
 			}
 			return resolveConflicts(c.Context(), s, &filter, take)
 		},

@@ -19,7 +19,7 @@ import (
 type fieldFlag string
 
 func (f *fieldFlag) bind(c *cobra.Command, usage string) {
-	c.Flags().FuncP("field", "F", usage, session.Parsed(f, func(path string) (fieldFlag, error) {
+	c.Flags().FuncP("field", "F", usage, session.FlagParser(f, func(path string) (fieldFlag, error) {
 		switch {
 		case *f != "":
 			return "", session.Usagef("only one field can be specified")

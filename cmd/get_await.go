@@ -65,7 +65,7 @@ func awaitKeys(ctx context.Context, s *session.Session, keys []string) (session.
 		if session.IsMemory(s.Path()) || session.IsSnapshot(s.Path()) {
 			return session.Moment{}, nil // nobody else can write the keys, so they are simply missing
 		}
-		if err := s.ShowAtOnce(); err != nil {
+		if err := s.FlushOutput(); err != nil {
 			return session.Moment{}, err
 		}
 		err := report.FollowCommits(ctx, s, s.Store, rev, func() error { return nil }, checkCommit)

@@ -78,7 +78,7 @@ func (t *prefixTransfer) apply(tx engine.Tx, mayLoad bool) error {
 }
 
 // load does the transfer as a bulk load. Other writers are not blocked while it reads, so it commits only if there were none.
-func (t *prefixTransfer) load(ctx context.Context, s *session.Session, command string) (session.Written, error) {
+func (t *prefixTransfer) load(ctx context.Context, s *session.Session, command string) (session.WriteResult, error) {
 	ctx, end := s.WithProgress(ctx, command)
 	defer end()
 	var result engine.LoadResult
@@ -95,7 +95,7 @@ func (t *prefixTransfer) load(ctx context.Context, s *session.Session, command s
 	if errors.Is(err, engine.ErrConflict) {
 		err = &session.Error{Err: err, Msg: "another process wrote to the database in the meantime", Hint: "nothing was changed; stop the other writers and try again"}
 	}
-	return session.Written{Rev: result.Rev, Dry: s.Settings.DryRun}, err
+	return session.WriteResult{Rev: result.Rev, Dry: s.Settings.DryRun}, err
 }
 
 // writes yields the writes of the transfer. The deletes come first, because an old key may also be the new name of

@@ -66,7 +66,7 @@ func (k *keyRestore) ranges() (ranges []engine.Range) {
 
 // restoreKeys gives the selected keys the values that they have in a backup, as one transaction.
 func restoreKeys(c *cobra.Command, s *session.Session, from string, o *userfile.SourceOptions, k *keyRestore) error {
-	if err := s.MayWrite(); err != nil {
+	if err := s.CheckWritable(); err != nil {
 		return err
 	}
 	if s.Tx != nil {
@@ -95,7 +95,7 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *userfile.
 		defer os.RemoveAll(dir)
 		snapshot = filepath.Join(dir, filepath.Base(found.Path))
 		if err := found.Save(ctx, snapshot); err != nil {
-			return session.OfFile(found.Path, err)
+			return session.WithPath(found.Path, err)
 		}
 	}
 	if err := confirmSource(ctx, s, found, o, s.Path(), "restore keys of"); err != nil {
@@ -142,7 +142,7 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		s.Note(fmt.Sprintf("restored %s from %s: %d added, %d changed, %d deleted", format.Plural(changed, "key"), name, result.Added, result.Changed, result.Deleted))
 		s.NoteIfTerminal("to undo this:", s.AsTyped("undo", "--rev", fmt.Sprint(result.Rev)))
 	}
-	return s.Acknowledge(session.Written{Rev: result.Rev, Dry: s.Settings.DryRun})
+	return s.Acknowledge(session.WriteResult{Rev: result.Rev, Dry: s.Settings.DryRun})
 }
 
 // checkSaved returns an error if the backup has nothing for a key or the prefix, which is more likely a typo or the wrong

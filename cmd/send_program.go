@@ -40,7 +40,7 @@ func sendToProgram(ctx context.Context, s *session.Session, db *local.DB, progra
 	}()
 	stop := context.AfterFunc(sending, func() { to.Close() }) // the program may not read any more
 	defer stop()
-	rev, err := db.Send(sending, to, s.AnswersOf(program[0], "kvsh COPY receive", answers), follow)
+	rev, err := db.Send(sending, to, s.NoteIfSilent(program[0], "kvsh COPY receive", answers), follow)
 	wentSilent := sending.Err() != nil && ctx.Err() == nil
 	to.Close()
 	answers.Close()

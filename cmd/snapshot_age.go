@@ -69,7 +69,7 @@ func checkNamed(ctx context.Context, s *session.Session, place string, intact []
 			return err
 		case ok:
 			own = append(own, b)
-		case b.Database() == identity.ID() && now.Sub(b.LastRun()) <= maxAge:
+		case b.DatabaseID() == identity.ID() && now.Sub(b.LastRun()) <= maxAge:
 			hint = fmt.Sprintf("%s is recent, but is of another copy or history of this database; check which path the backup job saves", b.Path)
 		}
 	}
@@ -119,8 +119,8 @@ func warnOfDivergence(s *session.Session, all []session.Backup) {
 // a copy of a database it only warns, because the copy may be the same database before it was moved or restored.
 func checkNamesakes(s *session.Session, place, name string, all []session.Backup, now time.Time, maxAge time.Duration) error {
 	const advice = "if it is no longer in use, move its snapshots to another directory"
-	sameDatabase := func(a, b session.Backup) bool { return a.Database() == b.Database() }
-	sameCopy := func(a, b session.Backup) bool { return a.IsOfSame(b) }
+	sameDatabase := func(a, b session.Backup) bool { return a.DatabaseID() == b.DatabaseID() }
+	sameCopy := func(a, b session.Backup) bool { return a.SameDatabase(b) }
 	for _, database := range partition(all, sameDatabase) {
 		if err := checkCurrent(place, "one of the databases named "+name, database, now, maxAge); err != nil {
 			return err.WithHint("check that its backup job runs; " + advice)

@@ -46,13 +46,13 @@ kvsh stats total --by status -w 'total>100'`,
 			names := fieldsOf(&sel, args)
 			switch {
 			case by != "" && len(names) > 1:
-				return session.UsageOf(c, "--by takes one FIELD")
+				return session.CommandUsagef(c, "--by takes one FIELD")
 			case sortBy != "" && (by == "" || !slices.Contains(report.GroupOrders, sortBy)):
-				return session.UsageOf(c, "--sort requires --by, and must be one of %s", strings.Join(report.GroupOrders, ", "))
+				return session.CommandUsagef(c, "--sort requires --by, and must be one of %s", strings.Join(report.GroupOrders, ", "))
 			case sortBy != "" && sortBy != "keys" && len(names) == 0:
-				return session.UsageOf(c, "--sort %s needs a FIELD, as in: stats total --by city --sort %[1]s", sortBy)
+				return session.CommandUsagef(c, "--sort %s needs a FIELD, as in: stats total --by city --sort %[1]s", sortBy)
 			case each && by == "":
-				return session.UsageOf(c, "--each requires --by")
+				return session.CommandUsagef(c, "--each requires --by")
 			case by != "":
 				return groupBy(c.Context(), s, &sel, &report.Grouping{By: by, Of: strings.Join(names, ""), SortBy: sortBy}, each)
 			case len(names) > 0:
@@ -61,7 +61,7 @@ kvsh stats total --by status -w 'total>100'`,
 			return overview(c.Context(), s, &sel)
 		},
 	}
-	c.Flags().Func("by", "group keys by the value of `FIELD`", session.Parsed(&by, func(name string) (string, error) {
+	c.Flags().Func("by", "group keys by the value of `FIELD`", session.FlagParser(&by, func(name string) (string, error) {
 		if by != "" {
 			return "", session.Usagef("you can group by only one field").WithHint("-w selects one value of another field: --by city -w status=paid")
 		}

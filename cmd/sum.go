@@ -31,7 +31,7 @@ kvsh sum total -w status=paid`,
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			if len(names) != 1 {
-				return session.UsageOf(c, "exactly one FIELD is required; a PATTERN must contain a *")
+				return session.CommandUsagef(c, "exactly one FIELD is required; a PATTERN must contain a *")
 			}
 			return sumField(c.Context(), s, &sel, names[0])
 		},

@@ -69,7 +69,7 @@ func isMissing(ctx context.Context, store session.Store) bool {
 // runSync completes the options of a sync with the partner of the given name, and calls sync with them.
 func runSync(s *session.Session, o syncer.Options, partner string, sync func(syncer.Options) error) error {
 	own := absolutePath(s.Path())
-	if session.HasFiles(own) == nil {
+	if session.CheckHasFiles(own) == nil {
 		host, _ := os.Hostname()
 		own = host + ":" + own
 	}
@@ -93,7 +93,7 @@ func runSync(s *session.Session, o syncer.Options, partner string, sync func(syn
 // absolutePath returns the absolute path of a directory. Other names of databases stay as they are.
 func absolutePath(path string) string {
 	abs, err := filepath.Abs(path)
-	if err != nil || session.HasFiles(path) != nil {
+	if err != nil || session.CheckHasFiles(path) != nil {
 		return path
 	}
 	return abs
@@ -179,7 +179,7 @@ func answerSync(c *cobra.Command, s *session.Session, o *syncOptions) error {
 		return err
 	}
 	// Serve reads and writes at once, and a read of s.In flushes s.Data.
-	if err := s.ShowAtOnce(); err != nil {
+	if err := s.FlushOutput(); err != nil {
 		return err
 	}
 	serve := syncer.Serve
@@ -220,7 +220,7 @@ func syncProgram(ctx context.Context, s *session.Session, program []string, part
 			return nil, err
 		}
 		if !wasInSync.Load() && remote == nil {
-			conn.Reader = s.AnswersOf(program[0], "kvsh DB sync --stdio", conn.Reader)
+			conn.Reader = s.NoteIfSilent(program[0], "kvsh DB sync --stdio", conn.Reader)
 		}
 		return conn, nil
 	}
@@ -271,8 +271,8 @@ func withoutAnswer(s *session.Session, program []string, err error, none *syncer
 	if none.Got != "" {
 		e.Hint += "; " + loginScriptHint
 	}
-	if ended := session.Find(err, func(e *session.Error) bool { return e.Code != 0 }); ended != nil {
-		if !session.IsSaid(ended) {
+	if ended := session.FindError(err, func(e *session.Error) bool { return e.Code != 0 }); ended != nil {
+		if !session.IsReported(ended) {
 			return ended // the program cannot be run
 		}
 		e.Code = ended.Code

@@ -87,8 +87,8 @@ const (
 // Explain describes the failure of the command that Command returned, if its exit status tells the cause. Otherwise it returns
 // nil. args are passed to Command.
 func (r sshTarget) Explain(s *session.Session, err error, args ...string) error {
-	exit := session.Find(err, func(e *session.Error) bool { return e.Code != 0 })
-	if exit == nil || !session.IsSaid(exit) {
+	exit := session.FindError(err, func(e *session.Error) bool { return e.Code != 0 })
+	if exit == nil || !session.IsReported(exit) {
 		return nil
 	}
 	switch exit.Code {

@@ -45,13 +45,13 @@ kvsh work --dry-run 'job:*' -- ./run-job`,
 			sel.Pattern, w.program = cmdline.OptionalOperand(before, ""), program
 			switch {
 			case sel == query.Selector{}:
-				return session.UsageOf(c, "specify which keys to process, such as --prefix job: or '*' for all keys")
+				return session.CommandUsagef(c, "specify which keys to process, such as --prefix job: or '*' for all keys")
 			case w.slots < 1 || w.slots > maxParallel:
-				return session.UsageOf(c, "--jobs must be between 1 and %d", maxParallel)
+				return session.CommandUsagef(c, "--jobs must be between 1 and %d", maxParallel)
 			case w.maxTries < 1:
-				return session.UsageOf(c, "--tries must be positive")
+				return session.CommandUsagef(c, "--tries must be positive")
 			case w.limit < 1 && c.Flags().Changed("limit"):
-				return session.UsageOf(c, "--limit must be positive")
+				return session.CommandUsagef(c, "--limit must be positive")
 			case s.Tx != nil:
 				return session.Usagef("not allowed inside a transaction, because each job is committed when it ends")
 			}
@@ -70,7 +70,7 @@ kvsh work --dry-run 'job:*' -- ./run-job`,
 // work finds the jobs, asks the user, runs the jobs and reports the result.
 func work(ctx context.Context, w *worker, sel *query.Selector) (err error) {
 	s := w.s
-	if err := s.MayWrite(); err != nil {
+	if err := s.CheckWritable(); err != nil {
 		return err
 	}
 	w.queue, err = newJobQueue(ctx, s, sel)

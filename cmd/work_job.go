@@ -295,7 +295,7 @@ func (w *worker) release(c *claim) {
 
 // removeFreeJobLocks removes the lock files that killed workers have left behind.
 func removeFreeJobLocks(s *session.Session) {
-	if session.HasFiles(s.Path()) != nil {
+	if session.CheckHasFiles(s.Path()) != nil {
 		return
 	}
 	files, _ := os.ReadDir(filepath.Join(s.Path(), manifest.LocksDir))

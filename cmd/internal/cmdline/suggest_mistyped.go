@@ -209,7 +209,7 @@ func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err erro
 		s.Report(err)
 		err = session.Reported(err)
 	}
-	s.NoteWithCommands(session.Quoted(database)+" is a database; put its name before the command:", session.Typed(fixed, false))
+	s.NoteWithCommands(session.Quoted(database)+" is a database; put its name before the command:", session.JoinWords(fixed, false))
 	return err
 }
 

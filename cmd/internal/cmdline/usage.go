@@ -52,7 +52,7 @@ func OperandRange(min, max int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		switch {
 		case len(args) < min:
-			return session.UsageOf(c, "%s is missing", OperandName(c, len(args)))
+			return session.CommandUsagef(c, "%s is missing", OperandName(c, len(args)))
 		case max >= 0 && len(args) > max:
 			e := ExtraWordError(c, args, args[max])
 			if max == 1 && strings.HasSuffix(OperandName(c, 0), "KEY") && c.Flags().NFlag() == 0 {
@@ -87,7 +87,7 @@ func AddOperandChecks(c *cobra.Command) *cobra.Command {
 		return args(c, words)
 	}
 	c.RunE = func(c *cobra.Command, words []string) error {
-		return session.OfCommand(session.CommandName(c), run(c, words))
+		return session.WithCommand(session.CommandName(c), run(c, words))
 	}
 	for _, child := range c.Commands() {
 		AddOperandChecks(child)
@@ -106,7 +106,7 @@ func CheckNotEmpty(c *cobra.Command, words []string) error {
 			if name == "FROM" && c.Flags().Changed("prefix") { // mv --prefix OLD NEW
 				name = "the new prefix"
 			}
-			return session.UsageOf(c, "%s is empty", name)
+			return session.CommandUsagef(c, "%s is empty", name)
 		}
 	}
 	empty := ""
@@ -118,7 +118,7 @@ func CheckNotEmpty(c *cobra.Command, words []string) error {
 		}
 	})
 	if empty != "" {
-		return session.UsageOf(c, "--%s is empty", empty)
+		return session.CommandUsagef(c, "--%s is empty", empty)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func ExtraWordError(c *cobra.Command, args []string, word string) *session.Error
 
 // OperandError returns a usage error about operands. If a flag is among them, its hint says that flags come before KEY.
 func OperandError(c *cobra.Command, args []string, f string, a ...any) *session.Error {
-	e := session.UsageOf(c, f, a...)
+	e := session.CommandUsagef(c, f, a...)
 	if c.ArgsLenAtDash() >= 0 || len(args) == 0 || !slices.ContainsFunc(args[1:], LooksLikeFlag) {
 		return e
 	}
@@ -183,28 +183,28 @@ func FlagError(c *cobra.Command, err error) error {
 	switch {
 	case errors.As(err, &missing):
 		name, dashes := missing.GetSpecifiedName(), dashesOf(missing.GetSpecifiedShortnames())
-		e := session.UsageOf(c, "unknown flag %s%s", dashes, session.Shortened(name))
+		e := session.CommandUsagef(c, "unknown flag %s%s", dashes, session.Shortened(name))
 		e.Word = dashes + name
 		if hint := UnknownFlagHint(c, dashes, name); hint != "" {
 			e.Hint = hint
 		}
 		return e
 	case errors.As(err, &noValue):
-		return session.UsageOf(c, "a value for %s%s is missing", dashesOf(noValue.GetSpecifiedShortnames()), noValue.GetSpecifiedName())
+		return session.CommandUsagef(c, "a value for %s%s is missing", dashesOf(noValue.GetSpecifiedShortnames()), noValue.GetSpecifiedName())
 	case errors.As(err, &invalid):
 		var e *session.Error
 		if errors.As(invalid.Unwrap(), &e) {
 			err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, e)
 			if c.HasParent() { // messages begin with kvsh anyway
-				err = session.OfCommand(session.CommandName(c), err)
+				err = session.WithCommand(session.CommandName(c), err)
 			}
 			return &session.Error{Err: err, Word: invalid.GetValue()}
 		}
-		e = session.UsageOf(c, "--%s: not a number: %s", invalid.GetFlag().Name, session.Quoted(invalid.GetValue()))
+		e = session.CommandUsagef(c, "--%s: not a number: %s", invalid.GetFlag().Name, session.Quoted(invalid.GetValue()))
 		e.Word = invalid.GetValue()
 		return e
 	}
-	return session.UsageOf(c, "%v", err)
+	return session.CommandUsagef(c, "%v", err)
 }
 
 // dashesOf returns the dashes of a flag in a group of short flags, or of a long flag, which is in no group.
@@ -249,7 +249,7 @@ func OperandsBeforeProgram(min, max int, must bool) cobra.PositionalArgs {
 			return err
 		}
 		if len(program) == 0 && (must || c.ArgsLenAtDash() >= 0) {
-			return session.UsageOf(c, "-- CMD is missing")
+			return session.CommandUsagef(c, "-- CMD is missing")
 		}
 		return nil
 	}
@@ -263,7 +263,7 @@ func CheckExclusive(c *cobra.Command, names ...string) error {
 			continue
 		}
 		if given != "" {
-			return session.UsageOf(c, "--%s and --%s cannot be used together", given, name)
+			return session.CommandUsagef(c, "--%s and --%s cannot be used together", given, name)
 		}
 		given = name
 	}

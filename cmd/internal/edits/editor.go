@@ -68,11 +68,11 @@ func ValueOperand(c *cobra.Command, s *session.Session, args []string, file stri
 	}
 	switch {
 	case len(args) > 1 && file != "":
-		return nil, session.UsageOf(c, "VALUE cannot be used with --file or -i")
+		return nil, session.CommandUsagef(c, "VALUE cannot be used with --file or -i")
 	case len(args) > 1:
 		return []byte(args[1]), nil
 	case file == "":
-		e := session.UsageOf(c, "VALUE is missing")
+		e := session.CommandUsagef(c, "VALUE is missing")
 		if !cmdline.SuggestForAssignment(e, args) {
 			e.Hint = "-i reads the value from stdin; '' is an empty value"
 			if s.Origin == session.FromShell {
@@ -81,7 +81,7 @@ func ValueOperand(c *cobra.Command, s *session.Session, args []string, file stri
 		}
 		return nil, e
 	}
-	if c.Flags().Changed("stdin") && s.CanHide() {
+	if c.Flags().Changed("stdin") && s.CanReadSecret() {
 		return askHidden(c.Context(), s, args[0])
 	}
 	f, err := s.InputFile(c, file)

@@ -58,7 +58,7 @@ func Read(ctx context.Context, s *session.Session, keys []string) ([]Entry, erro
 var ErrChanged = session.Refusedf("changed by another process in the meantime; nothing was written")
 
 // Write writes the new values. If a key has changed since Read, it returns ErrChanged and writes nothing.
-func Write(ctx context.Context, s *session.Session, all []Entry) (session.Written, error) {
+func Write(ctx context.Context, s *session.Session, all []Entry) (session.WriteResult, error) {
 	return s.Update(ctx, func(tx engine.Tx) error {
 		for _, e := range all {
 			d, _ := e.Difference()

@@ -140,7 +140,7 @@ func (sel *Selector) ExplainNone(s *session.Session, tx engine.Tx) error {
 	if n == 1 {
 		begin = "key begins"
 	}
-	s.Note(fmt.Sprintf("no key %s; %s %s with it: %s", session.Quoted(key), format.HumanCount(n), begin, session.Typed([]string{"list", sel.Pattern + "*"}, s.Origin == session.FromShell)))
+	s.Note(fmt.Sprintf("no key %s; %s %s with it: %s", session.Quoted(key), format.HumanCount(n), begin, session.JoinWords([]string{"list", sel.Pattern + "*"}, s.Origin == session.FromShell)))
 	return nil
 }
 

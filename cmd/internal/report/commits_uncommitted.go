@@ -44,7 +44,7 @@ func readCutOff(ctx context.Context, remnants []repair.Remnant) (all []cutOff, e
 // ShowUncommitted writes the transactions that are in the files of the database but not part of it. If file is not empty,
 // it writes only the transactions in that file.
 func ShowUncommitted(ctx context.Context, s *session.Session, file string) error {
-	if err := session.HasFiles(s.Path()); err != nil {
+	if err := session.CheckHasFiles(s.Path()); err != nil {
 		return err
 	}
 	if err := hasLog(s.Path()); err != nil {

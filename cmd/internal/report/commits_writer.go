@@ -52,7 +52,7 @@ func NewCommitWriter(ctx context.Context, s *session.Session, o *CommitOptions) 
 	if err := hasLog(s.Path()); err != nil {
 		return nil, err
 	}
-	if err := session.HasFiles(s.Path()); o.Raw && err != nil {
+	if err := session.CheckHasFiles(s.Path()); o.Raw && err != nil {
 		return nil, fmt.Errorf("--raw: %w", err)
 	}
 	w := &CommitWriter{s: s, o: o, Left: o.Limit, most: 10, oldest: engine.Newest, isTrue: o.Sel.Where.Tester(ctx)}
@@ -101,7 +101,7 @@ func (w *CommitWriter) Flush() error {
 			return err
 		}
 	}
-	return w.s.ShowAtOnce()
+	return w.s.FlushOutput()
 }
 
 // End finishes the output. It returns err, or the first error that was kept.
@@ -292,7 +292,7 @@ func hasLog(path string) error {
 	if session.IsURL(path) {
 		return nil
 	}
-	if err := session.OnDisk(path); err != nil {
+	if err := session.CheckOnDisk(path); err != nil {
 		return err
 	}
 	if session.IsSnapshot(path) {

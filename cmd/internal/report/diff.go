@@ -93,7 +93,7 @@ func cells(family string, d history.Difference) []any {
 		cells[3], cells[6] = d.Old.Value, d.Old.Expires
 	}
 	if d.New != nil {
-		cells[4], cells[5], cells[7] = d.New.Value, session.Known(d.New.Rev), d.New.Expires
+		cells[4], cells[5], cells[7] = d.New.Value, session.RevCell(d.New.Rev), d.New.Expires
 	}
 	return cells
 }

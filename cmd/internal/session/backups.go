@@ -52,9 +52,9 @@ func (b *Backup) Continues(older Backup) bool {
 	return b.Source == older.Source && sameName && later
 }
 
-// IsOfSame reports whether both backups are certainly of one database. Nobody can tell if the database was copied, or
+// SameDatabase reports whether both backups are certainly of one database. Nobody can tell if the database was copied, or
 // moved to another disk, between them.
-func (b *Backup) IsOfSame(older Backup) bool {
+func (b *Backup) SameDatabase(older Backup) bool {
 	return b.Source == older.Source && b.Name == older.Name && b.Place.Saved(older.Place, older.Created)
 }
 
@@ -77,7 +77,7 @@ func ReadBackup(path string) Backup {
 // or it is empty and named like a snapshot.
 func (b *Backup) wasSnapshot() bool {
 	info, err := os.Stat(b.Path)
-	return err == nil && info.Mode().IsRegular() && hasSuffix(b.Path) && (b.Name != "" || info.Size() == 0)
+	return err == nil && info.Mode().IsRegular() && hasSnapshotSuffix(b.Path) && (b.Name != "" || info.Size() == 0)
 }
 
 // IsOpaqueSnapshot reports whether a damaged snapshot is of no use to check and repair, because it is compressed with gzip,
@@ -87,7 +87,7 @@ func IsOpaqueSnapshot(path string) bool {
 	return errors.Is(err, backup.ErrNoSnapshot) || errors.Is(err, fs.ErrNotExist)
 }
 
-func hasSuffix(path string) bool {
+func hasSnapshotSuffix(path string) bool {
 	return strings.HasSuffix(path, SnapshotSuffix) || strings.HasSuffix(path, GzipSnapshotSuffix)
 }
 
@@ -117,13 +117,13 @@ func DatabaseName(path string) string {
 
 // ListBackups returns the backups in a directory, the newest state first, and the unreadable ones last.
 func ListBackups(dir string) ([]Backup, error) {
-	paths, err := pathsIn(dir)
-	return readAll(paths), err
+	paths, err := backupPaths(dir)
+	return readBackups(paths), err
 }
 
 // RecentBackups is In without the packed backups that a later one of the same name supersedes. Those take long to read.
 func RecentBackups(dir string) ([]Backup, error) {
-	paths, err := pathsIn(dir)
+	paths, err := backupPaths(dir)
 	latest := make(map[string]string) // by name; the paths are sorted, so the last one is the latest
 	for _, path := range paths {
 		latest[savedName(path)] = path
@@ -132,11 +132,11 @@ func RecentBackups(dir string) ([]Backup, error) {
 		name := savedName(path)
 		return strings.HasSuffix(path, GzipSnapshotSuffix) && name != "" && latest[name] != path
 	})
-	return readAll(paths), err
+	return readBackups(paths), err
 }
 
-// pathsIn returns the sorted paths of the files in a directory that are named like backups.
-func pathsIn(dir string) (paths []string, err error) {
+// backupPaths returns the sorted paths of the files in a directory that are named like backups.
+func backupPaths(dir string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -146,14 +146,14 @@ func pathsIn(dir string) (paths []string, err error) {
 		if strings.HasPrefix(name, "._") {
 			continue // macOS keeps the attributes of NAME in ._NAME on disks that cannot store them
 		}
-		if hasSuffix(name) {
+		if hasSnapshotSuffix(name) {
 			paths = append(paths, filepath.Join(dir, name))
 		}
 	}
 	return paths, nil
 }
 
-func readAll(paths []string) (list []Backup) {
+func readBackups(paths []string) (list []Backup) {
 	for _, path := range paths {
 		list = append(list, ReadBackup(path))
 	}

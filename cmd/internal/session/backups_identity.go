@@ -31,8 +31,8 @@ func (d Identity) ID() string {
 	return id
 }
 
-// Database returns the identifier that all copies of the saved database share, or "" if the backup cannot be read.
-func (b *Backup) Database() string { return Identity{Source: b.Source}.ID() }
+// DatabaseID returns the identifier that all copies of the saved database share, or "" if the backup cannot be read.
+func (b *Backup) DatabaseID() string { return Identity{Source: b.Source}.ID() }
 
 // Made reports whether a backup was made of this very database, under whichever name.
 func (d Identity) Made(b Backup) bool {
@@ -50,8 +50,8 @@ func (d Identity) Candidates(all []Backup) []Backup {
 	ids := map[string]bool{"": true, d.ID(): true} // a file that cannot be read may be of any database
 	for _, b := range all {
 		if isOwn(b) {
-			ids[b.Database()] = true
+			ids[b.DatabaseID()] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return !isOwn(b) && (b.Name != "" || !ids[b.Database()]) })
+	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return !isOwn(b) && (b.Name != "" || !ids[b.DatabaseID()]) })
 }

@@ -22,21 +22,23 @@ func (b *Backup) lastRunFile() string {
 	return filepath.Join(filepath.Dir(b.Path), "."+b.Name+".last-run")
 }
 
-// origin and state return the beginnings of a line: up to the database, and up to the time.
-func (b *Backup) origin() string { return fmt.Sprintf("%s %s ", b.Source, b.Place) }
+// databasePrefix and state return the beginnings of a line: up to the database, and up to the time.
+func (b *Backup) databasePrefix() string { return fmt.Sprintf("%s %s ", b.Source, b.Place) }
 
-func (b *Backup) state() string { return fmt.Sprintf("%s%d %d ", b.origin(), b.Rev, uint64(b.Stamp)) }
+func (b *Backup) statePrefix() string {
+	return fmt.Sprintf("%s%d %d ", b.databasePrefix(), b.Rev, uint64(b.Stamp))
+}
 
-// notedRuns returns the lines of the file, which need not exist.
-func (b *Backup) notedRuns() []string {
+// recordedRuns returns the lines of the file, which need not exist.
+func (b *Backup) recordedRuns() []string {
 	text, _ := vfs.ReadFrom(vfs.OS, b.lastRunFile(), 0)
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 }
 
-// NoteRun records that the backup still had the newest state of its database at a time.
-func (b *Backup) NoteRun(now time.Time) error {
-	lines := slices.DeleteFunc(b.notedRuns(), func(line string) bool { return strings.HasPrefix(line, b.origin()) })
-	lines = append(lines, b.state()+now.UTC().Format(time.RFC3339Nano))
+// RecordRun records that the backup still had the newest state of its database at a time.
+func (b *Backup) RecordRun(now time.Time) error {
+	lines := slices.DeleteFunc(b.recordedRuns(), func(line string) bool { return strings.HasPrefix(line, b.databasePrefix()) })
+	lines = append(lines, b.statePrefix()+now.UTC().Format(time.RFC3339Nano))
 	path := b.lastRunFile()
 	temp := path + ".new"
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -58,8 +60,8 @@ func (b *Backup) LastRun() time.Time {
 	if b.Name == "" {
 		return b.Created
 	}
-	for _, line := range b.notedRuns() {
-		text, ok := strings.CutPrefix(line, b.state())
+	for _, line := range b.recordedRuns() {
+		text, ok := strings.CutPrefix(line, b.statePrefix())
 		noted, err := time.Parse(time.RFC3339Nano, text)
 		if ok && err == nil && noted.After(b.Created) {
 			return noted

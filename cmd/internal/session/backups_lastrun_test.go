@@ -17,7 +17,7 @@ func TestLastRun(t *testing.T) {
 	}
 	for day := 1; day <= 2; day++ {
 		run := created.AddDate(0, 0, day)
-		if err := b.NoteRun(run); err != nil {
+		if err := b.RecordRun(run); err != nil {
 			t.Fatal(err)
 		}
 		if got := b.LastRun(); !got.Equal(run) {
@@ -32,7 +32,7 @@ func TestLastRun(t *testing.T) {
 		}
 	}
 	run := b.LastRun()
-	if err := foreign.NoteRun(run.Add(time.Hour)); err != nil {
+	if err := foreign.RecordRun(run.Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
 	if got := b.LastRun(); !got.Equal(run) {

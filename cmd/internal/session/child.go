@@ -35,7 +35,7 @@ func (s *Session) RunProgram(ctx context.Context, c Child) error {
 		return err
 	}
 	err = p.Wait()
-	s.Handled = ctx.Err() != nil && p.cmd.ProcessState != nil && p.cmd.ProcessState.Exited()
+	s.SignalHandled = ctx.Err() != nil && p.cmd.ProcessState != nil && p.cmd.ProcessState.Exited()
 	return err
 }
 
@@ -48,7 +48,7 @@ type Program struct {
 
 // StartProgram is the first half of RunProgram. The caller must call Wait.
 func (s *Session) StartProgram(ctx context.Context, c Child) (*Program, error) {
-	if err := s.ShowAtOnce(); err != nil {
+	if err := s.FlushOutput(); err != nil {
 		return nil, err
 	}
 	p := exec.CommandContext(ctx, c.Words[0], c.Words[1:]...)
@@ -63,7 +63,7 @@ func (s *Session) StartProgram(ctx context.Context, c Child) (*Program, error) {
 	if c.Stderr != nil {
 		p.Stderr = c.Stderr
 	}
-	p.Cancel = func() error { return s.endChild(ctx, p.Process) }
+	p.Cancel = func() error { return s.stopChild(ctx, p.Process) }
 	copied := func() error { return nil }
 	if _, isFile := p.Stdout.(*os.File); !isFile {
 		end, wait, err := pipeTo(ctx, p.Stdout)
@@ -95,8 +95,8 @@ func (p *Program) Wait() error {
 	return childResult(p.ctx, p.cmd.ProcessState, err)
 }
 
-// lastOutput is how long kvsh still reads the output of a program that has ended after Ctrl-C, SIGTERM or --timeout.
-const lastOutput = 50 * time.Millisecond
+// drainTimeout is how long kvsh still reads the output of a program that has ended after Ctrl-C, SIGTERM or --timeout.
+const drainTimeout = 50 * time.Millisecond
 
 // pipeTo returns a pipe for the output of a program, which is copied to w. Call wait when the program has ended. It
 // returns when no other process has the pipe open, or soon after ctx is done. (The pipes of package exec would wait in
@@ -114,7 +114,7 @@ func pipeTo(ctx context.Context, w io.Writer) (end *os.File, wait func() error, 
 	}()
 	return end, func() error {
 		end.Close()
-		defer context.AfterFunc(ctx, func() { _ = r.SetReadDeadline(time.Now().Add(lastOutput)) })()
+		defer context.AfterFunc(ctx, func() { _ = r.SetReadDeadline(time.Now().Add(drainTimeout)) })()
 		if err := <-copied; !errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
@@ -122,9 +122,9 @@ func pipeTo(ctx context.Context, w io.Writer) (end *os.File, wait func() error, 
 	}, nil
 }
 
-// endChild tells a program that kvsh ends, and lets it end by itself. Ctrl-C at a terminal reaches the program without
+// stopChild tells a program that kvsh ends, and lets it end by itself. Ctrl-C at a terminal reaches the program without
 // kvsh, and the program may handle it and go on, as an editor does.
-func (s *Streams) endChild(ctx context.Context, p *os.Process) error {
+func (s *Streams) stopChild(ctx context.Context, p *os.Process) error {
 	cause, sig := context.Cause(ctx), proc.SignalError(syscall.SIGTERM)
 	if errors.As(cause, &sig) || errors.Is(cause, context.DeadlineExceeded) {
 		time.AfterFunc(childGrace, func() { _ = p.Kill() }) // which does nothing once it ended
@@ -136,24 +136,24 @@ func (s *Streams) endChild(ctx context.Context, p *os.Process) error {
 	return p.Signal(os.Interrupt)
 }
 
-// answerTime is the time without an answer after which kvsh says so. ssh may need a second.
-const answerTime = 2 * time.Second
+// silenceTimeout is the time without an answer after which kvsh says so. ssh may need a second.
+const silenceTimeout = 2 * time.Second
 
-// answers stops a timer when the first one is read.
-type answers struct {
+// firstReadTimer stops a timer when the first one is read.
+type firstReadTimer struct {
 	io.Reader
 	late *time.Timer
 }
 
-func (a answers) Read(b []byte) (int, error) {
+func (a firstReadTimer) Read(b []byte) (int, error) {
 	defer a.late.Stop()
 	return a.Reader.Read(b)
 }
 
-// AnswersOf returns the answers of a program that come from r. If there is none after a while, it says which command the
+// NoteIfSilent returns the answers of a program that come from r. If there is none after a while, it says which command the
 // program must run.
-func (s *Session) AnswersOf(program, command string, r io.Reader) io.Reader {
-	return answers{r, time.AfterFunc(answerTime, func() {
+func (s *Session) NoteIfSilent(program, command string, r io.Reader) io.Reader {
+	return firstReadTimer{r, time.AfterFunc(silenceTimeout, func() {
 		s.Note("no answer from " + Quoted(program) + " yet: it must run \"" + command + "\"")
 	})}
 }

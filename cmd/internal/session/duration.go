@@ -35,8 +35,8 @@ func DurationText(d time.Duration) string {
 	return days + d.String()
 }
 
-// Parsed returns the function of a flag whose value is the result of parse.
-func Parsed[T any](value *T, parse func(string) (T, error)) func(text string) error {
+// FlagParser returns the function of a flag whose value is the result of parse.
+func FlagParser[T any](value *T, parse func(string) (T, error)) func(text string) error {
 	return func(text string) (err error) {
 		if text == "" { // most likely a variable of sh that is not set
 			return Usagef("the value is empty")

@@ -38,10 +38,10 @@ type Error struct {
 	Word string   // the word that is wrong, as it was typed; may be empty
 	DB   string   // the database that the hint is about; empty: that of the line
 
-	Fix      *LineFix // the line that was meant; may be nil
-	said     bool     // nothing is left to be printed
-	exited   bool     // Code is the exit status of a program
-	discards bool     // it discards the transaction of a script and ends the script
+	Fix        *LineFix // the line that was meant; may be nil
+	reported   bool     // nothing is left to be printed
+	exited     bool     // Code is the exit status of a program
+	discardsTx bool     // it discards the transaction of a script and ends the script
 }
 
 // A LineFix turns the line that was typed into the one that was probably meant. Only the end of the line differs.
@@ -59,8 +59,8 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Find returns the outermost Error in the chain of err for which is holds, or nil.
-func Find(err error, is func(*Error) bool) *Error {
+// FindError returns the outermost Error in the chain of err for which is holds, or nil.
+func FindError(err error, is func(*Error) bool) *Error {
 	for e := (*Error)(nil); errors.As(err, &e); err = e.Err {
 		if is(e) {
 			return e
@@ -70,7 +70,7 @@ func Find(err error, is func(*Error) bool) *Error {
 }
 
 // ErrNo is the answer "no" of a command that prints nothing about it.
-var ErrNo = &Error{Code: ExitNo, Msg: "no", said: true}
+var ErrNo = &Error{Code: ExitNo, Msg: "no", reported: true}
 
 // AnswerNo returns the answer "no" as an error: the exit code is 1, and a script goes on.
 func AnswerNo(f string, args ...any) error {
@@ -94,10 +94,10 @@ func (e *Error) WithHint(text string, next ...string) *Error {
 }
 
 // Reported returns err marked as printed.
-func Reported(err error) error { return &Error{Err: err, said: true} }
+func Reported(err error) error { return &Error{Err: err, reported: true} }
 
-// OfCommand adds the name of the command to an error, unless its message begins with it.
-func OfCommand(command string, err error) error {
+// WithCommand adds the name of the command to an error, unless its message begins with it.
+func WithCommand(command string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -107,8 +107,8 @@ func OfCommand(command string, err error) error {
 	return fmt.Errorf("%s: %w", command, err)
 }
 
-// Named adds the name of the command and the key to an error, unless its message begins with the command.
-func Named(command, key string, err error) error {
+// WithCommandAndKey adds the name of the command and the key to an error, unless its message begins with the command.
+func WithCommandAndKey(command, key string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -136,8 +136,8 @@ func Shortened(word string) string {
 	return text
 }
 
-// UsageOf returns a usage error of a command. Its hint is the usage.
-func UsageOf(c *cobra.Command, f string, args ...any) *Error {
+// CommandUsagef returns a usage error of a command. Its hint is the usage.
+func CommandUsagef(c *cobra.Command, f string, args ...any) *Error {
 	e := &Error{Code: ExitUsage, Msg: fmt.Sprintf(f, args...), Hint: "usage: " + UsageLine(c)}
 	if c.HasParent() {
 		e.Msg = CommandName(c) + ": " + e.Msg

@@ -18,7 +18,9 @@ import (
 )
 
 // DiscardsTx reports whether an error discards the transaction of a script, although it is only the answer "no".
-func DiscardsTx(err error) bool { return Find(err, func(e *Error) bool { return e.discards }) != nil }
+func DiscardsTx(err error) bool {
+	return FindError(err, func(e *Error) bool { return e.discardsTx }) != nil
+}
 
 // engineCodes has the exit codes of the errors of the engine. If an error wraps several of them, the first in this
 // list counts. Other errors have the code ExitIO.
@@ -61,7 +63,7 @@ func ExitCode(err error) int {
 	case errors.Is(err, context.DeadlineExceeded):
 		return ExitTimeout
 	}
-	if e := Find(err, func(e *Error) bool { return e.Code != 0 }); e != nil {
+	if e := FindError(err, func(e *Error) bool { return e.Code != 0 }); e != nil {
 		return e.Code
 	}
 	switch {
@@ -86,7 +88,7 @@ func ExitCode(err error) int {
 func EndingSignal(err error) syscall.Signal {
 	switch code := ExitCode(err); code {
 	case ExitHungUp, ExitInterrupted, ExitClosedPipe, ExitTerminated:
-		if Find(err, func(e *Error) bool { return e.exited }) == nil {
+		if FindError(err, func(e *Error) bool { return e.exited }) == nil {
 			return syscall.Signal(code - 128)
 		}
 	}
@@ -96,9 +98,9 @@ func EndingSignal(err error) syscall.Signal {
 // IsAnswer reports whether an error is the answer "no". After it, a script goes on.
 func IsAnswer(err error) bool { return ExitCode(err) == ExitNo }
 
-// IsSaid reports whether nothing is to be printed about an error.
-func IsSaid(err error) bool {
-	return errors.Is(err, syscall.EPIPE) || Find(err, func(e *Error) bool { return e.said }) != nil
+// IsReported reports whether nothing is to be printed about an error.
+func IsReported(err error) bool {
+	return errors.Is(err, syscall.EPIPE) || FindError(err, func(e *Error) bool { return e.reported }) != nil
 }
 
 // Message returns the text that is printed about an error, without the name of the program.
@@ -133,7 +135,7 @@ func childResult(ctx context.Context, state *os.ProcessState, err error) error {
 		if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 			code = 128 + int(status.Signal())
 		}
-		return &Error{Code: code, Msg: fmt.Sprintf("exit status %d", code), said: true, exited: state.Exited()}
+		return &Error{Code: code, Msg: fmt.Sprintf("exit status %d", code), reported: true, exited: state.Exited()}
 	}
 	return err // of the streams
 }

@@ -10,9 +10,9 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// fillsDatabase reports whether an error says that there is no room for a file of the database. A full disk under another
+// isDatabaseDiskFull reports whether an error says that there is no room for a file of the database. A full disk under another
 // file, such as an export, is not helped by compact.
-func fillsDatabase(err error, db string) bool {
+func isDatabaseDiskFull(err error, db string) bool {
 	failed, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !manifest.IsDiskFull(err) {
 		return false

@@ -28,9 +28,9 @@ func (s *Session) WarnOfLoss(ctx context.Context, store history.Store, revs ...e
 		switch i := slices.IndexFunc(revs, gap.Has); {
 		case i < 0:
 		case gap.OpenEnd:
-			warning = "this state may be out of date: " + lossOf(gap)
+			warning = "this state may be out of date: " + describeLoss(gap)
 		case gap.Inexact:
-			s.Warn(fmt.Sprintf("the state at revision %d may be wrong: %s", revs[i], lossOf(gap)))
+			s.Warn(fmt.Sprintf("the state at revision %d may be wrong: %s", revs[i], describeLoss(gap)))
 			return
 		case warning == "":
 			warning = fmt.Sprintf("a repair lost the time of revision %d, so it is not certain which keys had expired by then", revs[i])
@@ -44,8 +44,8 @@ func (s *Session) WarnOfLoss(ctx context.Context, store history.Store, revs ...e
 // WarnOfLostVersions warns if a repair may have lost versions of any key.
 func (s *Session) WarnOfLostVersions(ctx context.Context, store history.Store) {
 	for _, gap := range gapsOf(ctx, store) {
-		if gap.Inexact || beginsIn(ctx, store, gap) {
-			s.Warn("versions may be missing: " + lossOf(gap))
+		if gap.Inexact || historyStartsIn(ctx, store, gap) {
+			s.Warn("versions may be missing: " + describeLoss(gap))
 		}
 	}
 }
@@ -54,9 +54,9 @@ func (s *Session) WarnOfLostVersions(ctx context.Context, store history.Store) {
 // shows the records that stand in for lost ones, so only gaps without such records need a warning.
 func (s *Session) WarnOfLostRecords(ctx context.Context, store history.Store, from, to engine.Rev, listed bool) {
 	for _, gap := range gapsOf(ctx, store) {
-		isHidden := !gap.Inexact && from <= gap.Last && (!listed || beginsIn(ctx, store, gap))
+		isHidden := !gap.Inexact && from <= gap.Last && (!listed || historyStartsIn(ctx, store, gap))
 		if gap.First <= to && (isHidden || gap.OpenEnd && from <= gap.Last+1) {
-			s.Warn("changes may be missing: " + lossOf(gap))
+			s.Warn("changes may be missing: " + describeLoss(gap))
 		}
 	}
 }
@@ -69,19 +69,19 @@ func (s *Session) WarnOfLostImports(ctx context.Context, store history.Store, re
 	}
 	for _, gap := range gapsOf(ctx, store) {
 		if gap.Inexact && slices.ContainsFunc(revs, gap.Has) {
-			s.Warn("changes may be missing: " + lossOf(gap))
+			s.Warn("changes may be missing: " + describeLoss(gap))
 		}
 	}
 }
 
-// beginsIn reports whether history begins in a gap, as it does after a repair that has lost the oldest segments.
-func beginsIn(ctx context.Context, store history.Store, gap engine.Gap) bool {
+// historyStartsIn reports whether history begins in a gap, as it does after a repair that has lost the oldest segments.
+func historyStartsIn(ctx context.Context, store history.Store, gap engine.Gap) bool {
 	first, _, err := store.Beginning(ctx)
 	return err == nil && first > 1 && gap.Has(first)
 }
 
-// lossOf says what a gap lacks.
-func lossOf(gap engine.Gap) string {
+// describeLoss says what a gap lacks.
+func describeLoss(gap engine.Gap) string {
 	switch {
 	case gap.OpenEnd:
 		return fmt.Sprintf("a repair may have lost transactions after %s", gap)

@@ -22,7 +22,7 @@ import (
 
 // hint returns what could help after an error, or "". A command is on a line of its own, so that it can be copied.
 func (s *Session) hint(err error) string {
-	if e := Find(err, func(e *Error) bool { return e.DB != "" }); e != nil {
+	if e := FindError(err, func(e *Error) bool { return e.DB != "" }); e != nil {
 		other := *s
 		other.LineDB, s = e.DB, &other
 	}
@@ -33,25 +33,25 @@ func (s *Session) hint(err error) string {
 		fixed  *backup.FixedError
 		syntax *words.SyntaxError
 	)
-	wrong := Find(err, func(e *Error) bool { return e.Fix != nil })
+	wrong := FindError(err, func(e *Error) bool { return e.Fix != nil })
 	switch {
 	case errors.As(err, &owner):
-		text, command = "run it as the owner of the database", s.asOwner(owner.User)
+		text, command = "run it as the owner of the database", s.sudoCommand(owner.User)
 	case errors.As(err, &fixed):
-		text, command = makeMovable(fixed)
+		text, command = movableHint(fixed)
 	case errors.As(err, &syntax) && syntax.Fixed != "" && format.Safe(syntax.Fixed) == syntax.Fixed:
 		text, command = "did you mean", syntax.Fixed
 	case wrong != nil:
-		command = s.corrected(wrong.Fix)
+		command = s.correctedLine(wrong.Fix)
 	case len(next) > 0:
 		command = s.AsTyped(next...)
 	case text == "" && errors.Is(err, local.ErrOtherFiles):
 		inside := filepath.Join(cmp.Or(s.LineDB, s.Path()), "data.kv")
 		text = "use a new subdirectory, such as " + inside
 		if at := slices.Index(s.Args, cmp.Or(s.LineDB, s.Settings.DB)); at >= 0 && s.Origin == FromArgs {
-			text, command = "use a new subdirectory", Typed(slices.Concat([]string{"kvsh"}, s.Args[:at], []string{inside}, s.Args[at+1:]), false)
+			text, command = "use a new subdirectory", JoinWords(slices.Concat([]string{"kvsh"}, s.Args[:at], []string{inside}, s.Args[at+1:]), false)
 		}
-	case text == "" && fillsDatabase(err, cmp.Or(s.LineDB, s.Path())):
+	case text == "" && isDatabaseDiskFull(err, cmp.Or(s.LineDB, s.Path())):
 		return s.fullDiskHint()
 	case text == "" && errors.Is(err, engine.ErrDamaged):
 		return s.DamageHint("see what is affected", "check")
@@ -64,7 +64,7 @@ func (s *Session) hint(err error) string {
 
 // hintOf returns the text of a hint and the words of the command that it names.
 func hintOf(err error) (text string, next []string) {
-	if e := Find(err, func(e *Error) bool { return e.Hint != "" || e.Next != nil }); e != nil {
+	if e := FindError(err, func(e *Error) bool { return e.Hint != "" || e.Next != nil }); e != nil {
 		return e.Hint, e.Next
 	}
 	var syntax *words.SyntaxError
@@ -81,7 +81,7 @@ func hintOf(err error) (text string, next []string) {
 		return "see how long history is kept", []string{"config", "history.keep"}
 	case errors.Is(err, engine.ErrTooLarge) && strings.Contains(err.Error(), "accepts no transaction"): // a server
 		return "use smaller transactions, such as import --batch 100 or del --limit 1000 -y", nil
-	case Find(err, func(e *Error) bool { return e.Code != 0 }) != nil:
+	case FindError(err, func(e *Error) bool { return e.Code != 0 }) != nil:
 		return "", nil // what the command says is all there is to say
 	case errors.Is(err, engine.ErrUnknownOutcome):
 		return "the write may have committed; check before you retry", nil
@@ -116,8 +116,8 @@ func isOnFAT(err error) bool {
 	return vfs.VolumeOf(path).FAT
 }
 
-// corrected returns the line that was probably meant: of the script or the shell, or for sh.
-func (s *Session) corrected(fix *LineFix) string {
+// correctedLine returns the line that was probably meant: of the script or the shell, or for sh.
+func (s *Session) correctedLine(fix *LineFix) string {
 	line := s.Line
 	if s.Origin == FromArgs {
 		line = s.Args // with the database
@@ -127,19 +127,19 @@ func (s *Session) corrected(fix *LineFix) string {
 	}
 	line = slices.Concat(line[:len(line)-fix.Cut], fix.Tail)
 	if s.Origin == FromArgs {
-		return Typed(append([]string{"kvsh"}, line...), false)
+		return JoinWords(append([]string{"kvsh"}, line...), false)
 	}
-	return Typed(line, true)
+	return JoinWords(line, true)
 }
 
-// asOwner returns the command of this process for sh, so that it runs as the owner of the database. It returns "" if a
+// sudoCommand returns the command of this process for sh, so that it runs as the owner of the database. It returns "" if a
 // terminal could not show the command as it is.
-func (s *Session) asOwner(user string) string {
+func (s *Session) sudoCommand(user string) string {
 	words := []string{"sudo", "-u", user, "kvsh"}
 	if s.Settings.DB == "" { // sudo drops KVSH_DB, and the owner has another default
 		words = append(words, "-d", s.absolutePath())
 	}
-	return Typed(append(words, s.Args...), false)
+	return JoinWords(append(words, s.Args...), false)
 }
 
 // DamageHint returns the hint for a damaged database. It names a repair with the newest backup, if there is one. No
@@ -166,9 +166,9 @@ func (s *Session) DamageHint(text string, next ...string) string {
 	return hint
 }
 
-// makeMovable returns a command for sh, and what it does. After the command, a restore can replace the database, whose
+// movableHint returns a command for sh, and what it does. After the command, a restore can replace the database, whose
 // directory was a mount point or a part of the image of a container.
-func makeMovable(e *backup.FixedError) (text, command string) {
+func movableHint(e *backup.FixedError) (text, command string) {
 	path, err := filepath.Abs(e.Path)
 	if err != nil {
 		path = e.Path

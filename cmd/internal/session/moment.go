@@ -48,7 +48,7 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 
 // BindAt declares the flag of commands that can read the past.
 func (m *Moment) BindAt(c *cobra.Command) {
-	c.Flags().Func("at", "read as of `R`: a revision, a time, or an age such as 10m", Parsed(m, MomentBeforeNow))
+	c.Flags().Func("at", "read as of `R`: a revision, a time, or an age such as 10m", FlagParser(m, MomentBeforeNow))
 }
 
 // MomentBeforeNow is ParseMoment for time spans that end now.

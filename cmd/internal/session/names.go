@@ -46,8 +46,8 @@ func checkScheme(path string) error {
 		WithHint("a database on a server is redis://HOST/NAME or etcd://HOST/NAME, or with TLS rediss:// or etcds://")
 }
 
-// HasFiles returns an error for a database in memory or on a server.
-func HasFiles(path string) error {
+// CheckHasFiles returns an error for a database in memory or on a server.
+func CheckHasFiles(path string) error {
 	switch {
 	case checkScheme(path) != nil:
 		return checkScheme(path)
@@ -91,12 +91,12 @@ func NoDatabase(path string) error {
 	return e
 }
 
-// OnDisk returns an error if there is no database at a path, or if it is not in files.
-func OnDisk(path string) error {
+// CheckOnDisk returns an error if there is no database at a path, or if it is not in files.
+func CheckOnDisk(path string) error {
 	if path == "" {
 		return ErrNoName
 	}
-	if err := HasFiles(path); err != nil {
+	if err := CheckHasFiles(path); err != nil {
 		return err
 	}
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {

@@ -21,13 +21,13 @@ func (s *Session) Note(text string) { s.NoteRaw(format.Safe(text)) }
 // NoteRaw is Note for a text that is escaped already. It may have colours and several lines.
 func (s *Session) NoteRaw(text string) {
 	if !s.Settings.Quiet {
-		fmt.Fprintln(s.Notes, s.wrapped(text))
+		fmt.Fprintln(s.Notes, s.wrapLines(text))
 	}
 }
 
-// wrapped breaks long lines of a message between words, because a terminal would break them within words. It does not
+// wrapLines breaks long lines of a message between words, because a terminal would break them within words. It does not
 // break commands, which begin with a space, so that they can be copied.
-func (s *Streams) wrapped(text string) string {
+func (s *Streams) wrapLines(text string) string {
 	if !s.ErrTerminal || !s.OutTerminal || s.Width == nil {
 		return text
 	}
@@ -68,7 +68,7 @@ func (s *Session) Confirm(what string) error {
 	if s.AskUser == nil {
 		return Refusedf("needs -y to %s", what).WithHint("--dry-run shows what would happen")
 	}
-	if err := s.ShowAtOnce(); err != nil { // the question comes after what was printed
+	if err := s.FlushOutput(); err != nil { // the question comes after what was printed
 		return err
 	}
 	answer, err := s.AskUser(format.Safe(what) + "? [y/N] ")
@@ -88,7 +88,7 @@ func (s *Session) Report(err error) { s.ReportAt(err, "") }
 
 // ReportAt is Report with lines that show the place of the error.
 func (s *Session) ReportAt(err error, shown string) {
-	if IsSaid(err) {
+	if IsReported(err) {
 		return
 	}
 	place := ""
@@ -96,9 +96,9 @@ func (s *Session) ReportAt(err error, shown string) {
 	if s.At != nil && !errors.As(err, &at) {
 		place = format.Safe(s.At.String()) + ": "
 	}
-	fmt.Fprintf(s.Notes, "%s\n%s", s.wrapped("kvsh: "+place+Message(err)), shown)
+	fmt.Fprintf(s.Notes, "%s\n%s", s.wrapLines("kvsh: "+place+Message(err)), shown)
 	if h := cmp.Or(s.hint(err), s.serverHint(err)); h != "" {
-		fmt.Fprintln(s.Notes, s.wrapped("hint: "+h))
+		fmt.Fprintln(s.Notes, s.wrapLines("hint: "+h))
 	}
 }
 

@@ -59,14 +59,14 @@ func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
 		return nil, NoDatabase(key.Path)
 	}
 	if err != nil {
-		return nil, OfFile(key.Path, err) // and not a nil *local.DB within the interface
+		return nil, WithPath(key.Path, err) // and not a nil *local.DB within the interface
 	}
 	return db, nil
 }
 
-// OfFile returns an error about the database at a path. The message of an error about a single file, such as a
-// snapshot, begins with the name of the file: OfFile replaces the name by the path.
-func OfFile(path string, err error) error {
+// WithPath returns an error about the database at a path. The message of an error about a single file, such as a
+// snapshot, begins with the name of the file: WithPath replaces the name by the path.
+func WithPath(path string, err error) error {
 	for e := err; e != nil; e = errors.Unwrap(e) {
 		reason, ok := strings.CutPrefix(e.Error(), filepath.Base(path)+": ")
 		if !ok {

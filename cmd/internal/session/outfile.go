@@ -13,7 +13,7 @@ import (
 // runToFile runs a command of the shell with its data redirected to a file. If the command fails before it has printed
 // anything, the file is neither created nor emptied.
 func (s *Session) runToFile(name string, appends bool, run func() error) error {
-	if err := s.Outside(name); err != nil {
+	if err := s.CheckOutsideDatabase(name); err != nil {
 		return err
 	}
 	// Check the file first: if it cannot be written, the command must not have changed the database.

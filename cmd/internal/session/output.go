@@ -25,9 +25,9 @@ func (o *output) dataOut() io.Writer {
 	return o.Out
 }
 
-// ShowAtOnce ends paging: what the command has written, and what it writes from now on, goes straight to the terminal,
+// FlushOutput ends paging: what the command has written, and what it writes from now on, goes straight to the terminal,
 // as it must before a question and in watch.
-func (o *output) ShowAtOnce() error {
+func (o *output) FlushOutput() error {
 	err := o.Data.Flush()
 	if o.pager != nil {
 		err = errors.Join(err, o.pager.release())
@@ -44,9 +44,9 @@ func (w dataWriter) Write(b []byte) (int, error) { return w.Progress.Write(w.Out
 type notesWriter struct{ *output }
 
 func (w notesWriter) Write(b []byte) (int, error) {
-	_ = w.ShowAtOnce() // the next write of data returns the error
+	_ = w.FlushOutput() // the next write of data returns the error
 	if w.pager != nil && w.pager.program != nil {
-		return w.pager.remarks.Write(b) // the program has the terminal
+		return w.pager.notes.Write(b) // the program has the terminal
 	}
 	return w.Progress.Write(w.Err, b)
 }

@@ -19,15 +19,15 @@ type pager struct {
 	Streams
 	ctx      context.Context // of the command
 	command  string          // the program, for sh
-	isNamed  bool            // the line names the program
+	isPipe   bool            // the line names the program
 	prepare  func(*exec.Cmd) // called before the program starts
 	terminal io.Writer       // for output without the program
 
-	to      io.Writer     // the program, or the terminal; nil: not decided yet
-	program *exec.Cmd     // nil: not started
-	ended   chan struct{} // closed when the program has ended and its input is closed
-	held    []byte        // output while to is nil
-	remarks bytes.Buffer  // written when the program has ended
+	dest     io.Writer     // the program, or the terminal; nil: not decided yet
+	program  *exec.Cmd     // nil: not started
+	ended    chan struct{} // closed when the program has ended and its input is closed
+	buffered []byte        // output while to is nil
+	notes    bytes.Buffer  // written when the program has ended
 }
 
 // end waits until the person or program has read enough. It returns the error of the command, or nil if the program
@@ -36,12 +36,12 @@ func (p *pager) end(err error) error {
 	if p.program == nil {
 		return err
 	}
-	_ = p.to.(io.Closer).Close()
+	_ = p.dest.(io.Closer).Close()
 	<-p.ended
 	if ExitCode(childResult(p.ctx, p.program.ProcessState, nil)) == ExitInterrupted {
 		fmt.Fprintln(p.Err) // the terminal has shown ^C
 	}
-	_, _ = p.Err.Write(p.remarks.Bytes())
+	_, _ = p.Err.Write(p.notes.Bytes())
 	if errors.Is(err, syscall.EPIPE) {
 		return nil
 	}
@@ -70,12 +70,12 @@ func (p *pager) start() error {
 		return errors.Join(err, out.Close(), in.Close())
 	}
 	proc.ForegroundChildren.Add(1)
-	p.program, p.to, p.ended = c, in, make(chan struct{})
+	p.program, p.dest, p.ended = c, in, make(chan struct{})
 	go func() {
 		defer close(p.ended)
 		_ = c.Wait() // its exit status says nothing about the command
 		proc.ForegroundChildren.Add(-1)
-		if code := c.ProcessState.ExitCode(); !p.isNamed && (code == exitNoProgram || code == exitCannotRun) {
+		if code := c.ProcessState.ExitCode(); !p.isPipe && (code == exitNoProgram || code == exitCannotRun) {
 			_, _ = io.Copy(p.terminal, out) // it has read nothing
 		}
 		_ = out.Close()
@@ -85,31 +85,31 @@ func (p *pager) start() error {
 
 // Write takes output of the command. For the user's pager, it holds the output back while it fits the screen.
 func (p *pager) Write(b []byte) (int, error) {
-	if p.to != nil {
-		return p.to.Write(b)
+	if p.dest != nil {
+		return p.dest.Write(b)
 	}
-	p.held = append(p.held, b...)
-	if !p.isNamed && p.fitsScreen() {
+	p.buffered = append(p.buffered, b...)
+	if !p.isPipe && p.fitsScreen() {
 		return len(b), nil
 	}
 	if err := p.start(); err != nil {
 		return 0, err
 	}
-	_, err := p.to.Write(p.held)
+	_, err := p.dest.Write(p.buffered)
 	return len(b), err
 }
 
 func (p *pager) fitsScreen() bool {
-	mostRows := bytes.Count(p.held, []byte{'\n'}) + len(p.held)/max(p.Width(), 1)
+	mostRows := bytes.Count(p.buffered, []byte{'\n'}) + len(p.buffered)/max(p.Width(), 1)
 	return mostRows < p.Height()
 }
 
 // release writes the output to the terminal from now on, unless it belongs to a program.
 func (p *pager) release() error {
-	if p.to != nil || p.isNamed {
+	if p.dest != nil || p.isPipe {
 		return nil
 	}
-	p.to = p.terminal
-	_, err := p.to.Write(p.held)
+	p.dest = p.terminal
+	_, err := p.dest.Write(p.buffered)
 	return err
 }

@@ -29,7 +29,7 @@ func (s *Session) namedPath() string {
 // absolutePath returns the database for a program, which may change the directory.
 func (s *Session) absolutePath() string {
 	path := s.Path()
-	if path == "" || HasFiles(path) != nil {
+	if path == "" || CheckHasFiles(path) != nil {
 		return path
 	}
 	if absolute, err := filepath.Abs(path); err == nil {
@@ -47,8 +47,8 @@ func (s *Streams) Database(name string) string {
 	}
 	for tried := strings.Split(pairs, "\n"); len(tried) > 2; tried = tried[2:] {
 		named, err := os.Stat(name)
-		if original, _ := os.Stat(tryPath(tried[1])); err == nil && os.SameFile(named, original) {
-			name = tryPath(tried[2])
+		if original, _ := os.Stat(unquoteTryPath(tried[1])); err == nil && os.SameFile(named, original) {
+			name = unquoteTryPath(tried[2])
 		}
 	}
 	return name
@@ -58,8 +58,8 @@ func (s *Streams) Database(name string) string {
 // and the copy to use instead. A path that contains a newline is quoted.
 const TryVariable = "KVSH_TRY"
 
-// Tried returns the value of TryVariable with one more pair. Both paths are absolute.
-func (s *Streams) Tried(database, copied string) string {
+// TryVariableWith returns the value of TryVariable with one more pair. Both paths are absolute.
+func (s *Streams) TryVariableWith(database, copied string) string {
 	value := s.Getenv(TryVariable)
 	for _, path := range []string{database, copied} {
 		if strings.Contains(path, "\n") {
@@ -70,8 +70,8 @@ func (s *Streams) Tried(database, copied string) string {
 	return value
 }
 
-// tryPath reads a path of TryVariable.
-func tryPath(text string) string {
+// unquoteTryPath reads a path of TryVariable.
+func unquoteTryPath(text string) string {
 	if path, err := strconv.Unquote(text); err == nil {
 		return path
 	}
@@ -87,8 +87,8 @@ func (s *Session) MakeParents() error {
 	return os.MkdirAll(filepath.Dir(s.Path()), 0o700)
 }
 
-// Outside returns an error for a file in the directory of the database. A backup there would be lost with the database.
-func (s *Session) Outside(target string) error {
+// CheckOutsideDatabase returns an error for a file in the directory of the database. A backup there would be lost with the database.
+func (s *Session) CheckOutsideDatabase(target string) error {
 	database, err := os.Stat(s.Path())
 	if err != nil || !database.IsDir() {
 		return nil

@@ -17,8 +17,8 @@ func ShellWord(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// Typed joins words, and quotes them for kvsh or for sh. For sh it returns "" if a terminal could not show a word as it is.
-func Typed(words []string, forPrompt bool) string {
+// JoinWords joins words, and quotes them for kvsh or for sh. For sh it returns "" if a terminal could not show a word as it is.
+func JoinWords(words []string, forPrompt bool) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
 		if forPrompt {

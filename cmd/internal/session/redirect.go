@@ -35,7 +35,7 @@ func (s *Session) Redirect(ctx context.Context, c words.Command, run func() erro
 		return s.runToFile(c.Target, c.Redirect == words.AddFile, run)
 	case words.ToPipe:
 		p := s.newPager(ctx, c.Target)
-		p.isNamed = true
+		p.isPipe = true
 		return s.runPaged(p, run)
 	}
 	if s.InTerminal && s.OutTerminal && s.Height != nil && s.Getenv("TERM") != "dumb" {
@@ -57,8 +57,8 @@ func (s *Session) runPaged(p *pager, run func() error) error {
 	s.pager = p
 	s.Data.Reset(p)
 	err := run()
-	err = cmp.Or(err, s.ShowAtOnce())
-	if p.isNamed && p.program == nil && completed(err) {
+	err = cmp.Or(err, s.FlushOutput())
+	if p.isPipe && p.program == nil && completed(err) {
 		err = cmp.Or(p.start(), err) // empty output is a result too
 	}
 	s.Data.Reset(s.dataOut())
@@ -82,5 +82,5 @@ type Unbuffered struct{ *Session }
 
 func (u Unbuffered) Write(b []byte) (int, error) {
 	n, err := u.Data.Write(b)
-	return n, errors.Join(err, u.ShowAtOnce())
+	return n, errors.Join(err, u.FlushOutput())
 }

@@ -13,7 +13,7 @@ import (
 // Remnants returns the files of the database that hold uncommitted transactions. It is for remarks beside the result of a
 // command, so it returns none if they cannot be listed.
 func (s *Session) Remnants(ctx context.Context) []repair.Remnant {
-	if HasFiles(s.Path()) != nil || !IsDatabase(s.Path()) {
+	if CheckHasFiles(s.Path()) != nil || !IsDatabase(s.Path()) {
 		return nil
 	}
 	remnants, _ := repair.Remnants(ctx, nil, s.Path())
@@ -56,5 +56,5 @@ func (s *Session) engineNotice(text string) {
 
 // Warn prints a warning even with -q. It is for dangers that must reach the mail of cron although the command succeeds.
 func (s *Session) Warn(text string) {
-	fmt.Fprintln(s.Notes, s.wrapped("warning: "+format.Safe(text)))
+	fmt.Fprintln(s.Notes, s.wrapLines("warning: "+format.Safe(text)))
 }

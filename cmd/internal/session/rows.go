@@ -9,7 +9,7 @@ import (
 )
 
 func (s *Session) Options() format.Options {
-	o := format.Options{Mode: s.Settings.Mode, Newline: s.endsValues(), Parse: s.Settings.Parse}
+	o := format.Options{Mode: s.Settings.Mode, Newline: s.addsNewline(), Parse: s.Settings.Parse}
 	if s.OutTerminal && !s.Redirected {
 		o.Terminal = true
 		o.Width = s.Width()
@@ -39,9 +39,9 @@ func (s *Session) Colors() bool {
 	return !s.Settings.NoColor && s.Getenv("NO_COLOR") == "" && s.Getenv("TERM") != "dumb"
 }
 
-// endsValues reports whether a newline follows each value. It does on a terminal and in scripts of kvsh, but not in a
+// addsNewline reports whether a newline follows each value. It does on a terminal and in scripts of kvsh, but not in a
 // file or a pipe.
-func (s *Session) endsValues() bool {
+func (s *Session) addsNewline() bool {
 	switch {
 	case s.Settings.Newline:
 		return true
@@ -133,7 +133,7 @@ func EntryRows(s *Session, o format.Options, names ...string) (write func(engine
 			case "size":
 				cells[i] = e.Size
 			case "rev":
-				cells[i] = Known(e.Rev) // 0: it is not committed yet
+				cells[i] = RevCell(e.Rev) // 0: it is not committed yet
 			case "time":
 				if e.Stamp > 0 {
 					cells[i] = e.Stamp.Time()
@@ -156,8 +156,8 @@ func (s *Session) WritesRecords() bool {
 	return false
 }
 
-// Known returns a revision as a cell, which is empty if the revision is 0.
-func Known(rev engine.Rev) any {
+// RevCell returns a revision as a cell, which is empty if the revision is 0.
+func RevCell(rev engine.Rev) any {
 	if rev == 0 {
 		return nil
 	}

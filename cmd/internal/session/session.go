@@ -33,13 +33,13 @@ func NewSession(streams Streams) *Session {
 	s.StdinFile, _ = streams.In.(*os.File)
 	s.In = &interruptibleReader{r: streams.In, in: &s.input, data: s.Data}
 	if s.InTerminal && s.OutTerminal {
-		s.AskUser = s.askPlainly
+		s.AskUser = s.askOnStderr
 	}
 	return s
 }
 
-// askPlainly asks a question on stderr and reads a line of stdin. Ctrl-C cancels the command too.
-func (s *Session) askPlainly(question string) (string, error) {
+// askOnStderr asks a question on stderr and reads a line of stdin. Ctrl-C cancels the command too.
+func (s *Session) askOnStderr(question string) (string, error) {
 	s.WatchSignals()
 	answer, err := repl.NewPlainEditor(s.In, s.Notes).Ask(s.Running, question)
 	if err != nil && err != io.EOF {
@@ -55,13 +55,13 @@ func (s *Session) Close() error {
 
 // call is the command that runs, and how it was given.
 type call struct {
-	Args      []string        // of the process, without its name
-	Line      []string        // the words of the command
-	Origin    Origin          // of the command
-	At        *words.Position // of the command in a script, or nil
-	FilesRead int             // files of .read that are being read
-	LineDB    string          // the database of the command, if the line names another one than the session
-	Handled   bool            // a signal has come while a program or server ran, which has ended by itself
+	Args          []string        // of the process, without its name
+	Line          []string        // the words of the command
+	Origin        Origin          // of the command
+	At            *words.Position // of the command in a script, or nil
+	FilesRead     int             // files of .read that are being read
+	LineDB        string          // the database of the command, if the line names another one than the session
+	SignalHandled bool            // a signal has come while a program or server ran, which has ended by itself
 }
 
 // Origin says where a command comes from.
@@ -80,9 +80,9 @@ func (s *Session) InputFile(c *cobra.Command, name string) (io.ReadCloser, error
 	case name != "-":
 		return os.Open(name)
 	case s.StdinIsScript:
-		return nil, UsageOf(c, "stdin is the script")
+		return nil, CommandUsagef(c, "stdin is the script")
 	case s.Origin == FromShell:
-		return nil, UsageOf(c, "stdin is the prompt")
+		return nil, CommandUsagef(c, "stdin is the prompt")
 	}
 	s.WatchSignals() // somebody may be typing
 	return io.NopCloser(s.In), nil
@@ -97,8 +97,8 @@ func (s *Session) ChildStdin() io.Reader {
 	return s.StdinFile
 }
 
-// CanHide reports whether a person can type a secret here, which the terminal does not show.
-func (s *Session) CanHide() bool {
+// CanReadSecret reports whether a person can type a secret here, which the terminal does not show.
+func (s *Session) CanReadSecret() bool {
 	return s.InTerminal && s.ErrTerminal && s.StdinFile != nil && !s.StdinIsScript && s.MovesCursor()
 }
 

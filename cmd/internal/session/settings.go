@@ -60,25 +60,25 @@ func (set *Settings) EngineWait() time.Duration {
 func (set *Settings) Bind(root *cobra.Command) {
 	f := root.PersistentFlags()
 	f.StringVarP(&set.DB, "db", "d", set.DB, "use the database at `PATH`, a redis:// or etcd:// URL, or mem: for one in memory (default: $KVSH_DB, then ~/.local/share/kvsh/default.kv)")
-	f.FuncP("mode", "m", "use output mode `M`: "+modeList, Parsed(&set.Mode, parseMode))
-	f.BoolFunc("json", "print one JSON object per line (-m jsonl)", sets(&set.Mode, format.JSONL))
+	f.FuncP("mode", "m", "use output mode `M`: "+modeList, FlagParser(&set.Mode, parseMode))
+	f.BoolFunc("json", "print one JSON object per line (-m jsonl)", setIfTrue(&set.Mode, format.JSONL))
 	f.BoolVar(&set.Parse, "parse", set.Parse, "treat values as JSON rather than as strings")
-	f.BoolFuncP("null", "0", "end each item with a NUL, for xargs -0 (-m nul)", sets(&set.Mode, format.NUL))
+	f.BoolFuncP("null", "0", "end each item with a NUL, for xargs -0 (-m nul)", setIfTrue(&set.Mode, format.NUL))
 	f.BoolVar(&set.Newline, "newline", set.Newline, "end a single value with a newline, even in a pipe or file")
 	f.BoolVarP(&set.Quiet, "quiet", "q", set.Quiet, "suppress notices, but not errors; a false condition exits with 1 silently")
 	f.BoolVarP(&set.Yes, "yes", "y", set.Yes, "skip confirmation prompts")
 	f.BoolVar(&set.DryRun, "dry-run", set.DryRun, "show what would change, without writing")
-	f.BoolFunc("readonly", "refuse all writes", sets(&set.ReadOnly, true)) // no line of a script and no later word turns it off
+	f.BoolFunc("readonly", "refuse all writes", setIfTrue(&set.ReadOnly, true)) // no line of a script and no later word turns it off
 	f.StringVar(&set.Family, "cf", set.Family, "use the column family `NAME`")
-	f.Func("wait", "wait up to `D`, such as 5m, for a lock (default 30s)", Parsed(&set.Wait, ParseDuration))
-	f.Func("timeout", "give up after duration `D`, with exit status 124", Parsed(&set.Timeout, ParseDuration))
+	f.Func("wait", "wait up to `D`, such as 5m, for a lock (default 30s)", FlagParser(&set.Wait, ParseDuration))
+	f.Func("timeout", "give up after duration `D`, with exit status 124", FlagParser(&set.Timeout, ParseDuration))
 	f.BoolVar(&set.NoColor, "no-color", set.NoColor, "disable color")
 	f.BoolVar(&set.Timer, "timer", set.Timer, "report how long the command took")
 	f.BoolP("help", "h", false, "show help") // what cobra looks for
 }
 
-// sets returns the function of a flag without a value. With =false the flag does nothing.
-func sets[T any](target *T, value T) func(text string) error {
+// setIfTrue returns the function of a flag without a value. With =false the flag does nothing.
+func setIfTrue[T any](target *T, value T) func(text string) error {
 	return func(text string) error {
 		on, err := strconv.ParseBool(text)
 		if on {
@@ -91,10 +91,10 @@ func sets[T any](target *T, value T) func(text string) error {
 // BindTopLevel declares the flags that are given before or without a command.
 func (set *Settings) BindTopLevel(root *cobra.Command) {
 	f := root.Flags()
-	f.FuncP("command", "c", "run `CMD` as a script; repeatable", Parsed(&set.Scripts, func(text string) ([]Script, error) {
+	f.FuncP("command", "c", "run `CMD` as a script; repeatable", FlagParser(&set.Scripts, func(text string) ([]Script, error) {
 		return append(set.Scripts, Script{Name: "-c", Text: text}), nil
 	}))
-	f.FuncP("file", "f", "run the script in `FILE` (- for stdin); repeatable", Parsed(&set.Scripts, func(name string) ([]Script, error) {
+	f.FuncP("file", "f", "run the script in `FILE` (- for stdin); repeatable", FlagParser(&set.Scripts, func(name string) ([]Script, error) {
 		return append(set.Scripts, Script{Name: name, File: true}), nil
 	}))
 	f.BoolVarP(&set.KeepGoing, "keep-going", "k", false, "continue a script after an error")

@@ -117,7 +117,7 @@ func SetShellSetting(_ context.Context, s *Session, args []string) error {
 		_, err := fmt.Fprintln(s.Data, format.Safe(set.get(s)))
 		return err
 	}
-	return OfCommand(".set "+set.Name, set.set(s, args[1]))
+	return WithCommand(".set "+set.Name, set.set(s, args[1]))
 }
 
 func badWord(reason, word, hint string) error {

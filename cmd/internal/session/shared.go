@@ -11,7 +11,7 @@ import (
 // SharedOutput returns a stdout and a stderr for programs that run at the same time, while the command goes on printing
 // remarks and progress. Start the progress line first, print no data meanwhile, and call end after the last program.
 func (s *Session) SharedOutput(ctx context.Context) (stdout, stderr *os.File, end func() error, err error) {
-	if err := s.ShowAtOnce(); err != nil {
+	if err := s.FlushOutput(); err != nil {
 		return nil, nil, nil, err
 	}
 	line, data := s.Progress, s.Data

@@ -27,8 +27,8 @@ func (s *Session) Author() string {
 	return s.author
 }
 
-// MayWrite returns an error if the session must not write.
-func (s *Session) MayWrite() error {
+// CheckWritable returns an error if the session must not write.
+func (s *Session) CheckWritable() error {
 	switch {
 	case s.Damaged && s.Settings.ReadOnly:
 		return Refusedf("read-only, since the database is damaged").WithHint("see what a repair would do", "repair")
@@ -44,7 +44,7 @@ func (s *Session) MayWrite() error {
 // Open returns the store. It opens the store if it is not open, or if the settings have changed.
 func (s *Session) Open(want Access) (Store, error) {
 	if want == ToWrite {
-		if err := s.MayWrite(); err != nil {
+		if err := s.CheckWritable(); err != nil {
 			return nil, err
 		}
 	}
@@ -80,9 +80,9 @@ func (s *Session) Reopen() (Store, error) {
 	return s.Open(ToRead)
 }
 
-// Files opens the database for a command that needs its files. It returns the error of HasFiles.
+// Files opens the database for a command that needs its files. It returns the error of CheckHasFiles.
 func (s *Session) Files() (*local.DB, error) {
-	if err := HasFiles(s.Path()); err != nil {
+	if err := CheckHasFiles(s.Path()); err != nil {
 		return nil, err
 	}
 	store, err := s.Open(ToRead) // the command does not create a database

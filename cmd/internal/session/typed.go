@@ -9,7 +9,7 @@ import (
 // AsTyped returns a command as the user would type it here: at the prompt without kvsh, elsewhere for sh and with the
 // database if the user has named it. It returns "" if a terminal could not show the command as it is.
 func (s *Session) AsTyped(words ...string) string {
-	return Typed(append(s.lead(words[0]), words...), s.Origin == FromShell)
+	return JoinWords(append(s.commandPrefix(words[0]), words...), s.Origin == FromShell)
 }
 
 // Piped is AsTyped for a command that reads the output of from, a command of sh. The prompt cannot pipe into a
@@ -17,7 +17,7 @@ func (s *Session) AsTyped(words ...string) string {
 func (s *Session) Piped(from string, words ...string) string {
 	to := s.AsTyped(words...)
 	if s.Origin == FromShell {
-		to = Typed(append([]string{"kvsh", "-d", s.Settings.DB}, words...), false)
+		to = JoinWords(append([]string{"kvsh", "-d", s.Settings.DB}, words...), false)
 	}
 	if to == "" || format.Safe(from) != from {
 		return ""
@@ -25,8 +25,8 @@ func (s *Session) Piped(from string, words ...string) string {
 	return from + " | " + to
 }
 
-// lead returns the words that come before a command on the database of this line.
-func (s *Session) lead(command string) []string {
+// commandPrefix returns the words that come before a command on the database of this line.
+func (s *Session) commandPrefix(command string) []string {
 	db, namesFiles := cmp.Or(s.LineDB, s.Settings.DB), command == "-d"
 	switch {
 	case s.Origin == FromShell && s.LineDB != "" && !namesFiles:

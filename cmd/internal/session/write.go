@@ -12,7 +12,7 @@ import (
 	"kvsh/engine"
 )
 
-type Written struct {
+type WriteResult struct {
 	Rev    engine.Rev // of the commit, or of the state if nothing was written
 	queued bool       // in the open transaction
 	Dry    bool       // nothing was to be written
@@ -20,29 +20,29 @@ type Written struct {
 
 // Update runs fn on the open transaction, or in a transaction of its own. If fn returns an error, nothing of it is
 // written. fn may run more than once, so it must change nothing but the transaction.
-func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (Written, error) {
-	if err := s.MayWrite(); err != nil {
-		return Written{}, err
+func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
+	if err := s.CheckWritable(); err != nil {
+		return WriteResult{}, err
 	}
 	if s.Tx != nil {
 		if s.Settings.DryRun && !s.Atomic {
-			return Written{}, Usagef("--dry-run cannot be used inside a transaction; use rollback to discard the changes")
+			return WriteResult{}, Usagef("--dry-run cannot be used inside a transaction; use rollback to discard the changes")
 		}
 		staged := &stagedTx{Tx: s.Family(s.Tx.WithContext(ctx)), family: s.Settings.Family}
 		if err := fn(staged); err != nil {
-			return Written{}, s.NotQueued(err)
+			return WriteResult{}, s.RejectedWrite(err)
 		}
-		return Written{queued: true}, s.queue(staged)
+		return WriteResult{queued: true}, s.queue(staged)
 	}
 	if s.Settings.DryRun {
-		return s.rehearse(ctx, fn)
+		return s.dryRun(ctx, fn)
 	}
 	store, err := s.Open(ToWrite)
 	if err != nil {
-		return Written{}, err
+		return WriteResult{}, err
 	}
 	began := false
-	var w Written
+	var w WriteResult
 	err = store.Update(ctx, func(tx engine.Tx) error {
 		began = true
 		tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
@@ -59,34 +59,34 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (Written
 	return w, err
 }
 
-// NotQueued returns the error of a command that wanted to write. If the answer is "no" within a transaction, as of set
+// RejectedWrite returns the error of a command that wanted to write. If the answer is "no" within a transaction, as of set
 // with a condition, this write is missing in the transaction. A person can decide to commit the rest. A script cannot,
 // so the error discards its transaction.
-func (s *Session) NotQueued(err error) error {
+func (s *Session) RejectedWrite(err error) error {
 	if s.Tx == nil || !IsAnswer(err) || DiscardsTx(err) {
 		return err
 	}
 	e := &Error{Err: err, Hint: "the transaction continues without this write; rollback discards the others too"}
 	if s.Origin == FromScript || s.FilesRead > 0 {
-		e.discards, e.Hint = true, "the transaction was discarded, and the script ends here"
+		e.discardsTx, e.Hint = true, "the transaction was discarded, and the script ends here"
 	}
 	return e
 }
 
-func (s *Session) Commit(ctx context.Context) (w Written, err error) {
+func (s *Session) Commit(ctx context.Context) (w WriteResult, err error) {
 	s.Tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
 	err = s.Tx.Commit(ctx)
 	return w, err
 }
 
-// rehearse runs fn as Update does, and discards the writes. It creates no database.
-func (s *Session) rehearse(ctx context.Context, fn func(engine.Tx) error) (Written, error) {
+// dryRun runs fn as Update does, and discards the writes. It creates no database.
+func (s *Session) dryRun(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
 	tx, err := s.begin(ctx, s.OpenOrEmpty)
 	if err != nil {
-		return Written{}, err
+		return WriteResult{}, err
 	}
 	defer tx.Rollback()
-	return Written{Rev: tx.Rev(), Dry: true}, fn(s.Family(tx))
+	return WriteResult{Rev: tx.Rev(), Dry: true}, fn(s.Family(tx))
 }
 
 // Change is Update, and tells the user what it did.
@@ -98,23 +98,23 @@ func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 	return s.Acknowledge(w)
 }
 
-func (s *Session) Acknowledge(w Written) error {
+func (s *Session) Acknowledge(w WriteResult) error {
 	switch {
 	case w.Dry:
 		s.Note("dry run: nothing was written")
 	case w.queued:
-		s.tellOutcome("queued")
+		s.noteOutcome("queued")
 	case s.Settings.ShowRev:
 		return s.Number("rev", int64(w.Rev))
 	default:
-		s.tellOutcome(fmt.Sprintf("OK rev %d", w.Rev))
+		s.noteOutcome(fmt.Sprintf("OK rev %d", w.Rev))
 	}
 	return nil
 }
 
-// tellOutcome is like NoteIfTerminal, but also prints when the output is redirected at the prompt. Otherwise, a program that
+// noteOutcome is like NoteIfTerminal, but also prints when the output is redirected at the prompt. Otherwise, a program that
 // fails after a | would make it look as if nothing had been written.
-func (s *Session) tellOutcome(text string) {
+func (s *Session) noteOutcome(text string) {
 	if s.OutTerminal {
 		s.Note(text)
 	}

@@ -168,7 +168,7 @@ func marked(s *session.Streams, source string, offset int) string {
 // wrongWord returns the offset of the word that an error is about. ok is false if the error is not about a word, or
 // could be about several.
 func wrongWord(c words.Command, err error) (offset int, ok bool) {
-	usage := session.Find(err, func(e *session.Error) bool { return e.Code == session.ExitUsage })
+	usage := session.FindError(err, func(e *session.Error) bool { return e.Code == session.ExitUsage })
 	if usage == nil && !errors.Is(err, engine.ErrInvalid) {
 		return 0, false
 	}

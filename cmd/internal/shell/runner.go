@@ -140,7 +140,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 
 // scriptError reports the error of a command, or a syntax error. It returns nil if the script continues.
 func scriptError(ctx context.Context, s *session.Session, c words.ScriptCommand, err error, run *scriptRun) error {
-	if len(c.Words) > 0 && !session.IsSaid(err) {
+	if len(c.Words) > 0 && !session.IsReported(err) {
 		at := c.Position()
 		s.At = &at
 	}
@@ -159,7 +159,7 @@ func scriptError(ctx context.Context, s *session.Session, c words.ScriptCommand,
 	s.Report(err)
 	s.At = nil
 	if session.DiscardsTx(err) {
-		if session.IsSaid(err) { // a program ended with status 1, and may have said nothing
+		if session.IsReported(err) { // a program ended with status 1, and may have said nothing
 			s.Note("the transaction was discarded, and the script ends here")
 		}
 		s.EndTx()
@@ -201,7 +201,7 @@ func Execute(ctx context.Context, s *session.Session, root *cobra.Command, words
 		}
 		inFront := root.Flags().Changed("message")
 		if inFront && c.Flags().Lookup("message") == nil {
-			return session.UsageOf(c, "--message only applies to commands that write")
+			return session.CommandUsagef(c, "--message only applies to commands that write")
 		}
 		if inFront || c.Flags().Changed("message") {
 			if err := checkMessage(s, c); err != nil {
@@ -222,11 +222,11 @@ func Execute(ctx context.Context, s *session.Session, root *cobra.Command, words
 func checkMessage(s *session.Session, c *cobra.Command) error {
 	switch n := len(s.Settings.Message); {
 	case n == 0:
-		return session.UsageOf(c, "--message is empty")
+		return session.CommandUsagef(c, "--message is empty")
 	case n > engine.MaxMessageSize:
-		return session.UsageOf(c, "--message: %d bytes, the limit is %d", n, engine.MaxMessageSize)
+		return session.CommandUsagef(c, "--message: %d bytes, the limit is %d", n, engine.MaxMessageSize)
 	case s.Tx != nil && c.Name() != "commit":
-		return session.UsageOf(c, "--message: a transaction has one message: pass it to commit, or together with --atomic")
+		return session.CommandUsagef(c, "--message: a transaction has one message: pass it to commit, or together with --atomic")
 	}
 	return nil
 }

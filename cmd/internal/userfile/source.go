@@ -41,8 +41,8 @@ func CanRestore(s *session.Session, target string, replace bool) error {
 	switch {
 	case target == "":
 		return session.ErrNoName
-	case session.HasFiles(target) != nil:
-		return session.HasFiles(target)
+	case session.CheckHasFiles(target) != nil:
+		return session.CheckHasFiles(target)
 	case s.Settings.ReadOnly:
 		return engine.ErrReadOnly
 	case s.Tx != nil:
@@ -79,7 +79,7 @@ func FindSource(c *cobra.Command, s *session.Session, from string, o *SourceOpti
 		in, err := s.InputFile(c, from)
 		found.Save = func(ctx context.Context, path string) error {
 			err := Replace(path, func(w io.Writer) error { return session.UnpackSnapshot(ctx, w, in, "stdin") })
-			return session.OfFile("stdin", err)
+			return session.WithPath("stdin", err)
 		}
 		return found, err
 	}
@@ -94,7 +94,7 @@ func FindSource(c *cobra.Command, s *session.Session, from string, o *SourceOpti
 		b := session.ReadBackup(from)
 		switch {
 		case at.IsNow(), b.Packed && b.Err != nil:
-			return inFile(b), session.OfFile(from, b.Err)
+			return inFile(b), session.WithPath(from, b.Err)
 		case b.Packed:
 			_, err := newestOf([]session.Backup{b}, from, o)
 			return inFile(b), err
@@ -111,7 +111,7 @@ func FindSource(c *cobra.Command, s *session.Session, from string, o *SourceOpti
 		return found, err
 	}
 	if err != nil {
-		return found, ofSource(from, session.OfFile(from, err))
+		return found, ofSource(from, session.WithPath(from, err))
 	}
 	defer db.Close()
 	found.Source = db.Source()
@@ -163,7 +163,7 @@ type RepairSources struct {
 // Options adds the backups to the options of a repair: files, databases, and the best snapshot of each directory.
 func (g *RepairSources) Options(c *cobra.Command, s *session.Session, o *repair.Options) error {
 	for _, path := range g.Paths {
-		if err := session.OnDisk(path); err != nil {
+		if err := session.CheckOnDisk(path); err != nil {
 			return err
 		}
 		var as SourceOptions
@@ -212,7 +212,7 @@ func (g *RepairSources) Options(c *cobra.Command, s *session.Session, o *repair.
 			}
 		}
 		if err != nil {
-			return session.OfFile(path, err)
+			return session.WithPath(path, err)
 		}
 		o.From = append(o.From, file)
 	}

@@ -58,7 +58,7 @@ func newestOf(all []session.Backup, dir string, o *SourceOptions) (newest sessio
 		}
 	case other.Path != "":
 		e := session.Refusedf("%s and %s have different histories: either could be the newest", newest, other)
-		if newest.Database() != other.Database() { // the later one may be of an empty database that replaced a lost one
+		if newest.DatabaseID() != other.DatabaseID() { // the later one may be of an empty database that replaced a lost one
 			return newest, e.WithHint(fmt.Sprintf("they come from different databases, with %d and %d keys; compare them, then restore a file by its name", newest.Keys, other.Keys),
 				"snapshot", "ls", dir)
 		}
