@@ -24,6 +24,8 @@ package field
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -302,6 +304,48 @@ func (k *SortKey) Compare(other *SortKey, descending bool) (order int) {
 		return -order
 	}
 	return order
+}
+
+// Digit returns digit i of k for a radix sort, or false if k has no such digit. Of two keys whose earlier digits are
+// equal, the key with the smaller digit comes first. Keys may differ although all their digits are equal.
+func (k *SortKey) Digit(i int, descending bool) (digit uint64, ok bool) {
+	const classShift = 62 // the first digit begins with the class
+	switch {
+	case k.Class == EmptyClass:
+		return math.MaxUint64, i == 0
+	case k.Class == TextClass:
+		var part [8]byte
+		start := max(8*i-1, 0) // the first digit has room for seven bytes
+		copy(part[:], k.text[min(start, len(k.text)):])
+		digit = binary.BigEndian.Uint64(part[:])
+		if i == 0 {
+			digit &^= 0xff
+		}
+	case i <= 1:
+		digit = orderedBits(k.rough)
+	case i == 2 && k.Class == TimeClass:
+		digit = uint64(k.nanos)
+	default:
+		return 0, false
+	}
+	if i > 0 && descending {
+		return ^digit, true
+	}
+	if i == 0 {
+		digit = uint64(k.Class)<<classShift | digit>>(64-classShift)
+		if descending {
+			digit = uint64(EmptyClass)<<classShift - 1 - digit
+		}
+	}
+	return digit, true
+}
+
+// orderedBits returns an integer that orders as x does.
+func orderedBits(x float64) uint64 {
+	if x < 0 {
+		return ^math.Float64bits(x)
+	}
+	return math.Float64bits(x) | 1<<63 // the same for 0 and -0
 }
 
 // appendIdentity appends a text that s shares with exactly the values that equal it.

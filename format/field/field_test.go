@@ -52,6 +52,18 @@ func TestFind(t *testing.T) {
 	}
 }
 
+func TestFindWithSeveralRepeatedNames(t *testing.T) {
+	for _, value := range []string{
+		`{"a":1,"b":1,"a":2,"b":3}`,
+		`{"a":[{"x":1},{"x":1},{"x":1}],"b":1,"a":2,"b":3}`,
+	} {
+		found := NewSet("a", "b", "a.x").Find("", []byte(value))
+		if a, b := string(found[0].Raw), string(found[1].Raw); a != "2" || b != "3" || found[2].Kind != Missing {
+			t.Errorf("a, b and a.x of %s = %q, %q and %q, want 2, 3 and nothing", value, a, b, found[2].Raw)
+		}
+	}
+}
+
 // TestLawSameAsJSON: a Set takes the objects that encoding/json takes, and finds the same fields.
 func TestLawSameAsJSON(t *testing.T) {
 	parts := []string{

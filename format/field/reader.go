@@ -1,7 +1,6 @@
 package field
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math/bits"
 	"strconv"
@@ -17,7 +16,45 @@ type node struct {
 	wanted bool
 	number int    // among the fields that a Learner has seen
 	object uint64 // the last object that had it
-	begin  int    // how many hits there were then
+	begin  int    // the offset of its value in that object
+	leads  []lead // of the members of the last objects, by position
+}
+
+// A lead is the text that leads up to the value of a member, such as `, "city": `. Most values in a database have the
+// same members in the same order, and comparing a lead is several times as fast as parsing it and looking up the name.
+type lead struct {
+	text []byte // empty: unknown
+	kid  *node  // nil: the member is not wanted
+}
+
+// maxLeads and maxLeadLength limit the memory that the leads of a node take.
+const (
+	maxLeads      = 128
+	maxLeadLength = 64
+)
+
+// leadAt returns the lead for a position if text begins with it, and otherwise nil.
+func (n *node) leadAt(position int, text []byte) *lead {
+	if n == nil || position >= len(n.leads) {
+		return nil
+	}
+	l := &n.leads[position]
+	if len(l.text) == 0 || len(l.text) > len(text) || string(text[:len(l.text)]) != string(l.text) {
+		return nil
+	}
+	return l
+}
+
+// setLead remembers the lead of the member at a position.
+func (n *node) setLead(position int, text []byte, kid *node) {
+	if position >= maxLeads || len(text) > maxLeadLength {
+		return
+	}
+	for len(n.leads) <= position {
+		n.leads = append(n.leads, lead{})
+	}
+	l := &n.leads[position]
+	l.text, l.kid = append(l.text[:0], text...), kid
 }
 
 // manyKids is from how many fields on a map finds one faster.
@@ -48,6 +85,7 @@ func (n *node) add(name string) *node {
 	}
 	k := &node{name: name, parent: n}
 	n.kids = append(n.kids, k)
+	n.leads = n.leads[:0] // one of them may say that the field is not wanted
 	switch {
 	case n.byName != nil:
 		n.byName[name] = k
@@ -75,17 +113,18 @@ type reader struct {
 	learn   func(parent *node, name string) *node // for a field that was never seen; nil: only known fields are wanted
 	hits    []hit
 	objects uint64 // that were read
-	escapes bool   // the text has a backslash, so names may need decoding
+	skipped bool   // the last value has a top-level field that is not wanted
+
+	keepsRepeats bool // a name that an object has twice gives two hits
 }
 
 // read finds the fields of an object. It returns false if the text is none.
 func (r *reader) read(text []byte) bool {
-	r.text, r.hits = text, r.hits[:0]
+	r.text, r.hits, r.skipped = text, r.hits[:0], false
 	i := skip(text, 0)
 	if i == len(text) || text[i] != '{' {
 		return false
 	}
-	r.escapes = bytes.IndexByte(text, '\\') >= 0
 	i = r.members(i, &r.root, 1)
 	return i > 0 && skip(text, i) == len(text)
 }
@@ -142,7 +181,7 @@ func (r *reader) value(i int, n *node, depth int) (end int) {
 
 // members reads an object.
 func (r *reader) members(i int, n *node, depth int) int {
-	if n != nil && len(n.kids) == 0 && r.learn == nil {
+	if n != nil && n != &r.root && len(n.kids) == 0 && r.learn == nil {
 		n = nil
 	}
 	if n != nil {
@@ -150,25 +189,51 @@ func (r *reader) members(i int, n *node, depth int) int {
 	}
 	r.objects++
 	object, t := r.objects, r.text
-	if i = skip(t, i+1); i < len(t) && t[i] == '}' {
-		return i + 1
-	}
-	for {
-		name, value := nameEnd(t, i)
-		if name < 0 {
-			return -1
-		}
+	i++
+	for position := 0; ; position++ {
 		var k *node
-		if n != nil {
-			k = r.member(n, t[i:name], object)
+		if l := n.leadAt(position, t[i:]); l != nil {
+			i, k = skip(t, i+len(l.text)), l.kid
+		} else {
+			start := i
+			i = skip(t, i)
+			switch {
+			case i == len(t):
+				return -1
+			case t[i] == '}':
+				return i + 1
+			case position > 0 && t[i] != ',':
+				return -1
+			case position > 0:
+				i = skip(t, i+1)
+			}
+			name, value := nameEnd(t, i)
+			if name < 0 {
+				return -1
+			}
+			if n != nil {
+				k = r.member(n, t[i:name])
+				n.setLead(position, t[start:value], k)
+			}
+			i = value
 		}
-		if i = r.value(value, k, depth); i < 0 {
+		switch {
+		case k != nil:
+			if k.object == object && !r.keepsRepeats { // if an object has a name twice, the last one counts
+				r.forget(k)
+			}
+			k.object, k.begin = object, i
+		case depth == 1:
+			r.skipped = true
+		}
+		if k == nil && i < len(t) && t[i] == '"' { // the commonest case, without the cost of a further call
+			i = stringEnd(t, i)
+		} else {
+			i = r.value(i, k, depth)
+		}
+		if i < 0 {
 			return -1
 		}
-		if i = skip(t, i); i == len(t) || t[i] != ',' {
-			return after(t, i, '}')
-		}
-		i = skip(t, i+1)
 	}
 }
 
@@ -186,30 +251,24 @@ func nameEnd(t []byte, i int) (end, value int) {
 	return end, skip(t, i+1)
 }
 
-// member returns the field with a name in quotes, or nil. If an object has a name twice, the last one counts.
-func (r *reader) member(n *node, quoted []byte, object uint64) *node {
-	name := quoted[1 : len(quoted)-1]
-	if r.escapes {
-		name = Value{String, quoted}.Text()
-	}
+// member returns the field with a name in quotes, or nil.
+func (r *reader) member(n *node, quoted []byte) *node {
+	name := Value{String, quoted}.Text()
 	k := n.kid(name)
 	if k == nil && r.learn != nil {
 		k = r.learn(n, string(name))
 	}
-	if k == nil {
-		return nil
-	}
-	if k.object == object {
-		r.forget(k)
-	}
-	k.object, k.begin = object, len(r.hits)
 	return k
 }
 
 // forget removes what was found of a field since its object has begun.
 func (r *reader) forget(k *node) {
-	kept := r.hits[:k.begin]
-	for _, h := range r.hits[k.begin:] {
+	first := len(r.hits)
+	for first > 0 && int(r.hits[first-1].start) >= k.begin {
+		first--
+	}
+	kept := r.hits[:first]
+	for _, h := range r.hits[first:] {
 		n := h.node
 		for n != nil && n != k {
 			n = n.parent
