@@ -88,6 +88,8 @@ func (e *csvRows) row(dst []byte, cells []cell) ([]byte, error) {
 		switch {
 		case !c.isBytes():
 			dst = c.appendPlain(dst)
+		case !e.sheet && isSimple(c.b) && (i > 0 || !looksLikeHeader(e.cols, cells)):
+			dst = append(dst, c.b...)
 		case e.sheet && e.terminal && !e.twin[i] && !e.isClean(c.b):
 			dst = e.appendField(dst, []byte(string(SheetMark)+Safe(string(c.b))))
 		case e.sheet && needsMark(c.b) && (!e.twin[i] || e.isClean(c.b)):
@@ -115,6 +117,16 @@ func (e *csvRows) row(dst []byte, cells []cell) ([]byte, error) {
 		dst = append(dst, `""`...) // an empty line is no row to many readers
 	}
 	return append(dst, '\n'), nil
+}
+
+// isSimple is a quick test that most fields pass. A simple field is clean and needs no quotes.
+func isSimple(b []byte) bool {
+	for _, c := range b {
+		if c < ' ' || c > '~' || c == ',' || c == '"' {
+			return false
+		}
+	}
+	return len(b) == 0 || b[0] != ' ' && b[0] != '\\' && b[len(b)-1] != ' '
 }
 
 // isClean reports whether a field can stand as it is: other programs take it and give it back equal.
