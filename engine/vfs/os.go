@@ -79,6 +79,9 @@ func (f osFile) Map(size int, whole bool) ([]byte, func() error, error) {
 	return data, func() error { return unix.Munmap(data) }, nil
 }
 
+// AdviseScan implements ScanAdvisor.
+func (osFile) AdviseScan(mapping []byte) { _ = unix.Madvise(mapping, unix.MADV_NORMAL) }
+
 // DropPages implements PageDropper.
 func (f osFile) DropPages(b []byte) { _ = unix.Madvise(b, unix.MADV_DONTNEED) }
 
