@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -52,8 +53,9 @@ func TestStaysInItsDirectory(t *testing.T) {
 	}
 	check("save a table", filepath.Join("backups.moved", "b.kvs"))
 
-	_, err = backup.Restore(ctx, "s.kvs", "./r.kv", backup.Options{Now: func() time.Time { // called before the manifest is written
-		if err := swap("r.kv"); err != nil {
+	swapOnce := sync.OnceValue(func() error { return swap("r.kv") })
+	_, err = backup.Restore(ctx, "s.kvs", "./r.kv", backup.Options{Now: func() time.Time { // first called before the tables are written
+		if err := swapOnce(); err != nil {
 			t.Error(err)
 		}
 		return time.Now()

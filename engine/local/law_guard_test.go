@@ -390,7 +390,7 @@ func TestLawReadBack(t *testing.T) {
 		}
 		bad.Close()
 		target := filepath.Join(base, fmt.Sprint("restored", at))
-		if _, err := backup.Restore(t.Context(), good, target, backup.Options{FS: badDiskFS{vfs.OS, table.Suffix, at}}); !honest(err) {
+		if _, err := backup.Restore(t.Context(), good, target, backup.Options{FS: badDiskFS{vfs.OS, ".tmp", at}}); !honest(err) {
 			t.Errorf("Restore with byte %d spoilt = %v, want damaged", at, err)
 		}
 		if manifest.Exists(vfs.At(vfs.OS, target)) {

@@ -136,10 +136,14 @@ func (m *merger) handOver(ctx context.Context, l *view.LazyTable) error {
 }
 
 // isReusable reports whether the merge would write the versions of a table again as they are. Small tables are never
-// reused, so that their number stays low.
+// reused, so that their number stays low. Neither are compressed tables, in which lookups are slow.
 func (m *merger) isReusable(l *view.LazyTable) (bool, error) {
 	if m.rewrite || tableCost(&l.Line) < m.db.opts.sizes.slice/2 {
 		return false, nil
+	}
+	t, err := l.Open()
+	if err != nil || t.IsCompressed() {
+		return false, err
 	}
 	return isUnchangedByMerge(m.in, l, m.base.Man)
 }

@@ -43,7 +43,7 @@ func TestProgress(t *testing.T) {
 			_, err := db.Snapshot(ctx, dir+"s")
 			return err
 		}},
-		{"Restore", "verify copy", func(ctx context.Context) error {
+		{"Restore", "verify copy verify", func(ctx context.Context) error {
 			_, err := backup.Restore(ctx, dir+"s", dir+".restored", backup.Options{})
 			return err
 		}},

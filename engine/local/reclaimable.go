@@ -84,8 +84,7 @@ func (db *DB) mergedSize(ctx context.Context, b *view.Base, tail []table.Version
 			if err != nil {
 				return 0, err
 			}
-			isCompressed := l.Table.Load().Info.Kind == table.KindSnapshot
-			if same && !isCompressed && !hasKeyBetween(tail, l.Line.First, l.Line.Last) {
+			if same && !l.Table.Load().IsCompressed() && !hasKeyBetween(tail, l.Line.First, l.Line.Last) {
 				unchanged[l.Line.Ref.ID] = true
 				size += l.Line.Ref.Size
 			}

@@ -1,0 +1,63 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+
+	"kvsh/engine/manifest"
+	"kvsh/engine/progress"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+)
+
+// unpack durably writes the contents of a verified snapshot to tables/ of a new database, and reads the tables back.
+//
+// A snapshot is itself a table and could be copied as it is. But it is compressed, so every lookup in the restored
+// database would have to inflate a block, which takes about fifty times as long as the lookup itself.
+func unpack(ctx context.Context, snapshot *table.Table, dir *vfs.Dir, o Options) ([]manifest.TableLine, error) {
+	if err := manifest.MakeFolders(dir, table.Dir); err != nil {
+		return nil, err
+	}
+	w := &manifest.RunWriter{Dir: dir, Database: snapshot.Info.Database, Kind: table.KindMerge, Created: o.Clock(), Run: 1}
+	defer w.Close()
+	step := progress.Begin(ctx, progress.Progress{Doing: "copy", Total: int64(snapshot.Info.Entries)})
+	var copied int64
+	err := table.Each(ctx, snapshot.Prefetch(), func(v *table.Version) error {
+		copied++
+		if copied%table.CheckEvery == 0 {
+			progress.Add(step, table.CheckEvery)
+		}
+		return w.Add(v)
+	})
+	if err != nil {
+		return nil, err
+	}
+	progress.Add(step, copied%table.CheckEvery)
+	if err := w.Rename(); err != nil {
+		return nil, err
+	}
+	return w.Tables, readBack(ctx, dir, w.Tables)
+}
+
+// readBack verifies every byte of newly written tables.
+func readBack(ctx context.Context, dir *vfs.Dir, tables []manifest.TableLine) error {
+	var size int64
+	for _, line := range tables {
+		size += line.Ref.Size
+	}
+	ctx = progress.Begin(ctx, progress.Progress{Doing: "verify", Total: size, Bytes: true})
+	cache := table.Cache{Dir: dir}
+	for _, line := range tables {
+		t, err := cache.Open(line.Ref, line.As)
+		if err != nil {
+			return err
+		}
+		t.Verify(ctx, func(fault error, _ *table.Part) { err = cmp.Or(err, fault) })
+		t.Release()
+		cache.Keep(func(uint64) bool { return false })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
