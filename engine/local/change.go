@@ -97,6 +97,7 @@ func (db *DB) archiveSegments() error {
 		db.w.tailSize = 0
 	}
 	db.foldDue.Store(db.w.tailSize > db.opts.sizes.fold)
+	db.deferFold(db.deferred.pending && db.isTailLong())
 	return db.prune(man.HistoryFrom)
 }
 

@@ -53,7 +53,8 @@ func Open(path string, o Options) (*DB, error) {
 }
 
 // Close waits for running calls, syncs commits that are not on the disk yet (with fsync
-// "interval"), and closes all files. A second Close does nothing.
+// "interval"), and closes all files. If the commits of this DB have left a long tail in the log,
+// Close first moves it to a table. A second Close does nothing.
 func (db *DB) Close() error {
 	if now := db.next.now.Load(); now != nil {
 		return db.closeReopening(now)
@@ -70,6 +71,7 @@ func (db *DB) Close() error {
 	}
 	db.mu.Unlock()
 	db.users.Wait()
+	db.runDeferredFold()
 	db.turn.Lock()
 	due := db.w.timer != nil
 	db.turn.Unlock()
