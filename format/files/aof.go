@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// RedisFiles opens the append-only files in a directory, appendonlydir, as one: the base and then each increment. The
-// order is that of the manifest, where each line names a file and its type: b for a base, i for an increment, h for one
-// that is no longer needed.
+// RedisFiles opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream: the base file
+// followed by the incremental files, in manifest order. Each line of the manifest names a file and its type: b for the
+// base, i for an increment, and h for a history file that is no longer needed.
 //
 //	file appendonly.aof.2.base.rdb seq 2 type b
 //	file appendonly.aof.5.incr.aof seq 5 type i
@@ -20,7 +20,7 @@ func RedisFiles(dir string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := &manyFiles{}
+	all := &multiFile{}
 	var readers []io.Reader
 	for line := range bytes.Lines(manifest) {
 		name, isFile := bytes.CutPrefix(line, []byte("file "))
@@ -39,20 +39,21 @@ func RedisFiles(dir string) (io.ReadCloser, error) {
 	return all, nil
 }
 
-type manyFiles struct {
+type multiFile struct {
 	io.Reader
 	files []*os.File
 }
 
-func (m *manyFiles) Close() (err error) {
+func (m *multiFile) Close() (err error) {
 	for _, file := range m.files {
 		err = errors.Join(err, file.Close())
 	}
 	return err
 }
 
-// IsRedisPart reports whether a file is one of several append-only files, and means something else without the others:
-// an increment always, and the base if the manifest is beside it.
+// IsRedisPart reports whether name is one part of a multi-part append-only file, which would give wrong data if it were
+// imported alone. An incremental file is always such a part. A base file is one if its manifest is in the same
+// directory.
 func IsRedisPart(name string) bool {
 	base := filepath.Base(name)
 	return strings.Contains(base, ".incr.aof") || strings.Contains(base, ".base.") && HasRedisFiles(filepath.Dir(name))
@@ -61,7 +62,7 @@ func IsRedisPart(name string) bool {
 // HasRedisFiles reports whether RedisFiles can open a directory.
 func HasRedisFiles(dir string) bool { return redisManifest(dir) != "" }
 
-// redisManifest returns the name of the manifest in a directory, or "".
+// redisManifest returns the path of the manifest in dir, or "" if there is none.
 func redisManifest(dir string) string {
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {

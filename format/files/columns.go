@@ -11,27 +11,28 @@ import (
 	"kvsh/format"
 )
 
-// ourFields are the fields of an export, and their equivalents in other programs.
-var ourFields = []string{"key", "key_b64", "value", "value_b64", "cf", "rev", "time", "expires", "expiration", "ttl", "expiration_ttl"}
+// exportFields are the field names in a kvsh export, and the names that other programs use for the same data.
+var exportFields = []string{"key", "key_b64", "value", "value_b64", "cf", "rev", "time", "expires", "expiration", "ttl", "expiration_ttl"}
 
-// logFields are the fields that log prints about a change besides the record.
+// logFields are the metadata fields that the log command prints with each change.
 var logFields = []string{"rev", "time", "author", "message", "op", "file", "offset", "length", "checksum"}
 
-// columns are the names of the columns of a table, and what each is used for.
+// columns holds the column names of a table and the role of each column.
 type columns struct {
 	names   []string
-	known   map[string]bool // the same names
-	unnamed []bool          // columns whose name is only their number
-	renamed []string        // names that another column had, too
+	known   map[string]bool // names, as a set
+	unnamed []bool          // whether each column had no name in the header and is named after its position
+	renamed []string        // the new names of columns that had a duplicate name
 
-	// Columns from 0, or -1. op and rev are set in the output of log.
+	// Zero-based column indexes, or -1 if the column is absent. op and rev are set only for the output of log.
 	key, value, keyBase64, valueBase64, cf, expires, op, rev int
 
 	keys  []int // the columns of a composite key, or nil
-	extra []int // columns that are left out, unless the value is an object of all columns
+	extra []int // columns that are dropped, unless the value is a JSON object of all columns
 }
 
-// column returns the column of a name, or -1. Case and surrounding blanks count only if two names differ in them.
+// column returns the index of the named column, or -1. If no name matches exactly, it ignores case and surrounding
+// spaces.
 func (c *columns) column(name string) int {
 	i := slices.Index(c.names, name)
 	if i < 0 && name != "" {
@@ -40,8 +41,8 @@ func (c *columns) column(name string) int {
 	return i
 }
 
-// cellNames returns the names in the row just split, which begins at a place of the window. Blanks around a name are
-// removed unless they are quoted or escaped.
+// cellNames returns the cells of the current row as column names. The row starts at offset at in the window. Spaces
+// around a name are trimmed unless they are quoted or escaped.
 func (t *table) cellNames(at int) []string {
 	names := make([]string, len(t.fields))
 	isSheet := t.Format != TSV && bytes.HasPrefix(t.fields[0], []byte{format.SheetMark})
@@ -50,7 +51,7 @@ func (t *table) cellNames(at int) []string {
 		name := string(field)
 		if bytes.HasPrefix(written, field) {
 			name = strings.TrimSpace(strings.TrimPrefix(name, byteOrderMark))
-			if len(name) > 1 && name[0] == '"' && name[len(name)-1] == '"' && written[0] != '"' { // after a blank
+			if len(name) > 1 && name[0] == '"' && name[len(name)-1] == '"' && written[0] != '"' { // a quoted name that follows a space
 				name = name[1 : len(name)-1]
 			}
 		}
@@ -63,7 +64,7 @@ func (t *table) cellNames(at int) []string {
 	return names
 }
 
-// hasWantedNames reports whether the row just split, which begins at a place of the window, names the wanted columns.
+// hasWantedNames reports whether the current row, at offset at in the window, names the required columns.
 func (t *table) hasWantedNames(at int) bool {
 	t.columns = columns{names: t.cellNames(at)}
 	for i, name := range t.names {
@@ -75,21 +76,21 @@ func (t *table) hasWantedNames(at int) bool {
 	return hasNames
 }
 
-// setNames takes the names of the columns. An empty name stands for the number of its column.
+// setNames sets the column names. A column with an empty name is named after its position.
 func (t *table) setNames(names []string) error {
 	t.columns = columns{known: map[string]bool{}}
 	for i, name := range names {
 		if !utf8.ValidString(name) && (t.Encoding != "bytes" || t.makesObjects()) { // JSON cannot hold such a name
-			return t.notUTF8()
+			return t.encodingError()
 		}
 		if name == "" {
 			t.addUnnamed()
 			continue
 		}
 		isWanted := strings.EqualFold(name, t.keyName()) && !t.Number || strings.EqualFold(name, t.Value) ||
-			!t.namesFields() && slices.Contains(ourFields, strings.ToLower(name))
+			!t.selectsFields() && slices.Contains(exportFields, strings.ToLower(name))
 		if t.known[name] && isWanted {
-			return t.failLine("two columns are named "+format.QuoteStart([]byte(name)), Suggestion{Text: "number the records", Flags: []string{"--number"}})
+			return t.lineError("two columns are named "+format.QuoteStart([]byte(name)), Suggestion{Text: "number the records", Flags: []string{"--number"}})
 		}
 		if t.known[name] {
 			name = t.unusedName(name, i)
@@ -102,7 +103,7 @@ func (t *table) setNames(names []string) error {
 	return nil
 }
 
-// numberedColumn is the name of column i, from 0, if the header gives it none.
+// numberedColumn returns the default name of the column with zero-based index i.
 func numberedColumn(i int) string { return "column" + strconv.Itoa(i+1) }
 
 // addUnnamed adds a column that is named after its number.
@@ -136,9 +137,9 @@ func (t *table) assignColumns() {
 	if t.Value != "" {
 		t.value, t.valueBase64 = t.column(t.Value), t.column(t.Value+"_b64")
 	}
-	var history []string // columns that describe a change and are no part of the record
-	if !t.namesFields() {
-		history = t.assignOurColumns()
+	var history []string // metadata columns, which are not part of the record
+	if !t.selectsFields() {
+		history = t.assignExportColumns()
 	}
 	t.extra = nil
 	used := append([]int{t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.expires}, t.keys...)
@@ -149,8 +150,9 @@ func (t *table) assignColumns() {
 	}
 }
 
-// assignOurColumns finds the columns of an export. It returns the names of those that get or log has added.
-func (t *table) assignOurColumns() []string {
+// assignExportColumns finds the columns of a kvsh export. It returns the names of any metadata columns added by get or
+// log.
+func (t *table) assignExportColumns() []string {
 	t.value, t.valueBase64, t.cf = t.column("value"), t.column("value_b64"), t.column("cf")
 	for _, name := range expiryFields {
 		t.expires = max(t.expires, t.column(name))
@@ -166,28 +168,30 @@ func (t *table) assignOurColumns() []string {
 }
 
 // makesObjects reports whether the value of a record is an object of its fields.
-func (o *ImportOptions) makesObjects() bool { return o.namesFields() && o.Value == "" }
+func (o *ImportOptions) makesObjects() bool { return o.selectsFields() && o.Value == "" }
 
 func (t *table) hasKey() bool {
 	return t.Number || max(t.key, t.keyBase64) >= 0 || t.keys != nil && !slices.Contains(t.keys, -1)
 }
 
-// hasNames reports whether the table has the columns that are wanted.
+// hasNames reports whether the table has the required key and value columns.
 func (t *table) hasNames() bool {
 	return t.hasKey() && (t.makesObjects() || max(t.value, t.valueBase64) >= 0)
 }
 
-// missingColumn is the error of a table without a wanted column. Each way begins with the given flags.
+// missingColumn returns the error for a table that lacks a required column. Every suggestion starts with the given
+// flags.
 func (t *table) missingColumn(flags []string) *InputError {
 	want := t.keyName()
+	missing := slices.Index(t.keys, -1)
 	if t.hasKey() {
 		want = cmp.Or(t.Value, "value")
-	} else if i := slices.Index(t.keys, -1); i >= 0 {
-		want = strings.Split(t.Key, ",")[i]
+	} else if missing >= 0 {
+		want = strings.Split(t.Key, ",")[missing]
 	}
-	ways := t.keySuggestions(t.names, want)
-	for i := range ways {
-		ways[i].Flags = slices.Concat(flags, ways[i].Flags)
+	suggestions := t.keySuggestions(t.names, want)
+	for i := range suggestions {
+		suggestions[i].Flags = slices.Concat(flags, suggestions[i].Flags)
 	}
-	return t.noField(t.names, want, ways)
+	return t.noFieldError(t.names, want, suggestions)
 }

@@ -8,184 +8,192 @@ import (
 	"sync"
 )
 
-// How a table is written is found out from its beginning. Each way in which it could be written is
-// tried, and those that give rows of different lengths are dropped. If two are left that give different
-// fields, only a person can tell.
+// The dialect of a table is detected from a sample at its start. Every candidate dialect is tried, and candidates that
+// produce rows of uneven width are discarded. If two of the remaining candidates produce different fields, the user
+// must choose.
 
-// sampleSize is how much of a table is looked at, in bytes, and sampleRows the most rows.
+// A sample has at most sampleSize bytes and sampleRows rows.
 const (
 	sampleSize = 64 << 10
 	sampleRows = 200
 )
 
-// A sample is what a dialect makes of the beginning of a table.
+// A sample is the result of parsing the start of a table with one dialect.
 type sample struct {
 	dialect
-	rows, even int  // rows, and how many of them have the usual width
-	width      int  // the usual number of fields
-	isSure     bool // no other dialect writes such fields: \N for no value, or "a ""b"""
-	fault      string
+	rows, regularRows int  // the number of rows, and how many have the most common width
+	width             int  // the most common number of fields
+	isConclusive      bool // a field is specific to this dialect, such as \N for NULL or "a ""b"""
+	fault             string
 }
 
-// escaped finds backslashes that no path has, so they are escapes: doubled ones inside a field, and a line feed after a comma
-// or another escape. JSON, which inJSON finds, has such ones itself.
+// certainEscape matches backslashes that cannot be part of a Windows path and must therefore be escapes: a doubled
+// backslash inside a field, \n after punctuation, or two escapes in a row. JSON has escapes of its own, so lines that
+// match jsonField do not count.
 var (
-	escaped = pattern(`[^\t]\\\\|[,;!?)]\\n|\\[nrt]\\[nrt]`)
-	inJSON  = pattern(`\t[{[]`)
+	certainEscape = lazyRegexp(`[^\t]\\\\|[,;!?)]\\n|\\[nrt]\\[nrt]`)
+	jsonField     = lazyRegexp(`\t[{[]`)
 )
 
-// pattern returns a regular expression that is compiled at its first use: each start of the program would pay for it.
-func pattern(text string) func() *regexp.Regexp {
+// lazyRegexp returns a regular expression that is compiled on first use, so that it does not slow down startup.
+func lazyRegexp(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }
 
-// try tries a dialect.
-func (t *table) try(d dialect) sample {
+// sampleWith parses the start of the window with dialect d.
+func (t *table) sampleWith(d dialect) sample {
 	s, r := sample{dialect: d}, row{dialect: d}
 	widths := map[int]int{}
 	for text := t.window(); len(text) > 0 && s.rows < sampleRows; {
 		n, ended, fault := r.split(text)
 		if !ended && !t.eof {
-			break // the window has not all of this row
+			break // the row continues past the window
 		}
-		if s.fault = fault; fault != "" {
+		s.fault = fault
+		if fault != "" {
 			break
 		}
 		line := text[:n]
-		if text = text[n:]; isBlank(r.fields) {
+		text = text[n:]
+		if isBlank(r.fields) {
 			continue
 		}
 		s.rows++
 		widths[len(r.fields)]++
-		s.isSure = s.isSure || !r.slashes && len(r.changed) > 0 || slices.ContainsFunc(r.fields, func(b []byte) bool { return b == nil }) ||
-			r.slashes && r.separator == '\t' && escaped().Match(line) && !inJSON().Match(line)
+		s.isConclusive = s.isConclusive || !r.backslashes && len(r.unescaped) > 0 || slices.ContainsFunc(r.fields, func(b []byte) bool { return b == nil }) ||
+			r.backslashes && r.separator == '\t' && certainEscape().Match(line) && !jsonField().Match(line)
 	}
 	for width, count := range widths {
-		if count > s.even || count == s.even && width > s.width {
-			s.even, s.width = count, width
+		if count > s.regularRows || count == s.regularRows && width > s.width {
+			s.regularRows, s.width = count, width
 		}
 	}
 	return s
 }
 
-// share is how many of the rows have the usual width. A table with one column may be anything.
-func (s sample) share() float64 {
+// regularity returns the fraction of rows that have the most common width. It returns 0 after a syntax error, and for a
+// single column, which any dialect can produce.
+func (s sample) regularity() float64 {
 	if s.width < 2 || s.fault != "" {
 		return 0
 	}
-	return float64(s.even) / float64(s.rows)
+	return float64(s.regularRows) / float64(s.rows)
 }
 
-// chooseSeparator finds out what separates the fields.
+// chooseSeparator detects the field separator.
 func (t *table) chooseSeparator() error {
-	best, share := sample{}, 0.0
+	best, bestScore := sample{}, 0.0
 	for _, separator := range []byte("\t;|,") {
-		s := t.try(dialect{separator: separator, quotes: true})
-		if plain := t.try(dialect{separator: separator, slashes: true}); plain.share() > s.share() {
+		s := t.sampleWith(dialect{separator: separator, quotes: true})
+		plain := t.sampleWith(dialect{separator: separator, backslashes: true})
+		if plain.regularity() > s.regularity() {
 			s = plain
 		}
 		switch {
-		case s.share() > share, s.share() == share && share > 0 && s.quotes && !best.quotes: // the other one is within quotes
-			best, share = s, s.share()
-		case s.share() == share && share > 0 && best.separator != '\t' && t.names == nil && t.hasBoth(best.separator, separator):
-			e := t.failLine("the fields may be separated by " + string(best.separator) + " or by " + string(separator))
+		case s.regularity() > bestScore, s.regularity() == bestScore && bestScore > 0 && s.quotes && !best.quotes: // the other separator occurs only inside quotes
+			best, bestScore = s, s.regularity()
+		case s.regularity() == bestScore && bestScore > 0 && best.separator != '\t' && t.names == nil && t.firstLineHasBoth(best.separator, separator):
+			e := t.lineError("the fields may be separated by " + string(best.separator) + " or by " + string(separator))
 			for _, c := range []byte{best.separator, separator} {
 				e.Suggestions = append(e.Suggestions, Suggestion{Text: "if it is " + string(c), Flags: []string{"--separator", string(c)}})
 			}
 			return e
 		}
 	}
-	if t.separator = best.separator; share == 0 {
+	t.separator = best.separator
+	if bestScore == 0 {
 		t.separator = ','
 	}
 	return nil
 }
 
-// hasBoth reports whether the first line has two separators. If it has only one, that is the one.
-func (t *table) hasBoth(a, b byte) bool {
+// firstLineHasBoth reports whether the first line contains both candidate separators. If not, there is no ambiguity.
+func (t *table) firstLineHasBoth(a, b byte) bool {
 	line, _, _ := bytes.Cut(t.window(), lineFeed)
 	return bytes.IndexByte(line, a) >= 0 && bytes.IndexByte(line, b) >= 0
 }
 
-// chooseQuoting finds out what quotes and backslashes mean, as soon as there is one.
+// chooseQuoting detects the meaning of quotes and backslashes. The decision is deferred until the input contains one.
 func (t *table) chooseQuoting() error {
-	double, backslash := t.dialect.with("double"), t.dialect.with("backslash")
-	if t.dialect = double; !t.hasEvidence(t.window()[:min(sampleSize, len(t.window()))]) {
+	double, backslash := t.dialect.withQuoting("double"), t.dialect.withQuoting("backslash")
+	t.dialect = double
+	if !t.dependsOnQuoting(t.window()[:min(sampleSize, len(t.window()))]) {
 		return nil
 	}
-	t.isCertain = true
+	t.quotingKnown = true
 	if t.separator != '\t' {
-		// Quotes are the rule here, and a file with backslashes inside quotes is rare.
-		d, b, s := t.try(double), t.try(t.dialect.with("both")), t.try(backslash)
+		// CSV normally uses quotes, and rarely has backslash escapes inside them.
+		d, b, s := t.sampleWith(double), t.sampleWith(t.dialect.withQuoting("both")), t.sampleWith(backslash)
 		switch {
-		case b.fault == "" && b.isSure, b.share() > d.share() && b.share() >= s.share():
+		case b.fault == "" && b.isConclusive, b.regularity() > d.regularity() && b.regularity() >= s.regularity():
 			t.dialect = b.dialect
-		case s.share() > d.share():
+		case s.regularity() > d.regularity():
 			t.dialect = backslash
 		}
-		if t.slashes {
+		if t.backslashes {
 			t.note(`backslashes are treated as escapes; --quotes double keeps them literal`)
 		}
 		return nil
 	}
-	// Other programs write a header, or quote every field. list -v does neither, unless its first key looks so.
+	// Other programs write a header or quote every field. list -v does neither, although its first key can look like
+	// either.
 	mayBeOthers := t.window()[0] == '"' || t.Header == "" && bytes.EqualFold(firstLine(t.window(), ""), []byte("key\tvalue"))
-	if t.isListing && (t.isAsked || !mayBeOthers) {
+	if t.isListing && (t.formatGiven || !mayBeOthers) {
 		t.dialect = backslash
-		if !t.isAsked && t.differ(backslash, double) >= 0 {
+		if !t.formatGiven && t.firstDifference(backslash, double) >= 0 {
 			t.note(`backslashes are treated as escapes, and quotes as text; --quotes double does the opposite`)
 		}
 		return nil
 	}
-	var left []sample
-	for _, d := range []dialect{backslash, double, t.dialect.with("none")} {
-		s := t.try(d)
+	var candidates []sample
+	for _, d := range []dialect{backslash, double, t.dialect.withQuoting("none")} {
+		s := t.sampleWith(d)
 		switch {
-		case s.fault != "" || len(left) > 0 && s.share() < left[0].share():
+		case s.fault != "" || len(candidates) > 0 && s.regularity() < candidates[0].regularity():
 			continue
-		case s.isSure && (d.slashes || !t.isListing), t.Format == TSV && t.isAsked && d.slashes:
-			t.dialect = d // psql and MySQL write so, or it is the format that was asked for
-			if d.slashes && !t.isAsked {
+		case s.isConclusive && (d.backslashes || !t.isListing), t.Format == TSV && t.formatGiven && d.backslashes:
+			t.dialect = d // the convention of psql and MySQL, or the format that the user specified
+			if d.backslashes && !t.formatGiven {
 				t.note(`backslashes are treated as escapes; --quotes double keeps them literal`)
 			}
 			return nil
-		case len(left) > 0 && s.share() > left[0].share():
-			left = left[:0]
+		case len(candidates) > 0 && s.regularity() > candidates[0].regularity():
+			candidates = candidates[:0]
 		}
-		if !slices.ContainsFunc(left, func(other sample) bool { return t.differ(other.dialect, d) < 0 }) {
-			left = append(left, s)
+		if !slices.ContainsFunc(candidates, func(other sample) bool { return t.firstDifference(other.dialect, d) < 0 }) {
+			candidates = append(candidates, s)
 		}
 	}
-	if len(left) == 0 {
-		return nil // the error says what is wrong with quotes
+	if len(candidates) == 0 {
+		return nil // parsing the row will report the bad quoting
 	}
-	t.dialect = left[0].dialect
-	if len(left) == 1 {
+	t.dialect = candidates[0].dialect
+	if len(candidates) == 1 {
 		return nil
 	}
 	if t.window()[0] == '"' && t.names == nil && (!t.isListing || bytes.HasPrefix(t.window(), []byte("\"key\"\t"))) &&
-		slices.ContainsFunc(left, func(s sample) bool { return s.quotes }) { // names in quotes: all fields are
+		slices.ContainsFunc(candidates, func(s sample) bool { return s.quotes }) { // if the header is quoted, all fields are
 		t.dialect = double
 		return nil
 	}
 	at := len(t.window())
-	for _, s := range left[1:] {
-		at = min(at, t.differ(left[0].dialect, s.dialect))
+	for _, s := range candidates[1:] {
+		at = min(at, t.firstDifference(candidates[0].dialect, s.dialect))
 	}
-	e := t.fail(at, "this field is ambiguous")
-	for _, s := range left {
+	e := t.errorAt(at, "this field is ambiguous")
+	for _, s := range candidates {
 		e.Suggestions = append(e.Suggestions, s.suggestion())
 	}
 	return e
 }
 
-// hasEvidence reports whether text shows, or needs to know, how fields are written.
-func (t *table) hasEvidence(text []byte) bool {
+// dependsOnQuoting reports whether text contains a character whose meaning depends on the quoting style.
+func (t *table) dependsOnQuoting(text []byte) bool {
 	return bytes.IndexByte(text, '\\') >= 0 || t.separator == '\t' && bytes.IndexByte(text, '"') >= 0
 }
 
-// differ returns where the first field is that two dialects read differently, or -1.
-func (t *table) differ(a, b dialect) int {
+// firstDifference returns the offset of the first field that dialects a and b parse differently, or -1.
+func (t *table) firstDifference(a, b dialect) int {
 	x, y := row{dialect: a}, row{dialect: b}
 	text, at := t.window(), 0
 	for rows := 0; at < len(text) && rows < sampleRows; rows++ {
@@ -207,7 +215,8 @@ func (t *table) differ(a, b dialect) int {
 	return -1
 }
 
-// isBlank reports whether a row holds nothing: it is a line of blanks, or ;;; as spreadsheets leave them.
+// isBlank reports whether a row is empty: either white space, or only separators (;;;), which spreadsheets often leave
+// behind.
 func isBlank(fields [][]byte) bool {
 	if len(fields) == 1 {
 		return len(bytes.TrimSpace(fields[0])) == 0
@@ -215,14 +224,15 @@ func isBlank(fields [][]byte) bool {
 	return len(fields[0]) == 0 && !slices.ContainsFunc(fields, func(b []byte) bool { return len(b) > 0 })
 }
 
-// aYear is the shape of the years from 1800 to 2199.
-const aYear = "2000"
+// yearShape is the shape of the years 1800 to 2199.
+const yearShape = "2000"
 
-// shape is a text with one a for its letters and one 0 for its digits in a row, and 0 for any number but a year. Names of
-// columns differ in it from the fields below, and records do not.
+// shape reduces text to a pattern in which each run of letters becomes "a" and each run of digits becomes "0". Any
+// number other than a year becomes "0". A column name usually has a different shape from the cells below it, and a
+// record does not.
 func shape(text []byte) string {
-	if n, ok := number(text); ok && len(text) == 4 && n >= 1800 && n < 2200 {
-		return aYear
+	if n, ok := parseDecimal(text); ok && len(text) == 4 && n >= 1800 && n < 2200 {
+		return yearShape
 	} else if ok {
 		return "0"
 	}
@@ -243,11 +253,11 @@ func shape(text []byte) string {
 	return b.String()
 }
 
-// isWord reports whether a shape is that of words.
+// isWord reports whether a shape consists only of words.
 func isWord(shape string) bool { return strings.Trim(shape, "a_ ") == "" }
 
-// number returns the value of a decimal number, with a point or a comma.
-func number(text []byte) (n float64, ok bool) {
+// parseDecimal parses a decimal number that uses either a point or a comma as its decimal separator.
+func parseDecimal(text []byte) (n float64, ok bool) {
 	if len(text) > 18 {
 		return 0, false
 	}

@@ -1,12 +1,12 @@
-// Package files writes records to files and reads them back, in the formats of kvsh and of
-// other programs. It knows no database and no command.
+// Package files exports records to files and imports them again, in the formats of kvsh and of other programs. It knows
+// nothing about databases or commands.
 //
-// An Exporter writes records and an Importer reads them, both in memory that the largest
-// record decides. The same bytes come back through every format that is both written and
-// read. An Importer accounts for every row: it is a record, the header, or counted as skipped.
-// It refuses what has no single meaning, and says where that is and how the file could be
-// imported; each such way has been tried on the input. What a format looks like, and which cuts of a file
-// show, is said beside its encoder or reader.
+// An Exporter writes records and an Importer reads them. Both stream, so their memory use depends on the largest record
+// and not on the size of the file. Every format that can be both exported and imported preserves keys and values byte
+// for byte. An Importer accounts for every row as a record, the header or a skipped row. It rejects ambiguous input
+// with an error that gives the position and suggests how to import the file, and it tests the suggested flags against
+// the input first. Each format is documented beside its encoder or reader, including whether a truncated file is
+// detected.
 //
 // Other programs should not use this package.
 package files

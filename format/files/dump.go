@@ -9,10 +9,10 @@ import (
 	"kvsh/format"
 )
 
-// Dump is the text that db_dump of Berkeley DB and mdb_dump of LMDB write, and db_load and
-// mdb_load read: a header, and a line for each key and each value, of a space and
-// hexadecimal digits. Each column family is a database with a header of its own. If there are several,
-// the default one is called (default), since db_load takes names for all or for none. Expiries are left out.
+// Dump is the text format written by Berkeley DB's db_dump and LMDB's mdb_dump, and read by db_load and mdb_load. A
+// header is followed by one line for each key and each value, consisting of a space and hexadecimal digits. Each column
+// family becomes a database with its own header. If there are several, the default family is named (default), because
+// db_load requires either all databases or none to be named. Expiry times are not exported.
 //
 //	VERSION=3
 //	format=bytevalue
@@ -23,18 +23,19 @@ import (
 //	 31
 //	DATA=END
 //
-// The reader also takes format=print, where bytes that print stand for themselves and
-// others are \HH. A cut shows, except between two databases.
+// The reader also accepts format=print, in which printable bytes are literal and other bytes are written as \HH.
+// Truncation is detected unless it falls between two databases.
 const (
 	dumpVersion   = "VERSION=3"
 	dumpHeaderEnd = "HEADER=END"
 	dumpDataEnd   = "DATA=END"
 
-	mostHeaderLines = 1000 // real ones have about ten
+	maxHeaderLines = 1000 // real headers have about ten
 
 	dumpDefault = "(default)" // no column family can have this name
 
-	// LMDB makes no room by itself: mdb_load stops at 1 MiB if the dump says nothing. This is address space, not disk.
+	// LMDB does not grow its map automatically, so mdb_load stops at 1 MiB unless the dump sets a size. The size
+	// reserves address space, not disk space.
 	lmdbSize = "mapsize=1099511627776"
 
 	lmdbMaxKey = 511 // bytes
@@ -42,8 +43,8 @@ const (
 
 type dumpEncoder struct {
 	w      *bufio.Writer
-	isOpen bool   // a database is
-	family string // the open one
+	isOpen bool   // a database has been started and not yet ended
+	family string // the column family of the open database
 
 	isLMDB, hasNames bool
 }
@@ -82,7 +83,7 @@ func (e *dumpEncoder) begin(family string) {
 
 func (e *dumpEncoder) end() error {
 	if !e.isOpen {
-		e.begin("") // no records make an empty database, not an empty file
+		e.begin("") // without records, write an empty database rather than an empty file
 	}
 	_, err := e.w.WriteString(dumpDataEnd + "\n")
 	return err
@@ -92,7 +93,7 @@ type dumpReader struct {
 	*Importer
 	isPrint          bool // format=print, else bytevalue
 	family           string
-	key, value, last []byte // last is the key before
+	key, value, last []byte // last is the previous key
 }
 
 func (m *dumpReader) read() error {
@@ -104,9 +105,9 @@ func (m *dumpReader) read() error {
 		case line == nil && hasAny:
 			return nil
 		case string(line) != dumpVersion:
-			return m.fail(0, "expected "+dumpVersion+" at the start of the dump")
+			return m.errorAt(0, "expected "+dumpVersion+" at the start of the dump")
 		}
-		m.use(len(line) + 1)
+		m.consume(len(line) + 1)
 		if err := m.header(); err != nil {
 			return err
 		}
@@ -116,8 +117,7 @@ func (m *dumpReader) read() error {
 	}
 }
 
-// next returns the next line without its LF, or nil at the end of the file. It stays in
-// the window.
+// next returns the next line without its LF, or nil at the end of the file. It does not consume the line.
 func (m *dumpReader) next() ([]byte, error) {
 	line, ended, err := m.nextLine()
 	switch {
@@ -126,7 +126,7 @@ func (m *dumpReader) next() ([]byte, error) {
 	case ended:
 		return line, nil
 	case len(line) > 0:
-		return nil, m.fail(len(line), "cut off: no line feed at the end")
+		return nil, m.errorAt(len(line), "cut off: no line feed at the end")
 	}
 	return nil, nil
 }
@@ -140,17 +140,17 @@ func (m *dumpReader) header() error {
 		if err != nil {
 			return err
 		}
-		if lines > mostHeaderLines {
-			return m.fail(0, "the header has too many lines")
+		if lines > maxHeaderLines {
+			return m.errorAt(0, "the header has too many lines")
 		}
 		name, text, hasText := bytes.Cut(line, []byte{'='})
 		fault := ""
 		switch string(name) {
 		case "HEADER":
 			if m.isPrint && isLMDB {
-				return m.fail(0, "mdb_dump -p output is ambiguous in some versions: dump without -p")
+				return m.errorAt(0, "mdb_dump -p output is ambiguous in some versions: dump without -p")
 			}
-			m.use(len(line) + 1)
+			m.consume(len(line) + 1)
 			return nil
 		case "format":
 			m.isPrint = string(text) == "print"
@@ -158,11 +158,13 @@ func (m *dumpReader) header() error {
 				fault = "expected format=bytevalue or format=print"
 			}
 		case "type":
-			if t := string(text); t != "btree" && t != "hash" {
+			t := string(text)
+			if t != "btree" && t != "hash" {
 				fault = "a database without keys: expected type=btree or type=hash"
 			}
 		case "database", "subdatabase":
-			if m.family = string(text); m.family == dumpDefault {
+			m.family = string(text)
+			if m.family == dumpDefault {
 				m.family = ""
 			}
 		case "mapsize":
@@ -172,9 +174,9 @@ func (m *dumpReader) header() error {
 			fault = "the header is cut off: no " + dumpHeaderEnd
 		}
 		if fault != "" {
-			return m.fail(0, fault)
+			return m.errorAt(0, fault)
 		}
-		m.use(len(line) + 1)
+		m.consume(len(line) + 1)
 	}
 }
 
@@ -186,33 +188,34 @@ func (m *dumpReader) data() error {
 			return err
 		}
 		if string(line) == dumpDataEnd && !isValue {
-			m.use(len(line) + 1)
+			m.consume(len(line) + 1)
 			return nil
 		}
 		if len(line) == 0 || line[0] != ' ' {
-			return m.fail(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
+			return m.errorAt(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
 		}
 		to := &m.key
 		if isValue {
 			to = &m.value
 		}
 		ok := false
-		if *to, ok = m.decode((*to)[:0], line[1:]); !ok {
-			return m.fail(1, "expected hexadecimal digits")
+		*to, ok = m.decode((*to)[:0], line[1:])
+		if !ok {
+			return m.errorAt(1, "expected hexadecimal digits")
 		}
 		if isValue {
-			if err := m.put(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
+			if err := m.emit(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
 				return err
 			}
 			m.last, m.key = m.key, m.last
 		} else if m.last != nil && bytes.Equal(m.key, m.last) {
-			return m.fail(1, "the key "+format.QuoteStart(m.key)+" has several values here")
+			return m.errorAt(1, "the key "+format.QuoteStart(m.key)+" has several values here")
 		}
-		m.use(len(line) + 1)
+		m.consume(len(line) + 1)
 	}
 }
 
-// decode appends the bytes of a line.
+// decode decodes the text of a key or value line and appends the result to dst.
 func (m *dumpReader) decode(dst, text []byte) (_ []byte, ok bool) {
 	if !m.isPrint {
 		dst, err := hex.AppendDecode(dst, text)
@@ -232,7 +235,8 @@ func (m *dumpReader) decode(dst, text []byte) (_ []byte, ok bool) {
 			return dst, false
 		}
 		var err error
-		if dst, err = hex.AppendDecode(dst, text[:2]); err != nil {
+		dst, err = hex.AppendDecode(dst, text[:2])
+		if err != nil {
 			return dst, false
 		}
 		text = text[2:]

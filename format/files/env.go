@@ -9,32 +9,34 @@ import (
 	"unicode"
 )
 
-// Env is settings, as in a file called .env. Quotes and comments are read as sh reads them, but nothing is expanded
-// or run:
+// Env is the format of .env files. Quotes and comments follow the rules of sh, but nothing is expanded or executed:
 //
 //	# a comment
 //	export PORT=8080        # another one
 //	HOST="local host"       with \" \\ \$ for " \ $
 //	NAME='it'\''s'
 //
-// A value without leading quote that sh would not read as one word, such as two words or it's, is taken as it is up to
-// a comment, as the dotenv libraries take it. So are JSON and Windows paths, which sh would garble. The two differ on \n
-// inside double quotes, so the user has to say what it is. A warning counts the settings that are not read as sh would.
+// An unquoted value that sh would not read as one word, such as two words or it's, is taken literally up to a comment,
+// as dotenv libraries do. The same applies to JSON and Windows paths, which sh would mangle. sh and dotenv disagree
+// about \n inside double quotes, so the user must choose its meaning. A warning reports how many settings sh would read
+// differently.
 type envReader struct {
 	*Importer
-	variables int64 // values with a $ that sh would replace
-	unlike    int64 // settings that sh would read differently in another respect
-	firstLine int64 // of the first of those
+	variables     int64 // values with a $ that sh would expand
+	differsFromSh int64 // settings that sh would read differently for another reason
+	firstLine     int64 // the line number of the first such setting
 }
 
-// bareExport finds a line like export NAME, which sets nothing.
-var bareExport = pattern(`^export([ \t]+[A-Za-z_]\w*)+([ \t]+#.*)?$`)
+// bareExport matches a line such as "export NAME", which assigns no value.
+var bareExport = lazyRegexp(`^export([ \t]+[A-Za-z_]\w*)+([ \t]+#.*)?$`)
 
-// cutSetting returns the name in a line of settings and where the value begins. The name is nil if it is no such line.
+// cutSetting parses a NAME=VALUE line and returns the name and the offset of the value. The name is nil if the line is
+// not a setting.
 func cutSetting(line []byte) (name []byte, value int) {
 	name, rest, found := bytes.Cut(line, []byte{'='})
 	value = len(line) - len(bytes.TrimLeft(rest, " \t"))
-	if name = bytes.TrimSpace(name); bytes.HasPrefix(name, []byte("export ")) {
+	name = bytes.TrimSpace(name)
+	if bytes.HasPrefix(name, []byte("export ")) {
 		name = bytes.TrimSpace(name[len("export "):])
 	}
 	isOther := func(r rune) bool {
@@ -49,7 +51,8 @@ func cutSetting(line []byte) (name []byte, value int) {
 // firstLine returns the first line of text that is neither blank nor a comment, or nil.
 func firstLine(text []byte, commentMarks string) []byte {
 	for line := range bytes.Lines(text) {
-		if line = bytes.TrimSpace(line); len(line) > 0 && strings.IndexByte(commentMarks, line[0]) < 0 {
+		line = bytes.TrimSpace(line)
+		if len(line) > 0 && strings.IndexByte(commentMarks, line[0]) < 0 {
 			return line
 		}
 	}
@@ -63,23 +66,26 @@ func (m *envReader) read() error {
 		case err != nil:
 			return err
 		case len(line) == 0 && !ended:
-			m.count("values with a $, which is not expanded", m.variables)
-			if m.unlike > 0 {
-				m.warn(fmt.Sprintf("settings imported literally, which sh would read differently: %d, the first in line %d", m.unlike, m.firstLine))
+			m.noteCount("values with a $, which is not expanded", m.variables)
+			if m.differsFromSh > 0 {
+				m.warn(fmt.Sprintf("settings imported literally, which sh would read differently: %d, the first in line %d", m.differsFromSh, m.firstLine))
 			}
 			return nil
 		}
 		n := len(line)
-		if text := bytes.TrimSpace(line); len(text) > 0 && text[0] != '#' {
-			if n, err = m.setting(line); err != nil {
+		text := bytes.TrimSpace(line)
+		if len(text) > 0 && text[0] != '#' {
+			n, err = m.setting(line)
+			if err != nil {
 				return err
 			}
 		}
-		m.use(min(n+1, len(m.window())))
+		m.consume(min(n+1, len(m.window())))
 	}
 }
 
-// setting takes the setting that the window begins with, in a line, and returns where its last line ends.
+// setting imports the setting at the start of the window, whose first line is line. It returns the offset of the end of
+// the setting's last line.
 func (m *envReader) setting(line []byte) (n int, err error) {
 	key, start := cutSetting(line)
 	if key == nil && bareExport().Match(bytes.TrimSpace(line)) {
@@ -87,7 +93,7 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 		return len(line), nil
 	}
 	if key == nil {
-		return 0, m.fail(0, "want NAME=VALUE")
+		return 0, m.errorAt(0, "want NAME=VALUE")
 	}
 	key = bytes.Clone(key) // the window may move
 	isQuoted := start < len(line) && (line[start] == '"' || line[start] == '\'')
@@ -100,17 +106,18 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 	}
 	plain = bytes.TrimSpace(plain)
 	plain, n = bytes.Clone(plain), len(line)
-	// To sh, the line is a command if the name has other signs than _, or if blanks are around the =.
+	// sh treats the line as a command if the name contains punctuation other than _, or if there are spaces around the
+	// =.
 	isAssignment := !bytes.ContainsAny(key, ".-") && (len(plain) == 0 || bytes.HasSuffix(line[:start], []byte(string(key)+"=")))
 
 	w := splitWord(plain)
-	for isQuoted || bytes.ContainsAny(plain, `"'\`) { // the word may go on below this line
+	for isQuoted || bytes.ContainsAny(plain, `"'\`) { // the word may continue on the next line
 		w = splitWord(m.window()[start:])
 		if w.end < len(m.window())-start || m.eof || !isQuoted && w.hasQuotedLines {
 			n = start + w.end
 			break
 		}
-		if err := m.more(); err != nil {
+		if err := m.fill(); err != nil {
 			return 0, err
 		}
 	}
@@ -121,12 +128,12 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 		isAsSh = isAsSh && w.fault == "" && bytes.Equal(plain, w.shell)
 		w.hasVariable = bytes.IndexByte(plain, '$') >= 0
 	case w.fault != "":
-		return 0, m.fail(start+w.faultAt, w.fault)
+		return 0, m.errorAt(start+w.faultAt, w.fault)
 	case m.Quotes == "none" || bytes.Equal(w.shell, w.dotenv):
 	case m.Quotes != "":
 		value = w.dotenv
 	default:
-		return 0, m.fail(start+1, w.escape+" in this value is ambiguous").or(
+		return 0, m.errorAt(start+1, w.escape+" in this value is ambiguous").suggest(
 			Suggestion{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
 			Suggestion{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
 	}
@@ -134,17 +141,17 @@ func (m *envReader) setting(line []byte) (n int, err error) {
 		m.variables++
 	}
 	if !isAsSh {
-		m.unlike++
+		m.differsFromSh++
 		m.firstLine = cmp.Or(m.firstLine, m.lineNumber())
 	}
-	return n, m.put(0, Record{Key: key, Value: value})
+	return n, m.emit(0, Record{Key: key, Value: value})
 }
 
 // A shellWord is the value of an assignment after quote removal.
 type shellWord struct {
 	shell  []byte // as sh reads it
 	dotenv []byte // the same, but with \n, \r and \t in double quotes as control characters
-	end    int    // of the last line of the word, before its line feed
+	end    int    // offset of the end of the word's last line, before the line feed
 
 	escape, meaning string // the last of those three escapes, and the name of its character
 
@@ -154,13 +161,13 @@ type shellWord struct {
 	hasVariable    bool // sh would expand a $
 	isExpanded     bool // sh would expand a ~, or run a command in backquotes
 	hasQuotedLines bool // quotes span several lines
-	escapesLetter  bool // outside of quotes, a backslash is before a character that needs none
+	escapesLetter  bool // an unquoted backslash precedes a character that needs no escaping
 }
 
-// splitWord reads the word that text begins with, and the comment after it.
+// splitWord parses the word at the start of text, and any comment after it.
 func splitWord(text []byte) (w shellWord) {
 	add := func(c ...byte) { w.shell, w.dotenv = append(w.shell, c...), append(w.dotenv, c...) }
-	var quote byte // that is open
+	var quote byte // the open quote, or 0
 	i := 0
 	for ; i < len(text) && (quote != 0 || strings.IndexByte(" \t\r\n;&|<>()", text[i]) < 0); i++ {
 		switch c := text[i]; {
@@ -194,7 +201,8 @@ func splitWord(text []byte) (w shellWord) {
 	}
 	rest, _, _ := bytes.Cut(text[i:], lineFeed)
 	w.end = i + len(rest)
-	if after := bytes.TrimSpace(rest); len(after) > 0 && after[0] != '#' {
+	after := bytes.TrimSpace(rest)
+	if len(after) > 0 && after[0] != '#' {
 		w.fault, w.faultAt = "text after a closing quote", i
 	} else if quote != 0 {
 		w.fault = faultOpenQuote

@@ -10,9 +10,10 @@ import (
 	"strings"
 )
 
-// The readers propose ways to import a file that they refuse, without knowing whether these work. Before an error
-// leaves the package, each way is tried on the start of the input. A way that runs into another problem is combined
-// with the ways proposed for that problem, and a way that still loses a row or a field, or stores nothing, is dropped.
+// When a reader rejects a file, it suggests flags for importing it without knowing whether they work. Before the error
+// leaves this package, each suggestion is tested by a trial import of the start of the input. A suggestion that runs
+// into a second problem is combined with the suggestions for that problem. A suggestion is dropped if it would still
+// lose a row or a field, or would store nothing.
 
 const (
 	// trialSize is how many bytes at the start of the input are kept for trials.
@@ -21,19 +22,19 @@ const (
 	// keyTrialBudget is how many bytes may be read in all trials before the search for a unique column is given up.
 	keyTrialBudget = 16 * trialSize
 
-	// maxSuggestions is the most ways that an error lists.
+	// maxSuggestions is the maximum number of suggestions in an error.
 	maxSuggestions = 4
 )
 
-// A Suggestion is a way to import a file that was refused: with more flags of the import command, through a command that
-// converts it, or by importing another file.
+// A Suggestion tells the user how to import a rejected file: by adding flags to the import command, by converting the
+// file first, or by importing a different file.
 type Suggestion struct {
-	Text    string   // when this way is right, or what it does
-	Flags   []string // --key and --number each replace both of these flags
-	Convert string   // a command for sh, with %s for the name of the file
-	File    string   // to import instead; empty: the same file
+	Text    string   // when the suggestion applies, or what it does
+	Flags   []string // flags to add; --key or --number replaces any earlier --key and --number
+	Convert string   // a shell command that converts the file, with %s for the file name
+	File    string   // the file to import instead, if any
 
-	isColumn bool // it names a column as the key; only the first such way that works is listed
+	isColumn bool // Flags selects a key column; only the first such suggestion that works is listed
 }
 
 // A recorder is a reader that keeps a copy of the first trialSize bytes.
@@ -41,7 +42,7 @@ type recorder struct {
 	r      io.Reader
 	chunks [][]byte
 	size   int  // bytes read, including those that were not kept
-	eof    bool // r has ended
+	eof    bool // r has returned io.EOF
 }
 
 func (r *recorder) Read(p []byte) (int, error) {
@@ -57,30 +58,30 @@ func (r *recorder) Read(p []byte) (int, error) {
 // errSampleEnd ends a trial on a sample that is only the start of the input.
 var errSampleEnd = errors.New("end of the sample")
 
-// A trials tries options on the start of an input.
+// trials runs trial imports on the start of an input.
 type trials struct {
 	sample  []byte
 	isWhole bool // the sample is all of the input
 	read    int  // bytes read by all trials
 
-	obstacle *InputError // the first problem that a trial met and that no way solves
+	obstacle *InputError // the first problem found by a trial that has no suggestion
 }
 
-// withTestedSuggestions replaces the ways of an InputError by ways that keep every row and field, and adds the other problems
-// that these ways solve to the error, or else the problem that stops them. Conversions by other programs cannot be tried, so
-// the readers propose only conversions that leave nothing out.
+// withTestedSuggestions replaces the suggestions in an InputError with suggestions that are known to keep every row and
+// field. It also adds to the error the other problems that they solve or, if none works, the problem that blocks them.
+// Conversions by other programs cannot be tested, so readers suggest only lossless conversions.
 func (m *Importer) withTestedSuggestions(err error) error {
 	e, ok := errors.AsType[*InputError](err)
 	if !ok || m.input == nil || len(e.Suggestions) == 0 {
 		return err
 	}
 	if !m.input.eof && m.input.size < trialSize {
-		_, _ = io.CopyN(io.Discard, m.input, int64(trialSize-m.input.size)) // after an error the sample is shorter
+		_, _ = io.CopyN(io.Discard, m.input, int64(trialSize-m.input.size)) // a read error only shortens the sample
 	}
 	t := trials{sample: bytes.Join(m.input.chunks, nil)}
 	t.isWhole = m.input.eof && len(t.sample) == m.input.size
 
-	solutions := t.solve(m.asked, nil, e.Suggestions, maxSuggestions)
+	solutions := t.solve(m.givenOptions, nil, e.Suggestions, maxSuggestions)
 	conversions := slices.DeleteFunc(e.Suggestions, func(w Suggestion) bool { return w.Convert == "" })
 	e.Suggestions = nil
 	for _, s := range solutions {
@@ -97,65 +98,66 @@ func (m *Importer) withTestedSuggestions(err error) error {
 	return err
 }
 
-// A solution is a way that has passed its trial, and the further problems that it solves.
+// A solution is a suggestion that passed its trial, together with the additional problems that it solves.
 type solution struct {
 	Suggestion
 	problems []*InputError
 }
 
-// solve returns up to limit solutions that each begin with one of the ways. chosen are the flags of the ways that led
-// here, which a further way must not contradict.
-func (t *trials) solve(asked ImportOptions, chosen []string, ways []Suggestion, limit int) []solution {
+// solve returns up to limit solutions, each of which starts with one of the suggestions. chosen holds the flags of the
+// suggestions applied so far, which later suggestions must not contradict.
+func (t *trials) solve(given ImportOptions, chosen []string, suggestions []Suggestion, limit int) []solution {
 	var solutions []solution
 	hasColumn := false
-	for _, way := range t.ordered(ways) {
+	for _, suggestion := range t.ordered(suggestions) {
 		if len(solutions) >= limit {
 			break
 		}
-		if way.Convert != "" || way.isColumn && (hasColumn || t.read > keyTrialBudget) {
+		if suggestion.Convert != "" || suggestion.isColumn && (hasColumn || t.read > keyTrialBudget) {
 			continue
 		}
-		flags, ok := addFlags(chosen, way.Flags)
+		flags, ok := addFlags(chosen, suggestion.Flags)
 		if !ok {
 			continue
 		}
-		problem := t.run(asked.with(flags))
+		problem := t.run(given.with(flags))
 		if problem == nil {
-			solutions = append(solutions, solution{Suggestion: Suggestion{Text: way.Text, Flags: flags}})
-			hasColumn = hasColumn || way.isColumn
+			solutions = append(solutions, solution{Suggestion: Suggestion{Text: suggestion.Text, Flags: flags}})
+			hasColumn = hasColumn || suggestion.isColumn
 			continue
 		}
 		if t.obstacle == nil && len(problem.Suggestions) == 0 {
 			t.obstacle = problem
 		}
-		// Only the most likely way is shown with more than one continuation.
+		// Only the most likely suggestion is shown with more than one continuation.
 		continuations := 1
 		if len(solutions) == 0 {
 			continuations = min(limit, 2)
 		}
-		for _, s := range t.solve(asked, flags, problem.Suggestions, continuations) {
-			s.Text = way.Text + ", and " + s.Text
+		for _, s := range t.solve(given, flags, problem.Suggestions, continuations) {
+			s.Text = suggestion.Text + ", and " + s.Text
 			s.problems = append([]*InputError{problem}, s.problems...)
 			solutions = append(solutions, s)
-			hasColumn = hasColumn || way.isColumn
+			hasColumn = hasColumn || suggestion.isColumn
 		}
 	}
 	return solutions
 }
 
-// ordered moves --number in front of the columns if the sample is only a part of the input: a column that is unique so
-// far may repeat later. A column with a name like id stays in front.
-func (t *trials) ordered(ways []Suggestion) []Suggestion {
-	number := slices.IndexFunc(ways, func(w Suggestion) bool { return slices.Contains(w.Flags, "--number") })
-	column := slices.IndexFunc(ways, func(w Suggestion) bool { return w.isColumn && !slices.ContainsFunc(w.Flags, isLikelyKey) })
+// ordered moves --number ahead of the key columns if the sample is only part of the input, because a column that is
+// unique in the sample may have duplicates later. A column with a name such as id stays first.
+func (t *trials) ordered(suggestions []Suggestion) []Suggestion {
+	number := slices.IndexFunc(suggestions, func(w Suggestion) bool { return slices.Contains(w.Flags, "--number") })
+	column := slices.IndexFunc(suggestions, func(w Suggestion) bool { return w.isColumn && !slices.ContainsFunc(w.Flags, isLikelyKey) })
 	if t.isWhole || column < 0 || number < column {
-		return ways
+		return suggestions
 	}
-	return slices.Concat(ways[:column], ways[number:number+1], ways[column:number], ways[number+1:])
+	return slices.Concat(suggestions[:column], suggestions[number:number+1], suggestions[column:number], suggestions[number+1:])
 }
 
-// run imports the sample with the given options. It returns the problem that stops the import or would lose a
-// row or a field, or nil. Fields that the user has left out with --value do not count, nor do those around a list of records.
+// run imports the sample with the given options. It returns the problem that stops the import or would lose a row or a
+// field, or nil. Fields that the user excluded with --value do not count as lost, nor do the fields of an object that
+// wraps a list of records.
 func (t *trials) run(o ImportOptions) (problem *InputError) {
 	sample := bytes.NewReader(t.sample)
 	defer func() { t.read += len(t.sample) - sample.Len() }()
@@ -167,25 +169,25 @@ func (t *trials) run(o ImportOptions) (problem *InputError) {
 	var keys KeySet
 	loss := "the key of an earlier record"
 	m.yield = func(r Record, _ error) bool {
-		if len(m.others) > 0 && !m.namesFields() {
+		if len(m.droppedFields) > 0 && !m.selectsFields() {
 			loss = "fields besides the key and the value"
 			return false
 		}
-		// In a file of settings, no option would keep a name that is set twice.
-		mayRepeat := m.IsHistory() || m.otherKeys == nil && !m.isAsked
+		// In a settings file, no option could keep both values of a name that is set twice.
+		mayRepeat := m.IsHistory() || m.suggestKeys == nil && !m.formatGiven
 		return mayRepeat || m.Number || keys.Add(r.Family, r.Key)
 	}
 	err := m.open()
 	if err == nil {
 		err = m.read()
 	}
-	if err == nil && !m.began {
+	if err == nil && !m.hasRecords {
 		return &InputError{Reason: "the file has no records"}
 	}
 	if err == errStopped {
-		problem = m.failLine(loss)
-		if m.otherKeys != nil {
-			problem.or(m.otherKeys()...)
+		problem = m.lineError(loss)
+		if m.suggestKeys != nil {
+			problem.suggest(m.suggestKeys()...)
 		}
 		return problem
 	}
@@ -199,7 +201,7 @@ type failingReader struct{ err error }
 
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
-// eachFlag yields the name and value of each flag of a way. The value is empty for a flag that takes none.
+// eachFlag yields the name and value of each flag in a suggestion. The value of a boolean flag is empty.
 func eachFlag(flags []string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		for i := 0; i < len(flags); i++ {
@@ -215,7 +217,8 @@ func eachFlag(flags []string) iter.Seq2[string, string] {
 	}
 }
 
-// addFlags returns the flags of two ways together. It returns false if the second contradicts the first or adds nothing.
+// addFlags merges the flags of two suggestions. It returns false if the second contradicts the first or adds nothing to
+// it.
 func addFlags(first, second []string) ([]string, bool) {
 	have := maps.Collect(eachFlag(first))
 	_, hasKey := have["--key"]
@@ -236,7 +239,7 @@ func addFlags(first, second []string) ([]string, bool) {
 	return all, len(all) > len(first)
 }
 
-// with returns the options with the flags of a way applied.
+// with returns a copy of o with the flags of a suggestion applied.
 func (o ImportOptions) with(flags []string) ImportOptions {
 	for name, value := range eachFlag(flags) {
 		switch name {

@@ -5,7 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// INI is settings in sections, as Python's configparser reads them. The key is section.name, with the case kept:
+// INI is the format of settings grouped into sections, as read by Python's configparser. The key is section.name, with
+// its case preserved:
 //
 //	; a comment, as is a line that begins with #
 //	[server]
@@ -14,14 +15,14 @@ import (
 //	  in lines that are indented further
 //	skip-networking
 //
-// A name alone has an empty value, and a name above the first section is the whole key. Quotes, and a ; or # after a
-// value, are part of the value.
+// A name without a value gets an empty value. A setting above the first section has its bare name as the key. Quotes,
+// and a ; or # after a value, are part of the value.
 func (m *Importer) readINI() error {
 	var (
 		prefix     []byte
-		pending    Record // the last setting, whose value may go on
-		indent     int    // of its first line
-		blankLines int    // since its last line
+		pending    Record // the latest setting, whose value may continue on the next line
+		indent     int    // indentation of its first line
+		blankLines int    // blank lines since its last line
 		doubtful   int64  // values that other programs would read differently
 	)
 	flush := func() error {
@@ -33,7 +34,7 @@ func (m *Importer) readINI() error {
 		if bytes.HasPrefix(r.Value, []byte{'"'}) || bytes.Contains(r.Value, []byte(" ;")) || bytes.Contains(r.Value, []byte(" #")) {
 			doubtful++
 		}
-		return m.put(0, r)
+		return m.emit(0, r)
 	}
 	for {
 		line, ended, err := m.nextLine()
@@ -41,7 +42,7 @@ func (m *Importer) readINI() error {
 			return err
 		}
 		if !utf8.Valid(line) && m.Encoding != "bytes" {
-			return m.notUTF8()
+			return m.encodingError()
 		}
 		text := bytes.TrimSpace(line)
 		depth := len(line) - len(bytes.TrimLeft(line, " \t"))
@@ -57,24 +58,26 @@ func (m *Importer) readINI() error {
 				return err
 			}
 			indent, blankLines = depth, 0
-			if end := bytes.LastIndexByte(text, ']'); text[0] == '[' && end > 1 {
+			end := bytes.LastIndexByte(text, ']')
+			if text[0] == '[' && end > 1 {
 				prefix = append(bytes.Clone(text[1:end]), '.')
 				break
 			}
 			name := text
-			if i := bytes.IndexAny(text, "=:"); i >= 0 {
+			i := bytes.IndexAny(text, "=:")
+			if i >= 0 {
 				name, pending.Value = bytes.TrimSpace(text[:i]), append([]byte{}, bytes.TrimSpace(text[i+1:])...)
 			}
 			if len(name) == 0 || text[0] == '[' {
-				return m.failLine("want [SECTION] or NAME = VALUE")
+				return m.lineError("want [SECTION] or NAME = VALUE")
 			}
 			pending.Key = append(bytes.Clone(prefix), name...)
 		}
 		if !ended {
 			err := flush()
-			m.count("values with quotes or a comment, which are kept as part of the value", doubtful)
+			m.noteCount("values with quotes or a comment, which are kept as part of the value", doubtful)
 			return err
 		}
-		m.use(len(line) + 1)
+		m.consume(len(line) + 1)
 	}
 }

@@ -11,19 +11,19 @@ import (
 	"kvsh/format"
 )
 
-// A jsonReader reads objects: one after the other, in any number of lines, or in arrays. JSONL, whose
-// layout is beside jsonlEncoder, also has a first and a last object that are no records.
+// A jsonReader reads a sequence of JSON objects, each of which may span several lines or be an element of an array. A
+// JSONL export also has a header and a trailer, which are described at jsonlEncoder.
 type jsonReader struct {
 	*Importer
 	members   []member
-	fault     error           // of a name among them
-	seen      map[string]bool // names of a long object
-	singleKey []string        // the name of the key field, alone
-	text      []byte          // of the value, if it is not in the window
+	fault     error           // the first invalid or duplicate name in members
+	seen      map[string]bool // member names, tracked only for large objects
+	singleKey []string        // a reusable slice that holds only the name of the key field
+	text      []byte          // buffer for a value that is not in the window
 
 	isArray           bool // the window is in an array
 	isNested          bool // the object is an element of a list inside another object
-	isCoded           bool // the object is of a program that writes base64
+	isBase64          bool // the object comes from a program that base64-encodes its values
 	isParsed          bool // the input has turned out to be the output of --parse
 	hasHeader, hasEnd bool
 	count             int64
@@ -32,73 +32,77 @@ type jsonReader struct {
 
 func (m *jsonReader) read() error {
 	m.seen = map[string]bool{}
-	m.otherKeys = func() []Suggestion { return m.fieldSuggestions(m.members, m.keyName()) }
+	m.suggestKeys = func() []Suggestion { return m.fieldSuggestions(m.members, m.keyName()) }
 	for isFirst := true; ; isFirst = false {
-		c, err := m.next()
+		c, err := m.peek()
 		switch {
 		case err != nil:
 			return err
 		case c == 0 && m.isArray:
-			return m.fail(0, "the array is cut off")
+			return m.errorAt(0, "the array is cut off")
 		case c == 0 && isFirst:
-			return m.fail(0, "the file is empty")
+			return m.errorAt(0, "the file is empty")
 		case c == 0 && m.hasHeader && !m.hasEnd:
-			return m.fail(0, "cut off: no end record")
+			return m.errorAt(0, "cut off: no end record")
 		case c == 0:
 			return nil
 		case c == '[' && !m.isArray, c == ']' && m.isArray:
 			m.isArray = c == '['
-			m.use(1)
+			m.consume(1)
 			continue
 		case c == ',' && m.isArray:
-			m.use(1)
+			m.consume(1)
 			continue
 		}
-		n, isSplit, err := m.value()
+		n, isSplit, err := m.nextValue()
 		if err != nil {
 			return err
 		}
 		isOnly := false
 		if isFirst {
-			if isOnly, err = m.isLast(n); err != nil {
+			isOnly, err = m.isLast(n)
+			if err != nil {
 				return err
 			}
 			isSplit = false // the object may have moved
 		}
-		if err := m.take(m.window()[:n], isSplit, isOnly); err != nil {
+		if err := m.handleValue(m.window()[:n], isSplit, isOnly); err != nil {
 			return err
 		}
-		m.use(n)
+		m.consume(n)
 	}
 }
 
-// take takes a value of the file. An element of an array needs no fields if its number is the key.
-func (m *jsonReader) take(text []byte, isSplit, isOnly bool) (err error) {
+// handleValue imports one top-level JSON value or array element. With --number, an element need not be an object.
+func (m *jsonReader) handleValue(text []byte, isSplit, isOnly bool) (err error) {
 	if m.Number && m.Value == "" && m.isArray && text[0] != '{' && json.Valid(text) && utf8.Valid(text) {
 		var r Record
-		if r.Key, err = m.nextNumber(); err != nil {
+		r.Key, err = m.nextNumber()
+		if err != nil {
 			return err
 		}
-		if r.Value, err = m.textOf(text); err != nil {
+		r.Value, err = m.textOf(text)
+		if err != nil {
 			return err
 		}
-		return m.put(0, r)
+		return m.emit(0, r)
 	}
 	if err := m.parse(text, isSplit); err != nil {
 		return err
 	}
-	return m.line(text, isOnly)
+	return m.handleObject(text, isOnly)
 }
 
-// next passes white space, and the fence of a text that was copied from a chat. It returns the byte after it, or 0 at
-// the end of the file.
-func (m *jsonReader) next() (byte, error) {
+// peek skips white space and Markdown code fences, which pasted text often has. It returns the next byte, or 0 at the
+// end of the file.
+func (m *jsonReader) peek() (byte, error) {
 	for {
 		w, n := m.window(), 0
 		for n < len(w) && w[n] <= ' ' {
 			n++
 		}
-		if m.use(n); n < len(w) {
+		m.consume(n)
+		if n < len(w) {
 			if !bytes.HasPrefix(w[n:], []byte("```")) {
 				return w[n], nil
 			}
@@ -106,20 +110,21 @@ func (m *jsonReader) next() (byte, error) {
 			if err != nil {
 				return 0, err
 			}
-			m.use(len(line))
+			m.consume(len(line))
 			continue
 		}
 		if m.eof {
 			return 0, nil
 		}
-		if err := m.more(); err != nil {
+		if err := m.fill(); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// value returns the length of the value that the window begins with, and whether it was split. Most files have an object a line.
-func (m *jsonReader) value() (n int, isSplit bool, err error) {
+// nextValue returns the length of the JSON value at the start of the window, and whether it has already been split into
+// members. It has a fast path for the common case of one object per line.
+func (m *jsonReader) nextValue() (n int, isSplit bool, err error) {
 	if !m.isArray {
 		line, _, err := m.nextLine()
 		if err != nil {
@@ -130,22 +135,24 @@ func (m *jsonReader) value() (n int, isSplit bool, err error) {
 		}
 	}
 	for {
-		if n := valueEnd(m.window()); n > 0 {
+		n := valueEnd(m.window())
+		if n > 0 {
 			return n, false, nil
 		}
 		if m.eof && m.isArray {
-			return 0, false, m.fail(len(m.window()), "the array is cut off")
+			return 0, false, m.errorAt(len(m.window()), "the array is cut off")
 		}
 		if m.eof {
-			return len(m.window()), false, nil // which parse refuses
+			return len(m.window()), false, nil // parse will report the truncated value
 		}
-		if err := m.more(); err != nil {
+		if err := m.fill(); err != nil {
 			return 0, false, err
 		}
 	}
 }
 
-// isLast reports whether only white space, or a fence, is after a value of n bytes that is not in an array.
+// isLast reports whether the n-byte value at the start of the window is outside an array and is followed only by white
+// space or a code fence.
 func (m *jsonReader) isLast(n int) (bool, error) {
 	for {
 		switch {
@@ -154,51 +161,53 @@ func (m *jsonReader) isLast(n int) (bool, error) {
 		case m.eof:
 			return true, nil
 		}
-		if err := m.more(); err != nil {
+		if err := m.fill(); err != nil {
 			return false, err
 		}
 	}
 }
 
-// line takes the object just parsed, whose text is line: a record, or the first or last object of an export.
-func (m *jsonReader) line(line []byte, isOnly bool) (err error) {
+// handleObject processes the current object, whose text is line. It is either a record, or the header or trailer of an
+// export.
+func (m *jsonReader) handleObject(handleObject []byte, isOnly bool) (err error) {
 	isRecord := len(m.members) == 0 || m.members[0].name != "kvsh" ||
 		string(m.members[0].value) != `"`+jsonlHeader+`"` && string(m.members[0].value) != `"`+jsonlEnd+`"`
-	if m.hasEnd && !isRecord { // another export after the first one
+	if m.hasEnd && !isRecord { // a second export follows the first
 		m.hasHeader, m.hasEnd, m.count, m.sum = false, false, 0, 0
 	}
 	if m.hasEnd {
-		return m.fail(0, "an object after the end record")
+		return m.errorAt(0, "an object after the end record")
 	}
 	if isRecord {
 		m.count++
 		if m.hasHeader {
-			if line, err = m.asExported(bytes.TrimRight(line, "\r")); err != nil {
+			handleObject, err = m.asExported(bytes.TrimRight(handleObject, "\r"))
+			if err != nil {
 				return err
 			}
-			m.sum = crc32.Update(crc32.Update(m.sum, crc32.IEEETable, line), crc32.IEEETable, lineFeed)
+			m.sum = crc32.Update(crc32.Update(m.sum, crc32.IEEETable, handleObject), crc32.IEEETable, lineFeed)
 		}
-		return m.object(isOnly)
+		return m.emitObject(isOnly)
 	}
 	isEnd := string(m.members[0].value) == strconv.Quote(jsonlEnd)
 	switch {
 	case isEnd && !m.hasHeader:
-		return m.fail(0, "an end record without a header: the start of the file is missing")
-	case isEnd && len(m.window()) == len(line):
-		return m.fail(len(line), "cut off: no line feed after the end record")
+		return m.errorAt(0, "an end record without a header: the start of the file is missing")
+	case isEnd && len(m.window()) == len(handleObject):
+		return m.errorAt(len(handleObject), "cut off: no line feed after the end record")
 	case isEnd && (string(m.member("count")) != strconv.FormatInt(m.count, 10) || string(m.member("checksum")) != fmt.Sprintf(`"%08x"`, m.sum)):
-		return m.fail(0, "checksum mismatch: the records were modified after the export; remove the first and last lines to import them anyway")
+		return m.errorAt(0, "checksum mismatch: the records were modified after the export; remove the first and last lines to import them anyway")
 	case !isEnd && (m.hasHeader || m.count > 0):
-		return m.fail(0, "a header after the first line: are these two exports?")
+		return m.errorAt(0, "a header after the first line: are these two exports?")
 	case !isEnd && string(m.member("version")) != strconv.Itoa(jsonlVersion):
-		return m.fail(0, fmt.Sprintf("the file has format version %s, but this kvsh reads version %d", m.member("version"), jsonlVersion))
+		return m.errorAt(0, fmt.Sprintf("the file has format version %s, but this kvsh reads version %d", m.member("version"), jsonlVersion))
 	}
 	m.hasHeader, m.hasEnd = true, isEnd
 	return nil
 }
 
-// asExported returns the object just parsed, whose text is line, as export writes it. Programs such as jq change which
-// characters are escaped, and the white space.
+// asExported returns the current object, whose text is line, in the form that export writes, so that the checksum still
+// matches after a program such as jq has changed the escapes or white space.
 func (m *jsonReader) asExported(line []byte) ([]byte, error) {
 	isSame := bytes.HasPrefix(line, []byte(`{"key":"`)) || bytes.HasPrefix(line, []byte(`{"key_b64":"`))
 	for i := 0; isSame && i < len(line); i++ {
@@ -209,7 +218,8 @@ func (m *jsonReader) asExported(line []byte) ([]byte, error) {
 	}
 	text := []byte{'{'}
 	for _, member := range m.members {
-		if text = appendName(text, member.name); member.value[0] != '"' {
+		text = appendName(text, member.name)
+		if member.value[0] != '"' {
 			text = append(text, member.value...)
 			continue
 		}

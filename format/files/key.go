@@ -11,7 +11,7 @@ import (
 	"kvsh/format"
 )
 
-// keyName is the name of the field that is the key.
+// keyName returns the name of the key field.
 func (m *Importer) keyName() string {
 	if m.Key == "" {
 		return "key"
@@ -19,8 +19,8 @@ func (m *Importer) keyName() string {
 	return m.Key
 }
 
-// JoinKey appends the key that several cells make: the cells with colons between them. A colon or backslash within a
-// cell is escaped with a backslash, so different cells never make the same key.
+// JoinKey appends to dst a composite key that consists of the cells separated by colons. Colons and backslashes within
+// a cell are escaped with a backslash, so different cells never produce the same key.
 func JoinKey(dst []byte, cells [][]byte) []byte {
 	for i, cell := range cells {
 		if i > 0 {
@@ -36,7 +36,7 @@ func JoinKey(dst []byte, cells [][]byte) []byte {
 	return dst
 }
 
-// SplitKey returns the cells that JoinKey makes key of, or nil if it makes no such key.
+// SplitKey is the inverse of JoinKey. It returns nil if JoinKey cannot produce key.
 func SplitKey(key []byte) [][]byte {
 	cells := [][]byte{{}}
 	for i := 0; i < len(key); i++ {
@@ -56,19 +56,19 @@ func SplitKey(key []byte) [][]byte {
 }
 
 // A numbered key is padded to nine digits, so that the keys sort in file order.
-const lastNumber = 999_999_999
+const maxRecordNumber = 999_999_999
 
 // nextNumber returns the key of the next numbered record.
 func (m *Importer) nextNumber() ([]byte, error) {
-	if m.numbered == lastNumber {
-		return nil, m.failLine(fmt.Sprintf("--number supports at most %d records", lastNumber))
+	if m.numbered == maxRecordNumber {
+		return nil, m.lineError(fmt.Sprintf("--number supports at most %d records", maxRecordNumber))
 	}
 	m.numbered++
 	m.keyBuffer = fmt.Appendf(m.keyBuffer[:0], "%09d", m.numbered)
 	return m.keyBuffer, nil
 }
 
-// A keyHash stands for a key and its column family in a fixed size. With 128 bits, no two keys share one in practice.
+// A keyHash is a fixed-size hash of a key and its column family. At 128 bits, collisions do not occur in practice.
 type keyHash [2]uint64
 
 var hashSeeds = sync.OnceValue(func() [2]maphash.Seed { return [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()} })
@@ -80,7 +80,8 @@ func hashKey(family string, key []byte) (h keyHash) {
 	return h
 }
 
-// A KeySet finds duplicate keys. It takes about 40 bytes for each key, however long. The zero value is an empty set.
+// A KeySet detects duplicate keys. It uses about 40 bytes per key, regardless of the key's length. The zero value is an
+// empty set.
 type KeySet struct{ hashes map[keyHash]struct{} }
 
 // Add adds a key and reports whether it is new.
@@ -93,40 +94,41 @@ func (s *KeySet) Add(family string, key []byte) bool {
 	return len(s.hashes) > before
 }
 
-// maxNamesShown is the most names of fields that a message lists.
+// maxNamesShown is the maximum number of field names in a message.
 const maxNamesShown = 20
 
-// noField is the error of a file, or of one record, without the field that is to be the key or the value.
-func (m *Importer) noField(names []string, want string, ways []Suggestion) *InputError {
-	if m.began { // the others have it
-		return m.failLine("this record has no field "+format.QuoteStart([]byte(want)), ways...)
+// noFieldError returns the error for a file or record that lacks the key or value field.
+func (m *Importer) noFieldError(names []string, want string, suggestions []Suggestion) *InputError {
+	if m.hasRecords { // earlier records had the field
+		return m.lineError("this record has no field "+format.QuoteStart([]byte(want)), suggestions...)
 	}
 	shown := make([]string, min(len(names), maxNamesShown))
 	for i := range shown {
-		if shown[i] = format.Word([]byte(names[i])); len(shown[i]) > 64 {
+		shown[i] = format.Word([]byte(names[i]))
+		if len(shown[i]) > 64 {
 			shown[i] = format.QuoteStart([]byte(names[i]))
 		}
 	}
 	if len(names) > maxNamesShown {
 		shown = append(shown, "…")
 	}
-	return m.failLine(fmt.Sprintf("no field %s; the fields are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), ways...)
+	return m.lineError(fmt.Sprintf("no field %s; the fields are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), suggestions...)
 }
 
-// keySuggestions proposes each field as the key, the most likely first, and then the number of the record. want is the field
-// that is missing or empty. No way adds --value, which would leave out the other fields and the name of this one.
-func (m *Importer) keySuggestions(names []string, want string) (ways []Suggestion) {
+// keySuggestions suggests each field as the key, most likely first, followed by --number. want is the field that is
+// missing or empty. It suggests --value only to correct a mistyped --value, because that flag drops all other fields.
+func (m *Importer) keySuggestions(names []string, want string) (suggestions []Suggestion) {
 	if want == m.Value {
 		for _, name := range names {
-			if isLike(name, want) {
-				ways = append(ways, Suggestion{Text: "name the field that is the value", Flags: []string{"--value", name}})
+			if isSimilarName(name, want) {
+				suggestions = append(suggestions, Suggestion{Text: "name the field that is the value", Flags: []string{"--value", name}})
 			}
 		}
-		return ways
+		return suggestions
 	}
 	rank := func(name string) int {
 		switch {
-		case isLike(name, want) && want != "value":
+		case isSimilarName(name, want) && want != "value":
 			return 0
 		case isLikelyKey(name):
 			return 1
@@ -136,23 +138,23 @@ func (m *Importer) keySuggestions(names []string, want string) (ways []Suggestio
 	ranked := slices.Clone(names)
 	slices.SortStableFunc(ranked, func(a, b string) int { return rank(a) - rank(b) })
 	for _, name := range ranked {
-		// A name that a terminal would not show as it is cannot be pasted.
+		// A name that must be escaped for the terminal could not be pasted back.
 		if name == "" || name == "value" || name == m.Key || name == m.Value || format.Safe(name) != name {
 			continue
 		}
-		ways = append(ways, Suggestion{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true})
+		suggestions = append(suggestions, Suggestion{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true})
 	}
-	return append(ways, Suggestion{Text: "number the records", Flags: []string{"--number"}})
+	return append(suggestions, Suggestion{Text: "number the records", Flags: []string{"--number"}})
 }
 
-// isLike reports whether want could be name mistyped: more than half of it is the same, from
-// the start, but for upper and lower case.
-func isLike(name, want string) bool {
+// isSimilarName reports whether want could be a typo for name, meaning that they share a prefix of more than half of
+// want, ignoring case.
+func isSimilarName(name, want string) bool {
 	n := len(want)/2 + 1
 	return len(name) >= n && strings.EqualFold(name[:n], want[:n])
 }
 
-// isLikelyKey reports whether a field of this name tells records apart.
+// isLikelyKey reports whether a field with this name is usually a unique identifier.
 func isLikelyKey(name string) bool {
 	return slices.Contains([]string{"key", "id", "_id", "uuid", "guid"}, strings.ToLower(name))
 }

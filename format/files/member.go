@@ -11,34 +11,36 @@ import (
 	"kvsh/format/field"
 )
 
-// A member is a name and a value of an object, the value as it is written.
+// A member is one name and value of a JSON object. The value is raw JSON text.
 type member struct {
 	name  string
 	value []byte
 }
 
-// split splits an object into its members. It returns false if text is no object. Then the members mean nothing.
+// split splits an object into m.members. It returns false, leaving m.members undefined, if text is not an object.
 func (m *jsonReader) split(text []byte) bool {
 	m.members, m.fault = m.members[:0], nil
 	clear(m.seen)
-	return field.Members(text, m.add)
+	return field.Members(text, m.addMember)
 }
 
-// add adds a member. What is wrong with it only counts if the rest of the object is JSON.
-func (m *jsonReader) add(quoted, value []byte) {
+// addMember appends a member. An error in its name is saved in m.fault, and is reported only if the object is otherwise
+// valid JSON.
+func (m *jsonReader) addMember(quoted, value []byte) {
 	if m.fault != nil {
 		return
 	}
 	name, err := m.unquote(quoted)
-	if err == nil && m.has(name) {
-		err = m.fail(0, "two fields are named "+format.QuoteStart(name))
+	if err == nil && m.isDuplicate(name) {
+		err = m.errorAt(0, "two fields are named "+format.QuoteStart(name))
 	}
-	if m.fault = err; err == nil {
-		m.members = append(m.members, member{nameOf(name), value})
+	m.fault = err
+	if err == nil {
+		m.members = append(m.members, member{internName(name), value})
 	}
 }
 
-// parse checks an object and splits it into its members, unless isSplit says that it was split.
+// parse validates an object and splits it into members, unless isSplit says that this has been done.
 func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	isObject := isSplit || m.split(object)
 	if !isObject && !json.Valid(object) {
@@ -48,17 +50,17 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		if errors.As(err, &bad) {
 			at = max(int(bad.Offset)-1, 0)
 		}
-		return m.fail(at, "bad JSON: "+err.Error())
+		return m.errorAt(at, "bad JSON: "+err.Error())
 	}
 	if !utf8.Valid(object) {
-		return m.notUTF8()
+		return m.encodingError()
 	}
 	if !isObject {
-		e := m.fail(0, "expected an object")
+		e := m.errorAt(0, "expected an object")
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
-			e.or(Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
+			e.suggest(Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
-		return e.or(Suggestion{Text: "number the elements", Flags: []string{"--number"}})
+		return e.suggest(Suggestion{Text: "number the elements", Flags: []string{"--number"}})
 	}
 	return m.fault
 }
@@ -72,7 +74,7 @@ func namesOf(members []member) []string {
 	return names
 }
 
-// appendName appends the name of the next field to the beginning of an object.
+// appendName appends a field name and a colon to the unfinished JSON object in dst.
 func appendName(dst []byte, name string) []byte {
 	if dst[len(dst)-1] != '{' {
 		dst = append(dst, ',')
@@ -80,8 +82,9 @@ func appendName(dst []byte, name string) []byte {
 	return append(format.AppendJSON(dst, []byte(name)), ':')
 }
 
-// has reports whether an object being parsed has had a name. It takes the same time for each name of a long one.
-func (m *jsonReader) has(name []byte) bool {
+// isDuplicate reports whether the current object already has a member with this name. It switches to a map for large
+// objects, so that parsing stays linear.
+func (m *jsonReader) isDuplicate(name []byte) bool {
 	const few = 32
 	if len(m.members) < few {
 		return m.member(string(name)) != nil
@@ -96,9 +99,9 @@ func (m *jsonReader) has(name []byte) bool {
 	return hasIt
 }
 
-// nameOf returns the name of a field, without an allocation for those of an export.
-func nameOf(name []byte) string {
-	for _, ours := range ourFields {
+// internName converts a field name to a string. It does not allocate for the field names of an export.
+func internName(name []byte) string {
+	for _, ours := range exportFields {
 		if string(name) == ours {
 			return ours
 		}
@@ -106,7 +109,7 @@ func nameOf(name []byte) string {
 	return string(name)
 }
 
-// member returns the value of a name as it is written, or nil.
+// member returns the raw JSON value of the named member, or nil.
 func (m *jsonReader) member(name string) []byte {
 	for i := range m.members {
 		if m.members[i].name == name {
@@ -116,25 +119,26 @@ func (m *jsonReader) member(name string) []byte {
 	return nil
 }
 
-// unquote returns the text of a string.
+// unquote decodes a JSON string.
 func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return quoted[1 : len(quoted)-1], nil
 	}
 	var text string
 	if err := json.Unmarshal(quoted, &text); err != nil {
-		return nil, m.fail(0, "bad JSON: "+err.Error())
+		return nil, m.errorAt(0, "bad JSON: "+err.Error())
 	}
-	// Package json replaces half of a surrogate pair, which is no character.
+	// Package json silently replaces an unpaired surrogate with U+FFFD, which would change the user's data.
 	const replacement = "\ufffd"
-	if n := strings.Count(text, replacement); n > 0 && n > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`)) {
-		return nil, m.fail(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
+	n := strings.Count(text, replacement)
+	if n > 0 && n > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`)) {
+		return nil, m.errorAt(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
 	}
 	return []byte(text), nil
 }
 
-// valueEnd returns where the JSON value that text begins with ends, or 0 if text does not
-// have all of it. It looks only at quotes and brackets: the caller checks the value.
+// valueEnd returns the length of the JSON value at the start of text, or 0 if the value is incomplete. It only matches
+// quotes and brackets, so the caller must validate the value.
 func valueEnd(text []byte) int {
 	depth := 0
 	for i := 0; i < len(text); i++ {
@@ -156,8 +160,9 @@ func valueEnd(text []byte) int {
 		case '{', '[':
 			depth++
 		case '}', ']':
-			if depth--; depth <= 0 {
-				return i + 1 + depth // a bracket without a partner is not of the value
+			depth--
+			if depth <= 0 {
+				return i + 1 + depth // an unmatched bracket is not part of the value
 			}
 		case ',', ' ', '\t', '\r', '\n', ':':
 			if depth == 0 {

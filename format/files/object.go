@@ -13,24 +13,26 @@ import (
 	"kvsh/format/field"
 )
 
-// object takes the record of the object just parsed. A value that is no string is kept as its compact JSON text.
-// isOnly means that the file has nothing else.
-func (m *jsonReader) object(isOnly bool) (err error) {
+// emitObject imports the current object. A value that is not a string is stored as compact JSON. isOnly is true if the
+// file contains nothing but this object.
+func (m *jsonReader) emitObject(isOnly bool) (err error) {
 	switch {
-	case m.namesFields():
-		return m.anyObject(isOnly)
-	case m.member("kvs") != nil && m.member("header") != nil: // of etcdctl -w json
-		return m.elements(m.member("kvs"))
+	case m.selectsFields():
+		return m.emitSelected(isOnly)
+	case m.member("kvs") != nil && m.member("header") != nil: // the output of etcdctl -w json
+		return m.emitElements(m.member("kvs"))
 	}
-	m.asOurs()
+	m.normalizeBase64Record()
 	var r Record
-	if r.Key, err = m.bytes("key"); err != nil {
+	r.Key, err = m.fieldBytes("key")
+	if err != nil {
 		return err
 	}
-	if r.Value, err = m.bytes("value"); err != nil {
+	r.Value, err = m.fieldBytes("value")
+	if err != nil {
 		return err
 	}
-	if rev, op, ok := m.change(); ok {
+	if rev, op, ok := m.logChange(); ok {
 		r.Rev, r.Delete = rev, op == `"del"`
 		if op == "" {
 			m.Skipped[emptyCommit]++
@@ -38,14 +40,14 @@ func (m *jsonReader) object(isOnly bool) (err error) {
 		}
 	}
 	if r.Key == nil || r.Value == nil && !r.Delete {
-		return m.noRecord(r, isOnly)
+		return m.handleIncomplete(r, isOnly)
 	}
-	return m.putObject(r)
+	return m.emitWithMetadata(r)
 }
 
-// change returns the revision and the quoted operation if the object is a change that log or watch has printed. A
-// transaction without changes has no operation.
-func (m *jsonReader) change() (rev uint64, op string, ok bool) {
+// logChange returns the revision and the quoted operation if the object is a change printed by log or watch. The
+// operation is empty for a transaction without changes.
+func (m *jsonReader) logChange() (rev uint64, op string, ok bool) {
 	op = string(m.member("op"))
 	if op != `"set"` && op != `"del"` && (op != "" || m.member("author") == nil || m.member("key") != nil) {
 		return 0, "", false
@@ -54,9 +56,10 @@ func (m *jsonReader) change() (rev uint64, op string, ok bool) {
 	return rev, op, err == nil && rev > 0
 }
 
-// putObject hands over a record, with the family and the expiry of the object. Only a change from a log has r.Rev.
-func (m *jsonReader) putObject(r Record) error {
-	hasRev := m.member("rev") != nil // then time is ours, too
+// emitWithMetadata adds the current object's column family and expiry to r and emits it. r.Rev is set only for a change
+// from a log.
+func (m *jsonReader) emitWithMetadata(r Record) error {
+	hasRev := m.member("rev") != nil // if so, a time field is export metadata too
 	for i := range m.members {
 		name, value := m.members[i].name, m.members[i].value
 		switch {
@@ -66,26 +69,27 @@ func (m *jsonReader) putObject(r Record) error {
 			if err != nil {
 				return err
 			}
-			r.Family = m.familyOf(family)
+			r.Family = m.internFamily(family)
 		case slices.Contains(expiryFields, name) && string(value) != "null":
 			var fault string
-			if r.Expires, fault = parseExpiry(name, bytes.Trim(value, `"`)); fault != "" {
-				return m.fail(0, fault)
+			r.Expires, fault = parseExpiry(name, bytes.Trim(value, `"`))
+			if fault != "" {
+				return m.errorAt(0, fault)
 			}
-		case !slices.Contains(ourFields, name) || name == "time" && !hasRev:
-			m.others[name]++
+		case !slices.Contains(exportFields, name) || name == "time" && !hasRev:
+			m.droppedFields[name]++
 		}
 	}
 	if r.Rev > 0 {
-		return m.putChange(0, r, r.Rev)
+		return m.emitChange(0, r, r.Rev)
 	}
-	return m.put(0, r)
+	return m.emit(0, r)
 }
 
-// elements takes the objects in an array.
-func (m *jsonReader) elements(array []byte) error {
+// emitElements imports each object in an array.
+func (m *jsonReader) emitElements(array []byte) error {
 	if array[0] != '[' {
-		return m.fail(0, "expected an array of keys")
+		return m.errorAt(0, "expected an array of keys")
 	}
 	wasNested := m.isNested
 	m.isNested = true
@@ -94,24 +98,26 @@ func (m *jsonReader) elements(array []byte) error {
 		if err := m.parse(element.Raw, false); err != nil {
 			return err
 		}
-		if err := m.object(false); err != nil {
+		if err := m.emitObject(false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// asOurs gives an object of etcdctl -w json, consul kv export, the API of Consul or the bulk files of Cloudflare the fields
-// of an export. Its value is base64, and an empty one may be null or missing.
-func (m *jsonReader) asOurs() {
+// normalizeBase64Record converts an object from etcdctl -w json, consul kv export, the Consul API or a Cloudflare bulk
+// file to the fields of a kvsh export. These sources encode the value in base64, and an empty value may be null or
+// missing.
+func (m *jsonReader) normalizeBase64Record() {
 	isEtcd := m.member("create_revision") != nil && m.hasOnly("key", "value", "create_revision", "mod_revision", "version", "lease")
 	isBulk := string(m.member("base64")) == "true"
 	isConsul := (field.IsNumber(m.member("flags")) || field.IsNumber(m.member("Flags"))) &&
 		m.hasOnly("key", "value", "flags", "lockindex", "createindex", "modifyindex", "session", "namespace", "partition")
-	if m.isCoded = isEtcd || isBulk || isConsul; !m.isCoded {
+	m.isBase64 = isEtcd || isBulk || isConsul
+	if !m.isBase64 {
 		return
 	}
-	if isConsul && !m.began {
+	if isConsul && !m.hasRecords {
 		m.note("values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded")
 	}
 	fields := []member{{"value_b64", []byte(`""`)}}
@@ -128,16 +134,17 @@ func (m *jsonReader) asOurs() {
 	m.members = fields
 }
 
-// hasOnly reports whether the object has no other fields than these, in any case.
+// hasOnly reports whether every field of the object is one of names, ignoring case.
 func (m *jsonReader) hasOnly(names ...string) bool {
 	return !slices.ContainsFunc(m.members, func(f member) bool { return !slices.Contains(names, strings.ToLower(f.name)) })
 }
 
-// entriesOfObject converts each field of an object to a record.
+// entriesOfObject is a shell command that converts each field of an object to a record.
 const entriesOfObject = `jq 'to_entries[] | if .value == null then .value = "" else . end' %s`
 
-// noRecord decides what an object without a key or a value is. If nothing else is in the file, its fields are the keys.
-func (m *jsonReader) noRecord(r Record, isOnly bool) error {
+// handleIncomplete handles an object that lacks a key or a value. If it is the only object in the file, each of its
+// fields becomes a key.
+func (m *jsonReader) handleIncomplete(r Record, isOnly bool) error {
 	names := namesOf(m.members)
 	lists := m.recordLists(m.members, nil)
 	switch {
@@ -146,19 +153,19 @@ func (m *jsonReader) noRecord(r Record, isOnly bool) error {
 	case !isOnly || r.Value != nil || len(names) == 0:
 		return m.missingField("key", isOnly)
 	case len(lists) == 1 && len(lists[0].path) == 1, m.hasID():
-		return m.missingField("key", isOnly).or(Suggestion{Text: "if each field is a key", Convert: entriesOfObject})
+		return m.missingField("key", isOnly).suggest(Suggestion{Text: "if each field is a key", Convert: entriesOfObject})
 	}
 	m.note("the file is one object, so each of its fields is treated as a key")
 	for _, member := range m.members {
 		if string(member.value) == "null" {
-			return m.failLine("the field "+format.QuoteStart([]byte(member.name))+" is null",
+			return m.lineError("the field "+format.QuoteStart([]byte(member.name))+" is null",
 				Suggestion{Text: "store null as an empty value", Convert: entriesOfObject})
 		}
 		value, err := m.textOf(member.value)
 		if err != nil {
 			return err
 		}
-		if err := m.put(0, Record{Key: []byte(member.name), Value: value}); err != nil {
+		if err := m.emit(0, Record{Key: []byte(member.name), Value: value}); err != nil {
 			return err
 		}
 	}
@@ -173,12 +180,12 @@ func (m *jsonReader) textOf(value []byte) ([]byte, error) {
 	return field.Compact(value), nil
 }
 
-// bytes returns the bytes of a field of an export, or nil if there is none.
-func (m *jsonReader) bytes(name string) ([]byte, error) {
+// fieldBytes returns the contents of the named field or of its _b64 variant, or nil if the object has neither.
+func (m *jsonReader) fieldBytes(name string) ([]byte, error) {
 	value, coded := m.member(name), m.member(name+"_b64")
 	switch {
 	case coded != nil && value != nil:
-		return nil, m.fail(0, "both "+name+" and "+name+"_b64")
+		return nil, m.errorAt(0, "both "+name+" and "+name+"_b64")
 	case coded != nil:
 		text, err := m.textOf(coded)
 		if err != nil {
@@ -186,11 +193,11 @@ func (m *jsonReader) bytes(name string) ([]byte, error) {
 		}
 		b, err := base64.StdEncoding.AppendDecode([]byte{}, text)
 		switch {
-		case err != nil && m.isCoded:
-			return nil, m.fail(0, "the "+name+" is not valid base64, which this kind of file requires").or(
+		case err != nil && m.isBase64:
+			return nil, m.errorAt(0, "the "+name+" is not valid base64, which this kind of file requires").suggest(
 				Suggestion{Text: "to import it without decoding", Flags: []string{"--key", "key"}})
 		case err != nil:
-			return nil, m.fail(0, "bad base64 in "+name+"_b64")
+			return nil, m.errorAt(0, "bad base64 in "+name+"_b64")
 		}
 		return b, nil
 	case value == nil:
@@ -205,18 +212,18 @@ func (m *jsonReader) bytes(name string) ([]byte, error) {
 	return m.notNull(name, value)
 }
 
-// notNull returns the text of a field that a record must have.
+// notNull returns the text of a required field, or an error if the field is null.
 func (m *jsonReader) notNull(name string, value []byte) ([]byte, error) {
 	if string(value) != "null" {
 		return m.textOf(value)
 	}
-	ways := m.otherKeys()
-	if name == "value" && !m.namesFields() {
-		for i := range ways {
-			ways[i].Text = "to store every value inside a JSON object, " + ways[i].Text
+	suggestions := m.suggestKeys()
+	if name == "value" && !m.selectsFields() {
+		for i := range suggestions {
+			suggestions[i].Text = "to store every value inside a JSON object, " + suggestions[i].Text
 		}
 	}
-	return nil, m.failLine("the field "+format.QuoteStart([]byte(name))+" is null", ways...)
+	return nil, m.lineError("the field "+format.QuoteStart([]byte(name))+" is null", suggestions...)
 }
 
 // keyFields returns the names of the fields that make the key, or nil if members lacks one of them.
@@ -237,28 +244,30 @@ func (m *jsonReader) keyFields(members []member) []string {
 	return names
 }
 
-// key returns the key that the named fields make.
+// key builds the key from the named fields.
 func (m *jsonReader) key(names []string) (key []byte, err error) {
 	switch {
 	case m.Number:
 		return m.nextNumber()
 	case len(names) == 1 && m.member(names[0]) == nil:
-		return m.bytes(names[0]) // as base64
+		return m.fieldBytes(names[0]) // as base64
 	case len(names) == 1:
-		return m.notNull(names[0], m.plain(m.member(names[0])))
+		return m.notNull(names[0], m.unwrapMongo(m.member(names[0])))
 	}
 	parts := make([][]byte, len(names))
 	for i, name := range names {
-		if parts[i], err = m.notNull(name, m.plain(m.member(name))); err != nil {
+		parts[i], err = m.notNull(name, m.unwrapMongo(m.member(name)))
+		if err != nil {
 			return nil, err
 		}
 	}
 	return JoinKey(nil, parts), nil
 }
 
-// anyObject takes an object whose fields are named by the options. An object without the key, or the only object of a
-// file whose records are numbered, may be a wrapper around the records.
-func (m *jsonReader) anyObject(isOnly bool) (err error) {
+// emitSelected imports an object using the key and value fields that the options select. The object may instead be a
+// wrapper around a list of records, if it lacks the key field or if it is the only object in a file imported with
+// --number.
+func (m *jsonReader) emitSelected(isOnly bool) (err error) {
 	var names []string
 	if !m.Number {
 		names = m.keyFields(m.members)
@@ -269,7 +278,7 @@ func (m *jsonReader) anyObject(isOnly bool) (err error) {
 			return m.unwrap(lists[0])
 		}
 		if len(lists) > 1 && !m.Number {
-			return m.failLine(fmt.Sprintf("the fields %s and %s both have records; choose one with jq",
+			return m.lineError(fmt.Sprintf("the fields %s and %s both have records; choose one with jq",
 				format.QuoteStart([]byte(strings.Join(lists[0].path, "."))), format.QuoteStart([]byte(strings.Join(lists[1].path, ".")))))
 		}
 	}
@@ -277,31 +286,34 @@ func (m *jsonReader) anyObject(isOnly bool) (err error) {
 		return m.missingField(m.keyName(), isOnly)
 	}
 	var r Record
-	if r.Key, err = m.key(names); err != nil {
+	r.Key, err = m.key(names)
+	if err != nil {
 		return err
 	}
 	if len(r.Key) == 0 {
-		return m.failLine("empty key", m.otherKeys()...)
+		return m.lineError("empty key", m.suggestKeys()...)
 	}
 	if m.Value != "" && m.member(m.Value) == nil {
-		if r.Value, err = m.bytes(m.Value); err != nil { // as base64
+		r.Value, err = m.fieldBytes(m.Value)
+		if err != nil { // as base64
 			return err
 		}
 		if r.Value == nil {
 			return m.missingField(m.Value, isOnly)
 		}
 	} else if m.Value != "" {
-		if r.Value, err = m.notNull(m.Value, m.plain(m.member(m.Value))); err != nil {
+		r.Value, err = m.notNull(m.Value, m.unwrapMongo(m.member(m.Value)))
+		if err != nil {
 			return err
 		}
 	}
 	if m.Value != "" {
 		for _, f := range m.members {
 			if !m.supplies(f, m.Value) && !slices.ContainsFunc(names, func(name string) bool { return m.supplies(f, name) }) {
-				m.others[f.name]++
+				m.droppedFields[f.name]++
 			}
 		}
-		return m.put(0, r)
+		return m.emit(0, r)
 	}
 	m.text = append(m.text[:0], '{')
 	for _, f := range m.members {
@@ -312,20 +324,22 @@ func (m *jsonReader) anyObject(isOnly bool) (err error) {
 	}
 	m.text = append(m.text, '}')
 	r.Value = m.text
-	return m.put(0, r)
+	return m.emit(0, r)
 }
 
-// supplies reports whether f is the field of this name, or stands in for it as base64.
+// supplies reports whether f is the named field or its base64 variant.
 func (m *jsonReader) supplies(f member, name string) bool {
 	return f.name == name || f.name == name+"_b64" && m.member(name) == nil
 }
 
-// plain returns what MongoDB wraps in an object for its type, such as {"$oid":"5f…"}, or value as it is.
-func (m *jsonReader) plain(value []byte) []byte {
+// unwrapMongo returns the value inside a MongoDB Extended JSON wrapper such as {"$oid":"5f…"}. It returns any other
+// value unchanged.
+func (m *jsonReader) unwrapMongo(value []byte) []byte {
 	var wrapped map[string]json.RawMessage
 	if bytes.HasPrefix(value, []byte{'{'}) && json.Unmarshal(value, &wrapped) == nil && len(wrapped) == 1 {
 		for _, name := range []string{"$oid", "$numberLong", "$numberInt", "$uuid"} {
-			if inner := wrapped[name]; inner != nil {
+			inner := wrapped[name]
+			if inner != nil {
 				return inner
 			}
 		}

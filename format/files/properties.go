@@ -8,10 +8,10 @@ import (
 	"unicode/utf8"
 )
 
-// propertyBlanks are the characters that java.util.Properties takes as white space.
+// propertyBlanks are the characters that java.util.Properties treats as white space.
 const propertyBlanks = " \t\f"
 
-// Properties are settings as java.util.Properties reads them:
+// Properties is the format that java.util.Properties reads:
 //
 //	# a comment, as is a line that begins with !
 //	url = https\://example.org
@@ -21,7 +21,7 @@ const propertyBlanks = " \t\f"
 //
 // A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
 func (m *Importer) readProperties() error {
-	var setting []byte // its lines so far, joined
+	var setting []byte // the current setting, with its continuation lines joined
 	latin1 := int64(0)
 	for {
 		line, n, err := m.propertyLine()
@@ -40,23 +40,23 @@ func (m *Importer) readProperties() error {
 				setting = fromLatin1(setting)
 				latin1++
 			}
-			if err := m.putProperty(setting); err != nil {
+			if err := m.emitProperty(setting); err != nil {
 				return err
 			}
 			setting = setting[:0]
 		}
 		if len(setting) > maxRecordText {
-			return m.failLine("a record of more than 128 MiB")
+			return m.lineError("a record of more than 128 MiB")
 		}
 		if n == 0 {
-			m.count("settings that are not UTF-8, read as ISO 8859-1", latin1)
+			m.noteCount("settings that are not UTF-8, read as ISO 8859-1", latin1)
 			return nil
 		}
-		m.use(n)
+		m.consume(n)
 	}
 }
 
-// propertyLine returns the first line of the window, which ends in LF, CR or both, and its length with that end.
+// propertyLine returns the first line of the window, and its length including the LF, CR or CRLF that ends it.
 func (m *Importer) propertyLine() (line []byte, n int, err error) {
 	for {
 		text := m.window()
@@ -69,13 +69,13 @@ func (m *Importer) propertyLine() (line []byte, n int, err error) {
 		case m.eof:
 			return text, len(text), nil
 		}
-		if err := m.more(); err != nil {
+		if err := m.fill(); err != nil {
 			return nil, 0, err
 		}
 	}
 }
 
-func (m *Importer) putProperty(setting []byte) error {
+func (m *Importer) emitProperty(setting []byte) error {
 	end := 0
 	for end < len(setting) && strings.IndexByte("=:"+propertyBlanks, setting[end]) < 0 {
 		if setting[end] == '\\' {
@@ -91,12 +91,12 @@ func (m *Importer) putProperty(setting []byte) error {
 	key, isKey := unescapeProperty(setting[:end])
 	value, isValue := unescapeProperty(rest)
 	if !isKey || !isValue {
-		return m.failLine(`\u must be followed by the four hexadecimal digits of a character`)
+		return m.lineError(`\u must be followed by the four hexadecimal digits of a character`)
 	}
-	return m.put(0, Record{Key: key, Value: value})
+	return m.emit(0, Record{Key: key, Value: value})
 }
 
-// unescapeProperty returns what a key or value with escapes stands for. It returns false for a bad \u escape.
+// unescapeProperty decodes the escapes in a key or value. It returns false for an invalid \u escape.
 func unescapeProperty(text []byte) (b []byte, ok bool) {
 	for {
 		before, after, _ := bytes.Cut(text, []byte{'\\'})
@@ -106,7 +106,8 @@ func unescapeProperty(text []byte) (b []byte, ok bool) {
 		}
 		if after[0] != 'u' {
 			c := after[0]
-			if i := strings.IndexByte("tnrf", c); i >= 0 {
+			i := strings.IndexByte("tnrf", c)
+			if i >= 0 {
 				c = "\t\n\r\f"[i]
 			}
 			b, text = append(b, c), after[1:]

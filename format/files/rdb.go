@@ -12,38 +12,38 @@ import (
 	"kvsh/format/redis"
 )
 
-// RDB is a dump of Redis or Valkey: dump.rdb, and the base of append-only files. It is only read. Newer versions of the
-// format have added types and changed none, so any version is read as far as its types are known.
+// RDB is the snapshot format of Redis and Valkey, used for dump.rdb and for the base of an append-only file. kvsh
+// imports it but does not export it. New versions of the format have only added types, so the reader accepts any
+// version as long as it knows every type in the file.
 //
 //	"REDIS" version (4 digits), or "VALKEY" version (3 digits)
 //	opcode or type of a value (1 byte) and what belongs to it, again and again
 //	opcode 255, then the CRC-64 of all before (8 bytes, little-endian; 0: none)
 //
-// A dump that was cut or changed anywhere is refused, unless it was written with
-// rdbchecksum no: then only a cut is.
+// A truncated or corrupted dump is rejected. If it was written with "rdbchecksum no", only truncation is detected.
 const (
-	rdbMagic    = "REDIS"
-	valkeyMagic = "VALKEY"
-	rdbHeader   = len(rdbMagic) + 4
-	rdbSummed   = 5 // the first version with a checksum
+	rdbMagic           = "REDIS"
+	valkeyMagic        = "VALKEY"
+	rdbHeader          = len(rdbMagic) + 4
+	rdbChecksumVersion = 5 // the first version with a checksum
 )
 
-// isDump reports whether text begins like a dump.
-func isDump(text []byte) bool {
+// isRDB reports whether text starts with an RDB magic string.
+func isRDB(text []byte) bool {
 	return bytes.HasPrefix(text, []byte(rdbMagic)) || bytes.HasPrefix(text, []byte(valkeyMagic))
 }
 
 const (
-	lastType  = 240 // of a value; what is above it is not about a key
-	arrayType = 28
+	maxValueType = 240 // the highest value type; higher codes are opcodes that have no key
+	arrayType    = 28
 )
 
-// crcTable returns the polynomial of Jones, reversed as package crc64 wants it.
+// crcTable returns the table for the Jones polynomial, in the reversed form that package crc64 expects.
 var crcTable = sync.OnceValue(func() *crc64.Table { return crc64.MakeTable(0x95ac9329ac4bc9b5) })
 
-// dump reads the dump that the file begins with.
-func (m *redisReader) dump() error {
-	head, err := m.take(rdbHeader)
+// readRDB reads the RDB dump at the start of the file.
+func (m *redisReader) readRDB() error {
+	head, err := m.readBytes(rdbHeader)
 	if err != nil {
 		return err
 	}
@@ -51,43 +51,48 @@ func (m *redisReader) dump() error {
 	m.isValkey = isValkey
 	version, err := strconv.Atoi(string(bytes.TrimPrefix(number, []byte(rdbMagic))))
 	if err != nil || version < 1 {
-		return m.fail(0, "invalid RDB version: "+format.QuoteStart(head))
+		return m.errorAt(0, "invalid RDB version: "+format.QuoteStart(head))
 	}
-	var expires int64 // of the value that comes next, as in redis.Value
+	var expires int64 // expiry of the next value, as in redis.Value
 	for {
-		b, err := m.take(1)
+		b, err := m.readBytes(1)
 		if err != nil {
 			return err
 		}
 		switch code := b[0]; code {
 		case 252: // milliseconds
-			if b, err = m.take(8); err == nil {
+			b, err = m.readBytes(8)
+			if err == nil {
 				expires = int64(binary.LittleEndian.Uint64(b))
 			}
 		case 253: // seconds
-			if b, err = m.take(4); err == nil {
+			b, err = m.readBytes(4)
+			if err == nil {
 				expires = int64(int32(binary.LittleEndian.Uint32(b))) * 1000
 			}
 		case 254:
 			var n uint64
-			if n, _, err = m.length(); err == nil {
-				m.choose(n)
+			n, _, err = m.readLength()
+			if err == nil {
+				m.selectDB(n)
 			}
 		case 255:
-			if version < rdbSummed {
+			if version < rdbChecksumVersion {
 				return nil
 			}
 			sum := m.crc
-			if b, err = m.take(8); err != nil {
+			b, err = m.readBytes(8)
+			if err != nil {
 				return err
 			}
-			if got := binary.LittleEndian.Uint64(b); got != 0 && got != sum {
-				return m.fail(0, "checksum mismatch: the dump is damaged")
+			got := binary.LittleEndian.Uint64(b)
+			if got != 0 && got != sum {
+				return m.errorAt(0, "checksum mismatch: the dump is damaged")
 			}
 			return nil
 		default:
-			err = m.item(code, expires)
-			if code <= lastType {
+			err = m.readItem(code, expires)
+			if code <= maxValueType {
 				expires = 0
 			}
 		}
@@ -97,56 +102,58 @@ func (m *redisReader) dump() error {
 	}
 }
 
-// item reads a key and its value, or what is not about a key.
-func (m *redisReader) item(code byte, expires int64) (err error) {
-	parts, ok := rdbParts[code]
+// readItem reads a key and its value, or skips the operands of an opcode.
+func (m *redisReader) readItem(code byte, expires int64) (err error) {
+	parts, ok := rdbLayouts[code]
 	if m.isValkey && code > 21 && code < 244 {
-		parts, ok = valkeyParts[code]
+		parts, ok = valkeyLayouts[code]
 	}
-	if code <= lastType {
-		if m.key, err = m.string(m.key[:0], MaxKeySize); err != nil {
+	if code <= maxValueType {
+		m.key, err = m.readString(m.key[:0], MaxKeySize)
+		if err != nil {
 			return err
 		}
 		if code == 0 { // a string
-			if m.value, err = m.string(m.value[:0], MaxValueSize); err != nil {
+			m.value, err = m.readString(m.value[:0], MaxValueSize)
+			if err != nil {
 				return err
 			}
 			return m.Set(m.key, redis.Value{Bytes: m.value, Expires: expires})
 		}
 		if ok {
-			if err := m.skip(parts[0], m.key); err != nil {
+			if err := m.skipUnsupported(parts[0], m.key); err != nil {
 				return err
 			}
 		}
 	}
 	switch {
 	case !ok:
-		return m.fail(0, fmt.Sprintf("unknown type %d in the dump", code))
+		return m.errorAt(0, fmt.Sprintf("unknown type %d in the dump", code))
 	case code == arrayType:
-		return m.array()
+		return m.skipArray()
 	}
-	return m.pass(parts[1])
+	return m.skipLayout(parts[1])
 }
 
-// take takes the next n bytes, which are valid until the next call.
-func (m *redisReader) take(n int) ([]byte, error) {
-	if err := m.atLeast(n); err != nil {
+// readBytes consumes the next n bytes and adds them to the checksum. The result is valid until the next call.
+func (m *redisReader) readBytes(n int) ([]byte, error) {
+	if err := m.ensure(n); err != nil {
 		return nil, err
 	}
 	b := m.window()
 	if len(b) < n {
-		return nil, m.fail(len(b), "cut off inside the dump")
+		return nil, m.errorAt(len(b), "cut off inside the dump")
 	}
-	m.use(n)
-	// Redis neither begins nor ends with the complement, as package crc64 does.
+	m.consume(n)
+	// Package crc64 inverts the checksum before and after an update, and Redis does not.
 	m.crc = ^crc64.Update(^m.crc, crcTable(), b[:n])
 	return b[:n], nil
 }
 
-// discard takes the next n bytes, however many.
+// discard skips the next n bytes without holding them all in memory.
 func (m *redisReader) discard(n uint64) error {
 	for n > 0 {
-		b, err := m.take(int(min(n, readSize)))
+		b, err := m.readBytes(int(min(n, readSize)))
 		if err != nil {
 			return err
 		}
@@ -155,14 +162,14 @@ func (m *redisReader) discard(n uint64) error {
 	return nil
 }
 
-// length reads a length. If it is one of the four encodings of a string instead, isEncoded
-// is set.
-func (m *redisReader) length() (n uint64, isEncoded bool, err error) {
-	b, err := m.take(1)
+// readLength reads a length. If it finds one of the four special string encodings instead, isEncoded is true and n
+// identifies the encoding.
+func (m *redisReader) readLength() (n uint64, isEncoded bool, err error) {
+	b, err := m.readBytes(1)
 	if err != nil {
 		return 0, false, err
 	}
-	more := 0 // bytes of the length that follow, the highest first
+	more := 0 // number of big-endian length bytes that follow
 	switch first := b[0]; {
 	case first>>6 == 0:
 		return uint64(first), false, nil
@@ -175,26 +182,26 @@ func (m *redisReader) length() (n uint64, isEncoded bool, err error) {
 	case first >= 0xc0 && first <= 0xc3:
 		return uint64(first & 3), true, nil
 	default:
-		return 0, false, m.fail(0, fmt.Sprintf("byte %#02x where a length was expected", first))
+		return 0, false, m.errorAt(0, fmt.Sprintf("byte %#02x where a length was expected", first))
 	}
-	b, err = m.take(more)
+	b, err = m.readBytes(more)
 	for _, c := range b {
 		n = n<<8 | uint64(c)
 	}
 	return n, false, err
 }
 
-// string appends the next string to dst, which may have most bytes. If most is 0, the string
-// is only passed over.
-func (m *redisReader) string(dst []byte, most uint64) ([]byte, error) {
-	n, isEncoded, err := m.length()
+// readString appends the next string to dst. A string longer than limit bytes is an error. If limit is 0, the string is
+// skipped.
+func (m *redisReader) readString(dst []byte, limit uint64) ([]byte, error) {
+	n, isEncoded, err := m.readLength()
 	if err != nil {
 		return dst, err
 	}
 	size := n // before decompression
 	switch {
 	case isEncoded && n < 3: // an integer of 1, 2 or 4 bytes
-		b, err := m.take(1 << n)
+		b, err := m.readBytes(1 << n)
 		if err != nil {
 			return dst, err
 		}
@@ -202,32 +209,33 @@ func (m *redisReader) string(dst []byte, most uint64) ([]byte, error) {
 		copy(integer[8-len(b):], b)
 		return strconv.AppendInt(dst, int64(binary.LittleEndian.Uint64(integer[:]))>>(64-8*len(b)), 10), nil
 	case isEncoded:
-		if size, _, err = m.length(); err == nil {
-			n, _, err = m.length()
+		size, _, err = m.readLength()
+		if err == nil {
+			n, _, err = m.readLength()
 		}
 		if err != nil {
 			return dst, err
 		}
 	}
-	if most == 0 {
+	if limit == 0 {
 		return dst, m.discard(size)
 	}
-	if max(n, size) > most {
-		return dst, m.fail(0, fmt.Sprintf("a string of %d bytes, the limit is %d", n, most))
+	if max(n, size) > limit {
+		return dst, m.errorAt(0, fmt.Sprintf("a string of %d bytes, the limit is %d", n, limit))
 	}
-	b, err := m.take(int(size))
+	b, err := m.readBytes(int(size))
 	if err != nil || !isEncoded {
 		return append(dst, b...), err
 	}
 	dst, ok := appendLZF(dst, b, int(n))
 	if !ok {
-		return dst, m.fail(0, "bad compressed data")
+		return dst, m.errorAt(0, "bad compressed data")
 	}
 	return dst, nil
 }
 
-// appendLZF appends the n bytes that src holds in the LZF compression of Redis, and reports
-// whether src is such data, no more and no less.
+// appendLZF decompresses src, which is in Redis's LZF format, and appends the result to dst. It reports whether src is
+// valid and decompresses to exactly n bytes.
 //
 //	000LLLLL                     the L+1 bytes that follow
 //	LLLooooo oooooooo            L+2 bytes again, from o+1 bytes back; L is 1 to 6
@@ -259,7 +267,7 @@ func appendLZF(dst, src []byte, n int) (_ []byte, ok bool) {
 		if from < start || len(dst)-start+length > n {
 			return dst, false
 		}
-		for k := range length { // one by one: the piece may overlap its copy
+		for k := range length { // byte by byte, because the source may overlap the copy
 			dst = append(dst, dst[from+k])
 		}
 	}

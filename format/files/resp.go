@@ -14,20 +14,20 @@ import (
 	"kvsh/format/redis"
 )
 
-// RESP is commands in the Redis protocol. What kvsh writes feeds "redis-cli --pipe" and is
-// an append-only file that Redis 6.2 and later load. Column families are left out.
+// RESP is a sequence of commands in the Redis protocol. An export can be piped to "redis-cli --pipe", and Redis 6.2 and
+// later can load it as an append-only file. Column families are not exported.
 //
 //	*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n
 //	*5\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n$4\r\nPXAT\r\n$13\r\n1796083200000\r\n
 //
-// The reader takes append-only files of Redis and Valkey, which may begin with a dump (RDB). RedisFiles puts several
-// of them together.
+// The reader accepts Redis and Valkey append-only files, which may start with an RDB preamble. RedisFiles concatenates
+// the parts of a multi-part file.
 //
-// Database 0 is the default column family, 1 is db1, and so on. A file cut inside a
-// command or a transaction is refused. A cut between two commands does not show.
+// Database 0 is the default column family, database 1 is db1, and so on. A file that is truncated inside a command or a
+// transaction is rejected, but truncation between two commands cannot be detected.
 type respEncoder struct {
 	w     *bufio.Writer
-	reply redis.Reply // its buffer is used again
+	reply redis.Reply // reused for its buffer
 }
 
 func (e *respEncoder) write(r *Record) error {
@@ -50,70 +50,72 @@ func (e *respEncoder) write(r *Record) error {
 
 func (e *respEncoder) end() error { return nil }
 
-// A redisReader reads RESP and RDB, of which the former may begin with the latter.
+// A redisReader reads both RESP and RDB, because a RESP file may start with an RDB preamble.
 type redisReader struct {
 	*Importer
-	parser redis.Parser
-	words  [][]byte // of the command just read, in the window
-	db     string   // the column family that SELECT chose
-	inside bool     // of MULTI and EXEC
+	parser  redis.Parser
+	words   [][]byte // the current command; points into the window
+	db      string   // the column family that SELECT chose
+	inMulti bool     // between MULTI and EXEC
 
-	// Commands like INCR need the value of before. known has what the file has set, up to
-	// knownLimit bytes; then it is emptied, and commands that need it are refused.
-	known     map[redisKey]redis.Value
-	knownSize int
-	forgot    bool
+	// Commands such as INCR need a key's previous value, so cache holds the values that the file has set. When it
+	// exceeds maxCacheSize bytes it is cleared, and a later command that needs a value not in the cache is an error.
+	cache        map[redisKey]redis.Value
+	cacheSize    int
+	cacheDropped bool
 
-	reply redis.Reply // of the commands, which nobody reads
+	reply redis.Reply // scratch space for command replies
 
-	isValkey   bool   // the dump is
-	crc        uint64 // of the dump so far
-	key, value []byte // of the dump
+	isValkey   bool   // the dump was written by Valkey
+	crc        uint64 // running checksum of the dump
+	key, value []byte // buffers for the current dump entry
 }
 
 type redisKey struct{ db, key string }
 
 const (
-	knownLimit = 32 << 20 // bytes, with redisEntrySize for each key
+	maxCacheSize = 32 << 20 // in bytes, counting redisEntrySize of overhead per key
 
 	redisEntrySize = 128
 )
 
 func (m *redisReader) read() error {
-	m.known = map[redisKey]redis.Value{}
+	m.cache = map[redisKey]redis.Value{}
 	m.parser = redis.Parser{MaxWords: 1 << 20, MaxWord: maxRecordText, MaxSize: math.MaxInt}
-	if isDump(m.window()) {
-		if err := m.dump(); err != nil {
+	if isRDB(m.window()) {
+		if err := m.readRDB(); err != nil {
 			return err
 		}
 		m.db = ""
 	} else if m.Format == RDB {
-		return m.fail(0, "expected "+rdbMagic+" at the start of a Redis dump")
+		return m.errorAt(0, "expected "+rdbMagic+" at the start of a Redis dump")
 	}
 	for {
-		n, err := m.command()
+		n, err := m.readCommand()
 		switch {
 		case err != nil:
 			return err
-		case n == 0 && m.inside:
-			return m.fail(0, "cut off: MULTI without EXEC")
+		case n == 0 && m.inMulti:
+			return m.errorAt(0, "cut off: MULTI without EXEC")
 		case n == 0:
 			return nil
-		case len(m.words) > 0: // else it is a comment
-			if err := m.do(); err != nil {
+		case len(m.words) > 0: // a comment has no words
+			if err := m.execute(); err != nil {
 				return err
 			}
 		}
-		m.use(n)
+		m.consume(n)
 	}
 }
 
-// command splits the command that the window begins with into words. It returns its length, and 0 at the end of the file.
-func (m *redisReader) command() (n int, err error) {
-	if err := m.atLeast(1); err != nil {
+// readCommand splits the command at the start of the window into m.words. It returns the command's length, or 0 at the
+// end of the file.
+func (m *redisReader) readCommand() (n int, err error) {
+	if err := m.ensure(1); err != nil {
 		return 0, err
 	}
-	if w := m.window(); len(w) > 0 && w[0] == '#' { // as Redis writes the time into an append-only file
+	w := m.window()
+	if len(w) > 0 && w[0] == '#' { // a comment, such as a timestamp annotation
 		m.words = nil
 		line, _, err := m.nextLine()
 		return min(len(line)+1, len(m.window())), err
@@ -122,22 +124,22 @@ func (m *redisReader) command() (n int, err error) {
 		m.words, n, err = m.parser.Next(m.window())
 		switch {
 		case err != nil || n > 0 && len(m.words) == 0:
-			return 0, m.fail(m.parser.At(), "not a Redis protocol command")
+			return 0, m.errorAt(m.parser.At(), "not a Redis protocol command")
 		case n > 0:
 			return n, nil
 		case m.eof && len(m.window()) == 0:
 			return 0, nil
 		case m.eof:
-			return 0, m.fail(len(m.window()), "cut off inside a command")
+			return 0, m.errorAt(len(m.window()), "cut off inside a command")
 		}
-		if err := m.more(); err != nil {
+		if err := m.fill(); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// do carries out the command just read.
-func (m *redisReader) do() error {
+// execute applies the current command.
+func (m *redisReader) execute() error {
 	name, args := strings.ToUpper(string(m.words[0][:min(len(m.words[0]), 24)])), m.words[1:]
 	if c, ok := redis.Find(name); ok {
 		return m.run(c)
@@ -146,18 +148,18 @@ func (m *redisReader) do() error {
 	case "SELECT":
 		n, err := strconv.ParseUint(string(bytes.Join(args, []byte{' '})), 10, 31)
 		if err != nil {
-			return m.fail(0, "SELECT without a database number")
+			return m.errorAt(0, "SELECT without a database number")
 		}
-		m.choose(n)
+		m.selectDB(n)
 		return nil
-	case "MULTI", "EXEC": // what is between them counts at once: a file that ends there is refused
-		m.inside = name == "MULTI"
+	case "MULTI", "EXEC": // commands take effect at once, which is safe because a missing EXEC rejects the file
+		m.inMulti = name == "MULTI"
 		return nil
 	case "FLUSHALL", "FLUSHDB":
-		if m.forgot {
-			return m.forgotten()
+		if m.cacheDropped {
+			return m.cacheDroppedError()
 		}
-		for k := range m.known {
+		for k := range m.cache {
 			if name == "FLUSHALL" || k.db == m.db {
 				if err := m.remove(k.db, k.key); err != nil {
 					return err
@@ -167,20 +169,20 @@ func (m *redisReader) do() error {
 		return nil
 	case "RENAME", "RENAMENX", "COPY":
 		if len(args) == 2 {
-			return m.copy(args[0], args[1], name != "COPY")
+			return m.copyKey(args[0], args[1], name != "COPY")
 		}
 	case "MSETEX":
 		return m.setAll(args)
 	}
-	if isOfOtherType(name) {
-		return m.skip(format.Safe(name), bytes.Join(args[:min(len(args), 1)], nil))
+	if isNonStringCommand(name) {
+		return m.skipUnsupported(format.Safe(name), bytes.Join(args[:min(len(args), 1)], nil))
 	}
-	return m.fail(0, format.Safe(name)+" is an unknown command that may change a string: save a dump of the server, dump.rdb, and import that")
+	return m.errorAt(0, format.Safe(name)+" is an unknown command that may change a string: save a dump of the server, dump.rdb, and import that")
 }
 
-// isOfOtherType reports whether a command changes only lists, sets, hashes, sorted sets, streams or arrays. A command
+// isNonStringCommand reports whether a command changes only lists, sets, hashes, sorted sets, streams or arrays. A command
 // that stores its result may replace a string.
-func isOfOtherType(name string) bool {
+func isNonStringCommand(name string) bool {
 	if strings.HasSuffix(name, "STORE") || name == "" {
 		return false
 	}
@@ -190,8 +192,9 @@ func isOfOtherType(name string) bool {
 		ARSEEK PUBLISH SPUBLISH FUNCTION SCRIPT`), name)
 }
 
-// copy gives a key the value of another one, which may be removed. A value of another type than string is passed over.
-func (m *redisReader) copy(from, to []byte, remove bool) error {
+// copyKey copies the value of from to the key to, and deletes from if remove is set. A value that is not a string is
+// skipped.
+func (m *redisReader) copyKey(from, to []byte, remove bool) error {
 	v, err := m.Get(from)
 	switch {
 	case err != nil:
@@ -199,7 +202,8 @@ func (m *redisReader) copy(from, to []byte, remove bool) error {
 	case v.Exists:
 		err = m.Set(to, v)
 	default:
-		if err = m.skip(string(bytes.ToUpper(m.words[0])), from); err == nil {
+		err = m.skipUnsupported(string(bytes.ToUpper(m.words[0])), from)
+		if err == nil {
 			err = m.remove(m.db, string(to))
 		}
 	}
@@ -209,14 +213,15 @@ func (m *redisReader) copy(from, to []byte, remove bool) error {
 	return err
 }
 
-// setAll carries out MSETEX, with a count, pairs, and options as of SET. Redis writes it only if it has set all.
+// setAll applies MSETEX, whose arguments are a count, the key-value pairs and the options of SET. Redis logs the
+// command only if it set every key, so NX and XX are ignored.
 func (m *redisReader) setAll(args [][]byte) error {
 	n := 0
 	if len(args) > 0 {
 		n, _ = strconv.Atoi(string(args[0]))
 	}
 	if n < 1 || n > len(args)/2 || len(args) < 1+2*n {
-		return m.fail(0, "MSETEX: wrong number of arguments")
+		return m.errorAt(0, "MSETEX: wrong number of arguments")
 	}
 	options := slices.DeleteFunc(slices.Clone(args[1+2*n:]), func(b []byte) bool {
 		return bytes.EqualFold(b, []byte("NX")) || bytes.EqualFold(b, []byte("XX"))
@@ -231,26 +236,26 @@ func (m *redisReader) setAll(args [][]byte) error {
 	return nil
 }
 
-// run runs a command on the strings that the file has set so far.
+// run runs a command against the strings that the file has set so far.
 func (m *redisReader) run(c redis.Command) error {
 	call := redis.Call{Space: m, Words: m.words, Now: time.Now().UnixMilli(), Reply: &m.reply, MaxValue: MaxValueSize}
 	m.reply.Buf = m.reply.Buf[:0]
 	err := call.Run(c)
 	if wrong, ok := err.(redis.Error); ok {
-		return m.fail(0, c.Name+": "+strings.TrimPrefix(string(wrong), "ERR "))
+		return m.errorAt(0, c.Name+": "+strings.TrimPrefix(string(wrong), "ERR "))
 	}
-	// Redis writes these only if they have changed something. So the key is of another type.
+	// Redis logs these commands only if they changed something, so the key must exist with a non-string type.
 	if err == nil && string(m.reply.Buf) == ":0\r\n" && (c.Name == "PERSIST" || strings.Contains(c.Name, "EXPIRE")) {
-		return m.skip(c.Name, m.words[1])
+		return m.skipUnsupported(c.Name, m.words[1])
 	}
 	return err
 }
 
 // Get implements redis.Space.
 func (m *redisReader) Get(key []byte) (redis.Value, error) {
-	v := m.known[redisKey{m.db, string(key)}]
-	if !v.Exists && m.forgot {
-		return v, m.forgotten()
+	v := m.cache[redisKey{m.db, string(key)}]
+	if !v.Exists && m.cacheDropped {
+		return v, m.cacheDroppedError()
 	}
 	return v, nil
 }
@@ -261,17 +266,18 @@ func (m *redisReader) Set(key []byte, v redis.Value) error {
 	if v.Expires > 0 {
 		const year9999 = 253402300799999
 		if v.Expires > year9999 {
-			return m.fail(0, "a key that expires after the year 9999")
+			return m.errorAt(0, "a key that expires after the year 9999")
 		}
 		expires = time.UnixMilli(v.Expires).UTC()
 	}
-	if m.knownSize += redisEntrySize + len(key) + len(v.Bytes); m.knownSize > knownLimit {
-		clear(m.known)
-		m.knownSize, m.forgot = 0, true
+	m.cacheSize += redisEntrySize + len(key) + len(v.Bytes)
+	if m.cacheSize > maxCacheSize {
+		clear(m.cache)
+		m.cacheSize, m.cacheDropped = 0, true
 	} else {
-		m.known[redisKey{m.db, string(key)}] = redis.Value{Exists: true, Bytes: bytes.Clone(v.Bytes), Expires: v.Expires}
+		m.cache[redisKey{m.db, string(key)}] = redis.Value{Exists: true, Bytes: bytes.Clone(v.Bytes), Expires: v.Expires}
 	}
-	return m.put(0, Record{Family: m.db, Key: key, Value: v.Bytes, Expires: expires})
+	return m.emit(0, Record{Family: m.db, Key: key, Value: v.Bytes, Expires: expires})
 }
 
 // Delete implements redis.Space. It also deletes a key that the file has not set.
@@ -279,20 +285,21 @@ func (m *redisReader) Delete(key []byte) (existed bool, err error) {
 	return true, m.remove(m.db, string(key))
 }
 
-// choose makes the records that follow those of a database of Redis.
-func (m *redisReader) choose(n uint64) {
-	if m.db = ""; n > 0 {
+// selectDB sends the following records to the column family of Redis database n.
+func (m *redisReader) selectDB(n uint64) {
+	m.db = ""
+	if n > 0 {
 		m.db = "db" + strconv.FormatUint(n, 10)
 	}
 }
 
 func (m *redisReader) remove(db, key string) error {
-	delete(m.known, redisKey{db, key})
-	return m.put(0, Record{Family: db, Key: []byte(key), Delete: true})
+	delete(m.cache, redisKey{db, key})
+	return m.emit(0, Record{Family: db, Key: []byte(key), Delete: true})
 }
 
-// forgotten refuses a command that needs a value from long ago.
-func (m *redisReader) forgotten() error {
-	return m.fail(0, fmt.Sprintf("%s needs a value from more than %d MiB earlier in the file: run BGREWRITEAOF to have Redis rewrite it",
-		format.Safe(string(m.words[0])), knownLimit>>20))
+// cacheDroppedError returns the error for a command that needs a value that is no longer cached.
+func (m *redisReader) cacheDroppedError() error {
+	return m.errorAt(0, fmt.Sprintf("%s needs a value from more than %d MiB earlier in the file: run BGREWRITEAOF to have Redis rewrite it",
+		format.Safe(string(m.words[0])), maxCacheSize>>20))
 }

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// A dialect is how the fields of a table are separated and written.
+// A dialect describes how the fields of a table are separated, quoted and escaped.
 type dialect struct {
-	separator byte
-	quotes    bool // "a ""b""" is a "b"
-	slashes   bool // \t is a tab, \\ a backslash and \N no value
-	blanks    bool // after a separator are no part of the field
+	separator   byte
+	quotes      bool // "a ""b""" is a "b"
+	backslashes bool // \t is a tab, \\ is a backslash and \N is NULL
+	skipSpaces  bool // spaces after a separator are not part of the field
 }
 
-// quotings are the ways to write a field.
+// quotings lists the quoting styles, which are the values of --quotes.
 var quotings = []struct{ name, when string }{
 	{"double", `if fields are quoted, as Excel writes them`},
 	{"backslash", `if \n is a line feed and quotes are literal, as psql and mysql write them`},
@@ -23,17 +23,17 @@ var quotings = []struct{ name, when string }{
 	{"none", `if quotes and backslashes are literal`},
 }
 
-// with returns the dialect with another way to write a field.
-func (d dialect) with(quoting string) dialect {
+// withQuoting returns a copy of d with the named quoting style.
+func (d dialect) withQuoting(quoting string) dialect {
 	d.quotes = quoting == "double" || quoting == "both"
-	d.slashes = quoting == "backslash" || quoting == "both"
+	d.backslashes = quoting == "backslash" || quoting == "both"
 	return d
 }
 
-// suggestion says when a field is written in this way, and how to ask for that.
+// suggestion returns the Suggestion that selects the quoting style of d.
 func (d dialect) suggestion() Suggestion {
 	for _, q := range quotings {
-		if d.with(q.name) == d {
+		if d.withQuoting(q.name) == d {
 			return Suggestion{Text: q.when, Flags: []string{"--quotes", q.name}}
 		}
 	}
@@ -41,45 +41,47 @@ func (d dialect) suggestion() Suggestion {
 }
 
 const (
-	faultOpenQuote = "a quote is still open at the end of the file"
-	faultAfter     = "text after a closing quote (a quote inside quotes is written twice)"
-	faultBackslash = `invalid escape sequence (a backslash is written \\)`
+	faultOpenQuote  = "a quote is still open at the end of the file"
+	faultAfterQuote = "text after a closing quote (a quote inside quotes is written twice)"
+	faultBackslash  = `invalid escape sequence (a backslash is written \\)`
 
-	// maxColumns bounds the fields of a row, of which each costs more memory than its bytes.
+	// maxColumns limits the fields in a row, because each field costs more memory than its text.
 	maxColumns = 100_000
 )
 
 // A row splits the text of a row into fields.
 type row struct {
 	dialect
-	fields  [][]byte // in the text or in changed; nil: no value
-	starts  []int    // where each field begins in the text
-	changed []byte   // fields that held escapes
+	fields    [][]byte // slices of the text or of unescaped; nil for NULL
+	starts    []int    // where each field begins in the text
+	unescaped []byte   // buffer for fields that contained escapes
 }
 
-// split takes the row at the start of text. It returns its length with its line end, and whether it has
-// one. With a fault, n is where it is, and ended is false if more text could change that.
+// split parses the row at the start of text. It returns the row's length including its line ending, and whether it has
+// a line ending. If fault is not empty, n is the offset of the syntax error, and ended is false if more input could
+// resolve the error.
 func (r *row) split(text []byte) (n int, ended bool, fault string) {
-	r.fields, r.starts, r.changed = r.fields[:0], r.starts[:0], r.changed[:0]
-	end := r.find(text, 0, '\n') // of the line that n is in
+	r.fields, r.starts, r.unescaped = r.fields[:0], r.starts[:0], r.unescaped[:0]
+	end := r.find(text, 0, '\n') // end of the line that contains offset n
 	for {
 		if len(r.fields) == maxColumns {
 			return n, true, fmt.Sprintf("more than %d columns", maxColumns)
 		}
-		for r.blanks && len(r.fields) > 0 && n < end && text[n] == ' ' {
+		for r.skipSpaces && len(r.fields) > 0 && n < end && text[n] == ' ' {
 			n++
 		}
 		r.starts = append(r.starts, n)
 		if r.quotes && n < len(text) && text[n] == '"' {
-			size, fault := r.quoted(text[n:])
+			size, fault := r.readQuoted(text[n:])
 			if fault != "" {
 				return n, fault != faultOpenQuote, fault
 			}
-			if n += size; n > end { // the field has line feeds
+			n += size
+			if n > end { // the field has line feeds
 				end = r.find(text, n, '\n')
 			}
 			if n < end && text[n] != r.separator && len(bytes.Trim(text[n:end], "\r")) > 0 {
-				return n, true, faultAfter
+				return n, true, faultAfterQuote
 			}
 		} else {
 			stop := r.find(text[:end], n, r.separator)
@@ -88,9 +90,10 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 				field = bytes.TrimRight(field, "\r")
 			}
 			n = stop
-			if r.slashes && bytes.IndexByte(field, '\\') >= 0 {
+			if r.backslashes && bytes.IndexByte(field, '\\') >= 0 {
 				var ok bool
-				if field, ok = r.unescape(field); !ok {
+				field, ok = r.unescape(field)
+				if !ok {
 					return r.starts[len(r.starts)-1], end < len(text), faultBackslash
 				}
 			}
@@ -107,19 +110,19 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 	}
 }
 
-// written returns field i as it is written in text, which was just split. The last field includes the rest of text.
-func (r *row) written(text []byte, i int) []byte {
+// rawField returns field i of the current row as it appears in text. The last field includes the rest of text.
+func (r *row) rawField(text []byte, i int) []byte {
 	if i+1 < len(r.starts) {
 		return bytes.TrimSuffix(bytes.TrimRight(text[r.starts[i]:r.starts[i+1]], " "), []byte{r.separator})
 	}
 	return text[r.starts[i]:]
 }
 
-// find returns where the byte c is in text, from a place on, or the end of text. If backslashes are
-// escapes, c after one is a part of the field, as MySQL writes it.
+// find returns the index of the first c in text at or after from, or len(text). If backslashes are escapes, it skips an
+// escaped c, which is how MySQL writes a separator inside a field.
 func (r *row) find(text []byte, from int, c byte) int {
 	i := bytes.IndexByte(text[from:], c)
-	for ; i >= 0 && r.slashes && isEscaped(text[:from+i]); i = bytes.IndexByte(text[from:], c) {
+	for ; i >= 0 && r.backslashes && isEscaped(text[:from+i]); i = bytes.IndexByte(text[from:], c) {
 		from += i + 1
 	}
 	if i < 0 {
@@ -134,9 +137,9 @@ func isEscaped(text []byte) bool {
 	return n%2 == 1
 }
 
-// quoted takes the field in quotes that text begins with, and returns its length with the quotes.
-func (r *row) quoted(text []byte) (n int, fault string) {
-	start := len(r.changed)
+// readQuoted parses the quoted field at the start of text, and returns its length including the quotes.
+func (r *row) readQuoted(text []byte) (n int, fault string) {
+	start := len(r.unescaped)
 	for n = 1; ; n++ {
 		i := r.find(text, n, '"')
 		if i == len(text) {
@@ -145,43 +148,44 @@ func (r *row) quoted(text []byte) (n int, fault string) {
 		part := text[n:i]
 		n = i + 1
 		isLast := n == len(text) || text[n] != '"'
-		if isLast && len(r.changed) == start && (!r.slashes || bytes.IndexByte(part, '\\') < 0) {
+		if isLast && len(r.unescaped) == start && (!r.backslashes || bytes.IndexByte(part, '\\') < 0) {
 			r.fields = append(r.fields, part)
 			return n, ""
 		}
 		ok := true
-		if r.slashes {
-			r.changed, ok = appendUnescaped(r.changed, part)
+		if r.backslashes {
+			r.unescaped, ok = appendUnescaped(r.unescaped, part)
 		} else {
-			r.changed = append(r.changed, part...)
+			r.unescaped = append(r.unescaped, part...)
 		}
 		switch {
 		case !ok:
 			return 0, faultBackslash
 		case isLast:
-			r.fields = append(r.fields, r.changed[start:])
+			r.fields = append(r.fields, r.unescaped[start:])
 			return n, ""
 		}
-		if r.changed = append(r.changed, '"'); len(r.changed)-start > MaxValueSize+1 { // in a sheet, a mark is before the value
+		r.unescaped = append(r.unescaped, '"')
+		if len(r.unescaped)-start > MaxValueSize+1 { // allow one byte for format.SheetMark
 			return 0, fmt.Sprintf("a field of more than %d bytes", MaxValueSize)
 		}
 	}
 }
 
-// unescape returns what a field with backslashes stands for, or nil for no value.
+// unescape decodes the backslash escapes in a field. It returns nil for NULL.
 func (r *row) unescape(field []byte) (_ []byte, ok bool) {
-	if string(field) == noValue {
+	if string(field) == nullField {
 		return nil, true
 	}
-	start := len(r.changed)
-	r.changed, ok = appendUnescaped(r.changed, field)
-	return r.changed[start:], ok
+	start := len(r.unescaped)
+	r.unescaped, ok = appendUnescaped(r.unescaped, field)
+	return r.unescaped[start:], ok
 }
 
-// noValue is how psql and MySQL write NULL.
-const noValue = `\N`
+// nullField is how psql and MySQL write NULL.
+const nullField = `\N`
 
-// appendUnescaped appends what a text with the escapes of kvsh, psql and MySQL stands for.
+// appendUnescaped decodes the backslash escapes that kvsh, psql and MySQL write, and appends the result to dst.
 func appendUnescaped(dst, field []byte) (_ []byte, ok bool) {
 	for {
 		i := bytes.IndexByte(field, '\\')
@@ -193,11 +197,12 @@ func appendUnescaped(dst, field []byte) (_ []byte, ok bool) {
 			return dst, false
 		}
 		c := field[0]
-		if i := strings.IndexByte("tnr0bfv", c); i >= 0 {
-			dst, field = append(dst, "\t\n\r\x00\b\f\v"[i]), field[1:]
+		control := strings.IndexByte("tnr0bfv", c)
+		if control >= 0 {
+			dst, field = append(dst, "\t\n\r\x00\b\f\v"[control]), field[1:]
 			continue
 		}
-		if strings.IndexByte("\\\"\t\n,;|", c) >= 0 { // MySQL writes what separates fields and lines so
+		if strings.IndexByte("\\\"\t\n,;|", c) >= 0 { // MySQL escapes field and line separators
 			dst, field = append(dst, c), field[1:]
 			continue
 		}
@@ -205,7 +210,8 @@ func appendUnescaped(dst, field []byte) (_ []byte, ok bool) {
 			return dst, false
 		}
 		var err error
-		if dst, err = hex.AppendDecode(dst, field[1:3]); err != nil {
+		dst, err = hex.AppendDecode(dst, field[1:3])
+		if err != nil {
 			return dst, false
 		}
 		field = field[3:]

@@ -9,18 +9,17 @@ import (
 	"kvsh/repl/words"
 )
 
-// Kvsh is a script of set and del commands, which kvsh runs too. What kvsh writes has a
-// command a line:
+// Kvsh is a script of set and del commands, which kvsh can also run directly. An export has one command per line:
 //
 //	set "a" "1"
 //	set --cf pictures --expires-at 2026-12-01T00:00:00.000Z "b" "\xff"
 //	del --cf pictures "d"
 //
-// The reader takes these commands and flags in any form that a script may have. A cut
-// between two commands does not show.
+// The reader accepts these commands and flags in any syntax that is valid in a script. Truncation between two commands
+// cannot be detected.
 func (m *Importer) readScript() error {
 	script := words.NewScript("", io.MultiReader(bytes.NewReader(m.window()), m.r))
-	m.use(len(m.window()))
+	m.consume(len(m.window()))
 	for {
 		c, err := script.Next()
 		var bad *words.PositionError
@@ -28,31 +27,31 @@ func (m *Importer) readScript() error {
 		case err == io.EOF:
 			return nil
 		case errors.As(err, &bad):
-			m.goTo(bad.Position)
-			return m.fail(0, bad.Err.Error())
+			m.setPosition(bad.Position)
+			return m.errorAt(0, bad.Err.Error())
 		case err != nil:
-			return m.failRead(errors.Unwrap(err))
+			return m.readError(errors.Unwrap(err))
 		}
-		m.goTo(c.Position())
-		if err := m.command(c.Words); err != nil {
+		m.setPosition(c.Position())
+		if err := m.scriptCommand(c.Words); err != nil {
 			return err
 		}
 	}
 }
 
-// goTo makes a place in the script that of the next error.
-func (m *Importer) goTo(at words.Position) {
+// setPosition sets the position in the script that the next error reports.
+func (m *Importer) setPosition(at words.Position) {
 	m.line, m.lineStart, m.offset, m.counted = int64(at.Line), 0, int64(at.Column-1), m.start
 }
 
-// command takes a command of a script.
-func (m *Importer) command(c []words.Word) error {
+// scriptCommand imports one set or del command.
+func (m *Importer) scriptCommand(c []words.Word) error {
 	usage, operands := "expected set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
 	r := Record{Delete: c[0].Text == "del"}
 	if r.Delete {
 		usage, operands = "expected del [--cf NAME] KEY", 1
 	} else if c[0].Text != "set" {
-		return m.fail(0, "only set and del commands can be imported")
+		return m.errorAt(0, "only set and del commands can be imported")
 	}
 	c = c[1:]
 	for len(c) > 0 && strings.HasPrefix(c[0].Text, "-") {
@@ -63,7 +62,7 @@ func (m *Importer) command(c []words.Word) error {
 		}
 		if !hasText {
 			if len(c) == 0 {
-				return m.fail(0, usage)
+				return m.errorAt(0, usage)
 			}
 			text, c = c[0].Text, c[1:]
 		}
@@ -77,14 +76,15 @@ func (m *Importer) command(c []words.Word) error {
 			fault = usage
 		}
 		if fault != "" {
-			return m.fail(0, fault)
+			return m.errorAt(0, fault)
 		}
 	}
 	if len(c) != operands {
-		return m.fail(0, usage)
+		return m.errorAt(0, usage)
 	}
-	if r.Key = []byte(c[0].Text); !r.Delete {
+	r.Key = []byte(c[0].Text)
+	if !r.Delete {
 		r.Value = []byte(c[1].Text)
 	}
-	return m.put(0, r)
+	return m.emit(0, r)
 }

@@ -12,35 +12,33 @@ import (
 )
 
 const (
-	// readSize is the least that is read at a time, in bytes.
+	// readSize is the minimum size of a read, in bytes.
 	readSize = 256 << 10
 
-	// maxRecordText is the most bytes that the text of one record may have. A value of
-	// engine.MaxValueSize takes at most four times as many, as \xHH.
+	// maxRecordText is the maximum size of one record's text, in bytes. A value of MaxValueSize bytes takes up to four
+	// times as much when it is escaped as \xHH.
 	maxRecordText = 128<<20 + 1<<20
 
-	// largeWindow is the size, in bytes, from which on a window that must grow gets all
-	// the room a record may take: memory that is not written to costs nothing, while
-	// copying a window to a larger one takes both.
+	// largeWindow is the size, in bytes, beyond which a growing window is allocated at its maximum size at once.
+	// Untouched pages cost nothing, whereas each doubling would keep both the old and the new buffer in memory.
 	largeWindow = 16 << 20
 )
 
-// An InputError says where the data of an import is not what it must be. Nothing of
-// such a file should be applied.
+// An InputError describes invalid data in an imported file. None of the file's records should be applied.
 type InputError struct {
-	Name   string // of the file; empty: standard input
-	Line   int64  // from 1; 0: the format has no lines
-	Column int    // byte in the line, from 1; 0: the whole line
-	Offset int64  // byte in the (uncompressed) file, from 0
+	Name   string // file name; empty for standard input
+	Line   int64  // 1-based; 0 if the format has no lines
+	Column int    // 1-based byte offset in the line; 0 for the whole line
+	Offset int64  // 0-based byte offset in the uncompressed file
 	Reason string // what is wrong there, for example "open quote"
-	Err    error  // the error of the reader, if that is what is wrong; else nil
+	Err    error  // the underlying read error, or nil if the data is at fault
 
-	Suggestions []Suggestion  // in which the file can be imported all the same
-	Others      []*InputError // further problems of the file, which the first way solves too, or which stop every way
+	Suggestions []Suggestion  // how the file could still be imported
+	Others      []*InputError // other problems, which the first suggestion also solves or which block every suggestion
 }
 
 func (e *InputError) Error() string {
-	text := e.first()
+	text := e.firstProblem()
 	for _, other := range e.Others {
 		text += "; also "
 		if other.Line > 0 && other.Line != e.Line {
@@ -51,8 +49,8 @@ func (e *InputError) Error() string {
 	return text
 }
 
-// first returns the place and the reason of the first problem.
-func (e *InputError) first() string {
+// firstProblem formats the position and reason of the error, without Others.
+func (e *InputError) firstProblem() string {
 	name := format.Safe(e.Name)
 	if name == "" {
 		name = "stdin"
@@ -68,12 +66,12 @@ func (e *InputError) first() string {
 	return fmt.Sprintf("%s:%d: %s (column %d)", name, e.Line, e.Reason, e.Column)
 }
 
-// Unwrap returns the error of the reader underneath: a failing disk is not bad data.
+// Unwrap returns the underlying read error, so that callers can tell a failing disk from bad data.
 func (e *InputError) Unwrap() error { return e.Err }
 
-// A source is a file being read: a window of bytes that grows while a record does not
-// fit, and the place of its start in the file. The readers of all formats work on the
-// window and say how much of it they used.
+// A source buffers an input file. It exposes a window of unconsumed bytes, which grows until it holds a whole record,
+// and tracks the window's position in the file. Each format's reader parses the window and then consumes the bytes that
+// it has used.
 type source struct {
 	r    io.Reader
 	name string
@@ -82,25 +80,27 @@ type source struct {
 	start, end int  // buf[start:end] is the window
 	eof        bool // nothing comes after the window
 
-	offset    int64 // of the window in the file
-	line      int64 // that the window begins in, from 1; 0: the format has no lines
-	lineStart int64 // where that line begins in the file
+	offset    int64 // file offset of the window
+	line      int64 // 1-based line number of the window's start; 0 if the format has no lines
+	lineStart int64 // file offset of that line
 	counted   int   // lines are counted up to here in buf; see lineNumber
 }
 
-// window returns what has been read and not used. It is valid until more.
+// window returns the bytes that have been read but not consumed. The slice is valid until the next call to fill.
 func (s *source) window() []byte { return s.buf[s.start:s.end] }
 
-// use takes the first n bytes from the window.
-func (s *source) use(n int) {
+// consume removes the first n bytes from the window.
+func (s *source) consume(n int) {
 	s.start += n
 	s.offset += int64(n)
 }
 
-// lineNumber returns the line that the window begins in. Only now are lines counted: few files have an error.
+// lineNumber returns the line number of the start of the window. Lines are counted lazily, because most files have no
+// errors to report.
 func (s *source) lineNumber() int64 {
 	used := s.buf[s.counted:s.start]
-	if last := bytes.LastIndexByte(used, '\n') + 1; last > 0 && s.line > 0 {
+	last := bytes.LastIndexByte(used, '\n') + 1
+	if last > 0 && s.line > 0 {
 		s.line += int64(bytes.Count(used, lineFeed))
 		s.lineStart = s.offset - int64(len(used)-last)
 	}
@@ -110,15 +110,15 @@ func (s *source) lineNumber() int64 {
 
 var lineFeed = []byte{'\n'}
 
-// more makes the window larger: twice as long, so that a parser that starts over on it
-// stays linear. At the end of the file it sets eof and leaves the window as it is.
-func (s *source) more() error {
+// fill reads more input. It doubles the window, so that a parser that restarts from the beginning of the window still
+// takes linear time. At the end of the file it sets eof.
+func (s *source) fill() error {
 	have := s.end - s.start
 	if have >= maxRecordText {
-		return s.fail(0, "a record of more than 128 MiB")
+		return s.errorAt(0, "a record of more than 128 MiB")
 	}
 	want := min(max(readSize, 2*have), maxRecordText)
-	isTooLarge := len(s.buf) > largeWindow && want <= largeWindow/8 // that record is over
+	isTooLarge := len(s.buf) > largeWindow && want <= largeWindow/8 // the large record has been consumed
 	if len(s.buf)-s.start < want || isTooLarge {
 		s.lineNumber()
 		buf := s.buf
@@ -137,41 +137,42 @@ func (s *source) more() error {
 		if err == io.EOF {
 			s.eof = true
 		} else if err != nil {
-			return s.failRead(err)
+			return s.readError(err)
 		}
 	}
 	return nil
 }
 
-// atLeast makes the window n bytes long, or as long as the file allows.
-func (s *source) atLeast(n int) error {
+// ensure reads until the window holds at least n bytes or the file ends.
+func (s *source) ensure(n int) error {
 	for s.end-s.start < n && !s.eof {
-		if err := s.more(); err != nil {
+		if err := s.fill(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// nextLine returns the first line of the window without its LF, and whether it has one;
-// without, the line ends with the file. It stays in the window.
+// nextLine returns the first line of the window without its LF, and whether it had an LF. Only the last line of a file
+// can lack one. The line is not consumed.
 func (s *source) nextLine() (line []byte, ended bool, err error) {
 	for from := 0; ; {
-		if i := bytes.IndexByte(s.buf[s.start+from:s.end], '\n'); i >= 0 {
+		i := bytes.IndexByte(s.buf[s.start+from:s.end], '\n')
+		if i >= 0 {
 			return s.window()[: from+i : from+i], true, nil
 		}
 		from = s.end - s.start
 		if s.eof {
 			return s.window(), false, nil
 		}
-		if err := s.more(); err != nil {
+		if err := s.fill(); err != nil {
 			return nil, false, err
 		}
 	}
 }
 
-// fail returns an error of the data at byte at of the window.
-func (s *source) fail(at int, reason string) *InputError {
+// errorAt returns an error about the byte at offset at in the window.
+func (s *source) errorAt(at int, reason string) *InputError {
 	e := &InputError{Name: s.name, Offset: s.offset + int64(at), Reason: reason}
 	if s.lineNumber() == 0 {
 		return e
@@ -179,29 +180,30 @@ func (s *source) fail(at int, reason string) *InputError {
 	before := s.window()[:min(at, s.end-s.start)]
 	e.Line = s.line + int64(bytes.Count(before, lineFeed))
 	lineStart := s.lineStart
-	if i := bytes.LastIndexByte(before, '\n'); i >= 0 {
+	i := bytes.LastIndexByte(before, '\n')
+	if i >= 0 {
 		lineStart = s.offset + int64(i) + 1
 	}
 	e.Column = int(e.Offset-lineStart) + 1
 	return e
 }
 
-// failLine returns an error of the line or record that the window begins with.
-func (s *source) failLine(reason string, ways ...Suggestion) *InputError {
-	e := s.fail(0, reason)
+// lineError returns an error about the whole line or record at the start of the window.
+func (s *source) lineError(reason string, suggestions ...Suggestion) *InputError {
+	e := s.errorAt(0, reason)
 	e.Column = 0
-	return e.or(ways...)
+	return e.suggest(suggestions...)
 }
 
-// or adds ways to import the file.
-func (e *InputError) or(ways ...Suggestion) *InputError {
-	e.Suggestions = append(e.Suggestions, ways...)
+// suggest adds suggestions to e and returns e.
+func (e *InputError) suggest(suggestions ...Suggestion) *InputError {
+	e.Suggestions = append(e.Suggestions, suggestions...)
 	return e
 }
 
-// failRead returns an error of the reader, after all that was read.
-func (s *source) failRead(err error) *InputError {
-	e := s.fail(s.end-s.start, err.Error())
+// readError converts a read error to an InputError positioned at the end of the data read so far.
+func (s *source) readError(err error) *InputError {
+	e := s.errorAt(s.end-s.start, err.Error())
 	e.Column = 0
 	var corrupt flate.CorruptInputError
 	switch {

@@ -11,15 +11,15 @@ import (
 	"kvsh/format"
 )
 
-// SQL is one transaction of statements for sqlite3. The reader takes only what the encoder writes.
+// SQL is a single transaction of statements for sqlite3. The reader accepts only the encoder's own output.
 //
 //	BEGIN;
 //	CREATE TABLE IF NOT EXISTS kv (key, value, …, PRIMARY KEY (cf, key));
 //	INSERT OR REPLACE INTO kv VALUES ('a','1','2026-12-01T00:00:00.000Z','',912,'2026-11-20T17:30:00.000Z');
 //	COMMIT;
 //
-// Keys and values are TEXT if they are UTF-8, so "where key = 'a'" finds them, and
-// blobs if not. A file that was cut has no COMMIT, so sqlite3 keeps nothing of it.
+// Keys and values are stored as TEXT if they are UTF-8, so that "where key = 'a'" finds them, and as blobs otherwise. A
+// truncated file has no COMMIT, so sqlite3 rolls all of it back.
 type sqlEncoder struct{ w *bufio.Writer }
 
 const sqlHeader = `BEGIN;
@@ -44,7 +44,7 @@ func (e sqlEncoder) write(r *Record) error {
 	b = append(appendSQL(b, r.Key), ',')
 	b = append(appendSQL(b, r.Value), ',')
 	b = append(appendSQLTime(b, r.Expires), ",'"...)
-	b = append(b, r.Family...) // whose letters need no escape
+	b = append(b, r.Family...) // family names never need escaping
 	b = strconv.AppendUint(append(b, "',"...), r.Rev, 10)
 	b = appendSQLTime(append(b, ','), r.Time)
 	_, err := e.w.Write(append(b, ");\n"...))
@@ -56,12 +56,12 @@ func (e sqlEncoder) end() error {
 	return err
 }
 
-// appendSQL appends a string, or a blob if b is no text for sqlite3.
+// appendSQL appends b as a string literal, or as a blob if sqlite3 cannot store it as text.
 func appendSQL(dst, b []byte) []byte {
 	switch {
 	case !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0:
 		return append(hex.AppendEncode(append(dst, "X'"...), b), '\'')
-	case bytes.IndexByte(b, '\r') >= 0: // which sqlite3 takes off the end of a line
+	case bytes.IndexByte(b, '\r') >= 0: // sqlite3 would strip a CR at the end of a line
 		return append(hex.AppendEncode(append(dst, "CAST(X'"...), b), "' AS TEXT)"...)
 	}
 	return append(append(append(dst, '\''), bytes.ReplaceAll(b, []byte(`'`), []byte(`''`))...), '\'')
@@ -76,11 +76,11 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 
 func (m *Importer) readSQL() error {
 	if !bytes.HasPrefix(m.window(), []byte(sqlHeader)) {
-		return m.fail(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
+		return m.errorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
 	}
-	m.use(len(sqlHeader))
+	m.consume(len(sqlHeader))
 	for {
-		if err := m.atLeast(len(sqlInsert)); err != nil {
+		if err := m.ensure(len(sqlInsert)); err != nil {
 			return err
 		}
 		if m.eof && string(m.window()) == sqlEnd {
@@ -88,32 +88,33 @@ func (m *Importer) readSQL() error {
 		}
 		cells, n := splitInsert(m.window())
 		for n == 0 && !m.eof && bytes.HasPrefix(m.window(), []byte(sqlInsert)) {
-			if err := m.more(); err != nil {
+			if err := m.fill(); err != nil {
 				return err
 			}
 			cells, n = splitInsert(m.window())
 		}
 		if len(cells) != 6 {
-			return m.failLine("cut off, or not a statement that export writes")
+			return m.lineError("cut off, or not a statement that export writes")
 		}
 		expires, fault := parseExpiry("expires", cells[2])
 		if fault != "" {
-			return m.failLine(fault)
+			return m.lineError(fault)
 		}
-		if err := m.put(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.familyOf(cells[3])}); err != nil {
+		if err := m.emit(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.internFamily(cells[3])}); err != nil {
 			return err
 		}
-		m.use(n)
+		m.consume(n)
 	}
 }
 
-// splitInsert returns the values of the statement that text begins with, and its length, or 0 if there is no complete
-// statement. A number or NULL is returned as nil.
+// splitInsert parses the INSERT statement at the start of text and returns its values and its length. The length is 0
+// if the statement is incomplete. Numbers and NULL are returned as nil.
 func splitInsert(text []byte) (cells [][]byte, n int) {
 	rest, ok := bytes.CutPrefix(text, []byte(sqlInsert))
 	for ok {
 		var cell []byte
-		if cell, rest, ok = cutSQL(rest); !ok {
+		cell, rest, ok = cutSQL(rest)
+		if !ok {
 			break
 		}
 		cells = append(cells, cell)
@@ -128,7 +129,8 @@ func splitInsert(text []byte) (cells [][]byte, n int) {
 // cutSQL decodes the value that text begins with.
 func cutSQL(text []byte) (value, rest []byte, ok bool) {
 	for _, blob := range [][2]string{{"X'", "'"}, {"CAST(X'", "' AS TEXT)"}} {
-		if digits, isBlob := bytes.CutPrefix(text, []byte(blob[0])); isBlob {
+		digits, isBlob := bytes.CutPrefix(text, []byte(blob[0]))
+		if isBlob {
 			digits, rest, ok = bytes.Cut(digits, []byte(blob[1]))
 			value, err := hex.AppendDecode(nil, digits)
 			return value, rest, ok && err == nil

@@ -13,16 +13,16 @@ import (
 	"kvsh/format"
 )
 
-// A table is CSV, TSV or a relative. Its header says which column is which:
+// A table is CSV, TSV or a similar delimited format. Its header names the columns:
 //
 //	key,value,expires
 //	a,"1, 2",
 //	b,2,2026-12-01T00:00:00.000Z
 //
-// In TSV, \t \n \r \\ and \0 are escapes, and \xHH stands for other bytes that do not print. In a file of
-// ours the columns are key, value, expires and cf, and key_b64 and value_b64 for bytes that other
-// programs would change. Its lines end in a line feed, so a cut inside a line shows. A cut between two
-// lines does not: use jsonl where that matters.
+// In TSV, \t, \n, \r, \\ and \0 are escapes, and \xHH encodes other unprintable bytes. A kvsh export has the columns
+// key, value, expires and cf, plus key_b64 and value_b64 for bytes that other programs would alter. Every line of an
+// export ends in a line feed, so truncation inside a line is detected. Truncation between two lines is not, so use
+// jsonl where that matters.
 const (
 	csvHeader = "key,value,expires"
 	tsvHeader = "key\tvalue\texpires"
@@ -32,32 +32,32 @@ type table struct {
 	*Importer
 	row
 	columns
-	isOurs    bool  // the file has an export's header
-	isSheet   bool  // a mark before a text is no part of it
-	isCertain bool  // it is known what quotes and backslashes mean
-	looked    int64 // up to here in the file, isPlain says whether text is UTF-8 and needs no such knowledge
-	isPlain   bool
+	isExport     bool  // the file has an export's header
+	isSheet      bool  // cells may start with format.SheetMark, which is stripped
+	quotingKnown bool  // the meaning of quotes and backslashes has been decided
+	checkedUpTo  int64 // isPlain describes the text up to this file offset
+	isPlain      bool
 
-	header      []byte // as it is written, without its line end; nil: the table has none
+	header      []byte // the raw header without its line ending; nil if the table has none
 	headerLine  int64
-	headerCells []string // its fields as they are written, sorted
+	headerCells []string // the header's raw fields, sorted
 	headerFlags []string // the flags that select this header, if it is not the first row
 
 	lastLabel  []byte // the start of the first cell of the last record
 	isBelowGap bool   // a blank row came after a record
-	gapLine    int64  // of the first record below such a row, or 0
+	gapLine    int64  // line number of the first record after such a row, or 0
 	shortRows  int64  // rows with fewer fields than the header
-	emptyRows  int64  // rows of separators alone
+	emptyRows  int64  // rows that contain only separators
 	longRows   int64  // rows with more fields than the header
-	brokenRows int64  // rows of several lines, in a file whose lines end in CR
-	noValues   int64  // fields that said \N and became an empty value
-	padded     int64  // keys that begin or end in a blank
+	brokenRows int64  // multi-line rows in a file with CR line endings
+	nullValues int64  // \N fields, which are imported as empty values
+	padded     int64  // keys with leading or trailing white space
 
 	decodedKey, decodedValue []byte
 	keyParts                 [][]byte
 }
 
-// Reasons to leave out a row.
+// The reasons for skipping a row, which are keys of Importer.Skipped.
 const (
 	aboveHeader    = "lines above the header"
 	repeatedHeader = "repeated headers"
@@ -67,54 +67,54 @@ const (
 
 func (t *table) read() error {
 	if t.Format == TSV && t.eof && len(t.window()) == 0 {
-		return nil // of no keys, kvsh prints nothing
+		return nil // kvsh prints an empty listing as an empty file
 	}
-	t.otherKeys = t.rekey
-	if err := t.begin(); err != nil {
+	t.suggestKeys = t.otherKeySuggestions
+	if err := t.readPreamble(); err != nil {
 		return err
 	}
 	for {
-		n, ended, err := t.next(0)
+		n, ended, err := t.splitAt(0)
 		switch {
 		case err != nil:
 			return err
 		case n == 0:
-			t.end()
+			t.reportAssumptions()
 			return nil
-		case !ended && t.isOurs:
-			return t.fail(n, "cut off: no line feed at the end")
+		case !ended && t.isExport:
+			return t.errorAt(n, "cut off: no line feed at the end")
 		}
-		if t.offset+int64(n) > t.looked { // one look serves all the rows in the window
-			t.looked = t.offset + int64(len(t.window()))
-			t.isPlain = utf8.Valid(t.window()) && (t.isCertain || !t.hasEvidence(t.window()))
+		if t.offset+int64(n) > t.checkedUpTo { // check the whole window at once rather than each row
+			t.checkedUpTo = t.offset + int64(len(t.window()))
+			t.isPlain = utf8.Valid(t.window()) && (t.quotingKnown || !t.dependsOnQuoting(t.window()))
 		}
-		if !t.isPlain && !t.isCertain && t.hasEvidence(t.window()[:n]) {
-			if err := t.atLeast(sampleSize); err != nil {
+		if !t.isPlain && !t.quotingKnown && t.dependsOnQuoting(t.window()[:n]) {
+			if err := t.ensure(sampleSize); err != nil {
 				return err
 			}
 			if err := t.chooseQuoting(); err != nil {
 				return err
 			}
-			continue // the row may be split in another way
+			continue // the new quoting style may split the row differently
 		}
 		if !t.isPlain && !utf8.Valid(t.window()[:n]) && t.Encoding != "bytes" {
-			return t.notUTF8()
+			return t.encodingError()
 		}
-		if err := t.take(t.window()[:n]); err != nil {
+		if err := t.handleRow(t.window()[:n]); err != nil {
 			return err
 		}
-		t.use(n)
+		t.consume(n)
 	}
 }
 
-// take accounts for the row just split from text.
-func (t *table) take(text []byte) error {
+// handleRow imports or skips the current row, which was split from text.
+func (t *table) handleRow(text []byte) error {
 	switch {
 	case isBlank(t.fields):
 		if len(t.fields) > 1 {
 			t.emptyRows++
 		}
-		t.isBelowGap = t.began
+		t.isBelowGap = t.hasRecords
 		return nil
 	case len(t.fields) == 1 && bytes.HasPrefix(text, []byte("```")):
 		t.Skipped[codeFence]++
@@ -124,8 +124,8 @@ func (t *table) take(text []byte) error {
 		t.Skipped[repeatedHeader]++
 		return nil
 	case len(trimRow(text)) == len(t.header) && t.isShuffledHeader(text):
-		return t.failLine("this line has the column names in a different order; import each table separately",
-			Suggestion{Text: "if it is a record", Flags: t.withHeader()})
+		return t.lineError("this line has the column names in a different order; import each table separately",
+			Suggestion{Text: "if it is a record", Flags: t.explicitHeaderFlags()})
 	}
 	if t.isBelowGap && t.gapLine == 0 && t.Format != Lines {
 		t.gapLine = t.lineNumber()
@@ -134,12 +134,12 @@ func (t *table) take(text []byte) error {
 		t.brokenRows++
 	}
 	t.lastLabel = append(t.lastLabel[:0], t.fields[0][:min(len(t.fields[0]), 32)]...)
-	return t.record()
+	return t.importRow()
 }
 
-// end says what was assumed.
-func (t *table) end() {
-	if t.header != nil && !t.began && t.namesFields() && t.Header == "" {
+// reportAssumptions adds notes and warnings about the assumptions made while reading the table.
+func (t *table) reportAssumptions() {
+	if t.header != nil && !t.hasRecords && t.selectsFields() && t.Header == "" {
 		t.warn("the only row was treated as the header; if it is a record, use --header no")
 	}
 	if len(t.renamed) > 0 {
@@ -148,67 +148,69 @@ func (t *table) end() {
 	if t.gapLine > 0 {
 		t.note(fmt.Sprintf("line %d is below a blank line; it is stored as a record, like any total or note", t.gapLine))
 	}
-	if t.header != nil && !t.isOurs && isTotal(t.lastLabel) {
+	if t.header != nil && !t.isExport && isTotal(t.lastLabel) {
 		t.note("the last row, " + format.QuoteStart(t.lastLabel) + ", may be a total; it is stored as a record")
 	}
-	t.count("rows with fewer fields than the header", t.shortRows)
-	t.count("rows whose cells are all empty, left out", t.emptyRows)
-	t.count("rows with more fields than the header", t.longRows)
-	t.count("rows with a line break in a cell, where CR is stored as LF", t.brokenRows)
+	t.noteCount("rows with fewer fields than the header", t.shortRows)
+	t.noteCount("rows whose cells are all empty, left out", t.emptyRows)
+	t.noteCount("rows with more fields than the header", t.longRows)
+	t.noteCount("rows with a line break in a cell, where CR is stored as LF", t.brokenRows)
 	if t.Format == Lines {
-		t.count("lines with leading or trailing whitespace, which was trimmed", t.padded)
+		t.noteCount("lines with leading or trailing whitespace, which was trimmed", t.padded)
 	} else {
-		t.count("keys with leading or trailing whitespace", t.padded)
+		t.noteCount("keys with leading or trailing whitespace", t.padded)
 	}
-	t.count(`empty values that were \N`, t.noValues)
+	t.noteCount(`empty values that were \N`, t.nullValues)
 }
 
-// isTotal reports whether a label has a word for a sum.
+// isTotal reports whether label contains the word for "total" in one of several languages.
 func isTotal(label []byte) bool {
 	totals := strings.Fields(`total totale totaal sum summe somme gesamt razem celkem összesen yhteensä итого всего toplam 合计 合計 总计 합계`)
 	words := strings.FieldsFunc(strings.ToLower(string(label)), func(r rune) bool { return !unicode.IsLetter(r) })
 	return slices.ContainsFunc(words, func(word string) bool { return slices.Contains(totals, word) })
 }
 
-// next splits the row at a place of the window. It returns its length with its line end, and whether it
-// has one. The length is 0 at the end of the file.
-func (t *table) next(at int) (n int, ended bool, err error) {
+// splitAt parses the row at offset at in the window. It returns the row's length including its line ending, and whether
+// it has a line ending. The length is 0 at the end of the file.
+func (t *table) splitAt(at int) (n int, ended bool, err error) {
 	for {
 		n, ended, fault := t.split(t.window()[at:])
 		switch {
 		case fault != "" && (ended || t.eof):
-			return 0, false, t.badQuotes(at+n, fault)
+			return 0, false, t.quotingError(at+n, fault)
 		case fault == "" && (ended || t.eof):
 			return n, ended, nil
 		}
-		if err := t.more(); err != nil {
+		if err := t.fill(); err != nil {
 			return 0, false, err
 		}
 	}
 }
 
-// badQuotes is the error of a row that cannot be split. It shows the ways to write fields in which the
-// row is like the others.
-func (t *table) badQuotes(at int, fault string) error {
-	e := t.fail(at, fault)
+// quotingError returns the error for a row that cannot be parsed. It suggests a quoting style under which the row has
+// the expected number of fields, if there is one.
+func (t *table) quotingError(at int, fault string) error {
+	e := t.errorAt(at, fault)
 	for _, name := range []string{"both", "none", "backslash"} {
-		r := row{dialect: t.dialect.with(name)}
-		if _, _, fault := r.split(t.window()); fault == "" && (len(r.fields) == len(t.names) || t.names == nil) && t.Quotes == "" {
-			return e.or(r.suggestion())
+		r := row{dialect: t.dialect.withQuoting(name)}
+		_, _, fault := r.split(t.window())
+		if fault == "" && (len(r.fields) == len(t.names) || t.names == nil) && t.Quotes == "" {
+			return e.suggest(r.suggestion())
 		}
 	}
 	return e
 }
 
-// notUTF8 is the error of text in the encoding of an old program, which only a person can know.
-func (m *Importer) notUTF8() error {
-	return m.failLine("text that is not UTF-8",
+// encodingError returns the error for text that is not UTF-8. A legacy encoding cannot be detected reliably, so the
+// user must name it.
+func (m *Importer) encodingError() error {
+	return m.lineError("text that is not UTF-8",
 		Suggestion{Text: "if Windows saved it in Western Europe or America (iconv converts other encodings)", Flags: []string{"--encoding", "windows-1252"}},
 		Suggestion{Text: "to keep the bytes as they are", Flags: []string{"--encoding", "bytes"}})
 }
 
-// record takes the row just split.
-func (t *table) record() error {
+// importRow converts the current row to a record and emits it.
+func (t *table) importRow() error {
 	if t.header != nil && len(t.fields) < len(t.headerCells) {
 		t.shortRows++
 	} else if t.header != nil && slices.ContainsFunc(t.fields[len(t.headerCells):], func(b []byte) bool { return len(b) > 0 }) {
@@ -226,37 +228,41 @@ func (t *table) record() error {
 	}
 	var r Record
 	var fault string
-	if r.Key, fault = pick(t.fields, t.key, t.keyBase64, &t.decodedKey); fault != "" {
-		return t.fail(t.starts[t.keyBase64], fault)
+	r.Key, fault = plainOrBase64(t.fields, t.key, t.keyBase64, &t.decodedKey)
+	if fault != "" {
+		return t.errorAt(t.starts[t.keyBase64], fault)
 	}
-	if r.Value, fault = pick(t.fields, t.value, t.valueBase64, &t.decodedValue); fault != "" {
-		return t.fail(t.starts[t.valueBase64], fault)
+	r.Value, fault = plainOrBase64(t.fields, t.value, t.valueBase64, &t.decodedValue)
+	if fault != "" {
+		return t.errorAt(t.starts[t.valueBase64], fault)
 	}
 	if !t.makesObjects() {
 		for _, i := range t.extra {
 			if len(t.fields[i]) > 0 {
-				t.others[t.names[i]]++
+				t.droppedFields[t.names[i]]++
 			}
 		}
 	}
-	if t.namesFields() {
-		return t.anyRecord(&r)
+	if t.selectsFields() {
+		return t.emitSelected(&r)
 	}
 	if t.cf >= 0 {
-		r.Family = t.familyOf(t.fields[t.cf])
+		r.Family = t.internFamily(t.fields[t.cf])
 	}
 	if t.expires >= 0 && len(t.fields[t.expires]) > 0 {
-		if r.Expires, fault = parseExpiry(strings.ToLower(t.names[t.expires]), t.fields[t.expires]); fault != "" {
-			return t.fail(t.starts[t.expires], fault)
+		r.Expires, fault = parseExpiry(strings.ToLower(t.names[t.expires]), t.fields[t.expires])
+		if fault != "" {
+			return t.errorAt(t.starts[t.expires], fault)
 		}
 	}
 	if t.op >= 0 {
-		return t.change(&r)
+		return t.emitLogRow(&r)
 	}
-	return t.putRow(&r)
+	return t.emitRow(&r)
 }
 
-// fitRow gives the row just split as many fields as there are columns, or refuses it.
+// fitRow pads or trims the current row to the number of columns. It returns an error if a required field is missing or
+// data would be lost.
 func (t *table) fitRow() error {
 	width := len(t.fields)
 	for width > len(t.names) && len(t.fields[width-1]) == 0 {
@@ -273,17 +279,17 @@ func (t *table) fitRow() error {
 			t.addUnnamed()
 		}
 	default:
-		e := t.failLine(reason())
+		e := t.lineError(reason())
 		if len(t.names) == 1 && t.separator != ',' {
-			e.or(Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}})
+			e.suggest(Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}})
 		}
-		way := Suggestion{Text: "to keep the extra fields", Flags: []string{"--ragged"}}
+		suggestion := Suggestion{Text: "to keep the extra fields", Flags: []string{"--ragged"}}
 		if t.makesObjects() {
-			return e.or(way)
+			return e.suggest(suggestion)
 		}
 		for _, key := range t.keySuggestions(t.names, "key") {
-			key.Text, key.Flags = way.Text+", and "+key.Text, slices.Concat(way.Flags, t.headerFlags, key.Flags)
-			e.or(key)
+			key.Text, key.Flags = suggestion.Text+", and "+key.Text, slices.Concat(suggestion.Flags, t.headerFlags, key.Flags)
+			e.suggest(key)
 		}
 		return e
 	}
@@ -294,8 +300,8 @@ func (t *table) fitRow() error {
 	return nil
 }
 
-// change takes a row that log has printed.
-func (t *table) change(r *Record) error {
+// emitLogRow imports a row printed by the log command.
+func (t *table) emitLogRow(r *Record) error {
 	op := string(t.fields[t.op])
 	rev, err := strconv.ParseUint(string(t.fields[t.rev]), 10, 64)
 	switch {
@@ -306,49 +312,49 @@ func (t *table) change(r *Record) error {
 		return nil
 	}
 	r.Delete = op == "del"
-	return t.putChange(0, *r, rev)
+	return t.emitChange(0, *r, rev)
 }
 
-// putRow hands over the record of the row just split.
-func (t *table) putRow(r *Record) error {
+// emitRow emits the record built from the current row.
+func (t *table) emitRow(r *Record) error {
 	if len(r.Key) == 0 {
 		return t.rowError("empty key")
 	}
 	if r.Value == nil && t.value >= 0 {
-		t.noValues++
+		t.nullValues++
 	}
-	if !t.isOurs && (r.Key[0] <= ' ' || r.Key[len(r.Key)-1] <= ' ') {
+	if !t.isExport && (r.Key[0] <= ' ' || r.Key[len(r.Key)-1] <= ' ') {
 		t.padded++
 		if t.Format == Lines {
 			r.Key = bytes.TrimSpace(r.Key)
 		}
 	}
-	return t.put(t.starts[max(t.key, 0)], *r)
+	return t.emit(t.starts[max(t.key, 0)], *r)
 }
 
-// rowError is the error of a row that makes no record with these options. It proposes other keys.
+// rowError returns the error for a row that cannot become a record with the current options. It suggests other keys.
 func (t *table) rowError(reason string) *InputError {
-	if t.isOurs {
-		return t.failLine(reason)
+	if t.isExport {
+		return t.lineError(reason)
 	}
-	return t.failLine(reason, t.rekey()...)
+	return t.lineError(reason, t.otherKeySuggestions()...)
 }
 
-// rekey returns the ways to import the table with another key.
-func (t *table) rekey() []Suggestion {
+// otherKeySuggestions returns suggestions for importing the table with a different key.
+func (t *table) otherKeySuggestions() []Suggestion {
 	names := t.names
 	if t.Format == Lines {
 		names = nil
 	}
-	ways := t.keySuggestions(names, t.keyName())
-	for i := range ways {
-		ways[i].Flags = slices.Concat(t.headerFlags, ways[i].Flags)
+	suggestions := t.keySuggestions(names, t.keyName())
+	for i := range suggestions {
+		suggestions[i].Flags = slices.Concat(t.headerFlags, suggestions[i].Flags)
 	}
-	return ways
+	return suggestions
 }
 
-// pick returns the bytes in a column, or those in its base64 twin.
-func pick(fields [][]byte, plain, coded int, decoded *[]byte) (b []byte, fault string) {
+// plainOrBase64 returns the field in column plain, or the decoded field in its base64 variant, column coded.
+func plainOrBase64(fields [][]byte, plain, coded int, decoded *[]byte) (b []byte, fault string) {
 	if plain >= 0 {
 		b = fields[plain]
 	}
@@ -356,18 +362,20 @@ func pick(fields [][]byte, plain, coded int, decoded *[]byte) (b []byte, fault s
 		return b, ""
 	}
 	var err error
-	if *decoded, err = base64.StdEncoding.AppendDecode((*decoded)[:0], fields[coded]); err != nil || len(b) > 0 {
+	*decoded, err = base64.StdEncoding.AppendDecode((*decoded)[:0], fields[coded])
+	if err != nil || len(b) > 0 {
 		return nil, "bad base64, or the column without _b64 is filled too"
 	}
 	return *decoded, ""
 }
 
-// anyRecord completes a record whose fields are named by the options. r has the cells of Key and Value, if these are
-// single columns.
-func (t *table) anyRecord(r *Record) (err error) {
+// emitSelected completes and emits a record using the key and value columns that the options select. r already holds
+// the Key and Value cells if each is a single column.
+func (t *table) emitSelected(r *Record) (err error) {
 	switch {
 	case t.Number:
-		if r.Key, err = t.nextNumber(); err != nil {
+		r.Key, err = t.nextNumber()
+		if err != nil {
 			return err
 		}
 	case t.keys != nil:
@@ -379,9 +387,9 @@ func (t *table) anyRecord(r *Record) (err error) {
 		r.Key = t.keyBuffer
 	}
 	if t.value >= 0 {
-		return t.putRow(r)
+		return t.emitRow(r)
 	}
-	width := len(t.fields) // without the separators that pad a row; other empty cells keep the later ones in place
+	width := len(t.fields) // trim trailing padding, but keep other empty cells so that later cells stay in place
 	for width > 0 && t.unnamed[width-1] && len(t.fields[width-1]) == 0 {
 		width--
 	}
@@ -391,9 +399,10 @@ func (t *table) anyRecord(r *Record) (err error) {
 			continue
 		}
 		if !utf8.Valid(field) {
-			return t.notUTF8()
+			return t.encodingError()
 		}
-		if b = appendName(b, t.names[i]); field == nil {
+		b = appendName(b, t.names[i])
+		if field == nil {
 			b = append(b, "null"...)
 		} else {
 			b = format.AppendJSON(b, field)
@@ -401,5 +410,5 @@ func (t *table) anyRecord(r *Record) (err error) {
 	}
 	t.decodedValue = append(b, '}')
 	r.Value = t.decodedValue
-	return t.putRow(r)
+	return t.emitRow(r)
 }

@@ -10,33 +10,35 @@ import (
 	"unicode/utf8"
 )
 
-// Text in the encodings and with the line ends of other systems is converted while it is read. So the
-// readers of the formats see UTF-8 with lines that end in LF or CR LF.
+// Other text encodings and line endings are converted as the file is read, so every format's reader sees UTF-8 with LF
+// or CRLF line endings.
 
-// encodings are the names that ImportOptions.Encoding takes, with their conversions.
+// encodings maps each value of ImportOptions.Encoding to its conversion.
 var encodings = map[string]conversion{
 	"utf-8": nil, "bytes": nil, "utf-16le": fromUTF16(binary.LittleEndian), "utf-16be": fromUTF16(binary.BigEndian), "windows-1252": fromWindows,
 }
 
-// A conversion reads a character and appends what it stands for.
+// A conversion reads one character from r and appends its converted form to dst.
 type conversion func(dst []byte, r *bufio.Reader) ([]byte, error)
 
-// decode converts the text to UTF-8, from the encoding that is asked for or that the first bytes tell.
-func (m *Importer) decode() error {
+// decodeText converts the input to UTF-8 from the specified encoding, or from the encoding that its first bytes
+// indicate.
+func (m *Importer) decodeText() error {
 	text, name := m.window(), m.Encoding
 	switch {
 	case name != "":
-	case bytes.HasPrefix(text, []byte("\xff\xfe")), isWide(text, 1):
+	case bytes.HasPrefix(text, []byte("\xff\xfe")), looksLikeUTF16(text, 1):
 		name = "utf-16le"
-	case bytes.HasPrefix(text, []byte("\xfe\xff")), isWide(text, 0):
+	case bytes.HasPrefix(text, []byte("\xfe\xff")), looksLikeUTF16(text, 0):
 		name = "utf-16be"
 	}
 	return m.convert(encodings[name])
 }
 
-// isWide reports whether text is UTF-16 without a mark at its start: each second byte, from the given
-// one on, is 0, and the others are ASCII that prints. It has lines, unlike short keys and values that end in NUL.
-func isWide(text []byte, zero int) bool {
+// looksLikeUTF16 reports whether text is UTF-16 without a byte order mark: every second byte, starting at index zero,
+// is 0, and the other bytes are printable ASCII. The text must also have a line break, which distinguishes it from
+// short NUL-terminated keys and values.
+func looksLikeUTF16(text []byte, zero int) bool {
 	if !bytes.ContainsAny(text, "\r\n") {
 		return false
 	}
@@ -55,7 +57,7 @@ func fromUTF16(order binary.ByteOrder) conversion {
 		if len(b) == 0 {
 			return dst, err
 		}
-		c, size := utf8.RuneError, len(b) // half a character, if it is the last byte
+		c, size := utf8.RuneError, len(b) // an odd final byte is invalid
 		if len(b) > 1 {
 			c, size = rune(order.Uint16(b)), 2
 		}
@@ -67,7 +69,7 @@ func fromUTF16(order binary.ByteOrder) conversion {
 	}
 }
 
-// windows1252 is what the bytes from 0x80 to 0x9f stand for. The others are as in Unicode.
+// windows1252 maps the bytes 0x80 to 0x9f to Unicode. Every other byte equals its code point.
 var windows1252 = []rune("€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ")
 
 func fromWindows(dst []byte, r *bufio.Reader) ([]byte, error) {
@@ -82,9 +84,9 @@ func fromWindows(dst []byte, r *bufio.Reader) ([]byte, error) {
 	return utf8.AppendRune(dst, c), nil
 }
 
-// lineEnds converts the line ends that old Macs write (CR), and those that Python writes on Windows if
-// a file is opened without newline="" (CR CR LF). The first line end shows which the file has.
-func (m *Importer) lineEnds() error {
+// normalizeLineEnds converts the line endings of classic Mac OS (CR), and of Python on Windows when a file is opened
+// without newline="" (CR CR LF). The file's first line ending determines its style.
+func (m *Importer) normalizeLineEnds() error {
 	text := m.window()
 	i := bytes.IndexAny(text, "\r\n")
 	if i < 0 || i+1 == len(text) && !m.eof || text[i] == '\n' || bytes.HasPrefix(text[i:], []byte("\r\n")) {
@@ -100,36 +102,42 @@ func (m *Importer) lineEnds() error {
 		if err != nil {
 			return dst, err
 		}
-		if b == '\r' && !isDouble {
-			b = '\n'
-		} else if next, _ := r.Peek(1); b == '\r' && string(next) == "\n" {
+		if b != '\r' {
+			return append(dst, b), nil
+		}
+		if !isDouble {
+			return append(dst, '\n'), nil
+		}
+		next, _ := r.Peek(1)
+		if string(next) == "\n" {
 			return dst, nil
 		}
 		return append(dst, b), nil
 	})
 }
 
-// convert makes the source one of converted text, from the window on.
+// convert applies c to the rest of the input, including the current window.
 func (m *Importer) convert(c conversion) error {
 	if c == nil {
 		return nil
 	}
 	m.source = source{r: &converter{r: bufio.NewReader(io.MultiReader(bytes.NewReader(m.window()), m.r)), convert: c}, name: m.name}
-	return m.atLeast(detectSize)
+	return m.ensure(detectSize)
 }
 
 type converter struct {
 	r       *bufio.Reader
 	convert conversion
-	text    []byte // converted, not read
+	text    []byte // converted but not yet returned
 }
 
 func (c *converter) Read(p []byte) (n int, err error) {
 	for len(c.text) < len(p) && err == nil {
 		c.text, err = c.convert(c.text, c.r)
 	}
-	if n = copy(p, c.text); n > 0 {
-		err = nil // which comes again
+	n = copy(p, c.text)
+	if n > 0 {
+		err = nil // the next read returns the error again
 	}
 	c.text = append(c.text[:0], c.text[n:]...)
 	return n, err

@@ -11,9 +11,9 @@ import (
 
 // A recordList is a list of objects inside another object, as in the response of an API.
 type recordList struct {
-	path  []string // the fields that lead to it
+	path  []string // the names of the fields that lead to the list
 	array []byte
-	first []member // of its first object
+	first []member // the members of its first object
 }
 
 // recordLists returns the lists of objects among members, and in objects up to two levels below them.
@@ -26,7 +26,8 @@ func (m *jsonReader) recordLists(members []member, path []string) (lists []recor
 		if f.value[0] != '[' {
 			continue
 		}
-		if rest := bytes.TrimSpace(f.value[1:]); rest[0] == '{' {
+		rest := bytes.TrimSpace(f.value[1:])
+		if rest[0] == '{' {
 			lists = append(lists, recordList{inner, f.value, m.membersOf(rest[:valueEnd(rest)])})
 		}
 	}
@@ -42,9 +43,9 @@ func (m *jsonReader) membersOf(object []byte) (members []member) {
 	return members
 }
 
-// unwrap takes the records of a list inside the object, and counts the fields around the list as left out.
+// unwrap imports the records in a nested list, and counts the fields around the list as dropped.
 func (m *jsonReader) unwrap(list recordList) error {
-	if !m.began {
+	if !m.hasRecords {
 		m.note("the records are taken from the field " + format.QuoteStart([]byte(strings.Join(list.path, "."))))
 	}
 	members := m.members
@@ -54,50 +55,51 @@ func (m *jsonReader) unwrap(list recordList) error {
 			if f.name == name {
 				inner = f.value
 			} else {
-				m.others[strings.Join(append(list.path[:depth:depth], f.name), ".")]++
+				m.droppedFields[strings.Join(append(list.path[:depth:depth], f.name), ".")]++
 			}
 		}
 		members = m.membersOf(inner)
 	}
-	return m.elements(list.array)
+	return m.emitElements(list.array)
 }
 
-// missingField is the error of an object without a field that the record needs.
+// missingField returns the error for an object that lacks a required field.
 func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 	names := namesOf(m.members)
-	if lists := m.recordLists(m.members, nil); len(lists) == 1 && !m.began && !m.isNested && !m.isArray && !m.hasID() {
+	lists := m.recordLists(m.members, nil)
+	if len(lists) == 1 && !m.hasRecords && !m.isNested && !m.isArray && !m.hasID() {
 		inner := namesOf(lists[0].first)
-		ways := slices.DeleteFunc(m.fieldSuggestions(lists[0].first, want), func(w Suggestion) bool {
+		suggestions := slices.DeleteFunc(m.fieldSuggestions(lists[0].first, want), func(w Suggestion) bool {
 			return w.isColumn && slices.Contains(names, w.Flags[1]) // it would make the wrapper the only record
 		})
-		e := m.noField(inner, want, ways)
+		e := m.noFieldError(inner, want, suggestions)
 		where := "the records are in the field " + format.QuoteStart([]byte(strings.Join(lists[0].path, ".")))
 		e.Reason = where + ": " + e.Reason
 		if slices.Contains(inner, want) {
 			e.Reason = where
 		}
 		if !isOnly {
-			e.Suggestions = slices.DeleteFunc(e.Suggestions, func(w Suggestion) bool { return !w.isColumn }) // --number would count the pages
-			e.or(m.fieldSuggestions(m.members, want)...)
+			e.Suggestions = slices.DeleteFunc(e.Suggestions, func(w Suggestion) bool { return !w.isColumn }) // --number would number the wrappers, not the records
+			e.suggest(m.fieldSuggestions(m.members, want)...)
 		}
 		return e
 	}
-	return m.noField(names, want, m.fieldSuggestions(m.members, want))
+	return m.noFieldError(names, want, m.fieldSuggestions(m.members, want))
 }
 
 // isScalar reports whether a member holds neither an object nor a list.
 func (m *jsonReader) isScalar(f member) bool {
-	first := m.plain(f.value)[0]
+	first := m.unwrapMongo(f.value)[0]
 	return first != '{' && first != '['
 }
 
-// hasID reports whether the object has a field that identifies it, by its name and its value.
+// hasID reports whether the object has a scalar field with a name such as id.
 func (m *jsonReader) hasID() bool {
 	return slices.ContainsFunc(m.members, func(f member) bool { return isLikelyKey(f.name) && m.isScalar(f) })
 }
 
-// fieldSuggestions is keySuggestions for the members of an object. It proposes no object or list as the key, which would turn it into
-// a string.
+// fieldSuggestions is like keySuggestions, for the members of an object. It never suggests an object or a list as the
+// key, because that would turn it into a string.
 func (m *jsonReader) fieldSuggestions(members []member, want string) []Suggestion {
 	isNested := map[string]bool{}
 	for _, f := range members {
