@@ -8,14 +8,14 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A Identity has what is needed to recognize the backups of a database.
+// An Identity holds the facts needed to recognize a database's backups.
 type Identity struct {
 	Name   string // see DatabaseName
 	Source string // see backup.Info; empty if the database is missing or too damaged to tell
 	Place  manifest.Place
 }
 
-// Identify describes the database at a path, which need not exist.
+// Identify returns the identity of the database at path, which need not exist.
 func Identify(path string) Identity {
 	d := Identity{Name: DatabaseName(path)}
 	dir := vfs.At(vfs.OS, path)
@@ -34,20 +34,21 @@ func (d Identity) ID() string {
 // DatabaseID returns the identifier that all copies of the saved database share, or "" if the backup cannot be read.
 func (b *Backup) DatabaseID() string { return Identity{Source: b.Source}.ID() }
 
-// Made reports whether a backup was made of this very database, under whichever name.
+// Made reports whether b was taken from this database rather than from a copy, even if the database has since been
+// renamed.
 func (d Identity) Made(b Backup) bool {
 	return b.Err == nil && b.Source == d.Source && d.Place.Saved(b.Place, b.Created)
 }
 
-// Candidates returns the backups that may be meant for the database: those that it has made, those with its name, and
-// files with a name of the user's choice unless they are of another database. If there is no backup of the first two
-// kinds, nothing tells them apart, and it returns all.
+// Candidates filters all to the backups that may belong to this database: backups taken from it, backups with its name,
+// and files named by the user that do not come from another database. If there are no backups of the first two kinds,
+// there is nothing to filter by, and Candidates returns all.
 func (d Identity) Candidates(all []Backup) []Backup {
 	isOwn := func(b Backup) bool { return b.Name == d.Name || d.Made(b) }
 	if !slices.ContainsFunc(all, isOwn) {
 		return all
 	}
-	ids := map[string]bool{"": true, d.ID(): true} // a file that cannot be read may be of any database
+	ids := map[string]bool{"": true, d.ID(): true} // an unreadable file could belong to any database
 	for _, b := range all {
 		if isOwn(b) {
 			ids[b.DatabaseID()] = true

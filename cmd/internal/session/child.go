@@ -13,22 +13,22 @@ import (
 	"kvsh/cmd/internal/proc"
 )
 
-// childGrace is how long a program may take to end after SIGTERM or --timeout. Then it is killed.
+// childGrace is how long a child process may take to exit after SIGTERM or --timeout before it is killed.
 const childGrace = 10 * time.Second
 
-// A Child is a program to run in place of a command.
+// A Child describes a program that a command runs.
 type Child struct {
 	Words   []string // the program and its arguments
 	Env     []string // added to the environment of kvsh
-	DB      string   // the database, as KVSH_DB; empty: that of the session
+	DB      string   // the value of KVSH_DB; empty for the session's database
 	Stdin   io.Reader
 	Stdout  io.Writer     // nil: the session's stderr
 	Stderr  *os.File      // nil: the session's stderr
-	Started func(pid int) // called when the program runs; may be nil
+	Started func(pid int) // called once the program has started; may be nil
 }
 
-// RunProgram runs a program with the streams of the session. If its exit status is not 0, the error is an *Error with
-// that code.
+// RunProgram runs a program with the session's streams. If the program exits with a non-zero status, the error is an
+// *Error with that code.
 func (s *Session) RunProgram(ctx context.Context, c Child) error {
 	p, err := s.StartProgram(ctx, c)
 	if err != nil {
@@ -46,7 +46,7 @@ type Program struct {
 	copied func() error // waits until the output has been copied
 }
 
-// StartProgram is the first half of RunProgram. The caller must call Wait.
+// StartProgram is like RunProgram, but does not wait for the program. The caller must call Wait.
 func (s *Session) StartProgram(ctx context.Context, c Child) (*Program, error) {
 	if err := s.FlushOutput(); err != nil {
 		return nil, err
@@ -65,7 +65,8 @@ func (s *Session) StartProgram(ctx context.Context, c Child) (*Program, error) {
 	}
 	p.Cancel = func() error { return s.stopChild(ctx, p.Process) }
 	copied := func() error { return nil }
-	if _, isFile := p.Stdout.(*os.File); !isFile {
+	_, isFile := p.Stdout.(*os.File)
+	if !isFile {
 		end, wait, err := pipeTo(ctx, p.Stdout)
 		if err != nil {
 			return nil, err
@@ -95,12 +96,12 @@ func (p *Program) Wait() error {
 	return childResult(p.ctx, p.cmd.ProcessState, err)
 }
 
-// drainTimeout is how long kvsh still reads the output of a program that has ended after Ctrl-C, SIGTERM or --timeout.
+// drainTimeout is how long kvsh keeps reading a program's output after Ctrl-C, SIGTERM or --timeout has ended it.
 const drainTimeout = 50 * time.Millisecond
 
-// pipeTo returns a pipe for the output of a program, which is copied to w. Call wait when the program has ended. It
-// returns when no other process has the pipe open, or soon after ctx is done. (The pipes of package exec would wait in
-// any case for processes that the program has started.)
+// pipeTo returns the write end of a pipe whose contents are copied to w. Call wait after the program has exited. It
+// returns once no other process has the pipe open, or shortly after ctx is done. The pipes of package exec are not used
+// because they would always wait for the program's own children.
 func pipeTo(ctx context.Context, w io.Writer) (end *os.File, wait func() error, err error) {
 	r, end, err := os.Pipe()
 	if err != nil {
@@ -109,7 +110,7 @@ func pipeTo(ctx context.Context, w io.Writer) (end *os.File, wait func() error, 
 	copied := make(chan error, 1)
 	go func() {
 		_, err := io.Copy(w, r)
-		r.Close() // if w fails, the program is to notice it
+		r.Close() // if w fails, the program gets EPIPE
 		copied <- err
 	}()
 	return end, func() error {
@@ -122,24 +123,25 @@ func pipeTo(ctx context.Context, w io.Writer) (end *os.File, wait func() error, 
 	}, nil
 }
 
-// stopChild tells a program that kvsh ends, and lets it end by itself. Ctrl-C at a terminal reaches the program without
-// kvsh, and the program may handle it and go on, as an editor does.
+// stopChild asks a child process to exit because kvsh is stopping. It sends nothing after Ctrl-C at a terminal, because
+// the terminal has already signaled the child, which may choose to keep running, as an editor does.
 func (s *Streams) stopChild(ctx context.Context, p *os.Process) error {
 	cause, sig := context.Cause(ctx), proc.SignalError(syscall.SIGTERM)
 	if errors.As(cause, &sig) || errors.Is(cause, context.DeadlineExceeded) {
-		time.AfterFunc(childGrace, func() { _ = p.Kill() }) // which does nothing once it ended
+		time.AfterFunc(childGrace, func() { _ = p.Kill() }) // harmless if the child has exited
 		return p.Signal(syscall.Signal(sig))
 	}
-	if s.InTerminal && errors.Is(cause, context.Canceled) { // and not, say, a lost lock
+	if s.InTerminal && errors.Is(cause, context.Canceled) { // Ctrl-C, rather than a cause such as a lost lock
 		return nil
 	}
 	return p.Signal(os.Interrupt)
 }
 
-// silenceTimeout is the time without an answer after which kvsh says so. ssh may need a second.
+// silenceTimeout is how long kvsh waits for a program's first reply before it tells the user. ssh can take a second to
+// connect.
 const silenceTimeout = 2 * time.Second
 
-// firstReadTimer stops a timer when the first one is read.
+// A firstReadTimer stops a timer when its first read returns.
 type firstReadTimer struct {
 	io.Reader
 	late *time.Timer
@@ -150,8 +152,8 @@ func (a firstReadTimer) Read(b []byte) (int, error) {
 	return a.Reader.Read(b)
 }
 
-// NoteIfSilent returns the answers of a program that come from r. If there is none after a while, it says which command the
-// program must run.
+// NoteIfSilent wraps r, the output of a program. If no output arrives within silenceTimeout, it tells the user which
+// command the program must run.
 func (s *Session) NoteIfSilent(program, command string, r io.Reader) io.Reader {
 	return firstReadTimer{r, time.AfterFunc(silenceTimeout, func() {
 		s.Note("no answer from " + Quoted(program) + " yet: it must run \"" + command + "\"")

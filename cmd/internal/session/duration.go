@@ -8,7 +8,7 @@ import (
 	"kvsh/engine/setting"
 )
 
-// ParseDuration reads a time span like 90s or 7d. Its error has a hint.
+// ParseDuration parses a duration such as 90s or 7d. The error includes a hint.
 func ParseDuration(text string) (time.Duration, error) {
 	bad := Usagef("not a duration: %s", Quoted(text))
 	bad.Hint = "use a duration such as 90s, 10m, 1h30m, 7d, 2w, 6mo or 1y, up to 106751d"
@@ -22,23 +22,24 @@ func ParseDuration(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// DurationText returns a time span in the form that ParseDuration reads, to the millisecond.
+// DurationText formats d, to the millisecond, in the syntax that ParseDuration accepts.
 func DurationText(d time.Duration) string {
 	d = d.Truncate(time.Millisecond)
 	if d < 24*time.Hour {
 		return d.String()
 	}
 	days := strconv.FormatInt(int64(d/(24*time.Hour)), 10) + "d"
-	if d %= 24 * time.Hour; d == 0 {
+	d %= 24 * time.Hour
+	if d == 0 {
 		return days
 	}
 	return days + d.String()
 }
 
-// FlagParser returns the function of a flag whose value is the result of parse.
+// FlagParser returns a flag callback that parses the flag's text and stores the result in value.
 func FlagParser[T any](value *T, parse func(string) (T, error)) func(text string) error {
 	return func(text string) (err error) {
-		if text == "" { // most likely a variable of sh that is not set
+		if text == "" { // probably an unset shell variable
 			return Usagef("the value is empty")
 		}
 		*value, err = parse(text)

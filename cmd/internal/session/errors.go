@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The exit codes, which are part of the contract of kvsh.
+// The exit statuses. Scripts depend on them, so they must not change.
 const (
 	ExitYes         = 0
 	ExitNo          = 1   // key not found, condition false, conflict, nothing matched
@@ -24,29 +24,29 @@ const (
 	ExitTimeout     = 124 // --timeout
 	ExitHungUp      = 129 // SIGHUP
 	ExitInterrupted = 130 // Ctrl-C
-	ExitClosedPipe  = 141 // the reader of the output is gone
+	ExitClosedPipe  = 141 // SIGPIPE: the output was closed by its reader
 	ExitTerminated  = 143 // SIGTERM
 )
 
-// An Error says why a command has failed, and what could help.
+// An Error is a command failure, with its exit status and a hint for the user.
 type Error struct {
-	Code int      // the exit code; 0: that of Err
-	Msg  string   // empty: the message of Err
+	Code int      // the exit status; if 0, it is derived from Err
+	Msg  string   // if empty, Err's message is used
 	Err  error    // the cause; may be nil
-	Hint string   // one line that could help; may be empty
-	Next []string // the words of a command that helps; may be nil
-	Word string   // the word that is wrong, as it was typed; may be empty
-	DB   string   // the database that the hint is about; empty: that of the line
+	Hint string   // one line of advice; may be empty
+	Next []string // a command to suggest, as words; may be nil
+	Word string   // the offending word, as typed; may be empty
+	DB   string   // the database that the hint refers to, if not the current one
 
-	Fix        *LineFix // the line that was meant; may be nil
-	reported   bool     // nothing is left to be printed
-	exited     bool     // Code is the exit status of a program
-	discardsTx bool     // it discards the transaction of a script and ends the script
+	Fix        *LineFix // a correction of the command line; may be nil
+	reported   bool     // the error has been printed, or needs no message
+	exited     bool     // Code is the exit status of a child process
+	discardsTx bool     // the error discards a script's transaction and ends the script
 }
 
-// A LineFix turns the line that was typed into the one that was probably meant. Only the end of the line differs.
+// A LineFix corrects a command line by replacing its last words.
 type LineFix struct {
-	Cut  int      // how many words at the end of the line go
+	Cut  int      // the number of trailing words to remove
 	Tail []string // the words that replace them
 }
 
@@ -59,7 +59,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// FindError returns the outermost Error in the chain of err for which is holds, or nil.
+// FindError returns the outermost *Error in err's chain that satisfies is, or nil.
 func FindError(err error, is func(*Error) bool) *Error {
 	for e := (*Error)(nil); errors.As(err, &e); err = e.Err {
 		if is(e) {
@@ -69,34 +69,34 @@ func FindError(err error, is func(*Error) bool) *Error {
 	return nil
 }
 
-// ErrNo is the answer "no" of a command that prints nothing about it.
+// ErrNo is a negative answer that is reported only through exit status 1.
 var ErrNo = &Error{Code: ExitNo, Msg: "no", reported: true}
 
-// AnswerNo returns the answer "no" as an error: the exit code is 1, and a script goes on.
+// AnswerNo returns a negative answer with a message. The exit status is 1, and a script continues after it.
 func AnswerNo(f string, args ...any) error {
 	return &Error{Code: ExitNo, Msg: fmt.Sprintf(f, args...)}
 }
 
-// Usagef returns the error of a command that cannot be understood.
+// Usagef returns a usage error, with exit status 2.
 func Usagef(f string, args ...any) *Error {
 	return &Error{Code: ExitUsage, Msg: fmt.Sprintf(f, args...)}
 }
 
-// Refusedf returns the error of a command that can be understood, but is not allowed to do what it says.
+// Refusedf returns the error for a valid command that is not allowed to proceed, with exit status 6.
 func Refusedf(f string, args ...any) *Error {
 	return &Error{Code: ExitRefused, Msg: fmt.Sprintf(f, args...)}
 }
 
-// WithHint adds what could help: a text, and perhaps the words of a command.
+// WithHint sets the hint and, optionally, a command to suggest. It returns e.
 func (e *Error) WithHint(text string, next ...string) *Error {
 	e.Hint, e.Next = text, next
 	return e
 }
 
-// Reported returns err marked as printed.
+// Reported wraps err so that it is not printed again.
 func Reported(err error) error { return &Error{Err: err, reported: true} }
 
-// WithCommand adds the name of the command to an error, unless its message begins with it.
+// WithCommand prefixes err with the command's name, unless the message already starts with it.
 func WithCommand(command string, err error) error {
 	if err == nil {
 		return nil
@@ -107,7 +107,8 @@ func WithCommand(command string, err error) error {
 	return fmt.Errorf("%s: %w", command, err)
 }
 
-// WithCommandAndKey adds the name of the command and the key to an error, unless its message begins with the command.
+// WithCommandAndKey prefixes err with the command's name and the key, unless the message already starts with the
+// command. If a missing key looks like a glob pattern, it adds a hint.
 func WithCommandAndKey(command, key string, err error) error {
 	if err == nil {
 		return nil
@@ -121,22 +122,22 @@ func WithCommandAndKey(command, key string, err error) error {
 	if !strings.ContainsAny(key, "*?[") || !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}
-	if command == "get" || command == "del" { // a key is taken as it is, though it looks like a pattern
+	if command == "get" || command == "del" { // these commands take the key literally
 		return &Error{Err: err, Hint: "show the keys that the pattern selects", Next: []string{"list", "-v", key}}
 	}
 	return err
 }
 
-// Quoted returns a word in quotes, as messages show it. A long word is cut off.
+// Quoted quotes a word for a message, truncating it if it is long.
 func Quoted(word string) string { return format.QuoteStart([]byte(word)) }
 
-// Shortened is Quoted without the quotes.
+// Shortened is like Quoted, but omits the quotes.
 func Shortened(word string) string {
 	text, _ := format.Brief(format.Column{Kind: format.Text}, []byte(word), 64)
 	return text
 }
 
-// CommandUsagef returns a usage error of a command. Its hint is the usage.
+// CommandUsagef returns a usage error for command c, with the command's usage line as the hint.
 func CommandUsagef(c *cobra.Command, f string, args ...any) *Error {
 	e := &Error{Code: ExitUsage, Msg: fmt.Sprintf(f, args...), Hint: "usage: " + UsageLine(c)}
 	if c.HasParent() {
@@ -145,7 +146,7 @@ func CommandUsagef(c *cobra.Command, f string, args ...any) *Error {
 	return e
 }
 
-// CommandName returns the name of a command with those of its parents, but without kvsh.
+// CommandName returns a command's full name without the leading "kvsh", as in "snapshot save".
 func CommandName(c *cobra.Command) string {
 	_, name, _ := strings.Cut(c.CommandPath(), " ")
 	if !c.HasParent() {

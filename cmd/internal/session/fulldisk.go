@@ -10,8 +10,8 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// isDatabaseDiskFull reports whether an error says that there is no room for a file of the database. A full disk under another
-// file, such as an export, is not helped by compact.
+// isDatabaseDiskFull reports whether err is a full-disk error for one of the database's own files. Compaction would not
+// help if the full disk holds some other file, such as an export.
 func isDatabaseDiskFull(err error, db string) bool {
 	failed, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !manifest.IsDiskFull(err) {
@@ -26,7 +26,7 @@ func isDatabaseDiskFull(err error, db string) bool {
 	return err == nil && info.Bytes > 0
 }
 
-// fullDiskHint names the commands that free space, first the one that loses nothing.
+// fullDiskHint suggests commands that free space, starting with the command that loses no history.
 func (s *Session) fullDiskHint() string {
 	return "the disk is full; free space on it, or remove the values that are no longer kept:\n      " + s.AsTyped("compact") +
 		"\n      or all old values, which undo and --at need:\n      " + s.AsTyped("compact", "--keep", "0s")

@@ -14,19 +14,19 @@ import (
 	"kvsh/repl/words"
 )
 
-// Note prints one line that is no data. The text may contain names of files, keys and servers: Note escapes
-// newlines and control characters.
+// Note prints a one-line message on stderr, unless -q is set. It escapes newlines and control characters, so text may
+// safely include keys, file names and server names.
 func (s *Session) Note(text string) { s.NoteRaw(format.Safe(text)) }
 
-// NoteRaw is Note for a text that is escaped already. It may have colours and several lines.
+// NoteRaw is like Note, but does not escape text, which may contain colors and several lines.
 func (s *Session) NoteRaw(text string) {
 	if !s.Settings.Quiet {
 		fmt.Fprintln(s.Notes, s.wrapLines(text))
 	}
 }
 
-// wrapLines breaks long lines of a message between words, because a terminal would break them within words. It does not
-// break commands, which begin with a space, so that they can be copied.
+// wrapLines wraps a message at word boundaries, since the terminal would wrap it in the middle of words. Indented lines
+// are commands, and are left intact so that they can be copied.
 func (s *Streams) wrapLines(text string) string {
 	if !s.ErrTerminal || !s.OutTerminal || s.Width == nil {
 		return text
@@ -36,7 +36,7 @@ func (s *Streams) wrapLines(text string) string {
 		for width := s.Width(); line[0] != ' ' && format.Width(strings.TrimSuffix(line, "\n")) > width; {
 			end := strings.LastIndexByte(format.Cut(line, width+1), ' ')
 			if end < width/2 {
-				break // a long name
+				break // a long word has no good place to break
 			}
 			b.WriteString(line[:end] + "\n")
 			line = line[end+1:]
@@ -46,21 +46,20 @@ func (s *Streams) wrapLines(text string) string {
 	return b.String()
 }
 
-// NoteIfTerminal prints a remark for a person at the terminal, and nothing if a program reads the output. Each of the commands,
-// which are results of AsTyped, gets a line of its own.
+// NoteIfTerminal is like NoteWithCommands, but prints nothing unless the command's output goes to a terminal.
 func (s *Session) NoteIfTerminal(text string, commands ...string) {
 	if s.OutTerminal && !s.Redirected {
 		s.NoteWithCommands(text, commands...)
 	}
 }
 
-// NoteWithCommands is NoteIfTerminal for remarks that programs get too.
+// NoteWithCommands prints a note followed by suggested commands, one per line. The commands must come from AsTyped.
 func (s *Session) NoteWithCommands(text string, commands ...string) {
 	s.NoteRaw(strings.Join(append([]string{format.Safe(text)}, commands...), "\n      "))
 }
 
-// Confirm asks the user before data is destroyed. It returns an error if the answer is not yes, or if nobody can
-// answer and -y is missing.
+// Confirm asks the user before a destructive action. It returns an error if the user declines, or if the session is not
+// interactive and -y was not given.
 func (s *Session) Confirm(what string) error {
 	if s.Settings.Yes || s.Settings.DryRun {
 		return nil
@@ -68,7 +67,7 @@ func (s *Session) Confirm(what string) error {
 	if s.AskUser == nil {
 		return Refusedf("needs -y to %s", what).WithHint("--dry-run shows what would happen")
 	}
-	if err := s.FlushOutput(); err != nil { // the question comes after what was printed
+	if err := s.FlushOutput(); err != nil { // show pending output before the question
 		return err
 	}
 	answer, err := s.AskUser(format.Safe(what) + "? [y/N] ")
@@ -83,10 +82,10 @@ func (s *Session) Confirm(what string) error {
 
 func IsYes(answer string) bool { return answer == "y" || answer == "Y" || answer == "yes" }
 
-// Report prints an error and its hint, unless they were printed before.
+// Report prints an error and its hint, unless the error has already been reported.
 func (s *Session) Report(err error) { s.ReportAt(err, "") }
 
-// ReportAt is Report with lines that show the place of the error.
+// ReportAt is like Report, but also prints shown, an excerpt that marks the position of the error.
 func (s *Session) ReportAt(err error, shown string) {
 	if IsReported(err) {
 		return
@@ -97,12 +96,14 @@ func (s *Session) ReportAt(err error, shown string) {
 		place = format.Safe(s.At.String()) + ": "
 	}
 	fmt.Fprintf(s.Notes, "%s\n%s", s.wrapLines("kvsh: "+place+Message(err)), shown)
-	if h := cmp.Or(s.hint(err), s.serverHint(err)); h != "" {
+	h := cmp.Or(s.hint(err), s.serverHint(err))
+	if h != "" {
 		fmt.Fprintln(s.Notes, s.wrapLines("hint: "+h))
 	}
 }
 
-// StartProgress begins to show how far a command is, if a person can see it. The caller ends it.
+// StartProgress starts a status line for the named operation. It returns nil if stderr cannot display one or -q is set.
+// The caller must call End on the result.
 func (s *Session) StartProgress(name string) *proc.StatusLine {
 	if !s.ErrTerminal || s.Settings.Quiet || !s.MovesCursor() {
 		return nil
@@ -111,7 +112,8 @@ func (s *Session) StartProgress(name string) *proc.StatusLine {
 	return s.Progress
 }
 
-// WithProgress returns a context for one operation of the engine, which shows how far it is. Call end after the operation.
+// WithProgress returns a context that displays the progress of one engine operation. Call end when the operation
+// finishes.
 func (s *Session) WithProgress(ctx context.Context, name string) (_ context.Context, end func()) {
 	p := s.StartProgress(name)
 	return p.Context(ctx), p.End

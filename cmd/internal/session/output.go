@@ -8,13 +8,14 @@ import (
 	"kvsh/cmd/internal/proc"
 )
 
+// output holds the session's output streams.
 type output struct {
 	Streams
 	Data       *bufio.Writer    // results
-	Notes      io.Writer        // remarks and errors: Err, after Data was flushed
+	Notes      io.Writer        // notes and errors; flushes Data, then writes to Err
 	Redirected bool             // the results of this command go to a file or program
-	Progress   *proc.StatusLine // of the command, or of one before; or nil
-	pager      *pager           // or nil
+	Progress   *proc.StatusLine // the most recent status line, or nil
+	pager      *pager           // nil if output is not being paged or piped
 }
 
 // dataOut returns the writer for data that is not redirected.
@@ -25,8 +26,8 @@ func (o *output) dataOut() io.Writer {
 	return o.Out
 }
 
-// FlushOutput ends paging: what the command has written, and what it writes from now on, goes straight to the terminal,
-// as it must before a question and in watch.
+// FlushOutput flushes Data and, unless the pager has already started, sends the rest of the command's output straight
+// to the terminal. Commands call it before they ask a question or wait, as watch does.
 func (o *output) FlushOutput() error {
 	err := o.Data.Flush()
 	if o.pager != nil {
@@ -35,18 +36,18 @@ func (o *output) FlushOutput() error {
 	return err
 }
 
-// A dataWriter writes data to a terminal that also shows the progress.
+// A dataWriter writes results to a terminal that also displays the status line.
 type dataWriter struct{ *output }
 
 func (w dataWriter) Write(b []byte) (int, error) { return w.Progress.Write(w.Out, b) }
 
-// A notesWriter writes remarks and errors after the data that came before them.
+// A notesWriter writes notes and errors, after flushing any earlier results so that the order is preserved.
 type notesWriter struct{ *output }
 
 func (w notesWriter) Write(b []byte) (int, error) {
 	_ = w.FlushOutput() // the next write of data returns the error
 	if w.pager != nil && w.pager.program != nil {
-		return w.pager.notes.Write(b) // the program has the terminal
+		return w.pager.notes.Write(b) // the pager controls the terminal
 	}
 	return w.Progress.Write(w.Err, b)
 }

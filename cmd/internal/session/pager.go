@@ -13,25 +13,25 @@ import (
 	"kvsh/cmd/internal/proc"
 )
 
-// A pager is between a command and a program that reads its output: one that the line names, or the pager of the user.
-// A named program starts with the first output. The pager of the user starts only if the output may not fit the screen.
+// A pager feeds a command's output to a program: either the right-hand side of a pipe, or the user's pager. A piped
+// program starts on the first output. The user's pager starts only when the output may no longer fit on the screen.
 type pager struct {
 	Streams
-	ctx      context.Context // of the command
-	command  string          // the program, for sh
-	isPipe   bool            // the line names the program
+	ctx      context.Context // the command's context
+	command  string          // the program, as a shell command
+	isPipe   bool            // the program follows a | on the command line
 	prepare  func(*exec.Cmd) // called before the program starts
-	terminal io.Writer       // for output without the program
+	terminal io.Writer       // where output goes if the program is not started
 
-	dest     io.Writer     // the program, or the terminal; nil: not decided yet
+	dest     io.Writer     // the program or the terminal; nil until decided
 	program  *exec.Cmd     // nil: not started
 	ended    chan struct{} // closed when the program has ended and its input is closed
-	buffered []byte        // output while to is nil
-	notes    bytes.Buffer  // written when the program has ended
+	buffered []byte        // output held back while dest is nil
+	notes    bytes.Buffer  // printed after the program exits
 }
 
-// end waits until the person or program has read enough. It returns the error of the command, or nil if the program
-// did not want to read more.
+// end waits for the program to exit. It returns err, the command's error, unless err only means that the program
+// stopped reading.
 func (p *pager) end(err error) error {
 	if p.program == nil {
 		return err
@@ -51,14 +51,15 @@ func (p *pager) end(err error) error {
 func (p *pager) start() error {
 	c := exec.CommandContext(p.ctx, "/bin/sh", "-c", p.command)
 	c.Cancel = func() error {
-		if sig := proc.SignalError(0); errors.As(context.Cause(p.ctx), &sig) {
+		sig := proc.SignalError(0)
+		if errors.As(context.Cause(p.ctx), &sig) {
 			return c.Process.Signal(syscall.Signal(sig))
 		}
-		return nil // Ctrl-C has reached the program too, and less, for example, goes on
+		return nil // the program also received Ctrl-C, and some, such as less, keep running
 	}
 	c.Stdout, c.Stderr = p.Out, p.Err
 	p.prepare(c)
-	if p.Getenv("LESS") == "" { // this person may never have seen less
+	if p.Getenv("LESS") == "" { // the user may not know less, so show its keys
 		c.Env = append(c.Env, "LESSSECURE=1", `LESS=FRXKPsSpace\: more, q\: back$`)
 	}
 	out, in, err := os.Pipe()
@@ -75,15 +76,17 @@ func (p *pager) start() error {
 		defer close(p.ended)
 		_ = c.Wait() // its exit status says nothing about the command
 		proc.ForegroundChildren.Add(-1)
-		if code := c.ProcessState.ExitCode(); !p.isPipe && (code == exitNoProgram || code == exitCannotRun) {
-			_, _ = io.Copy(p.terminal, out) // it has read nothing
+		code := c.ProcessState.ExitCode()
+		if !p.isPipe && (code == exitNoProgram || code == exitCannotRun) {
+			_, _ = io.Copy(p.terminal, out) // the pager did not run, so print the output directly
 		}
 		_ = out.Close()
 	}()
 	return nil
 }
 
-// Write takes output of the command. For the user's pager, it holds the output back while it fits the screen.
+// Write accepts the command's output. Unless it is a pipe, it buffers the output for as long as that fits on the
+// screen.
 func (p *pager) Write(b []byte) (int, error) {
 	if p.dest != nil {
 		return p.dest.Write(b)
@@ -100,11 +103,11 @@ func (p *pager) Write(b []byte) (int, error) {
 }
 
 func (p *pager) fitsScreen() bool {
-	mostRows := bytes.Count(p.buffered, []byte{'\n'}) + len(p.buffered)/max(p.Width(), 1)
-	return mostRows < p.Height()
+	maxRows := bytes.Count(p.buffered, []byte{'\n'}) + len(p.buffered)/max(p.Width(), 1)
+	return maxRows < p.Height()
 }
 
-// release writes the output to the terminal from now on, unless it belongs to a program.
+// release sends buffered and future output to the terminal, unless it is already destined for a program.
 func (p *pager) release() error {
 	if p.dest != nil || p.isPipe {
 		return nil

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Path returns the path of the database: that of --db, or of KVSH_DB, or the default one. It returns "" if KVSH_DB is
-// empty, or if there is no home directory for the default one. Then a command that needs a database fails with
-// ErrNoName.
+// Path returns the path of the database, taken from --db, KVSH_DB or the default location, in that order. It returns ""
+// if KVSH_DB is set but empty, or if there is no home directory for the default. A command that needs a database then
+// fails with ErrNoName.
 func (s *Session) Path() string { return s.Database(s.namedPath()) }
 
 func (s *Session) namedPath() string {
@@ -26,7 +26,7 @@ func (s *Session) namedPath() string {
 	return filepath.Join(data, "kvsh", "default.kv")
 }
 
-// absolutePath returns the database for a program, which may change the directory.
+// absolutePath returns the database's path in a form that stays valid if a child process changes directory.
 func (s *Session) absolutePath() string {
 	path := s.Path()
 	if path == "" || CheckHasFiles(path) != nil {
@@ -38,27 +38,28 @@ func (s *Session) absolutePath() string {
 	return path
 }
 
-// Database returns the path of a database that the user has named. In a program that try runs, that is the path of the
-// copy. So every name from an argument, a flag or a variable must go through Database.
+// Database resolves a database name given by the user. Inside a program run by try, the original database resolves to
+// its temporary copy, so every name from an argument, flag or environment variable must go through Database.
 func (s *Streams) Database(name string) string {
 	pairs := s.Getenv(TryVariable)
 	if pairs == "" {
-		return name // at once, because a script asks for each of its lines
+		return name // fast path: this runs for every line of a script
 	}
 	for tried := strings.Split(pairs, "\n"); len(tried) > 2; tried = tried[2:] {
 		named, err := os.Stat(name)
-		if original, _ := os.Stat(unquoteTryPath(tried[1])); err == nil && os.SameFile(named, original) {
+		original, _ := os.Stat(unquoteTryPath(tried[1]))
+		if err == nil && os.SameFile(named, original) {
 			name = unquoteTryPath(tried[2])
 		}
 	}
 	return name
 }
 
-// TryVariable is a variable of the programs that try runs. It has pairs of paths, each after a newline: a database,
-// and the copy to use instead. A path that contains a newline is quoted.
+// TryVariable is the environment variable that try sets for the program it runs. It holds pairs of paths, a database
+// and the copy to use instead, with a newline before each path. A path that contains a newline is quoted.
 const TryVariable = "KVSH_TRY"
 
-// TryVariableWith returns the value of TryVariable with one more pair. Both paths are absolute.
+// TryVariableWith returns the value of TryVariable with one more pair appended. Both paths must be absolute.
 func (s *Streams) TryVariableWith(database, copied string) string {
 	value := s.Getenv(TryVariable)
 	for _, path := range []string{database, copied} {
@@ -70,7 +71,7 @@ func (s *Streams) TryVariableWith(database, copied string) string {
 	return value
 }
 
-// unquoteTryPath reads a path of TryVariable.
+// unquoteTryPath decodes one path from TryVariable.
 func unquoteTryPath(text string) string {
 	if path, err := strconv.Unquote(text); err == nil {
 		return path
@@ -78,16 +79,18 @@ func unquoteTryPath(text string) string {
 	return text
 }
 
-// MakeParents creates the directories above the default database. If the user has named a database, they must exist,
-// because the path may be mistyped.
+// MakeParents creates the parent directories of the default database. It does nothing for a database that the user
+// named, because a missing parent probably means that the path is mistyped.
 func (s *Session) MakeParents() error {
-	if _, named := s.LookupEnv("KVSH_DB"); named || s.Settings.DB != "" {
+	_, named := s.LookupEnv("KVSH_DB")
+	if named || s.Settings.DB != "" {
 		return nil
 	}
 	return os.MkdirAll(filepath.Dir(s.Path()), 0o700)
 }
 
-// CheckOutsideDatabase returns an error for a file in the directory of the database. A backup there would be lost with the database.
+// CheckOutsideDatabase returns an error if target is inside the database directory, where a backup would be lost along
+// with the database.
 func (s *Session) CheckOutsideDatabase(target string) error {
 	database, err := os.Stat(s.Path())
 	if err != nil || !database.IsDir() {

@@ -17,8 +17,7 @@ func (s *Session) Keymap() string {
 	return s.Settings.Keymap
 }
 
-// HistoryFile returns the file with the commands that were typed at the prompt, or "" if the user has no directory for
-// it.
+// HistoryFile returns the path of the shell's command history, or "" if the user has no state directory.
 func (s *Streams) HistoryFile() string {
 	dir := s.UserDir("XDG_STATE_HOME", ".local", "state")
 	if dir == "" {

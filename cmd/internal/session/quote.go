@@ -9,7 +9,7 @@ import (
 // plainBytes are the bytes that have no special meaning in sh, at any place in a word.
 const plainBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:@%+,"
 
-// ShellWord returns a word for sh, in quotes if it needs them.
+// ShellWord quotes a word for sh, if necessary.
 func ShellWord(word string) string {
 	if word != "" && strings.Trim(word, plainBytes) == "" {
 		return word
@@ -17,7 +17,8 @@ func ShellWord(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// JoinWords joins words, and quotes them for kvsh or for sh. For sh it returns "" if a terminal could not show a word as it is.
+// JoinWords quotes words and joins them into a command line, for the kvsh prompt if forPrompt is set and otherwise for
+// sh. For sh, it returns "" if a word contains characters that cannot be displayed.
 func JoinWords(words []string, forPrompt bool) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
@@ -33,9 +34,10 @@ func JoinWords(words []string, forPrompt bool) string {
 	return strings.Join(quoted, " ")
 }
 
-// promptWord is format.Word, but does not quote flags.
+// promptWord is like format.Word, but does not quote flags.
 func promptWord(word string) string {
-	if rest := strings.TrimLeft(word, "-"); rest == "" && word != "" || format.Word([]byte(rest)) == rest {
+	rest := strings.TrimLeft(word, "-")
+	if rest == "" && word != "" || format.Word([]byte(rest)) == rest {
 		return word
 	}
 	return format.Word([]byte(word))

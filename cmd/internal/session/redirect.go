@@ -10,12 +10,13 @@ import (
 	"kvsh/repl/words"
 )
 
-// defaultPager prints what fits the screen, and shows longer output page by page.
+// defaultPager pages long output, and exits at once if the output fits on the screen.
 const defaultPager = "less -FRX"
 
-// PagerProgram returns the program that shows long output, for sh, or "off".
+// PagerProgram returns the pager as a shell command, or "off".
 func (s *Session) PagerProgram() string {
-	if program := cmp.Or(s.Settings.Pager, s.Getenv("PAGER")); program != "" {
+	program := cmp.Or(s.Settings.Pager, s.Getenv("PAGER"))
+	if program != "" {
 		return program
 	}
 	if _, err := exec.LookPath("less"); err != nil {
@@ -24,8 +25,8 @@ func (s *Session) PagerProgram() string {
 	return defaultPager
 }
 
-// Redirect runs a command of the shell and sends its data where the line says: to a file, to a program, or to the
-// terminal by way of the pager. A command that fails before it prints anything neither touches the file nor starts the
+// Redirect runs a shell command and sends its results where the command line says: to a file, to a program, or through
+// the pager to the terminal. A command that fails before printing anything neither touches the file nor starts the
 // program.
 func (s *Session) Redirect(ctx context.Context, c words.Command, run func() error) error {
 	s.Redirected = c.Redirect != words.ToOutput
@@ -39,7 +40,8 @@ func (s *Session) Redirect(ctx context.Context, c words.Command, run func() erro
 		return s.runPaged(p, run)
 	}
 	if s.InTerminal && s.OutTerminal && s.Height != nil && s.Getenv("TERM") != "dumb" {
-		if program := s.PagerProgram(); program != "off" {
+		program := s.PagerProgram()
+		if program != "off" {
 			return s.runPaged(s.newPager(ctx, program), run)
 		}
 	}
@@ -48,7 +50,7 @@ func (s *Session) Redirect(ctx context.Context, c words.Command, run func() erro
 
 func (s *Session) newPager(ctx context.Context, command string) *pager {
 	return &pager{Streams: s.Streams, ctx: ctx, command: command, terminal: s.dataOut(), prepare: func(c *exec.Cmd) {
-		s.Progress.End() // which would write over the output of the program
+		s.Progress.End() // the status line would overwrite the program's output
 		c.Env = append(os.Environ(), "KVSH_DB="+s.absolutePath())
 	}}
 }
@@ -66,10 +68,10 @@ func (s *Session) runPaged(p *pager, run func() error) error {
 	return p.end(err)
 }
 
-// completed reports whether a command that returned err ran to its end, even if its answer was "no".
+// completed reports whether a command that returned err ran to completion, even if its answer was negative.
 func completed(err error) bool { return err == nil || errors.Is(err, ErrNo) }
 
-// Paged runs a command of the process. It shows long output page by page, as Git does.
+// Paged calls run. If the command was given as process arguments, long output goes through the pager, as in Git.
 func (s *Session) Paged(ctx context.Context, run func() error) error {
 	if s.Origin != FromArgs {
 		return run()
@@ -77,7 +79,7 @@ func (s *Session) Paged(ctx context.Context, run func() error) error {
 	return s.Redirect(ctx, words.Command{}, run)
 }
 
-// Unbuffered writes data to the output at once.
+// Unbuffered is a writer of results that flushes after every write.
 type Unbuffered struct{ *Session }
 
 func (u Unbuffered) Write(b []byte) (int, error) {

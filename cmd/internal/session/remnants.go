@@ -10,8 +10,8 @@ import (
 	"kvsh/format"
 )
 
-// Remnants returns the files of the database that hold uncommitted transactions. It is for remarks beside the result of a
-// command, so it returns none if they cannot be listed.
+// Remnants returns the database's files that hold uncommitted transactions. It ignores errors, because the result is
+// used only for notes that accompany a command's output.
 func (s *Session) Remnants(ctx context.Context) []repair.Remnant {
 	if CheckHasFiles(s.Path()) != nil || !IsDatabase(s.Path()) {
 		return nil
@@ -30,23 +30,24 @@ func RemnantsText(remnants []repair.Remnant) string {
 	if count[repair.TornTail] > 0 {
 		parts = append(parts, "a torn tail")
 	}
-	if n := count[repair.StrayLog]; n > 0 {
-		parts = append(parts, format.Plural(n, "stray log"))
+	if count[repair.StrayLog] > 0 {
+		parts = append(parts, format.Plural(count[repair.StrayLog], "stray log"))
 	}
-	if n := count[repair.Quarantined]; n > 0 {
-		parts = append(parts, format.Plural(n, "file")+" in quarantine/")
+	if count[repair.Quarantined] > 0 {
+		parts = append(parts, format.Plural(count[repair.Quarantined], "file")+" in quarantine/")
 	}
 	return strings.Join(parts, ", ")
 }
 
-// NoteRemnants names the command that shows remnants, if there are any.
+// NoteRemnants tells the user how to view the remnants, if there are any.
 func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 	if len(remnants) > 0 {
 		s.NoteWithCommands(fmt.Sprintf("there are uncommitted writes (%s); to see them:", RemnantsText(remnants)), s.AsTyped("log", "--uncommitted"))
 	}
 }
 
-// engineNotice prints a notice of the engine. If recovery has cut something off, it names the command that shows it.
+// engineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
+// the removed data.
 func (s *Session) engineNotice(text string) {
 	s.Note(text)
 	if strings.HasSuffix(text, recovery.Kept) {
@@ -54,7 +55,8 @@ func (s *Session) engineNotice(text string) {
 	}
 }
 
-// Warn prints a warning even with -q. It is for dangers that must reach the mail of cron although the command succeeds.
+// Warn prints a warning, even with -q. Use it for problems that should reach a cron job's mail although the command
+// succeeds.
 func (s *Session) Warn(text string) {
 	fmt.Fprintln(s.Notes, s.wrapLines("warning: "+format.Safe(text)))
 }

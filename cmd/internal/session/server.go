@@ -8,10 +8,10 @@ import (
 	"kvsh/engine"
 )
 
-// ownKeysHint explains why a database on a server lacks the keys that an application keeps there.
+// ownKeysHint explains why kvsh does not see the keys that other applications keep on the same server.
 const ownKeysHint = "on a server, kvsh sees only the keys that kvsh wrote; for the keys of other programs use redis-cli or etcdctl"
 
-// A missingKeyError is engine.ErrNotFound with the key that it is about.
+// A missingKeyError wraps engine.ErrNotFound and records which key was missing.
 type missingKeyError struct {
 	error
 	key string

@@ -10,45 +10,46 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Settings is what the shared flags of all commands say, and what .set has chosen. The settings of a session hold for
-// all its lines; flags of a line hold for that line.
+// Settings holds the values of the global flags and of .set. The session's settings apply to all of its commands, and
+// flags on a command override them for that command only.
 type Settings struct {
-	DB          string // path as given; empty: the default one
+	DB          string // the path as given; empty for the default database
 	Mode        format.Mode
-	Parse       bool // values that are JSON are embedded in JSON
-	Newline     bool // a value ends in a newline, also in a file
-	Quiet       bool // no remarks
-	Yes         bool // do not ask
-	ReadOnly    bool // no writes
+	Parse       bool // embed JSON values in JSON output without quoting them
+	Newline     bool // end a value with a newline, even in a file
+	Quiet       bool // suppress notes
+	Yes         bool // skip confirmation prompts
+	ReadOnly    bool // refuse writes
 	NoColor     bool
-	Timer       bool          // say how long a command took
-	DryRun      bool          // do all but the commit
+	Timer       bool          // report how long each command took
+	DryRun      bool          // do everything except commit
 	ShowRev     bool          // print the revision of a write
-	Message     string        // of a commit
-	Wait        time.Duration // for the lock
-	Timeout     time.Duration // for a command; 0: none
-	Family      string        // column family; empty: the default one
-	KeepGoing   bool          // a script goes on after an error
-	Atomic      bool          // a script is one transaction
+	Message     string        // the commit message
+	Wait        time.Duration // how long to wait for the lock
+	Timeout     time.Duration // time limit per command; 0 for none
+	Family      string        // column family; empty for the default family
+	KeepGoing   bool          // continue a script after an error
+	Atomic      bool          // run a script as one transaction
 	Scripts     []Script      // -c and -f in the order given
 	ShowVersion bool
-	Pager       string        // the program for long output; empty: that of the environment
-	Prompt      string        // of the shell; %d is the database with its state
-	Keymap      string        // of the shell: emacs or vi; empty: not chosen yet
-	TabTime     time.Duration // how long Tab may search for keys; 0: the usual time
+	Pager       string        // the pager; if empty, $PAGER or less
+	Prompt      string        // the shell prompt; %d expands to the database and its state
+	Keymap      string        // the shell's key bindings: emacs or vi; empty until chosen
+	TabTime     time.Duration // time limit for completing keys; 0 for the default
 }
 
-// A Script is one -c, -f or stdin.
+// A Script is a source of commands: a -c flag, a -f flag or stdin.
 type Script struct {
 	Name string
 	Text string
-	File bool // Name is a file, - for stdin; else Text is the script
+	File bool // if set, Name is a file name or - for stdin; otherwise Text is the script
 }
 
 // defaultWait is how long a write waits for the lock: enough for hundreds of cron jobs that start in the same second.
 const defaultWait = 30 * time.Second
 
-// EngineWait returns Wait for the options of the engine. There 0 is the default, and a negative time means not to wait.
+// EngineWait converts Wait to the engine's convention, in which 0 selects the default and a negative duration means not
+// to wait.
 func (set *Settings) EngineWait() time.Duration {
 	if set.Wait == 0 {
 		return -1
@@ -56,7 +57,7 @@ func (set *Settings) EngineWait() time.Duration {
 	return set.Wait
 }
 
-// Bind declares the flags that every command takes.
+// Bind defines the global flags, which every command accepts.
 func (set *Settings) Bind(root *cobra.Command) {
 	f := root.PersistentFlags()
 	f.StringVarP(&set.DB, "db", "d", set.DB, "use the database at `PATH`, a redis:// or etcd:// URL, or mem: for one in memory (default: $KVSH_DB, then ~/.local/share/kvsh/default.kv)")
@@ -68,16 +69,16 @@ func (set *Settings) Bind(root *cobra.Command) {
 	f.BoolVarP(&set.Quiet, "quiet", "q", set.Quiet, "suppress notices, but not errors; a false condition exits with 1 silently")
 	f.BoolVarP(&set.Yes, "yes", "y", set.Yes, "skip confirmation prompts")
 	f.BoolVar(&set.DryRun, "dry-run", set.DryRun, "show what would change, without writing")
-	f.BoolFunc("readonly", "refuse all writes", setIfTrue(&set.ReadOnly, true)) // no line of a script and no later word turns it off
+	f.BoolFunc("readonly", "refuse all writes", setIfTrue(&set.ReadOnly, true)) // once set, nothing can turn it off
 	f.StringVar(&set.Family, "cf", set.Family, "use the column family `NAME`")
 	f.Func("wait", "wait up to `D`, such as 5m, for a lock (default 30s)", FlagParser(&set.Wait, ParseDuration))
 	f.Func("timeout", "give up after duration `D`, with exit status 124", FlagParser(&set.Timeout, ParseDuration))
 	f.BoolVar(&set.NoColor, "no-color", set.NoColor, "disable color")
 	f.BoolVar(&set.Timer, "timer", set.Timer, "report how long the command took")
-	f.BoolP("help", "h", false, "show help") // what cobra looks for
+	f.BoolP("help", "h", false, "show help") // cobra looks this flag up by name
 }
 
-// setIfTrue returns the function of a flag without a value. With =false the flag does nothing.
+// setIfTrue returns a callback for a boolean flag that stores value in target. With =false, the flag has no effect.
 func setIfTrue[T any](target *T, value T) func(text string) error {
 	return func(text string) error {
 		on, err := strconv.ParseBool(text)
@@ -88,7 +89,7 @@ func setIfTrue[T any](target *T, value T) func(text string) error {
 	}
 }
 
-// BindTopLevel declares the flags that are given before or without a command.
+// BindTopLevel defines the flags of kvsh itself, which come before any command.
 func (set *Settings) BindTopLevel(root *cobra.Command) {
 	f := root.Flags()
 	f.FuncP("command", "c", "run `CMD` as a script; repeatable", FlagParser(&set.Scripts, func(text string) ([]Script, error) {
@@ -103,17 +104,19 @@ func (set *Settings) BindTopLevel(root *cobra.Command) {
 	f.BoolVar(&set.ShowVersion, "version", false, "print the version")
 }
 
-// BindCommit declares the flags that writing commands have.
+// BindCommit defines the flags shared by commands that write.
 func (set *Settings) BindCommit(c *cobra.Command) {
 	c.Flags().BoolVar(&set.ShowRev, "rev", set.ShowRev, "print the committed revision")
 	set.BindMessage(c)
 }
 
+// BindMessage defines the --message flag.
 func (set *Settings) BindMessage(c *cobra.Command) {
 	c.Flags().StringVarP(&set.Message, "message", "M", set.Message, "record the message `MSG` with the transaction")
 }
 
-// modeList has the output modes for help. It is a variable because every line of a script declares its flags again.
+// modeList lists the output modes for help. It is computed once, because the flags are defined again for every line of
+// a script.
 var modeList = strings.Join(format.ModeNames(), " ")
 
 func parseMode(text string) (format.Mode, error) {

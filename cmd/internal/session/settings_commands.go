@@ -11,15 +11,16 @@ import (
 	"kvsh/format"
 )
 
-// A ShellSetting is a setting of the shell.
+// A ShellSetting is a setting that .set can show and change.
 type ShellSetting struct {
 	Name  string
 	About string
-	Words []string // for Tab; nil: any value
+	Words []string // values for tab completion; nil if any value is allowed
 	get   func(*Session) string
-	set   func(s *Session, value string) error // an error does not name the setting
+	set   func(s *Session, value string) error // the caller adds the setting's name to errors
 }
 
+// ShellSettings returns all shell settings, in the order that .set lists them.
 func ShellSettings() []ShellSetting {
 	return []ShellSetting{
 		{
@@ -91,6 +92,7 @@ func ShellSettings() []ShellSetting {
 	}
 }
 
+// FindShellSetting returns the shell setting with the given name, or nil.
 func FindShellSetting(name string) *ShellSetting {
 	all := ShellSettings()
 	i := slices.IndexFunc(all, func(set ShellSetting) bool { return set.Name == name })
@@ -124,14 +126,16 @@ func badWord(reason, word, hint string) error {
 	return &Error{Code: ExitUsage, Msg: reason + " " + Quoted(word), Hint: hint, Word: word}
 }
 
-// SettingsStore returns the store of the session, or an error if it has no settings.
+// SettingsStore returns the store for the config command. It returns an error for an in-memory database, which has no
+// settings.
 func SettingsStore(s *Session) (setting.Store, error) {
 	if IsMemory(s.Path()) {
 		return nil, ErrInMemory
 	}
-	return s.Open(ToRead) // which creates no database
+	return s.Open(ToRead) // ToRead does not create a database
 }
 
+// WriteSettings writes settings as rows of names and values.
 func WriteSettings(s *Session, settings []setting.Setting) error {
 	rows := s.Rows(format.Column{Name: "name", Kind: format.Text}, format.Column{Name: "value", Kind: format.Text})
 	for _, set := range settings {

@@ -8,8 +8,9 @@ import (
 	"os"
 )
 
-// SharedOutput returns a stdout and a stderr for programs that run at the same time, while the command goes on printing
-// remarks and progress. Start the progress line first, print no data meanwhile, and call end after the last program.
+// SharedOutput returns a stdout and a stderr for child processes that run concurrently while the command keeps printing
+// notes and progress. Start the status line first, write nothing to Data in the meantime, and call end after the last
+// child has exited.
 func (s *Session) SharedOutput(ctx context.Context) (stdout, stderr *os.File, end func() error, err error) {
 	if err := s.FlushOutput(); err != nil {
 		return nil, nil, nil, err
@@ -44,7 +45,7 @@ func (s *Session) SharedOutput(ctx context.Context) (stdout, stderr *os.File, en
 	switch {
 	case err != nil:
 	case s.Redirected:
-		s.Data = bufio.NewWriter(io.Discard) // every remark flushes Data, and the pipe has its buffer now
+		s.Data = bufio.NewWriter(io.Discard) // every note flushes Data, whose buffer now belongs to the pipe
 		stdout, err = share(writerFunc(func(b []byte) (int, error) {
 			n, err := data.Write(b)
 			return n, cmp.Or(err, data.Flush())

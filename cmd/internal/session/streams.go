@@ -9,19 +9,19 @@ import (
 	"kvsh/repl"
 )
 
-// Streams is what a session knows of the process and its terminal.
+// Streams describes the process's standard streams, terminal and environment.
 type Streams struct {
 	In          io.Reader
 	Out, Err    io.Writer
 	InTerminal  bool
 	OutTerminal bool
 	ErrTerminal bool
-	Width       func() int                  // columns of the terminal; called only with OutTerminal
-	Height      func() int                  // rows of the terminal, or 0; nil: there is no pager
+	Width       func() int                  // terminal width in columns; called only if OutTerminal is set
+	Height      func() int                  // terminal height in rows, or 0; nil disables the pager
 	LookupEnv   func(string) (string, bool) // the environment
-	Editor      repl.Editor                 // reads the lines of the shell; nil: one for the terminal
+	Editor      repl.Editor                 // the shell's line editor; nil for the default
 
-	// Signals is a proc.SignalWatcher, which describes the methods; nil: signals are left to the caller.
+	// Signals is normally a proc.SignalWatcher, which documents the methods. If it is nil, the caller handles signals.
 	Signals interface {
 		Watch()
 		WatchLate()
@@ -31,7 +31,7 @@ type Streams struct {
 	}
 }
 
-// WatchSignals makes a signal cancel the context of the command that runs, so that the command can end in order.
+// WatchSignals makes signals cancel the running command's context, so that the command can shut down cleanly.
 func (s *Streams) WatchSignals() {
 	if s.Signals != nil {
 		s.Signals.Watch()
@@ -43,14 +43,15 @@ func (s *Streams) Getenv(name string) string {
 	return value
 }
 
-// UserDir returns the directory for one kind of files of the user: the value of the variable, or else a path in the home
-// directory. It returns "" if both are missing.
+// UserDir returns one of the user's base directories: the value of the environment variable if it is set, and otherwise
+// the path inHome under the home directory. It returns "" if neither is available.
 //
-// UserDir ignores relative paths, because they depend on the directory in which kvsh starts. Root gets no directory in the
-// home of another user. Some versions of sudo keep HOME: then root would run the commands of that user's rc file, and
-// write to files that may be links.
+// UserDir ignores relative paths, because they depend on the working directory. It also never gives root a directory in
+// another user's home. Some versions of sudo preserve HOME, and root would then run that user's rc file and write to
+// files that could be symbolic links.
 func (s *Streams) UserDir(variable string, inHome ...string) string {
-	if dir := s.Getenv(variable); filepath.IsAbs(dir) {
+	dir := s.Getenv(variable)
+	if filepath.IsAbs(dir) {
 		return dir
 	}
 	home := s.Getenv("HOME")
@@ -69,10 +70,11 @@ func (s *Streams) MovesCursor() bool {
 	return name != "" && name != "dumb"
 }
 
-// ScreenHeight returns the number of lines of the terminal, or a guess.
+// ScreenHeight returns the height of the terminal in lines, or a default if it is unknown.
 func (s *Streams) ScreenHeight() int {
 	if s.Height != nil && s.OutTerminal {
-		if n := s.Height(); n > 0 {
+		n := s.Height()
+		if n > 0 {
 			return n
 		}
 	}

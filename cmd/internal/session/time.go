@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// ParseTime reads a time: RFC 3339 with any offset, or, in the local time zone, a date with or without the time of
-// day. The result is in milliseconds. It returns ErrLocalTime for a time that the clocks here show twice or never.
+// ParseTime parses an RFC 3339 time with any offset, or a local date with an optional time of day. The result is
+// truncated to milliseconds. It returns ErrLocalTime for a local time that a daylight saving change repeats or skips.
 func ParseTime(text string) (time.Time, error) {
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04", time.DateOnly} {
 		t, err := time.Parse(layout, text)
@@ -24,10 +24,11 @@ func ParseTime(text string) (time.Time, error) {
 		WithHint("use a time such as 2030-01-31T08:00:00Z, '2030-01-31 08:00' or 2030-01-31")
 }
 
-// ErrLocalTime is the error of a local time that is not one certain moment.
+// ErrLocalTime is returned for a local time that does not identify exactly one instant.
 var ErrLocalTime = errors.New("no certain local time")
 
-// localTime returns the moment at which the clocks here show what wall shows in UTC. A day begins with its first moment.
+// localTime reinterprets the UTC clock reading of wall in the local time zone. If isDay is set, it returns the first
+// instant of that day, even if midnight is skipped or repeated.
 func localTime(wall time.Time, isDay bool) (time.Time, error) {
 	if err := checkZone(); err != nil {
 		return time.Time{}, err
@@ -37,7 +38,8 @@ func localTime(wall time.Time, isDay bool) (time.Time, error) {
 	for _, near := range []time.Time{wall.Add(-day), wall.Add(day)} {
 		_, offset := near.Local().Zone()
 		t := wall.Add(-time.Duration(offset) * time.Second).Local()
-		if _, o := t.Zone(); o == offset && !slices.ContainsFunc(found, t.Equal) {
+		_, o := t.Zone()
+		if o == offset && !slices.ContainsFunc(found, t.Equal) {
 			found = append(found, t)
 		}
 	}
@@ -61,7 +63,7 @@ func localTime(wall time.Time, isDay bool) (time.Time, error) {
 	}
 }
 
-// checkZone returns an error if TZ names no time zone. In that case package time uses UTC, and says nothing.
+// checkZone returns an error if TZ is not a valid time zone, in which case package time silently uses UTC.
 func checkZone() error {
 	zone := strings.TrimPrefix(os.Getenv("TZ"), ":")
 	if zone == "" || zone == "UTC" || time.Local.String() != "UTC" {

@@ -6,14 +6,15 @@ import (
 	"kvsh/format"
 )
 
-// AsTyped returns a command as the user would type it here: at the prompt without kvsh, elsewhere for sh and with the
-// database if the user has named it. It returns "" if a terminal could not show the command as it is.
+// AsTyped formats a command as the user would type it. At the prompt, that is the bare command. Elsewhere, it is a
+// shell command that includes kvsh and the database, if the user named one. AsTyped returns "" if the command contains
+// characters that cannot be displayed.
 func (s *Session) AsTyped(words ...string) string {
 	return JoinWords(append(s.commandPrefix(words[0]), words...), s.Origin == FromShell)
 }
 
-// Piped is AsTyped for a command that reads the output of from, a command of sh. The prompt cannot pipe into a
-// command, so there the result is for another terminal.
+// Piped is like AsTyped, for a command that reads the output of the shell command from. The prompt cannot pipe into a
+// command, so the result is always a command for sh.
 func (s *Session) Piped(from string, words ...string) string {
 	to := s.AsTyped(words...)
 	if s.Origin == FromShell {
@@ -25,7 +26,7 @@ func (s *Session) Piped(from string, words ...string) string {
 	return from + " | " + to
 }
 
-// commandPrefix returns the words that come before a command on the database of this line.
+// commandPrefix returns the words that must precede a command for it to run on the current database.
 func (s *Session) commandPrefix(command string) []string {
 	db, namesFiles := cmp.Or(s.LineDB, s.Settings.DB), command == "-d"
 	switch {

@@ -12,14 +12,15 @@ import (
 	"kvsh/engine"
 )
 
+// A WriteResult describes the outcome of a successful write.
 type WriteResult struct {
-	Rev    engine.Rev // of the commit, or of the state if nothing was written
-	queued bool       // in the open transaction
-	Dry    bool       // nothing was to be written
+	Rev    engine.Rev // the committed revision, or the current revision if nothing was written
+	queued bool       // the write was added to the open transaction
+	Dry    bool       // it was a dry run
 }
 
-// Update runs fn on the open transaction, or in a transaction of its own. If fn returns an error, nothing of it is
-// written. fn may run more than once, so it must change nothing but the transaction.
+// Update runs fn in the open transaction, or in a new transaction if none is open. If fn returns an error, none of its
+// writes are applied. fn may be retried, so it must have no side effects outside the transaction.
 func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
 	if err := s.CheckWritable(); err != nil {
 		return WriteResult{}, err
@@ -48,7 +49,7 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 		tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
 		err := fn(s.Family(tx))
 		if err == nil && s.Signals != nil {
-			s.Signals.Hold() // what follows is the commit
+			s.Signals.Hold() // do not interrupt the commit
 		}
 		return err
 	})
@@ -59,9 +60,9 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 	return w, err
 }
 
-// RejectedWrite returns the error of a command that wanted to write. If the answer is "no" within a transaction, as of set
-// with a condition, this write is missing in the transaction. A person can decide to commit the rest. A script cannot,
-// so the error discards its transaction.
+// RejectedWrite adapts the error from a write. If a write inside a transaction gets a negative answer, as a conditional
+// set can, the transaction lacks that write. An interactive user can decide whether to commit the rest. A script
+// cannot, so there the error discards the transaction.
 func (s *Session) RejectedWrite(err error) error {
 	if s.Tx == nil || !IsAnswer(err) || DiscardsTx(err) {
 		return err
@@ -73,13 +74,14 @@ func (s *Session) RejectedWrite(err error) error {
 	return e
 }
 
+// Commit commits the open transaction.
 func (s *Session) Commit(ctx context.Context) (w WriteResult, err error) {
 	s.Tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
 	err = s.Tx.Commit(ctx)
 	return w, err
 }
 
-// dryRun runs fn as Update does, and discards the writes. It creates no database.
+// dryRun runs fn as Update does, and then discards the writes. It does not create a database.
 func (s *Session) dryRun(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
 	tx, err := s.begin(ctx, s.OpenOrEmpty)
 	if err != nil {
@@ -89,7 +91,7 @@ func (s *Session) dryRun(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 	return WriteResult{Rev: tx.Rev(), Dry: true}, fn(s.Family(tx))
 }
 
-// Change is Update, and tells the user what it did.
+// Change calls Update and then Acknowledge.
 func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 	w, err := s.Update(ctx, fn)
 	if err != nil {
@@ -98,6 +100,7 @@ func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 	return s.Acknowledge(w)
 }
 
+// Acknowledge tells the user the outcome of a write.
 func (s *Session) Acknowledge(w WriteResult) error {
 	switch {
 	case w.Dry:
@@ -120,17 +123,17 @@ func (s *Session) noteOutcome(text string) {
 	}
 }
 
-// A stagedTx keeps the writes of one command until the command has succeeded. So a command that fails halfway writes
-// nothing to the open transaction. Reads do not see these writes: commands read before they write.
+// A stagedTx buffers one command's writes until the command succeeds, so that a command that fails halfway leaves the
+// open transaction unchanged. Reads do not see the buffered writes, so commands must read before they write.
 type stagedTx struct {
 	engine.Tx
 	family string
-	root   *stagedTx // holds the writes, if this is another family of it
+	root   *stagedTx // the stagedTx that holds the writes, if this one was returned by In
 	writes []stagedWrite
 }
 
 type stagedWrite struct {
-	tx engine.Tx // of the column family
+	tx engine.Tx // the transaction in the write's column family
 	engine.Write
 }
 
