@@ -69,7 +69,7 @@ func awaitKeys(ctx context.Context, s *session.Session, keys []string) (session.
 			return session.Moment{}, err
 		}
 		err := report.FollowCommits(ctx, s, s.Store, rev, func() error { return nil }, checkCommit)
-		if !errors.Is(err, engine.ErrHistoryGone) && !errors.Is(err, engine.ErrReplaced) {
+		if !errors.Is(err, engine.ErrHistoryGone) && !s.RefreshIfReplaced(err) {
 			return session.Moment{Rev: rev}, err
 		}
 	}

@@ -123,8 +123,8 @@ func TestShellKeymap(t *testing.T) {
 	do(t, term, "a\x1bbget ", "one")
 }
 
-// Suggestions come from the open database only, and a forgotten value is in no history, not even that of a shell that
-// is running.
+// Suggestions come only from the open database, and forget removes a value from the command history, even in a shell
+// that is still running.
 func TestShellForgetsCommands(t *testing.T) {
 	dir := t.TempDir()
 	term := shellIn(t, dir, "t.kv", "NO_COLOR=")

@@ -30,7 +30,7 @@ func TestIndex(t *testing.T) {
 		}
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the index has the rows\n%swant those of ../README.md:\n%s", strings.Join(got, ""), strings.Join(want, ""))
+		t.Errorf("the index has the rows\n%swant the same rows as in ../README.md:\n%s", strings.Join(got, ""), strings.Join(want, ""))
 	}
 	files, _ := filepath.Glob("*.md")
 	for _, file := range files {

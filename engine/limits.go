@@ -14,6 +14,22 @@ const (
 	MaxMessageSize = 4096     // bytes in the message of a transaction
 )
 
+// These errors say which limit a transaction exceeded. Both are also an ErrTooLarge, and have the same message.
+var (
+	// ErrTxTooLarge is returned for a transaction of more than MaxTxSize bytes. A Load has no such limit.
+	ErrTxTooLarge error = txTooLargeError{}
+
+	// ErrServerTxTooLarge is returned for a transaction that exceeds a limit of the server that holds the database.
+	// That limit applies to a Load too.
+	ErrServerTxTooLarge error = txTooLargeError{onServer: true}
+)
+
+type txTooLargeError struct{ onServer bool }
+
+func (txTooLargeError) Error() string { return ErrTooLarge.Error() }
+
+func (txTooLargeError) Unwrap() error { return ErrTooLarge }
+
 // CheckKey returns an error for a key that is empty or too long.
 func CheckKey(key string) error {
 	if key == "" {

@@ -64,8 +64,8 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 	return dst, nil
 }
 
-// looksQuoted reports whether a cell is written like "a ""b""", from which a reader would conclude that quotes in this
-// table are those of CSV.
+// looksQuoted reports whether a cell is written like "a ""b""", which would make an importer conclude that the table
+// uses CSV quoting.
 func looksQuoted(b []byte) bool { return b[0] == '"' && bytes.Contains(b[1:], []byte(`""`)) }
 
 // AppendTSV appends a field of TSV: \t \n \r \0 and \\ for those bytes, and \xHH for other controls, bytes that are not

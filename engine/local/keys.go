@@ -82,7 +82,7 @@ func (t *dbTx) write(op log.Op, key string, value []byte, expires int64) error {
 		size -= int64(log.OpSize(old.Op, len(old.Family), len(old.Key), len(old.Value)))
 	}
 	if size > engine.MaxTxSize {
-		return fmt.Errorf("transaction of more than %d bytes (import has no limit): %w", engine.MaxTxSize, engine.ErrTooLarge)
+		return fmt.Errorf("transaction of more than %d bytes (import has no limit): %w", engine.MaxTxSize, engine.ErrTxTooLarge)
 	}
 	t.writeSize = size
 	if t.writes == nil {

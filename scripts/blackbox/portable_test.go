@@ -41,7 +41,8 @@ nobody() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
 	return string(out)
 }
 
-// Root saves and restores the database of another user, who owns the result, whoever owns the directories around it.
+// When root saves and restores another user's database, the result belongs to that user, regardless of who owns the
+// parent directories.
 func TestRootRestoresForTheOwner(t *testing.T) {
 	out := asRoot(t, `
 mkdir home var home/backups var/app.kv

@@ -38,7 +38,7 @@ func TestSignalBeforeOrAfterCommit(t *testing.T) {
 	t.Logf("a signal ended %d of %d commands before their commits", ended, runs)
 	got := strings.Fields(d.must(t, "", "list"))
 	if !slices.Equal(got, written) {
-		t.Errorf("keys: %q, want those of the commands that ended by themselves: %q", got, written)
+		t.Errorf("keys: %q, want the keys written by the commands that finished: %q", got, written)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // FollowCommits calls f with each transaction after a revision, and waits for more, until f returns query.ErrEnough. It
-// calls flush after each. If a server does not answer, Follow waits for the server too. If the database was replaced by
+// calls flush after each. If a server does not answer, it waits for the server too. If the database was replaced by
 // one with the same history, as by forget, it goes on there.
 func FollowCommits(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, flush func() error, f func(*engine.Commit) error) error {
 	told := false
@@ -38,14 +38,15 @@ func FollowCommits(ctx context.Context, s *session.Session, store engine.Store, 
 		if errors.Is(err, query.ErrEnough) {
 			return nil
 		}
-		if errors.Is(err, engine.ErrReplaced) {
-			s.Refresh()
-			if db, openErr := s.Files(); openErr == nil && db.Follows(ctx, after, stamp) == nil {
-				store = db
-				continue
+		if s.RefreshIfReplaced(err) {
+			db, openErr := s.Files()
+			if openErr != nil || db.Follows(ctx, after, stamp) != nil {
+				return err
 			}
+			store = db
+			continue
 		}
-		if !errors.Is(err, engine.ErrUnavailable) || errors.Is(err, engine.ErrReplaced) {
+		if !errors.Is(err, engine.ErrUnavailable) {
 			return err
 		}
 		if !told {

@@ -9,14 +9,14 @@ import (
 	"os"
 
 	"kvsh/engine"
-	"kvsh/engine/local"
 	"kvsh/repl"
 	"kvsh/repl/words"
 
 	"github.com/spf13/cobra"
 )
 
-// Session is what the lines of a script or of the shell share. They run one after the other.
+// A Session holds the state shared by the commands of one process, script or interactive shell. The commands run one at
+// a time.
 type Session struct {
 	*output
 	input
@@ -38,7 +38,7 @@ func NewSession(streams Streams) *Session {
 	return s
 }
 
-// askOnStderr asks a question on stderr and reads a line of stdin. Ctrl-C cancels the command too.
+// askOnStderr prints a question on stderr and reads the answer from stdin. Ctrl-C also cancels the command.
 func (s *Session) askOnStderr(question string) (string, error) {
 	s.WatchSignals()
 	answer, err := repl.NewPlainEditor(s.In, s.Notes).Ask(s.Running, question)
@@ -48,20 +48,21 @@ func (s *Session) askOnStderr(question string) (string, error) {
 	return answer, err
 }
 
+// Close rolls back any open transaction, flushes the output and closes the store.
 func (s *Session) Close() error {
 	s.EndTx()
 	return errors.Join(s.Data.Flush(), s.CloseStore())
 }
 
-// call is the command that runs, and how it was given.
+// call describes the running command and where it came from.
 type call struct {
-	Args          []string        // of the process, without its name
+	Args          []string        // the process's arguments, without the program name
 	Line          []string        // the words of the command
-	Origin        Origin          // of the command
-	At            *words.Position // of the command in a script, or nil
-	FilesRead     int             // files of .read that are being read
-	LineDB        string          // the database of the command, if the line names another one than the session
-	SignalHandled bool            // a signal has come while a program or server ran, which has ended by itself
+	Origin        Origin          // where the command came from
+	At            *words.Position // the command's position in a script, or nil
+	FilesRead     int             // nesting depth of .read
+	LineDB        string          // the command's database, if it differs from the session's
+	SignalHandled bool            // a child process or server handled a signal and exited normally
 }
 
 // Origin says where a command comes from.
@@ -73,8 +74,8 @@ const (
 	FromShell                // the interactive shell
 )
 
-// InputFile opens the FILE of a command. The name - means stdin, which a command cannot read if stdin is the script or
-// the prompt.
+// InputFile opens a command's FILE operand. The name - means stdin, which is an error if stdin is already in use for
+// the script or the prompt.
 func (s *Session) InputFile(c *cobra.Command, name string) (io.ReadCloser, error) {
 	switch {
 	case name != "-":
@@ -84,12 +85,12 @@ func (s *Session) InputFile(c *cobra.Command, name string) (io.ReadCloser, error
 	case s.Origin == FromShell:
 		return nil, CommandUsagef(c, "stdin is the prompt")
 	}
-	s.WatchSignals() // somebody may be typing
+	s.WatchSignals() // the read may block on a terminal
 	return io.NopCloser(s.In), nil
 }
 
-// ChildStdin returns what a program reads: the stdin of kvsh, or nil if that is the script or no file. Then the
-// program reads nothing.
+// ChildStdin returns the stdin for a child process. It returns nil, for empty input, if kvsh's stdin holds the script
+// or is not a file.
 func (s *Session) ChildStdin() io.Reader {
 	if s.StdinIsScript || s.StdinFile == nil {
 		return nil
@@ -97,7 +98,7 @@ func (s *Session) ChildStdin() io.Reader {
 	return s.StdinFile
 }
 
-// CanReadSecret reports whether a person can type a secret here, which the terminal does not show.
+// CanReadSecret reports whether the user can type a secret without the terminal echoing it.
 func (s *Session) CanReadSecret() bool {
 	return s.InTerminal && s.ErrTerminal && s.StdinFile != nil && !s.StdinIsScript && s.MovesCursor()
 }
@@ -105,13 +106,13 @@ func (s *Session) CanReadSecret() bool {
 // connection is the open store and the open transaction.
 type connection struct {
 	Store     Store              // nil until it is needed
-	OpenedAs  OpenKey            // what Store was opened with
-	Damaged   bool               // the shell has found the database damaged, and is read-only since then
-	Tx        engine.OpenTx      // of begin, or nil
+	OpenedAs  OpenKey            // the key that Store was opened with
+	Damaged   bool               // the shell found the database damaged and became read-only
+	Tx        engine.OpenTx      // the transaction started by begin, or nil
 	queued    map[QueuedKey]bool // the keys that commands have written in Tx
-	Atomic    bool               // --atomic has begun Tx, so no command may end it
+	Atomic    bool               // Tx was started by --atomic, so no command may end it
 	Committed bool               // a command has committed a transaction
-	author    string             // of the commits; empty: not needed yet
+	author    string             // the commit author; computed on first use
 }
 
 // CloseStore closes the store, if it is open. The next command that needs it opens it again.
@@ -124,14 +125,7 @@ func (c *connection) CloseStore() error {
 	return err
 }
 
-// Refresh makes the next command open the database again if another one is at its path now, as after a restore.
-func (c *connection) Refresh() {
-	if db, ok := c.Store.(*local.DB); ok && db.Replaced() {
-		c.OpenedAs = OpenKey{}
-	}
-}
-
-// EndTx ends the transaction, and discards what was not committed.
+// EndTx ends the open transaction, if any, and discards its uncommitted writes.
 func (c *connection) EndTx() {
 	if c.Tx != nil {
 		c.Tx.Rollback()

@@ -3,7 +3,6 @@ package session
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,14 +37,8 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 	if s.Settings.DryRun {
 		return s.dryRun(ctx, fn)
 	}
-	store, err := s.Open(ToWrite)
-	if err != nil {
-		return WriteResult{}, err
-	}
-	began := false
 	var w WriteResult
-	err = store.Update(ctx, func(tx engine.Tx) error {
-		began = true
+	err := s.transact(ctx, ToWrite, func(tx engine.Tx) error {
 		tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
 		err := fn(s.Family(tx))
 		if err == nil && s.Signals != nil {
@@ -53,10 +46,6 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 		}
 		return err
 	})
-	if !began && errors.Is(err, engine.ErrReplaced) {
-		s.Refresh()
-		return s.Update(ctx, fn)
-	}
 	return w, err
 }
 

@@ -301,9 +301,9 @@ var refusals = map[string]struct {
 	text  string
 	class error
 }{
-	"too large":                 {"accepts no transaction of this size", engine.ErrTooLarge},
-	"larger than max":           {"accepts no transaction of this size", engine.ErrTooLarge},
-	"too many operations":       {"accepts no transaction of so many keys", engine.ErrTooLarge},
+	"too large":                 {"accepts no transaction of this size", engine.ErrServerTxTooLarge},
+	"larger than max":           {"accepts no transaction of this size", engine.ErrServerTxTooLarge},
+	"too many operations":       {"accepts no transaction of so many keys", engine.ErrServerTxTooLarge},
 	"space exceeded":            {"is out of space: use etcdctl compact, defrag and alarm disarm", engine.ErrUnavailable},
 	"user name is empty":        {"needs a user and a password: write USER@ before the host, and set KVSH_PASSWORD", engine.ErrUnavailable},
 	"password is empty":         {"needs a password: set KVSH_PASSWORD", engine.ErrUnavailable},
