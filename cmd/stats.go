@@ -85,13 +85,13 @@ func fieldsOf(sel *query.Selector, words []string) []string {
 
 // describe writes the numbers of fields. For a single field, it also writes the values.
 func describe(ctx context.Context, s *session.Session, sel *query.Selector, names []string) error {
-	set, all := field.NewSet(names...), make([]field.Summary, len(names))
-	err := query.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
-		for i, v := range set.Find(e.Key, e.Value) {
+	all := make([]field.Summary, len(names))
+	err := query.Run(ctx, s, "stats", sel, query.FieldJob(names, func(e *engine.Entry, fields []field.Value) error {
+		for i, v := range fields {
 			all[i].Add(e.Key, v)
 		}
 		return nil
-	})
+	}))
 	if err != nil {
 		return err
 	}
@@ -147,16 +147,13 @@ func overview(ctx context.Context, s *session.Session, sel *query.Selector) erro
 			return err
 		}
 		k := kinds[0]
-		for e, err := range sel.Filter(ctx, p.Scanning(tx)).Scan(r) {
-			if err != nil {
-				return err
-			}
+		return query.Each(ctx, s, sel.Filter(ctx, p.Scanning(tx)), r, query.EntryJob(func(e *engine.Entry) error {
 			if !strings.HasPrefix(e.Key, k.Prefix) {
 				k = kinds[slices.IndexFunc(kinds, func(k *query.Kind) bool { return strings.HasPrefix(e.Key, k.Prefix) })]
 			}
 			k.Add(e.Key, e.Value)
-		}
-		return nil
+			return nil
+		}))
 	})
 	p.End()
 	if err != nil {
@@ -193,14 +190,14 @@ func groupBy(ctx context.Context, s *session.Session, sel *query.Selector, g *re
 		return err
 	}
 	g.Limit, g.Reverse, sel.Limit = r.Limit, r.Reverse, 0
-	set, by := field.NewSet(g.By), field.NewSurvey(g.By)
-	err = query.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error {
-		by.Add(e.Key, set.Find(e.Key, e.Value)[0])
+	by := field.NewSurvey(g.By)
+	err = query.Run(ctx, s, "stats", sel, query.FieldJob([]string{g.By}, func(e *engine.Entry, fields []field.Value) error {
+		by.Add(e.Key, fields[0])
 		if by.Settled() {
 			return query.ErrEnough
 		}
 		return nil
-	})
+	}))
 	if err != nil {
 		return err
 	}
@@ -220,7 +217,7 @@ func groupBy(ctx context.Context, s *session.Session, sel *query.Selector, g *re
 
 // writeGroups puts the selected keys into groups, and writes a row for each group.
 func writeGroups(ctx context.Context, s *session.Session, sel *query.Selector, g *report.Grouping) error {
-	err := query.Scan(ctx, s, "stats", sel, func(e *engine.Entry) error { return g.Add(e.Key, e.Value) })
+	err := query.Run(ctx, s, "stats", sel, g.Job())
 	if err != nil {
 		return fmt.Errorf("stats --by %s: %w", g.By, err)
 	}

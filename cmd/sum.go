@@ -46,15 +46,14 @@ func sumField(ctx context.Context, s *session.Session, sel *query.Selector, name
 		sum     field.Sum
 		skipped field.Tally
 	)
-	set := field.NewSet(name)
-	err := query.Scan(ctx, s, "sum", sel, func(e *engine.Entry) error {
-		for v := range set.Find(e.Key, e.Value)[0].Leaves() {
+	err := query.Run(ctx, s, "sum", sel, query.FieldJob([]string{name}, func(e *engine.Entry, fields []field.Value) error {
+		for v := range fields[0].Leaves() {
 			if !v.Empty() && !sum.Add(v) {
 				skipped.Add(e.Key, v)
 			}
 		}
 		return nil
-	})
+	}))
 	if err != nil {
 		return err
 	}

@@ -11,20 +11,26 @@ type Columns struct {
 func NewColumns(names ...string) *Columns {
 	c := &Columns{reader: reader{keepsRepeats: true}} // in Find, the later hit replaces the earlier one
 	for _, name := range names {
-		c.Add(name)
+		c.add(name)
 	}
 	return c
 }
 
-// Add adds a column. If several columns have the same name, only the last one gets the field.
-func (c *Columns) Add(name string) {
+// add adds a column. If several columns have the same name, only the last one gets the field.
+func (c *Columns) add(name string) {
 	k := c.root.add(name)
 	k.wanted, k.number = true, len(c.values)
 	c.values = append(c.values, Value{})
 }
 
-// Len returns the number of columns.
-func (c *Columns) Len() int { return len(c.values) }
+// Learn adds a column unless there is one with this name, and reports whether it has added one.
+func (c *Columns) Learn(name []byte) bool {
+	isNew := c.root.kid(name) == nil
+	if isNew {
+		c.add(string(name))
+	}
+	return isNew
+}
 
 // Check reports whether text is a JSON object, and if so, whether each of its fields has a column.
 func (c *Columns) Check(text []byte) (isObject, fits bool) {

@@ -20,7 +20,7 @@ func TestLawColumns(t *testing.T) {
 		for i := range 500 {
 			if i == 250 {
 				names = append(names, "c")
-				columns.Add("c")
+				columns.Learn([]byte("c"))
 			}
 			text := []byte("{" + parts[r.IntN(len(parts))])
 			for range r.IntN(4) {

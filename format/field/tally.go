@@ -17,6 +17,15 @@ func (t *Tally) Add(key string, v Value) {
 	t.N++
 }
 
+// Merge adds the tally of later values.
+func (t *Tally) Merge(later Tally) {
+	if t.N == 0 {
+		*t = later
+	} else {
+		t.N += later.N
+	}
+}
+
 // A Mix counts the values of each class that is not empty.
 type Mix [EmptyClass]Tally
 

@@ -15,17 +15,45 @@ type Search struct {
 	*regexp.Regexp
 	ctx  context.Context
 	size int // instructions of the expression: how many steps each character takes at most
+
+	filter *prefilter // nil: none
 }
 
 // NewSearch returns a Search that ends with ctx.
 func NewSearch(ctx context.Context, re *regexp.Regexp) *Search {
-	s := &Search{re, ctx, 1}
+	s := &Search{Regexp: re, ctx: ctx, size: 1}
 	if tree, err := syntax.Parse(re.String(), syntax.Perl); err == nil {
-		if program, err := syntax.Compile(tree.Simplify()); err == nil {
+		tree = tree.Simplify()
+		if program, err := syntax.Compile(tree); err == nil {
 			s.size = len(program.Inst)
+			if program.StartCond()&syntax.EmptyBeginText == 0 { // an anchored search is quick to fail as it is
+				s.filter = newPrefilter(tree)
+			}
 		}
 	}
 	return s
+}
+
+// WithContext returns the same search, but one that ends with ctx.
+func (s *Search) WithContext(ctx context.Context) *Search {
+	other := *s
+	other.ctx = ctx
+	return &other
+}
+
+// MayMatch is a quick test. If it returns false, no part of text has a match.
+func (s *Search) MayMatch(text []byte) bool {
+	return s.filter == nil || s.hasWord(text) || s.filter.hasRare(text)
+}
+
+// hasWord reports whether text contains a word of the prefilter, or the context has ended.
+func (s *Search) hasWord(text []byte) bool {
+	for i := range s.filter.words {
+		if s.filter.words[i].isIn(text) || len(text) > quickSearch && s.ctx.Err() != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // quickSearch is the number of steps that take at most a few milliseconds.
@@ -35,6 +63,12 @@ const quickSearch = 1 << 18
 func (s *Search) Match(text []byte) bool {
 	if s.ctx.Err() != nil {
 		return true
+	}
+	if s.filter != nil {
+		hasWord := s.hasWord(text)
+		if hasWord && s.filter.exact || !hasWord && !s.filter.hasRare(text) {
+			return hasWord
+		}
 	}
 	if len(text)*s.size <= quickSearch {
 		return s.Regexp.Match(text)

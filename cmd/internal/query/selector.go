@@ -3,7 +3,6 @@ package query
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -160,39 +159,6 @@ func all(tests []func([]byte) bool) func([]byte) bool {
 		}
 		return true
 	}
-}
-
-// ErrEnough ends a scan without an error.
-var ErrEnough = errors.New("enough")
-
-// Scan calls f with the selected entries until f returns ErrEnough, and shows a person how many were read. The entries are
-// borrowed, as engine.Range says. change may change the range that is read.
-func Scan(ctx context.Context, s *session.Session, command string, sel *Selector, f func(*engine.Entry) error, change ...func(*engine.Range)) error {
-	r, err := sel.Resolve(ctx)
-	if err != nil {
-		return err
-	}
-	r.Borrow = true
-	for _, f := range change {
-		f(&r)
-	}
-	p := s.StartProgress(command)
-	defer p.End()
-	return s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
-		for e, err := range sel.Filter(ctx, p.Scanning(tx)).Scan(r) {
-			if err == nil {
-				sel.found = true
-				err = f(&e)
-			}
-			if errors.Is(err, ErrEnough) {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }
 
 func Unique(keys []string) []string {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"kvsh/cmd/internal/query"
@@ -50,13 +49,13 @@ func ExportTable(ctx context.Context, s *session.Session, sel *query.Selector, t
 	err = s.ViewAt(ctx, sel.At, func(tx engine.Tx) (err error) {
 		tx = sel.Filter(ctx, tx)
 		asObjects := t.Fields == nil && (f == files.JSON || f == files.JSONL)
-		if l, err = findLayout(tx, r, t, asObjects); err != nil {
+		if l, err = findLayout(ctx, s, tx, r, t, asObjects); err != nil {
 			return err
 		}
 		if asObjects {
-			return l.writeObjects(tx, r, w, options)
+			return l.writeObjects(ctx, s, tx, r, w, options)
 		}
-		return l.writeRows(s, tx, r, w, options)
+		return l.writeRows(ctx, s, tx, r, w, options)
 	})
 	if err != nil {
 		return err
@@ -70,139 +69,11 @@ func ExportTable(ctx context.Context, s *session.Session, sel *query.Selector, t
 	return nil
 }
 
-// A layout is the columns of an export.
-type layout struct {
-	keys   []string // the columns of the key: none, one, or one for each of its parts
-	fields []string
-	paths  bool // fields were named by the user, and may lead into objects and lists
-
-	keyNamed map[string]bool // top-level fields of the values that have the name of a key column
-
-	expiring, plain int64 // how many keys expire, and how many values are not objects
-}
-
-// A member is a top-level field of a value.
-type member struct {
-	quoted []byte // the name as it is written
-	value  field.Value
-}
-
-func (m *member) name() []byte { return field.Value{Kind: field.String, Raw: m.quoted}.Text() }
-
-// appendMembers appends the fields of a value. A value that is not an object has the one field "value".
-func appendMembers(dst []member, value []byte) (members []member, isObject bool) {
-	members = dst
-	isObject = utf8.Valid(value) && field.Members(value, func(name, raw []byte) {
-		members = append(members, member{name, field.Value{Kind: field.KindOf(raw[0]), Raw: raw}})
-	})
-	if !isObject {
-		members = append(dst, member{[]byte(`"value"`), field.Value{Kind: field.Text, Raw: value}})
-	}
-	return members, isObject
-}
-
-// findLayout reads the entries to find the columns. A key of several columns needs no column of its own if the values
-// still have these fields. Otherwise it is split, and if not every key can be, the list is taken as a single name.
-func findLayout(tx engine.Tx, r engine.Range, t TableLayout, asObjects bool) (*layout, error) {
-	l := &layout{fields: t.Fields, paths: t.Fields != nil, keyNamed: map[string]bool{}}
-	parts := strings.Split(t.Key, ",")
-	isInValues, canSplit := len(parts) > 1, len(parts) > 1
-	known := map[string]bool{}
-	var members []member
-	for e, err := range tx.Scan(r) {
-		if err != nil {
-			return nil, err
-		}
-		var isObject bool
-		if members, isObject = appendMembers(members[:0], e.Value); !isObject {
-			l.plain++
-		}
-		if !e.Expires.IsZero() {
-			l.expiring++
-		}
-		isInValues = isInValues && endsInFields(e.Key, parts, members)
-		canSplit = canSplit && len(files.SplitKey([]byte(e.Key))) == len(parts)
-		for i := range members {
-			name := members[i].name()
-			isKeyName := string(name) == t.Key || slices.Contains(parts, string(name))
-			if isKeyName {
-				l.keyNamed[string(name)] = true
-			}
-			if l.paths || known[string(name)] || asObjects && !isKeyName {
-				continue
-			}
-			if len(l.fields) == maxColumns {
-				return nil, session.Usagef("the values have more than %d fields", maxColumns).
-					WithHint("choose the fields with --fields A,B, or write --format jsonl")
-			}
-			known[string(name)] = true
-			l.fields = append(l.fields, string(name))
-		}
-	}
-	switch {
-	case t.Key == "":
-	case isInValues && len(known) > 0:
-	case isInValues && l.paths:
-		l.fields = slices.Concat(slices.DeleteFunc(parts, func(name string) bool { return slices.Contains(t.Fields, name) }), t.Fields)
-	case canSplit && !slices.ContainsFunc(parts, func(name string) bool { return known[name] }):
-		l.keys = parts
-	case known[t.Key]:
-		return nil, session.Usagef("the values already have a field named %s", session.Quoted(t.Key)).
-			WithHint("choose another name for the key column, or leave the keys out with --number")
-	default:
-		l.keys = []string{t.Key}
-	}
-	return l, nil
-}
-
-// maxColumns is the most fields that a table is written with. It is the limit of Excel, less the key.
-const maxColumns = 16383
-
-// endsInFields reports whether a key ends in the named fields as import joins them. It may begin with a prefix.
-func endsInFields(key string, names []string, members []member) bool {
-	cells := make([][]byte, len(names))
-	for i, name := range names {
-		at := slices.IndexFunc(members, func(m member) bool { return string(m.name()) == name })
-		if at < 0 {
-			return false
-		}
-		cells[i] = members[at].value.Text()
-	}
-	return strings.HasSuffix(key, string(files.JoinKey(nil, cells)))
-}
-
-// keyCells returns the cells of the key columns.
-func (l *layout) keyCells(key string) [][]byte {
-	if len(l.keys) > 1 {
-		return files.SplitKey([]byte(key))
-	}
-	return [][]byte{[]byte(key)}[:len(l.keys)]
-}
-
-// arrange returns the names of all columns, and the position of each key column. A key column comes first, unless its
-// name is among the fields and no value has such a field.
-func (l *layout) arrange() (names []string, keyAt []int) {
-	isPlaced := func(key string) bool { return slices.Contains(l.fields, key) && !l.keyNamed[key] }
-	names = slices.Concat(slices.DeleteFunc(slices.Clone(l.keys), isPlaced), l.fields)
-	first := 0
-	for _, key := range l.keys {
-		if isPlaced(key) {
-			keyAt = append(keyAt, slices.Index(names, key))
-		} else {
-			keyAt = append(keyAt, first)
-			first++
-		}
-	}
-	return names, keyAt
-}
-
 // writeRows writes the entries with the same columns in every row.
-func (l *layout) writeRows(s *session.Session, tx engine.Tx, r engine.Range, w io.Writer, o format.Options) error {
+func (l *layout) writeRows(ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range, w io.Writer, o format.Options) error {
 	names, keyAt := l.arrange()
 	var columns []format.Column
-	index := map[string]int{}
-	for i, name := range names {
-		index[name] = i
+	for _, name := range names {
 		columns = append(columns, format.Column{Name: name, Kind: format.Field})
 	}
 	for _, at := range keyAt {
@@ -211,75 +82,127 @@ func (l *layout) writeRows(s *session.Session, tx engine.Tx, r engine.Range, w i
 	if len(columns) == 0 {
 		return nil
 	}
-	var set *field.Set
-	if l.paths {
-		set = field.NewSet(names...)
-	}
-	rows, cells := format.NewRows(w, o, columns...), make([]any, len(columns))
-	values, seen, isEmpty := make([]field.Value, len(names)), make([]bool, len(names)), true
-	var members []member
-	for e, err := range tx.Scan(r) {
-		if err != nil {
-			return err
-		}
-		isEmpty = false
-		if l.paths {
-			values = set.Find(e.Key, e.Value)
-		} else {
-			clear(values)
-			members, _ = appendMembers(members[:0], e.Value)
-			for i := range members {
-				values[index[string(members[i].name())]] = members[i].value
+	rows, cellsOf := format.NewRows(w, o, columns...), l.cellFinder(names, keyAt)
+	newEncoder := func() query.Encoder {
+		encoder, cellsOf := rows.Encoder(), l.cellFinder(names, keyAt)
+		return func(dst []byte, e *engine.Entry) []byte {
+			if !encoder.Ready() {
+				return dst
 			}
-		}
-		for i, v := range values {
-			cells[i], seen[i] = v, seen[i] || v.Kind != field.Missing
-		}
-		for i, cell := range l.keyCells(e.Key) {
-			cells[keyAt[i]], seen[keyAt[i]] = cell, true
-		}
-		if err := rows.Row(cells...); err != nil {
-			return err
+			return encoder.Append(dst, cellsOf(e)...)
 		}
 	}
-	if at := slices.Index(seen, false); at >= 0 && !isEmpty {
-		query.NoteUnseenField(s, names[at])
+	var unseen []int // the columns that the user named, and that no value has had so far
+	for i := range names {
+		if l.paths && !slices.Contains(keyAt, i) {
+			unseen = append(unseen, i)
+		}
+	}
+	isEmpty := true
+	err := query.Each(ctx, s, tx, r, query.EncodingJob(newEncoder, func(e *engine.Entry, encoded []byte) error {
+		isEmpty = false
+		if len(encoded) > 0 && len(unseen) == 0 {
+			return rows.WriteEncoded(encoded)
+		}
+		cells := cellsOf(e)
+		unseen = slices.DeleteFunc(unseen, func(i int) bool { return cells[i].(*field.Value).Kind != field.Missing })
+		return rows.Row(cells...)
+	}))
+	if err != nil {
+		return err
+	}
+	if len(unseen) > 0 && !isEmpty {
+		query.NoteUnseenField(s, names[unseen[0]])
 	}
 	return rows.Close()
 }
 
+// cellFinder returns a function that returns the cells of an entry, which are valid until its next call. Each goroutine
+// needs its own.
+func (l *layout) cellFinder(names []string, keyAt []int) func(*engine.Entry) []any {
+	fieldsOf := topLevelFinder(names)
+	if l.paths {
+		fieldsOf = field.NewSet(names...).Find
+	}
+	cells := make([]any, len(names))
+	return func(e *engine.Entry) []any {
+		values := fieldsOf(e.Key, e.Value)
+		for i := range values {
+			cells[i] = &values[i]
+		}
+		if len(keyAt) == 1 {
+			cells[keyAt[0]] = &e.Key
+			return cells
+		}
+		for i, cell := range l.keyCells(e.Key) {
+			cells[keyAt[i]] = cell
+		}
+		return cells
+	}
+}
+
+// topLevelFinder returns a function like field.Set.Find for the names that appendMembers gives the fields of a value.
+func topLevelFinder(names []string) func(key string, value []byte) []field.Value {
+	columns := field.NewColumns(names...)
+	plain, plainAt := make([]field.Value, len(names)), slices.Index(names, field.Whole)
+	return func(_ string, value []byte) []field.Value {
+		if values, isObject := columns.Find(value); isObject && utf8.Valid(value) {
+			return values
+		}
+		if plainAt >= 0 {
+			plain[plainAt] = field.Value{Kind: field.Text, Raw: value}
+		}
+		return plain
+	}
+}
+
 // writeObjects writes each entry as a JSON object with the key in front of its own fields, in their own order.
-func (l *layout) writeObjects(tx engine.Tx, r engine.Range, w io.Writer, o format.Options) error {
+func (l *layout) writeObjects(ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range, w io.Writer, o format.Options) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	before, between, after, empty := "", "\n", "\n", ""
 	if o.Mode == format.JSON {
 		before, between, after, empty = "[\n", ",\n", "\n]\n", "[]\n"
 	}
 	end := empty
-	var object []byte
-	for e, err := range tx.Scan(r) {
-		if err != nil {
-			return err
+	encode := l.objectEncoder()
+	err := query.Each(ctx, s, tx, r, query.EncodingJob(l.objectEncoder, func(e *engine.Entry, object []byte) error {
+		if len(object) == 0 {
+			object = encode(nil, e)
 		}
-		object = append(object[:0], '{')
-		for i, cell := range l.keyCells(e.Key) {
-			object = appendText(object, l.keys[i], cell)
-		}
-		if utf8.Valid(e.Value) && field.Members(e.Value, func(_, _ []byte) {}) {
-			members := format.AppendEmbedded(nil, bytes.TrimSpace(e.Value))
-			object = append(object, members[1:len(members)-1]...)
-		} else {
-			object = appendText(object, "value", e.Value)
-		}
-		object = append(bytes.TrimSuffix(object, []byte{','}), '}')
 		out.WriteString(before)
-		if _, err := out.Write(object); err != nil {
-			return err
-		}
 		before, end = between, after
+		_, err := out.Write(object)
+		return err
+	}))
+	if err != nil {
+		return err
 	}
 	out.WriteString(end)
 	return out.Flush()
+}
+
+// objectEncoder returns an encoder for the objects that writeObjects writes.
+func (l *layout) objectEncoder() query.Encoder {
+	checker := field.NewColumns()
+	var key, members []byte
+	return func(dst []byte, e *engine.Entry) []byte {
+		dst = append(dst, '{')
+		if len(l.keys) == 1 {
+			key = append(key[:0], e.Key...)
+			dst = appendText(dst, l.keys[0], key)
+		} else {
+			for i, cell := range l.keyCells(e.Key) {
+				dst = appendText(dst, l.keys[i], cell)
+			}
+		}
+		if isObject, _ := checker.Check(e.Value); isObject && utf8.Valid(e.Value) {
+			members = format.AppendEmbedded(members[:0], bytes.TrimSpace(e.Value))
+			dst = append(dst, members[1:len(members)-1]...)
+		} else {
+			dst = appendText(dst, "value", e.Value)
+		}
+		return append(bytes.TrimSuffix(dst, []byte{','}), '}')
+	}
 }
 
 // appendText appends a field with a string, and a comma. Bytes that are not UTF-8 are written as base64 in NAME_b64.

@@ -19,21 +19,22 @@ func ListFields(ctx context.Context, s *session.Session, sel *query.Selector, na
 		return err
 	}
 	var w *listWriter
-	write := func(e *engine.Entry) error {
+	columns := func() []string { return withSortFields(names, order.shown(s)) }
+	write := func(e *engine.Entry, fields []field.Value) error {
 		if w == nil { // only now does the order know which of its fields exist
-			w = newListWriter(s, names, order.shown(s))
+			w = newListWriter(s, columns())
 		}
-		return w.write(e)
+		return w.write(e, fields)
 	}
 	var err error
 	if len(order.by) == 0 {
-		err = query.Scan(ctx, s, "list", sel, write)
+		err = query.Run(ctx, s, "list", sel, query.FieldJob(names, write))
 	} else {
-		err = order.Scan(ctx, s, sel, write)
+		err = order.Scan(ctx, s, sel, columns, write)
 	}
 	if w == nil {
 		if err == nil {
-			err = newListWriter(s, names, nil).rows.Close()
+			err = newListWriter(s, names).rows.Close()
 			sel.ExplainEmpty(s)
 		}
 		return err
@@ -50,15 +51,18 @@ func ListFields(ctx context.Context, s *session.Session, sel *query.Selector, na
 type listWriter struct {
 	rows  *format.Rows
 	names []string // of the columns after the key
-	set   *field.Set
-	seen  []bool // whether any value had the field
+	seen  []bool   // whether any value had the field
 	cells []any
 }
 
-// newListWriter returns a writer for the named columns, preceded by any sort fields that are not among them.
-func newListWriter(s *session.Session, names, sorted []string) *listWriter {
+// withSortFields returns the named columns, preceded by any sort fields that are not among them.
+func withSortFields(names, sorted []string) []string {
 	sorted = slices.DeleteFunc(sorted, func(name string) bool { return name == field.Key || slices.Contains(names, name) })
-	names = slices.Concat(sorted, names)
+	return slices.Concat(sorted, names)
+}
+
+// newListWriter returns a writer for the key and the named columns.
+func newListWriter(s *session.Session, names []string) *listWriter {
 	columns := []format.Column{{Name: "key", Kind: format.Bytes}}
 	for _, name := range names {
 		c := format.Column{Name: name, Kind: format.Field}
@@ -72,23 +76,23 @@ func newListWriter(s *session.Session, names, sorted []string) *listWriter {
 		}
 		columns = append(columns, c)
 	}
-	return &listWriter{rows: s.Rows(columns...), names: names, set: field.NewSet(names...), seen: make([]bool, len(names))}
+	return &listWriter{rows: s.Rows(columns...), names: names, seen: make([]bool, len(names))}
 }
 
-func (w *listWriter) write(e *engine.Entry) error {
-	w.cells = append(w.cells[:0], e.Key)
-	for i, v := range w.set.Find(e.Key, e.Value) {
+func (w *listWriter) write(e *engine.Entry, fields []field.Value) error {
+	w.cells = append(w.cells[:0], &e.Key)
+	for i := range fields {
 		var cell any
 		exists := true
 		switch w.names[i] {
 		case WholeValue:
-			cell = e.Value
+			cell = &e.Value
 		case keySize:
 			cell = e.Size
 		case keyExpiry:
-			cell = e.Expires
+			cell = &e.Expires
 		default:
-			cell, exists = v, v.Kind != field.Missing
+			cell, exists = &fields[i], fields[i].Kind != field.Missing
 		}
 		w.cells, w.seen[i] = append(w.cells, cell), w.seen[i] || exists
 	}

@@ -90,14 +90,14 @@ func (o *Order) resolve(ctx context.Context, s *session.Session, sel *query.Sele
 		if property == "" {
 			continue
 		}
-		set, isField := field.NewSet(f.name), false
-		err := query.Scan(ctx, s, "list", sel, func(e *engine.Entry) error {
-			isField = set.Find(e.Key, e.Value)[0].Kind != field.Missing
+		isField := false
+		err := query.Run(ctx, s, "list", sel, query.FieldJob([]string{f.name}, func(_ *engine.Entry, fields []field.Value) error {
+			isField = fields[0].Kind != field.Missing
 			if isField {
 				return query.ErrEnough
 			}
 			return nil
-		}, func(r *engine.Range) { r.Limit = 0 })
+		}), func(r *engine.Range) { r.Limit = 0 })
 		if err != nil {
 			return err
 		}
@@ -118,15 +118,10 @@ func (o *Order) shown(s *session.Session) (names []string) {
 	return names
 }
 
-// A sortedEntry is an entry with a sort key for each field of the order.
-type sortedEntry struct {
-	engine.Entry
-	keys []field.SortKey
-}
-
 // Scan calls f with the selected entries in this order. Entries without a field come last, and ties are in the order of
-// their keys. --reverse and --limit apply to the sorted entries.
-func (o *Order) Scan(ctx context.Context, s *session.Session, sel *query.Selector, f func(*engine.Entry) error) error {
+// their keys. --reverse and --limit apply to the sorted entries. f also gets the fields that names returns, unless names
+// is nil. names is called once the order knows which of its fields exist.
+func (o *Order) Scan(ctx context.Context, s *session.Session, sel *query.Selector, names func() []string, f func(*engine.Entry, []field.Value) error) error {
 	r, err := sel.Resolve(ctx)
 	if err != nil {
 		return err
@@ -139,19 +134,17 @@ func (o *Order) Scan(ctx context.Context, s *session.Session, sel *query.Selecto
 	p := s.StartProgress("list")
 	defer p.End()
 	err = s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
-		all, err := o.sort(sel.Filter(ctx, p.Scanning(tx)), r, limit)
-		if err != nil {
+		all, err := o.collect(ctx, s, sel.Filter(ctx, p.Scanning(tx)), r, limit)
+		if err != nil || all.entries.len == 0 {
 			return err
 		}
-		if name := o.unseen(); name != "" && len(all) > 0 {
+		if name := o.unseen(); name != "" {
 			return query.NoField(s, name, "has")
 		}
-		for _, e := range all {
-			if err := f(&e.Entry); err != nil {
-				return err
-			}
+		if names == nil {
+			return query.EachOf(ctx, all.first(limit), query.EntryJob(func(e *engine.Entry) error { return f(e, nil) }))
 		}
-		return nil
+		return query.EachOf(ctx, all.first(limit), query.FieldJob(names(), f))
 	})
 	if err == nil {
 		o.warn(s)
@@ -159,69 +152,87 @@ func (o *Order) Scan(ctx context.Context, s *session.Session, sel *query.Selecto
 	return err
 }
 
-// sort returns the first limit entries, or all if limit is 0. They are borrowed from tx.
-func (o *Order) sort(tx engine.Tx, r engine.Range, limit int) (all []*sortedEntry, err error) {
-	var names []string
+// collect reads the entries and their sort keys. With a limit, it drops entries that cannot be among the first ones. The
+// entries are borrowed from tx.
+func (o *Order) collect(ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range, limit int) (*sorter, error) {
+	all := &sorter{}
 	for _, f := range o.by {
+		all.columns = append(all.columns, keyColumn{descending: f.descending})
+	}
+	isCut := false // the first limit entries are the best so far, in order
+	use := func(e *engine.Entry, fields *[]sortValue) error {
+		for i := range o.by {
+			o.by[i].observe(e.Key, &(*fields)[i])
+		}
+		if isCut && !all.precedesEntry(*fields, limit-1) {
+			return nil
+		}
+		all.add(e, *fields)
+		if limit > 0 && (all.entries.len-1000)/2 > limit {
+			all.keepFirst(limit)
+			isCut = true
+		}
+		return nil
+	}
+	return all, query.Each(ctx, s, tx, r, query.Job[[]sortValue]{NewWorker: o.newWorker, Use: use})
+}
+
+// A sortValue is one field of an entry, parsed for sorting.
+type sortValue struct {
+	key       field.SortKey
+	value     field.Value
+	misorders bool
+}
+
+// newWorker returns a worker that finds the fields of the order in each entry.
+func (o *Order) newWorker(context.Context) query.Worker[[]sortValue] {
+	by := slices.Clone(o.by) // o.by changes while the worker runs
+	var names []string
+	for _, f := range by {
 		names = append(names, f.name)
 	}
 	set := field.NewSet(names...)
-	var next, cutoff *sortedEntry // entries after cutoff cannot be among the first limit
-	for e, err := range tx.Scan(r) {
-		if err != nil {
-			return nil, err
-		}
-		if next == nil {
-			next = &sortedEntry{keys: make([]field.SortKey, len(o.by))}
-		}
-		next.Entry = e
-		for i, v := range set.Find(e.Key, e.Value) {
-			next.keys[i] = o.by[i].key(&next.Entry, v)
-		}
-		if cutoff != nil && o.compare(next, cutoff) > 0 {
-			continue
-		}
-		all, next = append(all, next), nil
-		if limit > 0 && (len(all)-1000)/2 > limit {
-			slices.SortFunc(all, o.compare)
-			all, cutoff = all[:limit], all[limit-1]
+	var all []sortValue
+	return func(entries []*engine.Entry, results [][]sortValue) {
+		clear(all)
+		all = slices.Grow(all[:0], len(entries)*len(by))[:len(entries)*len(by)]
+		for i, e := range entries {
+			results[i] = all[i*len(by):][:len(by)]
+			for j, v := range set.Find(e.Key, e.Value) {
+				parsed := &results[i][j]
+				parsed.key, parsed.value = by[j].key(e, v), v
+				parsed.misorders = parsed.key.Misorders()
+			}
 		}
 	}
-	slices.SortFunc(all, o.compare)
-	if limit > 0 {
-		all = all[:min(limit, len(all))]
-	}
-	return all, nil
 }
 
 // key returns the sort key of an entry whose value has v in this field.
 func (f *sortField) key(e *engine.Entry, v field.Value) field.SortKey {
-	switch f.name {
-	case keySize:
-		f.seen = true
+	switch {
+	case f.name == keySize:
 		return field.IntSortKey(e.Size)
-	case keyExpiry:
-		f.seen = true
+	case f.name == keyExpiry:
 		return field.TimeSortKey(e.Expires)
+	case v.Kind == field.Missing:
+		return emptyKey
 	}
-	key := field.NewSortKey(v, f.descending)
-	f.seen = f.seen || v.Kind != field.Missing
-	if key.Class != field.EmptyClass {
-		f.mix[key.Class].Add(e.Key, v)
-	}
-	if key.Misorders() {
-		f.misordered.Add(e.Key, v)
-	}
-	return key
+	return field.NewSortKey(v, f.descending)
 }
 
-func (o *Order) compare(a, b *sortedEntry) int {
-	for i := range o.by {
-		if order := a.keys[i].Compare(&b.keys[i], o.by[i].descending); order != 0 {
-			return order
-		}
+// observe notes what the warnings need to know about this field of a key.
+func (f *sortField) observe(key string, v *sortValue) {
+	if f.name == keySize || f.name == keyExpiry {
+		f.seen = true
+		return
 	}
-	return strings.Compare(a.Key, b.Key)
+	f.seen = f.seen || v.value.Kind != field.Missing
+	if v.key.Class != field.EmptyClass {
+		f.mix[v.key.Class].Add(key, v.value)
+	}
+	if v.misorders {
+		f.misordered.Add(key, v.value)
+	}
 }
 
 // unseen returns the name of a field that no value has, or "".

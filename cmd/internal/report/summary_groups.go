@@ -5,7 +5,9 @@ import (
 	"math"
 	"strings"
 
+	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
+	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
 )
@@ -24,16 +26,14 @@ type Grouping struct {
 	Seen    bool        // some value has the field Of
 	Skipped field.Tally // the values of Of that cannot be added
 
-	fields   *field.Set // By, Of, and the array that both may lead through
 	elements *field.Set // By and Of within an element of that array; nil if there can be none
 }
 
-// prepare creates the sets. If By and Of are items.sku and items.price, each price belongs to the sku beside it, and not
-// to every sku of the same key.
-func (g *Grouping) prepare() {
+// Job returns the job that puts keys into the groups. If By and Of are items.sku and items.price, each price belongs to
+// the sku beside it, and not to every sku of the same key.
+func (g *Grouping) Job() query.Job[[]field.Value] {
 	if g.Of == "" {
-		g.fields = field.NewSet(g.By)
-		return
+		return query.FieldJob([]string{g.By}, g.add)
 	}
 	shared := 0
 	for i := 0; i < min(len(g.By), len(g.Of)) && g.By[i] == g.Of[i]; i++ {
@@ -42,10 +42,10 @@ func (g *Grouping) prepare() {
 		}
 	}
 	if shared == 0 || isIndex(g.By[shared+1:]) || isIndex(g.Of[shared+1:]) {
-		g.fields = field.NewSet(g.By, g.Of)
-		return
+		return query.FieldJob([]string{g.By, g.Of}, g.add)
 	}
-	g.fields, g.elements = field.NewSet(g.By, g.Of, g.By[:shared]), field.NewSet(g.By[shared:], g.Of[shared:])
+	g.elements = field.NewSet(g.By[shared:], g.Of[shared:])
+	return query.FieldJob([]string{g.By, g.Of, g.By[:shared]}, g.add)
 }
 
 // isIndex reports whether a path begins with an array index.
@@ -54,13 +54,11 @@ func isIndex(path string) bool {
 	return strings.Trim(first, "0123456789") == ""
 }
 
-// Add puts a key into the group of its value, or of each element of an array.
-func (g *Grouping) Add(key string, value []byte) error {
-	if g.fields == nil {
-		g.prepare()
-	}
+// add puts a key into the group of its value, or of each element of an array. found holds By, Of, and the array that
+// both may lead through.
+func (g *Grouping) add(entry *engine.Entry, found []field.Value) error {
+	key := entry.Key
 	g.Groups.NextKey()
-	found := g.fields.Find(key, value)
 	if g.Of == "" {
 		return g.addPair(key, found[0], field.Value{})
 	}

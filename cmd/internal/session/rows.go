@@ -120,14 +120,16 @@ func EntryRows(s *Session, o format.Options, names ...string) (write func(engine
 	}
 	rows := format.NewRows(s.Data, o, columns...)
 	cells := make([]any, len(names))
-	write = func(e engine.Entry) error {
+	var e engine.Entry // cells point into it, which saves an allocation for each
+	write = func(next engine.Entry) error {
+		e = next
 		clear(cells)
 		for i, name := range names {
 			switch name {
 			case "key":
-				cells[i] = e.Key
+				cells[i] = &e.Key
 			case "value":
-				cells[i] = e.Value
+				cells[i] = &e.Value
 			case "cf":
 				cells[i] = s.Settings.Family
 			case "size":
@@ -139,7 +141,7 @@ func EntryRows(s *Session, o format.Options, names ...string) (write func(engine
 					cells[i] = e.Stamp.Time()
 				}
 			case "expires":
-				cells[i] = e.Expires
+				cells[i] = &e.Expires
 			}
 		}
 		return rows.Row(cells...)

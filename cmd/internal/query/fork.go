@@ -1,0 +1,72 @@
+package query
+
+// fork returns a copy of the conditions for another goroutine. The copy has counted nothing yet. w may be nil.
+func (w *Conditions) fork() *Conditions {
+	if w == nil {
+		return nil
+	}
+	fork := &Conditions{}
+	for _, c := range w.all {
+		own := *c
+		own.terms, own.findings = forkTerms(c.terms), findings{}
+		fork.all = append(fork.all, &own)
+	}
+	return fork
+}
+
+func forkTerms(terms []*term) (forks []*term) {
+	for _, t := range terms {
+		forks = append(forks, t.fork())
+	}
+	return forks
+}
+
+func (t *term) fork() *term {
+	if t == nil {
+		return nil
+	}
+	own := *t
+	own.parts, own.like = forkTerms(t.parts), t.like.fork()
+	if t.operand != nil {
+		own.operand = new(*t.operand)
+	}
+	return &own
+}
+
+// absorb moves the findings of a fork to w. The fork must have tested the entries that follow the ones w knows about,
+// because a warning names the first example. w may be nil.
+func (w *Conditions) absorb(fork *Conditions) {
+	if w == nil {
+		return
+	}
+	for i, c := range w.all {
+		from := fork.all[i]
+		c.findings.add(&from.findings)
+		from.findings = findings{}
+		for j, t := range c.terms {
+			t.absorb(from.terms[j])
+		}
+	}
+}
+
+func (f *findings) add(later *findings) {
+	f.seen = f.seen || later.seen
+	f.operandSeen = f.operandSeen || later.operandSeen
+	f.filled += later.filled
+	for doubt := range f.raised {
+		f.raised[doubt] += later.raised[doubt]
+		f.doubted[doubt].Merge(later.doubted[doubt])
+		f.selected[doubt].Merge(later.selected[doubt])
+	}
+}
+
+func (t *term) absorb(fork *term) {
+	t.matched = t.matched || fork.matched
+	t.bracketsMatched = t.bracketsMatched || fork.bracketsMatched
+	for i, part := range t.parts {
+		part.absorb(fork.parts[i])
+	}
+	if t.like != nil {
+		t.like.absorb(fork.like)
+	}
+}

@@ -1,0 +1,127 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"iter"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format/field"
+)
+
+// ErrEnough ends a scan without an error.
+var ErrEnough = errors.New("enough")
+
+// Scan calls f with the selected entries until f returns ErrEnough. It is Run for a job without workers of its own.
+func Scan(ctx context.Context, s *session.Session, command string, sel *Selector, f func(*engine.Entry) error, change ...func(*engine.Range)) error {
+	return Run(ctx, s, command, sel, EntryJob(f), change...)
+}
+
+// Run runs a job on the selected entries, and shows a person how many were read. The entries are borrowed, as
+// engine.Range says. change may change the range that is read.
+func Run[T any](ctx context.Context, s *session.Session, command string, sel *Selector, job Job[T], change ...func(*engine.Range)) error {
+	r, err := sel.Resolve(ctx)
+	if err != nil {
+		return err
+	}
+	r.Borrow = true
+	for _, f := range change {
+		f(&r)
+	}
+	use := job.Use
+	job.Use = func(e *engine.Entry, result *T) error {
+		sel.found = true
+		return use(e, result)
+	}
+	p := s.StartProgress(command)
+	defer p.End()
+	return s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
+		return Each(ctx, s, sel.Filter(ctx, p.Scanning(tx)), r, job)
+	})
+}
+
+// Each runs a job on the entries that tx.Scan(r) yields, on all cores. If tx is from Selector.Filter, the workers also
+// test --where. tx must be from a View or ViewAt of s.
+func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range, job Job[T]) error {
+	// An open transaction remembers what it has read, so reading ahead could make its commit fail with a conflict.
+	p := pipeline[T]{job: job, serial: s.Tx != nil}
+	if filtered, ok := tx.(*filteredTx); ok && !filtered.strict {
+		if !filtered.continues {
+			filtered.where.restart()
+		}
+		tx, p.where, p.limit = filtered.Tx, filtered.where, r.Limit
+		r.Limit, r.KeysOnly = 0, false
+	}
+	return p.run(ctx, tx.Scan(r))
+}
+
+// EachOf runs a job on entries that have already been read, on all cores.
+func EachOf[T any](ctx context.Context, entries iter.Seq2[engine.Entry, error], job Job[T]) error {
+	p := pipeline[T]{job: job}
+	return p.run(ctx, entries)
+}
+
+// Count returns the number of selected entries in a range.
+func (sel *Selector) Count(ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range) (n int64, err error) {
+	if sel.Where == nil {
+		return tx.Count(r)
+	}
+	r.Borrow = true
+	err = Each(ctx, s, sel.Filter(ctx, tx), r, EntryJob(func(*engine.Entry) error {
+		n++
+		return nil
+	}))
+	return n, err
+}
+
+// EntryJob returns a job that calls use with each entry.
+func EntryJob(use func(*engine.Entry) error) Job[struct{}] {
+	return Job[struct{}]{Use: func(e *engine.Entry, _ *struct{}) error { return use(e) }}
+}
+
+// FieldJob returns a job that calls use with each entry and its named fields.
+func FieldJob(names []string, use func(e *engine.Entry, fields []field.Value) error) Job[[]field.Value] {
+	return Job[[]field.Value]{
+		NewWorker: func(context.Context) Worker[[]field.Value] {
+			set := field.NewSet(names...)
+			var all []field.Value
+			return func(entries []*engine.Entry, results [][]field.Value) {
+				clear(all)
+				all = all[:0]
+				for i, e := range entries {
+					all = append(all, set.Find(e.Key, e.Value)...)
+					results[i] = all[len(all)-len(names):]
+				}
+			}
+		},
+		Use: func(e *engine.Entry, fields *[]field.Value) error { return use(e, *fields) },
+	}
+}
+
+// An Encoder appends the output for an entry to dst. It may append nothing, to leave the entry to the job.
+type Encoder func(dst []byte, e *engine.Entry) []byte
+
+// maxEncoded limits the output that a worker holds: it encodes no larger value, and stops once it has this many bytes.
+const maxEncoded = 1 << 20
+
+// EncodingJob returns a job that calls use with each entry and its output. If that is empty, use must encode the entry.
+func EncodingJob(newEncoder func() Encoder, use func(e *engine.Entry, encoded []byte) error) Job[[]byte] {
+	return Job[[]byte]{
+		NewWorker: func(context.Context) Worker[[]byte] {
+			encode := newEncoder()
+			var all []byte
+			return func(entries []*engine.Entry, results [][]byte) {
+				all = all[:0]
+				for i, e := range entries {
+					start := len(all)
+					if start < maxEncoded && len(e.Value) < maxEncoded {
+						all = encode(all, e)
+					}
+					results[i] = all[start:]
+				}
+			}
+		},
+		Use: func(e *engine.Entry, encoded *[]byte) error { return use(e, *encoded) },
+	}
+}
