@@ -18,6 +18,9 @@ const NoFollow = unix.O_NOFOLLOW
 // other end. osOpen removes the flag before package os gets the descriptor: otherwise os would start
 // its poller, although regular files cannot be polled.
 func osOpen(path, name string, flag int, perm fs.FileMode) (File, error) {
+	if f := unlinkedAt(path); f != nil {
+		return reopen(f, name)
+	}
 	fd, err := unix.Open(path, flag|unix.O_NONBLOCK|unix.O_CLOEXEC, uint32(perm.Perm()))
 	for err == unix.EINTR {
 		fd, err = unix.Open(path, flag|unix.O_NONBLOCK|unix.O_CLOEXEC, uint32(perm.Perm()))
@@ -50,9 +53,15 @@ func isSymlinkError(err error) bool { return errors.Is(err, unix.ELOOP) || error
 
 func (osFS) Mkdir(name string, perm fs.FileMode) error  { return os.Mkdir(name, perm) }
 func (osFS) ReadDir(name string) ([]fs.DirEntry, error) { return os.ReadDir(name) }
-func (osFS) Stat(name string) (fs.FileInfo, error)      { return os.Stat(name) }
 func (osFS) Rename(from, to string) error               { return os.Rename(from, to) }
 func (osFS) Remove(name string) error                   { return os.Remove(name) }
+
+func (osFS) Stat(name string) (fs.FileInfo, error) {
+	if f := unlinkedAt(name); f != nil {
+		return f.Stat()
+	}
+	return os.Stat(name)
+}
 
 // SyncDir implements FS. File.Sync of package os uses F_FULLFSYNC on macOS.
 func (osFS) SyncDir(name string) error {

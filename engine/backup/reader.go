@@ -1,0 +1,63 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"kvsh/engine/table"
+)
+
+// InfoFrom is like InfoOf for a snapshot that is not a plain file. path only names it.
+func InfoFrom(r *io.SectionReader, path string) (Info, error) {
+	return describeFrom(r, path, func(*table.Table) error { return nil })
+}
+
+// VerifyFrom is like Verify for a snapshot that is not a plain file. path only names it. VerifyFrom keeps one block of the
+// snapshot in memory at a time.
+func VerifyFrom(ctx context.Context, r *io.SectionReader, path string) (Info, error) {
+	return describeFrom(r, path, func(t *table.Table) error { return t.VerifyAll(ctx) })
+}
+
+func describeFrom(r *io.SectionReader, path string, verify func(*table.Table) error) (info Info, err error) {
+	name := filepath.Base(path)
+	if is, err := hasTableMagic(r, r.Size()); err != nil {
+		return info, err
+	} else if !is {
+		return info, fmt.Errorf("%s: %w", name, ErrNoSnapshot)
+	}
+	source := &stickyReader{r: r}
+	defer func() {
+		if source.err != nil { // the cause of any damage that the table has reported
+			err = source.err
+		}
+	}()
+	t, err := table.OpenReader(io.NewSectionReader(source, 0, r.Size()), name)
+	if err != nil {
+		return info, err
+	}
+	defer t.Release()
+	if err := checkSnapshot(t); err != nil {
+		return info, err
+	}
+	return infoOf(path, t), verify(t)
+}
+
+// A stickyReader remembers its first error, and fails from then on.
+type stickyReader struct {
+	r   io.ReaderAt
+	err error
+}
+
+func (s *stickyReader) ReadAt(p []byte, offset int64) (int, error) {
+	if s.err != nil {
+		return 0, s.err
+	}
+	n, err := s.r.ReadAt(p, offset)
+	if n < len(p) || !errors.Is(err, io.EOF) {
+		s.err = err
+	}
+	return n, err
+}

@@ -1,0 +1,39 @@
+package table
+
+import "io"
+
+// OpenReader is like Open for a table that cannot be mapped, for example because it is decrypted as it is read. Only the
+// parts in use are in memory, and Data is nil. A part that r fails to deliver is reported as a checksum mismatch, so a
+// caller that needs the cause must record the errors of r.
+//
+// The table supports Info, UserKeys and Verify.
+func OpenReader(r *io.SectionReader, name string) (*Table, error) {
+	t := &Table{Name: name, reader: r, unmap: func() error { return nil }, adviseScan: func() {}}
+	t.refs.Store(1)
+	if err := t.readEnds(); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// size returns the size of the file in bytes.
+func (t *Table) size() int64 {
+	if t.reader != nil {
+		return t.reader.Size()
+	}
+	return int64(len(t.Data))
+}
+
+// bytesAt returns n bytes at an offset, which must be within the file.
+func (t *Table) bytesAt(offset, n int64) []byte {
+	if t.reader != nil {
+		return t.readAt(offset, n)
+	}
+	return t.Data[offset:][:n:n]
+}
+
+func (t *Table) readAt(offset, n int64) []byte {
+	b := make([]byte, n)
+	_, _ = t.reader.ReadAt(b, offset) // see OpenReader
+	return b
+}

@@ -1,0 +1,68 @@
+package vfs
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// An Unlinked is a temporary file that is in no directory. Its contents disappear when it is closed or the process ends,
+// even by a kill or a power failure. Until then, this process can read it through [OS] by its Path.
+type Unlinked struct {
+	*os.File
+	Path string // exists only for Open, OpenFile and Stat of OS
+}
+
+// unlinkedFiles maps the Path of each open Unlinked to its *os.File. A path in /proc or /dev/fd would need no table, but
+// those are not mounted everywhere.
+var unlinkedFiles sync.Map
+
+// WriteUnlinked creates an Unlinked on the file system of dir, and calls write to fill it. name is the last element of its
+// Path, which is how errors refer to the file.
+func WriteUnlinked(dir, name string, write func(io.Writer) error) (*Unlinked, error) {
+	f, err := os.CreateTemp(dir, ".kvsh-*.tmp")
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return nil, &fs.PathError{Op: "create a temporary file in", Path: dir, Err: pathErr.Err}
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = os.Remove(f.Name())
+	if err == nil {
+		err = write(f)
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	u := &Unlinked{File: f, Path: filepath.Join(f.Name(), name)}
+	unlinkedFiles.Store(u.Path, f)
+	return u, nil
+}
+
+// Close closes the file. Files that were opened by its Path, and their mappings, stay valid.
+func (u *Unlinked) Close() error {
+	unlinkedFiles.Delete(u.Path)
+	return u.File.Close()
+}
+
+// unlinkedAt returns the file of the Unlinked with that path, or nil.
+func unlinkedAt(path string) *os.File {
+	value, _ := unlinkedFiles.Load(path)
+	f, _ := value.(*os.File)
+	return f
+}
+
+// reopen returns a second descriptor for f. The two share their offset and their lock.
+func reopen(f *os.File, name string) (File, error) {
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+	}
+	return osFile{os.NewFile(uintptr(fd), name)}, nil
+}
