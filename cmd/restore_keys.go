@@ -87,16 +87,13 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *userfile.
 		return err
 	}
 	snapshot := found.Path
-	if found.Save != nil {
-		dir, err := os.MkdirTemp("", "kvsh-restore-")
+	if found.Copy != nil {
+		plain, err := found.Copy(ctx, os.TempDir())
 		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(dir)
-		snapshot = filepath.Join(dir, filepath.Base(found.Path))
-		if err := found.Save(ctx, snapshot); err != nil {
 			return session.WithPath(found.Path, err)
 		}
+		defer plain.Close()
+		snapshot = plain.Path
 	}
 	if err := confirmSource(ctx, s, found, o, s.Path(), "restore keys of"); err != nil {
 		return err
@@ -104,9 +101,13 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *userfile.
 	if s.Settings.Message == "" {
 		ctx = engine.WithMessage(ctx, "restore from "+filepath.Base(found.Path))
 	}
-	return report.ViewSide(ctx, s, report.Side{Path: snapshot}, func(saved engine.Tx) error {
+	err = report.ViewSide(ctx, s, report.Side{Path: snapshot}, func(saved engine.Tx) error {
 		return k.apply(ctx, s, store, s.Family(saved), found.Path)
 	})
+	if snapshot != found.Path {
+		return aboutSource(err, snapshot, found.Path)
+	}
+	return err
 }
 
 // apply makes the selected keys of store equal to the same keys in saved, the backup called name.

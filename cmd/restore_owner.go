@@ -30,13 +30,10 @@ func ownerOfRestored(target string, from session.Backup) (user owner, ok bool) {
 	return user, (user.owns(parent) || hasSameName) && user.canEnter(parent)
 }
 
-// restoreAs calls install with the identity of user, who gets the snapshot file. If the directory above target is root's,
+// restoreAs calls install with the identity of user. If the directory above target is root's,
 // as /var/lib is, the user cannot create or rename anything there. Root does those steps, which is safe because nobody else
 // can change that directory.
-func restoreAs(user owner, snapshot, target string, with backup.Options, install func(backup.Options) error) error {
-	if err := errors.Join(os.Chown(snapshot, user.uid, user.gid), os.Chmod(filepath.Dir(snapshot), 0o711)); err != nil {
-		return err
-	}
+func restoreAs(user owner, target string, with backup.Options, install func(backup.Options) error) error {
 	if info, err := os.Lstat(target); err == nil && !info.IsDir() || manifest.CheckFolder(filepath.Dir(target)) != nil {
 		return user.do(func() error { return install(with) })
 	}

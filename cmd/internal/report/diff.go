@@ -193,7 +193,7 @@ func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine
 	}
 	key := s.OpenedAs
 	key.Path, key.ReadOnly = s.Database(side.Path), true
-	store, err := session.OpenStore(key, session.ToRead, s.Note)
+	store, err := s.OpenStore(key, session.ToRead, s.Note)
 	if err != nil {
 		return err
 	}

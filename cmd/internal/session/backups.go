@@ -12,16 +12,22 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/snapfile"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 
-// SnapshotSuffix is how the names of snapshots end.
-const SnapshotSuffix = ".kvs"
+// The names of snapshots end in one of these suffixes.
+const (
+	SnapshotSuffix          = ".kvs"
+	GzipSnapshotSuffix      = SnapshotSuffix + ".gz"
+	EncryptedSnapshotSuffix = SnapshotSuffix + ".age"
+)
 
-// EncryptedFormats and OtherFormats are extensions that other programs give to files. kvsh neither reads nor writes them.
+// EncryptedFormats and OtherFormats are extensions that other programs give to files. Of these, kvsh reads and writes
+// only .age.
 var (
 	EncryptedFormats = []string{".age", ".gpg", ".pgp", ".enc"}
 	OtherFormats     = []string{".age", ".gpg", ".pgp", ".enc", ".zst", ".xz", ".bz2", ".lz4", ".zip", ".7z"}
@@ -34,9 +40,12 @@ const BackupTimeLayout = "-20060102T150405Z"
 // A Backup is a snapshot in a directory.
 type Backup struct {
 	backup.Info
-	Packed bool   // compressed with gzip
-	Name   string // of the database, if "snapshot save" chose the name of the file
-	Err    error  // what is wrong with it; then nothing but path and name is known
+	Encoding snapfile.Encoding
+	Name     string // of the database, if "snapshot save" chose the name of the file
+	Err      error  // what is wrong with it; then nothing but path and name is known
+
+	Recipients string // see snapfile.Recipients.Digest; empty unless "snapshot save" has encrypted it
+	Locked     error  // why Unlock or Verify could not decrypt it
 }
 
 func (b Backup) String() string {
@@ -58,10 +67,19 @@ func (b *Backup) SameDatabase(older Backup) bool {
 	return b.Source == older.Source && b.Name == older.Name && b.Place.Saved(older.Place, older.Created)
 }
 
-// ReadBackup reads the description of a backup, and verifies both ends of the file. If it is packed, that takes reading all of it.
+// ReadBackup reads the description of a backup, and verifies both ends of the file. If it is compressed, that takes reading
+// all of it. If it is encrypted, ReadBackup uses no key and trusts its label; see Unlock.
 func ReadBackup(path string) Backup {
-	b := Backup{Info: backup.Info{Path: path}, Packed: isPacked(path), Name: savedName(path)}
-	info, err := b.describe(context.Background(), func(path string) (backup.Info, error) { return backup.InfoOf(nil, path) })
+	b := Backup{Info: backup.Info{Path: path}, Encoding: snapfile.EncodingOf(path), Name: savedName(path)}
+	var (
+		info backup.Info
+		err  error
+	)
+	if b.Encoding == snapfile.Encrypted {
+		info, b.Recipients, err = snapfile.ReadLabel(path)
+	} else {
+		info, err = snapfile.InfoOf(context.Background(), path, nil)
+	}
 	if errors.Is(err, backup.ErrNoSnapshot) && b.wasSnapshot() {
 		err = &engine.CorruptError{File: filepath.Base(path), Reason: "the file is empty or was overwritten"}
 	}
@@ -77,36 +95,53 @@ func ReadBackup(path string) Backup {
 // or it is empty and named like a snapshot.
 func (b *Backup) wasSnapshot() bool {
 	info, err := os.Stat(b.Path)
-	return err == nil && info.Mode().IsRegular() && hasSnapshotSuffix(b.Path) && (b.Name != "" || info.Size() == 0)
+	return err == nil && info.Mode().IsRegular() && HasSnapshotSuffix(b.Path) && (b.Name != "" || info.Size() == 0 || snapfile.HasChecksum(b.Path))
 }
 
-// IsOpaqueSnapshot reports whether a damaged snapshot is of no use to check and repair, because it is compressed with gzip,
+// IsOpaqueSnapshot reports whether a damaged snapshot is of no use to check and repair, because it is compressed or encrypted,
 // nothing in it can be recognized, or it came from a pipe.
 func IsOpaqueSnapshot(path string) bool {
 	_, err := backup.InfoOf(nil, path)
 	return errors.Is(err, backup.ErrNoSnapshot) || errors.Is(err, fs.ErrNotExist)
 }
 
-func hasSnapshotSuffix(path string) bool {
-	return strings.HasSuffix(path, SnapshotSuffix) || strings.HasSuffix(path, GzipSnapshotSuffix)
+// HasSnapshotSuffix reports whether a file is named like a snapshot, which may be compressed, encrypted or both.
+func HasSnapshotSuffix(path string) bool {
+	return strings.HasSuffix(withoutEncoding(path), SnapshotSuffix)
+}
+
+// withoutEncoding removes the extensions of age and gzip from a path.
+func withoutEncoding(path string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(path, ".age"), ".gz")
 }
 
 // savedName returns the name of the database in a file name that "snapshot save" has chosen, or "" for another name.
 func savedName(path string) string {
-	stem := DatabaseName(strings.TrimSuffix(path, ".gz"))
-	i := len(stem) - len(BackupTimeLayout)
-	if i <= 0 {
-		return ""
-	}
-	if _, err := time.Parse(BackupTimeLayout, stem[i:]); err != nil {
-		return ""
-	}
-	return stem[:i]
+	name, _ := parseSavedName(path)
+	return name
 }
 
-// Verify reads every byte of a backup.
-func (b *Backup) Verify(ctx context.Context) error {
-	_, err := b.describe(ctx, func(path string) (backup.Info, error) { return backup.Verify(ctx, nil, path) })
+// parseSavedName is like savedName, and also returns the time in the name.
+func parseSavedName(path string) (name string, saved time.Time) {
+	stem := DatabaseName(withoutEncoding(path))
+	i := len(stem) - len(BackupTimeLayout)
+	if i <= 0 {
+		return "", time.Time{}
+	}
+	saved, err := time.Parse(BackupTimeLayout, stem[i:])
+	if err != nil {
+		return "", time.Time{}
+	}
+	return stem[:i], saved
+}
+
+// Verify reads every byte of a backup. If it is encrypted and keys do not open it, Verify sets Locked and compares only its
+// checksum. keys may be nil.
+func (b *Backup) Verify(ctx context.Context, keys *snapfile.Keys) error {
+	if b.Encoding == snapfile.Encrypted {
+		return b.verifyEncrypted(ctx, keys)
+	}
+	_, err := snapfile.Verify(ctx, b.Path, nil)
 	return err
 }
 
@@ -121,7 +156,7 @@ func ListBackups(dir string) ([]Backup, error) {
 	return readBackups(paths), err
 }
 
-// RecentBackups is In without the packed backups that a later one of the same name supersedes. Those take long to read.
+// RecentBackups is ListBackups without the compressed backups that a later one of the same name supersedes. Those take long to read.
 func RecentBackups(dir string) ([]Backup, error) {
 	paths, err := backupPaths(dir)
 	latest := make(map[string]string) // by name; the paths are sorted, so the last one is the latest
@@ -146,21 +181,36 @@ func backupPaths(dir string) (paths []string, err error) {
 		if strings.HasPrefix(name, "._") {
 			continue // macOS keeps the attributes of NAME in ._NAME on disks that cannot store them
 		}
-		if hasSnapshotSuffix(name) {
-			paths = append(paths, filepath.Join(dir, name))
+		path := filepath.Join(dir, name)
+		if HasSnapshotSuffix(name) || filepath.Ext(name) == ".age" && hasLabel(path) {
+			paths = append(paths, path)
 		}
 	}
 	return paths, nil
+}
+
+// hasLabel reports whether "snapshot save" has encrypted a file.
+func hasLabel(path string) bool {
+	if snapfile.EncodingOf(path) != snapfile.Encrypted {
+		return snapfile.HasChecksum(path)
+	}
+	_, _, err := snapfile.ReadLabel(path)
+	return err == nil || snapfile.HasChecksum(path)
 }
 
 func readBackups(paths []string) (list []Backup) {
 	for _, path := range paths {
 		list = append(list, ReadBackup(path))
 	}
+	SortBackups(list)
+	return list
+}
+
+// SortBackups sorts a list in the order of ListBackups.
+func SortBackups(list []Backup) {
 	slices.SortStableFunc(list, func(a, b Backup) int {
 		return cmp.Or(cmp.Compare(b.Rev, a.Rev), b.Created.Compare(a.Created), strings.Compare(b.Path, a.Path))
 	})
-	return list
 }
 
 // LeftoverFiles returns the temporary files in a directory that match a pattern and that no process uses.

@@ -70,7 +70,7 @@ func IsDatabase(dir string) bool { return manifest.Exists(vfs.At(vfs.OS, dir)) }
 
 // NamesDatabase reports whether the first word of a line names the database, and not a command.
 func NamesDatabase(word string) bool {
-	return strings.ContainsRune(word, '/') || strings.HasSuffix(word, ".kv") || strings.HasSuffix(word, ".kvs")
+	return strings.ContainsRune(word, '/') || strings.HasSuffix(word, ".kv") || HasSnapshotSuffix(word)
 }
 
 var ErrNoName = Usagef("no database specified").

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/snapfile"
 	"kvsh/engine"
-	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
@@ -74,8 +74,8 @@ func WithPath(path string, err error) error {
 		}
 		of := &Error{Msg: path + ": " + reason, Err: e}
 		switch {
-		case strings.HasSuffix(path, GzipSnapshotSuffix) && errors.Is(e, backup.ErrNoSnapshot):
-			of.Hint = "restore reads a compressed snapshot; to read it like a database, run gunzip first"
+		case errors.Is(e, snapfile.ErrLocked):
+			of.Hint = keyHint
 		case errors.Is(e, engine.ErrDamaged) && IsOpaqueSnapshot(path):
 			of.Hint = OtherSnapshotHint
 		case errors.Is(e, engine.ErrDamaged):

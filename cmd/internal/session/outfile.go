@@ -5,8 +5,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
+	"kvsh/cmd/internal/snapfile"
 	"kvsh/format"
 )
 
@@ -86,6 +88,9 @@ func checkCreatable(name string) error {
 }
 
 func (o *outFile) Write(b []byte) (int, error) {
+	if o.written == 0 && len(b) > 0 && strings.EqualFold(filepath.Ext(o.name), ".age") && snapfile.Detect(b) != snapfile.Encrypted {
+		return 0, Refusedf("%s would not be encrypted, despite its extension", Quoted(o.name))
+	}
 	if err := o.begin(); err != nil {
 		return 0, err
 	}

@@ -66,7 +66,7 @@ func (s *Session) Open(want Access) (Store, error) {
 			return nil, err
 		}
 	}
-	store, err := OpenStore(key, want, s.engineNotice)
+	store, err := s.OpenStore(key, want, s.engineNotice)
 	if err != nil {
 		return nil, err
 	}

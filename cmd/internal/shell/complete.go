@@ -171,7 +171,7 @@ func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k ki
 	case kindFiles:
 		return completeFiles(word, "")
 	case kindSnapshots:
-		return completeFiles(word, session.SnapshotSuffix)
+		return completeFiles(word, session.SnapshotSuffix, session.EncryptedSnapshotSuffix)
 	case kindFields, kindTests:
 		return completeFields(s, cmp.Or(l.Values["cf"], s.Settings.Family), word, k == kindTests)
 	case kindFamilies:
@@ -179,7 +179,7 @@ func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k ki
 	case kindRevisions:
 		return completeRevisions(s, word)
 	case kindStates:
-		return either(completeRevisions(s, word), completeFiles(word, session.SnapshotSuffix))
+		return either(completeRevisions(s, word), completeFiles(word, session.SnapshotSuffix, session.EncryptedSnapshotSuffix))
 	case kindSettings:
 		return completeSettings(s, word)
 	case kindModes:

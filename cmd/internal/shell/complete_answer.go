@@ -98,7 +98,7 @@ func findCandidates(ctx context.Context, s *session.Session, tree cmdline.Tree, 
 }
 
 func completeDatabases(word string) lookup {
-	find := completeFiles(word, ".kv", session.SnapshotSuffix)
+	find := completeFiles(word, ".kv", session.SnapshotSuffix, session.EncryptedSnapshotSuffix)
 	return func(ctx context.Context) (found repl.Completion) {
 		for _, c := range find(ctx).Candidates {
 			if text := strings.TrimSuffix(c.Text, "/"); session.NamesDatabase(text) {

@@ -40,7 +40,7 @@ func OpenImport(c *cobra.Command, s *session.Session, name string, o *files.Impo
 			return in, nil, err
 		}
 		bad.Reason, bad.Suggestions = "this is a directory", directorySuggestions(name)
-	case filepath.Ext(name) == session.SnapshotSuffix:
+	case session.HasSnapshotSuffix(name):
 		bad.Reason = "this is a snapshot"
 		bad.Suggestions = []files.Suggestion{{Text: "use restore to turn it into a database, or add its keys to yours", Convert: "kvsh -d %s export --all"}}
 	case ok && files.IsRedisPart(name):

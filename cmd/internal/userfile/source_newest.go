@@ -1,6 +1,7 @@
 package userfile
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,12 +11,14 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/snapfile"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 )
 
 // NewestSnapshot returns the snapshot in a directory with the newest state up to o.At. If there are snapshots of several
 // databases, it takes this database's snapshots. It returns an error if it is not certain which one is the newest.
+// It goes by the labels of encrypted snapshots, and needs no key.
 func NewestSnapshot(s *session.Session, dir string, o *SourceOptions) (session.Backup, error) {
 	all, err := session.ListBackups(dir)
 	if err != nil {
@@ -28,8 +31,9 @@ func newestOf(all []session.Backup, dir string, o *SourceOptions) (newest sessio
 	var damaged, other, later session.Backup
 	for _, b := range all {
 		switch {
+		case errors.Is(b.Err, snapfile.ErrLocked) && newest.Path != "" && !b.MayBeNewerThan(newest): // sorted after newest
 		case b.Err != nil && !errors.Is(b.Err, engine.ErrDamaged) && !errors.Is(b.Err, backup.ErrNoSnapshot):
-			return newest, unreadable(b) // it may be intact, and the newest
+			return newest, unreadable(b, b.Err) // it may be intact, and the newest
 		case b.Err != nil:
 			if b.Path > damaged.Path { // by its name, the latest
 				damaged = b
@@ -59,8 +63,11 @@ func newestOf(all []session.Backup, dir string, o *SourceOptions) (newest sessio
 	case other.Path != "":
 		e := session.Refusedf("%s and %s have different histories: either could be the newest", newest, other)
 		if newest.DatabaseID() != other.DatabaseID() { // the later one may be of an empty database that replaced a lost one
-			return newest, e.WithHint(fmt.Sprintf("they come from different databases, with %d and %d keys; compare them, then restore a file by its name", newest.Keys, other.Keys),
-				"snapshot", "ls", dir)
+			text := "they come from different databases"
+			if newest.Keys != snapfile.UnknownKeys && other.Keys != snapfile.UnknownKeys {
+				text += fmt.Sprintf(", with %d and %d keys", newest.Keys, other.Keys)
+			}
+			return newest, e.WithHint(text+"; compare them, then restore a file by its name", "snapshot", "ls", dir)
 		}
 		return newest, e.WithHint("restore the one that was written last", o.Command(last.Path)...)
 	case damaged.Path != "":
@@ -82,29 +89,42 @@ func (o *SourceOptions) isLater(b session.Backup) bool {
 }
 
 // unreadable returns the error for a snapshot that cannot be read although it is not known to be damaged.
-func unreadable(b session.Backup) error {
-	e := &session.Error{Err: fmt.Errorf("cannot read a snapshot that may be the newest: %w", b.Err)}
-	if errors.Is(b.Err, os.ErrPermission) {
+func unreadable(b session.Backup, err error) error {
+	if errors.Is(err, snapfile.ErrLocked) {
+		return &session.Error{
+			Err:  fmt.Errorf("%s may be the newest snapshot, but kvsh %w", b.Path, errors.Unwrap(err)),
+			Hint: "set KVSH_IDENTITY to the file with the private key, or name another snapshot",
+		}
+	}
+	e := &session.Error{Err: fmt.Errorf("cannot read a snapshot that may be the newest: %w", err)}
+	if errors.Is(err, os.ErrPermission) {
 		e.Hint = "run this as root or as the owner of that file, or name the snapshot to restore"
 	}
 	return e
 }
 
 // choose is NewestSnapshot, and tells the user which snapshot it takes and which newer files it passes over.
-func choose(s *session.Session, dir string, o *SourceOptions) (session.Backup, error) {
+func choose(ctx context.Context, s *session.Session, dir string, o *SourceOptions, keys *snapfile.Keys) (session.Backup, error) {
 	all, err := session.ListBackups(dir)
 	if err != nil {
 		return session.Backup{}, err
 	}
+	session.UnlockBackups(ctx, all, keys)
 	chosen, err := newestOf(session.Identify(s.Path()).Candidates(all), dir, o)
 	if err != nil {
 		return chosen, err
+	}
+	if err := chosen.Unusable(ctx); err != nil {
+		return chosen, session.WithPath(chosen.Path, err)
 	}
 	s.Note("using " + chosen.String())
 	// A directory may hold hundreds of newer files, so name one of each database and count the rest.
 	var newer []session.Backup
 	count := make(map[string]int)
 	for _, b := range slices.Backward(all) {
+		if errors.Is(b.Err, snapfile.ErrLocked) {
+			s.Note("skipped " + b.Path + ": kvsh cannot decrypt it, and it seems to be older or of another database")
+		}
 		if b.Err != nil || !b.Created.After(chosen.Created) || b.Source == chosen.Source && b.Stamp == chosen.Stamp {
 			continue
 		}
@@ -125,7 +145,7 @@ func choose(s *session.Session, dir string, o *SourceOptions) (session.Backup, e
 		}
 	}
 	for _, path := range unknownFormats(dir, chosen.Created) {
-		s.Warn("skipped " + path + ": it is newer, but only .kvs and .kvs.gz can be read; decompress or decrypt it first")
+		s.Warn("skipped " + path + ": it is newer, but only .kvs, .kvs.gz and .kvs.age can be read; decompress or decrypt it first")
 	}
 	return chosen, nil
 }
@@ -136,7 +156,7 @@ func unknownFormats(dir string, after time.Time) (paths []string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		name := e.Name()
-		isWrapped := strings.Contains(name, session.SnapshotSuffix+".") && slices.Contains(session.OtherFormats, filepath.Ext(name))
+		isWrapped := strings.Contains(name, session.SnapshotSuffix+".") && slices.Contains(session.OtherFormats, filepath.Ext(strings.TrimSuffix(name, ".gz"))) && !session.HasSnapshotSuffix(name)
 		if info, err := e.Info(); err == nil && isWrapped && name[0] != '.' && info.ModTime().After(after) {
 			paths = append(paths, filepath.Join(dir, name))
 		}

@@ -1,0 +1,125 @@
+package snapfile
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/progress"
+	"kvsh/engine/vfs"
+)
+
+// ChecksumSuffix is appended to the name of an encrypted snapshot to name its checksum file, with which it can be verified
+// without the private key. The checksum cannot be in the snapshot: age writes and authenticates its header first, and allows
+// nothing after the payload. The file is in the format of sha256sum, with a comment that lets "snapshot ls" count keys and
+// notice truncation:
+//
+//	# kvsh snapshot: 812 bytes, 2 keys
+//	HEX  NAME
+const ChecksumSuffix = ".sha256"
+
+const checksumComment = "# kvsh snapshot: %d bytes, %d keys\n"
+
+// A checksum is the content of a checksum file.
+type checksum struct {
+	size, keys int64
+	sum        []byte
+}
+
+// readChecksum reads the checksum file of the snapshot at path.
+func readChecksum(path string) (c checksum, err error) {
+	text, err := vfs.ReadFrom(vfs.OS, path+ChecksumSuffix, 0)
+	if err != nil {
+		return c, err
+	}
+	text = bytes.Replace(text, []byte("\n\\"), []byte("\n"), 1) // marks an escaped name
+	_, err = fmt.Sscanf(string(text), checksumComment+"%x", &c.size, &c.keys, &c.sum)
+	if err != nil || len(c.sum) != sha256.Size {
+		return c, &engine.CorruptError{File: filepath.Base(path), Reason: "its " + ChecksumSuffix + " file is corrupt"}
+	}
+	return c, nil
+}
+
+// write durably writes the checksum file for a snapshot that is about to be renamed to path.
+func (c checksum) write(path, database string) error {
+	if _, err := os.Lstat(path); err == nil {
+		return engine.ErrExists // the checksum file belongs to that snapshot
+	}
+	if err := removeChecksum(path); err != nil {
+		return err
+	}
+	name, mark := filepath.Base(path), ""
+	if strings.ContainsAny(name, "\\\n") {
+		name, mark = strings.NewReplacer(`\`, `\\`, "\n", `\n`).Replace(name), `\`
+	}
+	return backup.SaveStream(path+ChecksumSuffix, database, func(w io.Writer) error {
+		_, err := fmt.Fprintf(w, checksumComment+"%s%x  %s\n", c.size, c.keys, mark, c.sum, name)
+		return err
+	}, func(string) error { return nil })
+}
+
+// VerifyChecksum compares the file at path with its checksum file. If there is none, the error is fs.ErrNotExist.
+func VerifyChecksum(ctx context.Context, path string) error {
+	want, err := readChecksum(path)
+	if err != nil {
+		return err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	ctx = progress.Begin(ctx, progress.Progress{Doing: "verify", Total: want.size, Bytes: true})
+	hash := sha256.New()
+	size, err := io.Copy(hash, progressReader{ctx, f})
+	if err != nil {
+		return err
+	}
+	if size != want.size || !bytes.Equal(hash.Sum(nil), want.sum) {
+		return &engine.CorruptError{File: filepath.Base(path), Reason: "it does not match the checksum in its " + ChecksumSuffix + " file"}
+	}
+	return nil
+}
+
+func removeChecksum(path string) error {
+	if err := os.Remove(path + ChecksumSuffix); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Remove removes a snapshot and its checksum file, if it has one.
+func Remove(path string) error {
+	if err := os.Remove(path); err != nil || !HasChecksum(path) {
+		return err
+	}
+	return removeChecksum(path)
+}
+
+// HasChecksum reports whether "snapshot save" has written a checksum file for the snapshot at path, which need not exist.
+func HasChecksum(path string) bool {
+	_, err := readChecksum(path)
+	return err == nil
+}
+
+// WithoutChecksums drops the checksum files from a list of paths if their snapshots are in it too, as after a shell has
+// expanded backups/*.
+func WithoutChecksums(paths []string) (snapshots []string) {
+	for _, path := range paths {
+		snapshot, ok := strings.CutSuffix(path, ChecksumSuffix)
+		if !ok || !slices.Contains(paths, snapshot) {
+			snapshots = append(snapshots, path)
+		}
+	}
+	return snapshots
+}

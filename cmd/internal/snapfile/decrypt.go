@@ -1,0 +1,183 @@
+package snapfile
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/vfs"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+)
+
+var (
+	// ErrLocked means that a snapshot is encrypted and its key is not available.
+	ErrLocked = errors.New("cannot decrypt it")
+
+	// ErrOtherKey is the cause of ErrLocked if there are keys, but none of them fits.
+	ErrOtherKey = errors.New("it is not encrypted to the key")
+)
+
+// Keys are the private keys with which to decrypt snapshots. A nil *Keys has none.
+type Keys struct {
+	Source string                         // where they come from, for messages
+	Load   func() ([]age.Identity, error) // called only when a file needs them, because it may prompt the user
+}
+
+func keysOf(identity age.Identity) *Keys {
+	return &Keys{Load: func() ([]age.Identity, error) { return []age.Identity{identity}, nil }}
+}
+
+// A decoder reads one snapshot file. It is also the identity that age calls with the stanzas of the header.
+type decoder struct {
+	name string // of the file, for errors
+	keys *Keys
+
+	label *label // nil if the header has none
+}
+
+// Unwrap implements age.Identity.
+func (d *decoder) Unwrap(stanzas []*age.Stanza) (fileKey []byte, err error) {
+	if d.label, err = findLabel(stanzas); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(stanzas) == 1 && stanzas[0].Type == "scrypt":
+		return nil, d.locked(errors.New("it is encrypted with a passphrase, which only age itself can ask for"))
+	case d.keys == nil:
+		return nil, d.locked(errors.New("the private key is needed"))
+	}
+	identities, err := d.keys.Load()
+	if err != nil {
+		return nil, d.locked(err)
+	}
+	for _, identity := range identities {
+		if fileKey, err := identity.Unwrap(stanzas); !errors.Is(err, age.ErrIncorrectIdentity) {
+			return fileKey, err
+		}
+	}
+	return nil, d.locked(fmt.Errorf("%w in %s", ErrOtherKey, d.keys.Source))
+}
+
+func (d *decoder) locked(cause error) error {
+	return fmt.Errorf("%s: %w", d.name, fmt.Errorf("%w: %w", ErrLocked, cause)) // errors.Unwrap removes the name
+}
+
+// classify turns an error of age into a *engine.CorruptError, unless its cause is outside the file. The plaintext before
+// offset is intact.
+func (d *decoder) classify(err error, offset int64) error {
+	switch {
+	case err == nil, err == io.EOF, errors.Is(err, ErrLocked), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
+		errors.As(err, new(*fs.PathError)):
+		return err
+	case errors.Is(err, errBadLabel):
+		return &engine.CorruptError{File: d.name, Reason: errBadLabel.Error()}
+	}
+	return &engine.CorruptError{File: d.name, Offset: offset, Reason: "the encrypted file is corrupt or cut off"}
+}
+
+// stream returns the plaintext of the age file in, which may be armored.
+func (d *decoder) stream(in *bufio.Reader) (io.Reader, error) {
+	var ciphertext io.Reader = in
+	if isArmored(peekHead(in)) {
+		ciphertext = armor.NewReader(in)
+	}
+	plaintext, err := age.Decrypt(ciphertext, d)
+	return &plaintextReader{decoder: d, r: plaintext}, d.classify(err, 0)
+}
+
+type plaintextReader struct {
+	*decoder
+	r      io.Reader
+	offset int64
+}
+
+func (r *plaintextReader) Read(p []byte) (int, error) {
+	n, err := r.r.Read(p)
+	r.offset += int64(n)
+	return n, r.classify(err, r.offset)
+}
+
+// section returns the plaintext of an age file that is not armored, for reading in any order.
+func (d *decoder) section(f *os.File) (*io.SectionReader, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	plaintext, size, err := age.DecryptReaderAt(f, info.Size(), d)
+	return io.NewSectionReader(plaintextReaderAt{d, plaintext}, 0, size), d.classify(err, 0)
+}
+
+type plaintextReaderAt struct {
+	*decoder
+	r io.ReaderAt
+}
+
+func (r plaintextReaderAt) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := r.r.ReadAt(p, offset)
+	return n, r.classify(err, offset)
+}
+
+// readEncrypted describes the snapshot in an age file, and checks the label against it. If verify is set, it verifies every
+// byte. It needs little memory, and writes no plaintext to any file.
+func readEncrypted(ctx context.Context, f *os.File, keys *Keys, verify bool) (info backup.Info, err error) {
+	path := f.Name()
+	d := &decoder{name: filepath.Base(path), keys: keys}
+	var plaintext *io.SectionReader
+	if !isArmored(headAt(f)) {
+		if plaintext, err = d.section(f); err != nil {
+			return info, err
+		}
+	}
+	if plaintext == nil || Detect(headAt(plaintext)) == Compressed {
+		// Armor and gzip can only be read in order, but a snapshot is read from both ends.
+		var temp *vfs.Unlinked
+		if plaintext, temp, err = d.reencrypt(progressReader{ctx, f}); err != nil {
+			return info, err
+		}
+		defer temp.Close()
+	}
+	if verify {
+		info, err = backup.VerifyFrom(ctx, plaintext, path)
+	} else {
+		info, err = backup.InfoFrom(plaintext, path)
+	}
+	if err != nil {
+		return info, err
+	}
+	return info, d.label.check(d.name, info)
+}
+
+// reencrypt unpacks in to a temporary file that is encrypted with a throwaway key, and returns its plaintext.
+func (d *decoder) reencrypt(in io.Reader) (*io.SectionReader, *vfs.Unlinked, error) {
+	identity, err := age.GenerateX25519Identity()
+	if err != nil {
+		return nil, nil, err
+	}
+	temp, err := vfs.WriteUnlinked(os.TempDir(), d.name, func(out io.Writer) error {
+		w, err := age.Encrypt(out, identity.Recipient())
+		if err != nil {
+			return err
+		}
+		return cmp.Or(d.unpack(w, in), w.Close())
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	again := &decoder{name: d.name, keys: keysOf(identity)}
+	plaintext, err := again.section(temp.File)
+	if err != nil {
+		temp.Close()
+		return nil, nil, err
+	}
+	return plaintext, temp, nil
+}

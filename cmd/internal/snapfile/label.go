@@ -1,0 +1,140 @@
+package snapfile
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+
+	"filippo.io/age"
+)
+
+// An encrypted snapshot is an ordinary age file whose plaintext is an ordinary snapshot. So that a machine without the
+// private key can list and prune such files, the age header has one more stanza, the label. Other age programs ignore it.
+// Its body is empty, and its arguments are:
+//
+//	-> kvsh-snapshot-v1 SOURCE PLACE REVISION STAMP CREATED RECIPIENTS CRC
+//
+//	SOURCE      the IDs of the database and of its copy; see backup.Info
+//	PLACE       the directory of the database; see manifest.Place
+//	REVISION    decimal
+//	STAMP       the hybrid timestamp of that revision, decimal
+//	CREATED     RFC 3339 in UTC, in milliseconds
+//	RECIPIENTS  the first 8 bytes of the SHA-256 of the sorted public keys, each followed by a newline; hexadecimal
+//	CRC         CRC-32 (IEEE) of the other arguments, joined by spaces; hexadecimal
+//
+// The MAC of the header covers the label, but checking it takes the private key. The CRC only detects accidents.
+const labelType = "kvsh-snapshot-v1"
+
+// UnknownKeys is the key count of an encrypted snapshot that has no checksum file and has not been decrypted.
+const UnknownKeys = -1
+
+var errBadLabel = errors.New("the label in the age header is corrupt")
+
+// A label is what an encrypted snapshot says about itself in the clear.
+type label struct {
+	backup.Info        // without path, counts and sizes
+	recipients  string // see Recipients.Digest
+}
+
+// state returns the arguments of a label that follow from the snapshot.
+func state(i backup.Info) []string {
+	return []string{i.Source, i.Place.String(), fmt.Sprint(uint64(i.Rev)), fmt.Sprint(uint64(i.Stamp)), i.Created.UTC().Format(time.RFC3339Nano)}
+}
+
+func (l *label) stanza() *age.Stanza {
+	args := append(state(l.Info), l.recipients)
+	crc := crc32.ChecksumIEEE([]byte(strings.Join(args, " ")))
+	return &age.Stanza{Type: labelType, Args: append(args, fmt.Sprintf("%08x", crc))}
+}
+
+// findLabel returns the label among the stanzas of a header, or nil if another program has encrypted the file.
+func findLabel(stanzas []*age.Stanza) (*label, error) {
+	i := slices.IndexFunc(stanzas, func(s *age.Stanza) bool { return s.Type == labelType })
+	if i < 0 {
+		return nil, nil
+	}
+	args := stanzas[i].Args
+	if len(args) != 7 {
+		return nil, errBadLabel
+	}
+	// An argument that does not parse is caught below, because it is not formatted the same way again.
+	l := &label{Info: backup.Info{Source: args[0], Keys: UnknownKeys}, recipients: args[5]}
+	_, _ = fmt.Sscanf(args[1], "%d.%d.%d", &l.Place.Inode, &l.Place.Born, &l.Place.Path)
+	rev, _ := strconv.ParseUint(args[2], 10, 64)
+	stamp, _ := strconv.ParseUint(args[3], 10, 64)
+	l.Rev, l.Stamp = engine.Rev(rev), engine.Stamp(stamp)
+	l.Created, _ = time.Parse(time.RFC3339Nano, args[4])
+	if !slices.Equal(l.stanza().Args, args) {
+		return nil, errBadLabel
+	}
+	return l, nil
+}
+
+// ReadLabel describes an encrypted snapshot by what can be read without the private key: its label and its checksum file.
+// recipients is the Digest of its Recipients. If another program has encrypted the file, the error is ErrLocked.
+func ReadLabel(path string) (info backup.Info, recipients string, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return info, "", err
+	}
+	defer f.Close()
+	file, err := f.Stat()
+	if err != nil {
+		return info, "", err
+	}
+	d := &decoder{name: filepath.Base(path)}
+	_, err = d.stream(bufio.NewReader(f)) // fails after the header, for lack of a key
+	sum, sumErr := readChecksum(path)
+	switch {
+	case sumErr == nil && sum.size != file.Size():
+		reason := fmt.Sprintf("its %s file says that it had %d bytes", ChecksumSuffix, sum.size)
+		return info, "", &engine.CorruptError{File: d.name, Offset: min(sum.size, file.Size()), Reason: reason}
+	case sumErr == nil && d.label == nil && errors.Is(err, ErrLocked): // kvsh has written the file, so it had a label
+		return info, "", d.classify(errBadLabel, 0)
+	case d.label == nil:
+		return info, "", err
+	}
+	info = d.label.Info
+	info.Path, info.Size = path, file.Size()
+	if sumErr == nil {
+		info.Keys = sum.keys
+	}
+	return info, d.label.recipients, nil
+}
+
+// check returns an error if the label does not describe the decrypted snapshot. l may be nil.
+func (l *label) check(name string, content backup.Info) error {
+	if l == nil || slices.Equal(state(l.Info), state(content)) {
+		return nil
+	}
+	return &engine.CorruptError{File: name, Reason: "the label in the age header describes another snapshot than the file contains"}
+}
+
+// A labeler is a recipient that also adds the label to the header, and keeps the file key for reading the file back.
+type labeler struct {
+	age.Recipient
+	label   label
+	fileKey []byte
+}
+
+// WrapWithLabels implements age.RecipientWithLabels. Those labels are unrelated to the label of a snapshot: age uses them to
+// keep post-quantum and classic recipients apart.
+func (l *labeler) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, properties []string, err error) {
+	l.fileKey = slices.Clone(fileKey)
+	if r, ok := l.Recipient.(age.RecipientWithLabels); ok {
+		stanzas, properties, err = r.WrapWithLabels(fileKey)
+	} else {
+		stanzas, err = l.Wrap(fileKey)
+	}
+	return append(stanzas, l.label.stanza()), properties, err
+}

@@ -1,0 +1,109 @@
+package snapfile
+
+import (
+	"cmp"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/local"
+
+	"filippo.io/age"
+)
+
+// Write writes a snapshot of db to out, encrypted if there are recipients.
+func Write(ctx context.Context, db *local.DB, out io.Writer, to Recipients) (backup.Info, error) {
+	if len(to) == 0 {
+		return db.WriteSnapshot(ctx, out, engine.Newest)
+	}
+	saved, _, err := encrypt(ctx, db, out, to)
+	return saved, err
+}
+
+// encrypt writes an encrypted snapshot of db to out. The keys that it returns decrypt only that snapshot.
+func encrypt(ctx context.Context, db *local.DB, out io.Writer, to Recipients) (backup.Info, *Keys, error) {
+	var (
+		first     = &labeler{Recipient: to[0]}
+		counted   = &countingWriter{Writer: out}
+		plaintext io.WriteCloser
+	)
+	saved, err := db.WriteSnapshotFunc(ctx, engine.Newest, func(info backup.Info) (_ io.Writer, err error) {
+		first.label = label{Info: info, recipients: to.Digest()}
+		plaintext, err = age.Encrypt(counted, slices.Concat(Recipients{first}, to[1:])...)
+		return plaintext, err
+	})
+	if err == nil { // after an error, the missing last chunk shows the reader that the stream is incomplete
+		err = plaintext.Close()
+	}
+	saved.Size = counted.n
+	return saved, keysOf(age.NewInjectedFileKeyIdentity(first.fileKey)), err
+}
+
+// Save saves a snapshot of db, which is at the path database, in the new file target. The snapshot is encrypted if there are
+// recipients. Otherwise it is compressed with gzip if the name ends in .gz. The file appears only after it has been read back.
+func Save(ctx context.Context, db *local.DB, database, target string, to Recipients) (saved backup.Info, err error) {
+	switch {
+	case len(to) > 0:
+		saved, err = saveEncrypted(ctx, db, database, target, to)
+	case strings.EqualFold(filepath.Ext(target), ".gz"):
+		saved, err = saveCompressed(ctx, db, database, target)
+	default:
+		return db.Snapshot(ctx, target)
+	}
+	if err != nil {
+		return saved, err
+	}
+	file, err := os.Stat(target)
+	if err != nil {
+		return saved, err
+	}
+	saved.Path, saved.Size = target, file.Size()
+	return saved, nil
+}
+
+func saveCompressed(ctx context.Context, db *local.DB, database, target string) (saved backup.Info, err error) {
+	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {
+		z := gzip.NewWriter(out)
+		saved, err = db.WriteSnapshot(ctx, z, engine.Newest)
+		return cmp.Or(err, z.Close())
+	}, func(temp string) error {
+		_, err := Verify(ctx, temp, nil)
+		return err
+	})
+	return saved, err
+}
+
+func saveEncrypted(ctx context.Context, db *local.DB, database, target string, to Recipients) (saved backup.Info, err error) {
+	var keys *Keys
+	hash := sha256.New()
+	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {
+		saved, keys, err = encrypt(ctx, db, io.MultiWriter(out, hash), to)
+		return err
+	}, func(temp string) error {
+		// age authenticates every byte, so the file that passes this is the file that was hashed.
+		if _, err := Verify(ctx, temp, keys); err != nil {
+			return err
+		}
+		// The checksum comes first, so that a crash never leaves a snapshot without one.
+		return checksum{size: saved.Size, keys: saved.Keys, sum: hash.Sum(nil)}.write(target, database)
+	})
+	return saved, err
+}
+
+type countingWriter struct {
+	io.Writer
+	n int64
+}
+
+func (w *countingWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	w.n += int64(n)
+	return n, err
+}

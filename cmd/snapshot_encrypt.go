@@ -1,0 +1,81 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/snapfile"
+	"kvsh/format"
+	"kvsh/format/secret"
+)
+
+// ownKey is the value of --encrypt-to that stands for the user's own identity.
+const ownKey = "self"
+
+// parseEncryptTo returns the recipients that the values of --encrypt-to name.
+func parseEncryptTo(ctx context.Context, s *session.Session, values []string) (all snapfile.Recipients, err error) {
+	for _, value := range values {
+		var recipients snapfile.Recipients
+		if value == ownKey {
+			if recipients, err = ownRecipients(ctx, s); err != nil {
+				return nil, err
+			}
+		} else if recipients, err = snapfile.ParseRecipients(value); err != nil {
+			e := session.Usagef("--encrypt-to: %v", err).WithHint("age-keygen makes a key pair; --encrypt-to " + ownKey + " uses your kvsh identity")
+			if _, err := os.Stat(value); err == nil {
+				e.Hint = "give the key itself, not a file; an identity file has it in the line \"# public key:\""
+			}
+			return nil, e
+		}
+		all = append(all, recipients...)
+	}
+	if err := all.Check(); err != nil {
+		return nil, session.Usagef("--encrypt-to: %v", err)
+	}
+	return all, nil
+}
+
+// ownRecipients returns the public key of the user's identity.
+func ownRecipients(ctx context.Context, s *session.Session) (snapfile.Recipients, error) {
+	source, err := secret.Locate(s.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	identities, err := source.Load(ctx, s.Err)
+	if errors.Is(err, secret.ErrNoIdentity) && !s.Settings.DryRun {
+		if _, err := source.Create(); err != nil {
+			return nil, err
+		}
+		s.Warn("created your key in " + source.String() + "; back it up, or your snapshots cannot be restored")
+		identities, err = source.Load(ctx, s.Err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	recipient, err := secret.Recipient(identities[0])
+	return snapfile.Recipients{recipient}, err
+}
+
+// noteMixedEncryption tells the user if a directory has both plain and encrypted snapshots of the database that was just
+// saved. earlier are the snapshots that were there before, the newest first.
+func noteMixedEncryption(s *session.Session, saved session.Backup, earlier []session.Backup) {
+	var plain int64
+	isPrevious := true
+	for _, b := range earlier {
+		if _, err := os.Stat(b.Path); b.Name != saved.Name || err != nil {
+			continue
+		}
+		if b.Encoding != snapfile.Encrypted {
+			plain++
+		} else if isPrevious && saved.Recipients == "" {
+			s.Warn(fmt.Sprintf("%s is not encrypted, unlike the previous snapshot; is --encrypt-to missing?", saved.Path))
+		}
+		isPrevious = false
+	}
+	if plain > 0 && saved.Recipients != "" {
+		s.Note("the directory still has " + format.Plural(plain, "unencrypted snapshot") + " of this database")
+	}
+}
