@@ -6,125 +6,106 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
-	"kvsh/scripts/bench/drive"
+	"golang.org/x/sys/unix"
 )
 
-// shapes are how one record is written in each file that a program reads, and what
-// stands before all of them.
-var shapes = map[string]struct{ head, record string }{
-	"csv":  {"key,value\n", "%s,%s\n"},
-	"set":  {"", "set %s %s\n"},
-	"resp": {"", "*3\r\n$3\r\nSET\r\n$16\r\n%s\r\n$SIZE\r\n%s\r\n"},
-}
-
-// records writes a file with records, once, and returns its name.
-func (b *bench) records(shape string, r drive.Records) (string, error) {
-	name := filepath.Join(b.dir, fmt.Sprintf("%d.%s", r.N, shape))
-	return name, b.once(name, func(w *bufio.Writer) {
-		s := shapes[shape]
-		fmt.Fprint(w, s.head)
-		parts := strings.Split(strings.Replace(s.record, "SIZE", fmt.Sprint(r.ValueSize), 1), "%s")
-		var b []byte
-		for key, value := range r.All() {
-			b = append(append(b[:0], parts[0]...), key...)
-			b = append(append(append(b, parts[1]...), value...), parts[2]...)
-			if _, err := w.Write(b); err != nil {
-				return // once will say it
-			}
+// cached returns the path of a file or directory that is kept between runs, and loads it into the page cache. If it does not
+// exist, create makes it. The name must cover everything that the contents depend on, except the number of values.
+func (b *bench) cached(name string, create func(path string)) string {
+	path := filepath.Join(b.dir, fmt.Sprintf("%d-%s", b.values, name))
+	done := path + ".done" // tells complete data from what an interrupted run has left
+	if _, err := os.Stat(done); err != nil && b.err == nil {
+		b.must(remove(path))
+		create(path)
+		if b.err == nil {
+			b.must(os.WriteFile(done, nil, 0o600))
 		}
-	})
-}
-
-// lines writes a file of n lines, each about a record among those of r.
-func (b *bench) lines(what, format string, n int, r drive.Records) (string, error) {
-	name := filepath.Join(b.dir, fmt.Sprintf("%s-%d-of-%d.lines", what, n, r.N))
-	return name, b.once(name, func(w *bufio.Writer) {
-		for i := range n {
-			fmt.Fprintf(w, format, r.Key(i*7919%r.N))
-		}
-	})
-}
-
-// once writes a file unless it is there.
-func (b *bench) once(name string, fill func(w *bufio.Writer)) (err error) {
-	if _, err := os.Stat(name); err == nil {
-		return nil
 	}
-	f, err := os.Create(name)
-	if err != nil {
+	b.must(eachFile(path, func(f *os.File) error {
+		_, err := io.Copy(io.Discard, f)
 		return err
-	}
-	w := bufio.NewWriterSize(f, 1<<20)
-	fill(w)
-	return errors.Join(w.Flush(), f.Close())
+	}))
+	return path
 }
 
-// randoms are n records in random order, with values of 100 bytes.
-func randoms(n int) drive.Records { return drive.Records{N: n, ValueSize: 100} }
-
-// loader returns the command that loads records into a new database of a program.
-func (b *bench) loader(name, path string, r drive.Records) (command, error) {
-	if name != "kvsh" && name != "sqlite3" {
-		return command{args: []string{b.bin(name), "load", path, fmt.Sprint(r.N), fmt.Sprint(r.ValueSize), "random"}}, nil
-	}
-	file, err := b.records("csv", r)
-	if name == "kvsh" {
-		return b.kvsh(path, "import", file), err
-	}
-	return command{args: []string{
-		"sqlite3", path, "pragma journal_mode=wal",
-		"create table kv(key text primary key, value text) without rowid", "pragma synchronous=full",
-		".mode csv", ".import --skip 1 " + file + " kv",
-	}}, err
+// file returns the path of a cached file with a header and n more pieces, which line writes.
+func (b *bench) file(name, header string, n int, line func(w io.Writer, i int)) string {
+	return b.cached(name, func(path string) {
+		f, err := os.Create(path)
+		if err != nil {
+			b.must(err)
+			return
+		}
+		w := bufio.NewWriterSize(f, 1<<20)
+		fmt.Fprint(w, header)
+		for i := range n {
+			line(w, i)
+		}
+		b.must(errors.Join(w.Flush(), f.Close()))
+	})
 }
 
-// make makes a database of a program.
-func (b *bench) make(name, path string, r drive.Records) error {
-	load, err := b.loader(name, path, r)
-	if err == nil {
-		_, err = load.run()
+// temp returns a path that is deleted after the current row.
+func (b *bench) temp(name string) string { return filepath.Join(b.scratch, name) }
+
+// copyTo replaces target with a durable copy of a database, and returns target.
+func (b *bench) copyTo(target, source string) string {
+	b.must(remove(target))
+	b.do(command{args: []string{"cp", "-a", source, target}})
+	b.must(eachFile(target, (*os.File).Sync))
+	return target
+}
+
+// remove removes a database, with the files that sqlite3 and DuckDB keep next to theirs.
+func remove(path string) (err error) {
+	for _, suffix := range []string{"", "-wal", "-shm", ".wal"} {
+		err = errors.Join(err, os.RemoveAll(path+suffix))
 	}
 	return err
 }
 
-// database returns a database of a program with n records, and makes it if it is not
-// there.
-func (b *bench) database(name string, n int) (string, error) {
-	path := filepath.Join(b.dir, fmt.Sprintf("%s-%d.kv", name, n))
-	if _, err := os.Stat(path); err == nil {
-		return path, nil
-	}
-	fmt.Fprintf(os.Stderr, "bench: loading %s with %d records\n", name, n)
-	return path, b.make(name, path, randoms(n))
+// eachFile opens a file, or each file below a directory, and calls use.
+func eachFile(path string, use func(*os.File) error) error {
+	return filepath.WalkDir(path, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() {
+			return err
+		}
+		f, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return use(f)
+	})
 }
 
-// redis starts a server that syncs every write, and loads it. It ends with the
-// context of the benchmark.
-func (b *bench) redis(n int) (socket string, stop func(), err error) {
-	dir, err := os.MkdirTemp(b.dir, "redis")
-	if err != nil {
-		return "", nil, err
-	}
-	socket = filepath.Join(dir, "s")
-	end, err := listen(socket, "redis-server", "--port", "0", "--unixsocket", socket, "--dir", dir,
-		"--appendonly", "yes", "--appendfsync", "always", "--save", "", "--daemonize", "no")
-	stop = func() {
-		end()
-		_ = os.RemoveAll(dir)
-	}
-	if n > 0 && err == nil {
-		var file string
-		if file, err = b.records("resp", randoms(n)); err == nil {
-			_, err = command{args: []string{"redis-cli", "-s", socket, "--pipe"}, stdin: file}.run()
+// evict drops a database from the page cache. The programs themselves stay cached.
+func evict(path string) error {
+	return eachFile(path, func(f *os.File) error {
+		var system unix.Statfs_t
+		if err := unix.Fstatfs(int(f.Fd()), &system); err != nil {
+			return err
 		}
-	}
-	if err != nil {
-		stop()
-		return "", nil, err
-	}
-	return socket, stop, nil
+		if system.Type == unix.TMPFS_MAGIC {
+			return errors.New("tmpfs has no cold cache; use -dir with a directory on a disk")
+		}
+		return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+	})
+}
+
+// sizeOf returns the size of a file or directory in bytes.
+func (b *bench) sizeOf(path string) (size int64) {
+	b.must(eachFile(path, func(f *os.File) error {
+		info, err := f.Stat()
+		if err == nil {
+			size += info.Size()
+		}
+		return err
+	}))
+	return size
 }

@@ -1,121 +1,154 @@
 //go:build linux
 
-// Command bench measures kvsh beside sqlite3, redis, bbolt and tidwall/wal, and prints a
-// table of medians with the budgets that they are held against.
+// Command bench measures kvsh beside sqlite3, DuckDB, GNU grep, Redis and bbolt. It prints a Markdown table of median
+// times, with each ratio and the limit that it is held to.
 //
-//	go run ./scripts/bench [-quick] [-rows LIST]
+//	go run ./scripts/bench [flags] [[NAME=]KVSH ...]
 //
-// It builds what it measures, needs sqlite3, redis and flock, and makes all data below
-// TMPDIR: 16-byte keys, 100-byte values. All programs of a row run in turn, so ratios
-// hold on a busy machine where milliseconds do not. Every write counts when it is synced
-// to the disk. -quick takes two minutes, with 100,000 records for a million and for ten.
+// Each KVSH is the path of a kvsh binary, which gets a column in the table. Without one, bench builds the source tree.
+// It must run at the top of the repository.
+//
+// The programs of a row take turns, so their ratios are less sensitive to other load than their times. They must all give
+// the same answer, or the row fails. Every measured write is durable.
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 )
 
-// A bench is one run.
+// A bench is one run of the benchmark.
 type bench struct {
-	dir              string        // for all data; removed at the end
-	small, big, huge int           // records
-	sets             int           // one by one
-	rounds           int           // of rows whose programs take milliseconds
-	each             time.Duration // that one measurement within a process takes
-	longest          time.Duration // that a row takes, about
-	results          []result
+	values   int           // in each database
+	budget   time.Duration // how long each program of a row is repeated
+	noPeers  bool
+	prepare  bool   // create the data, but measure nothing
+	dir      string // data that later runs can reuse
+	scratch  string // data of the current row
+	bin      string // programs of this run
+	binaries []*binary
+
+	err     error // the first failure while preparing the current row
+	results []result
 }
 
 func main() {
-	quick := flag.Bool("quick", false, "fewer records and rounds, in two minutes")
-	only := flag.String("rows", "", "measure these `ROWS` only, such as get,set")
+	b := new(bench)
+	flag.IntVar(&b.values, "values", 1_000_000, "put `N` values in each database")
+	flag.DurationVar(&b.budget, "time", 1500*time.Millisecond, "repeat each program of a row for this `DURATION`; it runs at least once")
+	flag.BoolVar(&b.noPeers, "no-peers", false, "measure only kvsh")
+	flag.BoolVar(&b.prepare, "prepare", false, "only create the data in -dir")
+	flag.StringVar(&b.dir, "dir", "", "keep the data in `DIR` for later runs; it must be on a disk")
+	quick := flag.Bool("quick", false, "short for -values 20000 -time 100ms")
+	list := flag.Bool("list", false, "list the rows")
+	patterns := flag.String("rows", "main", "measure these `ROWS`: names or globs such as get*,sort, or main, extra or all")
 	flag.Parse()
-	b := &bench{small: 10_000, big: 1_000_000, huge: 10_000_000, sets: 100_000, rounds: 101, each: time.Second, longest: time.Minute}
 	if *quick {
-		b.big, b.huge, b.sets = 100_000, 100_001, 10_000
-		b.rounds, b.each, b.longest = 15, 100*time.Millisecond, 3*time.Second
+		b.values, b.budget = 20_000, 100*time.Millisecond
 	}
-	if err := b.all(strings.Split(*only, ",")); err != nil {
+	if *list {
+		fmt.Printf("main: %s\nextra: %s\n", names(mainRows), names(extraRows))
+		return
+	}
+	rows, err := selectRows(*patterns)
+	if err == nil {
+		err = b.run(rows, flag.Args())
+	}
+	if err != nil {
 		fmt.Fprintf(os.Stderr, "bench: %v\n", err)
 		os.Exit(1)
 	}
 }
 
-func (b *bench) all(only []string) (err error) {
-	if b.dir, err = os.MkdirTemp("", "kvsh-bench"); err != nil {
-		return err
-	}
-	defer os.RemoveAll(b.dir)
-	if err := b.build(); err != nil {
-		return err
-	}
-	for _, r := range rows {
-		if only[0] != "" && !slices.Contains(only, r.name) {
-			continue
-		}
-		if err := r.run(b); err != nil { // the other rows are worth having
-			fmt.Fprintf(os.Stderr, "bench: the rest of %s: %v\n", r.name, err)
-		}
-	}
-	writeTable(os.Stdout, b.results)
-	return nil
+// A namedRow measures one line of the table, or a few that share their data.
+type namedRow struct {
+	name string
+	run  func(*bench) error
 }
 
-// bin is the path of a program that build made.
-func (b *bench) bin(name string) string { return filepath.Join(b.dir, "bin", name) }
+func names(rows []namedRow) string {
+	var all []string
+	for _, r := range rows {
+		all = append(all, r.name)
+	}
+	return strings.Join(all, " ")
+}
 
-// build compiles everything as it ships. It runs at the top of the repository.
-func (b *bench) build() error {
-	fmt.Fprintln(os.Stderr, "bench: building")
-	bin := filepath.Join(b.dir, "bin")
-	bare := filepath.Join(b.dir, "bare.go")
-	if err := os.WriteFile(bare, []byte("package main\n\nfunc main() {}\n"), 0o600); err != nil {
-		return err
+// selectRows returns the rows that match a comma-separated list of patterns.
+func selectRows(patterns string) ([]namedRow, error) {
+	all := slices.Concat(mainRows, extraRows)
+	groups := map[string][]namedRow{"main": mainRows, "extra": extraRows, "all": all}
+	var selected []namedRow
+	for pattern := range strings.SplitSeq(patterns, ",") {
+		rows := groups[pattern]
+		for _, r := range all {
+			if ok, _ := path.Match(pattern, r.name); ok {
+				rows = append(rows, r)
+			}
+		}
+		if len(rows) == 0 {
+			return nil, fmt.Errorf("no row matches %q; -list prints the names", pattern)
+		}
+		selected = append(selected, rows...)
 	}
-	if err := os.Mkdir(bin, 0o700); err != nil {
-		return err
+	return selected, nil
+}
+
+// run measures the rows and prints the table. If a row fails, the others are still measured.
+func (b *bench) run(rows []namedRow, binaries []string) error {
+	if b.values < 1000 || b.values > maxOrders {
+		return fmt.Errorf("-values must be between 1000 and %d", maxOrders)
 	}
-	goBuild := []string{"build", "-trimpath", "-ldflags", "-s -w", "-o"}
-	for _, c := range []struct {
-		dir  string
-		args []string
-	}{
-		{".", append(slices.Clone(goBuild), b.bin("kvsh"), ".")},
-		{".", append(slices.Clone(goBuild), b.bin("engine"), "./scripts/bench/engine")},
-		{".", append(slices.Clone(goBuild), b.bin("bare"), bare)},
-		{"scripts/bench/peers", append(slices.Clone(goBuild), bin+"/", "./...")},
-	} {
-		cmd := exec.Command("go", c.args...)
-		cmd.Dir = c.dir
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("go %s: %w\n%s", strings.Join(c.args, " "), err, out)
+	if b.prepare && b.dir == "" {
+		return errors.New("-prepare requires -dir")
+	}
+	if b.dir != "" {
+		if err := os.MkdirAll(b.dir, 0o700); err != nil {
+			return err
 		}
 	}
-	// The kernel maps a file written in one piece faster than one written as
-	// the linker does: all programs are to be the same in that.
-	made, err := os.ReadDir(bin)
+	temp, err := os.MkdirTemp(b.dir, "kvsh-bench")
 	if err != nil {
 		return err
 	}
-	for _, f := range made {
-		text, err := os.ReadFile(b.bin(f.Name()))
-		if err != nil {
-			return err
-		}
-		if err := os.Remove(b.bin(f.Name())); err != nil {
-			return err
-		}
-		if err := os.WriteFile(b.bin(f.Name()), text, 0o700); err != nil {
-			return err
-		}
+	defer os.RemoveAll(temp)
+	if b.dir == "" {
+		b.dir = temp
 	}
-	return nil
+	b.scratch, b.bin = filepath.Join(temp, "row"), filepath.Join(temp, "bin")
+	if err := b.installAll(binaries); err != nil {
+		return err
+	}
+	var failures []error
+	for _, r := range rows {
+		start := time.Now()
+		b.err = errors.Join(os.RemoveAll(b.scratch), os.Mkdir(b.scratch, 0o700))
+		if err := r.run(b); err != nil {
+			failures = append(failures, fmt.Errorf("row %s: %w", r.name, err))
+		}
+		fmt.Fprintf(os.Stderr, "bench: %s took %.1fs\n", r.name, time.Since(start).Seconds())
+	}
+	if len(b.results) > 0 {
+		var columns []string
+		for _, k := range b.binaries {
+			columns = append(columns, k.name)
+		}
+		fmt.Printf("%s values; %s.\n\n", withCommas(b.values), b.versions())
+		writeTable(os.Stdout, columns, b.results)
+	}
+	return errors.Join(failures...)
+}
+
+// must records the first error in the preparation of a row. measure returns it.
+func (b *bench) must(err error) {
+	if b.err == nil {
+		b.err = err
+	}
 }

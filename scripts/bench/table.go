@@ -5,115 +5,161 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
 	"strings"
 )
 
 // A unit is what the figures of a row are in.
 type unit struct {
-	name string
-	more bool // more is better
+	name   string // empty: milliseconds, printed as ms or s
+	isRate bool   // higher is better
 }
 
 var (
-	millis    = unit{name: "ms"}
-	micros    = unit{name: "µs"}
-	perSecond = unit{name: "/s", more: true}
-	megabytes = unit{name: "MB/s", more: true}
-	mebibytes = unit{name: "MiB"}
+	micros    = unit{name: " µs"}
+	perSecond = unit{name: "/s", isRate: true}
+	megabytes = unit{name: " MB/s", isRate: true}
 )
 
-// A program is what one program came to in a row: the medians of its runs.
-type program struct {
-	name   string
-	median float64 // in the unit of the row
-	cpu    float64 // the same for processor time; 0: not measured
+func (u unit) format(x float64) string {
+	switch {
+	case u.name != "":
+		return figure(x) + u.name
+	case x >= 1000:
+		return figure(x/1000) + " s"
+	}
+	return figure(x) + " ms"
 }
 
-// A budget is what the figure of kvsh may be: factor times that of another program, or
-// factor itself if against is empty. Where more is better it is the least, else the most.
-type budget struct {
+// A program is the result of one program in a row.
+type program struct {
+	name              string
+	median            float64 // in the unit of the row
+	runs              int
+	resident, private int64 // peak memory in KiB, see sample
+}
+
+// A limit says that the figure of kvsh may be at most factor times that of a peer or baseline. For a rate, it must be at
+// least that. With a factor of 0, the ratio is reported but has no limit.
+type limit struct {
 	factor  float64
 	against string
 }
 
-// A result is a row that was measured, kvsh first.
+// A column is the result of one binary in a row.
+type column struct {
+	program
+	baselines []program
+}
+
+// A result is a row that was measured.
 type result struct {
 	title    string
 	unit     unit
-	budget   budget
-	programs []program
+	limits   []limit
+	maxMiB   int64
+	binaries []column // a row that measures the source tree instead of the binaries has only one
+	peers    []program
 }
 
-// judge compares the figure of kvsh with its budget. got is the figure, or the ratio if
-// the budget is one.
-func (r *result) judge() (budget, got string, met bool) {
+// ratio returns the ratio of a binary to the program that a limit names, in bold if it misses the limit.
+func (r *result) ratio(c column, l limit) string {
+	others := slices.Concat(c.baselines, r.peers)
+	i := slices.IndexFunc(others, func(p program) bool { return p.name == l.against })
+	if i < 0 {
+		return "not measured"
+	}
+	ratio := c.median / others[i].median
+	missed := ratio > l.factor
+	if r.unit.isRate {
+		missed = ratio < l.factor
+	}
+	return boldIf(missed && l.factor > 0, fmt.Sprintf("%.2f", ratio))
+}
+
+// memory returns the peak memory of a binary, in bold if it is over the limit. Runs of a few milliseconds have no figure.
+func (r *result) memory(c column) string {
+	if c.private == 0 || c.median < 2*float64(memoryInterval.Milliseconds()) {
+		return "-"
+	}
+	resident := boldIf(r.maxMiB > 0 && c.resident > r.maxMiB<<10, fmt.Sprint((c.resident+1023)>>10))
+	return fmt.Sprintf("%s (%d)", resident, (c.private+1023)>>10)
+}
+
+func boldIf(bold bool, text string) string {
+	if bold {
+		return "**" + text + "**"
+	}
+	return text
+}
+
+// each joins a figure of each binary.
+func (r *result) each(f func(column) string) string {
+	var parts []string
+	for _, c := range r.binaries {
+		parts = append(parts, f(c))
+	}
+	return strings.Join(parts, " → ")
+}
+
+// cells returns the line of the table for a result. width is the number of binaries.
+func (r *result) cells(width int) []string {
+	cells := append([]string{r.title}, make([]string, width-len(r.binaries))...)
+	for _, c := range r.binaries {
+		cells = append(cells, r.unit.format(c.median))
+	}
+	var others, ratios, limits []string
+	for i, base := range r.binaries[0].baselines {
+		others = append(others, base.name+": "+r.each(func(c column) string { return r.unit.format(c.baselines[i].median) }))
+	}
+	for _, p := range r.peers {
+		others = append(others, p.name+": "+r.unit.format(p.median))
+	}
 	sign := "≤"
-	if r.unit.more {
+	if r.unit.isRate {
 		sign = "≥"
 	}
-	ours, limit := r.programs[0], r.budget.factor
-	if r.budget.against == "" {
-		met = ours.median == limit || ours.median > limit == r.unit.more
-		return fmt.Sprintf("%s %s %s", sign, figure(limit), r.unit.name), figure(ours.median), met
-	}
-	budget = fmt.Sprintf("%s %g × %s", sign, limit, r.budget.against)
-	for _, p := range r.programs[1:] {
-		if p.name != r.budget.against {
-			continue
+	for _, l := range r.limits {
+		ratios = append(ratios, r.each(func(c column) string { return r.ratio(c, l) })+" × "+l.against)
+		if l.factor > 0 {
+			limits = append(limits, fmt.Sprintf("%s %g", sign, l.factor))
+		} else {
+			limits = append(limits, "none")
 		}
-		ratio := ours.median / p.median
-		got = fmt.Sprintf("%.2f", ratio)
-		if ours.cpu > 0 && p.cpu > 0 {
-			got += fmt.Sprintf(" (processor time %.2f)", ours.cpu/p.cpu)
-		}
-		return budget, got, ratio == limit || ratio > limit == r.unit.more
 	}
-	return budget, "not measured", false
+	if r.maxMiB > 0 {
+		limits = append(limits, fmt.Sprintf("≤ %d MiB", r.maxMiB))
+	}
+	runs := r.each(func(c column) string { return strconv.Itoa(c.runs) })
+	return append(cells, strings.Join(others, "; "), strings.Join(ratios, "; "), strings.Join(limits, "; "), r.each(r.memory), runs)
 }
 
-// writeTable writes the results as a table of Markdown.
-func writeTable(w io.Writer, results []result) {
-	cells := [][]string{{"row", "kvsh", "others", "budget", "is", "met"}, {"-", "-", "-", "-", "-", "-"}}
+// writeTable writes the results as a Markdown table, with a column for each binary.
+func writeTable(w io.Writer, binaries []string, results []result) {
+	header := slices.Concat([]string{"job"}, binaries, []string{"compared with", "ratio", "limit", "peak MiB (without mapped files)", "runs"})
+	fmt.Fprintf(w, "| %s |\n%s|\n", strings.Join(header, " | "), strings.Repeat("|---", len(header)))
 	for i := range results {
-		r := &results[i]
-		var others []string
-		for _, p := range r.programs[1:] {
-			others = append(others, p.name+" "+figure(p.median))
-		}
-		budget, got, met := r.judge()
-		verdict := "yes"
-		if !met {
-			verdict = "**no**"
-		}
-		cells = append(cells, []string{r.title, figure(r.programs[0].median) + " " + r.unit.name, strings.Join(others, ", "), budget, got, verdict})
-	}
-	widths := make([]int, len(cells[0]))
-	for _, row := range cells {
-		for i, cell := range row {
-			widths[i] = max(widths[i], len([]rune(cell)))
-		}
-	}
-	for n, row := range cells {
-		for i, cell := range row {
-			fill := " "
-			if n == 1 {
-				fill = "-"
-			}
-			fmt.Fprintf(w, "| %s%s ", cell, strings.Repeat(fill, widths[i]-len([]rune(cell))))
-		}
-		fmt.Fprintln(w, "|")
+		fmt.Fprintf(w, "| %s |\n", strings.Join(results[i].cells(len(binaries)), " | "))
 	}
 }
 
-// figure is a number with three digits that count, or all before the point.
+// figure formats a number with three significant digits, or with all digits before the decimal point.
 func figure(x float64) string {
 	switch {
 	case x >= 100:
-		return fmt.Sprintf("%.0f", x)
+		return withCommas(int(x + 0.5))
 	case x >= 10:
 		return fmt.Sprintf("%.1f", x)
 	case x >= 1:
 		return fmt.Sprintf("%.2f", x)
 	}
 	return fmt.Sprintf("%.3f", x)
+}
+
+func withCommas(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", withCommas(n/1000), n%1000)
 }

@@ -3,42 +3,77 @@
 package main
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 )
 
-// Ensure that a budget is met exactly when the figure is on its right side, and that what
-// was not measured never counts as met.
-func TestJudge(t *testing.T) {
+// A ratio is bold exactly when it is on the wrong side of its limit, and what was not measured has no ratio.
+func TestRatio(t *testing.T) {
 	for _, c := range []struct {
-		unit unit
-		g    budget
-		met  bool
+		unit  unit
+		limit limit
+		want  string
 	}{
-		{millis, budget{1.5, "b"}, true},
-		{millis, budget{1.4, "b"}, false},
-		{millis, budget{3, ""}, true},
-		{millis, budget{2.9, ""}, false},
-		{perSecond, budget{1.5, "b"}, true},
-		{perSecond, budget{1.6, "b"}, false},
-		{perSecond, budget{3.1, ""}, false},
-		{perSecond, budget{2, ""}, true},
-		{perSecond, budget{0, "c"}, false},
+		{unit{}, limit{1.5, "peer"}, "1.50"},
+		{unit{}, limit{1.4, "peer"}, "**1.50**"},
+		{unit{}, limit{0, "peer"}, "1.50"},
+		{unit{}, limit{2.9, "fresh"}, "**3.00**"},
+		{perSecond, limit{1.5, "peer"}, "1.50"},
+		{perSecond, limit{1.6, "peer"}, "**1.50**"},
+		{perSecond, limit{1, "other"}, "not measured"},
 	} {
-		r := result{title: "t", unit: c.unit, budget: c.g, programs: []program{{name: "kvsh", median: 3}, {name: "b", median: 2}}}
-		if _, got, met := r.judge(); met != c.met {
-			t.Errorf("budget %+v in %s: %s, met = %v, want %v", c.g, c.unit.name, got, met, c.met)
+		r := result{
+			unit: c.unit, limits: []limit{c.limit}, peers: []program{{name: "peer", median: 2}},
+			binaries: []column{{program{median: 3}, []program{{name: "fresh", median: 1}}}},
 		}
 		var table strings.Builder
-		if writeTable(&table, []result{r}); strings.Contains(table.String(), "**no**") == c.met {
-			t.Errorf("budget %+v in %s: the table is\n%s", c.g, c.unit.name, &table)
+		writeTable(&table, []string{"kvsh"}, []result{r})
+		if !strings.Contains(table.String(), "| "+c.want+" × "+c.limit.against+" |") {
+			t.Errorf("limit %v: the table is\n%swant the ratio %s", c.limit, &table, c.want)
 		}
 	}
 }
 
-// Ensure that a program is judged by its median, whatever one run does.
-func TestMedians(t *testing.T) {
-	if p := medians("p", []sample{{value: 5}, {value: 900}, {value: 4}, {value: 6}, {value: 1}}); p.median != 5 {
-		t.Errorf("medians = %+v, want 5", p)
+// One slow run does not change the median, but it does set the peak memory.
+func TestSummarize(t *testing.T) {
+	p := summarize(&contender{samples: []sample{{value: 5}, {value: 900, resident: 7}, {value: 4}, {value: 6}, {value: 1}}})
+	if p.median != 5 || p.resident != 7 {
+		t.Errorf("summarize = %+v, want a median of 5 and a peak of 7", p)
+	}
+}
+
+// A row fails if one of its programs gives another answer than the others.
+func TestAnswersMustAgree(t *testing.T) {
+	echo := func(text string) *contender {
+		return &contender{name: text, job: command{args: []string{"echo", text}, answer: sameFigures(1)}.job()}
+	}
+	once := func(*contender) bool { return false }
+	if err := takeTurns([]*contender{echo("1.5"), echo("1.50")}, map[int]answer{}, once); err != nil {
+		t.Errorf("equal answers: %v", err)
+	}
+	if takeTurns([]*contender{echo("1.5"), echo("1.51")}, map[int]answer{}, once) == nil {
+		t.Error("different answers were accepted")
+	}
+}
+
+func TestAnswers(t *testing.T) {
+	for _, c := range []struct {
+		f    answerFunc
+		a, b string
+		same bool
+	}{
+		{sameLines, "a\nb", "b\na", false},
+		{sameLinesInAnyOrder, "a\nb", "b\na", true},
+		{sameLinesInAnyOrder, "a\nb", "a\nc", false},
+		{sameOrders, "order:00000001\t1\t{}", `{"id":"order:00000001"}`, true},
+		{sameOrders, "order:00000001", "order:00000002", false},
+		{sameFigures(2), "x\t1\t9\ny\t2", "y\t2.0\nx\t1.000001\t8", true},
+		{sameFigures(2), "x\t1", "x\t1.01", false},
+	} {
+		a, b := c.f(bytes.SplitSeq([]byte(c.a), []byte("\n"))), c.f(bytes.SplitSeq([]byte(c.b), []byte("\n")))
+		if (a == b) != c.same {
+			t.Errorf("%q gives %q and %q gives %q, want equal: %t", c.a, a, c.b, b, c.same)
+		}
 	}
 }
