@@ -106,8 +106,7 @@ func (s Stamp) SetBackSince(earlier Stamp) bool {
 	return s.corrections() != earlier.corrections() || s.isSaturated()
 }
 
-// SeenAt returns the time at which to judge expiry in the state after this commit: the time of the
-// stamp, or now if the stamp is in the future.
+// SeenAt returns the time of the stamp, or now if the stamp is in the future.
 func (s Stamp) SeenAt(now time.Time) time.Time {
 	if t := s.Time(); t.Before(now) {
 		return t

@@ -23,8 +23,8 @@ type Store interface {
 	// returns engine.ErrHistoryGone if t is before the beginning of history, and
 	// engine.ErrNotYet if t is in the future.
 	//
-	// If the clock was wrong for a while and then set right, the result is the same as with a right clock. But a commit that
-	// was made meanwhile may be missing or be there, because nobody knows its time. See engine.TimeSearch.
+	// If the clock was set back, several revisions may have been current at t. RevAt then returns
+	// engine.ErrAmbiguousTime. See engine.Timeline.
 	RevAt(ctx context.Context, t time.Time) (engine.Rev, error)
 
 	// ViewTime runs fn on the state at time t. The revision is that of RevAt, and

@@ -60,7 +60,7 @@ func (m *modelRun) want(at engine.Rev) lawState {
 // seenAt returns the time that decides which keys have expired in an earlier state. Clocks may have
 // been wrong.
 func (m *modelRun) seenAt(at engine.Rev) int64 {
-	return m.model.stamps[at].SeenAt(m.clock.now()).UnixMilli()
+	return m.model.stamps[at].Time().UnixMilli()
 }
 
 // unsure returns the keys of an earlier state that may be missing, because a merge may have dropped
@@ -69,9 +69,9 @@ func (m *modelRun) unsure(at engine.Rev) map[string]bool {
 	if !m.disturbed || at == engine.Newest {
 		return nil
 	}
-	seen, latest := m.model.stamps[at].SeenAt(m.clock.now()), time.Time{}
+	seen, latest := m.model.stamps[at].Time(), time.Time{}
 	for _, stamp := range m.model.stamps[:at] {
-		if t := stamp.SeenAt(m.clock.now()); t.After(latest) {
+		if t := stamp.Time(); t.After(latest) {
 			latest = t
 		}
 	}

@@ -103,8 +103,8 @@ func TestLawEraseExpired(t *testing.T) {
 	})
 }
 
-// If a clock was wrong for less than a day, a time still means the state that it had with a right clock. Only a time
-// next to the commits with the wrong clock may be refused.
+// If a clock was wrong for less than a day, a time still means the state that it had with a right clock. If it is
+// refused, that state is among the candidates.
 func TestLawTimeAfterWrongClock(t *testing.T) {
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		now, ahead := time.UnixMilli(newLawClock().ms), time.Duration(0)
@@ -153,21 +153,30 @@ func TestLawTimeAfterWrongClock(t *testing.T) {
 			}
 			at = right[i].at.Add(time.Duration(r.Int64N(int64(at.Sub(right[i].at)) + 1)))
 			rev, errAt := db.RevAt(t.Context(), at)
-			isRefused := errors.Is(errAt, engine.ErrAmbiguousTime) && i+1 < len(right) && next > right[i].rev+1
-			if !isRefused && (errAt != nil || rev < right[i].rev || rev >= next) {
-				t.Fatalf("RevAt(%v) = %d, %v, want %d", at, rev, errAt, right[i].rev)
+			var ambiguous *engine.AmbiguousTimeError
+			first, last := rev, rev
+			if errors.As(errAt, &ambiguous) && right[len(right)-1].rev > engine.Rev(len(right)) {
+				first, last, errAt = ambiguous.First, ambiguous.Last, nil
+			}
+			if errAt != nil || last < right[i].rev || first >= next {
+				t.Fatalf("RevAt(%v) = %d to %d, %v, want %d", at, first, last, errAt, right[i].rev)
 			}
 			// RevAt leaves out commits that do not matter.
-			whole := engine.TimeSearch{At: at, Now: now}
+			var whole *engine.Timeline
 			err := view.Records(t.Context(), db.dir, 1, right[len(right)-1].rev, func(r *log.Record) error {
 				if r.Rev == 1 {
-					whole.Begin = r.Stamp
+					whole = engine.NewTimeline(at, now, 1, r.Stamp, "")
+				} else {
+					whole.Add(r.Rev, r.Stamp)
 				}
-				whole.Add(r.Rev, r.Stamp)
 				return nil
 			})
-			if err != nil || isRefused != (whole.Err() != nil) || !isRefused && rev != whole.Found {
-				t.Fatalf("RevAt(%v) = %d, but all commits say %d, %v", at, rev, whole.Found, err)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want, err := whole.Find(t.Context())
+			if rev != want || ambiguous != nil && fmt.Sprint(err) != ambiguous.Error() {
+				t.Fatalf("RevAt(%v) = %d, %v, but all commits say %d, %v", at, rev, ambiguous, want, err)
 			}
 		}
 	})

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -22,50 +23,57 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	if t.After(core.now) || first == 0 {
 		return 0, history.NoStateAt(t, core.now, first, begin)
 	}
-	from, newest := log.Position{Rev: first, Stamp: begin}, log.Position{Rev: core.rev}
+	newest := log.Position{Rev: core.rev}
 	if newest.Stamp, err = db.stampOf(core.base, core.rev); err != nil {
 		return 0, err
 	}
-	s := engine.TimeSearch{At: t, Now: core.now, Begin: begin}
-	s.Add(first, begin)
-	if first < core.rev {
-		err = db.searchTime(ctx, &s, from, newest)
+	search := func(minPause time.Duration) (*engine.Timeline, error) {
+		line := engine.NewTimeline(t, core.now, first, begin, core.base.Man.ClockSteps())
+		return line, db.searchTime(ctx, line, t, minPause, log.Position{Rev: first, Stamp: begin}, newest)
 	}
-	if err == nil {
-		err = s.Err()
+	// The first pass finds the steps of the clock. If there are any, a second pass finds the pauses that match them.
+	line, err := search(noPauses)
+	if size, ok := line.ShortestStep(); ok && err == nil {
+		line, err = search(size)
 	}
-	if err == nil && (s.Found != 0 || first == 1) {
-		err = core.checkTimeKnown(ctx, t, s.Found)
+	if err != nil {
+		return 0, err
 	}
-	if err == nil && s.Found == 0 {
+	found, err := line.Find(ctx)
+	if err == nil && (found != 0 || first == 1) {
+		err = core.checkTimeKnown(ctx, t, found)
+	}
+	if err == nil && found == 0 {
 		err = history.NoStateAt(t, core.now, first, begin)
 	}
-	return s.Found, err
+	return found, err
 }
 
-// searchTime passes the commits after from and up to newest to s. It leaves out those that cannot matter. If the clock was
-// never set back, it reads the first records of a few segments to find the right one, and then that segment. Otherwise it
-// reads the first record of each segment, and all of one segment a day.
-func (db *DB) searchTime(ctx context.Context, s *engine.TimeSearch, from, newest log.Position) error {
+// noPauses is longer than any pause between commits.
+const noPauses = time.Duration(math.MaxInt64)
+
+// searchTime adds the commits after from and up to newest to a timeline that searches for t. It reads the first record of
+// each segment, and the other records only if the timeline needs them. If the clock was never set back and pauses do not
+// matter, it finds the segment with t by binary search.
+func (db *DB) searchTime(ctx context.Context, line *engine.Timeline, t time.Time, minPause time.Duration, from, newest log.Position) error {
+	if from.Rev == newest.Rev {
+		return nil
+	}
 	firsts, err := log.AllSegments(db.dir)
 	if err != nil {
 		return err
 	}
 	firsts = slices.DeleteFunc(firsts, func(rev engine.Rev) bool { return rev <= from.Rev || rev >= newest.Rev })
-	setBack := newest.Stamp.SetBackSince(from.Stamp)
-	if !setBack {
+	if minPause == noPauses && !newest.Stamp.SetBackSince(from.Stamp) {
 		later := sort.Search(len(firsts), func(i int) bool {
 			stamp, e := db.firstStamp(firsts[i])
 			err = errors.Join(err, e)
-			return stamp.Time().After(s.At)
+			return stamp.Time().After(t)
 		})
 		if err != nil {
 			return err
 		}
-		if later > 0 {
-			from.Rev = firsts[later-1] - 1
-		}
-		firsts = firsts[later:min(later+1, len(firsts))]
+		firsts = firsts[max(later-1, 0):min(later+1, len(firsts))]
 	}
 	for _, rev := range append(firsts, newest.Rev) {
 		next := newest
@@ -78,17 +86,16 @@ func (db *DB) searchTime(ctx context.Context, s *engine.TimeSearch, from, newest
 				continue
 			}
 		}
-		within := !from.Stamp.Time().After(s.At) && next.Stamp.Time().After(s.At)
-		if within || setBack && s.Needs(from.Stamp, next.Stamp) {
+		if line.Needs(next.Stamp, minPause) {
 			err := view.Records(ctx, db.dir, from.Rev+1, next.Rev, func(r *log.Record) error {
-				s.Add(r.Rev, r.Stamp)
+				line.Add(r.Rev, r.Stamp)
 				return nil
 			})
 			if err != nil {
 				return err
 			}
 		} else {
-			s.Add(next.Rev, next.Stamp)
+			line.Add(next.Rev, next.Stamp)
 		}
 		from = next
 	}

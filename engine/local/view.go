@@ -72,7 +72,7 @@ func (db *DB) viewPast(core *txCore, at engine.Rev) error {
 	if err != nil {
 		return err
 	}
-	core.rev, core.now = at, stamp.SeenAt(core.now)
+	core.rev, core.now = at, stamp.Time()
 	return nil
 }
 

@@ -24,3 +24,9 @@ func (m *Manifest) SetPassed(p engine.Passed) {
 	}
 	m.Set(settingPassed, text)
 }
+
+// settingClockSteps is a setting in MANIFEST that users do not see. Older releases keep it as it is.
+const settingClockSteps = "clock.steps"
+
+// ClockSteps returns the summary of the steps of the clock in the trimmed history. See engine.Timeline.Summary.
+func (m *Manifest) ClockSteps() string { return m.Setting(settingClockSteps, "") }

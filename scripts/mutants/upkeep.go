@@ -128,18 +128,93 @@ var upkeepMutants = []mutant{
 		tests: "^TestManyClockCorrections$",
 	},
 	{
-		name: "clock: an unclear time is refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
-		old: "if s.found.isSaturated() {", new: "if false {",
-		tests: "^TestTimeSearchRefusesOldHeldStamps$",
+		name: "clock: commits before a step are distrusted", promise: "P4 a time means the state of that time", file: "engine/timeline.go",
+		old: "likely = append(likely, s.before)", new: "",
+		tests: "^TestTimeline$",
 	},
 	{
-		name: "clock: a time next to a wrong clock is refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
-		old: "s.unclear = s.Found + 1", new: "s.unclear = 0",
-		tests: "^TestTimeSearchRefusesUndatedCommits$",
+		name: "clock: commits after a step are distrusted", promise: "P4 a time means the state of that time", file: "engine/timeline.go",
+		old: "case s.closedAt != 0:", new: "case false:",
+		tests: "^TestTimeline$",
 	},
 	{
-		name: "clock: rival days are refused", promise: "P4 a time means the state of that time", file: "engine/timesearch.go",
-		old: "s.unclear = s.rival", new: "s.unclear = 0",
-		tests: "^TestTimeSearchRefusesRivalDays$",
+		name: "clock: a clock that was ahead from the start", promise: "P4 a time means the state of that time", file: "engine/timeline.go",
+		old: "possible = append(possible, s.before)", new: "",
+		tests: "^TestTimeline$",
+	},
+	{
+		name: "clock: a step without a matching pause", promise: "P4 a time means the state of that time", file: "engine/timeline.go",
+		old: "case !s.paired && ", new: "case false && ",
+		tests: "^TestTimeline$",
+	},
+	{
+		name: "clock: the reader's clock counts as a commit", promise: "P4 a time means the state of that time", file: "engine/timeline.go",
+		old: "t.advance(t.last+1, reading{t.now, t.now})", new: "",
+		tests: "^TestTimeline$",
+	},
+	{
+		name: "clock: a small step has a limited reach", promise: "P4 a time means the state of that time", file: "engine/clockstep.go",
+		old: "s.deadline = to + stepReach", new: "",
+		tests: "^TestTimeline$",
+	},
+	{
+		name: "clock: a pause into the future corrects nothing", promise: "P4 a time means the state of that time", file: "engine/clockstep.go",
+		old: " && p.to <= now+clockSlack", new: "",
+		tests: "^TestTimeline$",
+	},
+	{
+		name: "clock: a stamp that an older release held", promise: "P4 a time means the state of that time", file: "engine/timeline.go",
+		old: "stamp == t.stamp+1", new: "false",
+		tests: "^TestTimelineOldHeldStamps$",
+	},
+	{
+		name: "clock: a step that was trimmed without a summary", promise: "P4 a time means the state of that time", file: "engine/clockstep.go",
+		old: "if t.first > 1 && ", new: "if false && ",
+		tests: "^TestTimelineAfterTrim$",
+	},
+	{
+		name: "clock: a summary is bounded", promise: "P4 a time means the state of that time", file: "engine/clockstep.go",
+		old: "if len(t.open) > maxOpenSteps {", new: "if false {",
+		tests: "^TestSummaryIsBounded$",
+	},
+	{
+		name: "clock: a search reads the long pauses", promise: "P4 a time means the state of that time", file: "engine/timeline.go",
+		old: " || to-from >= minPause.Milliseconds()", new: "",
+		tests: "^TestTimelineNeeds$",
+	},
+	{
+		name: "clock: a search makes a second pass", promise: "P4 a time means the state of that time", file: "engine/local/revat.go",
+		old: "ok && err == nil {", new: "ok && false {",
+		tests: "^TestLawTimeIsTrueOrRefused$",
+	},
+	{
+		name: "clock: a trim keeps a summary", promise: "P4 a time means the state of that time", file: "engine/local/retention.go",
+		old: "cut.Steps = steps.Summary()", new: "",
+		tests: "^TestTrimmedStepIsRemembered$",
+	},
+	{
+		name: "clock: a revision ignores the reader's clock", promise: "P4 a time means the state of that time", file: "engine/local/view.go",
+		old: "at, stamp.Time()", new: "at, stamp.SeenAt(core.now)",
+		tests: "^TestRevisionIgnoresReaderClock$",
+	},
+	{
+		name: "clock: one fast commit does not delay a trim", promise: "P8 an old value leaves the disk", file: "engine/local/retention.go",
+		old: "dated = dated && r.Rev >= corrected", new: "",
+		tests: "^TestTrimAfterJump$",
+	},
+	{
+		name: "clock: a correction needs a day of commits", promise: "P1 a clock that was wrong erases nothing", file: "engine/local/retention.go",
+		old: "case t.Sub(corrected.Stamp.Time()) >= oneDay:", new: "default:",
+		tests: "^TestTrimAfterJump$",
+	},
+	{
+		name: "clock: a correction is not before the previous commit", promise: "P1 a clock that was wrong erases nothing", file: "engine/local/retention.go",
+		old: "case t.Before(previous.Time()), ", new: "case ",
+		tests: "^TestTrimAfterJump$",
+	},
+	{
+		name: "clock: a clock that held for a day was no jump", promise: "P1 a clock that was wrong erases nothing", file: "engine/local/retention.go",
+		old: ", t.Sub(ahead) >= oneDay:", new: ":",
+		tests: "^TestTrimAfterJump$",
 	},
 }

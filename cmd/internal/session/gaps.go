@@ -91,12 +91,15 @@ func describeLoss(gap engine.Gap) string {
 	return fmt.Sprintf("a repair lost the log of %s", gap)
 }
 
-// ViewMoment is like the function ViewMoment, but warns if a repair has lost something of a past state.
+// ViewMoment is like the function ViewMoment, but warns if a repair or a wrong clock may have affected a past state.
 func (s *Session) ViewMoment(ctx context.Context, store history.Store, at Moment, fn func(engine.Tx) error) error {
-	return ViewMoment(ctx, store, at, func(tx engine.Tx) error {
+	var doubt *engine.AmbiguousTimeError
+	searching := engine.OnDoubtfulTime(ctx, func(e *engine.AmbiguousTimeError) { doubt = e })
+	return withCandidates(ViewMoment(searching, store, at, func(tx engine.Tx) error {
 		if !at.IsNow() {
 			s.WarnOfLoss(ctx, store, tx.Rev())
+			s.warnOfClock(tx, doubt)
 		}
 		return fn(tx)
-	})
+	}))
 }

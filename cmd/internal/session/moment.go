@@ -80,11 +80,13 @@ func ViewMoment(ctx context.Context, store history.Store, at Moment, fn func(eng
 	return store.ViewTime(ctx, at.Time, fn)
 }
 
+// RevOf returns the revision at a moment, for a command that acts on it. It refuses a time whose revision is only likely.
 func RevOf(ctx context.Context, store history.Store, at Moment) (engine.Rev, error) {
 	if at.Time.IsZero() {
 		return at.Rev, nil
 	}
-	return store.RevAt(ctx, at.Time)
+	rev, err := CertainRevAt(ctx, store, at.Time)
+	return rev, withCandidates(err)
 }
 
 // ViewOrEmpty is ViewAt, but if there is no database yet, it runs fn on an empty one, as in the first run of a script.

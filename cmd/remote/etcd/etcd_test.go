@@ -103,6 +103,7 @@ func TestKeep(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.Start(t, 1, "--unsafe-no-fsync")
 	storetest.Keep(t, func(now func() time.Time) *store.Store { return open(t, c.Hosts(), "keep", store.Options{Now: now}) })
+	storetest.SlowClock(t, func(now func() time.Time) *store.Store { return open(t, c.Hosts(), "slow", store.Options{Now: now}) })
 }
 
 func TestProgress(t *testing.T) {

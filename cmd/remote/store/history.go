@@ -35,7 +35,7 @@ func (s *Store) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) er
 			return err
 		}
 		t.rev, t.seen = at, at
-		if t.now = c.Stamp.SeenAt(t.now); t.now.Before(head.Trimmed) {
+		if t.now = c.Stamp.Time(); t.now.Before(head.Trimmed) {
 			t.now = head.Trimmed
 		}
 		return fn(t)
@@ -115,7 +115,10 @@ func (s *Store) ViewTime(ctx context.Context, at time.Time, fn func(engine.Tx) e
 	})
 }
 
-// revAt finds the newest transaction at a time by binary search. It ignores stamps that are certainly wrong.
+// clockSteps is a setting that users do not see: the summary of the trimmed log. See engine.Timeline.Summary.
+const clockSteps = "clock.steps"
+
+// revAt finds the revision that was current at a time. See engine.Timeline.
 func (s *Store) revAt(ctx context.Context, t *tx, head Head, at time.Time) (engine.Rev, error) {
 	first, err := s.commitAt(ctx, head, head.First)
 	if err != nil {
@@ -124,45 +127,87 @@ func (s *Store) revAt(ctx context.Context, t *tx, head Head, at time.Time) (engi
 	if at.After(t.now) || head.Newest == 0 {
 		return 0, history.NoStateAt(at, t.now, head.First, first.Stamp)
 	}
-	if head.Stamp.SetBackSince(first.Stamp) {
-		search := engine.TimeSearch{At: at, Now: t.now, Begin: first.Stamp}
-		for rev := head.First; rev <= head.Newest; {
-			records, err := s.b.Log(ctx, rev, head.Newest, false)
-			if err != nil {
-				return 0, err
-			}
-			if len(records) == 0 {
-				return 0, gone(rev, head.First)
-			}
-			for _, r := range records {
-				search.Add(r.Rev, r.Stamp)
-				rev = r.Rev + 1
-			}
-		}
-		if err := search.Err(); err != nil {
+	summary, err := s.clockSummary(ctx, head)
+	if err != nil {
+		return 0, err
+	}
+	line := engine.NewTimeline(at, t.now, head.First, first.Stamp, summary)
+	var found engine.Rev
+	if _, hasSteps := line.ShortestStep(); hasSteps || head.Stamp.SetBackSince(first.Stamp) || head.Stamp.Time().Sub(t.now) >= time.Minute {
+		if err := s.addStamps(ctx, line, head.First, head.Newest); err != nil {
 			return 0, err
 		}
-		if search.Found == 0 {
-			return 0, history.NoStateAt(at, t.now, head.First, first.Stamp)
-		}
-		return search.Found, nil
+		found, err = line.Find(ctx)
+	} else {
+		found, err = s.searchOrdered(ctx, head, at)
 	}
+	if err == nil && found == 0 {
+		err = history.NoStateAt(at, t.now, head.First, first.Stamp)
+	}
+	return found, err
+}
+
+// searchOrdered returns the newest revision up to a time, or 0, in a log whose times are in order.
+func (s *Store) searchOrdered(ctx context.Context, head Head, at time.Time) (found engine.Rev, err error) {
 	n := sort.Search(int(head.Newest-head.First)+1, func(i int) bool {
-		for rev := head.First + engine.Rev(i); err == nil && rev <= head.Newest; rev++ {
-			var r Record
-			if r, err = s.commitAt(ctx, head, rev); r.Stamp.Plausible(first.Stamp, t.now) {
-				return r.Stamp.Time().After(at)
-			}
+		if err != nil {
+			return true
 		}
-		return true
+		var r Record
+		r, err = s.commitAt(ctx, head, head.First+engine.Rev(i))
+		return r.Stamp.Time().After(at)
 	})
-	switch {
-	case err != nil:
+	if err != nil || n == 0 {
 		return 0, err
-	case n == 0:
-		return 0, history.NoStateAt(at, t.now, head.First, first.Stamp)
 	}
 	return head.First + engine.Rev(n-1), nil
+}
+
+// addStamps adds the transactions after one revision and up to another to a timeline.
+func (s *Store) addStamps(ctx context.Context, line *engine.Timeline, after, last engine.Rev) error {
+	for after < last {
+		records, err := s.b.Log(ctx, after+1, last, false)
+		if err != nil {
+			return err
+		}
+		if len(records) == 0 || records[0].Rev != after+1 {
+			return gone(after+1, after+2)
+		}
+		for _, r := range records {
+			line.Add(r.Rev, r.Stamp)
+			after = r.Rev
+		}
+	}
+	return nil
+}
+
+// clockSummary returns the setting clockSteps. It does not ask the server if the clock was never set back.
+func (s *Store) clockSummary(ctx context.Context, head Head) (string, error) {
+	if !head.Stamp.SetBackSince(0) {
+		return "", nil
+	}
+	return s.b.Setting(ctx, clockSteps)
+}
+
+// saveClockSteps stores the summary of the log up to a revision, before that part is trimmed.
+func (s *Store) saveClockSteps(ctx context.Context, last engine.Rev) error {
+	head, err := s.b.Head(ctx)
+	if err != nil || !head.Stamp.SetBackSince(0) {
+		return err
+	}
+	first, err := s.commitAt(ctx, head, head.First)
+	if err != nil {
+		return err
+	}
+	summary, err := s.clockSummary(ctx, head)
+	if err != nil {
+		return err
+	}
+	line := engine.NewSummary(head.First, first.Stamp, summary)
+	if err := s.addStamps(ctx, line, head.First, last); err != nil {
+		return err
+	}
+	return s.b.SetSetting(ctx, clockSteps, line.Summary())
 }
 
 // Versions implements history.Store.
@@ -252,11 +297,17 @@ func (s *Store) trimSometimes(ctx context.Context, rev engine.Rev) {
 	keep = max(keep, time.Minute) // a commit whose answer was lost looks for itself in the log
 	now := s.o.Now()
 	first, err := s.RevAt(ctx, now.Add(-keep))
-	if errors.Is(err, engine.ErrHistoryGone) { // the database is younger, but the backend may have to measure the time
+	if e, ok := errors.AsType[*engine.AmbiguousTimeError](err); ok { // keep every revision that may be young enough
+		first, err = e.First, nil
+	}
+	if errors.Is(err, engine.ErrHistoryGone) || err == nil && first == 0 { // the database is younger, but the backend may have to measure the time
 		first, _, err = s.Beginning(ctx)
 	}
 	if err == nil {
 		err = syncer.Settle(ctx, s) // or a copy could bring back what was deleted since
+	}
+	if err == nil {
+		err = s.saveClockSteps(ctx, first)
 	}
 	if err == nil {
 		_ = s.b.Trim(ctx, first, now.Add(-keep), now)
