@@ -151,7 +151,7 @@ func openOther(ctx context.Context, s *session.Session, key session.OpenKey, cre
 	info, err := os.Stat(key.Path)
 	isFolder := err == nil && info.IsDir() && filepath.Ext(filepath.Clean(key.Path)) != ".kv"
 	store, err := session.OpenStore(key, session.Access(create && !isFolder), s.Note)
-	if err == nil && !create && session.IsURL(key.Path) && isMissing(ctx, store) { // if the server does not answer, Sync says so
+	if err == nil && !create && session.IsURL(key.Path) && isMissing(ctx, store) { // if the server does not answer, the sync reports it
 		store.Close()
 		err = session.NoDatabase(key.Path)
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An SignalError is the cause of a context that a signal has ended. After Ctrl-C, the cause is context.Canceled.
+// A SignalError is the cause of a context that a signal has ended. After Ctrl-C, the cause is context.Canceled.
 type SignalError syscall.Signal
 
 func (e SignalError) Error() string {
@@ -81,7 +81,7 @@ func (w *SignalWatcher) Watch() {
 	}
 	w.signals, w.ended = make(chan os.Signal, 1), make(chan struct{})
 	notify(w.signals)
-	// A library may write to stdout directly, and not by way of Unkilled. If the pipe is closed, that must not end the
+	// A library may write to stdout directly, bypassing WithoutSIGPIPE. If the pipe is closed, that must not end the
 	// process either. To ignore the signal would be wrong, because child processes would ignore it too.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	go w.endOn(w.signals)

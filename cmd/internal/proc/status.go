@@ -42,7 +42,7 @@ type StatusLine struct {
 	open  bool         // the last line of other output has not ended
 	ended bool
 
-	ticker     *time.Ticker // nil unless Start made the line
+	ticker     *time.Ticker // nil unless StartStatusLine made the line
 	quit, gone chan struct{}
 }
 

@@ -13,7 +13,7 @@ func EscapeGlob(text string) string {
 	return strings.NewReplacer(`*`, `\*`, `?`, `\?`, `[`, `\[`, `\`, `\\`).Replace(text)
 }
 
-// CheckGlob returns an error if a pattern ends too early. Match takes such a pattern as if its last set were closed.
+// CheckGlob returns an error if a pattern ends too early. MatchGlob treats such a pattern as if its last set were closed.
 func CheckGlob(pattern []byte) error {
 	for len(pattern) > 0 {
 		n, _ := matchOne(pattern, 0)

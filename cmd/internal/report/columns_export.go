@@ -18,7 +18,7 @@ import (
 	"kvsh/format/files"
 )
 
-// A TableLayout says how Export turns keys and values back into the table that import has made them of.
+// A TableLayout says how ExportTable turns keys and values back into the table that import has made them of.
 type TableLayout struct {
 	Key    string   // the column of the keys, or the columns that they were joined from; empty: the keys are left out
 	Fields []string // the other columns, and any key columns that should not come first; nil: all top-level fields

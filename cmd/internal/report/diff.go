@@ -137,7 +137,7 @@ func DiffLine(o *format.Options, family string, d history.Difference) string {
 	return line + " " + values + expiry
 }
 
-// DiffPatch is Rows for a file that import reads.
+// DiffPatch is like DiffRows, but writes a patch that import can apply.
 func DiffPatch(s *session.Session) (write func(family string, d history.Difference) error, end func() error, err error) {
 	x, err := files.NewExporter(s.Data, files.Kvsh, files.ExportOptions{})
 	return func(family string, d history.Difference) error {

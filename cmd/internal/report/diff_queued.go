@@ -11,7 +11,7 @@ import (
 	"kvsh/engine/history"
 )
 
-// EachQueuedDiff is Each for the open transaction: it compares the newest state with the writes that a commit would make.
+// EachQueuedDiff is EachDiff for the open transaction: it compares the newest state with the writes that a commit would make.
 // It ignores r.Limit. From the transaction it reads only these writes, so looking at them cannot cause a conflict.
 func EachQueuedDiff(ctx context.Context, s *session.Session, r engine.Range, f func(family string, d history.Difference) error) error {
 	from, to := r.Bounds()

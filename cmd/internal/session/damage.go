@@ -9,7 +9,7 @@ import (
 	"kvsh/format"
 )
 
-// CopyHint is the hint for a damaged snapshot. Its command is CopyIntact.
+// CopyHint is the hint for a damaged snapshot. CopyIntact returns the command that goes with it.
 const CopyHint = "another snapshot may be intact; copy the intact part of this one to a new database"
 
 // OtherSnapshotHint is the hint for a damaged snapshot that repair cannot read.
@@ -20,13 +20,14 @@ func CopyIntact(path string) []string {
 	return []string{"-d", path, "repair", "--to", strings.TrimSuffix(path, filepath.Ext(path)) + "-repaired.kv"}
 }
 
-// NewestBackup returns the newest backup of a database in its directory and in backups/ there, or one without a path
-// if there is none. isUsable may be nil, or reject backups. source identifies the database. If the database is
-// damaged, source may be empty: then the names of the backups must match. Or it may be only the end of the identifier.
+// NewestBackup returns the newest backup of the database at db, looking beside the database and in backups/ there. If
+// there is none, the result's Path is empty. isUsable, if not nil, can reject backups. source identifies the database.
+// For a damaged database it may be only a suffix of the identifier, or empty, in which case backups are matched by
+// name.
 func NewestBackup(db, source string, isUsable func(*Backup) bool) (newest Backup) {
 	name := DatabaseName(db)
 	for _, dir := range []string{filepath.Dir(db), filepath.Join(filepath.Dir(db), "backups")} {
-		list, _ := RecentBackups(dir) // no directory or no permission: no backup
+		list, _ := RecentBackups(dir) // a missing or unreadable directory has no backups
 		for _, b := range list {
 			isOurs := strings.HasSuffix(b.Source, source)
 			if source == "" {
@@ -40,8 +41,9 @@ func NewestBackup(db, source string, isUsable func(*Backup) bool) (newest Backup
 	return newest
 }
 
+// Ago formats the age of t, as in "3h ago".
 func Ago(now, t time.Time) string {
-	if now.Sub(t) < time.Second { // or in the future, by another clock
+	if now.Sub(t) < time.Second { // includes future times from another clock
 		return "just now"
 	}
 	return format.HumanAge(now, t) + " ago"

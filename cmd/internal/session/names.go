@@ -13,15 +13,15 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// MemoryName names the database that is in memory, and ends with the process.
+// MemoryName is the name of the in-memory database, which lasts until the process exits.
 const MemoryName = "mem:"
 
 func IsMemory(path string) bool { return path == MemoryName }
 
-// ErrInMemory is the error of a command that needs files, on a database in memory.
+// ErrInMemory is returned when a command that needs files is run on an in-memory database.
 var ErrInMemory = fmt.Errorf("a database in memory has no files: %w", engine.ErrUnsupported)
 
-// schemes begin the address of a database on a server; with an s it uses TLS.
+// schemes are the URL schemes of databases on servers. A trailing s selects TLS.
 var schemes = []string{"redis://", "rediss://", "etcd://", "etcds://"}
 
 // IsURL reports whether a path is the address of a database on a server.
@@ -29,12 +29,12 @@ func IsURL(path string) bool {
 	return slices.ContainsFunc(schemes, func(scheme string) bool { return strings.HasPrefix(path, scheme) })
 }
 
-// HasURL reports whether a word contains such an address, as in --db=redis://host/app.
+// HasURL reports whether word contains a server URL anywhere, as in --db=redis://host/app.
 func HasURL(word string) bool {
 	return slices.ContainsFunc(schemes, func(scheme string) bool { return strings.Contains(word, scheme) })
 }
 
-// ErrOnServer is the error of a command that needs files, on a database on a server.
+// ErrOnServer is returned when a command that needs files is run on a database on a server.
 var ErrOnServer = fmt.Errorf("a database on a server has no files: %w", engine.ErrUnsupported)
 
 func checkScheme(path string) error {
@@ -46,7 +46,7 @@ func checkScheme(path string) error {
 		WithHint("a database on a server is redis://HOST/NAME or etcd://HOST/NAME, or with TLS rediss:// or etcds://")
 }
 
-// CheckHasFiles returns an error for a database in memory or on a server.
+// CheckHasFiles returns an error if path names a database in memory or on a server.
 func CheckHasFiles(path string) error {
 	switch {
 	case checkScheme(path) != nil:
@@ -59,27 +59,28 @@ func CheckHasFiles(path string) error {
 	return nil
 }
 
-// IsSnapshot reports whether the database at a path is a snapshot, which is a file that never changes.
+// IsSnapshot reports whether path names a snapshot, which is a single immutable file.
 func IsSnapshot(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && !info.IsDir()
 }
 
-// IsDatabase reports whether there is a database in a directory. It may be damaged.
+// IsDatabase reports whether dir contains a database, even a damaged one.
 func IsDatabase(dir string) bool { return manifest.Exists(vfs.At(vfs.OS, dir)) }
 
-// NamesDatabase reports whether the first word of a line names the database, and not a command.
+// NamesDatabase reports whether the first word of a command line is a database path rather than a command.
 func NamesDatabase(word string) bool {
 	return strings.ContainsRune(word, '/') || strings.HasSuffix(word, ".kv") || HasSnapshotSuffix(word)
 }
 
+// ErrNoName is returned when no database was specified and there is no default.
 var ErrNoName = Usagef("no database specified").
 	WithHint("give it as the first argument, with -d PATH or in KVSH_DB; there is no default database unless you own your home directory")
 
-// NoDatabase returns the error of reading a database that does not exist.
+// NoDatabase returns the error for reading a database that does not exist.
 func NoDatabase(path string) error {
 	if absolute, err := filepath.Abs(path); err == nil && !IsURL(path) {
-		path = absolute // it may have been meant in another directory
+		path = absolute // the user may be in the wrong directory
 	}
 	e := &Error{Code: ExitIO, Msg: "no database at " + path, Err: engine.ErrNoDatabase, Hint: "the first write creates it"}
 	if IsURL(path) {
@@ -91,7 +92,7 @@ func NoDatabase(path string) error {
 	return e
 }
 
-// CheckOnDisk returns an error if there is no database at a path, or if it is not in files.
+// CheckOnDisk returns an error unless path exists in the file system.
 func CheckOnDisk(path string) error {
 	if path == "" {
 		return ErrNoName

@@ -12,8 +12,8 @@ import (
 	"kvsh/format"
 )
 
-// runToFile runs a command of the shell with its data redirected to a file. If the command fails before it has printed
-// anything, the file is neither created nor emptied.
+// runToFile runs a shell command with its output redirected to a file. If the command fails before printing anything,
+// the file is neither created nor truncated.
 func (s *Session) runToFile(name string, appends bool, run func() error) error {
 	if err := s.CheckOutsideDatabase(name); err != nil {
 		return err
@@ -38,17 +38,17 @@ func (s *Session) runToFile(name string, appends bool, run func() error) error {
 	return err
 }
 
-// An outFile is a file that is created or emptied only when there is new content.
+// An outFile is a file that is not created or truncated until there is output to write.
 type outFile struct {
 	name      string
 	flags     int
 	file      *os.File // nil until a new file is created
-	isRegular bool     // unlike /dev/null
-	stale     bool     // the old content is still to be removed
+	isRegular bool     // false for a device such as /dev/null
+	stale     bool     // the file has yet to be truncated
 	written   int64
 }
 
-// openOutFile opens a file, or checks that it can be created. It changes nothing.
+// openOutFile opens an existing file, or checks that a new one can be created. It modifies nothing.
 func openOutFile(name string, appends bool) (*outFile, error) {
 	o := &outFile{name: name, flags: os.O_WRONLY, isRegular: true}
 	if appends {
@@ -99,7 +99,7 @@ func (o *outFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// begin creates or empties the file, unless that has been done.
+// begin creates or truncates the file the first time it is called.
 func (o *outFile) begin() (err error) {
 	switch {
 	case o.file == nil:

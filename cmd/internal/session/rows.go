@@ -8,6 +8,7 @@ import (
 	"kvsh/format"
 )
 
+// Options returns the formatting options for the current command's output.
 func (s *Session) Options() format.Options {
 	o := format.Options{Mode: s.Settings.Mode, Newline: s.addsNewline(), Parse: s.Settings.Parse}
 	if s.OutTerminal && !s.Redirected {
@@ -21,13 +22,14 @@ func (s *Session) Options() format.Options {
 	return o
 }
 
-// The colours of lines that a command writes for people.
+// The ANSI colors used in human-readable output.
 const (
 	Red    = "\x1b[31m"
 	Green  = "\x1b[32m"
 	Yellow = "\x1b[33m"
 )
 
+// Paint wraps text in an ANSI color if o enables color.
 func Paint(o *format.Options, color, text string) string {
 	if !o.Color {
 		return text
@@ -35,32 +37,34 @@ func Paint(o *format.Options, color, text string) string {
 	return color + text + "\x1b[0m"
 }
 
+// Colors reports whether the flags and the environment allow color.
 func (s *Session) Colors() bool {
 	return !s.Settings.NoColor && s.Getenv("NO_COLOR") == "" && s.Getenv("TERM") != "dumb"
 }
 
-// addsNewline reports whether a newline follows each value. It does on a terminal and in scripts of kvsh, but not in a
-// file or a pipe.
+// addsNewline reports whether each value is followed by a newline. That is the case on a terminal and in kvsh scripts,
+// but not when a single command writes to a file or a pipe.
 func (s *Session) addsNewline() bool {
 	switch {
 	case s.Settings.Newline:
 		return true
 	case s.Redirected:
-		return s.FilesRead > 0 // of a script, with values of several commands
+		return s.FilesRead > 0 // .read writes the values of several commands
 	}
 	return s.OutTerminal || s.Origin != FromArgs
 }
 
-// ForPeople reports whether a person reads the output of the line.
+// ForPeople reports whether the command should write human-readable output.
 func (s *Session) ForPeople() bool {
 	return s.Settings.Mode == format.Pretty || s.Settings.Mode == format.Auto && s.OutTerminal && !s.Redirected
 }
 
+// Rows returns a writer of rows in the current output mode.
 func (s *Session) Rows(columns ...format.Column) *format.Rows {
 	return format.NewRows(s.Data, s.Options(), columns...)
 }
 
-// Columns returns the columns with these names. Each name has the same kind in all commands.
+// Columns returns columns with the given names. A name has the same column kind in every command.
 func Columns(names ...string) []format.Column {
 	columns := make([]format.Column, len(names))
 	for i, name := range names {
@@ -80,7 +84,7 @@ func Columns(names ...string) []format.Column {
 	return columns
 }
 
-// Number writes the only result of a command, which is a number.
+// Number writes a command's result when it is a single number.
 func (s *Session) Number(name string, n int64) error {
 	switch s.Settings.Mode {
 	case format.Auto, format.Raw, format.Pretty:
@@ -90,11 +94,12 @@ func (s *Session) Number(name string, n int64) error {
 	return s.Row([]format.Column{{Name: name, Kind: format.Int}}, n)
 }
 
+// Row writes a command's result when it is a single row.
 func (s *Session) Row(columns []format.Column, cells ...any) error {
 	return format.WriteRow(s.Data, s.Options(), columns, cells...)
 }
 
-// WriteJSON writes a value as a line of JSON, and returns true, if that is the mode of the line.
+// WriteJSON writes v as a line of JSON if the output mode is json or jsonl, and reports whether it is.
 func (s *Session) WriteJSON(v any) (isJSON bool, err error) {
 	if s.Settings.Mode != format.JSON && s.Settings.Mode != format.JSONL {
 		return false, nil
@@ -106,8 +111,8 @@ func (s *Session) WriteJSON(v any) (isJSON bool, err error) {
 	return true, err
 }
 
-// EntryRows writes entries as rows with the named columns. In mode kvsh the columns are those from which the data can
-// be recreated.
+// EntryRows returns functions that write entries as rows with the named columns. In kvsh mode, it instead uses the
+// columns needed to recreate the data.
 func EntryRows(s *Session, o format.Options, names ...string) (write func(engine.Entry) error, end func() error) {
 	if o.Mode == format.Kvsh {
 		names = []string{"key", "value", "cf", "expires"}
@@ -135,7 +140,7 @@ func EntryRows(s *Session, o format.Options, names ...string) (write func(engine
 			case "size":
 				cells[i] = e.Size
 			case "rev":
-				cells[i] = RevCell(e.Rev) // 0: it is not committed yet
+				cells[i] = RevCell(e.Rev) // 0 for an uncommitted write
 			case "time":
 				if e.Stamp > 0 {
 					cells[i] = e.Stamp.Time()
@@ -149,7 +154,7 @@ func EntryRows(s *Session, o format.Options, names ...string) (write func(engine
 	return write, rows.Close
 }
 
-// WritesRecords reports whether the mode writes the names of the columns too.
+// WritesRecords reports whether the output mode includes column names.
 func (s *Session) WritesRecords() bool {
 	switch s.Settings.Mode {
 	case format.JSONL, format.JSON, format.CSV, format.TSV, format.Table, format.Markdown:

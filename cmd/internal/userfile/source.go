@@ -65,7 +65,7 @@ type Source struct {
 	// Path can be used as it is.
 	Copy func(ctx context.Context, dir string) (*vfs.Unlinked, error)
 
-	Chosen bool // Find chose the file from a directory
+	Chosen bool // FindSource chose the file from a directory
 }
 
 // FindSource finds the state to restore to target.
