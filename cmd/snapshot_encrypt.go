@@ -3,8 +3,8 @@ package cmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
+	"slices"
 
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/snapfile"
@@ -59,21 +59,22 @@ func ownRecipients(ctx context.Context, s *session.Session) (snapfile.Recipients
 	return snapfile.Recipients{recipient}, err
 }
 
-// noteMixedEncryption tells the user if a directory has both plain and encrypted snapshots of the database that was just
-// saved. earlier are the snapshots that were there before, the newest first.
-func noteMixedEncryption(s *session.Session, saved session.Backup, earlier []session.Backup) {
+// noteEncryptionChange tells the user if the snapshot that was just saved is encrypted differently from the earlier ones in
+// its directory, which are sorted newest first.
+func noteEncryptionChange(s *session.Session, saved session.Backup, earlier []session.Backup) {
+	earlier = slices.DeleteFunc(slices.Clone(earlier), func(b session.Backup) bool { return b.Name != saved.Name })
+	switch {
+	case len(earlier) == 0 || earlier[0].Recipients == "" || earlier[0].Recipients == saved.Recipients:
+	case saved.Recipients == "":
+		s.Warn(saved.Path + " is not encrypted, unlike the previous snapshot; is --encrypt-to missing?")
+	default:
+		s.Note("the recipients have changed; earlier snapshots still need the earlier keys")
+	}
 	var plain int64
-	isPrevious := true
 	for _, b := range earlier {
-		if _, err := os.Stat(b.Path); b.Name != saved.Name || err != nil {
-			continue
-		}
-		if b.Encoding != snapfile.Encrypted {
+		if _, err := os.Stat(b.Path); err == nil && b.Encoding != snapfile.Encrypted { // --keep may have removed it
 			plain++
-		} else if isPrevious && saved.Recipients == "" {
-			s.Warn(fmt.Sprintf("%s is not encrypted, unlike the previous snapshot; is --encrypt-to missing?", saved.Path))
 		}
-		isPrevious = false
 	}
 	if plain > 0 && saved.Recipients != "" {
 		s.Note("the directory still has " + format.Plural(plain, "unencrypted snapshot") + " of this database")

@@ -91,7 +91,10 @@ func (b *Backup) verifyEncrypted(ctx context.Context, keys *snapfile.Keys) error
 	case err != nil:
 		return err
 	case errors.Is(sumErr, engine.ErrDamaged):
-		return &engine.CorruptError{File: b.Path + snapfile.ChecksumSuffix, Reason: "it does not match the snapshot, which is intact"}
+		return &Error{
+			Code: ExitDamaged, Msg: fmt.Sprintf("%s is intact, but does not match its %s file", b.Path, snapfile.ChecksumSuffix),
+			Hint: "make that file again with sha256sum",
+		}
 	case hasSum && sumErr != nil:
 		return sumErr
 	}

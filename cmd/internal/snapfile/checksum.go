@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -32,8 +33,10 @@ const checksumComment = "# kvsh snapshot: %d bytes, %d keys\n"
 
 // A checksum is the content of a checksum file.
 type checksum struct {
-	size, keys int64
-	sum        []byte
+	sum []byte
+
+	hasComment bool  // false if the user has made the file with sha256sum
+	size, keys int64 // from the comment
 }
 
 // readChecksum reads the checksum file of the snapshot at path.
@@ -42,12 +45,15 @@ func readChecksum(path string) (c checksum, err error) {
 	if err != nil {
 		return c, err
 	}
-	text = bytes.Replace(text, []byte("\n\\"), []byte("\n"), 1) // marks an escaped name
-	_, err = fmt.Sscanf(string(text), checksumComment+"%x", &c.size, &c.keys, &c.sum)
-	if err != nil || len(c.sum) != sha256.Size {
-		return c, &engine.CorruptError{File: filepath.Base(path), Reason: "its " + ChecksumSuffix + " file is corrupt"}
+	_, err = fmt.Sscanf(string(text), checksumComment, &c.size, &c.keys)
+	c.hasComment = err == nil
+	for word := range strings.FieldsSeq(string(text)) {
+		c.sum, err = hex.DecodeString(strings.TrimPrefix(word, `\`)) // a backslash marks an escaped name
+		if err == nil && len(c.sum) == sha256.Size {
+			return c, nil
+		}
 	}
-	return c, nil
+	return checksum{}, &engine.CorruptError{File: filepath.Base(path), Reason: "its " + ChecksumSuffix + " file has no checksum"}
 }
 
 // write durably writes the checksum file for a snapshot that is about to be renamed to path.
@@ -85,7 +91,7 @@ func VerifyChecksum(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if size != want.size || !bytes.Equal(hash.Sum(nil), want.sum) {
+	if want.hasComment && size != want.size || !bytes.Equal(hash.Sum(nil), want.sum) {
 		return &engine.CorruptError{File: filepath.Base(path), Reason: "it does not match the checksum in its " + ChecksumSuffix + " file"}
 	}
 	return nil
@@ -108,8 +114,8 @@ func Remove(path string) error {
 
 // HasChecksum reports whether "snapshot save" has written a checksum file for the snapshot at path, which need not exist.
 func HasChecksum(path string) bool {
-	_, err := readChecksum(path)
-	return err == nil
+	c, _ := readChecksum(path)
+	return c.hasComment
 }
 
 // WithoutChecksums drops the checksum files from a list of paths if their snapshots are in it too, as after a shell has

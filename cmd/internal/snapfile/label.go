@@ -94,19 +94,19 @@ func ReadLabel(path string) (info backup.Info, recipients string, err error) {
 	}
 	d := &decoder{name: filepath.Base(path)}
 	_, err = d.stream(bufio.NewReader(f)) // fails after the header, for lack of a key
-	sum, sumErr := readChecksum(path)
+	sum, _ := readChecksum(path)          // the label is of use without it
 	switch {
-	case sumErr == nil && sum.size != file.Size():
+	case sum.hasComment && sum.size != file.Size():
 		reason := fmt.Sprintf("its %s file says that it had %d bytes", ChecksumSuffix, sum.size)
 		return info, "", &engine.CorruptError{File: d.name, Offset: min(sum.size, file.Size()), Reason: reason}
-	case sumErr == nil && d.label == nil && errors.Is(err, ErrLocked): // kvsh has written the file, so it had a label
+	case sum.hasComment && d.label == nil && errors.Is(err, ErrLocked): // kvsh has written the file, so it had a label
 		return info, "", d.classify(errBadLabel, 0)
 	case d.label == nil:
 		return info, "", err
 	}
 	info = d.label.Info
 	info.Path, info.Size = path, file.Size()
-	if sumErr == nil {
+	if sum.hasComment {
 		info.Keys = sum.keys
 	}
 	return info, d.label.recipients, nil
