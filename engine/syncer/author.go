@@ -57,22 +57,22 @@ func originalAuthor(c *engine.Commit) string {
 // findAuthorRev returns the revision whose commit names the author of a key's current write, or 0 if that cannot be found.
 // Usually that commit wrote the value. But a merge of the value that a store already has writes only the note, so the value's
 // commit then belongs to an earlier write.
-func findAuthorRev(tx engine.Tx, s *state) engine.Rev {
-	isMadeHere := s.version == version{s.newest.stamp & wall, s.newest.origin} || s.tag == s.newest.tag
-	if s.gone || isMadeHere || s.noteRev == s.of {
-		return s.of
+func findAuthorRev(tx engine.Tx, k *keyState) engine.Rev {
+	isMadeHere := k.version == version{k.latest.stamp & timeMask, k.latest.origin} || k.tag == k.latest.tag
+	if k.noValue || isMadeHere || k.noteRev == k.rev {
+		return k.rev
 	}
-	if len(s.lineage.unpack().defeated) == 0 {
-		return s.noteRev
+	if len(k.lineage.unpack().defeated) == 0 {
+		return k.noteRev
 	}
 	// The note is stored again for each write that loses to it, so look for its first version.
 	past, ok := tx.(history.Tx)
-	for rev := s.noteRev; ok && rev > 0; {
-		entry, err := past.VersionAt(family, s.id, rev-1)
+	for rev := k.noteRev; ok && rev > 0; {
+		entry, err := past.VersionAt(syncFamily, k.id, rev-1)
 		if err != nil {
 			break
 		}
-		if parse(&entry).version != s.version {
+		if decodeNote(&entry).version != k.version {
 			return rev
 		}
 		rev = entry.Rev
@@ -86,8 +86,9 @@ func (s *storeEnd) authorOf(ctx context.Context, rev engine.Rev) string {
 	if ok || rev == 0 {
 		return author
 	}
-	if c, err := s.Commit(ctx, rev); err == nil {
-		author = originalAuthor(&c)
+	commit, err := s.Commit(ctx, rev)
+	if err == nil {
+		author = originalAuthor(&commit)
 	}
 	if s.authorByRev == nil {
 		s.authorByRev = make(map[engine.Rev]string)
@@ -99,9 +100,9 @@ func (s *storeEnd) authorOf(ctx context.Context, rev engine.Rev) string {
 // maxAuthorLookups is how many commits a read looks up for keys that are not part of a conflict.
 const maxAuthorLookups = 64
 
-// addAuthors fills in the authors that the news did not have: all of them if that is cheap, and otherwise only for the contested
-// keys. items answers the first len(items) of keys.
-func (s *storeEnd) addAuthors(ctx context.Context, items, keys []item) {
+// addAuthors fills in the authors that recentAuthors did not have: all of them if that is cheap, and otherwise only those of
+// contested writes. items[i] is the answer to requests[i].
+func (s *storeEnd) addAuthors(ctx context.Context, items []item, requests []readRequest) {
 	revs := make(map[engine.Rev]bool)
 	for i := 0; i < len(items) && len(revs) <= maxAuthorLookups; i++ {
 		if items[i].author == "" {
@@ -109,7 +110,7 @@ func (s *storeEnd) addAuthors(ctx context.Context, items, keys []item) {
 		}
 	}
 	for i := len(items) - 1; i >= 0; i-- { // newest first, which is the order in which a local store caches commits
-		if items[i].author == "" && (keys[i].contested || len(revs) <= maxAuthorLookups) {
+		if items[i].author == "" && (requests[i].contested || len(revs) <= maxAuthorLookups) {
 			items[i].author = s.authorOf(ctx, items[i].authorRev)
 		}
 	}

@@ -18,13 +18,12 @@ const (
 )
 
 // collide reports what is lost when winner wins over loser. Both items have their values.
-func (p *place) collide(winner, loser *item) collision {
-	isStale := loser.stamp == unknown && loser.base != 0 // an old value that damage has brought to light
+func (s *storeState) collide(winner, loser *item) collision {
+	isStale := loser.stamp == unknownStamp && loser.seen != 0 // an older value that damage has exposed
 	if loser.stamp == 0 || isStale || winner.hasSeen(&loser.note) {
 		return noCollision
 	}
-	winnerExists := !winner.gone && winner.isLive(p.now)
-	loserExists := !loser.gone && loser.isLive(p.now)
+	winnerExists, loserExists := winner.exists(s.now), loser.exists(s.now)
 	switch {
 	case !loserExists && loser.deleted && winnerExists:
 		return lostWrite
@@ -34,14 +33,14 @@ func (p *place) collide(winner, loser *item) collision {
 		return lostWrite
 	}
 	// Two first writes with one tag come from copies of one directory, so they may share a value that was never noted.
-	shareVersion := winner.base != 0 && loser.base != 0 || winner.tag == loser.tag
+	shareVersion := winner.seen != 0 && loser.seen != 0 || winner.tag == loser.tag
 	if shareVersion && isInteger(loser.value) {
 		return lostIncrement
 	}
 	return noCollision
 }
 
-// mayCollide is collide for notes without values. It also reports false if the winner's copy has dealt with the loser before.
+// mayCollide is collide for notes without values. It also reports false if the winner's copy has already met the loser.
 func mayCollide(winner, loser *note) bool {
 	return !(winner.deleted && loser.deleted) && !winner.hasSeen(loser) && !winner.hasDefeated(loser)
 }
@@ -56,24 +55,24 @@ const maxLookBack = 8
 
 // isUnchanged reports whether a key still has the value of the last version that the author of other had seen. Then both sides
 // have only written the old integer again, and no increment is lost. It reports false if the history cannot tell.
-func isUnchanged(tx engine.Tx, here *state, other *note) (bool, error) {
+func isUnchanged(tx engine.Tx, local *keyState, other *note) (bool, error) {
 	past, ok := tx.(history.Tx)
 	if !ok {
 		return false, nil
 	}
-	keyFamily, key := here.split()
-	rev := here.newest.rev
+	family, key := local.split()
+	rev := local.latest.rev
 	for i := 0; i < maxLookBack && rev > 1; i++ {
-		entry, err := past.VersionAt(family, here.id, rev-1)
+		entry, err := past.VersionAt(syncFamily, local.id, rev-1)
 		if err != nil {
 			return false, ignoreHistoryGone(err)
 		}
-		previous := parse(&entry)
+		previous := decodeNote(&entry)
 		if other.hasSeen(&previous.note) {
-			shared, err := past.VersionAt(keyFamily, key, previous.of)
-			return err == nil && bytes.Equal(shared.Value, here.value), ignoreHistoryGone(err)
+			shared, err := past.VersionAt(family, key, previous.rev)
+			return err == nil && bytes.Equal(shared.Value, local.value), ignoreHistoryGone(err)
 		}
-		rev = previous.of
+		rev = previous.rev
 	}
 	return false, nil
 }

@@ -47,7 +47,7 @@ type conflictRecord struct {
 
 func sideOf(x *item) Side {
 	s := Side{Author: x.author, Deleted: x.deleted}
-	if x.stamp > unknown {
+	if x.stamp > unknownStamp {
 		s.Time = x.stamp.Time().UTC()
 	}
 	if x.expires != 0 {

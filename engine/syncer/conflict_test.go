@@ -1,8 +1,6 @@
 package syncer
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -25,7 +23,7 @@ func TestConflictLaw(t *testing.T) {
 	histories := 0
 	conflictCounts.recorded, conflictCounts.unneeded, conflictCounts.falseAfterDamage = 0, 0, 0
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
-		for range 200 {
+		for n := range 200 {
 			damage := r.IntN(2) == 0
 			all := steps(r.IntN(2) == 0, damage)
 			exactSpans = defaultSpans
@@ -36,16 +34,11 @@ func TestConflictLaw(t *testing.T) {
 			for i := range path {
 				path[i] = uint8(r.IntN(len(all)))
 			}
-			check := func(path []uint8) error {
-				if slip := (world{now: start}).after(all, path); slip != "" {
-					return errors.New(slip)
-				}
-				return nil
-			}
 			histories++
-			if err := check(path); err != nil {
-				path, err = search.Shrink(path, err, check)
-				t.Fatalf("%v, with %d exact spans after%s", err, exactSpans, describe(all, path))
+			setting := fmt.Sprint(exactSpans, " exact spans")
+			checkHistory(t, world{now: start}, all, path, setting)
+			if n%realEndEvery == 0 {
+				checkHistory(t, world{now: start}.withRealEnds(), all, path, setting+" and real ends")
 			}
 		}
 	})
@@ -131,27 +124,13 @@ func TestConflictThroughHub(t *testing.T) {
 	}
 }
 
-// A lineageless end drops the lineages, as an older release does.
-type lineageless struct{ end }
-
-func (e lineageless) call(ctx context.Context, o op, in []item) ([]item, error) {
-	for i := range in {
-		in[i].lineage = ""
-	}
-	out, err := e.end.call(ctx, o, in)
-	for i := range out {
-		out[i].lineage = ""
-	}
-	return out, err
-}
-
 // TestConflictThroughOldHub: without lineages, copies that take turns still get no conflict, and a write that never left its
 // copy is still recorded when it loses to a writer who wrote twice.
 func TestConflictThroughOldHub(t *testing.T) {
 	all := authoredStores(t, "ada", "bob", "hub")
 	ada, bob, hub := all[0], all[1], all[2]
 	syncWithHub := func(db *local.DB) {
-		x := exchange{ends: [2]end{&storeEnd{Store: db}, lineageless{&storeEnd{Store: hub}}}}
+		x := exchange{ends: [2]end{&storeEnd{Store: db}, overWire(&storeEnd{Store: hub}, false)}}
 		if err := x.run(t.Context()); err != nil {
 			t.Fatal(err)
 		}

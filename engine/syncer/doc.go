@@ -1,24 +1,36 @@
-// Package syncer keeps stores the same while all of them are written to. Many copies can meet in one store between them, the hub:
-// each syncs with the hub.
+// Package syncer keeps copies of a database in sync while all of them accept writes. Any two copies can sync. Often each
+// copy syncs with one central copy, the hub.
 //
-// Each key is a register with a version, and the largest version counts in every copy (register.go). A delete is a write. A copy
-// notes the version of the last write of each key in the family .sync (item.go), before another copy sees the write. So a program
-// that writes to a store need not know that it is synced. What a copy knows follows from its files alone: a key that is missing
-// without a note of its end was lost, and the other copies give it back.
+// # Which write wins
 //
-// An exchange (exchange.go) compares the notes of two ends, and gives each end what it lacks. An end is a store (end.go, store.go)
-// or a pipe to another machine (pipe.go). The ends remember up to where they were equal. That only saves work: a sync may end
-// anywhere, a copy may go back to any earlier state, and then they compare everything.
+// Each key is a last-write-wins register, and a delete is a write like any other. Every write has a version, and the
+// greatest version wins in every copy. A version is the time of the writer's clock, raised if necessary above the version
+// that the write replaces. So a write always beats the writes that its author had seen, and clocks decide only between
+// concurrent writes. These rules are in register.go.
 //
-// A note also has the lineage of its write (lineage.go), which tells whether the author had seen another write. If a write loses to
-// one whose author had not seen it (collision.go), the merge (merge.go) keeps it as a [Conflict] in the family .conflicts.
+// Programs that write to a store need not know that it is synced. Before a write leaves a store, this package derives its
+// version from the files of the store and saves it in a note (item.go). A key that is missing without a tombstone was lost,
+// not deleted, and the other copies restore it.
 //
-// These keys are in the family .sync:
+// A note also carries a lineage (lineage.go), a version vector that tells whether one author had seen another write. If a
+// write loses to a concurrent one (collision.go), the merge (merge.go) records a [Conflict] in the family .conflicts.
 //
-//	=FAMILY\x00KEY  the note about a key
-//	#HASH           the same, if the name is too long for a key
-//	!               up to which revision every write has a note; until then, merges of tables keep how keys have ended
-//	@ID             up to where this store and the store ID were equal
-//	@ID/FAMILY      the same for a sync of one family
-//	<IDS            a position of version 0.1.0, which is ignored
+// # How two copies sync
+//
+// An exchange (exchange.go) compares the notes of two ends (compare.go) and transfers the winning writes in both directions.
+// An end (end.go) is either a store in this process (store.go) or a store behind a pipe (pipe.go, serve.go). Calls through a
+// pipe are encoded by wire.go and frame.go.
+//
+// The first end keeps a checkpoint (checkpoint.go), so that the next exchange has to compare only what changed since. A
+// checkpoint is only an optimization. A sync may be interrupted anywhere, and a copy may be rolled back to any earlier
+// state. If the checkpoint no longer matches, the exchange compares all notes.
+//
+// # Keys in the family .sync
+//
+//	=FAMILY\x00KEY  the note of a key
+//	#HASH           the note of a key whose name is too long for the first form
+//	!               the watermark: every write up to this revision has a note, and compaction keeps later tombstones
+//	@ID             the checkpoint of the sync with the store ID
+//	@ID/FAMILY      the checkpoint of a sync that is limited to one family
+//	<IDS            a position of release 0.1.0, which is ignored
 package syncer

@@ -14,7 +14,7 @@ import (
 )
 
 // TestShortHistories tries every history of up to 3 steps, or KVSH_DEPTH: no law is broken, wherever it ends. With KVSH_PART=0/8
-// it tries an eighth of the longest ones.
+// it tries an eighth of the longest ones. The histories that are at least one step shorter also run on real ends.
 func TestShortHistories(t *testing.T) {
 	depth, _ := strconv.Atoi(os.Getenv("KVSH_DEPTH"))
 	depth = max(depth, 3)
@@ -39,7 +39,7 @@ func TestShortHistories(t *testing.T) {
 			begin := world{now: start}
 			for _, j := range p[:d] {
 				all[j].do(&begin)
-				begin.same()
+				begin.normalize()
 			}
 			for j := range all {
 				w := begin
@@ -47,7 +47,7 @@ func TestShortHistories(t *testing.T) {
 					continue
 				}
 				edges++
-				w.same()
+				w.normalize()
 				h := maphash.Comparable(seed, w)
 				if _, ok := known[h]; ok {
 					continue
@@ -59,16 +59,17 @@ func TestShortHistories(t *testing.T) {
 					if part > 0 {
 						continue // the first part checks it
 					}
+					checkHistory(t, world{now: start}.withRealEnds(), all, p[:d+1], "real ends")
 				}
 				w.stop()
-				w.same()
+				w.normalize()
 				h = maphash.Comparable(seed, w)
 				if _, ok := ended[h]; ok {
 					continue
 				}
 				ended[h] = struct{}{}
-				if slip := w.end(); slip != "" {
-					t.Fatalf("%s, after%s", slip, describe(all, p[:d+1]))
+				if w.finish() != "" {
+					t.Fatalf("%s, after%s", w.violation, describe(all, p[:d+1]))
 				}
 			}
 		}
@@ -77,11 +78,14 @@ func TestShortHistories(t *testing.T) {
 	}
 }
 
+// realEndEvery says that one in so many random histories also runs on real ends. There it costs about six times as much.
+const realEndEvery = 10
+
 // TestLongHistories: random histories of up to 30 steps break no law.
 func TestLongHistories(t *testing.T) {
 	kinds := [][]step{steps(false, false), steps(true, false), steps(false, true), steps(true, true)}
 	search.Rounds(t, 15, func(t *testing.T, r *rand.Rand) {
-		for range 1000 {
+		for n := range 1000 {
 			all := kinds[r.IntN(len(kinds))]
 			begin := world{now: start}
 			if r.IntN(2) == 0 { // clocks that are wrong all the time
@@ -94,19 +98,15 @@ func TestLongHistories(t *testing.T) {
 			for i := range path {
 				path[i] = uint8(r.IntN(len(all)))
 			}
-			slip := func(path []uint8) error {
-				if slip := begin.after(all, path); slip != "" {
-					return errors.New(slip)
-				}
-				return nil
-			}
-			err := slip(path)
-			if err == nil {
-				continue
-			}
-			path, err = search.Shrink(path, err, slip)
 			skews := []int64{begin.sites[0].skew / hour, begin.sites[1].skew / hour, begin.sites[2].skew / hour}
-			t.Fatalf("%v, with clocks %d hours ahead after%s", err, skews, describe(all, path))
+			setting := fmt.Sprintf("clocks %d hours ahead", skews)
+			checkHistory(t, begin, all, path, setting)
+			switch n % (2 * realEndEvery) {
+			case 0:
+				checkHistory(t, begin.withRealEnds(), all, path, setting+" and real ends")
+			case realEndEvery:
+				withSmallestBatches(func() { checkHistory(t, begin.withRealEnds(), all, path, setting+", real ends and batches of one key") })
+			}
 		}
 	})
 }
@@ -130,20 +130,42 @@ func TestRareHistories(t *testing.T) {
 		for i, skew := range h.skews {
 			w.sites[i].skew = skew * hour
 		}
+		var path []uint8
 		for _, name := range h.steps {
-			all[slices.IndexFunc(all, func(s step) bool { return s.name == name })].do(&w)
+			path = append(path, uint8(slices.IndexFunc(all, func(s step) bool { return s.name == name })))
 		}
-		if slip := w.after(nil, nil); slip != "" {
-			t.Errorf("%s, with clocks %d hours ahead after %q", slip, h.skews, h.steps)
-		}
+		setting := fmt.Sprintf("clocks %d hours ahead", h.skews)
+		checkHistory(t, w, all, path, setting)
+		checkHistory(t, w.withRealEnds(), all, path, setting+" and real ends")
 	}
 }
 
-// after returns how a law is broken after some steps, or "".
-func (w world) after(all []step, path []uint8) string {
-	for _, i := range path {
-		all[i].do(&w)
+// withSmallestBatches runs f with limits that even two keys exceed.
+func withSmallestBatches(f func()) {
+	defer func(threshold, perRange, perCall int) {
+		loaderThreshold, keysPerRange, maxKeys = threshold, perRange, perCall
+	}(loaderThreshold, keysPerRange, maxKeys)
+	loaderThreshold, keysPerRange, maxKeys = 0, 1, 1
+	f()
+}
+
+// checkHistory runs the steps in path from an initial world. If a law is broken, it ends the test with the shortest history that
+// it can find. setting describes the initial world.
+func checkHistory(t *testing.T, initial world, all []step, path []uint8, setting string) {
+	t.Helper()
+	run := func(path []uint8) error {
+		w := initial
+		for _, i := range path {
+			all[i].do(&w)
+		}
+		w.stop()
+		if w.finish() != "" {
+			return errors.New(w.violation)
+		}
+		return nil
 	}
-	w.stop()
-	return w.end()
+	if err := run(path); err != nil {
+		path, err = search.Shrink(path, err, run)
+		t.Fatalf("%v, with %s, after%s", err, setting, describe(all, path))
+	}
 }

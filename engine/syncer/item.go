@@ -12,123 +12,160 @@ import (
 	"kvsh/engine/setting"
 )
 
-// family has the notes of this package.
-const family = history.SyncFamily
+// syncFamily holds the notes, the watermark and the checkpoints.
+const syncFamily = history.SyncFamily
 
-// A copy remembers for history.KeepEnds how a key has ended, or for history.keep if that is longer. keepLonger is added to the
-// expiry of the note, so that the copies do not tell each other about a note that one of them has just dropped.
-const keepLonger = 30 * 24 * time.Hour
+// A keyRef identifies a user's key by the key of its note.
+type keyRef struct {
+	id   string // the key of the note in syncFamily
+	name string // family, NUL and key if id is a hash; may be empty until the note has been read
+}
 
-// An item is a note with its key, and in some calls the value too.
-type item struct {
-	id   string // key of the note
-	name string // family, NUL and key, if the id does not have them
-	note
-	value  []byte
-	author string // of the write, if it is known
-	gone   bool   // the store has no value: it was deleted, or has expired and is removed
-
-	noteRev   engine.Rev // the transaction that stored the note
-	authorRev engine.Rev // the transaction that names the author; see findAuthorRev
-
-	contested bool // in a request to read: the write may be part of a conflict, so its author is needed
+// refOf returns the reference to a key, given as family, NUL and key. If that name is too long to be part of the note's key,
+// the id is a hash, and the note's value holds the name.
+func refOf(name string) keyRef {
+	if len(name) < engine.MaxKeySize {
+		return keyRef{id: "=" + name}
+	}
+	sum := sha256.Sum256([]byte("=" + name))
+	return keyRef{id: "#" + string(sum[:]), name: name}
 }
 
 // split returns the family and the key.
-func (x *item) split() (f, key string) {
-	name, ok := strings.CutPrefix(x.id, "=")
+func (r keyRef) split() (family, key string) {
+	name, ok := strings.CutPrefix(r.id, "=")
 	if !ok {
-		name = x.name
+		name = r.name
 	}
-	f, key, _ = strings.Cut(name, "\x00")
-	return f, key
+	family, key, _ = strings.Cut(name, "\x00")
+	return family, key
 }
 
-// itemOf returns the item of a key that knows nothing yet. If the name is too long for the key of a note, a note has a hash of
-// it as its key, and the name in its value.
-func itemOf(name string) item {
-	if len(name) < engine.MaxKeySize {
-		return item{id: "=" + name}
-	}
-	sum := sha256.Sum256([]byte("=" + name))
-	return item{id: "#" + string(sum[:]), name: name}
+func (r keyRef) keyName() KeyName {
+	family, key := r.split()
+	return KeyName{Family: family, Key: key}
 }
 
-// isNote reports whether a key of the family is that of a note. Other keys there have positions.
-func isNote(id string) bool { return strings.HasPrefix(id, "=") || strings.HasPrefix(id, "#") }
+// clone returns a reference that stays valid after the scan that yielded r has moved on.
+func (r keyRef) clone() keyRef { return keyRef{id: strings.Clone(r.id), name: r.name} }
 
-// The value of a note. Integers are big-endian. Notes of older versions end after the name.
+func (r keyRef) isHashed() bool { return r.id[0] == '#' }
+
+// isNoteID reports whether a key in syncFamily holds a note, rather than the watermark or a checkpoint.
+func isNoteID(id string) bool { return strings.HasPrefix(id, "=") || strings.HasPrefix(id, "#") }
+
+// A keyNote is a note together with its key.
+type keyNote struct {
+	keyRef
+	note
+	noteRev engine.Rev // the revision that stored the note; never sent
+}
+
+func compareID(n keyNote, id string) int { return strings.Compare(n.id, id) }
+
+// An item is a write as it travels from one store to another.
+type item struct {
+	keyNote
+	value   []byte
+	noValue bool   // the sender has no value for the write: it is a tombstone, or the value has expired and was dropped
+	author  string // empty if unknown
+
+	authorRev engine.Rev // the revision whose commit names the author; never sent. See findAuthorRev
+}
+
+// exists reports whether the item has a value that has not expired at now.
+func (x *item) exists(now int64) bool { return !x.noValue && x.isLive(now) }
+
+const noteHeaderSize = 17
+
+// encode returns the note as it is stored. Integers are big-endian. The notes of release 0.1.0 end after the name.
 //
 //	offset  size  field
 //	0       8     stamp
 //	8       8     tag
-//	16      1     1 if the write was a delete, else 0
-//	17      -     family, NUL, key; only if that is too long for the key of the note. Otherwise a packedLineage,
-//	              which older releases skip
-//	-       -     uvarints: revision of the write, or 0 for that of the note; expiry; the version that the writer had
-//	              seen; the version that the store had lost before. Zeros at the end are left out
-//	-1      1     number of bytes of the uvarints
-func (x *item) encode() []byte {
-	b := make([]byte, 17, 48)
-	binary.BigEndian.PutUint64(b, uint64(x.stamp))
-	binary.BigEndian.PutUint64(b[8:], x.tag)
-	if x.deleted {
+//	16      1     1 for a tombstone, otherwise 0
+//	17      -     if the id is a hash: family, NUL, key. Otherwise a packedLineage, which older releases skip
+//	-       -     trailer of uvarints: rev (0 for the revision of the note itself), expires, seen, lost.
+//	              Trailing zeros are left out
+//	-1      1     size of the trailer in bytes
+func (n *keyNote) encode() []byte {
+	b := make([]byte, noteHeaderSize, 48)
+	binary.BigEndian.PutUint64(b, uint64(n.stamp))
+	binary.BigEndian.PutUint64(b[8:], n.tag)
+	if n.deleted {
 		b[16] = 1
 	}
-	if x.id[0] == '#' {
-		b = append(b, x.name...)
+	if n.isHashed() {
+		b = append(b, n.name...)
 	} else {
-		b = append(b, x.lineage...)
+		b = append(b, n.lineage...)
 	}
-	begin, end := len(b), len(b)
-	for _, n := range []uint64{uint64(x.of), uint64(x.expires), uint64(x.base), uint64(x.lost)} {
-		if b = binary.AppendUvarint(b, n); n != 0 {
-			end = len(b)
+	trailerStart, trailerEnd := len(b), len(b)
+	for _, field := range []uint64{uint64(n.rev), uint64(n.expires), uint64(n.seen), uint64(n.lost)} {
+		b = binary.AppendUvarint(b, field)
+		if field != 0 {
+			trailerEnd = len(b)
 		}
 	}
-	return append(b[:end], byte(end-begin))
+	return append(b[:trailerEnd], byte(trailerEnd-trailerStart))
 }
 
-// parse reads the note in an entry of the family. If there is none, the note knows nothing.
-func parse(e *engine.Entry) (x item) {
-	x.id = e.Key
-	b := e.Value
-	if len(b) < 17 || e.Deleted {
-		return x
+// decodeNote decodes an entry of syncFamily. If the entry holds no note, the result has the zero note.
+func decodeNote(e *engine.Entry) keyNote {
+	n := keyNote{keyRef: keyRef{id: e.Key}}
+	if len(e.Value) < noteHeaderSize || e.Deleted {
+		return n
 	}
-	x.stamp, x.tag, x.deleted = engine.Stamp(binary.BigEndian.Uint64(b))&wall, binary.BigEndian.Uint64(b[8:]), b[16] == 1
-	x.noteRev = e.Rev
-	x.of, x.base = e.Rev, x.stamp-1 // an older version does not say what the writer had seen
-	if b = b[17:]; e.Key[0] == '#' {
-		x.name = string(b)
+	header, body := e.Value[:noteHeaderSize], e.Value[noteHeaderSize:]
+	n.noteRev = e.Rev
+	n.stamp = engine.Stamp(binary.BigEndian.Uint64(header)) & timeMask
+	n.tag = binary.BigEndian.Uint64(header[8:])
+	n.deleted = header[16] == 1
+
+	hasNoTrailer := len(body) == 0
+	if n.isHashed() && len(body) > 0 {
+		n.name = string(body)
+		hasNoTrailer = refOf(n.name).id == n.id
 	}
-	if len(b) == 0 || x.name != "" && itemOf(x.name).id == x.id {
-		return x
+	if hasNoTrailer { // release 0.1.0 did not record what the writer had seen, so assume every earlier write
+		n.rev, n.seen = e.Rev, n.stamp-1
+		return n
 	}
-	at := max(len(b)-1-int(b[len(b)-1]), 0)
-	if x.name != "" {
-		x.name = x.name[:at]
+
+	trailerEnd := len(body) - 1
+	trailerStart := max(trailerEnd-int(body[trailerEnd]), 0)
+	if n.isHashed() {
+		n.name = n.name[:trailerStart]
 	} else {
-		x.lineage = packedLineage(b[:at])
+		n.lineage = packedLineage(body[:trailerStart])
 	}
-	var rest [4]uint64
-	for i, b := 0, b[at:len(b)-1]; i < len(rest) && len(b) > 0; i++ {
-		n := 0
-		rest[i], n = binary.Uvarint(b)
-		b = b[max(n, 1):]
+	trailer := body[trailerStart:trailerEnd]
+	var fields [4]uint64
+	for i := 0; i < len(fields) && len(trailer) > 0; i++ {
+		field, size := binary.Uvarint(trailer)
+		fields[i] = field
+		trailer = trailer[max(size, 1):]
 	}
-	x.of, x.expires = cmp.Or(engine.Rev(rest[0]), e.Rev), int64(rest[1])
-	x.base, x.lost = engine.Stamp(rest[2]), engine.Stamp(rest[3])
-	return x
+	n.rev = cmp.Or(engine.Rev(fields[0]), e.Rev)
+	n.expires = int64(fields[1])
+	n.seen = engine.Stamp(fields[2])
+	n.lost = engine.Stamp(fields[3])
+	return n
 }
 
-// write returns the write of the note. The note of a key that has ended, or will, expires after a year or more, even if a
-// clock was wrong.
-func (x *item) write(now time.Time, keep time.Duration) engine.Write {
-	w := engine.Write{Family: family, Key: x.id, Value: x.encode()}
-	if x.deleted || x.expires != 0 {
-		end := max(now.UnixMilli(), x.expires, x.stamp.Time().UnixMilli())
-		w.Expires = time.UnixMilli(end).Add(min(max(keep, history.KeepEnds), setting.Forever-keepLonger) + keepLonger)
+// retentionMargin is added to the lifetime of a tombstone's note, so that one copy does not send another a note that the
+// other has just dropped.
+const retentionMargin = 30 * 24 * time.Hour
+
+// asWrite returns the write that stores the note. The note of a tombstone or an expiring value expires too, after
+// history.KeepEnds or keep, whichever is longer. That period starts at the latest of the times involved, so that a wrong
+// clock cannot shorten it.
+func (n *keyNote) asWrite(now time.Time, keep time.Duration) engine.Write {
+	w := engine.Write{Family: syncFamily, Key: n.id, Value: n.encode()}
+	if n.deleted || n.expires != 0 {
+		start := max(now.UnixMilli(), n.expires, n.stamp.Time().UnixMilli())
+		retention := min(max(keep, history.KeepEnds), setting.Forever-retentionMargin)
+		w.Expires = time.UnixMilli(start).Add(retention + retentionMargin)
 	}
 	return w
 }

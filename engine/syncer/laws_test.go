@@ -1,99 +1,132 @@
 package syncer
 
-import (
-	"fmt"
-	"math/bits"
-)
+import "math/bits"
 
-// later reports whether x may count instead of y: its writer had seen y, or wrote later by the clocks, or one of both is true
-// for a write between them.
-func (w *world) later(x, y int) bool {
-	ok := set(1) << x
+// mayBeat reports whether write x may win over write y: x's author had seen y, or x is later by the writers' clocks, or a chain
+// of such steps leads from x to y.
+func (w *world) mayBeat(x, y int) bool {
+	beaten := writeSet(1) << x
 	for grown := true; grown; {
 		grown = false
-		for z := range w.all {
-			if ok&(1<<z) != 0 || w.all[z].key != w.all[x].key || w.all[z].says == 0 {
+		for z := range w.writes {
+			if beaten&(1<<z) != 0 || w.writes[z].key != w.writes[x].key || w.writes[z].clockTime == 0 {
 				continue
 			}
-			for u := ok; u != 0; u &= u - 1 {
-				t := &w.all[bits.TrailingZeros32(uint32(u))]
-				if t.past&(1<<z) != 0 || t.says >= w.all[z].says {
-					ok, grown = ok|1<<z, true
+			for rest := beaten; rest != 0; rest &= rest - 1 {
+				between := &w.writes[bits.TrailingZeros32(uint32(rest))]
+				if between.past&(1<<z) != 0 || between.clockTime >= w.writes[z].clockTime {
+					beaten |= 1 << z
+					grown = true
 					break
 				}
 			}
 		}
 	}
-	return ok&(1<<y) != 0
+	return beaten&(1<<y) != 0
 }
 
-// check notes a slip if write f must not count instead of write l.
-func (w *world) check(f, l int, what string) {
+// checkWinner checks that one write may win over another. verb describes what happened, for the message.
+func (w *world) checkWinner(winner, loser int, verb string) {
 	switch {
-	case w.slip != "" || f == l || l < 0:
-	case f < 0:
-		w.slip = fmt.Sprintf("something that nobody has written %s write %d", what, l)
-	case w.all[l].past&(1<<f) != 0:
-		w.slip = fmt.Sprintf("write %d %s %d, whose writer had seen it", f, what, l)
-	case !w.skewed && w.all[f].past&(1<<l) == 0 && w.all[f].at < w.all[l].at:
-		w.slip = fmt.Sprintf("write %d %s %d, which is later", f, what, l)
-	case !w.later(f, l):
-		w.slip = fmt.Sprintf("write %d %s %d, which it has not seen and which is later by all clocks", f, what, l)
+	case w.violation != "" || winner == loser || loser < 0:
+	case winner < 0:
+		w.fail("something that nobody has written %s write %d", verb, loser)
+	case w.writes[loser].past&(1<<winner) != 0:
+		w.fail("write %d %s %d, whose writer had seen it", winner, verb, loser)
+	case !w.skewed && w.writes[winner].past&(1<<loser) == 0 && w.writes[winner].trueTime < w.writes[loser].trueTime:
+		w.fail("write %d %s %d, which is later", winner, verb, loser)
+	case !w.mayBeat(winner, loser):
+		w.fail("write %d %s %d, which it has not seen and which is later by all clocks", winner, verb, loser)
 	}
 }
 
-// stop sets the clocks right and ends the history. Then worlds are equal if end has the same to do.
+// observeOwnWrite is called when a sync gives a new note to a write that the copy already had.
+func (c *cell) observeOwnWrite() {
+	c.seen |= c.lost
+	c.lost = 0
+}
+
+// observeAdoption is called before copy i replaces its write of key k with the sender's. recorded says whether it records a conflict.
+func (w *world) observeAdoption(i, k, sender int, recorded bool) {
+	c, from := &w.sites[i].cells[k], &w.sites[sender].cells[k]
+	local, localBy := w.currentNote(i, k)
+	hasValue := !from.note.lacksValue(&from.latest)
+	if recorded {
+		w.checkRecord(from.noteBy, localBy)
+	} else if local.stamp > unknownStamp || local.stamp == unknownStamp && local.seen == 0 { // otherwise damage has already replaced the write
+		w.checkNoRecord(i, k, from.noteBy, localBy, hasValue)
+	}
+	c.witness(w, from.noteBy)
+	if !w.onlyConverges() && local.stamp > unknownStamp {
+		w.checkWinner(int(from.noteBy)-1, int(c.noteBy)-1, "replaces")
+	}
+	if !hasValue && w.visible(i, k) && from.note.isLive(w.clock(i)) {
+		w.fail("key %d is hidden in copy %d, though no write has ended it", k, i)
+	}
+	if local.stamp <= unknownStamp {
+		c.lost |= c.seen
+		c.seen = 0
+	}
+	c.seen |= from.seen
+}
+
+// observeRejection is called when copy i keeps its write of key k, and records a conflict with the sender's.
+func (w *world) observeRejection(i, k, sender int) {
+	_, localBy := w.currentNote(i, k)
+	loser := w.sites[sender].cells[k].noteBy
+	w.checkRecord(localBy, loser)
+	w.sites[i].cells[k].witness(w, loser)
+}
+
+// stop ends the history and corrects the clocks. It clears whatever cannot affect finish, so that more worlds compare equal.
 func (w *world) stop() {
 	for i := range w.sites {
 		w.sites[i].skew = 0
 		for k := range keys {
-			c, p := &w.sites[i].cells[k], w.place(i)
-			switch n := p.look(c.note, c.last); {
-			case n.stamp <= unknown: // lost
-			case n == c.note:
-				w.have[i][k] = c.of
-			default:
-				w.have[i][k] = c.by
+			n, by := w.currentNote(i, k)
+			if n.stamp > unknownStamp { // otherwise the write is lost
+				w.finalWrites[i][k] = by
 			}
 		}
 	}
 	for i := range w.sites {
-		w.sites[i].made = 0
+		w.sites[i].writeCount = 0
 		for k := range keys { // no disk fails any more
 			c := &w.sites[i].cells[k]
-			c.under, c.older, c.fresh = last{}, 0, 0
+			c.shadowed, c.shadowedBy, c.unnoted = latestWrite{}, 0, 0
 		}
 	}
 	w.backup = site{}
 }
 
-// end lets all copies meet, at once and when every value has expired that can, and returns how a law is broken, or "".
-func (w *world) end() string {
-	if !w.early && !w.scars() {
-		w.meet()
+// finish syncs all copies, both now and after every value with a TTL has expired. It returns the violation of a law, or "".
+func (w *world) finish() string {
+	if !w.expiredEarly && !w.onlyConverges() {
+		w.converge()
 	}
 	w.now += 20 * hour
-	w.meet()
-	if w.scars() || w.slip != "" {
-		return w.slip
+	w.converge()
+	if w.onlyConverges() || w.violation != "" {
+		return w.violation
 	}
 	for k := range keys {
 		first := &w.sites[0].cells[k]
-		if first.of != 0 && first.note.stamp > unknown {
-			if x := &w.all[first.of-1]; w.visible(0, k) != (!x.del && (x.until == 0 || x.until > w.now)) {
-				w.slip = fmt.Sprintf("key %d does not have the value of write %d", k, first.of-1)
+		if first.noteBy != 0 && first.note.stamp > unknownStamp {
+			winner := &w.writes[first.noteBy-1]
+			if w.visible(0, k) != (!winner.deleted && (winner.expires == 0 || winner.expires > w.now)) {
+				w.fail("key %d does not have the value of write %d", k, first.noteBy-1)
 			}
 		}
 		for i := range w.sites {
-			w.check(int(first.of)-1, int(w.have[i][k])-1, "is there instead of")
+			w.checkWinner(int(first.noteBy)-1, int(w.finalWrites[i][k])-1, "is there instead of")
 		}
 	}
-	return w.slip
+	return w.violation
 }
 
-// meet lets all copies meet until nothing changes. Then they are equal.
-func (w *world) meet() {
-	for round := 0; w.slip == ""; round++ {
+// converge syncs all pairs of copies until nothing changes, and checks that the copies are equal.
+func (w *world) converge() {
+	for round := 0; w.violation == ""; round++ {
 		wrote := false
 		for i := range copies {
 			for j := i + 1; j < copies; j++ {
@@ -104,18 +137,18 @@ func (w *world) meet() {
 			break
 		}
 		if round == 5 {
-			w.slip = "the copies never stop to write"
+			w.fail("the copies never stop writing")
 		}
 	}
 	for k := range keys {
 		first := &w.sites[0].cells[k]
 		for i := range w.sites {
 			c := &w.sites[i].cells[k]
-			if !w.visible(i, k) && !w.visible(0, k) && max(c.note.stamp, first.note.stamp) <= unknown {
-				continue // nobody knows anything
+			if !w.visible(i, k) && !w.visible(0, k) && max(c.note.stamp, first.note.stamp) <= unknownStamp {
+				continue // neither copy knows anything about the key
 			}
-			if w.slip == "" && (c.note.version != first.note.version || c.of != first.of || w.visible(i, k) != w.visible(0, k)) {
-				w.slip = fmt.Sprintf("key %d is %+v in copy %d, but %+v in copy 0", k, *c, i, *first)
+			if c.note.version != first.note.version || c.noteBy != first.noteBy || w.visible(i, k) != w.visible(0, k) {
+				w.fail("key %d is %+v in copy %d, but %+v in copy 0", k, *c, i, *first)
 			}
 		}
 	}
@@ -124,22 +157,24 @@ func (w *world) meet() {
 // valueOf returns the value of a write, given its number plus 1. No two writes have the same value.
 func valueOf(write int8) []byte { return []byte{'v', byte(write)} }
 
-// witness notes that a copy has seen a write, given its number plus 1.
-func (c *cell) witness(w *world, write int8) { c.witnessed |= 1<<(write-1) | w.all[write-1].saw }
+// witness records that a copy has seen a write, given its number plus 1.
+func (c *cell) witness(w *world, write int8) {
+	c.witnessed |= 1<<(write-1) | w.writes[write-1].witnessed
+}
 
 // conflictCounts counts the decisions that the conflict law has checked, in all histories so far.
 var conflictCounts struct{ recorded, unneeded, falseAfterDamage int }
 
 // checkRecord checks a recorded conflict between two writes, given their numbers plus 1. It may be false only if a copy has lost
-// its notes or writes, or has gone back to a state without them.
+// its notes or writes, or was rolled back to a state without them.
 func (w *world) checkRecord(winner, loser int8) {
 	conflictCounts.recorded++
 	switch {
-	case winner != loser && w.all[winner-1].saw&(1<<(loser-1)) == 0:
-	case w.blind || w.lostLineage:
+	case winner != loser && w.writes[winner-1].witnessed&(1<<(loser-1)) == 0:
+	case w.lostNotes || w.lostLineage:
 		conflictCounts.falseAfterDamage++
-	case w.slip == "":
-		w.slip = fmt.Sprintf("false conflict: the author of write %d had seen write %d", winner-1, loser-1)
+	default:
+		w.fail("false conflict: the author of write %d had seen write %d", winner-1, loser-1)
 	}
 }
 
@@ -147,10 +182,10 @@ func (w *world) checkRecord(winner, loser int8) {
 // that the sender still had the value of the write.
 func (w *world) checkNoRecord(i, k int, winner, loser int8, hasValue bool) {
 	conflictCounts.unneeded++
-	won, lost := &w.all[winner-1], &w.all[loser-1]
-	winnerExists := hasValue && !won.del && (won.until == 0 || won.until > w.now+w.sites[i].skew)
-	differs := winner != loser && (w.visible(i, k) || lost.del && winnerExists)
-	if differs && won.saw&(1<<(loser-1)) == 0 && w.slip == "" {
-		w.slip = fmt.Sprintf("missed conflict: write %d replaces %d in copy %d, and its author had not seen it", winner-1, loser-1, i)
+	won, lost := &w.writes[winner-1], &w.writes[loser-1]
+	winnerExists := hasValue && !won.deleted && (won.expires == 0 || won.expires > w.clock(i))
+	differs := winner != loser && (w.visible(i, k) || lost.deleted && winnerExists)
+	if differs && won.witnessed&(1<<(loser-1)) == 0 {
+		w.fail("missed conflict: write %d replaces %d in copy %d, and its author had not seen it", winner-1, loser-1, i)
 	}
 }

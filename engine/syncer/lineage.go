@@ -39,9 +39,9 @@ const maxSpans = 32
 func lineageOf(n *note) lineage {
 	l := n.lineage.unpack()
 	switch {
-	case n.base == 0 || len(l.ancestors) > 0:
+	case n.seen == 0 || len(l.ancestors) > 0:
 	case l.writer == 0: // all that an older release tells us is the newest stamp that the author had seen
-		l.ancestors = []span{{last: n.base}}
+		l.ancestors = []span{{last: n.seen}}
 	default:
 		l.ancestors = []span{n.implicitParent()}
 	}
@@ -50,22 +50,22 @@ func lineageOf(n *note) lineage {
 
 // implicitParent is the most common ancestor: the first write of the key, made by the same copy. It takes no space in a note.
 func (n *note) implicitParent() span {
-	return span{first: n.base, last: n.base, tag: uint32(n.tag)}
+	return span{first: n.seen, last: n.seen, tag: uint32(n.tag)}
 }
 
 // knownWrites returns every write that a copy has seen if n is its note, including the write of n itself.
 func (n *note) knownWrites() []span {
 	l := lineageOf(n)
 	known := append(l.ancestors, l.defeated...)
-	if n.stamp > unknown {
+	if n.stamp > unknownStamp {
 		known = append(known, span{first: n.stamp, last: n.stamp, writer: l.writer, tag: uint32(n.tag)})
 	}
 	return known
 }
 
-// descendFrom records that writer made n after seeing everything that parent knows. The version and base of n must be set.
+// descendFrom records that writer made n after seeing everything that parent knows. n.version and n.seen must be set.
 func (n *note) descendFrom(parent *note, writer uint32) {
-	if n.base == 0 {
+	if n.seen == 0 {
 		return
 	}
 	l := lineage{writer: writer, ancestors: compactSpans(parent.knownWrites())}
@@ -81,9 +81,9 @@ func (n *note) addDefeated(loser *note) {
 		return // the usual case: n knows all that loser knows
 	}
 	ancestors := lineageOf(n).ancestors
-	news := slices.DeleteFunc(loser.knownWrites(), func(s span) bool { return containsSpan(ancestors, s) })
+	unseen := slices.DeleteFunc(loser.knownWrites(), func(s span) bool { return containsSpan(ancestors, s) })
 	l := n.lineage.unpack()
-	l.defeated = compactSpans(append(l.defeated, news...))
+	l.defeated = compactSpans(append(l.defeated, unseen...))
 	n.lineage = l.pack()
 }
 
@@ -100,7 +100,7 @@ func (n *note) clearLocalKnowledge() {
 	}
 	l := n.lineage.unpack()
 	l.defeated = nil
-	if n.stamp <= unknown { // a value that damage has brought to light: its author did not see the writes that were lost
+	if n.stamp <= unknownStamp { // an older value that damage has exposed: its author did not see the writes that were lost
 		l.ancestors = nil
 	}
 	n.lineage = l.pack()
@@ -115,7 +115,7 @@ func (n *note) hasDefeated(other *note) bool {
 }
 
 func containsWrite(spans []span, n *note) bool {
-	if n.stamp <= unknown {
+	if n.stamp <= unknownStamp {
 		return false
 	}
 	writer := n.lineage.unpack().writer
@@ -129,7 +129,7 @@ func containsWrite(spans []span, n *note) bool {
 		case s.first == s.last:
 			return false
 		case writer == 0: // an older release has dropped the writer, or this is a first write, which is never merged
-			return n.base != 0 && sameTag
+			return n.seen != 0 && sameTag
 		}
 		return writer == s.writer
 	})
@@ -190,7 +190,8 @@ func (l *lineage) pack() packedLineage {
 	}
 	numbers := []uint32{0, l.writer}
 	appendNumber := func(n uint32) {
-		if i := slices.Index(numbers, n); i >= 0 {
+		i := slices.Index(numbers, n)
+		if i >= 0 {
 			b = append(b, byte(i))
 			return
 		}
@@ -217,7 +218,7 @@ func (p packedLineage) unpack() lineage {
 	if len(p) == writerSize {
 		return l
 	}
-	d := decoder{b: []byte(p[writerSize:])}
+	d := decoder{rest: []byte(p[writerSize:])}
 	numbers := []uint32{0, l.writer}
 	readNumber := func() uint32 {
 		i := int(d.byte())
@@ -227,11 +228,11 @@ func (p packedLineage) unpack() lineage {
 		numbers = append(numbers, d.uint32())
 		return numbers[len(numbers)-1]
 	}
-	ancestorCount := d.uint()
+	ancestorCount := d.uvarint()
 	previous := engine.Stamp(0)
-	for count := uint64(0); len(d.b) > 0 && !d.bad && count < 2*maxSpans; count++ {
-		s := span{last: previous + engine.Stamp(d.int())}
-		s.first = s.last - engine.Stamp(d.uint())
+	for count := uint64(0); len(d.rest) > 0 && !d.failed && count < 2*maxSpans; count++ {
+		s := span{last: previous + engine.Stamp(d.varint())}
+		s.first = s.last - engine.Stamp(d.uvarint())
 		s.writer = readNumber()
 		s.tag = readNumber()
 		if count < ancestorCount {
@@ -241,7 +242,7 @@ func (p packedLineage) unpack() lineage {
 		}
 		previous = s.last
 	}
-	if d.bad {
+	if d.failed {
 		return lineage{}
 	}
 	return l

@@ -12,38 +12,16 @@ import (
 	"kvsh/engine/history"
 )
 
-// A putResult says what a store did with the items that it was given.
-type putResult struct {
-	position item // of the store afterwards
-	written  int  // number of items that won, and changed their key or caused a conflict
-	deferred bool // an item won but came without its value, so it must be offered again; see takes
-	outcomes []outcome
-}
-
-// An outcome is what the caller of put needs to know about one key.
-type outcome struct {
-	id, name   string // as in item
-	outdated   bool   // the store has a newer write
-	recovered  bool   // the store had lost the key
-	conflict   bool   // one of the two writes lost without having been seen
-	unrecorded bool   // the conflict was not recorded, because the store has MaxConflicts of them
-	tooLarge   bool   // the store does not accept a value of this size, so nothing was written
-}
-
-func (o *outcome) key() KeyName {
-	x := item{id: o.id, name: o.name}
-	keyFamily, key := x.split()
-	return KeyName{Family: keyFamily, Key: key}
-}
-
-// put writes the items that win over what is here, and records the conflicts between the two, whichever side wins.
 func (s *storeEnd) put(ctx context.Context, items []item) (putResult, error) {
+	if err := s.prepare(ctx); err != nil {
+		return putResult{}, err
+	}
 	var result putResult
-	commitPart := func(part []item, keepValues bool) error {
+	mergeBatch := func(batch []item, keepValues bool) error {
 		var m merge
-		_, err := s.commit(ctx, mergeMessage(part), len(part), func(tx engine.Tx, p *place, yield func(engine.Write) bool) error {
-			m = merge{ctx: ctx, store: s, tx: tx, place: p, yield: yield, keepValues: keepValues}
-			return m.run(part)
+		err := s.commit(ctx, mergeMessage(batch), len(batch), func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+			m = merge{ctx: ctx, store: s, tx: tx, state: state, yield: yield, keepValues: keepValues}
+			return m.run(batch)
 		})
 		if err == nil {
 			result.written += m.result.written
@@ -52,27 +30,28 @@ func (s *storeEnd) put(ctx context.Context, items []item) (putResult, error) {
 		}
 		return err
 	}
-	err := s.inParts(items, func(part []item) error {
-		err := commitPart(part, true)
-		if len(part) > 1 || !errors.Is(err, engine.ErrTooLarge) {
+	err := s.inBatches(len(items), func(from, to int) error {
+		batch := items[from:to]
+		err := mergeBatch(batch, true)
+		if len(batch) > 1 || !errors.Is(err, engine.ErrTooLarge) {
 			return err
 		}
-		s.most = 0 // one value was to blame, not the number of keys
-		err = commitPart(part, false)
+		// A single item is too large, so the number of keys was not to blame. It may fit without the losing value of a conflict.
+		s.batchLimit = 0
+		err = mergeBatch(batch, false)
 		if !errors.Is(err, engine.ErrTooLarge) {
 			return err
 		}
-		skipped := outcome{id: part[0].id, name: part[0].name, tooLarge: true}
-		if s.forOldClient { // which would take the key for written
-			return &TooLargeError{Keys: []KeyName{skipped.key()}}
+		if s.forOldClient { // an older release would assume that the key was written
+			return &TooLargeError{Keys: []KeyName{batch[0].keyName()}}
 		}
-		result.outcomes = append(result.outcomes, skipped)
+		result.outcomes = append(result.outcomes, outcome{keyRef: batch[0].keyRef, tooLarge: true})
 		return nil
 	})
 	if err != nil {
 		return result, err
 	}
-	result.position, err = s.position(ctx, s.at)
+	result.position, err = s.positionOf(ctx, s.reportedUpTo)
 	return result, err
 }
 
@@ -81,7 +60,7 @@ type merge struct {
 	ctx        context.Context
 	store      *storeEnd
 	tx         engine.Tx
-	place      *place
+	state      *storeState
 	yield      func(engine.Write) bool
 	keepValues bool // store the losing value of a conflict
 
@@ -96,6 +75,8 @@ func (m *merge) write(w engine.Write) bool {
 	return !m.stopped
 }
 
+// run adopts or rejects each item. It compares the versions again inside the transaction, so that it cannot overwrite a newer
+// local write that was made after the exchange compared the notes.
 func (m *merge) run(items []item) error {
 	m.hasConflicts = make(map[string]bool)
 	for e, err := range m.tx.In(history.ConflictFamily).Scan(engine.Range{Prefix: history.ConflictRecordPrefix, KeysOnly: true}) {
@@ -105,45 +86,49 @@ func (m *merge) run(items []item) error {
 		m.conflictCount++
 		m.hasConflicts[history.ConflictHashIn(e.Key)] = true
 	}
+	refs := make([]keyRef, len(items))
+	for i := range items {
+		refs[i] = items[i].keyRef
+	}
 	var mergeErr error
-	err := m.place.readEach(m.tx, items, func(i int, here *state) bool {
+	err := m.state.readKeys(m.tx, refs, func(i int, local *keyState) bool {
 		incoming := items[i]
 		switch {
-		case !isNote(incoming.id):
-			m.write(engine.Write{Family: family, Key: incoming.id, Value: incoming.value})
-		case m.place.takes(&incoming.note, &here.note, incoming.gone):
-			mergeErr = m.adopt(&incoming, here)
+		case !isNoteID(incoming.id): // see checkpointItem
+			m.write(engine.Write{Family: syncFamily, Key: incoming.id, Value: incoming.value})
+		case m.state.wins(&incoming, &local.note):
+			mergeErr = m.adopt(&incoming, local)
 		default:
-			mergeErr = m.reject(&incoming, here)
+			mergeErr = m.reject(&incoming, local)
 		}
 		return mergeErr == nil && !m.stopped
 	})
 	return errors.Join(err, mergeErr)
 }
 
-// adopt replaces what is here with an incoming write.
-func (m *merge) adopt(incoming *item, here *state) error {
-	result := outcome{id: incoming.id, name: incoming.name, recovered: here.stamp <= unknown && here.base != 0}
-	if err := m.recordConflict(m.narrowAncestors(incoming, here), &here.item, here, &result); err != nil {
+// adopt replaces the local write with an incoming one that has won.
+func (m *merge) adopt(incoming *item, local *keyState) error {
+	result := outcome{keyRef: incoming.keyRef, recovered: local.stamp <= unknownStamp && local.seen != 0}
+	if err := m.recordConflict(m.narrowAncestors(incoming, local), &local.item, local, &result); err != nil {
 		return err
 	}
-	if result.conflict || m.place.changesKey(incoming, &here.item) {
+	if result.conflict || m.state.changesKey(incoming, &local.item) {
 		m.result.written++
 	}
 	if result.conflict || result.recovered {
 		m.result.outcomes = append(m.result.outcomes, result)
 	}
-	sameValue := !here.gone && !incoming.gone && here.newest.expires == incoming.expires && bytes.Equal(here.value, incoming.value)
-	incoming.take(&here.note, sameValue)
-	incoming.of = 0 // this transaction
+	sameValue := !local.noValue && !incoming.noValue && local.latest.expires == incoming.expires && bytes.Equal(local.value, incoming.value)
+	incoming.adopt(&local.note, sameValue)
+	incoming.rev = 0 // this transaction
 	switch {
-	case here.gone && incoming.gone:
-	case sameValue:
-		incoming.of = here.newest.rev
+	case local.noValue && incoming.noValue: // only the note changes
+	case sameValue: // the note points to the value that is already stored
+		incoming.rev = local.latest.rev
 	default:
-		keyFamily, key := incoming.split()
-		w := engine.Write{Family: keyFamily, Key: key, Value: incoming.value, Delete: incoming.gone}
-		if incoming.expires != 0 && !incoming.gone {
+		family, key := incoming.split()
+		w := engine.Write{Family: family, Key: key, Value: incoming.value, Delete: incoming.noValue}
+		if incoming.expires != 0 && !incoming.noValue {
 			w.Expires = time.UnixMilli(incoming.expires)
 		}
 		m.write(w)
@@ -151,13 +136,13 @@ func (m *merge) adopt(incoming *item, here *state) error {
 			return err
 		}
 	}
-	m.write(incoming.write(m.tx.Now(), m.store.keep))
+	m.write(incoming.asWrite(m.tx.Now(), m.store.keep))
 	return nil
 }
 
 // changesKey reports whether readers see a difference when incoming replaces old. A sync and its dry run both count by this rule.
-func (p *place) changesKey(incoming, old *item) bool {
-	exists, existed := !incoming.gone && incoming.isLive(p.now), !old.gone && old.isLive(p.now)
+func (s *storeState) changesKey(incoming, old *item) bool {
+	exists, existed := incoming.exists(s.now), old.exists(s.now)
 	if !exists || !existed {
 		return exists != existed
 	}
@@ -166,54 +151,54 @@ func (p *place) changesKey(incoming, old *item) bool {
 
 // narrowAncestors improves on the ancestors of a write that has passed through an older release, which says only that its author
 // had seen a certain stamp. The author cannot have seen a write that has never left this store, even if that write is earlier.
-func (m *merge) narrowAncestors(incoming *item, here *state) *item {
-	isMadeHere := here.tag == m.store.id || here.lineage.unpack().writer == m.store.writer
-	isUnshared := isMadeHere && m.store.sharedUpTo != 0 && here.of > m.store.sharedUpTo
-	if incoming.lineage != "" || !isUnshared || incoming.base < here.stamp {
+func (m *merge) narrowAncestors(incoming *item, local *keyState) *item {
+	isMadeHere := local.tag == m.store.id || local.lineage.unpack().writer == m.store.writer
+	isUnshared := isMadeHere && m.store.sharedUpTo != 0 && local.rev > m.store.sharedUpTo
+	if incoming.lineage != "" || !isUnshared || incoming.seen < local.stamp {
 		return incoming
 	}
 	narrowed := *incoming
-	narrowed.base = here.stamp - 1
+	narrowed.seen = local.stamp - 1
 	return &narrowed
 }
 
-// reject keeps what is here.
-func (m *merge) reject(incoming *item, here *state) error {
-	order := incoming.compare(here.version)
+// reject keeps the local write, because the incoming one is older, is the same, or has come without its value.
+func (m *merge) reject(incoming *item, local *keyState) error {
+	order := incoming.compare(local.version)
 	if order > 0 {
 		m.result.deferred = true
 	}
 	if order < 0 {
-		result := outcome{id: incoming.id, name: incoming.name, outdated: true}
-		if !here.hasDefeated(&incoming.note) {
-			if err := m.recordConflict(&here.item, incoming, here, &result); err != nil {
+		result := outcome{keyRef: incoming.keyRef, outdated: true}
+		if !local.hasDefeated(&incoming.note) {
+			if err := m.recordConflict(&local.item, incoming, local, &result); err != nil {
 				return err
 			}
 		}
 		if result.conflict {
-			here.addRejected(incoming.note)
-			here.noted = false
+			local.addRejected(incoming.note)
+			local.dirty = true
 		}
 		m.result.outcomes = append(m.result.outcomes, result)
 	}
-	if !here.noted {
-		here.writes(m.tx.Now(), m.store.keep, m.write)
+	if local.dirty {
+		local.yieldUpdates(m.tx.Now(), m.store.keep, m.write)
 	}
 	return nil
 }
 
-// recordConflict writes a record if winner and loser collide, and says so in result. One of the two is the item of here.
-func (m *merge) recordConflict(winner, loser *item, here *state, result *outcome) error {
-	kind := m.place.collide(winner, loser)
+// recordConflict writes a record if winner and loser collide, and says so in result. One of the two is local.item.
+func (m *merge) recordConflict(winner, loser *item, local *keyState, result *outcome) error {
+	kind := m.state.collide(winner, loser)
 	if kind == noCollision {
 		return nil
 	}
 	if kind == lostIncrement {
 		incoming := winner
-		if winner == &here.item {
+		if winner == &local.item {
 			incoming = loser
 		}
-		unchanged, err := isUnchanged(m.tx, here, &incoming.note)
+		unchanged, err := isUnchanged(m.tx, local, &incoming.note)
 		if unchanged || err != nil {
 			return err
 		}
@@ -224,29 +209,29 @@ func (m *merge) recordConflict(winner, loser *item, here *state, result *outcome
 		return nil
 	}
 	m.conflictCount++
-	here.author = m.store.authorOf(m.ctx, findAuthorRev(m.tx, here))
-	keyFamily, key := winner.split()
+	local.author = m.store.authorOf(m.ctx, findAuthorRev(m.tx, local))
+	family, key := winner.split()
 	record, err := json.Marshal(conflictRecord{
-		Family: keyFamily, Key: []byte(key), Winner: sideOf(winner), Loser: sideOf(loser), LostIncrement: kind == lostIncrement,
+		Family: family, Key: []byte(key), Winner: sideOf(winner), Loser: sideOf(loser), LostIncrement: kind == lostIncrement,
 	})
 	if err != nil {
 		return err
 	}
-	name := fmt.Sprintf("%s%016x%016x", history.ConflictHash(keyFamily, key), uint64(loser.stamp), loser.tag)
+	name := fmt.Sprintf("%s%016x%016x", history.ConflictHash(family, key), uint64(loser.stamp), loser.tag)
 	m.write(engine.Write{Family: history.ConflictFamily, Key: history.ConflictRecordPrefix + name, Value: record})
-	if m.keepValues && !loser.gone {
+	if m.keepValues && !loser.noValue {
 		m.write(engine.Write{Family: history.ConflictFamily, Key: history.ConflictValuePrefix + name, Value: loser.value})
 	}
 	return nil
 }
 
-// clearResolved removes the conflicts whose losing write an incoming write repeats: somebody has taken it in another copy.
+// clearResolved removes the conflicts whose losing write an incoming write repeats: someone has called Take in another copy.
 func (m *merge) clearResolved(incoming *item) error {
-	keyFamily, key := incoming.split()
-	if len(m.hasConflicts) == 0 || !m.hasConflicts[history.ConflictHash(keyFamily, key)] {
+	family, key := incoming.split()
+	if len(m.hasConflicts) == 0 || !m.hasConflicts[history.ConflictHash(family, key)] {
 		return nil
 	}
-	conflicts, err := ConflictsOf(m.tx, keyFamily, key)
+	conflicts, err := ConflictsOf(m.tx, family, key)
 	if err != nil {
 		return err
 	}
@@ -255,7 +240,7 @@ func (m *merge) clearResolved(incoming *item) error {
 		if err != nil && !errors.Is(err, engine.ErrNotFound) {
 			return err
 		}
-		sameValue := err == nil && !incoming.gone && bytes.Equal(value, incoming.value) && c.Loser.Expires.Equal(sideOf(incoming).Expires)
+		sameValue := err == nil && !incoming.noValue && bytes.Equal(value, incoming.value) && c.Loser.Expires.Equal(sideOf(incoming).Expires)
 		if !c.LostIncrement && (sameValue || c.Loser.Deleted && incoming.deleted) {
 			for _, w := range c.deletes() {
 				m.write(w)

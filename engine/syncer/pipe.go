@@ -15,16 +15,7 @@ import (
 	"kvsh/engine"
 )
 
-// A pipeError is an error that has come through a pipe.
-type pipeError struct {
-	text  string
-	class error
-}
-
-func (e *pipeError) Error() string { return e.text }
-func (e *pipeError) Unwrap() error { return e.class }
-
-// NoAnswerError means that what is behind a pipe is not "kvsh DB sync --stdio".
+// A NoAnswerError means that the program behind a pipe is not "kvsh DB sync --stdio". Got is the start of its output.
 type NoAnswerError struct{ Got string }
 
 func (e *NoAnswerError) Error() string {
@@ -34,118 +25,11 @@ func (e *NoAnswerError) Error() string {
 	return fmt.Sprintf("the other side wrote %q, which is no answer of sync --stdio", e.Got)
 }
 
-// A pipe is one side of a connection. It reads and writes frames.
-type pipe struct {
-	in      *bufio.Reader
-	out     io.Writer
-	writing sync.Mutex // held while a frame is written to out
+func noAnswer(got []byte) error {
+	return &NoAnswerError{Got: string(got[:min(len(got), 100)])}
 }
 
-// maxBanner is how many bytes a login script may print before the other side greets.
-const maxBanner = 64 << 10
-
-// openPipe greets the other side. It skips up to maxSkipped bytes before the answer, and returns them.
-func openPipe(in io.Reader, out io.Writer, maxSkipped int) (p *pipe, skipped string, err error) {
-	_, writeErr := io.WriteString(out, magic) // even if this fails, the output may say why
-	p = &pipe{in: bufio.NewReaderSize(in, 1<<16), out: out}
-	var got []byte
-	for !bytes.HasSuffix(got, []byte(magic)) {
-		c, err := p.in.ReadByte()
-		if err == nil {
-			got = append(got, c)
-		}
-		if err != nil || len(got) >= maxSkipped+len(magic) && !bytes.HasSuffix(got, []byte(magic)) {
-			return nil, "", &NoAnswerError{string(got[:min(len(got), 100)])}
-		}
-	}
-	if writeErr != nil {
-		return nil, "", &NoAnswerError{}
-	}
-	return p, string(got[:len(got)-len(magic)]), nil
-}
-
-// A pipeEnd is the end for a store behind a pipe.
-type pipeEnd struct {
-	*pipe
-	watchdog *watchdog
-	close    func() error
-	create   bool // ask the other side to create the store
-	dryRun   bool
-	extended bool // the other side has accepted the extensions
-}
-
-var errOldServer = fmt.Errorf("a dry run needs a newer kvsh on the other side: %w", engine.ErrUnsupported)
-
-func (p *pipeEnd) call(ctx context.Context, o op, in []item) ([]item, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	if o == opSynced && !p.extended {
-		return nil, nil
-	}
-	if o == opID {
-		in = []item{{gone: p.create, value: []byte{offerExtensions | flagIf(p.dryRun, offerDryRun)}}}
-		p.create = false
-	}
-	if p.extended || o == opWait || o == opID {
-		p.watchdog.start(silenceLimit)
-	} else {
-		p.watchdog.start(oldServerLimit)
-	}
-	defer p.watchdog.stop()
-	if err := p.write(appendItems([]byte{byte(o)}, in, p.extended)); err != nil {
-		return nil, p.ended(ctx)
-	}
-	if o == opWait {
-		defer context.AfterFunc(ctx, func() { _ = p.write(appendItems([]byte{byte(opStop)}, nil, false)) })()
-	}
-	b, err := p.read()
-	for err == nil && len(b) == 0 { // a heartbeat
-		b, err = p.read()
-	}
-	if err != nil {
-		return nil, p.ended(ctx)
-	}
-	d := decoder{b: b}
-	class, text, out := d.byte(), d.bytes(), d.items()
-	switch {
-	case d.bad || int(class) > len(pipeErrors), class == 0 && !isAnswer(o, len(in), len(out)):
-		return nil, &NoAnswerError{string(b[:min(len(b), 100)])}
-	case class > 0:
-		return nil, &OtherError{&pipeError{string(text), pipeErrors[class-1]}}
-	}
-	if o == opID {
-		p.extended = offerIn(out)&offerExtensions != 0
-		if p.dryRun && offerIn(out)&offerDryRun == 0 {
-			return nil, errOldServer
-		}
-	}
-	return out, nil
-}
-
-// isAnswer reports whether a call with so many items can have an answer with so many.
-func isAnswer(o op, in, out int) bool {
-	switch o {
-	case opList, opWait, opSynced:
-		return true
-	case opRead:
-		return out > 0 && out <= in
-	case opSums:
-		return out > 0 && (in == 0 || in == out)
-	}
-	return out > 0
-}
-
-// ended returns why the connection has ended.
-func (p *pipeEnd) ended(ctx context.Context) error {
-	closeErr := p.close()
-	if p.watchdog.silence() > 0 {
-		return &SilenceError{Duration: p.watchdog.silence()}
-	}
-	return cmp.Or(closeErr, ctx.Err(), fmt.Errorf("the connection has ended: %w", engine.ErrUnavailable))
-}
-
-// A SilenceError says that a connection was given up because nothing arrived for too long.
+// A SilenceError means that a connection was closed because nothing arrived for too long.
 type SilenceError struct{ Duration time.Duration }
 
 func (e *SilenceError) Error() string {
@@ -154,181 +38,157 @@ func (e *SilenceError) Error() string {
 
 func (e *SilenceError) Unwrap() error { return engine.ErrUnavailable }
 
-// sendHeartbeats writes empty frames until ctx ends.
-func (p *pipe) sendHeartbeats(ctx context.Context, every time.Duration) {
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
+// A pipe is one side of a connection. It reads and writes frames.
+type pipe struct {
+	in      *bufio.Reader
+	out     io.Writer
+	writing sync.Mutex // held while a frame is written to out
+}
+
+// maxBanner is how many bytes a login script may print before the server's magic line.
+const maxBanner = 64 << 10
+
+// openPipe exchanges the magic line with the other side. It skips up to maxSkipped bytes before that line, and returns them.
+func openPipe(in io.Reader, out io.Writer, maxSkipped int) (p *pipe, skipped string, err error) {
+	_, writeErr := io.WriteString(out, magic) // if this fails, read on: the other side's output may say why
+	p = &pipe{in: bufio.NewReaderSize(in, 1<<16), out: out}
+	var got []byte
+	for !bytes.HasSuffix(got, []byte(magic)) {
+		if len(got) >= maxSkipped+len(magic) {
+			return nil, "", noAnswer(got)
 		}
-		if p.write(nil) != nil {
-			return
+		c, err := p.in.ReadByte()
+		if err != nil {
+			return nil, "", noAnswer(got)
 		}
+		got = append(got, c)
 	}
-}
-
-// Serve answers a sync on another machine until that ends. open opens the store, and may create it if the other side wants that.
-func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Reader, out io.Writer) error {
-	return serve(ctx, open, false, in, out)
-}
-
-// ServeOrCreate is like Serve, but asks open to create the store even if the other side does not, except in a dry run.
-func ServeOrCreate(ctx context.Context, open func(create bool) (Store, error), in io.Reader, out io.Writer) error {
-	return serve(ctx, open, true, in, out)
-}
-
-func serve(ctx context.Context, open func(create bool) (Store, error), create bool, in io.Reader, out io.Writer) error {
-	p, _, err := openPipe(in, out, 0)
-	if err != nil {
-		return err
+	if writeErr != nil {
+		return nil, "", &NoAnswerError{}
 	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	calls := make(chan []byte)
-	go func() {
-		defer close(calls)
-		for {
-			b, err := p.read()
-			if err != nil {
-				return
-			}
-			select {
-			case calls <- b:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	var s *storeEnd
-	var offer byte
-	for b, more := <-calls; more; {
-		d := decoder{b: b}
-		o, items := op(d.byte()), d.items()
-		if d.bad || s == nil && (o != opID || len(items) != 1) {
-			return errors.New("the input is no call of sync")
-		}
-		var answer []item
-		err, b = nil, nil
-		if s == nil {
-			offer = offerIn(items)
-			if offer&offerExtensions != 0 {
-				go p.sendHeartbeats(ctx, heartbeatEvery)
-			}
-			var store Store
-			store, err = open(items[0].gone || create && offer&offerDryRun == 0)
-			if err == nil {
-				s = &storeEnd{Store: store, live: ctx, forOldClient: offer&offerExtensions == 0, dryRun: offer&offerDryRun != 0}
-			}
-		}
-		switch {
-		case err != nil:
-		case o == opWait:
-			short, end := context.WithTimeout(ctx, longWait)
-			done := make(chan error, 1)
-			go func() { _, err := s.call(short, o, items); done <- err }()
-			select {
-			case b, more = <-calls:
-				end()
-				<-done
-			case err = <-done:
-			}
-			if end(); errors.Is(err, context.DeadlineExceeded) {
-				err = nil
-			}
-		case o != opStop:
-			answer, err = s.call(ctx, o, items)
-		}
-		if o == opID && err == nil && offer != 0 {
-			answer[0].value = []byte{offer}
-		}
-		if o != opStop {
-			if err := p.write(appendAnswer(answer, err, offer&offerExtensions != 0)); err != nil {
-				return err
-			}
-		}
-		if s == nil {
-			return nil // the other side says why
-		}
-		if b == nil && more {
-			b, more = <-calls
-		}
-	}
-	return ctx.Err()
+	return p, string(got[:len(got)-len(magic)]), nil
 }
 
-func (p *pipe) write(b []byte) error {
+// write sends a frame with a single Write, because each Write may become a packet.
+func (p *pipe) write(frame []byte) error {
 	p.writing.Lock()
 	defer p.writing.Unlock()
-	// One call, because each one may become a packet.
-	_, err := p.out.Write(append(binary.AppendUvarint(make([]byte, 0, len(b)+binary.MaxVarintLen64), uint64(len(b))), b...))
+	buf := make([]byte, 0, binary.MaxVarintLen64+len(frame))
+	buf = binary.AppendUvarint(buf, uint64(len(frame)))
+	_, err := p.out.Write(append(buf, frame...))
 	return err
 }
 
-// read reads a frame. Its length may be wrong, so read does not allocate much more memory than has arrived.
+// read returns the next frame. The announced length may be wrong, so the buffer grows only as the bytes arrive.
 func (p *pipe) read() ([]byte, error) {
-	n, err := binary.ReadUvarint(p.in)
+	size, err := binary.ReadUvarint(p.in)
 	if err != nil {
 		return nil, err
 	}
-	if n > uint64(maxFrame) {
+	if size > uint64(maxFrame) {
 		return nil, &NoAnswerError{"a frame that is too long"}
 	}
-	var b bytes.Buffer
-	if _, err := io.CopyN(&b, p.in, int64(n)); err != nil {
+	var frame bytes.Buffer
+	if _, err := io.CopyN(&frame, p.in, int64(size)); err != nil {
 		return nil, io.ErrUnexpectedEOF
 	}
-	return b.Bytes(), nil
+	return frame.Bytes(), nil
 }
 
-// SyncPipe is Sync with a store on another machine, where Serve answers. dial connects to it, and the error of Close says how the
-// connection has ended. If create is set, the other side creates the store. Of o.Reopen only the first store counts.
+// A pipeTransport is the client's side of a pipe. It closes the connection if the server stays silent during a call.
+type pipeTransport struct {
+	pipe     *pipe
+	watchdog *watchdog
+	close    func() error
+}
+
+func (t *pipeTransport) roundTrip(ctx context.Context, o op, frame []byte, hasHeartbeats bool) ([]byte, error) {
+	if hasHeartbeats || o == opWait || o == opID { // every release answers these two calls promptly
+		t.watchdog.start(silenceLimit)
+	} else {
+		t.watchdog.start(oldServerLimit)
+	}
+	defer t.watchdog.stop()
+	if err := t.pipe.write(frame); err != nil {
+		return nil, t.disconnect(ctx)
+	}
+	if o == opWait {
+		unregister := context.AfterFunc(ctx, func() { _ = t.pipe.write(encodeCall(call{op: opStop}, false)) })
+		defer unregister()
+	}
+	for {
+		answer, err := t.pipe.read()
+		if err != nil {
+			return nil, t.disconnect(ctx)
+		}
+		if len(answer) > 0 { // an empty frame is a heartbeat
+			return answer, nil
+		}
+	}
+}
+
+// disconnect closes a connection that has failed, and returns the best explanation.
+func (t *pipeTransport) disconnect(ctx context.Context) error {
+	closeErr := t.close()
+	if t.watchdog.silence() > 0 {
+		return &SilenceError{Duration: t.watchdog.silence()}
+	}
+	return cmp.Or(closeErr, ctx.Err(), fmt.Errorf("the connection has ended: %w", engine.ErrUnavailable))
+}
+
+// SyncPipe is like Sync, but the second store is in another process, which runs Serve. dial connects to that process, and the
+// connection's Close method should report why it ended. If create is set, the server creates a missing store. SyncPipe uses only
+// the first store that o.Reopen returns.
 func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, error), create bool, o Options) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	hangUp := func() error { return nil }
 	defer func() { hangUp() }()
-	connect := func(a Store) (_, _ end, err error) {
+	connect := func(a Store) ([2]end, error) {
 		conn, err := dial()
 		if err != nil {
-			return nil, nil, err
+			return [2]end{}, err
 		}
 		closeOnce := sync.OnceValue(conn.Close)
-		keepOpen := context.AfterFunc(ctx, func() { closeOnce() }) // a read or write may be blocked
+		unregister := context.AfterFunc(ctx, func() { closeOnce() }) // unblocks a pending read or write
 		hangUp = func() error {
-			keepOpen()
+			unregister()
 			return closeOnce()
 		}
 		guarded := newWatchdog(conn, closeOnce)
 		guarded.start(cmp.Or(o.LoginTime, silenceLimit))
 		p, banner, err := openPipe(guarded, guarded, maxBanner)
 		guarded.stop()
-		var wrong *NoAnswerError
-		if errors.As(err, &wrong) && wrong.Got == "" && guarded.silence() > 0 {
-			return nil, nil, &SilenceError{Duration: guarded.silence()}
+		var unanswered *NoAnswerError
+		if errors.As(err, &unanswered) && unanswered.Got == "" && guarded.silence() > 0 {
+			return [2]end{}, &SilenceError{Duration: guarded.silence()}
 		}
 		if err != nil {
-			return nil, nil, errors.Join(hangUp(), err)
+			return [2]end{}, errors.Join(hangUp(), err)
 		}
 		if banner != "" {
 			o.notice(fmt.Sprintf("ignored %.60q from the other side: a login script there, such as .bashrc, prints text", banner))
 		}
 		dryRun := o.DryRun != nil
-		there := &pipeEnd{pipe: p, watchdog: guarded, close: closeOnce, create: create && !dryRun, dryRun: dryRun}
-		create = false
-		return &storeEnd{Store: a, live: ctx, dryRun: dryRun}, there, nil
+		here := readOnlyIf(dryRun, &storeEnd{Store: a, lifetime: ctx})
+		there := &remoteEnd{
+			transport: &pipeTransport{pipe: p, watchdog: guarded, close: closeOnce},
+			create:    create && !dryRun,
+			dryRun:    dryRun,
+		}
+		create = false // a store that disappears later is not created again
+		return [2]end{here, there}, nil
 	}
-	here, there, err := connect(a)
+	ends, err := connect(a)
 	if err != nil {
 		return err
 	}
-	return keepSame(ctx, here, there, o, func() (_, _ end, err error) {
+	return syncEnds(ctx, ends, o, func() ([2]end, error) {
 		hangUp()
-		if a, _, err = o.Reopen(); err != nil {
-			return nil, nil, err
+		reopened, _, err := o.Reopen()
+		if err != nil {
+			return [2]end{}, err
 		}
-		return connect(a)
+		return connect(reopened)
 	})
 }

@@ -113,8 +113,8 @@ func TestBusyServer(t *testing.T) {
 
 // TestFamilyStaysPrivate: a sync of one family sends no byte about the keys of another.
 func TestFamilyStaysPrivate(t *testing.T) {
-	defer func(n int) { rangeKeys = n }(rangeKeys)
-	rangeKeys = 1
+	defer func(n int) { keysPerRange = n }(keysPerRange)
+	keysPerRange = 1
 	here, there := openPath(t, t.TempDir()+"/here.kv"), openPath(t, t.TempDir()+"/there.kv")
 	mustSet(t, there, "theirs")
 	var sent bytes.Buffer

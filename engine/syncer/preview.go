@@ -16,29 +16,28 @@ type Change struct {
 	KeyName
 	Incoming bool // to the first store; otherwise to the second
 	Delete   bool
-	Replaces bool // the key exists in that store
-	Conflict bool // the author has not seen what that store has
+	Replaces bool // the key exists in the receiving store
+	Conflict bool // the write is concurrent with the one in the receiving store
 }
 
 // preview calls report for each write that run would make. Both ends must be in dry-run mode.
 func (x *exchange) preview(ctx context.Context, report func(Change) error) error {
-	if _, err := x.ends[1].call(ctx, opID, nil); err != nil {
+	if _, err := x.ends[1].identify(ctx); err != nil {
 		return err
 	}
-	now := place{now: time.Now().UnixMilli()}
-	c := comparison{scope: x.scope, forgotten: now.now - history.KeepEnds.Milliseconds()}
-	if err := x.compareAll(ctx, &c, true); err != nil {
+	state := storeState{now: time.Now().UnixMilli()}
+	c := comparison{scope: x.scope, horizon: state.now - history.KeepEnds.Milliseconds()}
+	if err := c.compareAll(ctx, x.ends, false); err != nil {
 		return err
 	}
-	for to, wants := range c.wants {
+	for receiver, wants := range c.wants {
 		for len(wants) > 0 {
-			sources, err := x.ends[1-to].call(ctx, opRead, requestFor(wants))
+			items, err := x.ends[1-receiver].read(ctx, requestsFor(wants))
 			if err != nil {
 				return err
 			}
-			wants = wants[len(sources):]
-			sources = x.scope.filterItems(sources)
-			if err := previewBatch(ctx, x.ends[to], sources, &now, to == 0, report); err != nil {
+			wants = wants[len(items):]
+			if err := x.previewPut(ctx, receiver, x.scope.filterItems(items), &state, report); err != nil {
 				return err
 			}
 		}
@@ -46,74 +45,135 @@ func (x *exchange) preview(ctx context.Context, report func(Change) error) error
 	return nil
 }
 
-// previewBatch reports the writes that putting sources would make in target.
-func previewBatch(ctx context.Context, target end, sources []item, p *place, incoming bool, report func(Change) error) error {
-	keys := make([]item, len(sources))
-	for i := range sources {
-		keys[i] = item{id: sources[i].id, name: sources[i].name}
+// previewPut reports the writes that a put of items would make in the receiver.
+func (x *exchange) previewPut(ctx context.Context, receiver int, items []item, state *storeState, report func(Change) error) error {
+	requests := make([]readRequest, len(items))
+	for i := range items {
+		requests[i].keyRef = items[i].keyRef
 	}
-	for len(sources) > 0 {
-		targets, err := target.call(ctx, opRead, keys)
+	for len(items) > 0 {
+		existing, err := x.ends[receiver].read(ctx, requests)
 		if err != nil {
 			return err
 		}
-		for i := range targets {
-			from, old := &sources[i], &targets[i]
-			change := Change{
-				Incoming: incoming,
-				Delete:   from.gone || !from.isLive(p.now),
-				Replaces: !old.gone && old.isLive(p.now),
-				Conflict: p.collide(from, old) != noCollision,
-			}
-			if !change.Conflict && !p.changesKey(from, old) {
+		for i := range existing {
+			incoming, old := &items[i], &existing[i]
+			isConflict := state.collide(incoming, old) != noCollision
+			if !isConflict && !state.changesKey(incoming, old) {
 				continue
 			}
-			change.Family, change.Key = from.split()
+			change := Change{
+				KeyName:  incoming.keyName(),
+				Incoming: receiver == 0,
+				Delete:   !incoming.exists(state.now),
+				Replaces: old.exists(state.now),
+				Conflict: isConflict,
+			}
 			if err := report(change); err != nil {
 				return err
 			}
 		}
-		sources, keys = sources[len(targets):], keys[len(targets):]
+		items, requests = items[len(existing):], requests[len(existing):]
 	}
 	return nil
 }
 
-// dryRunCall answers the calls of a preview. It computes the notes that a sync would write, and keeps them in memory.
-func (s *storeEnd) dryRunCall(ctx context.Context, o op, in []item) ([]item, error) {
-	if s.dryRunNotes == nil {
-		if err := refuseReplica(ctx, s.Store); err != nil {
-			return nil, err
-		}
-		if err := s.computeNotes(ctx); err != nil {
-			return nil, err
+// A dryRunEnd answers the calls of a preview without changing its store. It computes the notes that a sync would write, and
+// keeps them in memory.
+type dryRunEnd struct {
+	store *storeEnd
+	notes []keyNote // sorted by id; nil until prepare has run
+}
+
+// readOnlyIf returns a dryRunEnd for s if dryRun is set, and otherwise s itself.
+func readOnlyIf(dryRun bool, s *storeEnd) end {
+	if dryRun {
+		return &dryRunEnd{store: s}
+	}
+	return s
+}
+
+func (d *dryRunEnd) identify(ctx context.Context) (uint64, error) { return d.store.identify(ctx) }
+
+func (d *dryRunEnd) list(ctx context.Context, ids idRange) (notePage, error) {
+	if err := d.prepare(ctx); err != nil {
+		return notePage{}, err
+	}
+	from, _ := slices.BinarySearchFunc(d.notes, ids.from, compareID)
+	notes := d.notes[from:]
+	if ids.to != "" {
+		to, _ := slices.BinarySearchFunc(notes, ids.to, compareID)
+		notes = notes[:to]
+	}
+	size := 0
+	for i := range notes {
+		size += len(notes[i].id)
+		if isPageFull(i, size) {
+			return notePage{notes: slices.Clone(notes[:i]), next: notes[i].id}, nil
 		}
 	}
-	switch {
-	case o == opList && len(in) == 2:
-		from, _ := slices.BinarySearchFunc(s.dryRunNotes, in[0].id, compareID)
-		notes := s.dryRunNotes[from:]
-		if in[1].id != "" {
-			to, _ := slices.BinarySearchFunc(notes, in[1].id, compareID)
-			notes = notes[:to]
-		}
-		size := 0
-		for i := range notes {
-			size += len(notes[i].id)
-			if i == mostKeys || size > mostSize && i > 0 {
-				return append(slices.Clone(notes[:i]), item{id: notes[i].id}), nil
-			}
-		}
-		return slices.Clone(notes), nil
-	case o == opRead:
-		for i := range in {
-			if at, ok := slices.BinarySearchFunc(s.dryRunNotes, in[i].id, compareID); ok {
-				in[i].name = s.dryRunNotes[at].name // a long key cannot be found by its id before it has a note
-			}
-		}
-		items, _, err := s.readItems(ctx, in)
-		return items, err
+	return notePage{notes: slices.Clone(notes)}, nil
+}
+
+func (d *dryRunEnd) read(ctx context.Context, requests []readRequest) ([]item, error) {
+	if err := d.prepare(ctx); err != nil {
+		return nil, err
 	}
+	refs := make([]keyRef, len(requests))
+	for i := range requests {
+		refs[i] = requests[i].keyRef
+		if at, ok := slices.BinarySearchFunc(d.notes, refs[i].id, compareID); ok {
+			refs[i].name = d.notes[at].name // the store cannot resolve a hashed id before the note is written
+		}
+	}
+	items, _, err := d.store.readItems(ctx, refs)
+	return items, err
+}
+
+// A preview makes none of the remaining calls.
+
+func (*dryRunEnd) news(context.Context, status) (news, error) { return news{}, engine.ErrReadOnly }
+
+func (*dryRunEnd) sums(context.Context, []rangeSum) ([]rangeSum, error) {
 	return nil, engine.ErrReadOnly
+}
+
+func (*dryRunEnd) put(context.Context, []item) (putResult, error) {
+	return putResult{}, engine.ErrReadOnly
+}
+
+func (*dryRunEnd) wait(context.Context, status) error { return engine.ErrReadOnly }
+
+func (*dryRunEnd) recordSync(context.Context, string) error { return engine.ErrReadOnly }
+
+// prepare computes the notes on first use.
+func (d *dryRunEnd) prepare(ctx context.Context) error {
+	if d.notes != nil {
+		return nil
+	}
+	if err := d.store.prepare(ctx); err != nil {
+		return err
+	}
+	if err := refuseReplica(ctx, d.store.Store); err != nil {
+		return err
+	}
+	return d.store.View(ctx, func(tx engine.Tx) error {
+		state, err := d.store.stateIn(tx)
+		if err != nil {
+			return err
+		}
+		d.notes = []keyNote{}
+		err = state.forEachKey(tx, func(k *keyState) bool {
+			if k.stamp != 0 {
+				ref := keyRef{id: strings.Clone(k.id), name: strings.Clone(k.name)}
+				d.notes = append(d.notes, keyNote{keyRef: ref, note: k.note})
+			}
+			return true
+		})
+		slices.SortFunc(d.notes, func(a, b keyNote) int { return compareID(a, b.id) })
+		d.notes = slices.CompactFunc(d.notes, func(a, b keyNote) bool { return a.id == b.id }) // a long key may be visited twice
+		return err
+	})
 }
 
 // refuseReplica returns the error that a real sync would get from a replica. A sync writes its notes to both stores, even if
@@ -129,24 +189,3 @@ func refuseReplica(ctx context.Context, s Store) error {
 	}
 	return err
 }
-
-func (s *storeEnd) computeNotes(ctx context.Context) error {
-	return s.View(ctx, func(tx engine.Tx) error {
-		p, err := s.placeIn(tx)
-		if err != nil {
-			return err
-		}
-		s.dryRunNotes = []item{}
-		err = p.each(tx, func(x *state) bool {
-			if x.stamp != 0 {
-				s.dryRunNotes = append(s.dryRunNotes, item{id: strings.Clone(x.id), name: strings.Clone(x.name), note: x.note})
-			}
-			return true
-		})
-		slices.SortFunc(s.dryRunNotes, func(a, b item) int { return compareID(a, b.id) })
-		s.dryRunNotes = slices.CompactFunc(s.dryRunNotes, func(a, b item) bool { return a.id == b.id }) // each may repeat a long key
-		return err
-	})
-}
-
-func compareID(x item, id string) int { return strings.Compare(x.id, id) }

@@ -6,122 +6,156 @@ import (
 	"kvsh/engine"
 )
 
-// A version orders the writes of a key. The largest one counts in every copy.
+// A version orders the writes of one key. The greatest version wins in every copy.
 //
-// The stamp is a time, as in engine.Stamp, but it belongs to one key: it is the time of the writer's clock, or a bit more
-// than the version that the writer had seen. So a write always counts more than those that it has seen, and a clock that was
-// wrong matters only for the keys that were written with it.
+// The stamp is a hybrid logical clock for that key alone: the time of the writer's clock, or one tick after the version
+// that the writer had seen, whichever is later. So a write always beats the writes that it replaces, and a wrong clock
+// affects only the keys that were written while it was wrong.
 type version struct {
 	stamp engine.Stamp
-	tag   uint64 // the copy that made the write, or a number of the commit: no two writes have the same version
+	tag   uint64 // breaks ties: the ID of the copy that made the write, or a hash of its commit
 }
 
-func (v version) compare(o version) int {
-	return cmp.Or(cmp.Compare(v.stamp, o.stamp), cmp.Compare(v.tag, o.tag))
+func (v version) compare(other version) int {
+	return cmp.Or(cmp.Compare(v.stamp, other.stamp), cmp.Compare(v.tag, other.tag))
 }
 
-// A note is what a copy remembers about the last write of a key. The zero note knows nothing.
+// unknownStamp is the stamp of a write whose note was lost. It loses to every write with a real stamp.
+const unknownStamp = engine.Stamp(1)
+
+// timeMask selects the time and the counter of an engine.Stamp. It drops the number of times that the clock was set back,
+// which means nothing in another copy.
+const timeMask = engine.Stamp(1)<<58 - 1
+
+// A note is the sync metadata for the latest write of a key. The zero note means that nothing is known about the key.
+// A note with a zero version and a nonzero seen means that the store has lost the write.
 type note struct {
 	version
-	base    engine.Stamp // the version that the writer had seen; if the write was lost, that of the write
-	lost    engine.Stamp // the version that this store had lost before it took this write. No other copy gets it
-	of      engine.Rev   // the transaction of this store that made the write
-	deleted bool
-	expires int64 // Unix milliseconds; 0: never
+	seen    engine.Stamp // the newest stamp that the writer had seen; after a loss, the stamp of the lost write
+	lost    engine.Stamp // the stamp of a write that this store had lost before it adopted this one; never sent
+	rev     engine.Rev   // the revision that holds the write in this store
+	deleted bool         // the write is a tombstone
+	expires int64        // Unix milliseconds; 0: never
 	lineage packedLineage
 }
 
-// isLive reports whether the note says that the key has a value.
+// isLive reports whether the note describes a value that has not expired at now.
 func (n *note) isLive(now int64) bool {
 	return n.stamp != 0 && !n.deleted && (n.expires == 0 || n.expires > now)
 }
 
-// isGone reports whether the store does not have the value of the write any more.
-func (n *note) isGone(e *last) bool { return e.rev == 0 || e.deleted || e.rev != n.of }
+// hasEnded reports whether the note describes a tombstone, or a value that has expired at now.
+func (n *note) hasEnded(now int64) bool { return n.stamp != 0 && !n.isLive(now) }
 
-// A last is the newest write of a key in the files of a store. If there is none, rev is 0.
-type last struct {
+// lacksValue reports whether the files of the store hold no value for the write that the note describes.
+func (n *note) lacksValue(latest *latestWrite) bool {
+	return latest.rev == 0 || latest.deleted || latest.rev != n.rev
+}
+
+// A latestWrite is the newest write of a key in the files of a store. If the files have none, rev is 0.
+type latestWrite struct {
 	rev     engine.Rev
 	stamp   engine.Stamp
-	origin  uint64 // the copy that made it
-	tag     uint64 // the same in all copies of the store that have this commit, and in no other commit
+	origin  uint64 // the ID of the copy that committed it
+	tag     uint64 // a hash of the commit: equal in all copies of the files that contain it
 	deleted bool
-	expires int64
+	expires int64 // Unix milliseconds; 0: never
 }
 
-// A place is a store at a moment.
-type place struct {
-	now     int64      // Unix milliseconds
-	noted   engine.Rev // every write up to here has a note, unless the note was lost
-	certain bool       // only writes after that can make a note wrong
-	writer  uint32     // identifies the store in lineages; not 0
+// hasValue reports whether the write exists and is not a tombstone. The value may have expired.
+func (w *latestWrite) hasValue() bool { return w.rev > 0 && !w.deleted }
+
+// A storeState holds the facts about a whole store that the rules in this file depend on, as one transaction sees them.
+type storeState struct {
+	now          int64      // the store's clock, in Unix milliseconds
+	watermark    engine.Rev // every write up to this revision has been given a note
+	notesTrusted bool       // only writes after the watermark can have made a note out of date
+	writer       uint32     // identifies the store in lineages; never 0
 }
 
-// isAfter reports whether a time is not in the future, or by less than a minute, as clocks of several machines can be.
-func (p *place) isAfter(time int64) bool { return time < p.now+60_000 }
+// clockTolerance is how far, in milliseconds, the clocks of machines that share a store may differ.
+const clockTolerance = 60_000
 
-// unknown is the version of a write whose note was lost. Every other write counts more.
-const unknown = engine.Stamp(1)
+// clockHasReached reports whether the store's clock has reached a time in Unix milliseconds, within clockTolerance.
+func (s *storeState) clockHasReached(time int64) bool { return time < s.now+clockTolerance }
 
-// wall selects the time of an engine.Stamp, without how often the clock was set back.
-const wall = engine.Stamp(1)<<58 - 1
-
-// look returns the right note for the last write of a key, given the note that is there. No other function decides what a
-// store knows. It decides by records alone: a key that is missing without a record of its end was lost.
-func (p *place) look(n note, e last) note {
-	current := p.currentVersion(n, e)
-	if current != n {
-		current.descendFrom(&n, p.writer)
+// currentNote returns the note that a key should have, given its stored note and its latest write. The result depends only
+// on what is in the files, so a store that is rolled back assigns the same versions again.
+func (s *storeState) currentNote(stored note, latest latestWrite) note {
+	current := s.currentVersion(stored, latest)
+	if current != stored {
+		current.descendFrom(&stored, s.writer)
 	}
 	return current
 }
 
-// currentVersion is look without the lineage of a new note.
-func (p *place) currentVersion(n note, e last) note {
-	seen := max(n.stamp, n.base, n.lost)
+// currentVersion is currentNote, except that it leaves the lineage of a new note empty.
+func (s *storeState) currentVersion(stored note, latest latestWrite) note {
+	seen := max(stored.stamp, stored.seen, stored.lost)
 	switch {
-	case e.rev > n.of: // written here since
-		// This depends on the files alone. So a store that goes back to an earlier state says the same again.
-		v := version{e.stamp & wall, e.origin}
-		if v.stamp <= seen {
-			v = version{seen + 1, e.tag}
-		}
-		if n.stamp == 0 && e.rev <= p.noted {
-			v = version{unknown, e.tag}
-		}
-		return note{version: v, base: seen, of: e.rev, deleted: e.deleted, expires: e.expires}
-	case n.stamp != 0 && !n.isLive(p.now), e.rev == n.of && !e.deleted:
-		return n
-	case e.rev > 0 && !e.deleted: // damage has brought an older value to light
-		return note{version: version{unknown, e.tag}, base: seen, of: e.rev, expires: e.expires}
-	case n.stamp == 0:
-		return n
+	case latest.rev > stored.rev:
+		// The key was written here after the note was stored.
+		v := s.versionOf(&latest, &stored, seen)
+		return note{version: v, seen: seen, rev: latest.rev, deleted: latest.deleted, expires: latest.expires}
+	case stored.hasEnded(s.now):
+		// The note outlives the tombstone or the expired value, which compaction may have dropped.
+		return stored
+	case latest.rev == stored.rev && !latest.deleted:
+		return stored
+	case latest.hasValue():
+		// Damage has destroyed the write and exposed an older value, which must not win anywhere.
+		return note{version: version{unknownStamp, latest.tag}, seen: seen, rev: latest.rev, expires: latest.expires}
+	case stored.stamp == 0:
+		return stored
 	}
-	// The value was lost, or a wrong clock has ended it. Another copy may still have it.
-	return note{base: seen, of: e.rev}
+	// The value is missing without a tombstone: it was lost, or a wrong clock expired it early. Without a version, the key
+	// accepts whatever another copy still has.
+	return note{seen: seen, rev: latest.rev}
 }
 
-// hides reports whether the store shows an old value of a key that has ended. Then sync deletes it.
-func (p *place) hides(n *note, e *last) bool {
-	return n.stamp != 0 && !n.isLive(p.now) && e.rev != n.of && e.rev > 0 && !e.deleted && (e.expires == 0 || e.expires > p.now)
+// versionOf assigns a version to a write that has no note yet. seen is the newest stamp that the store knew for the key.
+func (s *storeState) versionOf(latest *latestWrite, stored *note, seen engine.Stamp) version {
+	if stored.stamp == 0 && latest.rev <= s.watermark {
+		// The write had a note, which was lost. It may have come from another copy long after it was made, so the time of
+		// its commit here would let it beat newer writes.
+		return version{unknownStamp, latest.tag}
+	}
+	stamp := latest.stamp & timeMask
+	if stamp <= seen {
+		return version{seen + 1, latest.tag} // the clock is behind, but the write must beat what it replaces
+	}
+	return version{stamp, latest.origin}
 }
 
-// take makes n, the note of a write from another copy, that of this one. If a write was lost here, the next one must still
-// count more than that one did. sameValue says that both writes have the same value.
-func (n *note) take(here *note, sameValue bool) {
+// showsStale reports whether readers see an older value of a key that n says was deleted or has expired. Damage can cause
+// that. Sync then deletes the value.
+func (s *storeState) showsStale(n *note, latest *latestWrite) bool {
+	isVisible := latest.hasValue() && (latest.expires == 0 || latest.expires > s.now)
+	return isVisible && latest.rev != n.rev && n.hasEnded(s.now)
+}
+
+// wins reports whether an incoming write replaces the local one. The greater version wins, with one exception. If the sender
+// has no value for a write that is still live by the clock here, the sender's clock has expired it early. Adopting the write
+// would delete the key, so it has to come from a copy that still has the value.
+func (s *storeState) wins(incoming *item, local *note) bool {
+	expiredEarly := incoming.noValue && incoming.isLive(s.now)
+	return incoming.compare(local.version) > 0 && !expiredEarly
+}
+
+// adopt turns n, the note of a winning write from another copy, into the note that this store keeps in place of local.
+// sameValue says that both writes have the same value.
+func (n *note) adopt(local *note, sameValue bool) {
 	n.clearLocalKnowledge()
+
 	// The next write here has seen everything that this copy knew. A first write of the same value is left out, so that two
 	// copies that imported the same data keep small notes.
-	if here.base != 0 || here.lineage != "" || here.stamp != 0 && !sameValue {
-		n.addDefeated(here)
+	if local.seen != 0 || local.lineage != "" || local.stamp != 0 && !sameValue {
+		n.addDefeated(local)
 	}
-	if n.lost = here.lost; here.stamp <= unknown {
-		n.lost = here.base
-	}
-}
 
-// takes reports whether a write from another copy replaces what is here. gone says that the other copy has no value any
-// more. If that is so because its clock was wrong, a third copy may still have the value.
-func (p *place) takes(n, here *note, gone bool) bool {
-	return n.compare(here.version) > 0 && !(gone && n.isLive(p.now))
+	// The next write here must also beat a write that this store has lost, which may be newer than n.
+	n.lost = local.lost
+	if local.stamp <= unknownStamp {
+		n.lost = local.seen
+	}
 }

@@ -3,103 +3,125 @@ package syncer
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
 )
 
-// IsSynced reports whether a store was ever synced.
+// IsSynced reports whether a store has ever been synced.
 func IsSynced(ctx context.Context, s engine.Store) (is bool, err error) {
 	err = s.View(ctx, func(tx engine.Tx) error {
-		n, err := tx.In(family).Count(engine.Range{Limit: 1})
+		n, err := tx.In(syncFamily).Count(engine.Range{Limit: 1})
 		is = n > 0
 		return err
 	})
 	return is, err
 }
 
-// Settle notes what was written to a store since its last sync. Before a store forgets that a key was deleted, it must call
-// Settle. If the store was never synced, Settle does nothing.
+// Settle records sync metadata for the writes made to a store since its last sync. A store must call Settle before it drops
+// tombstones, or other copies would bring the deleted keys back. If the store was never synced, Settle does nothing.
 func Settle(ctx context.Context, s Store) error {
-	if is, err := IsSynced(ctx, s); !is || err != nil {
+	isSynced, err := IsSynced(ctx, s)
+	if err != nil || !isSynced {
 		return err
 	}
-	_, err := (&storeEnd{Store: s}).call(ctx, opNews, make([]item, 1))
+	_, err = (&storeEnd{Store: s}).news(ctx, status{})
 	return err
 }
 
-// Restored makes a restored store count as written now, by somebody who had seen everything in the old one that it replaces. So
-// the next sync gives its state to the other copies, and does not bring back what the restore has removed. Restored returns the
-// number of keys that differ.
+// Restored is called when the store restored replaces the store old. It turns every difference between them into a new write,
+// made by an author who had seen everything in old. The next sync then spreads the restored state to the other copies instead
+// of undoing the restore. Restored returns the number of keys that differ.
 func Restored(ctx context.Context, restored, old Store) (n int, err error) {
-	to := storeEnd{Store: restored, keep: keepOf(ctx, restored)}
-	if to.id, err = restored.ID(ctx); err != nil {
+	s := storeEnd{Store: restored}
+	if err := s.prepare(ctx); err != nil {
 		return 0, err
 	}
-	to.writer = writerOf(restored, to.id)
-	var changed []item
-	err = old.View(ctx, func(was engine.Tx) error {
-		return restored.View(ctx, func(is engine.Tx) (err error) {
-			changed, n, err = differences(was, is, to.id, to.writer)
-			return err
+	var diff restoreDiff
+	err = old.View(ctx, func(oldTx engine.Tx) error {
+		return restored.View(ctx, func(restoredTx engine.Tx) error {
+			diff = restoreDiff{old: oldTx, restored: restoredTx, storeID: s.id, writer: s.writer}
+			return diff.run()
 		})
 	})
-	if err != nil || len(changed) == 0 {
-		return n, err
+	if err != nil {
+		return 0, err
 	}
-	return n, to.inParts(changed, func(part []item) error {
-		_, err := to.commit(ctx, "sync", len(part), func(tx engine.Tx, _ *place, yield func(engine.Write) bool) error {
-			for i := range part {
-				if !yield(part[i].write(tx.Now(), to.keep)) {
+	err = s.inBatches(len(diff.notes), func(from, to int) error {
+		return s.commit(ctx, anonymousMerge, to-from, func(tx engine.Tx, _ *storeState, yield func(engine.Write) bool) error {
+			for i := from; i < to; i++ {
+				if !yield(diff.notes[i].asWrite(tx.Now(), s.keep)) {
 					break
 				}
 			}
 			return nil
 		})
-		return err
 	})
+	return diff.changedKeys, err
 }
 
-// differences returns the notes that a restored store needs, and how many keys it has changed. id and writer identify the store.
-func differences(was, is engine.Tx, id uint64, writer uint32) (notes []item, n int, err error) {
-	now := engine.Stamp(0).Next(time.Now())
-	p, err := (&storeEnd{writer: writer}).placeIn(was)
+// A restoreDiff compares a restored store with the one that it replaces, and collects the notes that the restored store needs.
+type restoreDiff struct {
+	old, restored engine.Tx
+	storeID       uint64 // of the restored store
+	writer        uint32 // of the restored store
+
+	stamp    engine.Stamp // the time of the restore
+	oldState storeState
+
+	notes       []keyNote
+	changedKeys int
+}
+
+func (d *restoreDiff) run() (err error) {
+	d.stamp = engine.Stamp(0).Next(time.Now())
+	d.oldState, err = (&storeEnd{writer: d.writer}).stateIn(d.old)
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
-	compare := func(old *state) bool {
-		f, key := old.split()
-		e, readErr := history.LastVersion(is, f, key)
-		if err = readErr; err != nil || e.Rev > 0 && e.Rev == old.newest.rev && e.Stamp == old.newest.stamp {
-			return err == nil // the same write
-		}
-		next := item{id: strings.Clone(old.id), name: old.name, note: old.note}
-		next.of = e.Rev
-		isLive := e.Live(is.Now())
-		if isLive || old.isLive(p.now) {
-			next.note = note{version: version{max(now, old.stamp+1), id}, base: max(old.stamp, old.base), of: e.Rev, deleted: !isLive}
-			next.descendFrom(&old.note, writer)
-			if isLive && !e.Expires.IsZero() {
-				next.expires = e.Expires.UnixMilli()
-			}
-			n++
-		}
-		if next.stamp != 0 {
-			notes = append(notes, next)
-		}
-		return true
+	scanErr := d.oldState.forEachKey(d.old, func(old *keyState) bool {
+		err = d.compareKey(old)
+		return err == nil
+	})
+	if err != nil || scanErr != nil {
+		return errors.Join(err, scanErr)
 	}
-	if eachErr := p.each(was, compare); err != nil || eachErr != nil {
-		return nil, 0, errors.Join(err, eachErr)
-	}
-	eachErr := p.each(is, func(x *state) bool {
-		var old state
-		if old, err = p.read(was, x.item); err == nil && old.note == (note{}) && old.newest.rev == 0 {
-			return compare(&old)
+	// The keys that only the restored store has remain.
+	scanErr = d.oldState.forEachKey(d.restored, func(k *keyState) bool {
+		var old keyState
+		old, err = d.oldState.readKey(d.old, k.keyRef)
+		if err == nil && old.note == (note{}) && old.latest.rev == 0 {
+			err = d.compareKey(&old)
 		}
 		return err == nil
 	})
-	return notes, n, errors.Join(err, eachErr)
+	return errors.Join(err, scanErr)
+}
+
+// compareKey adds a note for a key, unless the restored store has the same write as the old one.
+func (d *restoreDiff) compareKey(old *keyState) error {
+	family, key := old.split()
+	e, err := history.LastVersion(d.restored, family, key)
+	if err != nil {
+		return err
+	}
+	if e.Rev > 0 && e.Rev == old.latest.rev && e.Stamp == old.latest.stamp {
+		return nil
+	}
+	next := old.note // if the key exists in neither store, the old tombstone stays
+	exists := e.Live(d.restored.Now())
+	if exists || old.isLive(d.oldState.now) {
+		next = note{version: version{max(d.stamp, old.stamp+1), d.storeID}, seen: max(old.stamp, old.seen), deleted: !exists}
+		next.descendFrom(&old.note, d.writer)
+		if exists && !e.Expires.IsZero() {
+			next.expires = e.Expires.UnixMilli()
+		}
+		d.changedKeys++
+	}
+	next.rev = e.Rev
+	if next.stamp != 0 {
+		d.notes = append(d.notes, keyNote{keyRef: old.clone(), note: next})
+	}
+	return nil
 }

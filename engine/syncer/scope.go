@@ -10,20 +10,20 @@ import (
 type scope string
 
 // idRanges returns the ranges of note ids that the scope may contain. The family of a hashed id is unknown until it is read.
-func (s scope) idRanges() [][2]string {
+func (s scope) idRanges() []idRange {
 	if s == "" {
-		return [][2]string{{"", ""}}
+		return []idRange{{}}
 	}
-	return [][2]string{{"#", "$"}, {"=" + string(s) + "\x00", "=" + string(s) + "\x01"}}
+	return []idRange{{"#", "$"}, {"=" + string(s) + "\x00", "=" + string(s) + "\x01"}}
 }
 
 // filterNotes removes the notes whose ids show that they are outside the scope.
-func (s scope) filterNotes(notes []item) []item {
+func (s scope) filterNotes(notes []keyNote) []keyNote {
 	if s == "" {
 		return notes
 	}
 	prefix := "=" + string(s) + "\x00"
-	return slices.DeleteFunc(notes, func(x item) bool { return !strings.HasPrefix(x.id, prefix) && !strings.HasPrefix(x.id, "#") })
+	return slices.DeleteFunc(notes, func(n keyNote) bool { return !strings.HasPrefix(n.id, prefix) && !strings.HasPrefix(n.id, "#") })
 }
 
 // filterItems removes the items outside the scope from the result of a read.
@@ -32,7 +32,7 @@ func (s scope) filterItems(items []item) []item {
 		return items
 	}
 	return slices.DeleteFunc(items, func(x item) bool {
-		keyFamily, _ := x.split()
-		return keyFamily != string(s)
+		family, _ := x.split()
+		return family != string(s)
 	})
 }

@@ -56,35 +56,45 @@ func steps(clocks, losses bool) (all []step) {
 			}
 			for k := range keys {
 				c := &w.backup.cells[k]
-				w.blind = w.blind || c.last.rev > c.note.of
+				w.lostNotes = w.lostNotes || c.latest.rev > c.note.rev
 			}
-			made, skew := w.sites[2].made, w.sites[2].skew
+			made, skew := w.sites[2].writeCount, w.sites[2].skew
 			w.sites[2] = w.backup
-			w.sites[2].made, w.sites[2].skew = made, skew
+			w.sites[2].writeCount, w.sites[2].skew = made, skew
 			w.now += hour
+			if w.backup.files != nil {
+				w.now++ // a real version is a time and a store ID, so a wrong clock must not repeat a time to the millisecond
+			}
 			return true
 		}, "2 goes back to its backup")
 	}
 	return all
 }
 
-// repaired gives a copy a new ID, so that no position of it is known.
-func (s *site) repaired() { s.marks, s.whole = [copies]mark{}, true }
+// repaired gives a copy a new ID, so that no checkpoint applies to it.
+func (s *site) repaired() {
+	s.marks, s.needsCheck = [copies]mark{}, true
+	s.editFiles(func(f *files) { f.id += copies })
+	s.dropLog()
+}
 
+// lose destroys the latest write of key 0 in copy i, which exposes the value under it, if any.
 func (w *world) lose(i int) bool {
 	s := &w.sites[i]
 	c := &s.cells[0]
-	if c.last.rev == 0 {
+	if c.latest.rev == 0 {
 		return false
 	}
 	s.repaired()
-	w.lostLineage = w.lostLineage || c.fresh != 0 || c.older != 0
-	c.last, c.by, c.under, c.older = c.under, c.older, last{}, 0
-	if c.seen &^= c.fresh; c.by != 0 { // nothing is left that knows of the fresh ones
-		c.seen |= 1<<(c.by-1) | w.all[c.by-1].past
+	w.lostLineage = w.lostLineage || c.unnoted != 0 || c.shadowedBy != 0
+	c.latest, c.latestBy, c.shadowed, c.shadowedBy = c.shadowed, c.shadowedBy, latestWrite{}, 0
+	c.seen &^= c.unnoted // nothing is left that knows of these writes
+	if c.latestBy != 0 {
+		c.seen |= 1<<(c.latestBy-1) | w.writes[c.latestBy-1].past
 	}
-	if c.fresh = 0; c.last.rev > c.note.of {
-		c.fresh = 1 << (c.by - 1)
+	c.unnoted = 0
+	if c.latest.rev > c.note.rev {
+		c.unnoted = 1 << (c.latestBy - 1)
 	}
 	return true
 }
@@ -96,9 +106,10 @@ func (w *world) loseNote(i int) bool {
 		return false
 	}
 	s.repaired()
-	c.note, c.of, s.hurt = note{}, 0, s.rev
+	c.note, c.noteBy, s.repairedAt = note{}, 0, s.rev
+	s.loseStoredNote(0)
 	w.now += hour // a repair takes time, so the next write is later than all before
-	w.blind = true
+	w.lostNotes = true
 	return true
 }
 
@@ -110,23 +121,24 @@ func describe(all []step, path []uint8) string {
 	return b.String()
 }
 
-// same makes worlds equal that differ only in revisions, whose order alone counts.
-func (w *world) same() {
+// normalize renumbers the revisions and keeps only their order, so that equivalent worlds compare equal. It cannot be used with
+// real ends, whose notes and checkpoints have revisions in encoded form.
+func (w *world) normalize() {
 	for _, s := range []*site{&w.sites[0], &w.sites[1], &w.sites[2], &w.backup} {
 		var space [16]engine.Rev
-		revs := append(space[:0], 0, s.noted, s.hurt)
+		revs := append(space[:0], 0, s.watermark, s.repairedAt)
 		for k := range s.cells {
-			revs = append(revs, s.cells[k].last.rev, s.cells[k].under.rev, s.cells[k].note.of)
+			revs = append(revs, s.cells[k].latest.rev, s.cells[k].shadowed.rev, s.cells[k].note.rev)
 		}
 		slices.Sort(revs)
 		revs = slices.Compact(revs)
 		rank := func(r *engine.Rev) { n, _ := slices.BinarySearch(revs, *r); *r = engine.Rev(2 * n) }
-		rank(&s.noted)
-		rank(&s.hurt)
+		rank(&s.watermark)
+		rank(&s.repairedAt)
 		for k := range s.cells {
-			rank(&s.cells[k].last.rev)
-			rank(&s.cells[k].under.rev)
-			rank(&s.cells[k].note.of)
+			rank(&s.cells[k].latest.rev)
+			rank(&s.cells[k].shadowed.rev)
+			rank(&s.cells[k].note.rev)
 		}
 		s.rev = engine.Rev(2 * len(revs))
 	}

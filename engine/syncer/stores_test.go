@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,28 +18,24 @@ import (
 	"kvsh/scripts/search"
 )
 
-// A flaky end fails before or after a call, as if the connection was lost. Between the calls, others write.
-type flaky struct {
-	end
-	r      *rand.Rand
-	others func()
-	fails  bool
-}
-
 var errLost = errors.New("connection lost")
 
-func (f *flaky) call(ctx context.Context, o op, in []item) ([]item, error) {
-	if f.others != nil && f.r.IntN(4) == 0 {
-		f.others()
-	}
-	if f.fails && f.r.IntN(12) == 0 {
-		return nil, errLost
-	}
-	out, err := f.end.call(ctx, o, in)
-	if f.fails && f.r.IntN(12) == 0 {
-		return nil, errLost
-	}
-	return out, err
+// flaky returns an end that sometimes calls interfere before a call. If fails is set, it also sometimes fails before or after a
+// call, as if the connection were lost.
+func flaky(e end, r *rand.Rand, interfere func(), fails bool) end {
+	return hookedEnd{e, func(_ op, call func() error) error {
+		if r.IntN(4) == 0 {
+			interfere()
+		}
+		if fails && r.IntN(12) == 0 {
+			return errLost
+		}
+		err := call()
+		if fails && r.IntN(12) == 0 {
+			return errLost
+		}
+		return err
+	}}
 }
 
 // contentOf returns the values and expiries of all keys of the users.
@@ -67,9 +64,11 @@ func contentOf(t *testing.T, s engine.Store) map[string]string {
 
 // setLimits sets small random limits, so that small databases reach them.
 func setLimits(t *testing.T, r *rand.Rand) {
-	was := []int{fewKeys, rangeKeys, mostKeys, mostSize, longAgo}
-	t.Cleanup(func() { fewKeys, rangeKeys, mostKeys, mostSize, longAgo = was[0], was[1], was[2], was[3], was[4] })
-	fewKeys, rangeKeys, mostKeys, mostSize, longAgo = []int{0, 3, 2000, 2000}[r.IntN(4)], 1+r.IntN(4), 1+r.IntN(12), 1+r.IntN(100), r.IntN(12)
+	was := []int{loaderThreshold, keysPerRange, maxKeys, maxBytes, checkpointEvery}
+	t.Cleanup(func() {
+		loaderThreshold, keysPerRange, maxKeys, maxBytes, checkpointEvery = was[0], was[1], was[2], was[3], was[4]
+	})
+	loaderThreshold, keysPerRange, maxKeys, maxBytes, checkpointEvery = []int{0, 3, 2000, 2000}[r.IntN(4)], 1+r.IntN(4), 1+r.IntN(12), 1+r.IntN(100), r.IntN(12)
 }
 
 // TestStores: real databases end with the latest write of each key, whether a transaction, an import or an undo made it, and
@@ -105,22 +104,20 @@ func TestStores(t *testing.T) {
 			}
 		}
 		fails, calm := r.IntN(2) == 0, true
-		meet := func(i, j int) exchange {
-			x := exchange{}
-			for n, db := range []*local.DB{copies[i], copies[j]} {
-				f := &flaky{end: &storeEnd{Store: db}, r: r}
-				if !calm {
-					f.others, f.fails = func() {
-						write(r.IntN(3))
-						if k := r.IntN(3); r.IntN(4) == 0 { // another program syncs too
-							other := exchange{ends: [2]end{&storeEnd{Store: copies[k]}, &storeEnd{Store: copies[(k+1)%3]}}}
-							if err := other.run(t.Context()); err != nil {
-								t.Fatal(err)
-							}
-						}
-					}, fails
+		interfere := func() {
+			write(r.IntN(3))
+			k := r.IntN(3)
+			if r.IntN(4) == 0 { // another program syncs too
+				other := exchange{ends: [2]end{&storeEnd{Store: copies[k]}, &storeEnd{Store: copies[(k+1)%3]}}}
+				if err := other.run(t.Context()); err != nil {
+					t.Fatal(err)
 				}
-				x.ends[n] = f
+			}
+		}
+		meet := func(i, j int) exchange {
+			x := exchange{ends: [2]end{&storeEnd{Store: copies[i]}, &storeEnd{Store: copies[j]}}}
+			if !calm {
+				x.ends = [2]end{flaky(x.ends[0], r, interfere, fails), flaky(x.ends[1], r, interfere, fails)}
 			}
 			for range 1 + r.IntN(3) { // as a live sync does
 				if err := x.run(t.Context()); err != nil && err != errLost {
@@ -156,7 +153,7 @@ func TestStores(t *testing.T) {
 				t.Fatalf("copy %d has %v, want %v", i, got, latest)
 			}
 		}
-		longAgo = 100
+		checkpointEvery = 100
 		meet(0, 1)
 		before, _ := engine.NewestRev(t.Context(), copies[0])
 		if x := meet(0, 1); x.arrived[0].Keys+x.arrived[1].Keys > 0 {
@@ -243,19 +240,15 @@ func mustSet(t *testing.T, s engine.Store, keys ...string) {
 	}
 }
 
-// An interrupted end calls f once, before a call.
-type interrupted struct {
-	end
-	at op
-	f  func()
-}
-
-func (e *interrupted) call(ctx context.Context, o op, in []item) ([]item, error) {
-	if f := e.f; o == e.at && f != nil {
-		e.f = nil
-		f()
-	}
-	return e.end.call(ctx, o, in)
+// beforeFirstPut returns an end that calls f once, before its first put.
+func beforeFirstPut(e end, f func()) end {
+	once := sync.OnceFunc(f)
+	return hookedEnd{e, func(o op, call func() error) error {
+		if o == opPut {
+			once()
+		}
+		return call()
+	}}
 }
 
 // TestTwoSyncsAtOnce: what another copy brings to the hub during a sync arrives with the next one.
@@ -271,7 +264,7 @@ func TestTwoSyncsAtOnce(t *testing.T) {
 	syncOnce(t, b, hub)
 	mustSet(t, a, "from a")
 	mustSet(t, b, "from b")
-	x := exchange{ends: [2]end{&storeEnd{Store: a}, &interrupted{&storeEnd{Store: hub}, opPut, func() { syncOnce(t, b, hub) }}}}
+	x := exchange{ends: [2]end{&storeEnd{Store: a}, beforeFirstPut(&storeEnd{Store: hub}, func() { syncOnce(t, b, hub) })}}
 	for range 2 {
 		if err := x.run(t.Context()); err != nil {
 			t.Fatal(err)

@@ -30,8 +30,8 @@ func TestPutBack(t *testing.T) {
 	db = openPath(t, hub)
 	mustSet(t, db, "b", "c", "d")
 	syncOnce(t, laptop, db)
-	longAgo = 0 // notes the position again
-	defer func() { longAgo = 100 }()
+	checkpointEvery = 0 // saves the checkpoint again
+	defer func() { checkpointEvery = 100 }()
 	syncOnce(t, laptop, db)
 	if err := errors.Join(db.Close(), os.RemoveAll(hub), os.Rename(saved, hub)); err != nil {
 		t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 // Limits for a silent connection. Tests lower them.
 var (
 	heartbeatEvery = 10 * time.Second // Serve sends an empty frame this often, even while it works on a call
-	silenceLimit   = 45 * time.Second // more than twice longWait
+	silenceLimit   = 45 * time.Second // more than twice maxWait
 
 	// An older release sends no heartbeats, and may work on one call for minutes.
 	oldServerLimit = 10 * time.Minute

@@ -1,0 +1,173 @@
+package syncer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"math"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// A txFunc yields the writes of one transaction. It may run more than once, so its writes must depend only on what it reads.
+// If they give every write up to some revision a note, it calls state.advanceWatermark.
+type txFunc func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error
+
+// advanceWatermark declares that every write up to rev has a correct note.
+func (s *storeState) advanceWatermark(rev engine.Rev) {
+	s.watermark = rev
+	s.notesTrusted = true
+}
+
+// commit runs f as one transaction of about keyCount keys. If that many keys need a history.Loader, and the store has none or
+// other writers keep getting in first, commit returns engine.ErrConflict.
+func (s *storeEnd) commit(ctx context.Context, message string, keyCount int, f txFunc) error {
+	rev, err := s.loadOrUpdate(engine.WithMessage(ctx, message), keyCount, f)
+	if err == nil && rev == s.reportedUpTo+1 { // nobody else has committed in between
+		s.reportedUpTo = rev
+	}
+	return err
+}
+
+const maxLoadAttempts = 3
+
+func (s *storeEnd) loadOrUpdate(ctx context.Context, keyCount int, f txFunc) (rev engine.Rev, err error) {
+	loader, isLoader := s.Store.(history.Loader)
+	for attempt := 0; isLoader && keyCount > loaderThreshold && attempt < maxLoadAttempts; attempt++ {
+		err = s.View(ctx, func(tx engine.Tx) error {
+			result, err := loader.LoadIf(ctx, s.writesOf(tx, f), tx.Rev())
+			rev = result.Rev
+			return err
+		})
+		if !errors.Is(err, engine.ErrConflict) {
+			return rev, err
+		}
+	}
+	if keyCount > maxKeys {
+		return 0, engine.ErrConflict
+	}
+	err = s.Update(ctx, func(tx engine.Tx) error {
+		tx.OnCommit(func(committed engine.Rev) { rev = committed })
+		var writes []engine.Write // collected first, because f must not see its own writes
+		for w, err := range s.writesOf(tx, f) {
+			if err != nil {
+				return err
+			}
+			writes = append(writes, w)
+		}
+		for i := range writes {
+			if err := writes[i].Apply(tx.In(writes[i].Family)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return rev, err
+}
+
+// writesOf returns the writes of f as an iterator, followed by the watermark if the transaction changes anything.
+func (s *storeEnd) writesOf(tx engine.Tx, f txFunc) iter.Seq2[engine.Write, error] {
+	return func(yield func(engine.Write, error) bool) {
+		before, err := s.stateIn(tx)
+		if err != nil {
+			yield(engine.Write{}, err)
+			return
+		}
+		state := before
+		wrote, stopped := false, false
+		err = f(tx, &state, func(w engine.Write) bool {
+			wrote = true
+			stopped = !yield(w, nil)
+			return !stopped
+		})
+		if stopped {
+			return
+		}
+		if err != nil {
+			yield(engine.Write{}, err)
+			return
+		}
+		if !state.notesTrusted || !wrote && state == before {
+			return
+		}
+		// Only a Loader promises that this transaction gets the next revision, so that the watermark can include it.
+		_, isLoader := s.Store.(history.Loader)
+		if isLoader && state.watermark == tx.Rev() {
+			state.watermark++
+		}
+		yield(s.watermarkWrite(&state), nil)
+	}
+}
+
+// updateAllNotes scans the whole store and gives every write its current note.
+func (s *storeEnd) updateAllNotes(ctx context.Context) error {
+	err := s.commit(ctx, anonymousMerge, math.MaxInt, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+		err := state.forEachKey(tx, func(k *keyState) bool { return !k.dirty || k.yieldUpdates(tx.Now(), s.keep, yield) })
+		state.advanceWatermark(tx.Rev())
+		return err
+	})
+	if !errors.Is(err, engine.ErrConflict) {
+		return err
+	}
+
+	// One large transaction is not possible, so find the keys first and update them in batches.
+	var dirty []keyRef
+	var scannedRev engine.Rev
+	err = s.View(ctx, func(tx engine.Tx) error {
+		dirty, scannedRev = nil, tx.Rev()
+		state, err := s.stateIn(tx)
+		if err != nil {
+			return err
+		}
+		return state.forEachKey(tx, func(k *keyState) bool {
+			if k.dirty {
+				dirty = append(dirty, k.clone())
+			}
+			return true
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return s.updateNotes(ctx, dirty, scannedRev)
+}
+
+// updateNotes gives the writes of some keys their current notes. If watermark is not 0, the last transaction also advances
+// the store's watermark to it.
+func (s *storeEnd) updateNotes(ctx context.Context, refs []keyRef, watermark engine.Rev) error {
+	updateBatch := func(from, to int) error {
+		return s.commit(ctx, anonymousMerge, to-from, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+			err := state.readKeys(tx, refs[from:to], func(_ int, k *keyState) bool {
+				return !k.dirty || k.yieldUpdates(tx.Now(), s.keep, yield)
+			})
+			if to == len(refs) && watermark > 0 {
+				state.advanceWatermark(watermark)
+			}
+			return err
+		})
+	}
+	if len(refs) == 0 {
+		return updateBatch(0, 0)
+	}
+	return s.inBatches(len(refs), updateBatch)
+}
+
+// inBatches splits count keys into batches that fit in a transaction, and calls commit with the bounds of each. If the store
+// refuses a batch as too large, inBatches halves the batch size and tries again.
+func (s *storeEnd) inBatches(count int, commit func(from, to int) error) error {
+	for from := 0; from < count; {
+		size := min(count-from, cmp.Or(s.batchLimit, maxKeys))
+		err := commit(from, from+size)
+		switch {
+		case errors.Is(err, engine.ErrTooLarge) && size > 1:
+			s.batchLimit = size / 2
+		case err != nil:
+			return err
+		default:
+			from += size
+		}
+	}
+	return nil
+}

@@ -1,0 +1,164 @@
+package syncer
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+)
+
+// A want names a write that one end should get from the other.
+type want struct {
+	id        string
+	rev       engine.Rev // the revision that holds the write in the sending store
+	contested bool       // the write may be part of a conflict
+}
+
+// requestsFor returns the read requests for as many wants as fit in one call.
+func requestsFor(wants []want) []readRequest {
+	requests := make([]readRequest, min(len(wants), maxKeys))
+	for i := range requests {
+		requests[i] = readRequest{keyRef: keyRef{id: wants[i].id}, contested: wants[i].contested}
+	}
+	return requests
+}
+
+// A comparison works out which writes each of two ends needs. Its results are indexed by the receiving end.
+type comparison struct {
+	scope       scope
+	lastSync    [2]status
+	incremental bool  // only the notes that changed since lastSync are compared
+	horizon     int64 // tombstones older than this may have been dropped; Unix milliseconds
+
+	wants       [2][]want         // writes that win at the receiver
+	losers      [2][]want         // writes that lose at the receiver, which may have to record a conflict
+	resurrected [2][]engine.Write // see Arrived.Back
+}
+
+// compareNotes compares the notes of both ends, each sorted by id.
+func (c *comparison) compareNotes(notes [2][]keyNote) {
+	a, b := c.scope.filterNotes(notes[0]), c.scope.filterNotes(notes[1])
+	for len(a) > 0 || len(b) > 0 {
+		order := compareFirstIDs(a, b)
+		switch {
+		case order < 0:
+			c.addMissing(1, &a[0])
+			a = a[1:]
+		case order > 0:
+			c.addMissing(0, &b[0])
+			b = b[1:]
+		default:
+			versionOrder := a[0].compare(b[0].version)
+			if versionOrder < 0 {
+				c.addNewer(0, &b[0], &a[0])
+			} else if versionOrder > 0 {
+				c.addNewer(1, &a[0], &b[0])
+			}
+			a, b = a[1:], b[1:]
+		}
+	}
+}
+
+// compareFirstIDs compares the first ids of two lists. An empty list sorts last.
+func compareFirstIDs(a, b []keyNote) int {
+	if len(a) == 0 || len(b) == 0 {
+		return cmp.Compare(len(b), len(a))
+	}
+	return strings.Compare(a[0].id, b[0].id)
+}
+
+// addNewer handles a key for which the receiver has the write loser, and the other end has the newer write winner.
+func (c *comparison) addNewer(receiver int, winner, loser *keyNote) {
+	contested := mayCollide(&winner.note, &loser.note)
+	c.wants[receiver] = append(c.wants[receiver], want{id: winner.id, rev: winner.rev, contested: contested})
+	if contested {
+		sender := 1 - receiver
+		c.losers[sender] = append(c.losers[sender], want{id: loser.id, rev: loser.rev, contested: true})
+	}
+}
+
+// addMissing handles a note that only the other end has listed.
+func (c *comparison) addMissing(receiver int, n *keyNote) {
+	endedLongAgo := !n.isLive(c.horizon) && n.stamp.Time().UnixMilli() < c.horizon
+	if endedLongAgo && !c.incremental {
+		return // the receiver has dropped its note, and the sender soon will
+	}
+	// If the receiver got this write in a sync before the horizon, it may have deleted the key and dropped the tombstone since.
+	sender := &c.lastSync[1-receiver]
+	if sender.isKnown() && sender.clock < c.horizon && n.rev <= sender.rev {
+		family, key := n.split()
+		c.resurrected[receiver] = append(c.resurrected[receiver], engine.Write{Family: family, Key: key, Delete: true})
+	}
+	c.wants[receiver] = append(c.wants[receiver], want{id: n.id, rev: n.rev})
+}
+
+// compareAll compares all notes in the scope. With useSums, it skips the ranges whose checksums match.
+func (c *comparison) compareAll(ctx context.Context, ends [2]end, useSums bool) error {
+	ranges := c.scope.idRanges()
+	if useSums && c.scope == "" { // the bounds of the ranges would reveal keys of other families
+		var err error
+		ranges, err = differingRanges(ctx, ends)
+		if err != nil {
+			return err
+		}
+	}
+	for _, ids := range ranges {
+		if err := c.compareRange(ctx, ends, ids); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// differingRanges returns the ranges in which the checksums of the two ends differ. It joins adjacent ranges.
+func differingRanges(ctx context.Context, ends [2]end) ([]idRange, error) {
+	here, err := ends[0].sums(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	there, err := ends[1].sums(ctx, here)
+	if err != nil {
+		return nil, err
+	}
+	var ranges []idRange
+	from := ""
+	for i, sum := range here {
+		last := len(ranges) - 1
+		switch {
+		case sum.hash == there[i].hash && sum.count == there[i].count:
+		case last >= 0 && ranges[last].to == from:
+			ranges[last].to = sum.to
+		default:
+			ranges = append(ranges, idRange{from, sum.to})
+		}
+		from = sum.to
+	}
+	return ranges, nil
+}
+
+// compareRange compares the notes in a range, one page at a time.
+func (c *comparison) compareRange(ctx context.Context, ends [2]end, ids idRange) error {
+	for {
+		var notes [2][]keyNote
+		covered := ids // shrinks to the part that both pages cover
+		for i, e := range ends {
+			page, err := e.list(ctx, covered)
+			if err != nil {
+				return err
+			}
+			notes[i] = page.notes
+			covered.to = cmp.Or(page.next, covered.to)
+		}
+		if covered.to != "" { // the second page may have ended before the first
+			count, _ := slices.BinarySearchFunc(notes[0], covered.to, compareID)
+			notes[0] = notes[0][:count]
+		}
+		c.compareNotes(notes)
+		if covered.to == ids.to {
+			return nil
+		}
+		ids.from = covered.to
+	}
+}

@@ -1,0 +1,62 @@
+package syncer
+
+import "context"
+
+// A loopback is a transport that answers each frame at once from an end in this process.
+type loopback struct {
+	end      end
+	features features
+}
+
+func (l loopback) roundTrip(ctx context.Context, _ op, frame []byte, _ bool) ([]byte, error) {
+	c, ok := decodeCall(frame)
+	if !ok {
+		return nil, errNotACall
+	}
+	results, err := dispatch(ctx, l.end, l.features, c)
+	return encodeAnswer(results, err, l.features.extended), nil
+}
+
+// overWire returns an end that passes every call to e through the wire encoding. Without extended, the encoding is that of an
+// older release, which has no lineages.
+func overWire(e end, extended bool) end {
+	return &remoteEnd{transport: loopback{end: e, features: features{extended: extended}}, extended: extended}
+}
+
+// A hookedEnd runs each call of a round inside a hook, which may act before or after the call, or fail instead.
+type hookedEnd struct {
+	end
+	hook func(o op, call func() error) error
+}
+
+func withHook[T any](e hookedEnd, o op, call func() (T, error)) (result T, err error) {
+	err = e.hook(o, func() (err error) {
+		result, err = call()
+		return err
+	})
+	return result, err
+}
+
+func (e hookedEnd) identify(ctx context.Context) (uint64, error) {
+	return withHook(e, opID, func() (uint64, error) { return e.end.identify(ctx) })
+}
+
+func (e hookedEnd) news(ctx context.Context, since status) (news, error) {
+	return withHook(e, opNews, func() (news, error) { return e.end.news(ctx, since) })
+}
+
+func (e hookedEnd) sums(ctx context.Context, like []rangeSum) ([]rangeSum, error) {
+	return withHook(e, opSums, func() ([]rangeSum, error) { return e.end.sums(ctx, like) })
+}
+
+func (e hookedEnd) list(ctx context.Context, ids idRange) (notePage, error) {
+	return withHook(e, opList, func() (notePage, error) { return e.end.list(ctx, ids) })
+}
+
+func (e hookedEnd) read(ctx context.Context, requests []readRequest) ([]item, error) {
+	return withHook(e, opRead, func() ([]item, error) { return e.end.read(ctx, requests) })
+}
+
+func (e hookedEnd) put(ctx context.Context, items []item) (putResult, error) {
+	return withHook(e, opPut, func() (putResult, error) { return e.end.put(ctx, items) })
+}

@@ -1,0 +1,130 @@
+package syncer
+
+import (
+	"context"
+	"fmt"
+
+	"kvsh/engine"
+)
+
+// A transport carries the frames of a remoteEnd to a server.
+type transport interface {
+	// roundTrip sends the frame of a call and returns the frame of its answer. hasHeartbeats says whether the server shows
+	// signs of life while it works.
+	roundTrip(ctx context.Context, o op, frame []byte, hasHeartbeats bool) ([]byte, error)
+}
+
+// A remoteEnd is the end for a store in another process. dispatch is its counterpart there.
+type remoteEnd struct {
+	transport transport
+	create    bool // ask the server to create the store
+	dryRun    bool
+	extended  bool // the server has accepted the protocol extensions
+}
+
+func (r *remoteEnd) call(ctx context.Context, o op, args []record) ([]record, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	c := call{op: o, args: args}
+	frame, err := r.transport.roundTrip(ctx, o, encodeCall(c, r.extended), r.extended)
+	if err != nil {
+		return nil, err
+	}
+	results, err := decodeAnswer(frame)
+	if err == nil && !c.hasValidLength(len(results)) {
+		return nil, noAnswer(frame)
+	}
+	return results, err
+}
+
+var errOldServer = fmt.Errorf("a dry run needs a newer kvsh on the other side: %w", engine.ErrUnsupported)
+
+// identify also negotiates the features of the connection, so it must be the first call.
+func (r *remoteEnd) identify(ctx context.Context) (uint64, error) {
+	offer := hello{features: features{extended: true, dryRun: r.dryRun}, create: r.create}
+	r.create = false
+	results, err := r.call(ctx, opID, packHello(offer))
+	if err != nil {
+		return 0, err
+	}
+	server := unpackIdentity(&results[0])
+	r.extended = server.extended
+	if r.dryRun && !server.dryRun {
+		return 0, errOldServer
+	}
+	return server.storeID, nil
+}
+
+func (r *remoteEnd) news(ctx context.Context, since status) (news, error) {
+	results, err := r.call(ctx, opNews, packStatus(since))
+	if err != nil {
+		return news{}, err
+	}
+	return unpackNews(results), nil
+}
+
+func (r *remoteEnd) sums(ctx context.Context, like []rangeSum) ([]rangeSum, error) {
+	results, err := r.call(ctx, opSums, packSums(like))
+	return unpackSums(results), err
+}
+
+func (r *remoteEnd) list(ctx context.Context, ids idRange) (notePage, error) {
+	results, err := r.call(ctx, opList, packRange(ids))
+	return unpackPage(results), err
+}
+
+func (r *remoteEnd) read(ctx context.Context, requests []readRequest) ([]item, error) {
+	results, err := r.call(ctx, opRead, packRequests(requests))
+	return unpackItems(results), err
+}
+
+func (r *remoteEnd) put(ctx context.Context, items []item) (putResult, error) {
+	results, err := r.call(ctx, opPut, packItems(items))
+	if err != nil {
+		return putResult{}, err
+	}
+	return unpackPutResult(results), nil
+}
+
+func (r *remoteEnd) wait(ctx context.Context, since status) error {
+	_, err := r.call(ctx, opWait, packStatus(since))
+	return err
+}
+
+func (r *remoteEnd) recordSync(ctx context.Context, partner string) error {
+	if !r.extended {
+		return nil // an older release has no partner log
+	}
+	_, err := r.call(ctx, opSynced, packPartner(partner))
+	return err
+}
+
+// dispatch runs a call from a remoteEnd on e. accepted are the features of the connection.
+func dispatch(ctx context.Context, e end, accepted features, c call) ([]record, error) {
+	switch {
+	case c.op == opID:
+		id, err := e.identify(ctx)
+		return packIdentity(identity{features: accepted, storeID: id}), err
+	case c.op == opNews && len(c.args) == 1:
+		result, err := e.news(ctx, unpackStatus(&c.args[0]))
+		return packNews(result), err
+	case c.op == opSums:
+		sums, err := e.sums(ctx, unpackSums(c.args))
+		return packSums(sums), err
+	case c.op == opList && len(c.args) == 2:
+		page, err := e.list(ctx, unpackRange(c.args))
+		return packPage(page), err
+	case c.op == opRead:
+		items, err := e.read(ctx, unpackRequests(c.args))
+		return packItems(items), err
+	case c.op == opPut:
+		result, err := e.put(ctx, unpackItems(c.args))
+		return packPutResult(result), err
+	case c.op == opWait && len(c.args) == 1:
+		return nil, e.wait(ctx, unpackStatus(&c.args[0]))
+	case c.op == opSynced && len(c.args) == 1:
+		return nil, e.recordSync(ctx, unpackPartner(&c.args[0]))
+	}
+	return nil, engine.ErrUnsupported
+}

@@ -1,0 +1,151 @@
+package syncer
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+)
+
+// Serve answers the calls of SyncPipe, reading from in and writing to out, until the client disconnects. It calls open once to
+// open the store. The argument of open says whether the client wants a missing store to be created.
+func Serve(ctx context.Context, open func(create bool) (Store, error), in io.Reader, out io.Writer) error {
+	return serve(ctx, open, false, in, out)
+}
+
+// ServeOrCreate is like Serve, but asks open to create the store even if the client does not, except in a dry run.
+func ServeOrCreate(ctx context.Context, open func(create bool) (Store, error), in io.Reader, out io.Writer) error {
+	return serve(ctx, open, true, in, out)
+}
+
+var errNotACall = errors.New("the input is no call of sync")
+
+func serve(ctx context.Context, open func(create bool) (Store, error), alwaysCreate bool, in io.Reader, out io.Writer) error {
+	p, _, err := openPipe(in, out, 0)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	frames := make(chan []byte)
+	go p.readFrames(ctx, frames)
+
+	frame, ok := <-frames
+	if !ok {
+		return ctx.Err()
+	}
+	first, ok := decodeCall(frame)
+	if !ok || first.op != opID || len(first.args) != 1 {
+		return errNotACall
+	}
+	client := unpackHello(&first.args[0])
+	if client.extended {
+		go p.sendHeartbeats(ctx, heartbeatEvery)
+	}
+	store, err := open(client.create || alwaysCreate && !client.dryRun)
+	if err != nil {
+		return p.write(encodeAnswer(nil, err, client.extended)) // the client reports the error
+	}
+	local := &storeEnd{Store: store, lifetime: ctx, forOldClient: !client.extended}
+	s := server{pipe: p, frames: frames, end: readOnlyIf(client.dryRun, local), features: client.features}
+	return s.run(ctx, frame)
+}
+
+// A server answers the calls on one connection.
+type server struct {
+	pipe     *pipe
+	frames   <-chan []byte // closed when the connection ends
+	end      end
+	features features
+}
+
+// run answers the call in frame, and then all that follow.
+func (s *server) run(ctx context.Context, frame []byte) error {
+	for connected := true; connected; {
+		c, ok := decodeCall(frame)
+		if !ok {
+			return errNotACall
+		}
+		next, err := s.answer(ctx, c)
+		if err != nil {
+			return err
+		}
+		frame = next
+		if frame == nil {
+			frame, connected = <-s.frames
+		}
+	}
+	return ctx.Err()
+}
+
+// answer runs one call and writes its answer. If the next frame has arrived in the meantime, answer returns it.
+func (s *server) answer(ctx context.Context, c call) (next []byte, err error) {
+	var results []record
+	var callErr error
+	switch c.op {
+	case opStop:
+		return nil, nil
+	case opWait:
+		next, callErr = s.wait(ctx, c)
+	default:
+		results, callErr = dispatch(ctx, s.end, s.features, c)
+	}
+	return next, s.pipe.write(encodeAnswer(results, callErr, s.features.extended))
+}
+
+// maxWait is how long opWait may go unanswered. The limit lets the client notice a dead connection.
+const maxWait = 20 * time.Second
+
+// wait runs opWait until the store changes, maxWait passes or the client sends another frame, which wait then returns.
+func (s *server) wait(ctx context.Context, c call) (next []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		_, err := dispatch(ctx, s.end, s.features, c)
+		done <- err
+	}()
+	select {
+	case next = <-s.frames:
+		cancel()
+		<-done
+		return next, nil
+	case err = <-done:
+		if errors.Is(err, context.DeadlineExceeded) {
+			return nil, nil
+		}
+		return nil, err
+	}
+}
+
+// readFrames sends each incoming frame to frames, and closes the channel when the connection or ctx ends.
+func (p *pipe) readFrames(ctx context.Context, frames chan<- []byte) {
+	defer close(frames)
+	for {
+		frame, err := p.read()
+		if err != nil {
+			return
+		}
+		select {
+		case frames <- frame:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// sendHeartbeats writes empty frames until ctx ends.
+func (p *pipe) sendHeartbeats(ctx context.Context, every time.Duration) {
+	ticker := time.NewTicker(every)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if p.write(nil) != nil {
+			return
+		}
+	}
+}
