@@ -18,8 +18,10 @@ type jsonReader struct {
 	members   []member
 	fault     error           // the first invalid or duplicate name in members
 	seen      map[string]bool // member names, tracked only for large objects
-	singleKey []string        // a reusable slice that holds only the name of the key field
-	text      []byte          // buffer for a value that is not in the window
+	known     []knownName     // the names of the previous object, as far as the current one has matched them
+	encoder   nameEncoder
+	singleKey []string // a reusable slice that holds only the name of the key field
+	text      []byte   // buffer for a value that is not in the window
 
 	isArray           bool // the window is in an array
 	isNested          bool // the object is an element of a list inside another object

@@ -30,13 +30,23 @@ func (m *jsonReader) addMember(quoted, value []byte) {
 	if m.fault != nil {
 		return
 	}
+	i := len(m.members)
+	if i < len(m.known) && m.known[i].quoted == string(quoted) {
+		m.members = append(m.members, member{m.known[i].name, value})
+		return
+	}
+	m.known = m.known[:min(i, len(m.known))] // the later names were only checked against the name that was here
 	name, err := m.unquote(quoted)
 	if err == nil && m.isDuplicate(name) {
 		err = m.errorAt(0, "two fields are named "+format.QuoteStart(name))
 	}
 	m.fault = err
-	if err == nil {
-		m.members = append(m.members, member{internName(name), value})
+	if err != nil {
+		return
+	}
+	m.members = append(m.members, member{internName(name), value})
+	if i < maxCachedNames {
+		m.known = append(m.known, knownName{string(quoted), m.members[i].name})
 	}
 }
 

@@ -316,11 +316,15 @@ func (m *jsonReader) emitSelected(isOnly bool) (err error) {
 		return m.emit(0, r)
 	}
 	m.text = append(m.text[:0], '{')
-	for _, f := range m.members {
+	for i, f := range m.members {
 		if len(names) == 1 && m.supplies(f, names[0]) {
 			continue
 		}
-		m.text = append(appendName(m.text, f.name), field.Compact(f.value)...)
+		value := f.value
+		if value[0] == '{' || value[0] == '[' { // no other value can contain white space to remove
+			value = field.Compact(value)
+		}
+		m.text = append(m.encoder.append(m.text, i, f.name), value...)
 	}
 	m.text = append(m.text, '}')
 	r.Value = m.text
@@ -329,14 +333,18 @@ func (m *jsonReader) emitSelected(isOnly bool) (err error) {
 
 // supplies reports whether f is the named field or its base64 variant.
 func (m *jsonReader) supplies(f member, name string) bool {
-	return f.name == name || f.name == name+"_b64" && m.member(name) == nil
+	base, isBase64 := strings.CutSuffix(f.name, "_b64")
+	return f.name == name || isBase64 && base == name && m.member(name) == nil
 }
 
 // unwrapMongo returns the value inside a MongoDB Extended JSON wrapper such as {"$oid":"5f…"}. It returns any other
 // value unchanged.
 func (m *jsonReader) unwrapMongo(value []byte) []byte {
+	if !bytes.HasPrefix(value, []byte{'{'}) {
+		return value
+	}
 	var wrapped map[string]json.RawMessage
-	if bytes.HasPrefix(value, []byte{'{'}) && json.Unmarshal(value, &wrapped) == nil && len(wrapped) == 1 {
+	if json.Unmarshal(value, &wrapped) == nil && len(wrapped) == 1 {
 		for _, name := range []string{"$oid", "$numberLong", "$numberInt", "$uuid"} {
 			inner := wrapped[name]
 			if inner != nil {

@@ -53,6 +53,7 @@ type table struct {
 	nullValues int64  // \N fields, which are imported as empty values
 	padded     int64  // keys with leading or trailing white space
 
+	encoder                  nameEncoder
 	decodedKey, decodedValue []byte
 	keyParts                 [][]byte
 }
@@ -393,15 +394,17 @@ func (t *table) emitSelected(r *Record) (err error) {
 	for width > 0 && t.unnamed[width-1] && len(t.fields[width-1]) == 0 {
 		width--
 	}
+	// Valid UTF-8 stays valid when it is split at an ASCII separator, unless escapes add bytes to it.
+	isValid := t.isPlain && !t.backslashes && t.separator < utf8.RuneSelf
 	b := append(t.decodedValue[:0], '{')
 	for i, field := range t.fields[:width] {
 		if i == t.key || i == t.keyBase64 {
 			continue
 		}
-		if !utf8.Valid(field) {
+		if !isValid && !utf8.Valid(field) {
 			return t.encodingError()
 		}
-		b = appendName(b, t.names[i])
+		b = t.encoder.append(b, i, t.names[i])
 		if field == nil {
 			b = append(b, "null"...)
 		} else {
