@@ -19,10 +19,11 @@ import (
 
 // An OpenKey says which store to open, and how.
 type OpenKey struct {
-	Path     string
-	ReadOnly bool
-	Wait     time.Duration
-	Author   string // of the commits
+	Path       string
+	ReadOnly   bool
+	Wait       time.Duration
+	Background bool   // see local.Options
+	Author     string // of the commits
 }
 
 // An Access says what a command needs.
@@ -54,6 +55,7 @@ func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
 	}
 	db, err := local.Open(key.Path, local.Options{
 		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, Notice: notice, Author: key.Author,
+		Background: key.Background,
 	})
 	if want == ToRead && errors.Is(err, engine.ErrNoDatabase) {
 		return nil, NoDatabase(key.Path)

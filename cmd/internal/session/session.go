@@ -107,6 +107,7 @@ func (s *Session) CanReadSecret() bool {
 type connection struct {
 	Store     Store              // nil until it is needed
 	OpenedAs  OpenKey            // the key that Store was opened with
+	Serving   bool               // serve is running, so the store does its maintenance in the background
 	Damaged   bool               // the shell found the database damaged and became read-only
 	Tx        engine.OpenTx      // the transaction started by begin, or nil
 	queued    map[QueuedKey]bool // the keys that commands have written in Tx

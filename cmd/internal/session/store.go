@@ -48,7 +48,7 @@ func (s *Session) Open(want Access) (Store, error) {
 			return nil, err
 		}
 	}
-	key := OpenKey{Path: s.Path(), ReadOnly: s.Settings.ReadOnly, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	key := OpenKey{Path: s.Path(), ReadOnly: s.Settings.ReadOnly, Wait: s.Settings.EngineWait(), Author: s.Author(), Background: s.Serving}
 	if key.Path == "" {
 		return nil, ErrNoName
 	}
