@@ -19,6 +19,8 @@ type aheadSource struct {
 
 	batch []Version // the caller goes through it
 	i     int       // index of the current version
+
+	touched byte // stops the compiler from removing the reads in touch
 }
 
 // readAhead returns a source that yields the versions of src. The slices of src must be valid until it is closed.
@@ -62,7 +64,25 @@ func (s *aheadSource) Next() bool {
 			return false
 		}
 	}
+	if s.i%touchAhead == 0 {
+		s.touch()
+	}
 	return true
+}
+
+// touch does for the next versions what arenaSource.touch does. The goroutine that has read them usually runs on another
+// processor, so they are not in the cache of this one.
+func (s *aheadSource) touch() {
+	sum := byte(0)
+	next := s.batch[s.i:min(s.i+touchAhead, len(s.batch))]
+	for i := range next {
+		v := &next[i]
+		sum += v.Key[0]
+		if n := len(v.Value); n > 0 {
+			sum += v.Value[n/2] + v.Value[n-1]
+		}
+	}
+	s.touched += sum
 }
 
 func (s *aheadSource) Cur() *Version { return &s.batch[s.i] }
