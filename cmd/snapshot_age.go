@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/history"
 	"kvsh/engine/local"
 )
 
@@ -95,7 +94,7 @@ func isBackupOf(ctx context.Context, db *local.DB, identity session.Identity, b 
 		}
 	}
 	switch {
-	case errors.Is(err, engine.ErrHistoryGone), errors.As(err, new(*history.LostTimeError)): // nothing is left to compare it with
+	case errors.Is(err, engine.ErrHistoryGone), errors.Is(err, engine.ErrAmbiguousTime): // nothing is left to compare it with
 		return identity.Made(b), nil
 	case errors.Is(err, backup.ErrOtherHistory), errors.Is(err, engine.ErrNotYet):
 		return false, nil

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -107,24 +108,51 @@ func (r *plaintextReader) Read(p []byte) (int, error) {
 	return n, r.classify(err, r.offset)
 }
 
-// section returns the plaintext of an age file that is not armored, for reading in any order.
+// section returns the plaintext of an age file that is not armored, for reading in any order by one goroutine.
 func (d *decoder) section(f *os.File) (*io.SectionReader, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
 	plaintext, size, err := age.DecryptReaderAt(f, info.Size(), d)
-	return io.NewSectionReader(plaintextReaderAt{d, plaintext}, 0, size), d.classify(err, 0)
+	return io.NewSectionReader(&plaintextWindow{decoder: d, r: plaintext}, 0, size), d.classify(err, 0)
 }
 
-type plaintextReaderAt struct {
+// windowSize is four chunks of age.
+const windowSize = 256 << 10
+
+// A plaintextWindow serves small reads from a buffer, because age allocates 64 KiB for each call of its ReadAt.
+type plaintextWindow struct {
 	*decoder
-	r io.ReaderAt
+	r      io.ReaderAt
+	window []byte // the plaintext at start
+	start  int64
 }
 
-func (r plaintextReaderAt) ReadAt(p []byte, offset int64) (int, error) {
-	n, err := r.r.ReadAt(p, offset)
-	return n, r.classify(err, offset)
+func (w *plaintextWindow) ReadAt(p []byte, offset int64) (n int, err error) {
+	for n < len(p) {
+		if offset < w.start || offset >= w.start+int64(len(w.window)) {
+			if err := w.moveTo(offset); err != nil {
+				return n, err
+			}
+		}
+		copied := copy(p[n:], w.window[offset-w.start:])
+		n += copied
+		offset += int64(copied)
+	}
+	return n, nil
+}
+
+// moveTo decrypts the window that contains offset.
+func (w *plaintextWindow) moveTo(offset int64) error {
+	w.start = offset - offset%windowSize
+	w.window = slices.Grow(w.window[:0], windowSize)[:windowSize]
+	n, err := w.r.ReadAt(w.window, w.start)
+	w.window = w.window[:n]
+	if err == io.EOF && offset < w.start+int64(n) {
+		return nil
+	}
+	return w.classify(err, w.start+int64(n))
 }
 
 // readEncrypted describes the snapshot in an age file, and checks the label against it. If verify is set, it verifies every
