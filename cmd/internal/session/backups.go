@@ -68,6 +68,7 @@ func (b *Backup) SameDatabase(older Backup) bool {
 }
 
 // ReadBackup reads a backup's metadata and verifies both ends of the file. A compressed backup must be read in full.
+// For an encrypted backup, it uses no key and trusts the label; see Unlock.
 func ReadBackup(path string) Backup {
 	b := Backup{Info: backup.Info{Path: path}, Encoding: snapfile.EncodingOf(path), Name: savedName(path)}
 	var (
@@ -97,8 +98,8 @@ func (b *Backup) wasSnapshot() bool {
 	return err == nil && info.Mode().IsRegular() && HasSnapshotSuffix(b.Path) && (b.Name != "" || info.Size() == 0 || snapfile.HasChecksum(b.Path))
 }
 
-// IsOpaqueSnapshot reports whether check and repair can do nothing with a damaged snapshot, because it is compressed,
-// is unrecognizable, or came from a pipe.
+// IsOpaqueSnapshot reports whether check and repair can do nothing with a damaged snapshot, because it is compressed
+// or encrypted, is unrecognizable, or came from a pipe.
 func IsOpaqueSnapshot(path string) bool {
 	_, err := backup.InfoOf(nil, path)
 	return errors.Is(err, backup.ErrNoSnapshot) || errors.Is(err, fs.ErrNotExist)

@@ -13,15 +13,16 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A Moment names a state of the past, by its revision or by a time. The zero Moment is now.
+// A Moment identifies a past state by revision or by time. The zero Moment is the present.
 type Moment struct {
 	Rev  engine.Rev
-	Time time.Time // zero: rev counts
+	Time time.Time // if zero, Rev is used
 }
 
+// IsNow reports whether m is the present.
 func (m Moment) IsNow() bool { return m == Moment{} }
 
-// ParseMoment reads a revision, a time span before now, or a time.
+// ParseMoment parses a revision, a duration before now, or a time.
 func ParseMoment(text string, now time.Time) (Moment, error) {
 	if rev, err := strconv.ParseUint(text, 10, 64); err == nil {
 		if rev == 0 {
@@ -46,15 +47,15 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 		WithHint("say 913, 10m (ago), 2026-01-31, '2026-01-31 08:00' or 2026-01-31T08:00:00Z")
 }
 
-// BindAt declares the flag of commands that can read the past.
+// BindAt adds the --at flag to c.
 func (m *Moment) BindAt(c *cobra.Command) {
 	c.Flags().Func("at", "read as of `R`: a revision, a time, or an age such as 10m", FlagParser(m, MomentBeforeNow))
 }
 
-// MomentBeforeNow is ParseMoment for time spans that end now.
+// MomentBeforeNow calls ParseMoment with the current time.
 func MomentBeforeNow(text string) (Moment, error) { return ParseMoment(text, time.Now()) }
 
-// ViewAt runs fn on the state at a moment. For the zero Moment, that is View.
+// ViewAt runs fn on the state at the given moment. For the zero Moment, it is the same as View.
 func (s *Session) ViewAt(ctx context.Context, at Moment, fn func(engine.Tx) error) error {
 	if at.IsNow() {
 		return s.View(ctx, fn)
@@ -81,6 +82,7 @@ func ViewMoment(ctx context.Context, store history.Store, at Moment, fn func(eng
 }
 
 // RevOf returns the revision at a moment, for a command that acts on it. It refuses a time whose revision is only likely.
+// RevOf resolves a moment to a revision. It returns 0 for the zero Moment.
 func RevOf(ctx context.Context, store history.Store, at Moment) (engine.Rev, error) {
 	if at.Time.IsZero() {
 		return at.Rev, nil
@@ -89,8 +91,8 @@ func RevOf(ctx context.Context, store history.Store, at Moment) (engine.Rev, err
 	return rev, withCandidates(err)
 }
 
-// ViewOrEmpty is ViewAt, but if there is no database yet, it runs fn on an empty one, as in the first run of a script.
-// It also prints that the database does not exist, because the path may be mistyped.
+// ViewOrEmpty is like ViewAt, but runs fn on an empty database if none exists yet, as on the first run of a script. In
+// that case it prints a note, because the path may be mistyped.
 func (s *Session) ViewOrEmpty(ctx context.Context, at Moment, fn func(engine.Tx) error) error {
 	err := s.ViewAt(ctx, at, fn)
 	if !at.IsNow() || !errors.Is(err, engine.ErrNoDatabase) {

@@ -14,7 +14,7 @@ func (s *Session) Options() format.Options {
 	if s.OutTerminal && !s.Redirected {
 		o.Terminal = true
 		o.Width = s.Width()
-		o.Color = s.Colors() && s.Getenv("TERM") != "" // else nobody said what it can show
+		o.Color = s.Colors() && s.Getenv("TERM") != "" // without TERM, the terminal's capabilities are unknown
 		o.Cut = func() { s.Note("shortened to fit the terminal; --json shows everything") }
 	} else if s.Getenv("CLICOLOR_FORCE") != "" && s.Getenv("CLICOLOR_FORCE") != "0" {
 		o.Color = s.Colors()
