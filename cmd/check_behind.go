@@ -76,7 +76,5 @@ func warnOfUnknownEnd(ctx context.Context, s *session.Session, path string) erro
 	return err
 }
 
-// endUnknownText says what follows from the loss of MARK, for a log that ends at rev.
-func endUnknownText(rev engine.Rev) string {
-	return fmt.Sprintf("MARK cannot be read, so a loss of transactions after revision %d cannot be ruled out; repair --from compares the database with a backup", rev)
-}
+// endUnknownText says what follows from the loss of MARK, for a log that ends at rev, and what to do about it.
+func endUnknownText(rev engine.Rev) string { return session.EndUnknownText(rev) + session.CompareHint }

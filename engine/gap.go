@@ -13,6 +13,10 @@ type Gap struct {
 	// OpenEnd means that the repair could not tell whether the log ended at Last. Later transactions may be lost, and
 	// their revisions are used again. Such a gap has one revision and is also Inexact.
 	OpenEnd bool
+
+	// Unproven means that these states include data that the repair took from a snapshot that may be from another
+	// history. Such a gap is also Inexact.
+	Unproven bool
 }
 
 // Has reports whether a revision is in the gap.

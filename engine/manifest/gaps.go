@@ -19,7 +19,8 @@ func (m *Manifest) Gaps() []engine.Gap {
 	var gaps []engine.Gap
 	for field := range strings.SplitSeq(m.Setting(settingGaps, ""), ",") {
 		kind, revs, _ := strings.Cut(field, ":")
-		gap := engine.Gap{Inexact: kind == "state" || kind == "end", OpenEnd: kind == "end"}
+		gap := engine.Gap{OpenEnd: kind == "end", Unproven: kind == "unproven"}
+		gap.Inexact = kind == "state" || gap.OpenEnd || gap.Unproven
 		if _, err := fmt.Sscanf(revs, "%d-%d", &gap.First, &gap.Last); err == nil {
 			gaps = append(gaps, gap)
 		}
@@ -35,6 +36,8 @@ func (m *Manifest) SetGaps(gaps []engine.Gap) {
 		switch {
 		case gap.OpenEnd:
 			kind = "end"
+		case gap.Unproven:
+			kind = "unproven"
 		case gap.Inexact:
 			kind = "state"
 		}

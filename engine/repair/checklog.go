@@ -67,7 +67,7 @@ func (c *checker) log() error {
 	if n := len(c.Faults); n > 0 && c.marked && w.last.Rev+1 < c.mark.Pos.Rev {
 		c.Faults[n-1].AtLeast = true // several records are missing at the end
 	}
-	c.Keys += int64(len(w.keys))
+	c.addKeys(int64(len(w.keys)), true)
 	return nil
 }
 
@@ -108,6 +108,13 @@ func (c *checker) misplaced(places []*log.Segment) error {
 		if c.man == nil || p.Folder != log.HistoryDir || i+1 < len(places) && places[i+1].First <= c.man.Folded.Rev+1 {
 			continue
 		}
+		isMisplaced, err := c.hasUnfoldedRecord(p)
+		if err != nil {
+			return err
+		}
+		if !isMisplaced {
+			continue
+		}
 		if c.manifestReplaced() {
 			return errCheckAgain
 		}
@@ -117,6 +124,15 @@ func (c *checker) misplaced(places []*log.Segment) error {
 		})
 	}
 	return nil
+}
+
+// hasUnfoldedRecord reports whether a segment has a record that is not in the tables yet.
+func (c *checker) hasUnfoldedRecord(segment *log.Segment) (found bool, err error) {
+	err = log.Walk(c.ctx, c.dir, []*log.Segment{segment}, nil, func(p *log.Piece) error {
+		found = found || p.Rec != nil && p.Rec.Rev > c.man.Folded.Rev
+		return nil
+	})
+	return found, err
 }
 
 // A logCheck checks the pieces of the log that log.Walk finds.

@@ -41,7 +41,8 @@ func (c *checker) pinTables() error {
 		}
 		f := &c.Faults[len(c.Faults)-1]
 		f.Affected, f.KeysFrom, f.KeysTo = line.Ref.Entries, string(table.UserKey([]byte(line.First))), string(table.UserKey([]byte(line.Last)))
-		c.Keys += f.Affected
+		f.AtMost = f.Affected > 1 && line.MinRev != line.MaxRev
+		c.addKeys(f.Affected, !f.AtMost)
 		line.Ref.ID = 0 // reported; removed from c.live below
 	}
 	c.live = slices.DeleteFunc(c.live, func(l manifest.TableLine) bool { return l.Ref.ID == 0 })
@@ -98,7 +99,7 @@ func (c *checker) verify(tables []*table.Table) {
 				c.Tables++
 				c.Bytes += t.Info.Size
 				c.Entries += int64(t.Info.Entries)
-				c.Keys += keys
+				c.addKeys(keys, true)
 				c.mu.Unlock()
 			}
 		})
@@ -126,6 +127,8 @@ func (c *checker) tableFault(t *table.Table, err error, part *table.Part) {
 		f.Affected = max(0, min(part.Entries, int64(t.Info.Keys))) // Entries counts versions, not keys
 		if part.KeysErr == nil {
 			f.nameKeys(&part.Keys)
+		} else {
+			f.AtMost = t.Info.Keys < t.Info.Entries && part.Entries < int64(t.Info.Entries)
 		}
 	}
 	c.fault(f)

@@ -34,6 +34,11 @@ func (g *gathering) gaps() []engine.Gap {
 	if p.InexactTo != 0 {
 		gaps = append(gaps, engine.Gap{First: max(p.InexactFrom, 1), Last: p.InexactTo - 1, Inexact: true})
 	}
+	for _, l := range p.Losses {
+		if l.Unproven {
+			gaps = append(gaps, engine.Gap{First: l.First, Last: p.Rev, Inexact: true, Unproven: true})
+		}
+	}
 	end := engine.Gap{First: p.Rev, Last: p.Rev, Inexact: true, OpenEnd: true}
 	isOpen := p.EndUnknown || slices.ContainsFunc(p.Losses, func(l Loss) bool { return l.inLog && l.open })
 	if isOpen && !slices.Contains(gaps, end) {

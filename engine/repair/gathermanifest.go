@@ -13,6 +13,9 @@ import (
 	"kvsh/engine/table"
 )
 
+// undatedStamp stands in for the stamp of an imported table if both its record and MANIFEST are lost.
+const undatedStamp engine.Stamp = 1
+
 // readManifest reads MANIFEST and MARK. If MANIFEST cannot be read, it makes a new one.
 func (g *gathering) readManifest() error {
 	if _, err := manifest.CheckPlain(g.from); err != nil {
@@ -82,7 +85,7 @@ func (g *gathering) findTables() error {
 			g.man.Ident.ID = id
 		}
 		if line.MinRev == 0 {
-			line.As = table.Assigned{Rev: 1, Stamp: 1} // older than all others, unless a record added it
+			line.As = table.Assigned{Rev: 1, Stamp: undatedStamp} // older than all others, unless a record added it
 			as, ok := loads[line.Ref.ID]
 			if ok {
 				line.As = as

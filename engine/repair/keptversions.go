@@ -26,7 +26,7 @@ func (g *gathering) takeVersions(r *log.Record) error {
 			}
 		default:
 			v := view.VersionOf(r, o)
-			if !isNew && !g.isTouched(v.Key) {
+			if !isNew && !g.mayBeLost(&v) {
 				return nil
 			}
 			if r.Rev <= g.inTables {
@@ -34,7 +34,9 @@ func (g *gathering) takeVersions(r *log.Record) error {
 					return err
 				}
 				for _, lost := range g.losses {
-					lost.find(&v)
+					if lost.named || r.Rev >= g.man.HistoryFrom { // otherwise the table may not have had it
+						lost.find(&v)
+					}
 				}
 			}
 			l.versions = append(l.versions, view.CopyVersion(v))

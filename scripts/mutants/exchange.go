@@ -38,6 +38,76 @@ var exchangeMutants = []mutant{
 		tests: "^TestScripts$",
 	},
 	{
+		name: "repair: only proof cancels a loss", promise: "P8 a repair admits what may be lost", file: "engine/repair/refill.go",
+		old: "case s.isProvenState():", new: "case s.isState:",
+		tests: "^(TestDivergedSnapshot|TestProofOfOwnSnapshot|TestUnprovenSnapshotWithoutKeys)$",
+	},
+	{
+		name: "repair: an unproven snapshot is a loss", promise: "P8 a repair admits what may be lost", file: "engine/repair/refill.go",
+		old: "if r.unproven.First != 0 {", new: "if false {",
+		tests: "^TestDivergedSnapshot$",
+	},
+	{
+		name: "repair: an unproven version is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/refill.go",
+		old: "if v.Rev > s.provenTo {", new: "if false {",
+		tests: "^TestDivergedVersionIsNotFound$",
+	},
+	{
+		name: "repair: a dropped version in a snapshot is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/refill.go",
+		old: "if l.named || wasKept {", new: "if true || wasKept {",
+		tests: "^TestDroppedVersionIsNotFound$",
+	},
+	{
+		name: "repair: a dropped version in the log is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/keptversions.go",
+		old: "if lost.named || r.Rev >= g.man.HistoryFrom {", new: "if true {",
+		tests: "^TestDroppedVersionIsNotFound$",
+	},
+	{
+		name: "repair: a dropped tombstone may be lost", promise: "P8 a repair admits what may be lost", file: "engine/repair/gather.go",
+		old: "l.Last = max(l.Last, g.man.FirstReadable())", new: "_ = l",
+		tests: "^TestDroppedTombstone$",
+	},
+	{
+		name: "repair: a dropped version stays dropped", promise: "P8 a repair admits what may be lost", file: "engine/repair/gather.go",
+		old: "if v.Rev < g.man.HistoryFrom {", new: "if false {",
+		tests: "^TestDroppedTombstone$",
+	},
+	{
+		name: "repair: another stamp is another history", promise: "P8 a repair admits what may be lost", file: "engine/repair/proof.go",
+		old: "case isKnown && ours != stamp:", new: "case false && ours != stamp:",
+		tests: "^TestDivergedVersionIsNotFound$",
+	},
+	{
+		name: "repair: a damaged header shows divergence", promise: "P8 a repair admits what may be lost", file: "engine/repair/proof.go",
+		old: "if rev > s.provenTo && s.mayShare(rev) {", new: "if false {",
+		tests: "^TestDivergedSnapshot$",
+	},
+	{
+		name: "repair: the stamp in a damaged header", promise: "P8 a repair admits what may be lost", file: "engine/repair/proof.go",
+		old: "if bytes.HasPrefix(frame[start+stampOffset:], want) {", new: "if true {",
+		tests: "^TestDivergedSnapshot$",
+	},
+	{
+		name: "repair: the checksum of a patched record", promise: "P8 a repair admits what may be lost", file: "engine/repair/proof.go",
+		old: "return new(log.Record).Parse(patched) == nil", new: "return true",
+		tests: "^TestDivergedSnapshot$",
+	},
+	{
+		name: "repair: the checksum in the next record", promise: "P8 a repair admits what may be lost", file: "engine/repair/proof.go",
+		old: "== next.prev {", new: "!= 0 {",
+		tests: "^TestDivergedSnapshot$",
+	},
+	{
+		name: "repair: a state is later than the tables", promise: "P8 a repair admits what may be lost", file: "engine/repair/gathersnapshot.go",
+		old: "if rev > g.inTables && stamp <= g.man.Folded.Stamp {", new: "if false {",
+		tests: "^TestSnapshotOlderThanTables$",
+	},
+	{
+		name: "repair: the doubt is recorded", promise: "P8 a repair admits what may be lost", file: "engine/repair/gaps.go",
+		old: "if l.Unproven {", new: "if false {",
+		tests: "^TestDivergedSnapshot$",
+	},
+	{
 		name: "repair: a record after a lost one", promise: "P8 a repair keeps what can be read", file: "engine/repair/keptlog.go",
 		old: "NoSum: r.Count == 0, ", new: "",
 		tests: "^TestRepairAgain$",

@@ -114,6 +114,8 @@ type connection struct {
 	Atomic    bool               // Tx was started by --atomic, so no command may end it
 	Committed bool               // a command has committed a transaction
 	author    string             // the commit author; computed on first use
+
+	endChecked *local.DB // the last store that WarnIfEndUnknown has checked
 }
 
 // CloseStore closes the store, if it is open. The next command that needs it opens it again.

@@ -101,6 +101,7 @@ func (s *Session) View(ctx context.Context, fn func(engine.Tx) error) error {
 	if err != nil {
 		return err
 	}
+	s.WarnIfEndUnknown(ctx)
 	began := false
 	err = store.View(ctx, func(tx engine.Tx) error {
 		began = true

@@ -1,0 +1,209 @@
+package repair
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/log"
+	"kvsh/engine/table"
+)
+
+// A snapshot with the right database ID can still come from another history: from a copy that was written to separately,
+// or from a timeline that was abandoned when an older copy was put back. So a repair follows one rule:
+//
+// A snapshot cancels a loss only as far as surviving evidence proves that it shares this database's history.
+//
+// A commit is identified by its revision and its stamp, and two histories that share a commit share all earlier commits.
+// The absence of a contradiction proves nothing. A repair may still use unproven data as its best guess, but then the plan
+// has a Loss with Unproven set, which the user must accept.
+
+// evidence is what the damaged database still knows about its own commits.
+type evidence struct {
+	stamps  map[engine.Rev]engine.Stamp // from intact records and from the versions in tables
+	damaged map[engine.Rev][]byte       // the log from the start of each damaged record
+	links   map[engine.Rev]link         // of the intact records next to the revision of a snapshot
+}
+
+// A link is the part of an intact record that ties it to its neighbors in the checksum chain.
+type link struct {
+	sum, prev uint32
+	author    []byte
+}
+
+func newEvidence() *evidence {
+	return &evidence{
+		stamps:  make(map[engine.Rev]engine.Stamp),
+		damaged: make(map[engine.Rev][]byte),
+		links:   make(map[engine.Rev]link),
+	}
+}
+
+// addRecord adds an intact record to the evidence.
+func (e *evidence) addRecord(r *log.Record, snapshots []*givenSnapshot) {
+	e.stamps[r.Rev] = r.Stamp
+	for _, s := range snapshots {
+		if rev := s.Info.SnapshotRev; r.Rev+1 == rev || r.Rev == rev+1 {
+			e.links[r.Rev] = link{sum: r.Sum, prev: r.Prev, author: bytes.Clone(r.Author)}
+		}
+	}
+}
+
+// addDamaged adds a damaged part of the log to the evidence. It may hold several records.
+func (e *evidence) addDamaged(p *log.Piece) {
+	first := p.Before.Rev + 1
+	e.damaged[first] = p.Raw
+	for _, f := range log.Salvage(p.Raw) {
+		if f.Rev > first {
+			e.damaged[f.Rev] = p.Raw[f.Offset:]
+		}
+	}
+}
+
+// addTables adds the versions that survive in tables to the evidence, including those that lost only their value.
+func (g *gathering) addTables() error {
+	add := func(v *table.Version) error {
+		if _, ok := g.evidence.stamps[v.Rev]; !ok && v.Stamp != undatedStamp {
+			g.evidence.stamps[v.Rev] = v.Stamp
+		}
+		return nil
+	}
+	for _, l := range g.losses {
+		if !l.named {
+			continue
+		}
+		for i := range l.versions {
+			_ = add(&l.versions[i])
+		}
+	}
+	b := g.base()
+	defer b.Release()
+	return g.scan(b, table.Query{KeysOnly: true}, add)
+}
+
+// compare compares every commit that a snapshot mentions with the evidence, and sets s.provenTo and s.divergedAt.
+func (g *gathering) compare(s *givenSnapshot) error {
+	commits := make(map[engine.Rev]engine.Stamp)
+	err := table.Each(g.ctx, s.Iter(table.Query{KeysOnly: true}), func(v *table.Version) error {
+		commits[v.Rev] = v.Stamp
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	last := s.Info.SnapshotRev
+	commits[last] = s.Info.SnapshotStamp
+	isChained, err := g.completesChain(s)
+	if err != nil {
+		return err
+	}
+	var shared, differing, suspect []engine.Rev
+	for rev, stamp := range commits {
+		ours, isKnown := g.evidence.stamps[rev]
+		switch {
+		case isKnown && ours != stamp:
+			differing = append(differing, rev)
+		case isKnown, rev == last && isChained, g.isCheckpoint(rev, stamp), hasStamp(g.evidence.damaged[rev], stamp):
+			shared = append(shared, rev)
+		case g.hasPlausibleHeader(g.evidence.damaged[rev], rev):
+			suspect = append(suspect, rev)
+		}
+	}
+	if len(differing) > 0 {
+		s.divergedAt = slices.Min(differing)
+	}
+	for _, rev := range shared {
+		if s.mayShare(rev) {
+			s.provenTo = max(s.provenTo, rev)
+		}
+	}
+	// No checksum covers the header of a damaged record, so a later shared commit overrules it.
+	for _, rev := range suspect {
+		if rev > s.provenTo && s.mayShare(rev) {
+			s.divergedAt = rev
+		}
+	}
+	return nil
+}
+
+// mayShare reports whether a revision comes before any known divergence.
+func (s *givenSnapshot) mayShare(rev engine.Rev) bool { return s.divergedAt == 0 || rev < s.divergedAt }
+
+// checkpoints returns the commits that MANIFEST and MARK name. An earlier repair may have made up their stamps, so they
+// can prove that a snapshot is ours, but not that it has diverged.
+func (g *gathering) checkpoints() []log.Position {
+	return []log.Position{{Rev: g.man.FirstReadable(), Stamp: g.man.HistoryStamp, NoSum: true}, g.man.Folded, g.mark.Pos}
+}
+
+// isCheckpoint reports whether MANIFEST or MARK names a commit.
+func (g *gathering) isCheckpoint(rev engine.Rev, stamp engine.Stamp) bool {
+	return slices.ContainsFunc(g.checkpoints(), func(p log.Position) bool { return p.Rev == rev && p.Stamp == stamp })
+}
+
+// Positions in the frame of a log record, see package log.
+const (
+	maxLengthSize = 5  // bytes in the length before the record
+	stampOffset   = 12 // from the start of the record
+)
+
+// hasStamp reports whether a damaged frame was written with the given stamp. Either the stamp is still in the header, or
+// putting it there makes the checksum right again.
+func hasStamp(frame []byte, stamp engine.Stamp) bool {
+	want := binary.LittleEndian.AppendUint64(nil, uint64(stamp))
+	for start := 1; start <= maxLengthSize && start+stampOffset < len(frame); start++ { // the length may be damaged
+		if bytes.HasPrefix(frame[start+stampOffset:], want) {
+			return true
+		}
+	}
+	length, start := binary.Uvarint(frame)
+	if start <= 0 || length > uint64(len(frame)-start) || length < stampOffset {
+		return false
+	}
+	patched := bytes.Clone(frame[start:][:length])
+	copy(patched[stampOffset:], want)
+	return new(log.Record).Parse(patched) == nil
+}
+
+// hasPlausibleHeader reports whether the fields on both sides of the stamp in a damaged frame have the expected values,
+// which suggests that the stamp is intact too.
+func (g *gathering) hasPlausibleHeader(frame []byte, rev engine.Rev) bool {
+	fragments := log.Salvage(frame)
+	if len(fragments) == 0 {
+		return false
+	}
+	f := &fragments[0]
+	return f.Rev == rev && (f.Origin == g.man.Ident.Copy || f.Origin == g.log.origin)
+}
+
+// completesChain reports whether the last commit of a snapshot, encoded as a record, has the checksum that the next record
+// in the log expects of its predecessor. A snapshot has neither deletes nor messages, so this works only for commits
+// without them.
+func (g *gathering) completesChain(s *givenSnapshot) (bool, error) {
+	rev := s.Info.SnapshotRev
+	next, ok := g.evidence.links[rev+1]
+	if _, isKnown := g.evidence.stamps[rev]; isKnown || !ok {
+		return false, nil
+	}
+	r := log.Record{Rev: rev, Stamp: s.Info.SnapshotStamp, Prev: g.evidence.links[rev-1].sum, Author: next.author}
+	err := table.Each(g.ctx, s.Iter(table.Query{}), func(v *table.Version) error {
+		if v.Rev == rev && len(r.Body) <= engine.MaxTxSize {
+			o := log.Operation{Op: log.OpSet, Value: v.Value, Expires: v.Expires}
+			o.Family, o.Key = table.SplitKey(v.Key)
+			if v.Expires != 0 {
+				o.Op = log.OpSetExpiring
+			}
+			r.Body = log.AppendOperation(r.Body, &o)
+			r.Origin = v.Origin
+			r.Count++
+		}
+		return nil
+	})
+	for _, r.Flags = range []byte{log.FlagAllDurable, 0} {
+		encoded := r.AppendTo(nil)
+		if binary.LittleEndian.Uint32(encoded[len(encoded)-4:]) == next.prev {
+			return true, err
+		}
+	}
+	return false, err
+}

@@ -1,0 +1,154 @@
+package repair
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/manifest"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// A refill makes up for losses with the data of one snapshot.
+type refill struct {
+	*gathering
+	snapshot *givenSnapshot
+	needed   []*Loss    // the losses that the snapshot may help with
+	survived *view.Base // what had been gathered before this snapshot
+	unproven Loss       // what the repair takes from the snapshot without proof; First is 0 if nothing
+}
+
+// takeFrom copies lost versions from a snapshot, and reduces the losses accordingly. If it relies on a part of the
+// snapshot that is not proven to be this database's history, it adds a loss that says so.
+func (g *gathering) takeFrom(s *givenSnapshot) error {
+	rev := s.Info.SnapshotRev
+	needed := slices.DeleteFunc(slices.Clone(g.losses), func(l *Loss) bool { return l.exact != 0 || l.First > rev || l.Unproven })
+	if len(needed) == 0 {
+		return nil
+	}
+	r := refill{gathering: g, snapshot: s, needed: needed, survived: g.base()}
+	defer r.survived.Release()
+	if err := g.write(g.nextRun(), r.copyVersions); err != nil {
+		return err
+	}
+	if s.isState {
+		if err := g.write(g.nextRun(), r.addTombstones); err != nil {
+			return err
+		}
+	}
+	for _, l := range needed {
+		switch {
+		case s.isProvenState():
+			g.replace(l, rev)
+		case l.isFound():
+			l.exact = l.First
+		case s.isState:
+			r.assumeReplaced(l)
+		}
+	}
+	if r.unproven.First != 0 {
+		l := r.unproven
+		l.File, l.Reason = s.Name, "nothing that survives proves that this snapshot has the same history as the database"
+		l.Last, l.N, l.Unproven, l.open = min(rev, g.log.end.Rev), 1, true, true
+		g.losses = append(g.losses, &l)
+	}
+	return nil
+}
+
+// copyVersions adds the versions of the snapshot that may be among the lost ones.
+func (r *refill) copyVersions(add func(*table.Version) error) error {
+	s := r.snapshot
+	return table.Each(r.ctx, s.Iter(table.Query{}), func(v *table.Version) error {
+		isLost := slices.ContainsFunc(r.needed, func(l *Loss) bool { return l.mayInclude(v) })
+		if !isLost || !r.mayBeOurs(s, v) {
+			return nil
+		}
+		survivor, ok, err := r.survived.Get(v.Key, s.Info.SnapshotRev)
+		if err != nil || ok && survivor.Rev >= v.Rev {
+			return err
+		}
+		if v.Rev > s.provenTo {
+			r.assume(v.Rev, v.Key)
+		} else {
+			r.countAsFound(v)
+		}
+		return add(v)
+	})
+}
+
+// countAsFound counts a proven version toward the table losses that it belongs to.
+func (r *refill) countAsFound(v *table.Version) {
+	if slices.ContainsFunc(r.needed, func(l *Loss) bool { return l.accepted && l.First <= v.Rev && v.Rev <= l.Last }) {
+		return // an earlier repair lost it, so the damaged table did not have it
+	}
+	// Compaction may have removed a version that was overwritten or deleted before the kept history begins.
+	wasKept := r.snapshot.provenTo >= r.man.FirstReadable()
+	for _, l := range r.needed {
+		if l.named || wasKept {
+			l.find(v)
+		}
+	}
+}
+
+// addTombstones deletes the keys that the snapshot lacks, because they did not exist at its revision. Otherwise an older
+// version would come back if the original tombstone is lost.
+func (r *refill) addTombstones(add func(*table.Version) error) error {
+	s, rev := r.snapshot, r.snapshot.Info.SnapshotRev
+	var key []byte
+	return r.scan(r.survived, table.Query{KeysOnly: true}, func(v *table.Version) error {
+		if v.Rev > rev || bytes.Equal(v.Key, key) {
+			return nil
+		}
+		key = append(key[:0], v.Key...)
+		mayHaveDeleted := func(l *Loss) bool { return l.Has(v.Key) && l.Last > v.Rev }
+		if v.Deleted || v.Rev == rev || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
+			return nil
+		}
+		exists, err := s.Get(v.Key, rev, new(table.Version))
+		if exists || err != nil {
+			return err
+		}
+		if !s.isProven() {
+			r.assume(rev, key)
+		}
+		return add(&table.Version{Key: key, Rev: rev, Stamp: s.Info.SnapshotStamp, Origin: s.Info.Copy, Deleted: true})
+	})
+}
+
+// assume notes that the repair relies on the snapshot without proof from revision rev on, and for which key, if any.
+func (r *refill) assume(rev engine.Rev, key []byte) {
+	l := &r.unproven
+	l.First = min(cmp.Or(l.First, rev), rev)
+	if key != nil && len(l.versions) < maxLostKeys {
+		l.versions = append(l.versions, table.Version{Key: bytes.Clone(key)})
+	}
+}
+
+// assumeReplaced replaces a loss with an unproven state. The keys that the loss names remain in doubt.
+func (r *refill) assumeReplaced(l *Loss) {
+	r.assume(max(l.First, 1), nil)
+	for i := range l.versions {
+		r.assume(max(l.First, 1), l.versions[i].Key)
+	}
+	r.replace(l, r.snapshot.Info.SnapshotRev)
+}
+
+// replace notes that the state at revision rev is known again. What the loss had after rev remains lost.
+func (g *gathering) replace(l *Loss, rev engine.Rev) {
+	first, last := g.log.lacks(rev+1, l.Last)
+	if l.File == manifest.File && last != 0 {
+		return
+	}
+	l.exact = max(l.First, rev)
+	if last == 0 || l.isFound() {
+		return
+	}
+	rest := *l
+	rest.First, rest.Last, rest.exact = first, last, 0
+	if l.lo == nil {
+		rest.N = int64(last - first + 1)
+	}
+	g.losses = append(g.losses, &rest)
+}
