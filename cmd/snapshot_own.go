@@ -46,3 +46,11 @@ func originFinder(ctx context.Context, s *session.Session) func(*session.Backup)
 		return ofThisDatabase
 	}
 }
+
+// originNotes returns a note for a snapshot that is not the database's own, for output that has no column for the origin.
+func originNotes(name, origin, database string) []string {
+	if origin == ofThisDatabase {
+		return nil
+	}
+	return []string{name + " is not a backup of " + database + ": " + origin}
+}
