@@ -18,10 +18,9 @@ const (
 )
 
 // originFinder returns a function that says how a snapshot relates to the database of the session. It returns nil if the
-// user has not named a database, or if its identity cannot be read.
+// command line does not name a database, or if its identity cannot be read.
 func originFinder(ctx context.Context, s *session.Session) func(*session.Backup) string {
-	_, inEnvironment := s.LookupEnv("KVSH_DB")
-	if s.Settings.DB == "" && !inEnvironment {
+	if s.Settings.DB == "" {
 		return nil
 	}
 	identity := session.Identify(s.Path())

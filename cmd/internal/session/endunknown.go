@@ -20,7 +20,7 @@ const CompareHint = "; repair --from compares the database with a backup"
 // once for each store.
 func (s *Session) WarnIfEndUnknown(ctx context.Context) {
 	db, ok := s.Store.(*local.DB)
-	if !ok || db == s.endChecked {
+	if !ok || s.Store == s.endChecked {
 		return
 	}
 	s.endChecked = db

@@ -55,7 +55,7 @@ func (s *Session) WarnOfLostVersions(ctx context.Context, store history.Store) {
 func (s *Session) WarnOfLostRecords(ctx context.Context, store history.Store, from, to engine.Rev, listed bool) {
 	for _, gap := range gapsOf(ctx, store) {
 		isHidden := !gap.Inexact && from <= gap.Last && (!listed || historyStartsIn(ctx, store, gap))
-		if gap.First <= to && (isHidden || gap.OpenEnd && from <= gap.Last+1) {
+		if gap.First <= to && (isHidden || gap.Unproven && from <= gap.Last || gap.OpenEnd && from <= gap.Last+1) {
 			s.Warn("changes may be missing: " + describeLoss(gap))
 		}
 	}
@@ -80,11 +80,21 @@ func historyStartsIn(ctx context.Context, store history.Store, gap engine.Gap) b
 	return err == nil && first > 1 && gap.Has(first)
 }
 
+// DescribeGaps returns one sentence for each gap that repairs have left in the history of a store.
+func DescribeGaps(ctx context.Context, store history.Store) (texts []string) {
+	for _, gap := range gapsOf(ctx, store) {
+		texts = append(texts, describeLoss(gap))
+	}
+	return texts
+}
+
 // describeLoss says what a gap lacks.
 func describeLoss(gap engine.Gap) string {
 	switch {
 	case gap.OpenEnd:
 		return fmt.Sprintf("a repair may have lost transactions after %s", gap)
+	case gap.Unproven:
+		return fmt.Sprintf("a repair rebuilt %s from a snapshot that may be from another history", gap)
 	case gap.Inexact:
 		return fmt.Sprintf("a repair may have lost changes of %s", gap)
 	}

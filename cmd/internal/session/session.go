@@ -115,7 +115,7 @@ type connection struct {
 	Committed bool               // a command has committed a transaction
 	author    string             // the commit author; computed on first use
 
-	endChecked *local.DB // the last store that WarnIfEndUnknown has checked
+	endChecked Store // the last store that WarnIfEndUnknown has checked
 }
 
 // CloseStore closes the store, if it is open. The next command that needs it opens it again.
