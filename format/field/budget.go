@@ -41,7 +41,7 @@ func (b *Budget) charge(size int) {
 // used estimates the bytes that the summaries hold.
 func (b *Budget) used() (bytes int) {
 	for _, s := range b.summaries {
-		bytes += 8*(cap(s.Numbers.sample)+cap(s.Times.sample)) + 24*len(s.hashes) + 80*len(s.counts) + s.countedBytes
+		bytes += 8*(cap(s.Numbers.sample)+cap(s.Times.sample)) + 24*len(s.hashes) + 80*len(s.counts.entries) + len(s.counts.texts)
 	}
 	return bytes
 }

@@ -17,10 +17,8 @@ type Summary struct {
 	codes     bool // some numbers are codes
 	fractions bool // some numbers are not integers
 
-	counts       map[string]*frequency // by text; rare texts are forgotten
-	countedBytes int                   // the total length of these texts
-	pruneAt      int                   // the size of counts at which that happens next
-	prunings     int64
+	counts  counter // rare texts are forgotten
+	pruneAt int     // the size of counts at which that happens next
 
 	hashes map[uint64]struct{} // of distinct texts, but only those below 1<<(64-halved)
 	halved uint
@@ -45,10 +43,6 @@ func (s *Summary) Settled() bool {
 }
 
 const surveySample = 1 << 14
-
-// A frequency says that a text occurred n times, and up to missed times more before it was last forgotten. This is the
-// lossy counting of Manku and Motwani.
-type frequency struct{ n, missed int64 }
 
 const (
 	maxCounts = 1000
@@ -140,42 +134,32 @@ func (s *Summary) shrink() {
 	s.Numbers.limitSample(s.limit(budgetedSample))
 	s.Times.limitSample(s.limit(budgetedSample))
 	s.pruneHashes()
-	for len(s.counts) > s.limit(maxCounts) {
+	for len(s.counts.entries) > s.limit(maxCounts) {
 		s.pruneCounts()
 	}
-	// A map never gives memory back, so move the rest to new ones.
-	s.hashes, s.counts = maps.Collect(maps.All(s.hashes)), maps.Collect(maps.All(s.counts))
+	s.counts.release()
+	s.hashes = maps.Collect(maps.All(s.hashes)) // a map never gives memory back
 }
 
 func (s *Summary) count(text []byte) {
-	if known := s.counts[string(text)]; known != nil {
-		known.n++
+	h := hash(text)
+	if s.counts.increment(text, h) {
 		return
 	}
-	s.note(hash(text))
+	s.note(h)
 	if len(text) > longText {
 		return
 	}
-	if len(s.counts) >= max(s.pruneAt, s.limit(maxCounts)) {
+	if len(s.counts.entries) >= max(s.pruneAt, s.limit(maxCounts)) {
 		s.pruneCounts()
 	}
-	if s.counts == nil {
-		s.counts = make(map[string]*frequency)
-	}
-	s.counts[string(text)] = &frequency{1, s.prunings}
-	s.countedBytes += len(text)
+	s.counts.add(text, h)
 }
 
 // pruneCounts forgets the rarest texts.
 func (s *Summary) pruneCounts() {
-	s.prunings++
-	for text, f := range s.counts {
-		if f.n+f.missed <= s.prunings {
-			delete(s.counts, text)
-			s.countedBytes -= len(text)
-		}
-	}
-	s.pruneAt = 2 * len(s.counts)
+	s.counts.prune()
+	s.pruneAt = 2 * len(s.counts.entries)
 }
 
 // note remembers the hash of a text.
@@ -222,8 +206,8 @@ type Count struct {
 
 // Top returns the most frequent texts, the first one first.
 func (s *Summary) Top(most int) (top []Count) {
-	for text, t := range s.counts {
-		top = append(top, Count{text, t.n})
+	for _, f := range s.counts.entries {
+		top = append(top, Count{string(s.counts.text(&f)), f.n})
 	}
 	slices.SortFunc(top, func(a, b Count) int { return cmp.Or(cmp.Compare(b.N, a.N), cmp.Compare(a.Text, b.Text)) })
 	return top[:min(most, len(top))]
