@@ -62,6 +62,7 @@ func TestDotCommands(t *testing.T) {
 		{".set prompt '(%d) '; .set prompt; .set prompt '%d> '", "(%d) \n", ""},
 		{"list --limit 1 | tr a-z A-Z", "A\n", ""},
 		{"get text > f; get text >> f; import --format raw f; count", "7\n", ""},
+		{"get text > f.age", "", "kvsh: \"f.age\" would not be encrypted, despite its extension\n"},
 		{"get text | true\nget text", "abc\n", ""},
 		{"get text > none/f; get text", "", "kvsh: open none/f: no such file or directory\nnot run: get text\n"},
 	} {

@@ -80,6 +80,8 @@ func (d *decoder) classify(err error, offset int64) error {
 	case err == nil, err == io.EOF, errors.Is(err, ErrLocked), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
 		errors.As(err, new(*fs.PathError)):
 		return err
+	case errors.As(err, new(*armor.Error)):
+		return &engine.CorruptError{File: d.name, Offset: offset, Reason: "the ASCII armor is cut off, or its lines or white space were changed"}
 	case errors.Is(err, errBadLabel):
 		return &engine.CorruptError{File: d.name, Reason: errBadLabel.Error()}
 	}
