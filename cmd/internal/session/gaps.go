@@ -10,8 +10,8 @@ import (
 	"kvsh/engine/local"
 )
 
-// gapsOf returns what repairs have lost of the history of a store. A store that cannot be read has none: the read itself
-// reports the error.
+// gapsOf returns the gaps that repairs have left in a store's history. It ignores errors, because the caller's own read
+// will report them.
 func gapsOf(ctx context.Context, store history.Store) []engine.Gap {
 	db, ok := store.(*local.DB)
 	if !ok {
@@ -21,7 +21,7 @@ func gapsOf(ctx context.Context, store history.Store) []engine.Gap {
 	return gaps
 }
 
-// WarnOfLoss warns if the state at one of the revisions depends on something that a repair has lost.
+// WarnOfLoss warns if the state at any of the revisions depends on data that a repair lost.
 func (s *Session) WarnOfLoss(ctx context.Context, store history.Store, revs ...engine.Rev) {
 	warning := ""
 	for _, gap := range gapsOf(ctx, store) {
@@ -50,8 +50,8 @@ func (s *Session) WarnOfLostVersions(ctx context.Context, store history.Store) {
 	}
 }
 
-// WarnOfLostRecords warns if a repair may have lost transactions in a range of the log. If listed is true, the caller
-// shows the records that stand in for lost ones, so only gaps without such records need a warning.
+// WarnOfLostRecords warns if a repair may have lost transactions between revisions from and to. If listed is true, the
+// caller shows the placeholder records for lost transactions, so only gaps without placeholders need a warning.
 func (s *Session) WarnOfLostRecords(ctx context.Context, store history.Store, from, to engine.Rev, listed bool) {
 	for _, gap := range gapsOf(ctx, store) {
 		isHidden := !gap.Inexact && from <= gap.Last && (!listed || historyStartsIn(ctx, store, gap))
@@ -61,8 +61,8 @@ func (s *Session) WarnOfLostRecords(ctx context.Context, store history.Store, fr
 	}
 }
 
-// WarnOfLostImports warns if a repair may have lost changes of the imports with the given revisions. Their records can
-// be intact all the same, because a large import keeps its changes in a table.
+// WarnOfLostImports warns if a repair may have lost changes from the imports with the given revisions. That can happen
+// even if their log records are intact, because a large import stores its changes in a table.
 func (s *Session) WarnOfLostImports(ctx context.Context, store history.Store, revs []engine.Rev) {
 	if len(revs) == 0 {
 		return
@@ -74,7 +74,8 @@ func (s *Session) WarnOfLostImports(ctx context.Context, store history.Store, re
 	}
 }
 
-// historyStartsIn reports whether history begins in a gap, as it does after a repair that has lost the oldest segments.
+// historyStartsIn reports whether the store's history starts inside gap, as it does when a repair has lost the oldest
+// log segments.
 func historyStartsIn(ctx context.Context, store history.Store, gap engine.Gap) bool {
 	first, _, err := store.Beginning(ctx)
 	return err == nil && first > 1 && gap.Has(first)
@@ -88,7 +89,7 @@ func DescribeGaps(ctx context.Context, store history.Store) (texts []string) {
 	return texts
 }
 
-// describeLoss says what a gap lacks.
+// describeLoss describes the data that was lost in gap.
 func describeLoss(gap engine.Gap) string {
 	switch {
 	case gap.OpenEnd:

@@ -17,21 +17,21 @@ import (
 	"kvsh/format"
 )
 
-// An OpenKey says which store to open, and how.
+// An OpenKey specifies which store to open and how. The session reuses its store while the key stays the same.
 type OpenKey struct {
 	Path       string
 	ReadOnly   bool
 	Wait       time.Duration
 	Background bool   // see local.Options
-	Author     string // of the commits
+	Author     string // recorded in each commit
 }
 
-// An Access says what a command needs.
+// An Access says whether a command reads or writes.
 type Access bool
 
 const (
-	ToRead  Access = false // it must be there
-	ToWrite Access = true  // it is created if it is not there
+	ToRead  Access = false // the database must exist
+	ToWrite Access = true  // the database is created if necessary
 )
 
 // A Store is a database: in a directory, in memory, or on a server.
@@ -41,8 +41,8 @@ type Store interface {
 	engine.DryLoader
 }
 
-// OpenStore opens the store at a path. If there is no database, the error is engine.ErrNoDatabase for ToRead. For
-// ToWrite there is no error, and the first commit creates the database.
+// OpenStore opens the store that key specifies. If the database does not exist, ToRead returns engine.ErrNoDatabase,
+// whereas ToWrite succeeds and the first commit creates the database.
 func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
 	if IsMemory(key.Path) {
 		return local.Memory(local.Options{Author: key.Author}), nil
@@ -61,13 +61,13 @@ func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
 		return nil, NoDatabase(key.Path)
 	}
 	if err != nil {
-		return nil, WithPath(key.Path, err) // and not a nil *local.DB within the interface
+		return nil, WithPath(key.Path, err) // avoid a nil *local.DB inside a non-nil interface
 	}
 	return db, nil
 }
 
-// WithPath returns an error about the database at a path. The message of an error about a single file, such as a
-// snapshot, begins with the name of the file: WithPath replaces the name by the path.
+// WithPath improves an error about a single-file database, such as a snapshot. The engine's message starts with the
+// file's base name. WithPath replaces that with the full path and adds a hint.
 func WithPath(path string, err error) error {
 	for e := err; e != nil; e = errors.Unwrap(e) {
 		reason, ok := strings.CutPrefix(e.Error(), filepath.Base(path)+": ")
@@ -88,8 +88,8 @@ func WithPath(path string, err error) error {
 	return err
 }
 
-// OpenURL opens a database on a server. Only the program kvsh-remote sets it, because the code for networks would make
-// every start of kvsh slower. Reading a database that does not exist returns missing, unless that is nil.
+// OpenURL opens a database on a server. Only kvsh-remote sets it, because linking the network code would slow down
+// every start of kvsh. If missing is not nil, it is the error returned for reading a database that does not exist.
 var OpenURL func(key OpenKey, missing error, notice func(string)) (engine.Store, error)
 
 // remoteProgram is the program that sets OpenURL.

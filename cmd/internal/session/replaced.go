@@ -39,9 +39,10 @@ func (s *Session) transact(ctx context.Context, want Access, fn func(engine.Tx) 
 		if err != nil {
 			return err
 		}
-		run := store.View
-		if want == ToWrite {
-			run = store.Update
+		run := store.Update
+		if want == ToRead {
+			s.WarnIfEndUnknown(ctx)
+			run = store.View
 		}
 		started := false
 		err = run(ctx, func(tx engine.Tx) error {

@@ -11,7 +11,7 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// Author returns who commits: KVSH_AUTHOR, or user@host.
+// Author returns the author to record in commits: KVSH_AUTHOR if it is set, and otherwise user@host.
 func (s *Session) Author() string {
 	if s.author == "" {
 		s.author = s.Getenv("KVSH_AUTHOR")
@@ -56,7 +56,7 @@ func (s *Session) Open(want Access) (Store, error) {
 		if s.Tx != nil || s.OpenedAs == key || IsMemory(key.Path) {
 			return s.Store, nil
 		}
-		// The settings of this line differ from those of the line before, or another database is at the path now.
+		// Either this command's settings differ from the previous command's, or the database has been replaced.
 		if err := s.CloseStore(); err != nil {
 			return nil, err
 		}
@@ -74,13 +74,14 @@ func (s *Session) Open(want Access) (Store, error) {
 	return store, nil
 }
 
-// Reopen is Open for a command that reads, but opens the store again if it is open already.
+// Reopen is like Open(ToRead), but closes and reopens a store that is already open.
 func (s *Session) Reopen() (Store, error) {
 	s.OpenedAs = OpenKey{}
 	return s.Open(ToRead)
 }
 
-// Files opens the database for a command that needs its files. It returns the error of CheckHasFiles.
+// Files opens the database for a command that needs its files. It returns an error for a database in memory or on a
+// server.
 func (s *Session) Files() (*local.DB, error) {
 	if err := CheckHasFiles(s.Path()); err != nil {
 		return nil, err
@@ -97,24 +98,10 @@ func (s *Session) View(ctx context.Context, fn func(engine.Tx) error) error {
 	if s.Tx != nil {
 		return fn(s.Family(s.Tx.WithContext(ctx)))
 	}
-	store, err := s.Open(ToRead)
-	if err != nil {
-		return err
-	}
-	s.WarnIfEndUnknown(ctx)
-	began := false
-	err = store.View(ctx, func(tx engine.Tx) error {
-		began = true
-		return fn(s.Family(tx))
-	})
-	if !began && errors.Is(err, engine.ErrReplaced) {
-		s.Refresh()
-		return s.View(ctx, fn)
-	}
-	return err
+	return s.transact(ctx, ToRead, func(tx engine.Tx) error { return fn(s.Family(tx)) })
 }
 
-// Family returns the transaction in the column family of the settings.
+// Family returns a view of tx in the session's current column family.
 func (s *Session) Family(tx engine.Tx) engine.Tx {
 	if s.Settings.Family == "" {
 		return tx
@@ -122,7 +109,8 @@ func (s *Session) Family(tx engine.Tx) engine.Tx {
 	return tx.In(s.Settings.Family)
 }
 
-// OpenOrEmpty opens the store to read, or returns an empty one in memory, which need not be closed.
+// OpenOrEmpty opens the store for reading. If the database does not exist, it returns an empty in-memory store, which
+// need not be closed.
 func (s *Session) OpenOrEmpty() (Store, error) {
 	store, err := s.Open(ToRead)
 	if errors.Is(err, engine.ErrNoDatabase) {
@@ -131,22 +119,22 @@ func (s *Session) OpenOrEmpty() (Store, error) {
 	return store, err
 }
 
-// Begin begins the transaction of the commands that follow. It does not create a database: the commit does.
+// Begin starts a transaction for the commands that follow. If the database does not exist, it is not created until the
+// commit.
 func (s *Session) Begin(ctx context.Context) error {
 	tx, err := s.begin(ctx, func() (Store, error) { return s.Open(Access(!s.Settings.ReadOnly)) })
 	s.Tx = tx
 	return err
 }
 
-// begin begins a transaction of the store that open returns.
+// begin starts a transaction on the store that open returns.
 func (s *Session) begin(ctx context.Context, open func() (Store, error)) (engine.OpenTx, error) {
 	store, err := open()
 	if err != nil {
 		return nil, err
 	}
 	tx, err := store.Begin(ctx)
-	if errors.Is(err, engine.ErrReplaced) {
-		s.Refresh()
+	if s.RefreshIfReplaced(err) {
 		return s.begin(ctx, open)
 	}
 	return tx, err
