@@ -33,12 +33,13 @@ func (s *storeEnd) commit(ctx context.Context, message string, keyCount int, f t
 
 const maxLoadAttempts = 3
 
+// loadOrUpdate returns the revision of the new commit, or 0 if f wrote nothing.
 func (s *storeEnd) loadOrUpdate(ctx context.Context, keyCount int, f txFunc) (rev engine.Rev, err error) {
 	loader, isLoader := s.Store.(history.Loader)
 	for attempt := 0; isLoader && keyCount > loaderThreshold && attempt < maxLoadAttempts; attempt++ {
 		err = s.View(ctx, func(tx engine.Tx) error {
 			result, err := loader.LoadIf(ctx, s.writesOf(tx, f), tx.Rev())
-			rev = result.Rev
+			rev = revIfNew(result.Rev, tx.Rev())
 			return err
 		})
 		if !errors.Is(err, engine.ErrConflict) {
@@ -49,7 +50,8 @@ func (s *storeEnd) loadOrUpdate(ctx context.Context, keyCount int, f txFunc) (re
 		return 0, engine.ErrConflict
 	}
 	err = s.Update(ctx, func(tx engine.Tx) error {
-		tx.OnCommit(func(committed engine.Rev) { rev = committed })
+		read := tx.Rev()
+		tx.OnCommit(func(committed engine.Rev) { rev = revIfNew(committed, read) })
 		var writes []engine.Write // collected first, because f must not see its own writes
 		for w, err := range s.writesOf(tx, f) {
 			if err != nil {
@@ -65,6 +67,15 @@ func (s *storeEnd) loadOrUpdate(ctx context.Context, keyCount int, f txFunc) (re
 		return nil
 	})
 	return rev, err
+}
+
+// revIfNew returns committed, or 0 if the transaction wrote nothing. Such a transaction reports the revision that it read,
+// which may be another writer's commit.
+func revIfNew(committed, read engine.Rev) engine.Rev {
+	if committed == read {
+		return 0
+	}
+	return committed
 }
 
 // writesOf returns the writes of f as an iterator, followed by the watermark if the transaction changes anything.

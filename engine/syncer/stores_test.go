@@ -274,3 +274,24 @@ func TestTwoSyncsAtOnce(t *testing.T) {
 		t.Errorf("a has %v, and the hub %v", got, want)
 	}
 }
+
+// TestEmptyPutSkipsNoCommit: a put that writes nothing must not move the position past a commit of another sync.
+func TestEmptyPutSkipsNoCommit(t *testing.T) {
+	all := authoredStores(t, "a", "b", "hub")
+	a, b, hub := all[0], all[1], all[2]
+	mustSet(t, a, "first")
+	syncOnce(t, a, hub)
+	syncOnce(t, b, hub)
+	mustSet(t, a, "shared")
+	syncOnce(t, a, b)
+	mustSet(t, b, "from b")
+	x := exchange{ends: [2]end{&storeEnd{Store: a}, beforeFirstPut(&storeEnd{Store: hub}, func() { syncOnce(t, b, hub) })}}
+	for range 3 {
+		if err := x.run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := contentOf(t, a), contentOf(t, hub); !maps.Equal(got, want) {
+		t.Errorf("a has %v, and the hub %v", got, want)
+	}
+}
