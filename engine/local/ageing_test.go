@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/scripts/search"
@@ -28,7 +29,7 @@ type life struct {
 	disk  *smallDisk
 	db    *DB
 	now   time.Time
-	state lawState
+	state fixture.State
 
 	serials  map[string]int // of the current value of each key
 	deaths   []time.Time    // when the value with each serial number was replaced, was deleted or expires; zero: it is live
@@ -44,7 +45,7 @@ type lifeCommit struct {
 }
 
 func newLife(t *testing.T) *life {
-	l := &life{t: t, disk: newSmallDisk(), now: newLawClock().now(), state: lawState{}, serials: map[string]int{}}
+	l := &life{t: t, disk: newSmallDisk(), now: fixture.NewClock().Now(), state: fixture.State{}, serials: map[string]int{}}
 	l.db = mustOpen(t, "a.kv", l.options())
 	t.Cleanup(func() { l.db.Close() })
 	return l
@@ -59,38 +60,40 @@ func (l *life) options() Options {
 }
 
 // value returns a new value of about size bytes. A ttl of 0 means that it does not expire.
-func (l *life) value(size int, ttl time.Duration) *cell {
-	c := &cell{value: fmt.Sprintf("<<%07d%s", len(l.deaths), strings.Repeat(".", size))}
+func (l *life) value(size int, ttl time.Duration) *fixture.Cell {
+	c := &fixture.Cell{Value: fmt.Sprintf("<<%07d%s", len(l.deaths), strings.Repeat(".", size))}
 	l.deaths = append(l.deaths, time.Time{})
 	if ttl > 0 {
-		c.expires = l.now.Add(ttl).UnixMilli()
+		c.Expires = l.now.Add(ttl).UnixMilli()
 		l.deaths[len(l.deaths)-1] = l.now.Add(ttl)
 	}
 	return c
 }
 
 // values returns writes of n keys with a prefix.
-func (l *life) values(prefix string, n, size int) map[string]*cell {
-	writes := make(map[string]*cell)
+func (l *life) values(prefix string, n, size int) map[string]*fixture.Cell {
+	writes := make(map[string]*fixture.Cell)
 	for i := range n {
-		writes[userIKey(fmt.Sprintf("%s%04d", prefix, i))] = l.value(size, 0)
+		writes[fixture.UserKey(fmt.Sprintf("%s%04d", prefix, i))] = l.value(size, 0)
 	}
 	return writes
 }
 
 // deletes returns deletes of the keys of some writes.
-func deletes(writes map[string]*cell) map[string]*cell {
-	gone := make(map[string]*cell)
+func deletes(writes map[string]*fixture.Cell) map[string]*fixture.Cell {
+	gone := make(map[string]*fixture.Cell)
 	for ikey := range writes {
 		gone[ikey] = nil
 	}
 	return gone
 }
 
-func (l *life) set(key string, c *cell) { l.write(map[string]*cell{userIKey(key): c}) }
+func (l *life) set(key string, c *fixture.Cell) {
+	l.write(map[string]*fixture.Cell{fixture.UserKey(key): c})
+}
 
 // write commits writes as an import, which is an ordinary transaction if it is small. It checks how much was written.
-func (l *life) write(writes map[string]*cell) {
+func (l *life) write(writes map[string]*fixture.Cell) {
 	l.t.Helper()
 	before := l.disk.written
 	if err := l.tryWrite(writes); err != nil {
@@ -102,7 +105,7 @@ func (l *life) write(writes map[string]*cell) {
 	}
 }
 
-func (l *life) tryWrite(writes map[string]*cell) error {
+func (l *life) tryWrite(writes map[string]*fixture.Cell) error {
 	if _, err := l.db.Load(l.t.Context(), itemsOf(writes, slices.Sorted(maps.Keys(writes))), engine.Replace); err != nil {
 		return err
 	}
@@ -115,9 +118,9 @@ func (l *life) tryWrite(writes map[string]*cell) error {
 		delete(l.serials, ikey)
 		delete(l.state, ikey)
 		if c != nil {
-			size += int64(len(c.value))
+			size += int64(len(c.Value))
 			l.state[ikey] = *c
-			l.serials[ikey], _ = strconv.Atoi(c.value[2:9])
+			l.serials[ikey], _ = strconv.Atoi(c.Value[2:9])
 		}
 	}
 	if size > ageingSizes.small {
@@ -200,8 +203,8 @@ func (l *life) checkBounds() {
 	for i := range man.Tables {
 		cost += tableCost(&man.Tables[i])
 	}
-	for ikey, c := range l.state.at(l.now.UnixMilli()) {
-		live += int64(len(ikey) + len(c.value) + 20)
+	for ikey, c := range l.state.At(l.now.UnixMilli()) {
+		live += int64(len(ikey) + len(c.Value) + 20)
 	}
 	l.tableMax, l.liveMax = max(l.tableMax, cost), max(l.liveMax, live)
 	oldest := l.oldestDead()
@@ -234,8 +237,8 @@ func (l *life) checkBounds() {
 // checkState compares the database with the model, and checks its files.
 func (l *life) checkState() {
 	l.t.Helper()
-	got, _, err := dump(l.db, engine.Newest)
-	if d := differ(got, l.state.at(l.now.UnixMilli())); err != nil || d != "" {
+	got, _, err := fixture.Dump(l.db, engine.Newest)
+	if d := fixture.Differ(got, l.state.At(l.now.UnixMilli())); err != nil || d != "" {
 		l.t.Fatalf("the newest state: %v %s", err, d)
 	}
 	if r, err := repair.Check(l.t.Context(), l.disk, "a.kv", true); err != nil || r.Verdict != repair.VerdictClean {
@@ -255,7 +258,7 @@ var lives = map[string]func(l *life, r *rand.Rand){
 	},
 	"queue": func(l *life, r *rand.Rand) {
 		l.run(30, time.Hour, func(i int) {
-			l.write(map[string]*cell{userIKey(fmt.Sprintf("%06d", i+5)): l.value(r.IntN(300), 0), userIKey(fmt.Sprintf("%06d", i)): nil})
+			l.write(map[string]*fixture.Cell{fixture.UserKey(fmt.Sprintf("%06d", i+5)): l.value(r.IntN(300), 0), fixture.UserKey(fmt.Sprintf("%06d", i)): nil})
 		})
 	},
 	"nightly import": func(l *life, r *rand.Rand) {
@@ -264,7 +267,7 @@ var lives = map[string]func(l *life, r *rand.Rand){
 	"large value": func(l *life, r *rand.Rand) {
 		l.write(l.values("a", 20, 10))
 		l.run(20, time.Hour, func(i int) {
-			l.write(map[string]*cell{userIKey("large"): l.value(6000+r.IntN(4000), 0), userIKey(fmt.Sprint("z", i%3)): l.value(0, 0)})
+			l.write(map[string]*fixture.Cell{fixture.UserKey("large"): l.value(6000+r.IntN(4000), 0), fixture.UserKey(fmt.Sprint("z", i%3)): l.value(0, 0)})
 		})
 	},
 	"mass delete": func(l *life, r *rand.Rand) {

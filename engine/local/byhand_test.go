@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
@@ -18,9 +19,9 @@ import (
 // If somebody replaces log/ with a copy, the lock of the old folder keeps nobody out. So a writer that
 // has used the old one takes the lock of the new one.
 func TestLockOfReplacedLog(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db, other := openTest(t, dir, Options{Wait: -1}), openTest(t, dir, Options{})
-	if err := errors.Join(setTest(t.Context(), db, "a"), setTest(t.Context(), other, "b")); err != nil {
+	if err := errors.Join(fixture.Set(t.Context(), db, "a"), fixture.Set(t.Context(), other, "b")); err != nil {
 		t.Fatal(err)
 	}
 	folder := filepath.Join(dir, log.Dir)
@@ -28,15 +29,15 @@ func TestLockOfReplacedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := other.Update(t.Context(), func(tx engine.Tx) error {
-		if err := setTest(t.Context(), db, "c"); !errors.Is(err, engine.ErrBusy) {
+		if err := fixture.Set(t.Context(), db, "c"); !errors.Is(err, engine.ErrBusy) {
 			t.Errorf("Update while another DB writes = %v, want ErrBusy", err)
 		}
 		return tx.Set("d", nil)
 	})
-	if err := errors.Join(err, setTest(t.Context(), db, "e")); err != nil {
+	if err := errors.Join(err, fixture.Set(t.Context(), db, "e")); err != nil {
 		t.Fatal(err)
 	}
-	if state, _, err := dump(openTest(t, dir, Options{}), engine.Newest); err != nil || len(state) != 4 {
+	if state, _, err := fixture.Dump(openTest(t, dir, Options{}), engine.Newest); err != nil || len(state) != 4 {
 		t.Errorf("the database has %v, %v, want a, b, d and e", state, err)
 	}
 }
@@ -44,10 +45,10 @@ func TestLockOfReplacedLog(t *testing.T) {
 // A copy with hard links stays as it was, although the original is written to, and the other way
 // round. Writers of both may be open all the time.
 func TestHardLinkedCopy(t *testing.T) {
-	parent := lawDir(t)
+	parent := fixture.Dir(t)
 	paths := []string{filepath.Join(parent, "a.kv"), filepath.Join(parent, "b.kv")}
 	dbs := []*DB{openTest(t, paths[0], Options{})}
-	if err := setTest(t.Context(), dbs[0], "first"); err != nil {
+	if err := fixture.Set(t.Context(), dbs[0], "first"); err != nil {
 		t.Fatal(err)
 	}
 	link := func(names ...string) {
@@ -71,7 +72,7 @@ func TestHardLinkedCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	link("MARK")
-	if err := setTest(t.Context(), dbs[0], "meanwhile"); err != nil {
+	if err := fixture.Set(t.Context(), dbs[0], "meanwhile"); err != nil {
 		t.Fatal(err)
 	}
 	link("MANIFEST", "MANIFEST.copy", "history", "log", "tables")
@@ -82,13 +83,13 @@ func TestHardLinkedCopy(t *testing.T) {
 		}
 		side := i % len(dbs)
 		key := string(rune('a' + i))
-		if err := setTest(t.Context(), dbs[side], key); err != nil {
+		if err := fixture.Set(t.Context(), dbs[side], key); err != nil {
 			t.Fatal(err)
 		}
 		want[side][key] = true
 	}
 	for side, path := range paths {
-		state, _, err := dump(openTest(t, path, Options{}), engine.Newest)
+		state, _, err := fixture.Dump(openTest(t, path, Options{}), engine.Newest)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,9 +112,9 @@ func TestHardLinkedCopy(t *testing.T) {
 func TestCommitToAnotherState(t *testing.T) {
 	for _, later := range []int{0, 1, 2, 3} { // how many commits the state that is put back has after the first
 		for _, way := range []string{"copied over", "renamed"} {
-			dir := filepath.Join(lawDir(t), "a.kv")
+			dir := filepath.Join(fixture.Dir(t), "a.kv")
 			db := openTest(t, dir, Options{})
-			if err := setTest(t.Context(), db, "first"); err != nil {
+			if err := fixture.Set(t.Context(), db, "first"); err != nil {
 				t.Fatal(err)
 			}
 			copied := dir + ".copy"
@@ -126,7 +127,7 @@ func TestCommitToAnotherState(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := errors.Join(other.Close(), engine.Set(t.Context(), db, "k", []byte("here")), setTest(t.Context(), db, "last")); err != nil {
+			if err := errors.Join(other.Close(), engine.Set(t.Context(), db, "k", []byte("here")), fixture.Set(t.Context(), db, "last")); err != nil {
 				t.Fatal(err)
 			}
 			tx, err := db.Begin(t.Context())
@@ -142,7 +143,7 @@ func TestCommitToAnotherState(t *testing.T) {
 			if way == "renamed" {
 				err = errors.Join(os.Rename(dir, dir+".old"), os.Rename(copied, dir))
 			} else {
-				err = writeTree(vfs.OS, dir, readImage(t, copied))
+				err = writeTree(vfs.OS, dir, fixture.ReadImage(t, copied))
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -151,11 +152,11 @@ func TestCommitToAnotherState(t *testing.T) {
 				t.Errorf("%s, %d commits later: Commit = %v, want ErrConflict, and ErrReplaced if it was renamed", way, later, err)
 			}
 			db.markChecked = time.Time{} // as after a millisecond
-			if _, _, err := dump(db, engine.Newest); way == "copied over" && err != nil {
+			if _, _, err := fixture.Dump(db, engine.Newest); way == "copied over" && err != nil {
 				t.Errorf("%s, %d commits later: View = %v", way, later, err)
 			}
-			state, _, err := dump(openTest(t, dir, Options{}), engine.Newest)
-			if _, ok := state[userIKey("seen")]; ok || err != nil {
+			state, _, err := fixture.Dump(openTest(t, dir, Options{}), engine.Newest)
+			if _, ok := state[fixture.UserKey("seen")]; ok || err != nil {
 				t.Errorf("%s, %d commits later: the database has %v, %v, want no key that was set before", way, later, state, err)
 			}
 		}

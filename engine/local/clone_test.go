@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 )
 
@@ -15,11 +16,11 @@ import (
 // even if the DB was opened before the copy.
 func TestLinkedCopy(t *testing.T) {
 	for _, first := range []string{"original", "copy"} {
-		dir := lawDir(t)
+		dir := fixture.Dir(t)
 		original, linked := filepath.Join(dir, "a.kv"), filepath.Join(dir, "b.kv")
 		db := openTest(t, original, Options{})
 		set := func(db *DB, value string) {
-			updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
+			fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
 		}
 		set(db, "both")
 		err := filepath.WalkDir(original, func(path string, e fs.DirEntry, err error) error {
@@ -33,7 +34,7 @@ func TestLinkedCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		other := openTest(t, linked, Options{MustExist: true})
-		want, unchanged := dumpState(t, other, engine.Newest), other
+		want, unchanged := fixture.DumpState(t, other, engine.Newest), other
 		if first == "original" {
 			set(db, "of the original")
 		} else {
@@ -41,7 +42,7 @@ func TestLinkedCopy(t *testing.T) {
 			unchanged = db
 		}
 		for _, db := range []*DB{unchanged, openTest(t, unchanged.path, Options{MustExist: true})} {
-			if got := dumpState(t, db, engine.Newest); got != want {
+			if got := fixture.DumpState(t, db, engine.Newest); got != want {
 				t.Errorf("after a write to the %s the other reads as\n%s\nwant\n%s", first, got, want)
 			}
 		}
@@ -57,11 +58,11 @@ func TestLinkedCopy(t *testing.T) {
 // A clone has the state and the history of its original. A write to one of the two does not change
 // the other, and their backups have different sources.
 func TestClone(t *testing.T) {
-	dir := lawDir(t)
+	dir := fixture.Dir(t)
 	original, clone := filepath.Join(dir, "a.kv"), filepath.Join(dir, "b.kv")
 	db := openTest(t, original, Options{})
 	set := func(db *DB, value string) {
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
 	}
 	set(db, "1")
 	if err := db.Compact(t.Context(), CompactOptions{}); err != nil {
@@ -73,13 +74,13 @@ func TestClone(t *testing.T) {
 	}
 	other := openTest(t, clone, Options{MustExist: true})
 	for rev := engine.Rev(1); rev <= 2; rev++ {
-		if got, want := dumpState(t, other, rev), dumpState(t, db, rev); got != want {
+		if got, want := fixture.DumpState(t, other, rev), fixture.DumpState(t, db, rev); got != want {
 			t.Errorf("revision %d of the clone is\n%s\nwant\n%s", rev, got, want)
 		}
 	}
 	set(db, "of the original")
 	set(other, "of the clone")
-	if dumpState(t, db, engine.Newest) == dumpState(t, other, engine.Newest) {
+	if fixture.DumpState(t, db, engine.Newest) == fixture.DumpState(t, other, engine.Newest) {
 		t.Error("a write to one changed the other")
 	}
 	if db.Source() == other.Source() {

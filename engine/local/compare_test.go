@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 )
 
@@ -16,7 +17,7 @@ func TestReceiveAfterLoss(t *testing.T) {
 	o := Options{sizes: lawSizes}
 	for _, damaged := range []string{"", "from.kv", "to.kv"} {
 		for _, live := range []bool{true, false} {
-			dir := lawDir(t)
+			dir := fixture.Dir(t)
 			from, to := filepath.Join(dir, "from.kv"), filepath.Join(dir, "to.kv")
 			send := func() error {
 				db := openTest(t, from, o)
@@ -32,7 +33,7 @@ func TestReceiveAfterLoss(t *testing.T) {
 				return err
 			}
 			db := openTest(t, from, o)
-			mustUpdate(t, db, set(0, 50, 100))
+			fixture.MustUpdate(t, db, set(0, 50, 100))
 			db.Close()
 			if err := errors.Join(send(), send()); err != nil {
 				t.Fatal(err)
@@ -41,7 +42,7 @@ func TestReceiveAfterLoss(t *testing.T) {
 				loseKeys(t, filepath.Join(dir, damaged), o)
 			}
 			db = openTest(t, from, o)
-			mustUpdate(t, db, set(60, 61, 100))
+			fixture.MustUpdate(t, db, set(60, 61, 100))
 			db.Close()
 			if err := send(); errors.Is(err, ErrNewCopy) != (damaged != "") || err != nil && damaged == "" {
 				t.Errorf("%q is damaged, live %v: Receive = %v", damaged, live, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/vfs/crashfs"
 )
 
@@ -53,9 +54,9 @@ func (x *crashExplorer) raceFrom(m *crashMoment, at int) error {
 		if i == 3 {
 			r.speed = 0 // the writer stops, so the reader must succeed now
 		}
-		var got lawState
+		var got fixture.State
 		var rev engine.Rev
-		err := guarded(func() error { got, rev, err = dump(db, engine.Newest); return err })
+		err := fixture.Guarded(func() error { got, rev, err = fixture.Dump(db, engine.Newest); return err })
 		if errors.Is(err, engine.ErrUnavailable) && i < 3 {
 			continue // the writer was always faster, so the reader may try again
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
@@ -52,7 +53,7 @@ type crashLook struct {
 	boot   vfs.BootID
 	sizes  sizes
 	model  *crashModel
-	write  map[string]*cell
+	write  map[string]*fixture.Cell
 	hurt   bool                                   // the database may be damaged
 	before func(mem *crashfs.FS, o Options) error // called first; may be nil
 	deep   bool                                   // also read all revisions, and verify every byte
@@ -70,7 +71,7 @@ type crashTrace struct {
 func (l *crashLook) at(disk *crashfs.Disk) (s crashSight, tr crashTrace, err error) {
 	mem := crashfs.Mount(disk)
 	defer mem.Unmount()
-	err = guarded(func() error { s, err = l.look(mem, &tr); return err })
+	err = fixture.Guarded(func() error { s, err = l.look(mem, &tr); return err })
 	h := mem.History()
 	tr.base, tr.ops = h.Base, h.Ops[:tr.acked]
 	return s, tr, err
@@ -89,7 +90,7 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 	switch {
 	case errors.Is(err, engine.ErrNoDatabase):
 		s.none = true
-	case l.hurt && honest(err):
+	case l.hurt && fixture.IsHonest(err):
 		s.hurt = true
 	case err != nil:
 		return s, broken("Open to read = %v", err)
@@ -118,7 +119,7 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 	}
 	// Close only at the end of the test: a process that is killed does not close either.
 	defer w.Close()
-	made, err := updateAll(w, l.write)
+	made, err := fixture.UpdateAll(w, l.write)
 	if err != nil || made < 1 {
 		return s, broken("Update = %v, %v", made, err)
 	}
@@ -149,7 +150,7 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 
 // read reads the newest revision completely and compares it with the model.
 func (l *crashLook) read(db *DB, who string) (engine.Rev, error) {
-	got, rev, err := dump(db, engine.Newest)
+	got, rev, err := fixture.Dump(db, engine.Newest)
 	if err != nil {
 		return rev, broken("%s: %w", who, err)
 	}
@@ -189,8 +190,8 @@ func (l *crashLook) dig(mem *crashfs.FS, o Options, rev engine.Rev) error {
 	if got, err := l.read(again, "a reader after another recovery"); err != nil || got != rev {
 		return broken("another recovery finds revision %d, want %d: %v", got, rev, err)
 	}
-	more := map[string]*cell{userIKey("more"): {value: "m"}}
-	made, err := updateAll(again, more)
+	more := map[string]*fixture.Cell{fixture.UserKey("more"): {Value: "m"}}
+	made, err := fixture.UpdateAll(again, more)
 	if err != nil || made != rev+1 {
 		return broken("the second write = %v, %v, want revision %d", made, err, rev+1)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 	"kvsh/engine/vfs/crashfs"
@@ -27,12 +28,12 @@ type crashRun struct {
 	t     *testing.T
 	fs    *crashfs.FS
 	dir   string // the database to check
-	clock *lawClock
+	clock *fixture.Clock
 	sizes sizes
 	relax bool // fsync is not "always", so a power failure may lose acknowledged commits
 
 	mu      sync.Mutex
-	model   *lawModel
+	model   *fixture.Model
 	begun   []crashEvent // when each revision was begun
 	acked   []crashEvent // when each revision was acknowledged
 	durable []crashEvent // when each revision became durable, if relax is set
@@ -50,7 +51,7 @@ type crashRun struct {
 type crashTaken struct {
 	from, to int
 	rev      engine.Rev
-	writes   map[string]*cell
+	writes   map[string]*fixture.Cell
 }
 
 // A crashEvent says at which time a revision was reached.
@@ -70,8 +71,8 @@ func newCrashRun(t *testing.T) *crashRun {
 	s := lawSizes
 	s.load = 4 << 10
 	c := &crashRun{
-		t: t, fs: crashfs.Mount(crashfs.NewDisk()), clock: newLawClock(), sizes: s,
-		model: newLawModel(), born: -1,
+		t: t, fs: crashfs.Mount(crashfs.NewDisk()), clock: fixture.NewClock(), sizes: s,
+		model: fixture.NewModel(), born: -1,
 	}
 	c.dir = filepath.Join(c.fs.Path(), "a.kv")
 	return c
@@ -79,7 +80,7 @@ func newCrashRun(t *testing.T) *crashRun {
 
 // options returns the options for another process.
 func (c *crashRun) options() Options {
-	return Options{Wait: -1, FS: c.fs, openAppender: log.OpenAppender, Now: c.clock.now, Author: "w", sizes: c.sizes, boot: crashBoot(0)}
+	return Options{Wait: -1, FS: c.fs, openAppender: log.OpenAppender, Now: c.clock.Now, Author: "w", sizes: c.sizes, boot: crashBoot(0)}
 }
 
 func (c *crashRun) open() *DB {
@@ -102,20 +103,20 @@ func (c *crashRun) must(err error) {
 func (c *crashRun) begin() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.clock.ms++
-	c.begun = append(c.begun, crashEvent{c.fs.Ops(), c.model.rev() + 1})
+	c.clock.Ms++
+	c.begun = append(c.begun, crashEvent{c.fs.Ops(), c.model.Rev() + 1})
 }
 
 // ack records the result of a write.
-func (c *crashRun) ack(writes map[string]*cell, rev engine.Rev, err error) {
+func (c *crashRun) ack(writes map[string]*fixture.Cell, rev engine.Rev, err error) {
 	c.t.Helper()
 	c.must(err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if want := c.model.rev() + 1; rev != want {
+	if want := c.model.Rev() + 1; rev != want {
 		c.t.Fatalf("committed revision %d, want %d", rev, want)
 	}
-	c.model.made(writes, c.clock.now())
+	c.model.Made(writes, c.clock.Now())
 	e := crashEvent{c.fs.Ops(), rev}
 	c.acked = append(c.acked, e)
 	if !c.relax {
@@ -131,7 +132,7 @@ func (c *crashRun) bornNow() {
 }
 
 // refuse records that a write failed and was removed from the log.
-func (c *crashRun) refuse(writes map[string]*cell, err error) {
+func (c *crashRun) refuse(writes map[string]*fixture.Cell, err error) {
 	c.t.Helper()
 	if err == nil || errors.Is(err, engine.ErrUnknownOutcome) {
 		c.t.Fatalf("a write with a fault = %v, want not committed", err)
@@ -145,7 +146,7 @@ func (c *crashRun) refuse(writes map[string]*cell, err error) {
 
 // at returns what each revision of the database has, if a crash comes after so many calls.
 func (c *crashRun) at(at int) *crashModel {
-	m := &crashModel{states: c.model.states, now: c.clock.ms}
+	m := &crashModel{states: c.model.States, now: c.clock.Ms}
 	for _, k := range c.taken {
 		if k.from <= at && at < k.to {
 			m = m.with(k.rev-1, k.writes)
@@ -156,17 +157,17 @@ func (c *crashRun) at(at int) *crashModel {
 
 // flushed records that everything committed so far is durable, whatever the setting fsync is.
 func (c *crashRun) flushed() {
-	c.durable = append(c.durable, crashEvent{c.fs.Ops(), c.model.rev()})
+	c.durable = append(c.durable, crashEvent{c.fs.Ops(), c.model.Rev()})
 }
 
-func (c *crashRun) write(db *DB, writes map[string]*cell) {
+func (c *crashRun) write(db *DB, writes map[string]*fixture.Cell) {
 	c.t.Helper()
 	c.begin()
-	rev, err := updateAll(db, writes)
+	rev, err := fixture.UpdateAll(db, writes)
 	c.ack(writes, rev, err)
 }
 
-func (c *crashRun) load(db *DB, writes map[string]*cell) {
+func (c *crashRun) load(db *DB, writes map[string]*fixture.Cell) {
 	c.t.Helper()
 	c.begin()
 	res, err := db.Load(context.Background(), itemsOf(writes, slices.Collect(maps.Keys(writes))), engine.Replace)
@@ -174,7 +175,7 @@ func (c *crashRun) load(db *DB, writes map[string]*cell) {
 }
 
 // loadInOrder is like load, with the items in the order of their keys.
-func (c *crashRun) loadInOrder(db *DB, writes map[string]*cell) {
+func (c *crashRun) loadInOrder(db *DB, writes map[string]*fixture.Cell) {
 	c.t.Helper()
 	c.begin()
 	res, err := db.Load(context.Background(), itemsOf(writes, slices.Sorted(maps.Keys(writes))), engine.Replace)
@@ -229,7 +230,7 @@ func broken(format string, args ...any) error {
 
 // A crashModel has the expected content of each revision after some crashes and recoveries.
 type crashModel struct {
-	states []lawState
+	states []fixture.State
 	now    int64 // the time of all readers, in Unix milliseconds
 
 	// killed, if not nil, has another possible content of the newest revision and of later ones.
@@ -237,25 +238,25 @@ type crashModel struct {
 }
 
 // with returns the model after a write that follows revision rev.
-func (m *crashModel) with(rev engine.Rev, writes map[string]*cell) *crashModel {
-	states := append([]lawState(nil), m.states[:rev+1]...)
-	return &crashModel{states: append(states, merged(states[rev], writes)), now: m.now}
+func (m *crashModel) with(rev engine.Rev, writes map[string]*fixture.Cell) *crashModel {
+	states := append([]fixture.State(nil), m.states[:rev+1]...)
+	return &crashModel{states: append(states, fixture.Merged(states[rev], writes)), now: m.now}
 }
 
 // fits returns how the content that was read differs from a revision, or "".
-func (m *crashModel) fits(got lawState, rev engine.Rev) string {
+func (m *crashModel) fits(got fixture.State, rev engine.Rev) string {
 	if int(rev) >= len(m.states) {
 		return fmt.Sprintf("revision %d was never begun", rev)
 	}
 	want := m.states[rev]
 	for _, cell := range want {
-		if cell.expires != 0 && cell.expires <= m.now {
-			want = want.at(m.now)
+		if cell.Expires != 0 && cell.Expires <= m.now {
+			want = want.At(m.now)
 			break
 		}
 	}
 	if maps.Equal(got, want) {
 		return ""
 	}
-	return differ(got, want)
+	return fixture.Differ(got, want)
 }

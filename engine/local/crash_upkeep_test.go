@@ -24,7 +24,7 @@ func crashSweep(c *crashRun) {
 	c.write(db, deletes(putN(14, 28, 0)))
 	for i := range 6 {
 		if i < 3 {
-			c.clock.ms += (8 * oneDay).Milliseconds()
+			c.clock.Ms += (8 * oneDay).Milliseconds()
 		}
 		c.write(db, put1("tick", string(rune('0'+i))))
 	}

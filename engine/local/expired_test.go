@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 )
 
 // A revision keeps its keys with a TTL when the history begins at a commit whose clock was ahead.
@@ -24,13 +25,13 @@ func TestPastExpiryAfterWrongClock(t *testing.T) {
 			l.set("x", l.value(0, 0))
 			day(3)
 			l.set("after", l.value(10, time.Hour))
-			want := merged(l.state, nil)
+			want := fixture.Merged(l.state, nil)
 			for n := 23; n <= 30; n++ {
 				day(n)
 				l.set("x", l.value(0, 0))
 				l.compact(nil)
-				got, _, err := dump(l.db, 4)
-				if d := differ(got, want); err != nil || d != "" {
+				got, _, err := fixture.Dump(l.db, 4)
+				if d := fixture.Differ(got, want); err != nil || d != "" {
 					t.Fatalf("revision 4 on day %d: %v %s", n, err, d)
 				}
 			}

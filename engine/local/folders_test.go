@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -22,7 +23,7 @@ import (
 // copy them.
 func TestWithoutEmptyFolders(t *testing.T) {
 	o := Options{sizes: sizes{segment: 300, fold: 1000, slice: 1000, load: 1 << 20, small: 1}}
-	src := openTest(t, filepath.Join(lawDir(t), "a.kv"), o)
+	src := openTest(t, filepath.Join(fixture.Dir(t), "a.kv"), o)
 	set := func(db *DB, n int) error {
 		err := engine.Set(t.Context(), db, fmt.Sprint(n), make([]byte, 100))
 		return err
@@ -57,7 +58,7 @@ func TestWithoutEmptyFolders(t *testing.T) {
 		},
 	}
 	for _, name := range slices.Sorted(maps.Keys(calls)) {
-		dir := filepath.Join(lawDir(t), "b.kv")
+		dir := filepath.Join(fixture.Dir(t), "b.kv")
 		if err := os.CopyFS(dir, os.DirFS(src.path)); err != nil {
 			t.Fatal(err)
 		}

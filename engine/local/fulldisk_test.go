@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
@@ -114,7 +115,7 @@ func TestCompactSaysWhatItNeeds(t *testing.T) {
 func TestFullDiskChangeIsAnnounced(t *testing.T) {
 	l := newLife(t)
 	l.overwrite(20)
-	if _, _, err := dump(l.db, 1); err != nil {
+	if _, _, err := fixture.Dump(l.db, 1); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.db.trimHistory(t.Context(), new(time.Duration), l.db.changeOnFullDisk); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table/tabletest"
 	"kvsh/engine/vfs"
@@ -29,7 +30,7 @@ import (
 // refusal fails the test unless the error is ErrDamaged with a file, or ErrNewer.
 func refusal(t *testing.T, err error) {
 	t.Helper()
-	if !honest(err) {
+	if !fixture.IsHonest(err) {
 		t.Fatalf("error %v, want damaged or newer", err)
 	}
 }
@@ -89,8 +90,8 @@ func fuzzTableFile(f *testing.F, data []byte) {
 // -fuzzminimizetime 5x.
 func FuzzSnapshot(f *testing.F) {
 	dir := filepath.Join(f.TempDir(), "db")
-	db := openTest(f, dir, Options{Now: newLawClock().now})
-	if _, err := updateAll(db, set(0, 20, 30)); err != nil {
+	db := openTest(f, dir, Options{Now: fixture.NewClock().Now})
+	if _, err := fixture.UpdateAll(db, set(0, 20, 30)); err != nil {
 		f.Fatal(err)
 	}
 	path := filepath.Join(f.TempDir(), "a.kvs")
@@ -107,7 +108,7 @@ func FuzzSnapshot(f *testing.F) {
 		if forged {
 			tabletest.Forge(data)
 		}
-		fsys := imageFS{image{"a.kvs": data}}
+		fsys := fixture.ImageFS{Img: fixture.Image{"a.kvs": data}}
 		if _, err := backup.Verify(t.Context(), fsys, "a.kvs"); err != nil {
 			if !errors.Is(err, backup.ErrNoSnapshot) && !errors.Is(err, engine.ErrDamaged) {
 				refusal(t, err)
@@ -119,7 +120,7 @@ func FuzzSnapshot(f *testing.F) {
 			t.Fatalf("Open of an intact snapshot = %v", err)
 		}
 		defer db.Close()
-		if _, _, err := dump(db, engine.Newest); err != nil {
+		if _, _, err := fixture.Dump(db, engine.Newest); err != nil {
 			t.Fatalf("read of an intact snapshot = %v", err)
 		}
 	})
@@ -148,10 +149,10 @@ func sealStream(b []byte) {
 
 // FuzzReceive reads any bytes as a stream of Send. If they make a database, that is intact.
 func FuzzReceive(f *testing.F) {
-	o := Options{Now: newLawClock().now, sizes: lawSizes}
+	o := Options{Now: fixture.NewClock().Now, sizes: lawSizes}
 	db := openTest(f, filepath.Join(f.TempDir(), "db"), o)
 	for i := range 3 {
-		if _, err := updateAll(db, set(i, 5*i+3, 300)); err != nil { // the last one arrives in parts
+		if _, err := fixture.UpdateAll(db, set(i, 5*i+3, 300)); err != nil { // the last one arrives in parts
 			f.Fatal(err)
 		}
 	}
@@ -167,7 +168,7 @@ func FuzzReceive(f *testing.F) {
 			sealStream(data)
 		}
 		fsys := vfs.NewMemory()
-		o := Options{Now: newLawClock().now, sizes: lawSizes, FS: fsys, openAppender: openFileAppender(fsys)}
+		o := Options{Now: fixture.NewClock().Now, sizes: lawSizes, FS: fsys, openAppender: openFileAppender(fsys)}
 		res, err := Receive(t.Context(), "db", bytes.NewReader(data), nil, false, o)
 		if err != nil && !errors.Is(err, ErrStream) && !errors.Is(err, engine.ErrInvalid) && !errors.Is(err, backup.ErrNoSnapshot) {
 			refusal(t, err)
@@ -177,7 +178,7 @@ func FuzzReceive(f *testing.F) {
 		}
 		copied := mustOpen(t, "db", o)
 		defer copied.Close()
-		if _, rev, err := dump(copied, engine.Newest); err != nil || rev != res.Rev {
+		if _, rev, err := fixture.Dump(copied, engine.Newest); err != nil || rev != res.Rev {
 			t.Fatalf("the copy is at revision %d, %v, want %d", rev, err, res.Rev)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -20,22 +21,22 @@ import (
 // A reader notices if an older copy of the database is copied over it, and then sees the new
 // commits.
 func TestReaderAfterCopyBack(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	set := func(value string) {
 		t.Helper()
 		db := openTest(t, dir, Options{})
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
 		db.Close()
 	}
 	set("good")
-	saved := readImage(t, dir)
+	saved := fixture.ReadImage(t, dir)
 	for range 3 {
 		set("bad")
 	}
 	reader := openTest(t, dir, Options{ReadOnly: true})
 	want := func(value string) {
 		t.Helper()
-		if state, _, err := dump(reader, engine.Newest); err != nil || state[userIKey("k")].value != value {
+		if state, _, err := fixture.Dump(reader, engine.Newest); err != nil || state[fixture.UserKey("k")].Value != value {
 			t.Errorf("an open reader has %v, %v, want %q", state, err, value)
 		}
 	}
@@ -58,10 +59,10 @@ func TestReaderAfterCopyBack(t *testing.T) {
 // A DB can still read if an older state is copied back and compacted again. Then MANIFEST has the
 // generation that the DB knows, but lists other tables.
 func TestReaderAfterSecondCompact(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	reader, other := openTest(t, dir, Options{}), openTest(t, dir, Options{})
-	updateTest(t, reader, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte("v")) })
-	saved := readImage(t, dir)
+	fixture.Update(t, reader, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte("v")) })
+	saved := fixture.ReadImage(t, dir)
 	compact := func(db *DB) {
 		t.Helper()
 		if err := db.Compact(t.Context(), CompactOptions{}); err != nil {
@@ -71,15 +72,15 @@ func TestReaderAfterSecondCompact(t *testing.T) {
 	compact(reader)
 	copyBack(t, dir, saved)
 	compact(other)
-	if state, _, err := dump(reader, engine.Newest); err != nil || state[userIKey("k")].value != "v" {
+	if state, _, err := fixture.Dump(reader, engine.Newest); err != nil || state[fixture.UserKey("k")].Value != "v" {
 		t.Errorf("an open DB reads %v, %v, want k = v", state, err)
 	}
 }
 
 // copyBack replaces the present files with those of an image.
-func copyBack(t *testing.T, dir string, saved image) {
+func copyBack(t *testing.T, dir string, saved fixture.Image) {
 	t.Helper()
-	for name := range readImage(t, dir) {
+	for name := range fixture.ReadImage(t, dir) {
 		if _, ok := saved[name]; !ok {
 			if err := os.Remove(filepath.Join(dir, name)); err != nil {
 				t.Fatal(err)
@@ -94,20 +95,20 @@ func copyBack(t *testing.T, dir string, saved image) {
 // After an older state was copied back, a writer does not use what it remembers of the newer one,
 // even if others have committed as many transactions since then.
 func TestWriterAfterCopyBack(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	writer, other := openTest(t, dir, Options{}), openTest(t, dir, Options{})
 	set := func(db *DB, key, value string) {
 		t.Helper()
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(key, []byte(value)) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(key, []byte(value)) })
 	}
 	want := func(value string) {
 		t.Helper()
-		if state, _, err := dump(writer, engine.Newest); err != nil || state[userIKey("k")].value != value {
+		if state, _, err := fixture.Dump(writer, engine.Newest); err != nil || state[fixture.UserKey("k")].Value != value {
 			t.Errorf("an open DB reads %v, %v, want k = %s", state, err, value)
 		}
 	}
 	set(writer, "k", "old")
-	saved := readImage(t, dir)
+	saved := fixture.ReadImage(t, dir)
 	set(writer, "k", "gone")
 	want("gone")
 	copyBack(t, dir, saved)
@@ -158,20 +159,20 @@ func TestCreateInDatabase(t *testing.T) {
 
 // No database is created in a directory to which another database is still being copied.
 func TestCreateOverIncompleteCopy(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db := openTest(t, dir, Options{})
-	updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", nil) })
+	fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", nil) })
 	if err := db.Compact(t.Context(), CompactOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	db.Close()
-	img := readImage(t, dir)
+	img := fixture.ReadImage(t, dir)
 	for name := range img {
 		if filepath.Dir(name) != table.Dir {
 			delete(img, name)
 		}
 	}
-	img.write(t, dir)
+	img.Write(t, dir)
 	if _, err := Open(dir, Options{}); !errors.Is(err, engine.ErrDamaged) {
 		t.Errorf("Open of a directory with tables only = %v, want ErrDamaged", err)
 	}
@@ -180,15 +181,15 @@ func TestCreateOverIncompleteCopy(t *testing.T) {
 // Undo works if the DB was opened before the database existed, and others have written to it since
 // then.
 func TestUndoOnEarlyHandle(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	early, db := openTest(t, dir, Options{}), openTest(t, dir, Options{})
 	for _, value := range []string{"old", "new"} {
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
 	}
 	if _, err := Undo(t.Context(), early, UndoOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if state, _, err := dump(db, engine.Newest); err != nil || state[userIKey("k")].value != "old" {
+	if state, _, err := fixture.Dump(db, engine.Newest); err != nil || state[fixture.UserKey("k")].Value != "old" {
 		t.Errorf("after Undo k is %v, %v, want the old value", state, err)
 	}
 }
@@ -196,38 +197,38 @@ func TestUndoOnEarlyHandle(t *testing.T) {
 // A DB never reads or writes a database that has replaced the one it opened, even if that happens
 // during a write.
 func TestReplacedDirectory(t *testing.T) {
-	ctx, tmp := t.Context(), lawDir(t)
+	ctx, tmp := t.Context(), fixture.Dir(t)
 	dir, moved := filepath.Join(tmp, "a.kv"), filepath.Join(tmp, "old.kv")
 	old, reader := openTest(t, dir, Options{}), openTest(t, dir, Options{})
-	if err := setTest(ctx, old, "a"); err != nil {
+	if err := fixture.Set(ctx, old, "a"); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := dump(reader, engine.Newest); err != nil {
+	if _, _, err := fixture.Dump(reader, engine.Newest); err != nil {
 		t.Fatal(err)
 	}
 	replace := func() {
 		t.Helper()
-		img := readImage(t, dir)
+		img := fixture.ReadImage(t, dir)
 		if err := os.Rename(dir, moved); err != nil {
 			t.Fatal(err)
 		}
-		img.write(t, dir)
+		img.Write(t, dir)
 	}
 	want := func(path string, keys ...string) {
 		t.Helper()
-		state, _, err := dump(openTest(t, path, Options{ReadOnly: true}), engine.Newest)
+		state, _, err := fixture.Dump(openTest(t, path, Options{ReadOnly: true}), engine.Newest)
 		if err != nil || len(state) != len(keys) {
 			t.Errorf("%s has %v, %v, want the keys %v", filepath.Base(path), state, err, keys)
 		}
 		for _, key := range keys {
-			if _, ok := state[userIKey(key)]; !ok {
+			if _, ok := state[fixture.UserKey(key)]; !ok {
 				t.Errorf("%s lacks %s", filepath.Base(path), key)
 			}
 		}
 	}
 	err := old.Update(ctx, func(tx engine.Tx) error {
 		replace()
-		if err := setTest(ctx, openTest(t, dir, Options{MustExist: true}), "new"); err != nil {
+		if err := fixture.Set(ctx, openTest(t, dir, Options{MustExist: true}), "new"); err != nil {
 			t.Error(err)
 		}
 		return tx.Set("old", nil)
@@ -239,11 +240,11 @@ func TestReplacedDirectory(t *testing.T) {
 		want(moved, "a", "old")
 	}
 	want(dir, "a", "new")
-	if err := setTest(ctx, old, "later"); !errors.Is(err, engine.ErrReplaced) && !errors.Is(err, engine.ErrUnavailable) {
+	if err := fixture.Set(ctx, old, "later"); !errors.Is(err, engine.ErrReplaced) && !errors.Is(err, engine.ErrUnavailable) {
 		t.Errorf("Update after the directory was replaced = %v, want ErrReplaced", err)
 	}
 	reader.markChecked = time.Time{} // as if a second had passed
-	if _, _, err := dump(reader, engine.Newest); !errors.Is(err, engine.ErrReplaced) {
+	if _, _, err := fixture.Dump(reader, engine.Newest); !errors.Is(err, engine.ErrReplaced) {
 		t.Errorf("View after the directory was replaced = %v, want ErrReplaced", err)
 	}
 	want(dir, "a", "new")
@@ -252,17 +253,17 @@ func TestReplacedDirectory(t *testing.T) {
 // If the files of another copy of the database are copied over the open one, calls return
 // ErrReplaced.
 func TestOtherCopyBackInPlace(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db := openTest(t, dir, Options{})
-	if err := setTest(t.Context(), db, "a"); err != nil {
+	if err := fixture.Set(t.Context(), db, "a"); err != nil {
 		t.Fatal(err)
 	}
-	saved := readImage(t, dir)
-	if _, _, err := backup.RestoreInPlace(t.Context(), snapshotTest(t, db).Path, dir, backup.Options{}); err != nil {
+	saved := fixture.ReadImage(t, dir)
+	if _, _, err := backup.RestoreInPlace(t.Context(), fixture.Snapshot(t, db).Path, dir, backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	reader := openTest(t, dir, Options{ReadOnly: true})
-	if _, _, err := dump(reader, engine.Newest); err != nil {
+	if _, _, err := fixture.Dump(reader, engine.Newest); err != nil {
 		t.Fatal(err)
 	}
 	for name, b := range saved {
@@ -272,19 +273,19 @@ func TestOtherCopyBackInPlace(t *testing.T) {
 			}
 		}
 	}
-	if _, _, err := dump(reader, engine.Newest); !errors.Is(err, engine.ErrReplaced) {
+	if _, _, err := fixture.Dump(reader, engine.Newest); !errors.Is(err, engine.ErrReplaced) {
 		t.Errorf("View = %v, want ErrReplaced", err)
 	}
 }
 
 // If the directory of a database was renamed, a write returns ErrReplaced.
 func TestWriteAfterRename(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db := openTest(t, dir, Options{})
-	if err := errors.Join(setTest(t.Context(), db, "a"), os.Rename(dir, dir+".away")); err != nil {
+	if err := errors.Join(fixture.Set(t.Context(), db, "a"), os.Rename(dir, dir+".away")); err != nil {
 		t.Fatal(err)
 	}
-	if err := setTest(t.Context(), db, "b"); !errors.Is(err, engine.ErrReplaced) {
+	if err := fixture.Set(t.Context(), db, "b"); !errors.Is(err, engine.ErrReplaced) {
 		t.Errorf("Update = %v, want ErrReplaced", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
@@ -19,10 +20,10 @@ import (
 // replaces it with a link to another one.
 func TestStaysInItsDirectory(t *testing.T) {
 	ctx := t.Context()
-	t.Chdir(lawDir(t))
+	t.Chdir(fixture.Dir(t))
 	db := mustOpen(t, "./a.kv", Options{})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{"\x00a": {value: "1"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00a": {Value: "1"}})
 	if _, err := db.Snapshot(ctx, "s.kvs"); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +70,7 @@ func TestStaysInItsDirectory(t *testing.T) {
 	if err := swap("a.kv"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := updateAll(db, map[string]*cell{"\x00a": {value: "2"}}); err == nil {
+	if _, err := fixture.UpdateAll(db, map[string]*fixture.Cell{"\x00a": {Value: "2"}}); err == nil {
 		t.Error("Update of a database that was moved away = nil, want an error")
 	}
 	check("update", filepath.Join("a.kv.moved", manifest.File))
@@ -77,7 +78,7 @@ func TestStaysInItsDirectory(t *testing.T) {
 
 // A DB that reads a damaged database many times does not leave its directory open.
 func TestDamagedIsNotHeld(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
+	dir := filepath.Join(fixture.Dir(t), "db")
 	db := mustOpen(t, dir, Options{})
 	defer db.Close()
 	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, manifest.File), nil, 0o600)); err != nil {

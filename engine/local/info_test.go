@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -18,7 +19,7 @@ import (
 // is missing.
 func TestInfo(t *testing.T) {
 	dir, _ := richDir(t)
-	before := treeOf(t, dir)
+	before := fixture.TreeOf(t, dir)
 	sizeOf := func(folder string) (sum int64) {
 		files, err := os.ReadDir(filepath.Join(dir, folder))
 		for _, f := range files {
@@ -36,7 +37,7 @@ func TestInfo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if after := treeOf(t, dir); after != before {
+	if after := fixture.TreeOf(t, dir); after != before {
 		t.Errorf("InfoOf changed the directory from\n%s\nto\n%s", before, after)
 	}
 	if info.Rev != 162 || info.Time.IsZero() || info.Source == "" || info.HistoryFrom == 0 || info.Fsync != "always" ||
@@ -44,7 +45,7 @@ func TestInfo(t *testing.T) {
 		t.Errorf("InfoOf = %+v, want all of it", info)
 	}
 	for _, name := range []string{log.MarkFile, manifest.File, manifest.CopyFile} {
-		flip(t, filepath.Join(dir, name), 50, 1)
+		fixture.Flip(t, filepath.Join(dir, name), 50, 1)
 	}
 	want := Info{Bytes: info.Bytes, TableBytes: info.TableBytes}
 	if got, err := InfoOf(nil, dir); err != nil || got != want {
@@ -57,7 +58,7 @@ func TestSettingsOfNewDatabase(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "s.kv")
 	for _, keep := range []string{"forever", "1d"} {
 		db := openTest(t, dir, Options{Settings: []Setting{{Name: "history.keep", Value: keep}, {Name: "fsync", Value: "always"}}})
-		if err := setTest(t.Context(), db, "a"); err != nil {
+		if err := fixture.Set(t.Context(), db, "a"); err != nil {
 			t.Fatal(err)
 		}
 		if all, err := db.Settings(t.Context()); err != nil || all[1].Value != "forever" {
@@ -74,9 +75,9 @@ func TestSettings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "s.kv")
 	db := openTest(t, dir, Options{})
 	set := func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte("v")) }
-	updateTest(t, db, set)
+	fixture.Update(t, db, set)
 	other := openTest(t, dir, Options{MustExist: true})
-	updateTest(t, other, set)
+	fixture.Update(t, other, set)
 	for _, c := range []struct {
 		name, value string
 		want        error
@@ -101,7 +102,7 @@ func TestSettings(t *testing.T) {
 			t.Errorf("SetSetting(%q, %q) = %v, want %v", c.name, c.value, err, c.want)
 		}
 		for _, h := range []*DB{db, other} {
-			updateTest(t, h, set)
+			fixture.Update(t, h, set)
 			after, err := h.Settings(t.Context())
 			if err != nil {
 				t.Fatal(err)

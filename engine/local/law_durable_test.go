@@ -13,6 +13,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -27,11 +28,11 @@ import (
 // callsOf returns the calls with which f changes the disk.
 func callsOf(t *testing.T, f func(o Options)) []string {
 	t.Helper()
-	s := &faultFS{FS: vfs.OS}
-	o := Options{FS: s, Now: newLawClock().now, sizes: lawSizes}
-	o.openAppender = s.openAppender
+	s := &fixture.FaultFS{FS: vfs.OS}
+	o := Options{FS: s, Now: fixture.NewClock().Now, sizes: lawSizes}
+	o.openAppender = faultyAppenderOn(s)
 	f(o)
-	return s.names
+	return s.Names
 }
 
 // wantBefore fails the test unless the first call comes before the second.
@@ -46,7 +47,7 @@ func wantBefore(t *testing.T, calls []string, first, then string) {
 // The name of the database directory is durable before MANIFEST is written. That also holds if the
 // directory existed, because the process that created it may have been killed.
 func TestLawFolderIsDurable(t *testing.T) {
-	parent := lawDir(t)
+	parent := fixture.Dir(t)
 	dir := filepath.Join(parent, "a.kv")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -64,7 +65,7 @@ func TestLawFolderIsDurable(t *testing.T) {
 	}
 	db := mustOpen(t, dir, Options{MustExist: true, sizes: lawSizes})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
 	if _, err := db.Snapshot(context.Background(), snap); err != nil {
 		t.Fatal(err)
 	}
@@ -79,14 +80,14 @@ func TestLawFolderIsDurable(t *testing.T) {
 // MANIFEST is durable before the first transaction is acknowledged. The process that created the
 // database may have been killed between the rename and the sync.
 func TestLawManifestIsDurable(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	if err := Create(context.Background(), dir, Options{}); err != nil {
 		t.Fatal(err)
 	}
 	calls := callsOf(t, func(o Options) {
 		db := mustOpen(t, dir, o)
 		defer db.Close()
-		mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
 	})
 	wantBefore(t, calls, "syncdir a.kv", "append")
 }
@@ -94,7 +95,7 @@ func TestLawManifestIsDurable(t *testing.T) {
 // If commits do not sync the log, a fold syncs it before MANIFEST says up to where it is folded.
 // Otherwise a power failure would look like damage.
 func TestLawFoldedIsDurable(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	for _, value := range []string{"v", ""} { // set the key, then delete it
 		calls := callsOf(t, func(o Options) {
 			db := mustOpen(t, dir, o)
@@ -102,12 +103,12 @@ func TestLawFoldedIsDurable(t *testing.T) {
 			if err := db.SetSetting(context.Background(), setting.Fsync, setting.Never); err != nil {
 				t.Fatal(err)
 			}
-			writes := map[string]*cell{userIKey("k"): {value: value}}
+			writes := map[string]*fixture.Cell{fixture.UserKey("k"): {Value: value}}
 			if value == "" {
-				writes[userIKey("k")] = nil
+				writes[fixture.UserKey("k")] = nil
 			}
-			mustUpdate(t, db, writes)
-			o.FS.(*faultFS).names = nil
+			fixture.MustUpdate(t, db, writes)
+			o.FS.(*fixture.FaultFS).Names = nil
 			if err := db.fold(context.Background()); err != nil {
 				t.Fatal(err)
 			}
@@ -119,11 +120,11 @@ func TestLawFoldedIsDurable(t *testing.T) {
 // A file is replaced correctly if the temporary name is a second name of the file. On a file system
 // without a journal, a power failure during a rename may leave both names.
 func TestLawReplaceWithBothNames(t *testing.T) {
-	path := filepath.Join(lawDir(t), "F")
+	path := filepath.Join(fixture.Dir(t), "F")
 	if err := errors.Join(os.WriteFile(path, []byte("old"), 0o600), os.Link(path, path+".new")); err != nil {
 		t.Fatal(err)
 	}
-	s := &faultFS{FS: vfs.OS, fault: fault{at: 3, times: forever, err: syscall.EIO}} // remove and create succeed, and then every call fails
+	s := &fixture.FaultFS{FS: vfs.OS, Fault: fixture.Fault{At: 3, Times: fixture.Forever, Err: syscall.EIO}} // remove and create succeed, and then every call fails
 	if err := vfs.Replace(s, path, []byte("new")); err == nil {
 		t.Fatal("vfs.Replace = nil, want a fault")
 	}
@@ -148,10 +149,10 @@ func (s *lateFS) Open(name string) (vfs.File, error) {
 
 // If a database is created while another process opens it, that is not damage.
 func TestLawOpenWhileMade(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db := mustOpen(t, dir, Options{})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
 	late, err := Open(dir, Options{ReadOnly: true, FS: &lateFS{vfs.OS, make(map[string]bool)}})
 	if err != nil {
 		t.Fatalf("Open = %v, want no error", err)
@@ -168,20 +169,20 @@ func TestLawOpenWhileMade(t *testing.T) {
 // On a file system without a journal, a power failure may interrupt the move or the removal of
 // segments in history/. The result is not damage. But a gap in the history that is kept is damage.
 func TestLawHistoryAfterPowerLoss(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
-	clock := newLawClock()
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
+	clock := fixture.NewClock()
 	s := lawSizes
 	s.keep = 1 << 20
-	db := mustOpen(t, dir, Options{Now: clock.now, sizes: s})
+	db := mustOpen(t, dir, Options{Now: clock.Now, sizes: s})
 	defer db.Close()
 	for i := range 12 {
-		clock.ms++
-		mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: strings.Repeat("v", 400+i)}})
+		clock.Ms++
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: strings.Repeat("v", 400+i)}})
 	}
 	if err := db.fold(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	whole := readImage(t, dir)
+	whole := fixture.ReadImage(t, dir)
 	history, _, err := log.ListSegments(vfs.OS, filepath.Join(dir, log.HistoryDir))
 	if err != nil || len(history) < 3 {
 		t.Fatalf("history/ has %d segments, %v, want 3 or more", len(history), err)
@@ -197,12 +198,12 @@ func TestLawHistoryAfterPowerLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	check("with a segment under both names", repair.VerdictClean)
-	whole.write(t, dir)
+	whole.Write(t, dir)
 	if err := os.Remove(name(log.HistoryDir, 1)); err != nil {
 		t.Fatal(err)
 	}
 	check("with a gap in history", repair.VerdictDamaged)
-	whole.write(t, dir)
+	whole.Write(t, dir)
 	man, err := manifest.Read(vfs.At(vfs.OS, dir))
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
@@ -34,7 +35,7 @@ type faultWork struct {
 
 // A faultStart is the database that a workload begins with.
 type faultStart struct {
-	img  image // nil: there is none
+	img  fixture.Image // nil: there is none
 	done []faultWrite
 	ms   int64
 }
@@ -42,9 +43,9 @@ type faultStart struct {
 // start creates the database that a workload begins with. It does that once for all faults.
 func (w *faultWork) start(t *testing.T, dir string) *faultStart {
 	t.Helper()
-	f := &faultRun{t: t, work: w, fsys: &faultFS{FS: vfs.OS}, dir: dir, beside: filepath.Dir(dir), clock: newLawClock()}
+	f := &faultRun{t: t, work: w, fsys: &fixture.FaultFS{FS: vfs.OS}, dir: dir, beside: filepath.Dir(dir), clock: fixture.NewClock()}
 	if w.before == nil {
-		return &faultStart{ms: f.clock.ms}
+		return &faultStart{ms: f.clock.Ms}
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
 		t.Fatal(err)
@@ -52,7 +53,7 @@ func (w *faultWork) start(t *testing.T, dir string) *faultStart {
 	db := mustOpen(t, dir, f.options())
 	w.before(f, db)
 	db.Close()
-	start := &faultStart{img: readImage(t, dir), done: f.done, ms: f.clock.ms}
+	start := &faultStart{img: fixture.ReadImage(t, dir), done: f.done, ms: f.clock.Ms}
 	if w.torn {
 		firsts, _, err := log.ListSegments(vfs.OS, filepath.Join(dir, log.Dir))
 		if err != nil {
@@ -62,7 +63,7 @@ func (w *faultWork) start(t *testing.T, dir string) *faultStart {
 		start.img[last] = append(start.img[last], "\x70kv\x01 torn"...)
 	}
 	if w.boot {
-		start.img[log.MarkFile] = asOtherBoot(t, start.img[log.MarkFile])
+		start.img[log.MarkFile] = fixture.AsOtherBoot(t, start.img[log.MarkFile])
 	}
 	return start
 }
@@ -74,7 +75,7 @@ func (f *faultRun) with(work func(db *DB)) {
 		return
 	}
 	defer func() {
-		if !f.fsys.dead.Load() { // after a panic, the locks would remain
+		if !f.fsys.Dead.Load() { // after a panic, the locks would remain
 			f.fails("Close", db.Close())
 		}
 	}()
@@ -82,49 +83,49 @@ func (f *faultRun) with(work func(db *DB)) {
 }
 
 // set returns writes of the keys from one number up to another, with values of size bytes.
-func set(from, to, size int) map[string]*cell {
-	writes := make(map[string]*cell)
+func set(from, to, size int) map[string]*fixture.Cell {
+	writes := make(map[string]*fixture.Cell)
 	for i := from; i < to; i++ {
-		writes[userIKey(fmt.Sprintf("k%02d", i))] = &cell{value: strings.Repeat(string(rune('a'+i%26)), size)}
+		writes[fixture.UserKey(fmt.Sprintf("k%02d", i))] = &fixture.Cell{Value: strings.Repeat(string(rune('a'+i%26)), size)}
 	}
 	return writes
 }
 
 // write commits one transaction and records the result. A killed process has none.
-func (f *faultRun) write(db *DB, writes map[string]*cell) {
-	f.clock.ms++
+func (f *faultRun) write(db *DB, writes map[string]*fixture.Cell) {
+	f.clock.Ms++
 	f.done = append(f.done, faultWrite{writes: writes})
-	_, err := updateAll(db, writes)
+	_, err := fixture.UpdateAll(db, writes)
 	f.tell(err)
 }
 
 // commit is like write, with a transaction of Begin that also reads.
-func (f *faultRun) commit(db *DB, writes map[string]*cell) {
-	f.clock.ms++
+func (f *faultRun) commit(db *DB, writes map[string]*fixture.Cell) {
+	f.clock.Ms++
 	ctx := f.t.Context()
 	tx, err := db.Begin(ctx)
 	if f.fails("begin", err) {
 		return
 	}
 	defer tx.Rollback()
-	_, err = readAll(tx)
-	if f.fails("read", err) || f.fails("put", put(tx, writes)) {
+	_, err = fixture.ReadAll(tx)
+	if f.fails("read", err) || f.fails("put", fixture.Put(tx, writes)) {
 		return
 	}
 	f.done = append(f.done, faultWrite{writes: writes})
 	f.tell(tx.Commit(ctx))
 }
 
-func (f *faultRun) load(db *DB, writes map[string]*cell) {
-	f.clock.ms++
+func (f *faultRun) load(db *DB, writes map[string]*fixture.Cell) {
+	f.clock.Ms++
 	f.done = append(f.done, faultWrite{writes: writes})
 	_, err := db.Load(f.t.Context(), itemsOf(writes, slices.Collect(maps.Keys(writes))), engine.Replace)
 	f.tell(err)
 }
 
 // loadInOrder is like load, with the items in the order of their keys.
-func (f *faultRun) loadInOrder(db *DB, writes map[string]*cell) {
-	f.clock.ms++
+func (f *faultRun) loadInOrder(db *DB, writes map[string]*fixture.Cell) {
+	f.clock.Ms++
 	f.done = append(f.done, faultWrite{writes: writes})
 	_, err := db.Load(f.t.Context(), itemsOf(writes, slices.Sorted(maps.Keys(writes))), engine.Replace)
 	f.tell(err)
@@ -156,7 +157,7 @@ func someTables(f *faultRun, db *DB) {
 		f.write(db, set(3*i, 3*i+9, 40))
 		f.fold(db)
 	}
-	f.write(db, map[string]*cell{userIKey("k01"): nil})
+	f.write(db, map[string]*fixture.Cell{fixture.UserKey("k01"): nil})
 }
 
 // faultWorks lists the workloads.
@@ -175,7 +176,7 @@ var faultWorks = []faultWork{
 			f.with(func(db *DB) {
 				f.write(db, set(0, 1, 20))
 				f.write(db, set(5, 25, 60)) // starts a new segment
-				f.write(db, map[string]*cell{userIKey("k05"): nil})
+				f.write(db, map[string]*fixture.Cell{fixture.UserKey("k05"): nil})
 				f.look(db)
 			})
 			f.with(func(db *DB) { // this is another process
@@ -256,7 +257,7 @@ var faultWorks = []faultWork{
 				f.look(db)
 				broken := set(0, 1, 20)
 				for i := range 20 {
-					broken[userIKey(fmt.Sprintf("a%02d", i))] = &cell{value: "before one that is there"}
+					broken[fixture.UserKey(fmt.Sprintf("a%02d", i))] = &fixture.Cell{Value: "before one that is there"}
 				}
 				f.loadInOrder(db, broken)
 				f.look(db)
@@ -362,7 +363,7 @@ func backupsAreWhole(f *faultRun) {
 			continue
 		}
 		_, err = backup.Verify(f.t.Context(), nil, path)
-		left := f.fsys.dead.Load() || f.fsys.fault.times > 1 || f.fsys.fault.part == partAll
+		left := f.fsys.Dead.Load() || f.fsys.Fault.Times > 1 || f.fsys.Fault.Part == fixture.PartAll
 		if info, e := os.Stat(path); err != nil && (e != nil || info.Size() > 0 || !left) {
 			f.errorf("%s: %v", filepath.Base(path), err)
 		}
@@ -372,7 +373,7 @@ func backupsAreWhole(f *faultRun) {
 // restoreIt saves a snapshot and restores it to a new database.
 func restoreIt(f *faultRun) {
 	snapshot := filepath.Join(f.beside, "a.kvs")
-	db, err := Open(f.dir, Options{ReadOnly: true, Now: f.clock.now})
+	db, err := Open(f.dir, Options{ReadOnly: true, Now: f.clock.Now})
 	if err == nil {
 		_, err = db.Snapshot(f.t.Context(), snapshot)
 		db.Close()
@@ -392,18 +393,18 @@ func restoreIt(f *faultRun) {
 // succeeds.
 func restoredIsWhole(f *faultRun) {
 	ctx, target := f.t.Context(), filepath.Join(f.beside, "b.kv")
-	_, err := backup.Restore(ctx, filepath.Join(f.beside, "a.kvs"), target, backup.Options{Now: f.clock.now})
+	_, err := backup.Restore(ctx, filepath.Join(f.beside, "a.kvs"), target, backup.Options{Now: f.clock.Now})
 	if err != nil && !errors.Is(err, engine.ErrExists) {
 		f.errorf("restore again: %v", err)
 		return
 	}
-	db, err := Open(target, Options{MustExist: true, Now: f.clock.now})
+	db, err := Open(target, Options{MustExist: true, Now: f.clock.Now})
 	if err != nil {
 		f.errorf("open what was restored: %v", err)
 		return
 	}
 	defer db.Close()
-	got, _, err := dump(db, engine.Newest)
+	got, _, err := fixture.Dump(db, engine.Newest)
 	if err != nil {
 		f.errorf("read what was restored: %v", err)
 	}
@@ -420,9 +421,9 @@ func readEverything(f *faultRun) {
 			key := fmt.Sprintf("k%02d", i)
 			err := db.View(ctx, func(tx engine.Tx) error {
 				e, err := tx.Get(key)
-				w, ok := want[userIKey(key)]
-				if errors.Is(err, engine.ErrNotFound) == ok && (err == nil || errors.Is(err, engine.ErrNotFound)) || err == nil && cellOf(e) != w {
-					f.errorf("Get(%q) = %q, %v, want %q, %t", key, e.Value, err, w.value, ok)
+				w, ok := want[fixture.UserKey(key)]
+				if errors.Is(err, engine.ErrNotFound) == ok && (err == nil || errors.Is(err, engine.ErrNotFound)) || err == nil && fixture.CellOf(e) != w {
+					f.errorf("Get(%q) = %q, %v, want %q, %t", key, e.Value, err, w.Value, ok)
 				}
 				if errors.Is(err, engine.ErrNotFound) {
 					err = nil
@@ -431,14 +432,14 @@ func readEverything(f *faultRun) {
 			})
 			f.fails("get", err)
 		}
-		states := lawState{}
+		states := fixture.State{}
 		for rev := engine.Rev(1); int(rev) <= len(f.done); rev++ {
-			states = merged(states, f.done[rev-1].writes)
-			got, _, err := dump(db, rev)
+			states = fixture.Merged(states, f.done[rev-1].writes)
+			got, _, err := fixture.Dump(db, rev)
 			if f.fails(fmt.Sprintf("read of revision %d", rev), err) {
 				continue
 			}
-			if d := differ(got, states); d != "" {
+			if d := fixture.Differ(got, states); d != "" {
 				f.errorf("revision %d: %s", rev, d)
 			}
 		}
@@ -459,7 +460,7 @@ func (f *faultRun) events(db *DB) {
 	err := db.eachWrite(f.t.Context(), 1, engine.Rev(len(f.done)), func(_ *log.Record, v *table.Version) error {
 		n++
 		w, ok := f.done[v.Rev-1].writes[string(v.Key)]
-		if !ok || v.Deleted != (w == nil) || w != nil && w.value != string(v.Value) {
+		if !ok || v.Deleted != (w == nil) || w != nil && w.Value != string(v.Value) {
 			f.errorf("revision %d is said to write key %q", v.Rev, v.Key)
 		}
 		return nil

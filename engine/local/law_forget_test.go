@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
@@ -19,40 +20,40 @@ import (
 // else reads as before, at every revision, and so do later values of the keys.
 func TestLawForget(t *testing.T) {
 	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
-		ctx, clock, parent := t.Context(), newLawClock(), lawDir(t)
+		ctx, clock, parent := t.Context(), fixture.NewClock(), fixture.Dir(t)
 		dir := filepath.Join(parent, "a.kv")
-		o := Options{Now: clock.now, sizes: lawSizes}
+		o := Options{Now: clock.Now, sizes: lawSizes}
 		db := mustOpen(t, dir, o)
 		defer db.Close()
-		model := newLawModel()
+		model := fixture.NewModel()
 		written := make(map[string]engine.Rev) // the values of the keys to forget
 		for i := range 10 + r.IntN(60) {
-			clock.ms++
-			writes := make(map[string]*cell)
+			clock.Ms++
+			writes := make(map[string]*fixture.Cell)
 			for range 1 + r.IntN(3) {
 				n := r.IntN(6)
 				ikey := fmt.Sprintf("f\x00%d", n)
 				if writes[ikey] = nil; r.IntN(4) > 0 {
-					writes[ikey] = &cell{value: fmt.Sprintf("value-%d-%d-%016x%0*d", n, i, r.Uint64(), r.IntN(300), 0)}
+					writes[ikey] = &fixture.Cell{Value: fmt.Sprintf("value-%d-%d-%016x%0*d", n, i, r.Uint64(), r.IntN(300), 0)}
 				}
 				if c := writes[ikey]; n < 2 && c != nil {
-					written[c.value] = engine.Rev(i + 1)
+					written[c.Value] = engine.Rev(i + 1)
 				}
 			}
 			if r.IntN(10) == 0 { // large enough for a table of its own
 				clear(writes)
-				writes["f\x001"] = &cell{value: fmt.Sprintf("loaded-%d-%01000d", i, 0)}
-				written[writes["f\x001"].value] = engine.Rev(i + 1)
+				writes["f\x001"] = &fixture.Cell{Value: fmt.Sprintf("loaded-%d-%01000d", i, 0)}
+				written[writes["f\x001"].Value] = engine.Rev(i + 1)
 				item := func(yield func(engine.Write, error) bool) {
-					yield(engine.Write{Family: "f", Key: "1", Value: []byte(writes["f\x001"].value)}, nil)
+					yield(engine.Write{Family: "f", Key: "1", Value: []byte(writes["f\x001"].Value)}, nil)
 				}
 				if _, err := db.Load(ctx, item, engine.Replace); err != nil {
 					t.Fatal(err)
 				}
 			} else {
-				mustUpdate(t, db, writes)
+				fixture.MustUpdate(t, db, writes)
 			}
-			model.commit(writes, 0)
+			model.Commit(writes, 0)
 			if r.IntN(20) == 0 {
 				if err := db.Compact(ctx, CompactOptions{}); err != nil {
 					t.Fatal(err)
@@ -63,9 +64,9 @@ func TestLawForget(t *testing.T) {
 		if err := os.WriteFile(notes, nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		upTo := engine.Rev(r.IntN(int(model.rev()) + 1))
+		upTo := engine.Rev(r.IntN(int(model.Rev()) + 1))
 		if r.IntN(2) == 0 {
-			upTo = model.rev()
+			upTo = model.Rev()
 		}
 		if err := ForgetDeleted(ctx, dir, "f", []string{"0", "1", "none"}, func() (engine.Rev, error) { return upTo, nil }, o); err != nil {
 			t.Fatal(err)
@@ -77,7 +78,7 @@ func TestLawForget(t *testing.T) {
 		if err != nil || len(entries) != 1 {
 			t.Fatalf("beside the database: %v, %v", entries, err)
 		}
-		for name, data := range readImage(t, dir) {
+		for name, data := range fixture.ReadImage(t, dir) {
 			for secret, rev := range written {
 				if rev <= upTo && bytes.Contains(data, []byte(secret)) {
 					t.Fatalf("%s holds %.40s", name, secret)
@@ -89,23 +90,23 @@ func TestLawForget(t *testing.T) {
 		}
 		db = mustOpen(t, dir, o)
 		defer db.Close()
-		mustUpdate(t, db, map[string]*cell{"f\x00new": {value: "x"}})
-		model.commit(map[string]*cell{"f\x00new": {value: "x"}}, 0)
-		for rev, want := range model.states {
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{"f\x00new": {Value: "x"}})
+		model.Commit(map[string]*fixture.Cell{"f\x00new": {Value: "x"}}, 0)
+		for rev, want := range model.States {
 			if rev == 0 {
 				continue // the empty state before the first commit
 			}
 			for _, ikey := range []string{"f\x000", "f\x001"} {
-				if c, ok := want[ikey]; ok && written[c.value] <= upTo {
+				if c, ok := want[ikey]; ok && written[c.Value] <= upTo {
 					delete(want, ikey)
 				}
 			}
-			got, _, err := dump(db, engine.Rev(rev))
+			got, _, err := fixture.Dump(db, engine.Rev(rev))
 			if errors.Is(err, engine.ErrHistoryGone) {
 				continue
 			}
-			if err != nil || differ(got, want) != "" {
-				t.Fatalf("revision %d of %d: %v %s", rev, model.rev(), err, differ(got, want))
+			if err != nil || fixture.Differ(got, want) != "" {
+				t.Fatalf("revision %d of %d: %v %s", rev, model.Rev(), err, fixture.Differ(got, want))
 			}
 		}
 	})
@@ -117,22 +118,22 @@ func TestForgetStopped(t *testing.T) {
 	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
 		t.Skip("this system cannot exchange names")
 	}
-	origin := openTest(t, filepath.Join(lawDir(t), "a.kv"), Options{})
-	mustUpdate(t, origin, map[string]*cell{"\x00a": {value: "secret"}, "\x00b": {value: "1"}})
-	mustUpdate(t, origin, map[string]*cell{"\x00a": nil, "\x00b": {value: "2"}})
+	origin := openTest(t, filepath.Join(fixture.Dir(t), "a.kv"), Options{})
+	fixture.MustUpdate(t, origin, map[string]*fixture.Cell{"\x00a": {Value: "secret"}, "\x00b": {Value: "1"}})
+	fixture.MustUpdate(t, origin, map[string]*fixture.Cell{"\x00a": nil, "\x00b": {Value: "2"}})
 	for n := 0; ; n++ {
-		path := filepath.Join(lawDir(t), "a.kv")
+		path := filepath.Join(fixture.Dir(t), "a.kv")
 		if err := os.CopyFS(path, os.DirFS(origin.path)); err != nil {
 			t.Fatal(err)
 		}
-		stopped := Forget(t.Context(), path, "", []string{"a"}, Options{FS: exchangeStopFS{&stopFS{FS: vfs.OS, left: n}, false}})
-		if stopped != nil && !errors.Is(stopped, errStopped) {
+		stopped := Forget(t.Context(), path, "", []string{"a"}, Options{FS: fixture.ExchangeStopFS{StopFS: &fixture.StopFS{FS: vfs.OS, Left: n}, Once: false}})
+		if stopped != nil && !errors.Is(stopped, fixture.ErrStopped) {
 			t.Fatalf("step %d: %v", n, stopped)
 		}
 		for again := range 2 {
 			db := openTest(t, path, Options{MustExist: true})
-			state, _, err := dump(db, engine.Newest)
-			if err != nil || len(state) != 1 || state["\x00b"].value != "2" {
+			state, _, err := fixture.Dump(db, engine.Newest)
+			if err != nil || len(state) != 1 || state["\x00b"].Value != "2" {
 				t.Fatalf("step %d, %v: %v, %v", n, stopped, state, err)
 			}
 			if again == 0 {
@@ -141,7 +142,7 @@ func TestForgetStopped(t *testing.T) {
 				}
 			}
 		}
-		for name, data := range readImage(t, path) {
+		for name, data := range fixture.ReadImage(t, path) {
 			if bytes.Contains(data, []byte("secret")) {
 				t.Fatalf("after a stop at step %d %s holds the value", n, name)
 			}
@@ -155,18 +156,18 @@ func TestForgetStopped(t *testing.T) {
 // StoredVersions yields values from before the beginning of history, as long as a file has them.
 // Otherwise nobody would know that they must be erased.
 func TestStoredVersions(t *testing.T) {
-	clock := newLawClock()
-	o := Options{Now: clock.now, sizes: lawSizes}
-	dir := filepath.Join(lawDir(t), "a.kv")
+	clock := fixture.NewClock()
+	o := Options{Now: clock.Now, sizes: lawSizes}
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db := openTest(t, dir, o)
-	mustUpdate(t, db, map[string]*cell{"\x00pw": {value: "secret"}})
-	mustUpdate(t, db, map[string]*cell{"\x00pw": nil})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00pw": {Value: "secret"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00pw": nil})
 	cut := 0
 	for n := range 100 {
-		clock.ms += 5 * 3600 * 1000 // several commits a day, so that history begins within a segment
-		mustUpdate(t, db, map[string]*cell{fmt.Sprintf("\x00%d", n): {value: fmt.Sprintf("%0200d", n)}})
+		clock.Ms += 5 * 3600 * 1000 // several commits a day, so that history begins within a segment
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fmt.Sprintf("\x00%d", n): {Value: fmt.Sprintf("%0200d", n)}})
 		isStored, seen := false, 0
-		for _, data := range readImage(t, dir) {
+		for _, data := range fixture.ReadImage(t, dir) {
 			isStored = isStored || bytes.Contains(data, []byte("secret"))
 		}
 		for v, err := range db.StoredVersions(t.Context(), "", "pw") {

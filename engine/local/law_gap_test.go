@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
 	"kvsh/scripts/search"
@@ -18,8 +19,8 @@ import (
 // was written since, also by another process, and what readers of earlier revisions and times see.
 func TestLawGap(t *testing.T) {
 	const keys = 2000
-	r, clock, dir, model := lawRand(t), newLawClock(), lawDir(t), newLawModel()
-	o := Options{Now: clock.now}
+	r, clock, dir, model := lawRand(t), fixture.NewClock(), fixture.Dir(t), fixture.NewModel()
+	o := Options{Now: clock.Now}
 	dbs := []*DB{mustOpen(t, dir, o), mustOpen(t, dir, o)}
 	for _, db := range dbs {
 		defer db.Close()
@@ -38,8 +39,8 @@ func TestLawGap(t *testing.T) {
 		return found, err
 	}
 	skips, folded, older := 0, 0, ""
-	for end := time.Now().Add(search.Budget(t)); skips < 300 || folded < 300 || time.Now().Before(end); clock.ms += max(0, r.Int64N(50)-40) {
-		db, writes := dbs[r.IntN(2)], map[string]*cell{}
+	for end := time.Now().Add(search.Budget(t)); skips < 300 || folded < 300 || time.Now().Before(end); clock.Ms += max(0, r.Int64N(50)-40) {
+		db, writes := dbs[r.IntN(2)], map[string]*fixture.Cell{}
 		lo := r.IntN(keys)
 		n := 1 + r.IntN(keys-lo)
 		switch what := r.IntN(9); what {
@@ -61,25 +62,25 @@ func TestLawGap(t *testing.T) {
 			}
 		case 1, 2, 3: // jobs are done
 			for i := lo; i < lo+n; i++ {
-				writes[userIKey(key(i))] = nil
+				writes[fixture.UserKey(key(i))] = nil
 			}
 		case 4: // jobs are begun
 			for i := lo; i < lo+n; i++ {
-				writes[userIKey(key(i))] = &cell{value: "n", expires: clock.ms + 1 + r.Int64N(100)}
+				writes[fixture.UserKey(key(i))] = &fixture.Cell{Value: "n", Expires: clock.Ms + 1 + r.Int64N(100)}
 			}
 		default:
-			writes[userIKey(key(lo))] = &cell{value: "1"}
+			writes[fixture.UserKey(key(lo))] = &fixture.Cell{Value: "1"}
 		}
 		if len(writes) > 0 {
-			mustUpdate(t, db, writes)
-			model.made(writes, clock.now())
+			fixture.MustUpdate(t, db, writes)
+			model.Made(writes, clock.Now())
 		}
 		for range 8 {
 			at, back, from := engine.Newest, max(0, r.Int64N(200)-100), "job:" // a clock may be set back
-			state := model.newest().at(clock.ms - back)
-			if model.rev() > 0 && r.IntN(4) == 0 {
-				at = 1 + engine.Rev(r.Uint64N(uint64(model.rev())))
-				back, state = 0, model.past(at)
+			state := model.Newest().At(clock.Ms - back)
+			if model.Rev() > 0 && r.IntN(4) == 0 {
+				at = 1 + engine.Rev(r.Uint64N(uint64(model.Rev())))
+				back, state = 0, model.Past(at)
 			}
 			if r.IntN(2) == 0 {
 				from = key(r.IntN(keys))
@@ -91,18 +92,18 @@ func TestLawGap(t *testing.T) {
 				}
 			}
 			db := dbs[r.IntN(2)]
-			clock.ms -= back
+			clock.Ms -= back
 			if got, err := first(db, at, from); got != want || err != nil {
-				t.Fatalf("after revision %d, the first key from %s on at revision %d is %q, %v, want %q", model.rev(), from, at, got, err, want)
+				t.Fatalf("after revision %d, the first key from %s on at revision %d is %q, %v, want %q", model.Rev(), from, at, got, err, want)
 			}
-			q := table.Query{Lo: []byte(userIKey(from)), Hi: []byte(userIKey("job;"))}
-			if !slices.Equal(db.base.Tail.Mem.AfterGap(&q, model.rev(), clock.ms), q.Lo) {
+			q := table.Query{Lo: []byte(fixture.UserKey(from)), Hi: []byte(fixture.UserKey("job;"))}
+			if !slices.Equal(db.base.Tail.Mem.AfterGap(&q, model.Rev(), clock.Ms), q.Lo) {
 				skips++
 			}
-			if gap := db.base.Man.Gap(); gap.Has(userIKey(from)) {
+			if gap := db.base.Man.Gap(); gap.Has(fixture.UserKey(from)) {
 				folded++
 			}
-			clock.ms += back
+			clock.Ms += back
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/scripts/search"
 )
@@ -49,13 +50,13 @@ func (a *groupAppender) Append(first engine.Rev, records [][]byte) error {
 	}
 	switch how {
 	case 0:
-		return errFault
+		return fixture.ErrFault
 	case 1:
-		return errors.Join(errFault, a.f.short(all[:len(all)-1]))
+		return errors.Join(fixture.ErrFault, a.f.short(all[:len(all)-1]))
 	case 2:
-		return errors.Join(errFault, a.f.short(all[:len(all)/2]))
+		return errors.Join(fixture.ErrFault, a.f.short(all[:len(all)/2]))
 	case 3:
-		return errors.Join(errFault, a.Appender.Append(first, records))
+		return errors.Join(fixture.ErrFault, a.Appender.Append(first, records))
 	}
 	return a.Appender.Append(first, records)
 }
@@ -65,7 +66,7 @@ func (a *groupAppender) Append(first engine.Rev, records [][]byte) error {
 // failed.
 func TestLawGroupFaults(t *testing.T) {
 	r := lawRand(t)
-	dir := filepath.Join(lawDir(t), "g.kv")
+	dir := filepath.Join(fixture.Dir(t), "g.kv")
 	fault := &groupFault{draw: r.IntN}
 	// On a slow disk, the transactions may wait for each other for a long time.
 	o := Options{Wait: 10 * time.Minute, sizes: lawSizes}
@@ -107,7 +108,7 @@ func TestLawGroupFaults(t *testing.T) {
 				switch {
 				case err == nil:
 					committed[w]++
-				case errors.Is(err, errFault) && !errors.Is(err, engine.ErrUnknownOutcome):
+				case errors.Is(err, fixture.ErrFault) && !errors.Is(err, engine.ErrUnknownOutcome):
 					failed[w]++
 				default:
 					t.Errorf("Update = %v", err)
@@ -119,18 +120,18 @@ func TestLawGroupFaults(t *testing.T) {
 	group.Wait()
 	db := mustOpen(t, dir, Options{MustExist: true, sizes: lawSizes})
 	defer db.Close()
-	got, _, err := dump(db, engine.Newest)
+	got, _, err := fixture.Dump(db, engine.Newest)
 	if err != nil {
 		t.Fatal(err)
 	}
 	all, bad := 0, 0
 	for w := range workers {
 		all, bad = all+committed[w], bad+failed[w]
-		if v := got[userIKey(fmt.Sprint("own", w))].value; v != strconv.Itoa(committed[w]) {
+		if v := got[fixture.UserKey(fmt.Sprint("own", w))].Value; v != strconv.Itoa(committed[w]) {
 			t.Errorf("own%d = %s, %d additions were committed", w, v, committed[w])
 		}
 	}
-	if v := got[userIKey("all")].value; v != strconv.Itoa(all) {
+	if v := got[fixture.UserKey("all")].Value; v != strconv.Itoa(all) {
 		t.Errorf("all = %s, %d additions were committed", v, all)
 	}
 	if bad == 0 || !fault.enough() {
@@ -144,7 +145,7 @@ func TestLawGroupFaults(t *testing.T) {
 func TestLawLoadBesideWrites(t *testing.T) {
 	r := lawRand(t)
 	seed := r.Uint64()
-	dir := filepath.Join(lawDir(t), "l.kv")
+	dir := filepath.Join(fixture.Dir(t), "l.kv")
 	o := Options{Wait: 10 * time.Minute, sizes: lawSizes} // a slow disk may take long
 	const keys = 60
 	key := func(i int) string { return fmt.Sprintf("k%02d", i) }
@@ -201,7 +202,7 @@ func TestLawLoadBesideWrites(t *testing.T) {
 	group.Wait()
 	db := mustOpen(t, dir, Options{MustExist: true, sizes: lawSizes})
 	defer db.Close()
-	got, rev, err := dump(db, engine.Newest)
+	got, rev, err := fixture.Dump(db, engine.Newest)
 	if err != nil || int64(len(got)) != loaded+toggled {
 		t.Errorf("%d keys are there, %v, want %d added by loads and %d by others", len(got), err, loaded, toggled)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -37,24 +38,24 @@ func TestLawMixedCopies(t *testing.T) {
 		parted int // the first revision that differs
 		folded bool
 	}{{5, false}, {5, true}, {16, false}, {16, true}} {
-		base := lawDir(t)
-		clock := newLawClock()
-		o := Options{Now: clock.now, Author: "w", sizes: lawSizes}
+		base := fixture.Dir(t)
+		clock := fixture.NewClock()
+		o := Options{Now: clock.Now, Author: "w", sizes: lawSizes}
 		o.sizes.segment, o.sizes.fold = 300, 1<<30
 		dirs := [2]string{filepath.Join(base, "a"), filepath.Join(base, "b")}
-		var imgs [2]image
-		var states [2]lawState
-		var together image
+		var imgs [2]fixture.Image
+		var states [2]fixture.State
+		var together fixture.Image
 		for i, dir := range dirs {
-			model := newLawModel()
+			model := fixture.NewModel()
 			commit := func(n, to int, value string) {
 				db := mustOpen(t, dir, o)
 				defer db.Close()
 				for ; n < to; n++ {
-					clock.ms++
-					writes := map[string]*cell{userIKey(fmt.Sprint("k", n)): {value: fmt.Sprint(value, n)}}
-					mustUpdate(t, db, writes)
-					model.made(writes, db.opts.now())
+					clock.Ms++
+					writes := map[string]*fixture.Cell{fixture.UserKey(fmt.Sprint("k", n)): {Value: fmt.Sprint(value, n)}}
+					fixture.MustUpdate(t, db, writes)
+					model.Made(writes, db.opts.now())
 				}
 				if at.folded && value != "" {
 					if err := db.fold(t.Context()); err != nil {
@@ -64,20 +65,20 @@ func TestLawMixedCopies(t *testing.T) {
 			}
 			commit(0, at.parted, "")
 			if i == 0 {
-				together = readImage(t, dir)
+				together = fixture.ReadImage(t, dir)
 			}
-			together.write(t, dir) // copy the database, so that both have the same identity
+			together.Write(t, dir) // copy the database, so that both have the same identity
 			commit(at.parted, 17, string(rune('a'+i)))
 			commit(17, 18, "") // records after the fold, in the same segment
-			imgs[i], states[i] = readImage(t, dir), model.newest()
+			imgs[i], states[i] = fixture.ReadImage(t, dir), model.Newest()
 		}
 		mixedCopies(t, filepath.Join(base, "mixed"), imgs, states, o)
 	}
 }
 
-func mixedCopies(t *testing.T, dir string, imgs [2]image, states [2]lawState, o Options) {
+func mixedCopies(t *testing.T, dir string, imgs [2]fixture.Image, states [2]fixture.State, o Options) {
 	var parts []string // files that differ
-	for _, name := range imgs[0].files() {
+	for _, name := range imgs[0].Files() {
 		if b, ok := imgs[1][name]; ok && !bytes.Equal(b, imgs[0][name]) {
 			parts = append(parts, name)
 		}
@@ -91,22 +92,22 @@ func mixedCopies(t *testing.T, dir string, imgs [2]image, states [2]lawState, o 
 		}
 		for _, boot := range []bool{false, true} {
 			if boot {
-				img[log.MarkFile] = asOtherBoot(t, img[log.MarkFile])
+				img[log.MarkFile] = fixture.AsOtherBoot(t, img[log.MarkFile])
 			}
 			tag := fmt.Sprintf("mixture %b of %q, other boot %t", mix, parts, boot)
-			img.write(t, dir)
+			img.Write(t, dir)
 			db := mustOpen(t, dir, o)
 			for _, write := range []bool{false, true} {
 				want := states
 				if write {
-					if _, err := updateAll(db, map[string]*cell{userIKey("next"): {value: "n"}}); err != nil {
-						if !honest(err) {
+					if _, err := fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("next"): {Value: "n"}}); err != nil {
+						if !fixture.IsHonest(err) {
 							t.Errorf("%s: Update = %v", tag, err)
 						}
 						continue
 					}
 					for i := range want {
-						want[i] = merged(want[i], map[string]*cell{userIKey("next"): {value: "n"}})
+						want[i] = fixture.Merged(want[i], map[string]*fixture.Cell{fixture.UserKey("next"): {Value: "n"}})
 					}
 				}
 				switch bits.OnesCount(uint(mix)) {
@@ -115,12 +116,12 @@ func mixedCopies(t *testing.T, dir string, imgs [2]image, states [2]lawState, o 
 				case len(parts) - 1, len(parts):
 					want[0] = want[1]
 				}
-				got, rev, err := dump(db, engine.Newest)
+				got, rev, err := fixture.Dump(db, engine.Newest)
 				switch {
-				case err != nil && !honest(err):
+				case err != nil && !fixture.IsHonest(err):
 					t.Errorf("%s: read: %v", tag, err)
-				case err == nil && differ(got, want[0]) != "" && differ(got, want[1]) != "":
-					t.Errorf("%s, after a write %t: read revision %d: %s, and %s", tag, write, rev, differ(got, want[0]), differ(got, want[1]))
+				case err == nil && fixture.Differ(got, want[0]) != "" && fixture.Differ(got, want[1]) != "":
+					t.Errorf("%s, after a write %t: read revision %d: %s, and %s", tag, write, rev, fixture.Differ(got, want[0]), fixture.Differ(got, want[1]))
 				case err == nil:
 					read[1]++
 				default:
@@ -141,32 +142,32 @@ func mixedCopies(t *testing.T, dir string, imgs [2]image, states [2]lawState, o 
 // failure can leave such a place, and the next writer removes it.
 func TestLawDurableFlag(t *testing.T) {
 	for _, mode := range []string{setting.Always, setting.Never} {
-		dir := filepath.Join(lawDir(t), "db")
-		clock := newLawClock()
-		o := Options{Now: clock.now, Author: "w", sizes: lawSizes}
+		dir := filepath.Join(fixture.Dir(t), "db")
+		clock := fixture.NewClock()
+		o := Options{Now: clock.Now, Author: "w", sizes: lawSizes}
 		db := mustOpen(t, dir, o)
-		mustUpdate(t, db, map[string]*cell{userIKey("k1"): {value: "v"}})
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k1"): {Value: "v"}})
 		if err := db.SetSetting(t.Context(), setting.Fsync, mode); err != nil {
 			t.Fatal(err)
 		}
-		mark := readImage(t, dir)[log.MarkFile] // an old MARK, as a power failure may leave it
+		mark := fixture.ReadImage(t, dir)[log.MarkFile] // an old MARK, as a power failure may leave it
 		var ends []int
 		for i := range 5 {
-			clock.ms++
-			mustUpdate(t, db, map[string]*cell{userIKey(fmt.Sprint("k", i+2)): {value: "v"}})
-			ends = append(ends, len(readImage(t, dir)[log.Dir+"/"+log.SegmentName(1)]))
+			clock.Ms++
+			fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey(fmt.Sprint("k", i+2)): {Value: "v"}})
+			ends = append(ends, len(fixture.ReadImage(t, dir)[log.Dir+"/"+log.SegmentName(1)]))
 		}
 		db.Close()
-		img := readImage(t, dir)
-		img[log.MarkFile] = asOtherBoot(t, mark)
+		img := fixture.ReadImage(t, dir)
+		img[log.MarkFile] = fixture.AsOtherBoot(t, mark)
 		name := log.Dir + "/" + log.SegmentName(1)
 		img[name] = bytes.Clone(img[name])
 		clear(img[name][ends[1] : ends[1]+20]) // damage the record of revision 4
-		img.write(t, dir)
+		img.Write(t, dir)
 		db = mustOpen(t, dir, o)
-		rev, err := updateAll(db, map[string]*cell{userIKey("next"): {value: "n"}})
+		rev, err := fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("next"): {Value: "n"}})
 		if mode == setting.Always {
-			if !honest(err) {
+			if !fixture.IsHonest(err) {
 				t.Errorf("fsync %s: Update after a damaged place = %v, want damaged", mode, err)
 			}
 		} else if err != nil || rev != 4 {
@@ -180,28 +181,28 @@ func TestLawDurableFlag(t *testing.T) {
 // of two manifests is foreign, calls return an error. Files in log/ that look like an unfinished
 // truncation of the log library delete nothing.
 func TestLawForeignFiles(t *testing.T) {
-	base := lawDir(t)
-	o := Options{Now: newLawClock().now, sizes: lawSizes}
+	base := fixture.Dir(t)
+	o := Options{Now: fixture.NewClock().Now, sizes: lawSizes}
 	o.sizes.fold = 1 << 30
-	create := func(name string) image {
+	create := func(name string) fixture.Image {
 		db := mustOpen(t, filepath.Join(base, name), o)
 		defer db.Close()
 		for range 4 {
-			mustUpdate(t, db, set(0, 20, 60))
+			fixture.MustUpdate(t, db, set(0, 20, 60))
 		}
-		return readImage(t, filepath.Join(base, name))
+		return fixture.ReadImage(t, filepath.Join(base, name))
 	}
 	img, foreign := create("a"), create("b")
 	dir := filepath.Join(base, "c")
 	update := func(d damage) error {
-		d.img.write(t, dir)
+		d.img.Write(t, dir)
 		db, err := Open(dir, o)
 		if err == nil {
 			defer db.Close()
-			_, err = updateAll(db, map[string]*cell{userIKey("next"): {value: "n"}})
+			_, err = fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("next"): {Value: "n"}})
 		}
 		for name, b := range d.img {
-			if after, ok := readImage(t, dir)[name]; !ok || path.Dir(name) == log.Dir && !bytes.HasPrefix(after, b) {
+			if after, ok := fixture.ReadImage(t, dir)[name]; !ok || path.Dir(name) == log.Dir && !bytes.HasPrefix(after, b) {
 				t.Errorf("%s: Update = %v, and %s is gone or shorter", d.what, err, name)
 			}
 		}
@@ -209,11 +210,11 @@ func TestLawForeignFiles(t *testing.T) {
 	}
 	var bad *engine.CorruptError
 	for _, name := range []string{manifest.File, manifest.CopyFile} {
-		d := img.damaged("a foreign "+name, name, foreign[name])
+		d := damageOf(img, "a foreign "+name, name, foreign[name])
 		if err := update(d); err != nil {
 			t.Errorf("Update with %s = %v", d.what, err)
 		}
-		if got := readImage(t, dir)[name]; !bytes.Equal(got, img[name]) {
+		if got := fixture.ReadImage(t, dir)[name]; !bytes.Equal(got, img[name]) {
 			t.Errorf("after an Update, %s is still %q", d.what, got)
 		}
 		d.img = maps.Clone(d.img)
@@ -222,19 +223,19 @@ func TestLawForeignFiles(t *testing.T) {
 			t.Errorf("Update with %s and without MARK = %v, want damaged", d.what, err)
 		}
 	}
-	for _, name := range img.files() {
+	for _, name := range img.Files() {
 		if path.Dir(name) != log.Dir {
 			continue
 		}
 		for _, suffix := range []string{".START", ".END"} {
-			if err := update(img.damaged(name+suffix, name+suffix, img[name])); !errors.As(err, &bad) || bad.File != name+suffix {
+			if err := update(damageOf(img, name+suffix, name+suffix, img[name])); !errors.As(err, &bad) || bad.File != name+suffix {
 				t.Errorf("Update with %s = %v, want damaged", name+suffix, err)
 			}
 		}
 		// Files of editors and copies that people have made are not damage.
 		for _, other := range []string{log.Dir + "/." + path.Base(name) + ".swp", name + "~", name + ".bak", name + ".TEMP", log.Dir + "/" + strings.Repeat("x", 20)} {
-			with := img.damaged(other, other, img[name])
-			report, err := repair.Check(t.Context(), imageFS{with.img}, "db", true)
+			with := damageOf(img, other, other, img[name])
+			report, err := repair.Check(t.Context(), fixture.ImageFS{Img: with.img}, "db", true)
 			if err != nil || report.Verdict != repair.VerdictClean || !slices.ContainsFunc(report.Remarks, func(s string) bool { return strings.HasPrefix(s, other+":") }) {
 				t.Errorf("Check with %s = %s, remarks %q, %v, want it clean and the file named", other, report.Verdict, report.Remarks, err)
 			}
@@ -248,21 +249,21 @@ func TestLawForeignFiles(t *testing.T) {
 // A lyingAppender returns no error although it has written less than everything.
 type lyingAppender struct {
 	*faultAppender
-	part *part // how much it writes
+	part *fixture.Part // how much it writes
 }
 
 func (a *lyingAppender) Append(first engine.Rev, records [][]byte) error {
-	if *a.part == partAll {
+	if *a.part == fixture.PartAll {
 		return a.Appender.Append(first, records)
 	}
 	all := log.AppendFrame(nil, records[0])
-	return a.short(all[:a.part.of(len(all))])
+	return a.short(all[:a.part.Of(len(all))])
 }
 
 // If the log library does not write a record and returns no error, the commit is not acknowledged.
 func TestLawLyingLibrary(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
-	how := partAll
+	dir := filepath.Join(fixture.Dir(t), "db")
+	how := fixture.PartAll
 	o := Options{sizes: lawSizes}
 	o.openAppender = func(dir string, sync bool, segmentSize int64) (log.Appender, error) {
 		a, err := log.OpenAppender(dir, sync, segmentSize)
@@ -270,46 +271,46 @@ func TestLawLyingLibrary(t *testing.T) {
 	}
 	db := mustOpen(t, dir, o)
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
-	for how = partNone; how < partAll; how++ {
-		if _, err := updateAll(db, map[string]*cell{userIKey("k"): {value: "lost"}}); err == nil || errors.Is(err, engine.ErrUnknownOutcome) {
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
+	for how = fixture.PartNone; how < fixture.PartAll; how++ {
+		if _, err := fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "lost"}}); err == nil || errors.Is(err, engine.ErrUnknownOutcome) {
 			t.Errorf("Update of which part %d was written = %v, want not committed", how, err)
 		}
 	}
-	if got, rev, err := dump(db, engine.Newest); err != nil || rev != 1 || got[userIKey("k")].value != "v" {
+	if got, rev, err := fixture.Dump(db, engine.Newest); err != nil || rev != 1 || got[fixture.UserKey("k")].Value != "v" {
 		t.Errorf("read revision %d, %v, %v, want 1", rev, got, err)
 	}
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "w"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "w"}})
 }
 
 // If the outcome of a write is unknown, this DB refuses further writes, even if the disk works
 // again. Another process can write.
 func TestLawPoison(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
-	fsys := &faultFS{FS: vfs.OS}
-	o := Options{Now: newLawClock().now, sizes: lawSizes, FS: fsys, openAppender: fsys.openAppender}
+	dir := filepath.Join(fixture.Dir(t), "db")
+	fsys := &fixture.FaultFS{FS: vfs.OS}
+	o := Options{Now: fixture.NewClock().Now, sizes: lawSizes, FS: fsys, openAppender: faultyAppenderOn(fsys)}
 	db := mustOpen(t, dir, o)
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
-	fsys.fault = fault{at: fsys.changes + 1, times: 2, err: syscall.EIO, part: partAll} // the append fails, and so does its removal
-	if _, err := updateAll(db, map[string]*cell{userIKey("k"): {value: "w"}}); !errors.Is(err, engine.ErrUnknownOutcome) {
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
+	fsys.Fault = fixture.Fault{At: fsys.Changes + 1, Times: 2, Err: syscall.EIO, Part: fixture.PartAll} // the append fails, and so does its removal
+	if _, err := fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "w"}}); !errors.Is(err, engine.ErrUnknownOutcome) {
 		t.Fatalf("Update = %v, want an unknown outcome", err)
 	}
-	if _, err := updateAll(db, map[string]*cell{userIKey("k"): {value: "x"}}); errors.Is(err, engine.ErrUnknownOutcome) || !errors.Is(err, engine.ErrUnavailable) {
+	if _, err := fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "x"}}); errors.Is(err, engine.ErrUnknownOutcome) || !errors.Is(err, engine.ErrUnavailable) {
 		t.Errorf("the next Update = %v, want that the process takes no more", err)
 	}
 	other := mustOpen(t, dir, Options{MustExist: true, sizes: lawSizes})
 	defer other.Close()
-	mustUpdate(t, other, map[string]*cell{userIKey("l"): {value: "y"}})
+	fixture.MustUpdate(t, other, map[string]*fixture.Cell{fixture.UserKey("l"): {Value: "y"}})
 }
 
 // If another process has left an incomplete record since the last commit of this DB, the next
 // commit removes it first.
 func TestLawTornBetween(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
+	dir := filepath.Join(fixture.Dir(t), "db")
 	db := mustOpen(t, dir, Options{sizes: lawSizes})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
 	f, err := os.OpenFile(filepath.Join(dir, log.Dir, log.SegmentName(1)), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -318,8 +319,8 @@ func TestLawTornBetween(t *testing.T) {
 	if err := errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
 	}
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "w"}})
-	if kept := readImage(t, dir).quarantined(); len(kept) != 1 || string(kept[0]) != "\x70kv\x01 torn" {
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "w"}})
+	if kept := fixture.ReadImage(t, dir).Quarantined(); len(kept) != 1 || string(kept[0]) != "\x70kv\x01 torn" {
 		t.Errorf("quarantine holds %q, want the torn bytes", kept)
 	}
 	report, err := repair.Check(t.Context(), nil, dir, true)
@@ -370,10 +371,10 @@ func (f *badDiskFile) WriteAt(b []byte, offset int64) (int, error) {
 // If the disk does not return the bytes that were written, a backup never gets its name, and a
 // restored database never gets a manifest.
 func TestLawReadBack(t *testing.T) {
-	base := lawDir(t)
+	base := fixture.Dir(t)
 	db := mustOpen(t, filepath.Join(base, "db"), Options{sizes: lawSizes})
 	defer db.Close()
-	mustUpdate(t, db, set(0, 20, 50))
+	fixture.MustUpdate(t, db, set(0, 20, 50))
 	good := filepath.Join(base, "good.kvs")
 	info, err := db.Snapshot(t.Context(), good)
 	if err != nil {
@@ -382,7 +383,7 @@ func TestLawReadBack(t *testing.T) {
 	for at := int64(0); at < info.Size; at += 37 {
 		bad := mustOpen(t, filepath.Join(base, "db"), Options{MustExist: true, FS: badDiskFS{vfs.OS, ".tmp", at}, sizes: lawSizes})
 		path := filepath.Join(base, "bad.kvs")
-		if _, err := bad.Snapshot(t.Context(), path); !honest(err) {
+		if _, err := bad.Snapshot(t.Context(), path); !fixture.IsHonest(err) {
 			t.Errorf("Snapshot with byte %d spoilt = %v, want damaged", at, err)
 		}
 		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -390,7 +391,7 @@ func TestLawReadBack(t *testing.T) {
 		}
 		bad.Close()
 		target := filepath.Join(base, fmt.Sprint("restored", at))
-		if _, err := backup.Restore(t.Context(), good, target, backup.Options{FS: badDiskFS{vfs.OS, ".tmp", at}}); !honest(err) {
+		if _, err := backup.Restore(t.Context(), good, target, backup.Options{FS: badDiskFS{vfs.OS, ".tmp", at}}); !fixture.IsHonest(err) {
 			t.Errorf("Restore with byte %d spoilt = %v, want damaged", at, err)
 		}
 		if manifest.Exists(vfs.At(vfs.OS, target)) {
@@ -402,12 +403,12 @@ func TestLawReadBack(t *testing.T) {
 // An imported table that is not in MANIFEST yet is not deleted, because a record of the log lists
 // it.
 func TestLawImportIsNoOrphan(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
+	dir := filepath.Join(fixture.Dir(t), "db")
 	o := Options{sizes: lawSizes}
 	o.sizes.small = 100
 	db := mustOpen(t, dir, o)
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
 	unlock, err := db.lockTables(t.Context(), 0) // prevent folds, so that later records stay in the log
 	if err != nil || unlock == nil {
 		t.Fatalf("lockTables: %t, %v", unlock == nil, err)
@@ -428,65 +429,65 @@ func TestLawImportIsNoOrphan(t *testing.T) {
 	}
 	later := mustOpen(t, dir, o)
 	defer later.Close()
-	if got, _, err := dump(later, engine.Newest); err != nil || len(got) != 31 {
+	if got, _, err := fixture.Dump(later, engine.Newest); err != nil || len(got) != 31 {
 		t.Errorf("%d keys are there, %v, want 31", len(got), err)
 	}
 }
 
 // A merge keeps a delete if an older table is damaged, because that table may have the key.
 func TestLawMergeBesideDamage(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
-	clock := newLawClock()
-	o := Options{Now: clock.now, sizes: lawSizes}
+	dir := filepath.Join(fixture.Dir(t), "db")
+	clock := fixture.NewClock()
+	o := Options{Now: clock.Now, sizes: lawSizes}
 	o.sizes.fold, o.sizes.keep, o.sizes.slice = 2<<10, 0, 1<<20
 	db := mustOpen(t, dir, o)
 	defer func() { db.Close() }()
-	mustUpdate(t, db, map[string]*cell{userIKey("k07"): {value: "v"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k07"): {Value: "v"}})
 	unlock, err := db.lockTables(t.Context(), 0) // so that only the test folds and merges
 	if err != nil || unlock == nil {
 		t.Fatalf("lockTables: %t, %v", unlock == nil, err)
 	}
 	defer unlock()
-	mustUpdate(t, db, set(0, 60, 400)) // this becomes a table of a higher tier
+	fixture.MustUpdate(t, db, set(0, 60, 400)) // this becomes a table of a higher tier
 	if err := errors.Join(db.SetSetting(t.Context(), setting.Keep, "0s"), db.fold(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	large := ""
-	for name := range readImage(t, dir) {
+	for name := range fixture.ReadImage(t, dir) {
 		if strings.HasSuffix(name, table.Suffix) {
 			large = name
 		}
 	}
 	for i := range mergeFan {
-		clock.ms += 1000
-		writes := map[string]*cell{userIKey(fmt.Sprint("n", i)): {value: "n"}}
+		clock.Ms += 1000
+		writes := map[string]*fixture.Cell{fixture.UserKey(fmt.Sprint("n", i)): {Value: "n"}}
 		if i == 0 { // so that the history ends before the merge
-			writes[userIKey("k07")] = nil
+			writes[fixture.UserKey("k07")] = nil
 		}
-		mustUpdate(t, db, writes)
+		fixture.MustUpdate(t, db, writes)
 		if err := db.fold(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	db.Close()
-	img := readImage(t, dir)
+	img := fixture.ReadImage(t, dir)
 	bad := maps.Clone(img)
 	bad[large] = bytes.Clone(img[large])
 	for i := tabletest.Parts(img[large])[0].Off; i < int64(len(bad[large]))/2; i++ {
 		bad[large][i] ^= 0xff
 	}
-	bad.write(t, dir)
+	bad.Write(t, dir)
 	db = mustOpen(t, dir, o)
 	if more, err := db.mergeSlice(t.Context(), 1<<20); err != nil || !more {
 		t.Fatalf("mergeSlice = %t, %v, want that small tables are merged", more, err)
 	}
-	after := readImage(t, dir)
+	after := fixture.ReadImage(t, dir)
 	after[large] = img[large] // repaired
 	db.Close()
-	after.write(t, dir)
+	after.Write(t, dir)
 	db = mustOpen(t, dir, o)
-	got, _, err := dump(db, engine.Newest)
-	if _, there := got[userIKey("k07")]; err != nil || there || len(got) != 59+mergeFan {
+	got, _, err := fixture.Dump(db, engine.Newest)
+	if _, there := got[fixture.UserKey("k07")]; err != nil || there || len(got) != 59+mergeFan {
 		t.Errorf("%d keys, %v, the deleted one among them: %t, want %d without it", len(got), err, there, 59+mergeFan)
 	}
 }

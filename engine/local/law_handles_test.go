@@ -15,6 +15,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -29,8 +30,8 @@ import (
 
 // A savedState is a copy of the directory, with its model.
 type savedState struct {
-	files image
-	model lawModel
+	files fixture.Image
+	model fixture.Model
 	from  engine.Rev
 	ident manifest.Identity
 }
@@ -39,7 +40,7 @@ type savedState struct {
 // also have expired keys.
 type savedSnapshot struct {
 	path  string
-	state lawState
+	state fixture.State
 }
 
 type handlesRun struct {
@@ -85,22 +86,22 @@ func (h *handlesRun) must(what string, err error) {
 // kill runs an operation in another process and kills it at one of its calls. The process is
 // simulated: it has its own DB, and its files are closed when it is killed.
 func (h *handlesRun) kill() {
-	fsys := &faultFS{FS: h.fsys, fault: fault{at: 1 + h.r.IntN(60), times: forever, part: part(h.r.IntN(5))}}
+	fsys := &fixture.FaultFS{FS: h.fsys, Fault: fixture.Fault{At: 1 + h.r.IntN(60), Times: fixture.Forever, Part: fixture.Part(h.r.IntN(5))}}
 	o := h.options()
-	o.FS, o.openAppender, o.Notice = fsys, fsys.openAppender, nil
+	o.FS, o.openAppender, o.Notice = fsys, faultyAppenderOn(fsys), nil
 	db := mustOpen(h.t, h.dir, o)
-	var open map[string]*cell // the writes that the killed process may have committed
+	var open map[string]*fixture.Cell // the writes that the killed process may have committed
 	operation := h.r.IntN(5)
 	err := func() (err error) {
 		defer func() {
-			if r := recover(); r != nil && r != (killed{}) {
+			if r := recover(); r != nil && r != (fixture.Killed{}) {
 				panic(r)
 			}
 		}()
 		switch operation {
 		case 0:
 			open = h.writes(1 + h.r.IntN(4))
-			_, err = updateAll(db, open)
+			_, err = fixture.UpdateAll(db, open)
 		case 1:
 			items := h.writes(40)
 			open = h.changes(items, engine.Replace)
@@ -118,12 +119,12 @@ func (h *handlesRun) kill() {
 		db.w.timer.Stop()
 	}
 	call := "the end"
-	if fsys.dead.Load() {
-		call = fsys.names[fsys.fault.at-1]
+	if fsys.Dead.Load() {
+		call = fsys.Names[fsys.Fault.At-1]
 	} else if err != nil {
 		h.failf("operation %d = %v", operation, err)
 	}
-	fsys.end()
+	fsys.End()
 	h.did("  operation %d, at %s, with %d keys", operation, call, len(open))
 	for range h.r.IntN(3) {
 		h.afterKill(&open)
@@ -134,13 +135,13 @@ func (h *handlesRun) kill() {
 	err = db.Update(h.ctx, func(tx engine.Tx) error {
 		tx.OnCommit(func(r engine.Rev) { rev = r })
 		h.settle(tx, &open)
-		return put(tx, writes)
+		return fixture.Put(tx, writes)
 	})
 	h.committed(db, rev, err, writes)
 }
 
 // afterKill lets another process do something that is not a write.
-func (h *handlesRun) afterKill(open *map[string]*cell) {
+func (h *handlesRun) afterKill(open *map[string]*fixture.Cell) {
 	db := h.db()
 	switch h.r.IntN(4) {
 	case 0:
@@ -164,14 +165,14 @@ func (h *handlesRun) afterKill(open *map[string]*cell) {
 
 // settle compares the newest state with the model. If the state has the writes of the killed
 // process, they are committed from then on.
-func (h *handlesRun) settle(tx engine.Tx, open *map[string]*cell) {
-	if len(*open) > 0 && tx.Rev() == h.model.rev()+1 {
+func (h *handlesRun) settle(tx engine.Tx, open *map[string]*fixture.Cell) {
+	if len(*open) > 0 && tx.Rev() == h.model.Rev()+1 {
 		h.committed(tx.(*dbTx).db, tx.Rev(), nil, *open)
 		*open = nil
 	}
-	got, err := readAll(tx)
-	if d := differ(got, h.want(engine.Newest)); err != nil || d != "" || tx.Rev() != h.model.rev() {
-		h.failf("after a kill: revision %d, want %d: %v, %s", tx.Rev(), h.model.rev(), err, d)
+	got, err := fixture.ReadAll(tx)
+	if d := fixture.Differ(got, h.want(engine.Newest)); err != nil || d != "" || tx.Rev() != h.model.Rev() {
+		h.failf("after a kill: revision %d, want %d: %v, %s", tx.Rev(), h.model.Rev(), err, d)
 	}
 }
 
@@ -194,10 +195,10 @@ func (h *handlesRun) takeBack() {
 func (h *handlesRun) snapshot() {
 	path := filepath.Join(filepath.Dir(h.dir), fmt.Sprintf("%d.kvs", len(h.steps)))
 	info, err := h.db().Snapshot(h.ctx, path)
-	if err != nil || info.Rev != h.model.rev() {
-		h.failf("Snapshot = revision %d, %v, want %d", info.Rev, err, h.model.rev())
+	if err != nil || info.Rev != h.model.Rev() {
+		h.failf("Snapshot = revision %d, %v, want %d", info.Rev, err, h.model.Rev())
 	}
-	h.snaps = append(h.snaps, savedSnapshot{path, h.model.newest()})
+	h.snaps = append(h.snaps, savedSnapshot{path, h.model.Newest()})
 }
 
 // restore replaces the database with a snapshot.
@@ -206,25 +207,25 @@ func (h *handlesRun) restore() {
 		return
 	}
 	snap := h.snaps[h.r.IntN(len(h.snaps))]
-	_, kept, err := backup.RestoreInPlace(h.ctx, snap.path, h.dir, backup.Options{FS: h.fsys, Now: h.clock.now})
+	_, kept, err := backup.RestoreInPlace(h.ctx, snap.path, h.dir, backup.Options{FS: h.fsys, Now: h.clock.Now})
 	h.must("RestoreInPlace", err)
 	h.follow(true)
 	h.must("RemoveAll", backup.RemoveTree(h.fsys, kept))
 	rev, stamp, err := h.db().Beginning(h.ctx)
-	if err != nil || rev <= h.model.rev() || stamp <= h.model.stamps[h.model.rev()] {
-		h.failf("after a restore history begins at revision %d, %v, want more than %d", rev, err, h.model.rev())
+	if err != nil || rev <= h.model.Rev() || stamp <= h.model.Stamps[h.model.Rev()] {
+		h.failf("after a restore history begins at revision %d, %v, want more than %d", rev, err, h.model.Rev())
 	}
-	for h.model.rev() < rev-1 { // the snapshot may be newer than the database, if an older copy was restored
-		h.model.commit(nil, h.model.stamps[h.model.rev()])
+	for h.model.Rev() < rev-1 { // the snapshot may be newer than the database, if an older copy was restored
+		h.model.Commit(nil, h.model.Stamps[h.model.Rev()])
 	}
-	writes := make(map[string]*cell)
-	for ikey := range h.model.newest() {
+	writes := make(map[string]*fixture.Cell)
+	for ikey := range h.model.Newest() {
 		writes[ikey] = nil
 	}
 	for ikey, c := range snap.state {
 		writes[ikey] = &c
 	}
-	h.model.commit(writes, stamp)
+	h.model.Commit(writes, stamp)
 	h.from = rev
 }
 
@@ -234,7 +235,7 @@ func (h *handlesRun) repair() {
 		h.must("writeFile", writeFile(h.fsys, filepath.Join(h.dir, log.MarkFile), make([]byte, h.r.IntN(log.MarkSize+1))))
 		h.torn = true // the repair leaves MARK to the next writer
 	}
-	_, err := repair.InPlace(h.ctx, h.fsys, h.dir, repair.Options{Now: h.clock.now})
+	_, err := repair.InPlace(h.ctx, h.fsys, h.dir, repair.Options{Now: h.clock.Now})
 	h.must("Repair", err)
 }
 
@@ -244,10 +245,10 @@ func (h *handlesRun) save() {
 	files, err := readTree(h.fsys, h.dir)
 	h.must("readTree", err)
 	m := h.model
-	n := len(m.states)
+	n := len(m.States)
 	h.saved = append(h.saved, savedState{
 		files: files, from: h.from, ident: man.Ident,
-		model: lawModel{states: m.states[:n:n], stamps: m.stamps[:n:n], writes: m.writes[:n:n]},
+		model: fixture.Model{States: m.States[:n:n], Stamps: m.Stamps[:n:n], Writes: m.Writes[:n:n]},
 	})
 }
 
@@ -272,7 +273,7 @@ func (h *handlesRun) copyBack() {
 		}
 	}
 	h.must("writeTree", writeTree(h.fsys, h.dir, s.files))
-	h.did("  to revision %d", len(s.model.stamps)-1)
+	h.did("  to revision %d", len(s.model.Stamps)-1)
 	h.isNow(s)
 	h.follow(man.Ident != s.ident)
 }
@@ -329,17 +330,17 @@ func (h *handlesRun) newLog() {
 func (h *handlesRun) wrongClock() {
 	o := h.options()
 	wrong := []int{-20, -3, 17}[h.r.IntN(3)]
-	o.Now = func() time.Time { return h.clock.now().AddDate(wrong, 0, 0) }
+	o.Now = func() time.Time { return h.clock.Now().AddDate(wrong, 0, 0) }
 	o.sizes.fold = 1 << 30 // this DB does not fold
 	db := mustOpen(h.t, h.dir, o)
 	defer db.Close()
 	writes := h.writes(3)
 	for _, c := range writes {
 		if c != nil {
-			c.expires = 0
+			c.Expires = 0
 		}
 	}
-	rev, err := updateAll(db, writes)
+	rev, err := fixture.UpdateAll(db, writes)
 	h.committed(db, rev, err, writes)
 }
 
@@ -371,7 +372,7 @@ func (h *handlesRun) follow(replaced bool) {
 		}
 		if operation == 3 {
 			db.markChecked = time.Time{} // as after a second
-			_, _, err = dump(db, engine.Newest)
+			_, _, err = fixture.Dump(db, engine.Newest)
 		}
 		if replaced != errors.Is(err, engine.ErrReplaced) || !replaced && err != nil {
 			h.failf("operation %d of DB %d = %v, was the database replaced? %t", operation, i, err, replaced)
@@ -390,7 +391,7 @@ func (h *handlesRun) follow(replaced bool) {
 // files.
 func TestLawHandles(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // little memory is in use at any time
-	tmp := lawDir(t)
+	tmp := fixture.Dir(t)
 	kinds := make(map[string]int)
 	steps := 0
 	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
@@ -451,17 +452,17 @@ func runHandles(t *testing.T, dir string, seeds []uint64, kinds map[string]int) 
 	}()
 	for _, seed := range seeds {
 		h.r = rand.New(rand.NewPCG(seed, 0))
-		if h.model.rev() > 0 && h.r.IntN(4) == 0 {
+		if h.model.Rev() > 0 && h.r.IntN(4) == 0 {
 			h.disturb()
 		} else {
 			h.step()
 		}
-		if h.model.rev() > 0 {
+		if h.model.Rev() > 0 {
 			h.look()
 		}
 	}
 	h.close()
-	if h.model.rev() == 0 {
+	if h.model.Rev() == 0 {
 		return ""
 	}
 	h.everything()

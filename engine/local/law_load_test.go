@@ -12,24 +12,25 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
 
 // loadOptions returns options with which all except the shortest loads write tables.
-func loadOptions(clock *lawClock) Options {
-	return Options{Now: clock.now, Author: "w", Wait: -1, sizes: lawSizes}
+func loadOptions(clock *fixture.Clock) Options {
+	return Options{Now: clock.Now, Author: "w", Wait: -1, sizes: lawSizes}
 }
 
 // loadItems returns new items in the order of their keys, except a few.
-func loadItems(r *rand.Rand, clock *lawClock) []engine.Write {
+func loadItems(r *rand.Rand, clock *fixture.Clock) []engine.Write {
 	key := func(i int) string { return fmt.Sprintf("%06d", i) }
 	value := func() []byte { return bytes.Repeat([]byte{byte('a' + r.IntN(26))}, r.IntN(1500)) }
 	var items []engine.Write
 	for i := range r.IntN([]int{60, 300}[r.IntN(2)]) {
 		it := engine.Write{Key: key(2*i + 1), Value: value()}
 		if r.IntN(8) == 0 {
-			it.Expires = clock.now().Add(time.Hour)
+			it.Expires = clock.Now().Add(time.Hour)
 		}
 		items = append(items, it)
 	}
@@ -48,7 +49,7 @@ func loadItems(r *rand.Rand, clock *lawClock) []engine.Write {
 		case 2:
 			it.Delete, it.Value, it.Expires = true, nil, time.Time{}
 		case 3:
-			it.Expires = clock.now().Add(-time.Hour)
+			it.Expires = clock.Now().Add(-time.Hour)
 		case 4:
 			it.Family = "other"
 		}
@@ -70,10 +71,10 @@ func yieldItems(items []engine.Write) iter.Seq2[engine.Write, error] {
 	}
 }
 
-func stateOf(t *testing.T, s engine.Store) (all lawState) {
+func stateOf(t *testing.T, s engine.Store) (all fixture.State) {
 	t.Helper()
 	err := s.View(t.Context(), func(tx engine.Tx) (err error) {
-		all, err = readAll(tx)
+		all, err = fixture.ReadAll(tx)
 		return err
 	})
 	if err != nil {
@@ -85,12 +86,12 @@ func stateOf(t *testing.T, s engine.Store) (all lawState) {
 // A load that writes tables has the same result as a load that writes a record, in an existing
 // database and in a new one.
 func TestLawLoad(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
+	dir := filepath.Join(fixture.Dir(t), "db")
 	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
 		defer os.RemoveAll(dir)
-		clock := newLawClock()
+		clock := fixture.NewClock()
 		db := mustOpen(t, dir, loadOptions(clock))
-		mem := Memory(Options{Now: clock.now})
+		mem := Memory(Options{Now: clock.Now})
 		stores := []engine.Store{db, mem}
 		on := []engine.OnConflict{engine.Replace, engine.Keep}[r.IntN(2)]
 		loads := [][]engine.Write{loadItems(r, clock)}
@@ -115,7 +116,7 @@ func TestLawLoad(t *testing.T) {
 				t.Fatalf("Load of %d items counts %+v, in memory %+v", len(items), results[0], results[1])
 			}
 		}
-		if d := differ(stateOf(t, db), stateOf(t, mem)); d != "" {
+		if d := fixture.Differ(stateOf(t, db), stateOf(t, mem)); d != "" {
 			t.Fatal(d)
 		}
 		if left, err := filepath.Glob(filepath.Join(dir, table.Dir, "*.tmp")); err != nil || len(left) > 0 {
@@ -132,9 +133,9 @@ func TestLoadBadItem(t *testing.T) {
 	for _, exists := range []bool{false, true} {
 		parent := t.TempDir()
 		dir := filepath.Join(parent, "t.kv")
-		db := mustOpen(t, dir, loadOptions(newLawClock()))
+		db := mustOpen(t, dir, loadOptions(fixture.NewClock()))
 		if exists {
-			mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: "v"}})
+			fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
 		}
 		_, err := db.Load(t.Context(), func(yield func(engine.Write, error) bool) {
 			for i := range 200 { // enough for several blocks
@@ -153,7 +154,7 @@ func TestLoadBadItem(t *testing.T) {
 		if exists {
 			parent = filepath.Join(dir, table.Dir)
 		}
-		if left := filesOf(t, parent); len(left) > 0 {
+		if left := fixture.FilesOf(t, parent); len(left) > 0 {
 			t.Errorf("database there %t: Load leaves %v", exists, left)
 		}
 	}
@@ -164,11 +165,11 @@ func TestLoadBadItem(t *testing.T) {
 func TestLawLoadWhileWritten(t *testing.T) {
 	for _, exists := range []bool{false, true} {
 		for _, on := range []engine.OnConflict{engine.Replace, engine.Keep, engine.Fail} {
-			dir := filepath.Join(lawDir(t), "db")
-			o := loadOptions(newLawClock())
+			dir := filepath.Join(fixture.Dir(t), "db")
+			o := loadOptions(fixture.NewClock())
 			if exists {
 				db := mustOpen(t, dir, o)
-				mustUpdate(t, db, map[string]*cell{userIKey("a"): {value: "before"}})
+				fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "before"}})
 				db.Close()
 			}
 			db := mustOpen(t, dir, o)
@@ -176,7 +177,7 @@ func TestLawLoadWhileWritten(t *testing.T) {
 				for i := range 100 {
 					if i == 70 {
 						other := mustOpen(t, dir, o)
-						mustUpdate(t, other, map[string]*cell{userIKey("k033"): {value: "of the other"}})
+						fixture.MustUpdate(t, other, map[string]*fixture.Cell{fixture.UserKey("k033"): {Value: "of the other"}})
 						other.Close()
 					}
 					if !yield(engine.Write{Key: fmt.Sprintf("k%03d", i), Value: make([]byte, 1000)}, nil) {
@@ -196,8 +197,8 @@ func TestLawLoadWhileWritten(t *testing.T) {
 				t.Errorf("there %t, on conflict %d: Load = %+v, %v, want %+v", exists, on, res, err, want)
 			}
 			later := mustOpen(t, dir, o)
-			if c := stateOf(t, later)[userIKey("k033")]; (c.value == "of the other") != (on != engine.Replace) {
-				t.Errorf("there %t, on conflict %d: k033 = %.20q", exists, on, c.value)
+			if c := stateOf(t, later)[fixture.UserKey("k033")]; (c.Value == "of the other") != (on != engine.Replace) {
+				t.Errorf("there %t, on conflict %d: k033 = %.20q", exists, on, c.Value)
 			}
 			later.Close()
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 )
 
@@ -18,11 +19,11 @@ import (
 func (m *modelRun) look() {
 	db := m.db()
 	at := engine.Newest
-	if m.r.IntN(3) > 0 && m.model.rev() > 0 {
-		at = 1 + engine.Rev(m.r.Uint64N(uint64(m.model.rev())))
+	if m.r.IntN(3) > 0 && m.model.Rev() > 0 {
+		at = 1 + engine.Rev(m.r.Uint64N(uint64(m.model.Rev())))
 	}
 	err := db.ViewAt(m.ctx, at, func(tx engine.Tx) error {
-		if want := m.model.rev(); at == engine.Newest && tx.Rev() != want {
+		if want := m.model.Rev(); at == engine.Newest && tx.Rev() != want {
 			m.failf("the newest revision is %d, want %d", tx.Rev(), want)
 		}
 		want, unsure := m.want(at), m.unsure(at)
@@ -47,20 +48,20 @@ func (m *modelRun) look() {
 	}
 }
 
-func (m *modelRun) want(at engine.Rev) lawState {
+func (m *modelRun) want(at engine.Rev) fixture.State {
 	if at == engine.Newest {
-		return m.model.newest().at(m.clock.ms)
+		return m.model.Newest().At(m.clock.Ms)
 	}
 	if m.disturbed {
-		return m.model.states[at].at(m.seenAt(at))
+		return m.model.States[at].At(m.seenAt(at))
 	}
-	return m.model.past(at)
+	return m.model.Past(at)
 }
 
 // seenAt returns the time that decides which keys have expired in an earlier state. Clocks may have
 // been wrong.
 func (m *modelRun) seenAt(at engine.Rev) int64 {
-	return m.model.stamps[at].Time().UnixMilli()
+	return m.model.Stamps[at].Time().UnixMilli()
 }
 
 // unsure returns the keys of an earlier state that may be missing, because a merge may have dropped
@@ -69,8 +70,8 @@ func (m *modelRun) unsure(at engine.Rev) map[string]bool {
 	if !m.disturbed || at == engine.Newest {
 		return nil
 	}
-	seen, latest := m.model.stamps[at].Time(), time.Time{}
-	for _, stamp := range m.model.stamps[:at] {
+	seen, latest := m.model.Stamps[at].Time(), time.Time{}
+	for _, stamp := range m.model.Stamps[:at] {
 		if t := stamp.Time(); t.After(latest) {
 			latest = t
 		}
@@ -79,8 +80,8 @@ func (m *modelRun) unsure(at engine.Rev) map[string]bool {
 		return nil
 	}
 	keys := make(map[string]bool)
-	for ikey, c := range m.model.states[at] {
-		if c.expires > seen.UnixMilli() && c.expires <= latest.UnixMilli() {
+	for ikey, c := range m.model.States[at] {
+		if c.Expires > seen.UnixMilli() && c.Expires <= latest.UnixMilli() {
 			keys[ikey] = true
 		}
 	}
@@ -88,22 +89,22 @@ func (m *modelRun) unsure(at engine.Rev) map[string]bool {
 }
 
 // get compares a random key.
-func (m *modelRun) get(tx engine.Tx, want lawState) string {
+func (m *modelRun) get(tx engine.Tx, want fixture.State) string {
 	return m.getKey(tx, m.key(), want)
 }
 
-func (m *modelRun) getKey(tx engine.Tx, ikey string, want lawState) string {
+func (m *modelRun) getKey(tx engine.Tx, ikey string, want fixture.State) string {
 	family, key := table.SplitKey([]byte(ikey))
 	e, err := tx.In(string(family)).Get(string(key))
 	c, ok := want[ikey]
-	if ok && (err != nil || cellOf(e) != c) || !ok && !errors.Is(err, engine.ErrNotFound) {
-		return fmt.Sprintf("Get(%q) = %q, %v, want %q, %t", ikey, e.Value, err, c.value, ok)
+	if ok && (err != nil || fixture.CellOf(e) != c) || !ok && !errors.Is(err, engine.ErrNotFound) {
+		return fmt.Sprintf("Get(%q) = %q, %v, want %q, %t", ikey, e.Value, err, c.Value, ok)
 	}
 	return ""
 }
 
 // scan compares a random range in both directions, with or without a limit.
-func (m *modelRun) scan(tx engine.Tx, want lawState) string {
+func (m *modelRun) scan(tx engine.Tx, want fixture.State) string {
 	family := []string{"", "a", "b.c", "none"}[m.r.IntN(4)]
 	r := engine.Range{Reverse: m.r.IntN(2) == 0, KeysOnly: m.r.IntN(3) == 0}
 	bound := func() string { _, k := table.SplitKey([]byte(m.key())); return string(k) }
@@ -148,11 +149,11 @@ func (m *modelRun) scan(tx engine.Tx, want lawState) string {
 		}
 		c := want[string(table.AppendKey(nil, family, e.Key))]
 		if r.KeysOnly {
-			if e.Value != nil || e.Size != len(c.value) {
-				return fmt.Sprintf("Scan(%+v) of %q: key %q has size %d, want %d", r, family, e.Key, e.Size, len(c.value))
+			if e.Value != nil || e.Size != len(c.Value) {
+				return fmt.Sprintf("Scan(%+v) of %q: key %q has size %d, want %d", r, family, e.Key, e.Size, len(c.Value))
 			}
-		} else if cellOf(e) != c {
-			return fmt.Sprintf("Scan(%+v) of %q: key %q = %q, want %q", r, family, e.Key, e.Value, c.value)
+		} else if fixture.CellOf(e) != c {
+			return fmt.Sprintf("Scan(%+v) of %q: key %q = %q, want %q", r, family, e.Key, e.Value, c.Value)
 		}
 		n++
 	}
@@ -170,8 +171,8 @@ func (m *modelRun) everything() {
 	db := mustOpen(m.t, m.dir, m.options())
 	defer db.Close()
 	kept := 0
-	for at := engine.Rev(1); at <= m.model.rev(); at++ {
-		got, _, err := dump(db, at)
+	for at := engine.Rev(1); at <= m.model.Rev(); at++ {
+		got, _, err := fixture.Dump(db, at)
 		if errors.Is(err, engine.ErrHistoryGone) && kept == 0 {
 			continue
 		}
@@ -180,15 +181,15 @@ func (m *modelRun) everything() {
 			delete(got, ikey)
 			delete(want, ikey)
 		}
-		if d := differ(got, want); err != nil || d != "" {
+		if d := fixture.Differ(got, want); err != nil || d != "" {
 			m.failf("at the end, revision %d: %v, %s", at, err, d)
 		}
 		kept++
-		if at%7 == 0 || at == m.model.rev() {
+		if at%7 == 0 || at == m.model.Rev() {
 			m.getAll(db, at)
 		}
 	}
-	if m.model.rev() > 0 && kept == 0 {
+	if m.model.Rev() > 0 && kept == 0 {
 		m.failf("not even the newest revision is kept")
 	}
 	if !m.disturbed { // Watch takes longer than everything else
@@ -199,8 +200,8 @@ func (m *modelRun) everything() {
 // getAll reads every key that ever existed with Get.
 func (m *modelRun) getAll(db *DB, at engine.Rev) {
 	want := m.want(at)
-	keys := make(lawState)
-	for _, s := range m.model.states {
+	keys := make(fixture.State)
+	for _, s := range m.model.States {
 		maps.Copy(keys, s)
 	}
 	for ikey := range m.unsure(at) {
@@ -222,11 +223,11 @@ func (m *modelRun) getAll(db *DB, at engine.Rev) {
 // watched compares what Watch yields from every revision on.
 func (m *modelRun) watched(db *DB) {
 	for range 40 {
-		if m.model.rev() == 0 {
+		if m.model.Rev() == 0 {
 			return
 		}
-		next := 1 + engine.Rev(m.r.Uint64N(uint64(m.model.rev())))
-		state := maps.Clone(m.model.states[next-1])
+		next := 1 + engine.Rev(m.r.Uint64N(uint64(m.model.Rev())))
+		state := maps.Clone(m.model.States[next-1])
 		for c, err := range db.Watch(m.ctx, next-1) {
 			if errors.Is(err, engine.ErrHistoryGone) {
 				break
@@ -246,9 +247,9 @@ func (m *modelRun) watched(db *DB) {
 				ikey := string(table.AppendKey(nil, ev.Family, ev.Key))
 				delete(state, ikey)
 				if !ev.Delete {
-					w := cell{value: string(ev.Value)}
+					w := fixture.Cell{Value: string(ev.Value)}
 					if !ev.Expires.IsZero() {
-						w.expires = ev.Expires.UnixMilli()
+						w.Expires = ev.Expires.UnixMilli()
 					}
 					state[ikey] = w
 				}
@@ -256,10 +257,10 @@ func (m *modelRun) watched(db *DB) {
 			if gone {
 				break
 			}
-			if d := differ(state, m.model.states[next]); d != "" {
+			if d := fixture.Differ(state, m.model.States[next]); d != "" {
 				m.failf("Watch from %d: after revision %d: %s", next, c.Rev, d)
 			}
-			if next == m.model.rev() || m.r.IntN(20) == 0 {
+			if next == m.model.Rev() || m.r.IntN(20) == 0 {
 				break
 			}
 			next++

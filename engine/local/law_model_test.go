@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
@@ -28,8 +29,8 @@ type modelRun struct {
 	ctx       context.Context
 	fsys      vfs.FS
 	dir       string
-	clock     *lawClock
-	model     *lawModel
+	clock     *fixture.Clock
+	model     *fixture.Model
 	dbs       [3]*DB
 	from      engine.Rev // the first revision whose state can be read
 	disturbed bool       // processes are killed, files replaced and clocks wrong, see handlesRun
@@ -38,7 +39,7 @@ type modelRun struct {
 
 // newModelRun returns a run without a database at dir.
 func newModelRun(t testing.TB, r *rand.Rand, dir string) *modelRun {
-	return &modelRun{t: t, r: r, ctx: t.Context(), fsys: vfs.OS, dir: dir, clock: newLawClock(), model: newLawModel()}
+	return &modelRun{t: t, r: r, ctx: t.Context(), fsys: vfs.OS, dir: dir, clock: fixture.NewClock(), model: fixture.NewModel()}
 }
 
 // close closes all DBs.
@@ -68,12 +69,12 @@ func (m *modelRun) failf(format string, args ...any) {
 }
 
 func (m *modelRun) did(format string, args ...any) {
-	m.steps = append(m.steps, fmt.Sprintf("%d: ", m.model.rev())+fmt.Sprintf(format, args...))
+	m.steps = append(m.steps, fmt.Sprintf("%d: ", m.model.Rev())+fmt.Sprintf(format, args...))
 }
 
 func (m *modelRun) options() Options {
 	return Options{
-		Now: m.clock.now, Author: "w", sizes: lawSizes,
+		Now: m.clock.Now, Author: "w", sizes: lawSizes,
 		FS: m.fsys, openAppender: appenderOn(m.fsys),
 		Notice: func(s string) {
 			if !strings.HasPrefix(s, "created ") && !m.disturbed {
@@ -103,16 +104,16 @@ func (m *modelRun) key() string {
 }
 
 // writes returns random writes for a transaction.
-func (m *modelRun) writes(n int) map[string]*cell {
-	writes := make(map[string]*cell)
+func (m *modelRun) writes(n int) map[string]*fixture.Cell {
+	writes := make(map[string]*fixture.Cell)
 	for range n {
-		var c *cell
+		var c *fixture.Cell
 		switch k := m.r.IntN(10); {
 		case k < 3:
 		case k < 5:
-			c = &cell{value: m.value(), expires: max(m.clock.ms+int64(m.r.IntN(400)-40), 1)}
+			c = &fixture.Cell{Value: m.value(), Expires: max(m.clock.Ms+int64(m.r.IntN(400)-40), 1)}
 		default:
-			c = &cell{value: m.value()}
+			c = &fixture.Cell{Value: m.value()}
 		}
 		writes[m.key()] = c
 	}
@@ -128,7 +129,7 @@ func (m *modelRun) value() string {
 }
 
 // committed adds the writes of a transaction to the model.
-func (m *modelRun) committed(db *DB, rev engine.Rev, err error, writes map[string]*cell) {
+func (m *modelRun) committed(db *DB, rev engine.Rev, err error, writes map[string]*fixture.Cell) {
 	m.t.Helper()
 	if err != nil {
 		m.failf("commit of %d keys = %v, want committed", len(writes), err)
@@ -137,18 +138,18 @@ func (m *modelRun) committed(db *DB, rev engine.Rev, err error, writes map[strin
 		return
 	}
 	for ikey, c := range writes {
-		if c != nil && c.expires != 0 && c.expires <= m.clock.ms {
+		if c != nil && c.Expires != 0 && c.Expires <= m.clock.Ms {
 			writes[ikey] = nil
 		}
 	}
-	if rev != m.model.rev()+1 {
-		m.failf("commit made revision %d, want %d", rev, m.model.rev()+1)
+	if rev != m.model.Rev()+1 {
+		m.failf("commit made revision %d, want %d", rev, m.model.Rev()+1)
 	}
-	m.model.made(writes, db.opts.now())
+	m.model.Made(writes, db.opts.now())
 }
 
 func (m *modelRun) step() {
-	m.clock.ms += int64(m.r.IntN(20))
+	m.clock.Ms += int64(m.r.IntN(20))
 	switch k := m.r.IntN(100); {
 	case k < 45:
 		m.update()
@@ -156,7 +157,7 @@ func (m *modelRun) step() {
 		m.optimistic()
 	case k < 67:
 		m.load()
-	case k < 72 && m.model.rev() == 0: // there is no database yet
+	case k < 72 && m.model.Rev() == 0: // there is no database yet
 	case k < 70:
 		db := m.db()
 		m.did("maintain")
@@ -190,11 +191,11 @@ func (m *modelRun) update() {
 	err := db.Update(m.ctx, func(tx engine.Tx) error {
 		tx.OnCommit(func(r engine.Rev) { rev = r })
 		if m.r.IntN(2) == 0 {
-			if d := m.get(tx, m.model.newest().at(m.clock.ms)); d != "" {
+			if d := m.get(tx, m.model.Newest().At(m.clock.Ms)); d != "" {
 				m.failf("in Update: %s", d)
 			}
 		}
-		return put(tx, writes)
+		return fixture.Put(tx, writes)
 	})
 	m.committed(db, rev, err, writes)
 }
@@ -207,14 +208,14 @@ func (m *modelRun) optimistic() {
 		m.failf("Begin: %v", err)
 	}
 	defer tx.Rollback()
-	read, now := m.key(), m.clock.ms
-	seen := m.model.newest().at(now)
+	read, now := m.key(), m.clock.Ms
+	seen := m.model.Newest().At(now)
 	family, key := table.SplitKey([]byte(read))
 	e, err := tx.In(string(family)).Get(string(key))
-	if c, ok := seen[read]; ok != (err == nil) || ok && cellOf(e) != c {
-		m.failf("Begin: Get(%q) = %q, %v, want %q, %t", read, e.Value, err, c.value, ok)
+	if c, ok := seen[read]; ok != (err == nil) || ok && fixture.CellOf(e) != c {
+		m.failf("Begin: Get(%q) = %q, %v, want %q, %t", read, e.Value, err, c.Value, ok)
 	}
-	before := m.model.rev()
+	before := m.model.Rev()
 	for range m.r.IntN(3) {
 		m.update()
 	}
@@ -222,24 +223,24 @@ func (m *modelRun) optimistic() {
 		m.load()
 	}
 	touched := false
-	for _, s := range m.model.states[before+1:] {
-		_, had := m.model.states[before][read]
+	for _, s := range m.model.States[before+1:] {
+		_, had := m.model.States[before][read]
 		c, has := s[read]
-		touched = touched || had != has || c != m.model.states[before][read]
+		touched = touched || had != has || c != m.model.States[before][read]
 	}
 	again, err := tx.In(string(family)).Get(string(key))
-	if c, ok := seen[read]; ok != (err == nil) || ok && cellOf(again) != c {
-		m.failf("Begin, later: Get(%q) = %q, %v, want %q, %t", read, again.Value, err, c.value, ok)
+	if c, ok := seen[read]; ok != (err == nil) || ok && fixture.CellOf(again) != c {
+		m.failf("Begin, later: Get(%q) = %q, %v, want %q, %t", read, again.Value, err, c.Value, ok)
 	}
 	writes := m.writes(1 + m.r.IntN(2))
-	if err := put(tx, writes); err != nil {
+	if err := fixture.Put(tx, writes); err != nil {
 		m.failf("write: %v", err)
 	}
 	tx.OnCommit(func(r engine.Rev) { rev = r })
 	err = tx.Commit(m.ctx)
 	m.did("optimistic commit from %d: %v", before, err)
 	if errors.Is(err, engine.ErrConflict) {
-		if m.model.rev() == before {
+		if m.model.Rev() == before {
 			m.failf("Commit = %v, though nothing was committed meanwhile", err)
 		}
 		if rev != 0 {
@@ -261,17 +262,17 @@ func (m *modelRun) load() {
 	if m.r.IntN(5) == 0 { // large enough for a higher tier
 		for _, c := range items {
 			if c != nil {
-				c.value = strings.Repeat(c.value+"x", 100)
+				c.Value = strings.Repeat(c.Value+"x", 100)
 			}
 		}
 	}
 	on := []engine.OnConflict{engine.Replace, engine.Keep}[m.r.IntN(2)]
 	if on == engine.Keep {
-		maps.DeleteFunc(items, func(_ string, c *cell) bool { return c == nil })
+		maps.DeleteFunc(items, func(_ string, c *fixture.Cell) bool { return c == nil })
 	}
 	writes := m.changes(items, on)
 	db := m.db()
-	if m.r.IntN(3) == 0 && m.model.rev() > 0 {
+	if m.r.IntN(3) == 0 && m.model.Rev() > 0 {
 		// As if another process were merging tables, so that the load stays in the log.
 		if unlock, err := db.lockTables(m.ctx, 0); unlock != nil && err == nil {
 			defer unlock()
@@ -286,12 +287,12 @@ func (m *modelRun) load() {
 }
 
 // changes returns the writes that a load of items must make.
-func (m *modelRun) changes(items map[string]*cell, on engine.OnConflict) map[string]*cell {
-	writes := make(map[string]*cell)
-	now := m.model.newest().at(m.clock.ms)
+func (m *modelRun) changes(items map[string]*fixture.Cell, on engine.OnConflict) map[string]*fixture.Cell {
+	writes := make(map[string]*fixture.Cell)
+	now := m.model.Newest().At(m.clock.Ms)
 	for ikey, c := range items {
 		old, there := now[ikey]
-		gone := c == nil || c.expires != 0 && c.expires <= m.clock.ms
+		gone := c == nil || c.Expires != 0 && c.Expires <= m.clock.Ms
 		switch {
 		case there && (on == engine.Keep || !gone && old == *c), !there && gone:
 		case gone:
@@ -304,16 +305,16 @@ func (m *modelRun) changes(items map[string]*cell, on engine.OnConflict) map[str
 }
 
 // itemsOf yields the writes of these internal keys, in their order.
-func itemsOf(writes map[string]*cell, ikeys []string) iter.Seq2[engine.Write, error] {
+func itemsOf(writes map[string]*fixture.Cell, ikeys []string) iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		for _, ikey := range ikeys {
 			c := writes[ikey]
 			family, key := table.SplitKey([]byte(ikey))
 			it := engine.Write{Family: string(family), Key: string(key), Delete: c == nil}
 			if c != nil {
-				it.Value = []byte(c.value)
-				if c.expires != 0 {
-					it.Expires = time.UnixMilli(c.expires)
+				it.Value = []byte(c.Value)
+				if c.Expires != 0 {
+					it.Expires = time.UnixMilli(c.Expires)
 				}
 			}
 			if !yield(it, nil) {
@@ -324,7 +325,7 @@ func itemsOf(writes map[string]*cell, ikeys []string) iter.Seq2[engine.Write, er
 }
 
 // shuffled returns the keys of writes in random order.
-func (m *modelRun) shuffled(writes map[string]*cell) []string {
+func (m *modelRun) shuffled(writes map[string]*fixture.Cell) []string {
 	ikeys := slices.Sorted(maps.Keys(writes))
 	m.r.Shuffle(len(ikeys), func(i, j int) { ikeys[i], ikeys[j] = ikeys[j], ikeys[i] })
 	return ikeys
@@ -345,10 +346,10 @@ func (m *modelRun) compact() {
 	if o.Keep == nil || m.disturbed {
 		return
 	}
-	cutoff := m.clock.now().Add(-keep)
-	for rev := info.HistoryFrom; rev <= m.model.rev(); rev++ {
-		if !m.model.stamps[rev].Time().After(cutoff) {
-			m.failf("Compact keeps revision %d of %v, longer than %v", rev, m.model.stamps[rev].Time(), cutoff)
+	cutoff := m.clock.Now().Add(-keep)
+	for rev := info.HistoryFrom; rev <= m.model.Rev(); rev++ {
+		if !m.model.Stamps[rev].Time().After(cutoff) {
+			m.failf("Compact keeps revision %d of %v, longer than %v", rev, m.model.Stamps[rev].Time(), cutoff)
 		}
 	}
 }
@@ -356,7 +357,7 @@ func (m *modelRun) compact() {
 // After random operations, the database reads as a model that keeps every state, at every revision
 // that the database still has.
 func TestLawModel(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "m.kv")
+	dir := filepath.Join(fixture.Dir(t), "m.kv")
 	search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 		m := newModelRun(t, r, dir)
 		defer m.end()

@@ -15,6 +15,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
@@ -271,7 +272,7 @@ func (a *orderAppender) Append(first engine.Rev, records [][]byte) error {
 // An orderRun is the workload whose calls are checked.
 type orderRun struct {
 	*orderFS
-	clock *lawClock
+	clock *fixture.Clock
 	db    *DB
 }
 
@@ -282,13 +283,13 @@ func (r *orderRun) open() {
 	}
 	s := lawSizes
 	s.fold, s.keep = 1<<20, 1<<10
-	r.db = mustOpen(r.t, r.dir, Options{Now: r.clock.now, Author: "w", FS: r.orderFS, sizes: s, openAppender: r.openAppender})
+	r.db = mustOpen(r.t, r.dir, Options{Now: r.clock.Now, Author: "w", FS: r.orderFS, sizes: s, openAppender: r.openAppender})
 }
 
 // do runs a call that must succeed. After that, everything must be on the disk.
 func (r *orderRun) do(what string, f func(ctx context.Context) error) {
 	r.t.Helper()
-	r.clock.ms++
+	r.clock.Ms++
 	if err := f(r.t.Context()); err != nil {
 		r.t.Fatalf("%s: %v", what, err)
 	}
@@ -298,11 +299,11 @@ func (r *orderRun) do(what string, f func(ctx context.Context) error) {
 func (r *orderRun) set(keys, size int) {
 	r.t.Helper()
 	r.do(fmt.Sprintf("a transaction of %d keys", keys), func(context.Context) error {
-		writes := make(map[string]*cell)
+		writes := make(map[string]*fixture.Cell)
 		for i := range keys {
-			writes[userIKey(fmt.Sprintf("k%02d", i))] = &cell{value: strings.Repeat("v", size)}
+			writes[fixture.UserKey(fmt.Sprintf("k%02d", i))] = &fixture.Cell{Value: strings.Repeat("v", size)}
 		}
-		_, err := updateAll(r.db, writes)
+		_, err := fixture.UpdateAll(r.db, writes)
 		return err
 	})
 }
@@ -341,7 +342,7 @@ func (r *orderRun) died(otherBoot bool) {
 	}
 	r.set(1, 7)
 	if otherBoot {
-		old = asOtherBoot(r.t, old)
+		old = fixture.AsOtherBoot(r.t, old)
 	}
 	if err := os.WriteFile(path, old, 0o600); err != nil {
 		r.t.Fatal(err)
@@ -364,8 +365,8 @@ func (r *orderRun) died(otherBoot bool) {
 // replacement is on the disk, and no file gets its name before its bytes are. So a power failure
 // never loses what was promised.
 func TestLawOrderOfSyncs(t *testing.T) {
-	base := lawDir(t)
-	r := &orderRun{orderFS: newOrderFS(t, filepath.Join(base, "a.kv")), clock: newLawClock()}
+	base := fixture.Dir(t)
+	r := &orderRun{orderFS: newOrderFS(t, filepath.Join(base, "a.kv")), clock: fixture.NewClock()}
 	r.open()
 	defer func() { r.db.Close() }()
 	for round := range 3 {
@@ -379,7 +380,7 @@ func TestLawOrderOfSyncs(t *testing.T) {
 		r.do("maintenance", func(ctx context.Context) error { return r.db.maintain(ctx, 3) })
 	}
 	r.do("a delete", func(context.Context) error {
-		_, err := updateAll(r.db, map[string]*cell{userIKey("k01"): nil})
+		_, err := fixture.UpdateAll(r.db, map[string]*fixture.Cell{fixture.UserKey("k01"): nil})
 		return err
 	})
 	keep := time.Duration(0)
@@ -396,7 +397,7 @@ func TestLawOrderOfSyncs(t *testing.T) {
 		}
 		// With these settings, commits need not be on the disk.
 		for range 3 {
-			if _, err := updateAll(r.db, map[string]*cell{userIKey("k"): {value: strings.Repeat(mode, 60)}}); err != nil {
+			if _, err := fixture.UpdateAll(r.db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: strings.Repeat(mode, 60)}}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -442,8 +443,8 @@ func (r *orderRun) recoveries() {
 	r.set(1, 11)
 	// An append fails after it has written everything, within a segment and at its end.
 	for _, keys := range []int{1, 40} {
-		r.fail = func(segment string) error { r.dirty[segment] = true; return errFault }
-		_, err := updateAll(r.db, map[string]*cell{userIKey("never"): {value: strings.Repeat("n", 40*keys)}})
+		r.fail = func(segment string) error { r.dirty[segment] = true; return fixture.ErrFault }
+		_, err := fixture.UpdateAll(r.db, map[string]*fixture.Cell{fixture.UserKey("never"): {Value: strings.Repeat("n", 40*keys)}})
 		if err == nil || errors.Is(err, engine.ErrUnknownOutcome) {
 			r.t.Errorf("Update with a failing append = %v, want not committed", err)
 		}
@@ -462,7 +463,7 @@ func (r *orderRun) backups(base string) {
 	})
 	r.dir = filepath.Join(base, "b.kv")
 	r.do("a restore", func(ctx context.Context) error {
-		_, err := backup.Restore(ctx, snapshot, r.dir, backup.Options{FS: r.orderFS, Now: r.clock.now})
+		_, err := backup.Restore(ctx, snapshot, r.dir, backup.Options{FS: r.orderFS, Now: r.clock.Now})
 		return err
 	})
 }

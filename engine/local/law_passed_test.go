@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/setting"
 	"kvsh/engine/view"
@@ -20,15 +21,15 @@ import (
 func TestLawEraseExpired(t *testing.T) {
 	const hour, day = time.Hour, 24 * time.Hour
 	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
-		now, ahead := time.UnixMilli(newLawClock().ms), time.Duration(0)
+		now, ahead := time.UnixMilli(fixture.NewClock().Ms), time.Duration(0)
 		o := Options{Now: func() time.Time { return now.Add(ahead) }, sizes: lawSizes}
 		o.sizes.keep = 1 << 30
-		dir := lawDir(t)
+		dir := fixture.Dir(t)
 		db := mustOpen(t, filepath.Join(dir, "a.kv"), o)
 		defer db.Close()
 		write := func(key string, expires time.Time) {
 			t.Helper()
-			mustUpdate(t, db, map[string]*cell{userIKey(key): {value: key, expires: expires.UnixMilli()}})
+			fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey(key): {Value: key, Expires: expires.UnixMilli()}})
 		}
 		compact := func() {
 			t.Helper()
@@ -107,13 +108,13 @@ func TestLawEraseExpired(t *testing.T) {
 // refused, that state is among the candidates.
 func TestLawTimeAfterWrongClock(t *testing.T) {
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
-		now, ahead := time.UnixMilli(newLawClock().ms), time.Duration(0)
+		now, ahead := time.UnixMilli(fixture.NewClock().Ms), time.Duration(0)
 		o := Options{Now: func() time.Time { return now.Add(ahead) }, sizes: lawSizes}
 		o.sizes.keep = 1 << 30
-		db := mustOpen(t, filepath.Join(lawDir(t), "a.kv"), o)
+		db := mustOpen(t, filepath.Join(fixture.Dir(t), "a.kv"), o)
 		defer db.Close()
 		write := func() (rev engine.Rev) {
-			return mustUpdate(t, db, map[string]*cell{userIKey("a"): {value: fmt.Sprintf("%0*d", 1+r.IntN(200), 0)}})
+			return fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: fmt.Sprintf("%0*d", 1+r.IntN(200), 0)}})
 		}
 		if err := db.SetSetting(t.Context(), setting.Keep, "forever"); err != nil {
 			t.Fatal(err)

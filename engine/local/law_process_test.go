@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/table"
 	"kvsh/scripts/search"
@@ -341,7 +342,7 @@ func counter(t *testing.T, db *DB) string {
 // increment is lost.
 func TestLawIncrements(t *testing.T) {
 	const processes = 5
-	dir := filepath.Join(lawDir(t), "i.kv")
+	dir := filepath.Join(fixture.Dir(t), "i.kv")
 	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 		defer os.RemoveAll(dir)
 		times := 1 + r.IntN(60)
@@ -368,7 +369,7 @@ func TestLawIncrements(t *testing.T) {
 
 // Two DBs of one process see each other's commits at once.
 func TestLawAlternatingHandles(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "h.kv")
+	dir := filepath.Join(fixture.Dir(t), "h.kv")
 	o := Options{sizes: lawSizes}
 	dbs := []*DB{mustOpen(t, dir, o), mustOpen(t, dir, o)}
 	defer dbs[0].Close()
@@ -386,16 +387,16 @@ func TestLawAlternatingHandles(t *testing.T) {
 // If many commands open the database, commit and close it, the number of files does not grow with
 // the number of commits.
 func TestLawManyCommits(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "c.kv")
+	dir := filepath.Join(fixture.Dir(t), "c.kv")
 	o := Options{sizes: lawSizes}
 	o.sizes.keep = 64 << 10
-	o.Now = newLawClock().now
+	o.Now = fixture.NewClock().Now
 	most := make(map[string]int)
 	commits := 0
 	for n := range search.Steps(t, 500) {
 		commits++
 		db := mustOpen(t, dir, o)
-		mustUpdate(t, db, map[string]*cell{userIKey(fmt.Sprintf("k%d", n%3000)): {value: fmt.Sprint("value ", n)}})
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey(fmt.Sprintf("k%d", n%3000)): {Value: fmt.Sprint("value ", n)}})
 		if err := db.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
@@ -18,25 +19,25 @@ import (
 // value was before.
 func TestLawCompactPurges(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
-		ctx, clock, dir := t.Context(), newLawClock(), filepath.Join(lawDir(t), "a.kv")
-		o := Options{Now: clock.now, sizes: lawSizes}
+		ctx, clock, dir := t.Context(), fixture.NewClock(), filepath.Join(fixture.Dir(t), "a.kv")
+		o := Options{Now: clock.Now, sizes: lawSizes}
 		dbs := []*DB{mustOpen(t, dir, o), mustOpen(t, dir, o)}
 		for _, db := range dbs {
 			defer db.Close()
 		}
-		state, gone := lawState{}, map[string]bool{}
+		state, gone := fixture.State{}, map[string]bool{}
 		for i := range 20 + r.IntN(60) {
-			clock.ms++
+			clock.Ms++
 			db := dbs[r.IntN(2)]
-			writes := make(map[string]*cell)
-			secret := func(size int) *cell {
-				return &cell{value: fmt.Sprintf("secret-%d-%016x%0*d.", i, r.Uint64(), size, 0)}
+			writes := make(map[string]*fixture.Cell)
+			secret := func(size int) *fixture.Cell {
+				return &fixture.Cell{Value: fmt.Sprintf("secret-%d-%016x%0*d.", i, r.Uint64(), size, 0)}
 			}
 			if r.IntN(10) == 0 { // large enough for a table of its own
 				c := secret(1000)
 				writes["\x00large"] = c
 				item := func(yield func(engine.Write, error) bool) {
-					yield(engine.Write{Key: "large", Value: []byte(c.value)}, nil)
+					yield(engine.Write{Key: "large", Value: []byte(c.Value)}, nil)
 				}
 				if _, err := db.Load(ctx, item, engine.Replace); err != nil {
 					t.Fatal(err)
@@ -48,10 +49,10 @@ func TestLawCompactPurges(t *testing.T) {
 						writes[ikey] = secret(r.IntN(400))
 					}
 				}
-				mustUpdate(t, db, writes)
+				fixture.MustUpdate(t, db, writes)
 			}
 			for ikey, c := range writes {
-				gone[state[ikey].value] = true
+				gone[state[ikey].Value] = true
 				if delete(state, ikey); c != nil {
 					state[ikey] = *c
 				}
@@ -64,7 +65,7 @@ func TestLawCompactPurges(t *testing.T) {
 		}
 		if r.IntN(3) == 0 { // a file with bytes that a repair has removed from the log
 			for value := range gone {
-				if err := manifest.Quarantine(vfs.At(vfs.OS, dir), "log/1", 0, []byte(value), "", clock.now()); err != nil {
+				if err := manifest.Quarantine(vfs.At(vfs.OS, dir), "log/1", 0, []byte(value), "", clock.Now()); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -73,7 +74,7 @@ func TestLawCompactPurges(t *testing.T) {
 			t.Fatal(err)
 		}
 		delete(gone, "")
-		for name, data := range readImage(t, dir) {
+		for name, data := range fixture.ReadImage(t, dir) {
 			for value := range gone {
 				if bytes.Contains(data, []byte(value)) {
 					t.Fatalf("%s holds %.40s, which is gone; of %d", name, value, len(gone))
@@ -81,10 +82,10 @@ func TestLawCompactPurges(t *testing.T) {
 			}
 		}
 		for _, db := range dbs {
-			mustUpdate(t, db, map[string]*cell{"\x00new": {value: "x"}})
-			state["\x00new"] = cell{value: "x"}
-			if got, _, err := dump(db, engine.Newest); err != nil || differ(got, state) != "" {
-				t.Fatalf("after Compact: %v %s", err, differ(got, state))
+			fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00new": {Value: "x"}})
+			state["\x00new"] = fixture.Cell{Value: "x"}
+			if got, _, err := fixture.Dump(db, engine.Newest); err != nil || fixture.Differ(got, state) != "" {
+				t.Fatalf("after Compact: %v %s", err, fixture.Differ(got, state))
 			}
 		}
 	})

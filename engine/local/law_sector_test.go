@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -73,13 +74,13 @@ func (f badSectorFile) Map(size int, whole bool) ([]byte, func() error, error) {
 // acknowledged, and a repaired database has no faults.
 func TestLawBadSector(t *testing.T) {
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
-		ctx, dir := t.Context(), filepath.Join(lawDir(t), "db")
+		ctx, dir := t.Context(), filepath.Join(fixture.Dir(t), "db")
 		o := Options{sizes: sizes{segment: 8 << 10, fold: 64 << 10, slice: 32 << 10, load: 64 << 10, small: 512, keep: 1 << 20}}
 		db := openTest(t, dir, o)
 		want := map[string]string{"k:00": ""}
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k:00", nil) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k:00", nil) })
 		for range 20 + r.IntN(100) {
-			updateTest(t, db, func(ctx context.Context, tx engine.Tx) (err error) {
+			fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) (err error) {
 				for range 1 + r.IntN(3) {
 					key, value := fmt.Sprintf("k:%02d", r.IntN(100)), strings.Repeat(fmt.Sprint(r.Uint64()), 1+r.IntN(50))
 					want[key] = value
@@ -95,7 +96,7 @@ func TestLawBadSector(t *testing.T) {
 			mark := filepath.Join(dir, log.MarkFile)
 			b, err := os.ReadFile(mark)
 			if err == nil {
-				err = os.WriteFile(mark, asOtherBoot(t, b), 0o600)
+				err = os.WriteFile(mark, fixture.AsOtherBoot(t, b), 0o600)
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
 	"kvsh/engine/table"
@@ -20,11 +21,11 @@ import (
 // If a process is killed at any of its calls, another process that has the database open loses and
 // damages nothing, whatever the two were doing.
 func TestLawSurvivor(t *testing.T) {
-	image, dir := survivorImage(t), filepath.Join(lawDir(t), "a.kv")
+	image, dir := survivorImage(t), filepath.Join(fixture.Dir(t), "a.kv")
 	pairs := make(map[string]int) // how often each pair of operations was tested
 	search.Rounds(t, 30, func(t *testing.T, r *rand.Rand) {
 		s := &survivorRun{t: t, rand: r, dir: dir, acked: map[string]string{}, open: map[string]string{}}
-		image.write(t, s.dir)
+		image.Write(t, s.dir)
 		for i := range 40 {
 			s.acked[fmt.Sprintf("k%02d", i)] = strings.Repeat("0", 100)
 		}
@@ -100,40 +101,40 @@ var survivorSteps = []survivorStep{
 }
 
 // survivorImage returns a database with several tables, and records after them.
-func survivorImage(t *testing.T) image {
+func survivorImage(t *testing.T) fixture.Image {
 	t.Helper()
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db := openTest(t, dir, Options{sizes: lawSizes})
 	for range 3 {
 		for i := range 40 {
-			updateTest(t, db, func(ctx context.Context, tx engine.Tx) error {
+			fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error {
 				return tx.Set(fmt.Sprintf("k%02d", i), []byte(strings.Repeat("0", 100)))
 			})
 		}
 	}
 	db.Close()
-	return readImage(t, dir)
+	return fixture.ReadImage(t, dir)
 }
 
 // kill runs a step in a simulated process and kills it at one of its calls. It returns the call, or
 // "" if the step has ended before that.
 func (s *survivorRun) kill(step survivorStep) (call string) {
 	s.t.Helper()
-	fsys := &faultFS{FS: vfs.OS, fault: fault{at: 1 + s.rand.IntN(60), times: forever}}
-	db, err := Open(s.dir, Options{MustExist: true, FS: fsys, sizes: lawSizes, openAppender: fsys.openAppender})
+	fsys := &fixture.FaultFS{FS: vfs.OS, Fault: fixture.Fault{At: 1 + s.rand.IntN(60), Times: fixture.Forever}}
+	db, err := Open(s.dir, Options{MustExist: true, FS: fsys, sizes: lawSizes, openAppender: faultyAppenderOn(fsys)})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	defer fsys.end()
+	defer fsys.End()
 	defer func() {
-		if r := recover(); r != nil && r != (killed{}) {
+		if r := recover(); r != nil && r != (fixture.Killed{}) {
 			panic(r)
 		}
-		if fsys.dead.Load() {
-			call = fsys.names[fsys.fault.at-1]
+		if fsys.Dead.Load() {
+			call = fsys.Names[fsys.Fault.At-1]
 		}
 	}()
-	if err := step.do(s, s.t.Context(), db); err != nil && !errors.Is(err, errFault) {
+	if err := step.do(s, s.t.Context(), db); err != nil && !errors.Is(err, fixture.ErrFault) {
 		s.t.Fatalf("%s: %v", step.name, err)
 	}
 	return ""
@@ -178,12 +179,12 @@ func (s *survivorRun) load(ctx context.Context, db *DB) error {
 
 // differ returns which key does not have its acknowledged value, or "".
 func (s *survivorRun) differ(db *DB) string {
-	got, _, err := dump(db, engine.Newest)
+	got, _, err := fixture.Dump(db, engine.Newest)
 	if err != nil {
 		return err.Error()
 	}
 	for key, want := range s.acked {
-		value := got[string(table.AppendKey(nil, "", key))].value
+		value := got[string(table.AppendKey(nil, "", key))].Value
 		if open, ok := s.open[key]; value != want && (!ok || value != open) {
 			return fmt.Sprintf("key %q = %.20q, want %.20q", key, value, want)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs/crashfs"
 )
@@ -16,7 +17,7 @@ func TestLawFailedSync(t *testing.T) {
 	for _, other := range []bool{false, true} {
 		fsys := crashfs.Mount(crashfs.NewDisk())
 		defer fsys.Unmount()
-		o := Options{FS: fsys, openAppender: openFileAppender(fsys), Now: newLawClock().now, sizes: lawSizes}
+		o := Options{FS: fsys, openAppender: openFileAppender(fsys), Now: fixture.NewClock().Now, sizes: lawSizes}
 		o.boot[0] = 1
 		dir := filepath.Join(fsys.Path(), "a.kv")
 		db := mustOpen(t, dir, o)
@@ -24,8 +25,8 @@ func TestLawFailedSync(t *testing.T) {
 		if err := db.SetSetting(t.Context(), setting.Fsync, setting.Never); err != nil {
 			t.Fatal(err)
 		}
-		want := lawState{userIKey("a"): {value: "1"}, userIKey("b"): {value: "2"}}
-		mustUpdate(t, db, map[string]*cell{userIKey("a"): {value: "1"}})
+		want := fixture.State{fixture.UserKey("a"): {Value: "1"}, fixture.UserKey("b"): {Value: "2"}}
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "1"}})
 		fsys.FailSync = func(string) bool { return true }
 		if err := db.exclusive(t.Context(), db.syncUnsynced); err == nil {
 			t.Fatal("a sync that fails returns no error")
@@ -35,7 +36,7 @@ func TestLawFailedSync(t *testing.T) {
 			db = mustOpen(t, dir, o)
 			defer db.Close()
 		}
-		mustUpdate(t, db, map[string]*cell{userIKey("b"): {value: "2"}})
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("b"): {Value: "2"}})
 		if err := db.exclusive(t.Context(), db.syncUnsynced); err != nil {
 			t.Fatal(err)
 		}
@@ -46,8 +47,8 @@ func TestLawFailedSync(t *testing.T) {
 				defer after.Unmount()
 				reader := mustOpen(t, filepath.Join(after.Path(), "a.kv"), Options{FS: after, Now: o.Now, ReadOnly: true})
 				defer reader.Close()
-				got, _, err := dump(reader, engine.Newest)
-				if d := differ(got, want); err != nil || d != "" {
+				got, _, err := fixture.Dump(reader, engine.Newest)
+				if d := fixture.Differ(got, want); err != nil || d != "" {
 					t.Errorf("another process %t: after a power failure (%v): %v %s", other, s, err, d)
 				}
 				return !t.Failed()

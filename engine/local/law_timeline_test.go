@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/scripts/search"
 )
@@ -28,7 +29,7 @@ type faultyLife struct {
 func (l *faultyLife) commit(offset time.Duration) {
 	l.real = l.real.Add(l.pause/20 + time.Duration(l.r.Int64N(int64(l.pause-l.pause/20)))).Truncate(time.Millisecond)
 	l.now = l.real.Add(offset)
-	mustUpdate(l.t, l.db, map[string]*cell{userIKey("a"): {value: fmt.Sprint(len(l.times) + 1)}})
+	fixture.MustUpdate(l.t, l.db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: fmt.Sprint(len(l.times) + 1)}})
 	l.times, l.hidden = append(l.times, l.real), append(l.hidden, false)
 	l.script = append(l.script, fmt.Sprintf("%.1f%+.1f", l.real.Sub(l.times[0]).Hours(), offset.Hours()))
 	if l.r.IntN(15) == 0 {
@@ -116,7 +117,7 @@ func TestLawTimeIsTrueOrRefused(t *testing.T) {
 func (l *life) writeAtHours(start time.Time, hours ...int) {
 	for _, h := range hours {
 		l.now = start.Add(time.Duration(h) * time.Hour)
-		mustUpdate(l.t, l.db, map[string]*cell{userIKey("a"): {value: fmt.Sprint(h)}})
+		fixture.MustUpdate(l.t, l.db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: fmt.Sprint(h)}})
 	}
 }
 
@@ -159,8 +160,8 @@ func TestRevisionIgnoresReaderClock(t *testing.T) {
 	l.set("brief", l.value(1, time.Hour))
 	l.tick(10 * time.Hour)
 	l.now = l.now.Add(-60 * time.Hour)
-	got, _, err := dump(l.db, 2)
-	if _, found := got[userIKey("brief")]; found || err != nil {
+	got, _, err := fixture.Dump(l.db, 2)
+	if _, found := got[fixture.UserKey("brief")]; found || err != nil {
 		t.Errorf("revision 2 has %v, %v, want it without the expired key", got, err)
 	}
 }

@@ -9,22 +9,18 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 )
 
-func setTest(ctx context.Context, db *DB, key string) error {
-	err := engine.Set(ctx, db, key, nil)
-	return err
-}
-
 // If something that is not a transaction uses the lock between two transactions of a round, such as
 // the sync of fsync=interval, the round keeps the lock.
 func TestLockStaysWithTheRound(t *testing.T) {
-	ctx, dir := t.Context(), filepath.Join(lawDir(t), "a.kv")
+	ctx, dir := t.Context(), filepath.Join(fixture.Dir(t), "a.kv")
 	db := openTest(t, dir, Options{})
-	if err := errors.Join(setTest(ctx, db, "a"), db.SetSetting(ctx, setting.Fsync, setting.Interval)); err != nil {
+	if err := errors.Join(fixture.Set(ctx, db, "a"), db.SetSetting(ctx, setting.Fsync, setting.Interval)); err != nil {
 		t.Fatal(err)
 	}
 	other := openTest(t, dir, Options{MustExist: true, Wait: -1})
@@ -45,7 +41,7 @@ func TestLockStaysWithTheRound(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	err := db.Update(ctx, func(tx engine.Tx) error {
-		if err := setTest(ctx, other, "c"); !errors.Is(err, engine.ErrBusy) {
+		if err := fixture.Set(ctx, other, "c"); !errors.Is(err, engine.ErrBusy) {
 			t.Errorf("another DB writes in the middle of a round: %v", err)
 		}
 		return tx.Set("d", nil)
@@ -53,7 +49,7 @@ func TestLockStaysWithTheRound(t *testing.T) {
 	if err := errors.Join(err, <-done, <-done); err != nil {
 		t.Fatal(err)
 	}
-	if err := setTest(ctx, other, "c"); err != nil {
+	if err := fixture.Set(ctx, other, "c"); err != nil {
 		t.Error(err)
 	}
 }
@@ -61,37 +57,37 @@ func TestLockStaysWithTheRound(t *testing.T) {
 // A writer stops waiting for the lock when its context ends, or after Options.Wait. It does not
 // block later writers.
 func TestLockWaitEnds(t *testing.T) {
-	ctx, dir := t.Context(), filepath.Join(lawDir(t), "a.kv")
+	ctx, dir := t.Context(), filepath.Join(fixture.Dir(t), "a.kv")
 	o := Options{Wait: time.Hour}
 	db, other := openTest(t, dir, o), openTest(t, dir, o)
-	if err := setTest(ctx, db, "a"); err != nil {
+	if err := fixture.Set(ctx, db, "a"); err != nil {
 		t.Fatal(err)
 	}
 	err := db.Update(ctx, func(tx engine.Tx) error {
 		short, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 		defer cancel()
 		for _, db := range []*DB{db, other} {
-			if err := setTest(short, db, "b"); !errors.Is(err, context.DeadlineExceeded) {
+			if err := fixture.Set(short, db, "b"); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("Update with a context that ends = %v", err)
 			}
 		}
 		var busy *engine.BusyError
 		db.opts.Wait, other.opts.Wait = time.Millisecond, time.Millisecond
-		if err := setTest(ctx, other, "c"); !errors.As(err, &busy) {
+		if err := fixture.Set(ctx, other, "c"); !errors.As(err, &busy) {
 			t.Errorf("Update with a Wait that ends = %v", err)
 		} else if pid, _ := manifest.CurrentWriter(dir); busy.Pid != pid {
 			t.Errorf("the lock belongs to process %d, want %d", busy.Pid, pid)
 		}
-		if err := setTest(ctx, db, "c"); !errors.Is(err, engine.ErrBusy) {
+		if err := fixture.Set(ctx, db, "c"); !errors.Is(err, engine.ErrBusy) {
 			t.Errorf("Update within Update = %v, want ErrBusy", err)
 		}
 		return tx.Set("d", nil)
 	})
 	db.opts.Wait, other.opts.Wait = time.Hour, time.Hour
-	if err = errors.Join(err, setTest(ctx, db, "e"), setTest(ctx, other, "f")); err != nil {
+	if err = errors.Join(err, fixture.Set(ctx, db, "e"), fixture.Set(ctx, other, "f")); err != nil {
 		t.Fatal(err)
 	}
-	if state, _, err := dump(db, engine.Newest); err != nil || len(state) != 4 {
+	if state, _, err := fixture.Dump(db, engine.Newest); err != nil || len(state) != 4 {
 		t.Errorf("keys = %v, %v, want a, d, e and f", state, err)
 	}
 }
@@ -99,7 +95,7 @@ func TestLockWaitEnds(t *testing.T) {
 // However many writers stop waiting, only one goroutine still waits for the lock, and it takes the
 // lock from nobody.
 func TestLockOneWaiter(t *testing.T) {
-	dir := lawDir(t)
+	dir := fixture.Dir(t)
 	var holder, waiter manifest.DirLock
 	defer holder.Close()
 	defer waiter.Close()
@@ -126,9 +122,9 @@ func TestLockOneWaiter(t *testing.T) {
 
 // The sync of fsync=interval is tried again if another process has the lock.
 func TestSyncDueWhileLocked(t *testing.T) {
-	ctx, dir := t.Context(), filepath.Join(lawDir(t), "a.kv")
+	ctx, dir := t.Context(), filepath.Join(fixture.Dir(t), "a.kv")
 	db := openTest(t, dir, Options{Wait: -1})
-	if err := errors.Join(setTest(ctx, db, "a"), db.SetSetting(ctx, setting.Fsync, setting.Interval), setTest(ctx, db, "b")); err != nil {
+	if err := errors.Join(fixture.Set(ctx, db, "a"), db.SetSetting(ctx, setting.Fsync, setting.Interval), fixture.Set(ctx, db, "b")); err != nil {
 		t.Fatal(err)
 	}
 	db.w.timer.Stop()

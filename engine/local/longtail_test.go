@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/setting"
 )
 
@@ -46,7 +47,7 @@ func TestCloseFoldsLongTail(t *testing.T) {
 		if got := foldedRev(t, db); got != c.folded {
 			t.Errorf("%d commits: folded up to revision %d after Close, want %d", c.commits, got, c.folded)
 		}
-		if state, _, err := dump(db, engine.Newest); err != nil || len(state) != c.commits {
+		if state, _, err := fixture.Dump(db, engine.Newest); err != nil || len(state) != c.commits {
 			t.Errorf("%d commits: %d keys after Close, %v", c.commits, len(state), err)
 		}
 	}
@@ -86,12 +87,12 @@ func TestFirstReadAfterCompaction(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
 	writer := openScript(t, dir, 3, false)
 	reader := openTest(t, dir, Options{})
-	mustUpdate(t, writer, set(10, 15, 10))
+	fixture.MustUpdate(t, writer, set(10, 15, 10))
 	keep := time.Duration(0)
 	if err := writer.Compact(t.Context(), CompactOptions{Keep: &keep}); err != nil {
 		t.Fatal(err)
 	}
-	if state, _, err := dump(reader, engine.Newest); err != nil || len(state) != 8 {
+	if state, _, err := fixture.Dump(reader, engine.Newest); err != nil || len(state) != 8 {
 		t.Errorf("the first read finds %d keys, %v, want 8", len(state), err)
 	}
 	if got := reader.base.Man.Folded.Rev; got != 4 {

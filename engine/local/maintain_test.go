@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 )
@@ -21,7 +22,7 @@ func TestFoldBesideDamagedHistory(t *testing.T) {
 	write := func(n int) {
 		t.Helper()
 		for i := range n {
-			updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(fmt.Sprint(i%3), make([]byte, 40)) })
+			fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(fmt.Sprint(i%3), make([]byte, 40)) })
 		}
 	}
 	write(100)
@@ -67,7 +68,7 @@ func TestFirstCommitFoldsEarlier(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
 	o := Options{sizes: sizes{segment: 2 << 10, fold: fold, first: first, slice: 1 << 20, load: 1 << 20, small: 1 << 10, keep: 1 << 20}}
 	set := func(db *DB) {
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", make([]byte, record)) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", make([]byte, record)) })
 	}
 	longLived := openTest(t, dir, o)
 	for range 2 * first / record {
@@ -94,11 +95,6 @@ func foldedRev(t *testing.T, db *DB) engine.Rev {
 	}
 	defer b.Release()
 	return b.Man.Folded.Rev
-}
-
-// maintain folds the tail, and then merges for the work of some slices.
-func (db *DB) maintain(ctx context.Context, slices int) error {
-	return db.maintainWithin(ctx, true, int64(slices)*db.opts.sizes.slice)
 }
 
 // mergeSlice does one step of a merge. more is false if there was nothing to merge.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 )
@@ -23,7 +24,7 @@ func TestLiveMark(t *testing.T) {
 	db, other := openTest(t, dir, Options{}), openTest(t, dir, Options{})
 	write := func(value string) {
 		t.Helper()
-		updateTest(t, other, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
+		fixture.Update(t, other, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
 	}
 	read := func() (value string) {
 		t.Helper()

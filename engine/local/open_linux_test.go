@@ -5,13 +5,15 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"testing"
+
+	"kvsh/engine/internal/fixture"
 )
 
 // However often others write, a DB that reads and writes between them opens no more files. It does not rely on the
 // garbage collector for that.
 func TestOpenFilesBesideOthers(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	db, other := mustOpen(t, dir, Options{}), mustOpen(t, dir, Options{})
 	defer db.Close()
 	defer other.Close()
@@ -27,8 +29,8 @@ func TestOpenFilesBesideOthers(t *testing.T) {
 		if i == 10 {
 			before = files()
 		}
-		mustUpdate(t, other, map[string]*cell{userIKey("a"): {value: "other"}})
-		mustUpdate(t, db, map[string]*cell{userIKey("a"): {value: "own"}})
+		fixture.MustUpdate(t, other, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "other"}})
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "own"}})
 		stateOf(t, db)
 	}
 	if after := files(); after > before {

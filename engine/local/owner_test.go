@@ -13,6 +13,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
@@ -26,10 +27,10 @@ func TestOnlyTheOwnerWrites(t *testing.T) {
 	}
 	const somebody = 65534
 	ctx := t.Context()
-	dir, empty := lawDir(t), lawDir(t)
+	dir, empty := fixture.Dir(t), fixture.Dir(t)
 	db := mustOpen(t, dir, Options{})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{"\x00a": {value: "1"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00a": {Value: "1"}})
 	snapshot := filepath.Join(t.TempDir(), "s.kvs")
 	if _, err := db.Snapshot(ctx, snapshot); err != nil {
 		t.Fatal(err)
@@ -51,7 +52,7 @@ func TestOnlyTheOwnerWrites(t *testing.T) {
 	}
 	fresh := mustOpen(t, dir, Options{MustExist: true})
 	defer fresh.Close()
-	before := readImage(t, dir)
+	before := fixture.ReadImage(t, dir)
 
 	many := func(yield func(engine.Write, error) bool) {
 		value := bytes.Repeat([]byte("v"), 1<<10)
@@ -62,9 +63,12 @@ func TestOnlyTheOwnerWrites(t *testing.T) {
 		}
 	}
 	for name, write := range map[string]func() error{
-		"Update": func() error { _, err := updateAll(db, map[string]*cell{"\x00a": {value: "2"}}); return err },
+		"Update": func() error {
+			_, err := fixture.UpdateAll(db, map[string]*fixture.Cell{"\x00a": {Value: "2"}})
+			return err
+		},
 		"Update by a new DB": func() error {
-			_, err := updateAll(fresh, map[string]*cell{"\x00a": {value: "2"}})
+			_, err := fixture.UpdateAll(fresh, map[string]*fixture.Cell{"\x00a": {Value: "2"}})
 			return err
 		},
 		"Commit": func() error { err := tx.Commit(ctx); return err },
@@ -83,10 +87,10 @@ func TestOnlyTheOwnerWrites(t *testing.T) {
 			t.Errorf("%s to a database of another user = %v, want an *OwnerError", name, err)
 		}
 	}
-	if what := before.changed(readImage(t, dir)); what != "" {
+	if what := before.Changed(fixture.ReadImage(t, dir)); what != "" {
 		t.Errorf("a refused write left traces: %s", what)
 	}
-	if left := readImage(t, empty); len(left) > 0 {
+	if left := fixture.ReadImage(t, empty); len(left) > 0 {
 		t.Errorf("a database was begun in the directory of another user: %d files", len(left))
 	}
 	err = fresh.View(ctx, func(tx engine.Tx) error {
@@ -107,15 +111,15 @@ func TestOwnerOfEachRound(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make a database of another user")
 	}
-	dir := lawDir(t)
+	dir := fixture.Dir(t)
 	db := mustOpen(t, dir, Options{})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{"\x00a": {value: "1"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00a": {Value: "1"}})
 	for _, owner := range []int{os.Geteuid(), 65534, os.Geteuid()} {
 		if err := os.Chown(dir, owner, -1); err != nil {
 			t.Fatal(err)
 		}
-		before := readImage(t, dir)
+		before := fixture.ReadImage(t, dir)
 		errs := make(chan error)
 		for i := range 16 {
 			go func() {
@@ -128,7 +132,7 @@ func TestOwnerOfEachRound(t *testing.T) {
 				t.Errorf("Set in a directory of user %d = %v", owner, err)
 			}
 		}
-		if what := before.changed(readImage(t, dir)); (what == "") != (owner != os.Geteuid()) {
+		if what := before.Changed(fixture.ReadImage(t, dir)); (what == "") != (owner != os.Geteuid()) {
 			t.Errorf("writes in a directory of user %d changed %q", owner, what)
 		}
 	}

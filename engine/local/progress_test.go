@@ -11,6 +11,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/progress"
 	"kvsh/engine/repair"
 )
@@ -19,7 +20,7 @@ import (
 func TestProgress(t *testing.T) {
 	const keys = 20_000
 	dir := filepath.Join(t.TempDir(), "t.kv")
-	db := openTest(t, dir, Options{Now: newLawClock().now})
+	db := openTest(t, dir, Options{Now: fixture.NewClock().Now})
 	items := func() iter.Seq2[engine.Write, error] {
 		return func(yield func(engine.Write, error) bool) {
 			value := []byte(strings.Repeat("v", 100))

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/repair"
 )
 
@@ -17,18 +18,18 @@ import (
 func TestCopyPutBack(t *testing.T) {
 	for _, fold := range []int64{1 << 20, 2000} { // never fold, and fold often
 		o := Options{sizes: sizes{segment: 1000, fold: fold, slice: 1 << 20, load: 1 << 20, keep: 1 << 20}}
-		dir := lawDir(t)
+		dir := fixture.Dir(t)
 		path, saved := filepath.Join(dir, "a.kv"), filepath.Join(dir, "copy.kv")
 		write := func(value string, n int) *DB {
 			db := openTest(t, path, o)
 			for i := range n {
-				updateTest(t, db, func(ctx context.Context, tx engine.Tx) error {
+				fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error {
 					return tx.Set(fmt.Sprint(i%7), fmt.Appendf(nil, "%s%200d", value, i))
 				})
 			}
 			return db
 		}
-		want := dumpState(t, write("old", 12), engine.Newest)
+		want := fixture.DumpState(t, write("old", 12), engine.Newest)
 		if err := os.CopyFS(saved, os.DirFS(path)); err != nil {
 			t.Fatal(err)
 		}
@@ -38,10 +39,10 @@ func TestCopyPutBack(t *testing.T) {
 			t.Errorf("fold %d: Check = %v at %d, %v, %v, want torn at 12", fold, r.Verdict, r.Rev, r.Faults, err)
 		}
 		db := openTest(t, path, o)
-		if got := dumpState(t, db, engine.Newest); got != want {
+		if got := fixture.DumpState(t, db, engine.Newest); got != want {
 			t.Errorf("fold %d: the copy reads as\n%s\nwant\n%s", fold, got, want)
 		}
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("0", []byte("later")) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("0", []byte("later")) })
 		if r, err := repair.Check(t.Context(), nil, path, true); err != nil || r.Verdict != repair.VerdictClean || r.Rev != 13 {
 			t.Errorf("fold %d: Check after a write = %v at %d, %v, %v, want clean at 13", fold, r.Verdict, r.Rev, r.Faults, err)
 		}
@@ -56,7 +57,7 @@ func TestCopyPutBack(t *testing.T) {
 // removes nothing there.
 func copyOver(t *testing.T, from, to string) {
 	t.Helper()
-	for _, name := range filesOf(t, from) {
+	for _, name := range fixture.FilesOf(t, from) {
 		content, err := os.ReadFile(filepath.Join(from, name))
 		if err == nil {
 			err = errors.Join(os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o700), os.WriteFile(filepath.Join(to, name), content, 0o600))
@@ -72,7 +73,7 @@ func copyOver(t *testing.T, from, to string) {
 func TestCopyAgain(t *testing.T) {
 	for _, fold := range []int64{1 << 20, 2000, 600} { // without tables, and with more and more
 		o := Options{sizes: sizes{segment: 1000, fold: fold, slice: 1 << 20, load: 1 << 20, keep: 1 << 20}}
-		dir := lawDir(t)
+		dir := fixture.Dir(t)
 		path, copied := filepath.Join(dir, "a.kv"), filepath.Join(dir, "copy.kv")
 		db := openTest(t, path, o)
 		versions := func(db *DB) (n int) {
@@ -85,7 +86,7 @@ func TestCopyAgain(t *testing.T) {
 			return n
 		}
 		for i := range 30 {
-			updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", fmt.Appendf(nil, "%200d", i)) })
+			fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", fmt.Appendf(nil, "%200d", i)) })
 			copyOver(t, path, copied)
 			if r, err := repair.Check(t.Context(), nil, copied, true); err != nil || r.Verdict != repair.VerdictClean || r.Rev != engine.Rev(i+1) {
 				t.Fatalf("fold %d: Check of copy %d = %v at %d, %v, %v, want clean", fold, i, r.Verdict, r.Rev, r.Faults, err)
@@ -96,7 +97,7 @@ func TestCopyAgain(t *testing.T) {
 		}
 		copy := openTest(t, copied, o)
 		for range 20 { // the copy goes on by itself
-			updateTest(t, copy, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", make([]byte, 200)) })
+			fixture.Update(t, copy, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", make([]byte, 200)) })
 		}
 		if n := versions(copy); n != 50 {
 			t.Errorf("fold %d: the copy has %d versions after 20 more writes, want 50", fold, n)

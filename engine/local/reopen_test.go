@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/setting"
 )
 
 // A program that sets Options.Reopen counts up in several goroutines, while others replace its database again and
 // again. Every count is there in the end, and no call has failed.
 func TestReopen(t *testing.T) {
-	ctx, path := t.Context(), filepath.Join(lawDir(t), "a.kv")
+	ctx, path := t.Context(), filepath.Join(fixture.Dir(t), "a.kv")
 	db, err := Open(path, Options{Reopen: true, Wait: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -88,7 +89,7 @@ func TestReopen(t *testing.T) {
 
 // Every exported method of a DB with Options.Reopen uses the database that is at the path now.
 func TestReopenEveryMethod(t *testing.T) {
-	ctx, parent := t.Context(), lawDir(t)
+	ctx, parent := t.Context(), fixture.Dir(t)
 	path, other := filepath.Join(parent, "a.kv"), filepath.Join(parent, "b.kv")
 	for i, p := range []string{path, other} {
 		if err := engine.Set(ctx, openTest(t, p, Options{}), "k", []byte{byte('0' + i)}); err != nil {
@@ -164,7 +165,7 @@ func TestReopenEveryMethod(t *testing.T) {
 	if err := os.Rename(path, path+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if err := setTest(ctx, db, "a"); !errors.Is(err, engine.ErrReplaced) {
+	if err := fixture.Set(ctx, db, "a"); !errors.Is(err, engine.ErrReplaced) {
 		t.Errorf("Update while nothing is at the path = %v, want ErrReplaced", err)
 	}
 	if _, err := os.Stat(path); err == nil {
@@ -173,7 +174,7 @@ func TestReopenEveryMethod(t *testing.T) {
 	if err := os.Rename(path+".away", path); err != nil {
 		t.Fatal(err)
 	}
-	if err := setTest(ctx, db, "a"); err != nil {
+	if err := fixture.Set(ctx, db, "a"); err != nil {
 		t.Errorf("Update after the database is back = %v", err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 )
 
 // A scan of a database with tables of loads, tables of commits and a tail yields what a model has,
@@ -56,7 +57,7 @@ func scanModelWrite(t *testing.T, r *rand.Rand, db *DB, model map[string]string,
 		}
 		return
 	}
-	updateTest(t, db, func(ctx context.Context, tx engine.Tx) error {
+	fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error {
 		for range r.IntN(200) {
 			k, v := pair()
 			model[k] = v

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/view"
 )
 
@@ -17,7 +18,7 @@ func TestScanEntriesAreApart(t *testing.T) {
 	r := lawRand(t)
 	db := openTest(t, filepath.Join(t.TempDir(), "t.kv"), Options{})
 	want := make(map[string][]byte)
-	updateTest(t, db, func(ctx context.Context, tx engine.Tx) error {
+	fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error {
 		for i := range 400 {
 			key := fmt.Sprintf("%0*d", 3+r.IntN(5)*r.IntN(60), i)
 			size := []int{0, 1, 10, 100, 1000, 8191, 8192, 8193}[min(r.IntN(8), r.IntN(8))]
@@ -70,7 +71,7 @@ func TestLentValuesOutliveTables(t *testing.T) {
 	db, other := openTest(t, dir, o), openTest(t, dir, o)
 	value := func(i int) []byte { return bytes.Repeat([]byte{byte(i), 1}, 500) }
 	for i := range 3 {
-		updateTest(t, other, func(ctx context.Context, tx engine.Tx) error {
+		fixture.Update(t, other, func(ctx context.Context, tx engine.Tx) error {
 			for j := range 100 {
 				if err := tx.Set(fmt.Sprintf("%03d", 3*j+i), value(3*j+i)); err != nil {
 					return err

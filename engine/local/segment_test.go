@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 )
 
@@ -22,7 +23,7 @@ func largeRecordDB(t *testing.T) (dir, segment string, offset, length int64) {
 	o.sizes.segment, o.sizes.first = 1<<30, 1<<30
 	db := openTest(t, dir, o)
 	set := func(keys, size int) {
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) (err error) {
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) (err error) {
 			for i := range keys {
 				err = errors.Join(err, tx.Set(fmt.Sprintf("%d of %d", i, keys), bytes.Repeat([]byte{byte(i)}, size)))
 			}

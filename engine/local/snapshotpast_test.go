@@ -8,29 +8,30 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 )
 
 // A snapshot of any revision reads like that revision in the database, even if keys have expired
 // before the snapshot. So does the database that is restored from it.
 func TestSnapshotIsTheRevision(t *testing.T) {
-	clock := newLawClock()
+	clock := fixture.NewClock()
 	ctx := t.Context()
 	dir := t.TempDir()
-	o := Options{Now: clock.now}
+	o := Options{Now: clock.Now}
 	db := mustOpen(t, filepath.Join(dir, "t.kv"), o)
 	defer db.Close()
 	for _, write := range []func(tx engine.Tx) error{
-		func(tx engine.Tx) error { return tx.SetExpiring("brief", []byte("1"), clock.now().Add(time.Second)) },
+		func(tx engine.Tx) error { return tx.SetExpiring("brief", []byte("1"), clock.Now().Add(time.Second)) },
 		func(tx engine.Tx) error { return tx.Set("a", []byte("2")) },
 		func(tx engine.Tx) error { return tx.In("f").Set("b", []byte("3")) },
 		func(tx engine.Tx) error { return tx.Delete("a") },
 	} {
-		clock.ms += 10
+		clock.Ms += 10
 		if err := db.Update(ctx, write); err != nil {
 			t.Fatalf("Update = %v", err)
 		}
 	}
-	clock.ms += 60_000 // the key "brief" has expired by now
+	clock.Ms += 60_000 // the key "brief" has expired by now
 	hash := func(db *DB, at engine.Rev) (Digest, int64) {
 		t.Helper()
 		var d Digest
@@ -62,7 +63,7 @@ func TestSnapshotIsTheRevision(t *testing.T) {
 			t.Errorf("revision %d has %d keys, want %d", at, n, keys)
 		}
 		for _, path := range []string{file, copied} {
-			other := mustOpen(t, path, Options{MustExist: true, Now: clock.now})
+			other := mustOpen(t, path, Options{MustExist: true, Now: clock.Now})
 			if got, _ := hash(other, at); got != want {
 				t.Errorf("%s: digest of revision %d = %s, want %s", filepath.Base(path), at, got, want)
 			}
@@ -79,7 +80,7 @@ func TestSnapshotIsTheRevision(t *testing.T) {
 	if info, err := db.Snapshot(ctx, file); err != nil || info.Rev != 4 || info.Keys != 2 {
 		t.Fatalf("Snapshot = %+v, %v, want revision 4 with the key that has expired since", info, err)
 	}
-	saved := mustOpen(t, file, Options{MustExist: true, Now: clock.now})
+	saved := mustOpen(t, file, Options{MustExist: true, Now: clock.Now})
 	defer saved.Close()
 	if got, n := hash(saved, engine.Newest); got != want || n != 1 {
 		t.Errorf("the newest state of the snapshot has the digest %s of %d keys, want %s of 1", got, n, want)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 )
@@ -13,10 +14,10 @@ import (
 // No history is deleted if the setting says forever, however large the history is, nor if the setting cannot be read.
 func TestKeepForever(t *testing.T) {
 	for _, keep := range []string{"forever", "16000w", "until the sun dies"} {
-		clock := newLawClock()
-		o := Options{Now: clock.now, sizes: lawSizes}
+		clock := fixture.NewClock()
+		o := Options{Now: clock.Now, sizes: lawSizes}
 		o.sizes.keep = 1
-		db := mustOpen(t, filepath.Join(lawDir(t), "a.kv"), o)
+		db := mustOpen(t, filepath.Join(fixture.Dir(t), "a.kv"), o)
 		if err := db.SetSetting(t.Context(), setting.Keep, "1s"); err != nil {
 			t.Fatal(err)
 		}
@@ -24,8 +25,8 @@ func TestKeepForever(t *testing.T) {
 			setStored(t, db, keep)
 		}
 		for i := range 50 {
-			clock.ms += 365 * 24 * 3600 * 1000
-			mustUpdate(t, db, map[string]*cell{userIKey("a"): {value: strings.Repeat(fmt.Sprint(i), 100)}})
+			clock.Ms += 365 * 24 * 3600 * 1000
+			fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: strings.Repeat(fmt.Sprint(i), 100)}})
 		}
 		if err := db.Compact(t.Context(), CompactOptions{}); err != nil {
 			t.Fatal(err)

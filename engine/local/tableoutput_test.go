@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -39,31 +40,31 @@ func TestTableOutputFaults(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EIO, 0} {
 		for at := 1; ; at++ {
 			path := filepath.Join(t.TempDir(), "t")
-			fsys := &faultFS{FS: vfs.OS, fault: fault{at: at, times: 1, err: errno}}
+			fsys := &fixture.FaultFS{FS: vfs.OS, Fault: fixture.Fault{At: at, Times: 1, Err: errno}}
 			panicked := false
 			err := func() (err error) {
 				defer func() {
 					if p := recover(); p != nil {
-						if p != (killed{}) {
+						if p != (fixture.Killed{}) {
 							panic(p)
 						}
-						err, panicked = errFault, true
+						err, panicked = fixture.ErrFault, true
 					}
 				}()
 				return writeWide(fsys, path)
 			}()
-			fsys.end()
-			if !fsys.hit() {
+			fsys.End()
+			if !fsys.Hit() {
 				if err != nil || at < 10 {
 					t.Errorf("table of %d calls = %v, want none to fail, and 10 or more", at-1, err)
 				}
 				break
 			}
-			if !errors.Is(err, errFault) || panicked != (errno == 0) {
-				t.Errorf("%v: table = %v, a panic %t, want the fault", fsys.fault, err, panicked)
+			if !errors.Is(err, fixture.ErrFault) || panicked != (errno == 0) {
+				t.Errorf("%v: table = %v, a panic %t, want the fault", fsys.Fault, err, panicked)
 			}
-			if left := filesOf(t, filepath.Dir(path)); errno != 0 && len(left) > 0 {
-				t.Errorf("%v: %v are left", fsys.fault, left)
+			if left := fixture.FilesOf(t, filepath.Dir(path)); errno != 0 && len(left) > 0 {
+				t.Errorf("%v: %v are left", fsys.Fault, left)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
@@ -23,8 +24,8 @@ func appenderOn(fsys vfs.FS) func(dir string, sync bool, segmentSize int64) (log
 }
 
 // readTree returns the files below a directory.
-func readTree(fsys vfs.FS, dir string) (image, error) {
-	img := make(image)
+func readTree(fsys vfs.FS, dir string) (fixture.Image, error) {
+	img := make(fixture.Image)
 	var read func(below string) error
 	read = func(below string) error {
 		entries, err := fsys.ReadDir(filepath.Join(dir, below))
@@ -44,7 +45,7 @@ func readTree(fsys vfs.FS, dir string) (image, error) {
 }
 
 // writeTree creates a directory if it is missing, and writes files to it.
-func writeTree(fsys vfs.FS, dir string, img image) error {
+func writeTree(fsys vfs.FS, dir string, img fixture.Image) error {
 	for _, name := range append([]string{"/"}, slices.Sorted(maps.Keys(img))...) {
 		path := filepath.Join(dir, name)
 		var err error

@@ -7,21 +7,22 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 
 // saveCompressible saves a snapshot of highly compressible values. It returns its path and the saved state.
-func saveCompressible(t *testing.T) (string, lawState) {
+func saveCompressible(t *testing.T) (string, fixture.State) {
 	t.Helper()
 	db := openTest(t, filepath.Join(t.TempDir(), "source.kv"), Options{})
-	mustUpdate(t, db, set(0, 90, 1000))
+	fixture.MustUpdate(t, db, set(0, 90, 1000))
 	path := filepath.Join(t.TempDir(), "s.kvs")
 	if _, err := db.Snapshot(t.Context(), path); err != nil {
 		t.Fatal(err)
 	}
-	state, _, err := dump(db, engine.Newest)
+	state, _, err := fixture.Dump(db, engine.Newest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,9 +30,9 @@ func saveCompressible(t *testing.T) (string, lawState) {
 }
 
 // checkUnpacked checks that db holds a state, in tables that are at least as large as its values.
-func checkUnpacked(t *testing.T, db *DB, want lawState) {
+func checkUnpacked(t *testing.T, db *DB, want fixture.State) {
 	t.Helper()
-	got, _, err := dump(db, engine.Newest)
+	got, _, err := fixture.Dump(db, engine.Newest)
 	if err != nil || len(got) != len(want) {
 		t.Fatalf("%d keys, %v, want %d", len(got), err, len(want))
 	}
@@ -40,7 +41,7 @@ func checkUnpacked(t *testing.T, db *DB, want lawState) {
 		if got[key] != c {
 			t.Errorf("key %q differs from the snapshot", key)
 		}
-		values += int64(len(c.value))
+		values += int64(len(c.Value))
 	}
 	for _, line := range db.base.Man.Tables {
 		tables += line.Ref.Size

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
@@ -20,7 +21,7 @@ import (
 func compactedTest(t *testing.T, n int) (db *DB, path string) {
 	t.Helper()
 	db = openTest(t, filepath.Join(t.TempDir(), "t.kv"), Options{})
-	updateTest(t, db, func(ctx context.Context, tx engine.Tx) (err error) {
+	fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) (err error) {
 		for i := range n {
 			key := fmt.Sprintf("k:%04d", i)
 			err = errors.Join(err, tx.Set(key, []byte(strings.Repeat(key, 100))))
@@ -121,7 +122,7 @@ func TestStatesBeforeDamage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
 	db := openTest(t, dir, Options{})
 	for i := range 10 {
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte{byte(i)}) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte{byte(i)}) })
 	}
 	db.Close()
 	harm := func(name string, change func(b []byte) []byte) {
@@ -135,7 +136,7 @@ func TestStatesBeforeDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	harm(log.MarkFile, func(b []byte) []byte { return asOtherBoot(t, b) })
+	harm(log.MarkFile, func(b []byte) []byte { return fixture.AsOtherBoot(t, b) })
 	harm(log.Dir+"/"+log.SegmentName(1), func(b []byte) []byte { b[len(b)/2]++; return b })
 	db = openTest(t, dir, Options{MustExist: true})
 	get := func(at engine.Rev) error {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 	"kvsh/engine/table"
@@ -70,7 +71,7 @@ func TestExpiredValueLeavesAfterPause(t *testing.T) {
 	for range 6 {
 		l.tick(oneDay)
 	}
-	if got, _, err := dump(l.db, 1); err != nil || len(got) != 1 {
+	if got, _, err := fixture.Dump(l.db, 1); err != nil || len(got) != 1 {
 		t.Errorf("revision 1, which was the newest 6 days ago = %v, %v, want the token", got, err)
 	}
 	for range 4 {
@@ -135,11 +136,11 @@ func TestTrimInSteps(t *testing.T) {
 }
 
 // checkPast compares some revisions that history keeps with their states.
-func (l *life) checkPast(states []lawState) {
+func (l *life) checkPast(states []fixture.State) {
 	l.t.Helper()
 	for rev := max(l.manifest().FirstReadable(), 1); int(rev) < len(states); rev += 7 {
-		got, _, err := dump(l.db, rev)
-		if d := differ(got, states[rev]); err != nil || d != "" {
+		got, _, err := fixture.Dump(l.db, rev)
+		if d := fixture.Differ(got, states[rev]); err != nil || d != "" {
 			l.t.Fatalf("revision %d: %v %s", rev, err, d)
 		}
 	}
@@ -148,13 +149,13 @@ func (l *life) checkPast(states []lawState) {
 // The versions of a long key are spread over several runs. Every state stays readable, and Compact removes the dead ones.
 func TestLongKey(t *testing.T) {
 	l := newLife(t)
-	states := []lawState{{}}
+	states := []fixture.State{{}}
 	for i := range 150 {
 		l.now = l.now.Add(time.Second)
 		writes := l.values([]string{"a", "z"}[i%2], 2, 10)
-		writes[userIKey("long")] = l.value(1500, 0)
+		writes[fixture.UserKey("long")] = l.value(1500, 0)
 		l.write(writes)
-		states = append(states, merged(states[i], writes))
+		states = append(states, fixture.Merged(states[i], writes))
 	}
 	l.checkPast(states)
 	keep := 80 * time.Second
@@ -174,7 +175,7 @@ func TestLawUpkeepKeepsStates(t *testing.T) {
 	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t)
 		l.db.opts.sizes.slice, l.db.opts.sizes.table, l.db.opts.sizes.keep = 8<<10, 8<<10, 100<<10
-		states := []lawState{{}}
+		states := []fixture.State{{}}
 		for i := range 200 {
 			l.now = l.now.Add(time.Duration(r.IntN(8)) * time.Hour)
 			prefix := string(rune('a' + r.IntN(6)))
@@ -185,11 +186,11 @@ func TestLawUpkeepKeepsStates(t *testing.T) {
 			case 1:
 				writes = deletes(l.values(prefix, 1+r.IntN(40), 0))
 			}
-			writes[userIKey(prefix+"0000x")] = l.value(0, 0) // so that no commit is empty
+			writes[fixture.UserKey(prefix+"0000x")] = l.value(0, 0) // so that no commit is empty
 			if err := l.tryWrite(writes); err != nil {
 				t.Fatal(err)
 			}
-			states = append(states, merged(states[i], writes))
+			states = append(states, fixture.Merged(states[i], writes))
 			if r.IntN(40) == 0 {
 				keep := time.Duration(r.IntN(100)) * time.Hour
 				if err := l.db.compactFullDisk(t.Context(), CompactOptions{Keep: &keep}); err != nil {
@@ -278,16 +279,16 @@ func TestManyClockCorrections(t *testing.T) {
 
 // An idle DB closes the tables that another one has removed, and can still read afterwards.
 func TestIdleReleasesTables(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "a.kv")
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
 	writer, idle := openTest(t, dir, Options{}), openTest(t, dir, Options{})
 	write := func(i int) {
-		mustUpdate(t, writer, map[string]*cell{userIKey("a"): {value: fmt.Sprint(i)}})
+		fixture.MustUpdate(t, writer, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: fmt.Sprint(i)}})
 		if err := writer.Compact(t.Context(), CompactOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write(1)
-	if _, _, err := dump(idle, engine.Newest); err != nil {
+	if _, _, err := fixture.Dump(idle, engine.Newest); err != nil {
 		t.Fatal(err)
 	}
 	removed := idle.base.Runs[0].Tables[0].Table.Load()
@@ -301,7 +302,7 @@ func TestIdleReleasesTables(t *testing.T) {
 	if removed.Retain() {
 		t.Error("the removed table is still open")
 	}
-	if got, _, err := dump(idle, engine.Newest); err != nil || got[userIKey("a")].value != "2" {
+	if got, _, err := fixture.Dump(idle, engine.Newest); err != nil || got[fixture.UserKey("a")].Value != "2" {
 		t.Errorf("after that, the DB reads %v, %v, want 2", got, err)
 	}
 }
@@ -309,9 +310,9 @@ func TestIdleReleasesTables(t *testing.T) {
 // A sweep drops expired values from a table that no other table overlaps.
 func TestSweepDropsExpired(t *testing.T) {
 	l := newLife(t)
-	writes := make(map[string]*cell)
+	writes := make(map[string]*fixture.Cell)
 	for i := range 50 {
-		writes[userIKey(fmt.Sprint("a", i))] = l.value(1000, time.Hour)
+		writes[fixture.UserKey(fmt.Sprint("a", i))] = l.value(1000, time.Hour)
 	}
 	l.write(writes)
 	for range 4 {
@@ -323,12 +324,12 @@ func TestSweepDropsExpired(t *testing.T) {
 }
 
 // foldEach commits each of the writes to a table of its own, and does no other maintenance.
-func (l *life) foldEach(all ...map[string]*cell) {
+func (l *life) foldEach(all ...map[string]*fixture.Cell) {
 	l.t.Helper()
 	l.db.opts.sizes.fold, l.db.opts.sizes.first = 1<<30, 0
 	for _, writes := range all {
 		l.now = l.now.Add(time.Second)
-		mustUpdate(l.t, l.db, writes)
+		fixture.MustUpdate(l.t, l.db, writes)
 		if err := l.db.fold(l.t.Context()); err != nil {
 			l.t.Fatal(err)
 		}
@@ -341,14 +342,14 @@ func TestLongKeyKeepsOldestState(t *testing.T) {
 	for range 10 {
 		l.foldEach(l.values("long", 1, 10_000))
 	}
-	want, _, err := dump(l.db, 3)
+	want, _, err := fixture.Dump(l.db, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	keep := 7 * time.Second
 	l.compact(&keep)
-	if got, _, err := dump(l.db, 3); err != nil || differ(got, want) != "" || l.manifest().FirstReadable() != 3 {
-		t.Errorf("revision 3, with history from %d: %v %s", l.manifest().FirstReadable(), err, differ(got, want))
+	if got, _, err := fixture.Dump(l.db, 3); err != nil || fixture.Differ(got, want) != "" || l.manifest().FirstReadable() != 3 {
+		t.Errorf("revision 3, with history from %d: %v %s", l.manifest().FirstReadable(), err, fixture.Differ(got, want))
 	}
 }
 

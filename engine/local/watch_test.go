@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 )
 
 // watching sends what a Watch of db yields, as lines "rev key", and then its error.
@@ -57,7 +58,7 @@ func TestWatchSeesOtherHandles(t *testing.T) {
 	other := openTest(t, dir, Options{})
 	for rev := 1; rev <= 20; rev++ {
 		key := fmt.Sprint("k", rev)
-		updateTest(t, other, setKey(key))
+		fixture.Update(t, other, fixture.SetKey(key))
 		wantLine(t, lines, fmt.Sprint(rev, " ", key))
 		if rev%7 == 0 {
 			if err := other.Compact(t.Context(), CompactOptions{}); err != nil {
@@ -76,13 +77,13 @@ func TestWatchEndsWithItsDatabase(t *testing.T) {
 		"replaced": func(t *testing.T, dir string) {
 			db := openTest(t, dir, Options{})
 			for _, key := range []string{"x", "y", "z"} {
-				updateTest(t, db, setKey(key))
+				fixture.Update(t, db, fixture.SetKey(key))
 			}
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "t.kv")
-			updateTest(t, openTest(t, dir, Options{}), setKey("a"))
+			fixture.Update(t, openTest(t, dir, Options{}), fixture.SetKey("a"))
 			_, lines := watching(t, openTest(t, dir, Options{MustExist: true}), 0)
 			wantLine(t, lines, "1 a")
 			if err := os.Rename(dir, dir+".old"); err != nil {
@@ -98,7 +99,7 @@ func TestWatchEndsWithItsDatabase(t *testing.T) {
 func TestWatchRefusesSnapshot(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
 	db := openTest(t, dir, Options{})
-	updateTest(t, db, setKey("a"))
+	fixture.Update(t, db, fixture.SetKey("a"))
 	if _, err := db.Snapshot(t.Context(), dir+"s"); err != nil {
 		t.Fatal(err)
 	}

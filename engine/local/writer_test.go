@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 )
@@ -30,7 +31,7 @@ func TestHistoryIsSyncedBeforeLog(t *testing.T) {
 	o.sizes.segment = 1 << 10
 	set := func(o Options) {
 		db := openTest(t, dir, o)
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", make([]byte, 300)) })
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", make([]byte, 300)) })
 		db.Close()
 	}
 	set(o) // creates the database

@@ -1,4 +1,4 @@
-package local
+package repair_test
 
 import (
 	"context"
@@ -12,6 +12,9 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -20,72 +23,70 @@ import (
 	"kvsh/scripts/search"
 )
 
-// These tests are of package repair. They need databases that only package local can write.
-
 // An exchangeFaultFS is a faultFS that can exchange names.
-type exchangeFaultFS struct{ *faultFS }
+type exchangeFaultFS struct{ *fixture.FaultFS }
 
 func (s exchangeFaultFS) Exchange(a, b string) error {
-	return s.change("exchange "+filepath.Base(a), func() error { return vfs.OS.(vfs.Exchanger).Exchange(a, b) })
+	return s.Change("exchange "+filepath.Base(a), func() error { return vfs.OS.(vfs.Exchanger).Exchange(a, b) })
 }
 
 // If a repair fails or is killed at any call, the damaged or the repaired database is at the path,
 // and the next repair has the same result. On file systems that cannot exchange names, both may
 // have other names.
 func TestLawRepairFaults(t *testing.T) {
-	c := newFlipCase(t)
-	parent := lawDir(t)
+	c := fixture.NewSample(t)
+	parent := fixture.Dir(t)
 	dir := filepath.Join(parent, "db")
-	often := []harm{{log.Dir + "/" + c.lastSegment(), "block", 100}, {manifest.File, "flip", 40}, {c.firstTable(), "flip", 200}}
+	often := []harm{{log.Dir + "/" + lastSegmentOf(c), "block", 100}, {manifest.File, "flip", 40}, {firstTableOf(c), "flip", 200}}
 	attempt := func(fsys vfs.FS) error {
-		plan, err := repair.PlanFor(context.Background(), fsys, dir, repair.Options{Now: c.clock.now})
+		plan, err := repair.PlanFor(context.Background(), fsys, dir, repair.Options{Now: c.Clock.Now})
 		if err != nil {
 			return err
 		}
-		_, err = repair.InPlace(context.Background(), fsys, dir, repair.Options{AcceptLoss: plan.LossN, Now: c.clock.now})
+		_, err = repair.InPlace(context.Background(), fsys, dir, repair.Options{AcceptLoss: plan.LossN, Now: c.Clock.Now})
 		return err
 	}
 	results := make(map[string]int)
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
-		run := repairRun{c: c, harms: []harm{c.harm(r)}, dir: dir}
+		run := repairRun{c: c, harms: []harm{randomHarm(c, r)}, dir: dir}
 		if r.IntN(2) == 0 {
 			run.harms[0] = often[r.IntN(len(often))]
 		}
-		run.img = run.harms[0].do(c.img)
+		run.img = run.harms[0].do(c.Img)
 		start := func() {
 			if err := os.RemoveAll(parent); err != nil {
 				t.Fatal(err)
 			}
-			run.img.write(t, dir)
+			run.img.Write(t, dir)
 		}
 		_, canExchange := vfs.OS.(vfs.Exchanger)
 		exchange := canExchange && r.IntN(4) > 0
-		open := func(f fault) (*faultFS, vfs.FS) {
-			fsys := &faultFS{FS: vfs.OS, fault: f}
+		open := func(f fixture.Fault) (*fixture.FaultFS, vfs.FS) {
+			fsys := &fixture.FaultFS{FS: vfs.OS, Fault: f}
 			if exchange {
 				return fsys, exchangeFaultFS{fsys}
 			}
 			return fsys, fsys
 		}
-		read := func() lawState {
-			db := mustOpen(t, dir, Options{ReadOnly: true, Now: c.clock.now, sizes: lawSizes})
+		read := func() fixture.State {
+			db := localtest.Open(t, dir, localtest.WithSizes(local.Options{ReadOnly: true, Now: c.Clock.Now}, fixture.SmallSizes))
 			defer db.Close()
-			got, _, err := dump(db, engine.Newest)
+			got, _, err := fixture.Dump(db, engine.Newest)
 			if err != nil {
 				t.Fatalf("%v: read: %v", run.harms, err)
 			}
 			return got
 		}
 		start()
-		whole, fsys := open(fault{})
+		whole, fsys := open(fixture.Fault{})
 		if err := attempt(fsys); err != nil {
 			t.Fatalf("%v: %v", run.harms, err)
 		}
-		if len(whole.names) == 0 {
+		if len(whole.Names) == 0 {
 			return // nothing is damaged
 		}
 		want := read()
-		all := faults(len(whole.names), 0, whole.writes)
+		all := fixture.Faults(len(whole.Names), 0, whole.Writes)
 		for range 5 {
 			start()
 			what := all[r.IntN(len(all))]
@@ -94,8 +95,8 @@ func TestLawRepairFaults(t *testing.T) {
 			}
 			faulty, fsys := open(what)
 			made := died(func() error { return attempt(fsys) })
-			faulty.end()
-			tag := fmt.Sprintf("%v: %v (%s), which made Repair = %v", run.harms, what, whole.names[what.at-1], made)
+			faulty.End()
+			tag := fmt.Sprintf("%v: %v (%s), which made Repair = %v", run.harms, what, whole.Names[what.At-1], made)
 			is := "the damaged database is there"
 			if _, err := os.Stat(dir); err != nil && !exchange {
 				is = "both have other names"
@@ -116,7 +117,7 @@ func TestLawRepairFaults(t *testing.T) {
 			if err := attempt(vfs.OS); err != nil {
 				t.Fatalf("%s; the next Repair = %v", tag, err)
 			}
-			if d := differ(read(), want); d != "" {
+			if d := fixture.Differ(read(), want); d != "" {
 				t.Fatalf("%s: after the next one %s", tag, d)
 			}
 			report, err := repair.Check(context.Background(), vfs.OS, dir, true)
@@ -128,24 +129,24 @@ func TestLawRepairFaults(t *testing.T) {
 	t.Log(results)
 }
 
-// lastSegment returns the name of the last segment of log/ that has records.
-func (c *flipCase) lastSegment() (last string) {
-	for _, name := range c.img.files() {
-		if rest, ok := strings.CutPrefix(name, log.Dir+"/"); ok && len(c.img[name]) > 100 {
+// lastSegmentOf returns the name of the last segment of log/ that has records.
+func lastSegmentOf(c *fixture.Sample) (last string) {
+	for _, name := range c.Img.Files() {
+		if rest, ok := strings.CutPrefix(name, log.Dir+"/"); ok && len(c.Img[name]) > 100 {
 			last = rest
 		}
 	}
 	return last
 }
 
-// middleSegment returns a segment whose records are in the tables.
-func (c *flipCase) middleSegment() string {
-	files := slices.DeleteFunc(c.img.files(), func(name string) bool { return !strings.HasPrefix(name, log.HistoryDir+"/0") })
+// middleSegmentOf returns a segment whose records are in the tables.
+func middleSegmentOf(c *fixture.Sample) string {
+	files := slices.DeleteFunc(c.Img.Files(), func(name string) bool { return !strings.HasPrefix(name, log.HistoryDir+"/0") })
 	return filepath.Base(files[len(files)/2])
 }
 
-func (c *flipCase) firstTable() string {
-	files := c.img.files()
+func firstTableOf(c *fixture.Sample) string {
+	files := c.Img.Files()
 	return files[slices.IndexFunc(files, func(name string) bool { return strings.HasSuffix(name, table.Suffix) })]
 }
 
@@ -153,7 +154,7 @@ func (c *flipCase) firstTable() string {
 func died(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			if _, ok := p.(killed); !ok {
+			if _, ok := p.(fixture.Killed); !ok {
 				panic(p)
 			}
 			err = errors.New("killed")

@@ -1,4 +1,4 @@
-package local
+package repair_test
 
 import (
 	"context"
@@ -9,32 +9,33 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/table"
 	"kvsh/engine/table/tabletest"
 )
 
-// These tests are of package repair. They need databases that only package local can write.
-
 // MARK may be older than a damaged record. If a later record says that everything before it was
 // durable, the damaged one had been acknowledged, and the check says so.
 func TestCheckProvesAcknowledged(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
-	db := openTest(t, dir, Options{})
-	updateTest(t, db, setKey("a"))
+	db := localtest.Open(t, dir, local.Options{})
+	fixture.Update(t, db, fixture.SetKey("a"))
 	old, err := os.ReadFile(filepath.Join(dir, log.MarkFile))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, key := range []string{"b", "c", "d"} {
-		updateTest(t, db, setKey(key))
+		fixture.Update(t, db, fixture.SetKey(key))
 	}
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
 	bad := recordsTest(t, dir, 3, 3)[0]
-	flip(t, filepath.Join(dir, bad.File), bad.Offset+bad.Length-5, 0)
+	fixture.Flip(t, filepath.Join(dir, bad.File), bad.Offset+bad.Length-5, 0)
 	for _, mark := range [][]byte{nil, old} {
 		if mark != nil {
 			if err := os.WriteFile(filepath.Join(dir, log.MarkFile), mark, 0o600); err != nil {
@@ -53,8 +54,8 @@ func TestCheckProvesAcknowledged(t *testing.T) {
 // index is damaged, it reports the range of keys of the page.
 func TestCheckNamesKeysOfTables(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
-	db := openTest(t, dir, Options{})
-	updateTest(t, db, func(ctx context.Context, tx engine.Tx) error {
+	db := localtest.Open(t, dir, local.Options{})
+	fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error {
 		for i := range 3000 {
 			if err := tx.Set(fmt.Sprintf("k%04d", i), make([]byte, 100)); err != nil {
 				return err
@@ -62,7 +63,7 @@ func TestCheckNamesKeysOfTables(t *testing.T) {
 		}
 		return nil
 	})
-	if err := db.Compact(t.Context(), CompactOptions{}); err != nil {
+	if err := db.Compact(t.Context(), local.CompactOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	names, err := filepath.Glob(filepath.Join(dir, table.Dir, "*"+table.Suffix))
@@ -76,9 +77,9 @@ func TestCheckNamesKeysOfTables(t *testing.T) {
 	blocks, sum := 0, int64(0)
 	for _, p := range tabletest.Parts(data) {
 		at := p.Off + p.Size/2
-		flip(t, names[0], at, 3)
+		fixture.Flip(t, names[0], at, 3)
 		rep := checkTest(t, dir, false)
-		flip(t, names[0], at, 3)
+		fixture.Flip(t, names[0], at, 3)
 		if len(rep.Faults) != 1 || rep.Faults[0].Acknowledged != repair.AcknowledgedYes {
 			t.Errorf("Check with damaged %s = %+v, want one fault, acknowledged", p.Name, rep.Faults)
 			continue

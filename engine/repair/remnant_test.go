@@ -1,4 +1,4 @@
-package local
+package repair_test
 
 import (
 	"os"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
@@ -15,7 +16,7 @@ import (
 // Half a record is a torn tail only if no writer holds the lock: otherwise it is being appended.
 func TestAppendOfLiveWriterIsNoTornTail(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a.kv")
-	db, err := Open(dir, Options{})
+	db, err := local.Open(dir, local.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

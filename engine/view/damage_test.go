@@ -1,4 +1,4 @@
-package local
+package view_test
 
 import (
 	"errors"
@@ -9,19 +9,20 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 	"kvsh/engine/view"
 )
 
-// These tests are of package view. It is read through a DB, as users read it.
-
 // States before a damaged record can be read any number of times. Later states cannot.
 func TestReadBeforeDamage(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a.kv")
-	db := mustOpen(t, dir, Options{})
+	db := localtest.Open(t, dir, local.Options{})
 	for i := range 5 {
-		mustUpdate(t, db, map[string]*cell{userIKey("k"): {value: fmt.Sprint(i)}})
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: fmt.Sprint(i)}})
 	}
 	db.Close()
 	path := filepath.Join(dir, log.Dir, log.SegmentName(1))
@@ -42,7 +43,7 @@ func TestReadBeforeDamage(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	db = mustOpen(t, dir, Options{ReadOnly: true})
+	db = localtest.Open(t, dir, local.Options{ReadOnly: true})
 	defer db.Close()
 	get := func(at engine.Rev) (value string, err error) {
 		err = db.ViewAt(t.Context(), at, func(tx engine.Tx) error {
@@ -69,14 +70,14 @@ func TestReadBeforeDamage(t *testing.T) {
 
 // If any record is damaged, a snapshot of the newest state returns an error.
 func TestSnapshotOfDamage(t *testing.T) {
-	c := newFlipCase(t)
-	dir := filepath.Join(lawDir(t), "db")
-	for name := range c.img {
-		if !strings.HasPrefix(name, log.HistoryDir+"/0") && !strings.HasPrefix(name, log.Dir+"/0") || len(c.img[name]) < 60 {
+	c := fixture.NewSample(t)
+	dir := filepath.Join(fixture.Dir(t), "db")
+	for name := range c.Img {
+		if !strings.HasPrefix(name, log.HistoryDir+"/0") && !strings.HasPrefix(name, log.Dir+"/0") || len(c.Img[name]) < 60 {
 			continue
 		}
-		c.img.flipped(name, 8*50).write(t, dir)
-		db := mustOpen(t, dir, Options{MustExist: true, Now: c.clock.now, sizes: lawSizes})
+		c.Img.Flipped(name, 8*50).Write(t, dir)
+		db := localtest.Open(t, dir, localtest.WithSizes(local.Options{MustExist: true, Now: c.Clock.Now}, fixture.SmallSizes))
 		target := filepath.Join(t.TempDir(), "s.kvs")
 		if _, err := db.Snapshot(t.Context(), target); !errors.Is(err, engine.ErrDamaged) {
 			t.Errorf("%s: Snapshot = %v, want ErrDamaged", name, err)

@@ -1,4 +1,4 @@
-package local
+package manifest_test
 
 import (
 	"errors"
@@ -8,18 +8,17 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/local"
 	"kvsh/engine/manifest"
 	"kvsh/engine/recovery"
 	"kvsh/engine/vfs"
 )
 
-// These tests are of package manifest. They need databases that only package local can write.
-
 // The newer intact one of MANIFEST and MANIFEST.copy is used, whatever the other has. The next
 // writer makes both equal again.
 func TestValidManifest(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a.kv")
-	if err := Create(t.Context(), dir, Options{}); err != nil {
+	if err := local.Create(t.Context(), dir, local.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	at := vfs.At(vfs.OS, dir)

@@ -1,4 +1,4 @@
-package local
+package backup_test
 
 import (
 	"context"
@@ -9,31 +9,14 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/local"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 )
-
-// These tests are of package backup. They need databases that only package local can write.
-
-// An exchangeStopFS is a stopFS that can exchange two names. If once is set, only one call fails,
-// after it has done its work.
-type exchangeStopFS struct {
-	*stopFS
-	once bool
-}
-
-func (s exchangeStopFS) Exchange(a, b string) error {
-	err := s.step()
-	if err == nil || s.once {
-		err = errors.Join(err, vfs.OS.(vfs.Exchanger).Exchange(a, b))
-	}
-	if s.once {
-		s.left += 1 << 20
-	}
-	return err
-}
 
 // If RestoreInPlace stops at any call, the old or the new database is at the path. On file systems
 // that cannot exchange names, both may have other names. No complete database is lost, and the next
@@ -42,16 +25,17 @@ func TestRestoreInPlaceStopped(t *testing.T) {
 	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
 		t.Skip("this system cannot exchange names")
 	}
-	o := Options{}
-	origin := openTest(t, filepath.Join(lawDir(t), "a.kv"), o)
-	set := func(db *DB, value string) {
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
+	o := local.Options{}
+	originPath := filepath.Join(fixture.Dir(t), "a.kv")
+	origin := localtest.Open(t, originPath, o)
+	set := func(db *local.DB, value string) {
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte(value)) })
 	}
 	set(origin, "good")
-	snap := snapshotTest(t, origin)
+	snap := fixture.Snapshot(t, origin)
 	set(origin, "bad")
 	read := func(path string) (value string) {
-		db, err := Open(path, Options{MustExist: true})
+		db, err := local.Open(path, local.Options{MustExist: true})
 		if errors.Is(err, engine.ErrNoDatabase) {
 			return "nothing"
 		}
@@ -72,23 +56,23 @@ func TestRestoreInPlaceStopped(t *testing.T) {
 	for _, mode := range []string{"two renames", "exchange", "exchange that lies"} {
 		moved := 0
 		for n := first; ; n++ {
-			parent := lawDir(t)
+			parent := fixture.Dir(t)
 			path := filepath.Join(parent, "a.kv")
-			if err := os.CopyFS(path, os.DirFS(origin.path)); err != nil {
+			if err := os.CopyFS(path, os.DirFS(originPath)); err != nil {
 				t.Fatal(err)
 			}
-			stop := &stopFS{FS: vfs.OS, left: n}
+			stop := &fixture.StopFS{FS: vfs.OS, Left: n}
 			o.FS = stop
 			if mode != "two renames" {
-				o.FS = exchangeStopFS{stop, mode == "exchange that lies"}
+				o.FS = fixture.ExchangeStopFS{StopFS: stop, Once: mode == "exchange that lies"}
 			}
-			_, kept, err := backup.RestoreInPlace(t.Context(), snap.Path, path, o.files())
-			if err != nil && !errors.Is(err, errStopped) {
+			_, kept, err := backup.RestoreInPlace(t.Context(), snap.Path, path, optionsOf(o))
+			if err != nil && !errors.Is(err, fixture.ErrStopped) {
 				t.Fatalf("%s, step %d: %v", mode, n, err)
 			}
 			switch got := read(path); {
 			case got == "nothing" && mode == "two renames" && read(kept) == "bad" && read(path+manifest.FreshSuffix) == "good":
-				if err := Create(t.Context(), path, Options{}); !errors.Is(err, engine.ErrBusy) {
+				if err := local.Create(t.Context(), path, local.Options{}); !errors.Is(err, engine.ErrBusy) {
 					t.Errorf("%s, step %d: Create between the renames = %v, want ErrBusy", mode, n, err)
 				}
 				continue
@@ -118,12 +102,12 @@ func TestRestoreInPlaceStopped(t *testing.T) {
 func TestRestoreInPlace(t *testing.T) {
 	dir := t.TempDir()
 	path, link := filepath.Join(dir, "a.kv"), filepath.Join(dir, "link.kv")
-	db := openTest(t, path, Options{})
+	db := localtest.Open(t, path, local.Options{})
 	set := func(ctx context.Context, tx engine.Tx) error { return tx.Set("k", []byte("v")) }
-	updateTest(t, db, set)
-	snap := snapshotTest(t, db)
-	updateTest(t, db, set)
-	updateTest(t, db, set)
+	fixture.Update(t, db, set)
+	snap := fixture.Snapshot(t, db)
+	fixture.Update(t, db, set)
+	fixture.Update(t, db, set)
 	lock := filepath.Join(path, manifest.LocksDir, "job")
 	err := errors.Join(os.Chmod(path, 0o750), os.Mkdir(filepath.Dir(lock), 0o700), os.WriteFile(lock, nil, 0o600), os.Symlink("a.kv", link))
 	if err != nil {
@@ -141,12 +125,14 @@ func TestRestoreInPlace(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o750 {
 		t.Errorf("the directory is %v, %v, want its mode to be 0750", info, err)
 	}
-	now := openTest(t, link, Options{MustExist: true})
-	if rev := updateTest(t, now, set); rev != 5 { // revision 4 is the state of the snapshot
+	now := localtest.Open(t, link, local.Options{MustExist: true})
+	if rev := fixture.Update(t, now, set); rev != 5 { // revision 4 is the state of the snapshot
 		t.Errorf("the first write is revision %d, want 5", rev)
 	}
-	if old := openTest(t, kept, Options{MustExist: true}); old.Source() != now.Source() || old.ident.Copy == now.ident.Copy {
-		t.Errorf("the copy %x replaces %x, want another id with the same upper half", now.ident.Copy, old.ident.Copy)
+	old := localtest.Open(t, kept, local.Options{MustExist: true})
+	oldCopy, newCopy := localtest.Identity(t, kept).Copy, localtest.Identity(t, path).Copy
+	if old.Source() != now.Source() || oldCopy == newCopy {
+		t.Errorf("the copy %x replaces %x, want another id with the same upper half", newCopy, oldCopy)
 	}
 	if r, err := repair.Check(t.Context(), nil, path, true); err != nil || r.Verdict != repair.VerdictClean {
 		t.Errorf("Check = %+v, %v", r, err)
@@ -157,7 +143,7 @@ func TestRestoreInPlace(t *testing.T) {
 type killedExchangeFS struct{ vfs.FS }
 
 func (f killedExchangeFS) Exchange(a, b string) error {
-	panic(errors.Join(errStopped, vfs.OS.(vfs.Exchanger).Exchange(a, b)))
+	panic(errors.Join(fixture.ErrStopped, vfs.OS.(vfs.Exchanger).Exchange(a, b)))
 }
 
 // A reader notices at once that its database was replaced, even if the restore was killed right
@@ -166,27 +152,27 @@ func TestReaderOfReplacedDatabase(t *testing.T) {
 	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
 		t.Skip("this system cannot exchange names")
 	}
-	path := filepath.Join(lawDir(t), "a.kv")
-	db := openTest(t, path, Options{})
-	if err := setTest(t.Context(), db, "k"); err != nil {
+	path := filepath.Join(fixture.Dir(t), "a.kv")
+	db := localtest.Open(t, path, local.Options{})
+	if err := fixture.Set(t.Context(), db, "k"); err != nil {
 		t.Fatal(err)
 	}
-	snap := snapshotTest(t, db)
-	reader := openTest(t, path, Options{MustExist: true})
+	snap := fixture.Snapshot(t, db)
+	reader := localtest.Open(t, path, local.Options{MustExist: true})
 	for range 3 { // from the third read on, it only compares MARK
-		if _, _, err := dump(reader, engine.Newest); err != nil {
+		if _, _, err := fixture.Dump(reader, engine.Newest); err != nil {
 			t.Fatal(err)
 		}
 	}
 	func() {
 		defer func() {
-			if err, _ := recover().(error); !errors.Is(err, errStopped) {
+			if err, _ := recover().(error); !errors.Is(err, fixture.ErrStopped) {
 				t.Fatalf("the restore ended with %v", err)
 			}
 		}()
 		_, _, _ = backup.RestoreInPlace(t.Context(), snap.Path, path, backup.Options{FS: killedExchangeFS{vfs.OS}})
 	}()
-	if _, _, err := dump(reader, engine.Newest); !errors.Is(err, engine.ErrReplaced) {
+	if _, _, err := fixture.Dump(reader, engine.Newest); !errors.Is(err, engine.ErrReplaced) {
 		t.Errorf("View = %v, want ErrReplaced", err)
 	}
 }
@@ -194,25 +180,25 @@ func TestReaderOfReplacedDatabase(t *testing.T) {
 // If a clock was wrong, a snapshot may have later stamps than the database that it replaces.
 // Backups of the restored database must still work.
 func TestRestoreInPlaceOfLaterStamps(t *testing.T) {
-	clock := newLawClock()
-	o := Options{Now: clock.now}
-	path := filepath.Join(lawDir(t), "a.kv")
+	clock := fixture.NewClock()
+	o := local.Options{Now: clock.Now}
+	path := filepath.Join(fixture.Dir(t), "a.kv")
 	set := func(key string) {
-		db := openTest(t, path, o)
-		updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(key, nil) })
+		db := localtest.Open(t, path, o)
+		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(key, nil) })
 		db.Close()
 	}
 	set("a")
-	copied := readImage(t, path)
-	clock.ms -= 1e10
+	copied := fixture.ReadImage(t, path)
+	clock.Ms -= 1e10
 	set("b")
-	snap := snapshotTest(t, openTest(t, path, o))
-	clock.ms += 1e10
-	copied.write(t, path)
-	if _, _, err := backup.RestoreInPlace(t.Context(), snap.Path, path, o.files()); err != nil {
+	snap := fixture.Snapshot(t, localtest.Open(t, path, o))
+	clock.Ms += 1e10
+	copied.Write(t, path)
+	if _, _, err := backup.RestoreInPlace(t.Context(), snap.Path, path, optionsOf(o)); err != nil {
 		t.Fatal(err)
 	}
-	again := snapshotTest(t, openTest(t, path, o))
+	again := fixture.Snapshot(t, localtest.Open(t, path, o))
 	if again.Rev != 3 {
 		t.Errorf("the snapshot after the restore is of revision %d, want 3", again.Rev)
 	}
@@ -240,29 +226,29 @@ func TestReplacedByTwo(t *testing.T) {
 	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
 		t.Skip("this system cannot exchange names")
 	}
-	path := filepath.Join(lawDir(t), "a.kv")
-	db := openTest(t, path, Options{})
-	mustUpdate(t, db, map[string]*cell{"\x00a": {value: "1"}, "\x00b": {value: "2"}})
-	snap := snapshotTest(t, db)
+	path := filepath.Join(fixture.Dir(t), "a.kv")
+	db := localtest.Open(t, path, local.Options{})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{"\x00a": {Value: "1"}, "\x00b": {Value: "2"}})
+	snap := fixture.Snapshot(t, db)
 	calls := 0
 	second := func() {
 		calls++
 		if _, _, err := backup.RestoreInPlace(t.Context(), snap.Path, path, backup.Options{Wait: -1}); !errors.Is(err, engine.ErrBusy) {
 			t.Errorf("a second RestoreInPlace = %v, want ErrBusy", err)
 		}
-		if err := Forget(t.Context(), path, "", []string{"a"}, Options{Wait: -1}); !errors.Is(err, engine.ErrBusy) {
+		if err := local.Forget(t.Context(), path, "", []string{"a"}, local.Options{Wait: -1}); !errors.Is(err, engine.ErrBusy) {
 			t.Errorf("Forget during RestoreInPlace = %v, want ErrBusy", err)
 		}
 	}
-	o := Options{MustExist: true, FS: meanwhileFS{vfs.OS, path + manifest.FreshSuffix, second}}
-	if _, _, err := backup.RestoreInPlace(t.Context(), snap.Path, path, o.files()); err != nil {
+	o := local.Options{MustExist: true, FS: meanwhileFS{vfs.OS, path + manifest.FreshSuffix, second}}
+	if _, _, err := backup.RestoreInPlace(t.Context(), snap.Path, path, optionsOf(o)); err != nil {
 		t.Errorf("RestoreInPlace = %v", err)
 	}
-	if err := Forget(t.Context(), path, "", []string{"b"}, o); err != nil {
+	if err := local.Forget(t.Context(), path, "", []string{"b"}, o); err != nil {
 		t.Errorf("Forget = %v", err)
 	}
-	state, _, err := dump(openTest(t, path, Options{MustExist: true}), engine.Newest)
-	if err != nil || len(state) != 1 || state["\x00a"].value != "1" || calls != 2 {
+	state, _, err := fixture.Dump(localtest.Open(t, path, local.Options{MustExist: true}), engine.Newest)
+	if err != nil || len(state) != 1 || state["\x00a"].Value != "1" || calls != 2 {
 		t.Errorf("%v, %v after %d calls, want a alone after 2", state, err, calls)
 	}
 }
@@ -271,11 +257,11 @@ func TestReplacedByTwo(t *testing.T) {
 // replaced. They are synced where they are, or Forget has done that.
 func TestReplacedBeforeSync(t *testing.T) {
 	for _, way := range []string{"forget", "rename"} {
-		path := filepath.Join(lawDir(t), "a.kv")
-		db := mustOpen(t, path, Options{})
-		err := errors.Join(setTest(t.Context(), db, "a"), db.SetSetting(t.Context(), setting.Fsync, setting.Interval), setTest(t.Context(), db, "b"))
+		path := filepath.Join(fixture.Dir(t), "a.kv")
+		db := localtest.Open(t, path, local.Options{})
+		err := errors.Join(fixture.Set(t.Context(), db, "a"), db.SetSetting(t.Context(), setting.Fsync, setting.Interval), fixture.Set(t.Context(), db, "b"))
 		if err == nil && way == "forget" {
-			err = Forget(t.Context(), path, "", []string{"a"}, Options{})
+			err = local.Forget(t.Context(), path, "", []string{"a"}, local.Options{})
 		} else if err == nil {
 			err = os.Rename(path, path+".away")
 		}

@@ -1,4 +1,4 @@
-package local
+package repair_test
 
 import (
 	"context"
@@ -12,14 +12,16 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/internal/testhook"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )
-
-// These tests are of package repair. They need databases that only package local can write.
 
 func checkTest(t *testing.T, path string, deep bool) repair.Report {
 	t.Helper()
@@ -30,28 +32,10 @@ func checkTest(t *testing.T, path string, deep bool) repair.Report {
 	return rep
 }
 
-// flip flips one bit of a file.
-func flip(t *testing.T, path string, offset int64, bit int) {
-	t.Helper()
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	var b [1]byte
-	if _, err := f.ReadAt(b[:], offset); err != nil {
-		t.Fatal(err)
-	}
-	b[0] ^= 1 << bit
-	if _, err := f.WriteAt(b[:], offset); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // A check of an intact database reports no fault, counts all versions, and changes no file.
 func TestCheckClean(t *testing.T) {
-	dir, _ := richDir(t)
-	before := treeOf(t, dir)
+	dir, _ := localtest.RichDir(t)
+	before := fixture.TreeOf(t, dir)
 	rep := checkTest(t, dir, true)
 	if rep.Verdict != repair.VerdictClean || len(rep.Faults) != 0 || rep.Err() != nil {
 		t.Errorf("Check = %+v, want clean", rep)
@@ -62,7 +46,7 @@ func TestCheckClean(t *testing.T) {
 	if len(rep.Remarks) != 1 || !strings.Contains(rep.Remarks[0], manifest.QuarantineDir) {
 		t.Errorf("remarks %q, want one on quarantine/", rep.Remarks)
 	}
-	if after := treeOf(t, dir); after != before {
+	if after := fixture.TreeOf(t, dir); after != before {
 		t.Errorf("Check changed the directory from\n%s\nto\n%s", before, after)
 	}
 }
@@ -70,7 +54,7 @@ func TestCheckClean(t *testing.T) {
 // An incomplete record at the end of the log is not damage. The check says what the next write will
 // do with it, and changes no file.
 func TestCheckTorn(t *testing.T) {
-	dir, o := richDir(t)
+	dir, o := localtest.RichDir(t)
 	firsts, _, err := log.ListSegments(vfs.OS, filepath.Join(dir, log.Dir))
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +67,7 @@ func TestCheckTorn(t *testing.T) {
 	info, _ := f.Stat()
 	_, _ = f.WriteString("\x70kv\x01 unfinished")
 	f.Close()
-	before := treeOf(t, dir)
+	before := fixture.TreeOf(t, dir)
 	rep := checkTest(t, dir, true)
 	if rep.Verdict != repair.VerdictTorn || rep.Next == "" || rep.Rev != 162 || rep.Err() != nil {
 		t.Errorf("Check = %+v, want torn after revision 162", rep)
@@ -92,11 +76,11 @@ func TestCheckTorn(t *testing.T) {
 		rep.Faults[0].Rev != 163 || rep.Faults[0].Acknowledged != repair.AcknowledgedNo {
 		t.Errorf("faults %+v, want %s at byte %d, revision 163, not acknowledged", rep.Faults, name, info.Size())
 	}
-	if after := treeOf(t, dir); after != before {
+	if after := fixture.TreeOf(t, dir); after != before {
 		t.Errorf("Check changed the directory from\n%s\nto\n%s", before, after)
 	}
-	db := openTest(t, dir, o)
-	updateTest(t, db, setKey("after"))
+	db := localtest.Open(t, dir, o)
+	fixture.Update(t, db, fixture.SetKey("after"))
 	if rep := checkTest(t, dir, true); rep.Verdict != repair.VerdictClean || rep.Rev != 163 {
 		t.Errorf("Check after the next write = %+v, want clean", rep)
 	}
@@ -105,7 +89,7 @@ func TestCheckTorn(t *testing.T) {
 // If a bit of a record in log/ or history/ is wrong, the check reports the file, the offset, the
 // revision and the keys of the record. It still reads all other records.
 func TestCheckNamesDamagedRecords(t *testing.T) {
-	dir, _ := richDir(t)
+	dir, _ := localtest.RichDir(t)
 	all := recordsTest(t, dir, 0, 0)
 	for i, r := range all {
 		if r.Bad != "" {
@@ -115,7 +99,7 @@ func TestCheckNamesDamagedRecords(t *testing.T) {
 		offset := r.Offset + r.Length - 4 - 1
 		path := filepath.Join(dir, filepath.FromSlash(r.File))
 		bit := i % 8
-		flip(t, path, offset, bit)
+		fixture.Flip(t, path, offset, bit)
 		rep := checkTest(t, dir, false)
 		var found *repair.Fault
 		for j := range rep.Faults {
@@ -136,7 +120,7 @@ func TestCheckNamesDamagedRecords(t *testing.T) {
 		if len(got) != len(all) || got[i].Bad == "" || got[i].Rev != r.Rev || got[i].Length != r.Length {
 			t.Errorf("with revision %d damaged %d records are read, and there %.200v", r.Rev, len(got), got[min(i, len(got)-1)])
 		}
-		flip(t, path, offset, bit)
+		fixture.Flip(t, path, offset, bit)
 	}
 	if len(all) < 100 {
 		t.Errorf("%d records were damaged, want more", len(all))
@@ -146,8 +130,8 @@ func TestCheckNamesDamagedRecords(t *testing.T) {
 // The check finds every wrong bit in every file, except in quarantine/ and repair.log. It never
 // fails because of the damage.
 func TestCheckFindsFlippedBits(t *testing.T) {
-	dir, _ := richDir(t)
-	names := slices.DeleteFunc(filesOf(t, dir), func(name string) bool {
+	dir, _ := localtest.RichDir(t)
+	names := slices.DeleteFunc(fixture.FilesOf(t, dir), func(name string) bool {
 		return strings.HasPrefix(name, manifest.QuarantineDir) || name == manifest.RepairLog
 	})
 	search.Rounds(t, 100, func(t *testing.T, r *rand.Rand) {
@@ -161,8 +145,8 @@ func TestCheckFindsFlippedBits(t *testing.T) {
 			return
 		}
 		offset, bit := r.Int64N(info.Size()), r.IntN(8)
-		flip(t, path, offset, bit)
-		defer flip(t, path, offset, bit)
+		fixture.Flip(t, path, offset, bit)
+		defer fixture.Flip(t, path, offset, bit)
 		rep, err := repair.Check(t.Context(), nil, dir, false)
 		switch {
 		case writtenAgain(name) && rep.Verdict == repair.VerdictTorn && rep.Next != "":
@@ -194,31 +178,15 @@ func hasFault(rep repair.Report, name string) bool {
 	return false
 }
 
-// filesOf lists the files below a folder.
-func filesOf(t *testing.T, dir string) (names []string) {
-	t.Helper()
-	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() {
-			name, _ := filepath.Rel(dir, path)
-			names = append(names, name)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return names
-}
-
 // A missing file of the database is damage. An unknown file is only a remark.
 func TestCheckMissingAndForeign(t *testing.T) {
-	src, _ := richDir(t)
-	for _, name := range filesOf(t, src) {
+	src, _ := localtest.RichDir(t)
+	for _, name := range fixture.FilesOf(t, src) {
 		if strings.HasPrefix(name, manifest.QuarantineDir) || name == manifest.RepairLog {
 			continue
 		}
 		dir := filepath.Join(t.TempDir(), "x.kv")
-		copyTree(t, dir, src)
+		fixture.CopyTree(t, dir, src)
 		if err := os.Remove(filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -243,13 +211,13 @@ func TestCheckMissingAndForeign(t *testing.T) {
 
 // A check of a snapshot counts what is in it, and reports damage.
 func TestCheckSnapshot(t *testing.T) {
-	dir, o := richDir(t)
-	info := snapshotTest(t, openTest(t, dir, o))
+	dir, o := localtest.RichDir(t)
+	info := fixture.Snapshot(t, localtest.Open(t, dir, o))
 	rep := checkTest(t, info.Path, true)
 	if rep.Verdict != repair.VerdictClean || !rep.Snapshot || rep.Entries != info.Keys || rep.Probes != info.Keys || rep.Bytes != info.Size {
 		t.Errorf("Check = %+v, want clean with %d entries", rep, info.Keys)
 	}
-	flip(t, info.Path, 100, 3)
+	fixture.Flip(t, info.Path, 100, 3)
 	rep = checkTest(t, info.Path, true)
 	if rep.Verdict != repair.VerdictDamaged || len(rep.Faults) == 0 || rep.Faults[0].File != filepath.Base(info.Path) {
 		t.Errorf("Check of a flipped bit = %+v, want damaged", rep)
@@ -258,7 +226,7 @@ func TestCheckSnapshot(t *testing.T) {
 
 // The deep check finds an entry that is missing in a table, even if all checksums are correct.
 func TestCheckDeepFindsLostEntry(t *testing.T) {
-	dir, _ := richDir(t)
+	dir, _ := localtest.RichDir(t)
 	man, err := manifest.Read(vfs.At(vfs.OS, dir))
 	if err != nil {
 		t.Fatal(err)
@@ -281,13 +249,13 @@ func TestCheckDeepFindsLostEntry(t *testing.T) {
 // A check finds no fault in an intact database while others write, fold and merge.
 func TestCheckWhileOthersWrite(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "busy.kv")
-	db := openTest(t, dir, Options{sizes: sizes{segment: 2000, fold: 8000, slice: 8000, load: 1 << 20, small: 1000, keep: 20000}})
+	db := localtest.Open(t, dir, localtest.WithSizes(local.Options{}, testhook.Sizes{Segment: 2000, Fold: 8000, Slice: 8000, Load: 1 << 20, Small: 1000, Keep: 20000}))
 	for _, s := range [][2]string{{"fsync", "never"}, {"history.keep", "0"}} {
 		if err := db.SetSetting(t.Context(), s[0], s[1]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	updateTest(t, db, setKey("first"))
+	fixture.Update(t, db, fixture.SetKey("first"))
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -345,10 +313,10 @@ func (f *beforeLook) ReadDir(name string) ([]os.DirEntry, error) {
 func TestCheckWhileSegmentsBegin(t *testing.T) {
 	for looks := 1; looks < 20; looks++ {
 		dir := filepath.Join(t.TempDir(), "a.kv")
-		db := openTest(t, dir, Options{sizes: sizes{segment: 1000, fold: 1 << 20, slice: 1 << 20, load: 1 << 20}})
+		db := localtest.Open(t, dir, localtest.WithSizes(local.Options{}, testhook.Sizes{Segment: 1000, Fold: 1 << 20, Slice: 1 << 20, Load: 1 << 20}))
 		write := func() {
 			for _, key := range []string{"a", "b", "c"} {
-				updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(key, make([]byte, 600)) })
+				fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set(key, make([]byte, 600)) })
 			}
 		}
 		write()

@@ -1,4 +1,4 @@
-package local
+package repair_test
 
 import (
 	"errors"
@@ -13,13 +13,15 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/internal/testhook"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/table"
 )
-
-// These tests are of package repair. They need databases that only package local can write.
 
 // A oldBackup is a snapshot that a repair may use.
 type oldBackup struct {
@@ -35,21 +37,21 @@ func (s *oldBackup) String() string {
 	return fmt.Sprintf("revision %d", s.rev)
 }
 
-// first returns the first revision whose state can be read.
-func (c *flipCase) first() engine.Rev {
-	man, err := manifest.Decode(manifest.File, c.img[manifest.File])
+// firstRev returns the first revision whose state can be read.
+func firstRev(c *fixture.Sample) engine.Rev {
+	man, err := manifest.Decode(manifest.File, c.Img[manifest.File])
 	if err != nil {
 		panic(err) // a bug of the test: the image is not damaged
 	}
 	return man.FirstReadable()
 }
 
-// save makes snapshots of several states of the case, and one of a copy with other writes.
-func (c *flipCase) save(t *testing.T) (all []*oldBackup) {
+// saveBackups makes snapshots of several states of the case, and one of a copy with other writes.
+func saveBackups(t *testing.T, c *fixture.Sample) (all []*oldBackup) {
 	t.Helper()
-	dir := filepath.Join(lawDir(t), "db")
-	c.img.write(t, dir)
-	db := mustOpen(t, dir, Options{MustExist: true, Now: c.clock.now, sizes: lawSizes})
+	dir := filepath.Join(fixture.Dir(t), "db")
+	c.Img.Write(t, dir)
+	db := localtest.Open(t, dir, localtest.WithSizes(local.Options{MustExist: true, Now: c.Clock.Now}, fixture.SmallSizes))
 	defer db.Close()
 	save := func(rev engine.Rev, other bool) {
 		s := &oldBackup{path: fmt.Sprintf("%s-%d-%t.kvs", dir, rev, other), rev: rev, other: other}
@@ -58,17 +60,17 @@ func (c *flipCase) save(t *testing.T) (all []*oldBackup) {
 		}
 		all = append(all, s)
 	}
-	first, last := c.first(), c.model.rev()
+	first, last := firstRev(c), c.Model.Rev()
 	for i := range engine.Rev(5) {
 		save(max(1, first+(last-first)*i/4), false)
 	}
-	if _, err := backup.Restore(t.Context(), all[len(all)-2].path, dir+"2", backup.Options{Now: c.clock.now}); err != nil {
+	if _, err := backup.Restore(t.Context(), all[len(all)-2].path, dir+"2", backup.Options{Now: c.Clock.Now}); err != nil {
 		t.Fatal(err)
 	}
-	db = mustOpen(t, dir+"2", Options{MustExist: true, Now: c.clock.now, sizes: lawSizes})
+	db = localtest.Open(t, dir+"2", localtest.WithSizes(local.Options{MustExist: true, Now: c.Clock.Now}, fixture.SmallSizes))
 	defer db.Close()
 	for i := range 3 {
-		rev := mustUpdate(t, db, map[string]*cell{userIKey(fmt.Sprint("other", i)): {value: "other"}, userIKey(fmt.Sprintf("k%03d", i)): nil})
+		rev := fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey(fmt.Sprint("other", i)): {Value: "other"}, fixture.UserKey(fmt.Sprintf("k%03d", i)): nil})
 		save(rev, true)
 	}
 	return all
@@ -77,11 +79,11 @@ func (c *flipCase) save(t *testing.T) (all []*oldBackup) {
 // notLess compares the repaired database with what a restore of each snapshot would give. Every key that is
 // right there is right in the repaired database, too.
 func (r *repairRun) notLess() error {
-	got, _, err := dump(r.db, engine.Newest)
+	got, _, err := fixture.Dump(r.db, engine.Newest)
 	if err != nil {
 		return err
 	}
-	want := r.c.model.newest().at(r.c.clock.ms)
+	want := r.c.Model.Newest().At(r.c.Clock.Ms)
 	for _, s := range r.from {
 		if s.other {
 			continue
@@ -89,10 +91,10 @@ func (r *repairRun) notLess() error {
 		keys := maps.Clone(want)
 		maps.Copy(keys, got)
 		for ikey := range keys {
-			hasChanged := slices.ContainsFunc(r.c.model.writes[s.rev+1:], func(w map[string]*cell) bool { _, is := w[ikey]; return is })
+			hasChanged := slices.ContainsFunc(r.c.Model.Writes[s.rev+1:], func(w map[string]*fixture.Cell) bool { _, is := w[ikey]; return is })
 			_, exists := want[ikey]
-			if w := want[ikey]; !hasChanged && (exists || s.rev >= r.c.first()) && got[ikey] != w {
-				return fmt.Errorf("key %q = %q, but a restore of %v gives the right %q; plan %s", ikey, got[ikey].value, s, w.value, planText(r.plan))
+			if w := want[ikey]; !hasChanged && (exists || s.rev >= firstRev(r.c)) && got[ikey] != w {
+				return fmt.Errorf("key %q = %q, but a restore of %v gives the right %q; plan %s", ikey, got[ikey].Value, s, w.Value, planText(r.plan))
 			}
 		}
 	}
@@ -104,7 +106,7 @@ func (r *repairRun) notLess() error {
 func (r *repairRun) noFalseAlarm() error {
 	for _, l := range r.plan.Lost {
 		ikey := string(table.AppendKey(nil, l.Family, l.Key))
-		isLost := slices.ContainsFunc(r.c.model.writes[l.Rev+1:], func(w map[string]*cell) bool { _, is := w[ikey]; return is })
+		isLost := slices.ContainsFunc(r.c.Model.Writes[l.Rev+1:], func(w map[string]*fixture.Cell) bool { _, is := w[ikey]; return is })
 		if r.plan.Complete && !isLost {
 			return fmt.Errorf("the plan says that key %q is affected, but nothing was written to it after revision %d", ikey, l.Rev)
 		}
@@ -112,20 +114,14 @@ func (r *repairRun) noFalseAlarm() error {
 	return nil
 }
 
-// A lawVersion is what one revision wrote to one key.
-type lawVersion struct {
-	ikey string
-	rev  engine.Rev
-}
-
 // count compares the number of lost versions in the plan with how many are missing.
 func (r *repairRun) count(t *testing.T) error {
-	if r.c.versions == nil {
-		dir := filepath.Join(lawDir(t), "db")
-		r.c.img.write(t, dir)
-		db := mustOpen(t, dir, Options{ReadOnly: true, Now: r.c.clock.now, sizes: lawSizes})
+	if r.c.Versions == nil {
+		dir := filepath.Join(fixture.Dir(t), "db")
+		r.c.Img.Write(t, dir)
+		db := localtest.Open(t, dir, localtest.WithSizes(local.Options{ReadOnly: true, Now: r.c.Clock.Now}, fixture.SmallSizes))
 		defer db.Close()
-		r.c.versions = versionsOf(t, db)
+		r.c.Versions = versionsOf(t, db)
 	}
 	planned, last := int64(0), r.plan.Rev
 	for _, l := range r.plan.Losses {
@@ -138,38 +134,38 @@ func (r *repairRun) count(t *testing.T) error {
 			last = max(last, l.Last)
 		}
 	}
-	if newest := r.c.model.rev(); last < newest && !r.plan.AtLeast {
+	if newest := r.c.Model.Rev(); last < newest && !r.plan.AtLeast {
 		return fmt.Errorf("the plan ends at revision %d, and does not say that %d may be lost: %s", last, newest, planText(r.plan))
 	}
 	newest := make(map[string]engine.Rev)
-	for v := range r.c.versions {
-		newest[v.ikey] = max(newest[v.ikey], v.rev)
+	for v := range r.c.Versions {
+		newest[v.Key] = max(newest[v.Key], v.Rev)
 	}
-	now := r.c.model.newest().at(r.c.clock.ms)
-	missing, example := int64(0), lawVersion{}
+	now := r.c.Model.Newest().At(r.c.Clock.Ms)
+	missing, example := int64(0), fixture.Version{}
 	have := versionsOf(t, r.db)
-	for v := range r.c.versions {
+	for v := range r.c.Versions {
 		isLogged := slices.ContainsFunc(r.plan.Losses, func(l repair.Loss) bool {
-			return !strings.HasPrefix(l.File, table.Dir) && l.First <= v.rev && v.rev <= r.lastOf(&l)
+			return !strings.HasPrefix(l.File, table.Dir) && l.First <= v.Rev && v.Rev <= r.lastOf(&l)
 		})
 		// A snapshot does not have the versions that were replaced or deleted before it was made. Then the plan says
 		// which states are inexact.
-		_, exists := now[v.ikey]
-		if !have[v] && !isLogged && (len(r.from) == 0 || exists && v.rev == newest[v.ikey]) {
+		_, exists := now[v.Key]
+		if !have[v] && !isLogged && (len(r.from) == 0 || exists && v.Rev == newest[v.Key]) {
 			missing++
 			example = v
 		}
 	}
 	if missing > planned || missing < planned && len(r.from) == 0 {
-		return fmt.Errorf("the plan says that %d versions are lost, but %d are missing, such as revision %d of %q: %s", planned, missing, example.rev, example.ikey, planText(r.plan))
+		return fmt.Errorf("the plan says that %d versions are lost, but %d are missing, such as revision %d of %q: %s", planned, missing, example.Rev, example.Key, planText(r.plan))
 	}
 	return nil
 }
 
 // versionsOf returns all versions in a database.
-func versionsOf(t *testing.T, db *DB) map[lawVersion]bool {
+func versionsOf(t *testing.T, db *local.DB) map[fixture.Version]bool {
 	t.Helper()
-	b, _, err := db.reload()
+	b, _, err := testhook.InternalsOf(db).Reload()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,9 +174,9 @@ func versionsOf(t *testing.T, db *DB) map[lawVersion]bool {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := make(map[lawVersion]bool)
+	all := make(map[fixture.Version]bool)
 	err = table.Each(t.Context(), table.Merge(sources, false), func(v *table.Version) error {
-		all[lawVersion{string(v.Key), v.Rev}] = true
+		all[fixture.Version{Key: string(v.Key), Rev: v.Rev}] = true
 		return nil
 	})
 	if err != nil {
@@ -191,18 +187,18 @@ func versionsOf(t *testing.T, db *DB) map[lawVersion]bool {
 
 // What a repair could not bring back, a later one does if it gets a snapshot that has it.
 func TestRepairAgain(t *testing.T) {
-	dir := filepath.Join(lawDir(t), "db")
-	db := mustOpen(t, dir, Options{})
+	dir := filepath.Join(fixture.Dir(t), "db")
+	db := localtest.Open(t, dir, local.Options{})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("a"): {value: "1"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "1"}})
 	before, err := os.Stat(filepath.Join(dir, log.Dir, log.SegmentName(1)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustUpdate(t, db, map[string]*cell{userIKey("b"): {value: "2"}})
-	snapshot := snapshotTest(t, db)
-	mustUpdate(t, db, map[string]*cell{userIKey("c"): {value: "3"}})
-	flip(t, filepath.Join(dir, log.Dir, log.SegmentName(1)), before.Size()+20, 2)
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("b"): {Value: "2"}})
+	snapshot := fixture.Snapshot(t, db)
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("c"): {Value: "3"}})
+	fixture.Flip(t, filepath.Join(dir, log.Dir, log.SegmentName(1)), before.Size()+20, 2)
 	if _, err := repair.InPlace(t.Context(), nil, dir, repair.Options{AcceptLoss: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -218,10 +214,10 @@ func TestRepairAgain(t *testing.T) {
 	if plan, err := repair.InPlace(t.Context(), nil, dir, repair.Options{From: []string{snapshot.Path}}); err != nil {
 		t.Fatalf("Repair = %+v, %v", plan, err)
 	}
-	again := mustOpen(t, dir, Options{ReadOnly: true})
+	again := localtest.Open(t, dir, local.Options{ReadOnly: true})
 	defer again.Close()
-	got, _, err := dump(again, engine.Newest)
-	if d := differ(got, lawState{userIKey("a"): {value: "1"}, userIKey("b"): {value: "2"}, userIKey("c"): {value: "3"}}); d != "" || err != nil {
+	got, _, err := fixture.Dump(again, engine.Newest)
+	if d := fixture.Differ(got, fixture.State{fixture.UserKey("a"): {Value: "1"}, fixture.UserKey("b"): {Value: "2"}, fixture.UserKey("c"): {Value: "3"}}); d != "" || err != nil {
 		t.Errorf("after the second repair: %s, %v", d, err)
 	}
 }
@@ -229,16 +225,16 @@ func TestRepairAgain(t *testing.T) {
 // If no file of a database tells its id, a repair compares a snapshot with the log. It refuses one of another
 // database.
 func TestRepairFromOther(t *testing.T) {
-	parent := lawDir(t)
+	parent := fixture.Dir(t)
 	dir := filepath.Join(parent, "db")
-	db := mustOpen(t, dir, Options{})
+	db := localtest.Open(t, dir, local.Options{})
 	defer db.Close()
-	mustUpdate(t, db, map[string]*cell{userIKey("a"): {value: "1"}})
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "1"}})
 	// Both commits have revision 1. So they must have different times.
-	other := mustOpen(t, filepath.Join(parent, "other"), Options{Now: func() time.Time { return time.Now().Add(-time.Second) }})
+	other := localtest.Open(t, filepath.Join(parent, "other"), local.Options{Now: func() time.Time { return time.Now().Add(-time.Second) }})
 	defer other.Close()
-	mustUpdate(t, other, map[string]*cell{userIKey("a"): {value: "2"}})
-	snapshot := snapshotTest(t, other)
+	fixture.MustUpdate(t, other, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "2"}})
+	snapshot := fixture.Snapshot(t, other)
 	for _, name := range []string{manifest.File, manifest.CopyFile, log.MarkFile} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)

@@ -1,7 +1,6 @@
-package local
+package repair_test
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -10,17 +9,15 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/internal/testhook"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 )
-
-// These tests are of package repair. They need databases that only package local can write.
-
-func setKey(key string) func(context.Context, engine.Tx) error {
-	return func(ctx context.Context, tx engine.Tx) error { return tx.Set(key, []byte("v")) }
-}
 
 func recordsTest(t *testing.T, dir string, from, to engine.Rev) (all []*repair.Record) {
 	t.Helper()
@@ -37,11 +34,11 @@ func recordsTest(t *testing.T, dir string, from, to engine.Rev) (all []*repair.R
 // Records yields every transaction once, the newest first, with the same content as Watch. It does
 // not need MARK and MANIFEST.
 func TestRecords(t *testing.T) {
-	dir, o := richDir(t)
+	dir, o := localtest.RichDir(t)
 	all := recordsTest(t, dir, 0, 0)
 	last := all[len(all)-1].Rev
 	at := len(all)
-	for c, err := range openTest(t, dir, o).Watch(t.Context(), last-1) {
+	for c, err := range localtest.Open(t, dir, o).Watch(t.Context(), last-1) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,18 +71,18 @@ func TestRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	before := treeOf(t, dir)
+	before := fixture.TreeOf(t, dir)
 	if got := recordsTest(t, dir, 0, 0); !reflect.DeepEqual(got, all) {
 		t.Errorf("%d records without the other files, want the same %d", len(got), len(all))
 	}
-	if after := treeOf(t, dir); after != before {
+	if after := fixture.TreeOf(t, dir); after != before {
 		t.Errorf("reading the log changed the directory from\n%s\nto\n%s", before, after)
 	}
 }
 
 // If a segment is missing, Records reports a gap and reads the others.
 func TestRecordsGap(t *testing.T) {
-	dir, _ := richDir(t)
+	dir, _ := localtest.RichDir(t)
 	places, _, err := log.List(vfs.At(vfs.OS, dir))
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +109,7 @@ func TestRecordsGap(t *testing.T) {
 
 // If old segments are deleted while the log is read, Records ends there without an error.
 func TestRecordsWhileHistoryIsForgotten(t *testing.T) {
-	dir, _ := richDir(t)
+	dir, _ := localtest.RichDir(t)
 	last := engine.Rev(0)
 	err := repair.Records(t.Context(), nil, dir, 0, 0, func(r *repair.Record) error {
 		if last = r.Rev; last == 162 {
@@ -144,12 +141,12 @@ func (f *movingFS) ReadDir(name string) ([]fs.DirEntry, error) {
 // reports no fault.
 func TestListLogWhileSegmentsMove(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
-	db := openTest(t, dir, Options{sizes: sizes{segment: 300, fold: 1 << 30, slice: 1 << 20, load: 1 << 20, small: 1 << 10, keep: 1 << 30}})
+	db := localtest.Open(t, dir, localtest.WithSizes(local.Options{}, testhook.Sizes{Segment: 300, Fold: 1 << 30, Slice: 1 << 20, Load: 1 << 20, Small: 1 << 10, Keep: 1 << 30}))
 	for i := range 40 {
-		updateTest(t, db, setKey(fmt.Sprint(i)))
+		fixture.Update(t, db, fixture.SetKey(fmt.Sprint(i)))
 	}
 	moving := &movingFS{FS: vfs.OS, move: func() {
-		if err := db.maintain(t.Context(), 0); err != nil {
+		if err := testhook.InternalsOf(db).Maintain(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
 	}}

@@ -1,4 +1,4 @@
-package local
+package recovery_test
 
 import (
 	"bytes"
@@ -11,17 +11,18 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )
 
-// These tests are of package recovery. They need databases that only package local can write.
-
 // A crashCase is a database with a small log. It has the files after each revision.
 type crashCase struct {
-	img    image
-	model  *lawModel
+	img    fixture.Image
+	model  *fixture.Model
 	marks  [][]byte // MARK after each revision
 	firsts []engine.Rev
 	ends   []log.Position // where each revision ends
@@ -33,35 +34,39 @@ type crashCase struct {
 // newCrashCase creates a database whose log has a few segments. None of them is folded.
 func newCrashCase(t *testing.T) *crashCase {
 	t.Helper()
-	dir := filepath.Join(lawDir(t), "a.kv")
-	clock := newLawClock()
-	s := lawSizes
-	s.segment, s.fold = 256, 1<<30
-	db := mustOpen(t, dir, Options{Now: clock.now, Author: "w", sizes: s})
+	dir := filepath.Join(fixture.Dir(t), "a.kv")
+	clock := fixture.NewClock()
+	s := fixture.SmallSizes
+	s.Segment, s.Fold = 256, 1<<30
+	db := localtest.Open(t, dir, localtest.WithSizes(local.Options{Now: clock.Now, Author: "w"}, s))
 	defer db.Close()
-	c := &crashCase{model: newLawModel(), dir: dir}
+	c := &crashCase{model: fixture.NewModel(), dir: dir}
 	for i := range 7 {
-		writes := map[string]*cell{userIKey("k"): {value: strings.Repeat("v", 11*i)}}
+		writes := map[string]*fixture.Cell{fixture.UserKey("k"): {Value: strings.Repeat("v", 11*i)}}
 		switch i {
 		case 2:
-			writes["fam\x00x"] = &cell{value: "kv\x01", expires: clock.ms + 1_000_000}
+			writes["fam\x00x"] = &fixture.Cell{Value: "kv\x01", Expires: clock.Ms + 1_000_000}
 		case 4:
 			writes["fam\x00x"] = nil
-			writes[userIKey("big")] = &cell{value: strings.Repeat("b", 300)} // larger than a segment
+			writes[fixture.UserKey("big")] = &fixture.Cell{Value: strings.Repeat("b", 300)} // larger than a segment
 		case 5:
-			writes[userIKey("empty")] = &cell{}
+			writes[fixture.UserKey("empty")] = &fixture.Cell{}
 		}
-		clock.ms += 10
-		mustUpdate(t, db, writes)
-		c.model.made(writes, clock.now())
+		clock.Ms += 10
+		fixture.MustUpdate(t, db, writes)
+		c.model.Made(writes, clock.Now())
 		if i == 0 {
-			zero := log.Mark{Copy: db.ident.Copy, Boot: db.boot, Pos: log.Position{Segment: 1}, Generation: 1}
+			first, reason := log.DecodeMark(fixture.ReadImage(t, dir)[log.MarkFile])
+			if reason != "" {
+				t.Fatalf("MARK: %s", reason)
+			}
+			zero := log.Mark{Copy: first.Copy, Boot: first.Boot, Pos: log.Position{Segment: 1}, Generation: 1}
 			raw := zero.Encode()
 			c.marks = append(c.marks, raw[:])
 		}
-		c.marks = append(c.marks, readImage(t, dir)[log.MarkFile])
+		c.marks = append(c.marks, fixture.ReadImage(t, dir)[log.MarkFile])
 	}
-	c.img = readImage(t, dir)
+	c.img = fixture.ReadImage(t, dir)
 	c.firsts, _, _ = log.ListSegments(vfs.OS, filepath.Join(dir, log.Dir))
 	if len(c.firsts) < 3 {
 		t.Fatalf("the log has %d segments, want 3 or more", len(c.firsts))
@@ -92,7 +97,7 @@ func (c *crashCase) wholeAt(first engine.Rev, offset int64) (whole engine.Rev, l
 
 // cut returns the image with the segment first truncated at offset and followed by other bytes.
 // Later segments are missing.
-func (c *crashCase) cut(first engine.Rev, offset int64, then []byte) image {
+func (c *crashCase) cut(first engine.Rev, offset int64, then []byte) fixture.Image {
 	img := maps.Clone(c.img)
 	for _, f := range c.firsts {
 		name := log.Dir + "/" + log.SegmentName(f)
@@ -108,7 +113,7 @@ func (c *crashCase) cut(first engine.Rev, offset int64, then []byte) image {
 
 func (c *crashCase) mark(t *testing.T, rev engine.Rev) []byte {
 	if c.boot {
-		return asOtherBoot(t, c.marks[rev])
+		return fixture.AsOtherBoot(t, c.marks[rev])
 	}
 	return c.marks[rev]
 }
@@ -173,30 +178,30 @@ func TestLawTornTail(t *testing.T) {
 			torn, whole = img[log.Dir+"/"+log.SegmentName(m.Pos.Segment)][m.Pos.Offset:], acked
 		}
 		img[log.MarkFile] = c.mark(t, acked)
-		img.write(t, c.dir)
+		img.Write(t, c.dir)
 		c.recovers(t, img, whole, acked, torn)
 	})
 }
 
-func (c *crashCase) recovers(t *testing.T, img image, whole, acked engine.Rev, torn []byte) {
+func (c *crashCase) recovers(t *testing.T, img fixture.Image, whole, acked engine.Rev, torn []byte) {
 	t.Helper()
 	var notices []string
-	o := Options{MustExist: true, Now: newLawClock().now, Notice: func(s string) { notices = append(notices, s) }, sizes: lawSizes}
-	db := mustOpen(t, c.dir, o)
+	o := localtest.WithSizes(local.Options{MustExist: true, Now: fixture.NewClock().Now, Notice: func(s string) { notices = append(notices, s) }}, fixture.SmallSizes)
+	db := localtest.Open(t, c.dir, o)
 	defer db.Close()
 	want := whole
 	if !c.boot {
 		want = acked // a reader only sees acknowledged revisions
 	}
-	got, rev, err := dump(db, engine.Newest)
-	if d := differ(got, c.model.past(want)); err != nil || rev != want || d != "" {
+	got, rev, err := fixture.Dump(db, engine.Newest)
+	if d := fixture.Differ(got, c.model.Past(want)); err != nil || rev != want || d != "" {
 		t.Fatalf("%s: read revision %d, %v, %s, want revision %d", c.tag, rev, err, d, want)
 	}
-	if d := img.changed(readImage(t, c.dir)); d != "" {
+	if d := img.Changed(fixture.ReadImage(t, c.dir)); d != "" {
 		t.Fatalf("%s: reading wrote: %s", c.tag, d)
 	}
-	next := map[string]*cell{userIKey("next"): {value: "n"}}
-	made, err := updateAll(db, next)
+	next := map[string]*fixture.Cell{fixture.UserKey("next"): {Value: "n"}}
+	made, err := fixture.UpdateAll(db, next)
 	if err != nil || made != whole+1 {
 		t.Fatalf("%s: Update = %v, %v, want revision %d", c.tag, made, err, whole+1)
 	}
@@ -205,20 +210,20 @@ func (c *crashCase) recovers(t *testing.T, img image, whole, acked engine.Rev, t
 	} else if told && !strings.Contains(notices[0], fmt.Sprintf("cut %d bytes", len(torn))) {
 		t.Fatalf("%s: told %q, want that %d bytes were cut", c.tag, notices, len(torn))
 	}
-	kept := readImage(t, c.dir).quarantined()
+	kept := fixture.ReadImage(t, c.dir).Quarantined()
 	if len(torn) > 0 != (len(kept) == 1) || len(torn) > 0 && !bytes.Equal(kept[0], torn) {
 		t.Fatalf("%s: quarantine holds %q, want %q", c.tag, kept, torn)
 	}
 	notices = nil
-	again := mustOpen(t, c.dir, o)
+	again := localtest.Open(t, c.dir, o)
 	defer again.Close()
-	after := maps.Clone(c.model.past(whole))
-	after[userIKey("next")] = cell{value: "n"}
-	got, rev, err = dump(again, engine.Newest)
-	if d := differ(got, after); err != nil || rev != whole+1 || d != "" {
+	after := maps.Clone(c.model.Past(whole))
+	after[fixture.UserKey("next")] = fixture.Cell{Value: "n"}
+	got, rev, err = fixture.Dump(again, engine.Newest)
+	if d := fixture.Differ(got, after); err != nil || rev != whole+1 || d != "" {
 		t.Fatalf("%s: after a write: revision %d, %v, %s", c.tag, rev, err, d)
 	}
-	if _, err := updateAll(again, next); err != nil || len(notices) > 0 {
+	if _, err := fixture.UpdateAll(again, next); err != nil || len(notices) > 0 {
 		t.Fatalf("%s: the second open: %v, told %q, want nothing", c.tag, err, notices)
 	}
 }
@@ -237,15 +242,15 @@ func TestLawLostAcknowledged(t *testing.T) {
 func (c *crashCase) reportsLoss(t *testing.T, first engine.Rev, offset int64, then []byte) {
 	t.Helper()
 	whole, left := c.wholeAt(first, offset)
-	if whole == c.model.rev() {
+	if whole == c.model.Rev() {
 		return
 	}
 	img := c.cut(first, offset, then)
-	img[log.MarkFile] = c.mark(t, c.model.rev())
-	img.write(t, c.dir)
-	db := mustOpen(t, c.dir, Options{MustExist: true, Now: newLawClock().now, sizes: lawSizes})
+	img[log.MarkFile] = c.mark(t, c.model.Rev())
+	img.Write(t, c.dir)
+	db := localtest.Open(t, c.dir, localtest.WithSizes(local.Options{MustExist: true, Now: fixture.NewClock().Now}, fixture.SmallSizes))
 	defer db.Close()
-	_, err := updateAll(db, map[string]*cell{userIKey("next"): {value: "n"}})
+	_, err := fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("next"): {Value: "n"}})
 	var bad *engine.CorruptError
 	if !errors.As(err, &bad) || errors.Is(err, engine.ErrUnknownOutcome) {
 		t.Fatalf("%s: Update = %v, want damaged", c.tag, err)
@@ -254,10 +259,10 @@ func (c *crashCase) reportsLoss(t *testing.T, first engine.Rev, offset int64, th
 	if bad.File != name || bad.Offset != offset-left || bad.Rev != whole+1 {
 		t.Fatalf("%s: %v, want %s, byte %d, revision %d", c.tag, err, name, offset-left, whole+1)
 	}
-	if got, rev, err := dump(db, engine.Newest); !errors.Is(err, engine.ErrDamaged) {
+	if got, rev, err := fixture.Dump(db, engine.Newest); !errors.Is(err, engine.ErrDamaged) {
 		t.Fatalf("%s: read revision %d with %d keys, %v, want damaged", c.tag, rev, len(got), err)
 	}
-	if d := img.changed(readImage(t, c.dir)); d != "" {
+	if d := img.Changed(fixture.ReadImage(t, c.dir)); d != "" {
 		t.Fatalf("%s: %s", c.tag, d)
 	}
 }
@@ -283,7 +288,7 @@ func TestLastByteMissing(t *testing.T) {
 
 	c.tag = "not acknowledged"
 	img[log.MarkFile] = c.mark(t, whole)
-	img.write(t, c.dir)
+	img.Write(t, c.dir)
 	c.recovers(t, img, whole, whole, img[segment][offset-left:])
 }
 
@@ -294,7 +299,7 @@ func TestLawMissingSegment(t *testing.T) {
 		for _, boot := range []bool{false, true} {
 			c.boot = boot
 			img := maps.Clone(c.img)
-			img[log.MarkFile] = c.mark(t, c.model.rev())
+			img[log.MarkFile] = c.mark(t, c.model.Rev())
 			delete(img, log.Dir+"/"+log.SegmentName(first))
 			c.tag = fmt.Sprintf("without segment %d, other boot %t", first, boot)
 			c.refuses(t, img)
@@ -305,24 +310,24 @@ func TestLawMissingSegment(t *testing.T) {
 	}
 }
 
-func (c *crashCase) refuses(t *testing.T, img image) {
+func (c *crashCase) refuses(t *testing.T, img fixture.Image) {
 	t.Helper()
-	img.write(t, c.dir)
-	db := mustOpen(t, c.dir, Options{MustExist: true, Now: newLawClock().now, sizes: lawSizes})
+	img.Write(t, c.dir)
+	db := localtest.Open(t, c.dir, localtest.WithSizes(local.Options{MustExist: true, Now: fixture.NewClock().Now}, fixture.SmallSizes))
 	defer db.Close()
-	if _, _, err := dump(db, engine.Newest); !honest(err) {
+	if _, _, err := fixture.Dump(db, engine.Newest); !fixture.IsHonest(err) {
 		t.Errorf("%s: read: %v, want damaged", c.tag, err)
 	}
 	// A process has read everything before the last segment since the machine has started. A writer
 	// need not read it again, so it may succeed.
-	_, err := updateAll(db, map[string]*cell{userIKey("next"): {value: "n"}})
+	_, err := fixture.UpdateAll(db, map[string]*fixture.Cell{fixture.UserKey("next"): {Value: "n"}})
 	if err == nil && !c.boot {
 		return
 	}
-	if !honest(err) {
+	if !fixture.IsHonest(err) {
 		t.Errorf("%s: Update = %v, want damaged", c.tag, err)
 	}
-	if d := img.changed(readImage(t, c.dir)); d != "" {
+	if d := img.Changed(fixture.ReadImage(t, c.dir)); d != "" {
 		t.Errorf("%s: %s", c.tag, d)
 	}
 }

@@ -1,4 +1,4 @@
-package local
+package backup_test
 
 import (
 	"context"
@@ -9,47 +9,29 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/internal/testhook"
+	"kvsh/engine/local"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 )
 
-// These tests are of package backup. They need databases that only package local can write.
-
-// richDir creates a database with every kind of file. It returns the options to open it at a time
-// when some of its keys have expired.
-func richDir(t *testing.T) (string, Options) {
-	t.Helper()
-	dir := filepath.Join(t.TempDir(), "rich.kv")
-	makeGolden(t, dir)
-	now := time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC)
-	return dir, Options{MustExist: true, Now: func() time.Time { return now }}
-}
-
-func snapshotTest(t *testing.T, db *DB) backup.Info {
-	t.Helper()
-	info, err := db.Snapshot(t.Context(), filepath.Join(t.TempDir(), "a.kvs"))
-	if err != nil {
-		t.Fatalf("Snapshot = %v", err)
-	}
-	return info
-}
-
 // A snapshot that is opened as a database has the state that was saved, and cannot be written.
 func TestSnapshotReadsAsItsState(t *testing.T) {
-	dir, o := richDir(t)
-	db := openTest(t, dir, o)
-	want := dumpState(t, db, engine.Newest)
-	before := treeOf(t, dir)
-	info := snapshotTest(t, db)
-	if after := treeOf(t, dir); after != before {
+	dir, o := localtest.RichDir(t)
+	db := localtest.Open(t, dir, o)
+	want := fixture.DumpState(t, db, engine.Newest)
+	before := fixture.TreeOf(t, dir)
+	info := fixture.Snapshot(t, db)
+	if after := fixture.TreeOf(t, dir); after != before {
 		t.Errorf("Snapshot changed the database from\n%s\nto\n%s", before, after)
 	}
-	snap := openTest(t, info.Path, o)
-	if got := dumpState(t, snap, engine.Newest); got != want {
+	snap := localtest.Open(t, info.Path, o)
+	if got := fixture.DumpState(t, snap, engine.Newest); got != want {
 		t.Errorf("the snapshot reads as\n%s\nwant\n%s", got, want)
 	}
 	if err := engine.Set(t.Context(), snap, "k", nil); !errors.Is(err, engine.ErrReadOnly) {
@@ -58,7 +40,7 @@ func TestSnapshotReadsAsItsState(t *testing.T) {
 	if err := snap.ViewAt(t.Context(), info.Rev-1, func(engine.Tx) error { return nil }); !errors.Is(err, engine.ErrHistoryGone) {
 		t.Errorf("ViewAt(%d) of a snapshot at %d = %v, want ErrHistoryGone", info.Rev-1, info.Rev, err)
 	}
-	again := snapshotTest(t, snap)
+	again := fixture.Snapshot(t, snap)
 	if a, b := again.Keys, info.Keys; a != b || again.Rev != info.Rev || again.Source != info.Source {
 		t.Errorf("the snapshot of a snapshot is %+v, want %+v", again, info)
 	}
@@ -69,8 +51,8 @@ func TestSnapshotReadsAsItsState(t *testing.T) {
 
 // A snapshot does not replace a file. If it fails, it leaves no file.
 func TestSnapshotRefuses(t *testing.T) {
-	dir, o := richDir(t)
-	db := openTest(t, dir, o)
+	dir, o := localtest.RichDir(t)
+	db := localtest.Open(t, dir, o)
 	folder := t.TempDir()
 	path := filepath.Join(folder, "a.kvs")
 	if err := os.WriteFile(path, []byte("mine"), 0o600); err != nil {
@@ -93,12 +75,12 @@ func TestSnapshotRefuses(t *testing.T) {
 // If others write during a snapshot, it has the state of exactly one revision.
 func TestSnapshotWhileOthersWrite(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "busy.kv")
-	o := Options{sizes: sizes{segment: 2000, fold: 8000, slice: 8000, load: 1 << 20, small: 1000, keep: 1 << 20}}
-	db := openTest(t, dir, o)
+	o := localtest.WithSizes(local.Options{}, testhook.Sizes{Segment: 2000, Fold: 8000, Slice: 8000, Load: 1 << 20, Small: 1000, Keep: 1 << 20})
+	db := localtest.Open(t, dir, o)
 	if err := db.SetSetting(t.Context(), "fsync", "never"); err != nil {
 		t.Fatal(err)
 	}
-	updateTest(t, db, setKey("first")) // creates the database
+	fixture.Update(t, db, fixture.SetKey("first")) // creates the database
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
 	for w := range 4 {
@@ -135,8 +117,8 @@ func TestSnapshotWhileOthersWrite(t *testing.T) {
 	close(stop)
 	wg.Wait()
 	for _, info := range infos {
-		snap := openTest(t, info.Path, Options{MustExist: true})
-		if got, want := dumpState(t, snap, engine.Newest), dumpState(t, db, info.Rev); got != want {
+		snap := localtest.Open(t, info.Path, local.Options{MustExist: true})
+		if got, want := fixture.DumpState(t, snap, engine.Newest), fixture.DumpState(t, db, info.Rev); got != want {
 			t.Errorf("the snapshot of revision %d and that revision differ in\n%s", info.Rev, diffLines(got, want))
 		}
 	}
@@ -158,8 +140,8 @@ func diffLines(got, want string) string {
 // If any bit of a snapshot is wrong, Verify returns ErrDamaged, and never says that the file is not
 // a snapshot.
 func TestVerifyFindsEveryFlippedBit(t *testing.T) {
-	dir, o := richDir(t)
-	info := snapshotTest(t, openTest(t, dir, o))
+	dir, o := localtest.RichDir(t)
+	info := fixture.Snapshot(t, localtest.Open(t, dir, o))
 	whole, err := os.ReadFile(info.Path)
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +152,7 @@ func TestVerifyFindsEveryFlippedBit(t *testing.T) {
 	for i := range whole {
 		for bit := range 8 {
 			whole[i] ^= 1 << bit
-			if _, err := backup.Verify(t.Context(), imageFS{image{"flipped.kvs": whole}}, "flipped.kvs"); !errors.Is(err, engine.ErrDamaged) {
+			if _, err := backup.Verify(t.Context(), fixture.ImageFS{Img: fixture.Image{"flipped.kvs": whole}}, "flipped.kvs"); !errors.Is(err, engine.ErrDamaged) {
 				t.Errorf("Verify with bit %d of byte %d flipped = %v, want ErrDamaged", bit, i, err)
 			}
 			whole[i] ^= 1 << bit
@@ -181,8 +163,8 @@ func TestVerifyFindsEveryFlippedBit(t *testing.T) {
 
 // Other files return ErrNoSnapshot. A truncated snapshot returns ErrDamaged.
 func TestOpenNoSnapshot(t *testing.T) {
-	dir, o := richDir(t)
-	info := snapshotTest(t, openTest(t, dir, o))
+	dir, o := localtest.RichDir(t)
+	info := fixture.Snapshot(t, localtest.Open(t, dir, o))
 	whole, err := os.ReadFile(info.Path)
 	if err != nil {
 		t.Fatal(err)
@@ -200,7 +182,7 @@ func TestOpenNoSnapshot(t *testing.T) {
 		if err := os.WriteFile(path, c.content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Open(path, Options{MustExist: true}); !errors.Is(err, c.want) {
+		if _, err := local.Open(path, local.Options{MustExist: true}); !errors.Is(err, c.want) {
 			t.Errorf("Open of %.10q = %v, want %v", c.content, err, c.want)
 		}
 	}
@@ -209,38 +191,39 @@ func TestOpenNoSnapshot(t *testing.T) {
 // A restored database has the state of the snapshot. It is another copy of the same database, and
 // its next commit gets the next revision.
 func TestRestore(t *testing.T) {
-	dir, o := richDir(t)
-	db := openTest(t, dir, o)
-	info := snapshotTest(t, db)
+	dir, o := localtest.RichDir(t)
+	db := localtest.Open(t, dir, o)
+	info := fixture.Snapshot(t, db)
 	target := filepath.Join(t.TempDir(), "restored.kv")
-	got, err := backup.Restore(t.Context(), info.Path, target, o.files())
+	got, err := backup.Restore(t.Context(), info.Path, target, optionsOf(o))
 	if err != nil || got != info {
 		t.Fatalf("Restore = %+v, %v, want %+v", got, err, info)
 	}
-	re := openTest(t, target, o)
-	if got, want := dumpState(t, re, engine.Newest), dumpState(t, db, engine.Newest); got != want {
+	re := localtest.Open(t, target, o)
+	if got, want := fixture.DumpState(t, re, engine.Newest), fixture.DumpState(t, db, engine.Newest); got != want {
 		t.Errorf("the restored database reads as\n%s\nwant\n%s", got, want)
 	}
-	if re.ident.ID != db.ident.ID || re.ident.Copy == db.ident.Copy {
-		t.Errorf("identity %x %x of %x %x, want the same database and another copy", re.ident.ID, re.ident.Copy, db.ident.ID, db.ident.Copy)
+	restored, original := localtest.Identity(t, target), localtest.Identity(t, dir)
+	if restored.ID != original.ID || restored.Copy == original.Copy {
+		t.Errorf("identity %x %x of %x %x, want the same database and another copy", restored.ID, restored.Copy, original.ID, original.Copy)
 	}
 	if rep, err := repair.Check(t.Context(), nil, target, true); err != nil || rep.Verdict != repair.VerdictClean {
 		t.Errorf("Check = %+v, %v, want clean", rep, err)
 	}
-	rev := updateTest(t, re, func(ctx context.Context, tx engine.Tx) error { return tx.Set("after", []byte("x")) })
+	rev := fixture.Update(t, re, func(ctx context.Context, tx engine.Tx) error { return tx.Set("after", []byte("x")) })
 	if rev != info.Rev+1 {
 		t.Errorf("the first write got revision %d, want %d", rev, info.Rev+1)
 	}
 	re.Close()
-	re = openTest(t, target, o)
-	rev = updateTest(t, re, func(ctx context.Context, tx engine.Tx) error { return tx.Delete("after") })
+	re = localtest.Open(t, target, o)
+	rev = fixture.Update(t, re, func(ctx context.Context, tx engine.Tx) error { return tx.Delete("after") })
 	if rev != info.Rev+2 {
 		t.Errorf("the second write got revision %d, want %d", rev, info.Rev+2)
 	}
 	if rep, err := repair.Check(t.Context(), nil, target, true); err != nil || rep.Verdict != repair.VerdictClean {
 		t.Errorf("Check after writes = %+v, %v, want clean", rep, err)
 	}
-	if _, err := backup.Restore(t.Context(), info.Path, target, o.files()); !errors.Is(err, engine.ErrExists) {
+	if _, err := backup.Restore(t.Context(), info.Path, target, optionsOf(o)); !errors.Is(err, engine.ErrExists) {
 		t.Errorf("Restore over a database = %v, want ErrExists", err)
 	}
 }
@@ -248,92 +231,52 @@ func TestRestore(t *testing.T) {
 // An empty database can be saved and restored.
 func TestRestoreEmpty(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "empty.kv")
-	if err := Create(t.Context(), dir, Options{}); err != nil {
+	if err := local.Create(t.Context(), dir, local.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	info := snapshotTest(t, openTest(t, dir, Options{MustExist: true}))
+	info := fixture.Snapshot(t, localtest.Open(t, dir, local.Options{MustExist: true}))
 	target := t.TempDir() // an empty directory is allowed
 	if _, err := backup.Restore(t.Context(), info.Path, target, backup.Options{}); err != nil {
 		t.Fatalf("Restore = %v", err)
 	}
-	db := openTest(t, target, Options{MustExist: true})
-	if rev := updateTest(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("a", nil) }); rev != 1 {
+	db := localtest.Open(t, target, local.Options{MustExist: true})
+	if rev := fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) error { return tx.Set("a", nil) }); rev != 1 {
 		t.Errorf("the first revision is %d, want 1", rev)
 	}
 }
 
-// A stopFS fails every change from the n-th on, as if the process had been killed.
-type stopFS struct {
-	vfs.FS
-	left int
-}
-
-var errStopped = errors.New("stopped")
-
-func (s *stopFS) step() error {
-	if s.left--; s.left < 0 {
-		return errStopped
-	}
-	return nil
-}
-
-func (s *stopFS) Mkdir(name string, perm os.FileMode) error {
-	return errors.Join(s.step(), ifLeft(s, func() error { return s.FS.Mkdir(name, perm) }))
-}
-
-func (s *stopFS) Rename(from, to string) error {
-	return errors.Join(s.step(), ifLeft(s, func() error { return s.FS.Rename(from, to) }))
-}
-
-func (s *stopFS) Remove(name string) error {
-	return errors.Join(s.step(), ifLeft(s, func() error { return s.FS.Remove(name) }))
-}
-
-func (s *stopFS) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, error) {
-	if flag&os.O_CREATE != 0 {
-		if err := s.step(); err != nil {
-			return nil, err
-		}
-	}
-	return s.FS.OpenFile(name, flag, perm)
-}
-
-func ifLeft(s *stopFS, f func() error) error {
-	if s.left < 0 {
-		return nil
-	}
-	return f()
-}
-
 // If a restore stops at any step, the target cannot be opened, and the next restore to it succeeds.
 func TestRestoreStopped(t *testing.T) {
-	dir, o := richDir(t)
-	db := openTest(t, dir, o)
-	info, want := snapshotTest(t, db), dumpState(t, db, engine.Newest)
+	dir, o := localtest.RichDir(t)
+	db := localtest.Open(t, dir, o)
+	info, want := fixture.Snapshot(t, db), fixture.DumpState(t, db, engine.Newest)
 	for n := 0; ; n++ {
 		target := filepath.Join(t.TempDir(), "restored.kv")
 		stop := o
-		stop.FS = &stopFS{FS: vfs.OS, left: n}
-		_, err := backup.Restore(t.Context(), info.Path, target, stop.files())
+		stop.FS = &fixture.StopFS{FS: vfs.OS, Left: n}
+		_, err := backup.Restore(t.Context(), info.Path, target, optionsOf(stop))
 		if err == nil {
 			if n < 10 {
 				t.Errorf("Restore made %d steps, want more", n)
 			}
 			return
 		}
-		if !errors.Is(err, errStopped) {
+		if !errors.Is(err, fixture.ErrStopped) {
 			t.Fatalf("Restore stopped at step %d = %v", n, err)
 		}
-		if db, err := Open(target, o); err == nil {
+		if db, err := local.Open(target, o); err == nil {
 			db.Close()
 			t.Errorf("Restore stopped at step %d left a database that opens", n)
 		}
-		if _, err := backup.Restore(t.Context(), info.Path, target, o.files()); err != nil {
+		if _, err := backup.Restore(t.Context(), info.Path, target, optionsOf(o)); err != nil {
 			t.Errorf("Restore after one stopped at step %d = %v", n, err)
 			continue
 		}
-		if got := dumpState(t, openTest(t, target, o), engine.Newest); got != want {
+		if got := fixture.DumpState(t, localtest.Open(t, target, o), engine.Newest); got != want {
 			t.Errorf("restored after a stop at step %d it reads as\n%s\nwant\n%s", n, got, want)
 		}
 	}
 }
+
+// optionsOf returns the options for restoring a database that is opened with o.
+func optionsOf(o local.Options) backup.Options { return backup.Options{FS: o.FS, Now: o.Now} }

@@ -1,0 +1,29 @@
+package local
+
+import (
+	"context"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/internal/testhook"
+)
+
+func init() {
+	testhook.SetSizes = func(options any, s testhook.Sizes) { options.(*Options).sizes = sizesOf(s) }
+	testhook.Open = func(dir, author string, now func() time.Time, s testhook.Sizes) (engine.Store, error) {
+		return Open(dir, Options{Author: author, Now: now, sizes: sizesOf(s)})
+	}
+	testhook.InternalsOf = func(store engine.Store) testhook.Internals {
+		db := store.(*DB)
+		return testhook.Internals{Fold: db.fold, Maintain: db.maintain, LockTables: db.lockTables, Reload: db.reload, EachWrite: db.eachWrite}
+	}
+}
+
+func sizesOf(s testhook.Sizes) sizes {
+	return sizes{segment: s.Segment, fold: s.Fold, slice: s.Slice, table: s.Table, load: s.Load, small: s.Small, keep: s.Keep, send: s.Send}
+}
+
+// maintain folds the tail, and does up to some steps of a merge. Only tests call it.
+func (db *DB) maintain(ctx context.Context, slices int) error {
+	return db.maintainWithin(ctx, true, int64(slices)*db.opts.sizes.slice)
+}
