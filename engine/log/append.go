@@ -7,7 +7,6 @@ package log
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -53,10 +52,27 @@ func OpenAppender(dir string, sync bool, segmentSize int64) (Appender, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &walAppender{l}, nil
+	file, err := segmentFileOf(l)
+	if err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return &walAppender{l, file}, nil
 }
 
-type walAppender struct{ log *wal.Log }
+type walAppender struct {
+	log  *wal.Log
+	file **os.File // the private field in which log keeps its open segment
+}
+
+// segmentFileOf returns the address of the private field sfile of the struct that l points to. The library offers no way
+// to close a log without syncing it. See walAppender.Close and TestWALHasSegmentFile.
+func segmentFileOf(l any) (**os.File, error) {
+	field := reflect.ValueOf(l).Elem().FieldByName("sfile")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[*os.File]() {
+		return nil, errors.New("this version of github.com/tidwall/wal has no field sfile of type *os.File")
+	}
+	return (**os.File)(field.Addr().UnsafePointer()), nil
+}
 
 func (a *walAppender) Append(first engine.Rev, records [][]byte) error {
 	if len(records) == 1 {
@@ -77,11 +93,10 @@ func (a *walAppender) Last() (engine.Rev, error) {
 // Close closes the file of the library itself. The Close of the library syncs first: that takes as long as a
 // commit, leaves the file open if it fails, and the error of the disk is then reported to nobody else.
 func (a *walAppender) Close() error {
-	field := reflect.ValueOf(a.log).Elem().FieldByName("sfile")
-	if field.IsNil() { // the library could not open the next segment
+	if *a.file == nil { // the library could not open the next segment
 		return nil
 	}
-	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Interface().(io.Closer).Close()
+	return (*a.file).Close()
 }
 
 // NextPosition returns where the log ends after a record of n bytes is appended at a position. The
