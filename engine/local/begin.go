@@ -18,7 +18,7 @@ var _ engine.OpenTx = (*openTx)(nil)
 // Begin implements Store. The transaction holds no lock until Commit.
 func (db *DB) Begin(ctx context.Context) (engine.OpenTx, error) {
 	core := &txCore{now: db.opts.now(), reads: newReadSet()}
-	err := db.again(func(db *DB) error {
+	err := db.retryIfReplaced(func(db *DB) error {
 		done, err := db.use(ctx)
 		if err != nil {
 			return err

@@ -172,7 +172,7 @@ func (db *DB) changeOnFullDisk(ctx context.Context, change func(next *manifest.M
 		return err
 	}
 	defer unlock()
-	if err := db.replaced(); err != nil {
+	if err := db.checkNotReplaced(); err != nil {
 		return err
 	}
 	old, err := manifest.Read(db.dir)

@@ -158,7 +158,7 @@ func (db *DB) exclusive(ctx context.Context, f func() error) error {
 func (db *DB) publish(r *round) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if db.base != nil && db.end.Matches(r.start) && db.seen != "" {
+	if db.base != nil && db.end.Matches(r.start) && db.lastFingerprint != "" {
 		ok := true
 		for _, v := range r.pending {
 			db.base.Tail.Mem.Add(v)
@@ -168,9 +168,9 @@ func (db *DB) publish(r *round) {
 		}
 		db.end = db.w.mark.Pos
 		raw := db.w.mark.Encode()
-		db.seen = string(raw[:])
+		db.lastFingerprint = string(raw[:])
 		if !ok || db.w.mark.Generation != db.base.Man.Generation {
-			db.seen = ""
+			db.lastFingerprint = ""
 		}
 	}
 	if !db.closed {
@@ -188,7 +188,7 @@ func (db *DB) canWrite() error {
 	if db.exists.Load() {
 		err := manifest.MayWrite(vfs.At(db.opts.FS, db.path))
 		if errors.Is(err, fs.ErrNotExist) {
-			return db.replaced()
+			return db.checkNotReplaced()
 		}
 		return err
 	}

@@ -15,10 +15,10 @@ const idleCheckEvery = 2 * time.Second
 func (db *DB) watchIdle() {
 	switch {
 	case db.opts.FS != vfs.OS || !db.exists.Load() || db.isSnapshot():
-	case db.idle == nil:
-		db.idle = time.AfterFunc(idleCheckEvery, db.releaseIfStale)
+	case db.idleTimer == nil:
+		db.idleTimer = time.AfterFunc(idleCheckEvery, db.releaseIfStale)
 	default:
-		db.idle.Reset(idleCheckEvery)
+		db.idleTimer.Reset(idleCheckEvery)
 	}
 }
 
@@ -31,18 +31,18 @@ func (db *DB) releaseIfStale() {
 		return
 	}
 	if !db.isBaseStale() {
-		db.idle.Reset(idleCheckEvery)
+		db.idleTimer.Reset(idleCheckEvery)
 		return
 	}
 	db.base.Release()
-	db.base, db.seen = nil, ""
+	db.base, db.lastFingerprint = nil, ""
 	db.cache.Keep(func(uint64) bool { return false })
 }
 
 // isBaseStale reports whether db.base may have files that were removed. The caller holds mu.
 func (db *DB) isBaseStale() bool {
 	now, err := db.opts.FS.Stat(db.path)
-	if err != nil || !vfs.SameFile(now, db.home) {
+	if err != nil || !vfs.SameFile(now, db.dirInfo) {
 		return true
 	}
 	mark, seen, err := db.fingerprint()
@@ -50,7 +50,7 @@ func (db *DB) isBaseStale() bool {
 		return true
 	}
 	if mark == nil {
-		return seen != db.seen
+		return seen != db.lastFingerprint
 	}
 	return mark.Generation != db.base.Man.Generation
 }

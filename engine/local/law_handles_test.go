@@ -115,8 +115,8 @@ func (h *handlesRun) kill() {
 		}
 		return err
 	}()
-	if db.w.timer != nil {
-		db.w.timer.Stop()
+	if db.w.syncTimer != nil {
+		db.w.syncTimer.Stop()
 	}
 	call := "the end"
 	if fsys.Dead.Load() {
@@ -357,7 +357,7 @@ func (h *handlesRun) follow(replaced bool) {
 		case 0:
 			err = db.maintain(h.ctx, 1)
 			if errors.Is(err, fs.ErrNotExist) {
-				err = db.replaced()
+				err = db.checkNotReplaced()
 			}
 			if err == nil { // the operation did not need the files
 				operation = 3

@@ -127,17 +127,17 @@ func TestSyncDueWhileLocked(t *testing.T) {
 	if err := errors.Join(fixture.Set(ctx, db, "a"), db.SetSetting(ctx, setting.Fsync, setting.Interval), fixture.Set(ctx, db, "b")); err != nil {
 		t.Fatal(err)
 	}
-	db.w.timer.Stop()
+	db.w.syncTimer.Stop()
 	unlock, err := manifest.LockWriters(ctx, vfs.At(vfs.OS, dir), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	db.syncDue()
 	unlock()
-	if db.w.timer == nil || !db.w.timer.Stop() {
+	if db.w.syncTimer == nil || !db.w.syncTimer.Stop() {
 		t.Error("the sync is not tried again")
 	}
-	if db.syncDue(); db.w.unsynced {
+	if db.syncDue(); db.w.hasDeferredSync {
 		t.Error("the log is not synced")
 	}
 }

@@ -51,14 +51,14 @@ func TestLiveMark(t *testing.T) {
 	if db.boot == (vfs.BootID{}) {
 		t.Skip("this system does not tell when it started, so no MARK is exact")
 	}
-	if !db.live.Equals(db.seen) {
+	if !db.mappedMark.Equals(db.lastFingerprint) {
 		t.Fatal("MARK is not mapped after three looks")
 	}
 	for i := range 20 {
 		value := string(bytes.Repeat([]byte{'a' + byte(i)}, i))
 		write(value)
 		want(value)
-		if !db.live.Equals(db.seen) {
+		if !db.mappedMark.Equals(db.lastFingerprint) {
 			t.Errorf("the mapping is not what was read of MARK")
 		}
 	}
@@ -72,7 +72,7 @@ func TestLiveMark(t *testing.T) {
 		if err := os.WriteFile(path, bad, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if len(bad) == 0 && db.live.Equals(string(good)) {
+		if len(bad) == 0 && db.mappedMark.Equals(string(good)) {
 			t.Error("the mapping of a MARK of no bytes is what it was")
 		}
 		want(read())

@@ -38,7 +38,7 @@ func Open(path string, o Options) (*DB, error) {
 	}
 	dir := vfs.At(o.FS, path)
 	db := &DB{path: path, dir: dir, opts: o, boot: o.files().BootOf(dir), changed: make(chan struct{}), turn: make(turn, 1)}
-	db.cache.Dir, db.w.due = dir, db.syncDue
+	db.cache.Dir, db.w.syncFunc = dir, db.syncDue
 	err := db.identify()
 	if errors.Is(err, engine.ErrNoDatabase) && !o.MustExist && !o.ReadOnly {
 		if err := canCreate(dir); err != nil {
@@ -56,7 +56,7 @@ func Open(path string, o Options) (*DB, error) {
 // "interval"), and closes all files. If the commits of this DB have left a long tail in the log,
 // Close first moves it to a table. A second Close does nothing.
 func (db *DB) Close() error {
-	if now := db.next.now.Load(); now != nil {
+	if now := db.reopening.current.Load(); now != nil {
 		return db.closeReopening(now)
 	}
 	db.mu.Lock()
@@ -66,14 +66,14 @@ func (db *DB) Close() error {
 	}
 	db.closed = true
 	close(db.changed)
-	if db.idle != nil {
-		db.idle.Stop()
+	if db.idleTimer != nil {
+		db.idleTimer.Stop()
 	}
 	db.mu.Unlock()
 	db.users.Wait()
 	db.runDeferredFold()
 	db.turn.Lock()
-	due := db.w.timer != nil
+	due := db.w.syncTimer != nil
 	db.turn.Unlock()
 	var err error
 	if due {
@@ -89,7 +89,7 @@ func (db *DB) Close() error {
 		db.base = nil
 	}
 	if db.markFile != nil {
-		db.live.Close()
+		db.mappedMark.Close()
 		err = errors.Join(err, db.markFile.Close())
 	}
 	db.cache.Keep(func(uint64) bool { return false })

@@ -16,13 +16,13 @@ func openReopening(path string, o Options) (*DB, error) {
 		return nil, err
 	}
 	db := &DB{path: path, dir: now.dir, opts: now.opts, changed: make(chan struct{}), turn: make(turn, 1)}
-	db.next.now.Store(now)
+	db.reopening.current.Store(now)
 	return db, nil
 }
 
-// opened returns the DB that has the database open. Every exported method begins with opened or again.
+// opened returns the DB that has the database open. Every exported method begins with opened or retryIfReplaced.
 func (db *DB) opened() *DB {
-	now := db.next.now.Load()
+	now := db.reopening.current.Load()
 	if now == nil {
 		return db
 	}
@@ -32,10 +32,10 @@ func (db *DB) opened() *DB {
 	return now
 }
 
-// again calls f with the DB that has the database open. If f fails because the database was replaced, again opens the one
-// that is at the path now, and calls f again. So f must not have changed anything then.
-func (db *DB) again(f func(*DB) error) error {
-	now := db.next.now.Load()
+// retryIfReplaced calls f with the DB that has the database open. If f fails because the database was replaced, it opens
+// the one that is at the path now, and calls f again. So f must not have changed anything then.
+func (db *DB) retryIfReplaced(f func(*DB) error) error {
+	now := db.reopening.current.Load()
 	if now == nil {
 		return f(db)
 	}
@@ -58,9 +58,9 @@ func (db *DB) reopen(old *DB) *DB {
 	if !old.Replaced() {
 		return nil
 	}
-	db.next.mu.Lock()
-	defer db.next.mu.Unlock()
-	if now := db.next.now.Load(); now != old {
+	db.reopening.mu.Lock()
+	defer db.reopening.mu.Unlock()
+	if now := db.reopening.current.Load(); now != old {
 		return now // another goroutine was first
 	}
 	if db.isClosed() {
@@ -72,8 +72,8 @@ func (db *DB) reopen(old *DB) *DB {
 	if err != nil {
 		return nil
 	}
-	db.next.now.Store(next)
-	db.next.closing.Go(func() {
+	db.reopening.current.Store(next)
+	db.reopening.closing.Go(func() {
 		if err := old.Close(); err != nil {
 			old.opts.notice(fmt.Sprintf("close the database that was replaced: %v", err))
 		}
@@ -83,13 +83,13 @@ func (db *DB) reopen(old *DB) *DB {
 
 // closeReopening is Close with Options.Reopen.
 func (db *DB) closeReopening(now *DB) error {
-	db.next.mu.Lock()
-	defer db.next.mu.Unlock()
+	db.reopening.mu.Lock()
+	defer db.reopening.mu.Unlock()
 	db.mu.Lock()
 	db.closed = true
 	db.mu.Unlock()
 	err := now.Close()
-	db.next.closing.Wait()
+	db.reopening.closing.Wait()
 	return err
 }
 
@@ -97,9 +97,9 @@ func (db *DB) closeReopening(now *DB) error {
 // call has returned engine.ErrReplaced. All later calls return it too.
 func (db *DB) Replaced() bool {
 	db = db.opened()
-	if !db.gone.Load() && db.exists.Load() {
+	if !db.wasReplaced.Load() && db.exists.Load() {
 		now, err := db.opts.FS.Stat(db.path)
-		db.gone.Store(err == nil && !vfs.SameFile(now, db.home))
+		db.wasReplaced.Store(err == nil && !vfs.SameFile(now, db.dirInfo))
 	}
-	return db.gone.Load()
+	return db.wasReplaced.Load()
 }

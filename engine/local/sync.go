@@ -29,11 +29,11 @@ func (db *DB) syncDue() {
 	}
 	db.turn.Lock()
 	defer db.turn.Unlock()
-	if !errors.Is(err, engine.ErrBusy) && !db.w.told {
-		db.w.told = true
+	if !errors.Is(err, engine.ErrBusy) && !db.w.syncErrorReported {
+		db.w.syncErrorReported = true
 		db.opts.notice(fmt.Sprintf("sync the log: %v", err))
 	}
-	db.w.timer.Reset(syncEvery)
+	db.w.syncTimer.Reset(syncEvery)
 }
 
 // syncNow syncs the commits that are not on disk yet.
@@ -47,7 +47,7 @@ func (db *DB) syncNow() error {
 	db.turn.Lock()
 	defer db.turn.Unlock()
 	if err = db.syncAway(err); err == nil || errors.Is(err, fs.ErrNotExist) {
-		db.w.timer, err = nil, nil
+		db.w.syncTimer, err = nil, nil
 	}
 	return err
 }
@@ -55,10 +55,10 @@ func (db *DB) syncNow() error {
 // syncAway is syncLog for a directory that was renamed or removed. replaced is the error that says so.
 func (db *DB) syncAway(replaced error) error {
 	now, err := db.dir.Stat(".")
-	if err == nil && !vfs.SameFile(now, db.home) && db.hasSuccessor() {
+	if err == nil && !vfs.SameFile(now, db.dirInfo) && db.hasSuccessor() {
 		return nil // vfs.Dir.Hold does nothing on some systems, so db.dir is the new database
 	}
-	if !db.w.doubt {
+	if !db.w.hasUnsyncedRecords {
 		return db.syncLog()
 	}
 	// The segments must be copied. So others must not write meanwhile, and it matters what they have done.
@@ -67,7 +67,7 @@ func (db *DB) syncAway(replaced error) error {
 		return err
 	}
 	defer db.w.lock.Release()
-	if now, err := db.dir.Stat("."); err != nil || !vfs.SameFile(now, db.home) { // vfs.Dir.Hold does nothing on some systems
+	if now, err := db.dir.Stat("."); err != nil || !vfs.SameFile(now, db.dirInfo) { // vfs.Dir.Hold does nothing on some systems
 		return errors.Join(replaced, err)
 	}
 	e, err := recovery.Recover(db.dir, db.boot, db.opts.now(), db.opts.notice)
@@ -93,7 +93,7 @@ func (db *DB) hasSuccessor() bool {
 // syncUnsynced syncs the commits that are not on disk yet, and writes to MARK that they are. The
 // caller holds the write lock.
 func (db *DB) syncUnsynced() error {
-	if db.w.unsynced {
+	if db.w.hasDeferredSync {
 		if err := db.syncLog(); err != nil {
 			return err
 		}
@@ -101,6 +101,6 @@ func (db *DB) syncUnsynced() error {
 			return err
 		}
 	}
-	db.w.timer, db.w.told = nil, false
+	db.w.syncTimer, db.w.syncErrorReported = nil, false
 	return nil
 }

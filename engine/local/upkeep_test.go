@@ -294,7 +294,7 @@ func TestIdleReleasesTables(t *testing.T) {
 	removed := idle.base.Runs[0].Tables[0].Table.Load()
 	write(2)
 	idle.mu.Lock()
-	if idle.idle == nil {
+	if idle.idleTimer == nil {
 		t.Fatal("no timer was started")
 	}
 	idle.mu.Unlock()

@@ -30,7 +30,7 @@ func (db *DB) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) erro
 // viewCore runs fn on a read-only transaction of the newest state.
 func (db *DB) viewCore(ctx context.Context, fn func(*txCore) error) error {
 	core := &txCore{now: db.opts.now(), readonly: true}
-	err := db.again(func(db *DB) error {
+	err := db.retryIfReplaced(func(db *DB) error {
 		core.db = db
 		return db.usePinned(ctx, core)
 	})
