@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/setting"
 )
@@ -114,6 +116,7 @@ func TestReopenEveryMethod(t *testing.T) {
 		"Commit":         func() error { _, err := db.Commit(ctx, 1); return err },
 		"Compact":        func() error { return db.Compact(ctx, CompactOptions{}) },
 		"DryLoad":        func() error { _, err := db.DryLoad(ctx, itemsOf(nil, nil), engine.Replace); return err },
+		"EndUnknown":     func() error { db.EndUnknown(); return nil },
 		"Expired":        func() error { _, _, err := db.Expired(ctx); return err },
 		"Follows":        func() error { return db.Follows(ctx, 0, 0) },
 		"ID":             func() error { _, err := db.ID(ctx); return err },
@@ -143,11 +146,15 @@ func TestReopenEveryMethod(t *testing.T) {
 		"ViewTime":       func() error { return db.ViewTime(ctx, time.Now(), func(engine.Tx) error { return nil }) },
 		"Watch":          func() error { return firstError(db.Watch(ctx, 0)) },
 		"WriteSnapshot":  func() error { _, err := db.WriteSnapshot(ctx, discard{}, 1); return err },
+		"WriteSnapshotFunc": func() error {
+			_, err := db.WriteSnapshotFunc(ctx, 1, func(backup.Info) (io.Writer, error) { return discard{}, nil })
+			return err
+		},
 	}
 	for m := range reflect.TypeFor[*DB]().Methods() {
 		call, ok := calls[m.Name]
 		if !ok && m.Name != "Close" {
-			t.Errorf("add %s to this test: it must begin with opened or again", m.Name)
+			t.Errorf("add %s to this test: it must begin with opened or retryIfReplaced", m.Name)
 		}
 		if !ok {
 			continue
