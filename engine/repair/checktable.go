@@ -24,7 +24,7 @@ func (c *checker) pinTables() error {
 	c.live = slices.Clone(c.man.Tables)
 	for i := range c.live {
 		line := &c.live[i]
-		c.named[table.FileName(line.Ref.ID)] = true
+		c.isReferenced[table.FileName(line.Ref.ID)] = true
 		t, err := c.cache.Open(line.Ref, line.As)
 		if err == nil {
 			c.pinned = append(c.pinned, t)
@@ -36,7 +36,7 @@ func (c *checker) pinTables() error {
 			}
 			err = &engine.CorruptError{File: table.FileName(line.Ref.ID), Reason: "missing"}
 		}
-		if err := c.take(err, AcknowledgedYes); err != nil {
+		if err := c.addIfDamage(err, AcknowledgedYes); err != nil {
 			return err
 		}
 		f := &c.Faults[len(c.Faults)-1]
@@ -49,8 +49,8 @@ func (c *checker) pinTables() error {
 	return nil
 }
 
-// tables checks every table with current data.
-func (c *checker) tables() error {
+// checkTables checks every table with current data.
+func (c *checker) checkTables() error {
 	var all []*table.Table
 	for i := range c.live {
 		line := &c.live[i]
@@ -58,7 +58,7 @@ func (c *checker) tables() error {
 		if errors.Is(err, fs.ErrNotExist) {
 			err = &engine.CorruptError{File: table.FileName(line.Ref.ID), Rev: line.As.Rev, Reason: "missing, though the log makes it part of the database"}
 		}
-		if err := c.take(err, AcknowledgedYes); err != nil {
+		if err := c.addIfDamage(err, AcknowledgedYes); err != nil {
 			return err
 		}
 		if t == nil {
@@ -66,8 +66,9 @@ func (c *checker) tables() error {
 		}
 		defer t.Release()
 		all = append(all, t)
-		if reason := line.Differs(&t.Info, c.man); i < len(c.pinned) && reason != "" {
-			c.fault(Fault{File: manifest.File, Reason: t.Name + ": " + reason, Acknowledged: AcknowledgedYes})
+		reason := line.Differs(&t.Info, c.man)
+		if i < len(c.pinned) && reason != "" {
+			c.addFault(Fault{File: manifest.File, Reason: t.Name + ": " + reason, Acknowledged: AcknowledgedYes})
 		}
 	}
 	c.verify(all)
@@ -89,7 +90,7 @@ func (c *checker) verify(tables []*table.Table) {
 				prefetch := readAhead(c.dir, filepath.FromSlash(t.Name), t.Info.Size)
 				t.Verify(ctx, func(err error, part *table.Part) {
 					if c.ctx.Err() == nil {
-						c.tableFault(t, err, part)
+						c.addTableFault(t, err, part)
 					}
 				})
 				prefetch()
@@ -111,8 +112,8 @@ func (c *checker) verify(tables []*table.Table) {
 	wg.Wait()
 }
 
-// tableFault reports an error that Table.Verify found. part is the damaged part, or nil.
-func (c *checker) tableFault(t *table.Table, err error, part *table.Part) {
+// addTableFault reports an error that Table.Verify found. part is the damaged part, or nil.
+func (c *checker) addTableFault(t *table.Table, err error, part *table.Part) {
 	var bad *engine.CorruptError
 	if !errors.As(err, &bad) {
 		bad = &engine.CorruptError{File: t.Name, Reason: err.Error()}
@@ -131,7 +132,7 @@ func (c *checker) tableFault(t *table.Table, err error, part *table.Part) {
 			f.AtMost = t.Info.Keys < t.Info.Entries && part.Entries < int64(t.Info.Entries)
 		}
 	}
-	c.fault(f)
+	c.addFault(f)
 }
 
 // nameKeys counts and names the keys of a damaged block.
@@ -144,15 +145,15 @@ func (f *Fault) nameKeys(run *table.KeyRun) {
 			continue // an older version
 		}
 		last = key
-		if f.Affected++; len(f.Keys) < maxFaultKeys {
+		f.Affected++
+		if len(f.Keys) < maxFaultKeys {
 			f.Keys = append(f.Keys, string(table.UserKey(key)))
 		}
 	}
 }
 
-// readAhead reads a file of size bytes into the page cache, in large pieces. Without that, reads
-// through the memory mapping would load the file page by page. It returns at once; stop ends the
-// reading.
+// readAhead reads a file into the page cache in large chunks, because reads through the memory mapping would fault it
+// in page by page. It runs in the background until stop is called.
 func readAhead(fsys vfs.FS, path string, size int64) (stop func()) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -169,7 +170,8 @@ func readAhead(fsys vfs.FS, path string, size int64) (stop func()) {
 				return
 			default:
 			}
-			if n, err := f.ReadAt(buf, offset); n < len(buf) || err != nil {
+			n, err := f.ReadAt(buf, offset)
+			if n < len(buf) || err != nil {
 				return
 			}
 		}

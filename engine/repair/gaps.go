@@ -7,15 +7,16 @@ import (
 	"kvsh/engine/view"
 )
 
-// loseLog notes that the records of some revisions are gone, whether or not their changes are.
-func (g *gathering) loseLog(first, last engine.Rev) {
-	if first = max(first, g.man.HistoryFrom); first <= last {
+// addLogGap notes that the records of some revisions are lost, even if their changes survive.
+func (g *gatherer) addLogGap(first, last engine.Rev) {
+	first = max(first, g.man.HistoryFrom)
+	if first <= last {
 		g.plan.LogGaps = append(g.plan.LogGaps, engine.Gap{First: first, Last: last})
 	}
 }
 
-// lostBefore returns Plan.LostBefore. History begins with the first segment that is left, see writeHistory.
-func (g *gathering) lostBefore() engine.Rev {
+// lostBefore computes Plan.LostBefore. History starts with the first surviving segment, see writeHistory.
+func (g *gatherer) lostBefore() engine.Rev {
 	l := &g.log
 	first := l.end.Rev
 	if len(l.segments) > 0 && l.end.Stamp != 0 {
@@ -27,10 +28,10 @@ func (g *gathering) lostBefore() engine.Rev {
 	return first
 }
 
-// gaps returns what this repair and earlier ones have lost of the history.
-func (g *gathering) gaps() []engine.Gap {
+// gaps returns the gaps in the history that this repair and earlier repairs have left.
+func (g *gatherer) gaps() []engine.Gap {
 	p := g.plan
-	gaps := slices.Concat(view.Gaps(g.ctx, g.from, g.man), p.LogGaps)
+	gaps := slices.Concat(view.Gaps(g.ctx, g.source, g.man), p.LogGaps)
 	if p.InexactTo != 0 {
 		gaps = append(gaps, engine.Gap{First: max(p.InexactFrom, 1), Last: p.InexactTo - 1, Inexact: true})
 	}
@@ -40,7 +41,7 @@ func (g *gathering) gaps() []engine.Gap {
 		}
 	}
 	end := engine.Gap{First: p.Rev, Last: p.Rev, Inexact: true, OpenEnd: true}
-	isOpen := p.EndUnknown || slices.ContainsFunc(p.Losses, func(l Loss) bool { return l.inLog && l.open })
+	isOpen := p.EndUnknown || slices.ContainsFunc(p.Losses, func(l Loss) bool { return l.inLog && l.isLowerBound })
 	if isOpen && !slices.Contains(gaps, end) {
 		gaps = append(gaps, end)
 	}

@@ -16,30 +16,33 @@ import (
 // undatedStamp stands in for the stamp of an imported table if both its record and MANIFEST are lost.
 const undatedStamp engine.Stamp = 1
 
-// readManifest reads MANIFEST and MARK. If MANIFEST cannot be read, it makes a new one.
-func (g *gathering) readManifest() error {
-	if _, err := manifest.CheckPlain(g.from); err != nil {
+// readManifest reads MANIFEST and MARK. If both copies of MANIFEST are unreadable, it reconstructs one from the tables.
+func (g *gatherer) readManifest() error {
+	if _, err := manifest.CheckPlain(g.source); err != nil {
 		return err // a link could lead to the files of another user
 	}
-	man, err := manifest.Find(g.from)
+	man, err := manifest.Find(g.source)
 	isLost := errors.Is(err, engine.ErrDamaged)
 	if err != nil && !isLost {
 		return err
 	}
-	if b, err := manifest.ReadFile(g.from, log.MarkFile); err == nil {
+	b, err := manifest.ReadFile(g.source, log.MarkFile)
+	if err == nil {
 		m, reason := log.DecodeMark(b)
-		if g.marked = reason == "" && (isLost || m.Copy == man.Ident.Copy); g.marked {
+		g.hasMark = reason == "" && (isLost || m.Copy == man.Ident.Copy)
+		if g.hasMark {
 			g.mark = m
 		}
 	}
-	if g.man = man; !isLost {
-		g.inTables = man.Folded.Rev
+	g.man = man
+	if !isLost {
+		g.tablesEnd = man.Folded.Rev
 		return g.listLog()
 	}
 	g.lostManifest = true
-	g.man = &manifest.Manifest{Ident: manifest.NewIdentity(g.o.now()), Generation: 1, HistoryFrom: 1}
-	g.man.Ident.ID = manifest.Identity{}.ID // until a table or a snapshot tells it
-	if g.marked {
+	g.man = &manifest.Manifest{Ident: manifest.NewIdentity(g.options.now()), Generation: 1, HistoryFrom: 1}
+	g.man.Ident.ID = manifest.Identity{}.ID // unknown until a table or a snapshot supplies it
+	if g.hasMark {
 		g.man.Ident.Copy = g.mark.Copy
 	}
 	if err := g.listLog(); err != nil {
@@ -48,12 +51,12 @@ func (g *gathering) readManifest() error {
 	return g.findTables()
 }
 
-// findTables adds every file in tables/ to the new MANIFEST. Some of them may have been merged
-// already. So if the log does not go back to the beginning, a key that was deleted may come back.
-// The tables are read like damaged ones, because without MANIFEST the check did not read them.
-func (g *gathering) findTables() error {
+// findTables adds every file in tables/ to the reconstructed MANIFEST. Some files may be obsolete inputs of a merge, so
+// a deleted key can come back unless the log is complete. All tables are treated as damaged, because the check could
+// not verify them without MANIFEST.
+func (g *gatherer) findTables() error {
 	loads := make(map[uint64]table.Assigned) // the records that added tables, by table
-	err := g.walk(func(p *log.Piece) error {
+	err := g.walkLog(func(p *log.Piece) error {
 		if p.Rec != nil {
 			_ = p.Rec.Each(func(o *log.Operation) error {
 				loads[o.Table.ID] = table.Assigned{Rev: p.Rec.Rev, Stamp: p.Rec.Stamp, Origin: p.Rec.Origin}
@@ -65,7 +68,7 @@ func (g *gathering) findTables() error {
 	if err != nil {
 		return err
 	}
-	entries, err := g.from.ReadDir(table.Dir)
+	entries, err := g.source.ReadDir(table.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -75,13 +78,14 @@ func (g *gathering) findTables() error {
 			continue
 		}
 		name := table.FileName(line.Ref.ID)
-		g.suspect[name] = true
-		if t, err := table.Open(g.from, filepath.FromSlash(name), name, table.Assigned{}); err == nil {
+		g.isDamaged[name] = true
+		t, err := table.Open(g.source, filepath.FromSlash(name), name, table.Assigned{})
+		if err == nil {
 			g.man.Ident.ID = t.Info.Database
 			line = manifest.LineOf(&t.Info, line.Run)
 			g.man.Folded.Stamp = max(g.man.Folded.Stamp, t.Info.MaxStamp)
 			t.Release()
-		} else if id, ok := table.DatabaseOf(g.from, filepath.FromSlash(name)); ok {
+		} else if id, ok := table.DatabaseOf(g.source, filepath.FromSlash(name)); ok {
 			g.man.Ident.ID = id
 		}
 		if line.MinRev == 0 {
@@ -93,15 +97,15 @@ func (g *gathering) findTables() error {
 			g.isUndated = g.isUndated || !ok
 			line.MinRev, line.MaxRev = line.As.Rev, line.As.Rev
 		}
-		g.inTables = max(g.inTables, line.MaxRev)
+		g.tablesEnd = max(g.tablesEnd, line.MaxRev)
 		g.man.Tables = append(g.man.Tables, line)
 	}
 	return nil
 }
 
-// loseManifest adds what only MANIFEST had to the losses, if it is lost. The log names tables that were merged since, so
-// it searches their versions in the tables that are there.
-func (g *gathering) loseManifest() error {
+// addManifestLoss records the loss of the settings and the table list if MANIFEST is unreadable. The log may refer to
+// imported tables that were later merged away, so it first looks for their versions in the remaining tables.
+func (g *gatherer) addManifestLoss() error {
 	if !g.lostManifest {
 		return nil
 	}
@@ -113,8 +117,9 @@ func (g *gathering) loseManifest() error {
 	}
 	if len(merged) > 0 {
 		err := g.scan(g.log.tables, table.Query{KeysOnly: true}, func(v *table.Version) error {
-			if l := merged[v.Rev]; l != nil {
-				l.find(v)
+			l := merged[v.Rev]
+			if l != nil {
+				l.markFound(v)
 			}
 			return nil
 		})
@@ -122,9 +127,10 @@ func (g *gathering) loseManifest() error {
 			return err
 		}
 	}
-	l := &Loss{File: manifest.File, First: 1, Last: g.log.at.Rev, N: 1, open: true, Reason: "cannot be read: settings are reset"}
-	if n := len(g.given); n > 0 {
-		g.man.Settings = backup.ManifestOf(&g.given[n-1].Info).Settings
+	l := &Loss{File: manifest.File, First: 1, Last: g.log.lastKept.Rev, N: 1, isLowerBound: true, Reason: "cannot be read: settings are reset"}
+	n := len(g.snapshots)
+	if n > 0 {
+		g.man.Settings = backup.ManifestOf(&g.snapshots[n-1].Info).Settings
 		l.Reason = "cannot be read: settings are those of the newest snapshot"
 	}
 	g.losses = append(g.losses, l)

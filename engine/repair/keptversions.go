@@ -9,15 +9,15 @@ import (
 	"kvsh/engine/view"
 )
 
-// takeVersions collects the versions that a record wrote, unless an intact table has them.
-func (g *gathering) takeVersions(r *log.Record) error {
+// collectVersions collects the versions that a record wrote, except those that survive in a table.
+func (g *gatherer) collectVersions(r *log.Record) error {
 	l := &g.log
 	isNew := r.Rev > g.man.Folded.Rev
 	err := r.Each(func(o *log.Operation) error {
 		switch {
 		case o.Op == log.OpIngest:
 			if isNew && !slices.ContainsFunc(g.man.Tables, func(t manifest.TableLine) bool { return t.Ref.ID == o.Table.ID }) {
-				if err := g.ingest(r, o.Table); err != nil {
+				if err := g.gatherIngested(r, o.Table); err != nil {
 					return err
 				}
 			}
@@ -29,13 +29,14 @@ func (g *gathering) takeVersions(r *log.Record) error {
 			if !isNew && !g.mayBeLost(&v) {
 				return nil
 			}
-			if r.Rev <= g.inTables {
-				if is, ok, err := l.tables.Get(v.Key, v.Rev); err != nil || ok && is.Rev == v.Rev {
+			if r.Rev <= g.tablesEnd {
+				survivor, ok, err := l.tables.Get(v.Key, v.Rev)
+				if err != nil || ok && survivor.Rev == v.Rev {
 					return err
 				}
 				for _, lost := range g.losses {
-					if lost.named || r.Rev >= g.man.HistoryFrom { // otherwise the table may not have had it
-						lost.find(&v)
+					if lost.hasAllKeys || r.Rev >= g.man.HistoryFrom { // otherwise the table may not have had it
+						lost.markFound(&v)
 					}
 				}
 			}
@@ -50,24 +51,25 @@ func (g *gathering) takeVersions(r *log.Record) error {
 	return err
 }
 
-// ingest gathers a table that a record added to the database.
-func (g *gathering) ingest(r *log.Record, ref table.Ref) error {
+// gatherIngested gathers a table that a large import added through a log record.
+func (g *gatherer) gatherIngested(r *log.Record, ref table.Ref) error {
 	as := table.Assigned{Rev: r.Rev, Stamp: r.Stamp, Origin: r.Origin}
 	line := manifest.TableLine{Ref: ref, Run: g.nextRun(), MinRev: r.Rev, MaxRev: r.Rev, As: as}
-	if t, err := g.old.Open(ref, as); err == nil {
+	t, err := g.sourceTables.Open(ref, as)
+	if err == nil {
 		line.First, line.Last = string(t.Info.First), string(t.Info.Last)
 		t.Release()
 	} else {
-		g.suspect[table.FileName(ref.ID)] = true
+		g.isDamaged[table.FileName(ref.ID)] = true
 	}
-	return g.table(line)
+	return g.gatherTable(line)
 }
 
 // writeVersions writes the collected versions to a new run.
-func (g *gathering) writeVersions() error {
+func (g *gatherer) writeVersions() error {
 	l := &g.log
 	table.Sort(l.versions)
-	err := g.write(g.nextRun(), func(add func(*table.Version) error) error {
+	err := g.writeRun(g.nextRun(), func(add func(*table.Version) error) error {
 		return table.Each(g.ctx, table.FromSlice(l.versions, false), add)
 	})
 	l.versions, l.size = nil, 0

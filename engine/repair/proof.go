@@ -44,7 +44,8 @@ func newEvidence() *evidence {
 func (e *evidence) addRecord(r *log.Record, snapshots []*givenSnapshot) {
 	e.stamps[r.Rev] = r.Stamp
 	for _, s := range snapshots {
-		if rev := s.Info.SnapshotRev; r.Rev+1 == rev || r.Rev == rev+1 {
+		rev := s.Info.SnapshotRev
+		if r.Rev+1 == rev || r.Rev == rev+1 {
 			e.links[r.Rev] = link{sum: r.Sum, prev: r.Prev, author: bytes.Clone(r.Author)}
 		}
 	}
@@ -61,8 +62,8 @@ func (e *evidence) addDamaged(p *log.Piece) {
 	}
 }
 
-// addTables adds the versions that survive in tables to the evidence, including those that lost only their value.
-func (g *gathering) addTables() error {
+// addTableEvidence adds the versions that survive in tables to the evidence, including those that lost only their value.
+func (g *gatherer) addTableEvidence() error {
 	add := func(v *table.Version) error {
 		if _, ok := g.evidence.stamps[v.Rev]; !ok && v.Stamp != undatedStamp {
 			g.evidence.stamps[v.Rev] = v.Stamp
@@ -70,7 +71,7 @@ func (g *gathering) addTables() error {
 		return nil
 	}
 	for _, l := range g.losses {
-		if !l.named {
+		if !l.hasAllKeys {
 			continue
 		}
 		for i := range l.versions {
@@ -83,7 +84,7 @@ func (g *gathering) addTables() error {
 }
 
 // compare compares every commit that a snapshot mentions with the evidence, and sets s.provenTo and s.divergedAt.
-func (g *gathering) compare(s *givenSnapshot) error {
+func (g *gatherer) compare(s *givenSnapshot) error {
 	commits := make(map[engine.Rev]engine.Stamp)
 	err := table.Each(g.ctx, s.Iter(table.Query{KeysOnly: true}), func(v *table.Version) error {
 		commits[v.Rev] = v.Stamp
@@ -132,12 +133,12 @@ func (s *givenSnapshot) mayShare(rev engine.Rev) bool { return s.divergedAt == 0
 
 // checkpoints returns the commits that MANIFEST and MARK name. An earlier repair may have made up their stamps, so they
 // can prove that a snapshot is ours, but not that it has diverged.
-func (g *gathering) checkpoints() []log.Position {
+func (g *gatherer) checkpoints() []log.Position {
 	return []log.Position{{Rev: g.man.FirstReadable(), Stamp: g.man.HistoryStamp, NoSum: true}, g.man.Folded, g.mark.Pos}
 }
 
 // isCheckpoint reports whether MANIFEST or MARK names a commit.
-func (g *gathering) isCheckpoint(rev engine.Rev, stamp engine.Stamp) bool {
+func (g *gatherer) isCheckpoint(rev engine.Rev, stamp engine.Stamp) bool {
 	return slices.ContainsFunc(g.checkpoints(), func(p log.Position) bool { return p.Rev == rev && p.Stamp == stamp })
 }
 
@@ -167,7 +168,7 @@ func hasStamp(frame []byte, stamp engine.Stamp) bool {
 
 // hasPlausibleHeader reports whether the fields on both sides of the stamp in a damaged frame have the expected values,
 // which suggests that the stamp is intact too.
-func (g *gathering) hasPlausibleHeader(frame []byte, rev engine.Rev) bool {
+func (g *gatherer) hasPlausibleHeader(frame []byte, rev engine.Rev) bool {
 	fragments := log.Salvage(frame)
 	if len(fragments) == 0 {
 		return false
@@ -179,10 +180,11 @@ func (g *gathering) hasPlausibleHeader(frame []byte, rev engine.Rev) bool {
 // completesChain reports whether the last commit of a snapshot, encoded as a record, has the checksum that the next record
 // in the log expects of its predecessor. A snapshot has neither deletes nor messages, so this works only for commits
 // without them.
-func (g *gathering) completesChain(s *givenSnapshot) (bool, error) {
+func (g *gatherer) completesChain(s *givenSnapshot) (bool, error) {
 	rev := s.Info.SnapshotRev
 	next, ok := g.evidence.links[rev+1]
-	if _, isKnown := g.evidence.stamps[rev]; isKnown || !ok {
+	_, isKnown := g.evidence.stamps[rev]
+	if isKnown || !ok {
 		return false, nil
 	}
 	r := log.Record{Rev: rev, Stamp: s.Info.SnapshotStamp, Prev: g.evidence.links[rev-1].sum, Author: next.author}

@@ -10,8 +10,8 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A gapFinder passes on records, the newest first, and adds a damaged place wherever revisions are absent that the
-// database should have. The segments alone cannot show that the oldest or the newest ones are gone.
+// A gapFinder forwards records, newest first, and inserts a damage report wherever expected revisions are absent. The
+// segments alone cannot show that the oldest or newest records are gone.
 type gapFinder struct {
 	dir   *vfs.Dir
 	man   *manifest.Manifest // nil: unreadable
@@ -40,7 +40,7 @@ func newGapFinder(dir *vfs.Dir, from, to engine.Rev, yield func(*Record) error) 
 	return g, nil
 }
 
-// record passes on r. A damaged place accounts for all revisions between it and the record that came before.
+// record forwards r. A damaged record accounts for all revisions between it and the previously forwarded record.
 func (g *gapFinder) record(r *Record) error {
 	if r.Bad != "" {
 		g.next = min(g.next, r.Rev-1)

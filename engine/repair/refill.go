@@ -13,37 +13,37 @@ import (
 
 // A refill makes up for losses with the data of one snapshot.
 type refill struct {
-	*gathering
+	*gatherer
 	snapshot *givenSnapshot
 	needed   []*Loss    // the losses that the snapshot may help with
 	survived *view.Base // what had been gathered before this snapshot
 	unproven Loss       // what the repair takes from the snapshot without proof; First is 0 if nothing
 }
 
-// takeFrom copies lost versions from a snapshot, and reduces the losses accordingly. If it relies on a part of the
+// refillFrom copies lost versions from a snapshot, and reduces the losses accordingly. If it relies on a part of the
 // snapshot that is not proven to be this database's history, it adds a loss that says so.
-func (g *gathering) takeFrom(s *givenSnapshot) error {
+func (g *gatherer) refillFrom(s *givenSnapshot) error {
 	rev := s.Info.SnapshotRev
-	needed := slices.DeleteFunc(slices.Clone(g.losses), func(l *Loss) bool { return l.exact != 0 || l.First > rev || l.Unproven })
+	needed := slices.DeleteFunc(slices.Clone(g.losses), func(l *Loss) bool { return l.replacedAt != 0 || l.First > rev || l.Unproven })
 	if len(needed) == 0 {
 		return nil
 	}
-	r := refill{gathering: g, snapshot: s, needed: needed, survived: g.base()}
+	r := refill{gatherer: g, snapshot: s, needed: needed, survived: g.base()}
 	defer r.survived.Release()
-	if err := g.write(g.nextRun(), r.copyVersions); err != nil {
+	if err := g.writeRun(g.nextRun(), r.copyVersions); err != nil {
 		return err
 	}
 	if s.isState {
-		if err := g.write(g.nextRun(), r.addTombstones); err != nil {
+		if err := g.writeRun(g.nextRun(), r.addTombstones); err != nil {
 			return err
 		}
 	}
 	for _, l := range needed {
 		switch {
 		case s.isProvenState():
-			g.replace(l, rev)
+			g.replaceLoss(l, rev)
 		case l.isFound():
-			l.exact = l.First
+			l.replacedAt = l.First
 		case s.isState:
 			r.assumeReplaced(l)
 		}
@@ -51,7 +51,7 @@ func (g *gathering) takeFrom(s *givenSnapshot) error {
 	if r.unproven.First != 0 {
 		l := r.unproven
 		l.File, l.Reason = s.Name, "nothing that survives proves that this snapshot has the same history as the database"
-		l.Last, l.N, l.Unproven, l.open = min(rev, g.log.end.Rev), 1, true, true
+		l.Last, l.N, l.Unproven, l.isLowerBound = min(rev, g.log.end.Rev), 1, true, true
 		g.losses = append(g.losses, &l)
 	}
 	return nil
@@ -86,8 +86,8 @@ func (r *refill) countAsFound(v *table.Version) {
 	// Compaction may have removed a version that was overwritten or deleted before the kept history begins.
 	wasKept := r.snapshot.provenTo >= r.man.FirstReadable()
 	for _, l := range r.needed {
-		if l.named || wasKept {
-			l.find(v)
+		if l.hasAllKeys || wasKept {
+			l.markFound(v)
 		}
 	}
 }
@@ -132,21 +132,21 @@ func (r *refill) assumeReplaced(l *Loss) {
 	for i := range l.versions {
 		r.assume(max(l.First, 1), l.versions[i].Key)
 	}
-	r.replace(l, r.snapshot.Info.SnapshotRev)
+	r.replaceLoss(l, r.snapshot.Info.SnapshotRev)
 }
 
-// replace notes that the state at revision rev is known again. What the loss had after rev remains lost.
-func (g *gathering) replace(l *Loss, rev engine.Rev) {
-	first, last := g.log.lacks(rev+1, l.Last)
+// replaceLoss notes that the state at revision rev is known again. What the loss had after rev remains lost.
+func (g *gatherer) replaceLoss(l *Loss, rev engine.Rev) {
+	first, last := g.log.missingRange(rev+1, l.Last)
 	if l.File == manifest.File && last != 0 {
 		return
 	}
-	l.exact = max(l.First, rev)
+	l.replacedAt = max(l.First, rev)
 	if last == 0 || l.isFound() {
 		return
 	}
 	rest := *l
-	rest.First, rest.Last, rest.exact = first, last, 0
+	rest.First, rest.Last, rest.replacedAt = first, last, 0
 	if l.lo == nil {
 		rest.N = int64(last - first + 1)
 	}

@@ -82,7 +82,8 @@ func tornTail(_ context.Context, dir *vfs.Dir) (found []Remnant, err error) {
 		return nil, err
 	}
 	defer lock.Close()
-	if free, err := lock.Lock(false); !free {
+	free, err := lock.Lock(false)
+	if !free {
 		return nil, err
 	}
 	e, err = recovery.Inspect(dir, boot) // the writer may have finished meanwhile
@@ -186,12 +187,13 @@ func readRemnant(dir *vfs.Dir, name string) ([]byte, error) {
 	return log.ReadSegmentFrom(vfs.Zeroing{FS: dir}, filepath.FromSlash(name), 0)
 }
 
-// committedAround returns the stamps and checksums of the committed records that have the revisions of some fragments, or
-// come right before them.
+// committedAround returns the stamps and checksums of the committed records at the revisions of the fragments, and of
+// the record just before them.
 func committedAround(ctx context.Context, dir *vfs.Dir, fragments []log.Fragment) (map[engine.Rev]log.Position, error) {
 	var first, last engine.Rev
 	for i := range fragments {
-		if f := &fragments[i]; f.Bad == "" {
+		f := &fragments[i]
+		if f.Bad == "" {
 			first, last = min(cmp.Or(first, f.Rev), f.Rev), max(last, f.Rev)
 		}
 	}

@@ -10,9 +10,10 @@ import (
 	"kvsh/engine/table"
 )
 
-// noteLost writes up to where package syncer may have lost notes, if the key that said so may be lost too. Otherwise a sync would
-// take a value without a note for one that was written when a sync has brought it, and an old value could count more than a new one.
-func (g *gathering) noteLost() error {
+// resetSyncWatermark rewrites the sync watermark if the damage may have destroyed it. The watermark tells package
+// syncer up to which revision its metadata may be missing. Without it, a sync would date a value that has no metadata
+// by the time it arrived, and an old value could win over a newer one.
+func (g *gatherer) resetSyncWatermark() error {
 	b, end := g.base(), g.log.end
 	defer b.Release()
 	key := table.AppendKey(nil, history.SyncFamily, history.NotedKey)
@@ -23,7 +24,7 @@ func (g *gathering) noteLost() error {
 	first, last := table.AppendKey(nil, history.SyncFamily, ""), table.AppendKey(nil, history.SyncFamily, "\xff")
 	isLost, isSynced := false, false
 	for _, l := range g.losses {
-		if !l.accepted && l.exact == 0 && l.Last > noted.Rev && l.Has(key) {
+		if !l.accepted && l.replacedAt == 0 && l.Last > noted.Rev && l.Has(key) {
 			isLost = true
 			isSynced = isSynced || bytes.HasPrefix(l.lo, first) || bytes.HasPrefix(l.hi, first)
 		}
@@ -41,5 +42,5 @@ func (g *gathering) noteLost() error {
 	value := make([]byte, 24) // the other fields are 0: syncer looks at all keys
 	binary.BigEndian.PutUint64(value, uint64(end.Rev))
 	noted = table.Version{Key: key, Rev: end.Rev, Stamp: end.Stamp, Value: value, Size: len(value)}
-	return g.write(g.nextRun(), func(add func(*table.Version) error) error { return add(&noted) })
+	return g.writeRun(g.nextRun(), func(add func(*table.Version) error) error { return add(&noted) })
 }

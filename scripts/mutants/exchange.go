@@ -54,12 +54,12 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "repair: a dropped version in a snapshot is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/refill.go",
-		old: "if l.named || wasKept {", new: "if true || wasKept {",
+		old: "if l.hasAllKeys || wasKept {", new: "if true || wasKept {",
 		tests: "^TestDroppedVersionIsNotFound$",
 	},
 	{
 		name: "repair: a dropped version in the log is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/keptversions.go",
-		old: "if lost.named || r.Rev >= g.man.HistoryFrom {", new: "if true {",
+		old: "if lost.hasAllKeys || r.Rev >= g.man.HistoryFrom {", new: "if true {",
 		tests: "^TestDroppedVersionIsNotFound$",
 	},
 	{
@@ -99,7 +99,7 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "repair: a state is later than the tables", promise: "P8 a repair admits what may be lost", file: "engine/repair/gathersnapshot.go",
-		old: "if rev > g.inTables && stamp <= g.man.Folded.Stamp {", new: "if false {",
+		old: "if rev > g.tablesEnd && stamp <= g.man.Folded.Stamp {", new: "if false {",
 		tests: "^TestSnapshotOlderThanTables$",
 	},
 	{
