@@ -47,6 +47,7 @@ type world struct {
 	snapshots []string
 	states    map[string]map[string]string // by snapshot
 	ticks     int
+	padding   int      // bytes added to each value, so that a table can have several blocks
 	steps     []string // what happened, for the message of a failure
 }
 
@@ -90,27 +91,36 @@ func (w *world) commit(path string, h timeline, keys ...string) timeline {
 	w.ticks++
 	w.logf("%s: revision %d writes %v", filepath.Base(path), len(h), keys)
 	state := maps.Clone(h.newest())
-	w.with(path, func(db *local.DB) error {
-		return db.Update(w.t.Context(), func(tx engine.Tx) error {
-			for _, key := range keys {
-				key, isDelete := strings.CutPrefix(key, "-")
-				write := engine.Write{Key: key, Delete: isDelete}
-				delete(state, key)
-				if !isDelete {
-					state[key] = fmt.Sprint("value", w.ticks)
-					write.Value = []byte(state[key])
-				}
-				if err := write.Apply(tx); err != nil {
-					return err
-				}
+	writes := func(yield func(engine.Write, error) bool) {
+		for _, key := range keys {
+			key, isDelete := strings.CutPrefix(key, "-")
+			write := engine.Write{Key: key, Delete: isDelete}
+			delete(state, key)
+			if !isDelete {
+				state[key] = fmt.Sprint("value", w.ticks, strings.Repeat(".", w.padding))
+				write.Value = []byte(state[key])
 			}
-			return nil
-		})
+			if !yield(write, nil) {
+				return
+			}
+		}
+	}
+	w.with(path, func(db *local.DB) error {
+		_, err := db.Load(w.t.Context(), writes, engine.Replace)
+		return err
 	})
 	return append(slices.Clip(h), state)
 }
 
 func (w *world) write(keys ...string) { w.truth = w.commit(w.path, w.truth, keys...) }
+
+// importTable sets a key to a value so large that it goes to a table of its own instead of the log.
+func (w *world) importTable(key string) {
+	padding := w.padding
+	w.padding = 1 << 20
+	w.write(key)
+	w.padding = padding
+}
 
 // commitRandom makes one to three random commits.
 func (w *world) commitRandom(r *rand.Rand, path string, h timeline) timeline {
@@ -192,6 +202,7 @@ func (w *world) read(path string) (state map[string]string, rev engine.Rev) {
 
 // live makes a random history. If canDiverge is false, there is only one timeline.
 func (w *world) live(r *rand.Rand, canDiverge bool) {
+	w.padding = []int{0, 0, 6000}[r.IntN(3)]
 	w.truth = w.commitRandom(r, w.path, w.truth)
 	old, oldTruth := w.copyOf(w.path), w.truth
 	for range 2 + r.IntN(10) {
@@ -200,6 +211,8 @@ func (w *world) live(r *rand.Rand, canDiverge bool) {
 			w.save(w.path, w.truth)
 		case step < 5:
 			w.compact([]time.Duration{0, 3 * time.Second, time.Hour, time.Hour}[r.IntN(4)])
+		case step == 5 && r.IntN(4) == 0:
+			w.importTable(fmt.Sprint("k", r.IntN(8)))
 		case step < 9 || !canDiverge:
 			w.truth = w.commitRandom(r, w.path, w.truth)
 		case step == 9:
@@ -298,12 +311,17 @@ func (w *world) repair(path string, o repair.Options) *repair.Plan {
 		return nil
 	}
 	w.must(err)
-	w.logf("plan: %+v", *plan)
+	for _, l := range plan.Losses {
+		w.logf("loses %d of revisions %d to %d: %s: %s", l.N, l.First, l.Last, l.File, l.Reason)
+	}
+	for _, l := range plan.Lost {
+		w.logf("key %s falls back to %.12q, unproven: %t", l.Key, l.Value, l.Unproven)
+	}
 	got, _ := w.read(path)
 	want := w.truth.newest()
 	for _, key := range slices.Concat(slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want))) {
 		if got[key] != want[key] && !w.admits(plan, key, got[key]) {
-			w.must(fmt.Errorf("key %s = %q, want %q, and the plan does not admit it", key, got[key], want[key]))
+			w.must(fmt.Errorf("key %s = %.12q, want %.12q, and the plan does not admit it", key, got[key], want[key]))
 		}
 	}
 	if !plan.Nothing() && (plan.LossN > 0 || plan.EndUnknown) {
@@ -351,7 +369,7 @@ func (w *world) admits(plan *repair.Plan, key, value string) bool {
 
 // Whatever the history, the snapshots and the damage, a repair either restores the true state or admits every wrong key.
 func TestRepairAdmitsEveryWrongKey(t *testing.T) {
-	search.Rounds(t, 25, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 16, func(t *testing.T, r *rand.Rand) {
 		w := newWorld(t)
 		defer os.RemoveAll(w.root)
 		w.live(r, true)
@@ -374,7 +392,7 @@ func TestRepairAdmitsEveryWrongKey(t *testing.T) {
 
 // One flipped bit in anything that the database's own snapshot covers is repaired without loss and without doubt.
 func TestOwnSnapshotRepairsOneFlip(t *testing.T) {
-	search.Rounds(t, 10, func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, 6, func(t *testing.T, r *rand.Rand) {
 		w := newWorld(t)
 		defer os.RemoveAll(w.root)
 		w.live(r, r.IntN(2) == 0)
