@@ -33,7 +33,7 @@ import (
 // usersWishes are the variables that change what kvsh does. The tests set those
 // they need, and their result is the same for everybody.
 var usersWishes = []string{
-	"KVSH_DB", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME",
+	"KVSH_DB", "KVSH_IDENTITY", "KVSH_IDENTITY_COMMAND", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME",
 	"PAGER", "LESS", "VISUAL", "EDITOR", "NO_COLOR", "CLICOLOR_FORCE",
 }
 

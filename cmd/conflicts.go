@@ -16,6 +16,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/syncer"
 	"kvsh/format"
+	"kvsh/format/secret"
 
 	"github.com/spf13/cobra"
 )
@@ -248,6 +249,9 @@ func showConflicts(s *session.Session, tx engine.Tx, conflicts []syncer.Conflict
 	showValue := func(value []byte, missing string) string {
 		if value == nil {
 			return "(" + missing + ")"
+		}
+		if secret.Is(value) {
+			return secret.Placeholder
 		}
 		text := format.Word(value)
 		width := max(s.Options().Width, 80) - 10

@@ -10,6 +10,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/field"
+	"kvsh/format/secret"
 
 	"github.com/spf13/cobra"
 )
@@ -58,6 +59,9 @@ func (f fieldFlag) read(value []byte, asJSON bool) ([]byte, error) {
 	if f == "" {
 		return value, nil
 	}
+	if err := secret.Refuse(value); err != nil {
+		return nil, err
+	}
 	v, err := field.Get(value, string(f))
 	switch {
 	case err != nil:
@@ -70,6 +74,9 @@ func (f fieldFlag) read(value []byte, asJSON bool) ([]byte, error) {
 
 // put changes the field in the value of old, or in an empty object if the key does not exist.
 func (f fieldFlag) put(old engine.Entry, exists bool, change func(field.Value) ([]byte, error)) ([]byte, error) {
+	if err := secret.Refuse(old.Value); err != nil {
+		return nil, err
+	}
 	if !exists {
 		old.Value = []byte("{}")
 	}
@@ -114,6 +121,9 @@ func errNotJSON(text []byte) error {
 // add returns the value of old with n added to the integer in the field, and the sum. A field that is missing or null
 // counts as 0, and an integer in a string stays in a string.
 func (f fieldFlag) add(old engine.Entry, exists bool, n int64) (value []byte, sum int64, err error) {
+	if err := secret.Refuse(old.Value); err != nil {
+		return nil, 0, err
+	}
 	if f == "" {
 		sum = n
 		if exists {
@@ -145,6 +155,9 @@ func (f fieldFlag) add(old engine.Entry, exists bool, n int64) (value []byte, su
 func (f fieldFlag) delete(tx engine.Tx, e engine.Entry) error {
 	if f == "" {
 		return tx.Delete(e.Key)
+	}
+	if err := secret.Refuse(e.Value); err != nil {
+		return err
 	}
 	value, err := field.Delete(e.Value, string(f))
 	if err != nil {

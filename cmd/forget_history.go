@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/shell"
 	"kvsh/format"
 	"kvsh/repl"
 	"kvsh/repl/words"
@@ -54,9 +55,7 @@ func (x *secrets) revealedBy(line string) bool {
 	for _, c := range commands {
 		typed = c.Texts(typed)
 	}
-	sets := slices.ContainsFunc(typed, func(word string) bool {
-		return slices.Contains([]string{"set", "mset", "setnx", "setex", "put"}, strings.ToLower(word))
-	})
+	sets := slices.ContainsFunc(typed, shell.IsSetWord)
 	if sets && slices.ContainsFunc(x.keys, func(key string) bool { return slices.Contains(typed, key) }) {
 		return true
 	}

@@ -112,8 +112,9 @@ func (t *prefixTransfer) writes(tx engine.Tx, family string) iter.Seq2[engine.Wr
 		t.keys = 0
 		for e, err := range tx.Scan(engine.Range{Prefix: t.from}) {
 			target := t.to + strings.TrimPrefix(e.Key, t.from)
-			if err == nil {
-				err = t.checkTarget(tx, target)
+			movesAway := t.move && strings.HasPrefix(target, t.from)
+			if err == nil && !movesAway && t.from != t.to {
+				err = checkTarget(tx, target, e.Value, t.force)
 			}
 			if !yield(engine.Write{Family: family, Key: target, Value: e.Value, Expires: e.Expires}, err) || err != nil {
 				return
@@ -124,20 +125,4 @@ func (t *prefixTransfer) writes(tx engine.Tx, family string) iter.Seq2[engine.Wr
 			yield(engine.Write{}, session.AnswerNo("no key begins with %s", session.Quoted(t.from)))
 		}
 	}
-}
-
-// checkTarget returns an error if writing target would replace a value that the user has not given up.
-func (t *prefixTransfer) checkTarget(tx engine.Tx, target string) error {
-	movesAway := t.move && strings.HasPrefix(target, t.from)
-	if t.force || movesAway || t.from == t.to {
-		return nil
-	}
-	_, err := tx.Get(target)
-	if err == nil {
-		return targetExists(target)
-	}
-	if errors.Is(err, engine.ErrNotFound) {
-		return nil
-	}
-	return err
 }

@@ -113,6 +113,7 @@ func TestScanResultsDoNotDependOnCores(t *testing.T) {
 			c.mustRun(words...)
 		}
 		c.mustRun("set", "--ttl", "24h", "k_500", drawScannedValue(r))
+		c.mustRun("set", "k_1500", "kvsh-secret-v1:two")
 		for _, line := range scanningLines {
 			for range r.IntN(3) {
 				line += " " + oneOf(r, scanningOptions...)

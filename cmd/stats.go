@@ -72,6 +72,7 @@ kvsh stats total --by status -w 'total>100'`,
 	query.WarnIfRepeated(c, "sort")
 	sel.Bind(c)
 	sel.At.BindAt(c)
+	sel.SkipSecrets(s, c)
 	return c
 }
 

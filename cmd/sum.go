@@ -38,6 +38,7 @@ kvsh sum total -w status=paid`,
 	}
 	sel.Bind(c)
 	sel.At.BindAt(c)
+	sel.SkipSecrets(s, c)
 	return c
 }
 

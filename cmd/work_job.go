@@ -15,6 +15,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/lockfile"
 	"kvsh/engine/manifest"
+	"kvsh/format/secret"
 
 	"golang.org/x/sys/unix"
 )
@@ -76,8 +77,13 @@ func (w *worker) read(ctx context.Context, c *claim) (isJob bool, err error) {
 	switch {
 	case err == nil && w.follow && c.entry.Rev > c.rev:
 		return false, nil // the watch queues the newer write
+	case err == nil && !w.queue.selectsValue(c.key, c.entry.Value):
+		return false, nil
+	case err == nil && secret.Is(c.entry.Value):
+		w.putBack(c)
+		return false, fmt.Errorf("key %s: %w", session.Quoted(c.key), secret.ErrSecret)
 	case err == nil:
-		return w.queue.selectsValue(c.key, c.entry.Value), nil
+		return true, nil
 	case !errors.Is(err, engine.ErrNotFound):
 		w.putBack(c)
 		return false, err

@@ -3,6 +3,8 @@ package format
 import (
 	"bytes"
 	"fmt"
+
+	"kvsh/format/secret"
 )
 
 // scriptRows writes rows as commands: for kvsh, lines that set the keys again; for sh, assignments. It uses the columns
@@ -72,14 +74,16 @@ func (e *scriptRows) row(dst []byte, cells []cell) ([]byte, error) {
 	return append(dst, '\n'), nil
 }
 
-// CheckEnv says why a value cannot be in a variable: ErrEnvName, ErrEnvProgram or ErrNUL. named says that the user
-// named this very key.
+// CheckEnv says why a value cannot be in a variable: ErrEnvName, ErrEnvProgram, secret.ErrSecret or ErrNUL. named
+// says that the user named this very key.
 func CheckEnv(variable string, key, value []byte, named bool) error {
 	switch {
 	case !IsEnvName(variable):
 		return fmt.Errorf("key %s: %w", QuoteStart(key), ErrEnvName)
 	case !named && changesPrograms(variable):
 		return fmt.Errorf("key %s: %w", QuoteStart(key), ErrEnvProgram)
+	case secret.Is(value):
+		return fmt.Errorf("key %s: %w", QuoteStart(key), secret.ErrSecret)
 	case bytes.IndexByte(value, 0) >= 0:
 		return fmt.Errorf("value of %s %w", QuoteStart(key), ErrNUL)
 	}

@@ -27,6 +27,9 @@ type Shell struct {
 	// Syntax reports text that cannot be split.
 	Syntax func(source string, err *words.SyntaxError)
 
+	// Private reports whether a text must stay out of the history. It may be nil.
+	Private func(source string) bool
+
 	// Leave is called at the end of the input, and after Ctrl-D. The loop ends if it returns true, or is nil.
 	Leave func() bool
 }
@@ -68,7 +71,7 @@ func (s *Shell) Run(ctx context.Context) error {
 		}
 		source := text
 		text = ""
-		if source != "" && source[0] != ' ' {
+		if source != "" && source[0] != ' ' && (s.Private == nil || !s.Private(source)) {
 			s.Editor.Remember(source)
 		}
 		if syntax == nil {

@@ -47,7 +47,7 @@ func Locate(getenv func(string) string) (Source, error) {
 	case home != "":
 		return Source{File: filepath.Join(home, ".config", "kvsh", "identity")}, nil
 	}
-	return Source{}, fmt.Errorf("cannot find the identity: neither HOME nor %s is set", FileVariable)
+	return Source{}, fmt.Errorf("cannot find the identity: there is no home directory, and %s is not set", FileVariable)
 }
 
 func isPrivateKey(text string) bool {

@@ -30,6 +30,12 @@ const (
 )
 
 var (
+	// ErrSecret means that a command needs the plain value, but may not decrypt it.
+	ErrSecret = errors.New("the value is a secret")
+
+	// ErrPlainOverSecret means that a write would replace a secret with plain text.
+	ErrPlainOverSecret = errors.New("the value is a secret, and would be replaced with plain text")
+
 	// ErrWrongIdentity means that none of the identities can decrypt a secret. Damage to the age header can look the same.
 	ErrWrongIdentity = errors.New("the secret was encrypted with another key, or is damaged")
 
@@ -40,6 +46,22 @@ var (
 // Is reports whether value is a secret. Only the marker counts, so a damaged secret is never mistaken for a plain value.
 func Is(value []byte) bool {
 	return len(value) >= len(Marker) && string(value[:len(Marker)]) == Marker
+}
+
+// Refuse returns ErrSecret if value is a secret.
+func Refuse(value []byte) error {
+	if Is(value) {
+		return ErrSecret
+	}
+	return nil
+}
+
+// CheckReplace returns ErrPlainOverSecret if old is a secret and its replacement is not.
+func CheckReplace(old, replacement []byte) error {
+	if Is(old) && !Is(replacement) {
+		return ErrPlainOverSecret
+	}
+	return nil
 }
 
 // Encrypt returns plain as a secret that only the recipient's identity can decrypt.

@@ -13,6 +13,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/format/secret"
 )
 
 type Entry struct {
@@ -94,13 +95,16 @@ type Text struct {
 	Indent string
 }
 
-// Of returns the text with the old values.
+// Of returns the text with the old values. It refuses secrets.
 func (t Text) Of(all []Entry) ([]byte, error) {
 	if !t.Object {
-		return all[0].Old.Value, nil
+		return all[0].Old.Value, secret.Refuse(all[0].Old.Value)
 	}
 	values := make(map[string]any)
 	for _, e := range all {
+		if err := secret.Refuse(e.Old.Value); err != nil {
+			return nil, fmt.Errorf("key %s: %w", session.Quoted(e.Old.Key), err)
+		}
 		if !utf8.ValidString(e.Old.Key) || !utf8.Valid(e.Old.Value) {
 			return nil, session.Refusedf("%s is binary, which JSON cannot hold", session.Quoted(e.Old.Key)).WithHint("edit one key at a time")
 		}

@@ -210,6 +210,9 @@ func WarnAfter(s *session.Session, c *cobra.Command) *cobra.Command {
 }
 
 func (w *Conditions) warn(s *session.Session) {
+	if w.skippedSecrets {
+		s.Note(skippedSecretsNote)
+	}
 	for _, c := range w.all {
 		for _, p := range c.problems() {
 			s.Note(p.text)

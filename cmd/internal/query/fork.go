@@ -39,6 +39,7 @@ func (w *Conditions) absorb(fork *Conditions) {
 	if w == nil {
 		return
 	}
+	w.skippedSecrets = w.skippedSecrets || fork.skippedSecrets
 	for i, c := range w.all {
 		from := fork.all[i]
 		c.findings.add(&from.findings)

@@ -29,7 +29,9 @@ type Selector struct {
 	At       session.Moment // the state to read
 	Where    *Conditions    // of the values; nil: none
 
-	found bool // Scan has selected a key
+	skipSecrets    bool // see SkipSecrets
+	skippedSecrets bool
+	found          bool // Scan has selected a key
 }
 
 func (sel *Selector) Bind(c *cobra.Command) {

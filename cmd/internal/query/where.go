@@ -8,14 +8,16 @@ import (
 
 	"kvsh/engine"
 	"kvsh/format/field"
+	"kvsh/format/secret"
 
 	"github.com/spf13/cobra"
 )
 
 // Conditions are the arguments of --where. All of them must be true.
 type Conditions struct {
-	all    []*condition
-	tested bool // the command got as far as testing values
+	all            []*condition
+	skippedSecrets bool
+	tested         bool // the command got as far as testing values
 }
 
 // BindWhere declares --where. WarnAfter makes the command report what the conditions could not compare.
@@ -49,7 +51,7 @@ func (w *Conditions) String() string {
 	return strings.Join(texts, " and ")
 }
 
-// Tester returns a function that tests an entry. Only one goroutine may test entries at a time.
+// Tester returns a function that tests an entry. A secret meets no condition. Only one goroutine may test entries at a time.
 func (w *Conditions) Tester(ctx context.Context) func(key string, value []byte) bool {
 	if w == nil {
 		return func(string, []byte) bool { return true }
@@ -67,6 +69,10 @@ func (w *Conditions) Tester(ctx context.Context) func(key string, value []byte) 
 	}
 	set := field.NewSet(names...)
 	return func(key string, value []byte) bool {
+		if secret.Is(value) {
+			w.skippedSecrets = true
+			return false
+		}
 		selected, doubted := true, false
 		found := set.Find(key, value)
 		for i, c := range mayNameField {
@@ -118,6 +124,9 @@ func (w *Conditions) restart() {
 
 // Filter returns a transaction that only has the entries for which --where is true.
 func (sel *Selector) Filter(ctx context.Context, tx engine.Tx) engine.Tx {
+	if sel.Where == nil && sel.skipSecrets {
+		return &plainTx{Tx: tx, skipped: &sel.skippedSecrets}
+	}
 	if sel.Where == nil {
 		return tx
 	}

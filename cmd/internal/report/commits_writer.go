@@ -16,6 +16,7 @@ import (
 	"kvsh/engine/history"
 	"kvsh/engine/repair"
 	"kvsh/format"
+	"kvsh/format/secret"
 )
 
 type CommitOptions struct {
@@ -165,7 +166,7 @@ func (w *CommitWriter) Record(ctx context.Context, r *repair.Record) error {
 			return nil
 		case family == "" && engine.IsReserved(e.Family), !w.isTrue(e.Key, e.Value):
 			return nil
-		case !all && !w.find.Match([]byte(e.Key)) && !w.find.Match(e.Value):
+		case !all && !w.find.Match([]byte(e.Key)) && (secret.Is(e.Value) || !w.find.Match(e.Value)):
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()

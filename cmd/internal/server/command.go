@@ -182,7 +182,10 @@ func (c *conn) answer(r *request, run func(*conn, *request) error) error {
 }
 
 func (c *conn) onStrings(r *request) error {
-	call := redis.Call{Space: c, Words: r.words, Reply: &c.out, MaxValue: engine.MaxValueSize}
+	if err := c.checkBlindWrites(r); err != nil {
+		return err
+	}
+	call := redis.Call{Space: c.spaceFor(r.name), Words: r.words, Reply: &c.out, MaxValue: engine.MaxValueSize}
 	if c.tx != nil {
 		call.Now = c.tx.Now().UnixMilli()
 	}

@@ -12,6 +12,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/format/redis"
+	"kvsh/format/secret"
 )
 
 // scanKeys yields the keys of a range of a database.
@@ -295,8 +296,12 @@ func (c *conn) transfer(from, to []byte, db int, replace, remove bool) (done boo
 	if err != nil || !v.Exists {
 		return false, err
 	}
-	if old, err := c.entry(db, to); err != nil || old.Key != "" && !replace {
+	old, err := c.entry(db, to)
+	if err != nil || old.Key != "" && !replace {
 		return false, err
+	}
+	if secret.CheckReplace(old.Value, v.Bytes) != nil {
+		return false, errSecret
 	}
 	if err := c.set(db, to, v); err != nil {
 		return false, err

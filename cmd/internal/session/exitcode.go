@@ -14,6 +14,7 @@ import (
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/files"
+	"kvsh/format/secret"
 	"kvsh/repl/words"
 )
 
@@ -42,6 +43,10 @@ var engineCodes = []struct {
 	{engine.ErrNotYet, ExitNo},
 	{engine.ErrHistoryGone, ExitNo},
 	{engine.ErrUnavailable, ExitIO},
+	{secret.ErrSecret, ExitRefused},
+	{secret.ErrPlainOverSecret, ExitRefused},
+	{secret.ErrWrongIdentity, ExitRefused},
+	{secret.ErrDamaged, ExitDamaged},
 	{context.Canceled, ExitInterrupted},
 }
 

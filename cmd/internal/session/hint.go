@@ -56,6 +56,9 @@ func (s *Session) hint(err error) string {
 	case text == "" && errors.Is(err, engine.ErrDamaged):
 		return s.DamageHint("see what is affected", "check")
 	}
+	if MentionsSecret(command) { // it may contain the value
+		return strings.TrimPrefix(text, "did you mean")
+	}
 	if command == "" {
 		return text
 	}
@@ -100,7 +103,7 @@ func hintOf(err error) (text string, next []string) {
 	case errors.Is(err, fs.ErrPermission):
 		return "you need read permission on the whole directory, and write permission to change it", nil
 	}
-	return "", nil
+	return secretHint(err), nil
 }
 
 // isOnFAT reports whether an error is about a file on a FAT or exFAT disk. The file need not exist.

@@ -6,9 +6,12 @@ import (
 	"context"
 	"io"
 	"os"
+
+	"filippo.io/age"
 )
 
 type input struct {
+	identities    []age.Identity                                 // read from KVSH_IDENTITY_COMMAND
 	StdinFile     *os.File                                       // stdin for programs; nil: it is no file
 	StdinIsScript bool                                           // so no command may read it
 	Running       context.Context                                // reads of In end with it; of the process, with its --timeout

@@ -87,7 +87,8 @@ func (r *Runner) Loop(ctx context.Context, s *session.Session, editor repl.Edito
 				s.Note("none of these lines was run")
 			}
 		},
-		Leave: func() bool { return leave(s) },
+		Private: func(source string) bool { return r.isPrivate(ctx, s, source) },
+		Leave:   func() bool { return leave(s) },
 	}
 }
 
@@ -139,6 +140,9 @@ func (r *Runner) shellCommand(ctx, shellCtx context.Context, s *session.Session,
 func skipped(source string, rest []words.Command) string {
 	first := rest[0].Words
 	line, _, _ := strings.Cut(source[first[0].Start:first[len(first)-1].End], "\n")
+	if session.MentionsSecret(line) {
+		line = first[0].Text + " …"
+	}
 	text := "not run: " + format.Cut(format.Safe(line), 50)
 	if more := len(rest) - 1; more > 0 {
 		text += " and " + format.Plural(int64(more), "more command")
@@ -156,10 +160,10 @@ func leave(s *session.Session) bool {
 }
 
 // marked returns the line of the source at an offset, and below it a mark at that place. It returns "" if the terminal
-// is too narrow for them.
+// is too narrow for them, or if the source may contain a secret.
 func marked(s *session.Streams, source string, offset int) string {
 	line, mark := repl.Mark(source, offset)
-	if s.OutTerminal && s.Width != nil && len(line)+2 > s.Width() {
+	if session.MentionsSecret(source) || s.OutTerminal && s.Width != nil && len(line)+2 > s.Width() {
 		return ""
 	}
 	return "  " + line + "\n  " + mark + "\n"
@@ -228,7 +232,12 @@ func (r *Runner) terminalEditor(s *session.Session) (repl.Editor, error) {
 		Complete: func(line string) func(context.Context) repl.Completion {
 			return Complete(s, root, line)
 		},
-		Edit: func(text string) (string, error) { return editLine(s, text) },
+		Edit: func(text string) (string, error) {
+			if r.isPrivate(context.Background(), s, text) {
+				return "", errors.New("a line with a secret is not written to a file for the editor")
+			}
+			return editLine(s, text)
+		},
 	})
 }
 

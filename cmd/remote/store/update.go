@@ -142,6 +142,9 @@ func (s *Store) load(ctx context.Context, writes iter.Seq2[engine.Write, error],
 			for i, key := range part {
 				updated := last[key]
 				write, err := res.Count(on, t.now, &old[i], &updated)
+				if write {
+					err = engine.ReplaceCheckOf(ctx).Run(t.now, &old[i], &updated)
+				}
 				if err != nil {
 					_, name, _ := strings.Cut(key, "\x00")
 					return fmt.Errorf("key %q: %w", name, err)

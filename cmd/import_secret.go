@@ -1,0 +1,75 @@
+package cmd
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format/secret"
+)
+
+// An importEncrypter encrypts the values of import --secret. Without that flag, it does nothing.
+type importEncrypter struct {
+	encrypt func([]byte) ([]byte, error)
+	keys    []session.QueuedKey // whose values it has encrypted
+}
+
+func newImportEncrypter(ctx context.Context, s *session.Session, enabled bool) (e *importEncrypter, err error) {
+	e = &importEncrypter{}
+	if enabled {
+		e.encrypt, err = s.Encrypter(ctx)
+	}
+	return e, err
+}
+
+func (e *importEncrypter) writes(plain iter.Seq2[engine.Write, error]) iter.Seq2[engine.Write, error] {
+	if e.encrypt == nil {
+		return plain
+	}
+	return func(yield func(engine.Write, error) bool) {
+		for w, err := range plain {
+			if err == nil && !w.Delete {
+				e.keys = append(e.keys, session.QueuedKey{Family: w.Family, Key: strings.Clone(w.Key)})
+				w.Value, err = e.encrypt(w.Value)
+				if err != nil {
+					err = fmt.Errorf("key %s: %w", session.Quoted(w.Key), err)
+				}
+			}
+			if !yield(w, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// A secretKeepingTx refuses to replace a secret with plain text. It does for engine.LoadTx what engine.WithReplaceCheck does
+// for a store.
+type secretKeepingTx struct{ engine.Tx }
+
+func (tx secretKeepingTx) In(family string) engine.Tx { return secretKeepingTx{tx.Tx.In(family)} }
+
+func (tx secretKeepingTx) Set(key string, value []byte) error {
+	if err := tx.check(key, value); err != nil {
+		return err
+	}
+	return tx.Tx.Set(key, value)
+}
+
+func (tx secretKeepingTx) SetExpiring(key string, value []byte, at time.Time) error {
+	if err := tx.check(key, value); err != nil {
+		return err
+	}
+	return tx.Tx.SetExpiring(key, value, at)
+}
+
+func (tx secretKeepingTx) check(key string, value []byte) error {
+	old, _ := tx.Get(key) // LoadTx has just read the key, and has reported any error
+	if err := secret.CheckReplace(old.Value, value); err != nil {
+		return fmt.Errorf("key %s: %w", session.Quoted(key), err)
+	}
+	return nil
+}

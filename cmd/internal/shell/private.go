@@ -1,0 +1,61 @@
+package shell
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
+	"kvsh/repl/words"
+)
+
+// secretLookupTime limits how long a server that does not answer can delay a line.
+const secretLookupTime = 2 * time.Second
+
+// isPrivate reports whether a typed text may contain the plain text of a secret, and so must not be written to a file. That
+// includes a set of a secret in which the user has forgotten --secret.
+func (r *Runner) isPrivate(ctx context.Context, s *session.Session, source string) bool {
+	if strings.HasPrefix(source, "import ") && !strings.ContainsAny(source, ";\n") { // its values are in a file
+		return false
+	}
+	if session.MentionsSecret(source) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, secretLookupTime)
+	defer cancel()
+	commands, err := words.Split(nil, source, words.ShellGrammar)
+	if err != nil || strings.HasPrefix(source, "!") {
+		return r.setsSecret(ctx, s, strings.Fields(strings.TrimPrefix(source, "!")))
+	}
+	return slices.ContainsFunc(commands, func(c words.Command) bool { return r.setsSecret(ctx, s, c.Texts(nil)) })
+}
+
+// setsSecret reports whether a command, which may be invalid, tries to set a key that holds a secret.
+func (r *Runner) setsSecret(ctx context.Context, s *session.Session, typed []string) bool {
+	if !slices.ContainsFunc(typed, IsSetWord) {
+		return false
+	}
+	saved := s.Settings
+	defer func() { s.Settings = saved }()
+	line, _ := cmdline.Translate(r.Tree(s, typed), typed, r.IsCommand)
+	flags := cmdline.Parse(r.Tree(s, line), line).Values
+	s.Settings.Family = cmp.Or(flags["cf"], saved.Family)
+	if flags["db"] != "" && s.Tx == nil && !session.IsMemory(s.Path()) { // opening another database would discard one in memory
+		s.Settings.DB = flags["db"]
+	}
+	keys := slices.Clone(typed)
+	for _, word := range typed {
+		if key, _, ok := strings.Cut(word, "="); ok { // set KEY=VALUE
+			keys = append(keys, key)
+		}
+	}
+	return s.HasSecret(ctx, keys)
+}
+
+// IsSetWord reports whether a word is a command that sets keys, in kvsh or in a similar program.
+func IsSetWord(word string) bool {
+	return slices.Contains([]string{"set", "mset", "setnx", "setex", "put"}, strings.ToLower(word))
+}
