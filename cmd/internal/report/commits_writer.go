@@ -48,7 +48,7 @@ type CommitWriter struct {
 	imports     []engine.Rev // the large imports among them
 }
 
-// NewCommitWriter returns a Writer for the output of the session. Call End after the last transaction.
+// NewCommitWriter returns a CommitWriter for the output of the session. Call End after the last transaction.
 func NewCommitWriter(ctx context.Context, s *session.Session, o *CommitOptions) (*CommitWriter, error) {
 	if err := hasLog(s.Path()); err != nil {
 		return nil, err

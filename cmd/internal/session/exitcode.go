@@ -18,13 +18,13 @@ import (
 	"kvsh/repl/words"
 )
 
-// DiscardsTx reports whether an error discards the transaction of a script, although it is only the answer "no".
+// DiscardsTx reports whether err discards a script's transaction, even though it is only a negative answer.
 func DiscardsTx(err error) bool {
 	return FindError(err, func(e *Error) bool { return e.discardsTx }) != nil
 }
 
-// engineCodes has the exit codes of the errors of the engine. If an error wraps several of them, the first in this
-// list counts. Other errors have the code ExitIO.
+// engineCodes maps engine errors to exit statuses. If an error matches several entries, the first one wins. Any other
+// error is ExitIO.
 var engineCodes = []struct {
 	err  error
 	code int
@@ -50,6 +50,7 @@ var engineCodes = []struct {
 	{context.Canceled, ExitInterrupted},
 }
 
+// ExitCode returns the exit status for err.
 func ExitCode(err error) int {
 	var (
 		syntax *words.SyntaxError
@@ -62,13 +63,14 @@ func ExitCode(err error) int {
 	case errors.Is(err, syscall.EPIPE):
 		return ExitClosedPipe
 	case errors.Is(err, engine.ErrUnknownOutcome):
-		return ExitIO // whatever else the error says, this is what the caller must know
+		return ExitIO // the caller must learn this, whatever the cause
 	case errors.As(err, &signal):
 		return 128 + int(signal)
 	case errors.Is(err, context.DeadlineExceeded):
 		return ExitTimeout
 	}
-	if e := FindError(err, func(e *Error) bool { return e.Code != 0 }); e != nil {
+	e := FindError(err, func(e *Error) bool { return e.Code != 0 })
+	if e != nil {
 		return e.Code
 	}
 	switch {
@@ -88,8 +90,8 @@ func ExitCode(err error) int {
 	return ExitIO
 }
 
-// EndingSignal returns the signal by which the process ends after an error, or 0. It is 0 for a program that has
-// exited, whatever its status was.
+// EndingSignal returns the signal that the process should terminate itself with after err, or 0. It returns 0 for a
+// child process that exited normally, whatever its status.
 func EndingSignal(err error) syscall.Signal {
 	switch code := ExitCode(err); code {
 	case ExitHungUp, ExitInterrupted, ExitClosedPipe, ExitTerminated:
@@ -100,15 +102,16 @@ func EndingSignal(err error) syscall.Signal {
 	return 0
 }
 
-// IsAnswer reports whether an error is the answer "no". After it, a script goes on.
+// IsAnswer reports whether err is a negative answer, such as a missing key, rather than a failure. A script continues
+// after a negative answer.
 func IsAnswer(err error) bool { return ExitCode(err) == ExitNo }
 
-// IsReported reports whether nothing is to be printed about an error.
+// IsReported reports whether err has already been printed or needs no message.
 func IsReported(err error) bool {
 	return errors.Is(err, syscall.EPIPE) || FindError(err, func(e *Error) bool { return e.reported }) != nil
 }
 
-// Message returns the text that is printed about an error, without the name of the program.
+// Message returns the text to print for err, without the "kvsh: " prefix.
 func Message(err error) string {
 	var signal proc.SignalError
 	switch {
@@ -122,19 +125,19 @@ func Message(err error) string {
 	return format.Safe(err.Error())
 }
 
-// The exit codes of sh for a program that cannot be run.
+// The exit statuses that sh uses for a program that cannot be run.
 const (
-	exitCannotRun = 126 // it is there
-	exitNoProgram = 127 // it is not
+	exitCannotRun = 126 // found, but not executable
+	exitNoProgram = 127 // not found
 )
 
-// childResult returns the error of kvsh for a program that has ended.
+// childResult converts the outcome of a child process to an error.
 func childResult(ctx context.Context, state *os.ProcessState, err error) error {
 	switch {
 	case !state.Success() && errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		return context.DeadlineExceeded
 	case state.Success() && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)):
-		return nil // it was told to end and ended well
+		return nil // it was asked to stop and exited cleanly
 	case !state.Success():
 		code := state.ExitCode()
 		if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
@@ -142,12 +145,12 @@ func childResult(ctx context.Context, state *os.ProcessState, err error) error {
 		}
 		return &Error{Code: code, Msg: fmt.Sprintf("exit status %d", code), reported: true, exited: state.Exited()}
 	}
-	return err // of the streams
+	return err // an error copying its input or output
 }
 
-// cannotRun is the error of a program that did not start.
+// cannotRun returns the error for a program that could not be started.
 func cannotRun(name string, err error) error {
-	// The path in the error of the system is the name again.
+	// Unwrap errors that would repeat the program's name.
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		err = path.Err

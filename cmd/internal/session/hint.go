@@ -20,9 +20,10 @@ import (
 	"kvsh/repl/words"
 )
 
-// hint returns what could help after an error, or "". A command is on a line of its own, so that it can be copied.
+// hint returns advice for err, or "". A suggested command gets its own line so that it is easy to copy.
 func (s *Session) hint(err error) string {
-	if e := FindError(err, func(e *Error) bool { return e.DB != "" }); e != nil {
+	e := FindError(err, func(e *Error) bool { return e.DB != "" })
+	if e != nil {
 		other := *s
 		other.LineDB, s = e.DB, &other
 	}
@@ -48,7 +49,8 @@ func (s *Session) hint(err error) string {
 	case text == "" && errors.Is(err, local.ErrOtherFiles):
 		inside := filepath.Join(cmp.Or(s.LineDB, s.Path()), "data.kv")
 		text = "use a new subdirectory, such as " + inside
-		if at := slices.Index(s.Args, cmp.Or(s.LineDB, s.Settings.DB)); at >= 0 && s.Origin == FromArgs {
+		at := slices.Index(s.Args, cmp.Or(s.LineDB, s.Settings.DB))
+		if at >= 0 && s.Origin == FromArgs {
 			text, command = "use a new subdirectory", JoinWords(slices.Concat([]string{"kvsh"}, s.Args[:at], []string{inside}, s.Args[at+1:]), false)
 		}
 	case text == "" && isDatabaseDiskFull(err, cmp.Or(s.LineDB, s.Path())):
@@ -65,9 +67,10 @@ func (s *Session) hint(err error) string {
 	return text + ":\n      " + command
 }
 
-// hintOf returns the text of a hint and the words of the command that it names.
+// hintOf returns the text of the hint for err, and the words of the command to suggest, if any.
 func hintOf(err error) (text string, next []string) {
-	if e := FindError(err, func(e *Error) bool { return e.Hint != "" || e.Next != nil }); e != nil {
+	e := FindError(err, func(e *Error) bool { return e.Hint != "" || e.Next != nil })
+	if e != nil {
 		return e.Hint, e.Next
 	}
 	var syntax *words.SyntaxError
@@ -79,13 +82,13 @@ func hintOf(err error) (text string, next []string) {
 	case errors.Is(err, engine.ErrReplica):
 		return "to make it independent", []string{"config", "replica", "off"}
 	case errors.Is(err, engine.ErrBeforeFirst):
-		return "", nil // nothing that could be kept longer
+		return "", nil // keeping more history would not help
 	case errors.Is(err, engine.ErrHistoryGone):
 		return "see how long history is kept", []string{"config", "history.keep"}
-	case errors.Is(err, engine.ErrTooLarge) && strings.Contains(err.Error(), "accepts no transaction"): // a server
+	case errors.Is(err, engine.ErrServerTxTooLarge):
 		return "use smaller transactions, such as import --batch 100 or del --limit 1000 -y", nil
 	case FindError(err, func(e *Error) bool { return e.Code != 0 }) != nil:
-		return "", nil // what the command says is all there is to say
+		return "", nil // the command's own message is sufficient
 	case errors.Is(err, engine.ErrUnknownOutcome):
 		return "the write may have committed; check before you retry", nil
 	case errors.Is(err, engine.ErrConflict):
@@ -94,7 +97,7 @@ func hintOf(err error) (text string, next []string) {
 		return "to wait longer, use --wait 5m", nil
 	case errors.Is(err, engine.ErrNewer):
 		return "this database needs a newer version of kvsh; nothing was changed", nil
-	case errors.Is(err, engine.ErrTooLarge) && strings.Contains(err.Error(), "transaction"):
+	case errors.Is(err, engine.ErrTxTooLarge):
 		return "use import, which has no transaction size limit", nil
 	case errors.Is(err, engine.ErrShared):
 		return "use a directory that only you can write to, or restrict this one with chmod go-w", nil
@@ -119,11 +122,12 @@ func isOnFAT(err error) bool {
 	return vfs.VolumeOf(path).FAT
 }
 
-// correctedLine returns the line that was probably meant: of the script or the shell, or for sh.
+// correctedLine applies fix to the current command line, and quotes the result for kvsh or for sh, depending on where
+// the line came from.
 func (s *Session) correctedLine(fix *LineFix) string {
 	line := s.Line
 	if s.Origin == FromArgs {
-		line = s.Args // with the database
+		line = s.Args // includes the database argument
 	}
 	if fix.Cut > len(line) {
 		return ""
@@ -135,8 +139,8 @@ func (s *Session) correctedLine(fix *LineFix) string {
 	return JoinWords(line, true)
 }
 
-// sudoCommand returns the command of this process for sh, so that it runs as the owner of the database. It returns "" if a
-// terminal could not show the command as it is.
+// sudoCommand returns a shell command that reruns this process as user, the database's owner. It returns "" if the
+// command contains characters that cannot be displayed.
 func (s *Session) sudoCommand(user string) string {
 	words := []string{"sudo", "-u", user, "kvsh"}
 	if s.Settings.DB == "" { // sudo drops KVSH_DB, and the owner has another default
@@ -145,17 +149,17 @@ func (s *Session) sudoCommand(user string) string {
 	return JoinWords(append(words, s.Args...), false)
 }
 
-// DamageHint returns the hint for a damaged database. It names a repair with the newest backup, if there is one. No
-// other repair and no restore loses less, because the log has all writes since the backup. next is the command to name
-// besides, or without a backup.
+// DamageHint returns the hint for a damaged database. If there is a backup, it suggests repairing from the newest one.
+// That loses less than any other repair or a restore, because the log supplies the writes made since the backup. text
+// and next describe an alternative command, which is the only suggestion if there is no backup.
 func (s *Session) DamageHint(text string, next ...string) string {
-	db := s.LineDB // the line that named it is over
+	db := s.LineDB // the command has ended, so Path no longer reflects its -d flag
 	if db == "" {
 		db = s.Path()
 	}
 	info, err := local.InfoOf(nil, db)
 	var b Backup
-	if err == nil { // to read them all would take long, and restore does it: it names another if this is damaged
+	if err == nil { // verifying is slow, and restore does it and names another backup if this one is damaged
 		b = NewestBackup(db, info.Source, nil)
 	}
 	if b.Path == "" {
@@ -169,8 +173,8 @@ func (s *Session) DamageHint(text string, next ...string) string {
 	return hint
 }
 
-// movableHint returns a command for sh, and what it does. After the command, a restore can replace the database, whose
-// directory was a mount point or a part of the image of a container.
+// movableHint returns a hint and a shell command for a database whose directory cannot be renamed, because it is a
+// mount point or part of a container image. After the command has run, restore can replace the database.
 func movableHint(e *backup.FixedError) (text, command string) {
 	path, err := filepath.Abs(e.Path)
 	if err != nil {

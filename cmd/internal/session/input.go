@@ -10,23 +10,24 @@ import (
 	"filippo.io/age"
 )
 
+// input is the session's standard input.
 type input struct {
 	identities    []age.Identity                                 // read from KVSH_IDENTITY_COMMAND
-	StdinFile     *os.File                                       // stdin for programs; nil: it is no file
-	StdinIsScript bool                                           // so no command may read it
-	Running       context.Context                                // reads of In end with it; of the process, with its --timeout
-	AskUser       func(prompt string) (answer string, err error) // nil: nobody is there to ask
+	StdinFile     *os.File                                       // stdin for child processes; nil if stdin is not a file
+	StdinIsScript bool                                           // stdin holds the script, so commands must not read it
+	Running       context.Context                                // the process's context, including --timeout; cancels reads of In
+	AskUser       func(prompt string) (answer string, err error) // nil if the session is not interactive
 }
 
-// An interruptibleReader returns from a read when the context of the session ends. The read itself goes on in the
-// background, into a buffer of its own. Before each read it flushes data, so that a person sees what the command has
-// written.
+// An interruptibleReader abandons a blocked read when the session's context is canceled. The read continues in the
+// background, into the reader's own buffer. Output is flushed before each read, so that the user sees it before kvsh
+// waits for input.
 type interruptibleReader struct {
 	r      io.Reader
 	in     *input
 	data   *bufio.Writer
 	buffer []byte
-	rest   []byte // of buffer, read and not yet taken
+	rest   []byte // the part of buffer that has not been returned yet
 	done   chan readResult
 }
 
@@ -59,7 +60,7 @@ func (r *interruptibleReader) Read(p []byte) (int, error) {
 		n := copy(p, r.buffer[:result.n])
 		r.rest = r.buffer[n:result.n]
 		if len(r.rest) > 0 && result.err == io.EOF {
-			result.err = nil // the next read says so again
+			result.err = nil // the next read returns EOF again
 		}
 		return n, result.err
 	}

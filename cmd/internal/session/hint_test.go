@@ -1,0 +1,37 @@
+package session
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"kvsh/engine"
+	"kvsh/engine/local"
+)
+
+// The hint depends on which limit was exceeded, and not on words in the message, which can include the user's key.
+func TestSizeLimitHints(t *testing.T) {
+	db := local.Memory(local.Options{})
+	defer db.Close()
+	value := make([]byte, engine.MaxValueSize+1)
+	largeTx := db.Update(t.Context(), func(tx engine.Tx) error {
+		if err := tx.Set("a", value[:engine.MaxValueSize]); err != nil {
+			return err
+		}
+		return tx.Set("b", value[:engine.MaxValueSize])
+	})
+	for _, c := range []struct {
+		err  error
+		want string // the start of the hint, up to the first comma
+	}{
+		{largeTx, "use import"},
+		{&Error{Code: ExitBadInput, Err: fmt.Errorf("import: %w", engine.ErrServerTxTooLarge)}, "use smaller transactions"},
+		{WithCommandAndKey("set", "transaction:1", engine.CheckValue(value)), ""},
+	} {
+		hint, _ := hintOf(c.err)
+		got, _, _ := strings.Cut(hint, ",")
+		if got != c.want {
+			t.Errorf("hintOf(%v) = %q, want %q", c.err, got, c.want)
+		}
+	}
+}
