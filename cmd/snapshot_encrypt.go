@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"context"
-	"errors"
 	"os"
 	"slices"
 
@@ -38,20 +37,9 @@ func parseEncryptTo(ctx context.Context, s *session.Session, values []string) (a
 	return all, nil
 }
 
-// ownRecipients returns the public key of the user's identity.
+// ownRecipients returns the public key of the user's identity, which it creates if there is none.
 func ownRecipients(ctx context.Context, s *session.Session) (snapfile.Recipients, error) {
-	source, err := secret.Locate(s.Getenv)
-	if err != nil {
-		return nil, err
-	}
-	identities, err := source.Load(ctx, s.Err)
-	if errors.Is(err, secret.ErrNoIdentity) && !s.Settings.DryRun {
-		if _, err := source.Create(); err != nil {
-			return nil, err
-		}
-		s.Warn("created your key in " + source.String() + "; back it up, or your snapshots cannot be restored")
-		identities, err = source.Load(ctx, s.Err)
-	}
+	identities, err := s.EnsureIdentities(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -24,13 +24,9 @@ const keyHint = "set " + secret.FileVariable + " to the file with the private ke
 
 // SnapshotKeys returns the user's private keys, which are loaded when the first encrypted snapshot needs them.
 func (s *Session) SnapshotKeys(ctx context.Context) *snapfile.Keys {
-	source, err := secret.Locate(s.Getenv)
-	return &snapfile.Keys{Source: source.String(), Load: sync.OnceValues(func() ([]age.Identity, error) {
-		if err != nil {
-			return nil, err
-		}
-		return source.Load(ctx, s.Err)
-	})}
+	source, _ := s.IdentitySource() // Identities returns the same error
+	load := func() ([]age.Identity, error) { return s.Identities(ctx) }
+	return &snapfile.Keys{Source: source.String(), Load: sync.OnceValues(load)}
 }
 
 // Unlock replaces the description of an encrypted snapshot, which anybody could have edited, with the description in its
