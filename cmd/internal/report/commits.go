@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
@@ -124,17 +123,4 @@ func OrAbsent(text string) any {
 		return nil
 	}
 	return text
-}
-
-// NoteHistoryStart tells the user where history begins, if earlier revisions are gone.
-func NoteHistoryStart(ctx context.Context, s *session.Session) error {
-	store, err := s.Open(session.ToRead)
-	if err != nil {
-		return err
-	}
-	first, stamp, err := store.Beginning(ctx)
-	if first > 1 {
-		s.NoteIfTerminal(fmt.Sprintf("history begins at revision %d (%s)", first, stamp.Time().Local().Format(time.DateTime)))
-	}
-	return err
 }
