@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -64,7 +65,25 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 	if tier := nextMerge(b.Man, &db.opts.sizes); tier != nil {
 		return step(tier, false)
 	}
+	if unpack := nextUnpack(b); unpack != nil && err == nil {
+		return step(unpack, false)
+	}
 	return 0, err
+}
+
+// nextUnpack returns a merge of the run that has a compressed table, or nil. Older releases restored a snapshot by adopting
+// the file as it was. Everything else was written later, so only the table with the oldest revision has to be opened.
+func nextUnpack(b *view.Base) *manifest.Merge {
+	all := b.Select(func(*manifest.TableLine) bool { return true })
+	tables := tablesOf(all, func(x, y *manifest.TableLine) int { return cmp.Compare(x.MinRev, y.MinRev) })
+	if len(tables) == 0 {
+		return nil
+	}
+	oldest, err := tables[0].Open()
+	if err != nil || !oldest.IsCompressed() {
+		return nil // damage is reported by whoever needs the table
+	}
+	return newMerge(b.Man, []uint64{tables[0].Line.Run})
 }
 
 // step does the next step of the merge, and returns its cost in bytes.

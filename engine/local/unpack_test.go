@@ -60,7 +60,7 @@ func TestRestoreUnpacks(t *testing.T) {
 	checkUnpacked(t, openTest(t, dir, Options{}), want)
 }
 
-// Older releases restored a snapshot by copying the file. A merge unpacks such a table even if it has nothing to drop.
+// Older releases restored a snapshot by copying the file. Maintenance unpacks such a table even if it has nothing to drop.
 func TestMergeUnpacksRestoredTable(t *testing.T) {
 	snapshot, want := saveCompressible(t)
 	saved, err := backup.OpenSnapshot(vfs.OS, snapshot)
@@ -78,7 +78,6 @@ func TestMergeUnpacksRestoredTable(t *testing.T) {
 	man := backup.ManifestOf(&saved.Info)
 	man.Ident = manifest.NewIdentity(saved.Info.SnapshotStamp.Time())
 	man.Ident.ID = saved.Info.Database
-	man.Merge = newMerge(man, []uint64{man.Tables[0].Run})
 	if err := manifest.Create(vfs.At(vfs.OS, dir), man, vfs.BootID{}); err != nil {
 		t.Fatal(err)
 	}
