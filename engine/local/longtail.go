@@ -15,10 +15,11 @@ const (
 	// longTailRecords is the number of records above which a tail counts as long, whatever its size in bytes.
 	longTailRecords = 1024
 
-	// A background fold starts minFoldDelay after the tail became long, or foldDelayFactor times the duration of the previous
-	// one if that is longer. The factor limits the share of time that background folds take on a slow disk.
+	// Once the tail is long, a background fold waits for foldDelayFactor times the duration of the previous one, within these
+	// bounds. So folds are less frequent where they are expensive, as on a slow disk.
 	minFoldDelay    = 250 * time.Millisecond
-	foldDelayFactor = 20
+	maxFoldDelay    = time.Second
+	foldDelayFactor = 10
 )
 
 // A deferredFold is the fold of a long tail that commits of this DB have left for later.
@@ -40,7 +41,8 @@ func (db *DB) deferFold(pending bool) {
 	d.pending = pending
 	switch {
 	case pending && d.timer == nil && db.opts.Background:
-		d.timer = time.AfterFunc(max(minFoldDelay, foldDelayFactor*d.lastTook), db.foldInBackground)
+		delay := min(max(foldDelayFactor*d.lastTook, minFoldDelay), maxFoldDelay)
+		d.timer = time.AfterFunc(delay, db.foldInBackground)
 	case !pending && d.timer != nil:
 		d.timer.Stop()
 		d.timer = nil
