@@ -7,6 +7,7 @@ package log
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -61,17 +62,19 @@ func OpenAppender(dir string, sync bool, segmentSize int64) (Appender, error) {
 
 type walAppender struct {
 	log  *wal.Log
-	file **os.File // the private field in which log keeps its open segment
+	file reflect.Value // the private field in which log keeps its open segment
 }
 
-// segmentFileOf returns the address of the private field sfile of the struct that l points to. The library offers no way
+// segmentFileOf returns the private field sfile of the struct that l points to. The library offers no way
 // to close a log without syncing it. See walAppender.Close and TestWALHasSegmentFile.
-func segmentFileOf(l any) (**os.File, error) {
+//
+// The field is an *os.File, except in the crash explorer, which replaces package os in the library.
+func segmentFileOf(l any) (reflect.Value, error) {
 	field := reflect.ValueOf(l).Elem().FieldByName("sfile")
-	if !field.IsValid() || field.Type() != reflect.TypeFor[*os.File]() {
-		return nil, errors.New("this version of github.com/tidwall/wal has no field sfile of type *os.File")
+	if !field.IsValid() || field.Kind() != reflect.Pointer || !field.Type().Implements(reflect.TypeFor[io.Closer]()) {
+		return reflect.Value{}, errors.New("this version of github.com/tidwall/wal has no field sfile that points to a file")
 	}
-	return (**os.File)(field.Addr().UnsafePointer()), nil
+	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem(), nil
 }
 
 func (a *walAppender) Append(first engine.Rev, records [][]byte) error {
@@ -93,10 +96,10 @@ func (a *walAppender) Last() (engine.Rev, error) {
 // Close closes the file of the library itself. The Close of the library syncs first: that takes as long as a
 // commit, leaves the file open if it fails, and the error of the disk is then reported to nobody else.
 func (a *walAppender) Close() error {
-	if *a.file == nil { // the library could not open the next segment
+	if a.file.IsNil() { // the library could not open the next segment
 		return nil
 	}
-	return (*a.file).Close()
+	return a.file.Interface().(io.Closer).Close()
 }
 
 // NextPosition returns where the log ends after a record of n bytes is appended at a position. The

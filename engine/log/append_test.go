@@ -16,7 +16,7 @@ func TestWALHasSegmentFile(t *testing.T) {
 	if err != nil {
 		t.Fatalf("OpenAppender = %v", err)
 	}
-	field := a.(*walAppender).file
+	field := a.(*walAppender).file.Addr().Interface().(**os.File)
 	for rev := engine.Rev(1); rev <= 2; rev++ {
 		if err := a.Append(rev, [][]byte{make([]byte, 20)}); err != nil { // fills a segment
 			t.Fatal(err)
