@@ -142,6 +142,12 @@ func TestCanaryThroughEveryCommand(t *testing.T) {
 			}
 		}
 	}
+	for _, format := range []string{"lines", "csv"} {
+		code, out, errs := h.run("a,"+canary+"\nb,"+canary+"2\n", "import", "--secret", "--format", format)
+		if code <= session.ExitNo || reveals(out+errs, canary) {
+			t.Errorf("import of %s without a header = %d, want an error without the value:\n%s%s", format, code, out, errs)
+		}
+	}
 	h.script(`cp a f; mv f g; ttl g 1h; begin; set --secret g ` + canary + `; diff; commit; try -y -- kvsh cp a i; lock l -- true
 		conflicts --take --all; forget -y g; -d new.kv restore t.kv.kvs; repair --to salvaged.kv; compact`)
 	// A snapshot is compressed, so it is searched as the database that was restored from it.
@@ -244,6 +250,19 @@ func TestServeRefusesSecrets(t *testing.T) {
 	expect(":1", "EXISTS s", "EXPIRE s 9999", "PERSIST s", "COPY s copy", "DEL s")
 	if _, out, errs := h.run("", "get", "copy"); out != canary {
 		t.Errorf("get of the copy = %q: %s", out, errs)
+	}
+}
+
+// An import that is too large for the log takes another path through the engine.
+func TestLargeImportKeepsSecrets(t *testing.T) {
+	h := newCanaryHome(t)
+	h.script("set --secret b " + canary)
+	large := strings.Repeat("x", 2<<20)
+	if code, _, errs := h.run("set a "+large+"\nset b plain\n", "import", "--format", "kvsh"); code != session.ExitRefused {
+		t.Errorf("import = %d, want %d: %s", code, session.ExitRefused, errs)
+	}
+	if _, out, _ := h.run("", "list"); out != "b\n" {
+		t.Errorf("list after the refused import = %q, want only b", out)
 	}
 }
 

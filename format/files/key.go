@@ -102,6 +102,10 @@ func (m *Importer) noFieldError(names []string, want string, suggestions []Sugge
 	if m.hasRecords { // earlier records had the field
 		return m.lineError("this record has no field "+format.QuoteStart([]byte(want)), suggestions...)
 	}
+	if m.Secret {
+		suggestions = slices.DeleteFunc(suggestions, func(s Suggestion) bool { return s.isColumn })
+		return m.lineError("no field "+format.QuoteStart([]byte(want)), suggestions...)
+	}
 	shown := make([]string, min(len(names), maxNamesShown))
 	for i := range shown {
 		shown[i] = format.Word([]byte(names[i]))
