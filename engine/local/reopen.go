@@ -97,7 +97,7 @@ func (db *DB) closeReopening(now *DB) error {
 // call has returned engine.ErrReplaced. All later calls return it too.
 func (db *DB) Replaced() bool {
 	db = db.opened()
-	if !db.wasReplaced.Load() && db.exists.Load() {
+	if !db.wasReplaced.Load() && db.exists.Load() && db.snap == nil { // a snapshot has no directory
 		now, err := db.opts.FS.Stat(db.path)
 		db.wasReplaced.Store(err == nil && !vfs.SameFile(now, db.dirInfo))
 	}
