@@ -143,7 +143,7 @@ func TestCanaryThroughEveryCommand(t *testing.T) {
 		}
 	}
 	for _, format := range []string{"lines", "csv"} {
-		code, out, errs := h.run("a,"+canary+"\nb,"+canary+"2\n", "import", "--secret", "--format", format)
+		code, out, errs := h.run("a,"+canary+"\nb,"+canary+"2\n", "import", "--secret", "--key", "id", "--format", format)
 		if code <= session.ExitNo || reveals(out+errs, canary) {
 			t.Errorf("import of %s without a header = %d, want an error without the value:\n%s%s", format, code, out, errs)
 		}
