@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/format/secret"
 )
 
 // This file spreads a scan over all cores without changing its results.
@@ -60,6 +61,8 @@ type pipeline[T any] struct {
 	where  *Conditions // nil: all entries are selected
 	limit  int         // of selected entries; 0: none
 	serial bool        // never read ahead or start workers
+
+	skippedSecrets *bool // if not nil, secrets are skipped, and this is set when one has its turn
 
 	ctx         context.Context
 	batchWeight int
@@ -193,6 +196,10 @@ func (p *pipeline[T]) useDirectly(e *engine.Entry) error {
 }
 
 func (p *pipeline[T]) use(e *engine.Entry, result *T) error {
+	if p.skippedSecrets != nil && secret.Is(e.Value) {
+		*p.skippedSecrets = true
+		return nil
+	}
 	err := p.job.Use(e, result)
 	p.used++
 	if err == nil && p.used == p.limit {

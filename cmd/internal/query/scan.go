@@ -53,6 +53,10 @@ func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine
 		tx, p.where, p.limit = filtered.Tx, filtered.where, r.Limit
 		r.Limit, r.KeysOnly = 0, false
 	}
+	if plain, ok := tx.(*plainTx); ok { // its own Scan would also report secrets that were only read ahead
+		tx, p.skippedSecrets, p.limit = plain.Tx, plain.skipped, r.Limit
+		r.Limit = 0
+	}
 	return p.run(ctx, tx.Scan(r))
 }
 
