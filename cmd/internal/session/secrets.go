@@ -115,7 +115,8 @@ func MentionsSecret(line string) bool {
 	for word := range strings.FieldsSeq(strings.ToLower(line)) {
 		flag, _, _ := strings.Cut(strings.Trim(word, `'";`), "=")
 		name := strings.TrimLeft(flag, "-–—")
-		if name != flag && len(name) >= len("sec") && name[0] == 's' && strings.Trim(name, "secret") == "" {
+		const lettersOfSecret = "cerst"
+		if name != flag && len(name) >= len("sec") && name[0] == 's' && strings.Trim(name, lettersOfSecret) == "" {
 			return true
 		}
 	}
