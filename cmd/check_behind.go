@@ -41,7 +41,7 @@ func newerBackup(s *session.Session, given []session.Backup) (newer session.Back
 func behindError(s *session.Session, newer session.Backup, rev engine.Rev) *session.Error {
 	return &session.Error{
 		Code: session.ExitDamaged, // without engine.ErrDamaged, because no file is
-		Msg:  fmt.Sprintf("%s ends at revision %d, but its backup %s is newer: the database is an incomplete or older copy", s.Path(), rev, newer),
+		Msg:  fmt.Sprintf("%s ends at revision %d, but its backup %s is newer: the database is an incomplete or older copy, or the two have diverged", s.Path(), rev, newer),
 	}
 }
 
