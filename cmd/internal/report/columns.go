@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/session"
+	"kvsh/format"
 
 	"github.com/spf13/cobra"
 )
@@ -20,4 +21,11 @@ func BindFields(c *cobra.Command, names *[]string, usage string) {
 		}
 		return nil
 	})
+}
+
+// warnOfSecrets warns that the fields of n secrets were asked for. Secrets are not decrypted, so they seem to have none.
+func warnOfSecrets(s *session.Session, n int64) {
+	if n > 0 {
+		s.Warn("the fields of secrets cannot be read, and are treated as missing; that affects " + format.Plural(n, "key"))
+	}
 }

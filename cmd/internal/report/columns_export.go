@@ -60,6 +60,9 @@ func ExportTable(ctx context.Context, s *session.Session, sel *query.Selector, t
 	if err != nil {
 		return err
 	}
+	if t.Fields != nil {
+		warnOfSecrets(s, l.secrets)
+	}
 	if l.expiring > 0 {
 		s.Note(format.Plural(l.expiring, "key") + " will expire, but this export does not include TTLs")
 	}

@@ -11,6 +11,7 @@ import (
 	"kvsh/engine"
 	"kvsh/format/field"
 	"kvsh/format/files"
+	"kvsh/format/secret"
 )
 
 // A layout is the columns of an export.
@@ -21,6 +22,7 @@ type layout struct {
 
 	keyNamed map[string]bool // top-level fields of the values that have the name of a key column
 
+	secrets         int64 // how many values are secrets
 	expiring, plain int64 // how many keys expire, and how many values are not objects
 }
 
@@ -55,6 +57,9 @@ func findLayout(ctx context.Context, s *session.Session, tx engine.Tx, r engine.
 	use := func(e *engine.Entry, shape *entryShape) error {
 		if !shape.isObject {
 			l.plain++
+		}
+		if secret.Is(e.Value) {
+			l.secrets++
 		}
 		if !e.Expires.IsZero() {
 			l.expiring++

@@ -10,6 +10,7 @@ import (
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
+	"kvsh/format/secret"
 )
 
 // ListFields writes a row with the named fields for each selected key. If there is an order, it sorts the rows, and people
@@ -42,6 +43,9 @@ func ListFields(ctx context.Context, s *session.Session, sel *query.Selector, na
 	if err := cmp.Or(err, w.rows.Close()); err != nil {
 		return err
 	}
+	if order.secrets == 0 { // or the order has warned
+		warnOfSecrets(s, w.secrets)
+	}
 	if at := slices.Index(w.seen, false); at >= 0 {
 		query.NoteUnseenField(s, w.names[at])
 	}
@@ -53,6 +57,8 @@ type listWriter struct {
 	names []string // of the columns after the key
 	seen  []bool   // whether any value had the field
 	cells []any
+
+	secrets int64 // rows with an empty cell because the value is a secret
 }
 
 // withSortFields returns the named columns, preceded by any sort fields that are not among them.
@@ -81,6 +87,7 @@ func newListWriter(s *session.Session, names []string) *listWriter {
 
 func (w *listWriter) write(e *engine.Entry, fields []field.Value) error {
 	w.cells = append(w.cells[:0], &e.Key)
+	isComplete := true
 	for i := range fields {
 		var cell any
 		exists := true
@@ -95,6 +102,10 @@ func (w *listWriter) write(e *engine.Entry, fields []field.Value) error {
 			cell, exists = &fields[i], fields[i].Kind != field.Missing
 		}
 		w.cells, w.seen[i] = append(w.cells, cell), w.seen[i] || exists
+		isComplete = isComplete && exists
+	}
+	if !isComplete && secret.Is(e.Value) {
+		w.secrets++
 	}
 	return w.rows.Row(w.cells...)
 }

@@ -11,6 +11,7 @@ import (
 	"kvsh/engine"
 	"kvsh/format"
 	"kvsh/format/field"
+	"kvsh/format/secret"
 
 	"github.com/spf13/cobra"
 )
@@ -34,7 +35,8 @@ func keyProperty(name string) string {
 
 // An Order says how --sort arranges the entries. The zero Order leaves them in the order of their keys.
 type Order struct {
-	by []sortField
+	by      []sortField
+	secrets int64 // entries that could not be sorted by their values
 }
 
 type sortField struct {
@@ -138,6 +140,7 @@ func (o *Order) Scan(ctx context.Context, s *session.Session, sel *query.Selecto
 		if err != nil || all.entries.len == 0 {
 			return err
 		}
+		warnOfSecrets(s, o.secrets)
 		if name := o.unseen(); name != "" {
 			return query.NoField(s, name, "has")
 		}
@@ -160,7 +163,13 @@ func (o *Order) collect(ctx context.Context, s *session.Session, tx engine.Tx, r
 		all.columns = append(all.columns, keyColumn{descending: f.descending})
 	}
 	isCut := false // the first limit entries are the best so far, in order
+	readsValues := slices.ContainsFunc(o.by, func(f sortField) bool {
+		return !f.literal && f.name != field.Key && f.name != keySize && f.name != keyExpiry
+	})
 	use := func(e *engine.Entry, fields *[]sortValue) error {
+		if readsValues && secret.Is(e.Value) {
+			o.secrets++
+		}
 		for i := range o.by {
 			o.by[i].observe(e.Key, &(*fields)[i])
 		}
