@@ -21,3 +21,14 @@ func TestHeldStamp(t *testing.T) {
 		}
 	}
 }
+
+func TestStampSeenAt(t *testing.T) {
+	at := time.UnixMilli(2e12)
+	stamp := Stamp(0).Next(at)
+	if got := stamp.SeenAt(at.Add(time.Hour)); !got.Equal(at) {
+		t.Errorf("SeenAt(an hour later) = %v, want the time of the stamp, %v", got, at)
+	}
+	if now := at.Add(-time.Hour); !stamp.SeenAt(now).Equal(now) {
+		t.Errorf("SeenAt(an hour earlier) = %v, want %v", stamp.SeenAt(now), now)
+	}
+}
