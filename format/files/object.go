@@ -56,14 +56,20 @@ func (m *jsonReader) logChange() (rev uint64, op string, ok bool) {
 	return rev, op, err == nil && rev > 0
 }
 
+// hasRevAndTime reports whether the current object has the revision and time that kvsh prints with a value. Either field
+// alone is the user's data.
+func (m *jsonReader) hasRevAndTime() bool {
+	return field.IsNumber(m.member("rev")) && m.member("time") != nil
+}
+
 // emitWithMetadata adds the current object's column family and expiry to r and emits it. r.Rev is set only for a change
 // from a log.
 func (m *jsonReader) emitWithMetadata(r Record) error {
-	hasRev := m.member("rev") != nil // if so, a time field is export metadata too
+	isFromKvsh := m.hasHeader || m.hasRevAndTime()
 	for i := range m.members {
 		name, value := m.members[i].name, m.members[i].value
 		switch {
-		case name == "key", name == "value", name == "rev", r.Rev > 0 && slices.Contains(logFields, name):
+		case name == "key", name == "value", r.Rev > 0 && slices.Contains(logFields, name):
 		case name == "cf":
 			family, err := m.textOf(value)
 			if err != nil {
@@ -76,7 +82,7 @@ func (m *jsonReader) emitWithMetadata(r Record) error {
 			if fault != "" {
 				return m.errorAt(0, fault)
 			}
-		case !slices.Contains(exportFields, name) || name == "time" && !hasRev:
+		case !slices.Contains(exportFields, name) || (name == "rev" || name == "time") && !isFromKvsh:
 			m.droppedFields[name]++
 		}
 	}
@@ -202,7 +208,7 @@ func (m *jsonReader) fieldBytes(name string) ([]byte, error) {
 		return b, nil
 	case value == nil:
 		return nil, nil
-	case name == "value" && value[0] != '"' && field.IsNumber(m.member("rev")) && m.member("time") != nil:
+	case name == "value" && value[0] != '"' && m.hasRevAndTime():
 		if !m.isParsed {
 			m.warn("the input was printed with --parse, so JSON values have lost their spacing, and JSON strings their quotes")
 		}
