@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/format"
 	"kvsh/format/secret"
 )
 
@@ -44,6 +46,33 @@ func (e *importEncrypter) writes(plain iter.Seq2[engine.Write, error]) iter.Seq2
 			}
 		}
 	}
+}
+
+// notePlainText tells the user which keys of the import are still stored as plain text, in a value that --on-conflict has
+// kept or in their history.
+func (e *importEncrypter) notePlainText(ctx context.Context, s *session.Session, result engine.LoadResult) {
+	var kept []string
+	if len(e.keys) > 0 && result.Kept > 0 {
+		_ = s.View(ctx, func(tx engine.Tx) error { // the import has succeeded, whatever happens here
+			e.keys = slices.DeleteFunc(e.keys, func(k session.QueuedKey) bool {
+				current, err := tx.In(k.Family).Get(k.Key)
+				isPlain := err == nil && !secret.Is(current.Value)
+				if isPlain {
+					kept = append(kept, k.Key)
+				}
+				return isPlain
+			})
+			return nil
+		})
+	}
+	if len(kept) > 0 {
+		names := session.Quoted(kept[0])
+		if len(kept) > 1 {
+			names += " and " + format.Plural(int64(len(kept)-1), "other key")
+		}
+		warn(s, "--on-conflict keep left "+names+" unencrypted")
+	}
+	s.NotePlainVersions(ctx, e.keys)
 }
 
 // A secretKeepingTx refuses to replace a secret with plain text. It does for engine.LoadTx what engine.WithReplaceCheck does

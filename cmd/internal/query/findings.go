@@ -39,10 +39,23 @@ type problem struct {
 	unsafe     bool // the condition may have selected keys that the user did not mean
 }
 
-func (c *condition) problems() (all []problem) {
-	if !c.findings.seen { // with != it would select every key
-		return []problem{{"no value has the field " + session.Quoted(c.name), fieldsHint, true}}
+// problems returns the problems of all conditions.
+func (w *Conditions) problems() (all []problem) {
+	for _, c := range w.all {
+		// A field that no value has is unsafe, because with != it would select every key.
+		switch name := session.Quoted(c.name); {
+		case c.findings.seen:
+			all = append(all, c.problems()...)
+		case w.skippedSecrets:
+			all = append(all, problem{"no plain value has the field " + name, secretsHint, true})
+		default:
+			all = append(all, problem{"no value has the field " + name, fieldsHint, true})
+		}
 	}
+	return all
+}
+
+func (c *condition) problems() (all []problem) {
 	for _, t := range c.terms {
 		if p, ok := c.misreading(t); ok {
 			p.unsafe = c.negated || c.operator != "=" // after =, the operand has selected nothing
@@ -178,11 +191,9 @@ func (w *Conditions) Refusal() error {
 	if w == nil {
 		return nil
 	}
-	for _, c := range w.all {
-		for _, p := range c.problems() {
-			if p.unsafe {
-				return session.Usagef("%s; nothing was changed", p.text).WithHint(p.hint)
-			}
+	for _, p := range w.problems() {
+		if p.unsafe {
+			return session.Usagef("%s; nothing was changed", p.text).WithHint(p.hint)
 		}
 	}
 	return nil
@@ -213,11 +224,9 @@ func (w *Conditions) warn(s *session.Session) {
 	if w.skippedSecrets {
 		s.Note(skippedSecretsNote)
 	}
-	for _, c := range w.all {
-		for _, p := range c.problems() {
-			s.Note(p.text)
-			s.Note("hint: " + p.hint)
-		}
+	for _, p := range w.problems() {
+		s.Note(p.text)
+		s.Note("hint: " + p.hint)
 	}
 }
 
