@@ -14,10 +14,12 @@
 package search
 
 import (
+	"bytes"
 	"hash/fnv"
 	"iter"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"time"
@@ -53,7 +55,13 @@ func Seed(t testing.TB) uint64 {
 		replayRegressions(t)
 		seed = source(t).Uint64()
 	}
-	t.Cleanup(func() { logIfFailed(t, seed) })
+	t.Cleanup(func() {
+		// After a panic, cleanup functions run before the test is marked as failed.
+		if bytes.Contains(debug.Stack(), []byte("\npanic(")) {
+			t.Fail()
+		}
+		logIfFailed(t, seed)
+	})
 	return seed
 }
 
@@ -71,11 +79,17 @@ func Run(t *testing.T, round func(t *testing.T, r *rand.Rand)) {
 
 // Rounds calls round once for each seed of the test in seeds.txt, and then n
 // more times, or until the budget of a search is spent. Each call gets a
-// generator with a seed of its own. Rounds stops at the first failure.
+// generator with a seed of its own. Rounds stops at the first failure. A panic
+// fails only this test, so that the other tests of the package still run.
 func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 	t.Helper()
 	passes := func(seed uint64) bool {
-		defer logIfFailed(t, seed) // also after t.Fatal
+		defer func() { // also runs after t.Fatal
+			if cause := recover(); cause != nil {
+				t.Errorf("panic: %v\n%s", cause, debug.Stack())
+			}
+			logIfFailed(t, seed)
+		}()
 		round(t, generator(seed))
 		return !t.Failed()
 	}

@@ -3,8 +3,10 @@ package search
 import (
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -58,5 +60,19 @@ func TestListedSeedIsReplayed(t *testing.T) {
 	Seed(t)
 	if got, err := os.ReadFile(witness); string(got) != "7" {
 		t.Errorf("the child process ran with the seed %q, %v, want 7", got, err)
+	}
+}
+
+func TestPanicNamesItsSeed(t *testing.T) {
+	if os.Getenv("PANIC") != "" { // in the child process
+		t.Run("rounds", func(t *testing.T) { Run(t, func(*testing.T, *rand.Rand) { panic("in a round") }) })
+		t.Run("single", func(t *testing.T) { Seed(t); panic("after Seed") })
+		return
+	}
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+	child.Env = append(os.Environ(), "PANIC=1", "KVSH_SEED=5")
+	out, err := child.CombinedOutput()
+	if n := strings.Count(string(out), "search: failed with TestPanicNamesItsSeed KVSH_SEED=5\n"); err == nil || n != 2 {
+		t.Errorf("two subtests that panic logged %d seeds and ended with %v, want 2 seeds and a failure:\n%s", n, err, out)
 	}
 }
