@@ -245,7 +245,7 @@ func (t *table) useDefaultNames(rows []leadingRow) error {
 // the table is two columns of records. Otherwise it only orders the suggestions in the error.
 func (t *table) guessHeader(rows []leadingRow, maxFilled int) error {
 	first := slices.IndexFunc(rows, func(r leadingRow) bool {
-		return 2*r.filled > maxFilled || r.width >= maxFilled && r.filled == r.width-1
+		return r.filled == maxFilled || 2*r.filled > maxFilled || r.width >= maxFilled && r.filled == r.width-1
 	})
 	at := rows[first].at
 	isRecord := t.isListing || t.isRecord(at)

@@ -47,6 +47,24 @@ func TestTableForms(t *testing.T) {
 	}
 }
 
+// White space is a valid key and a valid value, even if no cell of the table has anything else.
+func TestTableOfSpaces(t *testing.T) {
+	m, err := NewImporter(strings.NewReader(" \t  \n"), ImportOptions{Format: TSV})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for r, err := range m.Records() {
+		if err != nil {
+			t.Fatal(err)
+		}
+		got = append(got, string(r.Key), string(r.Value))
+	}
+	if want := []string{" ", "  "}; !slices.Equal(got, want) {
+		t.Errorf("import = %q, want %q", got, want)
+	}
+}
+
 // A row that may be a total is stored like any other, and the user is told.
 func TestTotalIsARecord(t *testing.T) {
 	m, err := NewImporter(strings.NewReader("key,value\na,1\nGrand total,1\n"), ImportOptions{})
