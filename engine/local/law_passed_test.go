@@ -105,7 +105,8 @@ func TestLawEraseExpired(t *testing.T) {
 }
 
 // If a clock was wrong for less than a day, a time still means the state that it had with a right clock. If it is
-// refused, that state is among the candidates.
+// refused, that state is among the candidates. After two errors of the clock, a warning may take the place of the refusal,
+// because the pause that explains the second error may also be the correction of the first.
 func TestLawTimeAfterWrongClock(t *testing.T) {
 	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
 		now, ahead := time.UnixMilli(fixture.NewClock().Ms), time.Duration(0)
@@ -124,10 +125,12 @@ func TestLawTimeAfterWrongClock(t *testing.T) {
 			at  time.Time
 		}
 		var right []commit
+		clockErrors := 0
 		pause := []time.Duration{5 * time.Hour, 20 * time.Hour}[r.IntN(2)]
 		for i := range 10 + r.IntN(100) {
 			now = now.Add(time.Duration(1 + r.Int64N(int64(pause))))
 			if i > 20 && r.IntN(10) == 0 {
+				clockErrors++
 				ahead = time.Duration(1+r.IntN(100)) * time.Hour
 				if r.IntN(3) == 0 && right[len(right)-1].at.Sub(right[0].at) > 20*pause {
 					ahead = -time.Duration(14+r.IntN(6)) * pause // two commits a day apart are later than that
@@ -153,9 +156,12 @@ func TestLawTimeAfterWrongClock(t *testing.T) {
 				at, next = right[i+1].at.Add(-1), right[i+1].rev
 			}
 			at = right[i].at.Add(time.Duration(r.Int64N(int64(at.Sub(right[i].at)) + 1)))
-			rev, errAt := db.RevAt(t.Context(), at)
-			var ambiguous *engine.AmbiguousTimeError
+			var ambiguous, warning *engine.AmbiguousTimeError
+			rev, errAt := db.RevAt(engine.OnDoubtfulTime(t.Context(), func(e *engine.AmbiguousTimeError) { warning = e }), at)
 			first, last := rev, rev
+			if warning != nil && clockErrors > 1 {
+				first, last = warning.First, warning.Last
+			}
 			if errors.As(errAt, &ambiguous) && right[len(right)-1].rev > engine.Rev(len(right)) {
 				first, last, errAt = ambiguous.First, ambiguous.Last, nil
 			}
