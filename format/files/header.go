@@ -239,6 +239,10 @@ func (t *table) useDefaultNames(rows []leadingRow) error {
 	return nil
 }
 
+func noHeaderSuggestion() Suggestion {
+	return Suggestion{Text: "if the table has no header", Flags: []string{"--header", "no"}}
+}
+
 // guessHeader handles a table in which no row names the required columns. The likely header is the first row with more
 // than half as many cells as the fullest row, and the rows above it are titles. If that row looks like a record, the
 // table has neither a header nor titles. The guess is applied only where it cannot lose data: with --number, or when
@@ -280,12 +284,11 @@ func (t *table) guessHeader(rows []leadingRow, maxFilled int) error {
 			e.Suggestions[i].Flags = append([]string{"--header", line}, e.Suggestions[i].Flags...)
 		}
 	}
-	noHeader := Suggestion{Text: "if the table has no header", Flags: []string{"--header", "no"}}
 	switch {
 	case isRecord:
-		e.Suggestions = append([]Suggestion{noHeader}, e.Suggestions...)
+		e.Suggestions = append([]Suggestion{noHeaderSuggestion()}, e.Suggestions...)
 	case first == len(rows)-1, !slices.ContainsFunc(names, isLikelyKey) && t.Key == "":
-		e.Suggestions = append(e.Suggestions, noHeader)
+		e.Suggestions = append(e.Suggestions, noHeaderSuggestion())
 	}
 	return e
 }

@@ -24,6 +24,9 @@ const (
 
 	// maxSuggestions is the maximum number of suggestions in an error.
 	maxSuggestions = 4
+
+	// noRecords is the problem of a trial that succeeds but stores nothing.
+	noRecords = "the file has no records"
 )
 
 // A Suggestion tells the user how to import a rejected file: by adding flags to the import command, by converting the
@@ -82,6 +85,9 @@ func (m *Importer) withTestedSuggestions(err error) error {
 	t.isWhole = m.input.eof && len(t.sample) == m.input.size
 
 	solutions := t.solve(m.givenOptions, nil, e.Suggestions, maxSuggestions)
+	if len(solutions) == 0 && t.obstacle != nil && t.obstacle.Reason == noRecords && m.Header == "" {
+		solutions = t.solve(m.givenOptions, nil, []Suggestion{noHeaderSuggestion()}, maxSuggestions)
+	}
 	conversions := slices.DeleteFunc(e.Suggestions, func(w Suggestion) bool { return w.Convert == "" })
 	e.Suggestions = nil
 	for _, s := range solutions {
@@ -182,7 +188,7 @@ func (t *trials) run(o ImportOptions) (problem *InputError) {
 		err = m.read()
 	}
 	if err == nil && !m.hasRecords {
-		return &InputError{Reason: "the file has no records"}
+		return &InputError{Reason: noRecords}
 	}
 	if err == errStopped {
 		problem = m.lineError(loss)
