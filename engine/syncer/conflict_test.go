@@ -294,7 +294,53 @@ func TestLargestConflict(t *testing.T) {
 	}
 }
 
+// A dry run announces a lost increment only if the sync then records one, whichever side wins.
+func TestDryRunOfEqualIntegers(t *testing.T) {
+	for _, test := range []struct {
+		value     string
+		conflicts []string
+	}{
+		{"5", nil},
+		{"6", []string{"n: 6 by a, lost to b"}},
+	} {
+		for first := range 2 {
+			all := authoredStores(t, "a", "b")
+			setValue(t, all[0], "n", "5")
+			syncOnce(t, all[0], all[1])
+			setValue(t, all[0], "n", test.value)
+			setValue(t, all[1], "n", test.value)
+			announced := 0
+			o := Options{Once: true, DryRun: func(Change) error { announced++; return nil }}
+			if err := Sync(t.Context(), all[first], all[1-first], o); err != nil || announced != len(test.conflicts) {
+				t.Errorf("both stores change 5 to %s: the dry run announces %d changes, %v, want %d", test.value, announced, err, len(test.conflicts))
+			}
+			syncOnce(t, all[first], all[1-first])
+			wantConflicts(t, all[0], test.conflicts...)
+		}
+	}
+}
+
+// lostIncrements returns the keys of the conflicts in a store that are lost increments, by the names of their records.
+func lostIncrements(t *testing.T, s engine.Store) map[string]string {
+	t.Helper()
+	keys := map[string]string{}
+	err := s.View(t.Context(), func(tx engine.Tx) error {
+		conflicts, err := Conflicts(tx)
+		for _, c := range conflicts {
+			if c.LostIncrement {
+				keys[c.name] = c.Family + "/" + c.Key
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keys
+}
+
 // TestDryRun: a dry run writes nothing, and names exactly the keys that the sync then changes, within one family or in all.
+// A lost increment counts as a change, although the value stays the same.
 func TestDryRun(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
 		setLimits(t, r)
@@ -313,6 +359,7 @@ func TestDryRun(t *testing.T) {
 			}
 			revsBefore := revisions()
 			before := []map[string]string{contentOf(t, all[0]), contentOf(t, all[1])}
+			lostBefore := []map[string]string{lostIncrements(t, all[0]), lostIncrements(t, all[1])}
 			announced := map[bool]map[string]bool{true: {}, false: {}}
 			o := Options{Once: true, Family: []string{"", "f"}[r.IntN(2)]}
 			o.DryRun = func(c Change) error {
@@ -335,6 +382,11 @@ func TestDryRun(t *testing.T) {
 					changed[key] = true
 					if o.Family != "" && key[0] == '/' {
 						t.Fatalf("a sync of the family f changes %.20q", key)
+					}
+				}
+				for name, key := range lostIncrements(t, db) {
+					if lostBefore[i][name] == "" && !announced[i != 0][key] { // both stores record it, but it is announced for one
+						changed[key] = true
 					}
 				}
 				if !maps.Equal(changed, announced[i == 0]) {

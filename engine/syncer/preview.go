@@ -2,6 +2,7 @@ package syncer
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -58,7 +59,10 @@ func (x *exchange) previewPut(ctx context.Context, receiver int, items []item, s
 		}
 		for i := range existing {
 			incoming, old := &items[i], &existing[i]
-			isConflict := state.collide(incoming, old) != noCollision
+			isConflict, err := x.previewConflict(ctx, receiver, incoming, old, state)
+			if err != nil {
+				return err
+			}
 			if !isConflict && !state.changesKey(incoming, old) {
 				continue
 			}
@@ -76,6 +80,21 @@ func (x *exchange) previewPut(ctx context.Context, receiver int, items []item, s
 		items, requests = items[len(existing):], requests[len(existing):]
 	}
 	return nil
+}
+
+// previewConflict reports whether the receiver would record a conflict when incoming replaces old.
+func (x *exchange) previewConflict(ctx context.Context, receiver int, incoming, old *item, state *storeState) (bool, error) {
+	kind := state.collide(incoming, old)
+	if kind != lostIncrement {
+		return kind != noCollision, nil
+	}
+	// The history of either store shows whether the integer has changed. Only the first store is always in this process.
+	own, other := old, incoming
+	if receiver == 1 {
+		own, other = incoming, old
+	}
+	unchanged, err := x.ends[0].(*dryRunEnd).isUnchanged(ctx, own.keyRef, &other.note)
+	return !unchanged, err
 }
 
 // A dryRunEnd answers the calls of a preview without changing its store. It computes the notes that a sync would write, and
@@ -128,6 +147,21 @@ func (d *dryRunEnd) read(ctx context.Context, requests []readRequest) ([]item, e
 	}
 	items, _, err := d.store.readItems(ctx, refs)
 	return items, err
+}
+
+// isUnchanged is the function of that name for a key of this store.
+func (d *dryRunEnd) isUnchanged(ctx context.Context, ref keyRef, other *note) (unchanged bool, err error) {
+	viewErr := d.store.View(ctx, func(tx engine.Tx) error {
+		state, stateErr := d.store.stateIn(tx)
+		if stateErr != nil {
+			return stateErr
+		}
+		return state.readKeys(tx, []keyRef{ref}, func(_ int, k *keyState) bool {
+			unchanged, err = isUnchanged(tx, k, other)
+			return false
+		})
+	})
+	return unchanged, errors.Join(viewErr, err)
 }
 
 // A preview makes none of the remaining calls.
