@@ -49,6 +49,7 @@ func (x *crashExplorer) raceFrom(m *crashMoment, at int) error {
 		}
 		return broken("Open from call %d to %d = %v", at, r.at, err)
 	}
+	defer db.Close()
 	for i := range 4 {
 		from := r.at
 		if i == 3 {
@@ -91,9 +92,17 @@ type racer struct {
 }
 
 // hurt reports whether an error says that the database is damaged, and it may be, because a repair
-// has not finished.
+// had not finished at some point during the read.
 func (r *racer) hurt(m *crashMoment, from int, err error) bool {
-	return errors.Is(err, engine.ErrDamaged) && (m.promise(from, false).hurt || m.promise(r.at, false).hurt)
+	if !errors.Is(err, engine.ErrDamaged) {
+		return false
+	}
+	for at := from; at <= r.at; at++ {
+		if m.promise(at, false).hurt {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *racer) step() {

@@ -133,6 +133,7 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 	if err != nil {
 		return s, broken("Open after the write = %v", err)
 	}
+	defer again.Close()
 	after := *l
 	after.model = l.model.with(s.writer, l.write)
 	rev, err := after.read(again, "the next reader")
