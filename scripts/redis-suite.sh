@@ -36,6 +36,7 @@ cat >skip <<'END'
 DISCARD
 EXPIRE - write on expire should work
 END
+: >ready # or the loop may look before the file exists
 ./kvsh t.kv serve --listen 127.0.0.1:0 --no-password 2>ready &
 until port=$(sed -n 's/^ready: .* -p //p' ready) && [ -n "$port" ]; do sleep 0.1; done
 for unit; do
