@@ -170,7 +170,8 @@ func FuzzReceive(f *testing.F) {
 		fsys := vfs.NewMemory()
 		o := Options{Now: fixture.NewClock().Now, sizes: lawSizes, FS: fsys, openAppender: openFileAppender(fsys)}
 		res, err := Receive(t.Context(), "db", bytes.NewReader(data), nil, false, o)
-		if err != nil && !errors.Is(err, ErrStream) && !errors.Is(err, engine.ErrInvalid) && !errors.Is(err, backup.ErrNoSnapshot) {
+		isForgedDigest := forged && errors.Is(err, ErrNewCopy)
+		if err != nil && !isForgedDigest && !errors.Is(err, ErrStream) && !errors.Is(err, engine.ErrInvalid) && !errors.Is(err, backup.ErrNoSnapshot) {
 			refusal(t, err)
 		}
 		if res.Rev == 0 {
