@@ -1,0 +1,166 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// try builds the tests with the mutant and runs them until one fails.
+func (m *mutant) try(root, temp string, o *options) (v verdict) {
+	if v.err = os.Mkdir(temp, 0o700); v.err != nil {
+		return v
+	}
+	defer os.RemoveAll(temp)
+	overlay, err := m.overlay(root, temp)
+	dir := ""
+	if err == nil {
+		dir, err = m.testDir(root)
+	}
+	if err != nil {
+		v.err = err
+		return v
+	}
+	binary := filepath.Join(temp, "test")
+	build := exec.Command("go", "test", "-c", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, "./"+dir)
+	build.Dir = root
+	if out, err := build.CombinedOutput(); err != nil {
+		v.err = fmt.Errorf("does not compile: %s", strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", " / "))
+		return v
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), o.limit)
+	defer cancel()
+	for _, run := range m.runs(o) {
+		c := exec.CommandContext(ctx, binary, "-test.failfast", "-test.timeout", (2 * o.limit).String(), "-test.run", run.tests)
+		c.Env = append(os.Environ(), "KVSH_SEARCH="+run.search)
+		c.Dir = filepath.Join(root, dir)
+		out, err := c.CombinedOutput()
+		if ctx.Err() != nil {
+			// Slow is not noticed: no mutant makes a test run for ever.
+			v.err = fmt.Errorf("the tests took longer than %v", o.limit)
+			return v
+		}
+		if err != nil {
+			v.by, v.why = blame(string(out))
+			if run.search == searchBudget {
+				v.err = checkSeed(c.Dir, string(out))
+			}
+			return v
+		}
+	}
+	return v
+}
+
+// searchBudget is how long a random test looks for a seed that notices a mutant.
+const searchBudget = "1m"
+
+// A testRun is one invocation of the tests, with its -test.run and KVSH_SEARCH.
+type testRun struct{ tests, search string }
+
+// runs returns the invocations to try, cheapest first.
+func (m *mutant) runs(o *options) []testRun {
+	fixed := ""
+	if o.quick {
+		fixed = "off"
+	}
+	runs := []testRun{{m.tests, fixed}}
+	if !o.quick {
+		runs = append(runs, testRun{m.tests, searchBudget})
+	}
+	if !o.likely {
+		runs = append(runs, testRun{".", fixed})
+	}
+	return runs
+}
+
+// failedSeed is what package search logs for a test that fails.
+var failedSeed = regexp.MustCompile(`search: failed with (\S+) (KVSH_SEED=\d+)`)
+
+// checkSeed returns an error if the new seed with which a test has failed also fails without the mutant. Such a seed
+// has found an unrelated bug.
+func checkSeed(dir, out string) error {
+	match := failedSeed.FindStringSubmatch(out)
+	if match == nil {
+		return nil // the process has crashed
+	}
+	c := exec.Command("go", "test", "-count=1", "-run", "^"+match[1]+"$", ".")
+	c.Dir, c.Env = dir, append(os.Environ(), "KVSH_SEARCH=", match[2])
+	if err := c.Run(); err != nil {
+		return fmt.Errorf("fails without the mutant too: %s", match[0])
+	}
+	return nil
+}
+
+// testDir returns the folder of the package that has the tests that are likely to notice.
+func (m *mutant) testDir(root string) (dir string, err error) {
+	top, _, _ := strings.Cut(m.file, "/")
+	names := strings.Split(strings.Trim(m.tests, "^()$"), "|")
+	err = filepath.WalkDir(filepath.Join(root, top), func(path string, _ os.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		b, err := os.ReadFile(path)
+		for _, name := range names {
+			if strings.Contains(string(b), "\nfunc "+name+"(t *testing.T)") {
+				dir = filepath.Dir(path)
+				return filepath.SkipAll
+			}
+		}
+		return err
+	})
+	if err == nil && dir == "" {
+		err = fmt.Errorf("no such tests: %s", m.tests)
+	}
+	if err != nil {
+		return "", err
+	}
+	return filepath.Rel(root, dir)
+}
+
+// overlay writes the file with the mutant and the list that go build takes.
+func (m *mutant) overlay(root, temp string) (string, error) {
+	path := filepath.Join(root, filepath.FromSlash(m.file))
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	if n := strings.Count(string(b), m.old); n != 1 {
+		return "", fmt.Errorf("%s has the text %d times, want once: %q", m.file, n, m.old)
+	}
+	changed := filepath.Join(temp, filepath.Base(path))
+	if err := os.WriteFile(changed, []byte(strings.Replace(string(b), m.old, m.new, 1)), 0o600); err != nil {
+		return "", err
+	}
+	list, err := json.Marshal(map[string]map[string]string{"Replace": {path: changed}})
+	if err != nil {
+		return "", err
+	}
+	overlay := filepath.Join(temp, "overlay.json")
+	return overlay, os.WriteFile(overlay, list, 0o600)
+}
+
+// failed is the line of a test that failed, or of an example.
+var failed = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
+
+// blame says which test failed, and the first thing it said.
+func blame(out string) (by, why string) {
+	by = "a panic"
+	at := failed.FindStringSubmatchIndex(out)
+	if at != nil {
+		by = out[at[2]:at[3]]
+		out = out[at[1]:]
+	}
+	for line := range strings.Lines(out) {
+		line = strings.TrimSpace(line)
+		if line == "" || strings.HasPrefix(line, "(") || strings.Contains(line, "KVSH_SEED") || strings.HasPrefix(line, "---") {
+			continue
+		}
+		return by, line
+	}
+	return by, ""
+}
