@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -43,6 +44,7 @@ const inTime = "KVSH_TEST_IN_TIME"
 
 func TestMain(m *testing.M) {
 	if !strings.HasPrefix(filepath.Base(os.Args[0]), "kvsh") { // else a test runs this, as the program
+		debug.SetGCPercent(400) // the tests allocate a lot, but keep very little
 		for _, name := range usersWishes {
 			os.Unsetenv(name)
 		}

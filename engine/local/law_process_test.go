@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,6 +36,7 @@ func TestMain(m *testing.M) {
 	var err error
 	switch role[0] {
 	default:
+		debug.SetGCPercent(400) // the tests allocate a lot, but keep very little
 		os.Exit(m.Run())
 	case "writer":
 		err = roleWriter(role[1], role[2])

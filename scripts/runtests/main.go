@@ -21,6 +21,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 )
@@ -37,7 +38,9 @@ func main() {
 }
 
 func run(out io.Writer, dir string, portable bool, stall time.Duration, args []string) error {
-	test := exec.Command("go", append([]string{"test", "-json", "-timeout=0"}, args...)...)
+	// The largest packages often wait for processes and the disk, which leaves room for one more.
+	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)
+	test := exec.Command("go", append([]string{"test", "-json", "-timeout=0", packages}, args...)...)
 	test.Dir, test.Stderr = dir, os.Stderr
 	test.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if portable {
