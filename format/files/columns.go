@@ -24,8 +24,9 @@ type columns struct {
 	unnamed []bool          // whether each column had no name in the header and is named after its position
 	renamed []string        // the new names of columns that had a duplicate name
 
-	// Zero-based column indexes, or -1 if the column is absent. op and rev are set only for the output of log.
-	key, value, keyBase64, valueBase64, cf, expires, op, rev int
+	// Zero-based column indexes, or -1 if the column is absent. op and rev are set for the output of log, and rev and
+	// time for other tables that have both.
+	key, value, keyBase64, valueBase64, cf, expires, op, rev, time int
 
 	keys  []int // the columns of a composite key, or nil
 	extra []int // columns that are dropped, unless the value is a JSON object of all columns
@@ -125,7 +126,7 @@ func (t *table) unusedName(name string, i int) string {
 
 // assignColumns finds the columns that the options ask for.
 func (t *table) assignColumns() {
-	t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.expires, t.op, t.rev = -1, -1, -1, -1, -1, -1, -1, -1
+	t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.expires, t.op, t.rev, t.time = -1, -1, -1, -1, -1, -1, -1, -1, -1
 	if !t.Number {
 		t.key, t.keyBase64 = t.column(t.keyName()), t.column(t.keyName()+"_b64")
 	}
@@ -161,6 +162,7 @@ func (t *table) assignExportColumns() []string {
 	case t.column("rev") < 0 || t.column("time") < 0:
 		return nil
 	case t.column("author") < 0 || t.column("op") < 0:
+		t.rev, t.time = t.column("rev"), t.column("time")
 		return []string{"rev", "time"}
 	}
 	t.op, t.rev = t.column("op"), t.column("rev")

@@ -33,6 +33,9 @@ func (m *jsonReader) emitObject(isOnly bool) (err error) {
 		return err
 	}
 	if rev, op, ok := m.logChange(); ok {
+		if m.revisions == nil && op != "" && !m.hasRevAndTime() {
+			m.warn("records with rev and op are replayed as a log, where del deletes a key; --key key stores them as they are")
+		}
 		r.Rev, r.Delete = rev, op == `"del"`
 		if op == "" {
 			m.Skipped[emptyCommit]++
@@ -56,16 +59,16 @@ func (m *jsonReader) logChange() (rev uint64, op string, ok bool) {
 	return rev, op, err == nil && rev > 0
 }
 
-// hasRevAndTime reports whether the current object has the revision and time that kvsh prints with a value. Either field
-// alone is the user's data.
+// hasRevAndTime reports whether the current object has the revision and time that kvsh prints with a value.
 func (m *jsonReader) hasRevAndTime() bool {
-	return field.IsNumber(m.member("rev")) && m.member("time") != nil
+	return isRevAndTime(m.member("rev"), bytes.Trim(m.member("time"), `"`))
 }
 
 // emitWithMetadata adds the current object's column family and expiry to r and emits it. r.Rev is set only for a change
 // from a log.
 func (m *jsonReader) emitWithMetadata(r Record) error {
 	isFromKvsh := m.hasHeader || m.hasRevAndTime()
+	expiryName := "" // of the field that r.Expires is from
 	for i := range m.members {
 		name, value := m.members[i].name, m.members[i].value
 		switch {
@@ -77,10 +80,14 @@ func (m *jsonReader) emitWithMetadata(r Record) error {
 			}
 			r.Family = m.internFamily(family)
 		case slices.Contains(expiryFields, name) && string(value) != "null":
+			if expiryName != "" {
+				m.droppedFields[expiryName]++
+			}
+			expiryName = name
 			var fault string
 			r.Expires, fault = parseExpiry(name, bytes.Trim(value, `"`))
 			if fault != "" {
-				return m.errorAt(0, fault)
+				return m.errorAt(0, fault).suggest(keepAsDataSuggestion())
 			}
 		case !slices.Contains(exportFields, name) || (name == "rev" || name == "time") && !isFromKvsh:
 			m.droppedFields[name]++

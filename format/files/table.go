@@ -238,11 +238,10 @@ func (t *table) importRow() error {
 		return t.errorAt(t.starts[t.valueBase64], fault)
 	}
 	if !t.makesObjects() {
-		for _, i := range t.extra {
-			if len(t.fields[i]) > 0 {
-				t.droppedFields[t.names[i]]++
-			}
-		}
+		t.countDropped(t.extra...)
+	}
+	if t.time >= 0 && !isRevAndTime(t.fields[t.rev], t.fields[t.time]) {
+		t.countDropped(t.rev, t.time)
 	}
 	if t.selectsFields() {
 		return t.emitSelected(&r)
@@ -253,13 +252,22 @@ func (t *table) importRow() error {
 	if t.expires >= 0 && len(t.fields[t.expires]) > 0 {
 		r.Expires, fault = parseExpiry(strings.ToLower(t.names[t.expires]), t.fields[t.expires])
 		if fault != "" {
-			return t.errorAt(t.starts[t.expires], fault)
+			return t.errorAt(t.starts[t.expires], fault).suggest(keepAsDataSuggestion())
 		}
 	}
 	if t.op >= 0 {
 		return t.emitLogRow(&r)
 	}
 	return t.emitRow(&r)
+}
+
+// countDropped counts the cells of the current row that are in the given columns, unless they are empty.
+func (t *table) countDropped(columns ...int) {
+	for _, i := range columns {
+		if len(t.fields[i]) > 0 {
+			t.droppedFields[t.names[i]]++
+		}
+	}
 }
 
 // fitRow pads or trims the current row to the number of columns. It returns an error if a required field is missing or

@@ -17,6 +17,7 @@ func TestTableForms(t *testing.T) {
 		{"CR", "key,value\rcolor,red\rplace,\"London, UK\"\rsize,12\r", ""},
 		{"UTF-16", "\xff\xfe" + wide("key;value\r\ncolor;red\r\nplace;London, UK\r\nsize;12\r\n"), ""},
 		{"UTF-16 without a mark", wide("key,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n"), ""},
+		{"UTF-16 without a mark, beyond ASCII", "A\x01" + wide("ukasz,\n,\nkey,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n"), "lines above the header (1)"},
 		{"other case and order", "Value|KEY\nred|color\nLondon, UK|place\n12|size", ""},
 		{"blanks after separators", "key, value\ncolor, red\nplace, \"London, UK\"\nsize,  12\n", ""},
 		{"title", "My things,\n,\nkey,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n", "lines above the header (1)"},

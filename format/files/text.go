@@ -35,20 +35,25 @@ func (m *Importer) decodeText() error {
 	return m.convert(encodings[name])
 }
 
-// looksLikeUTF16 reports whether text is UTF-16 without a byte order mark: every second byte, starting at index zero,
-// is 0, and the other bytes are printable ASCII. The text must also have a line break, which distinguishes it from
-// short NUL-terminated keys and values.
+// looksLikeUTF16 reports whether text is UTF-16 without a byte order mark: at least three quarters of its first
+// characters are printable ASCII with a 0 byte at index zero, and none is a control character. The text must also have a
+// line break, which distinguishes it from short NUL-terminated keys and values.
 func looksLikeUTF16(text []byte, zero int) bool {
 	if !bytes.ContainsAny(text, "\r\n") {
 		return false
 	}
-	text = text[:min(len(text), 64)&^1]
-	for i, b := range text {
-		if i%2 == zero && b != 0 || i%2 != zero && (b >= 0x7f || b < ' ' && !strings.ContainsRune("\t\r\n", rune(b))) {
+	count, ascii := min(len(text), 64)/2, 0
+	for i := range count {
+		high, low := text[2*i+zero], text[2*i+1-zero]
+		switch {
+		case high != 0 || low >= 0x7f:
+		case low < ' ' && !strings.ContainsRune("\t\r\n", rune(low)):
 			return false
+		default:
+			ascii++
 		}
 	}
-	return len(text) >= 4
+	return count >= 2 && 4*ascii >= 3*count
 }
 
 func fromUTF16(order binary.ByteOrder) conversion {
