@@ -24,8 +24,8 @@ type columns struct {
 	unnamed []bool          // whether each column had no name in the header and is named after its position
 	renamed []string        // the new names of columns that had a duplicate name
 
-	// Zero-based column indexes, or -1 if the column is absent. op and rev are set for the output of log, and rev and
-	// time for other tables that have both.
+	// Zero-based column indexes, or -1 if the column is absent. rev and time are set only together, and op only for the
+	// output of log.
 	key, value, keyBase64, valueBase64, cf, expires, op, rev, time int
 
 	keys  []int // the columns of a composite key, or nil
@@ -158,14 +158,14 @@ func (t *table) assignExportColumns() []string {
 	for _, name := range expiryFields {
 		t.expires = max(t.expires, t.column(name))
 	}
-	switch {
-	case t.column("rev") < 0 || t.column("time") < 0:
+	if t.column("rev") < 0 || t.column("time") < 0 {
 		return nil
-	case t.column("author") < 0 || t.column("op") < 0:
-		t.rev, t.time = t.column("rev"), t.column("time")
+	}
+	t.rev, t.time = t.column("rev"), t.column("time")
+	if t.column("author") < 0 || t.column("op") < 0 {
 		return []string{"rev", "time"}
 	}
-	t.op, t.rev = t.column("op"), t.column("rev")
+	t.op = t.column("op")
 	return logFields
 }
 

@@ -33,8 +33,8 @@ func (m *jsonReader) emitObject(isOnly bool) (err error) {
 		return err
 	}
 	if rev, op, ok := m.logChange(); ok {
-		if m.revisions == nil && op != "" && !m.hasRevAndTime() {
-			m.warn("records with rev and op are replayed as a log, where del deletes a key; --key key stores them as they are")
+		if op != "" && !m.hasRevAndTime() {
+			m.warnOfForeignLog()
 		}
 		r.Rev, r.Delete = rev, op == `"del"`
 		if op == "" {

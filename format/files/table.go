@@ -240,7 +240,7 @@ func (t *table) importRow() error {
 	if !t.makesObjects() {
 		t.countDropped(t.extra...)
 	}
-	if t.time >= 0 && !isRevAndTime(t.fields[t.rev], t.fields[t.time]) {
+	if t.time >= 0 && t.op < 0 && !isRevAndTime(t.fields[t.rev], t.fields[t.time]) {
 		t.countDropped(t.rev, t.time)
 	}
 	if t.selectsFields() {
@@ -319,6 +319,9 @@ func (t *table) emitLogRow(r *Record) error {
 	case op == "":
 		t.Skipped[emptyCommit]++
 		return nil
+	}
+	if !isRevAndTime(t.fields[t.rev], t.fields[t.time]) {
+		t.warnOfForeignLog()
 	}
 	r.Delete = op == "del"
 	return t.emitChange(0, *r, rev)

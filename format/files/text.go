@@ -37,9 +37,10 @@ func (m *Importer) decodeText() error {
 
 // looksLikeUTF16 reports whether text is UTF-16 without a byte order mark: at least three quarters of its first
 // characters are printable ASCII with a 0 byte at index zero, and none is a control character. The text must also have a
-// line break, which distinguishes it from short NUL-terminated keys and values.
+// line break or start like JSON, which distinguishes it from short NUL-terminated keys and values.
 func looksLikeUTF16(text []byte, zero int) bool {
-	if !bytes.ContainsAny(text, "\r\n") {
+	isJSON := len(text) >= 2 && (text[1-zero] == '[' || text[1-zero] == '{')
+	if !isJSON && !bytes.ContainsAny(text, "\r\n") {
 		return false
 	}
 	count, ascii := min(len(text), 64)/2, 0
