@@ -33,9 +33,6 @@ func (m *jsonReader) emitObject(isOnly bool) (err error) {
 		return err
 	}
 	if rev, op, ok := m.logChange(); ok {
-		if op != "" && !m.hasRevAndTime() {
-			m.warnOfForeignLog()
-		}
 		r.Rev, r.Delete = rev, op == `"del"`
 		if op == "" {
 			m.Skipped[emptyCommit]++
@@ -44,6 +41,9 @@ func (m *jsonReader) emitObject(isOnly bool) (err error) {
 	}
 	if r.Key == nil || r.Value == nil && !r.Delete {
 		return m.handleIncomplete(r, isOnly)
+	}
+	if r.Rev > 0 && !m.hasRevAndTime() {
+		m.warnOfForeignLog()
 	}
 	return m.emitWithMetadata(r)
 }
@@ -132,6 +132,9 @@ func (m *jsonReader) normalizeBase64Record() {
 	}
 	if isConsul && !m.hasRecords {
 		m.note("values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded")
+	}
+	if isEtcd && !m.isNested && !m.hasRecords { // outside the envelope that etcdctl prints, this is only a guess
+		m.note("keys and values are decoded from base64, as etcd writes them; --key key --value value leaves them encoded")
 	}
 	fields := []member{{"value_b64", []byte(`""`)}}
 	for _, f := range m.members {

@@ -2,9 +2,11 @@ package files
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf16"
 )
 
 // TestTableForms: a table has the same records in each form in which people and programs save it, and what is
@@ -109,6 +111,27 @@ func TestNumber(t *testing.T) {
 	for _, text := range []string{"", "-", ".", "1.2.3", "1,234.5", "1e5", " 5", "5 ", "5-", "--5", "a", "0x1", "1234567890123456789"} {
 		if n, ok := parseDecimal([]byte(text)); ok {
 			t.Errorf("number(%q) = %v, want no number", text, n)
+		}
+	}
+}
+
+// UTF-16 without a byte order mark is decoded, or refused with the flag that decodes it, whatever its script.
+func TestUTF16WithoutMark(t *testing.T) {
+	for _, word := range []string{"Москва", "नमस्ते", "東京都庁"} {
+		for name, order := range map[string]binary.AppendByteOrder{"utf-16le": binary.LittleEndian, "utf-16be": binary.BigEndian} {
+			var file []byte
+			for _, unit := range utf16.Encode([]rune(word + "1\t" + word + "2\n" + word + "\t" + word + "\n")) {
+				file = order.AppendUint16(file, unit)
+			}
+			o := ImportOptions{Name: "a.tsv", Header: "no"}
+			got, err := imported(t, bytes.NewReader(file), o)
+			if strings.HasPrefix(ways(err), "--encoding "+name) {
+				o.Encoding = name
+				got, err = imported(t, bytes.NewReader(file), o)
+			}
+			if err != nil || len(got) != 2 || string(got[1].Key) != word {
+				t.Errorf("import of %s in %s = %q, %v with %s", word, name, show(got), err, ways(err))
+			}
 		}
 	}
 }

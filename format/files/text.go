@@ -36,25 +36,37 @@ func (m *Importer) decodeText() error {
 }
 
 // looksLikeUTF16 reports whether text is UTF-16 without a byte order mark: at least three quarters of its first
-// characters are printable ASCII with a 0 byte at index zero, and none is a control character. The text must also have a
-// line break or start like JSON, which distinguishes it from short NUL-terminated keys and values.
+// characters are below U+0900, and none is a control character. Their high bytes, which are at index zero, do not occur in
+// other text. The text must also have a line break or start like JSON, which distinguishes it from short NUL-terminated
+// keys and values.
 func looksLikeUTF16(text []byte, zero int) bool {
 	isJSON := len(text) >= 2 && (text[1-zero] == '[' || text[1-zero] == '{')
 	if !isJSON && !bytes.ContainsAny(text, "\r\n") {
 		return false
 	}
-	count, ascii := min(len(text), 64)/2, 0
+	count, alphabetic := min(len(text), 64)/2, 0
 	for i := range count {
 		high, low := text[2*i+zero], text[2*i+1-zero]
 		switch {
-		case high != 0 || low >= 0x7f:
-		case low < ' ' && !strings.ContainsRune("\t\r\n", rune(low)):
+		case high == 0 && low < ' ' && !strings.ContainsRune("\t\r\n", rune(low)):
 			return false
-		default:
-			ascii++
+		case high < '\t':
+			alphabetic++
 		}
 	}
-	return count >= 2 && 4*ascii >= 3*count
+	return count >= 2 && 4*alphabetic >= 3*count
+}
+
+// wideLineEncoding returns the encoding in which the first line of text ends with a UTF-16 line feed, or "".
+func wideLineEncoding(text []byte) string {
+	switch at := bytes.IndexByte(text, '\n'); {
+	case at < 0:
+	case at%2 == 1 && text[at-1] == 0:
+		return "utf-16be"
+	case at%2 == 0 && at+1 < len(text) && text[at+1] == 0:
+		return "utf-16le"
+	}
+	return ""
 }
 
 func fromUTF16(order binary.ByteOrder) conversion {
