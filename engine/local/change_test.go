@@ -13,7 +13,7 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// Maintenance removes the temporary file of a writer that has died, but not that of one that is still at work.
+// Maintenance removes temporary files left by dead writers, but keeps those that are still in use.
 func TestOnlyAbandonedFilesAreRemoved(t *testing.T) {
 	path := filepath.Join(fixture.Dir(t), "a.kv")
 	db := mustOpen(t, path, Options{})
