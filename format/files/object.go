@@ -126,7 +126,7 @@ func (m *jsonReader) normalizeBase64Record() {
 	isBulk := string(m.member("base64")) == "true"
 	isConsul := (field.IsNumber(m.member("flags")) || field.IsNumber(m.member("Flags"))) &&
 		m.hasOnly("key", "value", "flags", "lockindex", "createindex", "modifyindex", "session", "namespace", "partition")
-	m.isBase64 = isEtcd || isBulk || isConsul
+	m.isBase64 = isBulk || (isEtcd || isConsul) && !m.hasTypedValue()
 	if !m.isBase64 {
 		return
 	}
@@ -148,6 +148,13 @@ func (m *jsonReader) normalizeBase64Record() {
 		}
 	}
 	m.members = fields
+}
+
+// hasTypedValue reports whether the object's value is a number, boolean, array or object, and so cannot be base64.
+func (m *jsonReader) hasTypedValue() bool {
+	return slices.ContainsFunc(m.members, func(f member) bool {
+		return strings.EqualFold(f.name, "value") && f.value[0] != '"' && string(f.value) != "null"
+	})
 }
 
 // hasOnly reports whether every field of the object is one of names, ignoring case.

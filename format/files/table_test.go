@@ -117,20 +117,32 @@ func TestNumber(t *testing.T) {
 
 // UTF-16 without a byte order mark is decoded, or refused with the flag that decodes it, whatever its script.
 func TestUTF16WithoutMark(t *testing.T) {
+	tests := []struct {
+		options ImportOptions
+		text    string // W stands for a word
+	}{
+		{ImportOptions{Name: "a.tsv", Header: "no"}, "W1\tW2\nW\tW\n"},
+		{ImportOptions{Name: "a.json"}, `{"W1":"W2","W":"W"}`},
+		{ImportOptions{Key: "W"}, `[{"W":"W1"},{"W":"W"}]`},
+	}
 	for _, word := range []string{"Москва", "नमस्ते", "東京都庁"} {
 		for name, order := range map[string]binary.AppendByteOrder{"utf-16le": binary.LittleEndian, "utf-16be": binary.BigEndian} {
-			var file []byte
-			for _, unit := range utf16.Encode([]rune(word + "1\t" + word + "2\n" + word + "\t" + word + "\n")) {
-				file = order.AppendUint16(file, unit)
-			}
-			o := ImportOptions{Name: "a.tsv", Header: "no"}
-			got, err := imported(t, bytes.NewReader(file), o)
-			if strings.HasPrefix(ways(err), "--encoding "+name) {
-				o.Encoding = name
-				got, err = imported(t, bytes.NewReader(file), o)
-			}
-			if err != nil || len(got) != 2 || string(got[1].Key) != word {
-				t.Errorf("import of %s in %s = %q, %v with %s", word, name, show(got), err, ways(err))
+			for _, test := range tests {
+				text := strings.ReplaceAll(test.text, "W", word)
+				var file []byte
+				for _, unit := range utf16.Encode([]rune(text)) {
+					file = order.AppendUint16(file, unit)
+				}
+				o := test.options
+				o.Key = strings.ReplaceAll(o.Key, "W", word)
+				got, err := imported(t, bytes.NewReader(file), o)
+				if strings.HasPrefix(ways(err), "--encoding "+name) {
+					o.Encoding = name
+					got, err = imported(t, bytes.NewReader(file), o)
+				}
+				if err != nil || len(got) != 2 || string(got[1].Key) != word {
+					t.Errorf("import of %q in %s = %q, %v with %s", text, name, show(got), err, ways(err))
+				}
 			}
 		}
 	}

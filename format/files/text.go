@@ -69,6 +69,17 @@ func wideLineEncoding(text []byte) string {
 	return ""
 }
 
+// wideJSONEncoding returns the encoding in which text starts with a UTF-16 bracket or brace, or "".
+func wideJSONEncoding(text []byte) string {
+	switch string(text[:min(len(text), 2)]) {
+	case "[\x00", "{\x00":
+		return "utf-16le"
+	case "\x00[", "\x00{":
+		return "utf-16be"
+	}
+	return ""
+}
+
 func fromUTF16(order binary.ByteOrder) conversion {
 	return func(dst []byte, r *bufio.Reader) ([]byte, error) {
 		b, err := r.Peek(4)
