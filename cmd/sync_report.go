@@ -11,13 +11,6 @@ import (
 	"kvsh/format"
 )
 
-// warnWithCommands prints a remark even with --quiet, so that cron mails it. Each of the commands gets a line of its own.
-func warnWithCommands(s *session.Session, text string, commands ...string) {
-	loud := *s
-	loud.Settings.Quiet = false
-	loud.NoteWithCommands(text, commands...)
-}
-
 var sideNames = [2]string{"this database", "the other database"}
 
 // reportInSync reports what a sync did, apart from conflicts.
@@ -57,18 +50,18 @@ func reportRound(s *session.Session, here, there syncer.Arrived, once bool) {
 		if s.Settings.Family != "" {
 			list = append(list, "--cf", s.Settings.Family)
 		}
-		warnWithCommands(s, "conflict: "+joinKeyNames(here.Conflicts)+" written in both databases; last write wins. To see both values:", s.AsTyped(list...))
+		s.Loud().NoteWithCommands("conflict: "+joinKeyNames(here.Conflicts)+" written in both databases; last write wins. To see both values:", s.AsTyped(list...))
 	}
 	if len(onlyThere) > 0 {
-		warnWithCommands(s, "conflict: "+joinKeyNames(onlyThere)+` written in both databases; last write wins. "conflicts" or "history" in the other database shows the value that lost`)
+		s.Loud().NoteWithCommands("conflict: "+joinKeyNames(onlyThere)+` written in both databases; last write wins. "conflicts" or "history" in the other database shows the value that lost`)
 	}
 	for i, a := range []syncer.Arrived{here, there} {
 		if a.Unrecorded > 0 {
-			warnWithCommands(s, fmt.Sprintf(`%s already has %s conflicts, so %s more were not recorded there: dismiss some. "history" shows the values that lost where they were written`,
+			s.Loud().NoteWithCommands(fmt.Sprintf(`%s already has %s conflicts, so %s more were not recorded there: dismiss some. "history" shows the values that lost where they were written`,
 				sideNames[i], format.HumanCount(syncer.MaxConflicts), format.HumanCount(int64(a.Unrecorded))))
 		}
 		if len(a.TooLarge) > 0 && (!once || len(a.TooLarge) > 1) { // the error of --once names the first one
-			warnWithCommands(s, "not synced, because the value is too large for "+sideNames[i]+": "+joinKeyNames(a.TooLarge))
+			s.Loud().NoteWithCommands("not synced, because the value is too large for "+sideNames[i]+": "+joinKeyNames(a.TooLarge))
 		}
 	}
 }

@@ -109,7 +109,7 @@ func (s *Session) createIdentity(ctx context.Context, missing error) ([]age.Iden
 		if !s.Settings.Yes && (s.AskUser == nil || s.Settings.DryRun) {
 			return nil, Refusedf("%s", problem).WithHint(identityHint + "; -y creates a new key, which cannot decrypt them")
 		}
-		s.warn(problem)
+		s.Loud().Note(problem)
 		if err := s.Confirm("create a new key, which cannot decrypt them"); err != nil {
 			return nil, err
 		}
@@ -128,7 +128,7 @@ func (s *Session) createIdentity(ctx context.Context, missing error) ([]age.Iden
 		return nil, err
 	}
 	if created {
-		s.warn("created your key in " + s.withTilde(source.File) + "; back it up, or your secrets cannot be recovered")
+		s.Loud().Note("created your key in " + s.withTilde(source.File) + "; back it up, or your secrets cannot be recovered")
 	}
 	return source.Load(ctx, nil)
 }
@@ -145,7 +145,7 @@ func (s *Session) warnOfOtherIdentity(ctx context.Context, identities []age.Iden
 		return
 	}
 	if _, err := secret.Decrypt(existing.Value, identities); errors.Is(err, secret.ErrWrongIdentity) {
-		s.warn("your key cannot decrypt " + Quoted(existing.Key) + "; the database will have secrets for more than one key")
+		s.Loud().Note("your key cannot decrypt " + Quoted(existing.Key) + "; the database will have secrets for more than one key")
 	}
 }
 
@@ -174,13 +174,6 @@ func (s *Session) findSecret(ctx context.Context, limit int) (found engine.Entry
 		return nil
 	})
 	return found, err
-}
-
-// warn prints a note that -q does not suppress.
-func (s *Session) warn(text string) {
-	loud := *s
-	loud.Settings.Quiet = false
-	loud.Note(text)
 }
 
 // withTilde abbreviates a path in the home directory.

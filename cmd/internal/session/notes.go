@@ -25,6 +25,14 @@ func (s *Session) NoteRaw(text string) {
 	}
 }
 
+// Loud returns a copy of s whose notes are printed even with -q. Use it for notes about lost or misread data, which should
+// reach a cron job's mail.
+func (s *Session) Loud() *Session {
+	loud := *s
+	loud.Settings.Quiet = false
+	return &loud
+}
+
 // wrapLines wraps a message at word boundaries, since the terminal would wrap it in the middle of words. Indented lines
 // are commands, and are left intact so that they can be copied.
 func (s *Streams) wrapLines(text string) string {
