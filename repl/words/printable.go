@@ -61,6 +61,11 @@ var joined = []*unicode.RangeTable{
 // joins reports whether r, a joiner or nonjoiner, changes how the characters before and after it are shown. Elsewhere two
 // texts that look the same would differ.
 func joins(r, before, after rune) bool {
+	for _, neighbor := range [...]rune{before, after} {
+		if neighbor == utf8.RuneError || !IsPrintable(neighbor) { // missing, or shown as an escape
+			return false
+		}
+	}
 	const variant, lightSkin, darkSkin = 0xfe0f, 0x1f3fb, 0x1f3ff
 	isEmoji := unicode.Is(unicode.So, before) || before == variant || before >= lightSkin && before <= darkSkin
 	return r == joiner && isEmoji && unicode.Is(unicode.So, after) || unicode.In(before, joined...) && unicode.In(after, joined...)

@@ -18,6 +18,7 @@ func TestJoinersArePlain(t *testing.T) {
 		"خ\u200c":              false,
 		"👩\u200d":              false,
 		"👩\u200d\u200d💻":       false,
+		"\u200d💻":              false,
 		"خ\u200c\u200cخ":       false,
 		"\u202eنمی\u200cخواهم": false,
 	} {

@@ -65,7 +65,7 @@ func TestQuote(t *testing.T) {
 // Any text, quoted, is one word that stands for the text, and that a terminal shows as
 // it is, however the word was begun.
 func FuzzReplace(f *testing.F) {
-	for _, s := range []string{"", "a", "a b", "\x00\xff\n\r\t\"'\\", "#x;|>", "日本", "-x", "user:", "\u202e"} {
+	for _, s := range []string{"", "a", "a b", "\x00\xff\n\r\t\"'\\", "#x;|>", "日本", "-x", "user:", "\u202e", "\u200d\x8d", "👩\u200d\u2800", "خ\u200c\u061c"} {
 		f.Add(s)
 	}
 	f.Fuzz(checkReplace)
