@@ -39,10 +39,13 @@ func main() {
 
 func run(out io.Writer, dir string, portable bool, stall time.Duration, args []string) error {
 	// The largest packages often wait for processes and the disk, which leaves room for one more.
+	// Vet is left to make vet.
 	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)
-	test := exec.Command("go", append([]string{"test", "-json", "-timeout=0", packages}, args...)...)
+	test := exec.Command("go", append([]string{"test", "-json", "-timeout=0", "-vet=off", packages}, args...)...)
 	test.Dir, test.Stderr = dir, os.Stderr
 	test.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// In GOFLAGS, flags also apply to the programs that tests build. Without debug information, these link faster.
+	goFlags := os.Getenv("GOFLAGS") + " -ldflags=-w"
 	if portable {
 		temp, err := os.MkdirTemp("", "kvsh-portable-")
 		if err != nil {
@@ -53,9 +56,9 @@ func run(out io.Writer, dir string, portable bool, stall time.Duration, args []s
 		if err != nil {
 			return err
 		}
-		// In GOFLAGS, the overlay also applies to the programs that tests build.
-		test.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay)
+		goFlags += " -overlay=" + overlay
 	}
+	test.Env = append(os.Environ(), "GOFLAGS="+goFlags)
 	stdout, err := test.StdoutPipe()
 	if err != nil {
 		return err
