@@ -131,10 +131,10 @@ func (m *jsonReader) normalizeBase64Record() {
 		return
 	}
 	if isConsul && !m.hasRecords {
-		m.note("values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded")
+		m.warn("values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded")
 	}
 	if isEtcd && !m.isNested && !m.hasRecords { // outside the envelope that etcdctl prints, this is only a guess
-		m.note("keys and values are decoded from base64, as etcd writes them; --key key --value value leaves them encoded")
+		m.warn("keys and values are decoded from base64, as etcd writes them; --key key --value value leaves them encoded")
 	}
 	fields := []member{{"value_b64", []byte(`""`)}}
 	for _, f := range m.members {

@@ -122,10 +122,10 @@ func TestUTF16WithoutMark(t *testing.T) {
 		text    string // W stands for a word
 	}{
 		{ImportOptions{Name: "a.tsv", Header: "no"}, "W1\tW2\nW\tW\n"},
-		{ImportOptions{Name: "a.json"}, `{"W1":"W2","W":"W"}`},
+		{ImportOptions{Name: "a.json"}, `{"W1":"WWWWWWWWWWWWWWWWWWWW","W":"W"}`},
 		{ImportOptions{Key: "W"}, `[{"W":"W1"},{"W":"W"}]`},
 	}
-	for _, word := range []string{"Москва", "नमस्ते", "東京都庁"} {
+	for _, word := range []string{"Москва", "नमस्ते", "กรุงเทพมหานคร", "東京都庁"} {
 		for name, order := range map[string]binary.AppendByteOrder{"utf-16le": binary.LittleEndian, "utf-16be": binary.BigEndian} {
 			for _, test := range tests {
 				text := strings.ReplaceAll(test.text, "W", word)

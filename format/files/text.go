@@ -35,13 +35,18 @@ func (m *Importer) decodeText() error {
 	return m.convert(encodings[name])
 }
 
-// looksLikeUTF16 reports whether text is UTF-16 without a byte order mark: at least three quarters of its first
-// characters are below U+0900, and none is a control character. Their high bytes, which are at index zero, do not occur in
-// other text. The text must also have a line break or start like JSON, which distinguishes it from short NUL-terminated
-// keys and values.
+// looksLikeUTF16 reports whether text is UTF-16 without a byte order mark, with the high bytes at index zero. Either it
+// starts like JSON, or at least three quarters of its first characters are below U+0900 and none is a control character;
+// such high bytes do not occur in other text. In the second case the text must also have a line break, which distinguishes
+// it from short NUL-terminated keys and values.
 func looksLikeUTF16(text []byte, zero int) bool {
-	isJSON := len(text) >= 2 && (text[1-zero] == '[' || text[1-zero] == '{')
-	if !isJSON && !bytes.ContainsAny(text, "\r\n") {
+	isOneOf := func(i int, chars string) bool {
+		return 2*i+1 < len(text) && text[2*i+zero] == 0 && strings.IndexByte(chars, text[2*i+1-zero]) >= 0
+	}
+	if isOneOf(0, "[{") && isOneOf(1, "[]{}\" \t\r\n-0123456789tfn") {
+		return true
+	}
+	if !bytes.ContainsAny(text, "\r\n") {
 		return false
 	}
 	count, alphabetic := min(len(text), 64)/2, 0
@@ -65,17 +70,6 @@ func wideLineEncoding(text []byte) string {
 		return "utf-16be"
 	case at%2 == 0 && at+1 < len(text) && text[at+1] == 0:
 		return "utf-16le"
-	}
-	return ""
-}
-
-// wideJSONEncoding returns the encoding in which text starts with a UTF-16 bracket or brace, or "".
-func wideJSONEncoding(text []byte) string {
-	switch string(text[:min(len(text), 2)]) {
-	case "[\x00", "{\x00":
-		return "utf-16le"
-	case "\x00[", "\x00{":
-		return "utf-16be"
 	}
 	return ""
 }
