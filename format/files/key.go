@@ -116,6 +116,9 @@ func (m *Importer) noFieldError(names []string, want string, suggestions []Sugge
 	if len(names) > maxNamesShown {
 		shown = append(shown, "…")
 	}
+	if len(names) == 0 {
+		return m.lineError(fmt.Sprintf("no field %s; the record is empty", format.QuoteStart([]byte(want))), suggestions...)
+	}
 	return m.lineError(fmt.Sprintf("no field %s; the fields are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), suggestions...)
 }
 

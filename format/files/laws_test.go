@@ -224,6 +224,8 @@ func TestCounts(t *testing.T) {
 		{ImportOptions{}, "rev,time,author,op,key,value\n1,noon,ann,set,a,1\n2,noon,ann,del,b,1\n", "records with rev and op are replayed as a log, where del deletes a key; --key key stores them as they are"},
 		{ImportOptions{}, wide(`[{"key":"a","value":"1","note":2}]`), "fields left out: note (1); --key key keeps them, as JSON"},
 		{ImportOptions{}, `[{"key":"name","value":"John","create_revision":1}]`, "keys and values are decoded from base64, as etcd writes them; --key key --value value leaves them encoded"},
+		{ImportOptions{}, `{"header":{"revision":3},"kvs":[{"key":"YQ==","create_revision":2}],"more":true,"count":5}`, `etcd left keys out of its response ("more" is true), as it does with --limit`},
+		{ImportOptions{}, `{"header":{"cluster_id":1,"member_id":2,"revision":3,"raft_term":2}}`, "etcd's response has no keys"},
 		{ImportOptions{}, "key,value,Value\na,1,2\n", "fields left out: Value (1); --key key keeps them, as JSON"},
 		{ImportOptions{}, `{"key":"a","flags":0,"value":""} {"key":"b","flags":7,"value":""}`, "values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded\nfields left out: flags (1); --key key keeps them, as JSON"},
 		{ImportOptions{Key: "id", Ragged: true}, "id,name\n1,Ada,x\n2,Bob,y\n3,Cy,z\n", "rows with more fields than the header: 3"},

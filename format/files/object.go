@@ -19,8 +19,8 @@ func (m *jsonReader) emitObject(isOnly bool) (err error) {
 	switch {
 	case m.selectsFields():
 		return m.emitSelected(isOnly)
-	case m.member("kvs") != nil && m.member("header") != nil: // the output of etcdctl -w json
-		return m.emitElements(m.member("kvs"))
+	case m.isEtcdResponse():
+		return m.emitEtcdResponse()
 	}
 	m.normalizeBase64Record()
 	var r Record
@@ -97,6 +97,28 @@ func (m *jsonReader) emitWithMetadata(r Record) error {
 		return m.emitChange(0, r, r.Rev)
 	}
 	return m.emit(0, r)
+}
+
+// isEtcdResponse reports whether the current object is the output of etcdctl get -w json. If no key matched, that output
+// has only a header.
+func (m *jsonReader) isEtcdResponse() bool {
+	headerHas := func(name string) bool { return bytes.Contains(m.member("header"), []byte(`"`+name+`"`)) }
+	if m.member("kvs") == nil {
+		return headerHas("cluster_id") && headerHas("raft_term") && m.hasOnly("header")
+	}
+	return headerHas("revision") && m.hasOnly("header", "kvs", "more", "count")
+}
+
+// emitEtcdResponse imports the keys in the current object, which is a response from etcd.
+func (m *jsonReader) emitEtcdResponse() error {
+	if string(m.member("more")) == "true" {
+		m.warnOnce(`etcd left keys out of its response ("more" is true), as it does with --limit`)
+	}
+	if m.member("kvs") == nil {
+		m.warnOnce("etcd's response has no keys")
+		return nil
+	}
+	return m.emitElements(m.member("kvs"))
 }
 
 // emitElements imports each object in an array.

@@ -124,6 +124,7 @@ func TestUTF16WithoutMark(t *testing.T) {
 		{ImportOptions{Name: "a.tsv", Header: "no"}, "W1\tW2\nW\tW\n"},
 		{ImportOptions{Name: "a.json"}, `{"W1":"WWWWWWWWWWWWWWWWWWWW","W":"W"}`},
 		{ImportOptions{Key: "W"}, `[{"W":"W1"},{"W":"W"}]`},
+		{ImportOptions{}, "\r\n " + `{"WWWWWWWWWWWWWWWWWWWW":"W","W":"W"}`},
 	}
 	for _, word := range []string{"Москва", "नमस्ते", "กรุงเทพมหานคร", "東京都庁"} {
 		for name, order := range map[string]binary.AppendByteOrder{"utf-16le": binary.LittleEndian, "utf-16be": binary.BigEndian} {

@@ -43,7 +43,11 @@ func looksLikeUTF16(text []byte, zero int) bool {
 	isOneOf := func(i int, chars string) bool {
 		return 2*i+1 < len(text) && text[2*i+zero] == 0 && strings.IndexByte(chars, text[2*i+1-zero]) >= 0
 	}
-	if isOneOf(0, "[{") && isOneOf(1, "[]{}\" \t\r\n-0123456789tfn") {
+	start := 0
+	for isOneOf(start, " \t\r\n") {
+		start++
+	}
+	if isOneOf(start, "[{") && isOneOf(start+1, "[]{}\" \t\r\n-0123456789tfn") {
 		return true
 	}
 	if !bytes.ContainsAny(text, "\r\n") {
