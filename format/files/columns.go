@@ -26,10 +26,11 @@ type columns struct {
 
 	// Zero-based column indexes, or -1 if the column is absent. rev and time are set only together, and op only for the
 	// output of log.
-	key, value, keyBase64, valueBase64, cf, expires, op, rev, time int
+	key, value, keyBase64, valueBase64, cf, op, rev, time int
 
-	keys  []int // the columns of a composite key, or nil
-	extra []int // columns that are dropped, unless the value is a JSON object of all columns
+	expiries []int // the columns with an expiry, in order
+	keys     []int // the columns of a composite key, or nil
+	extra    []int // columns that are dropped, unless the value is a JSON object of all columns
 }
 
 // column returns the index of the named column, or -1. If no name matches exactly, it ignores case and surrounding
@@ -126,7 +127,7 @@ func (t *table) unusedName(name string, i int) string {
 
 // assignColumns finds the columns that the options ask for.
 func (t *table) assignColumns() {
-	t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.expires, t.op, t.rev, t.time = -1, -1, -1, -1, -1, -1, -1, -1, -1
+	t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.op, t.rev, t.time = -1, -1, -1, -1, -1, -1, -1, -1
 	if !t.Number {
 		t.key, t.keyBase64 = t.column(t.keyName()), t.column(t.keyName()+"_b64")
 	}
@@ -143,7 +144,7 @@ func (t *table) assignColumns() {
 		history = t.assignExportColumns()
 	}
 	t.extra = nil
-	used := append([]int{t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.expires}, t.keys...)
+	used := slices.Concat([]int{t.key, t.value, t.keyBase64, t.valueBase64, t.cf}, t.expiries, t.keys)
 	for i, name := range t.names {
 		if !slices.Contains(used, i) && !slices.Contains(history, strings.ToLower(name)) {
 			t.extra = append(t.extra, i)
@@ -155,9 +156,13 @@ func (t *table) assignColumns() {
 // log.
 func (t *table) assignExportColumns() []string {
 	t.value, t.valueBase64, t.cf = t.column("value"), t.column("value_b64"), t.column("cf")
+	t.expiries = nil
 	for _, name := range expiryFields {
-		t.expires = max(t.expires, t.column(name))
+		if i := t.column(name); i >= 0 {
+			t.expiries = append(t.expiries, i)
+		}
 	}
+	slices.Sort(t.expiries)
 	if t.column("rev") < 0 || t.column("time") < 0 {
 		return nil
 	}

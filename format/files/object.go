@@ -79,7 +79,10 @@ func (m *jsonReader) emitWithMetadata(r Record) error {
 				return err
 			}
 			r.Family = m.internFamily(family)
-		case slices.Contains(expiryFields, name) && string(value) != "null":
+		case slices.Contains(expiryFields, name):
+			if string(value) == "null" || string(value) == `""` {
+				continue
+			}
 			if expiryName != "" {
 				m.droppedFields[expiryName]++
 			}
@@ -99,12 +102,12 @@ func (m *jsonReader) emitWithMetadata(r Record) error {
 	return m.emit(0, r)
 }
 
-// isEtcdResponse reports whether the current object is the output of etcdctl get -w json. If no key matched, that output
-// has only a header.
+// isEtcdResponse reports whether the current object is the output of etcdctl get -w json. It has no kvs if no key matched,
+// or with --count-only.
 func (m *jsonReader) isEtcdResponse() bool {
 	headerHas := func(name string) bool { return bytes.Contains(m.member("header"), []byte(`"`+name+`"`)) }
 	if m.member("kvs") == nil {
-		return headerHas("cluster_id") && headerHas("raft_term") && m.hasOnly("header")
+		return headerHas("cluster_id") && headerHas("raft_term") && m.hasOnly("header", "count")
 	}
 	return headerHas("revision") && m.hasOnly("header", "kvs", "more", "count")
 }
@@ -152,11 +155,11 @@ func (m *jsonReader) normalizeBase64Record() {
 	if !m.isBase64 {
 		return
 	}
-	if isConsul && !m.hasRecords {
-		m.warn("values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded")
+	if isConsul {
+		m.warnOnce("values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded")
 	}
-	if isEtcd && !m.isNested && !m.hasRecords { // outside the envelope that etcdctl prints, this is only a guess
-		m.warn("keys and values are decoded from base64, as etcd writes them; --key key --value value leaves them encoded")
+	if isEtcd && !m.isNested { // outside the envelope that etcdctl prints, this is only a guess
+		m.warnOnce("keys and values are decoded from base64, as etcd writes them; --key key --value value leaves them encoded")
 	}
 	fields := []member{{"value_b64", []byte(`""`)}}
 	for _, f := range m.members {

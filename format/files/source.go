@@ -211,6 +211,10 @@ func (s *source) readError(err error) *InputError {
 		e.Reason = "the compressed data is cut off"
 	case errors.As(err, &corrupt), errors.Is(err, gzip.ErrChecksum), errors.Is(err, gzip.ErrHeader):
 		e.Reason = "the compressed data is damaged"
+	case errors.Is(err, errInvalidUTF16):
+		if e.Line == 0 { // lines are not counted yet, and an offset in the converted text would mislead
+			e.Line = 1 + int64(bytes.Count(s.window(), lineFeed))
+		}
 	default:
 		e.Err = err
 	}

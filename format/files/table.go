@@ -249,11 +249,16 @@ func (t *table) importRow() error {
 	if t.cf >= 0 {
 		r.Family = t.internFamily(t.fields[t.cf])
 	}
-	if t.expires >= 0 && len(t.fields[t.expires]) > 0 {
-		r.Expires, fault = parseExpiry(strings.ToLower(t.names[t.expires]), t.fields[t.expires])
-		if fault != "" {
-			return t.errorAt(t.starts[t.expires], fault).suggest(keepAsDataSuggestion())
+	for n, i := range slices.Backward(t.expiries) {
+		if len(t.fields[i]) == 0 {
+			continue
 		}
+		r.Expires, fault = parseExpiry(strings.ToLower(t.names[i]), t.fields[i])
+		if fault != "" {
+			return t.errorAt(t.starts[i], fault).suggest(keepAsDataSuggestion())
+		}
+		t.countDropped(t.expiries[:n]...)
+		break
 	}
 	if t.op >= 0 {
 		return t.emitLogRow(&r)

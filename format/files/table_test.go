@@ -148,3 +148,14 @@ func TestUTF16WithoutMark(t *testing.T) {
 		}
 	}
 }
+
+// Half of a character is refused, not replaced.
+func TestInvalidUTF16(t *testing.T) {
+	for _, value := range []string{"\x00\xd8y\x00\n\x00", "\x00\xdcy\x00\n\x00", "\x00\xd8", "y"} {
+		file := "\xff\xfea\x00\t\x00x\x00" + value
+		got, err := imported(t, strings.NewReader(file), ImportOptions{Name: "a.tsv", Header: "no"})
+		if err == nil || !strings.Contains(err.Error(), "a.tsv:1: invalid UTF-16") {
+			t.Errorf("import of %q = %q, %v, want invalid UTF-16", file, show(got), err)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"io"
 	"strings"
 	"unicode/utf16"
@@ -78,18 +79,26 @@ func wideLineEncoding(text []byte) string {
 	return ""
 }
 
+var errInvalidUTF16 = errors.New("invalid UTF-16: half of a character is missing")
+
 func fromUTF16(order binary.ByteOrder) conversion {
 	return func(dst []byte, r *bufio.Reader) ([]byte, error) {
 		b, err := r.Peek(4)
-		if len(b) == 0 {
+		size := 2
+		if len(b) >= 2 && utf16.IsSurrogate(rune(order.Uint16(b))) {
+			size = 4
+		}
+		if len(b) < size {
+			if len(b) > 0 && err == io.EOF {
+				err = errInvalidUTF16
+			}
 			return dst, err
 		}
-		c, size := utf8.RuneError, len(b) // an odd final byte is invalid
-		if len(b) > 1 {
-			c, size = rune(order.Uint16(b)), 2
-		}
-		if utf16.IsSurrogate(c) && len(b) == 4 {
-			c, size = utf16.DecodeRune(c, rune(order.Uint16(b[2:]))), 4
+		c := rune(order.Uint16(b))
+		if size == 4 {
+			if c = utf16.DecodeRune(c, rune(order.Uint16(b[2:]))); c == utf8.RuneError {
+				return dst, errInvalidUTF16
+			}
 		}
 		r.Discard(size)
 		return utf8.AppendRune(dst, c), nil
