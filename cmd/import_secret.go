@@ -70,7 +70,7 @@ func (e *importEncrypter) notePlainText(ctx context.Context, s *session.Session,
 		if len(kept) > 1 {
 			names += " and " + format.Plural(int64(len(kept)-1), "other key")
 		}
-		s.Loud().Note("--on-conflict keep left "+names+" unencrypted")
+		s.Loud().Note("--on-conflict keep left " + names + " unencrypted")
 	}
 	s.NotePlainVersions(ctx, e.keys)
 }
