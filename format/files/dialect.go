@@ -113,14 +113,22 @@ func (t *table) firstLineHasBoth(a, b byte) bool {
 	return bytes.IndexByte(line, a) >= 0 && bytes.IndexByte(line, b) >= 0
 }
 
-// chooseQuoting detects the meaning of quotes and backslashes. The decision is deferred until the input contains one.
+// sampleText returns the lines at the start of the window that every sample includes.
+func (t *table) sampleText() []byte {
+	text, size, lines := t.window(), 0, 0
+	for line := range bytes.Lines(text[:min(sampleSize, len(text))]) {
+		size += len(line)
+		if lines++; lines == sampleRows {
+			break
+		}
+	}
+	return text[:size]
+}
+
+// chooseQuoting detects the meaning of quotes and backslashes. The caller waits until the sample contains one.
 func (t *table) chooseQuoting() error {
 	double, backslash := t.dialect.withQuoting("double"), t.dialect.withQuoting("backslash")
-	t.dialect = double
-	if !t.dependsOnQuoting(t.window()[:min(sampleSize, len(t.window()))]) {
-		return nil
-	}
-	t.quotingKnown = true
+	t.dialect, t.quotingKnown = double, true
 	if t.separator != '\t' {
 		// CSV normally uses quotes, and rarely has backslash escapes inside them.
 		d, b, s := t.sampleWith(double), t.sampleWith(t.dialect.withQuoting("both")), t.sampleWith(backslash)

@@ -77,10 +77,14 @@ func (t *table) chooseDialect() (err error) {
 			return err
 		}
 	}
-	if t.Quotes == "" {
+	switch {
+	case t.Quotes != "":
+		t.dialect, t.quotingKnown = t.dialect.withQuoting(t.Quotes), true
+	case t.dependsOnQuoting(t.sampleText()):
 		return t.chooseQuoting()
+	default: // read chooses when it reaches a row that depends on the quoting
+		t.dialect = t.dialect.withQuoting("double")
 	}
-	t.dialect, t.quotingKnown = t.dialect.withQuoting(t.Quotes), true
 	return nil
 }
 

@@ -228,6 +228,7 @@ func TestCounts(t *testing.T) {
 		{ImportOptions{}, `{"header":{"cluster_id":1,"member_id":2,"revision":3,"raft_term":2}}`, "etcd's response has no keys"},
 		{ImportOptions{}, `{"header":{"cluster_id":1,"revision":3,"raft_term":2},"count":5}`, "etcd's response has no keys"},
 		{ImportOptions{}, `{"key":"a","value":"x"} {"key":"b","flags":0,"value":"blue"}`, "values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded"},
+		{ImportOptions{}, `{"key":"a","flags":0,"value":"","namespace":"x"}`, "values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded\nfields left out: namespace (1); --key key keeps them, as JSON"},
 		{ImportOptions{}, "key,value,Value\na,1,2\n", "fields left out: Value (1); --key key keeps them, as JSON"},
 		{ImportOptions{}, `{"key":"a","flags":0,"value":""} {"key":"b","flags":7,"value":""}`, "values are decoded from base64, as Consul writes them; --key key --value value leaves them encoded\nfields left out: flags (1); --key key keeps them, as JSON"},
 		{ImportOptions{Key: "id", Ragged: true}, "id,name\n1,Ada,x\n2,Bob,y\n3,Cy,z\n", "rows with more fields than the header: 3"},

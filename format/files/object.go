@@ -168,7 +168,7 @@ func (m *jsonReader) normalizeBase64Record() {
 			fields[0].value = f.value
 		case name == "key" && isEtcd:
 			fields = append(fields, member{"key_b64", f.value})
-		case name == "key", name == "lease", name == "flags" && string(f.value) != "0", isBulk && name != "value" && name != "base64":
+		case name == "key", slices.Contains([]string{"lease", "namespace", "partition", "session"}, name), name == "flags" && string(f.value) != "0", isBulk && name != "value" && name != "base64":
 			fields = append(fields, member{name, f.value})
 		}
 	}

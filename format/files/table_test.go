@@ -149,6 +149,17 @@ func TestUTF16WithoutMark(t *testing.T) {
 	}
 }
 
+// The first Thai letter here contains the byte of a line feed, so the first line has no NUL.
+func TestUTF16IsNotReadAsText(t *testing.T) {
+	var file []byte
+	for _, unit := range utf16.Encode([]rune("ชื่อสกุล,ค่าเฉลี่ย\nกรุงเทพมหานคร,ประเทศไทย")) {
+		file = binary.LittleEndian.AppendUint16(file, unit)
+	}
+	if got, err := imported(t, bytes.NewReader(file), ImportOptions{Name: "a.csv", Number: true}); err == nil {
+		t.Errorf("import of Thai UTF-16 = %q, want an error", show(got))
+	}
+}
+
 // Half of a character is refused, not replaced.
 func TestInvalidUTF16(t *testing.T) {
 	for _, value := range []string{"\x00\xd8y\x00\n\x00", "\x00\xdcy\x00\n\x00", "\x00\xd8", "y"} {
@@ -156,6 +167,19 @@ func TestInvalidUTF16(t *testing.T) {
 		got, err := imported(t, strings.NewReader(file), ImportOptions{Name: "a.tsv", Header: "no"})
 		if err == nil || !strings.Contains(err.Error(), "a.tsv:1: invalid UTF-16") {
 			t.Errorf("import of %q = %q, %v, want invalid UTF-16", file, show(got), err)
+		}
+	}
+}
+
+// The quoting is detected from the first row that depends on it, wherever that row is and however long it is.
+func TestLateQuotes(t *testing.T) {
+	for _, rows := range []int{0, sampleRows - 2, sampleRows - 1, sampleRows, 2 * sampleRows, sampleSize} {
+		for _, key := range []string{"a", strings.Repeat("a", sampleSize-1)} {
+			file := "id\tname\n" + strings.Repeat("z\tv\n", rows) + key + "\t\"c\"\"d\"\n"
+			got, err := imported(t, strings.NewReader(file), ImportOptions{Name: "a.tsv", Key: "name", Value: "id"})
+			if err != nil || len(got) != rows+1 || string(got[rows].Key) != `c"d` {
+				t.Errorf("import with a quoted cell after %d rows and %d bytes = %d records, %v; want the key c\"d", rows, len(key), len(got), err)
+			}
 		}
 	}
 }
