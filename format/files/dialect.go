@@ -113,23 +113,39 @@ func (t *table) firstLineHasBoth(a, b byte) bool {
 	return bytes.IndexByte(line, a) >= 0 && bytes.IndexByte(line, b) >= 0
 }
 
-// sampleText returns the lines at the start of the window that every sample includes.
+// sampleText returns the lines at the start of the window that are well inside every sample, so that a sample also
+// includes the rest of a multi-line row that starts there.
 func (t *table) sampleText() []byte {
 	text, size, lines := t.window(), 0, 0
 	for line := range bytes.Lines(text[:min(sampleSize, len(text))]) {
 		size += len(line)
-		if lines++; lines == sampleRows {
+		if lines++; lines == sampleRows/2 {
 			break
 		}
 	}
 	return text[:size]
 }
 
+// finishSample extends the window to the end of the last row that starts in the sample text, however long that row is.
+func (t *table) finishSample() {
+	for at, end := 0, len(t.sampleText()); at < end; {
+		n, _, _ := t.splitAt(at)
+		if n == 0 { // a malformed row, which the sample will show
+			return
+		}
+		at += n
+	}
+}
+
 // chooseQuoting detects the meaning of quotes and backslashes. The caller waits until the sample contains one.
 func (t *table) chooseQuoting() error {
+	if err := t.ensure(sampleSize); err != nil {
+		return err
+	}
 	double, backslash := t.dialect.withQuoting("double"), t.dialect.withQuoting("backslash")
 	t.dialect, t.quotingKnown = double, true
 	if t.separator != '\t' {
+		t.finishSample()
 		// CSV normally uses quotes, and rarely has backslash escapes inside them.
 		d, b, s := t.sampleWith(double), t.sampleWith(t.dialect.withQuoting("both")), t.sampleWith(backslash)
 		switch {
@@ -143,16 +159,14 @@ func (t *table) chooseQuoting() error {
 		}
 		return nil
 	}
-	// Other programs write a header or quote every field. list -v does neither, although its first key can look like
-	// either.
-	mayBeOthers := t.window()[0] == '"' || t.Header == "" && bytes.EqualFold(firstLine(t.window(), ""), []byte("key\tvalue"))
-	if t.isListing && (t.formatGiven || !mayBeOthers) {
+	if t.isListing && (t.formatGiven || !t.mayBeOthers) {
 		t.dialect = backslash
 		if !t.formatGiven && t.firstDifference(backslash, double) >= 0 {
 			t.note(`backslashes are treated as escapes, and quotes as text; --quotes double does the opposite`)
 		}
 		return nil
 	}
+	t.finishSample()
 	var candidates []sample
 	for _, d := range []dialect{backslash, double, t.dialect.withQuoting("none")} {
 		s := t.sampleWith(d)

@@ -77,6 +77,9 @@ func (t *table) chooseDialect() (err error) {
 			return err
 		}
 	}
+	// Other programs write a header or quote every field. list -v does neither, although its first key can look like
+	// either.
+	t.mayBeOthers = t.window()[0] == '"' || t.Header == "" && bytes.EqualFold(firstLine(t.window(), ""), []byte("key\tvalue"))
 	switch {
 	case t.Quotes != "":
 		t.dialect, t.quotingKnown = t.dialect.withQuoting(t.Quotes), true

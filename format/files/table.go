@@ -33,6 +33,7 @@ type table struct {
 	row
 	columns
 	isExport     bool  // the file has an export's header
+	mayBeOthers  bool  // the first row suggests that a program other than kvsh wrote the file
 	isSheet      bool  // cells may start with format.SheetMark, which is stripped
 	quotingKnown bool  // the meaning of quotes and backslashes has been decided
 	checkedUpTo  int64 // isPlain describes the text up to this file offset
@@ -77,6 +78,11 @@ func (t *table) read() error {
 	for {
 		n, ended, err := t.splitAt(0)
 		switch {
+		case err != nil && !t.quotingKnown && t.dependsOnQuoting(firstLine(t.window(), "")):
+			if err := t.chooseQuoting(); err != nil {
+				return err
+			}
+			continue // the row may be valid in another quoting style
 		case err != nil:
 			return err
 		case n == 0:
@@ -90,9 +96,6 @@ func (t *table) read() error {
 			t.isPlain = utf8.Valid(t.window()) && (t.quotingKnown || !t.dependsOnQuoting(t.window()))
 		}
 		if !t.isPlain && !t.quotingKnown && t.dependsOnQuoting(t.window()[:n]) {
-			if err := t.ensure(sampleSize); err != nil {
-				return err
-			}
 			if err := t.chooseQuoting(); err != nil {
 				return err
 			}

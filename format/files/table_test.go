@@ -3,6 +3,7 @@ package files
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -173,12 +174,28 @@ func TestInvalidUTF16(t *testing.T) {
 
 // The quoting is detected from the first row that depends on it, wherever that row is and however long it is.
 func TestLateQuotes(t *testing.T) {
-	for _, rows := range []int{0, sampleRows - 2, sampleRows - 1, sampleRows, 2 * sampleRows, sampleSize} {
-		for _, key := range []string{"a", strings.Repeat("a", sampleSize-1)} {
-			file := "id\tname\n" + strings.Repeat("z\tv\n", rows) + key + "\t\"c\"\"d\"\n"
-			got, err := imported(t, strings.NewReader(file), ImportOptions{Name: "a.tsv", Key: "name", Value: "id"})
-			if err != nil || len(got) != rows+1 || string(got[rows].Key) != `c"d` {
-				t.Errorf("import with a quoted cell after %d rows and %d bytes = %d records, %v; want the key c\"d", rows, len(key), len(got), err)
+	tests := []struct{ name, header, row, key, value string }{ // X stands for padding
+		{"Python", "key\tvalue\n", "z\t\"Xc\"\"d\"\n", "z", `Xc"d`},
+		{"Python, two lines", "key\tvalue\n", "z\t\"X\"\"\nb\tc\"\n", "z", "X\"\nb\tc"},
+		{"Python, line break", "key\tvalue\n", "z\t\"X\nb\"\n", "z", "X\nb"},
+		{"psql", "key\tvalue\n", "z\t\"Hi\" X\\\\\n", "z", `"Hi" X\`},
+		{"listing", "", "z\t\"Hi\" X\\n\n", "z", "\"Hi\" X\n"},
+		{"listing, open quote", "", "z\t\"X\n", "z", `"X`},
+		{"listing, quoted key", "", "\"z\"\tX\n", `"z"`, "X"},
+	}
+	for _, test := range tests {
+		for _, rows := range []int{1, sampleRows/2 - 2, sampleRows/2 - 1, sampleRows - 2, sampleRows - 1, sampleRows, sampleSize / 4} {
+			for _, padding := range []string{"x", strings.Repeat("x", sampleSize), strings.Repeat("x", 2*readSize)} {
+				file := []byte(test.header)
+				for i := range rows {
+					file = fmt.Appendf(file, "!%06d\tv\n", i)
+				}
+				file = append(file, strings.ReplaceAll(test.row, "X", padding)...)
+				got, err := imported(t, bytes.NewReader(file), ImportOptions{})
+				want := strings.ReplaceAll(test.value, "X", padding)
+				if err != nil || len(got) != rows+1 || string(got[rows].Key) != test.key || string(got[rows].Value) != want {
+					t.Errorf("%s, after %d rows and with %d bytes of padding: wrong result, %d records, %v", test.name, rows, len(padding), len(got), err)
+				}
 			}
 		}
 	}
