@@ -132,7 +132,8 @@ func (t *trials) solve(given ImportOptions, chosen []string, suggestions []Sugge
 			hasColumn = hasColumn || suggestion.isColumn
 			continue
 		}
-		if t.obstacle == nil && len(problem.Suggestions) == 0 {
+		// If the file fails in another format too, that says nothing about the file.
+		if t.obstacle == nil && len(problem.Suggestions) == 0 && !slices.Contains(flags, "--format") {
 			t.obstacle = problem
 		}
 		// Only the most likely suggestion is shown with more than one continuation.

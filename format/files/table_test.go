@@ -200,3 +200,11 @@ func TestLateQuotes(t *testing.T) {
 		}
 	}
 }
+
+// The problems of a trial in another format are not reported as problems of the file.
+func TestFailedFormatTrialIsSilent(t *testing.T) {
+	_, err := imported(t, strings.NewReader("a\x001\x00a\x002\x00"), ImportOptions{})
+	if want := "this is a binary file in an unsupported format"; err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("import = %v, want only %q", err, want)
+	}
+}
