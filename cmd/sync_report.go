@@ -53,15 +53,15 @@ func reportRound(s *session.Session, here, there syncer.Arrived, once bool) {
 		s.Loud().NoteWithCommands("conflict: "+joinKeyNames(here.Conflicts)+" written in both databases; last write wins. To see both values:", s.AsTyped(list...))
 	}
 	if len(onlyThere) > 0 {
-		s.Loud().NoteWithCommands("conflict: " + joinKeyNames(onlyThere) + ` written in both databases; last write wins. "conflicts" or "history" in the other database shows the value that lost`)
+		s.Loud().Note("conflict: " + joinKeyNames(onlyThere) + ` written in both databases; last write wins. "conflicts" or "history" in the other database shows the value that lost`)
 	}
 	for i, a := range []syncer.Arrived{here, there} {
 		if a.Unrecorded > 0 {
-			s.Loud().NoteWithCommands(fmt.Sprintf(`%s already has %s conflicts, so %s more were not recorded there: dismiss some. "history" shows the values that lost where they were written`,
+			s.Loud().Note(fmt.Sprintf(`%s already has %s conflicts, so %s more were not recorded there: dismiss some. "history" shows the values that lost where they were written`,
 				sideNames[i], format.HumanCount(syncer.MaxConflicts), format.HumanCount(int64(a.Unrecorded))))
 		}
 		if len(a.TooLarge) > 0 && (!once || len(a.TooLarge) > 1) { // the error of --once names the first one
-			s.Loud().NoteWithCommands("not synced, because the value is too large for " + sideNames[i] + ": " + joinKeyNames(a.TooLarge))
+			s.Loud().Note("not synced, because the value is too large for " + sideNames[i] + ": " + joinKeyNames(a.TooLarge))
 		}
 	}
 }

@@ -113,7 +113,7 @@ func isLocalAfterAll(s *session.Session, name string) bool {
 	if _, err := os.Lstat(name); err != nil {
 		return false
 	}
-	s.Loud().NoteWithCommands("warning: " + session.Quoted(name) + " is a directory on this machine, so ssh is not used. " +
+	s.Warn(session.Quoted(name) + " is a directory on this machine, so ssh is not used. " +
 		"Put ./ in front if that is what you mean; otherwise rename the directory")
 	return true
 }

@@ -113,8 +113,8 @@ func (t *table) firstLineHasBoth(a, b byte) bool {
 	return bytes.IndexByte(line, a) >= 0 && bytes.IndexByte(line, b) >= 0
 }
 
-// sampleText returns the lines at the start of the window that are well inside every sample, so that a sample also
-// includes the rest of a multi-line row that starts there.
+// sampleText returns the first lines of the window. It returns only half as many lines as a sample has rows, so that a
+// multi-line row that starts among them still fits in the sample.
 func (t *table) sampleText() []byte {
 	text, size, lines := t.window(), 0, 0
 	for line := range bytes.Lines(text[:min(sampleSize, len(text))]) {
@@ -137,7 +137,7 @@ func (t *table) finishSample() {
 	}
 }
 
-// chooseQuoting detects the meaning of quotes and backslashes. The caller waits until the sample contains one.
+// chooseQuoting detects the meaning of quotes and backslashes. Call it only when the sample contains one.
 func (t *table) chooseQuoting() error {
 	if err := t.ensure(sampleSize); err != nil {
 		return err

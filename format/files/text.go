@@ -36,10 +36,11 @@ func (m *Importer) decodeText() error {
 	return m.convert(encodings[name])
 }
 
-// looksLikeUTF16 reports whether text is UTF-16 without a byte order mark, with the high bytes at index zero. Either it
-// starts like JSON, or at least three quarters of its first characters are below U+0900 and none is a control character;
-// such high bytes do not occur in other text. In the second case the text must also have a line break, which distinguishes
-// it from short NUL-terminated keys and values.
+// looksLikeUTF16 reports whether text is UTF-16 without a byte order mark. zero is the index of each character's high byte.
+//
+// Text that starts like JSON always counts. Other text must have a line break, unlike short NUL-terminated keys and
+// values. None of its first characters may be a control character, and three quarters of them must be below U+0900,
+// because the high bytes of those characters do not occur in other encodings.
 func looksLikeUTF16(text []byte, zero int) bool {
 	isOneOf := func(i int, chars string) bool {
 		return 2*i+1 < len(text) && text[2*i+zero] == 0 && strings.IndexByte(chars, text[2*i+1-zero]) >= 0

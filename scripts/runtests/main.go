@@ -39,12 +39,12 @@ func main() {
 
 func run(out io.Writer, dir string, portable bool, stall time.Duration, args []string) error {
 	// The largest packages often wait for processes and the disk, which leaves room for one more.
-	// Vet is left to make vet.
+	// Vet is off because "make vet" runs it.
 	packages := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1)
 	test := exec.Command("go", append([]string{"test", "-json", "-timeout=0", "-vet=off", packages}, args...)...)
 	test.Dir, test.Stderr = dir, os.Stderr
 	test.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	// In GOFLAGS, flags also apply to the programs that tests build. Without debug information, these link faster.
+	// GOFLAGS also applies to the programs that tests build, which link faster without debug information.
 	goFlags := os.Getenv("GOFLAGS") + " -ldflags=-w"
 	if portable {
 		temp, err := os.MkdirTemp("", "kvsh-portable-")
