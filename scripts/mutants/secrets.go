@@ -8,6 +8,21 @@ var secretMutants = []mutant{
 		tests: "^TestServeRefusesSecrets$",
 	},
 	{
+		name: "secrets: another writer discards the server's index", promise: "plain text never replaces a secret", file: "cmd/internal/server/secretindex.go",
+		old: "x.store != store || x.rev != rev", new: "x.store != store",
+		tests: "^TestSecretIndex$",
+	},
+	{
+		name: "secrets: the server's index learns of its own writes", promise: "plain text never replaces a secret", file: "cmd/internal/server/space.go",
+		old: "known.keys[string(key)] = true", new: "_ = known",
+		tests: "^TestSecretIndex$",
+	},
+	{
+		name: "secrets: a failed commit discards the server's index", promise: "plain text never replaces a secret", file: "cmd/internal/server/writes.go",
+		old: "q.secrets = secretIndex{}", new: "_ = q.secrets",
+		tests: "^TestSecretIndexAfterFailedCommit$",
+	},
+	{
 		name: "secrets: an import checks what it replaces", promise: "plain text never replaces a secret", file: "cmd/import.go",
 		old: "engine.WithReplaceCheck(ctx, secret.CheckReplace)", new: "engine.WithReplaceCheck(ctx, func(_, v []byte) error { return secret.CheckReplace(nil, v) })",
 		tests: "^TestLargeImportKeepsSecrets$",

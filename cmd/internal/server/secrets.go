@@ -52,6 +52,9 @@ func (c *conn) checkBlindWrites(r *request) error {
 }
 
 func (c *conn) checkOverwrite(key, value []byte) error {
+	if known := c.knownSecrets(c.db); known != nil && !known.needsLookup(key) {
+		return nil
+	}
 	old, err := c.entry(c.db, key)
 	switch {
 	case errors.Is(err, engine.ErrDamaged): // a damaged value can be overwritten
@@ -60,4 +63,13 @@ func (c *conn) checkOverwrite(key, value []byte) error {
 		return errSecret
 	}
 	return err
+}
+
+// knownSecrets returns the index of secrets for a database, or nil if the current transaction has none.
+func (c *conn) knownSecrets(db int) *familySecrets {
+	tx, ok := c.tx.(indexedTx)
+	if !ok {
+		return nil
+	}
+	return tx.secrets.family(c.familyName(db))
 }

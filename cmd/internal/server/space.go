@@ -7,6 +7,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/format/redis"
+	"kvsh/format/secret"
 )
 
 // familyName returns the column family of a database.
@@ -66,6 +67,9 @@ const errLong redis.Error = "ERR the answer is too long"
 func (c *conn) Set(key []byte, v redis.Value) error { return c.set(c.db, key, v) }
 
 func (c *conn) set(db int, key []byte, v redis.Value) error {
+	if known := c.knownSecrets(db); known != nil && secret.Is(v.Bytes) {
+		known.keys[string(key)] = true
+	}
 	tx, err := c.family(db)
 	switch {
 	case err != nil:

@@ -24,6 +24,8 @@ type writeQueue struct {
 	mu        sync.Mutex
 	waiting   []*queuedWrite // the first one is the leader's, until it has run
 	hasLeader bool
+
+	secrets secretIndex // only the leader uses it
 }
 
 // A queuedWrite is the transaction of a client. The leader owns it until it sends on woken.
@@ -81,14 +83,18 @@ func (q *writeQueue) lead(store groupStore, leader *queuedWrite) {
 	end := func(commitErr error) {
 		if !isOver {
 			isOver = true
+			if commitErr != nil {
+				q.secrets = secretIndex{} // another process may reuse the revisions of this group
+			}
 			q.endGroup(members, commitErr)
 		}
 	}
 	defer end(engine.ErrUnknownOutcome) // if the store panics
+	q.secrets.extend(leader.ctx, leader.store)
 	end(store.UpdateGroup(leader.ctx, func(g *local.Group) {
 		for w := q.next(leader.store); w != nil; w = q.next(leader.store) {
 			members = append(members, w)
-			w.runIn(g)
+			w.runIn(g, &q.secrets)
 			if g.IsFull() {
 				break
 			}
@@ -118,13 +124,20 @@ func (q *writeQueue) next(store engine.Store) *queuedWrite {
 	return w
 }
 
-func (w *queuedWrite) runIn(g *local.Group) {
+func (w *queuedWrite) runIn(g *local.Group, secrets *secretIndex) {
 	defer func() {
 		if p := recover(); p != nil {
 			w.panicked = fmt.Sprintf("%v\n%s", p, debug.Stack())
 		}
 	}()
-	_, w.err = g.Update(w.ctx, w.fn)
+	rev, err := g.Update(w.ctx, func(tx engine.Tx) error {
+		secrets.discardUnlessAt(w.store, tx.Rev())
+		return w.fn(indexedTx{tx, secrets})
+	})
+	if err == nil {
+		secrets.rev = rev
+	}
+	w.err = err
 }
 
 // endGroup wakes the members of a group, and the next leader.
