@@ -63,6 +63,43 @@ func TestCopyPutBack(t *testing.T) {
 	}
 }
 
+// If the newer state has trimmed its history, and log/ is replaced as a whole, only later segments in history/ are left of it.
+// They are gone before the log reaches them, whether one process writes or many.
+func TestCopyPutBackWithoutTraces(t *testing.T) {
+	for _, writesPerOpen := range []int{1, 60} {
+		o := Options{sizes: sizes{segment: 1000, flush: 2000, mergeStep: 1 << 20, loadMemory: 1 << 20, minHistory: 1 << 20}}
+		dir := fixture.Dir(t)
+		path, saved := filepath.Join(dir, "a.kv"), filepath.Join(dir, "copy.kv")
+		write := func(valueSize, n int) {
+			db := openTest(t, path, o)
+			defer db.Close()
+			for i := range n {
+				fixture.Update(t, db, func(_ context.Context, tx engine.Tx) error { return tx.Set("k", fmt.Appendf(nil, "%*d", valueSize, i)) })
+			}
+		}
+		write(200, 12)
+		if err := os.CopyFS(saved, os.DirFS(path)); err != nil {
+			t.Fatal(err)
+		}
+		write(200, 40)
+		errs := []error{os.RemoveAll(filepath.Join(path, log.Dir))}
+		for first := range engine.Rev(20) {
+			errs = append(errs, os.RemoveAll(filepath.Join(path, log.HistoryDir, log.SegmentName(first))))
+		}
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+		copyOver(t, saved, path)
+
+		for range 60 / writesPerOpen {
+			write(10, writesPerOpen) // so that the new segments get other names
+		}
+		if r, err := repair.Check(t.Context(), nil, path, true); err != nil || r.Verdict != repair.VerdictClean || r.Rev != 72 {
+			t.Errorf("%d writes per Open: Check = %v at %d, %v, %v, want clean at 72", writesPerOpen, r.Verdict, r.Rev, r.Faults, err)
+		}
+	}
+}
+
 // copyOver copies the files of a database over those of another directory, as cp -r does. It
 // removes nothing there.
 func copyOver(t *testing.T, from, to string) {
