@@ -396,7 +396,7 @@ func (c *txCore) eachChangedOnce(ctx context.Context, query *table.Query, window
 // versionAt returns a copy of the version of a key that was current at a revision. If there is none, it returns a delete.
 func (c *txCore) versionAt(ikey []byte, at engine.Rev) (table.Version, error) {
 	var v table.Version
-	ok, err := c.lookup(ikey, at, &v)
+	ok, err := c.lookupInSequence(ikey, at, &v)
 	if err != nil || !ok {
 		return table.Version{Deleted: true}, err
 	}
