@@ -1,0 +1,22 @@
+// Package stack enlarges the stack of the main goroutine to 32 KiB, which is enough to initialize all packages and run a simple
+// command. Import it for that effect only.
+//
+// To move a stack, the runtime looks up every function on it in tables that are spread over megabytes of the executable. On a
+// deep stack, those page faults take 5% of the time of a get. This package imports nothing, so it is among the first to be
+// initialized, while the stack is still shallow.
+package stack
+
+func init() { grow(false) }
+
+//go:noinline
+func grow(touch bool) {
+	if touch { // the frame has room for the array either way, but clearing it would fault in its pages
+		var frame [20 << 10]byte
+		keepOnStack(frame[:])
+	}
+}
+
+// keepOnStack stops the compiler from removing an array that nothing reads.
+//
+//go:noinline
+func keepOnStack([]byte) {}
