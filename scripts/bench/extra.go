@@ -171,3 +171,23 @@ func (b *bench) saveSnapshot() error {
 		}}},
 	})
 }
+
+func (b *bench) saveEncrypted() error {
+	plain, encrypted := b.temp("plain.kvs"), b.temp("encrypted.kvs.age")
+	withIdentity := func(c command) command {
+		c.args = append([]string{"env", "KVSH_IDENTITY=" + b.temp("identity")}, c.args...)
+		return c
+	}
+	return b.measure(row{
+		title: "`snapshot save --encrypt-to`",
+		kvsh: func(k *binary) job {
+			save := k.command(b.fresh(k), "snapshot", "save", "--encrypt-to", "self", encrypted)
+			reset := func() { b.must(errors.Join(remove(encrypted), remove(encrypted+".sha256"))) }
+			return b.writing(reset, withIdentity(save), withIdentity(sumItems(k, encrypted)))
+		},
+		baselines: []baseline{{"plain", func(k *binary) job {
+			return b.creating(plain, k.command(b.fresh(k), "snapshot", "save", plain), sumItems(k, plain))
+		}}},
+		limits: []limit{{0, "plain"}},
+	})
+}

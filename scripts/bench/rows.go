@@ -49,6 +49,7 @@ var extraRows = []namedRow{
 	{"queue", (*bench).queue},
 	{"check", (*bench).check},
 	{"snapshot", (*bench).saveSnapshot},
+	{"snapshot-encrypted", (*bench).saveEncrypted},
 	{"go-write", (*bench).goWrites},
 	{"go-read", (*bench).goReads},
 }
