@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,14 +90,33 @@ func ShowUncommitted(ctx context.Context, s *session.Session, file string) error
 	case file != "":
 		w.maxChanges = math.MaxInt
 	}
-	for i, c := range all {
+	for _, c := range all {
 		w.writeUncommitted(c)
-		isLastOfFile := i+1 == len(all) || all[i+1].remnant != c.remnant
-		if isLastOfFile && len(c.Writes) > 0 {
-			s.NoteWithCommands("to review and apply it, save it as commands:", s.AsTyped("log", "--uncommitted", c.File, "-m", "kvsh")+" > redo.kvsh")
-		}
 	}
+	suggestRedo(s, all)
 	return nil
+}
+
+// suggestRedo prints a command for each file that saves its writes as a script. The oldest comes first, so that running the
+// scripts in that order leaves the newest values.
+func suggestRedo(s *session.Session, all []uncommittedTx) {
+	all = slices.DeleteFunc(slices.Clone(all), func(c uncommittedTx) bool { return len(c.Writes) == 0 })
+	files := slices.CompactFunc(all, func(a, b uncommittedTx) bool { return a.remnant == b.remnant })
+	slices.SortStableFunc(files, func(a, b uncommittedTx) int { return cmp.Compare(a.Stamp, b.Stamp) })
+	save := func(c uncommittedTx, script string) string {
+		return s.AsTyped("log", "--uncommitted", c.File, "-m", "kvsh") + " > " + script
+	}
+	switch len(files) {
+	case 0:
+	case 1:
+		s.NoteWithCommands("to review and apply it, save it as commands:", save(files[0], "redo.kvsh"))
+	default:
+		var commands []string
+		for i, c := range files {
+			commands = append(commands, save(c, fmt.Sprintf("redo%d.kvsh", i+1)))
+		}
+		s.NoteWithCommands("to review and apply them in this order, save them as commands:", commands...)
+	}
 }
 
 // namesFile reports whether the user means a file of the database: by its path below the database, or by any other path.
