@@ -1,7 +1,6 @@
 package field
 
 import (
-	"bytes"
 	"errors"
 	"iter"
 	"strconv"
@@ -87,10 +86,11 @@ func rootOf(doc []byte) (span, error) {
 
 // trimByteOrderMark removes the mark that Windows programs write before a JSON object or array.
 func trimByteOrderMark(doc []byte) []byte {
-	text, hasMark := bytes.CutPrefix(doc, []byte("\xef\xbb\xbf"))
-	if !hasMark {
+	const mark = "\xef\xbb\xbf"
+	if len(doc) < len(mark) || string(doc[:len(mark)]) != mark { // unlike bytes.CutPrefix, this needs no call
 		return doc
 	}
+	text := doc[len(mark):]
 	start := skip(text, 0)
 	if start < len(text) && isContainer(text[start]) {
 		return text

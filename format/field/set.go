@@ -42,9 +42,11 @@ func NewSet(names ...string) *Set {
 
 // Find returns the fields in the order of their names. They are valid until the next call.
 func (s *Set) Find(key string, value []byte) []Value {
-	value = trimByteOrderMark(value)
-	needsValue := len(s.root.children) > 0
-	isObject := needsValue && s.read(value)
+	isObject := false
+	if len(s.root.children) > 0 { // otherwise leave the value alone: after a sort, touching it is a cache miss
+		value = trimByteOrderMark(value)
+		isObject = s.read(value)
+	}
 	for i := range s.fields {
 		f := &s.fields[i]
 		switch {
@@ -53,7 +55,7 @@ func (s *Set) Find(key string, value []byte) []Value {
 		case isObject:
 			s.found[i] = s.findInObject(f)
 		case f.name == Whole:
-			s.found[i] = Parse(value)
+			s.found[i] = Parse(trimByteOrderMark(value))
 		default:
 			s.found[i] = findInOtherValue(value, f.path)
 		}
