@@ -49,24 +49,24 @@ type outcome struct {
 
 // test sets c.outcome for a field, and notes it in the findings.
 func (c *condition) test(ctx context.Context, v field.Value) {
-	c.outcome = c.evaluate(ctx, v)
+	c.evaluate(ctx, v, &c.outcome)
 	c.findings.observe(v, c.outcome.doubt)
 }
 
-// evaluate returns the outcome for a field. An array passes if any of its elements does, and negation applies after that.
-func (c *condition) evaluate(ctx context.Context, v field.Value) (o outcome) {
+// evaluate sets o to the outcome for a field. An array passes if any of its elements does, and negation applies after that.
+func (c *condition) evaluate(ctx context.Context, v field.Value, o *outcome) {
+	o.isTrue, o.doubt, o.isRisky = false, field.NoDoubt, false
 	switch {
 	case v.IsUnreadable():
 		o.doubt, o.value, o.isRisky = field.Incomparable, v, true
 	case v.Kind == field.List:
 		for e := range v.Leaves() {
-			c.testElement(ctx, e, &o)
+			c.testElement(ctx, e, o)
 		}
 	default:
-		c.testElement(ctx, v, &o)
+		c.testElement(ctx, v, o)
 	}
 	o.isTrue = o.isTrue != c.negated
-	return o
 }
 
 // testElement merges the result for one element into o. A certain match removes all doubts.

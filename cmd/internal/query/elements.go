@@ -94,7 +94,9 @@ func (a *sharedArray) changesAnswer(ctx context.Context, array field.Value) bool
 		found := a.inElement.Find("", element.Raw)
 		passes := true
 		for i, c := range a.conditions {
-			passes = passes && c.evaluate(ctx, found[i]).isTrue
+			var o outcome
+			c.evaluate(ctx, found[i], &o)
+			passes = passes && o.isTrue
 		}
 		isAggregated := slices.ContainsFunc(found[len(a.conditions):], func(v field.Value) bool { return !v.Empty() })
 		if isAggregated && !passes {
