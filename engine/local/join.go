@@ -49,15 +49,15 @@ func (j *join) close() {
 	}
 }
 
-// A keySequence is the latest lookups of a transaction whose keys have ascended.
+// A keySequence tracks a transaction's current run of lookups in ascending key order.
 type keySequence struct {
 	join
 	last   []byte // the internal key of the latest lookup
 	length int
 }
 
-// A sequence is read with a join once it has minSequence keys, and for as long as that takes at most maxStepsPerKey steps for
-// each of them. A lookup costs about as much as that many steps.
+// A sequence switches to a join after minSequence keys. It switches back if the join averages more than maxStepsPerKey steps
+// per key, which is about the cost of a lookup.
 const (
 	minSequence    = 256
 	maxStepsPerKey = 8

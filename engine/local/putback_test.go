@@ -63,8 +63,8 @@ func TestCopyPutBack(t *testing.T) {
 	}
 }
 
-// If the newer state has trimmed its history, and log/ is replaced as a whole, only later segments in history/ are left of it.
-// They are gone before the log reaches them, whether one process writes or many.
+// If the newer state had trimmed its history and log/ is replaced as a whole, its only traces are later segments in history/.
+// They are quarantined before the log reaches them, whether one process writes or many.
 func TestCopyPutBackWithoutTraces(t *testing.T) {
 	for _, writesPerOpen := range []int{1, 60} {
 		o := Options{sizes: sizes{segment: 1000, flush: 2000, mergeStep: 1 << 20, loadMemory: 1 << 20, minHistory: 1 << 20}}

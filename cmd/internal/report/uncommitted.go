@@ -97,8 +97,8 @@ func ShowUncommitted(ctx context.Context, s *session.Session, file string) error
 	return nil
 }
 
-// suggestRedo prints a command for each file that saves its writes as a script. The oldest comes first, so that running the
-// scripts in that order leaves the newest values.
+// suggestRedo prints, for each file, the command that saves its writes as a script. The oldest file comes first, so that
+// running the scripts in that order leaves the newest values.
 func suggestRedo(s *session.Session, all []uncommittedTx) {
 	all = slices.DeleteFunc(slices.Clone(all), func(c uncommittedTx) bool { return len(c.Writes) == 0 })
 	files := slices.CompactFunc(all, func(a, b uncommittedTx) bool { return a.remnant == b.remnant })

@@ -28,7 +28,7 @@ type familySecrets struct {
 }
 
 // After lookupsPerStep lookups in a family, the index examines the next stepSize bytes of it. A step takes a fraction of the time
-// of those lookups, so little is lost if the index is discarded. Tests lower them.
+// of those lookups, so little is lost if the index is discarded. Tests lower both values.
 var (
 	lookupsPerStep = 1000
 	stepSize       = 1 << 20
@@ -40,7 +40,7 @@ type indexedTx struct {
 	secrets *secretIndex
 }
 
-// discardUnlessAt discards the index if it describes another state than the given one.
+// discardUnlessAt discards the index unless it describes this revision of this store.
 func (x *secretIndex) discardUnlessAt(store engine.Store, rev engine.Rev) {
 	if x.store != store || x.rev != rev {
 		*x = secretIndex{store: store, rev: rev, families: map[string]*familySecrets{}}

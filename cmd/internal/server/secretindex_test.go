@@ -29,7 +29,7 @@ func setDirectly(t *testing.T, store engine.Store, family, key, value string) {
 	}
 }
 
-// SET is refused exactly if the key holds a secret, whoever has put it there and however far the index has got.
+// SET is refused if and only if the key holds a secret, no matter who stored it or how complete the index is.
 func TestSecretIndex(t *testing.T) {
 	useSmallSteps(t)
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
