@@ -268,10 +268,15 @@ func (t *csvReader) guessHeader(rows []leadingRow, maxFilled int) error {
 	hasTwoColumns := !slices.ContainsFunc(rows, func(r leadingRow) bool { return r.width > 2 })
 	switch {
 	case isRecord && hasTwoColumns && !t.selectsFields():
-		if len(rows) > 1 && at == rows[0].at && t.hasColumnWords(at) { // as mysql prints Variable_name and Value
+		var cells []string
+		if len(rows) > 1 && at == rows[0].at {
+			cells = t.columnWordsAt(at)
+		}
+		if isPairHeader(cells) {
 			t.headerIsGuess = true
 			return t.readHeader(at)
 		}
+		t.possibleHeader = cells
 		return t.useDefaultNames(rows)
 	case !isRecord && t.Number:
 		return t.readHeader(at)
@@ -314,21 +319,39 @@ const columnWords = `id key value type kind code title label text description se
 	definition meaning translation category group tag user host port version variable parameter option property column field
 	path file note comment author`
 
-// hasColumnWords reports whether every cell of the row at offset at in the window is a common column name.
-func (t *csvReader) hasColumnWords(at int) bool {
+// columnWordsAt returns the cells of the row at offset at in the window if they are two common column names, and otherwise
+// nil. Such a row can still be a setting, as db_user=user is.
+func (t *csvReader) columnWordsAt(at int) (cells []string) {
 	r := row{dialect: t.dialect}
 	r.split(t.window()[at:])
+	if len(r.fields) != 2 {
+		return nil
+	}
 	for _, cell := range r.fields {
+		cell = bytes.TrimSpace(cell)
 		if len(cell) > 64 || !isWord(shape(cell)) {
-			return false
+			return nil
 		}
 		text := strings.ToLower(string(cell))
 		lastWord := text[strings.LastIndexAny(text, "_ ")+1:]
 		if !strings.HasSuffix(lastWord, "name") && !slices.Contains(strings.Fields(columnWords), lastWord) {
-			return false
+			return nil
 		}
+		cells = append(cells, string(cell))
 	}
-	return len(r.fields) == 2
+	return cells
+}
+
+// pairHeaders are the headers of two-column tables that could hardly be a setting. The first two are what mysql and psql
+// print above their own settings.
+var pairHeaders = []string{
+	"variable_name,value", "name,setting", "variable_name,variable_value", "id,name", "id,value",
+	"name,value", "variable,value", "setting,value", "parameter,value", "option,value", "property,value",
+}
+
+func isPairHeader(cells []string) bool {
+	header := strings.ToLower(strings.Join(cells, ","))
+	return slices.Contains(pairHeaders, strings.ReplaceAll(header, " ", "_"))
 }
 
 // trimRow strips the line ending and any leading byte order mark from the text of a row.

@@ -18,7 +18,8 @@ import (
 //	skip-networking
 //
 // A name without a value gets an empty value. A setting above the first section has its bare name as the key. Quotes,
-// and a ; or # after a value, are part of the value.
+// and a ; or # after a value, are part of the value. So is a backslash at the end of a line. systemd and Git would continue
+// the value in the next line, but a Windows directory also ends that way, so that only earns a warning.
 func (m *Importer) readINI() error {
 	var (
 		prefix     []byte
@@ -28,6 +29,8 @@ func (m *Importer) readINI() error {
 		doubtful   int64  // values that other programs would read differently
 
 		joined, firstJoined int64 // the number of continuation lines, and the line number of the first
+		cut, firstCut       int64 // the same for lines that follow a final backslash, but are not indented
+		endsInBackslash     bool  // the latest line of the pending setting ends in a backslash
 	)
 	flush := func() error {
 		r := pending
@@ -62,12 +65,16 @@ func (m *Importer) readINI() error {
 			startsList := len(pending.Value) == 0 || pending.Value[0] == '\n'
 			m.isDoubtful = m.isDoubtful || name != nil && !startsList
 			pending.Value = append(append(pending.Value, bytes.Repeat(lineFeed, blankLines+1)...), text...)
-			blankLines = 0
+			blankLines, endsInBackslash = 0, isEscaped(text)
 		default:
+			if endsInBackslash && blankLines == 0 {
+				cut++
+				firstCut = cmp.Or(firstCut, m.lineNumber())
+			}
 			if err := flush(); err != nil {
 				return err
 			}
-			indent, blankLines = depth, 0
+			indent, blankLines, endsInBackslash = depth, 0, isEscaped(text)
 			end := bytes.LastIndexByte(text, ']')
 			if text[0] == '[' && end > 1 {
 				prefix = append(bytes.Clone(text[1:end]), '.')
@@ -86,6 +93,7 @@ func (m *Importer) readINI() error {
 		if !ended {
 			err := flush()
 			m.assumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
+			m.guessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
 			m.assumeCounted(doubtful, "value", "stored with quotes or a comment")
 			return err
 		}

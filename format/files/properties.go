@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"fmt"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -40,6 +41,7 @@ func (m *Importer) readProperties() error {
 				setting = fromLatin1(setting)
 				latin1++
 			}
+			m.findWindowsPath(setting)
 			if err := m.emitProperty(setting); err != nil {
 				return err
 			}
@@ -50,6 +52,9 @@ func (m *Importer) readProperties() error {
 		}
 		if n == 0 {
 			m.guessCounted(latin1, "setting", "decoded from ISO 8859-1")
+			if m.windowsPathLine > 0 {
+				m.guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", m.windowsPathLine))
+			}
 			return nil
 		}
 		m.consume(n)

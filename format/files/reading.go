@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,6 +82,19 @@ func (m *Importer) assumeCounted(n int64, noun, treatment string) {
 func (m *Importer) guessCounted(n int64, noun, treatment string) {
 	m.assumeCounted(n, noun, treatment)
 	m.isDoubtful = m.isDoubtful || n > 0
+}
+
+// windowsPath matches the start of a path such as D:\temp or \\server\team whose backslashes are not escaped.
+var windowsPath = lazyRegexp(`\b[A-Za-z]:\\\w\w|[\t =]\\\\\w[\w.-]*\\\w\w`)
+
+// findWindowsPath remembers the first line in which escapes are decoded in what looks like a Windows path. text is the
+// current record before decoding.
+func (m *Importer) findWindowsPath(text []byte) {
+	// The regular expression is too slow for every record. It cannot match without one of these strings.
+	mayMatch := slices.ContainsFunc([]string{`:\`, "\t\\\\", ` \\`, `=\\`}, func(s string) bool { return bytes.Contains(text, []byte(s)) })
+	if m.windowsPathLine == 0 && mayMatch && windowsPath().Match(text) {
+		m.windowsPathLine = m.lineNumber()
+	}
 }
 
 // useAsExpiry records that a field has supplied the expiry of a record.

@@ -64,6 +64,31 @@ func TestReading(t *testing.T) {
 			"Variable_name\tValue\nautocommit\tON\nport\t3306\n", "autocommit=ON port=3306",
 			"read as TSV: tab, header in line 1 (Variable_name, Value), which may be a record (see --header), Excel quotes (doubtful)",
 		},
+		{
+			ImportOptions{},
+			"id\tname\nu1\tAda\n", "u1=Ada",
+			"read as TSV: tab, header in line 1 (id, name), which may be a record (see --header), Excel quotes (doubtful)",
+		},
+		{
+			ImportOptions{},
+			"Variable Name \tValue\nport\t3306\n", "port=3306",
+			"read as TSV: tab, header in line 1 (Variable Name, Value), which may be a record (see --header), Excel quotes (doubtful)",
+		},
+		{
+			ImportOptions{},
+			"db_user\tuser\nport\t5432\n", "db_user=user port=5432",
+			"read as TSV: tab, no header, first row (db_user, user) stored although it may be a header (see --header), Excel quotes",
+		},
+		{
+			ImportOptions{},
+			"sort_key\tvalue\nport\t5432\n", "sort_key=value port=5432",
+			"read as TSV: tab, no header, first row (sort_key, value) stored although it may be a header (see --header), Excel quotes (doubtful)",
+		},
+		{
+			ImportOptions{},
+			"[Service]\nExecStart=app \\\n# why\n--port=80\nDir=C:\\\n\nUser=ada\n", `Service.ExecStart=app \ Service.--port=80 Service.Dir=C:\ Service.User=ada`,
+			"read as INI: 1 line after a final backslash not joined to the value above (first in line 4; indent it to join it) (doubtful)",
+		},
 		{ImportOptions{}, "foo\tvalue\nk\tv\n", "foo=value k=v", "read as TSV: tab, no header, Excel quotes"},
 		{
 			ImportOptions{Header: "2"},
@@ -109,5 +134,30 @@ func TestLateAmbiguousField(t *testing.T) {
 	records, said := importSaying(t, file, ImportOptions{Key: "id", Value: "path"})
 	if got := show(records[sampleRows:]); got != "2=a\tb" || !strings.HasSuffix(said, "(doubtful)") {
 		t.Errorf("import = %q with %q, want a tab and a doubt", got, said)
+	}
+}
+
+// Decoding the backslashes of a Windows path is doubtful, however far into the file it is and whatever else is escaped.
+func TestWindowsPathIsDoubtful(t *testing.T) {
+	table := "id\tpath\n1\ta\\\\b\n" + strings.Repeat("1\tplain\n", 2*sampleRows) + "2\t"
+	for path, isUnescaped := range map[string]bool{
+		`D:\temp\new`: true, `see c:\reports`: true, `\\server\team`: true,
+		`D:\\temp\\new`: false, `\\\\server\\team`: false, `Dear Ada:\nthanks`: false, `a:\n  b`: false,
+	} {
+		for _, test := range []struct {
+			o    ImportOptions
+			file string
+		}{
+			{ImportOptions{Key: "id"}, table},
+			{ImportOptions{Key: "id", Format: TSV}, table},
+			{ImportOptions{Key: "id", Quotes: "backslash"}, table},
+			{ImportOptions{Format: Properties}, "path="},
+		} {
+			_, said := importSaying(t, test.file+path+"\n", test.o)
+			want := isUnescaped && test.o.Quotes == ""
+			if strings.HasSuffix(said, "(doubtful)") != want {
+				t.Errorf("import of %s with %+v says %q, want a doubt: %v", path, test.o, said, want)
+			}
+		}
 	}
 }
