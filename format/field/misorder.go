@@ -2,6 +2,7 @@ package field
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 )
 
@@ -67,6 +68,18 @@ func sameShape(a, b []byte) bool {
 	}
 	continuesNumber := len(a) > 0 && len(b) > len(a) && isDigit(b[len(a)-1]) && isDigit(b[len(a)])
 	return !continuesNumber
+}
+
+// looksLikeID reports whether text could be a ULID or a hash: it has at least eight ASCII letters and digits, and nothing else.
+func looksLikeID(text []byte) bool {
+	isOther := func(c byte) bool { return !isDigit(c) && !isLetter(rune(c)) }
+	return len(text) >= 8 && !slices.ContainsFunc(text, isOther)
+}
+
+// isMonthAndDigits tells a date such as Dec052026 from a hash such as dec05f26.
+func isMonthAndDigits(text []byte) bool {
+	rest := bytes.TrimLeftFunc(text, isLetter)
+	return startsWithMonth(text) && digitsEnd(rest, 0) == len(rest)
 }
 
 func isLetter(r rune) bool { return r|0x20 >= 'a' && r|0x20 <= 'z' }
