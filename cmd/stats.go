@@ -46,9 +46,7 @@ kvsh stats total --by status -w 'total>100'`,
 		Annotations: cmdline.Exits("0 success, 1 no key matches or no value has the field"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
-			if !sel.Tests(by) { // otherwise each group has only the figures of its own elements
-				sel.Aggregates(names...)
-			}
+			sel.Aggregates(names, by)
 			switch {
 			case by != "" && len(names) > 1:
 				return exit.CommandUsagef(c, "--by takes one FIELD")

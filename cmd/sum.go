@@ -54,7 +54,7 @@ func sumField(ctx context.Context, s *session.Session, sel *query.Selector, name
 		sum     field.Sum
 		skipped field.Tally
 	)
-	sel.Aggregates(name)
+	sel.Aggregates([]string{name}, "")
 	err := query.Run(ctx, s, "sum", sel, query.FieldJob([]string{name}, func(e *engine.Entry, fields []field.Value) error {
 		for v := range fields[0].Leaves() {
 			if v.IsUnreadable() || !v.Empty() && !sum.Add(v) {

@@ -18,6 +18,11 @@ var changeMutants = []mutant{
 		tests: "^TestScripts$",
 	},
 	{
+		name: "changes: del refuses a mix of objects and arrays", promise: "a cart is not deleted with its product", file: "cmd/internal/query/shapes.go",
+		old: "unsafe: true,", new: "unsafe: false,",
+		tests: "^TestScripts$",
+	},
+	{
 		name: "changes: undo --author keeps later writes", promise: "another author's write is never overwritten", file: "engine/history/author.go",
 		old: "if !isByAuthor(&newest) {", new: "if !isByAuthor(&newest) && false {",
 		tests: "^TestUndoAuthorAgainstModel$",

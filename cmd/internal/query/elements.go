@@ -14,16 +14,17 @@ import (
 // different elements, and "sum items.price -w items.sku=tea" also adds the elements that are not tea. Users who expect
 // each element to be tested by itself get a warning whenever that would give another answer.
 
-// Aggregates tells the conditions which fields the command adds up or summarizes.
-func (sel *Selector) Aggregates(names ...string) {
-	if sel.Where != nil {
+// Aggregates declares which fields the command adds up or summarizes, and the field that it groups them by, or "".
+func (sel *Selector) Aggregates(names []string, by string) {
+	sel.summary = &summary{fields: slices.Clone(names)}
+	if by != "" {
+		sel.summary.fields = append(sel.summary.fields, by)
+	}
+	// With a condition on by, each group has only the figures of its own elements.
+	testsBy := func(c *condition) bool { return c.name == by }
+	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, testsBy) {
 		sel.Where.aggregated = names
 	}
-}
-
-// Tests reports whether there is a condition on the named field.
-func (sel *Selector) Tests(name string) bool {
-	return sel.Where != nil && slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return c.name == name })
 }
 
 // A sharedArray is a path that different fields of a query have in common. It matters only for values in which it is an

@@ -49,13 +49,16 @@ func (w *Conditions) problems() (all []problem) {
 	for _, c := range w.all {
 		// A field that no value has is unsafe, because with != it would select every key.
 		switch name := quote.Word(c.name); {
-		case c.findings.seen:
+		case c.findings.seen || c.excludesArrays():
 			all = append(all, c.problems()...)
 		case w.skippedSecrets:
 			all = append(all, problem{"no plain value has the field " + name, secretsHint, true})
 		default:
 			all = append(all, problem{"no value has the field " + name, fieldHint(c.name), true})
 		}
+	}
+	if w.shapes.areMixed() {
+		all = append(all, w.shapes.problem())
 	}
 	return all
 }
@@ -261,19 +264,27 @@ func WarnAfter(s *session.Session, c *cobra.Command) *cobra.Command {
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		err := run(c, args)
-		if w := where.sel.Where; w != nil && w.tested && (err == nil || exit.IsAnswer(err)) {
-			w.warn(s)
+		if err == nil || exit.IsAnswer(err) {
+			where.sel.warn(s)
 		}
 		return err
 	}
 	return c
 }
 
-func (w *Conditions) warn(s *session.Session) {
-	if w.skippedSecrets {
-		s.Note(skippedSecretsNote)
+func (sel *Selector) warn(s *session.Session) {
+	var problems []problem
+	if w := sel.Where; w != nil && w.tested {
+		if w.skippedSecrets {
+			s.Note(skippedSecretsNote)
+		}
+		problems = w.problems()
 	}
-	for _, p := range w.problems() {
+	isReported := sel.Where != nil && sel.Where.shapes.areMixed()
+	if sel.summary != nil && sel.summary.shapes.areMixed() && !isReported {
+		problems = append(problems, sel.summary.shapes.problem())
+	}
+	for _, p := range problems {
 		s.Note(p.text)
 		s.Note("hint: " + p.hint)
 	}
@@ -281,7 +292,7 @@ func (w *Conditions) warn(s *session.Session) {
 
 // ExplainEmpty tells a person that no value met the conditions, unless a warning will give a better reason.
 func (sel *Selector) ExplainEmpty(s *session.Session) {
-	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return !c.findings.seen }) {
+	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return !c.findings.seen && !c.excludesArrays() }) {
 		s.NoteIfTerminal("no value with " + sel.Where.String())
 	}
 }

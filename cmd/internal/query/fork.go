@@ -40,6 +40,8 @@ func (w *Conditions) absorb(fork *Conditions) {
 		return
 	}
 	w.skippedSecrets = w.skippedSecrets || fork.skippedSecrets
+	w.shapes.merge(fork.shapes)
+	fork.shapes = shapes{}
 	for i, c := range w.all {
 		from := fork.all[i]
 		c.findings.add(&from.findings)

@@ -32,6 +32,9 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 	use := job.Use
 	job.Use = func(e *engine.Entry, result *T) error {
 		sel.found = true
+		if sel.summary != nil {
+			sel.summary.shapes.add(e.Key, e.Value, sel.summary.fields)
+		}
 		return use(e, result)
 	}
 	p := s.StartProgress(command)

@@ -34,7 +34,8 @@ type Selector struct {
 
 	skipSecrets    bool // see SkipSecrets
 	skippedSecrets bool
-	found          bool // Scan has selected a key
+	found          bool     // Scan has selected a key
+	summary        *summary // see Aggregates; nil for other commands
 }
 
 func (sel *Selector) Bind(c *cobra.Command) {

@@ -17,6 +17,7 @@ import (
 type Conditions struct {
 	all            []*condition
 	aggregated     []string // see Selector.Aggregates
+	shapes         shapes   // of the latest scan
 	skippedSecrets bool
 	tested         bool // the command got as far as testing values
 }
@@ -91,6 +92,9 @@ func (w *Conditions) Tester(ctx context.Context) func(key string, value []byte) 
 		if doubted {
 			w.countDoubts(key, selected)
 		}
+		if selected {
+			w.shapes.add(key, value, names[:len(w.all)])
+		}
 		for i, a := range arrays {
 			// The documented meaning stays, so this is a warning even for commands that change the selected keys.
 			if selected && a.changesAnswer(ctx, found[firstArray+i]) {
@@ -128,6 +132,7 @@ func (w *Conditions) excludedApartFrom(c *condition) bool {
 
 // restart forgets the counts of an earlier scan, so that a command that reads the values twice counts each once.
 func (w *Conditions) restart() {
+	w.shapes = shapes{}
 	for _, c := range w.all {
 		clear(c.findings.doubted[:])
 		clear(c.findings.selected[:])
