@@ -199,13 +199,28 @@ var selectingFlags = []string{
 	"at", "rev", "after", "if-value", "if-rev", "by", "sort",
 }
 
+// readingCommands have selecting flags, but change nothing.
+var readingCommands = []string{
+	"get", "exists", "show", "list", "tree", "count", "grep", "sum", "stats", "hash", "history", "log", "diff", "watch", "export",
+}
+
 // WarnOfRepeatedFlags makes the selecting flags of c warn when a second value replaces the first, because the user may
-// expect both to apply. It is not an error, since scripts rely on the last value to override a default.
+// expect both to apply. It is not an error, since scripts rely on the last value to override a default. For the
+// same reason, -q hides the warning of a read.
 func WarnOfRepeatedFlags(s *session.Session, c *cobra.Command) {
+	var warnings []string // they wait until all flags are parsed, because -q may come last
+	warn := func(text string) { warnings = append(warnings, text) }
+	c.PreRun = func(*cobra.Command, []string) {
+		for _, text := range warnings {
+			if !s.Settings.Quiet || !slices.Contains(readingCommands, c.Name()) {
+				s.Warn(text)
+			}
+		}
+	}
 	for _, name := range selectingFlags {
 		f := c.Flags().Lookup(name)
 		if f != nil && f.NoOptDefVal == "" && !strings.HasSuffix(f.Usage, "repeatable") {
-			f.Value = &singleValue{Value: f.Value, name: name, warn: s.Warn}
+			f.Value = &singleValue{Value: f.Value, name: name, warn: warn}
 		}
 	}
 }
