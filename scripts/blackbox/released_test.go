@@ -12,12 +12,13 @@ import (
 	"testing"
 )
 
-// The commits of 0.1.0, 0.2.0 and 0.3.0. Their programs may run beside every later one on the same
+// The commits of releases 0.1.0 to 0.4.0. Their programs may run beside every later one on the same
 // database: an old one in cron, say, and a new one in the shell.
 const (
 	firstRelease  = "e9348aaef1fa7b15c493922bfe67344cb2754466"
 	secondRelease = "d993c138c70970e334a07ad6c1fa12e2eed032e4"
 	thirdRelease  = "332f92e871c83cbeaa6cdadd6fc204f020279740"
+	fourthRelease = "c577a591db97bbd2f4ff1a4081f7aabc76548294"
 )
 
 // buildRelease returns the path of the program of a release. It skips the test if that cannot be
@@ -42,13 +43,14 @@ func buildRelease(t *testing.T, commit string) string {
 func TestKillBesideReleases(t *testing.T) {
 	anyVersion := filepath.Join(t.TempDir(), "kvsh")
 	script := fmt.Sprintf(`#!/bin/sh
-case $(($$ / 7 %% 6)) in
+case $(($$ / 7 %% 8)) in
 0) exec %s "$@" ;;
 2) exec %s "$@" ;;
 4) exec %s "$@" ;;
+6) exec %s "$@" ;;
 esac
 exec %s "$@"
-`, buildRelease(t, firstRelease), buildRelease(t, secondRelease), buildRelease(t, thirdRelease), program)
+`, buildRelease(t, firstRelease), buildRelease(t, secondRelease), buildRelease(t, thirdRelease), buildRelease(t, fourthRelease), program)
 	if err := os.WriteFile(anyVersion, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -106,12 +108,21 @@ var secretTurns = []string{
 	"kvsh snapshot save --encrypt-to self s.kvs.age && other opened.kv restore s.kvs.age",
 }
 
+// rekeyTurns replace the encryption key, which came with the fourth release.
+var rekeyTurns = []string{
+	`kvsh -y rekey --new-key && test "$(other get s)" = token`,
+	`kvsh -y forget --keep-current s && test "$(other get s)" = token`,
+}
+
 // TestReleasesInTurn: what one program does to a database, the other one finds there, and goes on.
 func TestReleasesInTurn(t *testing.T) {
 	t.Run("first", func(t *testing.T) { takeTurns(t, buildRelease(t, firstRelease), turns) })
 	t.Run("second", func(t *testing.T) { takeTurns(t, buildRelease(t, secondRelease), slices.Concat(turns, pipeTurns)) })
 	t.Run("third", func(t *testing.T) {
 		takeTurns(t, buildRelease(t, thirdRelease), slices.Concat(turns, pipeTurns, secretTurns))
+	})
+	t.Run("fourth", func(t *testing.T) {
+		takeTurns(t, buildRelease(t, fourthRelease), slices.Concat(turns, pipeTurns, secretTurns, rekeyTurns))
 	})
 }
 

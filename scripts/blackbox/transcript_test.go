@@ -32,6 +32,7 @@ func TestTranscripts(t *testing.T) {
 		"first/lines.txt", "first/databases.txt",
 		"second/lines.txt", "second/databases.txt",
 		"third/lines.txt", "third/databases.txt",
+		"fourth/lines.txt", "fourth/databases.txt",
 	}
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
