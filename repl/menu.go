@@ -7,6 +7,7 @@ import (
 
 	"github.com/chzyer/readline"
 
+	"kvsh/repl/abbrev"
 	"kvsh/repl/words"
 )
 
@@ -27,17 +28,24 @@ func (m *menu) setCandidates(found *Completion) {
 	m.incomplete = found.Greatest != "" || found.Incomplete
 }
 
-// items returns the lines of a menu that may take so many rows: the candidates around the selected one, and their number.
-func (m *menu) items(rows int) []item {
+// items returns the lines of a menu that may take so many columns and rows: the candidates around the selected one, and
+// their number.
+func (m *menu) items(columns, rows int) []item {
 	if len(m.candidates) == 0 {
 		return nil
 	}
 	m.pageSize = min(max(rows-1, 1), len(m.candidates))
 	top := min(max(m.selected-m.pageSize/2, 0), len(m.candidates)-m.pageSize)
+	names := make([]string, len(m.candidates))
+	for i, c := range m.candidates {
+		names[i] = words.Quote(c.Text)
+	}
+	const margins = len("> ") + 1 // the last column of the screen stays empty
+	names = abbrev.Fit(names, columns-margins)
 	var items []item
 	for i := top; i < top+m.pageSize; i++ {
 		c := m.candidates[i]
-		parts := []string{words.Quote(c.Text)}
+		parts := []string{names[i]}
 		if c.Note != "" {
 			parts = append(parts, c.Note)
 		}

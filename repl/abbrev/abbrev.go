@@ -1,0 +1,133 @@
+// Package abbrev shortens the names in a list so that people can still tell them apart.
+//
+// Other programs should not use this package.
+package abbrev
+
+import (
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/clipperhouse/displaywidth"
+)
+
+// minSegment is the fewest columns that a segment is shortened to: an ellipsis, and a wide character on each side of it.
+const minSegment = 5
+
+// Fit returns the names, each in at most width columns of a terminal. Each name is one line of printable text, and may be
+// in quotes.
+//
+// A name that is too wide is divided into segments wherever another name branches off from it, as in a radix tree. The
+// longest segments then lose their middle. That keeps both ends of the name, and the places where it differs from the others.
+func Fit(names []string, width int) []string {
+	fitted := slices.Clone(names)
+	var sorted []string
+	var shared []int // shared[i] is the length of the common prefix of sorted[i] and sorted[i+1]
+	for i, name := range names {
+		if displaywidth.String(name) <= width {
+			continue
+		}
+		if sorted == nil {
+			sorted, shared = sortNames(names)
+		}
+		at, _ := slices.BinarySearch(sorted, unquoted(name))
+		fitted[i] = fitSegments(split(name, branches(shared, at)), width)
+	}
+	return fitted
+}
+
+// unquoted removes the opening quote, which would make a name differ from a bare name at its first byte.
+func unquoted(name string) string { return strings.TrimLeft(name, `"'`) }
+
+// sortNames returns the distinct names in order, and how many bytes each shares with the next.
+func sortNames(names []string) (sorted []string, shared []int) {
+	for _, name := range names {
+		sorted = append(sorted, unquoted(name))
+	}
+	slices.Sort(sorted)
+	sorted = slices.Compact(sorted)
+	for i, next := range sorted[1:] {
+		n := 0
+		for n < len(sorted[i]) && sorted[i][n] == next[n] {
+			n++
+		}
+		shared = append(shared, n)
+	}
+	return sorted, shared
+}
+
+// branches returns the offsets, in ascending order, at which other names first differ from the name with the given index.
+func branches(shared []int, index int) []int {
+	var before, after []int
+	for _, n := range slices.Backward(shared[:index]) {
+		if len(before) == 0 || n < before[len(before)-1] {
+			before = append(before, n)
+		}
+	}
+	for _, n := range shared[index:] {
+		if len(after) == 0 || n < after[len(after)-1] {
+			after = append(after, n)
+		}
+	}
+	return slices.Sorted(slices.Values(append(before, after...)))
+}
+
+// split divides a name before each character that contains one of the offsets, which do not count an opening quote.
+func split(name string, offsets []int) []string {
+	quotes := len(name) - len(unquoted(name))
+	var segments []string
+	start, end := 0, 0
+	for g := displaywidth.StringGraphemes(name); g.Next(); {
+		next := end + len(g.Value())
+		for len(offsets) > 0 && quotes+offsets[0] < next {
+			offsets = offsets[1:]
+			if end > start {
+				segments = append(segments, name[start:end])
+				start = end
+			}
+		}
+		end = next
+	}
+	return append(segments, name[start:])
+}
+
+// fitSegments joins the segments, each shortened to the greatest limit at which all of them fit. If there are too many for
+// that, the first ones are merged, because the last ones distinguish a name from the names most like it.
+func fitSegments(segments []string, width int) string {
+	widths := make([]int, len(segments))
+	for i, segment := range segments {
+		widths[i] = displaywidth.String(segment)
+	}
+	exceedsAt := func(limit int) bool {
+		sum := 0
+		for _, w := range widths {
+			sum += min(w, limit)
+		}
+		return sum > width
+	}
+	for len(segments) > 1 && exceedsAt(minSegment) {
+		segments[1], widths[1] = segments[0]+segments[1], widths[0]+widths[1]
+		segments, widths = segments[1:], widths[1:]
+	}
+	limit := sort.Search(width, func(n int) bool { return exceedsAt(n + 1) })
+	for i, segment := range segments {
+		if widths[i] > limit {
+			segments[i] = cutMiddle(segment, widths[i], limit)
+		}
+	}
+	return strings.Join(segments, "")
+}
+
+// cutMiddle replaces the middle of a text of the given width with an ellipsis, so that it takes at most limit columns.
+func cutMiddle(text string, width, limit int) string {
+	headWidth, tailWidth := limit/2, (limit-1)/2
+	headEnd, tailStart, used := 0, 0, 0
+	for g := displaywidth.StringGraphemes(text); width-used > tailWidth && g.Next(); {
+		used += displaywidth.String(g.Value())
+		tailStart += len(g.Value())
+		if used <= headWidth {
+			headEnd = tailStart
+		}
+	}
+	return text[:headEnd] + "…" + text[tailStart:]
+}
