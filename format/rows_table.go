@@ -33,6 +33,7 @@ func newTableRows(mode Mode, o Options, cols []Column) *tableRows {
 	}
 	t := &tableRows{layout: newPrettyRows(o, cols), markdown: mode == Markdown}
 	t.layout.boxed = true
+	t.layout.blankNulls = t.markdown
 	return t
 }
 

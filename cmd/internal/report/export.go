@@ -308,8 +308,7 @@ func findExportColumns(ctx context.Context, s *session.Session, tx engine.Tx, r 
 				continue
 			}
 			if len(x.fields) == maxColumns {
-				return exit.Usagef("the values have more than %d fields", maxColumns).
-					WithHint("choose the fields with --fields A,B, or write --format jsonl")
+				return &exit.Error{Code: exit.Usage, Err: errTooManyFields, Hint: "choose the fields with --fields A,B, or use export --format jsonl"}
 			}
 			known[string(name)] = true
 			x.fields = append(x.fields, string(name))
@@ -381,6 +380,8 @@ func newShapeWorker(keyColumns []string) query.Worker[entryShape] {
 
 // maxColumns is the most fields that a table is written with. It is the limit of Excel, less the key.
 const maxColumns = 16383
+
+var errTooManyFields = fmt.Errorf("the values have more than %d fields", maxColumns)
 
 // keyEndsInFields reports whether a key ends in the named fields as import joins them. It may begin with a prefix.
 func keyEndsInFields(key string, names []string, members []member) bool {

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -55,7 +56,11 @@ func ListFields(ctx context.Context, s *session.Session, sel *query.Selector, na
 	if slices.Contains(names, AllFields) {
 		var err error
 		everyField, err = findAllFields(ctx, s, sel, &order)
-		if err != nil {
+		switch {
+		case errors.Is(err, errTooManyFields) && s.Options().IsDrawn():
+			names = slices.Clone(names)
+			names[slices.Index(names, AllFields)] = WholeValue
+		case err != nil:
 			return err
 		}
 	}
@@ -120,12 +125,16 @@ func findAllFields(ctx context.Context, s *session.Session, sel *query.Selector,
 // recordSample is how many values AreRecords reads.
 const recordSample = 10_000
 
-// AreRecords reports whether the selected values make a table: at least three quarters of them are JSON objects, and
-// some field is in all of these. The other values then get a column of their own.
+// maxRecordFields is the most columns that AreRecords accepts. With more, the names are probably data, as in a Redis hash.
+const maxRecordFields = 1000
+
+// AreRecords reports whether the selected values make a table: at least three quarters of them are JSON objects, some
+// field is in all of these, and they fill at least a tenth of the cells. The other values then get a column of their own.
 func AreRecords(ctx context.Context, s *session.Session, sel *query.Selector, order *Order) (bool, error) {
 	var shared []string // the fields that all objects so far have
 	var members []member
-	objects, others := 0, 0
+	columns := map[string]bool{}
+	objects, others, filledCells := 0, 0, 0
 	check := func(e *engine.Entry) error {
 		var isObject bool
 		members, isObject = appendMembers(members[:0], e.Value)
@@ -138,11 +147,13 @@ func AreRecords(ctx context.Context, s *session.Session, sel *query.Selector, or
 		for i := range members {
 			has[string(members[i].name())] = true
 		}
+		maps.Copy(columns, has)
+		filledCells += len(has)
 		if objects == 1 {
 			shared = slices.Collect(maps.Keys(has))
 		}
 		shared = slices.DeleteFunc(shared, func(name string) bool { return !has[name] })
-		if len(shared) == 0 {
+		if len(shared) == 0 || len(columns) > maxRecordFields {
 			return query.ErrEnough
 		}
 		return nil
@@ -152,7 +163,8 @@ func AreRecords(ctx context.Context, s *session.Session, sel *query.Selector, or
 			r.Limit = recordSample
 		}
 	})
-	return len(shared) > 0 && objects >= 3*others, err
+	areAlike := len(shared) > 0 && 10*filledCells >= objects*len(columns)
+	return areAlike && len(columns) <= maxRecordFields && objects >= 3*others, err
 }
 
 type listWriter struct {
