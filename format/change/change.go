@@ -180,7 +180,7 @@ func membersOf(object field.Value) (names []string, values map[string]field.Valu
 // compareArrays aligns the elements first, so that one insertion does not make all later elements differ.
 func (c *jsonComparison) compareArrays(path string, before, after field.Value, depth int) {
 	a, b := elementsOf(before), elementsOf(after)
-	value := func(text string) field.Value { return field.Value{Kind: field.KindOf(text[0]), Raw: []byte(text)} }
+	value := func(text []byte) field.Value { return field.Value{Kind: field.KindOf(text[0]), Raw: text} }
 	for _, h := range findHunks(a, b) {
 		i, j := h.oldStart, h.newStart
 		for ; i < h.oldEnd && j < h.newEnd; i, j = i+1, j+1 {
@@ -195,9 +195,9 @@ func (c *jsonComparison) compareArrays(path string, before, after field.Value, d
 	}
 }
 
-func elementsOf(array field.Value) (elements []string) {
+func elementsOf(array field.Value) (elements [][]byte) {
 	for v := range array.Elements() {
-		elements = append(elements, string(field.Compact(v.Raw)))
+		elements = append(elements, field.Compact(v.Raw))
 	}
 	return elements
 }

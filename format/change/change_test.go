@@ -2,6 +2,7 @@ package change
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -60,6 +61,33 @@ func TestEveryDifferenceIsShown(t *testing.T) {
 		}
 		if slices.ContainsFunc(lines, func(line string) bool { return format.Width(line) > 60 }) {
 			t.Fatalf("a line is wider than 60 columns:\n%s", screen)
+		}
+	}
+}
+
+// Showing a change allocates at most five times the size of the values, and the first difference is on the screen.
+func TestLargeValuesNeedLittleMemory(t *testing.T) {
+	const size = 1_000_000
+	for name, layout := range map[string]struct{ open, filler, close string }{
+		"binary":        {"", "\x00\xff\n", ""},
+		"long line":     {"", "a b ", ""},
+		"many lines":    {"", "a\n", ""},
+		"many elements": {`[`, `"",`, `]`},
+		"deep JSON":     {strings.Repeat("[", 40), `"` + strings.Repeat("a", 1000) + `",`, strings.Repeat("]", 40)},
+	} {
+		filler := strings.Repeat(layout.filler, size/len(layout.filler))
+		before := []byte(layout.open + filler + `"old"` + layout.close)
+		after := []byte(layout.open + filler + `"new"` + layout.close)
+		view := plainView(200)
+		var start, end runtime.MemStats
+		runtime.ReadMemStats(&start)
+		screen := strings.Join(view.Lines(view.Parts(before, after)), "\n")
+		runtime.ReadMemStats(&end)
+		if used := end.TotalAlloc - start.TotalAlloc; used > 5*2*size {
+			t.Errorf("%s: allocated %d bytes for two values of %d", name, used, size)
+		}
+		if !strings.Contains(screen, "old") || !strings.Contains(screen, "new") {
+			t.Errorf("%s: the difference is not shown:\n%.500s", name, screen)
 		}
 	}
 }

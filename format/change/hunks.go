@@ -10,7 +10,7 @@ const maxEdits = 1000
 
 // findHunks returns the hunks that turn a into b, in order. It uses Myers's O(ND) algorithm. If that needs more than
 // maxEdits insertions and deletions, the result is one hunk from the first difference to the last.
-func findHunks(a, b []string) []hunk {
+func findHunks[T string | []byte](a, b []T) []hunk {
 	// furthest[d][i] is how far in a the path with d edits gets, if i of them are deletions and the rest insertions.
 	var furthest [][]int
 	for d := 0; d <= maxEdits; d++ {
@@ -21,7 +21,7 @@ func findHunks(a, b []string) []hunk {
 				x, _ = lastEdit(furthest[d-1], i)
 			}
 			y := x + d - 2*i
-			for x < len(a) && y < len(b) && a[x] == b[y] {
+			for x < len(a) && y < len(b) && string(a[x]) == string(b[y]) {
 				x, y = x+1, y+1
 			}
 			row[i] = x
@@ -32,7 +32,7 @@ func findHunks(a, b []string) []hunk {
 		furthest = append(furthest, row)
 	}
 	h := hunk{oldStart: furthest[0][0], oldEnd: len(a), newStart: furthest[0][0], newEnd: len(b)}
-	for h.oldEnd > h.oldStart && h.newEnd > h.newStart && a[h.oldEnd-1] == b[h.newEnd-1] {
+	for h.oldEnd > h.oldStart && h.newEnd > h.newStart && string(a[h.oldEnd-1]) == string(b[h.newEnd-1]) {
 		h.oldEnd--
 		h.newEnd--
 	}

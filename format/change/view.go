@@ -1,12 +1,15 @@
 package change
 
 import (
+	"bytes"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"kvsh/format"
+	"kvsh/format/field"
 	"kvsh/format/secret"
+	"kvsh/repl/abbrev"
 )
 
 // A View lays out parts for people.
@@ -15,6 +18,40 @@ type View struct {
 
 	// Removed and Added color the old and the new text.
 	Removed, Added func(text string) string
+}
+
+// Comparing values takes many times their size in memory, so a terminal shows only the first difference beyond these limits.
+const (
+	maxComparedSize   = 1 << 20  // bytes of a value that is compared by field or line
+	maxComparedPieces = 20_000   // fields or lines of such a value
+	maxWordwiseSize   = 64 << 10 // bytes of a part that is compared by word
+)
+
+// Parts is like the function Parts, but on a terminal a large or binary value is a single part.
+func (v *View) Parts(before, after []byte) []Part {
+	if v.Width > 0 && !(isComparable(before) && isComparable(after)) {
+		return []Part{changed("", before, after)}
+	}
+	return Parts(before, after)
+}
+
+func isComparable(value []byte) bool {
+	if len(value) > maxComparedSize || bytes.IndexByte(value, 0) >= 0 {
+		return false
+	}
+	pieces := bytes.Count(value, []byte("\n"))
+	if isContainer(field.Parse(value)) {
+		pieces = max(pieces, bytes.Count(value, []byte(",")))
+	}
+	return pieces <= maxComparedPieces
+}
+
+// hasWords reports whether one side of a part is a text that may be compared by word.
+func hasWords(side []byte) bool {
+	if len(side) > maxWordwiseSize || secret.Is(side) {
+		return false
+	}
+	return utf8.Valid(side) && bytes.IndexByte(side, 0) < 0
 }
 
 const arrow = " -> "
@@ -32,18 +69,22 @@ func (v *View) Inline(p Part, used int) (text string, fits bool) {
 // line with a little context.
 func (v *View) Lines(parts []Part) []string {
 	const maxAligned = 32 // a longer name does not push the other values aside
+	labels := make([]string, len(parts))
+	for i, p := range parts {
+		labels[i] = p.Name
+	}
+	if v.Width > 0 {
+		labels = abbrev.Fit(labels, v.Width/2)
+	}
 	column := 0
-	for _, p := range parts {
-		if width := format.Width(p.Name); width <= maxAligned {
+	for _, label := range labels {
+		if width := format.Width(label); width <= maxAligned {
 			column = max(column, width)
 		}
 	}
 	var lines []string
-	for _, p := range parts {
-		label := p.Name
-		if v.Width > 0 && format.Width(label) > v.Width/2 {
-			label = format.Cut(label, v.Width/2-1) + "…"
-		}
+	for i, p := range parts {
+		label := labels[i]
 		if column > 0 || label != "" {
 			label += strings.Repeat(" ", max(column-format.Width(label), 0)+2)
 		}
@@ -67,7 +108,7 @@ func (v *View) appendPart(lines []string, label string, p Part) []string {
 		return append(lines, v.Added("  + "+label+p.text(p.New, room)))
 	}
 	pieces := []Part{p}
-	if _, fits := v.Inline(p, used); !fits && !secret.Is(p.Old) && !secret.Is(p.New) {
+	if _, fits := v.Inline(p, used); !fits && hasWords(p.Old) && hasWords(p.New) {
 		pieces = excerpts(p)
 	}
 	for _, piece := range pieces {

@@ -2,11 +2,11 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 	"time"
 
 	"kvsh/cmd/internal/terminal"
-	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/format"
 	"kvsh/format/change"
@@ -26,42 +26,96 @@ func ChangeLines(o *format.Options, family string, d history.Difference) []strin
 		Removed: func(text string) string { return terminal.Paint(o, terminal.Red, text) },
 		Added:   func(text string) string { return terminal.Paint(o, terminal.Green, text) },
 	}
-	key, _ := format.Brief(format.Column{Name: "key"}, []byte(d.Key), o.Width/2)
-	if family != "" {
-		key = format.Safe(family) + "/" + key
-	}
-	heading := diffSign(d) + " " + key
-	used := format.Width(heading) + 1
-	withValue := func(e *engine.Entry) string {
-		room := 0
-		if o.Width > 0 {
-			room = max(o.Width-used, 1)
+	heading := newKeyLines(o.Width, diffSign(d)+" ", family, d.Key)
+	if d.Old == nil || d.New == nil {
+		if e := cmp.Or(d.Old, d.New); e != nil { // the history may no longer have the value that was deleted
+			heading.addValue(e.Value, "")
 		}
-		value, _ := format.Brief(format.Column{Name: "value"}, e.Value, room)
-		return heading + " " + value
-	}
-	switch {
-	case d.Old == nil:
-		return []string{view.Added(withValue(d.New))}
-	case d.New == nil:
-		return []string{view.Removed(withValue(d.Old))}
+		paint := view.Added
+		if d.New == nil {
+			paint = view.Removed
+		}
+		for i, line := range heading.lines {
+			heading.lines[i] = paint(line)
+		}
+		return heading.lines
 	}
 
 	var parts []change.Part
 	if bytes.Equal(d.Old.Value, d.New.Value) {
-		heading = withValue(d.New)
-	} else if parts = change.Parts(d.Old.Value, d.New.Value); len(parts) == 0 {
-		heading += " (only reformatted)"
+		heading.addValue(d.New.Value, "")
+	} else if parts = view.Parts(d.Old.Value, d.New.Value); len(parts) == 0 {
+		heading.add(" (only reformatted)")
 	}
 	if len(parts) == 1 && parts[0].Name == "" {
-		if text, fits := view.Inline(parts[0], used); fits {
-			heading, parts = heading+" "+text, nil
+		if text, fits := view.Inline(parts[0], heading.used()+1); fits {
+			heading.extend(" " + text)
+			parts = nil
 		}
 	}
 	if !d.Old.Expires.Equal(d.New.Expires) {
 		parts = append(parts, expiryPart(d.Old.Expires, d.New.Expires))
 	}
-	return append([]string{heading}, view.Lines(parts)...)
+	return append(heading.lines, view.Lines(parts)...)
+}
+
+// keyLines lays out a key and what follows it. Changes are written one at a time, so it is not known which part of a key
+// tells it from the next. A long key is therefore wrapped instead of shortened.
+type keyLines struct {
+	width int // columns of the terminal; 0: no limit
+	lines []string
+}
+
+// continuation indents the lines after the first.
+const continuation = "      "
+
+func newKeyLines(width int, lead, family, key string) *keyLines {
+	name := format.Word([]byte(key))
+	if family != "" {
+		name = format.Safe(family) + "/" + name
+	}
+	k := &keyLines{width: width, lines: []string{lead + name}}
+	if !k.fits("") {
+		k.lines = nil
+		for _, line := range format.Wrap(name, max(width-len(continuation), 1)) {
+			k.lines = append(k.lines, lead+line)
+			lead = continuation
+		}
+	}
+	return k
+}
+
+// used returns how many columns the last line takes.
+func (k *keyLines) used() int { return format.Width(k.lines[len(k.lines)-1]) }
+
+func (k *keyLines) fits(text string) bool {
+	return k.width == 0 || k.used()+format.Width(text) <= k.width
+}
+
+// extend appends text to the last line.
+func (k *keyLines) extend(text string) { k.lines[len(k.lines)-1] += text }
+
+// add appends text to the last line if it fits, and otherwise starts a new line with it.
+func (k *keyLines) add(text string) {
+	if k.fits(text) {
+		k.extend(text)
+		return
+	}
+	k.lines = append(k.lines, continuation+strings.TrimLeft(text, " "))
+}
+
+// addValue appends a value, shortened to fit, and a note. If the key leaves little room, a long value gets its own line.
+func (k *keyLines) addValue(value []byte, note string) {
+	room := 0
+	if k.width > 0 {
+		room = k.width - k.used() - len(" ") - len(note)
+		if room < k.width/4 {
+			room = max(k.width-len(continuation), 1)
+		}
+	}
+	text, _ := format.Brief(format.Column{Name: "value"}, value, room)
+	k.add(" " + text)
+	k.add(note)
 }
 
 // ChangeText returns ChangeLines as one text without a final newline.

@@ -81,10 +81,10 @@ func DiffRowsWith(s *session.Session, o format.Options) (write func(family strin
 
 func diffSign(d history.Difference) string {
 	switch {
-	case d.Old == nil:
-		return "+"
 	case d.New == nil:
 		return "-"
+	case d.Old == nil:
+		return "+"
 	}
 	return "~"
 }

@@ -325,7 +325,7 @@ func (w *CommitWriter) writeHeading(r *repair.Record) {
 }
 
 // WriteHeading writes the first line of a transaction for people, with extra after the author. If the message does not fit, it
-// follows on lines of its own.
+// follows on lines of its own. Lines that are wider than the terminal are wrapped.
 func WriteHeading(w io.Writer, o *format.Options, c *engine.Commit, extra string) {
 	rev := fmt.Sprintf("rev %d", c.Rev)
 	rest := fmt.Sprintf("  %s  %s%s", c.Stamp.Time().Local().Format(time.DateTime), format.Safe(c.Author), extra)
@@ -336,32 +336,30 @@ func WriteHeading(w io.Writer, o *format.Options, c *engine.Commit, extra string
 		rest = strings.TrimRight(rest+first, " ")
 		message = nil
 	}
-	fmt.Fprintln(w, terminal.Paint(o, terminal.Yellow, rev)+rest)
-	for _, line := range message {
-		fmt.Fprintln(w, strings.TrimRight("    "+format.Safe(line), " "))
+	heading := strings.Join(format.Wrap(rev+rest, o.Width), "\n")
+	fmt.Fprintln(w, strings.Replace(heading, rev, terminal.Paint(o, terminal.Yellow, rev), 1))
+	const indent = "    "
+	for _, paragraph := range message {
+		for _, line := range format.Wrap(format.Safe(paragraph), max(o.Width-len(indent), 0)) {
+			fmt.Fprintln(w, strings.TrimRight(indent+line, " "))
+		}
 	}
 }
 
 func (w *CommitWriter) changeLine(e *engine.Write) string {
-	family := ""
-	if e.Family != "" {
-		family = e.Family + "/"
-	}
-	key, used := format.Brief(format.Column{Name: "key"}, []byte(e.Key), w.output.Width/2)
-	key = family + key
+	op, color := OpName(e.Delete), terminal.Green
 	if e.Delete {
-		return "  " + terminal.Paint(&w.output, terminal.Red, "del") + " " + key
+		color = terminal.Red
 	}
-	until := ""
-	if !e.Expires.IsZero() {
-		until = "  (until " + e.Expires.Local().Format(time.DateTime) + ")"
+	k := newKeyLines(w.output.Width, "  "+op+" ", e.Family, e.Key)
+	switch {
+	case e.Delete:
+	case e.Expires.IsZero():
+		k.addValue(e.Value, "")
+	default:
+		k.addValue(e.Value, "  (until "+e.Expires.Local().Format(time.DateTime)+")")
 	}
-	room := 0
-	if w.output.Width > 0 {
-		room = max(w.output.Width-len("  set  ")-len(family)-used-len(until), 1)
-	}
-	value, _ := format.Brief(format.Column{Name: "value"}, e.Value, room)
-	return "  " + terminal.Paint(&w.output, terminal.Green, "set") + " " + key + " " + value + until
+	return strings.Replace(strings.Join(k.lines, "\n"), op, terminal.Paint(&w.output, color, op), 1)
 }
 
 // reportUnreadable reports a damaged transaction, and the keys that it probably changed.
