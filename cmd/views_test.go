@@ -61,6 +61,14 @@ func TestViewsTellKeysApart(t *testing.T) {
 	}
 }
 
+func TestTreeTellsPatternsApart(t *testing.T) {
+	filler := strings.Repeat("long", 30)
+	db := scriptedDB(t, fmt.Sprintf("mset %[1]snorth%[1]s:a 1 %[1]ssouth%[1]s:a 1", filler))
+	if screen := screenOf(t, 80, db, "tree"); !strings.Contains(screen, "north") || !strings.Contains(screen, "south") {
+		t.Errorf("the patterns look alike:\n%s", screen)
+	}
+}
+
 func TestNullLooksDifferentFromEmptyAndMissing(t *testing.T) {
 	db := scriptedDB(t, `mset a {"n":1,"x":null} b {"n":1,"x":""} c {"n":1} d {"n":1,"x":"null"}`)
 	for command, want := range map[string]string{

@@ -46,7 +46,8 @@ func (m *menu) items(columns, rows int) []item {
 	for i := top; i < top+m.pageSize; i++ {
 		c := m.candidates[i]
 		parts := []string{names[i]}
-		if c.Note != "" {
+		isWhole := names[i] == words.Quote(c.Text)
+		if c.Note != "" && isWhole {
 			parts = append(parts, c.Note)
 		}
 		items = append(items, item{parts: parts, selected: i == m.selected})

@@ -15,7 +15,7 @@ import (
 const minSegment = 5
 
 // Fit returns the names, each in at most width columns of a terminal. Each name is one line of printable text, and may be
-// in quotes.
+// indented or in quotes.
 //
 // A name that is too wide is divided into segments wherever another name branches off from it, as in a radix tree. The
 // longest segments then lose their middle. That keeps both ends of the name, and the places where it differs from the others.
@@ -36,8 +36,8 @@ func Fit(names []string, width int) []string {
 	return fitted
 }
 
-// unquoted removes the opening quote, which would make a name differ from a bare name at its first byte.
-func unquoted(name string) string { return strings.TrimLeft(name, `"'`) }
+// unquoted removes indentation and an opening quote, which would make a name differ from a bare name at its first byte.
+func unquoted(name string) string { return strings.TrimLeft(name, ` "'`) }
 
 // sortNames returns the distinct names in order, and how many bytes each shares with the next.
 func sortNames(names []string) (sorted []string, shared []int) {
@@ -72,14 +72,14 @@ func branches(shared []int, index int) []int {
 	return slices.Sorted(slices.Values(append(before, after...)))
 }
 
-// split divides a name before each character that contains one of the offsets, which do not count an opening quote.
+// split divides a name before each character that contains one of the offsets, which count from the start of the unquoted name.
 func split(name string, offsets []int) []string {
-	quotes := len(name) - len(unquoted(name))
+	lead := len(name) - len(unquoted(name))
 	var segments []string
 	start, end := 0, 0
 	for g := displaywidth.StringGraphemes(name); g.Next(); {
 		next := end + len(g.Value())
-		for len(offsets) > 0 && quotes+offsets[0] < next {
+		for len(offsets) > 0 && lead+offsets[0] < next {
 			offsets = offsets[1:]
 			if end > start {
 				segments = append(segments, name[start:end])
