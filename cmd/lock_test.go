@@ -11,7 +11,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
@@ -81,27 +80,14 @@ func TestLockBelongsToTheJob(t *testing.T) {
 func TestLockKillsAtTheSecondSignal(t *testing.T) {
 	path := testDirectory(t)
 	holder := kvshProcess(t, path, "lock", "a", "--", "sh", "-c", "trap '' TERM; sleep 600 & echo begun; wait")
-	out, in := testPipe(t)
-	holder.Stdout, holder.Stderr = in, in
-	if err := holder.Start(); err != nil {
-		t.Fatal(err)
-	}
-	in.Close()
-	w := &testWorker{holder, bufio.NewReader(out)}
+	w := startPiped(t, holder)
 	w.wantLine(t, "begun")
 	_ = holder.Process.Signal(syscall.SIGTERM)
 	w.wantLine(t, `waiting for the processes of "sh" to end`)
 	exited := make(chan error)
 	go func() { exited <- holder.Wait() }()
-	for { // a signal that follows the first one closely counts as a duplicate
-		_ = holder.Process.Signal(syscall.SIGTERM)
-		select {
-		case <-exited:
-			w.wantLine(t, "") // no process has the pipe open any more
-			return
-		case <-time.After(time.Second):
-		}
-	}
+	signalUntil(holder.Process, syscall.SIGTERM, exited)
+	w.wantLine(t, "") // no process has the pipe open any more
 }
 
 // A signal to the whole process group reaches the program once, so it does not abort the cleanup.

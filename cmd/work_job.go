@@ -117,6 +117,7 @@ func (w *worker) start(ctx context.Context, c *claim) error {
 	}
 	command.Stdout, command.Stderr, command.Policy, command.Pool = w.stdout, w.stderr, child.Job, &w.pool
 	command.Notice, command.Name = w.s.Note, c.key
+	command.WillRetry = c.tries+1 < w.maxTries
 	trying, endTry := context.WithCancelCause(ctx)
 	run, err := w.s.StartProgram(trying, c.lock.cover(command))
 	if err != nil {
@@ -271,12 +272,15 @@ func (w *worker) giveUp(c *claim) {
 }
 
 // release frees the lock of a job and removes its file. A daemon that has inherited the lock keeps only the removed file, and so
-// blocks nobody.
+// blocks nobody. But a stray may be a part of the job, so it keeps the job locked, as under flock(1).
 func (w *worker) release(c *claim) {
 	if c.lock.File != nil && !c.MayHaveStrays {
 		_ = os.Remove(c.lock.File.Name()) // or removeFreeJobLocks does
 	}
 	c.lock.release()
+	if c.lock.File != nil && c.MayHaveStrays {
+		lockfile.RemoveIfFree(w.s.Path(), jobLockName(w.s, c.key))
+	}
 }
 
 // jobHolder says where a job is running, or returns "" if it is not. It takes no lock on a server, and creates no file.

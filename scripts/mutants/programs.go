@@ -9,8 +9,28 @@ var programMutants = []mutant{
 	},
 	{
 		name: "keeper: outlasts the processes of a failed program", promise: "P6 two runs never overlap", file: "cmd/internal/child/run.go",
-		old: "(r.status == 0 || r.command.Lock.ProgramOnly)", new: "true",
+		old: "	case r.command.WillRetry:", new: "	case false:",
 		tests: "^TestWhoSurvivesTheProgram$",
+	},
+	{
+		name: "keeper: outlasts the processes of a stopped program", promise: "P6 two runs never overlap", file: "cmd/internal/child/run.go",
+		old: "case r.command.Lock.ProgramOnly, r.stopped == nil && r.status == 0:", new: "case true:",
+		tests: "^TestStopSparesOnlyOtherSessions$",
+	},
+	{
+		name: "keeper: spares what no lock covers", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/run.go",
+		old: "case r.command.Lock.ProgramOnly, r.stopped", new: "case r.stopped",
+		tests: "^TestStopSparesWhatNoLockCovers$",
+	},
+	{
+		name: "keeper: stops a logger last", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/keeper.go",
+		old: "r.lastFed[p.pid] = time.Now()", new: "",
+		tests: "^TestStopSparesLoggers$",
+	},
+	{
+		name: "work: leaves the lock file to the daemon of a stopped job", promise: "P6 two runs never overlap", file: "cmd/work_job.go",
+		old: "c.lock.File != nil && !c.MayHaveStrays", new: "c.lock.File != nil && c.Err == nil",
+		tests: "^TestStoppedJobStaysLockedByItsDaemon$",
 	},
 	{
 		name: "work: keeps a stopped job", promise: "P4 a stopped job is never done", file: "cmd/work_job.go",

@@ -1,11 +1,12 @@
 // Package child owns the programs that commands such as exec, lock and work run, and the processes that those start.
 //
 // Each program is the child of a keeper, a second kvsh process that does nothing else. On Linux the keeper is a subreaper, so
-// the descendants of the program stay below it even if their parents exit. It can therefore signal all of them and tell when
-// the last one has ended. The keeper also holds the run's lock file, and stops the run if kvsh is killed.
+// the descendants of the program stay below it even if their parents exit. It can therefore tell when the last one has ended.
+// The keeper also holds the run's lock file, and stops the run if kvsh is killed.
 //
-// A process that starts a session of its own is a daemon, and no longer belongs to the run. Neither does anything that a
-// successful program leaves behind.
+// Stopping follows systemd's KillMode=mixed: a signal goes to the program alone, and only SIGKILL goes to all processes.
+// What the program leaves behind gets SIGTERM only to keep two runs from overlapping, that is, if a program under a lock was
+// stopped or will be retried. A process that starts a session of its own is a daemon, and is never signaled.
 //
 //	start.go    starts a program, in a new or reused keeper
 //	run.go      decides when to signal, wait and kill

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -49,8 +50,10 @@ type keptRun struct {
 
 	sentToGroup map[syscall.Signal]bool // signals that the keeper has received, presumably with its whole process group
 	terminated  map[int]bool            // processes that have been sent SIGTERM
+	lastFed     map[int]time.Time       // when another orphan could last write to the stdin of a process
 	isStopped   bool                    // a signal has reached the keeper, or the keeper has sent one
-	isCleaning  bool                    // once the program has exited, terminate what it has left behind
+	isWaiting   bool                    // once the program has exited, wait for what it has left behind
+	isCleaning  bool                    // terminate those processes too
 	patience    time.Duration           // after the exit of the program, before that begins
 	isKilling   bool
 }
@@ -85,12 +88,11 @@ func keep(owner *link) {
 				return
 			case ownerLives:
 				k.obey(m)
-			case k.run == nil || k.run.hasSucceeded():
+			case k.run == nil:
 				return
 			default:
 				orders = nil
-				k.obey(message{kind: orderStop, value: int(syscall.SIGTERM)})
-				k.obey(message{kind: orderCleanUp, value: int(settleTime.Milliseconds())})
+				k.stopWithoutOwner()
 				if k.run.killDelay > 0 {
 					deadline = time.After(k.run.killDelay)
 				}
@@ -107,6 +109,19 @@ func keep(owner *link) {
 		if k.run != nil && k.advance() {
 			poll = time.After(treePoll)
 		}
+		if orders == nil && k.run != nil && k.run.hasExited && !k.run.isCleaning {
+			return // the remaining processes may live on
+		}
+	}
+}
+
+// stopWithoutOwner stops the run after kvsh has died, as kvsh would after SIGTERM.
+func (k *keeper) stopWithoutOwner() {
+	if !k.run.hasExited {
+		k.obey(message{kind: orderStop, value: int(syscall.SIGTERM)})
+	}
+	if k.run.isStopped && !k.run.programOnly {
+		k.obey(message{kind: orderCleanUp, value: int(settleTime.Milliseconds())})
 	}
 }
 
@@ -142,7 +157,7 @@ func (k *keeper) start(l *launch) {
 		return
 	}
 	k.run = &keptRun{launch: l, tree: tree{program: pid}, began: time.Now()}
-	k.run.sentToGroup, k.run.terminated = map[syscall.Signal]bool{}, map[int]bool{}
+	k.run.sentToGroup, k.run.terminated, k.run.lastFed = map[syscall.Signal]bool{}, map[int]bool{}, map[int]time.Time{}
 	k.owner.send(reportStarted, pid)
 	if k.missed != 0 {
 		k.owner.send(reportSignal, int(k.missed))
@@ -200,44 +215,46 @@ func (k *keeper) obey(m message) {
 		return // the order has crossed reportEnded
 	}
 	switch m.kind {
+	case orderWait:
+		r.isWaiting = true
 	case orderCleanUp:
-		r.isCleaning, r.patience = true, time.Duration(m.value)*time.Millisecond
+		r.isWaiting, r.isCleaning, r.patience = true, true, time.Duration(m.value)*time.Millisecond
 	case orderKill:
-		r.isCleaning, r.isKilling = true, true
-	case orderForward:
+		r.isWaiting, r.isCleaning, r.isKilling = true, true, true
+	case orderForward, orderStop:
 		k.catchUpOnSignals()
-		r.forward(syscall.Signal(m.value))
-	case orderStop:
-		k.catchUpOnSignals()
-		r.stop(syscall.Signal(m.value))
+		sig := syscall.Signal(m.value)
+		if m.kind == orderStop {
+			r.stop(sig)
+		} else if r.programLacks(sig) {
+			_ = syscall.Kill(r.program, sig)
+		}
+		delete(r.sentToGroup, sig)
 	}
 }
 
-// forward sends sig to the program, unless it has received it with the process group, as after Ctrl-C.
-func (r *keptRun) forward(sig syscall.Signal) {
+// programLacks reports whether the program is running and has not received sig with the process group, as it has after Ctrl-C.
+// Sending the signal again would abort the cleanup of a script.
+func (r *keptRun) programLacks(sig syscall.Signal) bool {
 	group, _ := syscall.Getpgid(r.program)
 	hasIt := r.sentToGroup[sig] && group == syscall.Getpgrp()
-	delete(r.sentToGroup, sig)
-	if !r.hasExited && !hasIt {
-		_ = syscall.Kill(r.program, sig)
-	}
+	return !r.hasExited && !hasIt
 }
 
-// stop sends sig to the processes that have not received it yet. Sending it again would abort the cleanup of a script.
-// So would the death of the script's logger, which ends by itself when the script does.
+// stop sends sig to the program, which decides about its children.
 func (r *keptRun) stop(sig syscall.Signal) {
 	r.isStopped = true
-	for _, p := range r.members(!r.hasExited) {
-		hasIt := r.sentToGroup[sig] && p.group == syscall.Getpgrp()
-		switch {
-		case p.isLogger:
-		case !hasIt:
-			r.signal(p.pid, sig)
-		case sig == syscall.SIGTERM:
-			r.terminated[p.pid] = true
+	members := r.members(!r.hasExited) // on some systems, this is the last chance to find them
+	if sig == syscall.SIGTERM && r.sentToGroup[sig] {
+		for _, p := range members {
+			if p.group == syscall.Getpgrp() {
+				r.terminated[p.pid] = true
+			}
 		}
 	}
-	delete(r.sentToGroup, sig)
+	if r.programLacks(sig) {
+		r.signal(r.program, sig)
+	}
 }
 
 // signal sends sig to a process, but SIGTERM only once.
@@ -251,8 +268,6 @@ func (r *keptRun) signal(pid int, sig syscall.Signal) {
 	_ = syscall.Kill(pid, sig)
 	_ = syscall.Kill(pid, syscall.SIGCONT) // a suspended process would not see it
 }
-
-func (r *keptRun) hasSucceeded() bool { return r.hasExited && r.status == 0 && !r.isStopped }
 
 // advance collects the children that have exited, and takes the next step towards the end of the run. It reports whether it
 // must be called again even if nothing happens.
@@ -268,10 +283,10 @@ func (k *keeper) advance() (mustPoll bool) {
 	case r.hasExited && !hasChildren && !r.mayHaveOrphans():
 		k.end()
 		return false
-	case justExited && !r.isCleaning:
+	case justExited && !r.isWaiting:
 		k.owner.send(reportExited, int(r.status))
 		return false
-	case !r.isKilling && !(r.hasExited && r.isCleaning):
+	case !r.isKilling && !(r.hasExited && r.isWaiting):
 		return false
 	}
 	members := r.members(!r.hasExited)
@@ -279,16 +294,29 @@ func (k *keeper) advance() (mustPoll bool) {
 		k.end()
 		return false
 	}
-	for _, p := range members {
-		switch {
-		case r.isKilling:
+	switch {
+	case r.isKilling:
+		for _, p := range members {
 			r.signal(p.pid, syscall.SIGKILL)
-		case p.isOrphan && time.Since(r.exitedAt) >= r.patience:
-			// Its children may be the commands with which it cleans up. Their turn comes when it has exited.
+		}
+	case r.isCleaning:
+		r.terminateOrphans(members)
+	}
+	return true
+}
+
+// terminateOrphans sends SIGTERM to the members whose parent has exited. Their children may be the commands with which they
+// clean up, so their turn comes later. A logger goes last, or the process that writes to it would die of SIGPIPE.
+func (r *keptRun) terminateOrphans(members []process) {
+	orphans := slices.DeleteFunc(members, func(p process) bool { return !p.isOrphan })
+	for _, p := range orphans {
+		if slices.ContainsFunc(orphans, p.readsFrom) {
+			r.lastFed[p.pid] = time.Now()
+		}
+		if time.Since(r.exitedAt) >= r.patience && time.Since(r.lastFed[p.pid]) >= settleTime {
 			r.signal(p.pid, syscall.SIGTERM)
 		}
 	}
-	return true
 }
 
 // reap collects the children that have exited, and reports whether there are others.

@@ -30,9 +30,10 @@ type kind byte
 // kvsh sends the orders, and the keeper sends the reports.
 const (
 	orderStart   kind = iota // start a program
-	orderForward             // send the signal in value to the program alone
-	orderStop                // send the signal in value to all processes of the run
-	orderCleanUp             // after reportExited: terminate the processes that remain value milliseconds after the exit
+	orderForward             // send the signal in value to the program, unless its process group has received it
+	orderStop                // the same, for a signal that stops the run
+	orderWait                // after reportExited: wait for the remaining processes, but do not signal them
+	orderCleanUp             // the same, but terminate those that remain value milliseconds after the exit
 	orderLeave               // after reportExited: exit, and leave the remaining processes alone
 	orderKill                // kill all processes of the run
 
@@ -49,6 +50,7 @@ type launch struct {
 	args, env    []string
 	files        []int         // descriptors of stdin, stdout, stderr and, optionally, a lock file
 	inheritsLock bool          // the program gets the lock file too
+	programOnly  bool          // if kvsh dies, what the program leaves behind may live on
 	killDelay    time.Duration // between SIGTERM and SIGKILL if kvsh dies; 0: no SIGKILL
 }
 
@@ -57,14 +59,17 @@ const (
 	maxFiles      = standardFiles + 1
 )
 
-// encode returns killDelay (8 bytes), the number of arguments (4) and inheritsLock (1), followed by the path, the arguments
-// and the environment with NULs between them. The files travel as ancillary data.
+// encode returns killDelay (8 bytes), the number of arguments (4), inheritsLock (1) and programOnly (1), followed by the path,
+// the arguments and the environment with NULs between them. The files travel as ancillary data.
 func (l *launch) encode() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(l.killDelay))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(l.args)))
-	b = append(b, 0)
+	b = append(b, 0, 0)
 	if l.inheritsLock {
 		b[12] = 1
+	}
+	if l.programOnly {
+		b[13] = 1
 	}
 	b = append(b, l.path...)
 	for _, texts := range [][]string{l.args, l.env} {
@@ -76,11 +81,11 @@ func (l *launch) encode() []byte {
 }
 
 func decodeLaunch(b []byte, files []int) *launch {
-	texts := strings.Split(string(b[13:]), "\x00")
+	texts := strings.Split(string(b[14:]), "\x00")
 	envStart := 1 + binary.LittleEndian.Uint32(b[8:])
 	return &launch{
 		path: texts[0], args: texts[1:envStart], env: texts[envStart:], files: files,
-		inheritsLock: b[12] == 1, killDelay: time.Duration(binary.LittleEndian.Uint64(b)),
+		inheritsLock: b[12] == 1, programOnly: b[13] == 1, killDelay: time.Duration(binary.LittleEndian.Uint64(b)),
 	}
 }
 

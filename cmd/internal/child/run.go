@@ -15,8 +15,8 @@ import (
 	"kvsh/cmd/internal/terminal"
 )
 
-// A Policy says how a run is stopped. The first signal to kvsh is passed on to all processes of the run, a second one kills
-// them, and a third one ends kvsh. A deadline counts as SIGTERM. The policies differ in when SIGKILL follows unasked:
+// A Policy says how a run is stopped. A signal to kvsh is passed on to the program. A second SIGTERM kills all processes of
+// the run, and a third one ends kvsh. A deadline counts as SIGTERM. The policies differ in when SIGKILL follows unasked:
 //
 //	             after SIGINT  after SIGTERM or SIGHUP  after a deadline  after a lost lease
 //	Ordinary     never         grace                    grace             leaseGrace
@@ -29,7 +29,7 @@ const (
 	Ordinary    Policy = iota
 	Patient            // the program may take as long as it needs to clean up
 	Job                // the program is not interactive, so Ctrl-C always means stop
-	Transparent        // signals do not stop the run: every one goes to the program alone
+	Transparent        // signals do not stop the run: every one is passed on, even a second SIGTERM
 )
 
 // grace is how long processes may take to exit after they have been told to. Tests shorten it.
@@ -54,7 +54,7 @@ const (
 
 // grace returns the delay between SIGTERM and SIGKILL, or 0 if there is no SIGKILL.
 func (p Policy) grace() time.Duration {
-	if p == Patient {
+	if p == Patient || p == Transparent {
 		return 0
 	}
 	return grace
@@ -78,16 +78,18 @@ type Run struct {
 	streams  streams
 	signals  chan os.Signal
 
-	stopped    error
-	hasExited  bool               // the program has; other processes may not have
-	status     syscall.WaitStatus // of the program, once it has exited
-	isEnding   bool               // the processes are expected to exit
-	lastSignal time.Time          // zero before the first signal
-	isKilled   bool               // by a second signal
-	killAt     time.Time          // zero: never
-	heldBack   syscall.Signal     // is sent when passOn fires
+	stopped   error
+	hasExited bool               // the program has; other processes may not have
+	status    syscall.WaitStatus // of the program, once it has exited
+	isEnding  bool               // the processes are expected to exit
+	isKilled  bool               // by a second signal
+	killAt    time.Time          // zero: never
+
+	received map[syscall.Signal]time.Time // when each signal last reached kvsh
+	heldBack []syscall.Signal             // are sent when passOn fires
 
 	passOn, kill, slow <-chan time.Time
+	leave              <-chan time.Time // ends the wait for what a failed program has left behind; nil in other cases
 }
 
 // A Result says how a run has ended.
@@ -96,18 +98,19 @@ type Result struct {
 	Stopped error // why the run was told to stop, or nil. If it was, the exit status says nothing about the work.
 	Err     error // the output could not be written, or the keeper was killed
 
-	// MayHaveStrays is set if processes may have survived the run unseen. Only an inherited lock file still covers them.
+	// MayHaveStrays is set if a part of the program's work may still be going on, unseen or as a daemon.
+	// Only an inherited lock file still covers them.
 	MayHaveStrays bool
 }
 
-// Finish waits until the run is over. If the program succeeds, that is when it exits. If the run is stopped, or fails while it
-// holds a lock, that is when all of its processes have ended. Any goroutine may call Finish.
+// Finish waits until the program has exited, and for its other processes as Lock describes. Any goroutine may call it.
 func (r *Run) Finish() Result {
 	err := r.supervise()
 	r.releaseSignals()
 	result := Result{Failure: exit.OfProgram(r.status), Stopped: r.stopped}
-	wasCutShort := r.stopped != nil || exit.Status(result.Failure) >= exit.Timeout // or higher, as after a signal
-	result.MayHaveStrays = err != nil || wasCutShort && !adoptsOrphans
+	wasStopped := r.stopped != nil || r.ctx.Err() != nil
+	wasCutShort := exit.Status(result.Failure) >= exit.Timeout // or higher, as after a signal
+	result.MayHaveStrays = err != nil || wasStopped || wasCutShort && !adoptsOrphans
 	result.Err = cmp.Or(err, r.streams.finish(r.ctx))
 	return result
 }
@@ -148,11 +151,17 @@ func (r *Run) supervise() error {
 			r.onCancel(context.Cause(r.ctx))
 		case <-lost:
 			lost = nil
-			r.stop(r.command.Lock.Lost(), syscall.SIGTERM, leaseGrace)
+			r.terminate(r.command.Lock.Lost(), leaseGrace)
 		case sig := <-r.signals:
 			r.onSignal(sig.(syscall.Signal))
 		case <-r.passOn:
-			r.keeper.send(orderStop, int(r.heldBack))
+			for _, sig := range r.heldBack {
+				r.keeper.send(orderStop, int(sig))
+			}
+			r.heldBack = nil
+		case <-r.leave:
+			r.keeper.leave()
+			return nil
 		case <-r.kill:
 			r.keeper.send(orderKill, 0)
 		case <-r.slow:
@@ -164,7 +173,9 @@ func (r *Run) supervise() error {
 func (r *Run) waitingText() string {
 	name := quote.Word(cmp.Or(r.command.Name, r.command.Words[0]))
 	text := "waiting for the processes of " + name + " to end"
-	if r.stopped == nil {
+	if r.leave != nil {
+		text += fmt.Sprintf(", for at most %v", grace)
+	} else if r.stopped == nil {
 		text += fmt.Sprintf("; they get SIGTERM after %v", grace)
 	}
 	return text
@@ -180,17 +191,20 @@ func (r *Run) onReport(m message) (isOver bool) {
 	case m.kind == reportEnded:
 		r.command.Pool.put(r.keeper)
 		return true
-	case r.stopped == nil && (r.status == 0 || r.command.Lock.ProgramOnly):
-		r.keeper.send(orderLeave, 0)
-		r.keeper.close()
+	case r.command.Lock.ProgramOnly, r.stopped == nil && r.status == 0:
+		r.keeper.leave()
 		return true
+	case r.stopped != nil:
+		r.keeper.send(orderCleanUp, int(settleTime.Milliseconds()))
+		r.awaitEnd(r.command.Policy.grace())
+	case r.command.WillRetry:
+		r.keeper.send(orderCleanUp, int(grace.Milliseconds()))
+		r.awaitEnd(2 * grace)
+	default:
+		r.keeper.send(orderWait, 0)
+		r.leave = time.After(grace)
+		r.awaitEnd(0)
 	}
-	patience, killDelay := settleTime, r.command.Policy.grace()
-	if r.stopped == nil {
-		patience, killDelay = grace, 2*killDelay
-	}
-	r.keeper.send(orderCleanUp, int(patience.Milliseconds()))
-	r.awaitEnd(killDelay)
 	return false
 }
 
@@ -209,22 +223,14 @@ func (r *Run) onKeeperSignal(sig syscall.Signal) {
 }
 
 func (r *Run) onCancel(cause error) {
-	policy := r.command.Policy
 	sig, isSignal := errors.AsType[proc.SignalError](cause)
 	switch {
 	case isSignal:
-		r.stopped = cause
-		r.heldBack, r.passOn = syscall.Signal(sig), time.After(groupDelay)
-		r.awaitEnd(policy.grace())
-	case !errors.Is(cause, context.Canceled):
-		r.stop(cause, syscall.SIGTERM, grace)
-	case policy == Job:
-		r.stop(cause, syscall.SIGINT, grace)
-	case !r.terminal.InTerminal:
-		r.stop(cause, syscall.SIGINT, 0)
+		r.interrupt(cause, syscall.Signal(sig))
+	case errors.Is(cause, context.Canceled):
+		r.interrupt(cause, syscall.SIGINT)
 	default:
-		r.stopped = cause
-		r.keeper.send(orderStop, int(syscall.SIGINT)) // the program may choose to go on
+		r.terminate(cause, grace)
 	}
 }
 
@@ -233,18 +239,16 @@ func (r *Run) onSignal(sig syscall.Signal) {
 		r.keeper.send(orderForward, int(sig))
 		return
 	}
-	isFirst := r.lastSignal.IsZero()
-	if !isFirst && time.Since(r.lastSignal) < repeatDelay {
+	isFirst := len(r.received) == 0
+	previous, isRepeated := r.received[sig]
+	if isRepeated && time.Since(previous) < repeatDelay {
 		return
 	}
-	r.lastSignal = time.Now()
-	isForProgram := sig == syscall.SIGINT && r.terminal.InTerminal && r.command.Policy != Job && !r.hasExited
+	r.received[sig] = time.Now()
 	switch {
 	case isFirst: // it ends the context
-	case isForProgram:
-		r.keeper.send(orderStop, int(sig))
-	case !r.isEnding && sig != syscall.SIGINT: // the program has outlived a Ctrl-C
-		r.onCancel(proc.CauseOf(sig))
+	case !isRepeated || !r.killsIfRepeated(sig):
+		r.interrupt(proc.CauseOf(sig), sig)
 	case !r.isKilled:
 		r.isKilled = true
 		r.keeper.send(orderKill, 0)
@@ -253,10 +257,52 @@ func (r *Run) onSignal(sig syscall.Signal) {
 	}
 }
 
-func (r *Run) stop(cause error, sig syscall.Signal, killDelay time.Duration) {
+// killsIfRepeated reports whether sig can only mean stop. A server may take SIGHUP as a request to reload, and an interactive
+// program has its own use for Ctrl-C.
+func (r *Run) killsIfRepeated(sig syscall.Signal) bool {
+	if sig == syscall.SIGINT {
+		return r.command.Policy == Job || r.hasExited
+	}
+	return sig == syscall.SIGTERM
+}
+
+// interrupt stops the run because kvsh has received sig.
+func (r *Run) interrupt(cause error, sig syscall.Signal) {
+	if !r.markStopped(cause) {
+		return
+	}
+	r.heldBack, r.passOn = append(r.heldBack, sig), time.After(groupDelay)
+	switch policy := r.command.Policy; {
+	case sig == syscall.SIGHUP && policy == Patient: // the program may reload and go on
+	case sig != syscall.SIGINT || policy == Job:
+		r.awaitEnd(policy.grace())
+	case !r.terminal.InTerminal: // on a terminal, the program may choose to go on
+		r.awaitEnd(0)
+	}
+}
+
+// terminate stops the run for a reason other than a signal.
+func (r *Run) terminate(cause error, killDelay time.Duration) {
+	if r.markStopped(cause) {
+		r.keeper.send(orderStop, int(syscall.SIGTERM))
+		r.awaitEnd(killDelay)
+	}
+}
+
+// markStopped records why the run is stopped. It returns false if there is nothing to stop, because the program has already
+// failed by itself and its processes may live on. Then it ends the wait for them, except for a job, which may be run again.
+func (r *Run) markStopped(cause error) bool {
+	if r.leave != nil {
+		if r.command.Policy != Job {
+			r.leave = time.After(0)
+		}
+		return false
+	}
 	r.stopped = cause
-	r.keeper.send(orderStop, int(sig))
-	r.awaitEnd(killDelay)
+	if r.hasExited {
+		r.keeper.send(orderCleanUp, int(settleTime.Milliseconds()))
+	}
+	return true
 }
 
 // awaitEnd schedules SIGKILL, unless killDelay is 0 or it is due earlier already, and the notice.

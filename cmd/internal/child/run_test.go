@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -102,31 +103,57 @@ func TestWhoSurvivesTheProgram(t *testing.T) {
 	setGrace(t, time.Millisecond)
 	for _, c := range []struct {
 		name     string
-		lock     *Lock
+		command  Command
 		code     int
 		survives bool
 	}{
-		{"success", &Lock{}, 0, true},
-		{"failure", &Lock{}, 3, false},
-		{"failure without a lock", nil, 3, true},
-		{"failure with ProgramOnly", &Lock{ProgramOnly: true}, 3, true},
+		{"success", Command{Lock: &Lock{}, WillRetry: true}, 0, true},
+		{"failure", Command{Lock: &Lock{}}, 3, true},
+		{"failure before a retry", Command{Lock: &Lock{}, WillRetry: true}, 3, false},
+		{"failure without a lock", Command{}, 3, true},
+		{"failure with ProgramOnly", Command{Lock: &Lock{ProgramOnly: true}}, 3, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if !c.survives && !adoptsOrphans {
 				t.Skip("this system does not let the keeper adopt orphans")
 			}
-			s := startScript(t, Command{Lock: c.lock}, survivor+fmt.Sprint("exit ", c.code))
+			s := startScript(t, c.command, survivor+fmt.Sprint("exit ", c.code))
 			s.wantResult(t, c.code, nil)
 			s.wantRest(t, map[bool]string{true: "survived\n"}[c.survives])
 		})
 	}
 }
 
+// With ProgramOnly, a timeout and a lost lease stop nothing but the program.
+func TestStopSparesWhatNoLockCovers(t *testing.T) {
+	s := startScript(t, Command{}, survivor+"echo ready; wait")
+	s.wantLine(t, "ready")
+	s.cancel(context.DeadlineExceeded)
+	s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
+	s.wantRest(t, "survived\n")
+
+	lease, lose := context.WithCancel(t.Context())
+	s = startScript(t, Command{Lock: &Lock{Lease: lease, ProgramOnly: true}}, survivor+"echo ready; wait")
+	s.wantLine(t, "ready")
+	lose()
+	s.wantResult(t, 128+int(syscall.SIGTERM), context.Canceled)
+	s.wantRest(t, "survived\n")
+}
+
+// Once a program has failed by itself, a stop only ends the wait for what it has left behind.
+func TestStopAfterAFailureKillsNothing(t *testing.T) {
+	setGrace(t, time.Hour)
+	var s *script
+	s = startScript(t, Command{Lock: &Lock{}, Notice: func(string) { s.cancel(context.DeadlineExceeded) }}, survivor+"exit 1")
+	s.wantResult(t, 1, nil)
+	s.wantRest(t, "survived\n")
+}
+
 func TestStopSparesOnlyOtherSessions(t *testing.T) {
 	if _, err := exec.LookPath("setsid"); err != nil {
 		t.Skip("setsid is not installed")
 	}
-	s := startScript(t, Command{}, survivor+`setsid sh -c 'echo ready; cat <&9; echo daemon' & wait`)
+	s := startScript(t, Command{Lock: &Lock{}}, survivor+`setsid sh -c 'echo ready; cat <&9; echo daemon' & wait`)
 	s.wantLine(t, "ready")
 	s.cancel(context.DeadlineExceeded)
 	s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
@@ -135,9 +162,8 @@ func TestStopSparesOnlyOtherSessions(t *testing.T) {
 
 // The commands of a trap are not signaled, even after the program has exited and left the trap's shell behind.
 func TestStopLetsScriptsCleanUp(t *testing.T) {
-	var s *script
-	s = startScript(t, Command{Notice: func(string) { s.gate.Close() }},
-		`(trap 'cat <&9 && echo cleaned; exit' TERM; (echo ready; exec sleep 600) & wait) & wait`)
+	s := startScript(t, Command{Lock: &Lock{}},
+		`(trap 'sleep 0.5 && echo cleaned; exit' TERM; (echo ready; exec sleep 600) & wait) & wait`)
 	s.wantLine(t, "ready")
 	s.cancel(context.DeadlineExceeded)
 	s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
@@ -162,21 +188,62 @@ func TestLeftoversMayEndByThemselves(t *testing.T) {
 	s.wantRest(t, "survived\n")
 }
 
-// The logger of a script outlives the signal, so the script's trap does not die of SIGPIPE.
+// The logger of a script outlives the script and its step, so their traps do not die of SIGPIPE.
 func TestStopSparesLoggers(t *testing.T) {
-	if !adoptsOrphans {
-		t.Skip("only Linux shows which pipes a process has open")
+	const cleansUp = `trap "sleep 0.05; echo cleaned; kill \$!; exit" TERM; (echo ready; exec sleep 600) & wait`
+	for _, text := range []string{cleansUp, "(" + cleansUp + "); true"} {
+		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'exec > >(exec cat); `+text+`'`)
+		s.wantLine(t, "ready")
+		s.cancel(context.DeadlineExceeded)
+		s.Finish()
+		s.wantRest(t, "cleaned\n")
 	}
-	s := startScript(t, Command{},
-		`exec bash -c 'exec > >(cat); trap "sleep 0.05; echo cleaned; exit" TERM; (echo ready; exec sleep 600) & wait'`)
-	s.wantLine(t, "ready")
-	s.cancel(context.DeadlineExceeded)
-	s.Finish()
-	s.wantRest(t, "cleaned\n")
 }
 
 // However quickly a program exits after its keeper was signaled, the run counts as stopped.
+// The test acts as the keeper's main loop, and handles the exit while the signal is still waiting in the channel.
 func TestSignalBeforeExitIsNeverMissed(t *testing.T) {
+	reports, owner := pipeOfLinks(t)
+	k := &keeper{owner: owner, signals: make(chan os.Signal, 16)}
+	notify(k.signals, barrierSignal)
+	defer signal.Stop(k.signals)
+	files := make([]int, standardFiles)
+	for i := range files {
+		files[i], _ = syscall.Open(os.DevNull, syscall.O_RDWR|syscall.O_CLOEXEC, 0)
+	}
+	k.start(&launch{path: "/bin/sh", args: []string{"sh", "-c", ""}, files: files})
+	k.signals <- syscall.SIGTERM
+	for k.run != nil && !k.run.hasExited {
+		k.advance()
+	}
+	for _, want := range []kind{reportStarted, reportSignal} {
+		if got := <-reports.messages; got.kind != want {
+			t.Fatalf("the keeper sent a report of kind %d, want %d", got.kind, want)
+		}
+	}
+}
+
+func pipeOfLinks(t *testing.T) (a, b *link) {
+	t.Helper()
+	fileA, fileB, err := socketPair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer fileA.Close()
+	defer fileB.Close()
+	a, errA := newLink(fileA)
+	b, errB := newLink(fileB)
+	if err := errors.Join(errA, errB); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		a.socket.Close()
+		b.socket.Close()
+	})
+	return a, b
+}
+
+func TestSignalToTheKeeperStopsTheRun(t *testing.T) {
 	pool := newPool(t)
 	for range 50 {
 		s := startScript(t, Command{Pool: pool, Policy: Job}, `kill -TERM $PPID`)

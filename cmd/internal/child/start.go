@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/proc"
@@ -30,10 +31,11 @@ type Command struct {
 	// all processes have closed it.
 	Stdout, Stderr io.Writer
 
-	Policy  Policy
-	Lock    *Lock         // may be nil
-	Pool    *Pool         // nil: the program gets a new keeper
-	Started func(pid int) // called once the program has started; may be nil
+	Policy    Policy
+	WillRetry bool          // if the program fails, it is run again, so what it leaves behind has to end
+	Lock      *Lock         // may be nil
+	Pool      *Pool         // nil: the program gets a new keeper
+	Started   func(pid int) // called once the program has started; may be nil
 
 	// Notice tells the user if the run has been stopped or has failed, but is slow to end. It may be nil. Name is what the
 	// notice calls the run, if not by its program.
@@ -41,14 +43,14 @@ type Command struct {
 	Name   string
 }
 
-// A Lock is a lock that must be held for as long as a run lasts. If the program fails, the run lasts until the processes that
-// it has left behind have ended too.
+// A Lock is a lock that must be held for as long as a run lasts. If the program is stopped, the run lasts until the processes
+// that it has left behind have ended too. If it fails, they get the grace period to end by themselves.
 type Lock struct {
 	File      *os.File        // the keeper holds it, so it stays locked if kvsh is killed; may be nil
 	Inherited bool            // the program gets File too
 	Lease     context.Context // for a lock on a server: ends if the lock is lost; may be nil
 
-	// ProgramOnly lets the processes of a failed program live on, without the lock.
+	// ProgramOnly ends the run when the program exits. What it leaves behind lives on, without the lock.
 	ProgramOnly bool
 }
 
@@ -100,7 +102,7 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 	}
 	c.Stdout, c.Stderr = cmp.Or(c.Stdout, t.Out), cmp.Or(c.Stderr, t.Err)
 	c.Lock = cmp.Or(c.Lock, &Lock{ProgramOnly: true})
-	r := &Run{command: c, terminal: t, ctx: ctx, signals: make(chan os.Signal, 16)}
+	r := &Run{command: c, terminal: t, ctx: ctx, signals: make(chan os.Signal, 16), received: map[syscall.Signal]time.Time{}}
 	notify(r.signals, c.Policy.signals()...)
 	proc.SupervisedChildren.Add(1)
 	err = cmp.Or(ctx.Err(), r.streams.open(&c))
@@ -133,7 +135,7 @@ func (r *Run) start(l *launch) (pid int, err error) {
 	if c.Lock.File != nil {
 		l.files, l.inheritsLock = append(l.files, int(c.Lock.File.Fd())), c.Lock.Inherited
 	}
-	l.killDelay = c.Policy.grace()
+	l.programOnly, l.killDelay = c.Lock.ProgramOnly, c.Policy.grace()
 	if c.Lock.Lease != nil {
 		l.killDelay = leaseGrace // only kvsh renews it
 	}
@@ -208,7 +210,10 @@ type keeperProcess struct {
 }
 
 func startKeeper() (*keeperProcess, error) {
-	self, err := executable()
+	self, isCopy, err := executable()
+	if isCopy {
+		defer os.Remove(self)
+	}
 	if err != nil { // as in a chroot without /proc
 		self, err = exec.LookPath(os.Args[0])
 	}
@@ -244,6 +249,12 @@ func socketPair() (a, b *os.File, err error) {
 	syscall.CloseOnExec(fds[0])
 	syscall.CloseOnExec(fds[1])
 	return os.NewFile(uintptr(fds[0]), "socket"), os.NewFile(uintptr(fds[1]), "socket"), nil
+}
+
+// leave makes a keeper exit although its program has left processes behind.
+func (k *keeperProcess) leave() {
+	k.send(orderLeave, 0)
+	k.close()
 }
 
 // close makes a keeper exit, and waits for that. The keeper must be idle or dead, or have been ordered to leave.

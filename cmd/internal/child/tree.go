@@ -2,7 +2,6 @@ package child
 
 import (
 	"os"
-	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -11,11 +10,8 @@ import (
 type process struct {
 	pid, parent    int
 	group, session int
-	files          [standardFiles]string // identify the pipes among stdin, stdout and stderr; empty if unknown
-
-	// Set by members.
-	isOrphan bool // its parent does not belong to the run
-	isLogger bool // it reads the output of its parent, as after exec > >(tee log), or descends from a process that does
+	plumbing            // what the system reveals about its pipes
+	isOrphan       bool // its parent does not belong to the run; set by members
 }
 
 // A tree finds the processes of a run. These are the program and the other descendants of the keeper, except those that have
@@ -52,9 +48,8 @@ func (t *tree) members(programLives bool) []process {
 		p := queue[0]
 		queue = append(queue, children[p.pid]...)
 		if p.session == session || p.session == t.program { // the program itself is never a daemon
-			parent, hasParent := byPid[p.parent]
+			_, hasParent := byPid[p.parent]
 			p.isOrphan = !hasParent
-			p.isLogger = parent.isLogger || p.files[0] != "" && slices.Contains(parent.files[1:], p.files[0])
 			members, byPid[p.pid] = append(members, p), p
 		}
 	}

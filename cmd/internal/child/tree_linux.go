@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,10 +27,19 @@ func programAttributes() *syscall.SysProcAttr {
 }
 
 // executable returns a path to the running executable, which works even after an upgrade has replaced the file.
-func executable() (string, error) {
+func executable() (path string, isCopy bool, err error) {
 	const self = "/proc/self/exe"
-	_, err := os.Stat(self)
-	return self, err
+	_, err = os.Stat(self)
+	return self, false, err
+}
+
+type plumbing struct {
+	files [standardFiles]string // identify the pipes among stdin, stdout and stderr
+}
+
+// readsFrom reports whether the stdin of p is the stdout or stderr of writer, as for the tee in exec > >(tee log).
+func (p process) readsFrom(writer process) bool {
+	return p.files[0] != "" && slices.Contains(writer.files[1:], p.files[0])
 }
 
 // listProcesses returns at least the descendants of this process, including zombies.

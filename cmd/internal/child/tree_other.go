@@ -3,9 +3,12 @@
 package child
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -20,19 +23,56 @@ func becomeKeeper() {}
 
 func programAttributes() *syscall.SysProcAttr { return nil }
 
-func executable() (string, error) { return os.Executable() }
+// ownFile is the running executable, or nil. It is opened at the start, because an upgrade may remove or replace it.
+var ownFile = func() *os.File {
+	path, _ := os.Executable()
+	f, _ := os.Open(path)
+	return f
+}()
+
+// executable returns a path to the running executable. After an upgrade, that is a temporary copy, which the caller removes.
+func executable() (path string, isCopy bool, err error) {
+	path, err = os.Executable()
+	running, statErr := ownFile.Stat()
+	installed, _ := os.Stat(path)
+	if statErr != nil || os.SameFile(running, installed) {
+		return path, false, err
+	}
+	syscall.ForkLock.RLock() // a file cannot be executed while another child has it open for writing
+	defer syscall.ForkLock.RUnlock()
+	f, err := os.CreateTemp("", "keeper-")
+	if err != nil {
+		return "", false, err
+	}
+	_, err = io.Copy(f, io.NewSectionReader(ownFile, 0, running.Size()))
+	if err := errors.Join(err, f.Chmod(0o700), f.Close()); err != nil {
+		return "", false, errors.Join(err, os.Remove(f.Name()))
+	}
+	return f.Name(), true, nil
+}
+
+type plumbing struct {
+	isFilter bool // it is one of the filters
+}
+
+// filters are programs through which scripts commonly send their output.
+var filters = []string{"tee", "cat", "logger", "ts", "awk", "gawk", "sed", "grep", "gzip"}
+
+// readsFrom guesses whether p reads the output of writer, because ps does not show pipes.
+func (p process) readsFrom(writer process) bool { return p.isFilter && !writer.isFilter }
 
 // listProcesses returns the process table, without zombies.
 func listProcesses() []process {
-	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "state=")
+	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "state=", "-o", "ucomm=")
 	ps.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // out of reach of Ctrl-C
 	out, _ := ps.Output()
 	var table []process
 	for line := range strings.Lines(string(out)) {
-		p, state := process{}, ""
-		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.group, &state); err != nil || state[0] == 'Z' {
+		p, state, name := process{}, "", ""
+		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.group, &state, &name); err != nil || state[0] == 'Z' {
 			continue
 		}
+		p.isFilter = slices.Contains(filters, name)
 		var err error
 		p.session, err = unix.Getsid(p.pid)
 		if err == nil { // otherwise it has exited, as ps itself has

@@ -3,6 +3,7 @@ package session
 import (
 	"cmp"
 	"context"
+	"os"
 
 	"kvsh/cmd/internal/child"
 )
@@ -20,17 +21,19 @@ func (s *Session) RunProgram(ctx context.Context, c child.Command) error {
 }
 
 // BecomeProgram is like RunProgram for a command that has nothing left to do afterwards. If it is the only command of the
-// process, the program replaces kvsh. With --timeout or --timer, kvsh has to stay, and forwards every signal.
+// process, the program replaces kvsh. With --timeout or --timer, kvsh has to stay, and forwards every signal. It also
+// stays as process 1 of a container, where the kernel would drop the signals that the program does not handle.
 func (s *Session) BecomeProgram(ctx context.Context, c child.Command) error {
 	isOwnProcess := s.Origin == FromArgs && s.Signals != nil
 	if !isOwnProcess {
+		c.Policy = child.Patient
 		return s.RunProgram(ctx, c)
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	deadline, hasDeadline := ctx.Deadline()
-	if !hasDeadline && !s.Settings.Timer {
+	if !hasDeadline && !s.Settings.Timer && os.Getpid() != 1 {
 		if err := s.Close(); err != nil {
 			return err
 		}
