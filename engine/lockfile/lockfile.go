@@ -164,7 +164,7 @@ const holderBytes = 512
 // arguments, because they may be passwords. An error harms nobody.
 func SetHolder(f *os.File, pid int, program string) {
 	text := fmt.Sprintf("%d\n%s\n%s", pid, time.Now().UTC().Format(time.RFC3339Nano), filepath.Base(program))
-	_ = f.Truncate(0)
+	_ = f.Truncate(int64(min(len(text), holderBytes))) // not to 0, after which ext4 writes the file to disk when it is closed
 	_, _ = f.WriteAt([]byte(text[:min(len(text), holderBytes)]), 0)
 }
 
