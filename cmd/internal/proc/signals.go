@@ -35,7 +35,6 @@ func DieOf(sig syscall.Signal) {
 		}
 		return
 	}
-	unnote(sig)
 	if unix.Kill(os.Getpid(), sig) == nil && !signal.Ignored(sig) {
 		time.Sleep(time.Second) // another thread may take the signal
 	}
@@ -70,25 +69,24 @@ type SignalWatcher struct {
 	Cancel  context.CancelCauseFunc // of the context of the process
 	inShell atomic.Bool
 
-	mu      sync.Mutex            // guards all below
-	signals chan os.Signal        // nil: they are not watched
-	ended   chan struct{}         // closed when endOn returns
-	noted   func() syscall.Signal // of noteSignals; nil: Hold was not called
+	mu      sync.Mutex     // guards all below
+	signals chan os.Signal // nil: they are not watched
+	ended   chan struct{}  // closed when endOn returns
 }
 
 // KeepInterrupts is called when the shell begins. From then on, Ctrl-C cancels only the command that runs, and no longer
 // the context of the process.
 func (w *SignalWatcher) KeepInterrupts() { w.inShell.Store(true) }
 
-// WatchLate calls Watch soon. Watch starts threads, which takes a tenth of the time of a command that writes one key. So
-// such a command calls WatchLate when it begins, and Hold before the commit.
+// WatchLate calls Watch soon. A command that writes one key calls WatchLate when it begins, and Hold before the commit. Until
+// then, a signal can simply end the process.
 func (w *SignalWatcher) WatchLate() { time.AfterFunc(lateWatch, w.Watch) }
 
 // Watch makes the next signal cancel the context of the process. A second call does nothing.
 func (w *SignalWatcher) Watch() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.signals != nil || w.noted != nil {
+	if w.signals != nil {
 		return
 	}
 	w.signals, w.ended = make(chan os.Signal, 1), make(chan struct{})
@@ -108,28 +106,14 @@ func notify(c chan<- os.Signal) {
 }
 
 // Hold keeps the first signal from ending the process until End is called, so that a commit can finish.
-func (w *SignalWatcher) Hold() {
-	w.mu.Lock()
-	if w.signals == nil && w.noted == nil {
-		w.noted = noteSignals(endingSignals)
-	}
-	isHeld := w.noted != nil
-	w.mu.Unlock()
-	if !isHeld {
-		w.Watch()
-	}
-}
+func (w *SignalWatcher) Hold() { w.Watch() }
 
-// End is called when the command has finished. If a signal has arrived since Hold, End cancels the context. A later one has
-// no effect for a moment: the process ends, and its exit code must say what the command did.
+// End is called when the command has finished. If a signal has arrived, the context is canceled when End returns. A later one
+// has no effect for a moment: the process ends, and its exit code must say what the command did.
 func (w *SignalWatcher) End() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.noted != nil {
-		if sig := w.noted(); sig != 0 {
-			w.Cancel(CauseOf(sig))
-		}
-	} else if w.signals != nil {
+	if w.signals != nil {
 		notify(make(chan os.Signal, 1))
 		time.AfterFunc(time.Second, func() { signal.Reset() }) // if stderr blocks
 		signal.Stop(w.signals)
