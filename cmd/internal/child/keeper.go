@@ -234,7 +234,8 @@ func (k *keeper) obey(m message) {
 }
 
 // programLacks reports whether the program is running and has not received sig with the process group, as it has after Ctrl-C.
-// Sending the signal again would abort the cleanup of a script.
+// Sending the signal again would abort the cleanup of a script. The kernel does not say whether a signal was for the group, so
+// one that is sent to kvsh and the keeper by their process IDs looks the same, and is not passed on.
 func (r *keptRun) programLacks(sig syscall.Signal) bool {
 	group, _ := syscall.Getpgid(r.program)
 	hasIt := r.sentToGroup[sig] && group == syscall.Getpgrp()
