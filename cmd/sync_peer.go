@@ -242,7 +242,7 @@ func syncProgram(ctx context.Context, s *session.Session, program []string, part
 		conn, err := dialProgram(ctx, s, program, func(err error) error {
 			var e *exit.Error
 			if err != nil && (wasInSync.Load() || errors.As(err, &e) && e.Code == sshFailed) {
-				return fmt.Errorf("the connection has ended with %w%.0w", err, engine.ErrUnavailable)
+				return engine.Errorf(errors.Join(err, engine.ErrUnavailable), "the connection has ended with %v", err)
 			}
 			return err
 		})

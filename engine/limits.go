@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"strings"
 )
 
@@ -33,10 +32,10 @@ func (txTooLargeError) Unwrap() error { return ErrTooLarge }
 // CheckKey returns an error for a key that is empty or too long.
 func CheckKey(key string) error {
 	if key == "" {
-		return fmt.Errorf("empty key%.0w", ErrInvalid)
+		return Errorf(ErrInvalid, "empty key")
 	}
 	if len(key) > MaxKeySize {
-		return fmt.Errorf("the key is too large (%d bytes; the limit is %d)%.0w", len(key), MaxKeySize, ErrTooLarge)
+		return Errorf(ErrTooLarge, "the key is too large (%d bytes; the limit is %d)", len(key), MaxKeySize)
 	}
 	return nil
 }
@@ -44,7 +43,7 @@ func CheckKey(key string) error {
 // CheckValue returns an error for a value that is too large.
 func CheckValue(value []byte) error {
 	if len(value) > MaxValueSize {
-		return fmt.Errorf("the value is too large (%d bytes; the limit is %d)%.0w", len(value), MaxValueSize, ErrTooLarge)
+		return Errorf(ErrTooLarge, "the value is too large (%d bytes; the limit is %d)", len(value), MaxValueSize)
 	}
 	return nil
 }
@@ -53,13 +52,13 @@ func CheckValue(value []byte) error {
 // the characters A-Z a-z 0-9 _ - and dot.
 func CheckFamily(name string) error {
 	if len(name) > MaxFamilySize {
-		return fmt.Errorf("the column family name is too large (%d bytes; the limit is %d)%.0w", len(name), MaxFamilySize, ErrTooLarge)
+		return Errorf(ErrTooLarge, "the column family name is too large (%d bytes; the limit is %d)", len(name), MaxFamilySize)
 	}
 	for _, c := range []byte(name) {
 		switch {
 		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '_', c == '-', c == '.':
 		default:
-			return fmt.Errorf("column family %q: a name has letters, digits, _ - and . only%.0w", name, ErrInvalid)
+			return Errorf(ErrInvalid, "column family %q: a name has letters, digits, _ - and . only", name)
 		}
 	}
 	return nil

@@ -44,7 +44,7 @@ func (e *scriptRows) begin(dst []byte, _ [][]cell) []byte { return dst }
 
 func (e *scriptRows) row(dst []byte, cells []cell) ([]byte, error) {
 	if e.key < 0 || e.value < 0 || cells[e.key].absent || cells[e.value].absent && e.mode == Env {
-		return dst, fmt.Errorf("mode %s needs keys with their values%.0w", e.mode, ErrMode)
+		return dst, needsValuesError(e.mode)
 	}
 	key, value := cells[e.key].b, cells[e.value].b
 	if e.mode == Env {
@@ -108,3 +108,12 @@ func IsEnvName(name string) bool {
 	}
 	return name != ""
 }
+
+// A needsValuesError is the ErrMode of a mode that can only write keys with their values.
+type needsValuesError Mode
+
+func (e needsValuesError) Error() string {
+	return fmt.Sprintf("mode %s needs keys with their values", Mode(e))
+}
+
+func (needsValuesError) Unwrap() error { return ErrMode }

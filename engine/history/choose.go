@@ -97,7 +97,7 @@ func (u *undo) choose(p Tx) error {
 }
 
 func notYet(rev, newest engine.Rev) error {
-	return fmt.Errorf("no revision %d yet; the newest is %d%.0w", rev, newest, engine.ErrNotYet)
+	return engine.Errorf(engine.ErrNotYet, "no revision %d yet; the newest is %d", rev, newest)
 }
 
 // chooseLast chooses the last n revisions that were written here. It skips those that were merged from another store.
@@ -126,7 +126,7 @@ func (u *undo) chooseLast(p Tx, n int) error {
 		case found == n:
 			return nil
 		case upTo == 0:
-			return fmt.Errorf("there are not that many transactions; this database has made %d%.0w", found, engine.ErrNotYet)
+			return engine.Errorf(engine.ErrNotYet, "there are not that many transactions; this database has made %d", found)
 		case upTo == earliest:
 			u.res.After = earliest - 1 // ChangedKeys returns the error
 			return nil

@@ -147,9 +147,9 @@ func goneBefore(what string, first engine.Rev, begin engine.Stamp) error {
 func NoStateAt(t, now time.Time, first engine.Rev, begin engine.Stamp) error {
 	switch {
 	case t.After(now):
-		return fmt.Errorf("%s is in the future%.0w", clockTime(t), engine.ErrNotYet)
+		return engine.Errorf(engine.ErrNotYet, "%s is in the future", clockTime(t))
 	case first == 0:
-		return fmt.Errorf("%s: there is no commit yet%.0w", clockTime(t), engine.ErrNotYet)
+		return engine.Errorf(engine.ErrNotYet, "%s: there is no commit yet", clockTime(t))
 	}
 	return goneBefore(clockTime(t), first, begin)
 }

@@ -45,7 +45,7 @@ func (db *DB) Commit(ctx context.Context, rev engine.Rev) (c engine.Commit, err 
 	err = db.viewCore(ctx, func(core *txCore) error {
 		db := core.db
 		if rev == 0 || rev > core.rev {
-			return fmt.Errorf("no revision %d yet; the newest is %d%.0w", rev, core.rev, engine.ErrNotYet)
+			return engine.Errorf(engine.ErrNotYet, "no revision %d yet; the newest is %d", rev, core.rev)
 		}
 		db.commitCache.Lock()
 		defer db.commitCache.Unlock()

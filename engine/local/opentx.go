@@ -99,7 +99,7 @@ func (t *openTx) checkConflicts(ctx context.Context, core *txCore) error {
 		return nil
 	}
 	if t.reads.firstExpiry <= core.now.UnixMilli() {
-		return fmt.Errorf("a key that the transaction read has expired%.0w", engine.ErrConflict)
+		return engine.Errorf(engine.ErrConflict, "a key that the transaction read has expired")
 	}
 	touched, err := t.db.changedSince(ctx, core, t.logEnd, t.reads.hasRead)
 	if errors.Is(err, engine.ErrHistoryGone) {
@@ -168,7 +168,7 @@ func (s *readSet) hasRead(ikey []byte) bool {
 
 // errOtherState says that a transaction has read a state that is not part of the history of the
 // database any more.
-var errOtherState = fmt.Errorf("the database was replaced during the transaction%.0w", engine.ErrConflict)
+var errOtherState = engine.Errorf(engine.ErrConflict, "the database was replaced during the transaction")
 
 // changedSince returns the first key that was written after a position in the log and for which match
 // returns true, or nil. That includes the writes of the commit group of core, which are not committed yet.
@@ -184,7 +184,7 @@ func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position
 		}
 	}
 	if len(core.group.ingests) > 0 {
-		return nil, fmt.Errorf("an import has changed the database meanwhile%.0w", engine.ErrConflict)
+		return nil, engine.Errorf(engine.ErrConflict, "an import has changed the database meanwhile")
 	}
 	if start.Rev == after.Rev {
 		return nil, nil

@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"fmt"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -63,7 +62,7 @@ func (db *DB) beginCallAndPin(ctx context.Context, core *txCore) error {
 // rewindTo changes a transaction to read an earlier revision.
 func (db *DB) rewindTo(core *txCore, at engine.Rev) error {
 	if at > core.rev {
-		return fmt.Errorf("no revision %d yet; the newest is %d%.0w", at, core.rev, engine.ErrNotYet)
+		return engine.Errorf(engine.ErrNotYet, "no revision %d yet; the newest is %d", at, core.rev)
 	}
 	first := core.base.Man.FirstReadable()
 	if at < first && at > 0 { // nothing was written up to revision 0

@@ -67,7 +67,7 @@ func RemoveIfFree(database, name string) {
 // of kvsh itself.
 func Take(ctx context.Context, database, name string, wait time.Duration) (*os.File, error) {
 	if !IsName(strings.TrimPrefix(name, ".")) {
-		return nil, fmt.Errorf("%q cannot be the name of a lock%.0w", name, fs.ErrInvalid)
+		return nil, engine.Errorf(fs.ErrInvalid, "%q cannot be the name of a lock", name)
 	}
 	for {
 		f, err := open(ctx, database, name)

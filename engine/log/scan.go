@@ -118,7 +118,7 @@ func (l *Scanner) Next() (*Record, error) {
 
 func (l *Scanner) openSegment() error {
 	if l.i < 0 {
-		return fmt.Errorf("the segment with revision %d is missing%.0w", l.at.Rev+1, fs.ErrNotExist)
+		return engine.Errorf(fs.ErrNotExist, "the segment with revision %d is missing", l.at.Rev+1)
 	}
 	first, end := l.firsts[l.i], int64(-1)
 	if first != l.at.Segment {

@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"fmt"
 	"slices"
 
 	"kvsh/engine"
@@ -11,7 +10,7 @@ import (
 
 // ErrManifestReplaced says that another process changed MANIFEST during a flush or merge. Usually
 // the lock on tables/ prevents that. Nothing is lost.
-var ErrManifestReplaced = fmt.Errorf("another process changed the database%.0w", engine.ErrBusy)
+var ErrManifestReplaced = engine.Errorf(engine.ErrBusy, "another process changed the database")
 
 // Flush adds the tables that have the log between two positions. bytes is the size of its records
 // and of the tables they ingested.

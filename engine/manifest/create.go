@@ -75,7 +75,7 @@ func InExchange(fsys vfs.FS, dir string) bool {
 // created it may have been killed before the sync.
 func MakeDirectory(fsys vfs.FS, dir string) error {
 	if InExchange(fsys, dir) {
-		return fmt.Errorf("%s is about to become %s, and must be renamed if nothing is doing that%.0w", dir+FreshSuffix, dir, engine.ErrBusy)
+		return engine.Errorf(engine.ErrBusy, "%s is about to become %s, and must be renamed if nothing is doing that", dir+FreshSuffix, dir)
 	}
 	parent := filepath.Dir(dir)
 	for _, above := range []string{parent, filepath.Dir(parent)} {

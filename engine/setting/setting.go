@@ -45,16 +45,16 @@ func Check(name, value string) (err error) {
 	switch name {
 	case Fsync:
 		if value != Always && value != Interval && value != Never {
-			err = fmt.Errorf("%q is not %s, %s or %s%.0w", value, Always, Interval, Never, engine.ErrInvalid)
+			err = engine.Errorf(engine.ErrInvalid, "%q is not %s, %s or %s", value, Always, Interval, Never)
 		}
 	case Keep:
 		_, err = ParseKeep(value)
 	case Replica:
 		if value != "on" && value != "off" {
-			err = fmt.Errorf("%q is not on or off%.0w", value, engine.ErrInvalid)
+			err = engine.Errorf(engine.ErrInvalid, "%q is not on or off", value)
 		}
 	default:
-		err = fmt.Errorf("no such setting%.0w", engine.ErrInvalid)
+		err = engine.Errorf(engine.ErrInvalid, "no such setting")
 	}
 	return err
 }

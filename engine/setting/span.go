@@ -2,7 +2,6 @@ package setting
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -24,7 +23,7 @@ const keepForever = "forever"
 // days, weeks (w) and days (d) of 24 hours. Examples are 90s, 1h30m, 7d, 6mo and 1w2d12h. It returns engine.ErrInvalid
 // for anything else, for a negative span, and for one that is longer than Forever.
 func ParseSpan(text string) (time.Duration, error) {
-	bad := fmt.Errorf("%q is not a time span like 12h or 7d, up to %dd%.0w", text, Forever/day, engine.ErrInvalid)
+	bad := engine.Errorf(engine.ErrInvalid, "%q is not a time span like 12h or 7d, up to %dd", text, Forever/day)
 	total, rest := time.Duration(0), text
 	for _, unit := range []struct {
 		suffix string

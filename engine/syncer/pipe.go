@@ -133,7 +133,7 @@ func (t *pipeTransport) disconnect(ctx context.Context) error {
 	if t.watchdog.silence() > 0 {
 		return &SilenceError{Duration: t.watchdog.silence()}
 	}
-	return cmp.Or(closeErr, ctx.Err(), fmt.Errorf("the connection has ended%.0w", engine.ErrUnavailable))
+	return cmp.Or(closeErr, ctx.Err(), engine.Errorf(engine.ErrUnavailable, "the connection has ended"))
 }
 
 // SyncPipe is like Sync, but the second store is in another process, which runs Serve. dial connects to that process, and the

@@ -2,7 +2,6 @@ package syncer
 
 import (
 	"context"
-	"fmt"
 
 	"kvsh/engine"
 )
@@ -38,7 +37,7 @@ func (r *remoteEnd) call(ctx context.Context, o op, args []record) ([]record, er
 	return results, err
 }
 
-var errOldServer = fmt.Errorf("a dry run needs a newer kvsh on the other side%.0w", engine.ErrUnsupported)
+var errOldServer = engine.Errorf(engine.ErrUnsupported, "a dry run needs a newer kvsh on the other side")
 
 // identify also negotiates the features of the connection, so it must be the first call.
 func (r *remoteEnd) identify(ctx context.Context) (uint64, error) {

@@ -3,7 +3,6 @@ package dbpath
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,7 +22,7 @@ const Memory = "mem:"
 func IsMemory(path string) bool { return path == Memory }
 
 // ErrInMemory is returned when a command that needs files is run on an in-memory database.
-var ErrInMemory = fmt.Errorf("a database in memory has no files%.0w", engine.ErrUnsupported)
+var ErrInMemory = engine.Errorf(engine.ErrUnsupported, "a database in memory has no files")
 
 // schemes are the URL schemes of databases on servers. A trailing s selects TLS.
 var schemes = []string{"redis://", "rediss://", "etcd://", "etcds://"}
@@ -39,7 +38,7 @@ func HasURL(word string) bool {
 }
 
 // ErrOnServer is returned when a command that needs files is run on a database on a server.
-var ErrOnServer = fmt.Errorf("a database on a server has no files%.0w", engine.ErrUnsupported)
+var ErrOnServer = engine.Errorf(engine.ErrUnsupported, "a database on a server has no files")
 
 // CheckScheme returns an error if path is a URL that kvsh does not support.
 func CheckScheme(path string) error {

@@ -56,7 +56,7 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 		return value, err
 	}
 	if len(value) > secret.MaxSize {
-		return nil, fmt.Errorf("the limit for a secret is %d MiB%.0w", secret.MaxSize>>20, engine.ErrTooLarge)
+		return nil, engine.Errorf(engine.ErrTooLarge, "the limit for a secret is %d MiB", secret.MaxSize>>20)
 	}
 	if stored := e.storedValue(ctx, family, key); secret.Holds(stored, value, e.identities[:1]) {
 		return stored, nil

@@ -29,7 +29,7 @@ func (t *tx) commit(ctx context.Context, begin time.Time) (engine.Rev, error) {
 		Author: t.s.o.Author, Message: message, Reads: t.reads.spans(),
 	}
 	if !t.reads.expires.IsZero() && !t.reads.expires.After(c.Now) {
-		return 0, fmt.Errorf("a key that the transaction read has expired%.0w", engine.ErrConflict)
+		return 0, engine.Errorf(engine.ErrConflict, "a key that the transaction read has expired")
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.writes)) {
 		e := t.writes[key]

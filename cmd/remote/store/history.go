@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -48,7 +47,7 @@ func (s *Store) commitAt(ctx context.Context, head Head, at engine.Rev) (r Recor
 	case at == 0:
 		return r, nil
 	case at > head.Newest:
-		return r, fmt.Errorf("no revision %d yet; the newest is %d%.0w", at, head.Newest, engine.ErrNotYet)
+		return r, engine.Errorf(engine.ErrNotYet, "no revision %d yet; the newest is %d", at, head.Newest)
 	}
 	if at >= head.First {
 		records, err := s.b.Log(ctx, at, at, false)
@@ -85,7 +84,7 @@ func (s *Store) Beginning(ctx context.Context) (rev engine.Rev, stamp engine.Sta
 func (s *Store) Commit(ctx context.Context, rev engine.Rev) (c engine.Commit, err error) {
 	err = s.view(ctx, func(_ *tx, head Head) error {
 		if rev == 0 {
-			return fmt.Errorf("there is no revision 0%.0w", engine.ErrNotYet)
+			return engine.Errorf(engine.ErrNotYet, "there is no revision 0")
 		}
 		r, err := s.commitAt(ctx, head, rev)
 		c = r.Commit
@@ -239,7 +238,7 @@ func (s *Store) SetSetting(ctx context.Context, name, value string) error {
 	case err != nil:
 		return err
 	case name != setting.Keep:
-		return fmt.Errorf("%s is a setting of the server%.0w", name, engine.ErrUnsupported)
+		return engine.Errorf(engine.ErrUnsupported, "%s is a setting of the server", name)
 	case s.o.ReadOnly:
 		return engine.ErrReadOnly
 	default:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"kvsh/engine"
@@ -23,9 +22,9 @@ const (
 
 // Classes of errors after which another try may help.
 var (
-	ErrAway  = fmt.Errorf("no connection%.0w", engine.ErrUnavailable)
-	ErrMoved = fmt.Errorf("another server has the database%.0w", engine.ErrUnavailable)
-	ErrSoon  = fmt.Errorf("the servers are not ready yet%.0w", engine.ErrUnavailable) // the servers are choosing a new master or leader
+	ErrAway  = engine.Errorf(engine.ErrUnavailable, "no connection")
+	ErrMoved = engine.Errorf(engine.ErrUnavailable, "another server has the database")
+	ErrSoon  = engine.Errorf(engine.ErrUnavailable, "the servers are not ready yet") // the servers are choosing a new master or leader
 )
 
 // A LostError means that a command was sent, but that there was no clear answer.

@@ -78,7 +78,7 @@ const (
 	maxBytes = 256 << 20
 )
 
-var errStops = fmt.Errorf("a server accepts no transaction of more than %d keys or %d MiB%.0w", maxKeys, maxBytes>>20, engine.ErrServerTxTooLarge)
+var errStops = engine.Errorf(engine.ErrServerTxTooLarge, "a server accepts no transaction of more than %d keys or %d MiB", maxKeys, maxBytes>>20)
 
 // records calls f with the transactions after a revision, up to another one. It sets after to the last one for which f
 // returned no error.

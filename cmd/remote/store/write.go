@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"time"
 
 	"kvsh/engine"
@@ -25,7 +24,7 @@ func (t *tx) write(key string, e engine.Entry) error {
 		size -= len(e.Key) + old.Size + writeCost
 	}
 	if size > engine.MaxTxSize {
-		return fmt.Errorf("the transaction is too large (the limit is %d MiB)%.0w", engine.MaxTxSize>>20, engine.ErrTxTooLarge)
+		return engine.Errorf(engine.ErrTxTooLarge, "the transaction is too large (the limit is %d MiB)", engine.MaxTxSize>>20)
 	}
 	t.size, t.writes[e.Key] = size, e
 	if len(t.writes) > maxKeys {
