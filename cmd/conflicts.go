@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/report"
@@ -174,9 +175,9 @@ func resolveConflicts(ctx context.Context, s *session.Session, filter *conflictF
 		s.Warn(text)
 	}
 	if !written.Dry && take {
-		s.NoteIfTerminal("took the losing write of " + format.Plural(r.resolved, "conflict"))
+		s.Tell(notice.Tip("took the losing write of " + format.Plural(r.resolved, "conflict")))
 	} else if !written.Dry {
-		s.NoteIfTerminal("dismissed " + format.Plural(r.resolved, "conflict"))
+		s.Tell(notice.Tip("dismissed " + format.Plural(r.resolved, "conflict")))
 	}
 	if r.left == 0 || r.resolved > 0 {
 		err = s.Acknowledge(written)
@@ -348,8 +349,7 @@ func showConflicts(s *session.Session, tx engine.Tx, conflicts []syncer.Conflict
 	if isChanged, _ := isChangedSince(tx, &first); isChanged { // any error has been returned above
 		take = append(take, "-f")
 	}
-	s.NoteIfTerminal("to keep the current value, or to take the one that lost:",
-		s.AsTyped(conflictCommand(first, "conflicts", "--dismiss")...), s.AsTyped(conflictCommand(first, take...)...))
+	s.Tell(notice.Tip("to keep the current value, or to take the one that lost", notice.Run(conflictCommand(first, "conflicts", "--dismiss")...), notice.Run(conflictCommand(first, take...)...)))
 	return nil
 }
 

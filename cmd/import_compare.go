@@ -12,6 +12,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/report"
@@ -148,7 +149,7 @@ func checkComplete(records *files.Importer, count int64) error {
 		line, _ := records.Reading()
 		return &exit.Error{
 			Code: exit.BadInput, Msg: "--delete needs every row of the input, but it was " + line,
-			Hint: "remove those rows from the input; if they are above the header, give its line number with --header",
+			Hint: notice.Hint("remove those rows from the input; if they are above the header, give its line number with --header"),
 		}
 	}
 	return nil

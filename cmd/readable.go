@@ -5,6 +5,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
@@ -27,7 +28,7 @@ func writeReadable(s *session.Session, o format.Options, e engine.Entry) error {
 		if _, err := fmt.Fprintln(s.Data, format.Cut(escaped, o.Width-format.Width(size))+size); err != nil {
 			return err
 		}
-		s.NoteIfTerminal("for a hex dump:", s.AsTyped("show", e.Key))
+		s.Tell(notice.Tip("for a hex dump", notice.Run("show", e.Key)))
 		return nil
 	}
 	return format.WriteValue(s.Data, o, e.Key, e.Value)

@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/report"
@@ -143,7 +144,7 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 	default:
 		s.Committed = true
 		s.Note(fmt.Sprintf("restored %s from %s: %d added, %d changed, %d deleted", format.Plural(changed, "key"), name, result.Added, result.Changed, result.Deleted))
-		s.NoteIfTerminal("to undo this:", s.AsTyped("undo", "--rev", fmt.Sprint(result.Rev)))
+		s.Tell(notice.Tip("to undo this", notice.Run("undo", "--rev", fmt.Sprint(result.Rev))))
 	}
 	return s.Acknowledge(session.WriteResult{Rev: result.Rev, Dry: s.Settings.DryRun})
 }

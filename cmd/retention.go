@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
@@ -66,11 +67,11 @@ func (r retention) announceSetting(ctx context.Context, s *session.Session) erro
 	if err := r.confirm(s, "let later writes remove "+old); err != nil {
 		return err
 	}
-	tell := s.NoteIfTerminal
+	n := notice.Tip("later writes remove " + old)
 	if r.isAmbiguous() {
-		tell = s.NoteWithCommands
+		n.Level = notice.LevelNote
 	}
-	tell("later writes remove " + old)
+	s.Tell(n)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/edits"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -97,7 +98,7 @@ func noteRestoredSecrets(ctx context.Context, s *session.Session, path string) {
 	}
 	var count secretCount
 	if count.addDatabase(ctx, path) == nil && count.total > 0 {
-		s.NoteIfTerminal(fmt.Sprintf("%s has %s, but you have no identity; copy yours to %s", path, format.Plural(count.total, "secret"), source))
+		s.Tell(notice.Tip(fmt.Sprintf("%s has %s, but you have no identity; copy yours to %s", path, format.Plural(count.total, "secret"), source)))
 	}
 }
 
@@ -141,7 +142,7 @@ func checkOwnKey(ctx context.Context, s *session.Session, dir string) error {
 	if errors.Is(err, secret.ErrNoIdentity) {
 		return &exit.Error{
 			Err:  fmt.Errorf("%w, but %s already has encrypted snapshots", err, quote.Word(dir)),
-			Hint: exit.IdentityHint + "; to start over with a new key, use an empty directory",
+			Hint: notice.Hint(exit.IdentityHint + "; to start over with a new key, use an empty directory"),
 		}
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -85,7 +86,7 @@ func runSync(s *session.Session, o syncer.Options, partner string, sync func(syn
 	if !s.Settings.DryRun {
 		err := sync(o)
 		if errors.As(err, new(*syncer.TooLargeError)) {
-			return &exit.Error{Err: err, Hint: "all other keys are in sync. etcd accepts values of about 500,000 bytes; delete or shorten this one"}
+			return &exit.Error{Err: err, Hint: notice.Hint("all other keys are in sync. etcd accepts values of about 500,000 bytes; delete or shorten this one")}
 		}
 		return err
 	}
@@ -198,8 +199,8 @@ func openOther(ctx context.Context, s *session.Session, key session.OpenKey, cre
 
 // orCreate adds a hint to the error about a missing database: the line of sync that creates it.
 func orCreate(s *session.Session, err error, line []string) error {
-	fix := &exit.LineFix{Cut: len(syncCommandLine(s)), Tail: slices.Insert(line, 1, "--create")}
-	return &exit.Error{Err: err, Hint: "if the path is correct, create it", Fix: fix}
+	fix := notice.Fix(len(syncCommandLine(s)), slices.Insert(line, 1, "--create")...)
+	return &exit.Error{Err: err, Hint: notice.Note("if the path is correct, create it", fix)}
 }
 
 // answerSync answers the sync of another machine. That machine reports the error if the database cannot be opened.
@@ -282,7 +283,7 @@ func syncProgram(ctx context.Context, s *session.Session, program []string, part
 	case errors.Is(err, engine.ErrNoDatabase) && !o.Create:
 		return orCreate(s, err, syncCommandLine(s))
 	case errors.As(err, &other):
-		return &exit.Error{Err: err, Hint: hintThere(err)}
+		return &exit.Error{Err: err, Hint: notice.Hint(hintThere(err))}
 	}
 	return err
 }
@@ -302,9 +303,9 @@ func hintThere(err error) string {
 
 // withoutAnswer adds a hint to an error: how to copy kvsh to the other machine.
 func withoutAnswer(s *session.Session, program []string, err error, none *syncer.NoAnswerError) error {
-	e := &exit.Error{Code: exit.IO, Msg: none.Error(), Hint: `the program must run "kvsh DB sync --stdio", using this version of kvsh or a later one`}
+	e := &exit.Error{Code: exit.IO, Msg: none.Error(), Hint: notice.Hint(`the program must run "kvsh DB sync --stdio", using this version of kvsh or a later one`)}
 	if none.Got != "" {
-		e.Hint += "; " + loginScriptHint
+		e.Hint.Text += "; " + loginScriptHint
 	}
 	if ended := exit.FindError(err, func(e *exit.Error) bool { return e.Code != 0 }); ended != nil {
 		if !exit.IsReported(ended) {
@@ -316,8 +317,8 @@ func withoutAnswer(s *session.Session, program []string, err error, none *syncer
 	at := slices.Index(program, "kvsh")
 	if line := syncCommandLine(s); none.Got == "" && program[0] == "ssh" && at > 1 && selfErr == nil {
 		line[len(line)-len(program)+at] = "./kvsh"
-		e.Hint = fmt.Sprintf("kvsh may be missing or out of date on that host. Copy this binary with \"scp %s %s:kvsh\", and then", self, program[at-1])
-		e.Fix = &exit.LineFix{Cut: len(line), Tail: line}
+		e.Hint.Text = fmt.Sprintf("kvsh may be missing or out of date on that host. Copy this binary with \"scp %s %s:kvsh\", and then", self, program[at-1])
+		e.Hint.Commands = []notice.Command{notice.Fix(len(line), line...)}
 	}
 	return e
 }

@@ -8,6 +8,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 )
@@ -71,14 +72,14 @@ func (r sshTarget) quotedPath() string {
 
 // spelledOut returns a fix that replaces HOST:PATH in the user's line with an ssh command. The command goes at the end,
 // after any flags that followed the operand.
-func (r sshTarget) spelledOut(line, args []string) *exit.LineFix {
+func (r sshTarget) spelledOut(line, args []string) notice.Command {
 	ssh := []string{"--", "ssh", r.Host, "/path/to/kvsh", "-d", r.quotedPath()}
 	for i, word := range slices.Backward(line) {
 		if word == r.operand {
-			return &exit.LineFix{Cut: len(line) - i, Tail: slices.Concat(line[i+1:], ssh, args)}
+			return notice.Fix(len(line)-i, slices.Concat(line[i+1:], ssh, args)...)
 		}
 	}
-	return nil
+	return notice.Command{}
 }
 
 // The exit statuses of ssh that have a hint.
@@ -98,13 +99,12 @@ func (r sshTarget) Explain(s *session.Session, err error, args ...string) error 
 	case sshFailed:
 		return &exit.Error{
 			Code: exit.IO, Msg: "the ssh connection to " + r.Host + " failed",
-			Hint: "HOST:PATH means ssh; ports and keys are set in ~/.ssh/config. For a local path with a colon, put ./ in front",
+			Hint: notice.Hint("HOST:PATH means ssh; ports and keys are set in ~/.ssh/config. For a local path with a colon, put ./ in front"),
 		}
 	case commandNotFound:
 		return &exit.Error{
 			Code: commandNotFound, Msg: "kvsh is not in the PATH on " + r.Host,
-			Hint: "ssh runs commands without reading .profile. Install kvsh in /usr/local/bin there, or give its full path",
-			Fix:  r.spelledOut(s.Line, args),
+			Hint: notice.Note("ssh runs commands without reading .profile. Install kvsh in /usr/local/bin there, or give its full path", r.spelledOut(s.Line, args)),
 		}
 	}
 	return nil

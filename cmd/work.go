@@ -10,6 +10,7 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -117,7 +118,7 @@ func work(ctx context.Context, w *worker, sel *query.Selector) (err error) {
 		return listJobs(ctx, w, jobs)
 	}
 	if len(jobs) == 0 && !w.follow {
-		s.NoteIfTerminal("no jobs")
+		s.Tell(notice.Tip("no jobs"))
 		return nil
 	}
 	question := fmt.Sprintf("run %s for each and %s", format.Word([]byte(w.template.words[0])), deletion(int64(len(jobs)), sel, s.Settings.Family))
@@ -212,12 +213,12 @@ func reportWork(ctx context.Context, w *worker, err error) error {
 		}
 	}
 	if w.failed+w.failedElsewhere == 0 {
-		s.NoteIfTerminal(totals)
+		s.Tell(notice.Tip(totals))
 		return nil
 	}
 	list := []string{"list", "--prefix", failedPrefix + strings.TrimPrefix(w.template.prefix, failedPrefix)}
 	if s.Settings.Family != "" {
 		list = slices.Insert(list, 1, "--cf", s.Settings.Family)
 	}
-	return &exit.Error{Code: exit.No, Msg: totals, Hint: "list the failed jobs", Next: list}
+	return &exit.Error{Code: exit.No, Msg: totals, Hint: notice.Hint("list the failed jobs", list...)}
 }

@@ -14,6 +14,7 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -71,7 +72,7 @@ func (w *worker) run(ctx context.Context) error {
 		w.arrivals = q.watch(w.accepting)
 	}
 	if w.follow {
-		w.s.NoteIfTerminal("waiting for jobs until Ctrl-C")
+		w.s.Tell(notice.Tip("waiting for jobs until Ctrl-C"))
 	}
 	var poll <-chan time.Time
 	for {

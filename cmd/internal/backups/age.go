@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine/local"
@@ -68,7 +69,7 @@ func CheckAgeOf(ctx context.Context, db *local.DB, path, place string, intact []
 		}
 	}
 	if err := checkLastRun(place, path, usable, now, maxAge); err != nil {
-		err.Hint = cmp.Or(hint, err.Hint)
+		err.Hint.Text = cmp.Or(hint, err.Hint.Text)
 		return err
 	}
 	return nil
@@ -110,12 +111,12 @@ func checkLastRun(place, name string, all []Backup, now time.Time, maxAge time.D
 	if name != "" {
 		of = " of " + name
 	}
-	e := &exit.Error{Code: exit.No, Hint: "check that the backup job runs, and that its disk is mounted"}
+	e := &exit.Error{Code: exit.No, Hint: notice.Hint("check that the backup job runs, and that its disk is mounted")}
 	switch {
 	case len(all) == 0:
 		e.Msg = fmt.Sprintf("%s has no intact backup%s", quote.Word(place), of)
 	case newest.Path == "":
-		e.Msg, e.Hint = fmt.Sprintf("all backups%s in %s are dated in the future", of, quote.Word(place)), "check the clock"
+		e.Msg, e.Hint.Text = fmt.Sprintf("all backups%s in %s are dated in the future", of, quote.Word(place)), "check the clock"
 	case now.Sub(lastRun) > maxAge:
 		e.Msg = fmt.Sprintf("no current backup%s: the last run was %s, with %s", of, times.Ago(now, lastRun), newest.Path)
 	default:

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine/backup"
 )
 
@@ -26,7 +27,9 @@ func TestCheckAgeOfNamesakes(t *testing.T) {
 		{name: "stale copy", other: saved("a-2", week), warns: true},
 	} {
 		notices, err := CheckAge("backups", []Backup{saved("a-1", 0), test.other}, 26*time.Hour)
-		warns := slices.ContainsFunc(notices, func(n Notice) bool { return n.IsWarning && strings.Contains(n.Text, "one copy of n") })
+		warns := slices.ContainsFunc(notices, func(n notice.Notice) bool {
+			return n.Level == notice.LevelWarning && strings.Contains(n.Text, "one copy of n")
+		})
 		if (err != nil) != test.fails || warns != test.warns {
 			t.Errorf("%s: error %v, notices %v; want error: %v, warning: %v", test.name, err, notices, test.fails, test.warns)
 		}

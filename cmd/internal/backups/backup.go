@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 )
@@ -138,7 +139,7 @@ func (b *Backup) verifyEncrypted(ctx context.Context, keys *Keys) error {
 	case errors.Is(sumErr, engine.ErrDamaged):
 		return &exit.Error{
 			Code: exit.Damaged, Msg: fmt.Sprintf("%s is intact, but does not match its %s file", b.Path, ChecksumSuffix),
-			Hint: "make that file again with sha256sum",
+			Hint: notice.Hint("make that file again with sha256sum"),
 		}
 	case hasSum && sumErr != nil:
 		return sumErr

@@ -12,6 +12,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
@@ -171,7 +172,7 @@ func newestOf(all []Backup, dir string, o *Request) (Backup, error) {
 	case !hasNewest:
 		err = &exit.Error{
 			Code: exit.Damaged, Msg: quote.Word(dir) + " holds no intact snapshot", Err: v.damaged.Err,
-			Hint: "see what is wrong with each file", Next: []string{"snapshot", "verify", dir},
+			Hint: notice.Hint("see what is wrong with each file", "snapshot", "verify", dir),
 		}
 	case v.rival.Path != "":
 		err = v.rivalError(dir, o)
@@ -213,7 +214,7 @@ func (v *survey) damagedError(o *Request) error {
 	}
 	return &exit.Error{
 		Code: exit.Damaged, Err: v.damaged.Err, Msg: text,
-		Hint: "restore the newest intact state", Next: o.Command(v.newest.Path),
+		Hint: notice.Hint("restore the newest intact state", o.Command(v.newest.Path)...),
 	}
 }
 
@@ -227,12 +228,12 @@ func unreadable(b Backup, err error) error {
 	if errors.Is(err, ErrLocked) {
 		return &exit.Error{
 			Err:  fmt.Errorf("%s may be the newest snapshot, but kvsh %w", b.Path, errors.Unwrap(err)),
-			Hint: "set KVSH_IDENTITY to the file with the private key, or name another snapshot",
+			Hint: notice.Hint("set KVSH_IDENTITY to the file with the private key, or name another snapshot"),
 		}
 	}
 	e := &exit.Error{Err: fmt.Errorf("cannot read a snapshot that may be the newest: %w", err)}
 	if errors.Is(err, os.ErrPermission) {
-		e.Hint = "run this as root or as the owner of that file, or name the snapshot to restore"
+		e.Hint.Text = "run this as root or as the owner of that file, or name the snapshot to restore"
 	}
 	return e
 }

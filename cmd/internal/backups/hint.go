@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/format/secret"
 )
@@ -35,11 +36,11 @@ func WithPath(path string, err error) error {
 		of := &exit.Error{Msg: path + ": " + reason, Err: e}
 		switch {
 		case errors.Is(e, ErrLocked):
-			of.Hint = keyHint
+			of.Hint.Text = keyHint
 		case errors.Is(e, engine.ErrDamaged) && isOpaque(path):
-			of.Hint = otherSnapshotHint
+			of.Hint.Text = otherSnapshotHint
 		case errors.Is(e, engine.ErrDamaged):
-			of.Hint, of.Next = CopyHint, CopyIntact(path)
+			of.Hint = notice.Hint(CopyHint, CopyIntact(path)...)
 		}
 		return of
 	}

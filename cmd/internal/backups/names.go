@@ -9,6 +9,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 )
 
@@ -79,8 +80,8 @@ func freeName(dir, name string, isEncrypted bool) string {
 }
 
 // CheckName refuses a name for a snapshot that is wrong about its encryption, and warns of names that are misleading
-// otherwise. saveToStdout is the command for a hint.
-func CheckName(target string, isEncrypted bool, saveToStdout string) (n Notices, _ error) {
+// otherwise.
+func CheckName(target string, isEncrypted bool) (n Notices, _ error) {
 	name := strings.ToLower(target)
 	ext := filepath.Ext(strings.TrimSuffix(name, ".gz"))
 	isCompressed := strings.HasSuffix(strings.TrimSuffix(name, ".age"), ".gz")
@@ -94,7 +95,9 @@ func CheckName(target string, isEncrypted bool, saveToStdout string) (n Notices,
 		if ext == ".age" {
 			return nil, e.WithHint("add --encrypt-to with a public key (age1…), or --encrypt-to " + OwnKey)
 		}
-		return nil, e.WithHint("encrypt the snapshot with another program:\n      " + saveToStdout + " | gpg --symmetric -o " + quote.ForSh(target))
+		encrypt := notice.Run("snapshot", "save", "-").WithRedirect("| gpg --symmetric -o " + quote.ForSh(target))
+		e.Hint = notice.Note("encrypt the snapshot with another program", encrypt)
+		return nil, e
 	case slices.Contains(otherFormats, ext):
 		n.warnf("%s will be a plain snapshot, despite its extension; only .gz is compressed", target)
 	}

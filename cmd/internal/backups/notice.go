@@ -1,20 +1,18 @@
 package backups
 
-import "fmt"
+import (
+	"fmt"
 
-// A Notice is something to tell the user.
-type Notice struct {
-	Text      string
-	IsWarning bool // it should reach the mail of a cron job
-}
+	"kvsh/cmd/internal/notice"
+)
 
 // Notices are notices in the order in which they arose. They are valid even if they come with an error.
-type Notices []Notice
+type Notices []notice.Notice
 
 func (n *Notices) notef(format string, args ...any) {
-	*n = append(*n, Notice{Text: fmt.Sprintf(format, args...)})
+	*n = append(*n, notice.Note(fmt.Sprintf(format, args...)))
 }
 
 func (n *Notices) warnf(format string, args ...any) {
-	*n = append(*n, Notice{Text: fmt.Sprintf(format, args...), IsWarning: true})
+	*n = append(*n, notice.Warning(fmt.Sprintf(format, args...)))
 }

@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
@@ -96,7 +97,7 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	if !isUnchanged {
 		current.Info, err = Save(ctx, r.DB, r.Path, freeName(r.Dir, r.database.Name, len(r.To) > 0), r.To)
 		if manifest.IsDiskFull(err) {
-			return &exit.Error{Err: err, Hint: "the disk needs room for one more snapshot than --keep retains; free some space, or lower --keep"}
+			return &exit.Error{Err: err, Hint: notice.Hint("the disk needs room for one more snapshot than --keep retains; free some space, or lower --keep")}
 		}
 		if err != nil {
 			return err
@@ -156,7 +157,7 @@ func (r *run) checkHistory(ctx context.Context) error {
 		if !r.database.Continues(b) || errors.Is(r.DB.Follows(ctx, b.Rev, b.Stamp), backup.ErrOtherHistory) {
 			return &exit.Error{
 				Code: exit.No, Msg: fmt.Sprintf("the backup is saved, but %s has a different history: the database was replaced with an older copy", b),
-				Hint: "move that file to another directory, so that restore knows which state is the newest",
+				Hint: notice.Hint("move that file to another directory, so that restore knows which state is the newest"),
 			}
 		}
 	}

@@ -2,7 +2,6 @@ package cmdline
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -23,67 +23,74 @@ import (
 )
 
 // UnknownCommand returns the error about a word that is no command below c, with the probable command as its hint.
-func UnknownCommand(c *cobra.Command, word string) error {
+func UnknownCommand(c *cobra.Command, word string) *exit.Error {
 	e := &exit.Error{Code: exit.Usage, Msg: "unknown command " + quote.Word(word), Word: word}
 	if c.HasParent() {
 		e.Msg = c.Name() + ": " + e.Msg
+	}
+	switch meant := guessCommand(c, word); {
+	case word == "kvsh":
+		return e.WithHint(`leave out "kvsh": start the line with the command`)
+	case word == "clear" || word == "cls":
+		return e.WithHint("in the shell, Ctrl-L clears the screen")
+	case meant != "":
+		return e.WithHint(fmt.Sprintf("did you mean %q?", meant))
+	case c.HasParent():
+		return e.WithHint(fmt.Sprintf("%s has %s", c.Name(), strings.Join(ChildNames(c), ", ")))
+	}
+	return e.WithHint(helpListsCommands)
+}
+
+const helpListsCommands = `"help" lists the commands`
+
+// guessCommand returns the command below c that an unknown word probably means, or "".
+func guessCommand(c *cobra.Command, word string) string {
+	lower := strings.ToLower(word)
+	if lower != word && slices.Contains(ChildNames(c), lower) {
+		return lower
 	}
 	meant := Synonym(word)
 	if c.HasParent() {
 		meant = lookUp(childSynonyms, word)
 	}
-	if lower := strings.ToLower(word); lower != word && slices.Contains(ChildNames(c), lower) {
-		meant = lower
+	near := likely(c, word)
+	if meant != "" || len(near) == 0 {
+		return meant
 	}
-	if near := likely(c, word); word == "kvsh" {
-		e.Hint = `leave out "kvsh": start the line with the command`
-	} else if word == "clear" || word == "cls" {
-		e.Hint = "in the shell, Ctrl-L clears the screen"
-	} else if meant != "" {
-		e.Hint = fmt.Sprintf("did you mean %q?", meant)
-	} else if len(near) > 0 {
-		// Of several equally near commands, take the first in the order of help, which begins with the everyday ones.
-		e.Hint = fmt.Sprintf("did you mean %q?", slices.MinFunc(near, func(a, b string) int {
-			return mistyped(strings.ToLower(word), a) - mistyped(strings.ToLower(word), b)
-		}))
-	} else if c.HasParent() {
-		e.Hint = fmt.Sprintf("%s has %s", c.Name(), strings.Join(ChildNames(c), ", "))
-	} else {
-		e.Hint = `"help" lists the commands`
-	}
-	return e
+	// Of several equally near commands, take the first in the order of help, which begins with the everyday ones.
+	return slices.MinFunc(near, func(a, b string) int { return mistyped(lower, a) - mistyped(lower, b) })
 }
 
 // UnknownFirst is UnknownCommand for the first word of a line. In the arguments of the process, it may be a database.
 func UnknownFirst(s *session.Session, root *cobra.Command, word string, rest []string) error {
-	err := UnknownCommand(root, word)
-	var e *exit.Error
-	if line := append([]string{word}, rest...); errors.As(err, &e) && SuggestForAssignment(e, line) {
-		e.Hint, e.Fix.Tail = "did you mean", append([]string{"set"}, e.Fix.Tail...)
-		return err
+	e := UnknownCommand(root, word)
+	line := append([]string{word}, rest...)
+	if key, value, ok := assignment(line); ok {
+		e.Hint = notice.Note("", notice.Fix(len(line), "set", key, value))
+		return e
 	}
-	if s.Origin == session.FromArgs && errors.As(err, &e) {
-		if strings.HasPrefix(e.Hint, `did you mean ".`) {
-			e.Hint = `"help" lists the commands` // dot-commands are of the shell and of scripts
-		}
-		if s.Settings.DB != "" || word == "kvsh" { // the word cannot be the database
-			return err
-		}
-		if datafile.IsMissing(word) {
-			e.Hint = "there is no file of that name either"
-			return err
-		}
-		guessed := strings.HasPrefix(e.Hint, "did you mean")
-		hint := meantAsDatabase(word, guessed)
-		isCommand := len(rest) > 0 && slices.Contains(ChildNames(root), rest[0])
-		if hint == "" && !guessed && (isCommand || strings.Contains(word, ".")) {
-			hint = "use -d for a database whose name does not end in .kv"
-		}
-		if hint != "" {
-			e.Hint, e.Fix = hint, &exit.LineFix{Cut: 1 + len(rest), Tail: slices.Concat([]string{"-d", word}, rest)}
-		}
+	if s.Origin != session.FromArgs {
+		return e
 	}
-	return err
+	meant := guessCommand(root, word)
+	if strings.HasPrefix(meant, ".") { // dot commands only work in the shell and in scripts
+		meant, e.Hint.Text = "", helpListsCommands
+	}
+	if s.Settings.DB != "" || word == "kvsh" { // the word cannot be the database
+		return e
+	}
+	if datafile.IsMissing(word) {
+		return e.WithHint("there is no file of that name either")
+	}
+	hint := meantAsDatabase(word, meant != "")
+	isCommand := len(rest) > 0 && slices.Contains(ChildNames(root), rest[0])
+	if hint == "" && meant == "" && (isCommand || strings.Contains(word, ".")) {
+		hint = "use -d for a database whose name does not end in .kv"
+	}
+	if hint != "" {
+		e.Hint = notice.Note(hint, notice.Fix(len(line), append([]string{"-d"}, line...)...))
+	}
+	return e
 }
 
 // mistyped returns how far a word is from a name. The beginning of a name has distance 0.
@@ -112,7 +119,7 @@ func likely(c *cobra.Command, word string) []string {
 
 // UnknownFlagHint returns the hint about a flag that a command does not have, or "".
 func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
-	near := nearFlag(c, name)
+	near := guessFlag(c, dashes, name)
 	selectsKeys := slices.Contains([]string{"w", "where", "prefix", "regex", "suffix", "contains"}, name)
 	switch {
 	case name == "by" && c.Name() == "sum":
@@ -127,7 +134,7 @@ func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
 		return "--dry-run shows what would change"
 	case dashes == "--" && slices.Contains(format.ModeNames(), name):
 		return "the output mode is -m " + name
-	case dashes == "--" && near != "":
+	case near != "":
 		return "did you mean --" + near + "?"
 	case strings.ReplaceAll(name, "-", "") == "keepttl":
 		return "set --keep-ttl changes a value and keeps its expiry"
@@ -163,8 +170,12 @@ func describeFlags(c *cobra.Command) string {
 	return exit.CommandName(c) + " takes " + strings.Join(names, " ")
 }
 
-// nearFlag returns the flag of a command whose name is most like a wrong one, or "".
-func nearFlag(c *cobra.Command, name string) string {
+// guessFlag returns the name of the flag that an unknown long flag probably means, or "". The name of an output mode is
+// not a misspelled flag.
+func guessFlag(c *cobra.Command, dashes, name string) string {
+	if dashes != "--" || slices.Contains(format.ModeNames(), name) {
+		return ""
+	}
 	inRedis := map[string]string{"nx": "if-absent", "xx": "if-exists", "ex": "ttl"}[strings.ToLower(name)]
 	if inRedis != "" && c.Flags().Lookup(inRedis) != nil {
 		return inRedis
@@ -253,7 +264,7 @@ func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err erro
 		s.Report(err)
 		err = exit.Reported(err)
 	}
-	s.NoteWithCommands(quote.Word(database)+" is a database; put its name before the command:", quote.Command(fixed, false))
+	s.Tell(notice.Note(quote.Word(database)+" is a database; put its name before the command", notice.Sh(fixed...)))
 	return err
 }
 
@@ -266,7 +277,7 @@ func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err err
 	if datafile.Is(s.Path()) {
 		if _, getErr := tx.Get(datafile.FirstRow); getErr == nil {
 			hint := "the key of a table is its row number, such as " + datafile.FirstRow + "; to find a row by a column"
-			return &exit.Error{Err: err, Hint: hint, Next: []string{"list", "-v", "--where", "COLUMN=" + typed[0]}}
+			return &exit.Error{Err: err, Hint: notice.Hint(hint, "list", "-v", "--where", "COLUMN="+typed[0])}
 		}
 	}
 	if !s.OutTerminal || s.Redirected {
@@ -275,7 +286,7 @@ func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err err
 	text := strings.Trim(strings.Join(typed, " "), curlyQuotes)
 	for e, scanErr := range tx.Scan(engine.Range{KeysOnly: true, Limit: mostCompared}) {
 		if scanErr == nil && strings.EqualFold(e.Key, text) {
-			return &exit.Error{Err: err, Hint: fmt.Sprintf("did you mean %s?", quote.Word(e.Key))}
+			return &exit.Error{Err: err, Hint: notice.Hint(fmt.Sprintf("did you mean %s?", quote.Word(e.Key)))}
 		}
 	}
 	return nil
@@ -291,8 +302,8 @@ func SuggestDeletedKey(ctx context.Context, s *session.Session, key string, err 
 		if versionErr != nil || !v.Deleted {
 			break
 		}
-		ago, back := times.Ago(time.Now(), v.Stamp.Time()), s.AsTyped("undo", key)
-		return &exit.Error{Err: err, Hint: fmt.Sprintf("it was deleted %s; to get it back:\n      %s", ago, back)}
+		text := fmt.Sprintf("it was deleted %s; to get it back", times.Ago(time.Now(), v.Stamp.Time()))
+		return &exit.Error{Err: err, Hint: notice.Hint(text, "undo", key)}
 	}
 	return nil
 }

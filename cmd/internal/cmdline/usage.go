@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 )
 
@@ -154,8 +155,8 @@ func FrontFlagError(root *cobra.Command, words []string, err error) error {
 	}
 	// The word that was taken for the command may be the value of the unknown flag.
 	e := FlagError(root, err).(*exit.Error)
-	if !strings.HasPrefix(e.Hint, "did you mean") {
-		e.Hint = `only global flags can come before the command; "help --all" lists them`
+	if guessFlag(root, dashesOf(missing.GetSpecifiedShortnames()), missing.GetSpecifiedName()) == "" {
+		e.Hint.Text = `only global flags can come before the command; "help --all" lists them`
 	}
 	return e
 }
@@ -173,11 +174,11 @@ func FlagError(c *cobra.Command, err error) error {
 		e := exit.CommandUsagef(c, "unknown flag %s%s", dashes, quote.Bare(name))
 		e.Word = dashes + name
 		if hint := UnknownFlagHint(c, dashes, name); hint != "" {
-			e.Hint = hint
+			e.Hint.Text = hint
 		}
 		_, notNumber := strconv.Atoi(missing.GetSpecifiedShortnames())
 		if notNumber == nil && c.Flags().Lookup("limit") != nil { // as in git log -2
-			e.Hint = "did you mean -n " + missing.GetSpecifiedShortnames() + "?"
+			e.Hint.Text = "did you mean -n " + missing.GetSpecifiedShortnames() + "?"
 		}
 		return e
 	case errors.As(err, &noValue):
@@ -235,7 +236,7 @@ func OperandsBeforeProgram(min, max int, must bool) cobra.PositionalArgs {
 		if err := OperandRange(min, max)(c, before); err != nil {
 			var e *exit.Error
 			if max >= 0 && len(args) > max && c.ArgsLenAtDash() < 0 && c.Flags().NFlag() == 0 && errors.As(err, &e) {
-				e.Hint, e.Fix = "put -- before the program", &exit.LineFix{Cut: len(args) - max, Tail: append([]string{"--"}, args[max:]...)}
+				e.Hint = notice.Note("put -- before the program", notice.Fix(len(args)-max, append([]string{"--"}, args[max:]...)...))
 			}
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/table"
@@ -76,7 +77,7 @@ func Convert(ctx context.Context, path string, o Options) (*Snapshot, error) {
 		snapshot, err = convert(ctx, read)
 	}
 	if bad, ok := errors.AsType[*files.InputError](err); ok && bad.Err == nil {
-		return nil, &exit.Error{Err: err, Hint: "to read it with other flags, import it:\n      " + suggestedImport(read, bad)}
+		return nil, &exit.Error{Err: err, Hint: notice.Note("to read it with other flags, import it", suggestedImport(read, bad))}
 	}
 	return snapshot, err
 }
@@ -100,7 +101,7 @@ func needsKey(err error) error {
 }
 
 // suggestedImport is ImportCommand with the flags that the reader suggests.
-func suggestedImport(o files.ImportOptions, bad *files.InputError) string {
+func suggestedImport(o files.ImportOptions, bad *files.InputError) notice.Command {
 	var flags []string
 	if len(bad.Suggestions) > 0 {
 		flags = bad.Suggestions[0].Flags
@@ -116,9 +117,9 @@ func suggestedImport(o files.ImportOptions, bad *files.InputError) string {
 }
 
 // ImportCommand returns the shell command that imports a file into a database named after it.
-func ImportCommand(path string, flags ...string) string {
+func ImportCommand(path string, flags ...string) notice.Command {
 	stem, _, _ := strings.Cut(strings.TrimLeft(filepath.Base(path), ".-"), ".")
-	return quote.Command(slices.Concat([]string{"kvsh", stem + ".kv", "import"}, flags, []string{path}), false)
+	return notice.Sh(slices.Concat([]string{"kvsh", stem + ".kv", "import"}, flags, []string{path})...)
 }
 
 // sortMemory is how many bytes of records are sorted in memory. The rest goes to temporary files without names.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/manifest"
@@ -81,12 +82,12 @@ func NoDatabase(path string) error {
 	if absolute, err := filepath.Abs(path); err == nil && !IsURL(path) {
 		path = absolute // the user may be in the wrong directory
 	}
-	e := &exit.Error{Code: exit.IO, Msg: "no database at " + path, Err: engine.ErrNoDatabase, Hint: "the first write creates it"}
+	e := &exit.Error{Code: exit.IO, Msg: "no database at " + path, Err: engine.ErrNoDatabase, Hint: notice.Hint("the first write creates it")}
 	if IsURL(path) {
-		e.Hint += "; " + OwnKeysHint
+		e.Hint.Text += "; " + OwnKeysHint
 	}
 	if entries, err := os.ReadDir(path); err == nil && len(entries) > 0 {
-		e.Hint = "that directory contains other files, so kvsh will not create a database in it"
+		e.Hint.Text = "that directory contains other files, so kvsh will not create a database in it"
 	}
 	return e
 }

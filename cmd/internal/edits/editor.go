@@ -13,6 +13,7 @@ import (
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -78,9 +79,9 @@ func ValueOperand(c *cobra.Command, s *session.Session, args []string, file stri
 	case file == "":
 		e := exit.CommandUsagef(c, "VALUE is missing")
 		if !cmdline.SuggestForAssignment(e, args) {
-			e.Hint = "-i reads the value from stdin; '' is an empty value"
+			e.Hint.Text = "-i reads the value from stdin; '' is an empty value"
 			if s.Origin == session.FromShell {
-				e.Hint, e.Next = "'' is an empty value; to write it in an editor", []string{"edit", args[0]}
+				e.Hint = notice.Hint("'' is an empty value; to write it in an editor", "edit", args[0])
 			}
 		}
 		return nil, e
@@ -90,7 +91,7 @@ func ValueOperand(c *cobra.Command, s *session.Session, args []string, file stri
 	}
 	f, err := s.InputFile(c, file)
 	if e := (*exit.Error)(nil); s.Origin == session.FromShell && file == "-" && errors.As(err, &e) {
-		e.Hint, e.Next = "write the value in an editor", []string{"edit", args[0]}
+		e.Hint = notice.Hint("write the value in an editor", "edit", args[0])
 	}
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -90,7 +91,7 @@ func AddKey(ctx context.Context, s *session.Session) error {
 		return err
 	}
 	source, _ := s.Keys.Source() // AddKey has used it
-	s.Loud().Note("added a new key to " + withTilde(s, source.File) + "; back the file up again, copy it to your other machines, and run rekey on your other databases")
+	s.Tell(notice.Alert("added a new key to " + withTilde(s, source.File) + "; back the file up again, copy it to your other machines, and run rekey on your other databases"))
 	return nil
 }
 
@@ -106,7 +107,7 @@ func createIdentity(ctx context.Context, s *session.Session, missing error) ([]a
 		if !s.Settings.Yes && (s.AskUser == nil || s.Settings.DryRun) {
 			return nil, exit.Refusedf("%s", problem).WithHint(exit.IdentityHint + "; -y creates a new key, which cannot decrypt them")
 		}
-		s.Loud().Note(problem)
+		s.Tell(notice.Alert(problem))
 		if err := s.Confirm("create a new key, which cannot decrypt them"); err != nil {
 			return nil, err
 		}
@@ -125,7 +126,7 @@ func createIdentity(ctx context.Context, s *session.Session, missing error) ([]a
 		return nil, err
 	}
 	if created {
-		s.Loud().Note("created your key in " + withTilde(s, source.File) + "; back it up, or your secrets cannot be recovered")
+		s.Tell(notice.Alert("created your key in " + withTilde(s, source.File) + "; back it up, or your secrets cannot be recovered"))
 	}
 	return s.Keys.Identities(ctx)
 }
@@ -140,7 +141,7 @@ func warnOfOtherIdentity(ctx context.Context, s *session.Session, identities []a
 		return
 	}
 	if _, err := secret.Decrypt(existing.Value, identities); errors.Is(err, secret.ErrWrongIdentity) {
-		s.Loud().Note("your key cannot decrypt " + quote.Word(existing.Key) + "; the database will have secrets for more than one key")
+		s.Tell(notice.Alert("your key cannot decrypt " + quote.Word(existing.Key) + "; the database will have secrets for more than one key"))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 
 	"github.com/spf13/cobra"
@@ -34,7 +35,7 @@ func SecretOperand(c *cobra.Command, s *session.Session, args []string, file str
 		return nil, exit.Usagef("%s has no value; a secret cannot be empty", source)
 	}
 	if len(args) > 1 && s.Origin == session.FromArgs {
-		s.NoteIfTerminal("your shell's history may now have the secret; without VALUE, kvsh prompts for it")
+		s.Tell(notice.Tip("your shell's history may now have the secret; without VALUE, kvsh prompts for it"))
 	}
 	return value, nil
 }

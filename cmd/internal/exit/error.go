@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
@@ -16,25 +17,17 @@ import (
 
 // An Error is a command failure, with its exit status and a hint for the user.
 type Error struct {
-	Code int      // the exit status; if 0, it is derived from Err
-	Msg  string   // if empty, Err's message is used
-	Err  error    // the cause; may be nil
-	Hint string   // one line of advice; may be empty
-	Next []string // a command to suggest, as words; may be nil
-	Word string   // the offending word, as typed; may be empty
-	DB   string   // the database that the hint refers to, if not the current one
+	Code int           // the exit status; if 0, it is derived from Err
+	Msg  string        // if empty, Err's message is used
+	Err  error         // the cause; may be nil
+	Hint notice.Notice // advice; may be zero. If it has only a command, that is what the user probably meant
+	Word string        // the offending word, as typed; may be empty
+	DB   string        // the database that the hint refers to, if not the current one
 
-	Fix        *LineFix // a correction of the command line; may be nil
-	DiscardsTx bool     // the error discards a script's transaction and ends the script
+	DiscardsTx bool // the error discards a script's transaction and ends the script
 
 	reported bool // the error has been printed, or needs no message
 	exited   bool // Code is the exit status of a child process
-}
-
-// A LineFix corrects a command line by replacing its last words.
-type LineFix struct {
-	Cut  int      // the number of trailing words to remove
-	Tail []string // the words that replace them
 }
 
 func (e *Error) Error() string {
@@ -76,7 +69,7 @@ func Refusedf(f string, args ...any) *Error {
 
 // WithHint sets the hint and, optionally, a command to suggest. It returns e.
 func (e *Error) WithHint(text string, next ...string) *Error {
-	e.Hint, e.Next = text, next
+	e.Hint = notice.Hint(text, next...)
 	return e
 }
 
@@ -110,7 +103,7 @@ func WithCommandAndKey(command, key string, err error) error {
 		return err
 	}
 	if command == "get" || command == "del" { // these commands take the key literally
-		return &Error{Err: err, Hint: "show the keys that the pattern selects", Next: []string{"list", "-v", key}}
+		return &Error{Err: err, Hint: notice.Hint("show the keys that the pattern selects", "list", "-v", key)}
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/vfs"
 	"kvsh/format"
@@ -14,48 +15,48 @@ import (
 	"kvsh/repl/words"
 )
 
-// HintOf returns the text of the hint for err, and the words of the command to suggest, if any.
-func HintOf(err error) (text string, next []string) {
-	e := FindError(err, func(e *Error) bool { return e.Hint != "" || e.Next != nil })
+// HintOf returns the hint for err, which may be zero.
+func HintOf(err error) notice.Notice {
+	e := FindError(err, func(e *Error) bool { return !e.Hint.IsZero() })
 	if e != nil {
-		return e.Hint, e.Next
+		return e.Hint
 	}
 	var syntax *words.SyntaxError
 	switch {
 	case errors.As(err, &syntax) && syntax.Hint != "":
-		return syntax.Hint, nil
+		return notice.Hint(syntax.Hint)
 	case errors.As(err, &syntax) && syntax.ShellOnly != "":
-		return "to use it literally, quote it: '" + syntax.ShellOnly + "'", nil
+		return notice.Hint("to use it literally, quote it: '" + syntax.ShellOnly + "'")
 	case errors.Is(err, engine.ErrReplica):
-		return "to make it independent", []string{"config", "replica", "off"}
+		return notice.Hint("to make it independent", "config", "replica", "off")
 	case errors.Is(err, engine.ErrBeforeFirst):
-		return "", nil // keeping more history would not help
+		return notice.Notice{} // keeping more history would not help
 	case errors.Is(err, engine.ErrHistoryGone):
-		return "see how long history is kept", []string{"config", "history.keep"}
+		return notice.Hint("see how long history is kept", "config", "history.keep")
 	case errors.Is(err, engine.ErrServerTxTooLarge):
-		return "use smaller transactions, such as import --batch 100 or del --limit 1000 -y", nil
+		return notice.Hint("use smaller transactions, such as import --batch 100 or del --limit 1000 -y")
 	case FindError(err, func(e *Error) bool { return e.Code != 0 }) != nil:
-		return "", nil // the command's own message is sufficient
+		return notice.Notice{} // the command's own message is sufficient
 	case errors.Is(err, engine.ErrUnknownOutcome):
-		return "the write may have committed; check before you retry", nil
+		return notice.Hint("the write may have committed; check before you retry")
 	case errors.Is(err, format.ErrEnvName):
-		return "exec can rename keys, with --upper or NAME=KEY", nil
+		return notice.Hint("exec can rename keys, with --upper or NAME=KEY")
 	case errors.Is(err, engine.ErrConflict):
-		return "nothing was written; run the transaction again", nil
+		return notice.Hint("nothing was written; run the transaction again")
 	case errors.Is(err, engine.ErrBusy):
-		return "to wait longer, use --wait 5m", nil
+		return notice.Hint("to wait longer, use --wait 5m")
 	case errors.Is(err, engine.ErrNewer):
-		return "this database needs a newer version of kvsh; nothing was changed", nil
+		return notice.Hint("this database needs a newer version of kvsh; nothing was changed")
 	case errors.Is(err, engine.ErrTxTooLarge):
-		return "use import, which has no transaction size limit", nil
+		return notice.Hint("use import, which has no transaction size limit")
 	case errors.Is(err, engine.ErrShared):
-		return "use a directory that only you can write to, or restrict this one with chmod go-w", nil
+		return notice.Hint("use a directory that only you can write to, or restrict this one with chmod go-w")
 	case errors.Is(err, fs.ErrPermission) && isOnFAT(err):
-		return fmt.Sprintf("on FAT and exFAT, ownership is set at mount time: mount the disk with -o uid=%d,gid=%d", os.Geteuid(), os.Getegid()), nil
+		return notice.Hint(fmt.Sprintf("on FAT and exFAT, ownership is set at mount time: mount the disk with -o uid=%d,gid=%d", os.Geteuid(), os.Getegid()))
 	case errors.Is(err, fs.ErrPermission):
-		return "you need read permission on the whole directory, and write permission to change it", nil
+		return notice.Hint("you need read permission on the whole directory, and write permission to change it")
 	}
-	return secretHint(err), nil
+	return notice.Hint(secretHint(err))
 }
 
 // isOnFAT reports whether an error is about a file on a FAT or exFAT disk. The file need not exist.

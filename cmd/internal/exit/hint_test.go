@@ -28,7 +28,7 @@ func TestSizeLimitHints(t *testing.T) {
 		{&Error{Code: BadInput, Err: fmt.Errorf("import: %w", engine.ErrServerTxTooLarge)}, "use smaller transactions"},
 		{WithCommandAndKey("set", "transaction:1", engine.CheckValue(value)), ""},
 	} {
-		hint, _ := HintOf(c.err)
+		hint := HintOf(c.err).Text
 		got, _, _ := strings.Cut(hint, ",")
 		if got != c.want {
 			t.Errorf("HintOf(%v) = %q, want %q", c.err, got, c.want)

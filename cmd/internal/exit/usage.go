@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"strings"
 
+	"kvsh/cmd/internal/notice"
+
 	"github.com/spf13/cobra"
 )
 
 // CommandUsagef returns a usage error for command c, with the command's usage line as the hint.
 func CommandUsagef(c *cobra.Command, f string, args ...any) *Error {
-	e := &Error{Code: Usage, Msg: fmt.Sprintf(f, args...), Hint: "usage: " + UsageLine(c)}
+	e := &Error{Code: Usage, Msg: fmt.Sprintf(f, args...), Hint: notice.Hint("usage: " + UsageLine(c))}
 	if c.HasParent() {
 		e.Msg = CommandName(c) + ": " + e.Msg
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format"
@@ -293,7 +294,7 @@ func (sel *Selector) warn(s *session.Session) {
 // ExplainEmpty tells a person that no value met the conditions, unless a warning will give a better reason.
 func (sel *Selector) ExplainEmpty(s *session.Session) {
 	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return !c.findings.seen && !c.excludesArrays() }) {
-		s.NoteIfTerminal("no value with " + sel.Where.String())
+		s.Tell(notice.Tip("no value with " + sel.Where.String()))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -143,7 +144,7 @@ func ParseSide(text string) (Side, error) {
 		err = exit.Usagef("not a revision, time or database: %q", text).
 			WithHint("use a revision (913), an age (10m), a time ('2026-01-31 08:00'), an existing data file, or a path that contains / or ends in .kv or .kvs")
 		if a, b, ok := strings.Cut(text, ".."); ok && a != "" && b != "" {
-			err = &exit.Error{Err: err, Hint: "pass the two revisions as separate arguments", Next: []string{"diff", a, b}}
+			err = &exit.Error{Err: err, Hint: notice.Hint("pass the two revisions as separate arguments", "diff", a, b)}
 		}
 	}
 	return Side{at: at}, err

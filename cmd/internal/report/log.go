@@ -15,6 +15,7 @@ import (
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -495,7 +496,7 @@ func NoteHistoryStart(ctx context.Context, s *session.Session) error {
 	}
 	first, stamp, err := store.Beginning(ctx)
 	if first > 1 {
-		s.NoteIfTerminal(fmt.Sprintf("history begins at revision %d (%s)", first, stamp.Time().Local().Format(time.DateTime)))
+		s.Tell(notice.Tip(fmt.Sprintf("history begins at revision %d (%s)", first, stamp.Time().Local().Format(time.DateTime))))
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -103,19 +104,19 @@ func suggestRedo(s *session.Session, all []uncommittedTx) {
 	all = slices.DeleteFunc(slices.Clone(all), func(c uncommittedTx) bool { return len(c.Writes) == 0 })
 	files := slices.CompactFunc(all, func(a, b uncommittedTx) bool { return a.remnant == b.remnant })
 	slices.SortStableFunc(files, func(a, b uncommittedTx) int { return cmp.Compare(a.Stamp, b.Stamp) })
-	save := func(c uncommittedTx, script string) string {
-		return s.AsTyped("log", "--uncommitted", c.File, "-m", "kvsh") + " > " + script
+	save := func(c uncommittedTx, script string) notice.Command {
+		return notice.Run("log", "--uncommitted", c.File, "-m", "kvsh").WithRedirect("> " + script)
 	}
 	switch len(files) {
 	case 0:
 	case 1:
-		s.NoteWithCommands("to review and apply it, save it as commands:", save(files[0], "redo.kvsh"))
+		s.Tell(notice.Note("to review and apply it, save it as commands", save(files[0], "redo.kvsh")))
 	default:
-		var commands []string
+		var commands []notice.Command
 		for i, c := range files {
 			commands = append(commands, save(c, fmt.Sprintf("redo%d.kvsh", i+1)))
 		}
-		s.NoteWithCommands("to review and apply them in this order, save them as commands:", commands...)
+		s.Tell(notice.Note("to review and apply them in this order, save them as commands", commands...))
 	}
 }
 
@@ -295,14 +296,14 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 	if err != nil {
 		return err
 	}
-	apply := s.AsTyped("-f", "redo.kvsh")
+	apply := notice.Run("-f", "redo.kvsh")
 	if s.Origin == session.FromShell {
-		apply = ".read redo.kvsh"
+		apply = notice.Written(".read redo.kvsh")
 	}
 	if !complete {
 		s.Note(`a transaction is incomplete, so it has no "commit": add the missing changes and that line to apply it`)
 	}
-	s.NoteWithCommands("review the commands, then run the file, for example:", apply)
+	s.Tell(notice.Note("review the commands, then run the file, for example", apply))
 	remnant := all[0].remnant
 	if remnant.Kind != repair.TornTail {
 		s.Note("when you no longer need it, you can delete " + filepath.Join(s.Path(), remnant.File))

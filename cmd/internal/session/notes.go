@@ -6,11 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
-	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/terminal"
@@ -19,36 +18,22 @@ import (
 	"kvsh/repl/words"
 )
 
-// Note prints a one-line message on stderr, unless -q is set. It escapes newlines and control characters, so text may
+// Tell prints each notice on stderr, if its level calls for that. It escapes newlines and control characters, so a text may
 // safely include keys, file names and server names.
-func (s *Session) Note(text string) { s.NoteRaw(format.Safe(text)) }
-
-// NoteRaw is like Note, but does not escape text, which may contain colors and several lines.
-func (s *Session) NoteRaw(text string) {
-	if !s.Settings.Quiet {
-		fmt.Fprintln(s.Notes, s.WrapLines(text))
+func (s *Session) Tell(notices ...notice.Notice) {
+	audience := notice.Audience{Quiet: s.Settings.Quiet, Terminal: s.OutTerminal, Redirected: s.Redirected}
+	for _, n := range notices {
+		if n.Level.Reaches(audience) {
+			fmt.Fprintln(s.Notes, s.WrapLines(n.Format(format.Safe, s.spell)))
+		}
 	}
 }
 
-// Loud returns a copy of s whose notes are printed even with -q. Use it for notes about lost or misread data, which should
-// reach a cron job's mail.
-func (s *Session) Loud() *Session {
-	loud := *s
-	loud.Settings.Quiet = false
-	return &loud
-}
+// Note is short for Tell with a note that suggests no command.
+func (s *Session) Note(text string) { s.Tell(notice.Note(text)) }
 
-// NoteIfTerminal is like NoteWithCommands, but prints nothing unless the command's output goes to a terminal.
-func (s *Session) NoteIfTerminal(text string, commands ...string) {
-	if s.OutTerminal && !s.Redirected {
-		s.NoteWithCommands(text, commands...)
-	}
-}
-
-// NoteWithCommands prints a note followed by suggested commands, one per line. The commands must come from AsTyped.
-func (s *Session) NoteWithCommands(text string, commands ...string) {
-	s.NoteRaw(strings.Join(append([]string{format.Safe(text)}, commands...), "\n      "))
-}
+// Warn is short for Tell with a warning that suggests no command.
+func (s *Session) Warn(text string) { s.Tell(notice.Warning(text)) }
 
 // Confirm asks the user before a destructive action. It returns an error if the user declines, or if the session is not
 // interactive and -y was not given.
@@ -86,7 +71,7 @@ func (s *Session) ReportAt(err error, shown string) {
 		place = format.Safe(s.At.String()) + ": "
 	}
 	fmt.Fprintf(s.Notes, "%s\n%s", s.WrapLines("kvsh: "+place+exit.Message(err)), shown)
-	h := cmp.Or(s.hint(err), s.serverHint(err))
+	h := cmp.Or(s.hintText(err), s.serverHint(err))
 	if h != "" {
 		fmt.Fprintln(s.Notes, s.WrapLines("hint: "+h))
 	}
@@ -130,15 +115,4 @@ func (s *Session) NoteIfSilent(program, command string, r io.Reader) io.Reader {
 	return firstReadTimer{r, time.AfterFunc(silenceTimeout, func() {
 		s.Note("no answer from " + quote.Word(program) + " yet: it must run \"" + command + "\"")
 	})}
-}
-
-// Tell prints notices about backups.
-func (s *Session) Tell(notices backups.Notices) {
-	for _, n := range notices {
-		if n.IsWarning {
-			s.Warn(n.Text)
-		} else {
-			s.Note(n.Text)
-		}
-	}
 }

@@ -89,7 +89,7 @@ func resolveMoment(ctx context.Context, store history.Store, at times.Moment) (r
 // withCandidates adds the command that lists the possible revisions to the error of an ambiguous time.
 func withCandidates(err error) error {
 	e, ok := errors.AsType[*engine.AmbiguousTimeError](err)
-	if !ok || exit.FindError(err, func(e *exit.Error) bool { return e.Hint != "" }) != nil {
+	if !ok || exit.FindError(err, func(e *exit.Error) bool { return !e.Hint.IsZero() }) != nil {
 		return err
 	}
 	span := fmt.Sprintf("%d..%d", e.First, e.Last)

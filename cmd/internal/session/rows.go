@@ -1,6 +1,7 @@
 package session
 
 import (
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/format"
 )
@@ -32,14 +33,15 @@ func (s *Session) ListingOptions() format.Options {
 // noteTally prints the line under a table: the count, if there is one, and what did not fit.
 func (s *Session) noteTally(count string, t format.Tally) {
 	omissions := t.Omissions()
-	if t.HiddenColumns > 0 {
-		s = s.Loud() // unlike a shortened cell, a missing column leaves no mark
+	n := notice.Note(count + omissions)
+	if count != "" && omissions != "" {
+		n.Text = count + ", " + omissions
 	}
-	switch {
-	case count != "" && omissions != "":
-		s.Note(count + ", " + omissions)
-	case count != "" || omissions != "":
-		s.Note(count + omissions)
+	if t.HiddenColumns > 0 {
+		n.Level = notice.LevelAlert // unlike a shortened cell, a missing column leaves no mark
+	}
+	if !n.IsZero() {
+		s.Tell(n)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -93,14 +94,14 @@ func (s *Session) NoteExposedVersions(ctx context.Context, keys []QueuedKey, how
 	for _, k := range exposed {
 		byFamily[k.Family] = append(byFamily[k.Family], k.Key)
 	}
-	var commands []string
+	var commands []notice.Command
 	for _, family := range slices.Sorted(maps.Keys(byFamily)) {
 		commands = append(commands, s.forgetEarlierCommand(family, byFamily[family]))
 	}
-	s.NoteWithCommands(text+":", commands...)
+	s.Tell(notice.Note(text, commands...))
 }
 
-func (s *Session) forgetEarlierCommand(family string, keys []string) string {
+func (s *Session) forgetEarlierCommand(family string, keys []string) notice.Command {
 	words := []string{"forget", "--keep-current"}
 	if family != "" || s.Settings.Family != "" {
 		words = append(words, "--cf", family)
@@ -108,7 +109,7 @@ func (s *Session) forgetEarlierCommand(family string, keys []string) string {
 	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, "-") }) {
 		words = append(words, "--")
 	}
-	return s.AsTyped(append(words, keys...)...)
+	return notice.Run(append(words, keys...)...)
 }
 
 func hasVersion(ctx context.Context, store Store, k QueuedKey, matches func(value []byte) bool) bool {

@@ -8,6 +8,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/setting"
@@ -127,7 +128,7 @@ func SetShellSetting(_ context.Context, s *Session, args []string) error {
 }
 
 func badWord(reason, word, hint string) error {
-	return &exit.Error{Code: exit.Usage, Msg: reason + " " + quote.Word(word), Hint: hint, Word: word}
+	return &exit.Error{Code: exit.Usage, Msg: reason + " " + quote.Word(word), Hint: notice.Hint(hint), Word: word}
 }
 
 // SettingsStore returns the store for the config command. It returns an error for an in-memory database, which has no

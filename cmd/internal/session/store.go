@@ -14,6 +14,7 @@ import (
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -180,7 +181,7 @@ type Store interface {
 
 // OpenStore opens the store that key specifies. If the database does not exist, ToRead returns engine.ErrNoDatabase,
 // whereas ToWrite succeeds and the first commit creates the database.
-func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
+func OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
 	if dbpath.IsMemory(key.Path) {
 		return local.Memory(local.Options{Author: key.Author}), nil
 	}
@@ -188,10 +189,10 @@ func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
 		return nil, err
 	}
 	if dbpath.IsURL(key.Path) {
-		return openURL(key, want, notice)
+		return openURL(key, want, note)
 	}
 	db, err := local.Open(key.Path, local.Options{
-		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, Notice: notice, Author: key.Author,
+		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, Notice: note, Author: key.Author,
 		Background: key.Background,
 	})
 	if want == ToRead && errors.Is(err, engine.ErrNoDatabase) {
@@ -205,18 +206,18 @@ func OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
 
 // OpenURL opens a database on a server. Only kvsh-remote sets it, because linking the network code would slow down
 // every start of kvsh. If missing is not nil, it is the error returned for reading a database that does not exist.
-var OpenURL func(key OpenKey, missing error, notice func(string)) (engine.Store, error)
+var OpenURL func(key OpenKey, missing error, note func(string)) (engine.Store, error)
 
 // remoteProgram is the program that sets OpenURL.
 const remoteProgram = "kvsh-remote"
 
-func openURL(key OpenKey, want Access, notice func(string)) (Store, error) {
+func openURL(key OpenKey, want Access, note func(string)) (Store, error) {
 	if OpenURL != nil {
 		var missing error
 		if want == ToRead {
 			missing = dbpath.NoDatabase(key.Path)
 		}
-		store, err := OpenURL(key, missing, notice)
+		store, err := OpenURL(key, missing, note)
 		if err != nil {
 			return nil, err
 		}
@@ -228,7 +229,7 @@ func openURL(key OpenKey, want Access, notice func(string)) (Store, error) {
 	return nil, &exit.Error{
 		Code: exit.IO,
 		Msg:  fmt.Sprintf("%s: the program %s is missing", key.Path, remoteProgram),
-		Hint: "it comes with kvsh; put it in the same directory or on the PATH",
+		Hint: notice.Hint("it comes with kvsh; put it in the same directory or on the PATH"),
 	}
 }
 
@@ -245,10 +246,10 @@ func FindRemote() string {
 }
 
 // OpenStore is like the function OpenStore, but also opens a snapshot that is compressed or encrypted, and a data file.
-func (s *Session) OpenStore(key OpenKey, want Access, notice func(string)) (Store, error) {
-	store, err := OpenStore(key, want, notice)
+func (s *Session) OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
+	store, err := OpenStore(key, want, note)
 	if errors.Is(err, backup.ErrNoSnapshot) && datafile.Is(key.Path) {
-		return s.openDataFile(key, want, notice)
+		return s.openDataFile(key, want, note)
 	}
 	if errors.Is(err, engine.ErrNoDatabase) && datafile.IsMissing(key.Path) && !dbpath.IsURL(key.Path) {
 		return nil, &exit.Error{Code: exit.IO, Msg: "no such file: " + key.Path, Err: engine.ErrNoDatabase}
@@ -258,14 +259,14 @@ func (s *Session) OpenStore(key OpenKey, want Access, notice func(string)) (Stor
 	}
 	err = s.WithUnpacked(s.Running, key.Path, func(plain string) (err error) {
 		key.Path = plain
-		store, err = OpenStore(key, want, notice)
+		store, err = OpenStore(key, want, note)
 		return err
 	})
 	return store, err
 }
 
 // openDataFile opens a file that import can read as a read-only database.
-func (s *Session) openDataFile(key OpenKey, want Access, notice func(string)) (Store, error) {
+func (s *Session) openDataFile(key OpenKey, want Access, note func(string)) (Store, error) {
 	if want == ToWrite {
 		return nil, engine.ErrReadOnly
 	}
@@ -275,10 +276,10 @@ func (s *Session) openDataFile(key OpenKey, want Access, notice func(string)) (S
 	}
 	defer snapshot.Close()
 	for _, text := range snapshot.Warnings {
-		s.Loud().Note(key.Path + ": " + text)
+		s.Tell(notice.Alert(key.Path + ": " + text))
 	}
 	key.Path = snapshot.Path
-	return OpenStore(key, want, notice)
+	return OpenStore(key, want, note)
 }
 
 // WithUnpacked calls use with the path of a database or snapshot. For a snapshot that is compressed or encrypted, it passes

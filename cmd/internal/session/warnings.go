@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -177,7 +178,7 @@ func RemnantsText(remnants []repair.Remnant) string {
 // NoteRemnants tells the user how to view the remnants, if there are any.
 func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 	if len(remnants) > 0 {
-		s.NoteWithCommands(fmt.Sprintf("there are uncommitted writes (%s); to see them:", RemnantsText(remnants)), s.AsTyped("log", "--uncommitted"))
+		s.Tell(notice.Note(fmt.Sprintf("there are uncommitted writes (%s); to see them", RemnantsText(remnants)), notice.Run("log", "--uncommitted")))
 	}
 }
 
@@ -186,6 +187,6 @@ func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 func (s *Session) engineNotice(text string) {
 	s.Note(text)
 	if strings.HasSuffix(text, recovery.Kept) {
-		s.NoteWithCommands("to see what was cut off:", s.AsTyped("log", "--uncommitted"))
+		s.Tell(notice.Note("to see what was cut off", notice.Run("log", "--uncommitted")))
 	}
 }

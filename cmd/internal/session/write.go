@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 )
 
@@ -63,9 +64,9 @@ func (s *Session) RejectedWrite(err error) error {
 	if s.Tx == nil || !exit.IsAnswer(err) || exit.DiscardsTx(err) {
 		return err
 	}
-	e := &exit.Error{Err: err, Hint: "the transaction continues without this write; rollback discards the others too"}
+	e := &exit.Error{Err: err, Hint: notice.Hint("the transaction continues without this write; rollback discards the others too")}
 	if s.Origin == FromScript || s.FilesRead > 0 {
-		e.DiscardsTx, e.Hint = true, "the transaction was discarded, and the script ends here"
+		e.DiscardsTx, e.Hint.Text = true, "the transaction was discarded, and the script ends here"
 	}
 	return e
 }
@@ -96,27 +97,20 @@ func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 	return s.Acknowledge(w)
 }
 
-// Acknowledge tells the user the outcome of a write.
+// Acknowledge tells the user the outcome of a write. At the prompt, it does so even if the output is redirected. Otherwise, a
+// program that fails after a | would make it look as if nothing had been written.
 func (s *Session) Acknowledge(w WriteResult) error {
 	switch {
 	case w.Dry:
 		s.Note("dry run: nothing was written")
 	case w.queued:
-		s.noteOutcome("queued")
+		s.Tell(notice.Notice{Level: notice.LevelOutcome, Text: "queued"})
 	case s.Settings.ShowRev:
 		return s.Number("rev", int64(w.Rev))
 	default:
-		s.noteOutcome(fmt.Sprintf("OK rev %d", w.Rev))
+		s.Tell(notice.Notice{Level: notice.LevelOutcome, Text: fmt.Sprintf("OK rev %d", w.Rev)})
 	}
 	return nil
-}
-
-// noteOutcome is like NoteIfTerminal, but also prints when the output is redirected at the prompt. Otherwise, a program that
-// fails after a | would make it look as if nothing had been written.
-func (s *Session) noteOutcome(text string) {
-	if s.OutTerminal {
-		s.Note(text)
-	}
 }
 
 // A stagedTx buffers one command's writes until the command succeeds, so that a command that fails halfway leaves the

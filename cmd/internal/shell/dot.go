@@ -11,6 +11,7 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -81,15 +82,15 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 // unknownDot returns the error about a dot-command that does not exist. Many dot-commands of sqlite3 are settings or
 // commands here.
 func unknownDot(name string, isCommand func(word string) bool) error {
-	e := &exit.Error{Code: exit.Usage, Msg: "unknown command " + quote.Word(name), Hint: `".help" lists the dot commands`, Word: name}
+	e := &exit.Error{Code: exit.Usage, Msg: "unknown command " + quote.Word(name), Hint: notice.Hint(`".help" lists the dot commands`), Word: name}
 	meant := strings.TrimPrefix(name, ".")
 	switch {
 	case session.FindShellSetting(meant) != nil:
-		e.Hint = fmt.Sprintf("did you mean %q?", ".set "+meant)
+		e.Hint.Text = fmt.Sprintf("did you mean %q?", ".set "+meant)
 	case isCommand(meant):
-		e.Hint = fmt.Sprintf("did you mean %q?", meant)
+		e.Hint.Text = fmt.Sprintf("did you mean %q?", meant)
 	case cmdline.Synonym(meant) != "":
-		e.Hint = fmt.Sprintf("did you mean %q?", cmdline.Synonym(meant))
+		e.Hint.Text = fmt.Sprintf("did you mean %q?", cmdline.Synonym(meant))
 	}
 	return e
 }

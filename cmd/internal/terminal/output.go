@@ -2,7 +2,6 @@ package terminal
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"strings"
 
@@ -46,12 +45,6 @@ func (w notesWriter) Write(b []byte) (int, error) {
 		return w.pager.notes.Write(b) // the pager controls the terminal
 	}
 	return w.Progress.Write(w.Err, b)
-}
-
-// Warn prints a warning, even with -q. Use it for problems that should reach a cron job's mail although the command
-// succeeds.
-func (t *Terminal) Warn(text string) {
-	fmt.Fprintln(t.Notes, t.WrapLines("warning: "+format.Safe(text)))
 }
 
 // WrapLines wraps a message at word boundaries, since the terminal would wrap it in the middle of words. Indented lines

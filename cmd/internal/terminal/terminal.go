@@ -1,4 +1,4 @@
-// Package terminal manages the standard streams of the process: buffered results, warnings, questions, the pager and
+// Package terminal manages the standard streams of the process: buffered results, questions, the pager and
 // redirections. It works the same whether or not the streams are connected to a terminal.
 package terminal
 

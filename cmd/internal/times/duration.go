@@ -14,9 +14,9 @@ import (
 // ParseDuration parses a duration such as 90s or 7d. The error includes a hint.
 func ParseDuration(text string) (time.Duration, error) {
 	bad := exit.Usagef("not a duration: %s", quote.Word(text))
-	bad.Hint = "use a duration such as 90s, 10m, 1h30m, 7d, 2w, 6mo or 1y, up to 106751d"
+	bad.Hint.Text = "use a duration such as 90s, 10m, 1h30m, 7d, 2w, 6mo or 1y, up to 106751d"
 	if _, err := strconv.ParseUint(text, 10, 31); err == nil {
-		bad.Hint = fmt.Sprintf("add a unit: %ss for seconds, %sm for minutes, %sh for hours, %sd for days", text, text, text, text)
+		bad.Hint.Text = fmt.Sprintf("add a unit: %ss for seconds, %sm for minutes, %sh for hours, %sd for days", text, text, text, text)
 	}
 	d, err := setting.ParseSpan(text)
 	if err != nil {

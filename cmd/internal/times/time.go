@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/format/field"
 )
@@ -15,7 +16,7 @@ import (
 func ParseTime(text string) (time.Time, error) {
 	t, _, err := field.ParseTime(text)
 	if local, ok := errors.AsType[*field.LocalTimeError](err); ok {
-		return t, &exit.Error{Code: exit.Usage, Err: ErrLocalTime, Msg: local.Reason, Hint: local.Advice}
+		return t, &exit.Error{Code: exit.Usage, Err: ErrLocalTime, Msg: local.Reason, Hint: notice.Hint(local.Advice)}
 	}
 	if err != nil {
 		return t, exit.Usagef("%v: %s", err, quote.Word(text)).

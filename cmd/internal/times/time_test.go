@@ -62,7 +62,7 @@ func TestLocalTime(t *testing.T) {
 		text := got.Format(time.RFC3339)
 		var refused *exit.Error
 		if errors.As(err, &refused) && errors.Is(err, ErrLocalTime) {
-			text = refused.Hint[len(refused.Hint)-len(c.want):]
+			text = refused.Hint.Text[len(refused.Hint.Text)-len(c.want):]
 		} else if err != nil {
 			t.Errorf("ParseTime(%q) in %s: %v", c.text, c.zone, err)
 		}

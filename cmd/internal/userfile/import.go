@@ -13,6 +13,7 @@ import (
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -92,27 +93,30 @@ func WithHint(c *cobra.Command, s *session.Session, err error) error {
 	return &exit.Error{Err: err, Hint: describeSuggestions(c, s, bad.Name, bad.Suggestions)}
 }
 
-// describeSuggestions returns a hint with a command for each way to import the named file.
-func describeSuggestions(c *cobra.Command, s *session.Session, name string, ways []files.Suggestion) string {
-	lines := make([]string, len(ways))
+// describeSuggestions returns a hint with a command for each way to import the named file. There must be at least one.
+func describeSuggestions(c *cobra.Command, s *session.Session, name string, ways []files.Suggestion) notice.Notice {
+	commands := make([]notice.Command, len(ways))
 	for i, way := range ways {
-		lines[i] = way.Text
-		if name == "" { // the command before the pipe is not known
-			if way.Convert != "" {
-				lines[i] += ", with " + strings.Replace(way.Convert, "%s", "FILE", 1)
-			}
-			if way.Flags != nil {
-				lines[i] += ", use " + quotedForShell(way.Flags)
-			}
-		} else if command := suggestedCommand(c, s, name, way); command != "" {
-			lines[i] += ":\n      " + command
+		if name != "" {
+			commands[i] = suggestedCommand(c, s, name, way).WithLabel(way.Text)
+			continue
 		}
+		text := way.Text // the command before the pipe is not known
+		if way.Convert != "" {
+			text += ", with " + strings.Replace(way.Convert, "%s", "FILE", 1)
+		}
+		if way.Flags != nil {
+			text += ", use " + quotedForShell(way.Flags)
+		}
+		commands[i].Label = text
 	}
-	return strings.Join(lines, "\n")
+	first := commands[0].Label
+	commands[0].Label = ""
+	return notice.Note(first, commands...)
 }
 
 // suggestedCommand returns the import that was run, changed by a way.
-func suggestedCommand(c *cobra.Command, s *session.Session, name string, way files.Suggestion) string {
+func suggestedCommand(c *cobra.Command, s *session.Session, name string, way files.Suggestion) notice.Command {
 	replaced := way.Flags
 	if slices.Contains(replaced, "--key") || slices.Contains(replaced, "--number") {
 		replaced = append([]string{"--key", "--number"}, replaced...)
@@ -136,7 +140,7 @@ func suggestedCommand(c *cobra.Command, s *session.Session, name string, way fil
 	}
 	next = append(next, way.Flags...)
 	if way.Convert == "" {
-		return s.AsTyped(append(next, cmp.Or(way.File, name))...)
+		return notice.Command{Words: append(next, cmp.Or(way.File, name)), HasNoValues: true}
 	}
 	if f := files.FormatOfName(strings.TrimSuffix(name, filepath.Ext(name))); f != files.Unknown && !c.Flags().Changed("format") {
 		next = append(next, "--format", f.String())
@@ -146,7 +150,7 @@ func suggestedCommand(c *cobra.Command, s *session.Session, name string, way fil
 	if slices.Contains([]string{"jq", "yq", "python3"}, program) && IsCompressed(name) {
 		convert = "gzip -dc %s | " + strings.TrimSuffix(strings.TrimSuffix(convert, " %s"), " <")
 	}
-	return s.Piped(fmt.Sprintf(convert, quote.ForSh(name)), next...)
+	return notice.Command{Source: fmt.Sprintf(convert, quote.ForSh(name)), Words: next, HasNoValues: true}
 }
 
 // NumbersTaken explains the error of an import with --number whose keys exist already. It proposes a prefix that no

@@ -1,0 +1,106 @@
+// Package notice defines what kvsh tells the user besides results: notes, warnings, and the hints of errors. A notice is
+// a value, so any package can return one. Session.Tell prints it.
+package notice
+
+import "strings"
+
+// A Level says when a notice is printed.
+type Level uint8
+
+const (
+	LevelNote    Level = iota // unless -q is set
+	LevelTip                  // like a note, but only if the results go to a terminal
+	LevelOutcome              // like a tip, but also if a line at the prompt redirects its results
+	LevelAlert                // always, so that it reaches the mail of a cron job
+	LevelWarning              // like an alert, with the prefix "warning: "
+)
+
+// An Audience describes who reads the notices.
+type Audience struct {
+	Quiet      bool // -q is set
+	Terminal   bool // stdout is a terminal
+	Redirected bool // the results of this line go to a file or a program
+}
+
+// Reaches reports whether a notice of this level is printed.
+func (l Level) Reaches(a Audience) bool {
+	switch {
+	case l == LevelAlert, l == LevelWarning:
+		return true
+	case a.Quiet:
+		return false
+	case l == LevelTip:
+		return a.Terminal && !a.Redirected
+	case l == LevelOutcome:
+		return a.Terminal
+	}
+	return true
+}
+
+// A Notice is a message with the commands that it suggests.
+type Notice struct {
+	Level    Level
+	Text     string // one line without a final colon; control characters are escaped when it is printed
+	Commands []Command
+	Styled   bool // Text is escaped already, and may have colors and several lines
+}
+
+// Note returns a notice of LevelNote.
+func Note(text string, commands ...Command) Notice {
+	return Notice{Text: text, Commands: commands}
+}
+
+// Tip returns a notice of LevelTip.
+func Tip(text string, commands ...Command) Notice {
+	return Notice{Level: LevelTip, Text: text, Commands: commands}
+}
+
+// Alert returns a notice of LevelAlert. Use it for data that was lost or may have been misread.
+func Alert(text string, commands ...Command) Notice {
+	return Notice{Level: LevelAlert, Text: text, Commands: commands}
+}
+
+// Warning returns a notice of LevelWarning.
+func Warning(text string, commands ...Command) Notice {
+	return Notice{Level: LevelWarning, Text: text, Commands: commands}
+}
+
+// Hint returns the advice that follows an error. next, if it is given, is a command for the current database.
+func Hint(text string, next ...string) Notice {
+	if len(next) == 0 {
+		return Note(text)
+	}
+	return Note(text, Run(next...))
+}
+
+// IsZero reports whether there is nothing to print.
+func (n Notice) IsZero() bool { return n.Text == "" && len(n.Commands) == 0 }
+
+// Indent begins the line of a suggested command. Such a line is never wrapped, so that it can be copied.
+const Indent = "      "
+
+// Format returns the lines of a notice, without a final newline. escape makes a text safe for a terminal. spell returns a
+// command as the user would type it, or "" to leave it out.
+func (n Notice) Format(escape func(string) string, spell func(Command) string) string {
+	var b strings.Builder
+	if n.Level == LevelWarning {
+		b.WriteString("warning: ")
+	}
+	if n.Styled {
+		b.WriteString(n.Text)
+	} else {
+		b.WriteString(escape(n.Text))
+	}
+	colon := ":"
+	for _, c := range n.Commands {
+		if c.Label != "" {
+			b.WriteString("\n" + escape(c.Label))
+			colon = ":"
+		}
+		if line := spell(c); line != "" {
+			b.WriteString(colon + "\n" + Indent + line)
+			colon = ""
+		}
+	}
+	return b.String()
+}

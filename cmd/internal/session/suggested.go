@@ -1,0 +1,72 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/format"
+)
+
+// spell returns a suggested command as the user would type it. It returns "" if the command has no words, or has
+// characters that cannot be displayed.
+func (s *Session) spell(c notice.Command) string {
+	var line string
+	switch {
+	case c.Base == notice.OnLine:
+		line = s.correctedLine(c)
+	case len(c.Words) == 0:
+	case c.Base == notice.AsWritten:
+		line = c.Words[0]
+	case c.Base == notice.InSh:
+		line = quote.Command(c.Words, false)
+	case c.Source != "" && s.Origin == FromShell: // the prompt cannot pipe into a command
+		line = quote.Command(append([]string{"kvsh", "-d", s.Settings.DB}, c.Words...), false)
+	default:
+		line = quote.Command(append(s.commandPrefix(c.Words[0]), c.Words...), s.Origin == FromShell)
+	}
+	if line == "" || format.Safe(c.Source) != c.Source {
+		return ""
+	}
+	if c.Source != "" {
+		line = c.Source + " | " + line
+	}
+	if c.Redirect != "" {
+		line += " " + c.Redirect
+	}
+	return line
+}
+
+// correctedLine applies fix to the current command line, and quotes the result for kvsh or for sh, depending on where
+// the line came from.
+func (s *Session) correctedLine(fix notice.Command) string {
+	line := s.Line
+	if s.Origin == FromArgs {
+		line = s.Args // includes the database argument
+	}
+	if fix.Cut > len(line) {
+		return ""
+	}
+	line = slices.Concat(line[:len(line)-fix.Cut], fix.Words)
+	if s.Origin == FromArgs {
+		return quote.Command(append([]string{"kvsh"}, line...), false)
+	}
+	return quote.Command(line, true)
+}
+
+// commandPrefix returns the words that must precede a command for it to run on the current database.
+func (s *Session) commandPrefix(command string) []string {
+	db, namesFiles := cmp.Or(s.LineDB, s.Settings.DB), command == "-d"
+	switch {
+	case s.Origin == FromShell && s.LineDB != "" && !namesFiles:
+		return []string{"-d", db}
+	case s.Origin == FromShell:
+		return nil
+	case db == "" || namesFiles:
+		return []string{"kvsh"}
+	case !NamesDatabase(db) || db[0] == '-':
+		return []string{"kvsh", "-d", db}
+	}
+	return []string{"kvsh", db}
+}
