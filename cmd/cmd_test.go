@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/proc"
@@ -297,8 +298,8 @@ func TestHotLinesAreTheSame(t *testing.T) {
 				}
 				var err error
 				handled := false
-				if warm {
-					if handled, err = runHot(t.Context(), s, line); handled {
+				if fast := cmdline.Lookup(line[0]).Fast; warm && fast != nil {
+					if handled, err = fast(t.Context(), s, line[1:]); handled {
 						hot++
 					}
 				}

@@ -13,9 +13,16 @@ import (
 )
 
 // The help recommends eval for bash, because "source <(...)" has no effect in the bash 3.2 that ships with macOS.
+var completionSpec = cmdline.Spec{
+	Name:     "completion",
+	Operands: []cmdline.Operand{{Name: "bash|zsh|fish", Choices: []string{"bash", "zsh", "fish"}}},
+	Exits:    cmdline.Exits{exit.Yes: "success", exit.Usage: "unknown shell"},
+	Stores:   cmdline.NoStore,
+	Build:    newCompletion,
+}
+
 func newCompletion(s *session.Session) *cobra.Command {
 	return &cobra.Command{
-		Use:   "completion bash|zsh|fish",
 		Short: "Print a tab completion script for bash, zsh or fish",
 		Long: `The script completes commands, flags, files, keys, fields and revisions. To load
 it, add the line for your shell to its startup file:
@@ -28,8 +35,6 @@ it, add the line for your shell to its startup file:
 Completion stops searching after 100 ms. Set KVSH_TAB_TIME to change that.`,
 		Example: `kvsh completion bash > kvsh.bash
 kvsh completion fish > kvsh.fish`,
-		ValidArgs:   []string{"bash", "zsh", "fish"},
-		Annotations: cmdline.Exits("0 success, 2 unknown shell"),
 		RunE: func(c *cobra.Command, args []string) error {
 			script, ok := completions.Script(args[0])
 			if !ok {

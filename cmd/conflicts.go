@@ -24,13 +24,25 @@ import (
 	"github.com/spf13/cobra"
 )
 
+var conflictsSpec = cmdline.Spec{
+	Name:     "conflicts",
+	Operands: []cmdline.Operand{{Name: "KEY", Kind: cmdline.Key, Optional: true, Repeats: true}},
+	Exits: cmdline.Exits{
+		exit.Yes:     "success",
+		exit.No:      "KEY has no conflict",
+		exit.Refused: "a losing write cannot be taken, or its key has changed since",
+	},
+	Writes:          true,
+	ReplacesSecrets: true,
+	Build:           newConflicts,
+}
+
 func newConflicts(s *session.Session) *cobra.Command {
 	var (
 		filter                    conflictFilter
 		take, dismiss, all, force bool
 	)
 	c := &cobra.Command{
-		Use:   "conflicts [KEY…]",
 		Short: "List and resolve sync conflicts",
 		Long: `When two databases change the same key independently, sync keeps the last write
 and records the other as a conflict. This command shows who made each write and
@@ -46,8 +58,7 @@ increment, correct the counter with incr and dismiss the conflict.
 A database records up to 10,000 conflicts, and keeps them for a year, or for
 history.keep if that is longer. forget and compact --keep 0s erase the losing
 values.`,
-		Example:     "kvsh conflicts\nkvsh conflicts --json\nkvsh conflicts --dismiss --all",
-		Annotations: cmdline.Exits("0 success, 1 KEY has no conflict, 6 a losing write cannot be taken, or its key has changed since"),
+		Example: "kvsh conflicts\nkvsh conflicts --json\nkvsh conflicts --dismiss --all",
 		RunE: func(c *cobra.Command, keys []string) error {
 			filter.family, filter.keys = s.Settings.Family, query.Unique(keys)
 			if err := cmdline.CheckExclusive(c, "take", "dismiss"); err != nil {

@@ -43,9 +43,9 @@ func TestFlagsGoAnywhere(t *testing.T) {
 		flags := []string{"-m", "jsonl"}
 		for i, role := range parsed.Roles {
 			switch role {
-			case cmdline.Command:
+			case cmdline.AsCommand:
 				names = append(names, words[i])
-			case cmdline.Flag, cmdline.Value:
+			case cmdline.AsFlag, cmdline.AsValue:
 				flags = append(flags, words[i])
 			}
 		}

@@ -19,10 +19,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
+var rekeySpec = cmdline.Spec{
+	Name: "rekey",
+	Exits: cmdline.Exits{
+		exit.Yes:     "success",
+		exit.IO:      "no identity",
+		exit.Refused: "some secrets cannot be decrypted and were left as they are",
+	},
+	Writes: true,
+	Build:  newRekey,
+}
+
 func newRekey(s *session.Session) *cobra.Command {
 	var newKey bool
 	c := &cobra.Command{
-		Use:   "rekey",
 		Short: "Encrypt all secrets with a new key",
 		Long: `Encrypts the secrets of all column families with the first key in your identity
 file, and keeps their TTLs. --new-key first adds a new key at the top of that
@@ -34,8 +44,7 @@ token that you have changed in another copy.
 If your key has leaked, pass --new-key once, and then run a plain rekey on each
 of your other databases. Revoke the tokens too: the old key still decrypts any
 copy of the database that was made earlier.`,
-		Example:     "kvsh --dry-run rekey --new-key\nkvsh rekey",
-		Annotations: cmdline.Exits("0 success, 3 no identity, 6 some secrets cannot be decrypted and were left as they are"),
+		Example: "kvsh --dry-run rekey --new-key\nkvsh rekey",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return exit.WithCommand("rekey", rekey(c.Context(), s, newKey))
 		},

@@ -1,8 +1,6 @@
 package cmd
 
 import (
-	"context"
-
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
@@ -10,14 +8,19 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func newShell(s *session.Session, run func(context.Context, *session.Session) error) *cobra.Command {
+var shellSpec = cmdline.Spec{
+	Name:  "shell",
+	Exits: cmdline.Exits{exit.Yes: "success", exit.Usage: "stdin is not a terminal"},
+	Build: newShell,
+}
+
+func newShell(s *session.Session) *cobra.Command {
 	return &cobra.Command{
-		Use:     "shell",
 		Short:   "Open the interactive shell",
+		Hidden:  true, // from completion
 		Example: "kvsh shell\nkvsh --readonly shell",
 		Long: `Opens a prompt with line editing, history and tab completion. Running kvsh on a
 terminal without a command does the same. See "kvsh help shell".`,
-		Annotations: cmdline.Exits("0 success, 2 stdin is not a terminal"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
 			case s.Origin == session.FromShell:
@@ -25,7 +28,7 @@ terminal without a command does the same. See "kvsh help shell".`,
 			case s.Origin == session.FromScript || !s.InTerminal:
 				return exit.Usagef("shell: stdin is not a terminal")
 			}
-			return run(c.Context(), s)
+			return runner().Shell(c.Context(), s)
 		},
 	}
 }

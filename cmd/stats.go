@@ -18,6 +18,17 @@ import (
 	"github.com/spf13/cobra"
 )
 
+var statsSpec = cmdline.Spec{
+	Name: "stats",
+	Operands: []cmdline.Operand{
+		{Name: "PATTERN", Kind: cmdline.PatternOrField, Optional: true},
+		{Name: "FIELD", Kind: cmdline.Field, Optional: true, Repeats: true},
+	},
+	Flags: []cmdline.Flag{{Name: "by", Kind: cmdline.Field}, {Name: "sort", Kind: cmdline.Word}},
+	Exits: cmdline.Exits{exit.Yes: "success", exit.No: "no key matches or no value has the field"},
+	Build: newStats,
+}
+
 func newStats(s *session.Session) *cobra.Command {
 	var (
 		sel        query.Selector
@@ -25,7 +36,6 @@ func newStats(s *session.Session) *cobra.Command {
 		each       bool
 	)
 	c := &cobra.Command{
-		Use:   "stats [PATTERN] [FIELD…]",
 		Short: "Summarize the fields of JSON values and imported tables",
 		Long: `Without FIELD, gives an overview of every field: how many keys have it, how many
 distinct values it has, and how they are distributed. Start here with unfamiliar
@@ -43,7 +53,6 @@ See "kvsh help where" for fields and conditions.`,
 		Example: `kvsh stats
 kvsh stats 'order:*' total
 kvsh stats total --by status -w 'total>100'`,
-		Annotations: cmdline.Exits("0 success, 1 no key matches or no value has the field"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			sel.Aggregates(names, by)

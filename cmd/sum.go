@@ -17,10 +17,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
+var sumSpec = cmdline.Spec{
+	Name: "sum",
+	Operands: []cmdline.Operand{
+		{Name: "PATTERN", Kind: cmdline.PatternOrField, Optional: true},
+		{Name: "FIELD", Kind: cmdline.Field},
+	},
+	FlagHints: []cmdline.FlagHint{{Flags: []string{"by"}, Text: "for a sum per group, use stats FIELD --by GROUP"}},
+	Exits:     cmdline.Exits{exit.Yes: "success", exit.No: "no numbers found"},
+	Build:     newSum,
+}
+
 func newSum(s *session.Session) *cobra.Command {
 	var sel query.Selector
 	c := &cobra.Command{
-		Use:   "sum [PATTERN] FIELD",
 		Short: "Add up a numeric field",
 		Long: `Prints the exact decimal sum of FIELD over the selected keys. Numbers stored as
 strings are included, and so is every element of an array. Anything else is
@@ -30,7 +40,6 @@ as FIELD. See "kvsh help where" for fields and conditions.
 For a sum per group, use "stats FIELD --by GROUP".`,
 		Example: `kvsh sum 'order:*' total
 kvsh sum total -w status=paid`,
-		Annotations: cmdline.Exits("0 success, 1 no numbers found"),
 		RunE: func(c *cobra.Command, args []string) error {
 			names := args
 			isOnlyField := len(args) == 1 && !strings.ContainsAny(args[0], "*?") // even if it has brackets

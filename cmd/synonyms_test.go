@@ -39,7 +39,7 @@ func TestSynonymsLeadToCommands(t *testing.T) {
 				t.Errorf("%q leads to %q, which is no command: %v", word, meant, err)
 			}
 		}
-		if cmdline.Synonym(word) != "" && isCommand(word) {
+		if cmdline.Synonym(word) != "" && cmdline.IsCommand(word) {
 			t.Errorf("%q is a synonym and a command", word)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 
 	"github.com/spf13/cobra"
@@ -17,13 +18,19 @@ const lastRelease = "v0.4.0"
 // Version is the output of scripts/version.sh, set by the linker. It is empty after a plain go build.
 var Version string
 
+var versionSpec = cmdline.Spec{
+	Name:   "version",
+	Exits:  cmdline.Exits{exit.Yes: "success"},
+	Stores: cmdline.NoStore,
+	Build:  newVersion,
+}
+
 func newVersion(s *session.Session) *cobra.Command {
 	return &cobra.Command{
-		Use:         "version",
-		Short:       "Print the version of kvsh",
-		Example:     "kvsh version\nkvsh version --json",
-		Annotations: cmdline.Exits("0 success"),
-		RunE:        func(*cobra.Command, []string) error { return version(s) },
+		Short:   "Print the version of kvsh",
+		Hidden:  true, // from completion
+		Example: "kvsh version\nkvsh version --json",
+		RunE:    func(*cobra.Command, []string) error { return version(s) },
 	}
 }
 

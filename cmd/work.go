@@ -22,11 +22,28 @@ import (
 // maxParallel limits -j, because each running job takes a thread and a few file descriptors.
 const maxParallel = 1024
 
+var workSpec = cmdline.Spec{
+	Name:      "work",
+	Operands:  []cmdline.Operand{{Name: "PATTERN", Kind: cmdline.Pattern, Optional: true}},
+	Program:   cmdline.MayRunProgram,
+	FlagHints: []cmdline.FlagHint{{Flags: []string{"P", "line-buffer"}, Text: "-j N runs N jobs in parallel, and keeps their lines whole"}},
+	Exits: cmdline.Exits{
+		exit.Yes:           "no job failed",
+		exit.No:            "a job failed",
+		exit.Refused:       "not confirmed",
+		exit.NotExecutable: "CMD is not executable",
+		exit.NoProgram:     "CMD not found",
+		exit.Interrupted:   "interrupted",
+	},
+	Writes:          true,
+	ReplacesSecrets: true,
+	Build:           newWork,
+}
+
 func newWork(s *session.Session) *cobra.Command {
 	var sel query.Selector
 	w := &worker{s: s}
 	c := &cobra.Command{
-		Use:   "work [PATTERN] [-- CMD…]",
 		Short: "Process keys as a job queue",
 		Long: `Runs CMD once for each selected key, oldest write first. To enqueue a job, write
 a key. CMD gets the value on stdin, along with KVSH_KEY, KVSH_VALUE and
@@ -47,7 +64,6 @@ existed when it started.`,
 		Example: `kvsh work -y 'job:*' -- ./run-job
 kvsh work -y -j 4 --tries 3 -I {} --prefix job: -- ./run-job {}
 kvsh work --dry-run 'job:*'`,
-		Annotations: cmdline.Exits("0 no job failed, 1 a job failed, 6 not confirmed, 126 CMD is not executable, 127 CMD not found, 130 interrupted"),
 		RunE: func(c *cobra.Command, args []string) error {
 			before, program := cmdline.SplitProgram(c, args)
 			sel.Pattern = cmdline.OptionalOperand(before, "")

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 )
@@ -16,21 +17,14 @@ import (
 // of set and mset and the N of incr may begin with a dash, so their lines are rearranged first, with the flags in front.
 
 // A LiteralSlot says which operands of a command are data even if they begin with a dash.
-type LiteralSlot string
+type LiteralSlot uint8
 
 const (
-	SecondIsValue  LiteralSlot = "KEY VALUE"
-	SecondIsNumber LiteralSlot = "KEY N"
-	PairsOfValues  LiteralSlot = "KEY VALUE…"
+	NoLiterals     LiteralSlot = iota
+	SecondIsValue              // KEY VALUE
+	SecondIsNumber             // KEY N
+	PairsOfValues              // KEY VALUE…
 )
-
-const literalAnnotation = "literal"
-
-// DeclareLiterals makes FlagsFirst treat some operands of c as data. c must have annotations.
-func DeclareLiterals(c *cobra.Command, slot LiteralSlot) {
-	c.Annotations[literalAnnotation] = string(slot)
-	c.Flags().SetInterspersed(false)
-}
 
 // FlagsFirst returns the words of a line with the flags moved in front of the operands, if its command has literal
 // operands. The word after a KEY is its VALUE whenever the line makes sense that way, so set k "$v" stores any $v.
@@ -43,7 +37,7 @@ func FlagsFirst(root *cobra.Command, words []string) []string {
 	rest := words[at+1:]
 	c := findChild(root, words[at])
 	hasDash := slices.ContainsFunc(rest, func(word string) bool { return strings.HasPrefix(word, "-") })
-	if c == nil || c.Annotations[literalAnnotation] == "" || !hasDash {
+	if c == nil || SpecOf(c).Literals == NoLiterals || !hasDash {
 		return words
 	}
 	r := readArguments(c, rest, true)
@@ -70,7 +64,7 @@ type reading struct {
 }
 
 func readArguments(c *cobra.Command, args []string, prefersValues bool) reading {
-	r := reading{command: c, slot: LiteralSlot(c.Annotations[literalAnnotation]), prefersValues: prefersValues}
+	r := reading{command: c, slot: SpecOf(c).Literals, prefersValues: prefersValues}
 	for len(args) > 0 {
 		word := args[0]
 		args = args[1:]
@@ -199,27 +193,20 @@ var selectingFlags = []string{
 	"at", "rev", "after", "if-value", "if-rev", "by", "sort",
 }
 
-// readingCommands have selecting flags, but change nothing.
-var readingCommands = []string{
-	"get", "exists", "show", "list", "tree", "count", "grep", "sum", "stats", "hash", "history", "log", "diff", "watch", "export",
-}
-
 // WarnOfRepeatedFlags makes the selecting flags of c warn when a second value replaces the first, because the user may
 // expect both to apply. It is not an error, since scripts rely on the last value to override a default. For the
 // same reason, -q hides the warning of a read.
-func WarnOfRepeatedFlags(s *session.Session, c *cobra.Command) {
-	var warnings []string // they wait until all flags are parsed, because -q may come last
-	warn := func(text string) { warnings = append(warnings, text) }
-	c.PreRun = func(*cobra.Command, []string) {
-		for _, text := range warnings {
-			if !s.Settings.Quiet || !slices.Contains(readingCommands, c.Name()) {
-				s.Warn(text)
-			}
-		}
+func (spec *Spec) WarnOfRepeatedFlags(s *session.Session, c *cobra.Command) {
+	level := notice.LevelCaution
+	if spec.Writes || spec.Program == RunsProgram {
+		level = notice.LevelWarning
 	}
+	var warnings []notice.Notice // they wait until all flags are parsed, because -q may come last
+	warn := func(text string) { warnings = append(warnings, notice.Notice{Level: level, Text: text}) }
+	c.PreRun = func(*cobra.Command, []string) { s.Tell(warnings...) }
 	for _, name := range selectingFlags {
 		f := c.Flags().Lookup(name)
-		if f != nil && f.NoOptDefVal == "" && !strings.HasSuffix(f.Usage, "repeatable") {
+		if f != nil && f.NoOptDefVal == "" && !spec.Flag(f).Repeats {
 			f.Value = &singleValue{Value: f.Value, name: name, warn: warn}
 		}
 	}

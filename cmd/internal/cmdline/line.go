@@ -12,11 +12,11 @@ import (
 type role uint8
 
 const (
-	Operand role = iota
-	Command      // the name of the command, or of one below it
-	Flag
-	Value // of the flag before it
-	End   // --
+	AsOperand role = iota
+	AsCommand      // the name of the command, or of one below it
+	AsFlag
+	AsValue // of the flag before it
+	AsEnd   // --
 )
 
 // A Line is a parsed line, which may be incomplete. The command checks the words, not Parse.
@@ -29,20 +29,23 @@ type Line struct {
 	Ended    bool              // -- came
 }
 
+// Spec returns the declaration of the line's command.
+func (l *Line) Spec() *Spec { return SpecOf(l.Command) }
+
 // Parse finds the command of a line below root, and the role of each word.
 func Parse(root *cobra.Command, words []string) Line {
 	l := Line{Command: root, Roles: make([]role, len(words)), Values: map[string]string{}}
 	for i, word := range words {
 		switch {
 		case l.Flag != nil:
-			l.Roles[i], l.Values[l.Flag.Name], l.Flag = Value, word, nil
+			l.Roles[i], l.Values[l.Flag.Name], l.Flag = AsValue, word, nil
 			continue
 		case l.Ended:
 		case word == "--":
-			l.Roles[i], l.Ended = End, true
+			l.Roles[i], l.Ended = AsEnd, true
 			continue
 		case strings.HasPrefix(word, "-") && (len(l.Operands) == 0 || FindFlag(l.Command, word) != nil):
-			l.Roles[i] = Flag
+			l.Roles[i] = AsFlag
 			f, value, inline := flagIn(l.Command, word)
 			if f != nil && inline { // f is nil for an unknown flag, and for a switch, as in --quiet=false
 				l.Values[f.Name] = value
@@ -52,7 +55,7 @@ func Parse(root *cobra.Command, words []string) Line {
 			continue
 		case len(l.Operands) == 0:
 			if child := findChild(l.Command, word); child != nil {
-				l.Roles[i], l.Command = Command, child
+				l.Roles[i], l.Command = AsCommand, child
 				continue
 			}
 		}
@@ -144,36 +147,6 @@ func ChildNames(c *cobra.Command) []string {
 		}
 	}
 	return names
-}
-
-// OperandName returns the name of operand i, from 0, in the usage of a command.
-func OperandName(c *cobra.Command, i int) string {
-	if !c.HasParent() {
-		return "DB or COMMAND"
-	}
-	for n, name := range strings.Fields(c.Use)[1:] {
-		if n == i || strings.HasSuffix(name, "…") {
-			name, _, _ = strings.Cut(strings.Trim(name, "[]…"), "[") // of [REV[..REV]] the first
-			return name
-		}
-	}
-	return "a word"
-}
-
-// OperandNames returns how many operands the usage of a command names, without a program after --. max < 0 means no limit.
-func OperandNames(c *cobra.Command) (min, max int) {
-	for _, name := range strings.Fields(c.Use)[1:] {
-		if strings.HasSuffix(name, "--") {
-			break
-		}
-		if name[0] != '[' {
-			min++
-		}
-		if max++; strings.Contains(name, "…") {
-			return min, -1
-		}
-	}
-	return min, max
 }
 
 // IsFlagOf reports whether a word before the first operand would be a flag of the command.

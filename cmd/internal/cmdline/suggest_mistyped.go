@@ -117,35 +117,42 @@ func likely(c *cobra.Command, word string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return mistyped(strings.ToLower(word), name) > most })
 }
 
+// A FlagHint is advice about flags that a command lacks, but that users know from other commands or programs.
+type FlagHint struct {
+	Flags      []string // without dashes
+	Text       string
+	EndsInFlag bool // the flag follows Text, as it was typed
+}
+
+// DryRunHint is for the commands on which users try the -n of rsync, make and git clean.
+var DryRunHint = FlagHint{Flags: []string{"n"}, Text: "--dry-run shows what would change"}
+
+// SelectionFlags are the flags with which users try to select keys in a command that takes exact keys.
+var SelectionFlags = []string{"w", "where", "prefix", "regex", "suffix", "contains"}
+
 // UnknownFlagHint returns the hint about a flag that a command does not have, or "".
 func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
-	near := guessFlag(c, dashes, name)
-	selectsKeys := slices.Contains([]string{"w", "where", "prefix", "regex", "suffix", "contains"}, name)
-	switch {
-	case name == "by" && c.Name() == "sum":
-		return "for a sum per group, use stats FIELD --by GROUP"
-	case name == "by" && c.Name() == "count":
-		return "for a count per group, use stats --by GROUP"
-	case c.Name() == "lock" && slices.Contains([]string{"n", "nonblock", "w", "o"}, name):
-		return "flock's -n is --wait 0s, -w 5 is --wait 5s, and -o is --close"
-	case c.Name() == "work" && (name == "P" || name == "line-buffer"):
-		return "-j N runs N jobs in parallel, and keeps their lines whole"
-	case name == "n" && slices.Contains([]string{"undo", "redo", "restore", "import", "sync", "compact", "forget"}, c.Name()):
-		return "--dry-run shows what would change"
+	spec := SpecOf(c)
+	for _, hint := range spec.FlagHints {
+		switch {
+		case !slices.Contains(hint.Flags, name):
+		case hint.EndsInFlag:
+			return hint.Text + " " + dashes + name
+		default:
+			return hint.Text
+		}
+	}
+	switch near := guessFlag(c, dashes, name); {
 	case dashes == "--" && slices.Contains(format.ModeNames(), name):
 		return "the output mode is -m " + name
 	case near != "":
 		return "did you mean --" + near + "?"
 	case strings.ReplaceAll(name, "-", "") == "keepttl":
 		return "set --keep-ttl changes a value and keeps its expiry"
-	case c.Name() == "set" && selectsKeys:
-		return `to change many keys, use edit: kvsh edit -w status=open --parse -- jq '.[].status = "sent"'`
-	case strings.Contains(c.Use, "[-- CMD"):
+	case spec.Program == MayRunProgram:
 		return describeFlags(c) + "; put -- before the program and its flags"
-	case strings.Contains(c.Use, "-- CMD"):
+	case spec.Program == RunsProgram:
 		return "put -- before the program and its flags: " + c.Use
-	case c.Name() == "get" && selectsKeys:
-		return "get takes exact keys; to select keys and see their values, use list -v " + dashes + name
 	case c.HasParent():
 		return describeFlags(c)
 	}
@@ -240,14 +247,15 @@ func meantAsDatabase(word string, sure bool) string {
 // NoteDatabaseOperand tells the user that an operand, which was taken for a key or pattern, is the name of a database here. Many
 // programs expect the database after the command. It says nothing if the line names a database.
 func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err error) error {
-	if s.Settings.DB != "" || !line.Command.HasParent() || line.Command.Args == nil ||
-		slices.ContainsFunc([]string{"FILE", "DIR", "DB", "CMD"}, func(name string) bool { return strings.Contains(line.Command.Use, name) }) {
+	spec := line.Spec()
+	takesPaths := spec.Program != NoProgram || slices.ContainsFunc(spec.Operands, func(o Operand) bool { return o.Kind.IsPath() })
+	if s.Settings.DB != "" || spec == &undeclared || takesPaths {
 		return err
 	}
 	at := slices.IndexFunc(line.Operands, func(word string) bool {
 		return dbpath.IsDatabase(word) || strings.HasSuffix(word, ".kvs") && dbpath.IsSnapshot(word)
 	})
-	if at < 0 || IsPathOperand(line.Command, at) {
+	if at < 0 {
 		return err
 	}
 	database := line.Operands[at]
@@ -256,7 +264,7 @@ func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err erro
 		fixed = []string{"kvsh", "-d", database}
 	}
 	others := slices.Delete(slices.Clone(line.Operands), at, at+1)
-	if needed, _ := OperandNames(line.Command); len(others) >= needed && line.Command.Args(line.Command, others) == nil {
+	if needed, _ := spec.OperandCount(); len(others) >= needed && line.Command.Args(line.Command, others) == nil {
 		at = slices.Index(args, database)
 		fixed = slices.Concat(fixed, args[:at], args[at+1:])
 	}

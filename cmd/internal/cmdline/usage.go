@@ -14,39 +14,14 @@ import (
 	"kvsh/cmd/internal/quote"
 )
 
-// Exits returns the annotation with the exit codes, which the help shows.
-func Exits(text string) map[string]string {
-	if rest, bare := strings.CutPrefix(text, "0"); bare && !strings.HasPrefix(rest, " ") {
-		text = "0 done" + rest
+// runParent is RunE for a command that only has other commands, such as snapshot.
+func runParent(c *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return UnknownCommand(c, args[0])
 	}
-	return map[string]string{"exits": text}
-}
-
-// Most commands watch for signals, which starts threads and takes a quarter of a millisecond. These do not need to,
-// because a signal can end them at once.
-const (
-	OnlyReads = "reads a few keys"             // a signal ends it as it ends any program
-	OneCommit = "writes one small transaction" // so does a signal before the commit, and none gets between, see Signals
-)
-
-func Quick(how string, annotations map[string]string) map[string]string {
-	annotations["quick"] = how
-	return annotations
-}
-
-// ParentCommand returns a command that only has other commands, such as snapshot.
-func ParentCommand(c *cobra.Command, children ...*cobra.Command) *cobra.Command {
-	c.Args = cobra.ArbitraryArgs
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			return UnknownCommand(c, args[0])
-		}
-		name := exit.CommandName(c)
-		return exit.Usagef("%s: a command is missing", name).
-			WithHint("usage: " + name + " " + strings.Join(ChildNames(c), "|") + " …")
-	}
-	c.AddCommand(children...)
-	return c
+	name := exit.CommandName(c)
+	return exit.Usagef("%s: a command is missing", name).
+		WithHint("usage: " + name + " " + strings.Join(ChildNames(c), "|") + " …")
 }
 
 // OperandRange checks the number of operands. max < 0 means no limit.
@@ -54,10 +29,12 @@ func OperandRange(min, max int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		switch {
 		case len(args) < min:
-			return exit.CommandUsagef(c, "%s is missing", OperandName(c, len(args)))
+			return exit.CommandUsagef(c, "%s is missing", operandName(c, len(args)))
 		case max >= 0 && len(args) > max:
 			e := ExtraWordError(c, args[max])
-			if max == 1 && strings.HasSuffix(OperandName(c, 0), "KEY") && c.Flags().NFlag() == 0 {
+			kind := SpecOf(c).Operand(0).Kind
+			isOneKey := max == 1 && (kind == Key || kind == PastKey)
+			if isOneKey && c.Flags().NFlag() == 0 {
 				SuggestQuotedKey(e, args)
 			}
 			return e
@@ -66,21 +43,22 @@ func OperandRange(min, max int) cobra.PositionalArgs {
 	}
 }
 
-// declared checks the number of operands, and whether there is a program, by the usage of a command.
-func declared(c *cobra.Command) cobra.PositionalArgs {
-	min, max := OperandNames(c)
-	if strings.Contains(c.Use, "-- CMD") {
-		return OperandsBeforeProgram(min, max, !strings.Contains(c.Use, "[-- CMD"))
+// checkDeclared checks the number of operands, and whether there is a program, against the declaration of a command.
+func checkDeclared(c *cobra.Command, args []string) error {
+	spec := SpecOf(c)
+	least, most := spec.OperandCount()
+	if spec.Program == NoProgram {
+		return OperandRange(least, most)(c, args)
 	}
-	return OperandRange(min, max)
+	return OperandsBeforeProgram(least, most, spec.Program == RunsProgram)(c, args)
 }
 
-// AddOperandChecks makes a command and those below it reject empty words and, unless the command has a check of its own, operands
-// that its usage does not name. It adds the names of the commands to their errors.
-func AddOperandChecks(c *cobra.Command) *cobra.Command {
+// AddChecks makes a command and those below it reject empty words and, unless the command has a check of its own, operands
+// that it does not declare. It adds the names of the commands to their errors.
+func AddChecks(c *cobra.Command) *cobra.Command {
 	args, run := c.Args, c.RunE
 	if args == nil {
-		args = declared(c)
+		args = checkDeclared
 	}
 	c.Args = func(c *cobra.Command, words []string) error {
 		if err := CheckNotEmpty(c, words); err != nil {
@@ -92,7 +70,7 @@ func AddOperandChecks(c *cobra.Command) *cobra.Command {
 		return exit.WithCommand(exit.CommandName(c), run(c, words))
 	}
 	for _, child := range c.Commands() {
-		AddOperandChecks(child)
+		AddChecks(child)
 	}
 	return c
 }
@@ -100,23 +78,20 @@ func AddOperandChecks(c *cobra.Command) *cobra.Command {
 // CheckNotEmpty returns an error for an empty operand or flag. Most often, it comes from a variable that is not set: del -y
 // --prefix "$UNSET" must not delete all keys. Only values and the words of CMD may be empty.
 func CheckNotEmpty(c *cobra.Command, words []string) error {
-	if strings.Contains(c.Use, "-- CMD") {
+	spec := SpecOf(c)
+	if spec.Program != NoProgram {
 		words, _ = SplitProgram(c, words)
 	}
 	for i, word := range words {
-		if name := OperandName(c, i); word == "" && name != "VALUE" {
-			if name == "FROM" && c.Flags().Changed("prefix") { // mv --prefix OLD NEW
-				name = "the new prefix"
-			}
-			return exit.CommandUsagef(c, "%s is empty", name)
+		if word == "" && !spec.Operand(i).Kind.MayBeEmpty() {
+			return exit.CommandUsagef(c, "%s is empty", operandName(c, i))
 		}
 	}
 	empty := ""
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && f.Value.Type() == "string" && f.Value.String() == "" {
-			if name, _ := pflag.UnquoteUsage(f); name != "V" { // V is a value, which may be empty
-				empty = f.Name
-			}
+		isEmpty := f.Changed && f.Value.Type() == "string" && f.Value.String() == ""
+		if isEmpty && !spec.Flag(f).Kind.MayBeEmpty() {
+			empty = f.Name
 		}
 	})
 	if empty != "" {
@@ -222,7 +197,7 @@ func SplitProgram(c *cobra.Command, args []string) (operands, program []string) 
 	if at < 0 {
 		return args, nil
 	}
-	least, most := OperandNames(c)
+	least, most := SpecOf(c).OperandCount()
 	if at == 0 && least == 1 && most == 1 && len(args) > 1 && args[1] == "--" {
 		return args[:1], args[2:]
 	}

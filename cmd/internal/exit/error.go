@@ -88,7 +88,7 @@ func WithCommand(command string, err error) error {
 }
 
 // WithCommandAndKey prefixes err with the command's name and the key, unless the message already starts with the
-// command. If a missing key looks like a glob pattern, it adds a hint.
+// command.
 func WithCommandAndKey(command, key string, err error) error {
 	if err == nil {
 		return nil
@@ -99,13 +99,16 @@ func WithCommandAndKey(command, key string, err error) error {
 	if errors.Is(err, engine.ErrNotFound) {
 		err = &MissingKeyError{err, key}
 	}
-	if !strings.ContainsAny(key, "*?[") || !errors.Is(err, engine.ErrNotFound) {
+	return err
+}
+
+// WithGlobHint adds a hint to the error about a missing key that looks like a glob, for a command that takes it literally.
+func WithGlobHint(err error) error {
+	missing, ok := errors.AsType[*MissingKeyError](err)
+	if !ok || !strings.ContainsAny(missing.Key, "*?[") {
 		return err
 	}
-	if command == "get" || command == "del" { // these commands take the key literally
-		return &Error{Err: err, Hint: notice.Hint("show the keys that the pattern selects", "list", "-v", key)}
-	}
-	return err
+	return &Error{Err: err, Hint: notice.Hint("show the keys that the pattern selects", "list", "-v", missing.Key)}
 }
 
 // DiscardsTx reports whether err discards a script's transaction, even though it is only a negative answer.

@@ -11,6 +11,7 @@ const (
 	LevelNote    Level = iota // unless -q is set
 	LevelTip                  // like a note, but only if the results go to a terminal
 	LevelOutcome              // like a tip, but also if a line at the prompt redirects its results
+	LevelCaution              // like a note, with the prefix "warning: "
 	LevelAlert                // always, so that it reaches the mail of a cron job
 	LevelWarning              // like an alert, with the prefix "warning: "
 )
@@ -83,7 +84,7 @@ const Indent = "      "
 // command as the user would type it, or "" to leave it out.
 func (n Notice) Format(escape func(string) string, spell func(Command) string) string {
 	var b strings.Builder
-	if n.Level == LevelWarning {
+	if n.Level == LevelCaution || n.Level == LevelWarning {
 		b.WriteString("warning: ")
 	}
 	if n.Styled {

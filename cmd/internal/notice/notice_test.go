@@ -11,6 +11,7 @@ func TestReaches(t *testing.T) {
 		LevelNote:    "yyy--",
 		LevelTip:     "-y---",
 		LevelOutcome: "-yy--",
+		LevelCaution: "yyy--",
 		LevelAlert:   "yyyyy",
 		LevelWarning: "yyyyy",
 	} {

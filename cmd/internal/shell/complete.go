@@ -8,7 +8,6 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/docs"
 	"kvsh/format"
@@ -27,41 +26,6 @@ func CompletionRoot(s *session.Session, tree cmdline.Tree, more ...func(*cobra.C
 	return root
 }
 
-// A kind says what a word names, and so how it is completed.
-type kind uint8
-
-const (
-	kindNone kind = iota
-	kindKeys
-	kindFiles
-	kindSnapshots // files, too
-	kindFamilies
-	kindRevisions
-	kindStates // revisions, or snapshots
-	kindSettings
-	kindFormats
-	kindModes
-	kindCommands // what help explains
-	kindFields
-	kindTests // of fields
-)
-
-// placeholders are the names of operands and values in the usage, with their kinds. All others cannot be completed.
-var placeholders = map[string]kind{
-	"KEY": kindKeys, "K": kindKeys, "PREFIX": kindKeys, "P": kindKeys, "PATTERN": kindKeys, "FROM": kindKeys, "TO": kindKeys,
-	"FILE": kindFiles, "PATH": kindFiles, "DIR": kindFiles, "FILE|DIR": kindFiles, "FILE|DIR|-": kindFiles, "DB": kindFiles,
-	"REV": kindRevisions, "R": kindRevisions,
-	"A": kindStates, "B": kindStates,
-	"FIELD": kindFields, "FIELDS": kindFields, "TEST": kindTests, "COMMAND|TOPIC": kindCommands, "COMMAND|TOPIC|GUIDE": kindCommands,
-	"M": kindModes, "F": kindFormats,
-}
-
-// namedKinds are the kinds of NAME and FROM, and of FILE after snapshot, which depend on the command.
-var namedKinds = map[string]kind{
-	"config":          kindSettings,
-	"snapshot verify": kindSnapshots, "snapshot rm": kindSnapshots, "restore": kindSnapshots,
-}
-
 // Complete returns the function that completes the end of a line of the shell, or nil. It uses the session before it
 // returns, because the function runs at the same time as commands.
 func Complete(s *session.Session, root *cobra.Command, line string) func(context.Context) repl.Completion {
@@ -69,7 +33,7 @@ func Complete(s *session.Session, root *cobra.Command, line string) func(context
 	if !ok {
 		return nil
 	}
-	before = translate(root, before)
+	before = Translate(root, before)
 	if IsDotCommand(before) {
 		return completeDot(s, before, word)
 	}
@@ -79,28 +43,28 @@ func Complete(s *session.Session, root *cobra.Command, line string) func(context
 
 // completeWord returns what completes a word, and the kind of the word: other shells complete files themselves. before
 // are the words before it.
-func completeWord(s *session.Session, root *cobra.Command, before []string, word string) (lookup, kind) {
+func completeWord(s *session.Session, root *cobra.Command, before []string, word string) (lookup, cmdline.Kind) {
 	l := cmdline.Parse(root, before)
 	if db := l.Values["db"]; db != "" && s.Origin != session.FromShell { // the shell stays with its own
 		s.Settings.DB = db
 	}
 	switch {
 	case l.Command == root && len(l.Operands) > 0:
-		return nil, kindNone // an unknown command
+		return nil, cmdline.Word // an unknown command
 	case l.Flag != nil:
 		return completeFlag(s, &l, l.Flag, word)
-	case l.Command.Name() == "set" && len(l.Operands) == 1 && word == "" && s.Origin == session.FromShell:
-		return completeValue(s, &l), kindNone
+	case l.Spec().Literals == cmdline.SecondIsValue && len(l.Operands) == 1 && word == "" && s.Origin == session.FromShell:
+		return completeValue(s, &l), cmdline.Word
 	case strings.HasPrefix(word, "-") && !l.Ended:
 		if name, value, ok := strings.Cut(word, "="); ok {
 			f := cmdline.FindFlag(l.Command, name)
 			if f == nil {
-				return nil, kindNone
+				return nil, cmdline.Word
 			}
 			find, k := completeFlag(s, &l, f, value)
 			return prepend(name+"=", find), k
 		}
-		return fixed(word, flagCandidates(l.Command)), kindNone
+		return fixed(word, flagCandidates(l.Command)), cmdline.Word
 	case l.Command == root:
 		all := children(root)
 		if s.Origin == session.FromShell {
@@ -110,90 +74,78 @@ func completeWord(s *session.Session, root *cobra.Command, before []string, word
 			all = append(all, plainCandidates(ExitWords...)...)
 			all = append(all, repl.Candidate{Text: ClearWord, Note: "Clear the screen"})
 		}
-		return fixed(word, all), kindNone
+		return fixed(word, all), cmdline.Word
 	}
 	return completeOperand(s, root, &l, word)
 }
 
-func completeOperand(s *session.Session, root *cobra.Command, l *cmdline.Line, word string) (lookup, kind) {
+func completeOperand(s *session.Session, root *cobra.Command, l *cmdline.Line, word string) (lookup, cmdline.Kind) {
 	c, n := l.Command, len(l.Operands)
 	if c.HasAvailableSubCommands() {
 		if n > 0 {
-			return nil, kindNone
+			return nil, cmdline.Word
 		}
-		return fixed(word, children(c)), kindNone
+		return fixed(word, children(c)), cmdline.Word
 	}
-	if len(c.ValidArgs) > 0 {
-		return fixed(word, plainCandidates(c.ValidArgs...)), kindNone
+	if l.Ended && l.Spec().Program != cmdline.NoProgram {
+		if l.Roles[len(l.Roles)-1] == cmdline.AsEnd && !strings.Contains(word, "/") {
+			return completePrograms(s.Getenv("PATH"), word), cmdline.Word
+		}
+		return completeFiles(word, ""), cmdline.Path
 	}
-	name := strings.TrimPrefix(cmdline.OperandName(c, n), "N|") // [N|KEY] is a key, or what cannot be completed
-	name = strings.TrimPrefix(name, "KEY|")                     // an escaped key is also a PATTERN that matches it
-	k := placeholders[name]
-	if own, ok := namedKinds[exit.CommandName(c)]; ok && (name == "NAME" || name == "FROM" || k == kindFiles) {
-		k = own
+	operand := l.Spec().Operand(n)
+	if operand.Choices != nil {
+		return fixed(word, plainCandidates(operand.Choices...)), cmdline.Word
 	}
-	if name == "PATTERN" && strings.Contains(c.Use, "FIELD") {
-		return completePatternOrField(s, l, word), k
-	}
-	switch {
-	case l.Ended && strings.Contains(c.Use, "CMD") && l.Roles[len(l.Roles)-1] == cmdline.End && !strings.Contains(word, "/"):
-		return completePrograms(s.Getenv("PATH"), word), kindNone
-	case l.Ended && strings.Contains(c.Use, "CMD"):
-		k = kindFiles
-	case name == "PATTERN", exit.CommandName(c) == "del" && hasSelection(l): // with a selection, KEY is a glob
-		return completePattern(s, l, word), k
-	case exit.CommandName(c) == "mset" && n%2 == 0:
-		k = kindKeys
-	case exit.CommandName(c) == "config" && n == 1:
-		return fixed(word, plainCandidates(settingValues[l.Operands[0]]...)), kindNone
-	case k == kindNone && strings.Contains(name, "|"): // in D|none only none can be known
-		choice := slices.DeleteFunc(strings.Split(name, "|"), func(w string) bool { return w != strings.ToLower(w) })
-		return fixed(word, plainCandidates(choice...)), kindNone
-	}
-	return completeKind(s, root, l, k, word), k
+	return completeKind(s, root, l, operand.Kind, word), operand.Kind
 }
 
-func completeFlag(s *session.Session, l *cmdline.Line, f *pflag.Flag, word string) (lookup, kind) {
-	name, _ := pflag.UnquoteUsage(f)
-	k := placeholders[name]
-	switch {
-	case f.Name == "on-conflict":
-		return fixed(word, plainCandidates("replace", "keep", "fail")), kindNone
-	case f.Name == "cf":
-		k = kindFamilies
-	case (name == "A" || name == "B") && l.Command.Flags().Lookup("prefix") != nil:
-		k = kindKeys
-	case k == kindFields && exit.CommandName(l.Command) == "import":
-		k = kindNone // they are fields of the file
-	case k == kindFields && f.Name == "sort":
-		return completeSortField(s, l, word), k
+func completeFlag(s *session.Session, l *cmdline.Line, f *pflag.Flag, word string) (lookup, cmdline.Kind) {
+	flag := l.Spec().Flag(f)
+	if flag.Choices != nil {
+		return fixed(word, plainCandidates(flag.Choices...)), cmdline.Word
 	}
-	return completeKind(s, nil, l, k, word), k
+	return completeKind(s, nil, l, flag.Kind, word), flag.Kind
 }
 
-func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k kind, word string) lookup {
+func completeKind(s *session.Session, root *cobra.Command, l *cmdline.Line, k cmdline.Kind, word string) lookup {
 	switch k {
-	case kindKeys:
-		return completeKeys(s, l, word)
-	case kindFiles:
+	case cmdline.Key, cmdline.Prefix:
+		return completeKeys(s, l, word, false)
+	case cmdline.PastKey:
+		return completeKeys(s, l, word, true)
+	case cmdline.KeyOrGlob:
+		if hasSelection(l) {
+			return completePattern(s, l, word)
+		}
+		return completeKeys(s, l, word, false)
+	case cmdline.Pattern:
+		return completePattern(s, l, word)
+	case cmdline.PatternOrField:
+		return completePatternOrField(s, l, word)
+	case cmdline.SortFields:
+		return completeSortField(s, l, word)
+	case cmdline.SettingValue:
+		return fixed(word, plainCandidates(settingValues[l.Operands[0]]...))
+	case cmdline.Path:
 		return completeFiles(word, "")
-	case kindSnapshots:
+	case cmdline.Snapshot:
 		return completeFiles(word, backups.Suffix, backups.EncryptedSuffix)
-	case kindFields, kindTests:
-		return completeFields(s, cmp.Or(l.Values["cf"], s.Settings.Family), word, k == kindTests)
-	case kindFamilies:
+	case cmdline.Field, cmdline.Test:
+		return completeFields(s, cmp.Or(l.Values["cf"], s.Settings.Family), word, k == cmdline.Test)
+	case cmdline.Family:
 		return completeFamilies(s, word)
-	case kindRevisions:
+	case cmdline.Revision:
 		return completeRevisions(s, word)
-	case kindStates:
+	case cmdline.State:
 		return either(completeRevisions(s, word), completeFiles(word, backups.Suffix, backups.EncryptedSuffix))
-	case kindSettings:
+	case cmdline.Setting:
 		return completeSettings(s, word)
-	case kindModes:
+	case cmdline.Mode:
 		return fixed(word, plainCandidates(format.ModeNames()...))
-	case kindFormats:
+	case cmdline.Format:
 		return fixed(word, plainCandidates(files.FormatNames()...))
-	case kindCommands:
+	case cmdline.Subject:
 		return fixed(word, helpSubjects(root))
 	}
 	return nil

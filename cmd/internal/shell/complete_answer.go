@@ -51,7 +51,7 @@ func AnswerCompletion(ctx context.Context, s *session.Session, args []string, tr
 
 // candidatesOf returns what can replace a word. before are the words between the name of the program and that word.
 // After the time limit, it returns nothing.
-func candidatesOf(ctx context.Context, s *terminal.Streams, tree cmdline.Tree, before []string, word string) ([]repl.Candidate, kind) {
+func candidatesOf(ctx context.Context, s *terminal.Streams, tree cmdline.Tree, before []string, word string) ([]repl.Candidate, cmdline.Kind) {
 	patience := tabPatience
 	if d, err := times.ParseDuration(s.Getenv("KVSH_TAB_TIME")); err == nil {
 		patience = d
@@ -60,7 +60,7 @@ func candidatesOf(ctx context.Context, s *terminal.Streams, tree cmdline.Tree, b
 	defer cancel()
 	type answer struct {
 		all  []repl.Candidate
-		kind kind
+		kind cmdline.Kind
 	}
 	answers := make(chan answer, 1)
 	// This session may stay open for ever, because opening a database can take long. Nobody waits for it.
@@ -76,12 +76,12 @@ func candidatesOf(ctx context.Context, s *terminal.Streams, tree cmdline.Tree, b
 	case a := <-answers:
 		return a.all, a.kind
 	case <-ctx.Done():
-		return nil, kindNone
+		return nil, cmdline.Word
 	}
 }
 
 // findCandidates is candidatesOf without the time limit.
-func findCandidates(ctx context.Context, s *session.Session, tree cmdline.Tree, before []string, word string) ([]repl.Candidate, kind) {
+func findCandidates(ctx context.Context, s *session.Session, tree cmdline.Tree, before []string, word string) ([]repl.Candidate, cmdline.Kind) {
 	first := len(before) == 0
 	root := CompletionRoot(s, tree, s.Settings.BindTopLevel)
 	before = cmdline.TakeDatabase(&s.Settings, root, before)
@@ -89,11 +89,11 @@ func findCandidates(ctx context.Context, s *session.Session, tree cmdline.Tree, 
 	if first && !strings.HasPrefix(word, "-") {
 		// A database may come before the command.
 		if strings.Contains(word, "/") {
-			return nil, kindFiles
+			return nil, cmdline.Path
 		}
 		find = either(find, completeDatabases(word))
 	}
-	if find == nil || k == kindFiles {
+	if find == nil || k == cmdline.Path {
 		return nil, k
 	}
 	// An argument of a process cannot contain a NUL.
@@ -137,10 +137,10 @@ func writeTab(ctx context.Context, s *session.Session, tree cmdline.Tree, line *
 	case line.File:
 		header = "files"
 	case line.Known && len(line.Words) > 0:
-		var k kind
-		if all, k = candidatesOf(ctx, &s.Streams, tree, line.Words[1:], line.Word); k == kindFiles {
+		var k cmdline.Kind
+		if all, k = candidatesOf(ctx, &s.Streams, tree, line.Words[1:], line.Word); k == cmdline.Path {
 			header = "files"
-		} else if k == kindKeys && len(all) > 0 && !strings.HasPrefix(all[0].Text, line.Word) {
+		} else if k.IsKey() && len(all) > 0 && !strings.HasPrefix(all[0].Text, line.Word) {
 			header = "inside"
 		}
 	}

@@ -3,13 +3,11 @@ package shell
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -24,19 +22,15 @@ var CompletionTimeLimit = 40 * time.Millisecond
 // countLimit is the most keys of a level that are counted.
 const countLimit = 1000
 
-// readsDeleted has the commands whose KEY may be a key that no longer exists.
-var readsDeleted = []string{"history", "undo", "forget"}
-
 // completeKeys completes a key one level at a time: first user:, and at the next Tab the names after it. If no key
 // begins with the word, it finds the keys that contain it. After --at, the keys come from that state.
-func completeKeys(s *session.Session, l *cmdline.Line, word string) lookup {
+func completeKeys(s *session.Session, l *cmdline.Line, word string, wantsDeleted bool) lookup {
 	store, err := s.Open(session.ToRead)
 	if err != nil {
 		return nil
 	}
 	family := cmp.Or(l.Values["cf"], s.Settings.Family)
 	at, _ := times.MomentBeforeNow(l.Values["at"]) // the present, if there is no valid --at
-	wantsDeleted := slices.Contains(readsDeleted, exit.CommandName(l.Command))
 	showsValues := s.Origin == session.FromShell
 	patience := cmp.Or(s.Settings.TabTime, CompletionTimeLimit)
 	return func(ctx context.Context) (found repl.Completion) {

@@ -17,7 +17,7 @@ import (
 // The word may be the start of the key, or the start of the escaped key that an earlier Tab inserted.
 func completePattern(s *session.Session, l *cmdline.Line, word string) lookup {
 	prefix, endsInEscape := unescape(word)
-	find := completeKeys(s, l, prefix)
+	find := completeKeys(s, l, prefix, false)
 	if find == nil {
 		return nil
 	}
@@ -69,7 +69,7 @@ func completePatternOrField(s *session.Session, l *cmdline.Line, word string) lo
 		})
 		return found
 	}
-	return preferPrefix(word, either(patterns, completeKind(s, nil, l, kindFields, word)))
+	return preferPrefix(word, either(patterns, completeKind(s, nil, l, cmdline.Field, word)))
 }
 
 // hasSelection reports whether a line has a flag that selects keys, such as --where.

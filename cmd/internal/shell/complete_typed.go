@@ -16,7 +16,7 @@ import (
 
 // Classify returns the style of each word of a command.
 func Classify(root *cobra.Command, typed []string) []repl.Style {
-	line := translate(root, typed)
+	line := Translate(root, typed)
 	ofLine := classify(root, line)
 	// A translation replaces the first words, so the two lines are matched from their ends.
 	styles := make([]repl.Style, len(typed))
@@ -30,13 +30,6 @@ func Classify(root *cobra.Command, typed []string) []repl.Style {
 	return styles
 }
 
-// translate returns the words that the prompt runs for the typed ones.
-func translate(root *cobra.Command, typed []string) []string {
-	return Translate(root, typed, func(word string) bool {
-		return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) })
-	})
-}
-
 // classify is Classify for a command in kvsh's own spelling.
 func classify(root *cobra.Command, typed []string) []repl.Style {
 	ofPrompt := slices.Concat(DotCommandNames(), ExitWords, []string{ClearWord, "!"})
@@ -45,12 +38,12 @@ func classify(root *cobra.Command, typed []string) []repl.Style {
 	for i, word := range typed {
 		_, notNumber := strconv.ParseFloat(word, 64)
 		switch {
-		case l.Roles[i] == cmdline.Command, i == 0 && slices.Contains(ofPrompt, word):
+		case l.Roles[i] == cmdline.AsCommand, i == 0 && slices.Contains(ofPrompt, word):
 			styles[i] = repl.CommandOK
-		case l.Command == root && l.Roles[i] == cmdline.Operand && word == l.Operands[0] && !IsDotCommand(typed):
+		case l.Command == root && l.Roles[i] == cmdline.AsOperand && word == l.Operands[0] && !IsDotCommand(typed):
 			styles[i] = repl.Unknown
 			return styles
-		case l.Roles[i] == cmdline.Flag && cmdline.FindFlag(l.Command, word) != nil:
+		case l.Roles[i] == cmdline.AsFlag && cmdline.FindFlag(l.Command, word) != nil:
 			styles[i] = repl.Flag
 		case notNumber == nil:
 			styles[i] = repl.Number
@@ -76,7 +69,7 @@ func HintAfter(root *cobra.Command, text string) string {
 	if word != "" {
 		typed = append(typed, word)
 	}
-	typed = translate(root, typed)
+	typed = Translate(root, typed)
 	l := cmdline.Parse(root, typed)
 	switch {
 	case len(typed) == 1 && IsDotCommand(typed):
@@ -94,12 +87,5 @@ func HintAfter(root *cobra.Command, text string) string {
 	case l.Command.HasAvailableSubCommands():
 		return strings.Join(cmdline.ChildNames(l.Command), "|")
 	}
-	expected := strings.Fields(l.Command.Use)[1:]
-	for range l.Operands {
-		if len(expected) == 0 || strings.Contains(expected[0], "…") { // it may come again
-			break
-		}
-		expected = expected[1:]
-	}
-	return strings.Join(expected, " ")
+	return l.Spec().Usage(len(l.Operands))
 }

@@ -54,13 +54,12 @@ func DotCommandNames() []string {
 	return names
 }
 
-// RunDotCommand runs a dot-command. Its settings hold from the next line on. read runs the commands of a file, and isCommand
-// reports whether a word without a dot is a command.
-func RunDotCommand(ctx context.Context, s *session.Session, words []string, read func(file string) error, isCommand func(word string) bool) error {
+// RunDotCommand runs a dot-command. Its settings hold from the next line on. read runs the commands of a file.
+func RunDotCommand(ctx context.Context, s *session.Session, words []string, read func(file string) error) error {
 	all := DotCommands()
 	i := slices.Index(DotCommandNames(), words[0])
 	if i < 0 {
-		return unknownDot(words[0], isCommand)
+		return unknownDot(words[0])
 	}
 	d, args := all[i], words[1:]
 	operands := strings.Fields(d.Usage)[1:]
@@ -81,13 +80,13 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 
 // unknownDot returns the error about a dot-command that does not exist. Many dot-commands of sqlite3 are settings or
 // commands here.
-func unknownDot(name string, isCommand func(word string) bool) error {
+func unknownDot(name string) error {
 	e := &exit.Error{Code: exit.Usage, Msg: "unknown command " + quote.Word(name), Hint: notice.Hint(`".help" lists the dot commands`), Word: name}
 	meant := strings.TrimPrefix(name, ".")
 	switch {
 	case session.FindShellSetting(meant) != nil:
 		e.Hint.Text = fmt.Sprintf("did you mean %q?", ".set "+meant)
-	case isCommand(meant):
+	case cmdline.IsCommand(meant):
 		e.Hint.Text = fmt.Sprintf("did you mean %q?", meant)
 	case cmdline.Synonym(meant) != "":
 		e.Hint.Text = fmt.Sprintf("did you mean %q?", cmdline.Synonym(meant))

@@ -19,7 +19,8 @@ const secretLookupTime = 2 * time.Second
 // isPrivate reports whether a typed text may contain the plain text of a secret, and so must not be written to a file. That
 // includes a set of a secret in which the user has forgotten --secret.
 func (r *Runner) isPrivate(ctx context.Context, s *session.Session, source string) bool {
-	if strings.HasPrefix(source, "import ") && !strings.ContainsAny(source, ";\n") { // its values are in a file
+	first, _, _ := strings.Cut(source, " ")
+	if spec := cmdline.Lookup(first); spec != nil && spec.ReadsValues && !strings.ContainsAny(source, ";\n") {
 		return false
 	}
 	if session.MentionsSecret(source) {
@@ -34,8 +35,13 @@ func (r *Runner) isPrivate(ctx context.Context, s *session.Session, source strin
 	return slices.ContainsFunc(commands, func(c words.Command) bool {
 		typed := c.Texts(nil)
 		// A line is saved after it has run, so forget cannot erase the other commands of its own line.
-		return len(commands) > 1 && slices.Contains(typed, "forget") || r.setsSecret(ctx, s, typed)
+		return len(commands) > 1 && slices.ContainsFunc(typed, erasesHistory) || r.setsSecret(ctx, s, typed)
 	})
+}
+
+func erasesHistory(word string) bool {
+	spec := cmdline.Lookup(word)
+	return spec != nil && spec.ErasesHistory
 }
 
 // setsSecret reports whether a command, which may be invalid, tries to set a key that holds a secret.
@@ -45,7 +51,7 @@ func (r *Runner) setsSecret(ctx context.Context, s *session.Session, typed []str
 	}
 	saved := s.Settings
 	defer func() { s.Settings = saved }()
-	line := cmdline.Translate(r.Tree(s, typed), typed, r.IsCommand)
+	line := cmdline.Translate(r.Tree(s, typed), typed, cmdline.IsCommand)
 	flags := cmdline.Parse(r.Tree(s, line), line).Values
 	s.Settings.Family = cmp.Or(flags["cf"], saved.Family)
 	if flags["db"] != "" && s.Tx == nil && !dbpath.IsMemory(s.Path()) { // opening another database would discard one in memory

@@ -268,8 +268,8 @@ func editLine(s *session.Session, text string) (string, error) {
 const ClearWord = "clear"
 
 // Translate is cmdline.Translate for the prompt, which also knows ClearWord and ExitWords.
-func Translate(root *cobra.Command, typed []string, isCommand func(word string) bool) []string {
+func Translate(root *cobra.Command, typed []string) []string {
 	return cmdline.Translate(root, typed, func(word string) bool {
-		return word == ClearWord || slices.Contains(ExitWords, word) || isCommand(word)
+		return word == ClearWord || slices.Contains(ExitWords, word) || cmdline.IsCommand(word)
 	})
 }

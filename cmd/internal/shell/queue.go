@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -48,7 +49,7 @@ type queuedLine struct {
 
 // add queues a command and returns true, unless the command has to run alone.
 func (q *writeQueue) add(c words.ScriptCommand, line []string) bool {
-	if q.err != nil || !q.runner.IsQuickWrite(line) || !q.s.CanGroup() {
+	if q.err != nil || !cmdline.CanGroup(line) || !q.s.CanGroup() {
 		return false
 	}
 	c.Words = slices.Clone(c.Words) // the script reuses them

@@ -21,15 +21,9 @@ import (
 	"kvsh/repl/words"
 )
 
-// A Runner runs lines. Its fields know the commands.
+// A Runner runs lines with the registered commands.
 type Runner struct {
-	Tree      cmdline.Tree
-	Hot       func(ctx context.Context, s *session.Session, words []string) (handled bool, err error) // runs a line without a tree if it can
-	IsCommand func(word string) bool
-
-	// IsQuickWrite reports whether a line is a single transaction that neither waits for anything nor needs another store.
-	// If it returns no error, it has written.
-	IsQuickWrite func(words []string) bool
+	Tree cmdline.Tree
 }
 
 // maxReading limits how deep files with .read can read one another. So a file that reads itself is an error.
@@ -58,12 +52,14 @@ func (r *Runner) read(ctx context.Context, s *session.Session, file string) erro
 func (r *Runner) Line(ctx context.Context, s *session.Session, words []string) error {
 	s.LineDB = ""
 	if IsDotCommand(words) {
-		return RunDotCommand(ctx, s, words, func(file string) error { return r.read(ctx, s, file) }, r.IsCommand)
+		return RunDotCommand(ctx, s, words, func(file string) error { return r.read(ctx, s, file) })
 	}
 	start := time.Now()
-	if handled, err := r.Hot(ctx, s, words); handled {
-		ReportTime(s, start)
-		return err
+	if spec := cmdline.Lookup(words[0]); spec != nil && spec.Fast != nil {
+		if handled, err := spec.Fast(ctx, s, words[1:]); handled {
+			ReportTime(s, start)
+			return err
+		}
 	}
 	s.Refresh()
 	saved := s.Settings
@@ -251,7 +247,7 @@ func checkMessage(s *session.Session, c *cobra.Command) error {
 		return exit.CommandUsagef(c, "--message is empty")
 	case n > engine.MaxMessageSize:
 		return exit.CommandUsagef(c, "--message: %d bytes, the limit is %d", n, engine.MaxMessageSize)
-	case s.Tx != nil && c.Name() != "commit":
+	case s.Tx != nil && !cmdline.SpecOf(c).CommitsTx:
 		return exit.CommandUsagef(c, "--message: a transaction has one message: pass it to commit, or together with --atomic")
 	}
 	return nil

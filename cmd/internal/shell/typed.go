@@ -28,7 +28,7 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, source st
 		return s.RunProgram(ctx, child.Command{Words: []string{"/bin/sh", "-c", c.Target}, Stdin: s.ChildStdin()})
 	}
 	typed := c.Texts(nil)
-	line := Translate(r.Tree(s, typed), typed, r.IsCommand)
+	line := Translate(r.Tree(s, typed), typed)
 	switch {
 	case len(line) == 0:
 		return exit.Usagef("you are already in the kvsh shell").WithHint(`"help" lists the commands`)
@@ -83,22 +83,23 @@ func (r *Runner) checkRedirect(s *session.Session, c words.Command, line []strin
 	switch {
 	case (mark == ">=" || mark == ">" && notNumber == nil) && l.Values["where"] == line[last]:
 		return exit.Usagef("%s: %s %s would write to a file", name, mark, c.Target).WithHint("a comparison needs quotes", quoted...)
-	case printsData(name, operands) || hasFlag(&l, line, "old", "rev", "help"):
+	case printsData(l.Spec(), name, operands) || hasFlag(&l, line, "old", "rev", "help"):
 		return nil
 	}
 	err := exit.Usagef("%s prints no data for %s to redirect; nothing was done", name, mark)
-	if (name == "set" || name == "mset") && operands%2 == 0 && operands > 0 {
+	if operands > 0 && l.Spec().Operand(operands-1).Kind == cmdline.Value {
 		return err.WithHint("if it is part of the value, use quotes", quoted...)
 	}
 	return err
 }
 
-// printsData reports whether a command with so many operands can print data without being asked to by a flag.
-func printsData(name string, operands int) bool {
-	switch name {
-	case "set", "mset", "mv", "cp", "begin", "commit", "rollback", "forget", "compact", ".open", ".quit":
+// printsData reports whether a command with so many operands can print data without being asked to by a flag. name is only
+// needed for dot commands, which have no declaration.
+func printsData(spec *cmdline.Spec, name string, operands int) bool {
+	switch {
+	case spec.Output == cmdline.PrintsNothing, name == ".open", name == ".quit":
 		return false
-	case "ttl", "config", ".set":
+	case spec.Output == cmdline.PrintsOrSets, name == ".set":
 		return operands < 2
 	}
 	return true
@@ -108,7 +109,7 @@ func printsData(name string, operands int) bool {
 func hasFlag(l *cmdline.Line, line []string, names ...string) bool {
 	for i, word := range line {
 		f := cmdline.FindFlag(l.Command, word)
-		if l.Roles[i] == cmdline.Flag && f != nil && slices.Contains(names, f.Name) {
+		if l.Roles[i] == cmdline.AsFlag && f != nil && slices.Contains(names, f.Name) {
 			return true
 		}
 	}
@@ -133,19 +134,20 @@ func (r *Runner) expandHome(s *session.Session, c words.Command, source string, 
 			continue
 		}
 		before, isPath := cmdline.Parse(root, line[:i]), false
+		spec := before.Spec()
 		switch {
 		case IsDotCommand(line):
 			isPath = line[0] == ".open" || line[0] == ".read"
 		case before.Flag != nil:
-			isPath = cmdline.IsPathFlag(before.Flag)
-		case before.Ended && strings.Contains(before.Command.Use, "CMD"):
+			isPath = spec.Flag(before.Flag).Kind.IsPath()
+		case before.Ended && spec.Program != cmdline.NoProgram:
 			isPath = true
 		case !before.Ended && cmdline.IsFlagOf(before.Command, word):
-			if name, value, _ := strings.Cut(word, "="); cmdline.IsPathFlag(cmdline.FindFlag(before.Command, word)) {
+			if name, value, _ := strings.Cut(word, "="); spec.Flag(cmdline.FindFlag(before.Command, word)).Kind.IsPath() {
 				expanded[i] = name + "=" + withHome(s, value)
 			}
 		default:
-			isPath = cmdline.IsPathOperand(before.Command, len(before.Operands))
+			isPath = spec.Operand(len(before.Operands)).Kind.IsPath()
 		}
 		if isPath || c.IsFromSh() && startsAtHome(word) {
 			expanded[i] = withHome(s, word)
@@ -214,7 +216,7 @@ func (r *Runner) checkNeedsSh(s *session.Session, c words.Command, line []string
 	switch {
 	case program == "$" && len(line) > 1:
 		program = line[1]
-	case c.Redirect == words.ToOutput, r.IsCommand(program):
+	case c.Redirect == words.ToOutput, cmdline.IsCommand(program):
 		return nil
 	}
 	if _, err := exec.LookPath(program); err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/terminal"
 )
 
@@ -43,15 +44,15 @@ func TestScriptHoldsOutputUntilCommit(t *testing.T) {
 }
 
 // A command that can wait for something, or that does more than one transaction, must not run under the lock of a group.
-func TestIsQuickWrite(t *testing.T) {
+func TestCanGroup(t *testing.T) {
 	for line, want := range map[string]bool{
 		"set k v": true, "set --ttl=1h k -1.5": true, "incr -F n k -2": true, "rm a b": true, "mset --cf x a 1 b *": true,
 		"set -i k": false, "set -qi k": false, "set --file f k": false, "set k --secret": false, "set -d other.kv k v": false,
 		"set --wait 1s k v": false, "set --dry-run k v": false, "del k*": false, "del -y --all": false, "del --prefix k": false,
 		"get k": false, "exec k -- true": false, "-d other.kv set k v": false,
 	} {
-		if got := isQuickWrite(strings.Fields(line)); got != want {
-			t.Errorf("isQuickWrite(%q) = %v, want %v", line, got, want)
+		if got := cmdline.CanGroup(strings.Fields(line)); got != want {
+			t.Errorf("CanGroup(%q) = %v, want %v", line, got, want)
 		}
 	}
 }

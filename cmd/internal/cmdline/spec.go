@@ -1,0 +1,201 @@
+package cmdline
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"kvsh/cmd/internal/session"
+)
+
+// A Spec declares what a command is. Validation, help, man pages, completion and the tests of all commands derive from it, as
+// they do from the command table of Redis. The zero value of each field is the most common case.
+type Spec struct {
+	Name    string
+	Aliases []string
+
+	Operands []Operand
+	Program  ProgramUse
+	Literals LiteralSlot // which operands are data even if they begin with a dash
+	Synopsis string      // the operands as help shows them, if the list that Operands gives would mislead
+
+	Flags     []Flag     // the command's own flags whose value is more than a word, and exceptions to sharedFlags
+	FlagHints []FlagHint // for flags that the command lacks, but that users try
+	Ignores   []Ignored  // the global flags that the command accepts, but does not honor
+
+	Exits        Exits
+	PassesStatus bool // the exit status can also be the program's
+
+	Stores  Stores
+	Output  Output
+	Signals Signals
+
+	Writes          bool // it can change the database
+	CanGroup        bool // it is one quick transaction, which may share an fsync with its neighbors in a script
+	CommitsTx       bool // it commits the open transaction, and so takes the message for all of it
+	ErasesHistory   bool // it also erases lines from the history of the shell
+	ReadsValues     bool // its values come from a file, so its line never holds the text of a secret
+	ReplacesSecrets bool // it copies or brings back values, which may replace a secret with plain text
+
+	// Build returns the help, the flags and RunE. It may set Args, to replace the check that Operands implies. It is called
+	// for every line, so the values of flags are local variables.
+	Build func(*session.Session) *cobra.Command
+
+	// Fast, if it is not nil, runs a line of a script without Build, which takes longer than many a command. It handles only
+	// lines on which the flag parser has nothing to decide. Both ways must end in the same function.
+	Fast func(ctx context.Context, s *session.Session, args []string) (handled bool, err error)
+
+	Children []*Spec // the commands below this one, which then has no RunE
+}
+
+// Exits describes the exit statuses of a command. The index is the status.
+type Exits []string
+
+// A ProgramUse says whether a program follows the operands, after --.
+type ProgramUse uint8
+
+const (
+	NoProgram ProgramUse = iota
+	MayRunProgram
+	RunsProgram
+)
+
+// Stores says which databases a command works on.
+type Stores uint8
+
+const (
+	AnyStore     Stores = iota
+	DurableStore        // in a directory or on a server, but not in memory
+	StoreInFiles        // neither on a server nor in memory
+	NoStore             // the command is not about a database
+)
+
+// Output says whether a command prints data without being asked to by a flag.
+type Output uint8
+
+const (
+	PrintsData Output = iota
+	PrintsNothing
+	PrintsOrSets // it prints a value, unless its second operand sets that value
+)
+
+// Signals says when a command needs to watch for signals, which starts threads and takes a quarter of a millisecond.
+type Signals uint8
+
+const (
+	WatchesSignals Signals = iota
+	OnlyReads              // it reads a few keys, so a signal can end it as it ends any program
+	OneCommit              // it writes one small transaction, and only the commit must not be interrupted
+)
+
+// An Ignored is a global flag that has no effect on a command.
+type Ignored struct {
+	Flag    string // the long name
+	Instead string // what the command does instead
+}
+
+// Ignored returns the message about a global flag that the command ignores, or "" if it honors the flag.
+func (spec *Spec) Ignored(flag string) string {
+	for _, ignored := range spec.Ignores {
+		if ignored.Flag == flag {
+			return "--" + flag + " is ignored: " + ignored.Instead
+		}
+	}
+	return ""
+}
+
+// registered has the top-level commands. It does not change once the program runs.
+var registered []*Spec
+
+// Register adds top-level commands. Call it only during initialization.
+func Register(specs ...*Spec) { registered = append(registered, specs...) }
+
+// Lookup returns the top-level command that a word names, or nil.
+func Lookup(word string) *Spec { return findSpec(registered, word) }
+
+// IsCommand reports whether a word names a top-level command.
+func IsCommand(word string) bool { return Lookup(word) != nil }
+
+func findSpec(specs []*Spec, word string) *Spec {
+	for _, spec := range specs {
+		if spec.Name == word || slices.Contains(spec.Aliases, word) {
+			return spec
+		}
+	}
+	return nil
+}
+
+// undeclared stands for the root and for unknown commands.
+var undeclared Spec
+
+// SpecOf returns the declaration of a command in a tree. It never returns nil.
+func SpecOf(c *cobra.Command) *Spec {
+	if !c.HasParent() {
+		return &undeclared
+	}
+	siblings := registered
+	if c.Parent().HasParent() {
+		siblings = SpecOf(c.Parent()).Children
+	}
+	if spec := findSpec(siblings, c.Name()); spec != nil {
+		return spec
+	}
+	return &undeclared
+}
+
+// Command builds the command and its children for one line. It adds no checks; see AddChecks.
+func (spec *Spec) Command(s *session.Session) *cobra.Command {
+	c := spec.Build(s)
+	c.Use = strings.TrimSpace(spec.Name + " " + spec.Usage(0))
+	c.Aliases = spec.Aliases
+	if spec.Literals != NoLiterals {
+		c.Flags().SetInterspersed(false) // FlagsFirst has moved the flags
+	}
+	for _, child := range spec.Children {
+		c.AddCommand(child.Command(s))
+	}
+	if spec.Children != nil {
+		c.Args, c.RunE = cobra.ArbitraryArgs, runParent
+	}
+	return c
+}
+
+// groupFlags are the flags that a write may have and still share its commit with others. Any other flag might read a file,
+// ask a question or open another store, and none of that may happen under the write lock.
+var groupFlags = []string{
+	"--", "--ttl", "--expires-at", "--keep-ttl", "--if-absent", "--if-exists", "--if-value", "--if-rev", "--old", "--exact",
+	"--field", "-F", "--parse", "--cf", "--message", "-M", "--rev", "--quiet", "-q", "--json",
+}
+
+// CanGroup reports whether a line is a single transaction that neither waits for anything nor needs another store. If such a
+// line returns no error, it has written. A line that is rejected here runs alone, which only takes longer.
+func CanGroup(words []string) bool {
+	spec := Lookup(words[0])
+	if spec == nil || !spec.CanGroup {
+		return false
+	}
+	takesGlob := spec.Operand(0).Kind == KeyOrGlob // a bulk change asks for confirmation
+	for _, w := range words[1:] {
+		name, _, _ := strings.Cut(w, "=")
+		isFlag := strings.HasPrefix(w, "-") && strings.Trim(w[1:], "0123456789.") != "" // not a negative number
+		if isFlag && !slices.Contains(groupFlags, name) || takesGlob && MayBeGlob(w) {
+			return false
+		}
+	}
+	return true
+}
+
+// MayBeGlob reports whether a word has a character that is special in a glob.
+func MayBeGlob(word string) bool { return strings.ContainsAny(word, "*?[") }
+
+// ArePlain reports whether no word is empty or begins with a dash, so that Spec.Fast can take them as operands.
+func ArePlain(words []string) bool {
+	for _, w := range words {
+		if w == "" || strings.HasPrefix(w, "-") {
+			return false
+		}
+	}
+	return true
+}
