@@ -23,7 +23,6 @@ import (
 	"kvsh/engine/vfs"
 	"kvsh/format"
 	"kvsh/format/files"
-	"kvsh/format/secret"
 )
 
 // A comparedImport is an import with --delete or --diff. It sorts the input, joins it with the keys of the database, and
@@ -170,11 +169,12 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 		w.Dry = true
 	case plan.isLarge:
 		var loaded engine.LoadResult
-		loaded, err = commitLarge(engine.WithReplaceCheck(ctx, secret.CheckReplace), plan.writes(), tx.Rev())
+		loaded, err = commitLarge(ctx, plan.writes(), tx.Rev())
 		w.Rev = loaded.Rev
 	default:
 		planned := tx.Rev()
-		w, err = m.s.Update(ctx, func(current engine.Tx) (err error) {
+		// The join has run the guard for secrets, which would otherwise read each key again.
+		w, err = m.s.Update(session.Unguarded(ctx), func(current engine.Tx) (err error) {
 			if current.Rev() != planned { // others have committed meanwhile
 				if plan, err = m.plan(ctx, current, false); err != nil {
 					return err
@@ -313,7 +313,7 @@ func (m *comparedImport) join(ctx context.Context, tx engine.Tx, f changeFunc) (
 		return engine.LoadResult{}, err
 	}
 	defer input.Close()
-	j := importJoin{comparedImport: m, tx: tx, input: input, yield: f}
+	j := importJoin{comparedImport: m, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
 	j.advance()
 	for j.hasInput {
 		if err := j.joinFamily(ctx, string(j.inputFamily)); err != nil {
@@ -328,6 +328,7 @@ type importJoin struct {
 	*comparedImport
 	tx     engine.Tx
 	yield  changeFunc
+	check  engine.ReplaceCheck
 	result engine.LoadResult
 
 	input                 table.Source
@@ -390,7 +391,7 @@ func (j *importJoin) takeInput(family string, stored engine.Entry) error {
 	now := j.tx.Now()
 	isChange, err := j.result.Count(j.on, now, &j.old, &j.next)
 	if isChange {
-		err = engine.ReplaceCheck(secret.CheckReplace).Run(now, &j.old, &j.next)
+		err = j.check.Run(now, &j.old, &j.next)
 	}
 	if err != nil {
 		return fmt.Errorf("key %q: %w", j.inputKey, err)

@@ -12,6 +12,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
 )
 
 // runParent is RunE for a command that only has other commands, such as snapshot.
@@ -54,7 +55,7 @@ func checkDeclared(c *cobra.Command, args []string) error {
 }
 
 // AddChecks makes a command and those below it reject empty words and, unless the command has a check of its own, operands
-// that it does not declare. It adds the names of the commands to their errors.
+// that it does not declare. It sets up the guard for secrets, and adds the names of the commands to their errors.
 func AddChecks(c *cobra.Command) *cobra.Command {
 	args, run := c.Args, c.RunE
 	if args == nil {
@@ -67,6 +68,11 @@ func AddChecks(c *cobra.Command) *cobra.Command {
 		return args(c, words)
 	}
 	c.RunE = func(c *cobra.Command, words []string) error {
+		if SpecOf(c).ReplacesSecrets {
+			c.SetContext(session.Unguarded(c.Context()))
+		} else {
+			c.SetContext(session.GuardLoads(c.Context()))
+		}
 		return exit.WithCommand(exit.CommandName(c), run(c, words))
 	}
 	for _, child := range c.Commands() {

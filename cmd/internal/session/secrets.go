@@ -16,26 +16,6 @@ import (
 	"kvsh/format/secret"
 )
 
-// CheckOverwrite returns secret.ErrPlainOverSecret if writing value to key would replace a secret with plain text. tx is the
-// transaction of Update, in the current column family.
-func (s *Session) CheckOverwrite(ctx context.Context, tx engine.Tx, key string, value []byte) error {
-	check := func(tx engine.Tx) error {
-		old, err := tx.Get(key)
-		switch {
-		case err == nil:
-			return secret.CheckReplace(old.Value, value)
-		case errors.Is(err, engine.ErrNotFound), errors.Is(err, engine.ErrDamaged): // a damaged value can be overwritten
-			return nil
-		}
-		return err
-	}
-	if s.Tx == nil || s.queued[QueuedKey{s.Settings.Family, key}] {
-		return check(tx)
-	}
-	// If the open transaction read the key, its commit would conflict with any other write of that key.
-	return s.ViewCommitted(ctx, check)
-}
-
 // ViewCommitted is View on the newest state, even if a transaction is open. If there is no database, it does nothing.
 func (s *Session) ViewCommitted(ctx context.Context, fn func(engine.Tx) error) (err error) {
 	if s.Tx == nil {

@@ -22,7 +22,8 @@ type WriteResult struct {
 }
 
 // Update runs fn in the open transaction, or in a new transaction if none is open. If fn returns an error, none of its
-// writes are applied. fn may be retried, so it must have no side effects outside the transaction.
+// writes are applied. fn may be retried, so it must have no side effects outside the transaction. A write that
+// would replace a secret with plain text fails with an *OverwriteError, unless ctx is Unguarded.
 func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
 	if err := s.CheckWritable(); err != nil {
 		return WriteResult{}, err
@@ -32,7 +33,7 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 			return WriteResult{}, exit.Usagef("--dry-run cannot be used inside a transaction; use rollback to discard the changes")
 		}
 		staged := &stagedTx{Tx: s.Family(s.Tx.WithContext(ctx)), family: s.Settings.Family}
-		if err := fn(staged); err != nil {
+		if err := fn(s.guard(ctx, staged)); err != nil {
 			return WriteResult{}, s.RejectedWrite(err)
 		}
 		return WriteResult{queued: true}, s.queue(staged)
@@ -43,7 +44,7 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 	var w WriteResult
 	write := func(tx engine.Tx) error {
 		tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
-		err := fn(s.Family(tx))
+		err := fn(s.guard(ctx, s.Family(tx)))
 		if err == nil && s.Signals != nil {
 			s.Signals.Hold() // do not interrupt the commit
 		}
@@ -85,7 +86,7 @@ func (s *Session) dryRun(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 		return WriteResult{}, err
 	}
 	defer tx.Rollback()
-	return WriteResult{Rev: tx.Rev(), Dry: true}, fn(s.Family(tx))
+	return WriteResult{Rev: tx.Rev(), Dry: true}, fn(s.guard(ctx, s.Family(tx)))
 }
 
 // Change calls Update and then Acknowledge.
