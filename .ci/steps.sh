@@ -23,7 +23,7 @@ step() {
 skip() { echo "skipped: $*" | tee -a "$log"; }
 have() { command -v "$1" >/dev/null 2>&1; }
 
-# prepare installs the programs that tests need, where apt and the rights for it are there.
+# prepare installs the programs that tests need, if CI is set and apt may be used. Otherwise it only names them.
 # A test skips, and says why, if its program is still missing.
 prepare() {
 	if ! have go || ! have git; then
@@ -60,7 +60,9 @@ prepare() {
 		mkfs.exfat exfatprogs
 	END
 	[ -e /usr/share/bash-completion/bash_completion ] || missing+=(bash-completion)
-	if [ ${#missing[@]} -gt 0 ] && have apt-get && [ "$(id -u)" = 0 ]; then
+	if [ ${#missing[@]} -gt 0 ] && [ -z "${CI-}" ]; then
+		echo "some tests need these Debian packages, which are installed only if CI is set: ${missing[*]}"
+	elif [ ${#missing[@]} -gt 0 ] && have apt-get && [ "$(id -u)" = 0 ]; then
 		echo "installing ${missing[*]}"
 		export DEBIAN_FRONTEND=noninteractive
 		apt-get -qq update >/dev/null 2>&1
@@ -78,9 +80,9 @@ prepare() {
 	git log -1 --format='commit %h %s'
 }
 
-# from_conda PROGRAM VERSION installs a server from conda-forge and prints the path of the program.
+# from_conda PROGRAM VERSION installs a server from conda-forge, if CI is set, and prints the path of the program.
 from_conda() {
-	have micromamba && micromamba create -qy -p "$work/$1" -c conda-forge "$1$2" >/dev/null 2>&1 && echo "$work/$1/bin/$1"
+	[ -n "${CI-}" ] && have micromamba && micromamba create -qy -p "$work/$1" -c conda-forge "$1$2" >/dev/null 2>&1 && echo "$work/$1/bin/$1"
 }
 
 # verdict sums up all steps, and fails if any of them failed.
