@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
@@ -308,7 +309,7 @@ func findExportColumns(ctx context.Context, s *session.Session, tx engine.Tx, r 
 				continue
 			}
 			if len(x.fields) == maxColumns {
-				return &exit.Error{Code: exit.Usage, Err: errTooManyFields, Hint: "choose the fields with --fields A,B, or use export --format jsonl"}
+				return &exit.Error{Code: exit.Usage, Err: errTooManyFields, Hint: notice.Hint("choose the fields with --fields A,B, or use export --format jsonl")}
 			}
 			known[string(name)] = true
 			x.fields = append(x.fields, string(name))
