@@ -1,0 +1,115 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/table"
+)
+
+// join calls f with each change that the input makes to the state that tx reads. A change is only valid during the call.
+func (m *comparedImport) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.LoadResult, error) {
+	input, err := m.sorter.Finish()
+	if err != nil {
+		return engine.LoadResult{}, err
+	}
+	defer input.Close()
+	j := importJoin{comparedImport: m, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
+	j.advance()
+	for j.hasInput {
+		if err := j.joinFamily(ctx, string(j.inputFamily)); err != nil {
+			return j.result, err
+		}
+	}
+	return j.result, input.Err()
+}
+
+// An importJoin is one merge join of the sorted input with the keys of a database.
+type importJoin struct {
+	*comparedImport
+	tx     engine.Tx
+	yield  changeFunc
+	check  engine.ReplaceCheck
+	result engine.LoadResult
+
+	input                 table.Source
+	hasInput              bool
+	inputFamily, inputKey []byte
+	old, next             engine.Entry // of the key that is being compared
+}
+
+func (j *importJoin) advance() {
+	j.hasInput = j.input.Next()
+	if j.hasInput {
+		j.inputFamily, j.inputKey = table.SplitKey(j.input.Cur().Key)
+	}
+}
+
+func (j *importJoin) joinFamily(ctx context.Context, family string) error {
+	hasInput := func() bool { return j.hasInput && string(j.inputFamily) == family }
+	absent := engine.Entry{Deleted: true}
+	r := engine.Range{From: string(j.inputKey), Borrow: true}
+	if j.o.delete {
+		r = engine.Range{Prefix: j.o.addPrefix, Borrow: true}
+	}
+	for stored, err := range j.tx.In(family).Scan(r) {
+		for err == nil && hasInput() && string(j.inputKey) < stored.Key {
+			err = j.takeInput(family, absent)
+		}
+		switch {
+		case err != nil:
+		case hasInput() && string(j.inputKey) == stored.Key:
+			err = j.takeInput(family, stored)
+		case !j.hasInput && (j.input.Err() != nil || !j.o.delete):
+			return j.input.Err() // input that cannot be read is not missing
+		case j.o.delete:
+			j.result.Deleted++
+			j.old = stored
+			err = j.yield(family, history.Difference{Key: stored.Key, Old: &j.old})
+		case !hasInput():
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for hasInput() {
+		if err := errors.Join(ctx.Err(), j.takeInput(family, absent)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeInput compares the current record of the input with the stored entry of its key, and moves on to the next record.
+func (j *importJoin) takeInput(family string, stored engine.Entry) error {
+	defer j.advance()
+	v := j.input.Cur()
+	j.old, j.next = stored, engine.Entry{Value: v.Value, Size: len(v.Value), Deleted: v.Deleted}
+	if v.Expires != 0 {
+		j.next.Expires = time.UnixMilli(v.Expires)
+	}
+	now := j.tx.Now()
+	isChange, err := j.result.Count(j.on, now, &j.old, &j.next)
+	if isChange {
+		err = j.check.Run(now, &j.old, &j.next)
+	}
+	if err != nil {
+		return fmt.Errorf("key %q: %w", j.inputKey, err)
+	}
+	if !isChange {
+		return nil
+	}
+	d := history.Difference{Key: string(j.inputKey)}
+	if j.old.Live(now) {
+		d.Old = &j.old
+	}
+	if j.next.Live(now) {
+		d.New = &j.next
+	}
+	return j.yield(family, d)
+}
