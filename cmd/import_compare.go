@@ -14,25 +14,22 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/table"
-	"kvsh/engine/vfs"
 	"kvsh/format"
-	"kvsh/format/files"
 )
 
-// A comparedImport is an import with --delete or --diff. It sorts the input, joins it with the keys of the database, and
-// commits only the differences. It needs nothing but a scan from the store, so it also works on a server.
+// A comparedImport is an import with --delete or --diff. It commits only the differences between the input and the database.
+// It needs nothing but a scan from the store, so it also works on a server.
 type comparedImport struct {
 	s           *session.Session
 	o           *importOptions
-	on          engine.OnConflict
 	endProgress func()
 
-	sorter      *table.Sorter
+	sorted      *Sorted
 	isConfirmed bool // the user has agreed to delete most of the keys
 }
 
-// run imports the items, which records has read.
-func (m *comparedImport) run(ctx context.Context, records *files.Importer, items iter.Seq2[engine.Write, error]) (
+// run imports the items, which come from input.
+func (m *comparedImport) run(ctx context.Context, input *Input, items iter.Seq2[engine.Write, error]) (
 	result engine.LoadResult, w session.WriteResult, err error,
 ) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
@@ -40,16 +37,11 @@ func (m *comparedImport) run(ctx context.Context, records *files.Importer, items
 	if err != nil {
 		return result, w, err
 	}
-	m.sorter = table.NewSorter(vfs.OS, m.sortDirectory(), compareMemory)
-	m.sorter.Nameless = true
-	defer m.sorter.Close()
-	count, err := m.sort(ctx, items)
-	if err == nil && m.o.delete {
-		err = checkComplete(records, count)
-	}
+	m.sorted, err = input.Sort(ctx, items, m.sortDirectory())
 	if err != nil {
 		return result, w, err
 	}
+	defer m.sorted.Close()
 	if m.s.Tx != nil {
 		return m.apply(ctx, m.s.Tx.WithContext(ctx), nil)
 	}
@@ -103,9 +95,9 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 	case err != nil:
 	case m.s.Settings.DryRun && m.s.Tx == nil:
 		w.Dry = true
-	case plan.isLarge:
+	case plan.IsLarge:
 		var loaded engine.LoadResult
-		loaded, err = commitLarge(ctx, plan.writes(), tx.Rev())
+		loaded, err = commitLarge(ctx, plan.Writes(), tx.Rev())
 		w.Rev = loaded.Rev
 	default:
 		planned := tx.Rev()
@@ -117,7 +109,7 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 				}
 				planned = current.Rev()
 			}
-			for write := range plan.writes() {
+			for write := range plan.Writes() {
 				if err := write.Apply(current.In(write.Family)); err != nil {
 					return err
 				}
@@ -132,13 +124,22 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 	if m.o.diff {
 		err = m.print(plan, w.Rev)
 	}
-	return plan.result, w, err
+	return plan.Result, w, err
+}
+
+// plan compares the input with the state that tx reads. If most keys would be deleted, it asks the user.
+func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan, error) {
+	p, err := m.sorted.Plan(ctx, tx, mayBeLarge)
+	if err != nil {
+		return nil, err
+	}
+	return p, m.confirmDeletes(&p.Result)
 }
 
 // confirmDeletes asks before --delete removes more than half of the keys, because a CSV file that was cut off looks valid.
 func (m *comparedImport) confirmDeletes(r *engine.LoadResult) error {
 	remaining := r.Changed + r.Same + r.Kept
-	if !m.o.delete || m.isConfirmed || r.Deleted <= remaining {
+	if !m.o.Delete || m.isConfirmed || r.Deleted <= remaining {
 		return nil
 	}
 	m.endProgress()
@@ -147,9 +148,9 @@ func (m *comparedImport) confirmDeletes(r *engine.LoadResult) error {
 }
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.
-func (m *comparedImport) print(p *importPlan, rev engine.Rev) error {
+func (m *comparedImport) print(p *Plan, rev engine.Rev) error {
 	write, end := report.DiffRowsWith(m.s, m.s.Options().WithDefault(format.Pretty))
-	err := p.each(func(family string, d history.Difference) error {
+	err := p.Each(func(family string, d history.Difference) error {
 		if d.New != nil {
 			d.New.Rev = rev
 		}

@@ -12,13 +12,13 @@ import (
 )
 
 // join calls f with each change that the input makes to the state that tx reads. A change is only valid during the call.
-func (m *comparedImport) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.LoadResult, error) {
-	input, err := m.sorter.Finish()
+func (s *Sorted) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.LoadResult, error) {
+	input, err := s.sorter.Finish()
 	if err != nil {
 		return engine.LoadResult{}, err
 	}
 	defer input.Close()
-	j := importJoin{comparedImport: m, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
+	j := mergeJoin{o: &s.o, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
 	j.advance()
 	for j.hasInput {
 		if err := j.joinFamily(ctx, string(j.inputFamily)); err != nil {
@@ -28,9 +28,9 @@ func (m *comparedImport) join(ctx context.Context, tx engine.Tx, f changeFunc) (
 	return j.result, input.Err()
 }
 
-// An importJoin is one merge join of the sorted input with the keys of a database.
-type importJoin struct {
-	*comparedImport
+// A mergeJoin is one comparison of the sorted input with the keys of a database.
+type mergeJoin struct {
+	o      *Options
 	tx     engine.Tx
 	yield  changeFunc
 	check  engine.ReplaceCheck
@@ -42,19 +42,19 @@ type importJoin struct {
 	old, next             engine.Entry // of the key that is being compared
 }
 
-func (j *importJoin) advance() {
+func (j *mergeJoin) advance() {
 	j.hasInput = j.input.Next()
 	if j.hasInput {
 		j.inputFamily, j.inputKey = table.SplitKey(j.input.Cur().Key)
 	}
 }
 
-func (j *importJoin) joinFamily(ctx context.Context, family string) error {
+func (j *mergeJoin) joinFamily(ctx context.Context, family string) error {
 	hasInput := func() bool { return j.hasInput && string(j.inputFamily) == family }
 	absent := engine.Entry{Deleted: true}
 	r := engine.Range{From: string(j.inputKey), Borrow: true}
-	if j.o.delete {
-		r = engine.Range{Prefix: j.o.addPrefix, Borrow: true}
+	if j.o.Delete {
+		r = engine.Range{Prefix: j.o.AddPrefix, Borrow: true}
 	}
 	for stored, err := range j.tx.In(family).Scan(r) {
 		for err == nil && hasInput() && string(j.inputKey) < stored.Key {
@@ -64,9 +64,9 @@ func (j *importJoin) joinFamily(ctx context.Context, family string) error {
 		case err != nil:
 		case hasInput() && string(j.inputKey) == stored.Key:
 			err = j.takeInput(family, stored)
-		case !j.hasInput && (j.input.Err() != nil || !j.o.delete):
+		case !j.hasInput && (j.input.Err() != nil || !j.o.Delete):
 			return j.input.Err() // input that cannot be read is not missing
-		case j.o.delete:
+		case j.o.Delete:
 			j.result.Deleted++
 			j.old = stored
 			err = j.yield(family, history.Difference{Key: stored.Key, Old: &j.old})
@@ -86,7 +86,7 @@ func (j *importJoin) joinFamily(ctx context.Context, family string) error {
 }
 
 // takeInput compares the current record of the input with the stored entry of its key, and moves on to the next record.
-func (j *importJoin) takeInput(family string, stored engine.Entry) error {
+func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 	defer j.advance()
 	v := j.input.Cur()
 	j.old, j.next = stored, engine.Entry{Value: v.Value, Size: len(v.Value), Deleted: v.Deleted}
@@ -94,7 +94,7 @@ func (j *importJoin) takeInput(family string, stored engine.Entry) error {
 		j.next.Expires = time.UnixMilli(v.Expires)
 	}
 	now := j.tx.Now()
-	isChange, err := j.result.Count(j.on, now, &j.old, &j.next)
+	isChange, err := j.result.Count(j.o.OnConflict, now, &j.old, &j.next)
 	if isChange {
 		err = j.check.Run(now, &j.old, &j.next)
 	}

@@ -8,13 +8,13 @@ import (
 // sorting takes 160 of them.
 const importMemory = 224 << 20
 
-// limitMemory makes the garbage collector run before the process takes more memory than limit, unless the environment
-// sets a lower limit. end restores the old limit.
-func limitMemory(limit int64) (end func()) {
+// LimitMemory makes the garbage collector run before the process takes more memory than an import may, unless the
+// environment sets a lower limit. end restores the old limit.
+func LimitMemory() (end func()) {
 	old := debug.SetMemoryLimit(-1)
-	if old <= limit {
+	if old <= importMemory {
 		return func() {}
 	}
-	debug.SetMemoryLimit(limit)
+	debug.SetMemoryLimit(importMemory)
 	return func() { debug.SetMemoryLimit(old) }
 }

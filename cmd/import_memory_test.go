@@ -11,7 +11,7 @@ import (
 func TestLimitMemory(t *testing.T) {
 	limit := func() int64 { return debug.SetMemoryLimit(-1) }
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
-	end := limitMemory(importMemory)
+	end := LimitMemory()
 	if got := limit(); got != importMemory {
 		t.Errorf("the limit of an import = %d, want %d", got, int64(importMemory))
 	}
@@ -19,7 +19,7 @@ func TestLimitMemory(t *testing.T) {
 		t.Errorf("the limit after an import = %d, want none", limit())
 	}
 	debug.SetMemoryLimit(importMemory / 2)
-	end = limitMemory(importMemory)
+	end = LimitMemory()
 	if got := limit(); got != importMemory/2 {
 		t.Errorf("the limit of an import in a process with a lower one = %d, want that: %d", got, int64(importMemory/2))
 	}

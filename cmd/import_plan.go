@@ -6,7 +6,6 @@ import (
 	"iter"
 	"strings"
 
-	"kvsh/cmd/internal/query"
 	"kvsh/engine"
 	"kvsh/engine/history"
 )
@@ -14,27 +13,31 @@ import (
 // A changeFunc receives the change of one key.
 type changeFunc = func(family string, d history.Difference) error
 
-// An importPlan holds the changes of an import.
-type importPlan struct {
-	result  engine.LoadResult
-	isLarge bool // the changes are not in memory, so each has to read the database
+// maxPlanBytes is how many bytes of changes are kept in memory. More are found again by another join when they are needed.
+const maxPlanBytes = 16 << 20
+
+// A Plan holds the changes that an import makes to one state of a database.
+type Plan struct {
+	Result  engine.LoadResult
+	IsLarge bool // the changes are not in memory, so Each and Writes have to read the database again
 	each    func(changeFunc) error
 }
 
-// plan compares the input with the state that tx reads. If most keys would be deleted, it asks the user.
-func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*importPlan, error) {
+// Plan compares the input with the state that tx reads. It writes nothing. Unless mayBeLarge is set, the plan keeps all changes
+// in memory. A large plan is only valid as long as tx and s are.
+func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan, error) {
 	type familyChange struct {
 		family string
 		history.Difference
 	}
 	var changes []familyChange
-	p, size := &importPlan{}, 0
+	p, size := &Plan{}, 0
 	var err error
-	p.result, err = m.join(ctx, tx, func(family string, d history.Difference) error {
+	p.Result, err = s.join(ctx, tx, func(family string, d history.Difference) error {
 		const overhead = 300 // of a change in memory
 		size += overhead + len(d.Key) + sizeOf(d.Old) + sizeOf(d.New)
-		p.isLarge = mayBeLarge && size > maxPlanBytes
-		if p.isLarge {
+		p.IsLarge = mayBeLarge && size > maxPlanBytes
+		if p.IsLarge {
 			changes = nil
 			return nil
 		}
@@ -46,8 +49,8 @@ func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool
 		return nil, err
 	}
 	p.each = func(f changeFunc) error {
-		if p.isLarge {
-			_, err := m.join(ctx, tx, f)
+		if p.IsLarge {
+			_, err := s.join(ctx, tx, f)
 			return err
 		}
 		for _, c := range changes {
@@ -57,8 +60,11 @@ func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool
 		}
 		return nil
 	}
-	return p, m.confirmDeletes(&p.result)
+	return p, nil
 }
+
+// Each calls f with each change, in the order of column families and keys. A change is only valid during the call.
+func (p *Plan) Each(f func(family string, d history.Difference) error) error { return p.each(f) }
 
 func sizeOf(e *engine.Entry) int {
 	if e == nil {
@@ -76,8 +82,11 @@ func cloneEntry(key string, e *engine.Entry) *engine.Entry {
 	return &clone
 }
 
-// writes yields the changes as writes. It can only yield an error if the plan is large.
-func (p *importPlan) writes() iter.Seq2[engine.Write, error] {
+// errStopped ends a join when the consumer of Writes wants no more.
+var errStopped = errors.New("stopped")
+
+// Writes yields the changes as writes. It can only yield an error if the plan is large.
+func (p *Plan) Writes() iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		err := p.each(func(family string, d history.Difference) error {
 			w := engine.Write{Family: family, Key: d.Key, Delete: d.New == nil}
@@ -85,11 +94,11 @@ func (p *importPlan) writes() iter.Seq2[engine.Write, error] {
 				w.Value, w.Expires = d.New.Value, d.New.Expires
 			}
 			if !yield(w, nil) {
-				return query.ErrEnough
+				return errStopped
 			}
 			return nil
 		})
-		if err != nil && !errors.Is(err, query.ErrEnough) {
+		if err != nil && !errors.Is(err, errStopped) {
 			yield(engine.Write{}, err)
 		}
 	}

@@ -9,19 +9,42 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/table"
+	"kvsh/engine/vfs"
 	"kvsh/format/files"
 )
 
-const (
-	// compareMemory is what the sorter may use, in bytes. A large commit sorts its writes again, and needs the rest of importMemory.
-	compareMemory = 48 << 20
+// compareMemory is what the sorter may use, in bytes. A large commit sorts its writes again, and needs the rest of importMemory.
+const compareMemory = 48 << 20
 
-	// maxPlanBytes is how many bytes of changes are kept in memory. More are found again by another join when they are needed.
-	maxPlanBytes = 16 << 20
-)
+// A Sorted is an input in the order of its keys, with the last write of each key. It can be compared with any number of states.
+//
+// Its temporary files are mapped into memory, so a goroutine that uses it or its plans must defer table.CatchFault.
+type Sorted struct {
+	o      Options
+	sorter *table.Sorter
+}
 
-// sort passes the items to the sorter, and returns how many of them set a key.
-func (m *comparedImport) sort(ctx context.Context, items iter.Seq2[engine.Write, error]) (count int64, err error) {
+// Sort reads all the writes, which are those of in.Writes, possibly with encrypted values. It keeps what does not fit in memory
+// in temporary files in dir. With Options.Delete, it refuses an input that may be incomplete. The caller must close the result.
+func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error], dir string) (*Sorted, error) {
+	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory)}
+	s.sorter.Nameless = true
+	count, err := s.add(ctx, writes)
+	if err == nil && in.o.Delete {
+		err = checkComplete(in.records, count)
+	}
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// Close frees the memory and the temporary files.
+func (s *Sorted) Close() { s.sorter.Close() }
+
+// add passes the items to the sorter, and returns how many of them set a key.
+func (s *Sorted) add(ctx context.Context, items iter.Seq2[engine.Write, error]) (count int64, err error) {
 	var key []byte
 	for item, err := range items {
 		if err == nil && count%table.CheckEvery == 0 {
@@ -33,7 +56,7 @@ func (m *comparedImport) sort(ctx context.Context, items iter.Seq2[engine.Write,
 		if err != nil {
 			return 0, err
 		}
-		if m.o.delete && item.Family != m.o.family {
+		if s.o.Delete && item.Family != s.o.Family {
 			return 0, exit.Usagef("--delete works on one column family, but the input has records of %s", quote.Word(item.Family)).
 				WithHint("--cf NAME imports all records into that column family")
 		}
@@ -45,7 +68,7 @@ func (m *comparedImport) sort(ctx context.Context, items iter.Seq2[engine.Write,
 			expires = max(item.Expires.UnixMilli(), 1)
 		}
 		key = table.AppendKey(key[:0], item.Family, item.Key)
-		if err := m.sorter.Add(key, item.Value, expires, item.Delete); err != nil {
+		if err := s.sorter.Add(key, item.Value, expires, item.Delete); err != nil {
 			return 0, err
 		}
 	}

@@ -14,7 +14,7 @@ var changeMutants = []mutant{
 	},
 	{
 		name: "changes: import --delete stays within the prefix", promise: "other keys are not deleted", file: "cmd/import_join.go",
-		old: "engine.Range{Prefix: j.o.addPrefix, Borrow: true}", new: "engine.Range{Borrow: true}",
+		old: "engine.Range{Prefix: j.o.AddPrefix, Borrow: true}", new: "engine.Range{Borrow: true}",
 		tests: "^TestScripts$",
 	},
 	{

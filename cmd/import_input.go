@@ -1,0 +1,137 @@
+package cmd
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"time"
+	"unsafe"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/format/files"
+)
+
+// Options say how an input is read, and how its records are applied to a database.
+type Options struct {
+	files.ImportOptions
+	AddPrefix  string // is prepended to every key
+	Family     string // takes all records; if it is empty, each record goes to the column family that it names
+	OnConflict engine.OnConflict
+	Delete     bool // delete the keys within AddPrefix and Family that the input lacks
+	Quiet      bool // do not warn about repeated records that are identical
+}
+
+// An Input turns the records of one import into writes, and keeps track of what the user should be told about them.
+type Input struct {
+	records *files.Importer
+	o       Options
+	start   time.Time
+
+	count, expired   int64
+	firstFamily      string
+	mergesFamilies   bool
+	repeatsMayDiffer bool // a record may have replaced an earlier one that had another value
+}
+
+// NewInput returns the input of an import that began at start.
+func NewInput(records *files.Importer, o Options, start time.Time) *Input {
+	return &Input{records: records, o: o, start: start}
+}
+
+// maxComparedRecords limits the memory with which a quiet import finds out that its repeated records are identical, and so
+// not worth a warning. A longer input gets the warning for any repeat.
+const maxComparedRecords = 100_000
+
+// Writes reads the records, and can only be used once. A write is valid until the next one is read. An error is the last pair.
+func (in *Input) Writes() iter.Seq2[engine.Write, error] {
+	return func(yield func(engine.Write, error) bool) {
+		var keys files.KeySet
+		for r, err := range in.records.Records() {
+			in.tally(&r)
+			w := in.o.writeOf(&r)
+			if err == nil {
+				err = in.check(&r, w.Family, &keys)
+			}
+			if !yield(w, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+func (in *Input) tally(r *files.Record) {
+	in.count++
+	if !r.Expires.IsZero() && !r.Expires.After(in.start) {
+		in.expired++
+	}
+	if in.count == 1 {
+		in.firstFamily = r.Family
+	}
+	if in.o.Family != "" && r.Family != in.firstFamily {
+		in.mergesFamilies = true
+	}
+}
+
+// check returns an error if the record must not be imported into the family. keys has the records before it.
+func (in *Input) check(r *files.Record, family string, keys *files.KeySet) error {
+	o := &in.o
+	if engine.IsReserved(family) {
+		return exit.Refusedf("%s: record %d is in the column family %s, which is internal to the database", cmp.Or(o.Name, "stdin"), in.count, quote.Word(family)).
+			WithHint("--cf NAME imports the records into another column family")
+	}
+	comparesRepeats := o.OnConflict == engine.Fail || o.Quiet && in.count <= maxComparedRecords
+	if !comparesRepeats {
+		in.repeatsMayDiffer = true
+		return nil
+	}
+	if o.Number || in.records.IsHistory() {
+		return nil
+	}
+	if isNew, isSame := keys.Add(family, r); isNew || isSame {
+		return nil
+	}
+	in.repeatsMayDiffer = true
+	if o.OnConflict == engine.Fail {
+		return exit.Refusedf("%s: record %d repeats the key %s from an earlier record", cmp.Or(o.Name, "stdin"), in.count, format.QuoteStart(r.Key))
+	}
+	return nil
+}
+
+// writeOf returns the write for a record. It is valid until the next record is read: the engine copies it, and another
+// copy here would make imports 5 to 18 % slower.
+func (o *Options) writeOf(r *files.Record) engine.Write {
+	key := r.Key
+	if o.AddPrefix != "" {
+		key = append([]byte(o.AddPrefix), key...)
+	}
+	family := r.Family
+	if o.Family != "" {
+		family = o.Family
+	}
+	return engine.Write{Family: family, Key: unsafe.String(unsafe.SliceData(key), len(key)), Value: r.Value, Expires: r.Expires, Delete: r.Delete}
+}
+
+// Notices returns the warnings about records that were merged, expired or replaced, given the result of the import.
+func (in *Input) Notices(result engine.LoadResult) (notices []notice.Notice) {
+	o := &in.o
+	if in.mergesFamilies {
+		notices = append(notices, notice.Alert("the input has several column families, and --cf put all of its records in "+quote.Word(o.Family)))
+	}
+	if in.expired > 0 {
+		text := fmt.Sprintf("%s expired before %s, the time on this machine", format.Plural(in.expired, "record"), in.start.Format(time.DateTime))
+		notices = append(notices, notice.Alert(text))
+	}
+	lost := in.count - in.expired - result.Added - result.Changed - result.Same - result.Kept
+	if lost > 0 && !in.records.IsHistory() && (in.repeatsMayDiffer || !o.Quiet) {
+		text := fmt.Sprintf("%s replaced by later ones with the same %s", format.Plural(lost, "record"), cmp.Or(o.Key, "key"))
+		notices = append(notices, notice.Alert(text))
+		if o.Key != "" {
+			notices = append(notices, notice.Tip("--number keeps every record, and --key A,B builds the key from several fields"))
+		}
+	}
+	return notices
+}
