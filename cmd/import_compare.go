@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 
 	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/importer"
 	"kvsh/cmd/internal/report"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -24,12 +25,12 @@ type comparedImport struct {
 	o           *importOptions
 	endProgress func()
 
-	sorted      *Sorted
+	sorted      *importer.Sorted
 	isConfirmed bool // the user has agreed to delete most of the keys
 }
 
 // run imports the items, which come from input.
-func (m *comparedImport) run(ctx context.Context, input *Input, items iter.Seq2[engine.Write, error]) (
+func (m *comparedImport) run(ctx context.Context, input *importer.Input, items iter.Seq2[engine.Write, error]) (
 	result engine.LoadResult, w session.WriteResult, err error,
 ) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
@@ -128,7 +129,7 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 }
 
 // plan compares the input with the state that tx reads. If most keys would be deleted, it asks the user.
-func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan, error) {
+func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*importer.Plan, error) {
 	p, err := m.sorted.Plan(ctx, tx, mayBeLarge)
 	if err != nil {
 		return nil, err
@@ -148,7 +149,7 @@ func (m *comparedImport) confirmDeletes(r *engine.LoadResult) error {
 }
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.
-func (m *comparedImport) print(p *Plan, rev engine.Rev) error {
+func (m *comparedImport) print(p *importer.Plan, rev engine.Rev) error {
 	write, end := report.DiffRowsWith(m.s, m.s.Options().WithDefault(format.Pretty))
 	err := p.Each(func(family string, d history.Difference) error {
 		if d.New != nil {

@@ -3,7 +3,7 @@ package main
 // changeMutants weaken the guards of the commands that delete or overwrite keys which the user has not named.
 var changeMutants = []mutant{
 	{
-		name: "changes: import --delete refuses skipped rows", promise: "a row that was not read is not deleted", file: "cmd/import_sort.go",
+		name: "changes: import --delete refuses skipped rows", promise: "a row that was not read is not deleted", file: "cmd/internal/importer/sorted.go",
 		old: "if records.SkipsRows() {", new: "if records.SkipsRows() && false {",
 		tests: "^TestScripts$",
 	},
@@ -13,7 +13,7 @@ var changeMutants = []mutant{
 		tests: "^TestScripts$",
 	},
 	{
-		name: "changes: import --delete stays within the prefix", promise: "other keys are not deleted", file: "cmd/import_join.go",
+		name: "changes: import --delete stays within the prefix", promise: "other keys are not deleted", file: "cmd/internal/importer/join.go",
 		old: "engine.Range{Prefix: j.o.AddPrefix, Borrow: true}", new: "engine.Range{Borrow: true}",
 		tests: "^TestScripts$",
 	},

@@ -1,4 +1,4 @@
-package cmd
+package importer
 
 import (
 	"context"

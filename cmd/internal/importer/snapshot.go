@@ -1,0 +1,126 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+	"kvsh/format"
+	"kvsh/format/files"
+)
+
+// A Snapshot holds the records of a data file as revision 1. It has no name in the file system, so it cannot be left behind.
+type Snapshot struct {
+	*vfs.Unlinked
+	Warnings []string // about data that was guessed at or left out
+}
+
+// sortMemory is how many bytes of records are sorted in memory. The rest goes to temporary files without names.
+const sortMemory = 128 << 20
+
+// Convert reads the file o.Name. The caller must close the snapshot.
+func Convert(ctx context.Context, o files.ImportOptions) (_ *Snapshot, err error) {
+	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+	in, err := os.Open(o.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	records, err := files.NewImporter(in, o)
+	if err != nil {
+		return nil, err
+	}
+	sorter := table.NewSorter(vfs.OS, os.TempDir(), sortMemory)
+	sorter.Nameless = true
+	defer sorter.Close()
+	count := int64(0)
+	var key []byte
+	for r, err := range records.Records() {
+		if err == nil && count%table.CheckEvery == 0 {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return nil, err
+		}
+		count++
+		expires := int64(0)
+		if !r.Expires.IsZero() {
+			expires = max(r.Expires.UnixMilli(), 1)
+		}
+		key = table.AppendKey(key[:0], r.Family, string(r.Key))
+		if err := sorter.Add(key, r.Value, expires, r.Delete); err != nil {
+			return nil, err
+		}
+	}
+
+	var written tally
+	file, err := vfs.WriteUnlinked(os.TempDir(), filepath.Base(o.Name), func(out io.Writer) error { return written.write(ctx, out, sorter) })
+	if err != nil {
+		return nil, err
+	}
+	snapshot := &Snapshot{Unlinked: file}
+	if line, isDoubtful := records.Reading(); isDoubtful {
+		snapshot.Warnings = []string{line}
+	}
+	snapshot.Warnings = append(snapshot.Warnings, records.Warnings...)
+	if repeated := count - written.keys; repeated > 0 && !records.IsHistory() {
+		snapshot.Warnings = append(snapshot.Warnings, format.Plural(repeated, "record")+" replaced by later ones with the same key")
+	}
+	if written.expired > 0 {
+		snapshot.Warnings = append(snapshot.Warnings, fmt.Sprintf("%s left out as expired", format.Plural(written.expired, "record")))
+	}
+	return snapshot, nil
+}
+
+// A tally counts the different keys of a file.
+type tally struct{ keys, expired int64 }
+
+// write writes the sorted records to out in the format of a snapshot.
+func (t *tally) write(ctx context.Context, out io.Writer, sorter *table.Sorter) error {
+	sorted, err := sorter.Finish()
+	if err != nil {
+		return err
+	}
+	now := time.Now()
+	stamp := engine.Stamp(0).Next(now)
+	w := table.NewWriterOn(vfs.OS, "", streamFile{Writer: out}, table.Options{
+		ID: rand.Uint64(), Kind: table.KindSnapshot, Created: now.UnixMilli(), SnapshotRev: 1, SnapshotStamp: stamp,
+	})
+	defer w.Abort()
+	var version table.Version
+	err = table.Each(ctx, sorted, func(v *table.Version) error {
+		t.keys++
+		if !v.Deleted && v.Expired(now.UnixMilli()) {
+			t.expired++
+		}
+		if !v.Live(now.UnixMilli()) {
+			return nil
+		}
+		version = *v
+		version.Rev, version.Stamp = 1, stamp
+		return w.Add(&version)
+	})
+	if err != nil {
+		return err
+	}
+	_, err = w.Complete()
+	return err
+}
+
+// A streamFile is a File that can only be written from beginning to end.
+type streamFile struct {
+	vfs.File // nil: all other methods panic
+	io.Writer
+}
+
+func (f streamFile) Write(p []byte) (int, error) { return f.Writer.Write(p) }
+
+func (f streamFile) Close() error { return nil }
