@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -42,23 +43,12 @@ func Convert(ctx context.Context, o files.ImportOptions) (_ *Snapshot, err error
 	sorter.Nameless = true
 	defer sorter.Close()
 	count := int64(0)
-	var key []byte
-	for r, err := range records.Records() {
-		if err == nil && count%table.CheckEvery == 0 {
-			err = ctx.Err()
-		}
-		if err != nil {
-			return nil, err
-		}
+	err = sorter.AddWrites(ctx, plainWrites(records), func(engine.Write) error {
 		count++
-		expires := int64(0)
-		if !r.Expires.IsZero() {
-			expires = max(r.Expires.UnixMilli(), 1)
-		}
-		key = table.AppendKey(key[:0], r.Family, string(r.Key))
-		if err := sorter.Add(key, r.Value, expires, r.Delete); err != nil {
-			return nil, err
-		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 
 	var written tally
@@ -78,6 +68,18 @@ func Convert(ctx context.Context, o files.ImportOptions) (_ *Snapshot, err error
 		snapshot.Warnings = append(snapshot.Warnings, fmt.Sprintf("%s left out as expired", format.Plural(written.expired, "record")))
 	}
 	return snapshot, nil
+}
+
+// plainWrites yields every record as it is. Unlike Input.Writes it refuses none, because a snapshot changes no database.
+func plainWrites(records *files.Importer) iter.Seq2[engine.Write, error] {
+	return func(yield func(engine.Write, error) bool) {
+		var o Options
+		for r, err := range records.Records() {
+			if !yield(o.writeOf(&r), err) {
+				return
+			}
+		}
+	}
 }
 
 // A tally counts the different keys of a file.

@@ -43,36 +43,22 @@ func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error]
 // Close frees the memory and the temporary files.
 func (s *Sorted) Close() { s.sorter.Close() }
 
-// add passes the items to the sorter, and returns how many of them set a key.
-func (s *Sorted) add(ctx context.Context, items iter.Seq2[engine.Write, error]) (count int64, err error) {
-	var key []byte
-	for item, err := range items {
-		if err == nil && count%table.CheckEvery == 0 {
-			err = ctx.Err()
+// add passes the writes to the sorter, and returns how many of them set a key.
+func (s *Sorted) add(ctx context.Context, writes iter.Seq2[engine.Write, error]) (count int64, err error) {
+	err = s.sorter.AddWrites(ctx, writes, func(w engine.Write) error {
+		if err := w.Check(); err != nil {
+			return err
 		}
-		if err == nil {
-			err = item.Check()
-		}
-		if err != nil {
-			return 0, err
-		}
-		if s.o.Delete && item.Family != s.o.Family {
-			return 0, exit.Usagef("--delete works on one column family, but the input has records of %s", quote.Word(item.Family)).
+		if s.o.Delete && w.Family != s.o.Family {
+			return exit.Usagef("--delete works on one column family, but the input has records of %s", quote.Word(w.Family)).
 				WithHint("--cf NAME imports all records into that column family")
 		}
-		if !item.Delete {
+		if !w.Delete {
 			count++
 		}
-		expires := int64(0)
-		if !item.Expires.IsZero() {
-			expires = max(item.Expires.UnixMilli(), 1)
-		}
-		key = table.AppendKey(key[:0], item.Family, item.Key)
-		if err := s.sorter.Add(key, item.Value, expires, item.Delete); err != nil {
-			return 0, err
-		}
-	}
-	return count, nil
+		return nil
+	})
+	return count, err
 }
 
 // checkComplete returns an error unless a key that is missing from the records is certain to be missing from the input.
