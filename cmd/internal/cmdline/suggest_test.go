@@ -1,0 +1,80 @@
+package cmdline
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/exit"
+)
+
+// hintOf returns the text of an error's hint, followed by the words that it suggests.
+func hintOf(err error) string {
+	e := exit.FindError(err, func(e *exit.Error) bool { return !e.Hint.IsZero() })
+	if e == nil {
+		return ""
+	}
+	text := e.Hint.Text
+	for _, c := range e.Hint.Commands {
+		text += fmt.Sprintf(" %q", c.Words)
+	}
+	return strings.TrimSpace(text)
+}
+
+var hintTests = []lineTest{
+	{"stow --tll 5m k v", "did you mean --ttl?"},
+	{"stow --nx k v", "did you mean --if-absent?"},
+	{"peek --csv k", "the output mode is -m csv"},
+	{"zap -n k", DryRunHint.Text},
+	{"zap --where x", "use peek --where"},
+	{"zap --bogus k", "zap takes --prefix"},
+	{"hold k ls -l", "put -- before the program and its flags: hold KEY -- CMD…"},
+	{"hold k ls x", `put -- before the program ["--" "ls" "x"]`},
+	{"peek my key", `a key with spaces needs quotes ["my key"]`},
+	{"box list", `did you mean "ls"?`},
+	{"box sael", `did you mean "seal"?`},
+	{"box bogus", "box has ls, seal"},
+}
+
+func TestHints(t *testing.T) {
+	checkLines(t, "execute", hintTests, func(line string) string { return hintOf(execute(line)) })
+}
+
+func TestUnknownCommand(t *testing.T) {
+	tests := []lineTest{
+		{"PEEK", `did you mean "peek"?`},
+		{"sotw", `did you mean "stow"?`},
+		{"aw", `did you mean "await"?`},
+		{"hlep", `did you mean "help"?`},
+		{"dump", `did you mean "export"?`}, // a synonym counts more than the similar bump
+		{"xyzzy", helpListsCommands},
+	}
+	checkLines(t, "UnknownCommand", tests, func(word string) string { return hintOf(UnknownCommand(newRoot(), word)) })
+}
+
+func TestSuggestQuotedValue(t *testing.T) {
+	tests := []lineTest{
+		{"k two words", `a key or value with spaces needs quotes; if the key is "k" ["k" "two words"]`},
+		{"k=v", `a space separates KEY and VALUE ["k" "v"]`},
+		{"k = v", `a space separates KEY and VALUE ["k" "v"]`},
+		{"k v EX 10", `["k" "v" "--ttl" "10s"]`},
+		{"k “two words”", noCurlyQuotes},
+		{"k v -x", ""},
+		{"k v " + strings.Repeat("w", mostQuoted), ""},
+	}
+	checkLines(t, "SuggestQuotedValue", tests, func(line string) string {
+		return hintOf(SuggestQuotedValue(exit.Usagef("wrong operands"), split(line)))
+	})
+}
+
+func TestTranslate(t *testing.T) {
+	tests := []lineTest{
+		{"PEEK K", "peek K"},
+		{"setnx k v", "set --if-absent k v"},
+		{".mode tabs", ".set mode tsv"},
+		{"$ kvsh a.kv peek k", "-d a.kv peek k"},
+		{"EXEC", "commit"},
+		{"XYZZY k", "XYZZY k"},
+	}
+	checkLines(t, "Translate", tests, func(line string) string { return strings.Join(Translate(newRoot(), split(line), IsCommand), " ") })
+}
