@@ -282,37 +282,3 @@ func (w *worker) release(c *claim) {
 		lockfile.RemoveIfFree(w.s.Path(), jobLockName(w.s, c.key))
 	}
 }
-
-// jobHolder says where a job is running, or returns "" if it is not. It takes no lock on a server, and creates no file.
-func jobHolder(ctx context.Context, s *session.Session, key string) (string, error) {
-	name := jobLockName(s, key)
-	if server, ok := s.Store.(locker); ok {
-		return server.LockHolder(ctx, name)
-	}
-	f, err := os.Open(filepath.Join(s.Path(), manifest.LocksDir, name))
-	if err != nil {
-		return "", nil
-	}
-	err = lockfile.Wait(ctx, f, 0)
-	if err == nil {
-		return "", f.Close()
-	}
-	busy, ok := errors.AsType[*engine.BusyError](err)
-	if !ok {
-		return "", err
-	}
-	return strings.TrimPrefix(busy.Error(), "locked by "), nil
-}
-
-// removeFreeJobLocks removes the lock files that killed workers have left behind.
-func removeFreeJobLocks(s *session.Session) {
-	if dbpath.CheckHasFiles(s.Path()) != nil {
-		return
-	}
-	files, _ := os.ReadDir(filepath.Join(s.Path(), manifest.LocksDir))
-	for _, f := range files {
-		if strings.HasPrefix(f.Name(), jobLockPrefix) {
-			lockfile.RemoveIfFree(s.Path(), f.Name())
-		}
-	}
-}

@@ -109,14 +109,3 @@ func (r sshTarget) Explain(s *session.Session, err error, args ...string) error 
 	}
 	return nil
 }
-
-// isLocalAfterAll reports whether a name of the form HOST:PATH exists on this machine, and warns about it. Earlier releases
-// created such directories.
-func isLocalAfterAll(s *session.Session, name string) bool {
-	if _, err := os.Lstat(name); err != nil {
-		return false
-	}
-	s.Warn(quote.Word(name) + " is a directory on this machine, so ssh is not used. " +
-		"Put ./ in front if that is what you mean; otherwise rename the directory")
-	return true
-}

@@ -27,48 +27,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// syncCommandLine returns the words of the line, beginning with sync.
-func syncCommandLine(s *session.Session) []string {
-	return slices.Clone(s.Line[slices.Index(s.Line, "sync"):])
-}
-
-type syncOptions struct {
-	syncer.Options
-	Create, Stdio bool
-}
-
-// syncWith syncs with the database that an operand names: a directory, a URL or HOST:PATH.
-func syncWith(c *cobra.Command, s *session.Session, name string, o syncOptions) error {
-	if !isSSHTarget(name) || isLocalAfterAll(s, name) {
-		return syncStores(c.Context(), s, s.Database(name), o)
-	}
-	remote, err := parseSSHTarget(name)
-	if err != nil {
-		return err
-	}
-	return syncProgram(c.Context(), s, remote.Command("sync", "--stdio"), name, &remote, o)
-}
-
-// syncOverProgram syncs with a database on another machine. The program runs "kvsh DB sync --stdio" there.
-func syncOverProgram(c *cobra.Command, s *session.Session, program []string, o syncOptions) error {
-	return syncProgram(c.Context(), s, program, strings.TrimSuffix(strings.Join(program, " "), " sync --stdio"), nil, o)
-}
-
-// openHere opens the database of the session for a sync.
-func openHere(s *session.Session) (session.Store, error) {
-	if err := engine.CheckFamily(s.Settings.Family); err != nil {
-		return nil, err
-	}
-	if s.Settings.DryRun && !engine.IsReserved(s.Settings.Family) {
-		store, err := s.OpenOrEmpty()
-		if err == nil && dbpath.IsURL(s.Path()) && isMissing(s.Running, store) {
-			return local.Memory(local.Options{}), nil
-		}
-		return store, err
-	}
-	return s.Open(session.ToWrite)
-}
-
 // isMissing reports whether a server answers, and has no database under the name of the store.
 func isMissing(ctx context.Context, store session.Store) bool {
 	return errors.Is(store.View(ctx, func(engine.Tx) error { return nil }), engine.ErrNoDatabase)
@@ -203,25 +161,6 @@ func orCreate(s *session.Session, err error, line []string) error {
 	return &exit.Error{Err: err, Hint: notice.Note("if the path is correct, create it", fix)}
 }
 
-// answerSync answers the sync of another machine. That machine reports the error if the database cannot be opened.
-func answerSync(c *cobra.Command, s *session.Session, o *syncOptions) error {
-	in, err := s.InputFile(c, "-")
-	if err != nil {
-		return err
-	}
-	// Serve reads and writes at once, and a read of s.In flushes s.Data.
-	if err := s.FlushOutput(); err != nil {
-		return err
-	}
-	serve := syncer.Serve
-	if o.Create {
-		serve = syncer.ServeOrCreate
-	}
-	return serve(c.Context(), func(create bool) (syncer.Store, error) {
-		return s.Open(session.Access(create))
-	}, in, s.Out)
-}
-
 // syncProgram syncs through a program. partner is the name under which it is recorded. remote is nil unless the program is
 // the ssh command for HOST:PATH.
 func syncProgram(ctx context.Context, s *session.Session, program []string, partner string, remote *sshTarget, o syncOptions) error {
@@ -321,76 +260,4 @@ func withoutAnswer(s *session.Session, program []string, err error, none *syncer
 		e.Hint.Commands = []notice.Command{notice.Fix(len(line), line...)}
 	}
 	return e
-}
-
-// errGivenUp is the cause with which the context of a program ends when kvsh no longer waits for it. Like any deadline, it
-// sends the program SIGTERM, and SIGKILL if that does not help.
-var errGivenUp = context.DeadlineExceeded
-
-const (
-	// closeGrace is how long a program has to exit by itself after its input has ended.
-	closeGrace = 5 * time.Second
-
-	// silenceLimit is how long a connection may be silent.
-	silenceLimit = 45 * time.Second
-)
-
-// loginTime returns how long a program may take to give its first answer. At a terminal, ssh may be asking for a password.
-func loginTime(s *session.Session) time.Duration {
-	if s.InTerminal || s.ErrTerminal {
-		return 2 * time.Minute
-	}
-	return silenceLimit
-}
-
-// A programConn is a connection to the stdin and stdout of a program.
-type programConn struct {
-	io.Reader
-	io.Writer
-	close func() error
-}
-
-func (p *programConn) Close() error { return p.close() }
-
-// dialProgram starts a program. Close ends the program if it does not exit by itself, and returns its error after explain has
-// changed it.
-func dialProgram(ctx context.Context, s *session.Session, words []string, explain func(error) error) (*programConn, error) {
-	stdin, calls, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	defer stdin.Close()
-	answers, stdout, err := os.Pipe()
-	if err != nil {
-		return nil, errors.Join(err, calls.Close())
-	}
-	defer stdout.Close()
-	// The program is not tied to ctx: a Ctrl-C that it ignores must not keep Close from ending it.
-	running, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))
-	program, err := s.StartProgram(running, child.Command{Words: words, Stdin: stdin, Stdout: stdout})
-	if err != nil {
-		giveUp(nil)
-		calls.Close()
-		answers.Close()
-		return nil, err
-	}
-	exited := make(chan error, 1)
-	go func() { exited <- program.Wait() }()
-	return &programConn{answers, calls, sync.OnceValue(func() error {
-		calls.Close()
-		defer answers.Close()
-		defer giveUp(nil)
-		grace := closeGrace
-		if ctx.Err() != nil {
-			grace = time.Second
-		}
-		select {
-		case err := <-exited:
-			return explain(err)
-		case <-time.After(grace): // the connection may be dead
-			giveUp(errGivenUp)
-			<-exited
-			return nil
-		}
-	})}, nil
 }

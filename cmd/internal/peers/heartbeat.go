@@ -1,0 +1,87 @@
+package peers
+
+// receive repeats its latest answer as a heartbeat, so that send can tell an idle connection from a dead one. Every release of
+// send accepts a repeated answer. receive announces the heartbeats by giving its first answer announceCount times, which no
+// older release does.
+const (
+	answerSize     = 12 // see the stream format in package local
+	announceCount  = 3
+	heartbeatEvery = 10 * time.Second
+)
+
+// A heartbeatWriter passes on the answers of receive, and repeats the latest one at intervals. Each Write is one answer.
+type heartbeatWriter struct {
+	Out io.Writer
+
+	mu     sync.Mutex // guards Out and the fields below
+	latest []byte
+	timer  *time.Timer // nil before the first answer and after Stop
+}
+
+func (h *heartbeatWriter) Write(answer []byte) (int, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	count := 1
+	if h.latest == nil {
+		count = announceCount
+		h.timer = time.AfterFunc(heartbeatEvery, h.repeat)
+	}
+	h.latest = bytes.Clone(answer)
+	_, err := h.Out.Write(bytes.Repeat(answer, count))
+	return len(answer), err
+}
+
+func (h *heartbeatWriter) repeat() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.timer == nil {
+		return
+	}
+	if _, err := h.Out.Write(h.latest); err == nil {
+		h.timer.Reset(heartbeatEvery)
+	}
+}
+
+// Stop ends the heartbeats.
+func (h *heartbeatWriter) Stop() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.timer != nil {
+		h.timer.Stop()
+		h.timer = nil
+	}
+}
+
+// A heartbeatMonitor takes the output of receive. It passes on the answers without the heartbeats, and lets a timer fire if the
+// heartbeats stop. It stops the timer if the receiver announces none.
+type heartbeatMonitor struct {
+	answers io.Writer
+	timer   *time.Timer
+	limit   time.Duration
+
+	partial   []byte // the beginning of the next answer
+	latest    []byte
+	repeats   int // how often latest has arrived in a row
+	announced bool
+}
+
+func (m *heartbeatMonitor) Write(b []byte) (int, error) {
+	m.partial = append(m.partial, b...)
+	for len(m.partial) >= answerSize {
+		answer := m.partial[:answerSize]
+		m.partial = m.partial[answerSize:]
+		m.timer.Stop()
+		if !bytes.Equal(answer, m.latest) {
+			m.latest, m.repeats = answer, 0
+			if _, err := m.answers.Write(answer); err != nil {
+				return 0, err
+			}
+		}
+		m.repeats++
+		m.announced = m.announced || m.repeats == announceCount
+		if m.announced {
+			m.timer.Reset(m.limit)
+		}
+	}
+	return len(b), nil
+}

@@ -1,0 +1,75 @@
+package peers
+
+// errGivenUp is the cause with which the context of a program ends when kvsh no longer waits for it. Like any deadline, it
+// sends the program SIGTERM, and SIGKILL if that does not help.
+var errGivenUp = context.DeadlineExceeded
+
+const (
+	// closeGrace is how long a program has to exit by itself after its input has ended.
+	closeGrace = 5 * time.Second
+
+	// silenceLimit is how long a connection may be silent.
+	silenceLimit = 45 * time.Second
+)
+
+// loginTime returns how long a program may take to give its first answer. At a terminal, ssh may be asking for a password.
+func loginTime(s *session.Session) time.Duration {
+	if s.InTerminal || s.ErrTerminal {
+		return 2 * time.Minute
+	}
+	return silenceLimit
+}
+
+// A programConn is a connection to the stdin and stdout of a program.
+type programConn struct {
+	io.Reader
+	io.Writer
+	close func() error
+}
+
+func (p *programConn) Close() error { return p.close() }
+
+// dialProgram starts a program. Close ends the program if it does not exit by itself, and returns its error after explain has
+// changed it.
+func dialProgram(ctx context.Context, s *session.Session, words []string, explain func(error) error) (*programConn, error) {
+	stdin, calls, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer stdin.Close()
+	answers, stdout, err := os.Pipe()
+	if err != nil {
+		return nil, errors.Join(err, calls.Close())
+	}
+	defer stdout.Close()
+	// The program is not tied to ctx: a Ctrl-C that it ignores must not keep Close from ending it.
+	running, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))
+	program, err := s.StartProgram(running, child.Command{Words: words, Stdin: stdin, Stdout: stdout})
+	if err != nil {
+		giveUp(nil)
+		calls.Close()
+		answers.Close()
+		return nil, err
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- program.Wait() }()
+	return &programConn{answers, calls, sync.OnceValue(func() error {
+		calls.Close()
+		defer answers.Close()
+		defer giveUp(nil)
+		grace := closeGrace
+		if ctx.Err() != nil {
+			grace = time.Second
+		}
+		select {
+		case err := <-exited:
+			return explain(err)
+		case <-time.After(grace): // the connection may be dead
+			giveUp(errGivenUp)
+			<-exited
+			return nil
+		}
+	})}, nil
+}
+
+const loginScriptHint = "if a login script on the other side, such as .bashrc, prints this text, make it print only in interactive shells"
