@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"iter"
 	"slices"
 	"strings"
 
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/jobs"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
+	"kvsh/engine"
 	"kvsh/format"
 
 	"github.com/spf13/cobra"
@@ -42,7 +46,7 @@ var workSpec = cmdline.Spec{
 
 func newWork(s *session.Session) *cobra.Command {
 	var sel query.Selector
-	w := &worker{s: s}
+	w := &jobs.Worker{Command: childFor, Start: s.StartProgram, Tell: s.Tell}
 	c := &cobra.Command{
 		Short: "Process keys as a job queue",
 		Long: `Runs CMD once for each selected key, oldest write first. To enqueue a job, write
@@ -67,97 +71,109 @@ kvsh work --dry-run 'job:*'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			before, program := cmdline.SplitProgram(c, args)
 			sel.Pattern = cmdline.OptionalOperand(before, "")
-			w.template.words, w.template.prefix = program, queuePrefix(&sel)
+			w.Template.Words, w.Template.Prefix = program, jobs.QueuePrefix(&sel)
 			switch {
 			case len(program) == 0 && !s.Settings.DryRun:
 				return exit.CommandUsagef(c, "-- CMD is missing")
 			case sel == query.Selector{}:
 				return exit.CommandUsagef(c, "specify which keys to process, such as --prefix job: or '*' for all keys")
-			case w.slots < 1 || w.slots > maxParallel:
+			case w.Slots < 1 || w.Slots > maxParallel:
 				return exit.CommandUsagef(c, "--jobs must be between 1 and %d", maxParallel)
-			case w.maxTries < 1:
+			case w.MaxTries < 1:
 				return exit.CommandUsagef(c, "--tries must be positive")
-			case w.limit < 1 && c.Flags().Changed("limit"):
+			case w.Limit < 1 && c.Flags().Changed("limit"):
 				return exit.CommandUsagef(c, "--limit must be positive")
-			case w.jobTimeout == 0 && c.Flags().Changed("job-timeout"):
+			case w.JobTimeout == 0 && c.Flags().Changed("job-timeout"):
 				return exit.CommandUsagef(c, "--job-timeout must be positive")
-			case w.drain && w.follow:
+			case w.Drain && w.Follow:
 				return exit.CommandUsagef(c, "--drain and --follow cannot be used together")
 			case s.Tx != nil:
 				return exit.Usagef("not allowed inside a transaction, because each job is committed when it ends")
 			}
-			if err := w.template.check(); err != nil {
+			if err := w.Template.Check(shells); err != nil {
 				return err
 			}
-			return work(c.Context(), w, &sel)
+			return work(c.Context(), s, w, &sel)
 		},
 	}
 	f := c.Flags()
-	f.IntVarP(&w.slots, "jobs", "j", 1, "run up to `N` jobs in parallel")
-	f.StringVarP(&w.template.placeholder, "replace", "I", "", "replace `TEXT` in CMD with the name of the job")
-	f.IntVar(&w.maxTries, "tries", 1, "make up to `N` attempts per job")
-	f.Func("job-timeout", "fail an attempt that takes longer than `D`", session.FlagParser(&w.jobTimeout, times.ParseDuration))
-	f.BoolVar(&w.drain, "drain", false, "run new jobs too, until the queue is empty")
-	f.BoolVar(&w.follow, "follow", false, "keep running and pick up keys as they are written")
-	f.IntVarP(&w.limit, "limit", "n", 0, "stop after `N` jobs")
+	f.IntVarP(&w.Slots, "jobs", "j", 1, "run up to `N` jobs in parallel")
+	f.StringVarP(&w.Template.Placeholder, "replace", "I", "", "replace `TEXT` in CMD with the name of the job")
+	f.IntVar(&w.MaxTries, "tries", 1, "make up to `N` attempts per job")
+	f.Func("job-timeout", "fail an attempt that takes longer than `D`", session.FlagParser(&w.JobTimeout, times.ParseDuration))
+	f.BoolVar(&w.Drain, "drain", false, "run new jobs too, until the queue is empty")
+	f.BoolVar(&w.Follow, "follow", false, "keep running and pick up keys as they are written")
+	f.IntVarP(&w.Limit, "limit", "n", 0, "stop after `N` jobs")
 	sel.BindTests(c)
 	return c
 }
 
+// A jobDatabase is the database of a session as a job queue uses it.
+type jobDatabase struct{ *session.Session }
+
+func (db jobDatabase) Update(ctx context.Context, fn func(engine.Tx) error) error {
+	_, err := db.Session.Update(ctx, fn)
+	return err
+}
+
+func (db jobDatabase) Watch(ctx context.Context, after engine.Rev) iter.Seq2[engine.Commit, error] {
+	return db.Store.Watch(ctx, after)
+}
+
 // work finds the jobs, asks the user, runs the jobs and reports the result.
-func work(ctx context.Context, w *worker, sel *query.Selector) (err error) {
-	s := w.s
+func work(ctx context.Context, s *session.Session, w *jobs.Worker, sel *query.Selector) error {
 	if err := s.CheckWritable(); err != nil {
 		return err
 	}
-	w.queue, err = newJobQueue(ctx, s, sel)
+	queue, err := jobs.NewQueue(ctx, jobDatabase{s}, s.Settings.Family, sel)
 	if err != nil {
 		return err
 	}
-	if w.follow && !s.Settings.DryRun {
+	if w.Follow && !s.Settings.DryRun {
 		if err := awaitDatabase(ctx, s); err != nil {
 			return err
 		}
 	}
-	if err := w.queue.load(ctx); err != nil {
+	if err := queue.Load(ctx); err != nil {
 		return err
 	}
-	jobs := w.queue.waiting
-	if w.limit > 0 {
-		jobs = jobs[:min(len(jobs), w.limit)]
+	keys := queue.Keys()
+	if w.Limit > 0 {
+		keys = keys[:min(len(keys), w.Limit)]
 	}
-	if err := sel.Where.Refusal(); err != nil && len(jobs) > 0 {
+	if err := sel.Where.Refusal(); err != nil && len(keys) > 0 {
 		return err
 	}
-	w.template.warnOfBraces(s)
+	s.Tell(w.Template.Warnings()...)
 	if s.Settings.DryRun {
-		return listJobs(ctx, w, jobs)
+		return listJobs(ctx, s, queue, &w.Template, keys)
 	}
-	if len(jobs) == 0 && !w.follow {
+	if len(keys) == 0 && !w.Follow {
 		s.Tell(notice.Tip("no jobs"))
 		return nil
 	}
-	question := fmt.Sprintf("run %s for each and %s", format.Word([]byte(w.template.words[0])), deletion(int64(len(jobs)), sel, s.Settings.Family))
-	if w.watches() {
+	question := fmt.Sprintf("run %s for each and %s", format.Word([]byte(w.Template.Words[0])), deletion(int64(len(keys)), sel, s.Settings.Family))
+	if w.Watches() {
 		question += ", and any that follow"
 	}
 	if err := s.Confirm(question); err != nil {
 		return err
 	}
 
-	removeFreeJobLocks(s)
-	defer removeFreeJobLocks(s)
-	w.line = s.StartProgress("work")
-	defer w.line.End()
+	queue.RemoveFreeLocks()
+	defer queue.RemoveFreeLocks()
+	w.Wait, w.Outputs = s.Settings.Wait, []io.Writer{s.Out, s.Err}
+	w.Line = s.StartProgress("work")
+	defer w.Line.End()
 	var endOutput func() error
-	w.stdout, w.stderr, endOutput, err = child.SharedOutput(ctx, s.Terminal, w.slots > 1)
+	w.Stdout, w.Stderr, endOutput, err = child.SharedOutput(ctx, s.Terminal, w.Slots > 1)
 	if err != nil {
 		return err
 	}
-	err = w.run(ctx)
+	err = w.Run(ctx, queue)
 	err = cmp.Or(err, endOutput())
-	w.line.End()
-	return reportWork(ctx, w, err)
+	w.Line.End()
+	return reportWork(ctx, s, w, queue, err)
 }
 
 // maxIdleJobs is how many consecutive jobs must be idle before listJobs assumes that the later ones are too. Workers take jobs
@@ -165,20 +181,19 @@ func work(ctx context.Context, w *worker, sel *query.Selector) (err error) {
 const maxIdleJobs = 100
 
 // listJobs prints the keys of the jobs. For people, it adds the names that -I would insert, and where jobs are running.
-func listJobs(ctx context.Context, w *worker, jobs []job) error {
-	s := w.s
+func listJobs(ctx context.Context, s *session.Session, queue *jobs.Queue, template *jobs.Template, keys []string) error {
 	holders := map[string]string{}
-	for i, idle := 0, 0; s.ForPeople() && i < len(jobs) && idle < maxIdleJobs; i++ {
-		holder, err := jobHolder(ctx, s, jobs[i].key)
+	for i, idle := 0, 0; s.ForPeople() && i < len(keys) && idle < maxIdleJobs; i++ {
+		holder, err := queue.Holder(ctx, keys[i])
 		if err != nil {
 			return err
 		}
 		idle++
 		if holder != "" {
-			holders[jobs[i].key], idle = holder, 0
+			holders[keys[i]], idle = holder, 0
 		}
 	}
-	showsNames := s.ForPeople() && w.template.placeholder != ""
+	showsNames := s.ForPeople() && template.Placeholder != ""
 	columns := session.Columns("key")
 	if showsNames {
 		columns = append(columns, format.Column{Name: "name", Kind: format.Bytes})
@@ -187,13 +202,13 @@ func listJobs(ctx context.Context, w *worker, jobs []job) error {
 		columns = append(columns, session.Columns("running")...)
 	}
 	rows := s.Rows(columns...)
-	for _, j := range jobs {
-		cells := []any{j.key}
+	for _, key := range keys {
+		cells := []any{key}
 		if showsNames {
-			cells = append(cells, w.template.nameOf(j.key))
+			cells = append(cells, template.NameOf(key))
 		}
 		if len(holders) > 0 {
-			cells = append(cells, holders[j.key])
+			cells = append(cells, holders[key])
 		}
 		if err := rows.Row(cells...); err != nil {
 			return err
@@ -202,37 +217,36 @@ func listJobs(ctx context.Context, w *worker, jobs []job) error {
 	if err := rows.Close(); err != nil {
 		return err
 	}
-	s.Note("dry run: would run " + format.HumanPlural(int64(len(jobs)-len(holders)), "job"))
+	s.Note("dry run: would run " + format.HumanPlural(int64(len(keys)-len(holders)), "job"))
 	return nil
 }
 
 // reportWork prints the totals of a worker that has ended with err, and returns the error of the command.
-func reportWork(ctx context.Context, w *worker, err error) error {
-	s := w.s
-	totals := w.totals()
+func reportWork(ctx context.Context, s *session.Session, w *jobs.Worker, queue *jobs.Queue, err error) error {
+	totals := w.Totals()
 	if err != nil {
-		if w.queue.len() > 0 {
+		if queue.Len() > 0 {
 			totals += "; run the same command to resume"
 		}
-		if w.finished() > 0 || w.queue.len() > 0 {
+		if w.Finished() > 0 || queue.Len() > 0 {
 			s.Note(totals)
 		}
 		return err
 	}
-	if !w.watches() && !w.isFinishing && w.limit == 0 {
-		left, _, err := w.queue.scan(ctx, w.queue.rev)
+	if !w.Watches() && !w.IsFinishing() && w.Limit == 0 {
+		left, err := queue.CountNew(ctx)
 		if err != nil {
 			return err
 		}
-		if len(left) > 0 {
-			s.Note(format.HumanPlural(int64(len(left)), "job") + " added during this run left for the next one; --drain runs new jobs too")
+		if left > 0 {
+			s.Note(format.HumanPlural(int64(left), "job") + " added during this run left for the next one; --drain runs new jobs too")
 		}
 	}
-	if w.failed+w.failedElsewhere == 0 {
+	if w.Failed() == 0 {
 		s.Tell(notice.Tip(totals))
 		return nil
 	}
-	list := []string{"list", "--prefix", failedPrefix + strings.TrimPrefix(w.template.prefix, failedPrefix)}
+	list := []string{"list", "--prefix", jobs.FailedPrefix + strings.TrimPrefix(w.Template.Prefix, jobs.FailedPrefix)}
 	if s.Settings.Family != "" {
 		list = slices.Insert(list, 1, "--cf", s.Settings.Family)
 	}

@@ -28,17 +28,17 @@ var programMutants = []mutant{
 		tests: "^TestStopSparesLoggers$",
 	},
 	{
-		name: "work: leaves the lock file to the daemon of a stopped job", promise: "P6 two runs never overlap", file: "cmd/work_job.go",
+		name: "work: leaves the lock file to the daemon of a stopped job", promise: "P6 two runs never overlap", file: "cmd/internal/jobs/job.go",
 		old: "c.lock.File != nil && !c.MayHaveStrays", new: "c.lock.File != nil && c.Err == nil",
 		tests: "^TestStoppedJobStaysLockedByItsDaemon$",
 	},
 	{
-		name: "work: keeps a stopped job", promise: "P4 a stopped job is never done", file: "cmd/work_job.go",
+		name: "work: keeps a stopped job", promise: "P4 a stopped job is never done", file: "cmd/internal/jobs/job.go",
 		old: "stop := cmp.Or(c.Stopped, c.Err)", new: "stop := c.Err",
 		tests: "^TestWorkSignalKeepsJobs$",
 	},
 	{
-		name: "work: leaves the lock file to strays", promise: "P6 two runs never overlap", file: "cmd/work_job.go",
+		name: "work: leaves the lock file to strays", promise: "P6 two runs never overlap", file: "cmd/internal/jobs/job.go",
 		old: "c.lock.File != nil && !c.MayHaveStrays", new: "c.lock.File != nil",
 		tests: "^TestWorkOrphanKeepsItsJob$",
 	},

@@ -7,20 +7,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"kvsh/cmd/internal/child"
-	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/lockfile"
-	"kvsh/engine/manifest"
 	"kvsh/format/secret"
 
 	"golang.org/x/sys/unix"
@@ -29,9 +27,15 @@ import (
 // jobLockPrefix begins the name of the lock of a job. It differs from the lock that "lock KEY" takes, so a job may use that.
 const jobLockPrefix = ".job-"
 
-func jobLockName(s *session.Session, key string) string {
-	return jobLockPrefix + digest(s.Settings.Family, key)
+func (q *Queue) lockName(key string) string { return jobLockPrefix + locks.Digest(q.family, key) }
+
+// Holder says where a job is running, or returns "" if it is not.
+func (q *Queue) Holder(ctx context.Context, key string) (string, error) {
+	return q.db.Locks().Holder(ctx, q.lockName(key))
 }
+
+// RemoveFreeLocks removes the lock files that killed workers have left behind.
+func (q *Queue) RemoveFreeLocks() { q.db.Locks().RemoveFree(jobLockPrefix) }
 
 // The delay before the next try of a job doubles after each failure.
 const (
@@ -45,19 +49,19 @@ var errJobTimeout = errors.New("timed out")
 // A claim is a job whose lock this worker holds.
 type claim struct {
 	job
-	lock         *heldLock
+	lock         *locks.Held
 	entry        engine.Entry // what the program was given
 	child.Result              // of the latest try
 }
 
 // take locks a job and starts it, unless another process has it or has finished it.
-func (w *worker) take(ctx context.Context, j job) error {
+func (w *Worker) take(ctx context.Context, j job) error {
 	c := &claim{job: j}
 	if isJob, err := w.read(ctx, c); err != nil || !isJob { // cheaper than a lock
 		return err
 	}
 	err := w.persist(ctx, func() (err error) {
-		c.lock, err = hold(ctx, w.s, jobLockName(w.s, j.key), 0)
+		c.lock, err = w.queue.db.Locks().Hold(ctx, w.queue.lockName(j.key), 0)
 		if errors.Is(err, engine.ErrBusy) {
 			return nil
 		}
@@ -73,27 +77,27 @@ func (w *worker) take(ctx context.Context, j job) error {
 }
 
 // read sets c.entry to the current entry of the key, and reports whether it is still to be run.
-func (w *worker) read(ctx context.Context, c *claim) (isJob bool, err error) {
+func (w *Worker) read(ctx context.Context, c *claim) (isJob bool, err error) {
 	hasFailed := false
 	err = w.persist(ctx, func() error {
-		return w.s.View(ctx, func(tx engine.Tx) (err error) {
+		return w.queue.db.View(ctx, func(tx engine.Tx) (err error) {
 			c.entry, err = tx.Get(c.key)
-			if errors.Is(err, engine.ErrNotFound) && !w.follow {
-				moved, err := tx.Get(failedPrefix + c.key)
+			if errors.Is(err, engine.ErrNotFound) && !w.Follow {
+				moved, err := tx.Get(FailedPrefix + c.key)
 				hasFailed = err == nil && moved.Rev > c.rev
 			}
 			return err
 		})
 	})
 	switch {
-	case err == nil && w.watches() && c.entry.Rev > c.rev:
+	case err == nil && w.Watches() && c.entry.Rev > c.rev:
 		return false, nil // the watch queues the newer write
 	case err == nil:
 		return w.queue.selectsValue(c.key, c.entry.Value), nil
 	case !errors.Is(err, engine.ErrNotFound):
 		w.putBack(c)
 		return false, err
-	case w.follow: // which counts only its own jobs
+	case w.Follow: // which counts only its own jobs
 	case hasFailed:
 		w.failedElsewhere++
 	default:
@@ -103,7 +107,7 @@ func (w *worker) read(ctx context.Context, c *claim) (isJob bool, err error) {
 }
 
 // start starts the next try of a claimed job. It releases the claim if no program is running afterwards.
-func (w *worker) start(ctx context.Context, c *claim) error {
+func (w *Worker) start(ctx context.Context, c *claim) error {
 	if isJob, err := w.read(ctx, c); err != nil || !isJob {
 		w.release(c)
 		return err
@@ -111,15 +115,15 @@ func (w *worker) start(ctx context.Context, c *claim) error {
 	if secret.Is(c.entry.Value) {
 		return w.reject(ctx, c, errors.New("a secret cannot be a job"))
 	}
-	command, err := childFor(w.template.wordsFor(c.key), c.entry.Rev, &engine.Write{Key: c.key, Value: c.entry.Value})
+	command, err := w.Command(w.Template.wordsFor(c.key), c.entry.Rev, &engine.Write{Key: c.key, Value: c.entry.Value})
 	if err != nil {
 		return w.reject(ctx, c, errors.New("a key with a NUL cannot be passed to a program"))
 	}
-	command.Stdout, command.Stderr, command.Policy, command.Pool = w.stdout, w.stderr, child.Job, &w.pool
-	command.Notice, command.Name = w.s.Note, c.key
-	command.WillRetry = c.tries+1 < w.maxTries
+	command.Stdout, command.Stderr, command.Policy, command.Pool = w.Stdout, w.Stderr, child.Job, &w.pool
+	command.Notice, command.Name = w.note, c.key
+	command.WillRetry = c.tries+1 < w.MaxTries
 	trying, endTry := context.WithCancelCause(ctx)
-	run, err := w.s.StartProgram(trying, c.lock.cover(command))
+	run, err := w.Start(trying, c.lock.Cover(command))
 	if err != nil {
 		endTry(nil)
 		if errors.Is(err, syscall.E2BIG) { // the job is to blame, not CMD
@@ -131,8 +135,8 @@ func (w *worker) start(ctx context.Context, c *claim) error {
 	w.running++
 	go func() {
 		defer endTry(nil)
-		if w.jobTimeout > 0 {
-			defer time.AfterFunc(w.jobTimeout, func() { endTry(errJobTimeout) }).Stop()
+		if w.JobTimeout > 0 {
+			defer time.AfterFunc(w.JobTimeout, func() { endTry(errJobTimeout) }).Stop()
 		}
 		c.Result = run.Finish()
 		c.Stopped = cmp.Or(ctx.Err(), c.Stopped)
@@ -142,23 +146,23 @@ func (w *worker) start(ctx context.Context, c *claim) error {
 }
 
 // reject fails a job that cannot be run.
-func (w *worker) reject(ctx context.Context, c *claim, reason error) error {
+func (w *Worker) reject(ctx context.Context, c *claim, reason error) error {
 	c.Failure = reason
 	return w.commit(ctx, c)
 }
 
 // finish acts on the result of a try. An error stops the worker.
-func (w *worker) finish(ctx context.Context, c *claim) error {
+func (w *Worker) finish(ctx context.Context, c *claim) error {
 	if c.Stopped == errJobTimeout {
-		c.Stopped, c.Failure = nil, fmt.Errorf("timed out after %s", times.DurationText(w.jobTimeout))
+		c.Stopped, c.Failure = nil, fmt.Errorf("timed out after %s", times.DurationText(w.JobTimeout))
 	}
 	stop := cmp.Or(c.Stopped, c.Err)
-	if c.Failure != nil && (hasNoReader(w.s.Out) || hasNoReader(w.s.Err)) { // as in work | head, where every job would fail
+	if c.Failure != nil && slices.ContainsFunc(w.Outputs, hasNoReader) { // as in work | head, where every job would fail
 		stop = cmp.Or(stop, error(syscall.EPIPE))
 	}
 	switch {
 	case c.lock.Lost() != nil:
-		w.s.Note(fmt.Sprintf("%s will run again: %s", quote.Word(c.key), exit.Message(c.lock.Lost())))
+		w.note(fmt.Sprintf("%s will run again: %s", quote.Word(c.key), exit.Message(c.lock.Lost())))
 		w.giveUp(c)
 		return nil
 	case stop != nil:
@@ -167,16 +171,16 @@ func (w *worker) finish(ctx context.Context, c *claim) error {
 	case c.Failure == nil:
 		return w.commit(ctx, c)
 	case w.isFinishing && exit.Status(c.Failure) == 128+int(finishSignal): // it was sent to the whole process group
-		w.s.Note(quote.Word(c.key) + " stays in the queue, because it got SIGUSR1 too; send it to the process ID of the worker")
+		w.note(quote.Word(c.key) + " stays in the queue, because it got SIGUSR1 too; send it to the process ID of the worker")
 		w.giveUp(c)
 		return nil
 	}
 	c.tries++
-	if c.tries >= w.maxTries {
+	if c.tries >= w.MaxTries {
 		return w.commit(ctx, c)
 	}
 	delay := min(firstRetryDelay<<min(c.tries-1, 10), maxRetryDelay)
-	w.s.Note(fmt.Sprintf("%s: %v on attempt %d of %d; next in %v", quote.Word(c.key), c.Failure, c.tries, w.maxTries, delay))
+	w.note(fmt.Sprintf("%s: %v on attempt %d of %d; next in %v", quote.Word(c.key), c.Failure, c.tries, w.MaxTries, delay))
 	// The job keeps its lock, so that other workers add no tries of their own. It keeps its slot, so that an outage does not
 	// make the whole queue fail at full speed.
 	w.running++
@@ -188,7 +192,7 @@ func (w *worker) finish(ctx context.Context, c *claim) error {
 }
 
 // retry starts the next try of a job after its delay.
-func (w *worker) retry(ctx context.Context, c *claim) error {
+func (w *Worker) retry(ctx context.Context, c *claim) error {
 	mustLockAgain := c.lock.Lost() != nil || c.MayHaveStrays // strays keep the lock file until they have ended
 	if mustLockAgain || w.accepting.Err() != nil {
 		w.giveUp(c)
@@ -209,7 +213,7 @@ func hasNoReader(w io.Writer) bool {
 }
 
 // commit deletes a job that has succeeded or moves one that has failed, and releases the claim.
-func (w *worker) commit(ctx context.Context, c *claim) error {
+func (w *Worker) commit(ctx context.Context, c *claim) error {
 	defer w.release(c)
 	outcome := "done"
 	if c.Failure != nil {
@@ -222,11 +226,10 @@ func (w *worker) commit(ctx context.Context, c *claim) error {
 	recording := engine.WithMessage(context.WithoutCancel(ctx), "work: "+outcome)
 	var note string
 	err := w.persist(ctx, func() error {
-		_, err := w.s.Update(recording, func(tx engine.Tx) (err error) {
+		return w.queue.db.Update(recording, func(tx engine.Tx) (err error) {
 			note, err = c.settle(tx)
 			return err
 		})
-		return err
 	})
 	if err != nil {
 		w.putBack(c)
@@ -237,7 +240,7 @@ func (w *worker) commit(ctx context.Context, c *claim) error {
 		return nil
 	}
 	w.failed++
-	w.s.Note(quote.Word(c.key) + " " + outcome + note)
+	w.note(quote.Word(c.key) + " " + outcome + note)
 	return nil
 }
 
@@ -253,32 +256,32 @@ func (c *claim) settle(tx engine.Tx) (note string, err error) {
 		return "; the key was kept, because it was rewritten in the meantime", nil
 	case c.Failure == nil:
 		return "", tx.Delete(c.key)
-	case strings.HasPrefix(c.key, failedPrefix):
+	case strings.HasPrefix(c.key, FailedPrefix):
 		return "", nil
-	case engine.CheckKey(failedPrefix+c.key) != nil:
+	case engine.CheckKey(FailedPrefix+c.key) != nil:
 		return "; the key was kept, because it is too long to add a prefix to", nil
 	}
-	moved := engine.Write{Key: failedPrefix + c.key, Value: e.Value, Expires: e.Expires}
+	moved := engine.Write{Key: FailedPrefix + c.key, Value: e.Value, Expires: e.Expires}
 	return "", errors.Join(moved.Apply(tx), tx.Delete(c.key))
 }
 
 // putBack returns a job to the queue, ahead of those that have not been looked at.
-func (w *worker) putBack(c *claim) { w.queue.due = append(w.queue.due, c.job) }
+func (w *Worker) putBack(c *claim) { w.queue.due = append(w.queue.due, c.job) }
 
 // giveUp leaves a claimed job in the queue, for this worker or another.
-func (w *worker) giveUp(c *claim) {
+func (w *Worker) giveUp(c *claim) {
 	w.putBack(c)
 	w.release(c)
 }
 
 // release frees the lock of a job and removes its file. A daemon that has inherited the lock keeps only the removed file, and so
 // blocks nobody. But a stray may be a part of the job, so it keeps the job locked, as under flock(1).
-func (w *worker) release(c *claim) {
+func (w *Worker) release(c *claim) {
 	if c.lock.File != nil && !c.MayHaveStrays {
-		_ = os.Remove(c.lock.File.Name()) // or removeFreeJobLocks does
+		_ = os.Remove(c.lock.File.Name()) // or RemoveFreeLocks does
 	}
-	c.lock.release()
+	c.lock.Release()
 	if c.lock.File != nil && c.MayHaveStrays {
-		lockfile.RemoveIfFree(w.s.Path(), jobLockName(w.s, c.key))
+		lockfile.RemoveIfFree(w.queue.db.Path(), w.queue.lockName(c.key))
 	}
 }

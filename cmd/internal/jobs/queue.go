@@ -3,17 +3,34 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 )
 
-// failedPrefix is put before the key of a job whose last try has failed.
-const failedPrefix = "failed:"
+// FailedPrefix is put before the key of a job whose last try has failed.
+const FailedPrefix = "failed:"
+
+// A Database holds the jobs. It may open its store again between two calls.
+type Database interface {
+	// View and Update run fn in a transaction, in the column family of the queue.
+	View(ctx context.Context, fn func(engine.Tx) error) error
+	Update(ctx context.Context, fn func(engine.Tx) error) error
+
+	// Watch is engine.Store.Watch. It is called only after a View.
+	Watch(ctx context.Context, after engine.Rev) iter.Seq2[engine.Commit, error]
+
+	// Refresh makes the next transaction use the new database, if the old one was replaced.
+	Refresh()
+
+	Path() string
+	Locks() locks.Set
+}
 
 // A job is a key that waits to be run.
 type job struct {
@@ -29,10 +46,11 @@ func compareJobs(a, b job) int {
 	return strings.Compare(a.key, b.key)
 }
 
-// A jobQueue is one worker's list of the selected keys, oldest first. It is read once, so taking a job costs the same however
+// A Queue is one worker's list of the selected keys, oldest first. It is read once, so taking a job costs the same however
 // many are waiting. It may therefore be stale: the worker reads each key again before it runs the job.
-type jobQueue struct {
-	s            *session.Session
+type Queue struct {
+	db           Database
+	family       string
 	sel          *query.Selector
 	keys         engine.Range
 	selectsKey   func(key string) bool
@@ -52,7 +70,8 @@ const (
 	perLockPoll = 20 * time.Millisecond // added for each lock, so that polling hundreds on a server leaves time for jobs
 )
 
-func newJobQueue(ctx context.Context, s *session.Session, sel *query.Selector) (*jobQueue, error) {
+// NewQueue returns a queue for the selected keys of a column family. It is empty until Load is called.
+func NewQueue(ctx context.Context, db Database, family string, sel *query.Selector) (*Queue, error) {
 	keys, err := sel.Resolve(ctx)
 	if err != nil {
 		return nil, err
@@ -62,23 +81,23 @@ func newJobQueue(ctx context.Context, s *session.Session, sel *query.Selector) (
 		return nil, err
 	}
 	keys.KeysOnly, keys.Borrow = true, true
-	withFailed := strings.HasPrefix(keys.Prefix, failedPrefix)
-	return &jobQueue{
-		s: s, sel: sel, keys: keys, backoff: minLockPoll,
-		selectsKey:   func(key string) bool { return (withFailed || !strings.HasPrefix(key, failedPrefix)) && matches(key) },
+	withFailed := strings.HasPrefix(keys.Prefix, FailedPrefix)
+	return &Queue{
+		db: db, family: family, sel: sel, keys: keys, backoff: minLockPoll,
+		selectsKey:   func(key string) bool { return (withFailed || !strings.HasPrefix(key, FailedPrefix)) && matches(key) },
 		selectsValue: sel.Where.Tester(ctx),
 	}, nil
 }
 
-// load replaces the queue with the jobs of the newest state.
-func (q *jobQueue) load(ctx context.Context) (err error) {
+// Load replaces the queue with the jobs of the newest state.
+func (q *Queue) Load(ctx context.Context) (err error) {
 	q.locked, q.due = nil, nil
 	q.waiting, q.rev, err = q.scan(ctx, 0)
 	return err
 }
 
 // catchUp adds the jobs that the watch has not delivered yet.
-func (q *jobQueue) catchUp(ctx context.Context) error {
+func (q *Queue) catchUp(ctx context.Context) error {
 	jobs, rev, err := q.scan(ctx, q.rev)
 	if err == nil {
 		q.add(arrival{jobs: jobs, rev: rev})
@@ -87,15 +106,15 @@ func (q *jobQueue) catchUp(ctx context.Context) error {
 }
 
 // add queues the jobs of an arrival, unless catchUp has done so.
-func (q *jobQueue) add(a arrival) {
+func (q *Queue) add(a arrival) {
 	if a.rev > q.rev {
 		q.waiting, q.rev = append(q.waiting, a.jobs...), a.rev
 	}
 }
 
 // scan returns the jobs written after a revision, and the revision that it read.
-func (q *jobQueue) scan(ctx context.Context, after engine.Rev) (jobs []job, rev engine.Rev, err error) {
-	err = q.s.View(ctx, func(tx engine.Tx) error {
+func (q *Queue) scan(ctx context.Context, after engine.Rev) (jobs []job, rev engine.Rev, err error) {
+	err = q.db.View(ctx, func(tx engine.Tx) error {
 		jobs, rev = nil, tx.Rev()
 		for e, err := range q.sel.Filter(ctx, tx).Scan(q.keys) {
 			if err != nil {
@@ -112,11 +131,27 @@ func (q *jobQueue) scan(ctx context.Context, after engine.Rev) (jobs []job, rev 
 }
 
 // ready returns the number of jobs that pop can return now.
-func (q *jobQueue) ready() int { return len(q.due) + len(q.waiting) }
+func (q *Queue) ready() int { return len(q.due) + len(q.waiting) }
 
-func (q *jobQueue) len() int { return q.ready() + len(q.locked) }
+// Keys returns the keys of the jobs that no worker has looked at yet, in the order in which they would run.
+func (q *Queue) Keys() []string {
+	keys := make([]string, len(q.waiting))
+	for i, j := range q.waiting {
+		keys[i] = j.key
+	}
+	return keys
+}
 
-func (q *jobQueue) pop() job {
+// CountNew returns how many jobs have been written since the queue was last brought up to date.
+func (q *Queue) CountNew(ctx context.Context) (int, error) {
+	jobs, _, err := q.scan(ctx, q.rev)
+	return len(jobs), err
+}
+
+// Len returns the number of queued jobs, including those that run in other processes.
+func (q *Queue) Len() int { return q.ready() + len(q.locked) }
+
+func (q *Queue) pop() job {
 	from := &q.waiting
 	if len(q.due) > 0 {
 		from = &q.due
@@ -127,7 +162,7 @@ func (q *jobQueue) pop() job {
 }
 
 // pollTimer returns a channel that fires when retryLocked should be called, or nil if no poll is needed yet.
-func (q *jobQueue) pollTimer() <-chan time.Time {
+func (q *Queue) pollTimer() <-chan time.Time {
 	if len(q.locked) == 0 || len(q.due) > 0 {
 		return nil
 	}
@@ -135,7 +170,7 @@ func (q *jobQueue) pollTimer() <-chan time.Time {
 }
 
 // retryLocked makes the locked jobs due.
-func (q *jobQueue) retryLocked() {
+func (q *Queue) retryLocked() {
 	q.due, q.locked = append(q.due, q.locked...), nil
 	slices.SortFunc(q.due, compareJobs)
 	q.backoff = min(2*q.backoff, maxLockPoll)
@@ -148,16 +183,16 @@ type arrival struct {
 	err  error
 }
 
-// watch sends the jobs that are written after load, until ctx ends or it has sent an error. It leaves --where to the
+// watch sends the jobs that are written after Load, until ctx ends or it has sent an error. It leaves --where to the
 // worker, because the test is not safe for concurrent use.
-func (q *jobQueue) watch(ctx context.Context) <-chan arrival {
+func (q *Queue) watch(ctx context.Context) <-chan arrival {
 	arrivals := make(chan arrival)
-	commits, family := q.s.Store.Watch(ctx, q.rev), q.s.Settings.Family
+	commits := q.db.Watch(ctx, q.rev)
 	go func() {
 		for c, err := range commits {
 			a := arrival{rev: c.Rev, err: err}
 			if err == nil {
-				a.jobs, a.err = q.jobsOf(&c, family)
+				a.jobs, a.err = q.jobsOf(&c)
 			}
 			if len(a.jobs) == 0 && a.err == nil {
 				continue
@@ -174,13 +209,13 @@ func (q *jobQueue) watch(ctx context.Context) <-chan arrival {
 	return arrivals
 }
 
-func (q *jobQueue) jobsOf(c *engine.Commit, family string) ([]job, error) {
+func (q *Queue) jobsOf(c *engine.Commit) ([]job, error) {
 	var jobs []job
 	for w, err := range c.Writes {
 		if err != nil {
 			return nil, err
 		}
-		if !w.Delete && w.Family == family && q.selectsKey(w.Key) {
+		if !w.Delete && w.Family == q.family && q.selectsKey(w.Key) {
 			jobs = append(jobs, job{key: w.Key, rev: c.Rev})
 		}
 	}

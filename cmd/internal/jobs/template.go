@@ -6,21 +6,21 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/session"
 )
 
-// A commandTemplate is the CMD of work, in which a placeholder may stand for the name of a job.
-type commandTemplate struct {
-	words       []string
-	placeholder string // empty without -I
-	prefix      string // the part of a key that is not its name
+// A Template is the CMD of work, in which a placeholder may stand for the name of a job.
+type Template struct {
+	Words       []string
+	Placeholder string // empty without -I
+	Prefix      string // the part of a key that is not its name
 }
 
-// queuePrefix returns the part of the selected keys that names the queue. For a glob, that is its literal beginning up to the
+// QueuePrefix returns the part of the selected keys that names the queue. For a glob, that is its literal beginning up to the
 // last colon, so 'job:1*' gives the same names as 'job:*', and 'img/*.png' and 'https://*' keep the whole key.
-func queuePrefix(sel *query.Selector) string {
+func QueuePrefix(sel *query.Selector) string {
 	if sel.Prefix != "" {
 		return sel.Prefix
 	}
@@ -29,41 +29,42 @@ func queuePrefix(sel *query.Selector) string {
 	return literal[:strings.LastIndexByte(literal, ':')+1]
 }
 
-func (t *commandTemplate) nameOf(key string) string { return strings.TrimPrefix(key, t.prefix) }
+// NameOf returns the name of the job with the given key.
+func (t *Template) NameOf(key string) string { return strings.TrimPrefix(key, t.Prefix) }
 
 // wordsFor returns the command line for the job with the given key.
-func (t *commandTemplate) wordsFor(key string) []string {
-	if t.placeholder == "" {
-		return t.words
+func (t *Template) wordsFor(key string) []string {
+	if t.Placeholder == "" {
+		return t.Words
 	}
-	words := make([]string, len(t.words))
-	for i, word := range t.words {
-		words[i] = strings.ReplaceAll(word, t.placeholder, t.nameOf(key))
+	words := make([]string, len(t.Words))
+	for i, word := range t.Words {
+		words[i] = strings.ReplaceAll(word, t.Placeholder, t.NameOf(key))
 	}
 	return words
 }
 
-func (t *commandTemplate) hasPlaceholder(word string) bool {
-	return t.placeholder != "" && strings.Contains(word, t.placeholder)
+func (t *Template) hasPlaceholder(word string) bool {
+	return t.Placeholder != "" && strings.Contains(word, t.Placeholder)
 }
 
-// check refuses a placeholder that is not used, or that a shell would run as code.
-func (t *commandTemplate) check() error {
-	if t.placeholder == "" || len(t.words) == 0 {
+// Check refuses a placeholder that is not used, or that one of the named shells would run as code.
+func (t *Template) Check(shells []string) error {
+	if t.Placeholder == "" || len(t.Words) == 0 {
 		return nil
 	}
-	if t.hasPlaceholder(t.words[0]) {
-		return exit.Usagef("-I: the name of the program cannot contain %s", quote.Word(t.placeholder)).
-			WithHint("write the program and its arguments as separate words, as in gzip " + t.placeholder)
+	if t.hasPlaceholder(t.Words[0]) {
+		return exit.Usagef("-I: the name of the program cannot contain %s", quote.Word(t.Placeholder)).
+			WithHint("write the program and its arguments as separate words, as in gzip " + t.Placeholder)
 	}
-	if !slices.ContainsFunc(t.words, t.hasPlaceholder) {
-		return exit.Usagef("-I: CMD does not contain %s", quote.Word(t.placeholder))
+	if !slices.ContainsFunc(t.Words, t.hasPlaceholder) {
+		return exit.Usagef("-I: CMD does not contain %s", quote.Word(t.Placeholder))
 	}
-	for i, word := range t.words {
+	for i, word := range t.Words {
 		shell := filepath.Base(word)
-		if slices.Contains(shells, shell) && t.hasPlaceholder(shellScript(t.words[i+1:])) {
+		if slices.Contains(shells, shell) && t.hasPlaceholder(shellScript(t.Words[i+1:])) {
 			return exit.Usagef("-I: %s would run the name of a job as code", shell).
-				WithHint(`pass it as an argument: sh -c 'gzip "$1"' sh ` + t.placeholder)
+				WithHint(`pass it as an argument: sh -c 'gzip "$1"' sh ` + t.Placeholder)
 		}
 	}
 	return nil
@@ -90,26 +91,26 @@ func shellScript(args []string) string {
 	return ""
 }
 
-// warnOfBraces warns if CMD seems to be written for xargs or GNU parallel. It would succeed without doing anything, and
-// every job would be deleted.
-func (t *commandTemplate) warnOfBraces(s *session.Session) {
-	line := strings.Join(t.words, " ")
+// Warnings returns notices if CMD seems to be written for xargs or GNU parallel. It would succeed without doing anything,
+// and every job would be deleted.
+func (t *Template) Warnings() []notice.Notice {
+	line := strings.Join(t.Words, " ")
 	isForAnother := strings.Contains(line, " -exec") || strings.Contains(line, "xargs ") || strings.Contains(line, "parallel ")
 	if isForAnother {
-		return
+		return nil
 	}
+	var warnings []notice.Notice
 	for _, ofParallel := range []string{"{.}", "{/}", "{//}", "{/.}"} {
-		if t.placeholder != "" && t.placeholder != ofParallel && strings.Contains(line, ofParallel) {
-			s.Warn(ofParallel + " is passed to CMD as it is; only " + t.placeholder + " is replaced")
+		if t.Placeholder != "" && t.Placeholder != ofParallel && strings.Contains(line, ofParallel) {
+			warnings = append(warnings, notice.Warning(ofParallel+" is passed to CMD as it is; only "+t.Placeholder+" is replaced"))
 		}
 	}
-	if t.placeholder != "" || !strings.Contains(line, "{}") {
-		return
+	if t.Placeholder != "" || !strings.Contains(line, "{}") {
+		return warnings
 	}
 	const text = "{} is passed to CMD as it is; add -I {} to replace it with the name of each job"
-	if slices.Contains(t.words, "{}") {
-		s.Warn(text)
-	} else { // within a word it may well be JSON, so -q silences it
-		s.Note(text)
+	if slices.Contains(t.Words, "{}") {
+		return []notice.Notice{notice.Warning(text)}
 	}
+	return []notice.Notice{notice.Note(text)} // within a word it may well be JSON, so -q silences it
 }

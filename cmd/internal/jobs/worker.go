@@ -16,30 +16,36 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/proc"
-	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
 )
 
-// A worker runs the jobs of a queue. One goroutine takes the locks, starts the programs and commits the results, because a
-// session is not safe for concurrent use. Other goroutines only wait for programs and for commits.
-type worker struct {
-	s          *session.Session
-	template   commandTemplate
-	slots      int           // jobs that may run at once
-	maxTries   int           // of each job
-	jobTimeout time.Duration // of each try; 0: none
-	limit      int           // jobs to run; 0: all
-	follow     bool          // wait for new jobs
-	drain      bool          // run new jobs too, until there are none
+// A Worker runs the jobs of a queue. One goroutine takes the locks, starts the programs and commits the results, because a
+// Database is not safe for concurrent use. Other goroutines only wait for programs and for commits.
+type Worker struct {
+	Template   Template
+	Slots      int           // jobs that may run at once
+	MaxTries   int           // of each job
+	JobTimeout time.Duration // of each try; 0: none
+	Limit      int           // jobs to run; 0: all
+	Follow     bool          // wait for new jobs
+	Drain      bool          // run new jobs too, until there are none
+	Wait       time.Duration // for a database that is busy or unavailable; with Follow, there is no limit
 
-	queue          *jobQueue
-	arrivals       <-chan arrival // nil unless the worker watches
-	ended          chan *claim    // receives each running job when its try has ended
-	rested         chan *claim    // receives a job that has failed when its next try is due
-	pool           child.Pool
-	stdout, stderr io.Writer // of the programs
-	line           *proc.StatusLine
+	// Command returns the program that is given a job. It fails if the key contains a NUL.
+	Command func(words []string, rev engine.Rev, job *engine.Write) (child.Command, error)
+	Start   func(context.Context, child.Command) (*child.Run, error)
+	Tell    func(...notice.Notice) // may be called from any goroutine
+
+	Stdout, Stderr io.Writer        // of the programs
+	Outputs        []io.Writer      // where Stdout and Stderr lead; if a job fails and one of them has no reader, the worker stops
+	Line           *proc.StatusLine // may be nil
+
+	queue    *Queue
+	arrivals <-chan arrival // nil unless the worker watches
+	ended    chan *claim    // receives each running job when its try has ended
+	rested   chan *claim    // receives a job that has failed when its next try is due
+	pool     child.Pool
 
 	accepting   context.Context // ends when no more programs are to be started
 	stop        error           // why the worker has failed
@@ -54,13 +60,18 @@ type worker struct {
 // finishSignal tells a worker to finish its running jobs and start no more.
 const finishSignal = syscall.SIGUSR1
 
-// watches reports whether the worker runs the jobs that are written after its start.
-func (w *worker) watches() bool { return w.follow || w.drain }
+// rescanDelay is how long a worker waits after its watch has failed.
+const rescanDelay = 200 * time.Millisecond
 
-// run returns when the queue is empty or the worker has to stop, and no program is running any more.
-func (w *worker) run(ctx context.Context) error {
-	q, began := w.queue, time.Now()
-	w.ended, w.rested = make(chan *claim, w.slots), make(chan *claim, w.slots)
+// Watches reports whether the worker runs the jobs that are written after its start.
+func (w *Worker) Watches() bool { return w.Follow || w.Drain }
+
+// Run runs the jobs of a queue that has been loaded. It returns when the queue is empty or the worker has to stop, and no
+// program is running any more.
+func (w *Worker) Run(ctx context.Context, q *Queue) error {
+	w.queue = q
+	began := time.Now()
+	w.ended, w.rested = make(chan *claim, w.Slots), make(chan *claim, w.Slots)
 	defer w.pool.Close()
 	finish := make(chan os.Signal, 1)
 	signal.Notify(finish, finishSignal)
@@ -68,11 +79,11 @@ func (w *worker) run(ctx context.Context) error {
 	var stopAccepting context.CancelFunc
 	w.accepting, stopAccepting = context.WithCancel(ctx)
 	defer stopAccepting()
-	if w.watches() {
+	if w.Watches() {
 		w.arrivals = q.watch(w.accepting)
 	}
-	if w.follow {
-		w.s.Tell(notice.Tip("waiting for jobs until Ctrl-C"))
+	if w.Follow {
+		w.Tell(notice.Tip("waiting for jobs until Ctrl-C"))
 	}
 	var poll <-chan time.Time
 	for {
@@ -81,11 +92,11 @@ func (w *worker) run(ctx context.Context) error {
 			stopAccepting()
 		}
 		taken := int(w.done+w.failed) + w.running
-		hasRoom := w.accepting.Err() == nil && w.running < w.slots && (w.limit == 0 || taken < w.limit)
-		if w.drain && hasRoom && w.running == 0 && q.len() == 0 {
+		hasRoom := w.accepting.Err() == nil && w.running < w.Slots && (w.Limit == 0 || taken < w.Limit)
+		if w.Drain && hasRoom && w.running == 0 && q.Len() == 0 {
 			w.stop = w.persist(ctx, func() error { return q.catchUp(ctx) })
 		}
-		if w.running == 0 && (!hasRoom || q.len() == 0 && !w.follow) {
+		if w.running == 0 && (!hasRoom || q.Len() == 0 && !w.Follow) {
 			return cmp.Or(w.stop, ctx.Err())
 		}
 		w.showProgress(began)
@@ -120,9 +131,21 @@ func (w *worker) run(ctx context.Context) error {
 			}
 		case <-finish:
 			w.isFinishing = true
-			w.s.Note("finishing " + format.Plural(int64(w.running), "running job") + ", and starting no more")
+			w.note("finishing " + format.Plural(int64(w.running), "running job") + ", and starting no more")
 		case <-canceled:
 		}
+	}
+}
+
+func (w *Worker) note(text string) { w.Tell(notice.Note(text)) }
+
+// pause waits for d. It returns the error of ctx if that ends first.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
@@ -133,34 +156,34 @@ func closedChannel() <-chan struct{} {
 }
 
 // watchAgain recovers from the error of a watch, if a new scan finds the jobs that the watch has missed.
-func (w *worker) watchAgain(ctx context.Context, err error) error {
+func (w *Worker) watchAgain(ctx context.Context, err error) error {
 	if !errors.Is(err, engine.ErrHistoryGone) && !errors.Is(err, engine.ErrUnavailable) && !errors.Is(err, engine.ErrClosed) {
 		return err
 	}
-	if err := pause(ctx, databasePoll); err != nil { // the next watch may fail in the same way
+	if err := pause(ctx, rescanDelay); err != nil { // the next watch may fail in the same way
 		return err
 	}
-	w.s.Refresh()
-	if err := w.persist(ctx, func() error { return w.queue.load(ctx) }); err != nil {
+	w.queue.db.Refresh()
+	if err := w.persist(ctx, func() error { return w.queue.Load(ctx) }); err != nil {
 		return err
 	}
 	w.arrivals = w.queue.watch(ctx)
 	return nil
 }
 
-// persist calls f again while the server is down or the database is busy: for as long as --wait says, or with --follow for
+// persist calls f again while the server is down or the database is busy: for as long as Wait says, or with Follow for
 // ever. Calling f twice must be harmless.
-func (w *worker) persist(ctx context.Context, f func() error) error {
+func (w *Worker) persist(ctx context.Context, f func() error) error {
 	began := time.Now()
 	for first := true; ; first = false {
 		err := f()
-		isAway := dbpath.IsURL(w.s.Path()) && !errors.Is(err, engine.ErrReplaced) &&
+		isAway := dbpath.IsURL(w.queue.db.Path()) && !errors.Is(err, engine.ErrReplaced) &&
 			(errors.Is(err, engine.ErrUnavailable) || errors.Is(err, engine.ErrUnknownOutcome))
-		if !isAway && !errors.Is(err, engine.ErrBusy) || !w.follow && time.Since(began) >= w.s.Settings.Wait {
+		if !isAway && !errors.Is(err, engine.ErrBusy) || !w.Follow && time.Since(began) >= w.Wait {
 			return err
 		}
 		if first {
-			w.s.Note("waiting: " + exit.Message(err))
+			w.note("waiting: " + exit.Message(err))
 		}
 		if err := pause(ctx, time.Second); err != nil {
 			return err
@@ -168,29 +191,35 @@ func (w *worker) persist(ctx context.Context, f func() error) error {
 	}
 }
 
-func (w *worker) showProgress(began time.Time) {
-	if w.line == nil {
+func (w *Worker) showProgress(began time.Time) {
+	if w.Line == nil {
 		return
 	}
-	left, finished := int64(w.running+w.queue.len()), w.finished()
+	left, finished := int64(w.running+w.queue.Len()), w.Finished()
 	if left == 0 {
-		w.line.Say("")
+		w.Line.Say("")
 		return
 	}
-	text := w.totals()
-	if finished > 0 && !w.watches() && w.limit == 0 {
+	text := w.Totals()
+	if finished > 0 && !w.Watches() && w.Limit == 0 {
 		estimate := time.Duration(float64(time.Since(began)) / float64(finished) * float64(left))
 		text += ", " + format.HumanDuration(max(estimate.Round(time.Second), time.Second)) + " left"
 	}
-	w.line.Say(text + " ") // the prompt of a job may follow
+	w.Line.Say(text + " ") // the prompt of a job may follow
 }
 
-// finished returns the number of jobs that have left the queue, by whatever means.
-func (w *worker) finished() int64 { return w.done + w.failed + w.failedElsewhere + w.gone }
+// Finished returns the number of jobs that have left the queue, by whatever means.
+func (w *Worker) Finished() int64 { return w.done + w.failed + w.failedElsewhere + w.gone }
 
-// totals returns a text like "412 of 1,000 done, 4 running, 2 failed".
-func (w *worker) totals() string {
-	total := w.finished() + int64(w.running+w.queue.len())
+// Failed returns the number of jobs whose last try has failed, in this worker or another.
+func (w *Worker) Failed() int64 { return w.failed + w.failedElsewhere }
+
+// IsFinishing reports whether SIGUSR1 has told the worker to start no more jobs.
+func (w *Worker) IsFinishing() bool { return w.isFinishing }
+
+// Totals returns a text like "412 of 1,000 done, 4 running, 2 failed".
+func (w *Worker) Totals() string {
+	total := w.Finished() + int64(w.running+w.queue.Len())
 	text := fmt.Sprintf("%s of %s done", format.HumanCount(w.done), format.HumanCount(total))
 	if w.running > 0 {
 		text += fmt.Sprintf(", %d running", w.running)

@@ -1,4 +1,31 @@
+// Package locks takes the named locks of a database, under which lock, memo and work run their programs. A lock is a file in
+// the directory of a database, or a lease on a server.
 package locks
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/child"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/engine"
+	"kvsh/engine/lockfile"
+	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
+)
+
+// A Set is the locks of one database.
+type Set struct {
+	Path  string
+	Store engine.Store      // the open database; it may be nil unless Path names a server
+	Note  func(text string) // tells the user if locks may not work on this file system
+}
 
 // A locker is a store on a server, whose locks are for programs on any machine.
 type locker interface {
@@ -9,14 +36,17 @@ type locker interface {
 	LockHolder(ctx context.Context, name string) (string, error)
 }
 
-// A heldLock is a lock that this process holds.
-type heldLock struct {
+// A Held is a lock that this process holds.
+type Held struct {
 	child.Lock
 	release func()
 }
 
-// cover returns a command that runs under the lock.
-func (l *heldLock) cover(c child.Command) child.Command {
+// Release frees the lock. Its file stays.
+func (l *Held) Release() { l.release() }
+
+// Cover returns a command that runs under the lock.
+func (l *Held) Cover(c child.Command) child.Command {
 	c.Lock = &l.Lock
 	if l.File != nil {
 		c.Started = func(pid int) { lockfile.SetHolder(l.File, pid, c.Words[0]) }
@@ -24,27 +54,27 @@ func (l *heldLock) cover(c child.Command) child.Command {
 	return c
 }
 
-// hold takes a lock of the database, waiting as long as wait. The end of ctx ends only the waiting: the lock is held, and a
+// Hold takes a lock of the database, waiting as long as wait. The end of ctx ends only the waiting: the lock is held, and a
 // lease is renewed, until it is released.
-func hold(ctx context.Context, s *session.Session, name string, wait time.Duration) (*heldLock, error) {
+func (s Set) Hold(ctx context.Context, name string, wait time.Duration) (*Held, error) {
 	if server, ok := s.Store.(locker); ok {
 		return holdLease(ctx, server, name, wait)
 	}
-	if dbpath.IsMemory(s.Path()) { // nobody else can have it: the commands of a session come one by one
-		return &heldLock{release: func() {}}, nil
+	if dbpath.IsMemory(s.Path) { // nobody else can have it: the commands of a session come one by one
+		return &Held{release: func() {}}, nil
 	}
-	if dbpath.IsSnapshot(s.Path()) {
+	if dbpath.IsSnapshot(s.Path) {
 		return nil, engine.ErrReadOnly
 	}
-	vfs.WarnOfNetwork(s.Path(), s.Note)
-	f, err := lockfile.Take(ctx, s.Path(), name, wait)
+	vfs.WarnOfNetwork(s.Path, s.Note)
+	f, err := lockfile.Take(ctx, s.Path, name, wait)
 	if err != nil {
 		return nil, err
 	}
-	return &heldLock{child.Lock{File: f}, func() { f.Close() }}, nil
+	return &Held{child.Lock{File: f}, func() { f.Close() }}, nil
 }
 
-func holdLease(ctx context.Context, server locker, name string, wait time.Duration) (*heldLock, error) {
+func holdLease(ctx context.Context, server locker, name string, wait time.Duration) (*Held, error) {
 	renewing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	detach := context.AfterFunc(ctx, cancel)
 	lease, release, err := server.Lock(renewing, name, wait)
@@ -58,20 +88,15 @@ func holdLease(ctx context.Context, server locker, name string, wait time.Durati
 	if err != nil {
 		return nil, err
 	}
-	return &heldLock{child.Lock{Lease: lease}, release}, nil
+	return &Held{child.Lock{Lease: lease}, release}, nil
 }
 
-func digest(words ...string) string {
-	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(strings.Join(words, "\x00"))))
-}
-
-// jobHolder says where a job is running, or returns "" if it is not. It takes no lock on a server, and creates no file.
-func jobHolder(ctx context.Context, s *session.Session, key string) (string, error) {
-	name := jobLockName(s, key)
+// Holder says who holds a lock, or returns "" if it is free. It takes no lock on a server, and creates no file.
+func (s Set) Holder(ctx context.Context, name string) (string, error) {
 	if server, ok := s.Store.(locker); ok {
 		return server.LockHolder(ctx, name)
 	}
-	f, err := os.Open(filepath.Join(s.Path(), manifest.LocksDir, name))
+	f, err := os.Open(filepath.Join(s.Path, manifest.LocksDir, name))
 	if err != nil {
 		return "", nil
 	}
@@ -86,15 +111,21 @@ func jobHolder(ctx context.Context, s *session.Session, key string) (string, err
 	return strings.TrimPrefix(busy.Error(), "locked by "), nil
 }
 
-// removeFreeJobLocks removes the lock files that killed workers have left behind.
-func removeFreeJobLocks(s *session.Session) {
-	if dbpath.CheckHasFiles(s.Path()) != nil {
+// RemoveFree removes the files of the locks whose names begin with prefix, unless they are held.
+func (s Set) RemoveFree(prefix string) {
+	if dbpath.CheckHasFiles(s.Path) != nil {
 		return
 	}
-	files, _ := os.ReadDir(filepath.Join(s.Path(), manifest.LocksDir))
+	files, _ := os.ReadDir(filepath.Join(s.Path, manifest.LocksDir))
 	for _, f := range files {
-		if strings.HasPrefix(f.Name(), jobLockPrefix) {
-			lockfile.RemoveIfFree(s.Path(), f.Name())
+		if strings.HasPrefix(f.Name(), prefix) {
+			lockfile.RemoveIfFree(s.Path, f.Name())
 		}
 	}
+}
+
+// Digest returns 32 hex digits that stand for the words in a name, however long they are and whatever bytes they contain.
+// Other processes must arrive at the same name, so the result must not change between releases.
+func Digest(words ...string) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(strings.Join(words, "\x00"))))
 }

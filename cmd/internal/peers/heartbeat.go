@@ -1,5 +1,12 @@
 package peers
 
+import (
+	"bytes"
+	"io"
+	"sync"
+	"time"
+)
+
 // receive repeats its latest answer as a heartbeat, so that send can tell an idle connection from a dead one. Every release of
 // send accepts a repeated answer. receive announces the heartbeats by giving its first answer announceCount times, which no
 // older release does.
@@ -9,8 +16,8 @@ const (
 	heartbeatEvery = 10 * time.Second
 )
 
-// A heartbeatWriter passes on the answers of receive, and repeats the latest one at intervals. Each Write is one answer.
-type heartbeatWriter struct {
+// A HeartbeatWriter passes on the answers of receive, and repeats the latest one at intervals. Each Write is one answer.
+type HeartbeatWriter struct {
 	Out io.Writer
 
 	mu     sync.Mutex // guards Out and the fields below
@@ -18,7 +25,7 @@ type heartbeatWriter struct {
 	timer  *time.Timer // nil before the first answer and after Stop
 }
 
-func (h *heartbeatWriter) Write(answer []byte) (int, error) {
+func (h *HeartbeatWriter) Write(answer []byte) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	count := 1
@@ -31,7 +38,7 @@ func (h *heartbeatWriter) Write(answer []byte) (int, error) {
 	return len(answer), err
 }
 
-func (h *heartbeatWriter) repeat() {
+func (h *HeartbeatWriter) repeat() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.timer == nil {
@@ -43,7 +50,7 @@ func (h *heartbeatWriter) repeat() {
 }
 
 // Stop ends the heartbeats.
-func (h *heartbeatWriter) Stop() {
+func (h *HeartbeatWriter) Stop() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.timer != nil {

@@ -11,7 +11,7 @@ import (
 func TestHeartbeatMonitor(t *testing.T) {
 	first, second := strings.Repeat("0", answerSize), strings.Repeat("1", answerSize)
 	var announcing bytes.Buffer
-	receiver := heartbeatWriter{Out: &announcing}
+	receiver := HeartbeatWriter{Out: &announcing}
 	receiver.Write([]byte(first))
 	receiver.Write([]byte(second))
 	receiver.repeat()

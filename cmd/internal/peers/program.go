@@ -1,5 +1,32 @@
 package peers
 
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"kvsh/cmd/internal/child"
+	"kvsh/cmd/internal/terminal"
+)
+
+// A Runner runs programs on behalf of the user.
+type Runner interface {
+	StartProgram(ctx context.Context, c child.Command) (*child.Run, error)
+	RunProgram(ctx context.Context, c child.Command) error
+
+	// NoteIfSilent wraps r, the output of a program. If that is slow to come, it tells the user which command must be run.
+	NoteIfSilent(program, command string, r io.Reader) io.Reader
+}
+
+// A Dialer reaches other databases through programs, which run kvsh there on their stdin and stdout.
+type Dialer struct {
+	Runner   Runner
+	Terminal *terminal.Terminal // that the programs run on
+}
+
 // errGivenUp is the cause with which the context of a program ends when kvsh no longer waits for it. Like any deadline, it
 // sends the program SIGTERM, and SIGKILL if that does not help.
 var errGivenUp = context.DeadlineExceeded
@@ -13,8 +40,8 @@ const (
 )
 
 // loginTime returns how long a program may take to give its first answer. At a terminal, ssh may be asking for a password.
-func loginTime(s *session.Session) time.Duration {
-	if s.InTerminal || s.ErrTerminal {
+func (d Dialer) loginTime() time.Duration {
+	if d.Terminal.InTerminal || d.Terminal.ErrTerminal {
 		return 2 * time.Minute
 	}
 	return silenceLimit
@@ -29,9 +56,9 @@ type programConn struct {
 
 func (p *programConn) Close() error { return p.close() }
 
-// dialProgram starts a program. Close ends the program if it does not exit by itself, and returns its error after explain has
+// dial starts a program. Close ends the program if it does not exit by itself, and returns its error after explain has
 // changed it.
-func dialProgram(ctx context.Context, s *session.Session, words []string, explain func(error) error) (*programConn, error) {
+func (d Dialer) dial(ctx context.Context, words []string, explain func(error) error) (*programConn, error) {
 	stdin, calls, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -44,7 +71,7 @@ func dialProgram(ctx context.Context, s *session.Session, words []string, explai
 	defer stdout.Close()
 	// The program is not tied to ctx: a Ctrl-C that it ignores must not keep Close from ending it.
 	running, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))
-	program, err := s.StartProgram(running, child.Command{Words: words, Stdin: stdin, Stdout: stdout})
+	program, err := d.Runner.StartProgram(running, child.Command{Words: words, Stdin: stdin, Stdout: stdout})
 	if err != nil {
 		giveUp(nil)
 		calls.Close()

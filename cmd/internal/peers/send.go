@@ -1,7 +1,25 @@
 package peers
 
-// sendToProgram sends the database to a program that runs receive, and returns the revision of the copy.
-func sendToProgram(ctx context.Context, s *session.Session, db *local.DB, program []string, follow bool) (engine.Rev, error) {
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"syscall"
+	"time"
+
+	"kvsh/cmd/internal/child"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/engine/setting"
+	"kvsh/engine/syncer"
+)
+
+// Send sends the database to a program that runs receive, and returns the revision of the copy.
+func (d Dialer) Send(ctx context.Context, db *local.DB, program []string, follow bool) (engine.Rev, error) {
 	// The program gets the end of a pipe itself. With a goroutine that copies its stdin, send would notice the end of
 	// the program only at the next transaction.
 	in, to, err := os.Pipe()
@@ -13,7 +31,7 @@ func sendToProgram(ctx context.Context, s *session.Session, db *local.DB, progra
 	sending, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	if follow { // without it, the program may go on with other work after receive has ended
-		timer := time.AfterFunc(loginTime(s), func() { giveUp(errGivenUp) })
+		timer := time.AfterFunc(d.loginTime(), func() { giveUp(errGivenUp) })
 		defer timer.Stop()
 		command.Stdout = &heartbeatMonitor{answers: out, timer: timer, limit: silenceLimit}
 		keep, _ := setting.KeepOf(ctx, db) // Send reports a database that cannot be read
@@ -21,14 +39,14 @@ func sendToProgram(ctx context.Context, s *session.Session, db *local.DB, progra
 	}
 	ended := make(chan error, 1)
 	go func() {
-		err := s.RunProgram(sending, command)
+		err := d.Runner.RunProgram(sending, command)
 		in.Close() // if the program did not start
 		out.Close()
 		ended <- err
 	}()
 	stop := context.AfterFunc(sending, func() { to.Close() }) // the program may not read any more
 	defer stop()
-	rev, err := db.Send(sending, to, s.NoteIfSilent(program[0], "kvsh COPY receive", answers), follow)
+	rev, err := db.Send(sending, to, d.Runner.NoteIfSilent(program[0], "kvsh COPY receive", answers), follow)
 	wentSilent := sending.Err() != nil && ctx.Err() == nil
 	to.Close()
 	answers.Close()
@@ -40,8 +58,8 @@ func sendToProgram(ctx context.Context, s *session.Session, db *local.DB, progra
 	switch {
 	case err != nil && ctx.Err() != nil:
 		err = ctx.Err()
-	case errors.Is(context.Cause(sending), errKeepChanged):
-		err = errKeepChanged
+	case errors.Is(context.Cause(sending), ErrKeepChanged):
+		err = ErrKeepChanged
 	case wentSilent:
 		err = &exit.Error{Err: &syncer.SilenceError{Duration: silenceLimit}, Hint: notice.Hint("run the same command again to continue the copy")}
 	case errors.Is(err, local.ErrNotAnAnswer):
@@ -55,8 +73,8 @@ func sendToProgram(ctx context.Context, s *session.Session, db *local.DB, progra
 	return rev, err
 }
 
-// errKeepChanged makes send --follow start a new stream, because history.keep is only sent at the start of one.
-var errKeepChanged = errors.New("history.keep has changed")
+// ErrKeepChanged makes send --follow start a new stream, because history.keep is only sent at the start of one.
+var ErrKeepChanged = errors.New("history.keep has changed")
 
 // cancelIfKeepGrows calls cancel when the history.keep of db exceeds keep. It returns when ctx is done.
 func cancelIfKeepGrows(ctx context.Context, db *local.DB, keep time.Duration, cancel context.CancelCauseFunc) {
@@ -67,7 +85,7 @@ func cancelIfKeepGrows(ctx context.Context, db *local.DB, keep time.Duration, ca
 		case <-tick:
 		}
 		if now, err := setting.KeepOf(ctx, db); err == nil && now > keep {
-			cancel(errKeepChanged)
+			cancel(ErrKeepChanged)
 		}
 	}
 }

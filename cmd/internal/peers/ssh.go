@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -10,30 +9,29 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/session"
 )
 
-// A sshTarget is a database on another machine, written as HOST:PATH.
-type sshTarget struct {
+// An SSHTarget is a database on another machine, written as HOST:PATH.
+type SSHTarget struct {
 	Host string // as ssh takes it, perhaps with USER@
 	Path string
 
 	operand string // as the user wrote it
 }
 
-// isSSHTarget reports whether a name has the form HOST:PATH. As in rsync and git, that means a colon before the first slash.
-func isSSHTarget(name string) bool {
+// IsSSHTarget reports whether a name has the form HOST:PATH. As in rsync and git, that means a colon before the first slash.
+func IsSSHTarget(name string) bool {
 	host, path, hasColon := strings.Cut(name, ":")
 	return hasColon && host != "" && !strings.Contains(host, "/") && !strings.HasPrefix(path, "//") && !dbpath.IsMemory(name)
 }
 
-// parseSSHTarget splits a name for which isSSHTarget is true. An IPv6 address is written in brackets.
-func parseSSHTarget(name string) (sshTarget, error) {
+// ParseSSHTarget splits a name for which IsSSHTarget is true. An IPv6 address is written in brackets.
+func ParseSSHTarget(name string) (SSHTarget, error) {
 	host, path, _ := strings.Cut(name, ":")
 	if user, rest, ok := strings.Cut(name, "["); ok && strings.Contains(host, "[") {
 		address, rest, ok := strings.Cut(rest, "]:")
 		if !ok {
-			return sshTarget{}, exit.Usagef("%s: an IPv6 address is written as [ADDRESS]:PATH", quote.Word(name))
+			return SSHTarget{}, exit.Usagef("%s: an IPv6 address is written as [ADDRESS]:PATH", quote.Word(name))
 		}
 		host, path = user+address, rest
 	}
@@ -43,16 +41,16 @@ func parseSSHTarget(name string) (sshTarget, error) {
 	}
 	switch {
 	case machine == "" || host[0] == '-' || machine[0] == '-' || strings.ContainsFunc(host, isSpecial):
-		return sshTarget{}, exit.Usagef("%s is not a valid host name", quote.Word(host)).
+		return SSHTarget{}, exit.Usagef("%s is not a valid host name", quote.Word(host)).
 			WithHint("HOST:PATH means ssh; for a local path with a colon, put ./ in front")
 	case path == "":
-		return sshTarget{}, exit.Usagef("%s: the database path is missing after the colon", quote.Word(name))
+		return SSHTarget{}, exit.Usagef("%s: the database path is missing after the colon", quote.Word(name))
 	}
-	return sshTarget{Host: host, Path: path, operand: name}, nil
+	return SSHTarget{Host: host, Path: path, operand: name}, nil
 }
 
 // Command returns the ssh command that runs kvsh with the given arguments on the remote database.
-func (r sshTarget) Command(args ...string) []string {
+func (r SSHTarget) Command(args ...string) []string {
 	return []string{
 		"ssh", "-T", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3", "--", r.Host,
 		"kvsh -d " + r.quotedPath() + " " + strings.Join(args, " "),
@@ -60,7 +58,7 @@ func (r sshTarget) Command(args ...string) []string {
 }
 
 // quotedPath returns the path as a word for the remote shell.
-func (r sshTarget) quotedPath() string {
+func (r SSHTarget) quotedPath() string {
 	if rest, ok := strings.CutPrefix(r.Path, "~/"); ok {
 		return "~/" + quote.ForSh(rest) // the remote shell expands the tilde
 	}
@@ -72,7 +70,7 @@ func (r sshTarget) quotedPath() string {
 
 // spelledOut returns a fix that replaces HOST:PATH in the user's line with an ssh command. The command goes at the end,
 // after any flags that followed the operand.
-func (r sshTarget) spelledOut(line, args []string) notice.Command {
+func (r SSHTarget) spelledOut(line, args []string) notice.Command {
 	ssh := []string{"--", "ssh", r.Host, "/path/to/kvsh", "-d", r.quotedPath()}
 	for i, word := range slices.Backward(line) {
 		if word == r.operand {
@@ -89,8 +87,8 @@ const (
 )
 
 // Explain describes the failure of the command that Command returned, if its exit status tells the cause. Otherwise it returns
-// nil. args are passed to Command.
-func (r sshTarget) Explain(s *session.Session, err error, args ...string) error {
+// nil. line is the user's command line, which a hint corrects, and args are those that were passed to Command.
+func (r SSHTarget) Explain(line []string, err error, args ...string) error {
 	failure := exit.FindError(err, func(e *exit.Error) bool { return e.Code != 0 })
 	if failure == nil || !exit.IsReported(failure) {
 		return nil
@@ -104,7 +102,7 @@ func (r sshTarget) Explain(s *session.Session, err error, args ...string) error 
 	case commandNotFound:
 		return &exit.Error{
 			Code: commandNotFound, Msg: "kvsh is not in the PATH on " + r.Host,
-			Hint: notice.Note("ssh runs commands without reading .profile. Install kvsh in /usr/local/bin there, or give its full path", r.spelledOut(s.Line, args)),
+			Hint: notice.Note("ssh runs commands without reading .profile. Install kvsh in /usr/local/bin there, or give its full path", r.spelledOut(line, args)),
 		}
 	}
 	return nil

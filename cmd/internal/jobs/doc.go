@@ -1,0 +1,8 @@
+// Package jobs runs the keys of a database as a job queue, which any number of workers can share. A job is locked while its
+// program runs, and is deleted or marked as failed afterwards, so it runs at least once.
+//
+//	queue.go     the jobs that a worker knows of, oldest first
+//	worker.go    the loop of a worker, and its totals
+//	job.go       one job from its lock to the commit of its result
+//	template.go  the command line of a job
+package jobs
