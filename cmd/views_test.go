@@ -32,7 +32,7 @@ func screenOf(t *testing.T, width int, db, command string) string {
 	return out
 }
 
-// Every view shows a key whole if it fits beside a short value, and otherwise shows where it differs from the others.
+// Every view shows a key whole if it takes less than half of the screen, and otherwise shows where it differs from the others.
 func TestViewsTellKeysApart(t *testing.T) {
 	sites := []string{"coast", "north", "south"}
 	value := fmt.Sprintf(`{"commit":"%s","author":"somebody.else@example.com","status":"ok"}`, strings.Repeat("3f2a", 10))
@@ -47,7 +47,7 @@ func TestViewsTellKeysApart(t *testing.T) {
 			screen := screenOf(t, 80, db, command)
 			unwrapped := strings.ReplaceAll(screen, "\n      ", "")
 			for _, want := range sites {
-				if levels <= 6 && command != "log -m table" {
+				if levels <= 2 && command != "log -m table" {
 					want = filler + want + filler
 				}
 				if !strings.Contains(unwrapped, want) {
@@ -58,6 +58,39 @@ func TestViewsTellKeysApart(t *testing.T) {
 				t.Errorf("%s shows no value:\n%s", command, screen)
 			}
 		}
+	}
+}
+
+// Long keys push out no column that the user has named or that belongs to the view, and leave a useful table.
+func TestLongKeysLeaveRoomForColumns(t *testing.T) {
+	value := `{"name":"a-name-of-twenty-chars","size":12345,"text":"some more words that go on before the needle","status":"ok"}`
+	db := scriptedDB(t, fmt.Sprintf("mset %[1]s:1 '%[2]s' %[1]s:2 '%[2]s'", strings.Repeat("long", 16), value))
+	for command, want := range map[string]string{
+		"list --fields name,size,status":      "key name size status",
+		"list --fields name,size,text,status": "key name size text status",
+		"list --fields *,status":              "key name size status",
+		"list --fields name --sort size":      "key size name",
+		"list -v":                             "key name size",
+		"list -l":                             "key size rev age",
+		"tree":                                "pattern keys share bytes",
+		"grep needle":                         "key line text",
+	} {
+		screen := screenOf(t, 80, db, command)
+		heading, _, _ := strings.Cut(screen, "\n")
+		if strings.Join(strings.Fields(heading), " ") != want {
+			t.Errorf("%s shows\n%swant the columns %s", command, screen, want)
+		}
+	}
+	if screen := screenOf(t, 80, db, "grep needle"); !strings.Contains(screen, "needle") {
+		t.Errorf("grep does not show the match:\n%s", screen)
+	}
+}
+
+func TestLongKeysLeaveRoomForValues(t *testing.T) {
+	value := strings.Repeat("v", 39)
+	db := scriptedDB(t, "set "+strings.Repeat("long", 16)+" "+value)
+	if screen := screenOf(t, 80, db, "list -v"); !strings.Contains(screen, value) {
+		t.Errorf("the value has less than half of the screen:\n%s", screen)
 	}
 }
 

@@ -5,7 +5,6 @@ package abbrev
 
 import (
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/clipperhouse/displaywidth"
@@ -13,6 +12,9 @@ import (
 
 // minSegment is the fewest columns that a segment is shortened to: an ellipsis, and a wide character on each side of it.
 const minSegment = 5
+
+// slack is by how many columns a segment may exceed the shortened ones and stay whole. Another ellipsis would save too little.
+const slack = 10
 
 // Fit returns the names, each in at most width columns of a terminal. Each name is one line of printable text, and may be
 // indented or in quotes.
@@ -91,29 +93,39 @@ func split(name string, offsets []int) []string {
 	return append(segments, name[start:])
 }
 
-// fitSegments joins the segments, each shortened to the greatest limit at which all of them fit. If there are too many for
-// that, the first ones are merged, because the last ones distinguish a name from the names most like it.
+// fitSegments joins the segments, and shortens the longest ones to a common limit so that all of them fit. If there are too
+// many for that, the first ones are merged, because the last ones distinguish a name from the names most like it.
 func fitSegments(segments []string, width int) string {
 	widths := make([]int, len(segments))
 	for i, segment := range segments {
 		widths[i] = displaywidth.String(segment)
 	}
-	exceedsAt := func(limit int) bool {
+	areTooMany := func() bool {
 		sum := 0
 		for _, w := range widths {
-			sum += min(w, limit)
+			sum += min(w, minSegment)
 		}
 		return sum > width
 	}
-	for len(segments) > 1 && exceedsAt(minSegment) {
+	for len(segments) > 1 && areTooMany() {
 		segments[1], widths[1] = segments[0]+segments[1], widths[0]+widths[1]
 		segments, widths = segments[1:], widths[1:]
 	}
-	limit := sort.Search(width, func(n int) bool { return exceedsAt(n + 1) })
-	for i, segment := range segments {
-		if widths[i] > limit {
-			segments[i] = cutMiddle(segment, widths[i], limit)
-		}
+	longest := make([]int, len(segments)) // indexes of the segments, by descending width
+	room := width                         // for the segments that are shortened
+	for i := range longest {
+		longest[i] = i
+		room -= widths[i]
+	}
+	slices.SortStableFunc(longest, func(a, b int) int { return widths[b] - widths[a] })
+	count, limit := 0, 0
+	for count < len(longest) && (limit < minSegment || widths[longest[count]] > limit+slack) {
+		room += widths[longest[count]]
+		count++
+		limit = room / count
+	}
+	for _, i := range longest[:count] {
+		segments[i] = cutMiddle(segments[i], widths[i], limit)
 	}
 	return strings.Join(segments, "")
 }

@@ -25,6 +25,14 @@ func TestFit(t *testing.T) {
 	}
 }
 
+// A segment that is only a little too long gets no ellipsis of its own.
+func TestEllipsesSaveRoom(t *testing.T) {
+	names := []string{"https://registry.npmjs.org/helper-validator-identifier/-/helper-7.25.9.tgz", "https://registry.npmjs.org/x"}
+	if got, want := Fit(names, 50)[0], "https://registry.npmjs.org/helper-vali…-7.25.9.tgz"; got != want {
+		t.Errorf("Fit(%q, 50) begins with %q, want %q", names, got, want)
+	}
+}
+
 // Names fit into any width. If they differ in up to three places, wherever those are, 40 columns tell them apart.
 func TestNamesStayDistinct(t *testing.T) {
 	r := search.Rand(t)

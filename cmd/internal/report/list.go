@@ -219,7 +219,7 @@ func otherColumns(names []string, hasValueColumn bool) []format.Column {
 		if name == "key" || name == "value" && hasValueColumn {
 			name = "." + name
 		}
-		columns = append(columns, format.Column{Name: name, Kind: format.Field})
+		columns = append(columns, format.Column{Name: name, Kind: format.Field, Optional: true})
 	}
 	return columns
 }
