@@ -6,6 +6,7 @@ package change
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -19,7 +20,8 @@ type Part struct {
 	Name     string // the path of a field, or "line 3"; empty for the whole value
 	Old, New []byte // nil if the part was added or removed
 
-	isJSON bool // Old and New are JSON texts, which need no further quotes
+	isJSON     bool // Old and New are JSON texts, which need no further quotes
+	isTooLarge bool // comparing Old and New would take too much memory
 }
 
 // HasParts reports whether Parts would look inside a value, because it is a JSON object or array, or has several lines.
@@ -29,19 +31,48 @@ func HasParts(value []byte) bool {
 
 // Parts returns every part in which two different values differ. There is none if they are the same JSON in another layout.
 func Parts(before, after []byte) []Part {
-	if secret.Is(before) || secret.Is(after) {
-		return []Part{changed("", before, after)}
+	c := comparison{budget: math.MaxInt}
+	c.compareValues(before, after)
+	return c.parts
+}
+
+// A comparison collects the parts in which two values differ.
+type comparison struct {
+	parts  []Part
+	budget int // bytes of memory that it may still use; if this is negative, it has given up and parts is incomplete
+}
+
+// These are estimates of the memory that a comparison needs, in bytes.
+const (
+	sliceCost  = 24  // for a line, or an element of an array
+	memberCost = 128 // for a member of an object
+	partCost   = 256 // for a part, until it has been shown
+)
+
+// spend takes memory from the budget, and reports whether there was enough.
+func (c *comparison) spend(size int) bool {
+	c.budget -= size
+	return c.budget >= 0
+}
+
+func (c *comparison) record(p Part) {
+	if c.spend(partCost + len(p.Name)) {
+		c.parts = append(c.parts, p)
 	}
+}
+
+func (c *comparison) compareValues(before, after []byte) {
 	old, updated := field.Parse(before), field.Parse(after)
 	switch {
+	case secret.Is(before) || secret.Is(after):
+		c.parts = []Part{changed("", before, after)}
 	case isContainer(old) && old.Kind == updated.Kind:
-		var c jsonComparison
 		c.compare("", old, updated, 0)
-		return c.parts
 	case hasLines(before) || hasLines(after):
-		return changedLines(before, after)
+		c.compareLines(before, after)
+	default:
+		c.parts = []Part{changed("", before, after)}
 	}
-	return []Part{changed("", before, after)}
 }
 
 // changed returns a part that exists on both sides, even if one side is empty.
@@ -60,41 +91,42 @@ func hasLines(value []byte) bool {
 	return bytes.Contains(bytes.TrimSuffix(value, []byte("\n")), []byte("\n")) && bytes.IndexByte(value, 0) < 0
 }
 
-// changedLines compares two texts. A removed line has its old number, and any other line its new number.
-func changedLines(before, after []byte) []Part {
+// compareLines compares two texts. A removed line has its old number, and any other line its new number.
+func (c *comparison) compareLines(before, after []byte) {
+	if !c.spend(sliceCost * (bytes.Count(before, []byte("\n")) + bytes.Count(after, []byte("\n")))) {
+		return
+	}
 	a, b := splitLines(before), splitLines(after)
 	name := func(i int) string { return fmt.Sprintf("line %d", i+1) }
-	var parts []Part
 	for _, h := range findHunks(a, b) {
 		if h.oldEnd-h.oldStart == h.newEnd-h.newStart {
 			for i, j := h.oldStart, h.newStart; i < h.oldEnd; i, j = i+1, j+1 {
-				if a[i] != b[j] {
-					parts = append(parts, changed(name(j), []byte(a[i]), []byte(b[j])))
+				if !bytes.Equal(a[i], b[j]) {
+					c.record(changed(name(j), a[i], b[j]))
 				}
 			}
 			continue
 		}
 		for i := h.oldStart; i < h.oldEnd; i++ {
-			parts = append(parts, Part{Name: name(i), Old: []byte(a[i])})
+			c.record(Part{Name: name(i), Old: a[i]})
 		}
 		for j := h.newStart; j < h.newEnd; j++ {
-			parts = append(parts, Part{Name: name(j), New: []byte(b[j])})
+			c.record(Part{Name: name(j), New: b[j]})
 		}
 	}
 	if endsInNewline(before) != endsInNewline(after) && len(before) > 0 && len(after) > 0 {
 		yesOrNo := map[bool][]byte{true: []byte("yes"), false: []byte("no")}
-		parts = append(parts, changed("final newline", yesOrNo[endsInNewline(before)], yesOrNo[endsInNewline(after)]))
+		c.record(changed("final newline", yesOrNo[endsInNewline(before)], yesOrNo[endsInNewline(after)]))
 	}
-	return parts
 }
 
 func endsInNewline(text []byte) bool { return bytes.HasSuffix(text, []byte("\n")) }
 
-func splitLines(text []byte) []string {
+func splitLines(text []byte) [][]byte {
 	if len(text) == 0 {
 		return nil
 	}
-	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
+	return bytes.Split(bytes.TrimSuffix(text, []byte("\n")), []byte("\n"))
 }
 
 func isContainer(v field.Value) bool { return v.Kind == field.Object || v.Kind == field.List }
@@ -102,15 +134,12 @@ func isContainer(v field.Value) bool { return v.Kind == field.Object || v.Kind =
 // maxDepth is the level below which fields are compared as a whole. Each level parses its content again.
 const maxDepth = 32
 
-// A jsonComparison collects the fields in which two JSON values differ.
-type jsonComparison struct{ parts []Part }
-
-func (c *jsonComparison) compare(path string, before, after field.Value, depth int) {
+// compare collects the fields in which two JSON values differ.
+func (c *comparison) compare(path string, before, after field.Value, depth int) {
 	switch {
-	case bytes.Equal(before.Raw, after.Raw):
-	case before.Kind == field.String && after.Kind == field.String && !bytes.Equal(before.Text(), after.Text()):
-		c.parts = append(c.parts, changed(path, before.Text(), after.Text()))
-	case before.Kind == field.String && after.Kind == field.String && !mayHideDifference(before):
+	case c.budget < 0, bytes.Equal(before.Raw, after.Raw):
+	case before.Kind == field.String && after.Kind == field.String:
+		c.compareStrings(path, before, after)
 	case before.Kind == field.List && after.Kind == field.List && depth < maxDepth:
 		c.compareArrays(path, before, after, depth)
 	case before.Kind == field.Object && after.Kind == field.Object && depth < maxDepth:
@@ -120,23 +149,30 @@ func (c *jsonComparison) compare(path string, before, after field.Value, depth i
 	}
 }
 
-// mayHideDifference reports whether a string contains U+FFFD, which is also how Text shows any unpaired surrogate.
-func mayHideDifference(v field.Value) bool { return bytes.Contains(v.Text(), []byte("\uFFFD")) }
-
-// compareAsText keeps the quotes of strings, so that a change from 1 to "1" is visible.
-func (c *jsonComparison) compareAsText(path string, before, after field.Value) {
-	a, b := field.Compact(before.Raw), field.Compact(after.Raw)
-	if !bytes.Equal(a, b) {
-		c.parts = append(c.parts, Part{Name: path, Old: a, New: b, isJSON: true})
+func (c *comparison) compareStrings(path string, before, after field.Value) {
+	a, b := before.Text(), after.Text()
+	switch {
+	case !bytes.Equal(a, b):
+		c.record(changed(path, a, b))
+	case bytes.Contains(a, []byte("\uFFFD")): // Text also shows any unpaired surrogate this way
+		c.compareAsText(path, before, after)
 	}
 }
 
-func (c *jsonComparison) add(path string, v field.Value) {
-	c.parts = append(c.parts, Part{Name: path, New: textOf(v)})
+// compareAsText keeps the quotes of strings, so that a change from 1 to "1" is visible.
+func (c *comparison) compareAsText(path string, before, after field.Value) {
+	a, b := field.Compact(before.Raw), field.Compact(after.Raw)
+	if !bytes.Equal(a, b) {
+		c.record(Part{Name: path, Old: a, New: b, isJSON: true})
+	}
 }
 
-func (c *jsonComparison) remove(path string, v field.Value) {
-	c.parts = append(c.parts, Part{Name: path, Old: textOf(v)})
+func (c *comparison) add(path string, v field.Value) {
+	c.record(Part{Name: path, New: textOf(v)})
+}
+
+func (c *comparison) remove(path string, v field.Value) {
+	c.record(Part{Name: path, Old: textOf(v)})
 }
 
 func textOf(v field.Value) []byte {
@@ -146,7 +182,10 @@ func textOf(v field.Value) []byte {
 	return field.Compact(v.Raw)
 }
 
-func (c *jsonComparison) compareObjects(path string, before, after field.Value, depth int) {
+func (c *comparison) compareObjects(path string, before, after field.Value, depth int) {
+	if !c.spend(memberCost * (countMembers(before) + countMembers(after))) {
+		return
+	}
 	oldNames, old := membersOf(before)
 	newNames, updated := membersOf(after)
 	if len(oldNames) != len(old) || len(newNames) != len(updated) { // a name is repeated
@@ -167,6 +206,11 @@ func (c *jsonComparison) compareObjects(path string, before, after field.Value, 
 	}
 }
 
+func countMembers(object field.Value) (n int) {
+	field.Members(object.Raw, func(_, _ []byte) { n++ })
+	return n
+}
+
 func membersOf(object field.Value) (names []string, values map[string]field.Value) {
 	values = make(map[string]field.Value)
 	field.Members(object.Raw, func(quotedName, value []byte) {
@@ -178,8 +222,12 @@ func membersOf(object field.Value) (names []string, values map[string]field.Valu
 }
 
 // compareArrays aligns the elements first, so that one insertion does not make all later elements differ.
-func (c *jsonComparison) compareArrays(path string, before, after field.Value, depth int) {
-	a, b := elementsOf(before), elementsOf(after)
+func (c *comparison) compareArrays(path string, before, after field.Value, depth int) {
+	oldCount, newCount := countElements(before), countElements(after)
+	if !c.spend(sliceCost * (oldCount + newCount)) {
+		return
+	}
+	a, b := elementsOf(before, oldCount), elementsOf(after, newCount)
 	value := func(text []byte) field.Value { return field.Value{Kind: field.KindOf(text[0]), Raw: text} }
 	for _, h := range findHunks(a, b) {
 		i, j := h.oldStart, h.newStart
@@ -195,7 +243,15 @@ func (c *jsonComparison) compareArrays(path string, before, after field.Value, d
 	}
 }
 
-func elementsOf(array field.Value) (elements [][]byte) {
+func countElements(array field.Value) (n int) {
+	for range array.Elements() {
+		n++
+	}
+	return n
+}
+
+func elementsOf(array field.Value, count int) [][]byte {
+	elements := make([][]byte, 0, count)
 	for v := range array.Elements() {
 		elements = append(elements, field.Compact(v.Raw))
 	}

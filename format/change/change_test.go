@@ -92,6 +92,32 @@ func TestLargeValuesNeedLittleMemory(t *testing.T) {
 	}
 }
 
+// The screen shows the last of several differences, or says that it does not.
+func TestLaterDifferencesAreNotHidden(t *testing.T) {
+	for _, c := range []struct {
+		open, filler, close string
+		count               int
+		isShown             bool
+	}{
+		{"", "\n1\n", "", 50_000, true},
+		{"[", ",1", "]", 100_000, true},
+		{"", " a ", "", 30_000, true},
+		{"", "\n1\n", "", 500_000, false},
+		{"[", ",1", "]", 500_000, false},
+		{"", " a ", "", 500_000, false},
+		{"", "\x00", "", 1000, false},
+	} {
+		value := func(word string) []byte {
+			return fmt.Appendf(nil, `%s"%s1"%s,"%[2]s2"%[4]s`, c.open, word, strings.Repeat(c.filler, c.count), c.close)
+		}
+		view := plainView(80)
+		screen := strings.Join(view.Lines(view.Parts(value("old"), value("new"))), "\n")
+		if strings.Contains(screen, "new2") != c.isShown || strings.Contains(screen, "only the first difference") == c.isShown {
+			t.Errorf("with %d times %q between two differences, the screen is:\n%s", c.count, c.filler, screen)
+		}
+	}
+}
+
 // Applying the hunks to one sequence gives the other, also beyond maxEdits.
 func TestHunksTurnOneSequenceIntoTheOther(t *testing.T) {
 	r := search.Rand(t)

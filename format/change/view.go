@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format"
-	"kvsh/format/field"
 	"kvsh/format/secret"
 	"kvsh/repl/abbrev"
 )
@@ -20,30 +19,28 @@ type View struct {
 	Removed, Added func(text string) string
 }
 
-// Comparing values takes many times their size in memory, so a terminal shows only the first difference beyond these limits.
+// Comparing values can take many times their size in memory, so a terminal shows only the first difference beyond these limits.
 const (
-	maxComparedSize   = 1 << 20  // bytes of a value that is compared by field or line
-	maxComparedPieces = 20_000   // fields or lines of such a value
-	maxWordwiseSize   = 64 << 10 // bytes of a part that is compared by word
+	baseBudget      = 8 << 20   // bytes of memory for a comparison by field or line, in addition to half the size of the values
+	maxWordwiseSize = 256 << 10 // bytes of a part that is compared by word
 )
 
-// Parts is like the function Parts, but on a terminal a large or binary value is a single part.
+// Parts is like the function Parts, but on a terminal a value is a single part if it is binary or has too many parts.
 func (v *View) Parts(before, after []byte) []Part {
-	if v.Width > 0 && !(isComparable(before) && isComparable(after)) {
-		return []Part{changed("", before, after)}
+	if v.Width == 0 {
+		return Parts(before, after)
 	}
-	return Parts(before, after)
-}
-
-func isComparable(value []byte) bool {
-	if len(value) > maxComparedSize || bytes.IndexByte(value, 0) >= 0 {
-		return false
+	whole := changed("", before, after)
+	if bytes.IndexByte(before, 0) >= 0 || bytes.IndexByte(after, 0) >= 0 {
+		return []Part{whole}
 	}
-	pieces := bytes.Count(value, []byte("\n"))
-	if isContainer(field.Parse(value)) {
-		pieces = max(pieces, bytes.Count(value, []byte(",")))
+	c := comparison{budget: baseBudget + (len(before)+len(after))/2}
+	c.compareValues(before, after)
+	if c.budget < 0 {
+		whole.isTooLarge = true
+		return []Part{whole}
 	}
-	return pieces <= maxComparedPieces
+	return c.parts
 }
 
 // hasWords reports whether one side of a part is a text that may be compared by word.
@@ -108,7 +105,8 @@ func (v *View) appendPart(lines []string, label string, p Part) []string {
 		return append(lines, v.Added("  + "+label+p.text(p.New, room)))
 	}
 	pieces := []Part{p}
-	if _, fits := v.Inline(p, used); !fits && hasWords(p.Old) && hasWords(p.New) {
+	isWordwise := !p.isTooLarge && hasWords(p.Old) && hasWords(p.New)
+	if _, fits := v.Inline(p, used); !fits && isWordwise {
 		pieces = excerpts(p)
 	}
 	for _, piece := range pieces {
@@ -118,6 +116,10 @@ func (v *View) appendPart(lines []string, label string, p Part) []string {
 		}
 		before, after := format.Change(piece.Old, piece.New, room)
 		lines = append(lines, v.Removed("  - "+label+before), v.Added("  + "+label+after))
+		isShortened := strings.HasSuffix(before, "…") || strings.HasSuffix(after, "…")
+		if !isWordwise && isShortened && !secret.Is(p.Old) && !secret.Is(p.New) {
+			lines = append(lines, indent+"(only the first difference is shown)")
+		}
 	}
 	return lines
 }
