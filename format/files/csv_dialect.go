@@ -166,6 +166,7 @@ func (t *csvReader) chooseQuoting() error {
 	case isOwnListing:
 		t.dialect = t.withQuoting("backslash")
 		t.quotingIsGuess = !t.formatGiven && t.escapesAreUnproven()
+		t.isEscapedListing = t.sampleWith(t.dialect).isConclusive
 	default:
 		return t.chooseTSVQuoting()
 	}

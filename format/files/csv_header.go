@@ -207,6 +207,12 @@ func (t *csvReader) readHeader(at int) error {
 	if err := t.setNames(names); err != nil {
 		return err
 	}
+	if t.Header != "" && t.isUnnamedPair() {
+		t.assume("columns taken as key and value")
+		if err := t.setNames([]string{"key", "value"}); err != nil {
+			return err
+		}
+	}
 	if !t.hasNames() {
 		return t.missingColumn(t.headerFlags)
 	}
@@ -221,6 +227,16 @@ func (t *csvReader) readHeader(at int) error {
 	}
 	t.consume(n)
 	return nil
+}
+
+// isUnnamedPair reports whether the table has two columns that are not named key and value, although nothing speaks against
+// reading them that way.
+func (t *csvReader) isUnnamedPair() bool {
+	if len(t.names) != 2 || t.selectsFields() {
+		return false
+	}
+	isOneInPlace := t.key == 0 || t.value == 1
+	return len(t.extra) == 2 || len(t.extra) == 1 && isOneInPlace
 }
 
 // explicitHeaderFlags returns the flags that make every row below the header a record.
@@ -345,13 +361,15 @@ func (t *csvReader) columnWordsAt(at int) (cells []string) {
 // pairHeaders are the headers of two-column tables that could hardly be a setting. The first two are what mysql and psql
 // print above their own settings.
 var pairHeaders = []string{
-	"variable_name,value", "name,setting", "variable_name,variable_value", "id,name", "id,value",
+	"variable_name,value", "name,setting", "id,name", "id,value",
 	"name,value", "variable,value", "setting,value", "parameter,value", "option,value", "property,value",
 }
 
 func isPairHeader(cells []string) bool {
-	header := strings.ToLower(strings.Join(cells, ","))
-	return slices.Contains(pairHeaders, strings.ReplaceAll(header, " ", "_"))
+	header := strings.ReplaceAll(strings.ToLower(strings.Join(cells, ",")), " ", "_")
+	stem, _, _ := strings.Cut(header, "_") // as in option_name and option_value, or meta_key and meta_value
+	hasCommonStem := header == stem+"_name,"+stem+"_value" || header == stem+"_key,"+stem+"_value"
+	return hasCommonStem || slices.Contains(pairHeaders, header)
 }
 
 // trimRow strips the line ending and any leading byte order mark from the text of a row.

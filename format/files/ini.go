@@ -19,7 +19,8 @@ import (
 //
 // A name without a value gets an empty value. A setting above the first section has its bare name as the key. Quotes,
 // and a ; or # after a value, are part of the value. So is a backslash at the end of a line. systemd and Git would continue
-// the value in the next line, but a Windows directory also ends that way, so that only earns a warning.
+// the value in the next line, but a Windows directory also ends that way, so that only earns a warning. There is none
+// if the value looks like such a directory and the next line like a new setting or section.
 func (m *Importer) readINI() error {
 	var (
 		prefix     []byte
@@ -67,7 +68,7 @@ func (m *Importer) readINI() error {
 			pending.Value = append(append(pending.Value, bytes.Repeat(lineFeed, blankLines+1)...), text...)
 			blankLines, endsInBackslash = 0, isEscaped(text)
 		default:
-			if endsInBackslash && blankLines == 0 {
+			if endsInBackslash && blankLines == 0 && !(windowsDirectory().Match(pending.Value) && startsINIEntry(text)) {
 				cut++
 				firstCut = cmp.Or(firstCut, m.lineNumber())
 			}
@@ -99,4 +100,13 @@ func (m *Importer) readINI() error {
 		}
 		m.consume(len(line) + 1)
 	}
+}
+
+// windowsDirectory matches a value that ends in a directory such as C:\temp\, \\server\team\, %APPDATA%\ or .\logs\.
+var windowsDirectory = lazyRegexp(`(?:\b[A-Za-z]:|^\\\\[\w.-]+|%\w+%|^\.\.?)(?:\\.*\S)?\\$`)
+
+// startsINIEntry reports whether a line is plainly a section or a setting, and not the rest of a command or a list.
+func startsINIEntry(text []byte) bool {
+	isSetting := bytes.Contains(text, []byte("=")) || bytes.Contains(text, []byte(": "))
+	return text[0] == '[' || isSetting && text[0] != '-'
 }

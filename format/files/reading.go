@@ -84,15 +84,23 @@ func (m *Importer) guessCounted(n int64, noun, treatment string) {
 	m.isDoubtful = m.isDoubtful || n > 0
 }
 
-// windowsPath matches the start of a path such as D:\temp or \\server\team whose backslashes are not escaped.
-var windowsPath = lazyRegexp(`\b[A-Za-z]:\\\w\w|[\t =]\\\\\w[\w.-]*\\\w\w`)
+// These match the start of a path such as D:\temp or \\server\team whose backslashes are not escaped. A line of prose can
+// end in "Plan B:", so \n counts only before a lower-case letter, and only if the path starts a value or has a second folder.
+var (
+	drivePath   = lazyRegexp(`\b[A-Za-z]:(?:\\n[a-z]\w*)?\\[^\Wn]\w|(?:^|[\t,;"=:] ?)[A-Za-z]:\\n[a-z]`)
+	networkPath = lazyRegexp(`[\t =]\\\\\w[\w.-]*\\(?:[^\Wn]\w|n[a-z])`)
+)
 
 // findWindowsPath remembers the first line in which escapes are decoded in what looks like a Windows path. text is the
 // current record before decoding.
 func (m *Importer) findWindowsPath(text []byte) {
 	// The regular expression is too slow for every record. It cannot match without one of these strings.
 	mayMatch := slices.ContainsFunc([]string{`:\`, "\t\\\\", ` \\`, `=\\`}, func(s string) bool { return bytes.Contains(text, []byte(s)) })
-	if m.windowsPathLine == 0 && mayMatch && windowsPath().Match(text) {
+	if m.windowsPathLine > 0 || !mayMatch {
+		return
+	}
+	// In a listing, the doubled backslash that seems to prove the escapes can itself be the start of a network path.
+	if networkPath().Match(text) || !m.isEscapedListing && drivePath().Match(text) {
 		m.windowsPathLine = m.lineNumber()
 	}
 }

@@ -77,7 +77,28 @@ func TestReading(t *testing.T) {
 		{
 			ImportOptions{},
 			"db_user\tuser\nport\t5432\n", "db_user=user port=5432",
-			"read as TSV: tab, no header, first row (db_user, user) stored although it may be a header (see --header), Excel quotes",
+			"read as TSV: tab, no header, first row (db_user, user) stored although it may be a header (see --header), Excel quotes (doubtful)",
+		},
+		{
+			ImportOptions{},
+			"option_name\toption_value\nblogname\tAda\n", "blogname=Ada",
+			"read as TSV: tab, header in line 1 (option_name, option_value), which may be a record (see --header), Excel quotes (doubtful)",
+		},
+		{
+			ImportOptions{Header: "1"},
+			"username\temail\nada\tada@x.org\n", "ada=ada@x.org",
+			"read as TSV: tab, header in line 1 (username, email), Excel quotes, columns taken as key and value",
+		},
+		{
+			ImportOptions{Header: "1"},
+			"name,value\nada,1\n", "ada=1",
+			"read as CSV: comma, header in line 1 (name, value), Excel quotes, columns taken as key and value",
+		},
+		{ImportOptions{}, "[a]\nroot=C:\\temp\\\nshare=\\\\nas\\team\\\n[b]\nx=1\n", `a.root=C:\temp\ a.share=\\nas\team\ b.x=1`, "read as INI"},
+		{
+			ImportOptions{},
+			"[a]\nrun=C:\\app \\\nx=1\ndir=C:\\temp\\\nlogs\n", `a.run=C:\app \ a.x=1 a.dir=C:\temp\ a.logs=`,
+			"read as INI: 2 lines after a final backslash not joined to the value above (first in line 3; indent it to join it) (doubtful)",
 		},
 		{
 			ImportOptions{},
@@ -141,7 +162,8 @@ func TestLateAmbiguousField(t *testing.T) {
 func TestWindowsPathIsDoubtful(t *testing.T) {
 	table := "id\tpath\n1\ta\\\\b\n" + strings.Repeat("1\tplain\n", 2*sampleRows) + "2\t"
 	for path, isUnescaped := range map[string]bool{
-		`D:\temp\new`: true, `see c:\reports`: true, `\\server\team`: true,
+		`D:\temp\new`: true, `see c:\reports`: true, `\\server\team`: true, `C:\new`: true, `run C:\nginx\temp`: true,
+		`Q:\nWhat is it`: false, `Plan B:\nretry`: false,
 		`D:\\temp\\new`: false, `\\\\server\\team`: false, `Dear Ada:\nthanks`: false, `a:\n  b`: false,
 	} {
 		for _, test := range []struct {
@@ -158,6 +180,20 @@ func TestWindowsPathIsDoubtful(t *testing.T) {
 			if strings.HasSuffix(said, "(doubtful)") != want {
 				t.Errorf("import of %s with %+v says %q, want a doubt: %v", path, test.o, said, want)
 			}
+		}
+	}
+}
+
+// A listing that escapes its backslashes has no unescaped drive path, whatever follows a colon.
+func TestWindowsPathInListing(t *testing.T) {
+	for file, want := range map[string]bool{
+		"a\tPlan B:\\nretry\nb\ta\\\\b\n":  false,
+		"a\tA:\\nyes B:\\tno\nb\ta\\\\b\n": false,
+		"a\tC:\\temp\n":                    true,
+		"a\t\\\\nas\\temp\n":               true,
+	} {
+		if _, said := importSaying(t, file, ImportOptions{}); strings.HasSuffix(said, "(doubtful)") != want {
+			t.Errorf("import of %q says %q, want a doubt: %v", file, said, want)
 		}
 	}
 }
