@@ -102,7 +102,6 @@ type Operand struct {
 	isSpan     bool
 	begin, end time.Time // end is exclusive
 	numberLike bool      // it is neither, but begins like a number or a time: 1,000, $5, 11/3/2026
-	isID       bool      // see looksLikeID
 	nullLike   bool      // NULL, None, nil or undefined, which are only text
 	boolLike   bool      // true or false in any case
 	value      scalar    // the value that is being compared
@@ -128,7 +127,6 @@ func NewOperand(text string, quoting Quoting) *Operand {
 	unsigned := bytes.TrimLeft(o.text, "+-.$€£¥ ")
 	startsWithDigit := len(unsigned) > 0 && isDigit(unsigned[0])
 	o.numberLike = !o.isNumber && !o.isSpan && (startsWithDigit || Misorders(o.text))
-	o.isID = looksLikeID(o.text) && !isMonthAndDigits(o.text)
 	return o
 }
 
@@ -228,9 +226,10 @@ func (o *Operand) compare(s *scalar) (order int, doubt Doubt) {
 		return 0, Incomparable
 	case s.class != TextClass:
 		doubt = AsText
-	case o.isID && len(s.text) == len(o.text) && looksLikeID(s.text): // IDs of one length are meant to sort as text
 	case o.numberLike && Misorders(s.text), o.startsWithDigit() && !sameShape(s.text, o.text):
-		doubt = TextOrder
+		if !areIDs(s.text, o.text) {
+			doubt = TextOrder
+		}
 	}
 	return bytes.Compare(s.text, o.text), doubt
 }

@@ -70,16 +70,44 @@ func sameShape(a, b []byte) bool {
 	return !continuesNumber
 }
 
-// looksLikeID reports whether text could be a ULID or a hash: it has at least eight ASCII letters and digits, and nothing else.
-func looksLikeID(text []byte) bool {
-	isOther := func(c byte) bool { return !isDigit(c) && !isLetter(rune(c)) }
-	return len(text) >= 8 && !slices.ContainsFunc(text, isOther)
+// The least lengths of an ID, and of an ID that is too long to be a counter, so that its prefix also makes a range.
+const (
+	minIDLength     = 8
+	minLongIDLength = 20
+)
+
+// areIDs reports whether a value and an operand could be ULIDs or hashes, which are meant to sort as text.
+func areIDs(value, operand []byte) bool {
+	isAsLong := len(value) == len(operand) && len(value) >= minIDLength
+	isLonger := len(value) > len(operand) && len(value) >= minLongIDLength
+	if !isAsLong && !isLonger || !isAlphanumeric(operand) || !isAlphanumeric(value) {
+		return false
+	}
+	return !hasOnlyWords(operand) || !hasOnlyWords(value) // one hash can look like a size by chance
 }
 
-// isMonthAndDigits tells a date such as Dec052026 from a hash such as dec05f26.
-func isMonthAndDigits(text []byte) bool {
-	rest := bytes.TrimLeftFunc(text, isLetter)
-	return startsWithMonth(text) && digitsEnd(rest, 0) == len(rest)
+func isAlphanumeric(text []byte) bool {
+	return !slices.ContainsFunc(text, func(c byte) bool { return !isDigit(c) && !isLetter(rune(c)) })
+}
+
+// unitWords are the units that can be mistaken for hexadecimal digits, or that occur together in one amount.
+var unitWords = strings.Fields("b kb mb gb tb y mo w d h hr m min s sec ms year month week day hour minute second")
+
+// hasOnlyWords reports whether the letters among the digits of text make it a date, a version or an amount, as in 15Dec2026,
+// 1beta10, 900KiB or 1h30m.
+func hasOnlyWords(text []byte) bool {
+	words := bytes.FieldsFunc(text, func(r rune) bool { return !isLetter(r) })
+	if len(words) == 1 && len(bytes.Trim(words[0], "abcdefABCDEF")) > 0 {
+		return true
+	}
+	for _, word := range words {
+		lower := strings.ToLower(string(word))
+		isUnit := slices.Contains(unitWords, lower) || slices.Contains(unitWords, strings.TrimSuffix(lower, "s"))
+		if !isUnit && !startsWithMonth(word) {
+			return false
+		}
+	}
+	return true
 }
 
 func isLetter(r rune) bool { return r|0x20 >= 'a' && r|0x20 <= 'z' }

@@ -23,6 +23,11 @@ var changeMutants = []mutant{
 		tests: "^TestScripts$",
 	},
 	{
+		name: "changes: del refuses 0= by itself", promise: "a condition that tests nothing deletes nothing", file: "cmd/internal/query/findings.go",
+		old: " && slices.ContainsFunc(w.all, isOther)", new: " && (true || isOther(c))",
+		tests: "^TestScripts$",
+	},
+	{
 		name: "changes: undo --author keeps later writes", promise: "another author's write is never overwritten", file: "engine/history/author.go",
 		old: "if !isByAuthor(&newest) {", new: "if !isByAuthor(&newest) && false {",
 		tests: "^TestUndoAuthorAgainstModel$",

@@ -43,6 +43,7 @@ func (f *findings) observe(v field.Value, doubt field.Doubt) {
 type problem struct {
 	text, hint string
 	unsafe     bool // the condition may have selected keys that the user did not mean
+	level      notice.Level
 }
 
 // problems returns the problems of all conditions.
@@ -50,18 +51,25 @@ func (w *Conditions) problems() (all []problem) {
 	for _, c := range w.all {
 		// A field that no value has is unsafe, because with != it would select every key.
 		switch name := quote.Word(c.name); {
-		case c.findings.seen || c.excludesArrays():
+		case w.hasKnownField(c):
 			all = append(all, c.problems()...)
 		case w.skippedSecrets:
-			all = append(all, problem{"no plain value has the field " + name, secretsHint, true})
+			all = append(all, problem{text: "no plain value has the field " + name, hint: secretsHint, unsafe: true})
 		default:
-			all = append(all, problem{"no value has the field " + name, fieldHint(c.name), true})
+			all = append(all, problem{text: "no value has the field " + name, hint: fieldHint(c.name), unsafe: true})
 		}
 	}
 	if w.shapes.areMixed() {
 		all = append(all, w.shapes.problem())
 	}
 	return all
+}
+
+// hasKnownField reports whether some value has the field of c. The condition 0= needs no such value if it only narrows
+// another condition. By itself it would select every key.
+func (w *Conditions) hasKnownField(c *condition) bool {
+	isOther := func(other *condition) bool { return !other.excludesArrays() }
+	return c.findings.seen || c.excludesArrays() && slices.ContainsFunc(w.all, isOther)
 }
 
 func (c *condition) problems() (all []problem) {
@@ -286,14 +294,14 @@ func (sel *Selector) warn(s *session.Session) {
 		problems = append(problems, sel.summary.shapes.problem())
 	}
 	for _, p := range problems {
-		s.Note(p.text)
-		s.Note("hint: " + p.hint)
+		s.Tell(notice.Notice{Level: p.level, Text: p.text})
+		s.Tell(notice.Notice{Level: p.level, Text: "hint: " + p.hint})
 	}
 }
 
 // ExplainEmpty tells a person that no value met the conditions, unless a warning will give a better reason.
 func (sel *Selector) ExplainEmpty(s *session.Session) {
-	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return !c.findings.seen && !c.excludesArrays() }) {
+	if sel.Where != nil && !slices.ContainsFunc(sel.Where.all, func(c *condition) bool { return !sel.Where.hasKnownField(c) }) {
 		s.Tell(notice.Tip("no value with " + sel.Where.String()))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/format/field"
 )
@@ -55,12 +56,13 @@ func (s *shapes) areMixed() bool { return s.hasObject && s.arrayKey != "" }
 func (s *shapes) problem() problem {
 	return problem{
 		text:   "the selected values include both objects and arrays, such as the array in key " + quote.Word(s.arrayKey),
-		hint:   "add -w 0= to select only the objects, or -w '0!=' to select only the arrays",
+		hint:   "add -w 0= to leave out the arrays, or -w '0!=' to select only the arrays",
 		unsafe: true,
+		level:  notice.LevelAlert, // a sum may have counted everything twice
 	}
 }
 
-// excludesArrays reports whether c is the condition 0= from that hint. It is no mistake if no value has the field 0.
+// excludesArrays reports whether c is the condition 0= from that hint.
 func (c *condition) excludesArrays() bool {
 	return c.name == "0" && c.operator == "=" && !c.negated && c.terms[0].text == ""
 }
