@@ -130,9 +130,9 @@ func removeChecksum(path string) error {
 	return nil
 }
 
-// Remove removes a snapshot and its checksum file, if it has one.
+// Remove removes a snapshot and its checksum file, if it has one. Whoever wrote that file, it can only fail from now on.
 func Remove(path string) error {
-	if err := os.Remove(path); err != nil || !HasChecksum(path) {
+	if err := os.Remove(path); err != nil {
 		return err
 	}
 	return removeChecksum(path)
