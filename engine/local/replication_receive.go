@@ -35,6 +35,7 @@ type Received struct {
 // copy is on, so nobody else can write to it. If replace is set, Receive makes a new copy. The database at path
 // stays there until the copy has everything that the other one had when the stream began, and is kept after that.
 // The same happens without replace if the copy is so far behind that the other database no longer has the changes it lacks.
+// Of the copies that were replaced for that reason alone, Receive keeps only the latest, unless they keep history for longer.
 //
 // If the other database keeps its history longer than the copy, Receive raises the copy's history.keep.
 //
@@ -97,8 +98,9 @@ type receiver struct {
 	id      [16]byte // of the database
 	sum     uint32   // of the stream so far
 
-	replaced     commitID      // the newest commit of the copy that renewCopy replaces
-	replacedKeep time.Duration // and its history.keep
+	replaced    commitID           // the newest commit of the copy that renewCopy replaces
+	replacedMan *manifest.Manifest // and its manifest; nil if there is no such copy
+	senderKeep  time.Duration      // the history.keep in the snapshot of a new copy
 
 	db           *DB                 // nil: there is no copy yet
 	newest       engine.Rev          // of db
@@ -192,7 +194,7 @@ func (r *receiver) renewCopy(ctx context.Context, snapshot *bufio.Reader, sender
 		return "", err
 	}
 	r.replaced, err = r.db.commitID(base, r.newest)
-	r.replacedKeep = keepIn(base.Man)
+	r.replacedMan = base.Man.Clone()
 	base.Release()
 	if err != nil {
 		return "", err
@@ -205,7 +207,11 @@ func (r *receiver) renewCopy(ctx context.Context, snapshot *bufio.Reader, sender
 	if err != nil {
 		return "", err
 	}
-	return r.createCopy(ctx, snapshot, senderNewest)
+	kept, err = r.createCopy(ctx, snapshot, senderNewest)
+	if err == nil && kept != "" {
+		r.removeOlderReplica(kept)
+	}
+	return kept, err
 }
 
 // isDiscardedBy reports whether the commit was made before a restore, and has a revision that the restored database used again.
@@ -250,12 +256,18 @@ func (r *receiver) createCopy(ctx context.Context, snapshot io.Reader, senderNew
 		if r.replaced.isDiscardedBy(manifest.ProvenanceIn(man.Settings).Restored) {
 			return r.divergedError(r.replaced.rev)
 		}
-		if r.replacedKeep > keepIn(man) {
-			if err := storeSetting(man, Setting{Name: setting.Keep, Value: keepText(r.replacedKeep)}); err != nil {
-				return err
-			}
-		}
+		r.senderKeep = keepIn(man)
 		man.Set(setting.Replica, "on")
+		old := r.replacedMan
+		if old == nil {
+			return nil
+		}
+		if isMerelyBehind(old, man) {
+			man.Set(settingBehind, replicaState(old, r.replaced.rev))
+		}
+		if keepIn(old) > r.senderKeep {
+			return storeSetting(man, Setting{Name: setting.Keep, Value: keepText(keepIn(old))})
+		}
 		return nil
 	}
 	fill := func(path string) error { return r.fillNewCopy(ctx, path, senderNewest) }
