@@ -175,6 +175,8 @@ var lifeEvents = map[string]func(*backupLife){
 			l.run(fmt.Sprintf("%s set test %d", path, i))
 			l.run(path + " snapshot save $BACKUPS --keep 1")
 		}
+		time.Sleep(time.Minute)
+		l.run(l.jobs["save"]) // until then, the copy looks like a move, and restore asks
 		l.drill()
 	},
 	"the backup disk is full": func(l *backupLife) {

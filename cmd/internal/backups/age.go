@@ -51,7 +51,11 @@ func CheckAge(place string, intact []Backup, maxAge time.Duration) (n Notices, _
 
 // CheckAgeOf returns an error unless there is a current backup of db, which is at path.
 func CheckAgeOf(ctx context.Context, db *local.DB, path, place string, intact []Backup, maxAge time.Duration) error {
-	now, d := time.Now(), Identify(path)
+	now := time.Now()
+	d, err := Identify(path).WithLog(ctx, db)
+	if err != nil {
+		return err
+	}
 	own := d.Own(intact)
 	abandoned := d.abandoned(own)
 	var usable []Backup
@@ -59,7 +63,7 @@ func CheckAgeOf(ctx context.Context, db *local.DB, path, place string, intact []
 	for _, b := range intact {
 		origin := d.Origin(ctx, db, own, &b)
 		switch {
-		case origin == ThisDatabase, origin == OtherCopy && wasUpToDate(ctx, db, b):
+		case origin == ThisDatabase && own.has(&b), origin != OtherDatabase && !own.has(&b) && wasUpToDate(ctx, db, b):
 			usable = append(usable, b)
 		case abandoned.has(&b): // the job has run, and a restore has come after it
 			usable = append(usable, b)

@@ -164,6 +164,21 @@ func (b *Backup) MayBeNewerThan(other Backup) bool {
 	return !saved.Before(other.Created.Truncate(time.Second))
 }
 
+// isDamaged reports whether the file could be read, but is not an intact snapshot.
+func (b *Backup) isDamaged() bool {
+	return errors.Is(b.Err, engine.ErrDamaged) || errors.Is(b.Err, backup.ErrNoSnapshot)
+}
+
+// isNamedBefore reports whether the name of b says that it is an earlier backup of the same database as other.
+func (b *Backup) isNamedBefore(other Backup) bool {
+	name, saved := parseSavedName(b.Path)
+	otherName, otherSaved := parseSavedName(other.Path)
+	if otherName == "" {
+		otherName, otherSaved = name, other.Created.Truncate(time.Second)
+	}
+	return name != "" && name == otherName && saved.Before(otherSaved) && !isFuture(otherSaved)
+}
+
 // hasPlainOriginal reports whether b is NAME.age beside a file NAME, which speaks for it.
 func (b *Backup) hasPlainOriginal() bool {
 	original, ok := strings.CutSuffix(b.Path, ".age")

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +15,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
-	"kvsh/engine"
-	"kvsh/engine/backup"
+	"kvsh/engine/local"
 	"kvsh/engine/vfs"
 )
 
@@ -26,6 +26,8 @@ type Request struct {
 	Replace bool
 	For     []string // the databases whose series is wanted, in the order of preference
 	Keys    []string // the flags that select keys, as they were typed
+
+	AsTyped func(words ...string) string // formats a command for a hint
 }
 
 // Command returns a restore command with the same flags for another backup.
@@ -69,38 +71,111 @@ func Newest(dir string, o *Request) (Backup, error) {
 	if err != nil {
 		return Backup{}, err
 	}
-	return newestOf(o.candidates(all), dir, o)
+	return o.choose(all, dir)
+}
+
+// choose returns the snapshot to restore among those of a directory.
+func (o *Request) choose(all []Backup, dir string) (Backup, error) {
+	candidates, doubt := o.candidates(all)
+	newest, err := newestOf(candidates, dir, o)
+	return newest, cmp.Or(err, doubt)
 }
 
 // candidates narrows the snapshots of a directory to the series of the requested database. If it has none, as on a new
-// machine, candidates returns the current series with its name, or else all current ones.
-func (o *Request) candidates(all []Backup) []Backup {
+// machine, candidates returns the current series with its name, or else all current ones. doubt is the result of checkSite.
+func (o *Request) candidates(all []Backup) (_ []Backup, doubt error) {
 	current := currentSeries(all)
 	for _, path := range o.For {
-		d := Identify(path)
+		d, release := identifyWithLog(path)
+		defer release()
 		own := d.Own(all)
 		if own == nil {
 			continue
 		}
+		t := timelineOf(all, d)
 		// The user has to choose if the data may really be in a lost database, or on a newer machine.
 		wanted := append(slices.Clone(own), d.predecessor(all, own))
 		for _, s := range current {
-			if s.supersedes(own) {
+			if s.supersedes(own, t) {
 				wanted = append(wanted, s[0])
 			}
 		}
-		return withUnreadable(all, d.Name, wanted.has)
+		return withUnreadable(all, d.Name, wanted.has), o.checkSite(d, own, all, t)
 	}
 	for _, path := range o.For {
 		name := dbpath.Name(path)
 		hasName := func(b Backup) bool { return b.Name == name && name != "" }
 		if slices.ContainsFunc(all, hasName) {
 			named := slices.DeleteFunc(current, func(s Series) bool { return !slices.ContainsFunc(s, hasName) })
-			return withUnreadable(all, name, slices.Concat(named...).has)
+			return withUnreadable(all, name, slices.Concat(named...).has), nil
 		}
 	}
 	wanted := slices.Concat(current...)
-	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Err == nil && !wanted.has(&b) })
+	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Err == nil && !wanted.has(&b) }), nil
+}
+
+// identifyWithLog is Identify followed by WithLog, if the database can be opened.
+func identifyWithLog(path string) (d Database, release func()) {
+	d = Identify(path)
+	if d.Source == "" {
+		return d, func() {}
+	}
+	db, err := local.Open(path, local.Options{ReadOnly: true})
+	if err != nil {
+		return d, func() {}
+	}
+	d, _ = d.WithLog(context.Background(), db) // a damaged database is a common reason for a restore
+	return d, func() { db.Close() }
+}
+
+// checkSite returns an error if the wanted data may have been saved from another site than the database's last one. A move looks
+// the same as a fresh test copy until the original saves again, and a lost database could have been either of two twins.
+func (o *Request) checkSite(d Database, own Series, all []Backup, t timeline) error {
+	own = slices.DeleteFunc(slices.Clone(own), o.isLater)
+	if len(own) == 0 {
+		return nil
+	}
+	last := own[max(slices.IndexFunc(own, d.isAtLocationOf), 0)]
+	isInPlace := d.isAtSiteOf(last)
+	if isInPlace && d.follows == nil {
+		return nil // the database is damaged, not gone
+	}
+	for _, b := range latestSavedFirst(all) {
+		if b.DatabaseID() != last.DatabaseID() || b.site() == last.site() || o.isLater(b) {
+			continue
+		}
+		isTwin := d.isAtLocationOf(b) && t.areConcurrent(b.site(), last.site())
+		switch {
+		case isTwin && !isInPlace:
+			return o.choiceError(last, b, "%s and %s are of two databases that were in use at the same time, with one host name and path")
+		case d.mayHaveMovedTo(b, last, own, t):
+			return o.choiceError(last, b, "after %s, the backups continue elsewhere with %s: either the database was moved, or that is a copy")
+		}
+	}
+	return nil
+}
+
+// mayHaveMovedTo reports whether b may be what became of the database after the snapshot last.
+func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
+	isLater := b.Stamp > last.Stamp && b.Created.After(t.spans[last.site()].last)
+	switch {
+	case !isLater, t.separates(own, &b):
+		return false
+	case own.has(&b): // restore would take b, although it may be of a clone
+		return b.Path == own[0].Path && !d.Continues(b)
+	case b.Source == last.Source && !b.Continues(last):
+		return false // a copy of an older state
+	case d.isAtSiteOf(last) && b.Provenance.Restored != last.Provenance.Restored && !b.isRestoredFrom(last):
+		return false // the database is still here, and has changes that the restored copy never had
+	}
+	wasWrittenSince := d.lastUse.After(t.spans[b.site()].first)
+	return !wasWrittenSince || sameDirectory(&d.Backup, &b)
+}
+
+// choiceError asks the user to choose between two snapshots, which the message names.
+func (o *Request) choiceError(first, second Backup, message string) error {
+	hint := "restore the first one:\n      " + o.AsTyped(o.Command(first.Path)...) + "\n      or the second one"
+	return exit.Refusedf(message, first, second).WithHint(hint, o.Command(second.Path)...)
 }
 
 // withUnreadable returns the wanted backups, and the unreadable files that could belong to a database with that name.
@@ -117,7 +192,7 @@ func withUnreadable(all []Backup, name string, isWanted func(*Backup) bool) []Ba
 type survey struct {
 	newest  Backup // the newest intact state up to the requested moment
 	rival   Backup // the newest state of another series or history
-	damaged Backup // the damaged file with the latest name
+	damaged Backup // the damaged file with the latest name, unless that name dates it before newest
 	later   Backup // the earliest state after the requested moment
 
 	isOneSeries bool // rival is in the series of newest
@@ -138,10 +213,9 @@ func surveyOf(all []Backup, o *Request) (v survey, err error) {
 	}
 	for _, b := range all {
 		isOldAndLocked := errors.Is(b.Err, ErrLocked) && (b.hasPlainOriginal() || v.newest.Path != "" && !b.MayBeNewerThan(v.newest))
-		isDamaged := errors.Is(b.Err, engine.ErrDamaged) || errors.Is(b.Err, backup.ErrNoSnapshot)
 		switch {
-		case b.Err == nil, isOldAndLocked:
-		case !isDamaged:
+		case b.Err == nil, isOldAndLocked, b.isDamaged() && b.isNamedBefore(v.newest):
+		case !b.isDamaged():
 			return v, unreadable(b, b.Err)
 		case b.Path > v.damaged.Path:
 			v.damaged = b
@@ -208,9 +282,6 @@ func (v *survey) rivalError(dir string, o *Request) error {
 
 func (v *survey) damagedError(o *Request) error {
 	text := fmt.Sprintf("%s is damaged and may be newer than %s", v.damaged.Path, v.newest)
-	if v.damaged.Name != "" && v.damaged.Name == v.newest.Name && v.damaged.Path < v.newest.Path {
-		text += "; its name says that it is older, but the clock may have been wrong"
-	}
 	return &exit.Error{
 		Code: exit.Damaged, Err: v.damaged.Err, Msg: text,
 		Hint: "restore the newest intact state", Next: o.Command(v.newest.Path),
@@ -245,7 +316,7 @@ func Choose(ctx context.Context, dir string, o *Request, keys *Keys) (Source, No
 		return Source{}, nil, err
 	}
 	UnlockAll(ctx, all, keys)
-	chosen, err := newestOf(o.candidates(all), dir, o)
+	chosen, err := o.choose(all, dir)
 	if err == nil {
 		err = WithPath(chosen.Path, chosen.Unusable(ctx))
 	}
@@ -281,6 +352,9 @@ func explainChoice(chosen Backup, all []Backup, dir string, o *Request) (n Notic
 	for _, b := range slices.Backward(all) {
 		if errors.Is(b.Err, ErrLocked) {
 			n.notef("skipped %s: kvsh cannot decrypt it, and it seems to be older or of another database", b.Path)
+		}
+		if b.isDamaged() && b.isNamedBefore(chosen) {
+			n.warnf("skipped %s: it is damaged, and its name says that it is older", b.Path)
 		}
 		if b.Err != nil || !b.Created.After(chosen.Created) || b.Source == chosen.Source && b.Stamp == chosen.Stamp {
 			continue

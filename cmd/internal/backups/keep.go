@@ -82,13 +82,46 @@ func (rules KeepRules) kept(moments []time.Time) []bool {
 	return keep
 }
 
-// unwanted returns the snapshots of the database's series that the rules do not keep. Only files that "snapshot save" has
-// named and written for this path count. The snapshots that a restore has abandoned count separately, so that the restored
-// database never displaces the only file with the later changes.
+// unkept returns the snapshots that the rules do not keep.
+func (rules KeepRules) unkept(history Series) (unkept []Backup) {
+	moments := make([]time.Time, len(history))
+	for i := range history {
+		moments[i] = history[i].Created.Local()
+	}
+	for i, keep := range rules.kept(moments) {
+		if !keep {
+			unkept = append(unkept, history[i])
+		}
+	}
+	return unkept
+}
+
+// unwanted returns the snapshots of the database's series that the rules do not keep. The snapshots that a restore has
+// abandoned count separately, so that the restored database never displaces the only file with the later changes.
 func (d Database) unwanted(own Series, rules KeepRules) (unwanted []Backup) {
 	if rules == nil {
 		return nil
 	}
+	mayPrune := d.mayPrune(own)
+	abandoned := d.abandoned(own)
+	continued := slices.DeleteFunc(slices.Clone(own), func(b Backup) bool { return abandoned.has(&b) })
+	for _, history := range []Series{continued, abandoned} {
+		history = slices.DeleteFunc(history, func(b Backup) bool { return !mayPrune(b) })
+		unwanted = append(unwanted, rules.unkept(history)...)
+	}
+	return unwanted
+}
+
+// Files from another site may be of a twin or a clone that is still in use. Its next backup will show that, so pruning waits
+// until the site has been silent for this long.
+const (
+	day              = 24 * time.Hour
+	waitForDirectory = 2 * day  // another database directory at this path
+	waitForPath      = 30 * day // this directory at another path
+)
+
+// mayPrune returns a function that reports whether --keep applies to a snapshot in the database's series.
+func (d Database) mayPrune(own Series) func(Backup) bool {
 	// The clone of a virtual machine has the same directory on another host. A third name shows that the names mean
 	// nothing, as in a container.
 	otherHosts := make(map[uint64]bool)
@@ -99,25 +132,28 @@ func (d Database) unwanted(own Series, rules KeepRules) (unwanted []Backup) {
 	}
 	mayBeClone := func(b Backup) bool { return len(otherHosts) == 1 && otherHosts[b.Provenance.Location.Host] }
 
-	abandoned := d.abandoned(own)
-	continued := slices.DeleteFunc(slices.Clone(own), func(b Backup) bool { return abandoned.has(&b) })
-	for _, history := range []Series{continued, abandoned} {
-		history = slices.DeleteFunc(history, func(b Backup) bool {
-			isRepacked := b.Encoding != Plain && b.Recipients == ""
-			return isRepacked || b.Name != d.Name || !d.hasPathOf(b) || mayBeClone(b)
-		})
-		moments := make([]time.Time, len(history))
-		for i := range history {
-			moments[i] = history[i].Created.Local()
-		}
-		for i, keep := range rules.kept(moments) {
-			if !keep {
-				unwanted = append(unwanted, history[i])
-			}
-		}
+	directoryOf := func(b *Backup) site { return b.site().directory() }
+	pathOf := func(b *Backup) uint64 { return b.Provenance.Location.Path }
+	lastRunOfDirectory, lastRunAtPath := lastRuns(own, directoryOf), lastRuns(own, pathOf)
+	newestAtPath := make(map[uint64]string)
+	for _, b := range slices.Backward(own) {
+		newestAtPath[pathOf(&b)] = b.Path
 	}
-	return unwanted
+	return func(b Backup) bool {
+		switch {
+		case b.isRepacked(), b.Name != d.Name, mayBeClone(b):
+			return false
+		case !sameDirectory(&d.Backup, &b):
+			return d.hasPathOf(b) && isSilent(lastRunOfDirectory[directoryOf(&b)], waitForDirectory)
+		case !d.hasPathOf(b):
+			return b.Path != newestAtPath[pathOf(&b)] && isSilent(lastRunAtPath[pathOf(&b)], waitForPath)
+		}
+		return true
+	}
 }
+
+// isRepacked reports whether the user has compressed or encrypted the file.
+func (b *Backup) isRepacked() bool { return b.Encoding != Plain && b.Recipients == "" }
 
 // abandoned returns the snapshots of the database's series that have changes which a later restore has discarded.
 func (d Database) abandoned(own Series) (abandoned Series) {

@@ -61,9 +61,17 @@ func parseSavedName(path string) (name string, saved time.Time) {
 	return stem[:i], saved
 }
 
-// freeName returns a path for a backup that is saved now. If there is one of this second, it gets the next second.
+// freeName returns a path for a backup that is saved now. If there is one of this second or just after it, it gets the next
+// second, so that the names are in the order of the saves.
 func freeName(dir, name string, isEncrypted bool) string {
-	for t := time.Now().UTC(); ; t = t.Add(time.Second) {
+	start := time.Now().UTC()
+	paths, _ := backupPaths(dir) // the save reports a directory that cannot be used
+	for _, path := range paths {
+		if other, saved := parseSavedName(path); other == name && saved.After(start) && !isFuture(saved) {
+			start = saved
+		}
+	}
+	for t := start; ; t = t.Add(time.Second) {
 		path := filepath.Join(dir, name+t.Format(TimeLayout)+Suffix)
 		_, err := os.Lstat(path)
 		_, packedErr := os.Lstat(path + ".gz")

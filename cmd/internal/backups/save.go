@@ -28,6 +28,8 @@ type Job struct {
 	To     Recipients    // nil: do not encrypt
 	Wait   time.Duration // for another job in Dir
 	DryRun bool
+
+	ListCommand string // "snapshot ls" for Dir, as the user would type it
 }
 
 // Run saves a snapshot unless nothing has changed since the last one. It cleans up before it saves, because the disk may be
@@ -45,10 +47,11 @@ func (j Job) Run(ctx context.Context) (Notices, error) {
 
 	r := &run{Job: j, database: Identify(j.Path)}
 	r.database.Source = j.DB.Source() // the database may be a snapshot, which has no manifest
-	r.database.Rev, r.database.Stamp, err = j.DB.Newest(ctx)
+	r.database, err = r.database.WithLog(ctx, j.DB)
 	if err != nil {
 		return nil, err
 	}
+	r.database.lastUse = time.Now()
 	if unsafeDir == nil && !j.DryRun {
 		r.removed, err = removeLeftovers(j.Dir, r.database.Name)
 		if err != nil {
@@ -75,6 +78,7 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	}
 	r.series = r.database.Own(all)
 	earlier := slices.Clone(r.series)
+	neighbors := r.database.neighbors(all, r.series)
 	r.warnOfOtherFiles(all)
 	diverged := r.checkHistory(ctx)
 	if diverged != nil {
@@ -105,28 +109,35 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 		current = Read(current.Path)
 		r.series = slices.Insert(r.series, 0, current)
 	}
+	if err := current.recordPairs(r.database.site(), neighbors, all); err != nil {
+		r.notices.warnf("cannot record that another copy of the database also saves to %s: %v", r.Dir, err)
+	}
 	if err := r.prune(current.Path); err != nil {
 		return err
 	}
 	if r.removed > 0 {
 		summary += "; removed " + format.Plural(int64(r.removed), "older file")
 	}
-	if n := r.countElsewhere(all); n > 0 && r.Keep != nil {
+	if n := r.countElsewhere(all, earlier); n > 0 && r.Keep != nil {
 		summary += fmt.Sprintf("; left %s from another host or path", format.Plural(n, "snapshot"))
 	}
 	r.notices.notef("%s", summary)
 	if !isUnchanged {
 		r.warnOfRestore(earlier)
+		r.warnOfGrowth(all, current)
 		noteEncryptionChange(&r.notices, current, earlier)
 	}
 	return diverged
 }
 
 // countElsewhere returns how many of the snapshots are of a copy of the database, or from before it was moved.
-func (r *run) countElsewhere(all []Backup) (n int64) {
-	own := r.database.Own(all)
+func (r *run) countElsewhere(all []Backup, own Series) (n int64) {
 	for _, b := range all {
-		if b.DatabaseID() == r.database.DatabaseID() && b.Name != "" && !(own.has(&b) && r.database.hasPathOf(b)) {
+		isElsewhere := !r.database.isAtLocationOf(b)
+		if own.has(&b) {
+			isElsewhere = r.series.has(&b) && !r.database.hasPathOf(b)
+		}
+		if b.DatabaseID() == r.database.DatabaseID() && b.Name != "" && isElsewhere {
 			n++
 		}
 	}

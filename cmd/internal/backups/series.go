@@ -22,6 +22,8 @@ import (
 //
 // A series also continues while the directory stays the same. That covers a renamed database, a container whose host name
 // changes with every run, and the snapshots of releases up to 0.3.0, which have no location.
+//
+// Concurrent sites are the exception, which only a timeline can tell.
 func sameSeries(newer, older *Backup) bool {
 	location := newer.Provenance.Location
 	switch {
@@ -29,6 +31,13 @@ func sameSeries(newer, older *Backup) bool {
 		return false
 	case location != manifest.Location{} && location == older.Provenance.Location:
 		return true
+	}
+	return sameDirectory(newer, older)
+}
+
+// sameDirectory reports whether two snapshots are of one database directory, or of clones of its disk.
+func sameDirectory(newer, older *Backup) bool {
+	switch {
 	case newer.Source != older.Source:
 		return false
 	case newer.Place == manifest.Place{}: // release 0.1.0 recorded only the name
@@ -42,8 +51,9 @@ type Series []Backup
 
 // allSeries divides the readable backups into series.
 func allSeries(all []Backup) (series []Series) {
+	t := timelineOf(all, Database{})
 	for _, b := range latestSavedFirst(all) {
-		i := slices.IndexFunc(series, func(s Series) bool { return s.leadsBackTo(&b) })
+		i := slices.IndexFunc(series, func(s Series) bool { return s.leadsBackTo(&b, t) })
 		if i < 0 {
 			series = append(series, Series{b})
 		} else {
@@ -65,8 +75,8 @@ func latestSavedFirst(all []Backup) []Backup {
 
 // leadsBackTo reports whether b continues a series that is being collected from its end. Comparing b with the earliest
 // member so far follows the database through any number of restores and renames.
-func (s Series) leadsBackTo(b *Backup) bool {
-	return sameSeries(&s[0], b) || sameSeries(&s[len(s)-1], b)
+func (s Series) leadsBackTo(b *Backup, t timeline) bool {
+	return (sameSeries(&s[0], b) || sameSeries(&s[len(s)-1], b)) && !t.separates(s, b)
 }
 
 // sort puts the newest state first. Revisions order the snapshots of one copy, whatever the clock did. A restore creates
@@ -74,7 +84,7 @@ func (s Series) leadsBackTo(b *Backup) bool {
 func (s Series) sort() {
 	lastSaved := make(map[string]time.Time) // by source
 	for _, b := range s {
-		if b.Created.After(lastSaved[b.Source]) && time.Until(b.Created) < clockSlack {
+		if b.Created.After(lastSaved[b.Source]) && !isFuture(b.Created) {
 			lastSaved[b.Source] = b.Created
 		}
 	}
@@ -100,10 +110,10 @@ func (s Series) rivals() (newest, rival Backup, found bool) {
 // supersedes reports whether s is what became of the series old on a new machine: it was restored at the same path, from a
 // state with all changes of old, and old has not been saved since. A test server can look the same, so this decides only which
 // series is current, and never what is pruned.
-func (s Series) supersedes(old Series) bool {
+func (s Series) supersedes(old Series, t timeline) bool {
 	first, last := s[len(s)-1], old[0]
 	isAtSamePath := first.Provenance.Location.Path == last.Provenance.Location.Path
-	return isAtSamePath && s[0].isRestoredFrom(last) && last.LastRun().Before(first.Created)
+	return isAtSamePath && s[0].isRestoredFrom(last) && last.LastRun().Before(first.Created) && !t.separates(s, &last)
 }
 
 // isRestoredFrom reports whether the database of b was restored from the state in earlier, or from a later one.
@@ -114,15 +124,21 @@ func (b *Backup) isRestoredFrom(earlier Backup) bool {
 
 // currentSeries is like allSeries, but leaves out the series that others supersede.
 func currentSeries(all []Backup) []Series {
-	series := allSeries(all)
+	series, t := allSeries(all), timelineOf(all, Database{})
 	return slices.DeleteFunc(slices.Clone(series), func(old Series) bool {
-		return slices.ContainsFunc(series, func(s Series) bool { return s.supersedes(old) })
+		return slices.ContainsFunc(series, func(s Series) bool { return s.supersedes(old, t) })
 	})
 }
 
 // A Database is the owner of a series. It is described like a backup that is saved now, and Created is when the directory
 // was created. Source is empty if the database is missing or too damaged to tell.
-type Database struct{ Backup }
+type Database struct {
+	Backup
+
+	// WithLog sets these, as well as Rev and Stamp.
+	lastUse time.Time
+	follows func(*Backup) error // see local.DB.Follows
+}
 
 // Identify describes the database at path, which need not exist.
 func Identify(path string) (d Database) {
@@ -134,9 +150,33 @@ func Identify(path string) (d Database) {
 	if man, err := manifest.Read(dir); err == nil {
 		d.Source, d.Place, d.Created = man.Ident.Source(), man.PlaceOf(dir), man.Ident.Created
 		d.Provenance = manifest.ProvenanceIn(man.Settings)
+	} else if dbpath.IsDatabase(path) {
+		d.Place = new(manifest.Manifest).PlaceOf(dir)
 	}
 	d.Provenance.Location = manifest.LocationOf(path)
 	return d
+}
+
+// WithLog adds what only the open database knows. The result is valid until db is closed. If db cannot be read, WithLog
+// returns the error, and d as it is.
+func (d Database) WithLog(ctx context.Context, db *local.DB) (Database, error) {
+	rev, stamp, err := db.Newest(ctx)
+	if err != nil {
+		return d, err
+	}
+	d.Rev, d.Stamp, d.lastUse = rev, stamp, stamp.Time()
+	d.follows = func(b *Backup) error { return db.Follows(ctx, b.Rev, b.Stamp) }
+	return d, nil
+}
+
+// isClone reports whether b seems to be of this directory at another host or path, but is proven to have another history. A
+// snapshot that is merely ahead proves nothing, because the database may have lost writes.
+func (d Database) isClone(b *Backup) bool {
+	isElsewhere := b.Provenance.Location != manifest.Location{} && !d.isAtLocationOf(*b)
+	if d.follows == nil || !isElsewhere || !sameDirectory(&d.Backup, b) || b.Provenance.Restored != d.Provenance.Restored {
+		return false
+	}
+	return !d.Continues(*b) && !b.Continues(d.Backup) || errors.Is(d.follows(b), backup.ErrOtherHistory)
 }
 
 // DatabaseID returns the identifier that all copies of the database share, or "" if it is not known.
@@ -151,15 +191,24 @@ func (d Database) Own(all []Backup) Series {
 	saved := latestSavedFirst(all)
 	owner := d.Backup
 	if d.Source == "" {
-		i := slices.IndexFunc(saved, d.isAtLocationOf)
+		i := slices.IndexFunc(saved, d.isAtSiteOf)
+		if i < 0 {
+			i = slices.IndexFunc(saved, d.isAtLocationOf)
+		}
 		if i < 0 {
 			return nil
 		}
 		owner = saved[i]
 	}
+	t := timelineOf(all, d)
+	for _, b := range saved {
+		if d.isClone(&b) {
+			t.setConcurrent(d.site(), b.site())
+		}
+	}
 	found := Series{owner}
 	for _, b := range saved {
-		if found.leadsBackTo(&b) {
+		if found.leadsBackTo(&b, t) {
 			found = append(found, b)
 		}
 	}
@@ -172,6 +221,12 @@ func (d Database) Own(all []Backup) Series {
 
 func (d Database) isAtLocationOf(b Backup) bool {
 	return b.Provenance.Location != manifest.Location{} && b.Provenance.Location == d.Provenance.Location
+}
+
+// isAtSiteOf reports whether b was saved from the directory, host and path of the database, which may be too damaged to read.
+func (d Database) isAtSiteOf(b Backup) bool {
+	d.Source = cmp.Or(d.Source, b.Source)
+	return d.site() == b.site()
 }
 
 // hasPathOf reports whether b was saved from the path of the database, on any host. If that is not known, the name decides.
@@ -221,6 +276,8 @@ func (d Database) Origin(ctx context.Context, db *local.DB, own Series, b *Backu
 	switch {
 	case b.DatabaseID() != d.DatabaseID():
 		return OtherDatabase
+	case !own.has(b) && b.Stamp == d.Provenance.Restored.Stamp: // the database was restored from this state
+		return ThisDatabase
 	case !own.has(b):
 		return OtherCopy
 	case d.abandoned(own).has(b):

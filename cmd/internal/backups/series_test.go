@@ -49,13 +49,12 @@ func TestSeriesAcrossHosts(t *testing.T) {
 		for _, s := range c.saved {
 			all = append(all, s.backup())
 		}
-		d := Database{all[len(all)-1]}
+		d := Database{Backup: all[len(all)-1]}
 		var pruned []string
 		for _, b := range d.unwanted(d.Own(all), KeepRules{{1, keepPeriods['y']}}) {
 			pruned = append(pruned, b.Path)
 		}
-		request := &Request{}
-		newest, err := newestOf(request.candidates(all), "backups", request)
+		newest, err := new(Request).choose(all, "backups")
 		if err != nil {
 			newest = Backup{}
 		}

@@ -1,0 +1,62 @@
+package backups
+
+import (
+	"slices"
+	"time"
+
+	"kvsh/format"
+)
+
+const (
+	// A move or a new machine leaves some files behind once. That deserves no warning until it has happened this often.
+	minSitesLeftBehind = 5
+
+	growthWarningInterval = 7 * day
+)
+
+// warnOfGrowth warns if the database keeps leaving files behind that --keep may not prune. That can only happen when a site
+// saves for the first time. all holds the backups from before the run.
+func (r *run) warnOfGrowth(all []Backup, saved Backup) {
+	if r.Keep == nil || slices.ContainsFunc(all, func(b Backup) bool { return b.site() == saved.site() }) {
+		return
+	}
+	left, sites := r.database.leftBehind(all)
+	if sites < minSitesLeftBehind || len(r.Keep.unkept(left)) == 0 {
+		return
+	}
+	if last := saved.lastWarning(); time.Since(last) < growthWarningInterval && !isFuture(last) {
+		return
+	}
+	r.notices.warnf("snapshots are piling up: --keep may not prune %s from earlier hosts, paths or copies of this database. "+
+		"Save from a fixed path and, in a container, with a fixed host name that is different for each deployment. To see the files, run: %s",
+		format.Plural(int64(len(left)), "file"), r.ListCommand)
+	_ = saved.recordWarning(time.Now()) // at worst, the warning is repeated
+}
+
+// leftBehind returns the snapshots of the database that no job prunes any more, the latest first, and the number of their
+// sites. Only sites that were in use one after another count, because concurrent ones may just save rarely.
+func (d Database) leftBehind(all []Backup) (left Series, sites int) {
+	own := d.Own(all)
+	mayPrune := d.mayPrune(own)
+	candidates := slices.DeleteFunc(slices.Clone(own), mayPrune)
+	for _, s := range allSeries(all) {
+		lastRun := lastRuns(s, (*Backup).DatabaseID)[d.DatabaseID()]
+		if isSilent(lastRun, waitForDirectory) {
+			candidates = append(candidates, slices.DeleteFunc(s, func(b Backup) bool { return own.has(&b) })...)
+		}
+	}
+	// At a familiar host and path, the files from elsewhere are no more than they were.
+	isFamiliar := slices.ContainsFunc(all, d.isAtLocationOf)
+	t := timelineOf(all, Database{})
+	seen := make(map[site]bool)
+	for _, b := range latestSavedFirst(candidates) {
+		if b.Name == "" || b.isRepacked() || t.separates(left, &b) {
+			continue
+		}
+		if isSilent(t.spans[b.site()].last, waitForDirectory) && (!isFamiliar || d.isAtLocationOf(b) && !own.has(&b)) {
+			left = append(left, b)
+			seen[b.site()] = true
+		}
+	}
+	return left, len(seen)
+}

@@ -1,0 +1,203 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/manifest"
+)
+
+// A world is a directory of backups with a simulated clock. Its snapshots exist only as descriptions, so that they can come from
+// any host. Their paths are in a real directory, which gets the last-run file.
+type world struct {
+	t        *testing.T
+	dir      string
+	files    []Backup
+	warnings int
+	saves    int
+}
+
+func inWorld(t *testing.T, play func(*world)) {
+	synctest.Test(t, func(t *testing.T) { play(&world{t: t, dir: t.TempDir()}) })
+}
+
+// at returns the database in a directory, at a host and path. Every directory holds another copy.
+func at(directory, host, path uint64) Database {
+	d := Database{Backup: Backup{Name: "app"}}
+	d.Source, d.Place = fmt.Sprint("id-", directory), manifest.Place{Inode: directory}
+	d.Provenance.Location = manifest.Location{Host: host, Path: path}
+	return d
+}
+
+// save does what Job.Run does for a database that has changed.
+func (w *world) save(d Database, keep int) {
+	time.Sleep(time.Minute)
+	w.saves++
+	d.Rev, d.Stamp, d.lastUse = engine.Rev(w.saves), engine.Stamp(w.saves), time.Now()
+	saved := d.Backup
+	saved.Path, saved.Created = fmt.Sprintf("%s/%d", w.dir, w.saves), time.Now()
+	r := run{database: d}
+	r.Keep, _ = ParseKeep(fmt.Sprint(keep))
+	own := d.Own(w.files)
+	if err := saved.recordPairs(d.site(), d.neighbors(w.files, own), w.files); err != nil {
+		w.t.Fatal(err)
+	}
+	r.warnOfGrowth(w.files, saved)
+	w.warnings += len(r.notices)
+	unwanted := Series(d.unwanted(slices.Insert(own, 0, saved), r.Keep))
+	w.files = slices.DeleteFunc(append(w.files, saved), func(b Backup) bool { return unwanted.has(&b) })
+}
+
+// nights lets each of the databases save once a day.
+func (w *world) nights(n, keep int, databases ...Database) {
+	for range n {
+		time.Sleep(day)
+		for _, d := range databases {
+			w.save(d, keep)
+		}
+	}
+}
+
+// wantFiles compares the remaining files, which are named after the number of their save.
+func (w *world) wantFiles(want string) {
+	w.t.Helper()
+	var names []string
+	for _, b := range w.files {
+		names = append(names, fmt.Sprint(b.Rev))
+	}
+	if got := strings.Join(names, " "); got != want {
+		w.t.Errorf("the files are %q, want %q", got, want)
+	}
+}
+
+// wantDoubt checks whether restore asks after the loss of a database.
+func (w *world) wantDoubt(lost Database, want bool) {
+	w.t.Helper()
+	lost.Source, lost.Place = "", manifest.Place{}
+	o := Request{AsTyped: func(words ...string) string { return strings.Join(words, " ") }}
+	if err := o.checkSite(lost, lost.Own(w.files), w.files, timelineOf(w.files, lost)); (err != nil) != want {
+		w.t.Errorf("checkSite() = %v, want an error: %v", err, want)
+	}
+}
+
+func TestTwinsKeepTheirOwnFiles(t *testing.T) {
+	inWorld(t, func(w *world) {
+		production, staging := at(1, 1, 1), at(2, 1, 1)
+		w.nights(3, 3, production)
+		w.save(staging, 1)
+		w.wantFiles("1 2 3 4")
+		w.nights(1, 3, production)
+		w.nights(5, 1, staging) // production is switched off meanwhile
+		w.wantFiles("2 3 5 10")
+		w.wantDoubt(production, true)
+	})
+}
+
+func TestRestoredDatabasePrunesAfterTwoDays(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.nights(2, 2, at(1, 1, 1))
+		w.nights(1, 1, at(2, 1, 1))
+		w.wantFiles("1 2 3")
+		w.nights(1, 1, at(2, 1, 1))
+		w.wantFiles("4")
+		w.wantDoubt(at(2, 1, 1), false)
+	})
+}
+
+func TestEarlierPathIsPrunedAfterAMonth(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.nights(3, 3, at(1, 1, 1))
+		w.nights(29, 1, at(1, 1, 2))
+		w.wantFiles("1 2 3 32")
+		w.nights(1, 1, at(1, 1, 2))
+		w.wantFiles("3 33")
+	})
+}
+
+func TestMoveOrTestCopy(t *testing.T) {
+	inWorld(t, func(w *world) {
+		original, other := at(1, 1, 1), at(2, 1, 2)
+		w.nights(2, 1, original)
+		w.nights(2, 1, other)
+		w.wantDoubt(original, true)
+		w.wantDoubt(other, false)
+		w.nights(1, 1, original, other)
+		w.wantDoubt(original, false)
+		w.save(at(3, 1, 2), 1) // the test copy is refreshed
+		w.wantDoubt(original, false)
+	})
+}
+
+func TestAlternatingHostNamesAreOneSeries(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.nights(3, 9, at(1, 1, 1), at(1, 2, 1))
+		if n := len(allSeries(w.files)); n != 1 {
+			t.Errorf("there are %d series, want 1", n)
+		}
+	})
+}
+
+func TestCloneIsProvenByItsHistory(t *testing.T) {
+	d := at(1, 1, 1)
+	d.Rev, d.Stamp, d.follows = 5, 50, func(*Backup) error { return engine.ErrHistoryGone }
+	for _, c := range []struct {
+		rev   engine.Rev
+		stamp engine.Stamp
+		isOwn bool
+	}{{4, 40, true}, {6, 60, true}, {5, 49, false}, {6, 49, false}} {
+		b := at(1, 2, 1).Backup
+		b.Rev, b.Stamp = c.rev, c.stamp
+		if own := d.Own([]Backup{b}); (own != nil) != c.isOwn {
+			t.Errorf("Own(revision %d, stamp %d) = %v, want it to be own: %v", c.rev, c.stamp, own, c.isOwn)
+		}
+	}
+}
+
+func TestGrowthIsNeverSilent(t *testing.T) {
+	for name, c := range map[string]struct {
+		play func(*world)
+		want int
+	}{
+		"a new container every night": {func(w *world) {
+			for i := range uint64(25) {
+				w.nights(1, 3, at(i+1, i+1, 1))
+			}
+		}, 3},
+		"a fixed host name": {func(w *world) {
+			for i := range uint64(25) {
+				w.nights(1, 3, at(i+1, 1, 1))
+			}
+		}, 0},
+		"a new host name with a volume": {func(w *world) {
+			for i := range uint64(25) {
+				w.nights(1, 3, at(1, i+1, 1))
+			}
+		}, 0},
+		"one move": {func(w *world) {
+			w.nights(20, 20, at(1, 1, 1))
+			time.Sleep(9 * day)
+			w.nights(40, 3, at(2, 2, 1))
+		}, 0},
+		"a new member of a fleet that saves weekly": {func(w *world) {
+			for range 2 {
+				for i := range uint64(8) {
+					w.save(at(i+1, i+1, 1), 1)
+				}
+				time.Sleep(6 * day)
+			}
+			w.save(at(9, 9, 1), 1)
+		}, 0},
+	} {
+		inWorld(t, func(w *world) {
+			c.play(w)
+			if w.warnings != c.want {
+				w.t.Errorf("%s: %d warnings, want %d", name, w.warnings, c.want)
+			}
+		})
+	}
+}
