@@ -77,7 +77,8 @@ func (m *modelRun) options() Options {
 		Now: m.clock.Now, Author: "w", sizes: lawSizes,
 		FS: m.fsys, openAppender: appenderOn(m.fsys),
 		Notice: func(s string) {
-			if !strings.HasPrefix(s, "created ") && !m.disturbed {
+			isExpected := strings.HasPrefix(s, "created ") || strings.HasPrefix(s, "removed the older replica ")
+			if !isExpected && !m.disturbed {
 				m.t.Errorf("notice %q, want none", s)
 			}
 		},

@@ -41,7 +41,7 @@ func (r *receiver) removeOlderReplica(kept string) {
 	}
 	fsys, parent, name := vfs.OrOS(r.opts.FS), filepath.Dir(kept), filepath.Base(kept)
 	prefix := name[:strings.LastIndex(name, "-old-")] + "-old-" // see backup.Replace
-	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
+	entries, _ := fsys.ReadDir(parent)                          // at worst, the older replica stays
 	for _, e := range entries {
 		path := filepath.Join(parent, e.Name())
 		if !e.IsDir() || !strings.HasPrefix(e.Name(), prefix) || !r.isDisposable(fsys, path, state) {

@@ -146,8 +146,7 @@ func (d Database) neighbors(all []Backup, own Series) []site {
 	t := timelineOf(all, d)
 	var found []site
 	for _, b := range latestSavedFirst(all) {
-		isElsewhere := b.Provenance.Location != d.Provenance.Location
-		isNeighbor := t.areConcurrent(d.site(), b.site()) || d.isClone(&b) || isElsewhere && t.separates(own, &b)
+		isNeighbor := t.areConcurrent(d.site(), b.site()) || d.isClone(&b) || t.separates(own, &b)
 		if isNeighbor && !slices.Contains(found, b.site()) {
 			found = append(found, b.site())
 		}

@@ -95,6 +95,8 @@ func TestTwinsKeepTheirOwnFiles(t *testing.T) {
 		w.nights(5, 1, staging) // production is switched off meanwhile
 		w.wantFiles("2 3 5 10")
 		w.wantDoubt(production, true)
+		w.nights(5, 1, at(3, 1, 1)) // staging is restored, and has still nothing to do with production
+		w.wantFiles("2 3 5 15")
 	})
 }
 
