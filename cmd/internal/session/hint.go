@@ -98,27 +98,32 @@ func (s *Session) sudoCommand(user string) notice.Command {
 }
 
 // DamageHint returns the hint for a damaged database. If there is a backup, it suggests repairing from the newest one.
-// That loses less than any other repair or a restore, because the log supplies the writes made since the backup. text
-// and next describe an alternative command, which is the only suggestion if there is no backup.
+// text and next describe an alternative command, which is the only suggestion if there is no backup.
 func (s *Session) DamageHint(text string, next ...string) notice.Notice {
-	db := s.LineDB // the command has ended, so Path no longer reflects its -d flag
-	if db == "" {
-		db = s.Path()
-	}
-	info, err := local.InfoOf(nil, db)
-	var b backups.Backup
-	if err == nil { // verifying is slow, and restore does it and names another backup if this one is damaged
-		b = backups.NewestNearby(db, info.Source)
-	}
-	if b.Path == "" {
+	hint := s.RepairFromBackupHint()
+	if hint.IsZero() {
 		return notice.Hint(text, next...)
 	}
-	preview := fmt.Sprintf("see what a repair with the newest backup, made %s, would do", times.Ago(time.Now(), b.Created))
-	hint := notice.Hint(preview, "repair", "--from", filepath.Dir(b.Path))
 	if next[0] != "repair" {
 		hint.Commands = append(hint.Commands, notice.Run(next...).WithLabel(notice.Indent+"or "+text))
 	}
 	return hint
+}
+
+// RepairFromBackupHint suggests a repair from the newest backup near the database. That loses less than any other repair or a
+// restore, because the log supplies the writes made since the backup. The hint is zero if there is no such backup.
+func (s *Session) RepairFromBackupHint() notice.Notice {
+	db := cmp.Or(s.LineDB, s.Path()) // once the command has ended, Path no longer reflects its -d flag
+	info, err := local.InfoOf(nil, db)
+	if err != nil {
+		return notice.Notice{}
+	}
+	b := backups.NewestNearby(db, info.Source) // not verified, because that is slow
+	if b.Path == "" {
+		return notice.Notice{}
+	}
+	text := fmt.Sprintf("see what a repair with the newest backup, made %s, would do", times.Ago(time.Now(), b.Created))
+	return notice.Hint(text, "repair", "--from", filepath.Dir(b.Path))
 }
 
 // movableHint returns the hint for a database whose directory cannot be renamed, because it is a
