@@ -24,7 +24,7 @@ type Runner interface {
 // A Dialer reaches other databases through programs, which run kvsh there on their stdin and stdout.
 type Dialer struct {
 	Runner   Runner
-	Terminal *terminal.Terminal // that the programs run on
+	Terminal *terminal.Terminal // decides how long a login may take
 }
 
 // errGivenUp is the cause with which the context of a program ends when kvsh no longer waits for it. Like any deadline, it

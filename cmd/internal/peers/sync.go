@@ -24,7 +24,7 @@ import (
 // A Sync is a sync of one database, with a partner that one of its methods is given.
 type Sync struct {
 	Options syncer.Options // Sync fills in Names, Reopen and LoginTime
-	Create  bool           // the other database, if it does not exist
+	Create  bool           // create the other database if it does not exist
 	Dialer  Dialer         // for WithProgram and WithSSH
 
 	Path   string                       // of this database
