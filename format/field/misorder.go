@@ -76,14 +76,31 @@ const (
 	minLongIDLength = 20
 )
 
-// areIDs reports whether a value and an operand could be ULIDs or hashes, which are meant to sort as text.
+// areIDs reports whether a value and an operand could be ULIDs, UUIDs or hashes, which are meant to sort as text.
 func areIDs(value, operand []byte) bool {
+	if isUUID(value) && isUUID(operand) {
+		return true
+	}
 	isAsLong := len(value) == len(operand) && len(value) >= minIDLength
 	isLonger := len(value) > len(operand) && len(value) >= minLongIDLength
 	if !isAsLong && !isLonger || !isAlphanumeric(operand) || !isAlphanumeric(value) {
 		return false
 	}
 	return !hasOnlyWords(operand) || !hasOnlyWords(value) // one hash can look like a size by chance
+}
+
+func isUUID(text []byte) bool {
+	const layout = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
+	if len(text) != len(layout) {
+		return false
+	}
+	for i, c := range text {
+		isHex := isDigit(c) || c|0x20 >= 'a' && c|0x20 <= 'f'
+		if layout[i] == '-' && c != '-' || layout[i] == 'x' && !isHex {
+			return false
+		}
+	}
+	return true
 }
 
 func isAlphanumeric(text []byte) bool {

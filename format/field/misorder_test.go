@@ -30,6 +30,7 @@ func TestTextOrderAgainstDigits(t *testing.T) {
 		{"2a10", "2a9", TextOrder},
 		{"01HQX3ZK8A5T2N7V9C4M6P0RWE", "01J00000000000000000000000", NoDoubt},
 		{"dec05f26", "7fffffff", NoDoubt},
+		{"123e4567-e89b-12d3-a456-426614174000", "8fbd67f9-6196-99cf-e198-8ad9f06c144a", NoDoubt},
 		{"feb1a2c3", "dec05f26", NoDoubt},
 		{"a1b2c3d", "7ffffff", TextOrder},
 		{"a1b2c3d4e", "7fffffff", TextOrder},
