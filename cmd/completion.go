@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The help recommends eval for bash, because "source <(...)" has no effect in the bash 3.2 that ships with macOS.
 var completionSpec = cmdline.Spec{
 	Name:     "completion",
 	Operands: []cmdline.Operand{{Name: "bash|zsh|fish", Choices: []string{"bash", "zsh", "fish"}}},
@@ -21,6 +20,7 @@ var completionSpec = cmdline.Spec{
 	Build:    newCompletion,
 }
 
+// The help recommends eval for bash, because "source <(...)" has no effect in the bash 3.2 that ships with macOS.
 func newCompletion(s *session.Session) *cobra.Command {
 	return &cobra.Command{
 		Short: "Print a tab completion script for bash, zsh or fish",

@@ -37,7 +37,7 @@ func (s *Session) hintText(err error) string {
 	}
 	hint := s.hint(err)
 	hint.Commands = slices.DeleteFunc(slices.Clone(hint.Commands), func(c notice.Command) bool {
-		return !c.HasNoValues && MentionsSecret(s.spell(c))
+		return c.Label == "" && s.spell(c) == ""
 	})
 	if hint.Text == "" && len(hint.Commands) > 0 {
 		hint.Text = "did you mean"

@@ -9,8 +9,8 @@ import (
 	"kvsh/format"
 )
 
-// spell returns a suggested command as the user would type it. It returns "" if the command has no words, or has
-// characters that cannot be displayed.
+// spell returns a suggested command as the user would type it. It returns "" if the command has no words, has
+// characters that cannot be displayed, or may contain the plain text of a secret.
 func (s *Session) spell(c notice.Command) string {
 	var line string
 	switch {
@@ -26,7 +26,8 @@ func (s *Session) spell(c notice.Command) string {
 	default:
 		line = quote.Command(append(s.commandPrefix(c.Words[0]), c.Words...), s.Origin == FromShell)
 	}
-	if line == "" || format.Safe(c.Source) != c.Source {
+	mayLeak := MentionsSecret(line) && !c.HasNoValues
+	if line == "" || mayLeak || format.Safe(c.Source) != c.Source {
 		return ""
 	}
 	if c.Source != "" {

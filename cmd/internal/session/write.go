@@ -168,9 +168,6 @@ func (t *stagedTx) Delete(key string) error {
 
 // queue adds the writes of a command to the open transaction.
 func (c *connection) queue(t *stagedTx) error {
-	if c.queued == nil {
-		c.queued = map[QueuedKey]bool{}
-	}
 	for _, w := range t.writes {
 		if err := w.Apply(w.tx); err != nil {
 			return err
