@@ -149,6 +149,27 @@ func signalUntil[T any](p *os.Process, sig syscall.Signal, effect <-chan T) T {
 	}
 }
 
+// SIGTERM ends the editor, although kvsh runs it through sh.
+func TestSignalEndsTheEditor(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the keeper cannot tell the editor from a process under nohup")
+	}
+	t.Setenv("VISUAL", `true; sh -c 'echo begun; cat <&3; echo survived'`)
+	gate, open := testPipe(t)
+	p := kvshProcess(t, testDirectory(t), "edit", "k")
+	p.ExtraFiles = []*os.File{gate}
+	w := startPiped(t, p)
+	w.wantLine(t, "begun")
+	_ = w.Process.Signal(syscall.SIGTERM)
+	_ = w.Wait()
+	open.Close()
+	for line := w.line(); line != ""; line = w.line() {
+		if line == "survived" {
+			t.Error("the editor has outlived kvsh")
+		}
+	}
+}
+
 // A stopped job stays locked while a process in another session has its lock file open.
 func TestStoppedJobStaysLockedByItsDaemon(t *testing.T) {
 	if _, err := exec.LookPath("setsid"); err != nil {
@@ -160,8 +181,11 @@ func TestStoppedJobStaysLockedByItsDaemon(t *testing.T) {
 	w.wantLine(t, "begun")
 	_ = w.Process.Signal(syscall.SIGTERM)
 	_ = w.Wait()
-	w = startWorker(t, path, gate, `echo $KVSH_KEY`)
+	w = startWorker(t, path, gate, `echo $KVSH_KEY`, "--quiet=false")
 	w.wantLine(t, "job:1")
+	if got, want := w.line(), `waiting for "job:0": locked by `; !strings.HasPrefix(got, want) {
+		t.Errorf("the worker printed %q, want %q and the holder", got, want)
+	}
 	open.Close()
 	w.wantLine(t, "job:0")
 	w.wantSuccess(t)

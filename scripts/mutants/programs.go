@@ -23,9 +23,19 @@ var programMutants = []mutant{
 		tests: "^TestStopSparesWhatNoLockCovers$",
 	},
 	{
-		name: "keeper: stops a logger last", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/keeper.go",
-		old: "r.lastFed[p.pid] = time.Now()", new: "",
+		name: "keeper: stops a logger last", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/orphans.go",
+		old: "now.Sub(r.lastFed[o.pid]) < settleTime", new: "false",
 		tests: "^TestStopSparesLoggers$",
+	},
+	{
+		name: "keeper: stops a consumer first", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/orphans.go",
+		old: "p.pipesFrom(producer.plumbing), r.logs.isData", new: "p.pipesFrom(producer.plumbing), r.logs.isLog",
+		tests: "^TestStopEndsConsumersFirst$",
+	},
+	{
+		name: "keeper: spares nohup after a timeout", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/tree.go",
+		old: "t.sparesNohup && p.ignoresHangup", new: "false",
+		tests: "^TestTimeoutSparesOnlyDetachedProcesses$",
 	},
 	{
 		name: "work: leaves the lock file to the daemon of a stopped job", promise: "P6 two runs never overlap", file: "cmd/internal/jobs/job.go",

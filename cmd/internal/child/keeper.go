@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 
@@ -49,8 +48,9 @@ type keptRun struct {
 	status    syscall.WaitStatus // of the program, once it has exited
 
 	sentToGroup map[syscall.Signal]bool // signals that the keeper has received, presumably with its whole process group
-	terminated  map[int]bool            // processes that have been sent SIGTERM
-	lastFed     map[int]time.Time       // when another orphan could last write to the stdin of a process
+	terminated  map[int]time.Time       // when a process was sent SIGTERM
+	lastFed     map[int]time.Time       // when a logger last had a writer
+	logs        logPipes                // the pipes that loggers read
 	isStopped   bool                    // a signal has reached the keeper, or the keeper has sent one
 	isWaiting   bool                    // once the program has exited, wait for what it has left behind
 	isCleaning  bool                    // terminate those processes too
@@ -157,7 +157,8 @@ func (k *keeper) start(l *launch) {
 		return
 	}
 	k.run = &keptRun{launch: l, tree: tree{program: pid}, began: time.Now()}
-	k.run.sentToGroup, k.run.terminated, k.run.lastFed = map[syscall.Signal]bool{}, map[int]bool{}, map[int]time.Time{}
+	k.run.sentToGroup, k.run.logs = map[syscall.Signal]bool{}, logPipes{}
+	k.run.terminated, k.run.lastFed = map[int]time.Time{}, map[int]time.Time{}
 	k.owner.send(reportStarted, pid)
 	if k.missed != 0 {
 		k.owner.send(reportSignal, int(k.missed))
@@ -217,6 +218,9 @@ func (k *keeper) obey(m message) {
 	switch m.kind {
 	case orderWait:
 		r.isWaiting = true
+	case orderCleanUpAttached:
+		r.sparesNohup = true
+		fallthrough
 	case orderCleanUp:
 		r.isWaiting, r.isCleaning, r.patience = true, true, time.Duration(m.value)*time.Millisecond
 	case orderKill:
@@ -246,10 +250,11 @@ func (r *keptRun) programLacks(sig syscall.Signal) bool {
 func (r *keptRun) stop(sig syscall.Signal) {
 	r.isStopped = true
 	members := r.members(!r.hasExited) // on some systems, this is the last chance to find them
+	r.logs.discover(members, r.program)
 	if sig == syscall.SIGTERM && r.sentToGroup[sig] {
 		for _, p := range members {
 			if p.group == syscall.Getpgrp() {
-				r.terminated[p.pid] = true
+				r.terminated[p.pid] = time.Now()
 			}
 		}
 	}
@@ -261,10 +266,10 @@ func (r *keptRun) stop(sig syscall.Signal) {
 // signal sends sig to a process, but SIGTERM only once.
 func (r *keptRun) signal(pid int, sig syscall.Signal) {
 	if sig == syscall.SIGTERM {
-		if r.terminated[pid] {
+		if !r.terminated[pid].IsZero() {
 			return
 		}
-		r.terminated[pid] = true
+		r.terminated[pid] = time.Now()
 	}
 	_ = syscall.Kill(pid, sig)
 	_ = syscall.Kill(pid, syscall.SIGCONT) // a suspended process would not see it
@@ -298,26 +303,15 @@ func (k *keeper) advance() (mustPoll bool) {
 	switch {
 	case r.isKilling:
 		for _, p := range members {
+			_ = syscall.Kill(p.pid, syscall.SIGSTOP) // so that none acts on the death of another
+		}
+		for _, p := range members {
 			r.signal(p.pid, syscall.SIGKILL)
 		}
 	case r.isCleaning:
 		r.terminateOrphans(members)
 	}
 	return true
-}
-
-// terminateOrphans sends SIGTERM to the members whose parent has exited. Their children may be the commands with which they
-// clean up, so their turn comes later. A logger goes last, or the process that writes to it would die of SIGPIPE.
-func (r *keptRun) terminateOrphans(members []process) {
-	orphans := slices.DeleteFunc(members, func(p process) bool { return !p.isOrphan })
-	for _, p := range orphans {
-		if slices.ContainsFunc(orphans, p.readsFrom) {
-			r.lastFed[p.pid] = time.Now()
-		}
-		if time.Since(r.exitedAt) >= r.patience && time.Since(r.lastFed[p.pid]) >= settleTime {
-			r.signal(p.pid, syscall.SIGTERM)
-		}
-	}
 }
 
 // reap collects the children that have exited, and reports whether there are others.

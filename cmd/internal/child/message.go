@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A message passes between kvsh and a keeper, over a Unix socket that is the keeper's stdin. Both ends are the same
-// executable, so the format has no version.
+// A message passes between kvsh and a keeper, over a Unix socket that is the keeper's stdin. The format may only be
+// extended, because on macOS and FreeBSD a running kvsh 0.4.0 starts the upgraded executable as its keeper.
 //
 //	offset  size  field
 //	0       1     kind
@@ -32,8 +32,7 @@ const (
 	orderStart   kind = iota // start a program
 	orderForward             // send the signal in value to the program, unless its process group has received it
 	orderStop                // the same, for a signal that stops the run
-	orderWait                // after reportExited: wait for the remaining processes, but do not signal them
-	orderCleanUp             // the same, but terminate those that remain value milliseconds after the exit
+	orderCleanUp             // after reportExited: terminate the processes that remain value milliseconds after the exit
 	orderLeave               // after reportExited: exit, and leave the remaining processes alone
 	orderKill                // kill all processes of the run
 
@@ -42,6 +41,9 @@ const (
 	reportSignal     // the keeper itself has received the signal in value
 	reportExited     // the program has exited with the wait status in value, and left processes behind
 	reportEnded      // the run is over and its lock file is closed; value is the wait status of the program
+
+	orderWait            // after reportExited: wait for the remaining processes, but do not signal them
+	orderCleanUpAttached // like orderCleanUp, but the processes that ignore SIGHUP no longer belong to the run
 )
 
 // A launch is everything that a keeper needs to start a program.
@@ -59,17 +61,23 @@ const (
 	maxFiles      = standardFiles + 1
 )
 
-// encode returns killDelay (8 bytes), the number of arguments (4), inheritsLock (1) and programOnly (1), followed by the path,
-// the arguments and the environment with NULs between them. The files travel as ancillary data.
+// The flags of an encoded launch.
+const (
+	flagInheritsLock = 1 << iota
+	flagProgramOnly
+)
+
+// encode returns killDelay (8 bytes), the number of arguments (4) and the flags (1), followed by the path, the arguments
+// and the environment with NULs between them. The files travel as ancillary data.
 func (l *launch) encode() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(l.killDelay))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(l.args)))
-	b = append(b, 0, 0)
+	b = append(b, 0)
 	if l.inheritsLock {
-		b[12] = 1
+		b[12] |= flagInheritsLock
 	}
 	if l.programOnly {
-		b[13] = 1
+		b[12] |= flagProgramOnly
 	}
 	b = append(b, l.path...)
 	for _, texts := range [][]string{l.args, l.env} {
@@ -81,11 +89,12 @@ func (l *launch) encode() []byte {
 }
 
 func decodeLaunch(b []byte, files []int) *launch {
-	texts := strings.Split(string(b[14:]), "\x00")
+	texts := strings.Split(string(b[13:]), "\x00")
 	envStart := 1 + binary.LittleEndian.Uint32(b[8:])
 	return &launch{
 		path: texts[0], args: texts[1:envStart], env: texts[envStart:], files: files,
-		inheritsLock: b[12] == 1, programOnly: b[13] == 1, killDelay: time.Duration(binary.LittleEndian.Uint64(b)),
+		inheritsLock: b[12]&flagInheritsLock != 0, programOnly: b[12]&flagProgramOnly != 0,
+		killDelay: time.Duration(binary.LittleEndian.Uint64(b)),
 	}
 }
 

@@ -78,17 +78,19 @@ type Run struct {
 	streams  streams
 	signals  chan os.Signal
 
-	stopped   error
-	hasExited bool               // the program has; other processes may not have
-	status    syscall.WaitStatus // of the program, once it has exited
-	isEnding  bool               // the processes are expected to exit
-	isKilled  bool               // by a second signal
-	killAt    time.Time          // zero: never
+	stopped     error
+	hasExited   bool               // the program has; other processes may not have
+	status      syscall.WaitStatus // of the program, once it has exited
+	isEnding    bool               // the processes are expected to exit
+	hasTimedOut bool
+	isKilled    bool      // by a second signal
+	killAt      time.Time // zero: never
 
 	received map[syscall.Signal]time.Time // when each signal last reached kvsh
 	heldBack []syscall.Signal             // are sent when passOn fires
 
 	passOn, kill, slow <-chan time.Time
+	reloaded           <-chan time.Time // fires if the program outlives SIGHUP by the grace period
 	leave              <-chan time.Time // ends the wait for what a failed program has left behind; nil in other cases
 }
 
@@ -159,6 +161,10 @@ func (r *Run) supervise() error {
 				r.keeper.send(orderStop, int(sig))
 			}
 			r.heldBack = nil
+		case <-r.reloaded:
+			if !r.isEnding && r.stopped == proc.CauseOf(syscall.SIGHUP) {
+				r.stopped = nil
+			}
 		case <-r.leave:
 			r.keeper.leave()
 			return nil
@@ -191,6 +197,9 @@ func (r *Run) onReport(m message) (isOver bool) {
 	case m.kind == reportEnded:
 		r.command.Pool.put(r.keeper)
 		return true
+	case r.command.Lock.ProgramOnly && r.mustEndItsStep():
+		r.keeper.send(orderCleanUpAttached, int(2*groupDelay.Milliseconds())) // after any signal that is held back
+		r.awaitEnd(grace)
 	case r.command.Lock.ProgramOnly, r.stopped == nil && r.status == 0:
 		r.keeper.leave()
 		return true
@@ -206,6 +215,13 @@ func (r *Run) onReport(m message) (isOver bool) {
 		r.awaitEnd(0)
 	}
 	return false
+}
+
+// mustEndItsStep reports whether the processes that the program has left behind are stopped even if no lock covers them.
+// After a timeout they are, as under timeout(1), because the caller may be waiting for the end of their output.
+func (r *Run) mustEndItsStep() bool {
+	_, isSignaled := errors.AsType[proc.SignalError](r.stopped)
+	return r.hasTimedOut || r.command.IsWrapper && isSignaled
 }
 
 // onKeeperSignal handles a signal that the keeper has received. Usually kvsh has received it too, with the whole process
@@ -230,6 +246,7 @@ func (r *Run) onCancel(cause error) {
 	case errors.Is(cause, context.Canceled):
 		r.interrupt(cause, syscall.SIGINT)
 	default:
+		r.hasTimedOut = errors.Is(cause, context.DeadlineExceeded)
 		r.terminate(cause, grace)
 	}
 }
@@ -274,6 +291,7 @@ func (r *Run) interrupt(cause error, sig syscall.Signal) {
 	r.heldBack, r.passOn = append(r.heldBack, sig), time.After(groupDelay)
 	switch policy := r.command.Policy; {
 	case sig == syscall.SIGHUP && policy == Patient: // the program may reload and go on
+		r.reloaded = time.After(grace)
 	case sig != syscall.SIGINT || policy == Job:
 		r.awaitEnd(policy.grace())
 	case !r.terminal.InTerminal: // on a terminal, the program may choose to go on

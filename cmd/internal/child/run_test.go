@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/terminal"
 )
 
@@ -124,12 +126,12 @@ func TestWhoSurvivesTheProgram(t *testing.T) {
 	}
 }
 
-// With ProgramOnly, a timeout and a lost lease stop nothing but the program.
+// With ProgramOnly, a signal and a lost lease stop nothing but the program.
 func TestStopSparesWhatNoLockCovers(t *testing.T) {
 	s := startScript(t, Command{}, survivor+"echo ready; wait")
 	s.wantLine(t, "ready")
-	s.cancel(context.DeadlineExceeded)
-	s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
+	s.cancel(proc.CauseOf(syscall.SIGTERM))
+	s.wantResult(t, 128+int(syscall.SIGTERM), proc.CauseOf(syscall.SIGTERM))
 	s.wantRest(t, "survived\n")
 
 	lease, lose := context.WithCancel(t.Context())
@@ -138,6 +140,83 @@ func TestStopSparesWhatNoLockCovers(t *testing.T) {
 	lose()
 	s.wantResult(t, 128+int(syscall.SIGTERM), context.Canceled)
 	s.wantRest(t, "survived\n")
+}
+
+func needLinux(t *testing.T) {
+	if !adoptsOrphans {
+		t.Skip("this system shows neither the pipes of a process nor the signals that it ignores")
+	}
+}
+
+// A timeout ends the program's current step even without a lock, but neither a daemon nor a process under nohup.
+func TestTimeoutSparesOnlyDetachedProcesses(t *testing.T) {
+	needLinux(t)
+	for _, detach := range []string{"nohup", "setsid"} {
+		s := startScript(t, Command{}, survivor+detach+` sh -c 'echo ready; cat <&9; echo detached' 2>&1 & wait`)
+		s.wantLine(t, "ready")
+		s.cancel(context.DeadlineExceeded)
+		s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
+		s.wantRest(t, "detached\n")
+	}
+}
+
+// A program that outlives SIGHUP by the grace period has reloaded, so it later ends by itself.
+func TestReloadIsNoStop(t *testing.T) {
+	setGrace(t, time.Millisecond) // it is over before the signal is passed on
+	s := startScript(t, Command{Lock: &Lock{}, Policy: Patient}, `trap 'sleep 0.1; exit 0' HUP; `+survivor+"echo ready; wait")
+	s.wantLine(t, "ready")
+	s.cancel(proc.CauseOf(syscall.SIGHUP))
+	s.wantResult(t, 0, nil)
+	s.wantRest(t, "survived\n")
+}
+
+// No consumer sees the end of its input because its producer was stopped.
+func TestStopEndsConsumersFirst(t *testing.T) {
+	needLinux(t)
+	setGrace(t, time.Hour)
+	t.Setenv("produce", `echo data; exec sleep 600`)
+	t.Setenv("consume", `read line; echo ready; cat && echo committed`)
+	var running sync.WaitGroup
+	for _, c := range []struct{ pipeline, want string }{
+		{`sh -c "$produce" | sh -c "$consume"`, ""},
+		{`sh -c "$produce" </dev/null 2>/dev/null | sh -c "$consume"`, ""},
+		{`sh -c "$produce" | cat | sh -c "$consume"`, ""},
+		{`sh -c "$produce" | (trap : TERM; sh -c "$consume"; true)`, ""},
+		{`sh -c "$consume" < <(sh -c "$produce")`, ""},
+		{`sh -c "$produce" > >(sh -c "$consume")`, ""},
+		{`exec > >(exec cat); sh -c "$produce" | sh -c "$consume"`, ""},
+		// These must not keep the run from ending.
+		{`sh -c "$produce" | (trap "" TERM; sh -c "$consume")`, "committed\n"},
+		{`coproc cat; sh -c "echo ready >&7; exec cat" 7>&1 <&${COPROC[0]} >&${COPROC[1]}`, ""},
+	} {
+		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c '`+c.pipeline+`; true'`)
+		s.wantLine(t, "ready")
+		s.cancel(context.DeadlineExceeded)
+		running.Go(func() {
+			s.Finish()
+			if got, _ := io.ReadAll(s.out); string(got) != c.want {
+				t.Errorf("%s printed %q, want %q", c.pipeline, got, c.want)
+			}
+		})
+	}
+	running.Wait()
+}
+
+// A keeper understands kvsh 0.4.0.
+func TestReleasedMessagesKeepTheirFormat(t *testing.T) {
+	for want, got := range []kind{
+		orderStart, orderForward, orderStop, orderCleanUp, orderLeave, orderKill,
+		reportStarted, reportNotStarted, reportSignal, reportExited, reportEnded,
+	} {
+		if got != kind(want) {
+			t.Errorf("kind %d has become %d", want, got)
+		}
+	}
+	got := decodeLaunch([]byte("\x07\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x01/bin/sh\x00sh\x00A=a"), nil)
+	want := &launch{path: "/bin/sh", args: []string{"sh"}, env: []string{"A=a"}, inheritsLock: true, killDelay: 7}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("decodeLaunch() = %+v, want %+v", got, want)
+	}
 }
 
 // Once a program has failed by itself, a stop only ends the wait for what it has left behind.
@@ -191,7 +270,7 @@ func TestLeftoversMayEndByThemselves(t *testing.T) {
 // The logger of a script outlives the script and its step, so their traps do not die of SIGPIPE.
 func TestStopSparesLoggers(t *testing.T) {
 	const cleansUp = `trap "sleep 0.05; echo cleaned; kill \$!; exit" TERM; (echo ready; exec sleep 600) & wait`
-	for _, text := range []string{cleansUp, "(" + cleansUp + "); true"} {
+	for _, text := range []string{cleansUp, "(" + cleansUp + "); true", "(" + cleansUp + ") 2>&1 | cat | cat"} {
 		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'exec > >(exec cat); `+text+`'`)
 		s.wantLine(t, "ready")
 		s.cancel(context.DeadlineExceeded)

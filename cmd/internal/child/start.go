@@ -33,6 +33,7 @@ type Command struct {
 
 	Policy    Policy
 	WillRetry bool          // if the program fails, it is run again, so what it leaves behind has to end
+	IsWrapper bool          // the program is a sh -c that kvsh has put around the user's command, and passes no signal on
 	Lock      *Lock         // may be nil
 	Pool      *Pool         // nil: the program gets a new keeper
 	Started   func(pid int) // called once the program has started; may be nil
@@ -50,7 +51,8 @@ type Lock struct {
 	Inherited bool            // the program gets File too
 	Lease     context.Context // for a lock on a server: ends if the lock is lost; may be nil
 
-	// ProgramOnly ends the run when the program exits. What it leaves behind lives on, without the lock.
+	// ProgramOnly ends the run when the program exits. What it leaves behind lives on, without the lock, unless
+	// the run has timed out.
 	ProgramOnly bool
 }
 

@@ -11,14 +11,15 @@ type process struct {
 	pid, parent    int
 	group, session int
 	plumbing            // what the system reveals about its pipes
-	isOrphan       bool // its parent does not belong to the run; set by members
+	ignoresHangup  bool // as under nohup
 }
 
 // A tree finds the processes of a run. These are the program and the other descendants of the keeper, except those that have
 // started a session of their own, as daemons do.
 type tree struct {
-	program int
-	seen    map[int]process // the last result of members, if the keeper cannot adopt orphans
+	program     int
+	sparesNohup bool            // a process that ignores SIGHUP is no member, nor are its descendants
+	seen        map[int]process // the last result of members, if the keeper cannot adopt orphans
 }
 
 // mayHaveOrphans reports whether there may be members even though the keeper has no children.
@@ -46,10 +47,11 @@ func (t *tree) members(programLives bool) []process {
 	byPid := map[int]process{}
 	for queue := children[keeper]; len(queue) > 0; queue = queue[1:] {
 		p := queue[0]
+		if t.sparesNohup && p.ignoresHangup {
+			continue
+		}
 		queue = append(queue, children[p.pid]...)
 		if p.session == session || p.session == t.program { // the program itself is never a daemon
-			_, hasParent := byPid[p.parent]
-			p.isOrphan = !hasParent
 			members, byPid[p.pid] = append(members, p), p
 		}
 	}

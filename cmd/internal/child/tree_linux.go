@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,15 +32,6 @@ func executable() (path string, isCopy bool, err error) {
 	return self, false, err
 }
 
-type plumbing struct {
-	files [standardFiles]string // identify the pipes among stdin, stdout and stderr
-}
-
-// readsFrom reports whether the stdin of p is the stdout or stderr of writer, as for the tee in exec > >(tee log).
-func (p process) readsFrom(writer process) bool {
-	return p.files[0] != "" && slices.Contains(writer.files[1:], p.files[0])
-}
-
 // listProcesses returns at least the descendants of this process, including zombies.
 func listProcesses() []process {
 	// A /proc of another PID namespace, as after unshare --pid, has other numbers for the processes.
@@ -58,14 +48,39 @@ func listProcesses() []process {
 		if _, err := fmt.Sscan(fields, &p.pid, &state, &p.parent, &p.group, &p.session); err != nil {
 			continue
 		}
-		for fd := range p.files {
-			if file, _ := os.Readlink(dir + "/fd/" + strconv.Itoa(fd)); strings.HasPrefix(file, "pipe:") {
-				p.files[fd] = file
-			}
-		}
+		p.plumbing, p.ignoresHangup = plumbingOf(dir), ignoresHangup(dir)
 		table = append(table, p)
 	}
 	return table
+}
+
+func plumbingOf(dir string) (p plumbing) {
+	pipes := map[string]string{}
+	descriptors, _ := os.ReadDir(dir + "/fd")
+	for _, fd := range descriptors {
+		file, _ := os.Readlink(dir + "/fd/" + fd.Name())
+		if !strings.HasPrefix(file, "pipe:") {
+			continue
+		}
+		pipes[fd.Name()] = file
+		switch link, err := fd.Info(); { // the permissions of the link show how the file was opened
+		case err != nil:
+		case link.Mode()&0o200 != 0:
+			p.writes = append(p.writes, file)
+		default:
+			p.reads = append(p.reads, file)
+		}
+	}
+	p.stdin, p.stdout, p.stderr = pipes["0"], pipes["1"], pipes["2"]
+	return p
+}
+
+func ignoresHangup(dir string) bool {
+	status, _ := os.ReadFile(dir + "/status")
+	_, mask, _ := strings.Cut(string(status), "\nSigIgn:")
+	var ignored uint64
+	_, _ = fmt.Sscanf(mask, "%x", &ignored)
+	return ignored&(1<<(syscall.SIGHUP-1)) != 0
 }
 
 // candidates returns the directories in /proc of the descendants of a process. If the kernel was built without lists of

@@ -51,15 +51,17 @@ func executable() (path string, isCopy bool, err error) {
 	return f.Name(), true, nil
 }
 
-type plumbing struct {
-	isFilter bool // it is one of the filters
-}
-
 // filters are programs through which scripts commonly send their output.
 var filters = []string{"tee", "cat", "logger", "ts", "awk", "gawk", "sed", "grep", "gzip"}
 
-// readsFrom guesses whether p reads the output of writer, because ps does not show pipes.
-func (p process) readsFrom(writer process) bool { return p.isFilter && !writer.isFilter }
+// guessPlumbing assumes that the filters are the loggers of all other programs, because ps does not show pipes.
+func guessPlumbing(name string) plumbing {
+	const pipe = "log"
+	if slices.Contains(filters, name) {
+		return plumbing{stdin: pipe, reads: []string{pipe}}
+	}
+	return plumbing{stderr: pipe, writes: []string{pipe}}
+}
 
 // listProcesses returns the process table, without zombies.
 func listProcesses() []process {
@@ -72,7 +74,8 @@ func listProcesses() []process {
 		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.group, &state, &name); err != nil || state[0] == 'Z' {
 			continue
 		}
-		p.isFilter = slices.Contains(filters, name)
+		p.plumbing = guessPlumbing(name)
+		p.ignoresHangup = true // ps has no portable way to tell, and a kill cannot be undone
 		var err error
 		p.session, err = unix.Getsid(p.pid)
 		if err == nil { // otherwise it has exited, as ps itself has

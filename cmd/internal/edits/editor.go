@@ -54,7 +54,8 @@ func RunEditor(ctx context.Context, s *session.Session, file string, text []byte
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return nil, err
 	}
-	err := s.RunProgram(ctx, child.Command{Words: []string{"/bin/sh", "-c", editor + ` "$1"`, "sh", file}, Stdin: s.ChildStdin()})
+	words := []string{"/bin/sh", "-c", editor + ` "$1"`, "sh", file}
+	err := s.RunProgram(ctx, child.Command{Words: words, Stdin: s.ChildStdin(), IsWrapper: true})
 	var program *exit.Error
 	if errors.As(err, &program) {
 		return nil, fmt.Errorf("editor %q: %s, nothing was written", editor, program)

@@ -25,7 +25,7 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, source st
 		if c.Target == "" {
 			return exit.Usagef(`no command after "!"`).WithHint("!ls runs ls in sh")
 		}
-		return s.RunProgram(ctx, child.Command{Words: []string{"/bin/sh", "-c", c.Target}, Stdin: s.ChildStdin()})
+		return s.RunProgram(ctx, child.Command{Words: []string{"/bin/sh", "-c", c.Target}, Stdin: s.ChildStdin(), IsWrapper: true})
 	}
 	typed := c.Texts(nil)
 	line := Translate(r.Tree(s, typed), typed)

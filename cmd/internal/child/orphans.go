@@ -1,0 +1,131 @@
+package child
+
+import (
+	"slices"
+	"syscall"
+	"time"
+)
+
+// plumbing describes the pipes of a process. A string identifies a pipe, and "" stands for any other file.
+type plumbing struct {
+	stdin, stdout, stderr string
+	reads, writes         []string // on all descriptors
+}
+
+// pipesFrom returns the pipes that lead from writer to p. A pipe whose both ends p has, such as make's jobserver, leads nowhere.
+func (p plumbing) pipesFrom(writer plumbing) []string {
+	return slices.DeleteFunc(slices.Clone(p.reads), func(pipe string) bool {
+		return !slices.Contains(writer.writes, pipe) || slices.Contains(p.writes, pipe)
+	})
+}
+
+// logPipes is the set of pipes that carry messages rather than data: the stdout of the program, as after exec > >(tee log),
+// the stderr of any process, and the stdout of a process that reads one of these.
+type logPipes map[string]bool
+
+func (logs logPipes) discover(members []process, program int) {
+	for known := -1; known != len(logs); {
+		known = len(logs)
+		for _, p := range members {
+			logs.add(p.stderr)
+			if p.pid == program || logs[p.stdin] {
+				logs.add(p.stdout)
+			}
+		}
+	}
+}
+
+func (logs logPipes) add(pipe string) {
+	if pipe != "" {
+		logs[pipe] = true
+	}
+}
+
+func (logs logPipes) isLog(pipe string) bool  { return logs[pipe] }
+func (logs logPipes) isData(pipe string) bool { return !logs[pipe] }
+
+// An orphan is a member of a run whose parent has exited. Its plumbing includes the pipes of its descendants.
+type orphan struct {
+	process
+	descendants []process
+}
+
+// orphansOf returns the orphans among members, which lists parents first.
+func orphansOf(members []process) (orphans []*orphan) {
+	ancestor := map[int]*orphan{}
+	for _, p := range members {
+		o := ancestor[p.parent]
+		if o == nil {
+			o = &orphan{process: p}
+			orphans = append(orphans, o)
+		} else {
+			o.descendants = append(o.descendants, p)
+			o.reads, o.writes = slices.Concat(o.reads, p.reads), slices.Concat(o.writes, p.writes)
+		}
+		ancestor[p.pid] = o
+	}
+	return orphans
+}
+
+// terminateOrphans sends SIGTERM to the orphans whose turn has come. Their children may be the commands with which they clean
+// up, so they wait until they are orphans too.
+//
+// A consumer goes before its producer, or it would take the end of its input for success and commit a part of the data.
+// A logger goes last, or the process that writes to it would die of SIGPIPE.
+func (r *keptRun) terminateOrphans(members []process) {
+	r.logs.discover(members, r.program)
+	orphans, now := orphansOf(members), time.Now()
+	var producers []*orphan
+	for _, o := range slices.Backward(orphans) { // where pipes are not visible, the younger process is the likely consumer
+		if slices.ContainsFunc(orphans, func(w *orphan) bool { return slices.ContainsFunc(o.pipesFrom(w.plumbing), r.logs.isLog) }) {
+			r.lastFed[o.pid] = now
+		} else if r.logs[o.stdin] && r.lastFed[o.pid].IsZero() {
+			r.lastFed[o.pid] = r.exitedAt
+		}
+		mustGoFirst := func(c *orphan) bool {
+			hasHadItsTurn := !r.terminated[c.pid].IsZero() && now.Sub(r.terminated[c.pid]) >= settleTime
+			return !hasHadItsTurn && r.consumes(c.process, o)
+		}
+		switch {
+		case now.Sub(r.exitedAt) < r.patience, now.Sub(r.lastFed[o.pid]) < settleTime:
+		case slices.ContainsFunc(orphans, mustGoFirst):
+			producers = append(producers, o)
+		default:
+			r.terminateOrphan(o, orphans)
+		}
+	}
+	// If no process is having its turn, the producers are waiting for each other, as coprocesses do.
+	if !slices.ContainsFunc(members, func(p process) bool { return now.Sub(r.terminated[p.pid]) < settleTime }) {
+		for _, o := range producers {
+			r.terminateOrphan(o, orphans)
+		}
+	}
+}
+
+func (r *keptRun) consumes(p process, producer *orphan) bool {
+	return slices.ContainsFunc(p.pipesFrom(producer.plumbing), r.logs.isData)
+}
+
+// terminateOrphan sends SIGTERM to o once. It includes the descendants that consume the output of another orphan, because a
+// shell with a trap would wait for them. The commands of that trap have not started yet.
+func (r *keptRun) terminateOrphan(o *orphan, orphans []*orphan) {
+	if !r.terminated[o.pid].IsZero() {
+		return
+	}
+	// In producer > >(consumer), the consumer is a child of the producer, which then waits for the next round.
+	consumers := slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool {
+		return p.stdin == "" || p.stdin != o.stdout || r.logs[p.stdin]
+	})
+	if len(consumers) > 0 && r.terminated[consumers[0].pid].IsZero() {
+		for _, p := range consumers {
+			r.signal(p.pid, syscall.SIGTERM)
+		}
+		return
+	}
+	r.signal(o.pid, syscall.SIGTERM)
+	for _, p := range o.descendants {
+		if slices.ContainsFunc(orphans, func(producer *orphan) bool { return producer != o && r.consumes(p, producer) }) {
+			r.signal(p.pid, syscall.SIGTERM)
+		}
+	}
+}
