@@ -34,7 +34,7 @@ func LockHolder(info fs.FileInfo) (pid int, program string) {
 		if pid, err = strconv.Atoi(words[4]); err != nil || pid <= 0 {
 			return 0, "" // the process is in another PID namespace
 		}
-		if program := programOf(pid); program != "" {
+		if program := programOf(pid); program != "" && pid != os.Getpid() { // this process may have closed its copy
 			return pid, program
 		}
 		return heir(file) // it has ended, and a program that it has started has the file open

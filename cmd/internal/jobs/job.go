@@ -63,6 +63,7 @@ func (w *Worker) take(ctx context.Context, j job) error {
 	err := w.persist(ctx, func() (err error) {
 		c.lock, err = w.queue.db.Locks().Hold(ctx, w.queue.lockName(j.key), 0)
 		if errors.Is(err, engine.ErrBusy) {
+			w.noteWait(j.key, err)
 			return nil
 		}
 		return err
@@ -74,6 +75,14 @@ func (w *Worker) take(ctx context.Context, j job) error {
 	c.lock.Inherited = true // for the processes that the keeper cannot account for
 	w.queue.backoff = minLockPoll
 	return w.start(ctx, c)
+}
+
+// noteWait says once why the worker is idle, if a job has been locked for a while.
+func (w *Worker) noteWait(key string, busy error) {
+	if !w.hasNotedWait && w.running == 0 && w.queue.backoff == maxLockPoll {
+		w.hasNotedWait = true
+		w.note(fmt.Sprintf("waiting for %s: %v", quote.Word(key), busy))
+	}
 }
 
 // read sets c.entry to the current entry of the key, and reports whether it is still to be run.
@@ -283,5 +292,6 @@ func (w *Worker) release(c *claim) {
 	c.lock.Release()
 	if c.lock.File != nil && c.MayHaveStrays {
 		lockfile.RemoveIfFree(w.queue.db.Path(), w.queue.lockName(c.key))
+		w.hasNotedWait = false // a stray is a new reason to wait
 	}
 }

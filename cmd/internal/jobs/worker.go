@@ -47,9 +47,10 @@ type Worker struct {
 	rested   chan *claim    // receives a job that has failed when its next try is due
 	pool     child.Pool
 
-	accepting   context.Context // ends when no more programs are to be started
-	stop        error           // why the worker has failed
-	isFinishing bool            // finishSignal has arrived
+	accepting    context.Context // ends when no more programs are to be started
+	stop         error           // why the worker has failed
+	isFinishing  bool            // finishSignal has arrived
+	hasNotedWait bool            // for a job that another process has locked
 
 	running         int   // including the jobs that wait for their next try
 	done, failed    int64 // by this worker
