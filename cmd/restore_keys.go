@@ -203,7 +203,7 @@ func writesOf(family string, changes iter.Seq2[history.Difference, error]) iter.
 }
 
 func showDifferences(s *session.Session, changes iter.Seq2[history.Difference, error]) error {
-	write, end := report.DiffRows(s)
+	write, end := report.DryRunRows(s)
 	for d, err := range changes {
 		if err == nil {
 			err = write(s.Settings.Family, d)

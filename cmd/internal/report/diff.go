@@ -1,7 +1,6 @@
 package report
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -66,6 +65,27 @@ func familiesToCompare(chosen string, from, to engine.Tx) ([]string, error) {
 // mode was chosen. Call end after the last difference.
 func DiffRows(s *session.Session) (write func(family string, d history.Difference) error, end func() error) {
 	return DiffRowsWith(s, s.Options())
+}
+
+// DryRunRows is DiffRows for a dry run whose result is its changes. A person at a terminal gets the preview instead.
+func DryRunRows(s *session.Session) (write func(family string, d history.Difference) error, end func() error) {
+	preview := s.NewPreview()
+	if preview == nil || !s.ForPeople() {
+		return DiffRows(s)
+	}
+	isEmpty := true // the command explains an empty result itself
+	write = func(family string, d history.Difference) error {
+		isEmpty = false
+		preview.Add(family, d)
+		return nil
+	}
+	end = func() error {
+		if !isEmpty {
+			preview.Show()
+		}
+		return nil
+	}
+	return write, end
 }
 
 // DiffRowsWith is DiffRows with other options than the session's.
@@ -215,35 +235,5 @@ func EachQueuedDiff(ctx context.Context, s *session.Session, r engine.Range, f f
 	if r.Reverse {
 		slices.Reverse(keys)
 	}
-	return s.Store.View(ctx, func(newest engine.Tx) error {
-		for _, k := range keys {
-			old, oldErr := entryOrNil(newest.In(k.Family), k.Key)
-			queued, err := entryOrNil(s.Tx.WithContext(ctx).In(k.Family), k.Key)
-			if err := errors.Join(oldErr, err); err != nil {
-				return err
-			}
-			if sameEntry(old, queued) {
-				continue
-			}
-			if err := f(k.Family, history.Difference{Key: k.Key, Old: old, New: queued}); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-func entryOrNil(tx engine.Tx, key string) (*engine.Entry, error) {
-	e, err := tx.Get(key)
-	if errors.Is(err, engine.ErrNotFound) {
-		return nil, nil
-	}
-	return &e, err
-}
-
-func sameEntry(a, b *engine.Entry) bool {
-	if a == nil || b == nil {
-		return a == b
-	}
-	return bytes.Equal(a.Value, b.Value) && a.Expires.Equal(b.Expires)
+	return session.CompareKeys(ctx, s.Store, s.Tx, keys, f)
 }

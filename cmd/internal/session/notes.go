@@ -21,12 +21,15 @@ import (
 // Tell prints each notice on stderr, if its level calls for that. It escapes newlines and control characters, so a text may
 // safely include keys, file names and server names.
 func (s *Session) Tell(notices ...notice.Notice) {
-	audience := notice.Audience{Quiet: s.Settings.Quiet, Terminal: s.OutTerminal, Redirected: s.Redirected}
 	for _, n := range notices {
-		if n.Level.Reaches(audience) {
+		if n.Level.Reaches(s.audience()) {
 			fmt.Fprintln(s.Notes, s.WrapLines(n.Format(format.Safe, s.spell)))
 		}
 	}
+}
+
+func (s *Session) audience() notice.Audience {
+	return notice.Audience{Quiet: s.Settings.Quiet, Terminal: s.OutTerminal, Redirected: s.Redirected}
 }
 
 // Note is short for Tell with a note that suggests no command.
@@ -55,6 +58,12 @@ func (s *Session) Confirm(what string) error {
 		return nil
 	}
 	return exit.Refusedf("not done")
+}
+
+// ConfirmChanges is Confirm for a bulk change. It shows the preview first, which may be nil.
+func (s *Session) ConfirmChanges(p *Preview, what string) error {
+	p.Show()
+	return s.Confirm(what)
 }
 
 // Report prints an error and its hint, unless the error has already been reported.

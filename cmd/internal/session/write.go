@@ -72,21 +72,40 @@ func (s *Session) RejectedWrite(err error) error {
 	return e
 }
 
-// Commit commits the open transaction.
+// Commit commits the open transaction. A dry run shows its preview instead.
 func (s *Session) Commit(ctx context.Context) (w WriteResult, err error) {
+	if s.Settings.ReadOnly && s.Tx.Writes() > 0 {
+		return w, engine.ErrReadOnly
+	}
+	if s.Settings.DryRun {
+		return WriteResult{Rev: s.Tx.Rev(), Dry: true}, s.PreviewTx(ctx)
+	}
 	s.Tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
 	err = s.Tx.Commit(ctx)
 	return w, err
 }
 
-// dryRun runs fn as Update does, and then discards the writes. It does not create a database.
+// dryRun runs fn as Update does, shows the preview, and then discards the writes. It does not create a database.
 func (s *Session) dryRun(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
-	tx, err := s.begin(ctx, s.OpenOrEmpty)
+	var store Store
+	tx, err := s.begin(ctx, func() (_ Store, err error) {
+		store, err = s.OpenOrEmpty()
+		return store, err
+	})
 	if err != nil {
 		return WriteResult{}, err
 	}
 	defer tx.Rollback()
-	return WriteResult{Rev: tx.Rev(), Dry: true}, fn(s.guard(ctx, s.Family(tx)))
+	w := WriteResult{Rev: tx.Rev(), Dry: true}
+	preview := s.NewPreview()
+	if preview == nil {
+		return w, fn(s.guard(ctx, s.Family(tx)))
+	}
+	recorded := recordingTx{Tx: tx, written: map[QueuedKey]bool{}}
+	if err := fn(s.guard(ctx, s.Family(recorded))); err != nil {
+		return w, err
+	}
+	return w, preview.showWrites(ctx, store, tx, sortedKeys(recorded.written))
 }
 
 // Change calls Update and then Acknowledge.
@@ -184,8 +203,10 @@ func (c *connection) queue(t *stagedTx) error {
 type QueuedKey struct{ Family, Key string }
 
 // QueuedKeys returns the keys that the open transaction writes, sorted by family and key.
-func (c *connection) QueuedKeys() []QueuedKey {
-	return slices.SortedFunc(maps.Keys(c.queued), func(a, b QueuedKey) int {
+func (c *connection) QueuedKeys() []QueuedKey { return sortedKeys(c.queued) }
+
+func sortedKeys(keys map[QueuedKey]bool) []QueuedKey {
+	return slices.SortedFunc(maps.Keys(keys), func(a, b QueuedKey) int {
 		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key))
 	})
 }

@@ -64,6 +64,9 @@ func endAtomic(ctx context.Context, s *session.Session, run *scriptRun) error {
 		s.Note(fmt.Sprintf("nothing was written: %s discarded", format.Plural(int64(n), "write")))
 		return run.result()
 	case s.Settings.DryRun:
+		if err := s.PreviewTx(ctx); err != nil {
+			return err
+		}
 		s.Note(fmt.Sprintf("dry run: %s discarded", format.Plural(int64(n), "write")))
 		return run.result()
 	}

@@ -1,0 +1,207 @@
+package session
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/notice"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/format"
+)
+
+// ChangeLines lays out the change of one key for people. Package cmd sets it, because package report is above this one.
+var ChangeLines func(o *format.Options, family string, d history.Difference) []string
+
+// A Preview shows what a write would change, in a dry run or before a question. Like terraform plan, it looks the same for
+// every command. It keeps only the first screen and counts the rest, so its size does not depend on the size of the write.
+//
+// Update previews a dry run by itself. A command needs a Preview of its own only if it asks first, or writes in bulk.
+type Preview struct {
+	s       *Session
+	options format.Options
+	room    int // how many more lines fit on the screen
+	lines   []string
+
+	shown, total engine.LoadResult
+}
+
+const (
+	linesAroundPreview = 6 // the command, its results and notes, and the next prompt
+	minPreviewLines    = 5
+)
+
+// NewPreview returns a preview for the running command. It returns nil unless the command is a dry run or may ask the user, and
+// a person is watching. A script that runs dry has a single preview, at its end.
+func (s *Session) NewPreview() *Preview {
+	isDry := s.Settings.DryRun && s.Tx == nil
+	mayAsk := !s.Settings.DryRun && !s.Settings.Yes && s.AskUser != nil
+	if !isDry && !mayAsk {
+		return nil
+	}
+	return s.previewIfWatched()
+}
+
+func (s *Session) previewIfWatched() *Preview {
+	if !notice.LevelTip.Reaches(s.audience()) {
+		return nil
+	}
+	return &Preview{s: s, options: s.Options(), room: max(s.ScreenHeight()-linesAroundPreview, minPreviewLines)}
+}
+
+// Room returns an upper bound on the number of changes that can still be shown.
+func (p *Preview) Room() int { return p.room }
+
+// Add adds the change of one key. Changes must be added in the order of their families and keys. Add does not keep d.
+func (p *Preview) Add(family string, d history.Difference) {
+	countChange(&p.total, d)
+	if p.room == 0 {
+		return
+	}
+	lines := ChangeLines(&p.options, family, d)
+	if len(lines) > p.room {
+		if len(p.lines) > 0 {
+			p.room = 0
+			return
+		}
+		kept := p.room - 1
+		lines = append(lines[:kept], "    … "+format.HumanPlural(int64(len(lines)-kept), "more line"))
+	}
+	countChange(&p.shown, d)
+	p.lines = append(p.lines, lines...)
+	p.room -= len(lines)
+}
+
+func countChange(counts *engine.LoadResult, d history.Difference) {
+	switch {
+	case d.Old == nil:
+		counts.Added++
+	case d.New == nil:
+		counts.Deleted++
+	default:
+		counts.Changed++
+	}
+}
+
+// SetTotal gives the number of all changes, for a command that has added only the first ones.
+func (p *Preview) SetTotal(total engine.LoadResult) { p.total = total }
+
+// Show prints the preview on stderr, since stdout is for the results of the command. It does nothing if p is nil.
+func (p *Preview) Show() {
+	if p == nil {
+		return
+	}
+	for _, line := range p.lines {
+		p.s.Tell(notice.Notice{Text: line, Styled: true})
+	}
+	var rest []string
+	count := func(hidden int64, verb string) {
+		if hidden > 0 {
+			rest = append(rest, fmt.Sprintf("%s more to %s", format.HumanCount(hidden), verb))
+		}
+	}
+	count(p.total.Added-p.shown.Added, "add")
+	count(p.total.Changed-p.shown.Changed, "change")
+	count(p.total.Deleted-p.shown.Deleted, "delete")
+	if len(rest) > 0 {
+		p.s.Note("… and " + strings.Join(rest, ", "))
+	} else if len(p.lines) == 0 {
+		p.s.Note("no key would change")
+	}
+}
+
+// showWrites shows how tx, which has written the given keys, differs from the newest state of the store.
+func (p *Preview) showWrites(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey) error {
+	err := CompareKeys(ctx, store, tx, keys, func(family string, d history.Difference) error {
+		if !engine.IsReserved(family) {
+			p.Add(family, d)
+		}
+		return nil
+	})
+	if err == nil {
+		p.Show()
+	}
+	return err
+}
+
+// PreviewTx shows what the commit of the open transaction would change, if a person is watching.
+func (s *Session) PreviewTx(ctx context.Context) error {
+	p := s.previewIfWatched()
+	if p == nil || s.Tx.Writes() == 0 {
+		return nil
+	}
+	return p.showWrites(ctx, s.Store, s.Tx, s.QueuedKeys())
+}
+
+// CompareKeys calls f for each of the keys that differs between the newest state of the store and tx.
+func CompareKeys(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey, f func(family string, d history.Difference) error) error {
+	return store.View(ctx, func(newest engine.Tx) error {
+		for _, k := range keys {
+			old, oldErr := EntryOrNil(newest.In(k.Family), k.Key)
+			written, err := EntryOrNil(tx.WithContext(ctx).In(k.Family), k.Key)
+			if err := errors.Join(oldErr, err); err != nil {
+				return err
+			}
+			if SameEntry(old, written) {
+				continue
+			}
+			if err := f(k.Family, history.Difference{Key: k.Key, Old: old, New: written}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// EntryOrNil returns the entry of a key, or nil if the key does not exist.
+func EntryOrNil(tx engine.Tx, key string) (*engine.Entry, error) {
+	e, err := tx.Get(key)
+	if errors.Is(err, engine.ErrNotFound) {
+		return nil, nil
+	}
+	return &e, err
+}
+
+// SameEntry reports whether two results of EntryOrNil have the same value and expiry.
+func SameEntry(a, b *engine.Entry) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return bytes.Equal(a.Value, b.Value) && a.Expires.Equal(b.Expires)
+}
+
+// A recordingTx remembers which keys are written through it.
+type recordingTx struct {
+	engine.Tx
+	family  string
+	written map[QueuedKey]bool
+}
+
+func (tx recordingTx) In(family string) engine.Tx {
+	return recordingTx{tx.Tx.In(family), family, tx.written}
+}
+
+func (tx recordingTx) WithContext(ctx context.Context) engine.Tx {
+	return recordingTx{tx.Tx.WithContext(ctx), tx.family, tx.written}
+}
+
+func (tx recordingTx) Set(key string, value []byte) error {
+	tx.record(key)
+	return tx.Tx.Set(key, value)
+}
+
+func (tx recordingTx) SetExpiring(key string, value []byte, at time.Time) error {
+	tx.record(key)
+	return tx.Tx.SetExpiring(key, value, at)
+}
+
+func (tx recordingTx) Delete(key string) error {
+	tx.record(key)
+	return tx.Tx.Delete(key)
+}
+
+func (tx recordingTx) record(key string) { tx.written[QueuedKey{tx.family, strings.Clone(key)}] = true }
