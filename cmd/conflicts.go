@@ -185,6 +185,9 @@ func resolveConflicts(ctx context.Context, s *session.Session, filter *conflictF
 	for _, text := range r.warnings {
 		s.Warn(text)
 	}
+	if r.resolved > 0 {
+		s.WarnIfTried("the conflicts stay on record")
+	}
 	if !written.Dry && take {
 		s.Tell(notice.Tip("took the losing write of " + format.Plural(r.resolved, "conflict")))
 	} else if !written.Dry {

@@ -4,10 +4,38 @@ import (
 	"context"
 	"slices"
 
+	"github.com/spf13/cobra"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )
+
+// ignoresFamily declares that a command works on all column families. That matters only if the database has others.
+func ignoresFamily(instead string) cmdline.Ignored {
+	return cmdline.Ignored{Flag: "cf", Instead: instead, Matters: affectsOtherFamilies}
+}
+
+// affectsOtherFamilies reports whether the database has other column families than the one given with --cf.
+func affectsOtherFamilies(c *cobra.Command, s *session.Session) (found bool) {
+	if !dbpath.IsURL(s.Path()) {
+		return hasOtherFamilies(c.Context(), s.Path(), s.Settings.Family)
+	}
+	err := s.View(c.Context(), func(tx engine.Tx) error {
+		found = hasKeysOutside(tx, s.Settings.Family)
+		return nil
+	})
+	return found && err == nil
+}
+
+// commitsOtherFamilies reports whether the line has --cf, and the open transaction writes outside that column family.
+func commitsOtherFamilies(c *cobra.Command, s *session.Session) bool {
+	isOutside := func(k session.QueuedKey) bool { return k.Family != s.Settings.Family }
+	return c.Flags().Changed("cf") && slices.ContainsFunc(s.QueuedKeys(), isOutside)
+}
 
 // hasOtherFamilies reports whether the database at path has keys outside a column family. A command that changes every
 // family then refuses --cf. It returns false if the database cannot be read, so that it can still be restored.

@@ -26,8 +26,9 @@ var rekeySpec = cmdline.Spec{
 		exit.IO:      "no identity",
 		exit.Refused: "some secrets cannot be decrypted and were left as they are",
 	},
-	Writes: true,
-	Build:  newRekey,
+	Ignores: []cmdline.Ignored{ignoresFamily("rekey encrypts the secrets of all column families")},
+	Writes:  true,
+	Build:   newRekey,
 }
 
 func newRekey(s *session.Session) *cobra.Command {
@@ -70,6 +71,11 @@ func rekey(ctx context.Context, s *session.Session, newKey bool) error {
 	}
 	if work.count.total > 0 && work.count.undecryptable == work.count.total { // a new key would not help
 		return work.undecryptableError()
+	}
+	if s.Settings.DryRun && s.NewPreview() != nil {
+		if err := work.preview(ctx, s); err != nil {
+			return err
+		}
 	}
 	what := format.Plural(int64(len(work.keys)), "secret")
 	switch {
@@ -131,6 +137,19 @@ func (r *rekeying) undecryptableError() error {
 		return nil
 	}
 	return exit.Refusedf("%s", &r.count).WithHint("add the missing key to your identity file, and run rekey again")
+}
+
+// preview shows which secrets would change. It can use the present key, because a preview never shows a ciphertext.
+func (r *rekeying) preview(ctx context.Context, s *session.Session) error {
+	_, err := s.Update(ctx, func(tx engine.Tx) error {
+		for _, k := range r.keys {
+			if _, err := encryptAgain(tx.In(k.Family), k.Key, r.count.identities); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return err
 }
 
 // run encrypts the secrets in batches. If it is interrupted, every secret is still readable, and a plain rekey does the rest.

@@ -90,27 +90,14 @@ const (
 	OneCommit              // it writes one small transaction, and only the commit must not be interrupted
 )
 
-// An Ignored is a global flag that has no effect on a command.
-type Ignored struct {
-	Flag    string // the long name
-	Instead string // what the command does instead
-}
-
-// Ignored returns the message about a global flag that the command ignores, or "" if it honors the flag.
-func (spec *Spec) Ignored(flag string) string {
-	for _, ignored := range spec.Ignores {
-		if ignored.Flag == flag {
-			return "--" + flag + " is ignored: " + ignored.Instead
-		}
-	}
-	return ""
-}
-
 // registered has the top-level commands. It does not change once the program runs.
 var registered []*Spec
 
 // Register adds top-level commands. Call it only during initialization.
 func Register(specs ...*Spec) { registered = append(registered, specs...) }
+
+// Registered returns the top-level commands.
+func Registered() []*Spec { return registered }
 
 // Lookup returns the top-level command that a word names, or nil.
 func Lookup(word string) *Spec { return findSpec(registered, word) }
@@ -152,6 +139,12 @@ func (spec *Spec) Command(s *session.Session) *cobra.Command {
 	c.Aliases = spec.Aliases
 	if spec.Literals != NoLiterals {
 		c.Flags().SetInterspersed(false) // FlagsFirst has moved the flags
+	}
+	if run := c.RunE; spec.Ignores != nil {
+		c.RunE = func(c *cobra.Command, args []string) error {
+			spec.warnOfIgnoredFlags(c, s)
+			return run(c, args)
+		}
 	}
 	for _, child := range spec.Children {
 		c.AddCommand(child.Command(s))

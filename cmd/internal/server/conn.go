@@ -236,7 +236,10 @@ func (c *conn) run(commands []request) (n int) {
 	store := c.store()
 	switch ctx := c.work; needs {
 	case toWrite:
-		err = c.writes.update(ctx, store, answer)
+		err = engine.ErrReadOnly
+		if !c.ReadOnly {
+			err = c.writes.update(ctx, store, answer)
+		}
 		if refused := err; errors.Is(err, engine.ErrReadOnly) { // reads work
 			if err = store.View(ctx, answer); errors.Is(err, engine.ErrReadOnly) {
 				err = refused

@@ -35,6 +35,7 @@ type Server struct {
 	Reopen   func() (engine.Store, error) // opens the store again after it was replaced, and creates none; may be nil
 	Password string                       // empty: none is needed
 	Family   string                       // the column family that is database 0
+	ReadOnly bool                         // refuse writes, even if the store accepts them
 	Err      io.Writer                    // gets the stack if a client meets a bug
 	Warn     func(string)                 // may be nil
 

@@ -77,6 +77,30 @@ func (s *Session) TryVariableWith(database, copied string) string {
 	return value
 }
 
+// The names that try gives to its copy of a database. They tell the commands below it whether their writes can be applied.
+const (
+	TryCopy    = "try.kv"
+	TryDryCopy = "dry-run.kv"
+)
+
+// TriedCopy returns TryCopy or TryDryCopy if the database is a copy that try has made, and otherwise "".
+func (s *Session) TriedCopy() string {
+	for tried := strings.Split(s.Getenv(TryVariable), "\n"); len(tried) > 2; tried = tried[2:] {
+		copied := unquoteTryPath(tried[2])
+		if copied == s.absolutePath() {
+			return filepath.Base(copied)
+		}
+	}
+	return ""
+}
+
+// WarnIfTried warns that an effect of the command is lost if it runs under try, which applies only the changes of keys.
+func (s *Session) WarnIfTried(lost string) {
+	if s.TriedCopy() != "" && !s.Settings.DryRun {
+		s.Warn("try applies only changes to keys, so " + lost)
+	}
+}
+
 // unquoteTryPath decodes one path from TryVariable.
 func unquoteTryPath(text string) string {
 	if path, err := strconv.Unquote(text); err == nil {
