@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/importer"
+	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/report"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -18,8 +19,8 @@ import (
 	"kvsh/format"
 )
 
-// A comparedImport is an import with --delete or --diff. It commits only the differences between the input and the database.
-// It needs nothing but a scan from the store, so it also works on a server.
+// A comparedImport is an import with --delete, --diff or a preview. It commits only the differences between the input and the
+// database. It needs nothing but a scan from the store, so it also works on a server.
 type comparedImport struct {
 	s           *session.Session
 	o           *importOptions
@@ -91,10 +92,11 @@ type largeCommit func(ctx context.Context, writes iter.Seq2[engine.Write, error]
 func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge largeCommit) (
 	result engine.LoadResult, w session.WriteResult, err error,
 ) {
-	plan, err := m.plan(ctx, tx, commitLarge != nil)
+	isDry := m.s.Settings.DryRun && m.s.Tx == nil
+	plan, err := m.plan(ctx, tx, commitLarge != nil || isDry)
 	switch {
 	case err != nil:
-	case m.s.Settings.DryRun && m.s.Tx == nil:
+	case isDry:
 		w.Dry = true
 	case plan.IsLarge:
 		var loaded engine.LoadResult
@@ -124,6 +126,8 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 	m.endProgress()
 	if m.o.diff {
 		err = m.print(plan, w.Rev)
+	} else if isDry {
+		err = m.preview(plan)
 	}
 	return plan.Result, w, err
 }
@@ -134,18 +138,45 @@ func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool
 	if err != nil {
 		return nil, err
 	}
-	return p, m.confirmDeletes(&p.Result)
+	return p, m.confirmDeletes(p)
 }
 
 // confirmDeletes asks before --delete removes more than half of the keys, because a CSV file that was cut off looks valid.
-func (m *comparedImport) confirmDeletes(r *engine.LoadResult) error {
+func (m *comparedImport) confirmDeletes(p *importer.Plan) error {
+	r := &p.Result
 	remaining := r.Changed + r.Same + r.Kept
 	if !m.o.Delete || m.isConfirmed || r.Deleted <= remaining {
 		return nil
 	}
 	m.endProgress()
 	m.isConfirmed = true
+	if !m.s.Settings.DryRun { // a dry run asks nothing, and shows its changes later
+		if err := m.preview(p); err != nil {
+			return err
+		}
+	}
 	return m.s.Confirm(fmt.Sprintf("delete %s of %s, which the input lacks", format.HumanCount(r.Deleted), format.HumanPlural(r.Deleted+remaining, "key")))
+}
+
+// preview shows the first changes of a plan, if a person is watching.
+func (m *comparedImport) preview(plan *importer.Plan) error {
+	p := m.s.NewPreview()
+	if p == nil {
+		return nil
+	}
+	err := plan.Each(func(family string, d history.Difference) error {
+		if p.Room() == 0 {
+			return query.ErrEnough
+		}
+		p.Add(family, d)
+		return nil
+	})
+	if err != nil && !errors.Is(err, query.ErrEnough) {
+		return err
+	}
+	p.SetTotal(plan.Result)
+	p.Show()
+	return nil
 }
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.
