@@ -2,21 +2,32 @@ package cmd
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/format"
 )
 
 // ignoresFamily declares that a command works on all column families. That matters only if the database has others.
 func ignoresFamily(instead string) cmdline.Ignored {
 	return cmdline.Ignored{Flag: "cf", Instead: instead, Matters: affectsOtherFamilies}
+}
+
+// warnIfCopiedFamilies is ignoresFamily for a command that makes a database at path. Only the result tells whether --cf mattered.
+func warnIfCopiedFamilies(c *cobra.Command, s *session.Session, path, instead string) {
+	if s.Settings.Family != "" && hasOtherFamilies(c.Context(), path, s.Settings.Family) {
+		s.Tell(ignoresFamily(instead).Warning())
+	}
 }
 
 // affectsOtherFamilies reports whether the database has other column families than the one given with --cf.
@@ -63,4 +74,48 @@ func hasKeysOutside(tx engine.Tx, family string) bool {
 		families = append(families, "")
 	}
 	return err == nil && slices.ContainsFunc(families, func(name string) bool { return name != family })
+}
+
+// outsideKeys has the keys that a command changes outside the column family of --cf, by family.
+type outsideKeys map[string]*familyKeys
+
+type familyKeys struct {
+	first []string // at most maxNamedKeys, quoted
+	last  string
+	count int64
+}
+
+const maxNamedKeys = 5
+
+// add counts a changed key if it is outside --cf. The keys of a family come in order, and from the start again after a retry.
+func (outside outsideKeys) add(s *session.Session, family, key string) {
+	if s.Settings.Family == "" || s.Settings.Family == family {
+		return
+	}
+	keys := outside[family]
+	if keys == nil || key <= keys.last {
+		keys = &familyKeys{}
+		outside[family] = keys
+	}
+	keys.last = strings.Clone(key)
+	keys.count++
+	if len(keys.first) < maxNamedKeys {
+		keys.first = append(keys.first, quote.Word(key))
+	}
+}
+
+// warn prints a warning for each family. The names of its keys follow intro.
+func (outside outsideKeys) warn(s *session.Session, intro string) {
+	for _, family := range slices.Sorted(maps.Keys(outside)) {
+		keys := outside[family]
+		name := "the default family"
+		if family != "" {
+			name = "the family " + quote.Word(family)
+		}
+		text := intro + " " + strings.Join(keys.first, ", ")
+		if more := keys.count - int64(len(keys.first)); more > 0 {
+			text += " and " + format.HumanPlural(more, "more key")
+		}
+		s.Tell(ignoresFamily(text + " in " + name).Warning())
+	}
 }

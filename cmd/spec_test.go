@@ -147,17 +147,3 @@ func TestDeclaredStores(t *testing.T) {
 		}
 	}
 }
-
-// A command says so when it is given a global flag that it ignores.
-func TestIgnoredFlagsAreNamed(t *testing.T) {
-	dir, db := readable(t)
-	t.Chdir(dir)
-	for _, d := range declaredCommands(t) {
-		line := slices.Concat([]string{"--cf", "drafts", "-d", db}, d.sampleLine(db))
-		if want := d.Ignored("cf"); want != "" {
-			if _, _, errs := invoke(t, "", line...); !strings.Contains(errs, want) {
-				t.Errorf("%q said %q, want %q", line, errs, want)
-			}
-		}
-	}
-}

@@ -60,12 +60,6 @@ func (s *Session) Confirm(what string) error {
 	return exit.Refusedf("not done")
 }
 
-// ConfirmChanges is Confirm for a bulk change. It shows the preview first, which may be nil.
-func (s *Session) ConfirmChanges(p *Preview, what string) error {
-	p.Show()
-	return s.Confirm(what)
-}
-
 // Report prints an error and its hint, unless the error has already been reported.
 func (s *Session) Report(err error) { s.ReportAt(err, "") }
 

@@ -90,13 +90,13 @@ func countChange(counts *engine.LoadResult, d history.Difference) {
 // SetTotal gives the number of all changes, for a command that has added only the first ones.
 func (p *Preview) SetTotal(total engine.LoadResult) { p.total = total }
 
-// Show prints the preview on stderr, since stdout is for the results of the command. It does nothing if p is nil.
+// Show prints the preview. It does nothing if p is nil.
 func (p *Preview) Show() {
 	if p == nil {
 		return
 	}
 	for _, line := range p.lines {
-		p.s.Tell(notice.Notice{Text: line, Styled: true})
+		fmt.Fprintln(p.s.Data, line) // an error is reported when the output is flushed
 	}
 	var rest []string
 	count := func(hidden int64, verb string) {
