@@ -1,0 +1,107 @@
+// Package lawtest checks that the features of kvsh work together. It drives the program through random sessions of all writing
+// commands, on two databases that sync with each other. After each step it checks laws that a user assumes without reading the
+// manual, such as "undo restores the earlier state" and "a dry run predicts the real one".
+//
+// To cover a new command, add it to generators. To state a new law, add it to laws. Only tests import this package.
+package lawtest
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/terminal"
+	"kvsh/scripts/search"
+)
+
+// A Program runs kvsh in this process, as cmd.Run does. The programs that it starts must find kvsh in PATH.
+type Program func(ctx context.Context, args []string, streams terminal.Streams) int
+
+// Options say what Check runs.
+type Options struct {
+	Program  Program
+	Sessions int    // with fixed seeds
+	Server   string // if it is not empty, each session also runs on this server, and must give the same data there
+}
+
+const stepsPerSession = 24
+
+// Check runs random sessions. It reports the first violation of a law, shrunk to the steps that cause it.
+func Check(t *testing.T, o Options) {
+	checkGenerators(t, cmdline.Registered())
+	search.Rounds(t, o.Sessions, func(t *testing.T, r *rand.Rand) {
+		steps := newGenerator(r, o.Server != "").session(stepsPerSession)
+		play := func(steps []step) error { return playSession(t, o, steps) }
+		if err := play(steps); err != nil {
+			_, err = search.Shrink(steps, err, play)
+			t.Fatal(err)
+		}
+	})
+}
+
+func checkGenerators(t *testing.T, specs []*cmdline.Spec) {
+	for _, spec := range specs {
+		if _, ok := generators[spec.Name]; spec.Writes && !ok {
+			t.Errorf("%s writes, but has no entry in generators", spec.Name)
+		}
+		checkGenerators(t, spec.Children)
+	}
+}
+
+// playSession runs the steps on new databases, and returns the first violation that is not known.
+func playSession(t *testing.T, o Options, steps []step) error {
+	local := newPlay(t, o.Program, "")
+	defer local.remove()
+	var remote *play
+	if o.Server != "" {
+		remote = newPlay(t, o.Program, o.Server)
+		defer remote.remove()
+		local.isReference = true
+	}
+	for _, s := range steps {
+		if err := local.step(s); err != nil {
+			return err
+		}
+		if remote == nil {
+			continue
+		}
+		if err := remote.step(s); err != nil {
+			return err
+		}
+		for db := range local.databases {
+			want, got := local.meaning(local.databases[db].now.data), remote.meaning(remote.databases[db].now.data)
+			if diff := difference(want, got); diff != "" {
+				return remote.violation("a server equals a directory", diff)
+			}
+		}
+	}
+	return nil
+}
+
+// violation returns an error with the transcript of the session.
+func (w *world) violation(law, complaint string) error {
+	return fmt.Errorf("%s: %s\n%s", law, complaint, strings.Join(*w.transcript, "\n"))
+}
+
+// A knownViolation is a fault that has not been fixed yet.
+type knownViolation struct {
+	law     string
+	pattern string // a regular expression for "COMMANDS: COMPLAINT"
+	reason  string
+}
+
+var knownViolations = []knownViolation{}
+
+func isKnown(law string, e *event, complaint string) bool {
+	text := strings.Join(e.words, " ") + ": " + complaint
+	for _, known := range knownViolations {
+		if known.law == law && regexp.MustCompile(known.pattern).MatchString(text) {
+			return true
+		}
+	}
+	return false
+}
