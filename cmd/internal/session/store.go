@@ -137,7 +137,7 @@ func (s *Session) OpenOrEmpty() (Store, error) {
 // commit.
 func (s *Session) Begin(ctx context.Context) error {
 	tx, err := s.begin(ctx, func() (Store, error) { return s.Open(Access(!s.Settings.ReadOnly)) })
-	s.Tx, s.queued = tx, map[QueuedKey]bool{} // the map is shared with copies of the session
+	s.Tx, s.queued = tx, map[QueuedKey]bool{}
 	return err
 }
 
