@@ -129,18 +129,19 @@ func (f fieldFlag) add(old engine.Entry, exists bool, n int64) (value []byte, su
 	if f == "" {
 		sum = n
 		if exists {
-			sum, err = addInteger(old.Value, n)
+			sum, err = addInteger(trimNewline(old.Value), n)
 		}
 		return strconv.AppendInt(nil, sum, 10), sum, err
 	}
 	value, err = f.put(old, exists, func(current field.Value) (text []byte, err error) {
+		number := trimNewline(current.Text())
 		switch {
 		case current.Kind == field.Missing || current.Kind == field.Null:
 			sum = n
-		case !field.IsNumber(current.Text()): // a code such as "007" would lose its zeros
+		case !field.IsNumber(number): // a code such as "007" would lose its zeros
 			err = errNotInteger(current.Text())
 		default:
-			sum, err = addInteger(current.Text(), n)
+			sum, err = addInteger(number, n)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("field %s: %w", quote.Word(string(f)), err)
