@@ -86,10 +86,24 @@ func NoDatabase(path string) error {
 	if IsURL(path) {
 		e.Hint.Text += "; " + OwnKeysHint
 	}
-	if entries, err := os.ReadDir(path); err == nil && len(entries) > 0 {
+	if hasEntries(path) {
 		e.Hint.Text = "that directory contains other files, so kvsh will not create a database in it"
 	}
 	return e
+}
+
+// WithCreateHint adds a command that creates the database, if err says that there is none at path. It is for commands that
+// are often the first to run on a new machine. They do not create it, because that would hide a lost disk or a wrong directory.
+func WithCreateHint(path string, err error) error {
+	if !errors.Is(err, engine.ErrNoDatabase) || hasEntries(path) {
+		return err
+	}
+	return (&exit.Error{Err: err}).WithHint("if the path is right, create the database with any write", "set", "--if-absent", "created", "yes")
+}
+
+func hasEntries(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return err == nil && len(entries) > 0
 }
 
 // CheckOnDisk returns an error unless path exists in the file system.
