@@ -99,7 +99,9 @@ func (run *scriptRun) result() error {
 	switch {
 	case run.firstError != nil:
 		return exit.Reported(run.firstError)
-	case run.conflict != nil || run.answer != nil:
+	case run.conflict != nil:
+		return exit.Reported(run.conflict)
+	case run.answer != nil:
 		return exit.ErrNo
 	}
 	return nil
