@@ -44,15 +44,20 @@ func TestScriptHoldsOutputUntilCommit(t *testing.T) {
 }
 
 // A command that can wait for something, or that does more than one transaction, must not run under the lock of a group.
-func TestCanGroup(t *testing.T) {
-	for line, want := range map[string]bool{
-		"set k v": true, "set --ttl=1h k -1.5": true, "incr -F n k -2": true, "rm a b": true, "mset --cf x a 1 b *": true,
-		"set -i k": false, "set -qi k": false, "set --file f k": false, "set k --secret": false, "set -d other.kv k v": false,
-		"set --wait 1s k v": false, "set --dry-run k v": false, "del k*": false, "del -y --all": false, "del --prefix k": false,
-		"get k": false, "exec k -- true": false, "-d other.kv set k v": false,
+func TestGroupRoles(t *testing.T) {
+	for want, lines := range map[cmdline.GroupRole][]string{
+		cmdline.OpensGroup: {"set k v", "set --ttl=1h k -1.5", "incr -F n k -2", "rm a b", "mset --cf x a 1 b *"},
+		cmdline.JoinsGroup: {"get k", "get --default 0 -F n a b", "exists k", "ttl k", "ttl k none"},
+		cmdline.RunsAlone: {
+			"set -i k", "set -qi k", "set --file f k", "set k --secret", "set -d other.kv k v", "set --wait 1s k v",
+			"set --dry-run k v", "del k*", "del -y --all", "del --prefix k", "exec k -- true", "-d other.kv set k v",
+			"get --await k", "get --at 1 k", "exists --at=1 k", "list",
+		},
 	} {
-		if got := cmdline.CanGroup(strings.Fields(line)); got != want {
-			t.Errorf("CanGroup(%q) = %v, want %v", line, got, want)
+		for _, line := range lines {
+			if got := cmdline.GroupRoleOf(strings.Fields(line)); got != want {
+				t.Errorf("GroupRoleOf(%q) = %v, want %v", line, got, want)
+			}
 		}
 	}
 }

@@ -34,6 +34,7 @@ type Spec struct {
 
 	Writes          bool // it can change the database
 	CanGroup        bool // it is one quick transaction, which may share an fsync with its neighbors in a script
+	JoinsGroup      bool // it is as quick, but may write nothing, so it only joins a group that a write has opened
 	CommitsTx       bool // it commits the open transaction, and so takes the message for all of it
 	ErasesHistory   bool // it also erases lines from the history of the shell
 	ReadsValues     bool // its values come from a file, so its line never holds the text of a secret
@@ -162,29 +163,40 @@ func (spec *Spec) Command(s *session.Session) *cobra.Command {
 	return c
 }
 
-// groupFlags are the flags that a write may have and still share its commit with others. Any other flag might read a file,
+// groupFlags are the flags that a line may have and still share its commit with others. Any other flag might read a file,
 // ask a question or open another store, and none of that may happen under the write lock.
 var groupFlags = []string{
 	"--", "--ttl", "--expires-at", "--keep-ttl", "--if-absent", "--if-exists", "--if-value", "--if-rev", "--old", "--exact",
-	"--field", "-F", "--parse", "--cf", "--message", "-M", "--rev", "--quiet", "-q", "--json",
+	"--field", "-F", "--parse", "--cf", "--message", "-M", "--rev", "--quiet", "-q", "--json", "--default", "--newline",
 }
 
-// CanGroup reports whether a line is a single transaction that neither waits for anything nor needs another store. If such a
-// line returns no error, it has written. A line that is rejected here runs alone, which only takes longer.
-func CanGroup(words []string) bool {
+// A GroupRole says whether a line of a script may share an fsync with its neighbors.
+type GroupRole uint8
+
+const (
+	RunsAlone  GroupRole = iota // which only takes longer
+	JoinsGroup                  // it is a single transaction that neither waits for anything nor needs another store
+	OpensGroup                  // it can join a group too, and has written if it returns no error
+)
+
+// GroupRoleOf returns the role of a line.
+func GroupRoleOf(words []string) GroupRole {
 	spec := Lookup(words[0])
-	if spec == nil || !spec.CanGroup {
-		return false
+	if spec == nil || !spec.CanGroup && !spec.JoinsGroup {
+		return RunsAlone
 	}
 	takesGlob := spec.Operand(0).Kind == KeyOrGlob // a bulk change asks for confirmation
 	for _, w := range words[1:] {
 		name, _, _ := strings.Cut(w, "=")
 		isFlag := strings.HasPrefix(w, "-") && strings.Trim(w[1:], "0123456789.") != "" // not a negative number
 		if isFlag && !slices.Contains(groupFlags, name) || takesGlob && MayBeGlob(w) {
-			return false
+			return RunsAlone
 		}
 	}
-	return true
+	if spec.CanGroup {
+		return OpensGroup
+	}
+	return JoinsGroup
 }
 
 // MayBeGlob reports whether a word has a character that is special in a glob.

@@ -306,6 +306,9 @@ func SuggestDeletedKey(ctx context.Context, s *session.Session, key string, err 
 	if !s.OutTerminal || s.Redirected {
 		return nil
 	}
+	if err := s.LeaveGroup(); err != nil { // the history has only committed versions
+		return err
+	}
 	for v, versionErr := range s.Store.Versions(ctx, s.Settings.Family, key) {
 		if versionErr != nil || !v.Deleted {
 			break

@@ -112,7 +112,12 @@ func (s *Session) View(ctx context.Context, fn func(engine.Tx) error) error {
 	if s.Tx != nil {
 		return fn(s.Family(s.Tx.WithContext(ctx)))
 	}
-	return s.transact(ctx, ToRead, func(tx engine.Tx) error { return fn(s.Family(tx)) })
+	read := func(tx engine.Tx) error { return fn(s.Family(tx)) }
+	if s.updater != nil {
+		_, err := s.updater.Update(ctx, read) // sees the uncommitted writes of the group
+		return err
+	}
+	return s.transact(ctx, ToRead, read)
 }
 
 // Family returns a view of tx in the session's current column family.

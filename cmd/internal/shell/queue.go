@@ -22,7 +22,7 @@ import (
 
 // A writeQueue collects consecutive writes of a script so that they can share an fsync. Each is still a transaction of its
 // own. The queue is emptied before any other command runs and before the script reads more input, so the write lock is never
-// held while kvsh waits.
+// held while kvsh waits. Simple reads between the writes are queued too, and see the writes before them.
 //
 // The commands of a group run as they always do, but their output and their errors are held until the commit. If the commit
 // fails, nothing of the group has happened or been seen, so its commands can simply run again.
@@ -41,6 +41,7 @@ type writeQueue struct {
 type queuedLine struct {
 	command words.ScriptCommand
 	words   []string
+	role    cmdline.GroupRole
 
 	output terminal.HeldOutput
 	parsed []string // Session.Line, which hints refer to
@@ -49,11 +50,13 @@ type queuedLine struct {
 
 // add queues a command and returns true, unless the command has to run alone.
 func (q *writeQueue) add(c words.ScriptCommand, line []string) bool {
-	if q.err != nil || !cmdline.CanGroup(line) || !q.s.CanGroup() {
+	role := cmdline.GroupRoleOf(line)
+	fits := role == cmdline.OpensGroup || role == cmdline.JoinsGroup && len(q.lines) > 0
+	if q.err != nil || !fits || !q.s.CanGroup() {
 		return false
 	}
 	c.Words = slices.Clone(c.Words) // the script reuses them
-	q.lines = append(q.lines, queuedLine{command: c, words: slices.Clone(line)})
+	q.lines = append(q.lines, queuedLine{command: c, words: slices.Clone(line), role: role})
 	return true
 }
 
@@ -77,6 +80,7 @@ func (q *writeQueue) flush() error {
 
 // runFirst runs at least one of the lines, and returns how many.
 func (q *writeQueue) runFirst(lines []queuedLine) (n int) {
+	lines = nextGroup(lines)
 	var db *local.DB
 	if len(lines) > 1 {
 		db = q.s.GroupStore()
@@ -101,6 +105,18 @@ func (q *writeQueue) runFirst(lines []queuedLine) (n int) {
 	return 1
 }
 
+// nextGroup returns the lines that may share a commit with the first one. A group begins and ends with a write, because any
+// other read would hold the write lock without saving an fsync.
+func nextGroup(lines []queuedLine) []queuedLine {
+	if lines[0].role != cmdline.OpensGroup {
+		return lines[:1]
+	}
+	for lines[len(lines)-1].role != cmdline.OpensGroup {
+		lines = lines[:len(lines)-1]
+	}
+	return lines
+}
+
 // runHeld runs lines in a group and keeps their outcomes. It returns how many it ran.
 func (q *writeQueue) runHeld(g *local.Group, lines []queuedLine) (n int) {
 	hold := q.s.HoldOutput()
@@ -110,6 +126,9 @@ func (q *writeQueue) runHeld(g *local.Group, lines []queuedLine) (n int) {
 			line := &lines[n]
 			line.err = q.runner.Line(q.ctx, q.s, line.words)
 			line.output, line.parsed = hold.Take(), q.s.Line
+			if errors.Is(line.err, session.ErrLeavesGroup) {
+				return // it runs again after the commit
+			}
 			n++
 			// A failed commit is the failure of the first line, so that must be one that has written. After that, a
 			// false condition does not end the group, since it does not end the script.
