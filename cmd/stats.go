@@ -27,6 +27,8 @@ var statsSpec = cmdline.Spec{
 	Flags: []cmdline.Flag{{Name: "by", Kind: cmdline.Field}, {Name: "sort", Kind: cmdline.Word}},
 	Exits: cmdline.Exits{exit.Yes: "success", exit.No: "no key matches or no value has the field"},
 	Build: newStats,
+
+	SelfContained: true,
 }
 
 func newStats(s *session.Session) *cobra.Command {

@@ -26,6 +26,8 @@ var sumSpec = cmdline.Spec{
 	FlagHints: []cmdline.FlagHint{{Flags: []string{"by"}, Text: "for a sum per group, use stats FIELD --by GROUP"}},
 	Exits:     cmdline.Exits{exit.Yes: "success", exit.No: "no numbers found"},
 	Build:     newSum,
+
+	SelfContained: true,
 }
 
 func newSum(s *session.Session) *cobra.Command {

@@ -23,6 +23,8 @@ var versionSpec = cmdline.Spec{
 	Exits:  cmdline.Exits{exit.Yes: "success"},
 	Stores: cmdline.NoStore,
 	Build:  newVersion,
+
+	SelfContained: true,
 }
 
 func newVersion(s *session.Session) *cobra.Command {

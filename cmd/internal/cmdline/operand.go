@@ -128,6 +128,8 @@ type Flag struct {
 	Kind    Kind
 	Choices []string // words that completion offers
 	Repeats bool     // each use adds a value
+
+	External bool // with this flag, the command is not SelfContained
 }
 
 // sharedFlags are the global flags, and the flags that mean the same in most commands that have them.

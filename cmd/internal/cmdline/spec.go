@@ -35,6 +35,7 @@ type Spec struct {
 	Writes          bool // it can change the database
 	CanGroup        bool // it is one quick transaction, which may share an fsync with its neighbors in a script
 	JoinsGroup      bool // it is as quick, but may write nothing, so it only joins a group that a write has opened
+	SelfContained   bool // it can run again, and under the write lock: see IsSelfContained
 	CommitsTx       bool // it commits the open transaction, and so takes the message for all of it
 	ErasesHistory   bool // it also erases lines from the history of the shell
 	ReadsValues     bool // its values come from a file, so its line never holds the text of a secret

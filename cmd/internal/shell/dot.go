@@ -23,6 +23,8 @@ type DotCommand struct {
 	Usage string // its name and the words that may follow
 	Short string
 	run   func(ctx context.Context, s *session.Session, args []string) error // nil: .read, which the loop does
+
+	selfContained bool // as in cmdline.Spec
 }
 
 // DotCommands returns all dot-commands, in the order of .help.
@@ -31,11 +33,11 @@ func DotCommands() []DotCommand {
 		{".help", "List dot commands and settings", func(_ context.Context, s *session.Session, _ []string) error {
 			WriteDotHelp(s.Data)
 			return nil
-		}},
-		{".open DB", "Switch to another database", openDatabase},
-		{".read FILE", "Run the commands in a file", nil},
-		{".set [NAME [VALUE]]", "Show or change a setting", session.SetShellSetting},
-		{".quit", "Exit the shell, or end the current script", func(context.Context, *session.Session, []string) error { return ErrQuit }},
+		}, true},
+		{".open DB", "Switch to another database", openDatabase, false},
+		{".read FILE", "Run the commands in a file", nil, false},
+		{".set [NAME [VALUE]]", "Show or change a setting", session.SetShellSetting, true},
+		{".quit", "Exit the shell, or end the current script", func(context.Context, *session.Session, []string) error { return ErrQuit }, true},
 	}
 }
 
@@ -54,14 +56,21 @@ func DotCommandNames() []string {
 	return names
 }
 
+// findDotCommand returns the dot-command with a name, or nil.
+func findDotCommand(name string) *DotCommand {
+	i := slices.Index(DotCommandNames(), name)
+	if i < 0 {
+		return nil
+	}
+	return &DotCommands()[i]
+}
+
 // RunDotCommand runs a dot-command. Its settings hold from the next line on. read runs the commands of a file.
 func RunDotCommand(ctx context.Context, s *session.Session, words []string, read func(file string) error) error {
-	all := DotCommands()
-	i := slices.Index(DotCommandNames(), words[0])
-	if i < 0 {
+	d, args := findDotCommand(words[0]), words[1:]
+	if d == nil {
 		return unknownDot(words[0])
 	}
-	d, args := all[i], words[1:]
 	operands := strings.Fields(d.Usage)[1:]
 	switch {
 	case len(args) < len(operands) && operands[len(args)][0] != '[':

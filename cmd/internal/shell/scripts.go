@@ -2,7 +2,6 @@ package shell
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"kvsh/cmd/internal/exit"
@@ -27,26 +26,15 @@ func (r *Runner) Run(ctx context.Context, s *session.Session) error {
 func (r *Runner) scripts(ctx context.Context, s *session.Session, scripts []session.Script) error {
 	s.Origin = session.FromScript
 	if s.Settings.Atomic || s.Settings.DryRun {
-		if err := s.Begin(ctx); err != nil {
-			return err
-		}
-		s.Atomic = true
+		return r.atomic(ctx, s, scripts)
 	}
+	defer s.EndTx()
 	var run scriptRun
-	for _, sc := range scripts {
-		if err := r.script(ctx, s, sc, &run); err != nil {
-			s.EndTx()
-			return err
-		}
+	if err := r.each(ctx, s, scripts, &run); err != nil {
+		return err
 	}
-	s.At = nil
-	switch {
-	case s.Atomic:
-		return endAtomic(ctx, s, &run)
-	case s.Tx != nil:
-		n := s.Tx.Writes()
-		s.EndTx()
-		err := exit.Usagef("the script ended with a transaction still open: %s discarded", format.Plural(int64(n), "write"))
+	if s.Tx != nil {
+		err := exit.Usagef("the script ended with a transaction still open: %s discarded", format.Plural(int64(s.Tx.Writes()), "write"))
 		s.Report(err)
 		if run.firstError == nil {
 			run.firstError = err
@@ -55,26 +43,13 @@ func (r *Runner) scripts(ctx context.Context, s *session.Session, scripts []sess
 	return run.result()
 }
 
-// endAtomic commits the transaction of all scripts, unless there was an error.
-func endAtomic(ctx context.Context, s *session.Session, run *scriptRun) error {
-	defer s.EndTx()
-	n := s.Tx.Writes()
-	switch {
-	case run.firstError != nil:
-		s.Note(fmt.Sprintf("nothing was written: %s discarded", format.Plural(int64(n), "write")))
-		return run.result()
-	case s.Settings.DryRun:
-		s.Note(fmt.Sprintf("dry run: %s discarded", format.Plural(int64(n), "write")))
-		return run.result()
-	}
-	w, err := s.Commit(ctx)
-	if err != nil {
-		return fmt.Errorf("commit: %w", err)
-	}
-	if n > 0 {
-		if err := s.Acknowledge(w); err != nil {
+// each runs the scripts in order. It returns only an error that ends all of them.
+func (r *Runner) each(ctx context.Context, s *session.Session, scripts []session.Script, run *scriptRun) error {
+	for _, sc := range scripts {
+		if err := r.script(ctx, s, sc, run); err != nil {
 			return err
 		}
 	}
-	return run.result()
+	s.At = nil
+	return nil
 }

@@ -1,0 +1,144 @@
+package shell
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/terminal"
+	"kvsh/engine"
+	"kvsh/format"
+)
+
+// optimisticTries is how often a self-contained script runs without the write lock, before it makes other writers wait.
+const optimisticTries = 2
+
+// An atomicRun runs scripts as one transaction, in one or more tries.
+type atomicRun struct {
+	runner   *Runner
+	s        *session.Session
+	scripts  []session.Script
+	settings session.Settings // as they were before any .set
+	holds    bool             // the output is held, so that a try can be discarded unseen
+
+	last atomicTry
+}
+
+// An atomicTry is the outcome of running the lines once.
+type atomicTry struct {
+	scriptRun
+	err       error // ended the scripts
+	writes    int
+	output    terminal.HeldOutput
+	needsUser bool // a command had a question, which cannot be asked while the output is held
+}
+
+// errRolledBack says that a try was not to be committed. Its atomicTry has the reason.
+var errRolledBack = errors.New("rolled back")
+
+// atomic runs scripts as one transaction. If they are self-contained, it runs them again after a conflict. Any other script
+// runs once and prints as it goes, because a program that feeds it may compute a write from the result of an earlier read.
+func (r *Runner) atomic(ctx context.Context, s *session.Session, scripts []session.Script) error {
+	a := &atomicRun{runner: r, s: s, scripts: scripts, settings: s.Settings}
+	if !s.Settings.DryRun {
+		if err := loadStdinFile(s, scripts); err != nil {
+			return err
+		}
+		a.holds = r.mayRunAgain(s, scripts)
+	}
+	if a.holds {
+		w, err := a.tryUntilNoConflict(ctx)
+		if !a.last.needsUser {
+			return a.finish(w, err)
+		}
+		a.holds, a.last = false, atomicTry{}
+	}
+	return a.finish(a.tryWithoutLock(ctx))
+}
+
+func (a *atomicRun) tryUntilNoConflict(ctx context.Context) (session.WriteResult, error) {
+	for range optimisticTries {
+		w, err := a.tryWithoutLock(ctx)
+		if !errors.Is(err, engine.ErrConflict) || errors.Is(err, engine.ErrUnknownOutcome) {
+			return w, err
+		}
+		a.last, a.s.Settings = atomicTry{}, a.settings
+	}
+	w, err := a.s.WithLockedTx(ctx, func() error { return a.runLines(ctx) })
+	return w, exit.WithCommand("commit", err)
+}
+
+func (a *atomicRun) tryWithoutLock(ctx context.Context) (session.WriteResult, error) {
+	if err := a.s.Begin(ctx); err != nil {
+		return session.WriteResult{}, err
+	}
+	defer a.s.EndTx()
+	if err := a.runLines(ctx); err != nil {
+		return session.WriteResult{}, err
+	}
+	w, err := a.s.Commit(ctx)
+	return w, exit.WithCommand("commit", err)
+}
+
+// runLines runs the scripts in the open transaction. It returns errRolledBack if they must not be committed.
+func (a *atomicRun) runLines(ctx context.Context) error {
+	s, try := a.s, &a.last
+	*try = atomicTry{}
+	s.Settings, s.Atomic, s.At = a.settings, true, nil
+	if a.holds {
+		defer try.holdOutput(s)()
+	}
+	try.err = a.runner.each(ctx, s, a.scripts, &try.scriptRun)
+	if try.err != nil {
+		return errRolledBack
+	}
+	try.writes = s.Tx.Writes()
+	if try.firstError != nil || s.Settings.DryRun {
+		return errRolledBack
+	}
+	return nil
+}
+
+// holdOutput collects the output of the try, and makes any question fail, until end is called.
+func (try *atomicTry) holdOutput(s *session.Session) (end func()) {
+	hold, ask := s.HoldOutput(), s.AskUser
+	if ask != nil {
+		s.AskUser = func(string) (string, error) {
+			try.needsUser = true
+			return "", errRolledBack
+		}
+	}
+	return func() {
+		try.output, s.AskUser = hold.Take(), ask
+		hold.End()
+	}
+}
+
+// finish prints the outcome of the last try, whose commit has returned w and err.
+func (a *atomicRun) finish(w session.WriteResult, err error) error {
+	s, try := a.s, &a.last
+	outputErr := s.PrintHeld(try.output)
+	discarded := format.Plural(int64(try.writes), "write") + " discarded"
+	switch {
+	case try.err != nil:
+		return try.err
+	case try.firstError != nil:
+		s.Note("nothing was written: " + discarded)
+		return try.result()
+	case errors.Is(err, errRolledBack):
+		s.Note("dry run: " + discarded)
+		return try.result()
+	case err != nil:
+		return err
+	case try.writes == 0:
+		return cmp.Or(outputErr, try.result())
+	}
+	err = cmp.Or(outputErr, s.Acknowledge(w), try.result(), s.Data.Flush())
+	if err != nil { // the same status can mean a rollback, after which the caller would try again
+		s.Warn(fmt.Sprintf("the transaction was committed as revision %d, although the exit status is %d; do not repeat it", w.Rev, exit.Status(err)))
+	}
+	return err
+}

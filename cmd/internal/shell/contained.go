@@ -1,0 +1,86 @@
+package shell
+
+import (
+	"io"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/session"
+	"kvsh/repl/words"
+)
+
+// loadStdinFile replaces the script on stdin with its text if stdin is a regular file, so that the script can run again.
+func loadStdinFile(s *session.Session, scripts []session.Script) error {
+	for i, sc := range scripts {
+		if !sc.File || sc.Name != "-" || s.StdinFile == nil {
+			continue
+		}
+		info, err := s.StdinFile.Stat()
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		text, err := io.ReadAll(s.In)
+		if err != nil {
+			return err
+		}
+		scripts[i] = session.Script{Name: "stdin", Text: string(text)}
+	}
+	return nil
+}
+
+// mayRunAgain reports whether the scripts are self-contained, and can meet a conflict because they write.
+func (r *Runner) mayRunAgain(s *session.Session, scripts []session.Script) bool {
+	check := containmentCheck{s: s, allCommands: sync.OnceValue(func() *cobra.Command { return r.Tree(s, nil) })}
+	for _, sc := range scripts {
+		if !check.script(sc, 0) {
+			return false
+		}
+	}
+	return check.writes
+}
+
+// A containmentCheck reads scripts without running them.
+type containmentCheck struct {
+	s           *session.Session
+	allCommands func() *cobra.Command
+	writes      bool // one of the lines so far can write
+}
+
+// script reports whether all lines of a script are self-contained. depth is the nesting of .read. A script with a syntax
+// error does not count, since it will not be committed.
+func (c *containmentCheck) script(sc session.Script, depth int) bool {
+	if depth > maxReading || sc.File && !cmdline.CanReadAgain(sc.Name) {
+		return false
+	}
+	name, in, err := openScript(c.s, sc)
+	if err != nil {
+		return false
+	}
+	defer in.Close()
+	var line []string
+	for text := words.NewScript(name, in); ; {
+		command, err := text.Next()
+		if err != nil {
+			return err == io.EOF
+		}
+		line = command.Texts(line[:0])
+		if !c.line(line, depth) {
+			return false
+		}
+	}
+}
+
+func (c *containmentCheck) line(line []string, depth int) bool {
+	if IsDotCommand(line) {
+		d := findDotCommand(line[0])
+		if d != nil && d.run == nil && len(line) == 2 { // .read
+			return c.script(session.Script{Name: line[1], File: true}, depth+1)
+		}
+		return d != nil && d.selfContained
+	}
+	contained, writes := cmdline.IsSelfContained(line, c.allCommands)
+	c.writes = c.writes || writes
+	return contained
+}
