@@ -1,14 +1,19 @@
 package cmd
 
 import (
+	"fmt"
 	"io"
+	"math/rand/v2"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/terminal"
+	"kvsh/scripts/search"
 )
 
 // A counterWitness receives the results of incr, and checks that each is in the database by then.
@@ -60,4 +65,94 @@ func TestGroupRoles(t *testing.T) {
 			}
 		}
 	}
+}
+
+// withSecret returns a database with the secret "token", and the environment that can decrypt it.
+func withSecret(t *testing.T) (db string, env func(string) (string, bool)) {
+	dir := t.TempDir()
+	db = filepath.Join(dir, "a.kv")
+	env = variables(map[string]string{"KVSH_AUTHOR": "jo", "XDG_CONFIG_HOME": dir})
+	streams := terminal.Streams{In: strings.NewReader("hush"), Out: io.Discard, Err: io.Discard, LookupEnv: env}
+	if code := Run(t.Context(), []string{db, "set", "--secret", "token"}, streams); code != 0 {
+		t.Fatalf("set --secret exited with %d", code)
+	}
+	return db, env
+}
+
+// A read holds the write lock only between two writes, and never while it decrypts.
+func TestWhichReadsJoinAGroup(t *testing.T) {
+	for script, wantLocked := range map[string]bool{
+		strings.Repeat("set k v; get k\n", 50):     true,
+		strings.Repeat("set k v; ttl k\n", 50):     true,
+		"get hot; get hot; set k v; get k; get k":  false,
+		"set k v; get --await k; set k w; set k x": false,
+	} {
+		r := newRival(t, filepath.Join(t.TempDir(), "a.kv"))
+		r.write()
+		if code := r.run(strings.NewReader(script)); code != 0 || (r.blocked > 0) != wantLocked {
+			t.Errorf("%.40q exited with %d and blocked %d writes", script, code, r.blocked)
+		}
+	}
+	db, env := withSecret(t)
+	r := newRival(t, db)
+	streams := r.streams(strings.NewReader("set k v; get k token; set k w"))
+	streams.LookupEnv = func(name string) (string, bool) {
+		if name == "KVSH_IDENTITY_COMMAND" && !r.write() {
+			t.Error("the identity was loaded under the write lock")
+		}
+		return env(name)
+	}
+	if code := Run(t.Context(), []string{db}, streams); code != 0 || r.output.String() != "v\nhush\n" {
+		t.Errorf("the script exited with %d and printed %q", code, &r.output)
+	}
+}
+
+// scriptLines are the lines of random scripts. K stands for a key, and N for a number.
+var scriptLines = []string{
+	"set K N", "set K N", "set --rev K N", "set --old K N", "set --if-absent K N", "set --if-value N K N", "set --cf x K N",
+	"set --expires-at 2100-01-01 K N", "set --expires-at 2001-01-01 K N", "mset K N K N", "incr K", "incr K -N", "del K", "del K K",
+	"get K", "get K", "get K K", "get --default none K", "get --json K", "get --cf x K", "get -F f K", "get K token",
+	"exists K", "exists K K", "ttl K", "ttl K none", "ttl K 1000d", "count", "begin; incr K; get K; commit",
+}
+
+// failingLines end a script that runs without -k.
+var failingLines = []string{"get", "ttl K never", "set token N", "incr token", "get --at 999 K"}
+
+// timesInOutput matches whatever depends on the clock.
+var timesInOutput = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|\d+[dy][\w.]*|deleted .*;`)
+
+// Shared fsyncs change nothing that a user can see. A script that arrives byte by byte shares none.
+func TestSharedFsyncsChangeNothing(t *testing.T) {
+	search.Rounds(t, 20, func(t *testing.T, r *rand.Rand) {
+		var lines []string
+		for range 5 + r.IntN(80) {
+			from := scriptLines
+			if r.IntN(60) == 0 {
+				from = failingLines
+			}
+			lines = append(lines, from[r.IntN(len(from))])
+		}
+		script := regexp.MustCompile(`\b[KN]\b`).ReplaceAllStringFunc(strings.Join(lines, "\n"), func(name string) string {
+			if name == "K" {
+				return []string{"a", "b", "c", "A"}[r.IntN(4)]
+			}
+			return strconv.Itoa(1 + r.IntN(3))
+		})
+		flags := []string{fmt.Sprint("--keep-going=", r.IntN(2) == 0), fmt.Sprint("--quiet=", r.IntN(4) == 0)}
+		onTerminal := r.IntN(3) == 0
+		transcript := func(in io.Reader) string {
+			db, env := withSecret(t)
+			var out strings.Builder
+			code := Run(t.Context(), append([]string{db}, flags...), terminal.Streams{
+				In: in, Out: &out, Err: &out, OutTerminal: onTerminal, Width: func() int { return 200 }, LookupEnv: env,
+			})
+			_, log, _ := invoke(t, "", db, "log", "--json", "2..")
+			text := fmt.Sprintf("%sstatus %d\n%s", &out, code, log)
+			return timesInOutput.ReplaceAllString(strings.ReplaceAll(text, db, "DB"), "TIME")
+		}
+		shared, alone := transcript(strings.NewReader(script)), transcript(iotest.OneByteReader(strings.NewReader(script)))
+		if shared != alone {
+			t.Errorf("%q with %q:\nshared:\n%s\nalone:\n%s", script, flags, shared, alone)
+		}
+	})
 }

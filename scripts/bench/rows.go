@@ -29,6 +29,7 @@ var mainRows = []namedRow{
 	{"set", (*bench).set},
 	{"script", func(b *bench) error { return b.script("sets", setLine, 0.1) }},
 	{"script-mixed", func(b *bench) error { return b.script("mixed writes", mixedLine, 0.2) }},
+	{"script-reads", func(b *bench) error { return b.script("sets, each with a get,", setAndGetLines, 0.2) }},
 	{"serve", (*bench).serve},
 	{"import-csv", (*bench).importCSV},
 	{"import-jsonl", (*bench).importJSON},

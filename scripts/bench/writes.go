@@ -140,6 +140,12 @@ func mixedLine(i int) (kvsh, sql string) {
 	return setLine(i)
 }
 
+// setAndGetLines is like setLine, but also reads the key back.
+func setAndGetLines(i int) (kvsh, sql string) {
+	kvsh, sql = setLine(i)
+	return kvsh + "\nget " + jobKey(i), sql + "\nselect value from kv where key='" + jobKey(i) + "';"
+}
+
 // script pipes writes into one process. Each is a durable transaction. kvsh shares an fsync among them, and sqlite3 does not,
 // so the row also has sqlite3 with all of them in one transaction.
 func (b *bench) script(name string, line func(i int) (kvsh, sql string), maxRatio float64) error {
