@@ -145,13 +145,13 @@ func TestAtomicScriptWithoutWritesTakesNoLock(t *testing.T) {
 func TestAtomicScriptAsks(t *testing.T) {
 	_, db := readable(t)
 	var out strings.Builder
-	code := Run(t.Context(), []string{db, "--atomic", "-c", "get c; incr n 41; del 'a*'"}, terminal.Streams{
+	code := Run(t.Context(), []string{db, "--atomic", "-c", "get a; incr n 41; del 'a*'"}, terminal.Streams{
 		In: strings.NewReader("y\n"), Out: &out, Err: &out, InTerminal: true, OutTerminal: true,
 		Width: func() int { return 80 }, LookupEnv: noVariables,
 	})
 	before, _, _ := strings.Cut(out.String(), "[y/N]")
 	gone, _, _ := invoke(t, "", db, "exists", "a")
-	if code != exit.Yes || gone != exit.No || !strings.Contains(before, "41") || strings.Count(out.String(), "41") != 1 {
+	if code != exit.Yes || gone != exit.No || !strings.Contains(before, "\n41\n") || strings.Count(out.String(), "\n41\n") != 1 {
 		t.Errorf("the script exited with %d and printed %q; exists = %d", code, &out, gone)
 	}
 }
