@@ -42,7 +42,7 @@ func runWithStreams(t *testing.T, stdin string, out io.Writer, args ...string) i
 
 func TestScriptHoldsOutputUntilCommit(t *testing.T) {
 	w := &counterWitness{t: t, path: filepath.Join(t.TempDir(), "a.kv")}
-	script := strings.Repeat("incr n\nset --expires-at 2001-01-01 k v\n", 5) // the note flushes the results
+	script := strings.Repeat("incr n\nget n\nset --expires-at 2001-01-01 k v\n", 5) // the note flushes the results
 	if code := runWithStreams(t, script, w, w.path); code != 0 || w.last != 5 {
 		t.Errorf("the script exited with %d after printing %d, want 0 and 5", code, w.last)
 	}
@@ -111,12 +111,14 @@ func TestWhichReadsJoinAGroup(t *testing.T) {
 var scriptLines = []string{
 	"set K N", "set K N", "set --rev K N", "set --old K N", "set --if-absent K N", "set --if-value N K N", "set --cf x K N",
 	"set --expires-at 2100-01-01 K N", "set --expires-at 2001-01-01 K N", "mset K N K N", "incr K", "incr K -N", "del K", "del K K",
+	"set --ttl 1000d K N", "set -q --if-value N K N", "set -M note K N", "mset --if-absent K N K N", "incr --json K", "del --rev K K",
+	"del -y '[bc]'", "set K N; incr K",
 	"get K", "get K", "get K K", "get --default none K", "get --json K", "get --cf x K", "get -F f K", "get K token",
 	"exists K", "exists K K", "ttl K", "ttl K none", "ttl K 1000d", "count", "begin; incr K; get K; commit",
 }
 
 // failingLines end a script that runs without -k.
-var failingLines = []string{"get", "ttl K never", "set token N", "incr token", "get --at 999 K"}
+var failingLines = []string{"get", "ttl K never", "set token N", "incr token", "get --at 999 K", "set K text; incr K", "set K", "set --ttl never K N", `set K "\x"`}
 
 // timesInOutput matches whatever depends on the clock.
 var timesInOutput = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|\d+[dy][\w.]*|deleted .*;`)
@@ -127,7 +129,7 @@ func TestSharedFsyncsChangeNothing(t *testing.T) {
 		var lines []string
 		for range 5 + r.IntN(80) {
 			from := scriptLines
-			if r.IntN(60) == 0 {
+			if r.IntN(30) == 0 {
 				from = failingLines
 			}
 			lines = append(lines, from[r.IntN(len(from))])
@@ -146,7 +148,7 @@ func TestSharedFsyncsChangeNothing(t *testing.T) {
 			code := Run(t.Context(), append([]string{db}, flags...), terminal.Streams{
 				In: in, Out: &out, Err: &out, OutTerminal: onTerminal, Width: func() int { return 200 }, LookupEnv: env,
 			})
-			_, log, _ := invoke(t, "", db, "log", "--json", "2..")
+			_, log, _ := invoke(t, "", db, "log", "--json", "-n", "1000", "2..")
 			text := fmt.Sprintf("%sstatus %d\n%s", &out, code, log)
 			return timesInOutput.ReplaceAllString(strings.ReplaceAll(text, db, "DB"), "TIME")
 		}

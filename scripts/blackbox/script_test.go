@@ -12,8 +12,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"kvsh/scripts/search"
 )
 
 // These tests are about consecutive writes of a script, which share an fsync.
@@ -32,39 +30,6 @@ func (d db) under(t *testing.T, wrapper []string, args ...string) *exec.Cmd {
 	c.Args = append(append(c.Args, program, "-d", string(d)), args...)
 	c.Env = environment(filepath.Dir(string(d)))
 	return c
-}
-
-// A script prints the same, in the same order, and leaves the same history as if each line had its own fsync.
-func TestScriptSharesCommitsInvisibly(t *testing.T) {
-	lines := []string{
-		"set K V", "set K V", "set --rev K V", "set --ttl 1h K V", "set --if-absent K V", "set --old K V", "set -q --if-value 1 K V",
-		"set --cf other K V", "set -M note K V", "set --expires-at 2001-01-01 K V", "set K text", "set K", "set --ttl never K V",
-		"mset K V K V", "mset --if-absent K V K V", "incr K", "incr K -2", "incr --json K", "del K", "del --rev K K", "del -y 'k[12]'",
-		"get K", "count", "begin; set K V; incr n; commit", "set K V; incr K", `set K "\x"`,
-	}
-	r := search.Rand(t)
-	var script strings.Builder
-	for range 200 {
-		script.WriteString(regexp.MustCompile(`\b[KV]\b`).ReplaceAllStringFunc(lines[r.IntN(len(lines))], func(name string) string {
-			if name == "K" {
-				return fmt.Sprint("k", r.IntN(6))
-			}
-			return fmt.Sprint(r.IntN(3))
-		}) + "\n")
-	}
-	times := regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
-	transcript := func(flags ...string) string {
-		d := startedDB(t)
-		r := finish(t, d.under(t, []string{"sh", "-c", `"$@" 2>&1`, "sh"}, flags...), script.String())
-		text := fmt.Sprintf("%sexit %d\n%s", r.stdout, r.code, d.must(t, "", "log", "--json", "-n", "1000"))
-		return times.ReplaceAllString(strings.ReplaceAll(text, string(d), "DB"), "TIME")
-	}
-	for _, keepGoing := range []string{"--keep-going=true", "--keep-going=false"} {
-		got, want := transcript(keepGoing), transcript(keepGoing, "--timeout", "1h") // a time limit rules out groups
-		if got != want {
-			t.Errorf("%s: with shared commits:\n%s\nwant:\n%s\nscript:\n%s", keepGoing, got, want, &script)
-		}
-	}
 }
 
 // A script needs far fewer fsyncs than it has writes, and prints nothing about a write before the fsync.
