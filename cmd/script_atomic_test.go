@@ -91,6 +91,7 @@ func TestAtomicScriptBesideRival(t *testing.T) {
 		{strings.NewReader("v"), []string{"-c", script + "; set -qi k"}, exit.No},
 		{strings.NewReader("v"), []string{"-c", script + "; set --file - k"}, exit.No},
 		{strings.NewReader(`{"key":"k","value":"v"}`), []string{"-c", script + "; import"}, exit.No},
+		{strings.NewReader(`{"key":"k","value":"v"}`), []string{"-c", script + "; import -q -"}, exit.No},
 		{nil, []string{"-c", script + "; export -o k.jsonl"}, exit.No},
 		{nil, []string{"-c", script + "; lock l -- true"}, exit.No},
 	} {

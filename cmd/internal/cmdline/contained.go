@@ -2,6 +2,7 @@ package cmdline
 
 import (
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,7 +14,7 @@ import (
 // nothing. writes reports whether the command can write. allCommands returns the tree of commands, which only a line with flags needs.
 func IsSelfContained(words []string, allCommands func() *cobra.Command) (contained, writes bool) {
 	spec, operands := Lookup(words[0]), words[1:]
-	if !ArePlain(words) {
+	if slices.ContainsFunc(words, mayBeFlag) {
 		root := allCommands()
 		words = FlagsFirst(root, words)
 		line := Parse(root, words)
@@ -43,9 +44,6 @@ func (l *Line) hasExternalFlag(words []string) bool {
 		}
 		if l.Roles[i] != AsFlag {
 			continue
-		}
-		if word == "-" { // stdin as an operand
-			return true
 		}
 		for _, f := range flagsIn(l.Command, word) {
 			declared := spec.Flag(f)

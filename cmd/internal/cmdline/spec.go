@@ -189,8 +189,7 @@ func GroupRoleOf(words []string) GroupRole {
 	takesGlob := spec.Operand(0).Kind == KeyOrGlob // a bulk change asks for confirmation
 	for _, w := range words[1:] {
 		name, _, _ := strings.Cut(w, "=")
-		isFlag := strings.HasPrefix(w, "-") && strings.Trim(w[1:], "0123456789.") != "" // not a negative number
-		if isFlag && !slices.Contains(groupFlags, name) || takesGlob && MayBeGlob(w) {
+		if mayBeFlag(w) && !slices.Contains(groupFlags, name) || takesGlob && MayBeGlob(w) {
 			return RunsAlone
 		}
 	}
@@ -198,6 +197,11 @@ func GroupRoleOf(words []string) GroupRole {
 		return OpensGroup
 	}
 	return JoinsGroup
+}
+
+// mayBeFlag reports whether a word begins with a dash, and is neither a negative number nor a dash alone.
+func mayBeFlag(word string) bool {
+	return strings.HasPrefix(word, "-") && strings.Trim(word[1:], "0123456789.") != ""
 }
 
 // MayBeGlob reports whether a word has a character that is special in a glob.
