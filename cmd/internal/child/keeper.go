@@ -219,7 +219,7 @@ func (k *keeper) obey(m message) {
 	case orderWait:
 		r.isWaiting = true
 	case orderCleanUpAttached:
-		r.sparesNohup = true
+		r.sparesNohup = !signal.Ignored(syscall.SIGHUP) // if kvsh runs under nohup, all processes have the mark
 		fallthrough
 	case orderCleanUp:
 		r.isWaiting, r.isCleaning, r.patience = true, true, time.Duration(m.value)*time.Millisecond
@@ -258,9 +258,15 @@ func (r *keptRun) stop(sig syscall.Signal) {
 			}
 		}
 	}
-	if r.programLacks(sig) {
-		r.signal(r.program, sig)
+	if !r.programLacks(sig) {
+		return
 	}
+	for _, p := range members {
+		if p.pid == r.program && sig == syscall.SIGTERM && p.diesOfTerm {
+			r.terminateConsumers(p, members)
+		}
+	}
+	r.signal(r.program, sig)
 }
 
 // signal sends sig to a process, but SIGTERM only once.

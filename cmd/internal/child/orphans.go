@@ -102,6 +102,18 @@ func (r *keptRun) terminateOrphans(members []process) {
 	}
 }
 
+// terminateConsumers sends SIGTERM to the processes whose stdin carries data from a producer that is about to die, starting at
+// the far end of the pipeline. A program that does not handle the signal has no say about its children anyway.
+func (r *keptRun) terminateConsumers(producer process, members []process) {
+	others := slices.DeleteFunc(slices.Clone(members), func(p process) bool { return p.pid == producer.pid })
+	for _, p := range others {
+		if r.logs.isData(p.stdin) && slices.Contains(p.pipesFrom(producer.plumbing), p.stdin) {
+			r.terminateConsumers(p, others)
+			r.signal(p.pid, syscall.SIGTERM)
+		}
+	}
+}
+
 func (r *keptRun) consumes(p process, producer *orphan) bool {
 	return slices.ContainsFunc(p.pipesFrom(producer.plumbing), r.logs.isData)
 }

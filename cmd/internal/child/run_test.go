@@ -185,6 +185,7 @@ func TestStopEndsConsumersFirst(t *testing.T) {
 		{`sh -c "$consume" < <(sh -c "$produce")`, ""},
 		{`sh -c "$produce" > >(sh -c "$consume")`, ""},
 		{`exec > >(exec cat); sh -c "$produce" | sh -c "$consume"`, ""},
+		{`exec 7> >(sh -c "$consume"); echo data >&7; exec sleep 600`, ""}, // the program itself is the producer
 		// These must not keep the run from ending.
 		{`sh -c "$produce" | (trap "" TERM; sh -c "$consume")`, "committed\n"},
 		{`coproc cat; sh -c "echo ready >&7; exec cat" 7>&1 <&${COPROC[0]} >&${COPROC[1]}`, ""},

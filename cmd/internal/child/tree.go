@@ -12,6 +12,7 @@ type process struct {
 	group, session int
 	plumbing            // what the system reveals about its pipes
 	ignoresHangup  bool // as under nohup
+	diesOfTerm     bool // it is known to neither handle nor ignore SIGTERM
 }
 
 // A tree finds the processes of a run. These are the program and the other descendants of the keeper, except those that have

@@ -48,7 +48,10 @@ func listProcesses() []process {
 		if _, err := fmt.Sscan(fields, &p.pid, &state, &p.parent, &p.group, &p.session); err != nil {
 			continue
 		}
-		p.plumbing, p.ignoresHangup = plumbingOf(dir), ignoresHangup(dir)
+		status, _ := os.ReadFile(dir + "/status")
+		p.plumbing = plumbingOf(dir)
+		p.ignoresHangup = isInMask(status, "SigIgn", syscall.SIGHUP)
+		p.diesOfTerm = !isInMask(status, "SigIgn", syscall.SIGTERM) && !isInMask(status, "SigCgt", syscall.SIGTERM)
 		table = append(table, p)
 	}
 	return table
@@ -75,12 +78,12 @@ func plumbingOf(dir string) (p plumbing) {
 	return p
 }
 
-func ignoresHangup(dir string) bool {
-	status, _ := os.ReadFile(dir + "/status")
-	_, mask, _ := strings.Cut(string(status), "\nSigIgn:")
-	var ignored uint64
-	_, _ = fmt.Sscanf(mask, "%x", &ignored)
-	return ignored&(1<<(syscall.SIGHUP-1)) != 0
+// isInMask reports whether the named signal mask in the text of /proc/PID/status has sig.
+func isInMask(status []byte, name string, sig syscall.Signal) bool {
+	_, text, _ := strings.Cut(string(status), "\n"+name+":")
+	var mask uint64
+	_, _ = fmt.Sscanf(text, "%x", &mask)
+	return mask&(1<<(sig-1)) != 0
 }
 
 // candidates returns the directories in /proc of the descendants of a process. If the kernel was built without lists of
