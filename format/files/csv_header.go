@@ -196,6 +196,7 @@ func (t *csvReader) readHeader(at int) error {
 	t.header = bytes.Clone(trimRow(t.window()[:n]))
 	t.sortedHeaderCells = t.sortedCells(t.window()[:n])
 	t.headerLine = t.lineNumber()
+	t.isOwnExport, t.MayBeEmpty = t.isExport, ended && !t.Number // with --number, any line would pass for a header
 	if t.Skipped[aboveHeader] > 0 {
 		t.headerFlags = t.explicitHeaderFlags()
 	}
@@ -279,6 +280,7 @@ func (t *csvReader) guessHeader(rows []leadingRow, maxFilled int) error {
 		t.possibleHeader = cells
 		return t.useDefaultNames(rows)
 	case !isRecord && t.Number:
+		t.IsHeaderUnproven = verdict != obviousHeader
 		return t.readHeader(at)
 	}
 

@@ -50,6 +50,7 @@ func (m *jsonReader) read() error {
 			return nil
 		case c == '[' && !m.isArray, c == ']' && m.isArray:
 			m.isArray = c == '['
+			m.MayBeEmpty = !m.isArray
 			m.consume(1)
 			continue
 		case c == ',' && m.isArray:
@@ -211,6 +212,7 @@ func (m *jsonReader) handleObject(line []byte, isOnly bool) (err error) {
 	}
 	m.assume("an export of kvsh with a checksum")
 	m.hasHeader, m.hasEnd = true, isEnd
+	m.isOwnExport, m.MayBeEmpty = true, isEnd
 	return nil
 }
 

@@ -357,6 +357,10 @@ func (m *jsonReader) emitSelected(isOnly bool) (err error) {
 		}
 	}
 	if names == nil && !m.Number {
+		if isOnly && m.IsFeed && m.isEmptyWrapper() {
+			m.MayBeEmpty = true
+			return nil
+		}
 		return m.missingField(m.keyName(), isOnly)
 	}
 	var r Record
@@ -431,11 +435,14 @@ type recordList struct {
 	first     []member // the members of that object
 }
 
-// recordLists returns the lists of objects among members, and in objects up to two levels below them.
+// maxWrapperDepth is how many levels of objects below a wrapper are searched for its records.
+const maxWrapperDepth = 2
+
+// recordLists returns the lists of objects among members, and in the objects below them.
 func (m *jsonReader) recordLists(members []member, path []string) (lists []recordList) {
 	for _, f := range members {
 		inner := append(slices.Clone(path), f.name)
-		if f.value[0] == '{' && len(path) < 2 {
+		if f.value[0] == '{' && len(path) < maxWrapperDepth {
 			lists = append(lists, m.recordLists(m.membersOf(f.value), inner)...)
 		}
 		if f.value[0] != '[' {
@@ -461,8 +468,12 @@ func (m *jsonReader) membersOf(object []byte) (members []member) {
 
 // unwrap imports the records in a nested list, and counts the fields around the list as dropped.
 func (m *jsonReader) unwrap(list recordList) error {
-	if !m.hasRecords {
-		m.assume("records in the field " + format.QuoteStart([]byte(strings.Join(list.path, "."))))
+	clause := "records in the field " + format.QuoteStart([]byte(strings.Join(list.path, ".")))
+	m.HasEmptyArray = m.HasEmptyArray || m.hasEmptyArray(m.members, 0)
+	if m.HasEmptyArray || len(m.recordLists(m.members, nil)) > 1 { // another version of the input may fill another array
+		m.guess(clause)
+	} else if !m.hasRecords {
+		m.assume(clause)
 	}
 	members := m.members
 	for depth, name := range list.path {
@@ -525,7 +536,7 @@ func (m *jsonReader) fieldSuggestions(members []member, want string) []Suggestio
 	if want == m.Value || m.Secret {
 		return suggestions
 	}
-	beforeNumber := len(suggestions) - 1
+	beforeNumber := slices.IndexFunc(suggestions, Suggestion.numbersRecords)
 	return slices.Insert(suggestions, beforeNumber, m.nestedKeySuggestions(members)...)
 }
 

@@ -127,10 +127,10 @@ func (m *Importer) noFieldError(names []string, want string, suggestions []Sugge
 	return m.lineError(fmt.Sprintf("no field %s; the fields are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), suggestions...)
 }
 
-// keySuggestions suggests the fields that may be the key, most likely first, followed by --number. A key field is not stored
-// in the value, so it suggests only a correction of the option, fields with the name of an ID, and the first field. want is
-// the field that is missing or empty. It suggests --value only to correct a mistyped --value, because that flag drops all
-// other fields.
+// keySuggestions suggests the fields that may be the key, most likely first, and --number. A key field is not stored in the
+// value, so only a correction of the option and fields with the name of an ID come before --number, and only the first field
+// comes after it. want is the field that is missing or empty. It suggests --value only to correct a mistyped --value, because
+// that flag drops all other fields.
 func (m *Importer) keySuggestions(names []string, want string) (suggestions []Suggestion) {
 	if want == m.Value {
 		for _, name := range names {
@@ -147,21 +147,29 @@ func (m *Importer) keySuggestions(names []string, want string) (suggestions []Su
 			return 0
 		case isIDName(name):
 			return 1
-		case name == names[0], field.NamesID(name):
+		case field.NamesID(name):
 			return 2
 		}
 		return unsuitable
 	}
 	ranked := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return rank(name) == unsuitable })
 	slices.SortStableFunc(ranked, func(a, b string) int { return rank(a) - rank(b) })
-	for _, name := range ranked {
+	suggest := func(name string) {
 		// A name that must be escaped for the terminal could not be pasted back.
 		if name == "" || name == "value" || name == m.Key || name == m.Value || format.Safe(name) != name {
-			continue
+			return
 		}
 		suggestions = append(suggestions, Suggestion{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true})
 	}
-	return append(suggestions, Suggestion{Text: "number the records", Flags: []string{"--number"}})
+	for _, name := range ranked {
+		suggest(name)
+	}
+	suggestions = append(suggestions, Suggestion{Text: "number the records", Flags: []string{"--number"}})
+	mayBeErrorText := m.IsFeed && m.Key != "" // the feed has lost its key, so its first line may not be a header at all
+	if len(names) > 0 && rank(names[0]) == unsuitable && !mayBeErrorText {
+		suggest(names[0])
+	}
+	return suggestions
 }
 
 // isMeasurement reports whether a cell of the named column is a figure such as 1,200, -3.5e2, $5 or 12%, rather than a

@@ -122,13 +122,14 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 		parts, ok = valkeyLayouts[code]
 	}
 	if code <= maxValueType {
+		m.isTooLarge = false
 		m.key, err = m.readString(m.key[:0], MaxKeySize)
 		if err != nil {
 			return err
 		}
 		if code == 0 { // a string
 			m.value, err = m.readString(m.value[:0], MaxValueSize)
-			if err != nil {
+			if err != nil || m.isTooLarge {
 				return err
 			}
 			return m.Set(m.key, redis.Value{Bytes: m.value, Expires: expires})
@@ -150,6 +151,19 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 		return m.skipArray()
 	}
 	return m.skipLayout(parts[1])
+}
+
+// skipTooLarge marks the current value as too large to be stored. It returns an error unless an option allows skipping it.
+func (m *redisReader) skipTooLarge() error {
+	if !m.SkipStreams && !m.SkipUnsupported {
+		return m.errorAt(0, fmt.Sprintf("key %s has more than %d bytes, the limit for a value", format.QuoteStart(m.key), MaxValueSize)).
+			suggest(Suggestion{Text: "to leave out the keys that cannot be stored", Flags: []string{"--skip-streams"}})
+	}
+	if !m.isTooLarge {
+		m.leaveOut("too large", m.key)
+	}
+	m.isTooLarge = true
+	return nil
 }
 
 // readBytes consumes the next n bytes and adds them to the checksum. The result is valid until the next call.
@@ -239,6 +253,12 @@ func (m *redisReader) readString(dst []byte, limit uint64) ([]byte, error) {
 		}
 	}
 	if limit == 0 {
+		return dst, m.discard(size)
+	}
+	if limit == MaxValueSize && max(n, size) > limit {
+		if err := m.skipTooLarge(); err != nil {
+			return dst, err
+		}
 		return dst, m.discard(size)
 	}
 	if max(n, size) > limit {

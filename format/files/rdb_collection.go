@@ -107,7 +107,7 @@ type collection struct {
 // importCollection reads the value of m.key and emits it as JSON. typeName is hash, list, set or zset.
 func (m *redisReader) importCollection(typeName string, e collectionEncoding, expires int64) error {
 	c := &collection{collectionEncoding: e}
-	if err := m.readCollection(c); err != nil {
+	if err := m.readCollection(c); err != nil || m.isTooLarge {
 		return err
 	}
 	switch {
@@ -128,18 +128,13 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 	}
 	m.value = m.appendCollection(m.value[:0], typeName, c.elements)
 	if len(m.value) > MaxValueSize {
-		return m.collectionTooLarge()
+		return m.skipTooLarge()
 	}
 	m.assume(collectionsClause)
 	return m.Set(m.key, redis.Value{Bytes: m.value, Expires: expires})
 }
 
 const collectionsClause = "hashes, lists and sets as JSON"
-
-func (m *redisReader) collectionTooLarge() error {
-	return m.errorAt(0, fmt.Sprintf("key %s has more than %d bytes as JSON, the limit for a value", format.QuoteStart(m.key), MaxValueSize)).
-		suggest(onlyStringsSuggestion())
-}
 
 // readCollection reads the elements of a value into c.
 func (m *redisReader) readCollection(c *collection) error {
@@ -229,7 +224,7 @@ func (m *redisReader) readNode(c *collection) error {
 		}
 	}
 	packed, err := m.readString(nil, MaxValueSize)
-	if err != nil {
+	if err != nil || m.isTooLarge {
 		return err
 	}
 	items, ok := c.unpack(packed)
@@ -263,7 +258,7 @@ func (m *redisReader) readNode(c *collection) error {
 func (m *redisReader) addElement(c *collection, e element) error {
 	c.size += len(`"",`) + len(e.name) + len(e.value)
 	if c.size > MaxValueSize {
-		return m.collectionTooLarge()
+		return m.skipTooLarge()
 	}
 	c.elements = append(c.elements, e)
 	return nil

@@ -81,7 +81,7 @@ func TestRDBErrors(t *testing.T) {
 		{string(rdbFile(11, "\xf6")), `data: byte 10: unknown type 246`},
 		{string(rdbFile(11, "\x00\x00\x01b")), `data: byte 13: empty key`},
 		{string(rdbFile(11, "\x00\x80\x00\x01\x00\x00")), `data: byte 15: a string of 65536 bytes, the limit is 65535`},
-		{string(rdbFile(11, "\x00\x01a\x81\x00\x00\x00\x00\x02\x00\x00\x01")), `data: byte 21: a string of 33554433 bytes`},
+		{string(rdbFile(11, "\x00\x01a\x81\x00\x00\x00\x00\x02\x00\x00\x01")), `data: byte 21: key "a" has more than 33554432 bytes`},
 		{string(rdbFile(11, "\x00\x01a\xc4")), `data: byte 13: byte 0xc4 where a length was expected`},
 		{string(rdbFile(11, "\x00\x01a\xc3\x02\x0a\x00z")), `data: byte 17: bad compressed data`},
 		{string(rdbFile(11, "\x0f\x01s")), `data: byte 12: stream of key "s": only strings, hashes, lists, sets and sorted sets`},

@@ -58,6 +58,8 @@ type redisReader struct {
 	db      string   // the column family that SELECT chose
 	inMulti bool     // between MULTI and EXEC
 
+	isTooLarge bool // the value that is being read from a dump exceeds MaxValueSize, and is being skipped
+
 	// Commands such as INCR need a key's previous value, so cache holds the values that the file has set. When it
 	// exceeds maxCacheSize bytes it is cleared, and a later command that needs a value not in the cache is an error.
 	cache        map[redisKey]redis.Value

@@ -40,6 +40,8 @@ type Suggestion struct {
 	isColumn bool // Flags selects a key column; only the first such suggestion that works is listed
 }
 
+func (s Suggestion) numbersRecords() bool { return slices.Contains(s.Flags, "--number") }
+
 // A recorder is a reader that keeps a copy of the first trialSize bytes.
 type recorder struct {
 	r      io.Reader
@@ -78,6 +80,9 @@ type trials struct {
 // field. It also adds to the error the other problems that they solve or, if none works, the problem that blocks them.
 // Conversions by other programs cannot be tested, so readers suggest only lossless conversions.
 func (m *Importer) withTestedSuggestions(err error) error {
+	if page := m.errorPage(err); page != nil {
+		return page
+	}
 	e, ok := errors.AsType[*InputError](err)
 	if !ok || m.input == nil || len(e.Suggestions) == 0 {
 		return err
@@ -92,7 +97,7 @@ func (m *Importer) withTestedSuggestions(err error) error {
 	if len(solutions) == 0 && t.obstacle != nil && t.obstacle.Reason == noRecords && m.Header == "" {
 		solutions = t.solve(m.givenOptions, nil, []Suggestion{noHeaderSuggestion()}, maxSuggestions)
 	}
-	conversions := slices.DeleteFunc(e.Suggestions, func(w Suggestion) bool { return w.Convert == "" })
+	conversions := slices.DeleteFunc(m.withoutRowNumbers(e.Suggestions), func(w Suggestion) bool { return w.Convert == "" })
 	e.Suggestions = nil
 	for _, s := range solutions {
 		e.Suggestions = append(e.Suggestions, s.Suggestion)
@@ -119,7 +124,7 @@ type solution struct {
 func (t *trials) solve(given ImportOptions, chosen []string, suggestions []Suggestion, limit int) []solution {
 	var solutions []solution
 	hasColumn := false
-	for _, suggestion := range t.ordered(suggestions) {
+	for _, suggestion := range t.ordered(given.withoutRowNumbers(suggestions)) {
 		if len(solutions) >= limit {
 			break
 		}
@@ -162,7 +167,7 @@ func (t *trials) solve(given ImportOptions, chosen []string, suggestions []Sugge
 // ordered moves --number ahead of the key columns if the sample is only part of the input, because a column that is
 // unique in the sample may have duplicates later. A column with a name such as id stays first.
 func (t *trials) ordered(suggestions []Suggestion) []Suggestion {
-	number := slices.IndexFunc(suggestions, func(w Suggestion) bool { return slices.Contains(w.Flags, "--number") })
+	number := slices.IndexFunc(suggestions, Suggestion.numbersRecords)
 	column := slices.IndexFunc(suggestions, func(w Suggestion) bool { return w.isColumn && !slices.ContainsFunc(w.Flags, isIDName) })
 	if t.isWhole || column < 0 || number < column {
 		return suggestions
