@@ -128,7 +128,7 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 	return plan.Result, w, err
 }
 
-// plan compares the input with the state that tx reads. If most keys would be deleted, it asks the user.
+// plan compares the input with the state that tx reads. If the input may be truncated, it asks the user.
 func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*importer.Plan, error) {
 	p, err := m.sorted.Plan(ctx, tx, mayBeLarge)
 	if err != nil {
@@ -137,15 +137,16 @@ func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool
 	return p, m.confirmDeletes(&p.Result)
 }
 
-// confirmDeletes asks before --delete removes more than half of the keys, because a CSV file that was cut off looks valid.
+// confirmDeletes asks if the input has fewer than half as many records as it replaces, because a truncated CSV file looks valid.
 func (m *comparedImport) confirmDeletes(r *engine.LoadResult) error {
 	remaining := r.Changed + r.Same + r.Kept
-	if !m.o.Delete || m.isConfirmed || r.Deleted <= remaining {
+	if !m.o.Delete || m.isConfirmed || 2*(r.Added+remaining) >= r.Deleted+remaining {
 		return nil
 	}
 	m.endProgress()
 	m.isConfirmed = true
-	return m.s.Confirm(fmt.Sprintf("delete %s of %s, which the input lacks", format.HumanCount(r.Deleted), format.HumanPlural(r.Deleted+remaining, "key")))
+	return m.s.Confirm(fmt.Sprintf("delete %s of %s for an input of only %s",
+		format.HumanCount(r.Deleted), format.HumanPlural(r.Deleted+remaining, "key"), format.HumanPlural(r.Added+remaining, "record")))
 }
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.

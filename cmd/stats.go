@@ -56,6 +56,7 @@ kvsh stats total --by status -w 'total>100'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			names := fieldsOf(&sel, args)
 			sel.Aggregates(names, by)
+			query.NameFields(s, append(names, by)...)
 			switch {
 			case by != "" && len(names) > 1:
 				return exit.CommandUsagef(c, "--by takes one FIELD")
@@ -68,6 +69,7 @@ kvsh stats total --by status -w 'total>100'`,
 			case len(names) > 0:
 				return describe(c.Context(), s, &sel, names)
 			}
+			query.NameFields(s, report.AllFields)
 			return overview(c.Context(), s, &sel)
 		},
 	}

@@ -64,6 +64,7 @@ func sumField(ctx context.Context, s *session.Session, sel *query.Selector, name
 		skipped field.Tally
 	)
 	sel.Aggregates([]string{name}, "")
+	query.NameFields(s, name)
 	err := query.Run(ctx, s, "sum", sel, query.FieldJob([]string{name}, func(e *engine.Entry, fields []field.Value) error {
 		for v := range fields[0].Leaves() {
 			if v.IsUnreadable() || !v.Empty() && !sum.Add(v) {

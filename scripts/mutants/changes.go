@@ -9,7 +9,12 @@ var changeMutants = []mutant{
 	},
 	{
 		name: "changes: import --delete asks before most keys go", promise: "a file that was cut off deletes nothing", file: "cmd/import_compare.go",
-		old: "r.Deleted <= remaining {", new: "r.Deleted >= 0 {",
+		old: "2*(r.Added+remaining) >= r.Deleted+remaining {", new: "r.Deleted >= 0 {",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "changes: import --delete needs proof of an empty list", promise: "an empty download deletes nothing", file: "cmd/internal/importer/sorted.go",
+		old: "count == 0 && !records.MayBeEmpty {", new: "count < 0 {",
 		tests: "^TestScripts$",
 	},
 	{

@@ -5,6 +5,7 @@ package datafile
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,23 +50,77 @@ func IsMissing(path string) bool {
 type Options struct {
 	Key      string // the field that is the key, as in import --key
 	NeedsKey bool   // row numbers will not do
+	Fields   string // the paths of the fields that will be queried, joined by FieldSeparator
+
+	Input io.Reader // if it is not nil, it is read instead of the file; needs Key
 }
+
+// FieldSeparator joins Options.Fields, which is not a slice so that options can be compared.
+const FieldSeparator = "\x00"
 
 // Convert reads the file at path. The caller must close the snapshot.
 func Convert(ctx context.Context, path string, o Options) (*importer.Snapshot, error) {
 	read := files.ImportOptions{Name: path, Key: o.Key}
-	snapshot, err := importer.Convert(ctx, read)
+	if o.Input != nil {
+		return importer.Convert(ctx, o.Input, read)
+	}
+	snapshot, err := convertFile(ctx, read)
+	if err == nil && o.Key == "" && !o.NeedsKey {
+		return withAllData(ctx, snapshot, path, o), nil
+	}
 	if o.Key == "" && suggestsNumbers(err) {
 		if o.NeedsKey {
 			return nil, needsKey(err)
 		}
 		read.Number = true
-		snapshot, err = importer.Convert(ctx, read)
+		snapshot, err = convertFile(ctx, read)
 	}
 	if bad, ok := errors.AsType[*files.InputError](err); ok && bad.Err == nil {
 		return nil, &exit.Error{Err: err, Hint: notice.Note("to read it with other flags, import it", suggestedImport(read, bad))}
 	}
 	return snapshot, err
+}
+
+func convertFile(ctx context.Context, o files.ImportOptions) (*importer.Snapshot, error) {
+	in, err := os.Open(o.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	return importer.Convert(ctx, in, o)
+}
+
+// withAllData takes pairs, a file that was read as keys and values. It reads the file again as a table if pairs lacks a row, or
+// a column that will be queried. If that fails, it returns pairs, whose notices say what is missing.
+//
+// Two columns with a repeated key may be settings, in which the last one wins. They are a table only for a query on the values.
+func withAllData(ctx context.Context, pairs *importer.Snapshot, path string, o Options) *importer.Snapshot {
+	isExtra := func(path string) bool {
+		path = strings.ReplaceAll(strings.TrimPrefix(path, "."), `"`, "")
+		startsPath := func(column string) bool { return path == "*" || strings.HasPrefix(path+".", column+".") }
+		return slices.ContainsFunc(pairs.ExtraColumns, startsPath)
+	}
+	fields := strings.Split(o.Fields, FieldSeparator)
+	queriesValues := slices.ContainsFunc(fields, func(path string) bool { return path == "value" || path == ".key" || path == "*" })
+	read := files.ImportOptions{Name: path}
+	switch {
+	case pairs.HasLostRows && (len(pairs.ExtraColumns) > 0 || queriesValues):
+		read.Number = true
+	case o.Fields != "" && slices.ContainsFunc(fields, isExtra):
+		read.Key = "key"
+	default:
+		return pairs
+	}
+	table, err := convertFile(ctx, read)
+	if err != nil {
+		return pairs
+	}
+	pairs.Close()
+	if read.Number {
+		table.Notices = append(table.Notices, notice.Note("the column key is not unique, so the rows are numbered"))
+	}
+	table.HasLostRows, table.ExtraColumns = pairs.HasLostRows, pairs.ExtraColumns // another query may get pairs
+	return table
 }
 
 // suggestsNumbers reports whether err is about a table or a list of records that has no key field.

@@ -129,7 +129,9 @@ func (in *Input) Notices(result engine.LoadResult) (notices []notice.Notice) {
 	if lost > 0 && !in.records.IsHistory() && (in.repeatsMayDiffer || !o.Quiet) {
 		text := fmt.Sprintf("%s replaced by later ones with the same %s", format.Plural(lost, "record"), cmp.Or(o.Key, "key"))
 		notices = append(notices, notice.Alert(text))
-		if o.Key != "" {
+		if o.Key != "" && o.Delete {
+			notices = append(notices, notice.Tip("--key A,B builds the key from several fields"))
+		} else if o.Key != "" {
 			notices = append(notices, notice.Tip("--number keeps every record, and --key A,B builds the key from several fields"))
 		}
 	}

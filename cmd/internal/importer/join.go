@@ -20,6 +20,11 @@ func (s *Sorted) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.L
 	defer input.Close()
 	j := mergeJoin{o: &s.o, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
 	j.advance()
+	if s.o.Delete { // the input has no other family, but may be empty
+		if err := j.joinFamily(ctx, s.o.Family); err != nil {
+			return j.result, err
+		}
+	}
 	for j.hasInput {
 		if err := j.joinFamily(ctx, string(j.inputFamily)); err != nil {
 			return j.result, err

@@ -63,7 +63,7 @@ func TestLawPlanEqualsLoad(t *testing.T) {
 		}
 		before, text := randomRecords(r, "", "f"), randomRecords(r, "", "f")
 		if o.Delete {
-			text = randomRecords(r, "")
+			text = []string{randomRecords(r, ""), "[]"}[r.IntN(5)/4]
 		}
 
 		model := newStore(t, before)

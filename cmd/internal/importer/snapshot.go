@@ -2,7 +2,6 @@ package importer
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"iter"
 	"math/rand/v2"
@@ -11,6 +10,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
@@ -21,20 +21,19 @@ import (
 // A Snapshot holds the records of a data file as revision 1. It has no name in the file system, so it cannot be left behind.
 type Snapshot struct {
 	*vfs.Unlinked
-	Warnings []string // about data that was guessed at or left out
+	Notices []notice.Notice // about data that was guessed at or left out
+
+	// These are set only for a table or a list of JSON records.
+	HasLostRows  bool     // some rows were replaced by later ones with the same key
+	ExtraColumns []string // the columns besides the key and the value
 }
 
 // sortMemory is how many bytes of records are sorted in memory. The rest goes to temporary files without names.
 const sortMemory = 128 << 20
 
-// Convert reads the file o.Name. The caller must close the snapshot.
-func Convert(ctx context.Context, o files.ImportOptions) (_ *Snapshot, err error) {
+// Convert reads a data file. The caller must close the snapshot.
+func Convert(ctx context.Context, in io.Reader, o files.ImportOptions) (_ *Snapshot, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
-	in, err := os.Open(o.Name)
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
 	records, err := files.NewImporter(in, o)
 	if err != nil {
 		return nil, err
@@ -57,15 +56,25 @@ func Convert(ctx context.Context, o files.ImportOptions) (_ *Snapshot, err error
 		return nil, err
 	}
 	snapshot := &Snapshot{Unlinked: file}
-	if line, isDoubtful := records.Reading(); isDoubtful {
-		snapshot.Warnings = []string{line}
+	alert := func(text string) { snapshot.Notices = append(snapshot.Notices, notice.Alert(text)) }
+	line, isDoubtful := records.Reading()
+	if isDoubtful {
+		alert(line)
+	} else if records.IsHeaderUnproven {
+		snapshot.Notices = []notice.Notice{notice.Note(line)}
 	}
-	snapshot.Warnings = append(snapshot.Warnings, records.Warnings...)
-	if repeated := count - written.keys; repeated > 0 && !records.IsHistory() {
-		snapshot.Warnings = append(snapshot.Warnings, format.Plural(repeated, "record")+" replaced by later ones with the same key")
+	for _, text := range records.Warnings {
+		alert(text)
+	}
+	repeated := count - written.keys
+	if repeated > 0 && !records.IsHistory() {
+		alert(format.Plural(repeated, "record") + " replaced by later ones with the same key")
 	}
 	if written.expired > 0 {
-		snapshot.Warnings = append(snapshot.Warnings, fmt.Sprintf("%s left out as expired", format.Plural(written.expired, "record")))
+		alert(format.Plural(written.expired, "record") + " left out as expired")
+	}
+	if records.HasRows() {
+		snapshot.HasLostRows, snapshot.ExtraColumns = repeated > 0, records.DroppedFields()
 	}
 	return snapshot, nil
 }

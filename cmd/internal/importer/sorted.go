@@ -63,7 +63,7 @@ func (s *Sorted) add(ctx context.Context, writes iter.Seq2[engine.Write, error])
 
 // checkComplete returns an error unless a key that is missing from the records is certain to be missing from the input.
 func checkComplete(records *files.Importer, count int64) error {
-	if count == 0 {
+	if count == 0 && !records.MayBeEmpty {
 		return &exit.Error{Code: exit.BadInput, Msg: "the input has no records, so --delete would delete every key"}
 	}
 	if records.IsCutOff {

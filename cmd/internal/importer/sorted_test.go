@@ -16,7 +16,7 @@ func TestSortRefusesIncompleteInputForDelete(t *testing.T) {
 		read files.ImportOptions
 		want string
 	}{
-		{"id,a,b\n", csv, "has no records"},
+		{"id,a,b", csv, "has no records"},
 		{record("f", "a", "1"), files.ImportOptions{}, "works on one column family"},
 		{"id,a,b\n1,x,y\n2,x,y\n3,x", csv, "last row is incomplete"},
 		{"Report\n\nid,a,b\n1,x,y\n2,x,y\n", csv, "needs every row"},

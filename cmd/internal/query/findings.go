@@ -264,8 +264,10 @@ func WarnAfter(s *session.Session, c *cobra.Command) *cobra.Command {
 	}
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
+		NameFields(s, where.sel.Where.fieldNames()...)
 		err := run(c, args)
 		if err == nil || exit.IsAnswer(err) {
+			where.sel.warnOfShadowedKey(c.Context(), s)
 			where.sel.warn(s)
 		}
 		return err

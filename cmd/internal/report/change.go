@@ -3,6 +3,7 @@ package report
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,11 @@ import (
 //	+ user:2 Grace
 //	- drafts/old text
 func ChangeLines(o *format.Options, family string, d history.Difference) []string {
+	return changeLinesWithout(o, family, d, func(change.Part) bool { return false })
+}
+
+// changeLinesWithout is ChangeLines without the fields for which isHidden is true.
+func changeLinesWithout(o *format.Options, family string, d history.Difference, isHidden func(change.Part) bool) []string {
 	view := change.View{
 		Width:   o.Width,
 		Removed: func(text string) string { return terminal.Paint(o, terminal.Red, text) },
@@ -47,6 +53,7 @@ func ChangeLines(o *format.Options, family string, d history.Difference) []strin
 	} else if parts = view.Parts(d.Old.Value, d.New.Value); len(parts) == 0 {
 		heading.add(" (only reformatted)")
 	}
+	parts = slices.DeleteFunc(parts, isHidden)
 	if len(parts) == 1 && parts[0].Name == "" {
 		if text, fits := view.Inline(parts[0], heading.used()+1); fits {
 			heading.extend(" " + text)

@@ -71,10 +71,8 @@ func DiffRows(s *session.Session) (write func(family string, d history.Differenc
 // DiffRowsWith is DiffRows with other options than the session's.
 func DiffRowsWith(s *session.Session, o format.Options) (write func(family string, d history.Difference) error, end func() error) {
 	if o.ForPeople() {
-		return func(family string, d history.Difference) error {
-			_, err := io.WriteString(s.Data, ChangeText(&o, family, d)+"\n")
-			return err
-		}, func() error { return nil }
+		w := &foldingWriter{s: s, o: o}
+		return w.write, w.end
 	}
 	rows := format.NewRows(s.Data, o.WithDefault(format.JSONL), session.Columns("op", "cf", "key", "old", "new", "rev", "old_expires", "expires")...)
 	return func(family string, d history.Difference) error { return rows.Row(diffCells(family, d)...) }, rows.Close
@@ -129,6 +127,8 @@ type Side struct {
 	at   times.Moment
 	Path string // of the other database, snapshot or data file; empty: this one
 	Key  string // the field that identifies a row, if Path is a table
+
+	Input io.Reader // the content of Path, if its name does not say that it is a data file
 }
 
 // ParseSide parses an operand of diff: a revision, a time, an age or a path.
@@ -177,7 +177,7 @@ func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine
 	}
 	key := s.OpenedAs
 	key.Path, key.ReadOnly = s.Database(side.Path), true
-	key.Table = datafile.Options{Key: side.Key, NeedsKey: true}
+	key.Table = datafile.Options{Key: side.Key, NeedsKey: true, Input: side.Input}
 	store, err := s.OpenStore(key, session.ToRead, s.Note)
 	if err != nil {
 		return err

@@ -49,6 +49,7 @@ func warnOfSecretFields(s *session.Session, n int64) {
 // ListFields writes a row with the named fields for each selected key. If there is an order, it sorts the rows, and people
 // also see what they are sorted by.
 func ListFields(ctx context.Context, s *session.Session, sel *query.Selector, names []string, order Order) error {
+	query.NameFields(s, names...)
 	if err := order.ResolveKeyProperties(ctx, s, sel, ""); err != nil {
 		return err
 	}

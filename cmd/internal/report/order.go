@@ -102,6 +102,9 @@ func (o *Order) PreferKeyProperties() {
 // ResolveKeyProperties makes size and expires refer to the key's size and expiry, and keyColumn to the key itself, unless a
 // selected value has such a field. keyColumn may be empty.
 func (o *Order) ResolveKeyProperties(ctx context.Context, s *session.Session, sel *query.Selector, keyColumn string) error {
+	for _, f := range o.fields {
+		query.NameFields(s, f.name)
+	}
 	for i, f := range o.fields {
 		property := keyProperty(f.name)
 		if f.name == keyColumn {

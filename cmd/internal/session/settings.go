@@ -39,6 +39,10 @@ type Settings struct {
 	Prompt      string        // the shell prompt; %d expands to the database and its state
 	Keymap      string        // the shell's key bindings: emacs or vi; empty until chosen
 	TabTime     time.Duration // time limit for completing keys; 0 for the default
+
+	// A command sets these for itself, before it opens the database.
+	CreatesArchive bool     // a directory that it creates keeps its history for archiveYears
+	QueriedFields  []string // the fields that it reads, which a data file must not leave out
 }
 
 // A Script is a source of commands: a -c flag, a -f flag or stdin.

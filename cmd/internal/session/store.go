@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"kvsh/cmd/internal/backups"
@@ -65,6 +66,11 @@ func (s *Session) Open(want Access) (Store, error) {
 	key := OpenKey{Path: s.Path(), ReadOnly: s.Settings.ReadOnly, Wait: s.Settings.EngineWait(), Author: s.Author(), Background: s.Serving}
 	if key.Path == "" {
 		return nil, dbpath.ErrNoName
+	}
+	key.IsArchive = s.Settings.CreatesArchive
+	key.Table.Fields = strings.Join(s.Settings.QueriedFields, datafile.FieldSeparator)
+	if !s.dependsOnQuery { // the open store can answer any query
+		s.OpenedAs.Table.Fields = key.Table.Fields
 	}
 	if s.Store != nil {
 		if s.Tx != nil || s.updater != nil || s.OpenedAs == key || dbpath.IsMemory(key.Path) {
@@ -162,7 +168,11 @@ type OpenKey struct {
 	Background bool             // see local.Options
 	Author     string           // recorded in each commit
 	Table      datafile.Options // for a data file
+	IsArchive  bool             // if the directory is created, it keeps its history for archiveYears
 }
+
+// archiveYears is how long the mirror of a feed keeps its history. Unlike "forever", it leaves the limit on size in force.
+const archiveYears = 10
 
 // An Access says whether a command reads or writes.
 type Access bool
@@ -191,10 +201,20 @@ func OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
 	if dbpath.IsURL(key.Path) {
 		return openURL(key, want, note)
 	}
-	db, err := local.Open(key.Path, local.Options{
+	o := local.Options{
 		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, Notice: note, Author: key.Author,
 		Background: key.Background,
-	})
+	}
+	if key.IsArchive {
+		o.Settings = []local.Setting{{Name: setting.Keep, Value: fmt.Sprintf("%dy", archiveYears)}}
+		o.Notice = func(text string) {
+			if text == "created "+key.Path {
+				text += fmt.Sprintf(", which keeps its history for %d years (%s)", archiveYears, setting.Keep)
+			}
+			note(text)
+		}
+	}
+	db, err := local.Open(key.Path, o)
 	if want == ToRead && errors.Is(err, engine.ErrNoDatabase) {
 		return nil, dbpath.NoDatabase(key.Path)
 	}
@@ -247,6 +267,9 @@ func FindRemote() string {
 
 // OpenStore is like the function OpenStore, but also opens a snapshot that is compressed or encrypted, and a data file.
 func (s *Session) OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
+	if key.Table.Input != nil {
+		return s.openDataFile(key, want, note)
+	}
 	store, err := OpenStore(key, want, note)
 	if errors.Is(err, backup.ErrNoSnapshot) && datafile.Is(key.Path) {
 		return s.openDataFile(key, want, note)
@@ -275,9 +298,11 @@ func (s *Session) openDataFile(key OpenKey, want Access, note func(string)) (Sto
 		return nil, err
 	}
 	defer snapshot.Close()
-	for _, text := range snapshot.Warnings {
-		s.Tell(notice.Alert(key.Path + ": " + text))
+	for _, n := range snapshot.Notices {
+		n.Text = key.Path + ": " + n.Text
+		s.Tell(n)
 	}
+	s.dependsOnQuery = s.dependsOnQuery || snapshot.HasLostRows || len(snapshot.ExtraColumns) > 0
 	key.Path = snapshot.Path
 	return OpenStore(key, want, note)
 }
