@@ -17,6 +17,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
@@ -37,6 +38,7 @@ type CommitOptions struct {
 	Follow   bool
 	Raw      bool
 	Key      string
+	Field    string // the path of the only field whose changes are shown; empty for whole values
 	Author   string
 	Grep     *regexp.Regexp // or nil
 	Sel      query.Selector
@@ -60,6 +62,7 @@ type CommitWriter struct {
 	similarAuthor string          // an author whose name contains the value of --author
 	oldest        engine.Rev      // the oldest revision read so far, whether selected or not
 	imports       []engine.Rev    // the revisions read so far whose changes are not in the log
+	secrets       int64           // how many changes --field could not look into
 }
 
 // NewCommitWriter returns a CommitWriter for the output of the session. Call End after the last transaction.
@@ -81,12 +84,18 @@ func NewCommitWriter(ctx context.Context, s *session.Session, o *CommitOptions) 
 		w.store = store
 	}
 	w.output = s.Options()
+	if o.Field != "" && w.writesScript() {
+		return nil, exit.Usagef("--field cannot be used with -m kvsh, because the script would replace whole values")
+	}
 	if s.ForPeople() {
 		return w, nil
 	}
 	columns := []string{"rev", "time", "author", "message", "op", "cf", "key", "value", "expires"}
 	if o.Raw {
 		columns = append(columns, "file", "offset", "length", "checksum")
+	}
+	if o.Field != "" {
+		columns = append(columns, "old")
 	}
 	w.columns = session.Columns(columns...)
 	w.rows = s.Rows(w.columns...)
@@ -163,6 +172,10 @@ func (w *CommitWriter) End(err error) error {
 	if w.similarAuthor != "" && w.Left == w.request.Limit {
 		w.s.Warn("--author needs the whole name, such as " + w.similarAuthor)
 	}
+	warnOfSecretFields(w.s, w.secrets)
+	if err == nil && w.request.Field != "" && w.Left == w.request.Limit {
+		w.s.Note("no selected transaction changed the field " + quote.Word(w.request.Field))
+	}
 	return cmp.Or(err, w.firstDamage)
 }
 
@@ -179,7 +192,7 @@ func (w *CommitWriter) WarnOfGaps(ctx context.Context, store history.Store, from
 
 // filtersChanges reports whether only some changes of a transaction are wanted.
 func (w *CommitWriter) filtersChanges() bool {
-	return w.request.Key != "" || w.s.Settings.Family != "" || w.request.Sel.Where != nil
+	return w.request.Key != "" || w.s.Settings.Family != "" || w.request.Sel.Where != nil || w.request.Field != ""
 }
 
 // Record writes a transaction if one of its changes is selected.
@@ -209,6 +222,8 @@ func (w *CommitWriter) Record(ctx context.Context, r *repair.Record) error {
 		w.writeHeading(r)
 		fmt.Fprintf(w.s.Data, "  import %s\n", format.Plural(r.Imported, "key"))
 		return w.countShown()
+	case !isEmpty && w.request.Field != "":
+		return w.writeFieldChanges(ctx, r, headingMatches)
 	case !isEmpty:
 		return w.writeChanges(ctx, r, headingMatches)
 	case !isWhollySelected || w.writesScript():
@@ -466,10 +481,7 @@ func (w *CommitWriter) ReportTrimmed(ctx context.Context, store history.Store) e
 		return nil
 	}
 	if w.request.From == 0 && w.request.To == 0 && !w.writesScript() {
-		if w.Left == w.request.Limit { // nothing was shown
-			return NoteHistoryStart(ctx, w.s)
-		}
-		return nil
+		return NoteHistoryStart(ctx, w.s, notice.LevelNote)
 	}
 	first, _, err := store.Beginning(ctx)
 	lastGone := min(w.oldest-1, first) // the first state of the history can outlast its transaction
@@ -489,14 +501,15 @@ func (w *CommitWriter) ReportTrimmed(ctx context.Context, store history.Store) e
 }
 
 // NoteHistoryStart tells the user where history begins, if earlier revisions are gone.
-func NoteHistoryStart(ctx context.Context, s *session.Session) error {
+func NoteHistoryStart(ctx context.Context, s *session.Session, level notice.Level) error {
 	store, err := s.Open(session.ToRead)
 	if err != nil {
 		return err
 	}
 	first, stamp, err := store.Beginning(ctx)
 	if first > 1 {
-		s.Tell(notice.Tip(fmt.Sprintf("history begins at revision %d (%s)", first, stamp.Time().Local().Format(time.DateTime))))
+		text := fmt.Sprintf("history begins at revision %d (%s); earlier changes are no longer kept", first, stamp.Time().Local().Format(time.DateTime))
+		s.Tell(notice.Notice{Level: level, Text: text})
 	}
 	return err
 }
