@@ -78,6 +78,10 @@ func TestAtomicScriptBesideRival(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
+	hereDocument, writer := testPipe(t)
+	if _, err := io.WriteString(writer, script); errors.Join(err, writer.Close()) != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		stdin io.Reader
 		args  []string
@@ -86,6 +90,8 @@ func TestAtomicScriptBesideRival(t *testing.T) {
 		{nil, []string{"-c", script}, exit.Yes},
 		{nil, []string{"-f", "script"}, exit.Yes},
 		{file, nil, exit.Yes},
+		{hereDocument, nil, exit.Yes},
+		{nil, []string{"-c", script + "; export"}, exit.No},
 		{nil, []string{"-c", ".read script; --cf x set k -inf; set --file script k; import -q -m raw k.jsonl"}, exit.Yes},
 		{strings.NewReader(script), nil, exit.No},
 		{strings.NewReader("v"), []string{"-c", script + "; set -qi k"}, exit.No},

@@ -98,7 +98,7 @@ func WithCreateHint(path string, err error) error {
 	if !errors.Is(err, engine.ErrNoDatabase) || hasEntries(path) {
 		return err
 	}
-	return (&exit.Error{Err: err}).WithHint("if the path is right, create the database with any write", "set", "--if-absent", "created", "yes")
+	return (&exit.Error{Err: err}).WithHint("if the path is right, create the database with any write", "set", "created", "yes")
 }
 
 func hasEntries(dir string) bool {

@@ -2,23 +2,24 @@ package shell
 
 import (
 	"io"
+	"os"
 	"sync"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/session"
 	"kvsh/repl/words"
 )
 
-// loadStdinFile replaces the script on stdin with its text if stdin is a regular file, so that the script can run again.
+// loadStdinFile replaces the script on stdin with its text if that text is complete, so that the script can run again.
 func loadStdinFile(s *session.Session, scripts []session.Script) error {
 	for i, sc := range scripts {
 		if !sc.File || sc.Name != "-" || s.StdinFile == nil {
 			continue
 		}
-		info, err := s.StdinFile.Stat()
-		if err != nil || !info.Mode().IsRegular() {
+		if !isComplete(s.StdinFile) {
 			continue
 		}
 		text, err := io.ReadAll(s.In)
@@ -28,6 +29,18 @@ func loadStdinFile(s *session.Session, scripts []session.Script) error {
 		scripts[i] = session.Script{Name: "stdin", Text: string(text)}
 	}
 	return nil
+}
+
+// isComplete reports whether f is a regular file, or a pipe whose writers have all closed it, which is how bash passes a short
+// here-document. Either way, the text cannot depend on the output of the script.
+func isComplete(f *os.File) bool {
+	info, err := f.Stat()
+	if err != nil || info.Mode()&os.ModeNamedPipe == 0 {
+		return err == nil && info.Mode().IsRegular()
+	}
+	pipe := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLIN}}
+	_, err = unix.Poll(pipe, 0)
+	return err == nil && pipe[0].Revents&unix.POLLHUP != 0
 }
 
 // mayRunAgain reports whether the scripts are self-contained, and can meet a conflict because they write.

@@ -146,6 +146,7 @@ func (q *writeQueue) release(lines []queuedLine) {
 	for i := range lines { // only the last one can end the script
 		line := &lines[i]
 		outputErr = cmp.Or(outputErr, q.s.PrintHeld(line.output))
+		line.output = nil // the results of reads can be large
 		if i == len(lines)-1 && outputErr != nil && (line.err == nil || exit.IsAnswer(line.err)) {
 			line.err = outputErr // the script must not seem to have ended before lines that have taken effect
 		}
