@@ -29,7 +29,7 @@ func (u *undo) findAuthor(ctx context.Context, store engine.Store) error {
 	if u.o.To != nil {
 		after = *u.o.To
 	}
-	u.byAuthor = make(map[engine.Rev]bool)
+	u.byAuthor, u.authors = make(map[engine.Rev]bool), make(map[engine.Rev]string)
 	switch {
 	case err != nil || after == newest:
 		return err
@@ -40,6 +40,7 @@ func (u *undo) findAuthor(ctx context.Context, store engine.Store) error {
 		if err != nil {
 			return err
 		}
+		u.authors[commit.Rev] = commit.Author
 		if commit.Author == u.o.Author {
 			u.byAuthor[commit.Rev] = true
 		}
@@ -59,7 +60,11 @@ func (u *undo) chooseAuthor(p Tx) error {
 		return nil
 	}
 	u.res.After, u.res.UpTo = revs[0]-1, revs[len(revs)-1]
-	if err := u.findMerged(p, u.res.After, u.res.UpTo); err != nil {
+	lastUndo, err := noteAt(p, p.Rev()) // findRestored must know the merges that an undo has passed over
+	if err != nil {
+		return err
+	}
+	if err := u.findMerged(p, u.res.After, max(u.res.UpTo, lastUndo.rev)); err != nil {
 		return err
 	}
 	u.report.Revs = slices.DeleteFunc(revs, func(rev engine.Rev) bool { return u.merged[rev] })
@@ -67,30 +72,47 @@ func (u *undo) chooseAuthor(p Tx) error {
 	return nil
 }
 
-// authorItem returns the write that reverts the author's latest run of writes to a key, or nil if nothing has to be written.
-// If someone else has written the key since, it notes the key as kept, unless that write has already restored the old value.
+func (u *undo) isByAuthor(rev engine.Rev) bool { return u.byAuthor[rev] && !u.merged[rev] }
+
+// authorItem returns the write that reverts what the author has written to a key since anyone else did, or nil if nothing has to
+// be written. If the author also wrote the key before that, the other write may contain the author's change, so the key is
+// reported as kept. The values cannot decide this: someone else may have moved a value, or counted a counter back down.
 func (u *undo) authorItem(p Tx, family, key string) (*engine.Write, error) {
-	isByAuthor := func(e *engine.Entry) bool { return u.byAuthor[e.Rev] && !u.merged[e.Rev] }
-	newest, err := p.VersionAt(family, key, p.Rev())
-	before := newest
-	if err == nil && before.Rev > u.res.UpTo {
-		before, err = p.VersionAt(family, key, u.res.UpTo)
+	if u.hasErasedWrite(family, key) {
+		u.leaveErased(family, key)
+		return nil, nil
 	}
-	for err == nil && before.Rev > u.res.After && !isByAuthor(&before) {
-		before, err = p.VersionAt(family, key, before.Rev-1)
-	}
-	if err != nil || !isByAuthor(&before) {
+	if isWritten, err := u.hasWritten(p, family, key); !isWritten || err != nil {
 		return nil, err
 	}
-	for err == nil && isByAuthor(&before) {
-		before, err = p.VersionAt(family, key, before.Rev-1)
+	l, err := u.lineageOf(p, family, key)
+	if err != nil {
+		return nil, err
 	}
+	isByAuthor := func(i int) bool { return u.isByAuthor(l[i].rev) }
+	target := len(l) - 1
+	standing := l.standing(target, isByAuthor)
+	for isByAuthor(standing) {
+		if u.isUnknownAt(family, key, l[standing].rev-1) {
+			u.leaveErased(family, key)
+			return nil, nil
+		}
+		target = standing - 1
+		standing = l.standing(target, isByAuthor)
+	}
+	for i := standing; i > 0; i = l.standing(i-1, isByAuthor) {
+		if isByAuthor(i) {
+			u.report.Kept = append(u.report.Kept, ChangedKey{Family: family, Key: key, Rev: l[standing].rev})
+			break
+		}
+	}
+	before, err := p.VersionAt(family, key, l[target].rev)
+	if err != nil {
+		return nil, err
+	}
+	newest, err := p.VersionAt(family, key, p.Rev())
 	if err != nil || sameAt(p.Now(), &before, &newest) {
 		return nil, err
-	}
-	if !isByAuthor(&newest) {
-		u.report.Kept = append(u.report.Kept, ChangedKey{Family: family, Key: key, Rev: newest.Rev})
-		return nil, nil
 	}
 	return u.restore(p.Now(), family, key, before, newest), nil
 }

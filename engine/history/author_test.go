@@ -1,10 +1,11 @@
 package history_test
 
 import (
+	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 
 	"kvsh/engine"
@@ -17,133 +18,192 @@ import (
 type modelWrite struct {
 	rev           engine.Rev
 	author, value string
+	isUndo        bool
+	restores      int // the index of the version that the undo has brought back
 }
 
-// undoInModel returns the value of a key after its author's writes since a revision are undone, and whether the key is reported
-// as kept.
-func undoInModel(writes []modelWrite, author string, since engine.Rev) (value string, isKept bool) {
-	isUndone := func(w modelWrite) bool { return w.author == author && w.rev > since }
-	current := writes[len(writes)-1]
-	if !slices.ContainsFunc(writes, isUndone) {
-		return current.value, false
+// undoInModel returns the index of the version that a key has after an author's writes since a revision are undone, and whether
+// a write of that author is still beneath this version. Unlike the store, it knows what each undo has brought back.
+func undoInModel(writes []modelWrite, author string, since engine.Rev) (target int, remains bool) {
+	isByAuthor := func(i int) bool { return writes[i].author == author && writes[i].rev > since }
+	standing := func(i int) int {
+		for writes[i].isUndo && !isByAuthor(i) {
+			i = writes[i].restores
+		}
+		return i
 	}
-	for !isUndone(writes[len(writes)-1]) {
-		writes = writes[:len(writes)-1]
+	target = len(writes) - 1
+	for isByAuthor(standing(target)) {
+		target = standing(target) - 1
 	}
-	for isUndone(writes[len(writes)-1]) {
-		writes = writes[:len(writes)-1]
+	for i := standing(target); i > 0; i = standing(i - 1) {
+		if isByAuthor(i) {
+			return target, true
+		}
 	}
-	earlier := writes[len(writes)-1].value
-	if isUndone(current) {
-		return earlier, false
-	}
-	return current.value, current.value != earlier
+	return target, false
 }
 
-// Three writers share a database. Undoing one of them takes one transaction, reverts each key that it wrote last, and keeps and
-// names each key that another has written since.
+// An authorModel is a database that several authors share, and the versions that its keys should have.
+type authorModel struct {
+	t      *testing.T
+	r      *rand.Rand
+	stores map[string]*local.DB       // by author
+	names  [][2]string                // families and keys
+	writes map[[2]string][]modelWrite // by name; the first version is the empty state
+	newest engine.Rev
+
+	reverted, named int
+}
+
+func (m *authorModel) current(name [2]string) string {
+	return m.writes[name][len(m.writes[name])-1].value
+}
+
+// record adds a commit to the model, and checks that the database agrees.
+func (m *authorModel) record(author string, writes map[[2]string]modelWrite) {
+	m.newest += engine.Rev(min(len(writes), 1))
+	for name, w := range writes {
+		w.rev, w.author = m.newest, author
+		m.writes[name] = append(m.writes[name], w)
+	}
+	err := m.stores[author].View(m.t.Context(), func(tx engine.Tx) error {
+		for _, name := range m.names {
+			if e, _ := tx.In(name[0]).Get(name[1]); string(e.Value) != m.current(name) || tx.Rev() != m.newest {
+				return fmt.Errorf("%q = %q at revision %d, want %q at %d; versions: %v", name, e.Value, tx.Rev(), m.current(name), m.newest, m.writes[name])
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// write commits a set, a delete, a step of a counter or a move. There are few values, so they often repeat.
+func (m *authorModel) write(author string) {
+	name, other := m.names[m.r.IntN(len(m.names))], m.names[m.r.IntN(len(m.names))]
+	count, _ := strconv.Atoi(m.current(name))
+	writes := map[[2]string]modelWrite{name: {value: fmt.Sprint(m.r.IntN(3))}}
+	switch kind := m.r.IntN(5); {
+	case kind < 2:
+		writes[name] = modelWrite{value: fmt.Sprint(count + 2*kind - 1)}
+	case m.current(name) == "":
+	case kind == 2:
+		writes[name] = modelWrite{}
+		writes[other] = modelWrite{value: m.current(name)}
+	case kind == 3 && name == other:
+		writes[name] = modelWrite{}
+	}
+	err := m.stores[author].Update(m.t.Context(), func(tx engine.Tx) (err error) {
+		for name, w := range writes {
+			write := engine.Write{Key: name[1], Value: []byte(w.value), Delete: w.value == ""}
+			err = errors.Join(err, write.Apply(tx.In(name[0])))
+		}
+		return err
+	})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.record(author, writes)
+}
+
+// undo runs Undo, which must give each key the version that target returns.
+func (m *authorModel) undo(runner string, o history.UndoOptions, target func(name [2]string) int) {
+	writes := make(map[[2]string]modelWrite)
+	for _, name := range m.names {
+		if i := target(name); m.writes[name][i].value != m.current(name) {
+			writes[name] = modelWrite{value: m.writes[name][i].value, isUndo: true, restores: i}
+		}
+	}
+	o.Note = true
+	if _, err := history.Undo(m.t.Context(), m.stores[runner], o); err != nil {
+		m.t.Fatal(err)
+	}
+	m.reverted += len(writes)
+	m.record(runner, writes)
+}
+
+// undoRecent goes back a few revisions. After an undo, that is a redo.
+func (m *authorModel) undoRecent(runner string) {
+	to := m.newest - min(m.newest, engine.Rev(1+m.r.IntN(2)))
+	m.undo(runner, history.UndoOptions{To: &to}, func(name [2]string) int {
+		i := len(m.writes[name]) - 1
+		for m.writes[name][i].rev > to {
+			i--
+		}
+		return i
+	})
+}
+
+func (m *authorModel) undoAuthor(runner, author string) {
+	o := history.UndoOptions{Author: author, Report: &history.UndoReport{}}
+	since := engine.Rev(0)
+	if m.r.IntN(2) == 0 {
+		since = engine.Rev(m.r.IntN(int(m.newest) + 1))
+		o.To = &since
+	}
+	var want, got [][2]string
+	m.undo(runner, o, func(name [2]string) int {
+		target, remains := undoInModel(m.writes[name], author, since)
+		if remains {
+			want = append(want, name)
+		}
+		return target
+	})
+	for _, k := range o.Report.Kept {
+		got = append(got, [2]string{k.Family, k.Key})
+	}
+	if !slices.Equal(got, want) {
+		m.t.Fatalf("undo of %s since %d names %q, want %q; versions: %v", author, since, got, want, m.writes)
+	}
+	m.named += len(want)
+}
+
+// Three writers share keys and counters, move values and undo each other. After an undo of one author, every change by that
+// author is gone or named. A later write by someone else keeps the key whatever its value, unless that write was undone.
 func TestUndoAuthorAgainstModel(t *testing.T) {
-	undone, kept := 0, 0
-	search.Rounds(t, 5, func(t *testing.T, r *rand.Rand) {
-		ctx, path := t.Context(), t.TempDir()+"/t.kv"
+	reverted, named := 0, 0
+	search.Rounds(t, 10, func(t *testing.T, r *rand.Rand) {
+		path := t.TempDir() + "/t.kv"
 		authors := []string{"ada", "bob", "cy"}
-		stores := make(map[string]*local.DB)
-		for _, author := range authors {
-			db, err := local.Open(path, local.Options{Author: author})
+		m := authorModel{t: t, r: r, stores: make(map[string]*local.DB), writes: make(map[[2]string][]modelWrite)}
+		for _, author := range append(authors, "owner") {
+			db, err := local.Open(path, local.Options{Author: author, Settings: []local.Setting{{Name: "fsync", Value: "never"}}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer db.Close()
-			stores[author] = db
+			m.stores[author] = db
 		}
-		model := make(map[[2]string][]modelWrite) // by family and key
-		var names [][2]string
-		for i := range 8 {
-			name := [2]string{[]string{"", "f"}[i%2], fmt.Sprint("k", i/2)}
-			names, model[name] = append(names, name), []modelWrite{{}}
+		m.names = [][2]string{{"", "a"}, {"", "b"}, {"f", "a"}, {"f", "b"}}
+		for _, name := range m.names {
+			m.writes[name] = []modelWrite{{}}
 		}
-		newest := engine.Rev(0)
-		record := func(author string, rev engine.Rev, values map[[2]string]string) {
-			if want := newest + engine.Rev(min(len(values), 1)); rev != want {
-				t.Fatalf("after %d writes the revision is %d, want %d", len(values), rev, want)
-			}
-			newest = rev
-			for name, value := range values {
-				model[name] = append(model[name], modelWrite{rev, author, value})
-			}
+		// Either the owner undoes all authors, or all authors undo one. If both were mixed, Undo could not always tell an
+		// author's own undo from an older version with the same value, and would name a key too many.
+		runners, undone := []string{"owner"}, authors
+		if r.IntN(2) == 0 {
+			runners, undone = authors, authors[:1]
 		}
-		currentOf := func(name [2]string) string { return model[name][len(model[name])-1].value }
-
-		for step := range 60 {
-			runner := authors[r.IntN(3)]
-			values := make(map[[2]string]string)
-			if step == 0 || r.IntN(5) > 0 {
-				for range 1 + r.IntN(3) {
-					name := names[r.IntN(len(names))]
-					values[name] = fmt.Sprint("v", step)
-					if currentOf(name) != "" && r.IntN(4) == 0 {
-						values[name] = ""
-					}
+		pick := func(names []string) string { return names[r.IntN(len(names))] }
+		for step := range 100 {
+			switch kind := r.IntN(10); {
+			case step == 0 || kind < 5:
+				author := pick(authors)
+				for range 1 + r.IntN(4) {
+					m.write(author)
 				}
-				err := stores[runner].Update(ctx, func(tx engine.Tx) error {
-					for name, value := range values {
-						w := engine.Write{Key: name[1], Value: []byte(value), Delete: value == ""}
-						if err := w.Apply(tx.In(name[0])); err != nil {
-							return err
-						}
-					}
-					return nil
-				})
-				if err != nil {
-					t.Fatal(err)
-				}
-				record(runner, newest+1, values)
-				continue
-			}
-
-			o := history.UndoOptions{Author: authors[r.IntN(3)], Note: true, Report: &history.UndoReport{}}
-			since := engine.Rev(0)
-			if r.IntN(2) == 0 {
-				since = engine.Rev(r.IntN(int(newest) + 1))
-				o.To = &since
-			}
-			wantKept, gotKept := make(map[[2]string]bool), make(map[[2]string]bool)
-			for _, name := range names {
-				value, isKept := undoInModel(model[name], o.Author, since)
-				if value != currentOf(name) {
-					values[name] = value
-				}
-				if isKept {
-					wantKept[name] = true
-				}
-			}
-			result, err := history.Undo(ctx, stores[runner], o)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, k := range o.Report.Kept {
-				gotKept[[2]string{k.Family, k.Key}] = true
-			}
-			if !maps.Equal(gotKept, wantKept) {
-				t.Fatalf("undo of %s since %d keeps %v, want %v; history: %v", o.Author, since, gotKept, wantKept, model)
-			}
-			record(runner, result.Rev, values)
-			undone, kept = undone+len(values), kept+len(wantKept)
-			err = stores[runner].View(ctx, func(tx engine.Tx) error {
-				for _, name := range names {
-					if e, _ := tx.In(name[0]).Get(name[1]); string(e.Value) != currentOf(name) {
-						t.Errorf("after the undo of %s since %d, %q = %q, want %q", o.Author, since, name, e.Value, currentOf(name))
-					}
-				}
-				return nil
-			})
-			if err != nil {
-				t.Fatal(err)
+			case kind < 7:
+				m.undoRecent(pick(runners))
+			default:
+				m.undoAuthor(pick(runners), pick(undone))
 			}
 		}
+		reverted, named = reverted+m.reverted, named+m.named
 	})
-	t.Logf("%d keys reverted, %d kept", undone, kept)
-	if undone == 0 || kept == 0 {
+	t.Logf("%d keys reverted, %d named", reverted, named)
+	if reverted == 0 || named == 0 {
 		t.Error("the histories do not exercise the law")
 	}
 }

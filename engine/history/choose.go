@@ -21,8 +21,8 @@ type UndoOptions struct {
 	Again, Redo bool
 
 	// Author reverts all revisions that this author wrote here, as far back as To or the history reaches. It cannot be
-	// combined with the other ways to choose revisions. A key that someone else has written since keeps its value, whatever
-	// Force says.
+	// combined with the other ways to choose revisions. What someone else has written to a key since stays, whatever Force
+	// says, unless it was undone. UndoReport.Kept names each key in which a write of the author may therefore remain.
 	Author string
 
 	// Note notes in the same transaction, in a family of the database itself, that it is an undo.
@@ -51,7 +51,8 @@ type UndoOptions struct {
 type UndoReport struct {
 	Revs        []engine.Rev // the revisions that Last, Again or Author chose, newest first
 	SkippedSync engine.Rev   // the newest revision that Last or Again passed over because its writes were merged; 0: none
-	Kept        []ChangedKey // the keys that Author left alone, because someone else has written them since
+	Kept        []ChangedKey // the keys that someone else has written after Author, with the newest such write
+	Erased      []ChangedKey // the keys that were left alone because forget has erased their earlier values; Rev is 0
 }
 
 // An UndoResult says what Undo did, or would do.
@@ -70,6 +71,31 @@ type undo struct {
 	res      UndoResult
 	report   UndoReport
 	changed  ChangedError
+
+	authors     map[engine.Rev]string        // of all revisions that Author may revert
+	notes       map[engine.Rev]undoNote      // caches noteAt for lineageOf
+	erased      map[keyName][]engine.Erasure // what forget has erased
+	keepsChoice bool                         // another attempt reverts the same revisions
+}
+
+// start prepares an attempt to revert the changes in the state that p reads.
+func (u *undo) start(p Tx) error {
+	u.res.Keys, u.report.Kept, u.report.Erased, u.changed = 0, nil, nil, ChangedError{}
+	u.notes = make(map[engine.Rev]undoNote)
+	if err := u.findErased(p); err != nil {
+		return err
+	}
+	if u.keepsChoice && u.merged != nil {
+		return nil
+	}
+	u.res, u.report, u.merged = UndoResult{}, UndoReport{}, make(map[engine.Rev]bool)
+	if err := u.choose(p); err != nil {
+		return err
+	}
+	if u.o.Author == "" && !u.o.Redo && len(u.report.Revs) > 0 {
+		return u.findSkippedSync(p)
+	}
+	return nil
 }
 
 // choose finds the revisions to revert.
@@ -210,15 +236,21 @@ type undoNote struct {
 	rev         engine.Rev // of the undo; 0: there is none
 	after, upTo engine.Rev // it has reverted the revisions after one, up to another one
 	isRedo      bool       // and these were an undo
+
+	// An undo of one key or one author leaves other changes of its revisions, so after is upTo. It has reverted writes after
+	// since, all by the author of upTo. For other undos, and in the notes of releases up to 0.4.0, since is after.
+	since engine.Rev
 }
 
 // note returns the write that notes what was reverted.
-func (u *undo) note() engine.Write {
+func (u *undo) note(p Tx) engine.Write {
 	after := u.res.After
 	if u.o.Key != "" || u.o.Author != "" { // other changes of these revisions remain
 		after = u.res.UpTo
 	}
-	return engine.Write{Family: undoFamily, Key: undoKey, Value: fmt.Appendf(nil, "%d %d %t", after, u.res.UpTo, u.o.Redo)}
+	// Nobody reads the last field. It makes the note differ from the previous one, because a load skips an unchanged value.
+	text := fmt.Appendf(nil, "%d %d %t %d %d", after, u.res.UpTo, u.o.Redo, u.res.After, p.Rev())
+	return engine.Write{Family: undoFamily, Key: undoKey, Value: text}
 }
 
 // noteAt returns the note of the newest undo up to a revision.
@@ -227,8 +259,12 @@ func noteAt(p Tx, at engine.Rev) (n undoNote, err error) {
 	if err != nil || v.Rev == 0 || v.Deleted {
 		return n, err
 	}
-	if _, err := fmt.Sscanf(string(v.Value), "%d %d %t", &n.after, &n.upTo, &n.isRedo); err != nil {
+	fields, err := fmt.Sscanf(string(v.Value), "%d %d %t %d", &n.after, &n.upTo, &n.isRedo, &n.since)
+	if fields < 3 {
 		return n, fmt.Errorf("note of the undo of revision %d: %w", v.Rev, engine.ErrDamaged)
+	}
+	if err != nil {
+		n.since = n.after
 	}
 	n.rev = v.Rev
 	return n, nil

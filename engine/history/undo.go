@@ -12,21 +12,24 @@ import (
 	"kvsh/engine/progress"
 )
 
-// Undo uses Update for up to undoKeys keys and undoBytes bytes, because Update never conflicts with
-// other writers. For more it uses a Loader, because that needs little memory.
+// Undo uses Update for up to undoKeys keys and undoBytes bytes. More would take too much memory, and keep other writers waiting.
 const (
 	undoKeys  = 10_000
 	undoBytes = 8 << 20
 )
 
-// undoTries is how often a large undo starts again because others have committed. After that it
-// returns engine.ErrConflict.
-const undoTries = 20
+// A largeUpdater is a store that has the UpdateLarge of local.DB.
+type largeUpdater interface {
+	UpdateLarge(
+		ctx context.Context, read engine.Tx,
+		compute func(engine.Tx) iter.Seq2[engine.Write, error], isInvolved func(family, key string) bool,
+	) (engine.LoadResult, error)
+}
 
 // Undo reverts the changes of some revisions: it sets each key back to its previous value. It does
 // so in one new transaction of any size, completely or not at all. If a previous value has expired
 // meanwhile, Undo deletes the key. Calling Undo twice for the last revision restores the state
-// before the first call.
+// before the first call. A key whose previous value forget has erased is left alone, see UndoReport.Erased.
 //
 // If a later revision has changed one of the keys too, Undo returns a *ChangedError and
 // writes nothing, unless Force is set. It returns engine.ErrHistoryGone if the previous values
@@ -53,7 +56,7 @@ func (u *undo) run(ctx context.Context, store engine.Store) error {
 		return store.View(ctx, func(tx engine.Tx) error { return u.each(ctx, tx, func(engine.Write) error { return nil }) })
 	}
 	var rev engine.Rev
-	loader, canLoad := store.(Loader)
+	_, canLoad := store.(Loader)
 	err := store.Update(ctx, func(tx engine.Tx) error {
 		tx.OnCommit(func(r engine.Rev) { rev = r })
 		bytes := 0
@@ -66,20 +69,60 @@ func (u *undo) run(ctx context.Context, store engine.Store) error {
 		})
 	})
 	if canLoad && errors.Is(err, engine.ErrTooLarge) {
-		err = engine.ErrConflict
-		for try := 0; try < undoTries && errors.Is(err, engine.ErrConflict); try++ {
-			err = store.View(ctx, func(tx engine.Tx) error {
-				res, err := loader.LoadIf(ctx, u.writes(ctx, tx), tx.Rev())
-				rev = res.Rev
-				return err
-			})
-		}
+		// A commit of someone else must not become the last transaction while this one is being reverted.
+		u.keepsChoice = !u.revertsAllLater()
+		err = store.View(ctx, func(tx engine.Tx) error {
+			res, err := u.commitLarge(ctx, store, tx)
+			rev = res.Rev
+			return err
+		})
 	}
 	u.res.Rev = rev
 	return err
 }
 
-// writes yields what each passes to its function.
+// revertsAllLater reports whether the undo also covers the revisions that others commit while it runs.
+func (u *undo) revertsAllLater() bool { return u.o.To != nil && u.o.Author == "" }
+
+// commitLarge commits an undo of any size in a store that is a Loader. read is a transaction of View.
+func (u *undo) commitLarge(ctx context.Context, store engine.Store, read engine.Tx) (engine.LoadResult, error) {
+	updater, ok := store.(largeUpdater)
+	if !ok {
+		return store.(Loader).LoadIf(ctx, u.writes(ctx, read), read.Rev())
+	}
+	p, err := txOf(read)
+	if err != nil {
+		return engine.LoadResult{}, err
+	}
+	compute := func(tx engine.Tx) iter.Seq2[engine.Write, error] { return u.writes(ctx, tx) }
+	var unrelated keyName // a busy writer often writes one key, and it is slow to search the versions of such a key
+	return updater.UpdateLarge(ctx, read, compute, func(family, key string) bool {
+		name := keyName{family, key}
+		if engine.IsReserved(family) || name == unrelated {
+			return false
+		}
+		if u.revertsAllLater() {
+			return true
+		}
+		isWritten, err := u.hasWritten(p, family, key)
+		if isWritten || err != nil {
+			return true
+		}
+		unrelated = name
+		return false
+	})
+}
+
+// hasWritten reports whether the revisions to revert have written a key.
+func (u *undo) hasWritten(p Tx, family, key string) (bool, error) {
+	v, err := p.VersionAt(family, key, u.res.UpTo)
+	for err == nil && v.Rev > u.res.After && u.o.Author != "" && !u.isByAuthor(v.Rev) {
+		v, err = p.VersionAt(family, key, v.Rev-1)
+	}
+	return v.Rev > u.res.After, err
+}
+
+// writes returns u.each as an iterator.
 func (u *undo) writes(ctx context.Context, tx engine.Tx) iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		err := u.each(ctx, tx, func(w engine.Write) error {
@@ -104,14 +147,8 @@ func (u *undo) each(ctx context.Context, tx engine.Tx, write func(engine.Write) 
 	if err != nil {
 		return fmt.Errorf("undo: %w", err)
 	}
-	u.res, u.report, u.changed, u.merged = UndoResult{}, UndoReport{}, ChangedError{}, make(map[engine.Rev]bool)
-	if err := u.choose(p); err != nil {
+	if err := u.start(p); err != nil {
 		return err
-	}
-	if u.o.Author == "" && !u.o.Redo && len(u.report.Revs) > 0 {
-		if err := u.findSkippedSync(p); err != nil {
-			return err
-		}
 	}
 	step := progress.Of(progress.Begin(ctx, progress.Progress{Doing: "find"}))
 	isNoted := !u.o.Note
@@ -120,7 +157,7 @@ func (u *undo) each(ctx context.Context, tx engine.Tx, write func(engine.Write) 
 			return nil
 		}
 		isNoted = true
-		return write(u.note())
+		return write(u.note(p))
 	}
 	revert := func(family, key string) (bool, error) {
 		it, err := u.item(p, family, key)
@@ -139,6 +176,9 @@ func (u *undo) each(ctx context.Context, tx engine.Tx, write func(engine.Write) 
 		_, err = revert(u.o.Family, u.o.Key)
 	} else {
 		err = p.ChangedKeys(u.res.After, u.res.UpTo, revert)
+	}
+	if err == nil {
+		err = u.leaveUnlisted(p)
 	}
 	if err == nil && u.changed.Total > 0 {
 		err = &u.changed
@@ -162,13 +202,18 @@ func (u *undo) item(p Tx, family, key string) (*engine.Write, error) {
 	if err != nil {
 		return nil, err
 	}
+	if u.isUnknownAt(family, key, max(before.Rev, u.res.After)) {
+		u.leaveErased(family, key)
+		return nil, nil
+	}
 	newest, err := p.VersionAt(family, key, p.Rev())
 	if err != nil || sameAt(now, &before, &newest) {
 		return nil, err
 	}
 	if newest.Rev > u.res.UpTo {
 		then, err := p.VersionAt(family, key, u.res.UpTo)
-		if err != nil || sameAt(now, &before, &then) {
+		isUnchanged := sameAt(now, &before, &then) && !u.isUnknownAt(family, key, u.res.UpTo)
+		if err != nil || isUnchanged {
 			return nil, err // the revisions did not change the value of the key
 		}
 		isStep := (u.o.Again || u.o.Redo) && sameAt(now, &newest, &then) // undos between have left the key as it was

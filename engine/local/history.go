@@ -283,6 +283,15 @@ func (c *txCore) Earliest() (engine.Rev, error) {
 	return base.Man.FirstReadable(), nil
 }
 
+// Erasures implements history.Erasures.
+func (c *txCore) Erasures() ([]engine.Erasure, error) {
+	base, err := c.pinnedBase()
+	if err != nil {
+		return nil, err
+	}
+	return base.Man.Erasures(), nil
+}
+
 func (t *familyTx) ChangedKeys(after, upTo engine.Rev, f func(family, key string) (bool, error)) error {
 	return t.eachChanged(t.ctx, &table.Query{KeysOnly: true}, view.Window{After: after, UpTo: upTo}, func(v *table.Version) (bool, error) {
 		family, key := table.SplitKey(v.Key)

@@ -118,5 +118,6 @@ func (m *Manifest) SetOrigin(dir *vfs.Dir) {
 // SetRestored records that m is the manifest of a database that is being restored from a snapshot with this stamp.
 func (m *Manifest) SetRestored(snapshot engine.Stamp) {
 	m.Set(settingLocation, "")
+	m.Set(settingErased, "") // the restored database really lacks these keys
 	m.Set(settingRestored, Restore{Stamp: snapshot, Rev: m.Flushed.Rev, Copy: m.Ident.Copy}.String())
 }

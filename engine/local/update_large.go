@@ -1,0 +1,124 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"math"
+
+	"kvsh/engine"
+	"kvsh/engine/manifest"
+	"kvsh/engine/table"
+)
+
+// UpdateLarge commits any number of writes that depend on the state of the database. It has the isolation of Update and the
+// limited memory of Load, and never returns engine.ErrConflict.
+//
+// read is the transaction of a running View of db. UpdateLarge calls compute with it, and prepares the commit without the
+// write lock. If others have meanwhile written a key for which isInvolved returns true, it calls compute again with the newest
+// state while it holds the lock. So neither function may wait for anything. isInvolved must return true for every key that
+// compute writes or depends on.
+func (db *DB) UpdateLarge(
+	ctx context.Context, read engine.Tx,
+	compute func(engine.Tx) iter.Seq2[engine.Write, error], isInvolved func(family, key string) bool,
+) (engine.LoadResult, error) {
+	reader, ok := read.(*familyTx)
+	if !ok {
+		return engine.LoadResult{}, engine.ErrUnsupported
+	}
+	db = reader.db // if the database has been replaced since, the commit fails
+	done, err := db.beginCall(ctx)
+	if err != nil {
+		return engine.LoadResult{}, err
+	}
+	defer done()
+	if err := db.checkWritable(); err != nil {
+		return engine.LoadResult{}, err
+	}
+	u := largeUpdate{db: db, compute: compute}
+	defer u.discard()
+	err = u.prepare(ctx, reader.txCore)
+	isOutrun := errors.Is(err, engine.ErrUnavailable) // other processes may merge tables faster than compute reads them
+	if err != nil && !isOutrun {
+		return engine.LoadResult{}, err
+	}
+	if err == nil && u.load.count == 0 {
+		return engine.LoadResult{Rev: reader.rev}, nil
+	}
+	if err := db.create(ctx); err != nil {
+		return engine.LoadResult{}, err
+	}
+	rev, err := db.transact(ctx, func(core *txCore) (err error) {
+		isStale := isOutrun
+		if !isStale {
+			isStale, err = db.isTouchedSince(ctx, core, reader.logEnd, func(ikey []byte) bool {
+				family, key := table.SplitKey(ikey)
+				return isInvolved(string(family), string(key))
+			})
+		}
+		if err == nil && isStale {
+			err = u.prepare(ctx, core)
+		}
+		if err != nil {
+			return err
+		}
+		return u.addTo(core)
+	})
+	if err != nil {
+		return engine.LoadResult{}, err
+	}
+	if u.tables != nil {
+		db.flushAndMaintain(ctx) // adds the tables to MANIFEST
+	}
+	u.load.result.Rev = rev
+	return u.load.result, nil
+}
+
+// A largeUpdate is the state of one call of UpdateLarge.
+type largeUpdate struct {
+	db      *DB
+	compute func(engine.Tx) iter.Seq2[engine.Write, error]
+
+	load   loader
+	items  []table.Version     // the prepared writes, if they fit in a record
+	tables *manifest.RunWriter // the prepared writes otherwise
+}
+
+// prepare computes the writes from the state that core reads. They replace the writes of an earlier call.
+func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
+	u.discard()
+	u.load = loader{db: u.db, upTo: math.MaxUint64, replaceCheck: engine.ReplaceCheckOf(ctx)}
+	if err := u.load.openSorter(); err != nil {
+		return err
+	}
+	if err := u.load.sortItems(ctx, u.compute(&familyTx{txCore: core, ctx: ctx})); err != nil {
+		return err
+	}
+	if u.load.bytes <= u.db.opts.sizes.smallLoad {
+		u.items, err = u.load.sortedItems(ctx)
+		return err
+	}
+	if err := u.db.create(ctx); err != nil {
+		return err
+	}
+	u.tables, err = u.load.writeTables(ctx, core)
+	return err
+}
+
+// addTo adds the prepared writes to the transaction that commits them.
+func (u *largeUpdate) addTo(core *txCore) (err error) {
+	if u.tables == nil {
+		return u.load.writeChanged(core, u.items)
+	}
+	core.ingests, err = ingest(u.tables)
+	return err
+}
+
+// discard frees the memory and the temporary files of the prepared writes.
+func (u *largeUpdate) discard() {
+	u.tables.Close()
+	if u.load.sorter != nil {
+		u.load.sorter.Close()
+	}
+	u.items, u.tables = nil, nil
+}
