@@ -14,6 +14,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/local"
 	"kvsh/engine/table"
 	"kvsh/format"
 )
@@ -26,6 +27,7 @@ type comparedImport struct {
 	endProgress func()
 
 	sorted      *importer.Sorted
+	scope       importScope
 	isConfirmed bool // the user has agreed to delete most of the keys
 }
 
@@ -38,7 +40,8 @@ func (m *comparedImport) run(ctx context.Context, input *importer.Input, items i
 	if err != nil {
 		return result, w, err
 	}
-	m.sorted, err = input.Sort(ctx, items, m.sortDirectory())
+	m.scope = importScope{}
+	m.sorted, err = input.Sort(ctx, m.scope.record(items), m.sortDirectory())
 	if err != nil {
 		return result, w, err
 	}
@@ -46,27 +49,22 @@ func (m *comparedImport) run(ctx context.Context, input *importer.Input, items i
 	if m.s.Tx != nil {
 		return m.apply(ctx, m.s.Tx.WithContext(ctx), nil)
 	}
-
-	// A large commit first requires that nobody else has committed since the join. On a busy database that may never be true,
-	// so the second attempt settles for snapshot isolation: it can overwrite or miss writes that are made while it runs.
-	var commitLarge largeCommit
-	loader, isLoader := store.(history.Loader)
-	if isLoader {
-		commitLarge = loader.LoadIf
-	}
+	db, _ := store.(*local.DB)
 	attempt := func(tx engine.Tx) (err error) {
-		result, w, err = m.apply(ctx, tx, commitLarge)
+		result, w, err = m.apply(ctx, tx, db)
 		return err
 	}
 	err = store.View(ctx, attempt)
-	if isLoader && errors.Is(err, engine.ErrConflict) {
-		commitLarge = func(ctx context.Context, writes iter.Seq2[engine.Write, error], _ engine.Rev) (engine.LoadResult, error) {
-			return store.Load(ctx, writes, engine.Replace)
+	if errors.Is(err, errMustAsk) {
+		if err = m.confirmDeletes(&result); err == nil {
+			err = store.View(ctx, attempt)
 		}
-		err = store.View(ctx, attempt)
 	}
 	return result, w, err
 }
+
+// errMustAsk ends a commit whose changes need the user's consent, because nobody is asked while the write lock is held.
+var errMustAsk = errors.New("the import needs confirmation")
 
 func (m *comparedImport) open() (session.Store, error) {
 	if m.s.Settings.DryRun {
@@ -83,35 +81,47 @@ func (m *comparedImport) sortDirectory() string {
 	return os.TempDir()
 }
 
-// A largeCommit commits any number of writes that were computed from the state at a revision.
-type largeCommit func(ctx context.Context, writes iter.Seq2[engine.Write, error], read engine.Rev) (engine.LoadResult, error)
-
-// apply compares the input with the state that tx reads, commits the changes and prints them. If commitLarge is nil, the
-// changes have to fit in memory.
-func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge largeCommit) (
+// apply compares the input with the state that tx reads, commits the changes and prints them. If db is nil, the changes have to
+// fit in memory. Otherwise tx is a View of db.
+func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, db *local.DB) (
 	result engine.LoadResult, w session.WriteResult, err error,
 ) {
-	plan, err := m.plan(ctx, tx, commitLarge != nil)
+	plan, err := m.plan(ctx, tx, db != nil)
+	if err != nil {
+		return result, w, err
+	}
+	planned := tx.Rev()
+	writes := func(current engine.Tx) iter.Seq2[engine.Write, error] {
+		if current.Rev() == planned {
+			return plan.Writes()
+		}
+		renewed, err := m.sorted.Plan(ctx, current, db != nil) // others have committed meanwhile
+		if err == nil {
+			plan, planned = renewed, current.Rev()
+			if !m.needsConfirmation(&plan.Result) {
+				return plan.Writes()
+			}
+			err = errMustAsk
+		}
+		return func(yield func(engine.Write, error) bool) { yield(engine.Write{}, err) }
+	}
+	// The join has run the guard for secrets, which would otherwise read each key again.
+	unguarded := session.Unguarded(ctx)
 	switch {
-	case err != nil:
 	case m.s.Settings.DryRun && m.s.Tx == nil:
 		w.Dry = true
-	case plan.IsLarge:
+	case db != nil:
 		var loaded engine.LoadResult
-		loaded, err = commitLarge(ctx, plan.Writes(), tx.Rev())
+		loaded, err = db.UpdateLarge(unguarded, tx, writes, m.involves)
 		w.Rev = loaded.Rev
+		m.s.Committed = m.s.Committed || loaded.Added+loaded.Changed+loaded.Deleted > 0
 	default:
-		planned := tx.Rev()
-		// The join has run the guard for secrets, which would otherwise read each key again.
-		w, err = m.s.Update(session.Unguarded(ctx), func(current engine.Tx) (err error) {
-			if current.Rev() != planned { // others have committed meanwhile
-				if plan, err = m.plan(ctx, current, false); err != nil {
-					return err
+		w, err = m.s.Update(unguarded, func(current engine.Tx) error {
+			for write, err := range writes(current) {
+				if err == nil {
+					err = write.Apply(current.In(write.Family))
 				}
-				planned = current.Rev()
-			}
-			for write := range plan.Writes() {
-				if err := write.Apply(current.In(write.Family)); err != nil {
+				if err != nil {
 					return err
 				}
 			}
@@ -119,11 +129,15 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 		})
 	}
 	if err != nil {
-		return result, w, err
+		return plan.Result, w, err
 	}
 	m.endProgress()
+	changes := plan.Each
+	if plan.IsLarge && planned != tx.Rev() { // the transaction that the plan would read again has ended
+		changes = func(f func(string, history.Difference) error) error { return report.EachCommitted(ctx, db, w.Rev, f) }
+	}
 	if m.o.diff {
-		err = m.print(plan, w.Rev)
+		err = m.print(changes, w.Rev)
 	}
 	return plan.Result, w, err
 }
@@ -137,10 +151,15 @@ func (m *comparedImport) plan(ctx context.Context, tx engine.Tx, mayBeLarge bool
 	return p, m.confirmDeletes(&p.Result)
 }
 
+// needsConfirmation reports whether confirmDeletes would ask.
+func (m *comparedImport) needsConfirmation(r *engine.LoadResult) bool {
+	return m.o.Delete && !m.isConfirmed && r.Deleted > r.Changed+r.Same+r.Kept
+}
+
 // confirmDeletes asks before --delete removes more than half of the keys, because a CSV file that was cut off looks valid.
 func (m *comparedImport) confirmDeletes(r *engine.LoadResult) error {
 	remaining := r.Changed + r.Same + r.Kept
-	if !m.o.Delete || m.isConfirmed || r.Deleted <= remaining {
+	if !m.needsConfirmation(r) {
 		return nil
 	}
 	m.endProgress()
@@ -149,9 +168,9 @@ func (m *comparedImport) confirmDeletes(r *engine.LoadResult) error {
 }
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.
-func (m *comparedImport) print(p *importer.Plan, rev engine.Rev) error {
+func (m *comparedImport) print(changes func(func(string, history.Difference) error) error, rev engine.Rev) error {
 	write, end := report.DiffRowsWith(m.s, m.s.Options().WithDefault(format.Pretty))
-	err := p.Each(func(family string, d history.Difference) error {
+	err := changes(func(family string, d history.Difference) error {
 		if d.New != nil {
 			d.New.Rev = rev
 		}

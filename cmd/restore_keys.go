@@ -7,6 +7,8 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/exit"
@@ -17,6 +19,7 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/local"
 	"kvsh/format"
 
 	"github.com/spf13/cobra"
@@ -28,6 +31,8 @@ type keyRestore struct {
 	prefix string
 	all    bool // the whole column family
 	delete bool // also delete the selected keys that the backup lacks
+
+	isErased func(key string) bool // the backup lacks the key only because forget has erased it; apply sets this
 }
 
 // setPrefix sets --prefix. It refuses an empty one, which may come from a variable that is not set.
@@ -65,6 +70,14 @@ func (k *keyRestore) ranges() (ranges []engine.Range) {
 		ranges = append(ranges, engine.Range{From: key, To: key + "\x00"})
 	}
 	return ranges
+}
+
+// selects reports whether a key of the column family is to be restored.
+func (k *keyRestore) selects(key string) bool {
+	if len(k.keys) > 0 {
+		return slices.Contains(k.keys, key)
+	}
+	return strings.HasPrefix(key, k.prefix)
 }
 
 // restoreKeys gives the selected keys the values that they have in a backup, as one transaction.
@@ -115,6 +128,10 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *backups.R
 
 // apply makes the selected keys of store equal to the same keys in saved, the backup called name.
 func (k *keyRestore) apply(ctx context.Context, s *session.Session, store session.Store, saved engine.Tx, name string) error {
+	family := s.Settings.Family
+	isSelected := func(other, key string) bool { return other == family && k.selects(key) }
+	erased := s.WarnOfErased(saved, isSelected, "restore leaves them alone")
+	k.isErased = func(key string) bool { return erased[session.QueuedKey{Family: family, Key: key}] }
 	if err := k.checkSaved(saved, name); err != nil {
 		return err
 	}
@@ -123,11 +140,17 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		spared int64
 	)
 	err := s.View(ctx, func(now engine.Tx) (err error) {
-		changes := k.differences(ctx, now, saved, &spared)
 		if s.Settings.DryRun {
-			return showDifferences(s, changes)
+			return showDifferences(s, k.differences(ctx, now, saved, &spared))
 		}
-		result, err = store.Load(ctx, writesOf(s.Settings.Family, changes), engine.Replace)
+		compute := func(tx engine.Tx) iter.Seq2[engine.Write, error] {
+			return writesOf(family, k.differences(ctx, tx.In(family), saved, &spared))
+		}
+		if db, ok := store.(*local.DB); ok {
+			result, err = db.UpdateLarge(ctx, now, compute, isSelected)
+		} else {
+			result, err = store.Load(ctx, compute(now), engine.Replace)
+		}
 		return err
 	})
 	if err != nil {
@@ -138,6 +161,9 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 	}
 	switch changed := result.Added + result.Changed + result.Deleted; {
 	case s.Settings.DryRun:
+	case changed == 0 && len(erased) > 0:
+		s.Note("nothing to restore: the other keys already match " + name)
+		return nil
 	case changed == 0:
 		s.Note("nothing to restore: the keys already match " + name)
 		return nil
@@ -176,6 +202,9 @@ func (k *keyRestore) differences(ctx context.Context, now, saved engine.Tx, spar
 		*spared = 0
 		for _, r := range k.ranges() {
 			for d, err := range history.Diff(ctx, now, saved, r) {
+				if err == nil && k.isErased(d.Key) {
+					continue
+				}
 				if err == nil && d.New == nil && !k.delete {
 					*spared++
 					continue

@@ -9,7 +9,7 @@ var changeMutants = []mutant{
 	},
 	{
 		name: "changes: import --delete asks before most keys go", promise: "a file that was cut off deletes nothing", file: "cmd/import_compare.go",
-		old: "r.Deleted <= remaining {", new: "r.Deleted >= 0 {",
+		old: "r.Deleted > r.Changed+r.Same+r.Kept", new: "r.Deleted < 0",
 		tests: "^TestScripts$",
 	},
 	{
@@ -24,8 +24,23 @@ var changeMutants = []mutant{
 	},
 	{
 		name: "changes: undo --author keeps later writes", promise: "another author's write is never overwritten", file: "engine/history/author.go",
-		old: "if !isByAuthor(&newest) {", new: "if !isByAuthor(&newest) && false {",
+		old: "for isByAuthor(standing) {", new: "for standing > 0 {",
 		tests: "^TestUndoAuthorAgainstModel$",
+	},
+	{
+		name: "changes: undo --author names what remains", promise: "every change of the author is gone or named", file: "engine/history/author.go",
+		old: "if isByAuthor(i) {", new: "if isByAuthor(i) && target == len(l)-1 {",
+		tests: "^TestUndoAuthorAgainstModel$",
+	},
+	{
+		name: "changes: undo leaves an erased key alone", promise: "what forget has erased is not taken for absent", file: "engine/history/undo.go",
+		old: "if u.isUnknownAt(family, key, max(before.Rev, u.res.After)) {", new: "if false {",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "changes: a large update is computed again", promise: "a large commit has the isolation of a small one", file: "engine/local/update_large.go",
+		old: "if err == nil && isStale {", new: "if err == nil && isStale && false {",
+		tests: "^TestUpdateLarge$",
 	},
 	{
 		name: "changes: conflicts --take checks the key", promise: "a merge made by hand is not overwritten", file: "cmd/conflicts.go",

@@ -258,7 +258,7 @@ func (w *CommitWriter) writeChanges(ctx context.Context, r *repair.Record, headi
 			w.writeHeading(r)
 		}
 		if selected <= w.maxChanges {
-			fmt.Fprintln(w.s.Data, w.changeLine(&e))
+			fmt.Fprintln(w.s.Data, w.changeText(ctx, r, &e))
 		}
 		return ctx.Err() // an error of the output shows at the next flush
 	}

@@ -1,0 +1,73 @@
+package report
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/terminal"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/repair"
+)
+
+// EachCommitted calls f with each change of a revision. Unlike a diff of two revisions, it omits the keys that have only expired.
+func EachCommitted(ctx context.Context, store engine.Store, rev engine.Rev, f func(family string, d history.Difference) error) error {
+	return store.View(ctx, func(tx engine.Tx) error {
+		past, ok := tx.(history.Tx)
+		if !ok {
+			return engine.ErrUnsupported
+		}
+		return past.ChangedKeys(rev-1, rev, func(family, key string) (bool, error) {
+			written, err := past.VersionAt(family, key, rev)
+			if err != nil {
+				return false, err
+			}
+			d := history.Difference{Key: key}
+			if !written.Deleted {
+				d.New = &written
+			}
+			if d.Old, err = replacedEntry(past, family, key, rev, written.Stamp.Time()); err != nil {
+				return false, err
+			}
+			return true, f(family, d)
+		})
+	})
+}
+
+// replacedEntry returns the entry that a key had just before a revision, which was committed at a time. It is nil if the key did
+// not exist.
+func replacedEntry(past history.Tx, family, key string, rev engine.Rev, committed time.Time) (*engine.Entry, error) {
+	old, err := past.VersionAt(family, key, rev-1)
+	if err != nil || !old.Live(committed) {
+		return nil, err
+	}
+	return &old, nil
+}
+
+// changeText returns a change of a transaction for people. If it has replaced a value, the text shows the difference as diff does.
+func (w *CommitWriter) changeText(ctx context.Context, r *repair.Record, e *engine.Write) string {
+	var old *engine.Entry
+	if w.store != nil && !e.Delete {
+		// Without the earlier value, which the history may have lost, the log can still show the new one.
+		_ = w.store.View(ctx, func(tx engine.Tx) (err error) {
+			if past, ok := tx.(history.Tx); ok {
+				old, err = replacedEntry(past, e.Family, e.Key, r.Rev, r.Stamp.Time())
+			}
+			return err
+		})
+	}
+	if old == nil || string(old.Value) == string(e.Value) {
+		return w.changeLine(e)
+	}
+	const lead, diffLead = "  set ", "~ "
+	indent := strings.Repeat(" ", len(lead)-len(diffLead))
+	narrow := w.output
+	if narrow.Width > 0 {
+		narrow.Width = max(narrow.Width-len(indent), 1)
+	}
+	written := e.Entry()
+	lines := ChangeLines(&narrow, e.Family, history.Difference{Key: e.Key, Old: old, New: &written})
+	text := strings.TrimPrefix(strings.Join(lines, "\n"+indent), diffLead)
+	return "  " + terminal.Paint(&w.output, terminal.Green, "set") + " " + text
+}
