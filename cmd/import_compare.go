@@ -55,10 +55,8 @@ func (m *comparedImport) run(ctx context.Context, input *importer.Input, items i
 		return err
 	}
 	err = store.View(ctx, attempt)
-	if errors.Is(err, errMustAsk) {
-		if err = m.confirmDeletes(&result); err == nil {
-			err = store.View(ctx, attempt)
-		}
+	for errors.Is(err, errMustAsk) { // the next attempt asks before it takes the lock
+		err = store.View(ctx, attempt)
 	}
 	return result, w, err
 }
@@ -129,7 +127,7 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, db *local.DB) 
 		})
 	}
 	if err != nil {
-		return plan.Result, w, err
+		return result, w, err
 	}
 	m.endProgress()
 	changes := plan.Each

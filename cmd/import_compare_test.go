@@ -8,6 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"kvsh/cmd/internal/importer"
+	"kvsh/engine"
+	"kvsh/format/files"
 )
 
 // While import --delete waits for an answer, someone else writes. The import must then compare again, and print what it has
@@ -40,5 +45,40 @@ func TestComparedImportSeesLaterWrites(t *testing.T) {
 		if strings.Contains(printed, "+ k1 ") || !strings.Contains(printed, "+ k2 ") || !strings.Contains(printed, "- late 1") {
 			t.Errorf("%d rows: the import printed %.200q", rows, printed)
 		}
+	}
+}
+
+// A question that only becomes necessary during the commit is asked after the write lock has been released.
+func TestComparedImportAsksWithoutTheLock(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a.kv")
+	job, other := newLawSession(t, path), newLawSession(t, path)
+	other.run("set", "a", "1")
+	questions := 0
+	job.s.AskUser = func(string) (string, error) {
+		questions++
+		other.run("set", "z", "written during the question")
+		return "y", nil
+	}
+	hasWritten := false
+	duringJoin := engine.WithReplaceCheck(t.Context(), func(_, _ []byte) error {
+		if !hasWritten {
+			hasWritten = true
+			other.run("mset", "b", "1", "c", "1", "d", "1")
+		}
+		return nil
+	})
+	records, err := files.NewImporter(strings.NewReader("a=2\n"), files.ImportOptions{Name: "in.env"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := importOptions{}
+	o.Delete = true
+	in := importer.NewInput(records, o.Options, time.Now())
+	m := comparedImport{s: job.s, o: &o, endProgress: func() {}}
+	if _, _, err := m.run(duringJoin, in, in.Writes()); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := job.pairs(), map[string]string{"a": "2"}; !maps.Equal(got, want) || questions != 1 {
+		t.Errorf("after %d questions the database has %v, want %v after one", questions, got, want)
 	}
 }

@@ -82,10 +82,16 @@ func (u *undo) authorItem(p Tx, family, key string) (*engine.Write, error) {
 		u.leaveErased(family, key)
 		return nil, nil
 	}
-	if isWritten, err := u.hasWritten(p, family, key); !isWritten || err != nil {
+	newest, err := p.VersionAt(family, key, p.Rev())
+	if err != nil {
 		return nil, err
 	}
-	l, err := u.lineageOf(p, family, key)
+	if !u.isByAuthor(newest.Rev) { // a busy key that the author never wrote may have a long lineage
+		if isWritten, err := u.hasWritten(p, family, key); !isWritten || err != nil {
+			return nil, err
+		}
+	}
+	l, err := u.lineageOf(p, family, key, newest)
 	if err != nil {
 		return nil, err
 	}
@@ -107,10 +113,6 @@ func (u *undo) authorItem(p Tx, family, key string) (*engine.Write, error) {
 		}
 	}
 	before, err := p.VersionAt(family, key, l[target].rev)
-	if err != nil {
-		return nil, err
-	}
-	newest, err := p.VersionAt(family, key, p.Rev())
 	if err != nil || sameAt(p.Now(), &before, &newest) {
 		return nil, err
 	}

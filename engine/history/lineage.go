@@ -24,10 +24,8 @@ func (l lineage) standing(i int, stop func(i int) bool) int {
 	return i
 }
 
-// lineageOf returns the lineage of a key since u.res.After.
-func (u *undo) lineageOf(p Tx, family, key string) (lineage, error) {
-	var l lineage
-	v, err := p.VersionAt(family, key, p.Rev())
+// lineageOf returns the lineage of a key from u.res.After to its version v.
+func (u *undo) lineageOf(p Tx, family, key string, v engine.Entry) (l lineage, err error) {
 	for err == nil && v.Rev > u.res.After {
 		l = append(l, version{rev: v.Rev})
 		v, err = p.VersionAt(family, key, v.Rev-1)
