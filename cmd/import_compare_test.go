@@ -1,0 +1,84 @@
+package cmd
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"kvsh/cmd/internal/importer"
+	"kvsh/engine"
+	"kvsh/format/files"
+)
+
+// While import --delete waits for an answer, someone else writes. The import must then compare again, and print what it has
+// really changed.
+func TestComparedImportSeesLaterWrites(t *testing.T) {
+	for _, rows := range []int{3, 60_000} { // a plan in memory, and a large one
+		dir := t.TempDir()
+		path, input := filepath.Join(dir, "a.kv"), filepath.Join(dir, "in.env")
+		want := make(map[string]string)
+		var text strings.Builder
+		for i := range rows {
+			want[fmt.Sprint("k", i)] = "default"
+			fmt.Fprintf(&text, "k%d=default\n", i)
+		}
+		if err := os.WriteFile(input, []byte(text.String()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		job, other := newLawSession(t, path), newLawSession(t, path)
+		other.run("set", "obsolete", "1")
+		job.s.AskUser = func(string) (string, error) {
+			other.run("mset", "k1", "claimed", "late", "1")
+			job.s.AskUser = func(string) (string, error) { return "", io.ErrUnexpectedEOF }
+			return "y", nil
+		}
+		printed := job.run("import", "--delete", "--diff", "--on-conflict", "keep", input)
+		want["k1"] = "claimed"
+		if got := job.pairs(); !maps.Equal(got, want) {
+			t.Errorf("%d rows: %d keys, k1 = %q, late = %q; want %d keys and the claimed value", rows, len(got), got["k1"], got["late"], len(want))
+		}
+		if strings.Contains(printed, "+ k1 ") || !strings.Contains(printed, "+ k2 ") || !strings.Contains(printed, "- late 1") {
+			t.Errorf("%d rows: the import printed %.200q", rows, printed)
+		}
+	}
+}
+
+// A question that only becomes necessary during the commit is asked after the write lock has been released.
+func TestComparedImportAsksWithoutTheLock(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a.kv")
+	job, other := newLawSession(t, path), newLawSession(t, path)
+	other.run("set", "a", "1")
+	questions := 0
+	job.s.AskUser = func(string) (string, error) {
+		questions++
+		other.run("set", "z", "written during the question")
+		return "y", nil
+	}
+	hasWritten := false
+	duringJoin := engine.WithReplaceCheck(t.Context(), func(_, _ []byte) error {
+		if !hasWritten {
+			hasWritten = true
+			other.run("mset", "b", "1", "c", "1", "d", "1")
+		}
+		return nil
+	})
+	records, err := files.NewImporter(strings.NewReader("a=2\n"), files.ImportOptions{Name: "in.env"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := importOptions{}
+	o.Delete = true
+	in := importer.NewInput(records, o.Options, time.Now())
+	m := comparedImport{s: job.s, o: &o, endProgress: func() {}}
+	if _, _, err := m.run(duringJoin, in, in.Writes()); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := job.pairs(), map[string]string{"a": "2"}; !maps.Equal(got, want) || questions != 1 {
+		t.Errorf("after %d questions the database has %v, want %v after one", questions, got, want)
+	}
+}
