@@ -209,7 +209,7 @@ func (r *receiver) renewCopy(ctx context.Context, snapshot *bufio.Reader, sender
 	}
 	kept, err = r.createCopy(ctx, snapshot, senderNewest)
 	if err == nil && kept != "" {
-		r.removeOlderReplica(kept)
+		r.removeOlderReplica(ctx, kept)
 	}
 	return kept, err
 }

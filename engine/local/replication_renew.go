@@ -1,11 +1,12 @@
 package local
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -16,6 +17,9 @@ import (
 
 // A replica that has fallen behind the sender's history is replaced by a full copy, and kept under another name. If it was
 // merely behind, the new replica records that, and the next such replacement removes it. So one old replica stays.
+//
+// A sender that was rolled back in place, as by rsync or a disk snapshot, looks like one that has only moved on. So the keys
+// are compared too, before anything is removed.
 
 // settingBehind holds the replicaState of the replica that this one has replaced, if that was merely behind.
 const settingBehind = "replica.behind"
@@ -26,7 +30,7 @@ func replicaState(man *manifest.Manifest, rev engine.Rev) string {
 }
 
 // isMerelyBehind reports whether the sender of a snapshot has only moved on since it sent the replica old. A restore or a repair
-// gives the sender another copy number, and then the replica may have data that exists nowhere else.
+// gives the sender another copy number, and cp gives it another place. Then the replica may have data that exists nowhere else.
 func isMerelyBehind(old, snapshot *manifest.Manifest) bool {
 	sender := old.Setting(manifest.SettingSender, "")
 	return sender != "" && sender == snapshot.Setting(manifest.SettingSender, "")
@@ -34,18 +38,20 @@ func isMerelyBehind(old, snapshot *manifest.Manifest) bool {
 
 // removeOlderReplica removes the replica that the replaced one has recorded as merely behind. kept is the new path of the
 // replaced one. The new replica must be durable.
-func (r *receiver) removeOlderReplica(kept string) {
+func (r *receiver) removeOlderReplica(ctx context.Context, kept string) {
 	state := r.replacedMan.Setting(settingBehind, "")
 	if state == "" {
 		return
 	}
-	fsys, parent, name := vfs.OrOS(r.opts.FS), filepath.Dir(kept), filepath.Base(kept)
-	prefix := name[:strings.LastIndex(name, "-old-")] + "-old-" // see backup.Replace
-	entries, _ := fsys.ReadDir(parent)                          // at worst, the older replica stays
+	fsys, parent, name := vfs.OrOS(r.opts.FS), filepath.Dir(kept), filepath.Base(backup.ResolveLinks(r.path))
+	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
 	for _, e := range entries {
 		path := filepath.Join(parent, e.Name())
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), prefix) || !r.isDisposable(fsys, path, state) {
+		if !e.IsDir() || !backup.IsKeptName(name, e.Name()) || !r.isDisposable(fsys, path, state) {
 			continue
+		}
+		if !r.isSuperseded(ctx, path, kept) {
+			return
 		}
 		if err := backup.RemoveTree(fsys, path); err != nil {
 			r.opts.backupOptions().Tell(fmt.Sprintf("cannot remove the older replica %s: %v", path, err))
@@ -72,4 +78,54 @@ func (r *receiver) isDisposable(fsys vfs.FS, path, state string) bool {
 	}
 	info, err := InfoOf(fsys, path)
 	return err == nil && replicaState(man, info.Rev) == state
+}
+
+// isSuperseded reports whether the replica at the path newer accounts for every key of the one at older.
+func (r *receiver) isSuperseded(ctx context.Context, older, newer string) bool {
+	view := func(path string, fn func(engine.Tx) error) error {
+		db, err := Open(path, Options{ReadOnly: true, FS: r.opts.FS, Now: r.opts.Now})
+		if err != nil {
+			return err
+		}
+		return errors.Join(db.View(ctx, fn), db.Close())
+	}
+	ok := false
+	err := view(older, func(olderTx engine.Tx) error {
+		return view(newer, func(newerTx engine.Tx) (err error) {
+			ok, err = accountsFor(newerTx, olderTx)
+			return err
+		})
+	})
+	return ok && err == nil
+}
+
+// accountsFor reports whether each key of older is unchanged in newer, was overwritten later, or is proven to have been deleted.
+// Two histories that share a commit share all earlier ones. So a missing key was deleted if a key that is at least as recent
+// is unchanged. Otherwise a rollback may have lost it.
+func accountsFor(newer, older engine.Tx) (bool, error) {
+	families, err := older.Families()
+	if err != nil {
+		return false, err
+	}
+	var lastShared, lastMissing engine.Rev
+	for _, family := range append(families, "") {
+		newerFamily := newer.In(family)
+		for was, err := range older.In(family).Scan(engine.Range{KeysOnly: true}) {
+			if err != nil {
+				return false, err
+			}
+			is, err := newerFamily.Get(was.Key)
+			switch {
+			case errors.Is(err, engine.ErrNotFound):
+				lastMissing = max(lastMissing, was.Rev)
+			case err != nil:
+				return false, err
+			case is.Rev == was.Rev && is.Stamp == was.Stamp:
+				lastShared = max(lastShared, was.Rev)
+			case is.Rev <= older.Rev(): // older lacks this commit, so the histories have diverged
+				return false, nil
+			}
+		}
+	}
+	return lastMissing <= lastShared, nil
 }

@@ -18,7 +18,8 @@ type Identity struct {
 	Created time.Time // when the copy was created
 }
 
-// SettingSender is a setting that users do not see. In a replica, it holds the number of the copy that sent its first snapshot.
+// SettingSender is a setting that users do not see. In a replica, it holds the number and the Place of the copy that
+// sent its first snapshot.
 const SettingSender = "replica.sender"
 
 // NewIdentity returns the identity of a new database.
