@@ -83,7 +83,7 @@ func (o *Request) choose(all []Backup, dir string) (Backup, error) {
 // candidates narrows the snapshots of a directory to the series of the requested database. If it has none, as on a new
 // machine, candidates returns the current series with its name, or else all current ones. doubt is the result of checkSite.
 func (o *Request) candidates(all []Backup) (_ []Backup, doubt error) {
-	current := currentSeries(all)
+	current := withoutAbandonedTwins(currentSeries(all), timelineOf(all, Database{}))
 	for _, path := range o.For {
 		d, release := identifyWithLog(path)
 		defer release()
@@ -111,6 +111,13 @@ func (o *Request) candidates(all []Backup) (_ []Backup, doubt error) {
 	}
 	wanted := slices.Concat(current...)
 	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Err == nil && !wanted.has(&b) }), nil
+}
+
+// withoutAbandonedTwins leaves out each series that is an abandoned twin of another.
+func withoutAbandonedTwins(series []Series, t timeline) []Series {
+	return slices.DeleteFunc(slices.Clone(series), func(twin Series) bool {
+		return slices.ContainsFunc(series, func(s Series) bool { return t.isAbandonedTwin(&twin[0], &s[0]) })
+	})
 }
 
 // identifyWithLog is Identify followed by WithLog, if the database can be opened.
@@ -145,8 +152,8 @@ func (o *Request) checkSite(d Database, own Series, all []Backup, t timeline) er
 		}
 		isTwin := d.isAtLocationOf(b) && t.areConcurrent(b.site(), last.site())
 		switch {
-		case isTwin && !isInPlace:
-			return o.choiceError(last, b, "%s and %s are of two databases that were in use at the same time, with one host name and path")
+		case isTwin && !isInPlace && !t.isAbandonedTwin(&b, &last):
+			return o.twinError(last, b, all, t)
 		case d.mayHaveMovedTo(b, last, own, t):
 			return o.choiceError(last, b, "after %s, the backups continue elsewhere with %s: either the database was moved, or that is a copy")
 		}
@@ -172,10 +179,30 @@ func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 }
 
 // choiceError asks the user to choose between two snapshots, which the message names.
-func (o *Request) choiceError(first, second Backup, message string) error {
+func (o *Request) choiceError(first, second Backup, message string) *exit.Error {
 	e := exit.Refusedf(message, first, second)
-	e.Hint = notice.Note("restore the first one", notice.Run(o.Command(first.Path)...),
+	e.Hint = o.choiceHint("restore the first one", first, second)
+	return e
+}
+
+// choiceHint returns a hint with the command that restores each of two snapshots. text introduces the first command.
+func (o *Request) choiceHint(text string, first, second Backup) notice.Notice {
+	return notice.Note(text, notice.Run(o.Command(first.Path)...),
 		notice.Run(o.Command(second.Path)...).WithLabel(notice.Indent+"or the second one"))
+}
+
+// twinError asks the user to choose between twins. If the second has fallen silent, the hint says how to end the question.
+func (o *Request) twinError(last, twin Backup, all []Backup, t timeline) error {
+	e := o.choiceError(last, twin, "%s and %s are of two databases that were in use at the same time, with one host name and path")
+	if last.LastRun().Sub(t.spans[twin.site()].last) > waitForDirectory {
+		remove := []string{"snapshot", "rm"}
+		for _, b := range all {
+			if b.site() == twin.site() {
+				remove = append(remove, b.Path)
+			}
+		}
+		e.Hint.Commands = append(e.Hint.Commands, notice.Run(remove...).WithLabel(notice.Indent+"if the second one was only a trial, remove its snapshots"))
+	}
 	return e
 }
 
@@ -195,6 +222,7 @@ type survey struct {
 	rival   Backup // the newest state of another series or history
 	damaged Backup // the damaged file with the latest name, unless that name dates it before newest
 	later   Backup // the earliest state after the requested moment
+	earlier Backup // a damaged file that may be earlier than later
 
 	isOneSeries bool // rival is in the series of newest
 }
@@ -213,6 +241,9 @@ func surveyOf(all []Backup, o *Request) (v survey, err error) {
 		}
 	}
 	for _, b := range all {
+		if b.isDamaged() && !v.later.isNamedBefore(b) {
+			v.earlier = b
+		}
 		isOldAndLocked := errors.Is(b.Err, ErrLocked) && (b.hasPlainOriginal() || v.newest.Path != "" && !b.MayBeNewerThan(v.newest))
 		switch {
 		case b.Err == nil, isOldAndLocked, b.isDamaged() && b.isNamedBefore(v.newest):
@@ -240,7 +271,7 @@ func newestOf(all []Backup, dir string, o *Request) (Backup, error) {
 	switch {
 	case err != nil:
 	case !hasNewest && v.later.Path != "":
-		err = exit.AnswerNo("the earliest state in %s is from %s", quote.Word(dir), v.later)
+		err = v.tooEarlyError(dir)
 	case !hasNewest && !hasDamaged:
 		err = exit.Refusedf("%s holds no snapshot", quote.Word(dir))
 	case !hasNewest:
@@ -256,12 +287,20 @@ func newestOf(all []Backup, dir string, o *Request) (Backup, error) {
 	return v.newest, err
 }
 
+func (v *survey) tooEarlyError(dir string) error {
+	if v.earlier.Path != "" {
+		return exit.AnswerNo("%s is damaged, and the earliest intact state in %s is from %s", v.earlier.Path, quote.Word(dir), v.later)
+	}
+	return exit.AnswerNo("the earliest state in %s is from %s", quote.Word(dir), v.later)
+}
+
 func (v *survey) rivalError(dir string, o *Request) error {
 	e := exit.Refusedf("%s and %s have different histories: either could be the newest", v.newest, v.rival)
 	for _, pair := range [][2]Backup{{v.newest, v.rival}, {v.rival, v.newest}} {
 		if later, earlier := pair[0], pair[1]; !v.isOneSeries && later.isRestoredFrom(earlier) {
-			return exit.Refusedf("%s is of a copy that was restored from %s to another path", later, earlier).
-				WithHint("if that copy has replaced the original, move the older snapshots elsewhere, or restore it by name", o.Command(later.Path)...)
+			e = exit.Refusedf("%s is of a copy that was restored from %s to another path", later, earlier)
+			e.Hint = o.choiceHint("if that copy has replaced the original, restore the first one", later, earlier)
+			return e
 		}
 	}
 	if !v.isOneSeries { // the later one may be a test copy, or an empty database that replaced a lost one
@@ -272,7 +311,9 @@ func (v *survey) rivalError(dir string, o *Request) error {
 		if v.newest.Keys != UnknownKeys && v.rival.Keys != UnknownKeys {
 			text += fmt.Sprintf(", with %d and %d keys", v.newest.Keys, v.rival.Keys)
 		}
-		return e.WithHint(text+"; compare them, then restore a file by its name", "snapshot", "ls", dir)
+		e.Hint = o.choiceHint(text+"; restore the first one", v.newest, v.rival)
+		e.Hint.Commands = append(e.Hint.Commands, notice.Run("snapshot", "ls", dir).WithLabel(notice.Indent+"or see all snapshots"))
+		return e
 	}
 	last := v.newest
 	if v.rival.Stamp.Time().After(last.Stamp.Time()) {
@@ -347,6 +388,7 @@ func FromFile(ctx context.Context, path string, o *Request, keys *Keys) (found S
 
 func explainChoice(chosen Backup, all []Backup, dir string, o *Request) (n Notices) {
 	n.notef("using %s", chosen)
+	warnOfOtherHistory(&n, chosen, all, o)
 	// A directory may hold hundreds of newer files, so name one of each database and count the rest.
 	var newer []Backup
 	count := make(map[string]int)
@@ -380,6 +422,22 @@ func explainChoice(chosen Backup, all []Backup, dir string, o *Request) (n Notic
 		n.warnf("skipped %s: it is newer, but only .kvs, .kvs.gz and .kvs.age can be read; decompress or decrypt it first", path)
 	}
 	return n
+}
+
+// warnOfOtherHistory names the latest snapshot that restore has left aside although it may have data that the user wants.
+func warnOfOtherHistory(n *Notices, chosen Backup, all []Backup, o *Request) {
+	t := timelineOf(all, Database{})
+	for _, b := range latestSavedFirst(all) {
+		switch {
+		case o.isLater(b):
+		case t.isAbandonedTwin(&b, &chosen):
+			n.warnf("skipped %s: it is the last snapshot of another copy with the same host name and path", b)
+			return
+		case t.mayBeRolledBack(&b, &chosen):
+			n.warnf(rollbackWarning, b, chosen.Path)
+			return
+		}
+	}
 }
 
 // unknownFormats returns the files that were modified after a time and look like snapshots that another program has

@@ -120,8 +120,12 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	if n := r.countElsewhere(all, earlier); n > 0 && r.Keep != nil {
 		summary += fmt.Sprintf("; left %s from another host or path", format.Plural(n, "snapshot"))
 	}
+	if n := r.countWaiting(); n > 0 {
+		summary += fmt.Sprintf("; --keep waits two days before it prunes %s of an earlier copy at this path", format.Plural(n, "snapshot"))
+	}
 	r.notices.notef("%s", summary)
 	if !isUnchanged {
+		r.warnOfRollback(all, earlier)
 		r.warnOfRestore(earlier)
 		r.warnOfGrowth(all, current)
 		noteEncryptionChange(&r.notices, current, earlier)
@@ -137,6 +141,22 @@ func (r *run) countElsewhere(all []Backup, own Series) (n int64) {
 			isElsewhere = r.series.has(&b) && !r.database.hasPathOf(b)
 		}
 		if b.DatabaseID() == r.database.DatabaseID() && b.Name != "" && isElsewhere {
+			n++
+		}
+	}
+	return n
+}
+
+// countWaiting returns how many snapshots are left only because their directory has not been silent for long enough.
+func (r *run) countWaiting() (n int64) {
+	if r.Keep == nil {
+		return 0
+	}
+	d := r.database
+	mayPrune := d.mayPrune(r.series)
+	for _, b := range r.Keep.unkept(r.series) {
+		isOfEarlierCopy := d.isAtLocationOf(b) && !sameDirectory(&d.Backup, &b)
+		if isOfEarlierCopy && b.Name == d.Name && !b.isRepacked() && !mayPrune(b) {
 			n++
 		}
 	}
@@ -226,6 +246,23 @@ func (r *run) warnOfRestore(earlier Series) {
 	abandoned := r.database.abandoned(earlier)
 	if len(abandoned) > 0 && abandoned[0].Path == earlier[0].Path {
 		r.notices.warnf("%s was restored to a state before %s; --keep counts that file separately from the new snapshots", r.Path, abandoned[0])
+	}
+}
+
+// rollbackWarning is about a snapshot with another history than a later state of the same directory.
+const rollbackWarning = "%s has changes that %s lacks: either the database was replaced with an older copy, or one of the two is a clone"
+
+// warnOfRollback warns if the previous snapshot of the directory has another history. At the first save from a host or path, a
+// rollback looks the same as a new clone, so checkHistory does not see that snapshot. all holds the backups from before the run.
+func (r *run) warnOfRollback(all []Backup, own Series) {
+	d, saved := r.database, latestSavedFirst(all)
+	i := slices.IndexFunc(saved, func(b Backup) bool { return sameDirectory(&d.Backup, &b) })
+	if i < 0 || slices.ContainsFunc(saved, d.isAtSiteOf) {
+		return
+	}
+	previous := &saved[i]
+	if d.isClone(previous) && !timelineOf(all, Database{}).separates(own, previous) {
+		r.notices.warnf(rollbackWarning, previous, r.Path)
 	}
 }
 

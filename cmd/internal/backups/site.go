@@ -140,6 +140,29 @@ func (t timeline) separates(s Series, b *Backup) bool {
 	return len(others) > 0 && slices.ContainsFunc(s, func(member Backup) bool { return slices.Contains(others, member.site()) })
 }
 
+// waitForTwin is how long a twin must have been silent before restore disregards it.
+const waitForTwin = 30 * day
+
+// isAbandonedTwin reports whether b is of a twin that was given up long before the backup last, such as a trial restore. The
+// twin must also have been silent for longer than it had existed, or it may be the original, whose job has stopped.
+func (t timeline) isAbandonedTwin(b, last *Backup) bool {
+	location := b.Provenance.Location
+	isAtSameLocation := location != manifest.Location{} && location == last.Provenance.Location
+	if !isAtSameLocation || !t.areConcurrent(b.site(), last.site()) {
+		return false
+	}
+	began := time.UnixMilli(max(time.Unix(0, b.Place.Born).UnixMilli(), b.Provenance.Restored.Stamp.Time().UnixMilli()))
+	ended := t.spans[b.site()].last
+	return !ended.IsZero() && t.spans[last.site()].last.Sub(ended) > max(waitForTwin, ended.Sub(began))
+}
+
+// mayBeRolledBack reports whether b is of the same directory as last, and has another history that ended before the site of
+// last was first used.
+func (t timeline) mayBeRolledBack(b, last *Backup) bool {
+	isEarlier := t.spans[b.site()].last.Before(t.spans[last.site()].first)
+	return isEarlier && sameDirectory(last, b) && t.areConcurrent(b.site(), last.site())
+}
+
 // neighbors returns the sites that are known to hold another database than d, whose series is own. A database that is restored
 // beside a test server is no more related to that server than its predecessor was.
 func (d Database) neighbors(all []Backup, own Series) []site {

@@ -100,6 +100,27 @@ func TestTwinsKeepTheirOwnFiles(t *testing.T) {
 	})
 }
 
+func TestAbandonedTwinIsDisregarded(t *testing.T) {
+	for _, c := range []struct {
+		age         time.Duration // of the twin at its last save
+		nights      int
+		isAmbiguous bool
+	}{{day, 20, true}, {day, 40, false}, {300 * day, 40, true}} {
+		inWorld(t, func(w *world) {
+			original, twin := at(1, 1, 1), at(2, 1, 1)
+			w.nights(1, 3, original)
+			twin.Place.Born = time.Now().Add(day - c.age).UnixNano()
+			w.nights(1, 3, twin)
+			w.nights(c.nights, 3, original)
+			w.wantDoubt(original, c.isAmbiguous)
+			var o Request
+			if _, err := o.choose(w.files, w.dir); (err != nil) != c.isAmbiguous {
+				w.t.Errorf("%+v: choose() = %v for an unnamed database", c, err)
+			}
+		})
+	}
+}
+
 func TestRestoredDatabasePrunesAfterTwoDays(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.nights(2, 2, at(1, 1, 1))
