@@ -108,7 +108,9 @@ func isAlphanumeric(text []byte) bool {
 }
 
 // unitWords are the units that can be mistaken for hexadecimal digits, or that occur together in one amount.
-var unitWords = strings.Fields("b kb mb gb tb y mo w d h hr m min s sec ms year month week day hour minute second")
+var unitWords = []string{
+	"b", "kb", "mb", "gb", "tb", "y", "mo", "w", "d", "h", "hr", "m", "min", "s", "sec", "ms", "year", "month", "week", "day", "hour", "minute", "second",
+}
 
 // hasOnlyWords reports whether the letters among the digits of text make it a date, a version or an amount, as in 15Dec2026,
 // 1beta10, 900KiB or 1h30m.
