@@ -127,7 +127,7 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, commitLarge la
 	if m.o.diff {
 		err = m.print(plan, w.Rev)
 	} else if isDry {
-		err = m.preview(plan)
+		m.preview(plan)
 	}
 	return plan.Result, w, err
 }
@@ -151,33 +151,39 @@ func (m *comparedImport) confirmDeletes(p *importer.Plan) error {
 	m.endProgress()
 	m.isConfirmed = true
 	if !m.s.Settings.DryRun { // a dry run asks nothing, and shows its changes later
-		if err := m.preview(p); err != nil {
-			return err
-		}
+		m.preview(p)
 	}
 	return m.s.Confirm(fmt.Sprintf("delete %s of %s for an input of only %s",
 		format.HumanCount(r.Deleted), format.HumanPlural(r.Deleted+remaining, "key"), format.HumanPlural(r.Added+remaining, "record")))
 }
 
-// preview shows the first changes of a plan, if a person is watching.
-func (m *comparedImport) preview(plan *importer.Plan) error {
+// preview shows the first changes of a plan, if a person is watching. Deletions come first, because the input does not show them.
+func (m *comparedImport) preview(plan *importer.Plan) {
 	p := m.s.NewPreview()
 	if p == nil {
-		return nil
+		return
 	}
-	err := plan.Each(func(family string, d history.Difference) error {
-		if p.Room() == 0 {
-			return query.ErrEnough
+	p.ToSeeAll = "use --dry-run --diff"
+	addChanges := func(deletions bool) {
+		err := plan.Each(func(family string, d history.Difference) error {
+			if p.Room() == 0 {
+				return query.ErrEnough
+			}
+			if isDeletion := d.New == nil; isDeletion == deletions {
+				p.Add(family, d)
+			}
+			return nil
+		})
+		if !errors.Is(err, query.ErrEnough) {
+			p.Stop(err)
 		}
-		p.Add(family, d)
-		return nil
-	})
-	if err != nil && !errors.Is(err, query.ErrEnough) {
-		return err
 	}
+	if plan.Result.Deleted > 0 {
+		addChanges(true)
+	}
+	addChanges(false)
 	p.SetTotal(plan.Result)
 	p.Show()
-	return nil
 }
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.

@@ -3,11 +3,14 @@ package cmd
 import (
 	"bytes"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
 )
 
@@ -49,10 +52,11 @@ func deletedLines(first, last int) (lines string) {
 func TestLongPreviews(t *testing.T) {
 	db, input := numberedDB(t, 20)
 	allDeleted := deletedLines(1, 6) + "… and 14 more to delete\n"
-	imported := "~ k:000001 v -> w\n" + deletedLines(2, 6) + "… and 14 more to delete\n"
+	selected := deletedLines(1, 6) + "… and 14 more to delete (to see all, run list with the same selection)\n"
+	imported := deletedLines(2, 7) + "… and 1 more to change, 13 more to delete (to see all, use --dry-run --diff)\n"
 	for line, want := range map[string]string{
-		"del --all --dry-run":                   allDeleted + "20\ndry run: nothing was written\n",
-		"del --all":                             allDeleted + "delete all 20 keys? [y/N] ",
+		"del --all --dry-run":                   selected + "20\ndry run: nothing was written\n",
+		"del --all":                             selected + "delete all 20 keys? [y/N] ",
 		"del -n 2 --prefix k: --dry-run":        deletedLines(1, 2) + "2\n",
 		"mv --prefix k: l: --dry-run":           deletedLines(1, 6) + "… and 20 more to add, 14 more to delete\n20\n",
 		"edit --prefix k: --dry-run -- echo {}": allDeleted + "dry run",
@@ -84,6 +88,82 @@ func TestPreviewOfBulkMove(t *testing.T) {
 	} {
 		if got := smallScreen(t, "", db, "mv", "--dry-run", "--prefix", "k:", to); !strings.HasPrefix(got, want) {
 			t.Errorf("mv to %s shows\n%s\nwant it to begin with\n%s", to, got, want)
+		}
+	}
+}
+
+// splitScreen runs a line on a terminal where the user agrees to everything, and keeps stdout and stderr apart.
+func splitScreen(t *testing.T, args ...string) (code int, stdout, stderr string) {
+	var out, errs bytes.Buffer
+	identity := map[string]string{"KVSH_IDENTITY": args[0] + ".identity"}
+	code = Run(t.Context(), args, terminal.Streams{
+		In: strings.NewReader("y\n"), Out: &out, Err: &errs, LookupEnv: variables(identity),
+		InTerminal: true, OutTerminal: true, Width: func() int { return 80 }, Height: func() int { return 12 },
+	})
+	return code, out.String(), errs.String()
+}
+
+// largeValue is stored apart from its key, so the key stays readable if the value is damaged.
+var largeValue = strings.Repeat("large", 1200)
+
+// damageLargeValue flips a byte of largeValue in the tables of a database.
+func damageLargeValue(t *testing.T, db string) {
+	damaged := false
+	err := filepath.WalkDir(filepath.Join(db, "tables"), func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		at := bytes.Index(data, []byte(largeValue))
+		if at < 0 {
+			return err
+		}
+		data[at+len(largeValue)/2] ^= 1
+		damaged = true
+		return os.WriteFile(path, data, 0o600)
+	})
+	if err != nil || !damaged {
+		t.Fatalf("no table was damaged: %v", err)
+	}
+}
+
+// A command that works in a pipe also works on a terminal, even if its preview cannot be computed.
+func TestFailedPreviewKeepsOutcome(t *testing.T) {
+	db, input := numberedDB(t, 3000)
+	invoke(t, "", db, "-c", "set k:001500 "+largeValue+"; compact")
+	damageLargeValue(t, db)
+	writeOrFail(t, input, "key\tvalue\nk:000001\tw\nk:003000\tw\n")
+	for _, line := range [][]string{
+		{"--dry-run", "del", "--prefix", "k:0015"},
+		{"--dry-run", "set", "k:001500", "v"},
+		{"--dry-run", "-c", "set k:001500 v"},
+		{"--dry-run", "import", input},
+		{"del", "--prefix", "k:0015"},
+	} {
+		code, _, errs := splitScreen(t, slices.Concat([]string{db}, line)...)
+		if code != exit.Yes || !strings.Contains(errs, "cannot show all changes") {
+			t.Errorf("%q = %d, %q, want success and a note about the preview", line, code, errs)
+		}
+	}
+}
+
+// The preview is on stdout only if stdout is for people. It never has the text that a secret replaces.
+func TestStreamsOfPreviews(t *testing.T) {
+	db, input := numberedDB(t, 1)
+	splitScreen(t, db, "set", "--secret", "--file", input, "token")
+	for _, c := range []struct {
+		line           []string
+		stdout, stderr string
+	}{
+		{[]string{"--json", "del", "k:000001"}, `{"deleted":1}` + "\n", deletedLines(1, 1) + "dry run: nothing was written\n"},
+		{[]string{"try", "--", "kvsh", "set", "k:000001", "w"}, "", "~ k:000001 v -> w\ndry run: nothing was written\n"},
+		{[]string{"-c", "set a 1; set b 2"}, "+ a 1\n+ b 2\n", "dry run: 2 writes discarded\n"},
+		{[]string{"set", "--secret", "--file", input, "k:000001"}, "~ k:000001 (hidden) -> (secret)\n", "the history still has"},
+		{[]string{"rekey", "--new-key"}, "~ token (secret) -> (secret)\n", "dry run: would add a new key, and encrypt 1 secret with it\n"},
+	} {
+		_, out, errs := splitScreen(t, slices.Concat([]string{db, "--no-color", "--dry-run"}, c.line)...)
+		if out != c.stdout || !strings.HasPrefix(errs, c.stderr) {
+			t.Errorf("%q printed %q and %q, want %q and %q", c.line, out, errs, c.stdout, c.stderr)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/syncer"
 	"kvsh/format"
 	"kvsh/format/secret"
@@ -72,10 +73,10 @@ func rekey(ctx context.Context, s *session.Session, newKey bool) error {
 	if work.count.total > 0 && work.count.undecryptable == work.count.total { // a new key would not help
 		return work.undecryptableError()
 	}
-	if s.Settings.DryRun && s.NewPreview() != nil {
-		if err := work.preview(ctx, s); err != nil {
-			return err
-		}
+	if p := s.NewPreview(); p != nil && s.Settings.DryRun {
+		p.Stop(s.View(ctx, func(tx engine.Tx) error { return work.preview(p, tx) }))
+		p.SetTotal(engine.LoadResult{Changed: int64(len(work.keys))})
+		p.Show()
 	}
 	what := format.Plural(int64(len(work.keys)), "secret")
 	switch {
@@ -139,22 +140,23 @@ func (r *rekeying) undecryptableError() error {
 	return exit.Refusedf("%s", &r.count).WithHint("add the missing key to your identity file, and run rekey again")
 }
 
-// preview shows which secrets would change. It can use the present key, because a preview never shows a ciphertext.
-func (r *rekeying) preview(ctx context.Context, s *session.Session) error {
-	_, err := s.Update(ctx, func(tx engine.Tx) error {
-		for _, k := range r.keys {
-			if _, err := encryptAgain(tx.In(k.Family), k.Key, r.count.identities); err != nil {
-				return err
-			}
+// preview adds the first secrets to p. It need not encrypt them, because a preview never shows a ciphertext.
+func (r *rekeying) preview(p *session.Preview, tx engine.Tx) error {
+	for _, k := range r.keys[:min(len(r.keys), p.Room())] {
+		old, err := tx.In(k.Family).Get(k.Key)
+		if err != nil {
+			return err
 		}
-		return nil
-	})
-	return err
+		changed := engine.Entry{Value: []byte(secret.Marker), Expires: old.Expires}
+		p.Add(k.Family, history.Difference{Key: k.Key, Old: &old, New: &changed})
+	}
+	return nil
 }
 
 // run encrypts the secrets in batches. If it is interrupted, every secret is still readable, and a plain rekey does the rest.
 func (r *rekeying) run(ctx context.Context, s *session.Session, newKey bool) error {
 	if newKey {
+		s.WarnIfEscapesTry("the new key goes into your real identity file")
 		if err := edits.AddKey(ctx, s); err != nil {
 			return err
 		}

@@ -306,12 +306,17 @@ func (g *generator) restore() []string {
 	return slices.Concat(words("restore", "-y"), from, what)
 }
 
+func hasRedisCLI() bool {
+	_, err := exec.LookPath("redis-cli")
+	return err == nil
+}
+
 func (g *generator) serve() []string {
 	request := g.either(
 		words("set", g.key(), g.token("val")), words("del", g.key(), g.key()), words("incr", g.key()), words("rename", g.key(), g.key()),
 		words("append", g.key(), "z"), words("expire", g.key(), "7200"), words("flushdb"),
 	)
-	if _, err := exec.LookPath("redis-cli"); err != nil {
+	if !hasRedisCLI() {
 		return words("serve", "--", "true")
 	}
 	return append(words("serve", "--", "sh", "-c", `redis-cli -e -h 127.0.0.1 -p "$REDIS_PORT" "$@"`, "sh"), request...)

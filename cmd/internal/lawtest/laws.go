@@ -119,7 +119,9 @@ func previewListsChanges(e *event) string {
 			sign = "- "
 		}
 		want := sign + strings.TrimPrefix(n.family+"/", "/") + format.Word([]byte(n.key)) + " "
-		if !strings.HasPrefix(listed[i], want) {
+		isWanted := func(line string) bool { return strings.HasPrefix(line, want) }
+		isReordered := e.is("import") && slices.ContainsFunc(listed, isWanted) // it lists deletions first
+		if !isWanted(listed[i]) && !isReordered {
 			return fmt.Sprintf("it lists %q, want %q", listed[i], want)
 		}
 	}
@@ -221,7 +223,13 @@ func pastIsFixed(e *event) string {
 	}
 	then := e.db.past[e.r.IntN(len(e.db.past))]
 	got := e.read(e.path(e.step.db), "--at", strconv.Itoa(then.rev))
-	if diff := difference(e.reliable(then.data), e.reliable(got.data)); got.data != nil && diff != "" {
+	if got.data == nil {
+		if then.rev < e.db.trimmedTo || e.has("--keep") {
+			return ""
+		}
+		return fmt.Sprintf("revision %d cannot be read", then.rev)
+	}
+	if diff := difference(e.reliable(then.data), e.reliable(got.data)); diff != "" {
 		return fmt.Sprintf("at revision %d, %s", then.rev, diff)
 	}
 	return ""

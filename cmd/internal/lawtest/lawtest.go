@@ -33,6 +33,9 @@ const stepsPerSession = 24
 // Check runs random sessions. It reports the first violation of a law, shrunk to the steps that cause it.
 func Check(t *testing.T, o Options) {
 	checkGenerators(t, cmdline.Registered())
+	if !hasRedisCLI() {
+		t.Run("writes through serve", func(t *testing.T) { t.Skip("redis-cli is not installed") })
+	}
 	search.Rounds(t, o.Sessions, func(t *testing.T, r *rand.Rand) {
 		steps := newGenerator(r, o.Server != "").session(stepsPerSession)
 		play := func(steps []step) error { return playSession(t, o, steps) }

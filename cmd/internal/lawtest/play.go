@@ -23,6 +23,7 @@ type play struct {
 type database struct {
 	now       state
 	past      []pastState   // since it was last replaced, oldest first
+	trimmedTo int           // the revision before which compact may have removed the history
 	forgotten map[name]bool // keys whose past has been erased
 
 	snapshot      string // the newest one
@@ -182,7 +183,10 @@ func (e *event) checkLaws() error {
 
 func (e *event) remember() {
 	if e.has("--replace") && e.result.status == 0 {
-		e.db.past = nil
+		e.db.past, e.db.trimmedTo = nil, e.after.rev
+	}
+	if e.has("--keep") {
+		e.db.trimmedTo = e.after.rev
 	}
 	if e.name == "snapshot" && e.result.status == 0 {
 		e.db.snapshot, e.db.snapshotState = e.words[2], e.after

@@ -96,8 +96,17 @@ func (s *Session) TriedCopy() string {
 
 // WarnIfTried warns that an effect of the command is lost if it runs under try, which applies only the changes of keys.
 func (s *Session) WarnIfTried(lost string) {
+	s.warnUnderTry("try applies only changes to keys, so " + lost)
+}
+
+// WarnIfEscapesTry warns that an effect of the command is real even if it runs under try, because it is outside the database.
+func (s *Session) WarnIfEscapesTry(effect string) {
+	s.warnUnderTry("try isolates only this database, so " + effect)
+}
+
+func (s *Session) warnUnderTry(text string) {
 	if s.TriedCopy() != "" && !s.Settings.DryRun {
-		s.Warn("try applies only changes to keys, so " + lost)
+		s.Warn(text)
 	}
 }
 

@@ -8,10 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/format"
+	"kvsh/format/secret"
 )
 
 // ChangeLines lays out the change of one key for people. Package cmd sets it, because package report is above this one.
@@ -20,12 +22,17 @@ var ChangeLines func(o *format.Options, family string, d history.Difference) []s
 // A Preview shows what a write would change, in a dry run or before a question. Like terraform plan, it looks the same for
 // every command. It keeps only the first screen and counts the rest, so its size does not depend on the size of the write.
 //
-// Update previews a dry run by itself. A command needs a Preview of its own only if it asks first, or writes in bulk.
+// Update previews a dry run by itself. A command needs a Preview of its own only if it asks first, or writes in bulk. A preview
+// must not change the outcome of its command, so an error that only the preview has met goes to Stop.
 type Preview struct {
-	s       *Session
-	options format.Options
-	room    int // how many more lines fit on the screen
-	lines   []string
+	ToSeeAll string // what the user can do to see the changes that do not fit, such as "add --diff"
+
+	s        *Session
+	options  format.Options
+	onStderr bool // stdout is for programs
+	room     int  // how many more lines fit on the screen
+	lines    []string
+	stopped  error
 
 	shown, total engine.LoadResult
 }
@@ -50,19 +57,27 @@ func (s *Session) previewIfWatched() *Preview {
 	if !notice.LevelTip.Reaches(s.audience()) {
 		return nil
 	}
-	return &Preview{s: s, options: s.Options(), room: max(s.ScreenHeight()-linesAroundPreview, minPreviewLines)}
+	room := max(s.ScreenHeight()-linesAroundPreview, minPreviewLines)
+	return &Preview{s: s, options: s.Options(), onStderr: !s.ForPeople(), room: room}
+}
+
+type previewOnStderrKey struct{}
+
+// WithPreviewOnStderr returns a context in which Update prints the preview of a dry run on stderr.
+func WithPreviewOnStderr(ctx context.Context) context.Context {
+	return context.WithValue(ctx, previewOnStderrKey{}, true)
 }
 
 // Room returns an upper bound on the number of changes that can still be shown.
 func (p *Preview) Room() int { return p.room }
 
-// Add adds the change of one key. Changes must be added in the order of their families and keys. Add does not keep d.
+// Add adds the change of one key. Changes are shown in the order in which they are added. Add does not keep d.
 func (p *Preview) Add(family string, d history.Difference) {
 	countChange(&p.total, d)
 	if p.room == 0 {
 		return
 	}
-	lines := ChangeLines(&p.options, family, d)
+	lines := ChangeLines(&p.options, family, withoutPlainText(d))
 	if len(lines) > p.room {
 		if len(p.lines) > 0 {
 			p.room = 0
@@ -74,6 +89,14 @@ func (p *Preview) Add(family string, d history.Difference) {
 	countChange(&p.shown, d)
 	p.lines = append(p.lines, lines...)
 	p.room -= len(lines)
+}
+
+// withoutPlainText hides the old value of a key that becomes a secret, because it is often the same text.
+func withoutPlainText(d history.Difference) history.Difference {
+	if d.Old != nil && d.New != nil && secret.Is(d.New.Value) && !secret.Is(d.Old.Value) {
+		d.Old = &engine.Entry{Value: []byte("(hidden)"), Expires: d.Old.Expires}
+	}
+	return d
 }
 
 func countChange(counts *engine.LoadResult, d history.Difference) {
@@ -90,13 +113,24 @@ func countChange(counts *engine.LoadResult, d history.Difference) {
 // SetTotal gives the number of all changes, for a command that has added only the first ones.
 func (p *Preview) SetTotal(total engine.LoadResult) { p.total = total }
 
+// Stop ends the preview early if err is not nil. Show then gives err as the reason.
+func (p *Preview) Stop(err error) {
+	if err != nil {
+		p.stopped, p.room = err, 0
+	}
+}
+
 // Show prints the preview. It does nothing if p is nil.
 func (p *Preview) Show() {
 	if p == nil {
 		return
 	}
 	for _, line := range p.lines {
-		fmt.Fprintln(p.s.Data, line) // an error is reported when the output is flushed
+		if p.onStderr {
+			p.s.Tell(notice.Notice{Text: line, Styled: true})
+		} else {
+			fmt.Fprintln(p.s.Data, line) // an error is reported when the output is flushed
+		}
 	}
 	var rest []string
 	count := func(hidden int64, verb string) {
@@ -107,14 +141,20 @@ func (p *Preview) Show() {
 	count(p.total.Added-p.shown.Added, "add")
 	count(p.total.Changed-p.shown.Changed, "change")
 	count(p.total.Deleted-p.shown.Deleted, "delete")
-	if len(rest) > 0 {
+	switch {
+	case p.stopped != nil:
+		p.s.Note("cannot show all changes: " + exit.Message(p.stopped))
+	case len(rest) > 0 && p.ToSeeAll != "":
+		p.s.Note("… and " + strings.Join(rest, ", ") + " (to see all, " + p.ToSeeAll + ")")
+	case len(rest) > 0:
 		p.s.Note("… and " + strings.Join(rest, ", "))
-	} else if len(p.lines) == 0 {
+	case len(p.lines) == 0:
 		p.s.Note("no key would change")
 	}
 }
 
-// showWrites shows how tx, which has written the given keys, differs from the newest state of the store.
+// showWrites shows how tx, which has written the given keys, differs from the newest state of the store. It fails only if it is
+// interrupted.
 func (p *Preview) showWrites(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey) error {
 	err := CompareKeys(ctx, store, tx, keys, func(family string, d history.Difference) error {
 		if !engine.IsReserved(family) {
@@ -122,10 +162,15 @@ func (p *Preview) showWrites(ctx context.Context, store Store, tx engine.Tx, key
 		}
 		return nil
 	})
-	if err == nil {
-		p.Show()
+	if err != nil && ctx.Err() != nil {
+		return err
 	}
-	return err
+	if ctx.Value(previewOnStderrKey{}) != nil {
+		p.onStderr = true
+	}
+	p.Stop(err)
+	p.Show()
+	return nil
 }
 
 // PreviewTx shows what the commit of the open transaction would change, if a person is watching.

@@ -123,6 +123,7 @@ func (s *Session) Acknowledge(w WriteResult) error {
 	switch {
 	case w.Dry:
 		s.Note("dry run: nothing was written")
+	case w.queued && s.Settings.DryRun: // the script ends with a preview of all its writes
 	case w.queued:
 		s.Tell(notice.Notice{Level: notice.LevelOutcome, Text: "queued"})
 	case s.Settings.ShowRev:
