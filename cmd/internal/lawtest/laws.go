@@ -107,6 +107,10 @@ func previewListsChanges(e *event) string {
 	if e.step.form == underTry && e.has("--diff", "--prefix") { // CMD may print changes too
 		return ""
 	}
+	printsChanges := e.has("--diff") || e.has("edit") && e.has("--prefix")
+	if len(e.step.commands) > 1 && printsChanges { // so may a line of a script
+		return ""
+	}
 	changed := e.changed()
 	if len(listed) != len(changed) {
 		return fmt.Sprintf("it lists %q, but %q changed", listed, changed)
