@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -140,13 +141,19 @@ func TestReopenEveryMethod(t *testing.T) {
 		"StoredVersions": func() error { return lastError(db.StoredVersions(ctx, "", "k")) },
 		"Update":         func() error { return db.Update(ctx, func(tx engine.Tx) error { return tx.Set("other", nil) }) },
 		"UpdateGroup":    func() error { return db.UpdateGroup(ctx, func(*Group) {}) },
-		"Versions":       func() error { return lastError(db.Versions(ctx, "", "k")) },
-		"View":           func() error { return db.View(ctx, func(engine.Tx) error { return nil }) },
-		"ViewAt":         func() error { return db.ViewAt(ctx, 1, func(engine.Tx) error { return nil }) },
-		"Gaps":           func() error { _, err := db.Gaps(ctx); return err },
-		"ViewTime":       func() error { return db.ViewTime(ctx, time.Now(), func(engine.Tx) error { return nil }) },
-		"Watch":          func() error { return firstError(db.Watch(ctx, 0)) },
-		"WriteSnapshot":  func() error { _, err := db.WriteSnapshot(ctx, discard{}, 1); return err },
+		"UpdateLarge": func() error {
+			return db.View(ctx, func(tx engine.Tx) error {
+				_, err := db.UpdateLarge(ctx, tx, func(engine.Tx) iter.Seq2[engine.Write, error] { return itemsOf(nil, nil) }, nil)
+				return err
+			})
+		},
+		"Versions":      func() error { return lastError(db.Versions(ctx, "", "k")) },
+		"View":          func() error { return db.View(ctx, func(engine.Tx) error { return nil }) },
+		"ViewAt":        func() error { return db.ViewAt(ctx, 1, func(engine.Tx) error { return nil }) },
+		"Gaps":          func() error { _, err := db.Gaps(ctx); return err },
+		"ViewTime":      func() error { return db.ViewTime(ctx, time.Now(), func(engine.Tx) error { return nil }) },
+		"Watch":         func() error { return firstError(db.Watch(ctx, 0)) },
+		"WriteSnapshot": func() error { _, err := db.WriteSnapshot(ctx, discard{}, 1); return err },
 		"WriteSnapshotFunc": func() error {
 			_, err := db.WriteSnapshotFunc(ctx, 1, func(backup.Info) (io.Writer, error) { return discard{}, nil })
 			return err

@@ -171,7 +171,7 @@ func takeTurns(t *testing.T, release string, turns []string) {
 			if r := run(line); r.code != 0 {
 				t.Fatalf("%s: exit %d\nstderr: %s", line, r.code, r.stderr)
 			}
-			const state = "hash && $0 list -v && $0 log --raw | cut -f 1 && $0 -q check >check"
+			const state = "hash && $0 list -v && $0 -q log --raw | cut -f 1 && $0 -q check >check"
 			one, other := run("sh -c 'kvsh "+state+"' kvsh"), run("sh -c 'other "+state+"' other")
 			if one != other || one.code != 0 {
 				t.Fatalf("after %s, one program finds %+v, the other one %+v", line, one, other)

@@ -116,8 +116,8 @@ var groupTests = []struct {
 func TestCanGroup(t *testing.T) {
 	register(t, asWritten)
 	for _, tt := range groupTests {
-		if got := CanGroup(split(tt.line)); got != tt.want {
-			t.Errorf("CanGroup(%s) = %v, want %v", tt.line, got, tt.want)
+		if got := GroupRoleOf(split(tt.line)) == OpensGroup; got != tt.want {
+			t.Errorf("%s opens a group = %v, want %v", tt.line, got, tt.want)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func decisions(line string) string {
 		suggested = e.Hint.Commands[0].Words
 	}
 	return fmt.Sprintf("roles %s, order %q, groups %v, status %d, suggests %q",
-		describe(Parse(newRoot(), words)), FlagsFirst(newRoot(), words), CanGroup(words), exit.Status(err), suggested)
+		describe(Parse(newRoot(), words)), FlagsFirst(newRoot(), words), GroupRoleOf(words), exit.Status(err), suggested)
 }
 
 // Placeholders and help texts are for people. No decision depends on them, even if they name another kind of operand.

@@ -82,6 +82,7 @@ type connection struct {
 	Tx        engine.OpenTx      // the transaction started by begin, or nil
 	queued    map[QueuedKey]bool // the keys that commands have written in Tx
 	Atomic    bool               // Tx was started by --atomic, so no command may end it
+	DryTx     bool               // Tx belongs to a script that is a dry run as a whole
 	Committed bool               // a command has committed a transaction
 	updater   Updater            // see WithUpdater; nil outside of it
 	author    string             // the commit author; computed on first use
@@ -106,5 +107,5 @@ func (c *connection) EndTx() {
 	if c.Tx != nil {
 		c.Tx.Rollback()
 	}
-	c.Tx, c.queued, c.Atomic = nil, nil, false
+	c.Tx, c.queued, c.Atomic, c.DryTx = nil, nil, false, false
 }

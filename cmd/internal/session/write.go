@@ -36,6 +36,9 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 		if err := fn(s.guard(ctx, staged)); err != nil {
 			return WriteResult{}, s.RejectedWrite(err)
 		}
+		if s.Settings.DryRun && !s.DryTx { // only this line of an --atomic script is a dry run
+			return WriteResult{Dry: true}, nil
+		}
 		return WriteResult{queued: true}, s.queue(staged)
 	}
 	if s.Settings.DryRun {

@@ -88,6 +88,7 @@ func (a *atomicRun) runLines(ctx context.Context) error {
 	s, try := a.s, &a.last
 	*try = atomicTry{}
 	s.Settings, s.Atomic, s.At = a.settings, true, nil
+	s.DryTx = a.settings.DryRun
 	if a.holds {
 		defer try.holdOutput(s)()
 	}
