@@ -59,6 +59,9 @@ func (m *comparedImport) run(ctx context.Context, input *importer.Input, items i
 	for errors.Is(err, errMustAsk) {
 		err = store.View(ctx, attempt)
 	}
+	if err == nil && m.o.Delete && !w.Dry && result.Added+result.Changed+result.Same+result.Kept+result.Deleted == 0 {
+		_, err = store.ID(ctx) // An empty feed commits nothing, so create its database here.
+	}
 	return result, w, err
 }
 
@@ -200,7 +203,7 @@ func (m *comparedImport) preview(plan *importer.Plan) error {
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.
 func (m *comparedImport) print(changes func(func(string, history.Difference) error) error, rev engine.Rev) error {
-	write, end := report.DiffRowsWith(m.s, m.s.Options().WithDefault(format.Pretty))
+	write, end := report.FoldedDiffRows(m.s, m.s.Options().WithDefault(format.Pretty))
 	err := changes(func(family string, d history.Difference) error {
 		if d.New != nil {
 			d.New.Rev = rev

@@ -59,6 +59,7 @@ kvsh stats total --by status -w 'total>100'`,
 			names := fieldsOf(&sel, args)
 			sel.Aggregates(names, by)
 			query.NameFields(s, append(names, by)...)
+			sel.UseRows(s)
 			switch {
 			case by != "" && len(names) > 1:
 				return exit.CommandUsagef(c, "--by takes one FIELD")

@@ -357,11 +357,14 @@ func (m *jsonReader) emitSelected(isOnly bool) (err error) {
 		}
 	}
 	if names == nil && !m.Number {
-		if isOnly && m.IsFeed && m.isEmptyWrapper() {
-			m.MayBeEmpty = true
-			return nil
+		switch {
+		case !isOnly || !m.IsFeed:
+			return m.missingField(m.keyName(), isOnly)
+		case !m.isEmptyWrapper():
+			return m.suggestEmptyList(m.missingField(m.keyName(), isOnly))
 		}
-		return m.missingField(m.keyName(), isOnly)
+		m.MayBeEmpty = true
+		return nil
 	}
 	var r Record
 	r.Key, err = m.key(names)
@@ -469,7 +472,8 @@ func (m *jsonReader) membersOf(object []byte) (members []member) {
 // unwrap imports the records in a nested list, and counts the fields around the list as dropped.
 func (m *jsonReader) unwrap(list recordList) error {
 	clause := "records in the field " + format.QuoteStart([]byte(strings.Join(list.path, ".")))
-	m.HasEmptyArray = m.HasEmptyArray || m.hasEmptyArray(m.members, 0)
+	isAtSameDepth := func(path []string) bool { return len(path) == len(list.path) }
+	m.HasEmptyArray = m.HasEmptyArray || slices.ContainsFunc(m.emptyLists(m.members, nil), isAtSameDepth)
 	if m.HasEmptyArray || len(m.recordLists(m.members, nil)) > 1 { // another version of the input may fill another array
 		m.guess(clause)
 	} else if !m.hasRecords {

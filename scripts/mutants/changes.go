@@ -13,6 +13,11 @@ var changeMutants = []mutant{
 		tests: "^TestScripts$",
 	},
 	{
+		name: "changes: import --delete tells an error from an empty list", promise: "an error response deletes nothing", file: "format/files/feed.go",
+		old: " && m.areHarmless(m.members, 0)", new: "",
+		tests: "^TestScripts$",
+	},
+	{
 		name: "changes: import --delete needs proof of an empty list", promise: "an empty download deletes nothing", file: "cmd/internal/importer/sorted.go",
 		old: "count == 0 && !records.MayBeEmpty {", new: "count < 0 {",
 		tests: "^TestScripts$",

@@ -15,6 +15,9 @@ import (
 	"kvsh/cmd/internal/importer"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/format/field"
 	"kvsh/format/files"
 )
 
@@ -51,9 +54,19 @@ type Options struct {
 	Key      string // the field that is the key, as in import --key
 	NeedsKey bool   // row numbers will not do
 	Fields   string // the paths of the fields that will be queried, joined by FieldSeparator
+	Use      Use
 
 	Input io.Reader // if it is not nil, it is read instead of the file; needs Key
 }
+
+// A Use says what a command does with a table that has the columns key and value.
+type Use int
+
+const (
+	UsesKeys  Use = iota // it looks up or prints keys, so the last row with a key wins
+	UsesPairs            // it also copies the values, so they must not include the other columns
+	UsesRows             // it needs every row, and selects none by its key
+)
 
 // FieldSeparator joins Options.Fields, which is not a slice so that options can be compared.
 const FieldSeparator = "\x00"
@@ -90,8 +103,8 @@ func convertFile(ctx context.Context, o files.ImportOptions) (*importer.Snapshot
 	return importer.Convert(ctx, in, o)
 }
 
-// withAllData takes pairs, a file that was read as keys and values. It reads the file again as a table if pairs lacks a row, or
-// a column that will be queried. If that fails, it returns pairs, whose notices say what is missing.
+// withAllData takes pairs, a file that was read as keys and values. It reads the file again as a table if pairs lacks a row or
+// a column that the command needs. Otherwise, or if that fails, it returns pairs, whose notices say what is missing.
 //
 // Two columns with a repeated key may be settings, in which the last one wins. They are a table only for a query on the values.
 func withAllData(ctx context.Context, pairs *importer.Snapshot, path string, o Options) *importer.Snapshot {
@@ -100,15 +113,20 @@ func withAllData(ctx context.Context, pairs *importer.Snapshot, path string, o O
 		startsPath := func(column string) bool { return path == "*" || strings.HasPrefix(path+".", column+".") }
 		return slices.ContainsFunc(pairs.ExtraColumns, startsPath)
 	}
-	fields := strings.Split(o.Fields, FieldSeparator)
+	fields := strings.FieldsFunc(o.Fields, func(r rune) bool { return string(r) == FieldSeparator })
 	queriesValues := slices.ContainsFunc(fields, func(path string) bool { return path == "value" || path == ".key" || path == "*" })
+	queriesKeys := slices.Contains(fields, field.Key) && !slices.Contains(fields, ".key")
+	needsRows := o.Use == UsesRows && !queriesKeys && (len(pairs.ExtraColumns) > 0 || queriesValues)
 	read := files.ImportOptions{Name: path}
 	switch {
-	case pairs.HasLostRows && (len(pairs.ExtraColumns) > 0 || queriesValues):
+	case pairs.HasLostRows && needsRows:
 		read.Number = true
-	case o.Fields != "" && slices.ContainsFunc(fields, isExtra):
+	case o.Use != UsesPairs && slices.ContainsFunc(fields, isExtra):
 		read.Key = "key"
 	default:
+		return pairs
+	}
+	if valuesHaveField(ctx, pairs, fields) {
 		return pairs
 	}
 	table, err := convertFile(ctx, read)
@@ -121,6 +139,37 @@ func withAllData(ctx context.Context, pairs *importer.Snapshot, path string, o O
 	}
 	table.HasLostRows, table.ExtraColumns = pairs.HasLostRows, pairs.ExtraColumns // another query may get pairs
 	return table
+}
+
+// valuesHaveField reports whether a value in pairs has one of the fields itself. A column must not displace such a field.
+func valuesHaveField(ctx context.Context, pairs *importer.Snapshot, fields []string) (found bool) {
+	if len(fields) == 0 {
+		return false
+	}
+	db, err := local.Open(pairs.Path, local.Options{MustExist: true, ReadOnly: true})
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	_ = db.View(ctx, func(tx engine.Tx) error { // the query itself reports a failure to read
+		for e, err := range tx.Scan(engine.Range{Borrow: true}) {
+			if err != nil {
+				return err
+			}
+			found = slices.ContainsFunc(fields, func(path string) bool {
+				if path == "*" {
+					return field.Parse(e.Value).Kind == field.Object
+				}
+				_, err := field.Get(e.Value, path)
+				return err == nil && path != field.Key
+			})
+			if found {
+				break
+			}
+		}
+		return nil
+	})
+	return found
 }
 
 // suggestsNumbers reports whether err is about a table or a list of records that has no key field.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"kvsh/cmd/internal/notice"
@@ -64,6 +65,9 @@ func Convert(ctx context.Context, in io.Reader, o files.ImportOptions) (_ *Snaps
 		snapshot.Notices = []notice.Notice{notice.Note(line)}
 	}
 	for _, text := range records.Warnings {
+		if start, ok := strings.CutSuffix(text, files.KeepFieldsAdvice); ok && records.HasRows() { // a query has no --key
+			text = start + "; to see them, name them in list --fields"
+		}
 		alert(text)
 	}
 	repeated := count - written.keys

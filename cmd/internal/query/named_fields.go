@@ -3,7 +3,9 @@ package query
 import (
 	"context"
 	"slices"
+	"strings"
 
+	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -14,6 +16,20 @@ import (
 // database is read.
 func NameFields(s *session.Session, names ...string) {
 	s.Settings.QueriedFields = slices.Concat(s.Settings.QueriedFields, names)
+}
+
+// UseRows declares that the current command needs every row of a data file, even if that takes numbers as keys. It has no
+// effect if sel selects keys by name. Call it before the database is read.
+func (sel *Selector) UseRows(s *session.Session) {
+	keyTests := strings.Trim(sel.Pattern, "*") + sel.Prefix + sel.Suffix + sel.Contains + sel.Regex + sel.From + sel.To
+	if keyTests == "" {
+		s.Settings.TableUse = datafile.UsesRows
+	}
+}
+
+// TestsFields reports whether a condition tests something other than the whole value.
+func (sel *Selector) TestsFields() bool {
+	return slices.ContainsFunc(sel.Where.fieldNames(), func(name string) bool { return name != "value" })
 }
 
 // fieldNames returns the fields that the conditions test. w may be nil.

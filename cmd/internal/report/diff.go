@@ -64,7 +64,7 @@ func familiesToCompare(chosen string, from, to engine.Tx) ([]string, error) {
 // DiffRows returns a function that writes a difference: lines for people, or a row for programs, in jsonl unless another
 // mode was chosen. Call end after the last difference.
 func DiffRows(s *session.Session) (write func(family string, d history.Difference) error, end func() error) {
-	return DiffRowsWith(s, s.Options())
+	return diffRows(s, s.Options())
 }
 
 // DryRunRows is DiffRows for a dry run whose result is its changes. A person at a terminal gets the preview instead.
@@ -88,11 +88,23 @@ func DryRunRows(s *session.Session) (write func(family string, d history.Differe
 	return write, end
 }
 
-// DiffRowsWith is DiffRows with other options than the session's.
-func DiffRowsWith(s *session.Session, o format.Options) (write func(family string, d history.Difference) error, end func() error) {
+// FoldedDiffRows is like DiffRows, but shows people a change that many keys share in one line. That line can hide values, so
+// nothing is folded in a preview of changes that are not yet committed.
+func FoldedDiffRows(s *session.Session, o format.Options) (write func(family string, d history.Difference) error, end func() error) {
+	isPreview := s.Settings.DryRun || s.Tx != nil
+	if isPreview || !o.ForPeople() {
+		return diffRows(s, o)
+	}
+	w := &foldingWriter{s: s, o: o}
+	return w.write, w.end
+}
+
+func diffRows(s *session.Session, o format.Options) (write func(family string, d history.Difference) error, end func() error) {
 	if o.ForPeople() {
-		w := &foldingWriter{s: s, o: o}
-		return w.write, w.end
+		return func(family string, d history.Difference) error {
+			_, err := io.WriteString(s.Data, ChangeText(&o, family, d)+"\n")
+			return err
+		}, func() error { return nil }
 	}
 	rows := format.NewRows(s.Data, o.WithDefault(format.JSONL), session.Columns("op", "cf", "key", "old", "new", "rev", "old_expires", "expires")...)
 	return func(family string, d history.Difference) error { return rows.Row(diffCells(family, d)...) }, rows.Close

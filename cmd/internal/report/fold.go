@@ -97,8 +97,12 @@ func memberNames(object []byte) (names []string) {
 	return names
 }
 
+// describePart returns "" for a change within an array, which is never folded, because an index does not name a column.
 func describePart(p change.Part) string {
+	isIndex := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
 	switch {
+	case slices.ContainsFunc(strings.Split(p.Name, ".")[1:], isIndex):
+		return ""
 	case p.Old == nil:
 		return "added field " + p.Name
 	case p.New == nil:
@@ -118,7 +122,7 @@ func (w *foldingWriter) flush() error {
 			counts[text]++
 		}
 	}
-	isFolded := func(text string) bool { return counts[text] >= minFolded || w.foldedKeys[text] > 0 }
+	isFolded := func(text string) bool { return text != "" && (counts[text] >= minFolded || w.foldedKeys[text] > 0) }
 	for _, d := range w.pending {
 		hidden := 0
 		for _, text := range d.changes {

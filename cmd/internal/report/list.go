@@ -50,6 +50,7 @@ func warnOfSecretFields(s *session.Session, n int64) {
 // also see what they are sorted by.
 func ListFields(ctx context.Context, s *session.Session, sel *query.Selector, names []string, order Order) error {
 	query.NameFields(s, names...)
+	sel.UseRows(s)
 	if err := order.ResolveKeyProperties(ctx, s, sel, ""); err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ type connection struct {
 	updater   Updater            // see WithUpdater; nil outside of it
 	author    string             // the commit author; computed on first use
 
-	dependsOnQuery bool // a data file was opened that is read as pairs or as a table, depending on Settings.QueriedFields
+	dependsOnQuery bool // a data file was opened that is read as pairs or as a table, depending on the command
 
 	endChecked Store // the last store that WarnIfEndUnknown has checked
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
@@ -41,8 +42,9 @@ type Settings struct {
 	TabTime     time.Duration // time limit for completing keys; 0 for the default
 
 	// A command sets these for itself, before it opens the database.
-	CreatesArchive bool     // a directory that it creates keeps its history for archiveYears
-	QueriedFields  []string // the fields that it reads, which a data file must not leave out
+	CreatesArchive bool         // a directory that it creates keeps its history for archiveYears
+	QueriedFields  []string     // the fields that it reads, which a data file must not leave out
+	TableUse       datafile.Use // what it does with a data file that has the columns key and value
 }
 
 // A Script is a source of commands: a -c flag, a -f flag or stdin.

@@ -68,9 +68,9 @@ func (s *Session) Open(want Access) (Store, error) {
 		return nil, dbpath.ErrNoName
 	}
 	key.IsArchive = s.Settings.CreatesArchive
-	key.Table.Fields = strings.Join(s.Settings.QueriedFields, datafile.FieldSeparator)
+	key.Table = datafile.Options{Fields: strings.Join(s.Settings.QueriedFields, datafile.FieldSeparator), Use: s.Settings.TableUse}
 	if !s.dependsOnQuery { // the open store can answer any query
-		s.OpenedAs.Table.Fields = key.Table.Fields
+		s.OpenedAs.Table = key.Table
 	}
 	if s.Store != nil {
 		if s.Tx != nil || s.updater != nil || s.OpenedAs == key || dbpath.IsMemory(key.Path) {
