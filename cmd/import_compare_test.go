@@ -31,7 +31,11 @@ func TestComparedImportSeesLaterWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		job, other := newLawSession(t, path), newLawSession(t, path)
-		other.run("set", "obsolete", "1")
+		obsolete := []string{"mset"}
+		for i := range 2*rows + 1 { // enough for the import to ask
+			obsolete = append(obsolete, fmt.Sprint("obsolete", i), "1")
+		}
+		other.run(obsolete...)
 		job.s.AskUser = func(string) (string, error) {
 			other.run("mset", "k1", "claimed", "late", "1")
 			job.s.AskUser = func(string) (string, error) { return "", io.ErrUnexpectedEOF }
