@@ -35,14 +35,17 @@ type StatusLine struct {
 	now   func() time.Time
 	start time.Time // of the command
 
-	mu    sync.Mutex // guards all below, and w
+	// The engine reports progress while it holds the write lock of a database, so atMu is never held during output.
+	atMu  sync.Mutex // guards at, read and since
 	at    progress.Progress
 	read  func() int64 // returns at.Done; nil: the engine reports it
-	words string       // shown in place of at, if not empty
 	since time.Time    // start of what is being done
-	shown bool         // the line is on the terminal
-	drawn string       // the text of the line, if it is shown
-	open  bool         // the last line of other output has not ended
+
+	mu    sync.Mutex // guards all below, and w
+	words string     // shown in place of at, if not empty
+	shown bool       // the line is on the terminal
+	drawn string     // the text of the line, if it is shown
+	open  bool       // the last line of other output has not ended
 	ended bool
 
 	modes *term.State // of the terminal at the start; nil if unknown
@@ -135,8 +138,8 @@ func (l *StatusLine) Context(ctx context.Context) context.Context {
 
 // tell takes a report of the engine.
 func (l *StatusLine) tell(at progress.Progress) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.atMu.Lock()
+	defer l.atMu.Unlock()
 	if at.Doing == l.at.Doing && at.Total == l.at.Total && at.Done < l.at.Done && at.Done > 0 {
 		return // another goroutine has reported more
 	}
@@ -151,32 +154,36 @@ func (l *StatusLine) follow(at progress.Progress, read func() int64) {
 	if l == nil {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l.atMu.Lock()
+	defer l.atMu.Unlock()
 	l.at, l.read, l.since = at, read, l.now()
 }
 
 func (l *StatusLine) At() progress.Progress {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	at, _ := l.step()
+	return at
+}
+
+// step returns how far the current step is, and when it began.
+func (l *StatusLine) step() (at progress.Progress, since time.Time) {
+	l.atMu.Lock()
+	defer l.atMu.Unlock()
 	if l.read != nil {
 		l.at.Done = l.read()
 	}
-	return l.at
+	return l.at, l.since
 }
 
 func (l *StatusLine) draw() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	at, since := l.step()
 	now := l.now()
-	if l.ended || l.open || now.Sub(l.start) < StatusDelay || l.at.Doing == "" && l.words == "" {
+	if l.ended || l.open || now.Sub(l.start) < StatusDelay || at.Doing == "" && l.words == "" {
 		return
 	}
-	if l.read != nil {
-		l.at.Done = l.read()
-	}
 	// A program may be asking a question on the same line. It changes the modes of the terminal to read a password.
-	line := cmp.Or(l.words, text(l.name, l.at, now.Sub(l.since)))
+	line := cmp.Or(l.words, text(l.name, at, now.Sub(since)))
 	isCurrent := l.shown && line == l.drawn
 	if isCurrent || l.words != "" && l.modesHaveChanged() {
 		return
