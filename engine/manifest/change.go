@@ -139,14 +139,14 @@ type HistoryCut struct {
 }
 
 // TrimHistory removes old history from the manifest. seen is the manifest from which cut was
-// computed. If another process has removed history since then, TrimHistory does nothing.
+// computed. If another process has removed history since then, TrimHistory ignores cut.
 func (m *Manifest) TrimHistory(seen *Manifest, cut HistoryCut) {
 	if m.HistoryFrom == seen.HistoryFrom && cut.From > m.HistoryFrom {
 		m.HistoryFrom, m.HistoryStamp = cut.From, cut.Stamp
-		m.SetErasures(m.Erasures())
 		m.HistoryBytes = max(m.HistoryBytes-cut.Bytes, 0) // a repair may have made records larger
 		m.UpdateUpkeep(func(u *Upkeep) { u.Trimmed, u.Trimming = u.Trimmed+cut.Bytes, cut.More })
 	}
+	m.SetErasures(m.Erasures()) // a repair or an older release may have removed history too
 }
 
 // Set changes a setting. An empty value removes it.

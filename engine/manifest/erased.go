@@ -1,7 +1,9 @@
 package manifest
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,6 +17,9 @@ const (
 	erasureFormat = "%q %q %d %d %d\n"
 )
 
+// maxErasedBytes limits the size of settingErased, because every command reads MANIFEST. It is enough for about 2,000 keys.
+const maxErasedBytes = 64 << 10
+
 // Erasures returns what forget has erased of the kept history.
 func (m *Manifest) Erasures() (all []engine.Erasure) {
 	for line := range strings.Lines(m.Setting(settingErased, "")) {
@@ -26,19 +31,41 @@ func (m *Manifest) Erasures() (all []engine.Erasure) {
 	return all
 }
 
-// SetErasures records erasures. It leaves out those that end before the kept history.
+// SetErasures records erasures. It leaves out those that end before the kept history. If the rest is too large, the record stays
+// as it was.
 func (m *Manifest) SetErasures(all []engine.Erasure) {
 	var text []byte
-	for _, e := range all {
+	for _, e := range mergeAdjacent(all) {
 		if e.End > m.FirstReadable() {
 			text = fmt.Appendf(text, erasureFormat, e.Family, e.Key, e.First, e.Last, e.End)
 		}
 	}
-	m.Set(settingErased, string(text))
+	if len(text) <= maxErasedBytes {
+		m.Set(settingErased, string(text))
+	}
 }
 
-// MayBeRewrittenSince reports whether the database may have been replaced by a copy after t, as forget does. Releases up to
-// 0.4.0 leave no other trace of a forget.
+// mergeAdjacent sorts erasures, and joins the ranges of a key that have no known state between them.
+func mergeAdjacent(all []engine.Erasure) (merged []engine.Erasure) {
+	byKeyAndRev := func(a, b engine.Erasure) int {
+		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key), cmp.Compare(a.First, b.First))
+	}
+	for _, e := range slices.SortedFunc(slices.Values(all), byKeyAndRev) {
+		if n := len(merged); n > 0 {
+			last := &merged[n-1]
+			isSameKey := last.Family == e.Family && last.Key == e.Key
+			if isSameKey && e.First <= last.End {
+				last.Last, last.End = max(last.Last, e.Last), max(last.End, e.End)
+				continue
+			}
+		}
+		merged = append(merged, e)
+	}
+	return merged
+}
+
+// MayBeRewrittenSince reports whether the database may have been replaced by a copy after t, as forget does. A forget of very
+// many keys, or by a release up to 0.4.0, leaves no other trace.
 func (m *Manifest) MayBeRewrittenSince(t time.Time) bool {
 	hasPredecessor := strings.Contains(m.Setting(settingPlace, ""), " ")
 	return t.Before(m.Ident.Created) || hasPredecessor && t.Before(m.RebuiltBefore())

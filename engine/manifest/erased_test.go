@@ -1,0 +1,37 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"kvsh/engine"
+)
+
+// The record of erasures joins adjacent ranges, has a limited size, and does not outlive the history.
+func TestErasuresStaySmall(t *testing.T) {
+	m := Manifest{HistoryFrom: 1}
+	erasure := func(key string, first, last, end engine.Rev) engine.Erasure {
+		return engine.Erasure{Key: key, First: first, Last: last, End: end}
+	}
+	m.SetErasures([]engine.Erasure{erasure("a", 6, 6, 7), erasure("a", 3, 3, 5), erasure("a", 1, 1, 3), erasure("b", 7, 7, 8)})
+	want := []engine.Erasure{erasure("a", 1, 3, 5), erasure("a", 6, 6, 7), erasure("b", 7, 7, 8)}
+	if got := m.Erasures(); !slices.Equal(got, want) {
+		t.Errorf("Erasures() = %v, want %v", got, want)
+	}
+
+	many := m.Erasures()
+	for i := range 20_000 {
+		many = append(many, erasure(fmt.Sprint(i), 9, 9, 10))
+	}
+	m.SetErasures(many)
+	if got := m.Erasures(); !slices.Equal(got, want) {
+		t.Errorf("after a large forget, there are %d erasures, want %v", len(got), want)
+	}
+
+	m.HistoryFrom = 8
+	m.TrimHistory(&m, HistoryCut{})
+	if got := m.Erasures(); !slices.Equal(got, want[2:]) {
+		t.Errorf("after TrimHistory, Erasures() = %v, want %v", got, want[2:])
+	}
+}
