@@ -2,6 +2,8 @@ package report
 
 import (
 	"context"
+	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -45,10 +47,18 @@ func replacedEntry(past history.Tx, family, key string, rev engine.Rev, committe
 	return &old, nil
 }
 
+// Unless people ask for one transaction alone, the log limits what it spends on a key.
+const (
+	maxComparedBytes = 64 << 10 // a larger value is not compared
+	maxLinesPerKey   = 10
+)
+
 // changeText returns a change of a transaction for people. If it has replaced a value, the text shows the difference as diff does.
 func (w *CommitWriter) changeText(ctx context.Context, r *repair.Record, e *engine.Write) string {
+	showsAll := w.maxChanges == math.MaxInt
+	isCompared := func(value []byte) bool { return showsAll || len(value) <= maxComparedBytes }
 	var old *engine.Entry
-	if w.store != nil && !e.Delete {
+	if w.store != nil && !e.Delete && isCompared(e.Value) {
 		// Without the earlier value, which the history may have lost, the log can still show the new one.
 		_ = w.store.View(ctx, func(tx engine.Tx) (err error) {
 			if past, ok := tx.(history.Tx); ok {
@@ -57,7 +67,7 @@ func (w *CommitWriter) changeText(ctx context.Context, r *repair.Record, e *engi
 			return err
 		})
 	}
-	if old == nil || string(old.Value) == string(e.Value) {
+	if old == nil || !isCompared(old.Value) || string(old.Value) == string(e.Value) {
 		return w.changeLine(e)
 	}
 	const lead, diffLead = "  set ", "~ "
@@ -68,6 +78,9 @@ func (w *CommitWriter) changeText(ctx context.Context, r *repair.Record, e *engi
 	}
 	written := e.Entry()
 	lines := ChangeLines(&narrow, e.Family, history.Difference{Key: e.Key, Old: old, New: &written})
+	if more := len(lines) - maxLinesPerKey; more > 1 && !showsAll {
+		lines = append(lines[:maxLinesPerKey], fmt.Sprintf("    … %d more lines: log %d shows all", more, r.Rev))
+	}
 	text := strings.TrimPrefix(strings.Join(lines, "\n"+indent), diffLead)
 	return "  " + terminal.Paint(&w.output, terminal.Green, "set") + " " + text
 }
