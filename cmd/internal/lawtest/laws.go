@@ -104,7 +104,7 @@ func previewListsChanges(e *event) string {
 			listed = append(listed, strings.TrimSuffix(line, "\n")+" ")
 		}
 	}
-	if e.step.form == underTry && e.has("--diff", "--prefix") { // CMD may print changes too
+	if e.step.form == underTry && e.has("--diff", "--prefix") || e.step.form == afterBegin && e.has("--diff") { // the command prints changes too
 		return ""
 	}
 	changed := e.changed()
