@@ -19,12 +19,9 @@ import (
 	"kvsh/format/secret"
 )
 
-// maxUndoNames is how many keys or revisions the outcome of an undo names.
-const maxUndoNames = 10
-
 // An undoOutcome collects what an undo writes, to tell the user afterwards.
 type undoOutcome struct {
-	first          []undoneKey // at most maxUndoNames
+	first          []undoneKey // at most session.MaxNames
 	deletedSecrets []undoneKey
 	last           []string // the family and the key of the latest call of add
 }
@@ -41,7 +38,7 @@ func (u *undoOutcome) add(family string, d history.Difference) {
 		*u = undoOutcome{}
 	}
 	u.last = name
-	if len(u.first) < maxUndoNames {
+	if len(u.first) < session.MaxNames {
 		u.first = append(u.first, undoneKey{family, d})
 	}
 	if d.New == nil && d.Old != nil && secret.Is(d.Old.Value) {
@@ -54,14 +51,14 @@ func (u *undoOutcome) add(family string, d history.Difference) {
 // text ends up in logs and mail.
 func (u *undoOutcome) tell(ctx context.Context, s *session.Session, store history.Store, o *history.UndoOptions, result *history.UndoResult) {
 	level, hintLevel := notice.LevelNote, notice.LevelTip
-	revs := fmt.Sprintf("rev %d", result.UpTo)
-	if o.Author != "" {
-		revs = fmt.Sprintf("%s by %s (%s)", format.Plural(int64(len(o.Report.Revs)), "transaction"), quote.Word(o.Author), revList(o.Report.Revs))
+	verb, revs := "undid ", fmt.Sprintf("rev %d", result.UpTo)
+	if o.Redo {
+		verb, revs = "redid ", fmt.Sprintf("what rev %d undid", result.UpTo)
+	} else if o.Author != "" {
+		revs = fmt.Sprintf("%s by %s (%s)", format.Plural(int64(len(o.Report.Reverted)), "transaction"), quote.Word(o.Author), revList(o.Report.Reverted))
 	} else if isUndo, _ := history.IsUndo(ctx, store, result.UpTo); isUndo && result.After+1 == result.UpTo {
 		revs += ", which was an undo"
-		if !o.Redo { // a script may have meant to go further back
-			hintLevel = notice.LevelNote
-		}
+		hintLevel = notice.LevelNote // a script may have meant to go further back
 	} else if o.Last > 1 {
 		revs = fmt.Sprintf("%s (%s)", format.Plural(int64(o.Last), "transaction"), revList(o.Report.Revs))
 	} else if result.After+1 < result.UpTo {
@@ -76,7 +73,7 @@ func (u *undoOutcome) tell(ctx context.Context, s *session.Session, store histor
 	if s.ErrTerminal {
 		what = u.changeList(s, result.Keys)
 	}
-	s.Tell(notice.Notice{Level: level, Text: "undid " + format.Safe(revs) + ": " + what, Styled: true})
+	s.Tell(notice.Notice{Level: level, Text: verb + format.Safe(revs) + ": " + what, Styled: true})
 
 	isPlainUndo := o.Key == "" && o.Author == "" && o.Rev == 0 && o.To == nil && !o.Redo && !o.Again
 	canGoFurther := isPlainUndo && result.After > 0 && o.Report.SkippedSync == 0
@@ -91,19 +88,10 @@ func (u *undoOutcome) tell(ctx context.Context, s *session.Session, store histor
 // revList names revisions, which are given newest first.
 func revList(revs []engine.Rev) string {
 	var names []string
-	for _, rev := range revs[:min(len(revs), maxUndoNames)] {
+	for _, rev := range revs {
 		names = append(names, fmt.Sprint(rev))
 	}
-	return "rev " + joinFirst(names, int64(len(revs)))
-}
-
-// joinFirst joins the first of a number of names, and says how many more there are.
-func joinFirst(names []string, total int64) string {
-	text := strings.Join(names, ", ")
-	if more := total - int64(len(names)); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return "rev " + session.JoinFirst(names, int64(len(revs)))
 }
 
 func (u *undoOutcome) keyList(total int64) string {
@@ -115,7 +103,7 @@ func (u *undoOutcome) keyList(total int64) string {
 		}
 		names = append(names, name)
 	}
-	return joinFirst(names, total)
+	return session.JoinFirst(names, total)
 }
 
 // changeList describes the changes with their values. One simple value fits in a sentence, and anything else is shown as diff
@@ -157,7 +145,7 @@ func (u *undoOutcome) warnOfErased(s *session.Session, erased []history.ChangedK
 		left = append(left, session.KeyName(k.Family, k.Key))
 	}
 	if len(left) > 0 {
-		s.Warn("forget has erased the earlier values of these keys, so undo leaves them alone: " + strings.Join(left, ", "))
+		s.Warn("forget has erased the earlier values of these keys, so undo leaves them alone: " + session.JoinFirst(left, int64(len(left))))
 	}
 	if len(u.deletedSecrets) == 0 || dbpath.IsMemory(s.Path()) {
 		return
@@ -174,7 +162,8 @@ func (u *undoOutcome) warnOfErased(s *session.Session, erased []history.ChangedK
 	if len(deleted) == 0 {
 		return
 	}
-	s.Warn("undo deletes these secrets, which may only look new because forget has erased their earlier values: " + strings.Join(deleted, ", "))
+	s.Warn("undo deletes these secrets, which may only look new because forget has erased their earlier values: " +
+		session.JoinFirst(deleted, int64(len(deleted))))
 	if !s.Settings.DryRun {
 		s.Tell(notice.Note("to put them back", notice.Run("redo")))
 	}

@@ -78,15 +78,12 @@ func (u *undo) isByAuthor(rev engine.Rev) bool { return u.byAuthor[rev] && !u.me
 // be written. If the author also wrote the key before that, the other write may contain the author's change, so the key is
 // reported as kept. The values cannot decide this: someone else may have moved a value, or counted a counter back down.
 func (u *undo) authorItem(p Tx, family, key string) (*engine.Write, error) {
-	if u.hasErasedWrite(family, key) {
-		u.leaveErased(family, key)
-		return nil, nil
-	}
+	hasErasedWrite := u.hasErasedWrite(family, key)
 	newest, err := p.VersionAt(family, key, p.Rev())
 	if err != nil {
 		return nil, err
 	}
-	if !u.isByAuthor(newest.Rev) { // a busy key that the author never wrote may have a long lineage
+	if !u.isByAuthor(newest.Rev) && !hasErasedWrite { // a busy key that the author never wrote may have a long lineage
 		if isWritten, err := u.hasWritten(p, family, key); !isWritten || err != nil {
 			return nil, err
 		}
@@ -98,23 +95,43 @@ func (u *undo) authorItem(p Tx, family, key string) (*engine.Write, error) {
 	isByAuthor := func(i int) bool { return u.isByAuthor(l[i].rev) }
 	target := len(l) - 1
 	standing := l.standing(target, isByAuthor)
+	var reverted []engine.Rev
 	for isByAuthor(standing) {
 		if u.isUnknownAt(family, key, l[standing].rev-1) {
 			u.leaveErased(family, key)
 			return nil, nil
 		}
+		reverted = append(reverted, l[standing].rev)
 		target = standing - 1
 		standing = l.standing(target, isByAuthor)
 	}
+	before, err := p.VersionAt(family, key, l[target].rev)
+	if err != nil {
+		return nil, err
+	}
+	isUnchanged := sameAt(p.Now(), &before, &newest)
+	if isUnchanged && hasErasedWrite {
+		u.leaveErased(family, key)
+		return nil, nil
+	}
+	var keptRev engine.Rev
+	if hasErasedWrite && before.Live(p.Now()) { // the lineage lacks the erased writes
+		keptRev = before.Rev
+	}
 	for i := standing; i > 0; i = l.standing(i-1, isByAuthor) {
 		if isByAuthor(i) {
-			u.report.Kept = append(u.report.Kept, ChangedKey{Family: family, Key: key, Rev: l[standing].rev})
+			keptRev = l[standing].rev
 			break
 		}
 	}
-	before, err := p.VersionAt(family, key, l[target].rev)
-	if err != nil || sameAt(p.Now(), &before, &newest) {
-		return nil, err
+	if keptRev != 0 {
+		u.report.Kept = append(u.report.Kept, ChangedKey{Family: family, Key: key, Rev: keptRev})
+	}
+	if isUnchanged {
+		return nil, nil
+	}
+	for _, rev := range reverted {
+		u.reverted[rev] = true
 	}
 	return u.restore(p.Now(), family, key, before, newest), nil
 }

@@ -50,6 +50,7 @@ type UndoOptions struct {
 // An UndoReport has the details of an Undo that a user may not expect.
 type UndoReport struct {
 	Revs        []engine.Rev // the revisions that Last, Again or Author chose, newest first
+	Reverted    []engine.Rev // the revisions of Author whose writes this Undo has reverted in some key, newest first
 	SkippedSync engine.Rev   // the newest revision that Last or Again passed over because its writes were merged; 0: none
 	Kept        []ChangedKey // the keys that someone else has written after Author, with the newest such write
 	Erased      []ChangedKey // the keys that were left alone because forget has erased their earlier values; Rev is 0
@@ -73,6 +74,7 @@ type undo struct {
 	changed  ChangedError
 
 	authors     map[engine.Rev]string        // of all revisions that Author may revert
+	reverted    map[engine.Rev]bool          // becomes UndoReport.Reverted
 	notes       map[engine.Rev]undoNote      // caches noteAt for lineageOf
 	erased      map[keyName][]engine.Erasure // what forget has erased
 	keepsChoice bool                         // another attempt reverts the same revisions
@@ -81,7 +83,7 @@ type undo struct {
 // start prepares an attempt to revert the changes in the state that p reads.
 func (u *undo) start(p Tx) error {
 	u.res.Keys, u.report.Kept, u.report.Erased, u.changed = 0, nil, nil, ChangedError{}
-	u.notes = make(map[engine.Rev]undoNote)
+	u.notes, u.reverted = make(map[engine.Rev]undoNote), make(map[engine.Rev]bool)
 	if err := u.findErased(p); err != nil {
 		return err
 	}

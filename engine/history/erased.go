@@ -35,7 +35,7 @@ func (u *undo) isUnknownAt(family, key string, rev engine.Rev) bool {
 	return slices.ContainsFunc(u.erased[keyName{family, key}], func(e engine.Erasure) bool { return e.Hides(rev) })
 }
 
-// hasErasedWrite reports whether one of the revisions to revert has written a value of a key that forget has erased.
+// hasErasedWrite reports whether one of the revisions to revert may have written a value of a key that forget has erased.
 func (u *undo) hasErasedWrite(family, key string) bool {
 	return slices.ContainsFunc(u.erased[keyName{family, key}], func(e engine.Erasure) bool {
 		if u.o.Author != "" {

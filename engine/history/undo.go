@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,6 +47,8 @@ func Undo(ctx context.Context, store engine.Store, o UndoOptions) (UndoResult, e
 	}
 	err := u.run(ctx, store)
 	if o.Report != nil {
+		u.report.Reverted = slices.Sorted(maps.Keys(u.reverted))
+		slices.Reverse(u.report.Reverted)
 		*o.Report = u.report
 	}
 	return u.res, err

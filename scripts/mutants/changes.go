@@ -48,6 +48,11 @@ var changeMutants = []mutant{
 		tests: "^TestScripts$",
 	},
 	{
+		name: "changes: a patch leaves an erased key out", promise: "what forget has erased is not taken for absent", file: "cmd/diff.go",
+		old: "Key: d.Key}] {", new: "Key: d.Key}] && false {",
+		tests: "^TestScripts$",
+	},
+	{
 		name: "changes: a large update is computed again", promise: "a large commit has the isolation of a small one", file: "engine/local/update_large.go",
 		old: "if err == nil && isStale {", new: "if err == nil && isStale && false {",
 		tests: "^TestUpdateLarge$",
