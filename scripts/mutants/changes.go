@@ -45,7 +45,7 @@ var changeMutants = []mutant{
 	{
 		name: "changes: undo leaves an erased key alone", promise: "what forget has erased is not taken for absent", file: "engine/history/undo.go",
 		old: "if u.isUnknownAt(family, key, max(before.Rev, u.res.After)) {", new: "if false {",
-		tests: "^TestScripts$",
+		tests: "^TestUndoLeavesErasedKey$",
 	},
 	{
 		name: "changes: a patch leaves an erased key out", promise: "what forget has erased is not taken for absent", file: "cmd/diff.go",
