@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -47,7 +49,7 @@ func (r *receiver) removeOlderReplica(ctx context.Context, kept string) {
 	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
 	for _, e := range entries {
 		path := filepath.Join(parent, e.Name())
-		if !e.IsDir() || !backup.IsKeptName(name, e.Name()) || !r.isDisposable(fsys, path, state) {
+		if !e.IsDir() || !isKeptName(name, e.Name()) || !r.isDisposable(fsys, path, state) {
 			continue
 		}
 		if !r.isSuperseded(ctx, path, kept) {
@@ -128,4 +130,12 @@ func accountsFor(newer, older engine.Tx) (bool, error) {
 		}
 	}
 	return lastMissing <= lastShared, nil
+}
+
+// isKeptName reports whether name is one that backup.Replace gives to the old database. base is the name of the database.
+func isKeptName(base, name string) bool {
+	ext := filepath.Ext(base)
+	suffix, hasStem := strings.CutPrefix(name, strings.TrimSuffix(base, ext))
+	suffix, hasExt := strings.CutSuffix(suffix, ext)
+	return hasStem && hasExt && regexp.MustCompile(`^-old-\d{8}T\d{6}Z(-\d+)?$`).MatchString(suffix)
 }
