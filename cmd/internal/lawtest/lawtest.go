@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -88,23 +87,4 @@ func playSession(t *testing.T, o Options, steps []step) error {
 // violation returns an error with the transcript of the session.
 func (w *world) violation(law, complaint string) error {
 	return fmt.Errorf("%s: %s\n%s", law, complaint, strings.Join(*w.transcript, "\n"))
-}
-
-// A knownViolation is a fault that has not been fixed yet.
-type knownViolation struct {
-	law     string
-	pattern string // a regular expression for "COMMANDS: COMPLAINT"
-	reason  string
-}
-
-var knownViolations = []knownViolation{}
-
-func isKnown(law string, e *event, complaint string) bool {
-	text := strings.Join(e.words, " ") + ": " + complaint
-	for _, known := range knownViolations {
-		if known.law == law && regexp.MustCompile(known.pattern).MatchString(text) {
-			return true
-		}
-	}
-	return false
 }

@@ -173,7 +173,7 @@ func (e *event) checkLaws() error {
 		}
 		shown := len(*e.transcript)
 		*e.transcript = append(*e.transcript, "# the check, which writes only to copies:")
-		if complaint := law.check(e); complaint != "" && !isKnown(law.name, e, complaint) {
+		if complaint := law.check(e); complaint != "" {
 			return e.violation(law.name, complaint)
 		}
 		*e.transcript = (*e.transcript)[:shown]
