@@ -15,7 +15,7 @@ var changeMutants = []mutant{
 	{
 		name: "changes: import --delete tells an error from an empty list", promise: "an error response deletes nothing", file: "format/files/feed.go",
 		old: " && m.areHarmless(m.members, 0)", new: "",
-		tests: "^TestScripts$",
+		tests: "^TestEmptyFeedIsNoError$",
 	},
 	{
 		name: "changes: import --delete needs proof of an empty list", promise: "an empty download deletes nothing", file: "cmd/internal/importer/sorted.go",
