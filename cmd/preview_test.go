@@ -51,16 +51,16 @@ func deletedLines(first, last int) (lines string) {
 // A preview shows its first screen and counts the rest, in a dry run and before a question. A pipe gets none.
 func TestLongPreviews(t *testing.T) {
 	db, input := numberedDB(t, 20)
-	allDeleted := deletedLines(1, 6) + "… and 14 more to delete\n"
+	allDeleted := deletedLines(1, 6) + "… and 14 more to delete (to see all, run it under try)\n"
 	selected := deletedLines(1, 6) + "… and 14 more to delete (to see all, run list with the same selection)\n"
 	imported := deletedLines(2, 7) + "… and 1 more to change, 13 more to delete (to see all, use --dry-run --diff)\n"
 	for line, want := range map[string]string{
 		"del --all --dry-run":                   selected + "20\ndry run: nothing was written\n",
 		"del --all":                             selected + "delete all 20 keys? [y/N] ",
 		"del -n 2 --prefix k: --dry-run":        deletedLines(1, 2) + "2\n",
-		"mv --prefix k: l: --dry-run":           deletedLines(1, 6) + "… and 20 more to add, 14 more to delete\n20\n",
+		"mv --prefix k: l: --dry-run":           deletedLines(1, 6) + "… and 20 more to add, 14 more to delete (to see all, run it under try)\n20\n",
 		"edit --prefix k: --dry-run -- echo {}": allDeleted + "dry run",
-		"try --dry-run -- kvsh del -qy --all":   "20\n" + allDeleted + "dry run",
+		"try --dry-run -- kvsh del -qy --all":   "20\n" + deletedLines(1, 20) + "dry run",
 		"try -- kvsh del -qy --all":             "20\n" + deletedLines(1, 20) + "apply 20 changes? [y/N] ",
 		"undo --dry-run":                        allDeleted + "dry run",
 		"import --delete --dry-run " + input:    imported + "read as",
@@ -82,8 +82,8 @@ func TestLongPreviews(t *testing.T) {
 func TestPreviewOfBulkMove(t *testing.T) {
 	db, _ := numberedDB(t, maxTransferWrites/2+1)
 	for to, want := range map[string]string{
-		"l:":  deletedLines(1, 6) + "… and 50,001 more to add, 49,995 more to delete\n",
-		"j:":  strings.ReplaceAll(deletedLines(1, 6), "- k", "+ j") + "… and 49,995 more to add, 50,001 more to delete\n",
+		"l:":  deletedLines(1, 6) + "… and 50,001 more to add, 49,995 more to delete (to see all, run it under try)\n",
+		"j:":  strings.ReplaceAll(deletedLines(1, 6), "- k", "+ j") + "… and 49,995 more to add, 50,001 more to delete (to see all, run it under try)\n",
 		"k:0": "+ k:0000001 v\n",
 	} {
 		if got := smallScreen(t, "", db, "mv", "--dry-run", "--prefix", "k:", to); !strings.HasPrefix(got, want) {

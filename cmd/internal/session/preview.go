@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
@@ -25,7 +26,7 @@ var ChangeLines func(o *format.Options, family string, d history.Difference) []s
 // Update previews a dry run by itself. A command needs a Preview of its own only if it asks first, or writes in bulk. A preview
 // must not change the outcome of its command, so an error that only the preview has met goes to Stop.
 type Preview struct {
-	ToSeeAll string // what the user can do to see the changes that do not fit, such as "add --diff"
+	ToSeeAll string // what the user can do to see the changes that do not fit, such as "use --diff"
 
 	s        *Session
 	options  format.Options
@@ -58,14 +59,18 @@ func (s *Session) previewIfWatched() *Preview {
 		return nil
 	}
 	room := max(s.ScreenHeight()-linesAroundPreview, minPreviewLines)
-	return &Preview{s: s, options: s.Options(), onStderr: !s.ForPeople(), room: room}
+	p := &Preview{s: s, options: s.Options(), onStderr: !s.ForPeople(), room: room}
+	if dbpath.CheckHasFiles(s.Path()) == nil {
+		p.ToSeeAll = "run it under try"
+	}
+	return p
 }
 
-type previewOnStderrKey struct{}
+type noPreviewKey struct{}
 
-// WithPreviewOnStderr returns a context in which Update prints the preview of a dry run on stderr.
-func WithPreviewOnStderr(ctx context.Context) context.Context {
-	return context.WithValue(ctx, previewOnStderrKey{}, true)
+// WithoutPreview returns a context in which Update does not preview a dry run, for a command that has listed the changes.
+func WithoutPreview(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noPreviewKey{}, true)
 }
 
 // Room returns an upper bound on the number of changes that can still be shown.
@@ -164,9 +169,6 @@ func (p *Preview) showWrites(ctx context.Context, store Store, tx engine.Tx, key
 	})
 	if err != nil && ctx.Err() != nil {
 		return err
-	}
-	if ctx.Value(previewOnStderrKey{}) != nil {
-		p.onStderr = true
 	}
 	p.Stop(err)
 	p.Show()

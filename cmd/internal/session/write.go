@@ -101,7 +101,7 @@ func (s *Session) dryRun(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 	defer tx.Rollback()
 	w := WriteResult{Rev: tx.Rev(), Dry: true}
 	preview := s.NewPreview()
-	if preview == nil {
+	if preview == nil || ctx.Value(noPreviewKey{}) != nil {
 		return w, fn(s.guard(ctx, s.Family(tx)))
 	}
 	recorded := recordingTx{Tx: tx, written: map[QueuedKey]bool{}}
