@@ -135,7 +135,7 @@ func identifyWithLog(path string) (d Database, release func()) {
 }
 
 // checkSite returns an error if the wanted data may have been saved from another site than the database's last one. A move looks
-// the same as a fresh test copy until the original saves again, and a lost database could have been either of two twins.
+// the same as a test copy until the original saves again, and a lost database could have been either of two twins.
 func (o *Request) checkSite(d Database, own Series, all []Backup, t timeline) error {
 	own = slices.DeleteFunc(slices.Clone(own), o.isLater)
 	if len(own) == 0 {
@@ -173,6 +173,8 @@ func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 		return false // a copy of an older state
 	case d.isAtSiteOf(last) && b.Provenance.Restored != last.Provenance.Restored && !b.isRestoredFrom(last):
 		return false // the database is still here, and has changes that the restored copy never had
+	case t.isFreshCopy(&b, &last):
+		return false
 	}
 	wasWrittenSince := d.lastUse.After(t.spans[b.site()].first)
 	return !wasWrittenSince || sameDirectory(&d.Backup, &b)
@@ -435,6 +437,9 @@ func warnOfOtherHistory(n *Notices, chosen Backup, all []Backup, o *Request) {
 			return
 		case t.mayBeRolledBack(&b, &chosen):
 			n.warnf(rollbackWarning, b, chosen.Path)
+			return
+		case t.isFreshCopy(&b, &chosen):
+			n.warnf("%s seems to be of a copy; if the database was moved there, restore that file instead", b.Path)
 			return
 		}
 	}

@@ -19,9 +19,10 @@ import (
 // stamp), and the time of the run (RFC 3339). The snapshot's modification time cannot be used for this, because copying
 // the file changes it.
 //
-// The file has two other kinds of line, which older releases preserve and ignore:
+// The file has three other kinds of line, which older releases preserve and ignore:
 //
 //	concurrent SITE SITE   these sites were in use at the same time; pruning may have removed the snapshots that showed it
+//	linked SITE TIME       the first backup of this site was made through a symbolic link, as after a move
 //	warned ID TIME         the last warning that the snapshots of this database pile up
 
 const concurrentWord = "concurrent"
@@ -92,6 +93,18 @@ func (b *Backup) recordedTime(prefix string) time.Time {
 		}
 	}
 	return time.Time{}
+}
+
+func (b *Backup) linkPrefix() string { return "linked " + b.site().String() + " " }
+
+func (b *Backup) isLinked() bool { return !b.recordedTime(b.linkPrefix()).IsZero() }
+
+// recordLink records whether path, by which the database was saved, leads through a symbolic link.
+func (b *Backup) recordLink(path string) error {
+	if resolved, err := filepath.EvalSymlinks(path); err != nil || resolved == filepath.Clean(path) {
+		return err
+	}
+	return b.replaceLine(b.linkPrefix(), b.linkPrefix()+b.Created.UTC().Format(time.RFC3339Nano))
 }
 
 func (b *Backup) warningPrefix() string { return "warned " + b.DatabaseID() + " " }

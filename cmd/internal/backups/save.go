@@ -111,6 +111,11 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	if err := current.recordPairs(r.database.site(), neighbors, all); err != nil {
 		r.notices.warnf("cannot record that another copy of the database also saves to %s: %v", r.Dir, err)
 	}
+	if len(earlier) == 0 && r.countElsewhere(all, earlier) > 0 {
+		if err := current.recordLink(r.Path); err != nil {
+			r.notices.warnf("cannot record in %s that the database may have been moved: %v", r.Dir, err)
+		}
+	}
 	if err := r.prune(current.Path); err != nil {
 		return err
 	}

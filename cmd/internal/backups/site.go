@@ -156,6 +156,17 @@ func (t timeline) isAbandonedTwin(b, last *Backup) bool {
 	return !ended.IsZero() && t.spans[last.site()].last.Sub(ended) > max(waitForTwin, ended.Sub(began))
 }
 
+// isFreshCopy reports whether b is the only backup of a copy, made soon after the last run of the original. The original has
+// hardly had the chance to save again, so its silence does not suggest a move.
+func (t timeline) isFreshCopy(b, last *Backup) bool {
+	if b.DatabaseID() != last.DatabaseID() || sameDirectory(b, last) || b.Provenance.Location == last.Provenance.Location {
+		return false
+	}
+	copied := t.spans[b.site()]
+	delay := copied.last.Sub(t.spans[last.site()].last)
+	return copied.first.Equal(copied.last) && delay > 0 && delay < waitForDirectory && !b.isLinked()
+}
+
 // mayBeRolledBack reports whether b is of the same directory as last, and has another history that ended before the site of
 // last was first used.
 func (t timeline) mayBeRolledBack(b, last *Backup) bool {
