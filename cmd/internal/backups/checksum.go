@@ -130,7 +130,7 @@ func removeChecksum(path string) error {
 	return nil
 }
 
-// Remove removes a snapshot and its checksum file, if it has one. Whoever wrote that file, it can only fail from now on.
+// Remove removes a snapshot and its checksum file, if it has one. That file is useless without the snapshot.
 func Remove(path string) error {
 	if err := os.Remove(path); err != nil {
 		return err
