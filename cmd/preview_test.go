@@ -51,14 +51,14 @@ func deletedLines(first, last int) (lines string) {
 // A preview shows its first screen and counts the rest, in a dry run and before a question. A pipe gets none.
 func TestLongPreviews(t *testing.T) {
 	db, input := numberedDB(t, 20)
-	allDeleted := deletedLines(1, 6) + "… and 14 more to delete (to see all, run it under try)\n"
+	allDeleted := deletedLines(1, 6) + "… and 14 more to delete (LINES=1000 kvsh … shows more)\n"
 	selected := deletedLines(1, 6) + "… and 14 more to delete (to see all, run list with the same selection)\n"
 	imported := deletedLines(2, 7) + "… and 1 more to change, 13 more to delete (to see all, use --dry-run --diff)\n"
 	for line, want := range map[string]string{
 		"del --all --dry-run":                   selected + "20\ndry run: nothing was written\n",
 		"del --all":                             selected + "delete all 20 keys? [y/N] ",
 		"del -n 2 --prefix k: --dry-run":        deletedLines(1, 2) + "2\n",
-		"mv --prefix k: l: --dry-run":           deletedLines(1, 6) + "… and 20 more to add, 14 more to delete (to see all, run it under try)\n20\n",
+		"mv --prefix k: l: --dry-run":           deletedLines(1, 6) + "… and 20 more to add, 14 more to delete (LINES=1000 kvsh … shows more)\n20\n",
 		"edit --prefix k: --dry-run -- echo {}": allDeleted + "dry run",
 		"try --dry-run -- kvsh del -qy --all":   "20\n" + deletedLines(1, 20) + "dry run",
 		"try -- kvsh del -qy --all":             "20\n" + deletedLines(1, 20) + "apply 20 changes? [y/N] ",
@@ -78,12 +78,24 @@ func TestLongPreviews(t *testing.T) {
 	}
 }
 
+func TestLinesLengthensPreview(t *testing.T) {
+	db, _ := numberedDB(t, 20)
+	var screen bytes.Buffer
+	Run(t.Context(), []string{db, "--no-color", "del", "--all", "--dry-run"}, terminal.Streams{
+		In: strings.NewReader(""), Out: &screen, Err: &screen, LookupEnv: variables(map[string]string{"LINES": "1000"}),
+		InTerminal: true, OutTerminal: true, Width: func() int { return 80 }, Height: func() int { return 12 },
+	})
+	if want := deletedLines(1, 20) + "20\ndry run"; !strings.HasPrefix(screen.String(), want) {
+		t.Errorf("the preview is\n%s\nwant it to begin with\n%s", &screen, want)
+	}
+}
+
 // A move that is too large for a transaction has the same preview as a small one.
 func TestPreviewOfBulkMove(t *testing.T) {
 	db, _ := numberedDB(t, maxTransferWrites/2+1)
 	for to, want := range map[string]string{
-		"l:":  deletedLines(1, 6) + "… and 50,001 more to add, 49,995 more to delete (to see all, run it under try)\n",
-		"j:":  strings.ReplaceAll(deletedLines(1, 6), "- k", "+ j") + "… and 49,995 more to add, 50,001 more to delete (to see all, run it under try)\n",
+		"l:":  deletedLines(1, 6) + "… and 50,001 more to add, 49,995 more to delete (LINES=1000 kvsh … shows more)\n",
+		"j:":  strings.ReplaceAll(deletedLines(1, 6), "- k", "+ j") + "… and 49,995 more to add, 50,001 more to delete (LINES=1000 kvsh … shows more)\n",
 		"k:0": "+ k:0000001 v\n",
 	} {
 		if got := smallScreen(t, "", db, "mv", "--dry-run", "--prefix", "k:", to); !strings.HasPrefix(got, want) {

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
@@ -58,12 +58,9 @@ func (s *Session) previewIfWatched() *Preview {
 	if !notice.LevelTip.Reaches(s.audience()) {
 		return nil
 	}
-	room := max(s.ScreenHeight()-linesAroundPreview, minPreviewLines)
-	p := &Preview{s: s, options: s.Options(), onStderr: !s.ForPeople(), room: room}
-	if dbpath.CheckHasFiles(s.Path()) == nil {
-		p.ToSeeAll = "run it under try"
-	}
-	return p
+	height, _ := strconv.Atoi(s.Getenv("LINES")) // 0 unless it is a number
+	room := max(max(height, s.ScreenHeight())-linesAroundPreview, minPreviewLines)
+	return &Preview{s: s, options: s.Options(), onStderr: !s.ForPeople(), room: room}
 }
 
 type noPreviewKey struct{}
@@ -151,6 +148,8 @@ func (p *Preview) Show() {
 		p.s.Note("cannot show all changes: " + exit.Message(p.stopped))
 	case len(rest) > 0 && p.ToSeeAll != "":
 		p.s.Note("… and " + strings.Join(rest, ", ") + " (to see all, " + p.ToSeeAll + ")")
+	case len(rest) > 0 && p.s.Origin != FromShell:
+		p.s.Note("… and " + strings.Join(rest, ", ") + " (LINES=1000 kvsh … shows more)")
 	case len(rest) > 0:
 		p.s.Note("… and " + strings.Join(rest, ", "))
 	case len(p.lines) == 0:
