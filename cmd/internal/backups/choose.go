@@ -439,7 +439,7 @@ func warnOfOtherHistory(n *Notices, chosen Backup, all []Backup, o *Request) {
 			n.warnf(rollbackWarning, b, chosen.Path)
 			return
 		case t.isFreshCopy(&b, &chosen):
-			n.warnf("%s seems to be of a copy; if the database was moved there, restore that file instead", b.Path)
+			n.warnf("%s seems to be of a copy; if the database was moved there, restore that file with --replace", b.Path)
 			return
 		}
 	}

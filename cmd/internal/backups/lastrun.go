@@ -22,7 +22,7 @@ import (
 // The file has three other kinds of line, which older releases preserve and ignore:
 //
 //	concurrent SITE SITE   these sites were in use at the same time; pruning may have removed the snapshots that showed it
-//	linked SITE TIME       the first backup of this site was made through a symbolic link, as after a move
+//	settled SITE TIME      this site has saved more than once, or through a symbolic link, so it is no fresh copy
 //	warned ID TIME         the last warning that the snapshots of this database pile up
 
 const concurrentWord = "concurrent"
@@ -95,16 +95,15 @@ func (b *Backup) recordedTime(prefix string) time.Time {
 	return time.Time{}
 }
 
-func (b *Backup) linkPrefix() string { return "linked " + b.site().String() + " " }
+func (b *Backup) settledPrefix() string { return "settled " + b.site().String() + " " }
 
-func (b *Backup) isLinked() bool { return !b.recordedTime(b.linkPrefix()).IsZero() }
+func (b *Backup) isSettled() bool { return !b.recordedTime(b.settledPrefix()).IsZero() }
 
-// recordLink records whether path, by which the database was saved, leads through a symbolic link.
-func (b *Backup) recordLink(path string) error {
-	if resolved, err := filepath.EvalSymlinks(path); err != nil || resolved == filepath.Clean(path) {
-		return err
+func (b *Backup) recordSettled() error {
+	if b.isSettled() {
+		return nil
 	}
-	return b.replaceLine(b.linkPrefix(), b.linkPrefix()+b.Created.UTC().Format(time.RFC3339Nano))
+	return b.replaceLine(b.settledPrefix(), b.settledPrefix()+b.Created.UTC().Format(time.RFC3339Nano))
 }
 
 func (b *Backup) warningPrefix() string { return "warned " + b.DatabaseID() + " " }

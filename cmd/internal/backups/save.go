@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -111,8 +112,8 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	if err := current.recordPairs(r.database.site(), neighbors, all); err != nil {
 		r.notices.warnf("cannot record that another copy of the database also saves to %s: %v", r.Dir, err)
 	}
-	if len(earlier) == 0 && r.countElsewhere(all, earlier) > 0 {
-		if err := current.recordLink(r.Path); err != nil {
+	if r.mayHaveMoved(all, earlier) {
+		if err := current.recordSettled(); err != nil {
 			r.notices.warnf("cannot record in %s that the database may have been moved: %v", r.Dir, err)
 		}
 	}
@@ -136,6 +137,14 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 		noteEncryptionChange(&r.notices, current, earlier)
 	}
 	return diverged
+}
+
+// mayHaveMoved reports whether the database looks more like the successor of one in another directory than like a fresh copy.
+func (r *run) mayHaveMoved(all []Backup, earlier Series) bool {
+	info, err := os.Lstat(filepath.Clean(r.Path))
+	isLink := err == nil && info.Mode()&os.ModeSymlink != 0
+	isElsewhere := func(b Backup) bool { return b.DatabaseID() == r.database.DatabaseID() && !earlier.has(&b) }
+	return (isLink || len(earlier) > 0) && slices.ContainsFunc(all, isElsewhere)
 }
 
 // countElsewhere returns how many of the snapshots are of a copy of the database, or from before it was moved.

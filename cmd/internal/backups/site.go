@@ -164,7 +164,7 @@ func (t timeline) isFreshCopy(b, last *Backup) bool {
 	}
 	copied := t.spans[b.site()]
 	delay := copied.last.Sub(t.spans[last.site()].last)
-	return copied.first.Equal(copied.last) && delay > 0 && delay < waitForDirectory && !b.isLinked()
+	return copied.first.Equal(copied.last) && delay > 0 && delay < waitForDirectory && !b.isSettled()
 }
 
 // mayBeRolledBack reports whether b is of the same directory as last, and has another history that ended before the site of
