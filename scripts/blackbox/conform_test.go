@@ -74,8 +74,8 @@ func compact(ctx context.Context, db *local.DB, _ string) error {
 var conformSteps = []conformStep{
 	{name: "create", args: []string{"set", "a", "1"}, same: setOne("a", "1")},
 	{name: "set", args: []string{"set", "a", "2"}, same: setOne("a", "2")},
-	// The read keeps the two writes from sharing a commit, which depends on timing.
-	{name: "set again in one process", args: []string{"-c", "set a 3; exists a; set b 4"}, same: func(ctx context.Context, db *local.DB, dir string) error {
+	// count keeps the two writes from sharing a commit, which depends on timing.
+	{name: "set again in one process", args: []string{"-c", "set a 3; count; set b 4"}, same: func(ctx context.Context, db *local.DB, dir string) error {
 		return errors.Join(setOne("a", "3")(ctx, db, dir), setOne("b", "4")(ctx, db, dir))
 	}},
 	{name: "a transaction that rotates the log", args: []string{"set", "-i", "large"}, stdin: largeValue, same: setOne("large", largeValue())},
