@@ -36,9 +36,10 @@ func newRekey(s *session.Session) *cobra.Command {
 	var newKey bool
 	c := &cobra.Command{
 		Short: "Encrypt all secrets with a new key",
-		Long: `Encrypts the secrets of all column families with the first key in your identity
-file, and keeps their TTLs. --new-key first adds a new key at the top of that
-file. The old keys stay below it, because older backups still need them.
+		Long: `Encrypts the secrets of all column families with your current key, and keeps
+their TTLs. That is the first key in your identity file that is not marked as
+replaced. --new-key first adds a new key, and marks all the others. They stay in
+the file, because older backups still need them.
 
 Sync first: rekey writes every secret again, so the next sync would overwrite a
 token that you have changed in another copy.
@@ -83,10 +84,10 @@ func rekey(ctx context.Context, s *session.Session, newKey bool) error {
 	case s.Settings.DryRun && newKey:
 		s.Note("dry run: would add a new key, and encrypt " + what + " with it")
 	case s.Settings.DryRun:
-		s.Note("dry run: would encrypt " + what + " with your first key")
+		s.Note("dry run: would encrypt " + what + " with your current key")
 	case len(work.keys) == 0 && !newKey:
 		if work.count.undecryptable == 0 {
-			s.Note("nothing to do: the secrets already use your first key; only --new-key replaces that key")
+			s.Note("nothing to do: the secrets already use your current key; only --new-key replaces that key")
 		}
 	default:
 		if err := work.run(ctx, s, newKey); err != nil {

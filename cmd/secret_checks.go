@@ -80,7 +80,7 @@ func noteSecretCount(ctx context.Context, s *session.Session, path string) {
 	case err != nil, count.total == 0:
 	case count.undecryptable == 0 && s.WritesRecords() && !s.ErrTerminal: // cron would mail the good news
 	case count.undecryptable == 0 && count.underOldKey > 0 && !dbpath.IsSnapshot(path):
-		s.Note(fmt.Sprintf("%s has %s, but %d only with an older key; rekey encrypts them with the first key", path, &count, count.underOldKey))
+		s.Note(fmt.Sprintf("%s has %s, but %d only with an older key; rekey encrypts them with the current key", path, &count, count.underOldKey))
 	case count.undecryptable == 0:
 		s.Note(path + " has " + count.String())
 	default:
@@ -158,4 +158,12 @@ func checkOwnKey(ctx context.Context, s *session.Session, dir string) error {
 		s.Warn("your key cannot decrypt the previous snapshot, " + previous.Path + "; if the key is new, back it up")
 	}
 	return nil
+}
+
+// warnIfReplaced warns if a backup job still names a public key that rekey --new-key has replaced.
+func warnIfReplaced(s *session.Session, recipients backups.Recipients) {
+	source, err := s.Keys.Source()
+	if err == nil && slices.ContainsFunc(recipients, source.HasReplaced) {
+		s.Warn("--encrypt-to names a key that rekey --new-key has replaced; use the new public key, or " + backups.OwnKey)
+	}
 }

@@ -27,6 +27,9 @@ const (
 // ErrNoIdentity means that the identity file does not exist.
 var ErrNoIdentity = errors.New("no identity")
 
+// ErrKeyInVariable means that one of the two variables holds a private key.
+var ErrKeyInVariable = errors.New(FileVariable + " must name a file, and " + CommandVariable + " a command; neither can hold the key itself")
+
 // A Source says where the user's age identities (private keys) are. Exactly one of its fields is set.
 type Source struct {
 	File    string // in the format of age-keygen
@@ -41,7 +44,7 @@ func Locate(getenv func(string) string, configDir string) (Source, error) {
 	case file != "" && command != "":
 		return Source{}, fmt.Errorf("both %s and %s are set; unset one of them", FileVariable, CommandVariable)
 	case matches(privateKey, file), matches(`(?m:^)\s*`+privateKey, command): // later messages would quote it
-		return Source{}, fmt.Errorf("%s must name a file, and %s a command; neither can hold the key itself", FileVariable, CommandVariable)
+		return Source{}, ErrKeyInVariable
 	case command != "":
 		return Source{Command: command}, nil
 	case file != "":
@@ -80,8 +83,9 @@ func (s Source) String() string {
 	return s.File
 }
 
-// Load returns at least one identity, or an error that names the source. If the file does not exist, the error is
-// ErrNoIdentity. A command writes its prompts and errors to stderr.
+// Load returns at least one identity, or an error that names the source. The first identity is for encrypting, so the keys
+// that AddKey has replaced come last. If the file does not exist, the error is ErrNoIdentity. A command writes its prompts and
+// errors to stderr.
 func (s Source) Load(ctx context.Context, stderr io.Writer) ([]age.Identity, error) {
 	if s.Command != "" {
 		return s.run(ctx, stderr)
@@ -114,23 +118,26 @@ func (s Source) run(ctx context.Context, stderr io.Writer) ([]age.Identity, erro
 }
 
 func (s Source) parse(r io.Reader) ([]age.Identity, error) {
-	identities, err := age.ParseIdentities(r)
+	var text strings.Builder
+	identities, err := age.ParseIdentities(io.TeeReader(r, &text))
 	if _, isReadError := errors.AsType[*fs.PathError](err); isReadError {
 		return nil, fmt.Errorf("cannot read the identity: %v", err)
 	}
 	if err != nil { // the errors of age can quote the line
 		return nil, fmt.Errorf("%s is not an age identity (AGE-SECRET-KEY-1…)", s)
 	}
-	return identities, nil
+	return demoteReplaced(identities, replacedKeys(text.String())), nil
 }
 
-// Recipient returns the public key of an identity that Load returned.
+// Recipient returns the public key of an identity that Load returned. It fails for the first one if all have been replaced.
 func Recipient(identity age.Identity) (age.Recipient, error) {
 	switch identity := identity.(type) {
 	case *age.X25519Identity:
 		return identity.Recipient(), nil
 	case *age.HybridIdentity:
 		return identity.Recipient(), nil
+	case decryptOnly:
+		return nil, errAllReplaced
 	}
 	return nil, fmt.Errorf("cannot encrypt to an identity of type %T", identity)
 }
@@ -161,7 +168,8 @@ func keyText(private, public fmt.Stringer) string {
 var ErrNotAFile = errors.New("the identity is not in a regular file, so kvsh cannot add a key to it")
 
 // AddKey puts a new key at the top of s.File, where it becomes the key for encrypting, and makes the change durable. The
-// other keys stay, because backups and other databases still need them. The new key is post-quantum if the first one was.
+// other keys stay, because backups and other databases still need them, and comments mark them as replaced. The new key is
+// post-quantum if the first one was.
 func (s Source) AddKey() error {
 	if info, err := os.Stat(s.File); err != nil || !info.Mode().IsRegular() {
 		return ErrNotAFile
@@ -194,7 +202,7 @@ func (s Source) prependKey() error {
 	if err != nil {
 		return err
 	}
-	key, err := generateLike(identities[0])
+	key, err := generateLike(unwrap(identities[0]))
 	if err != nil {
 		return err
 	}
@@ -203,7 +211,7 @@ func (s Source) prependKey() error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	if err := writeAndClose(f, key+"\n"+string(old)); err != nil {
+	if err := writeAndClose(f, key+replacedText(identities)+"\n"+string(old)); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), name); err != nil {

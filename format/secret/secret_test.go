@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"kvsh/scripts/search"
 
 	"filippo.io/age"
 )
@@ -133,6 +137,49 @@ func TestAddKeyKeepsEveryKey(t *testing.T) {
 		if !ok || (hybrid.String() == first.String()) != (i == added) {
 			t.Errorf("key %d is a %T, want post-quantum keys with the old one last", i, identity)
 		}
+	}
+}
+
+// However the lines of an old and a new identity file are mixed, the first identity is the newest, and all keys are loaded.
+func TestReplacedKeyIsNeverFirst(t *testing.T) {
+	source := Source{File: filepath.Join(t.TempDir(), "identity")}
+	read := func() []string {
+		text, err := os.ReadFile(source.File)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Split(string(text), "\n")
+	}
+	load := func(lines []string) []age.Identity {
+		if err := os.WriteFile(source.File, []byte(strings.Join(lines, "\r\n")), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		identities, err := source.Load(t.Context(), io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return identities
+	}
+	if _, err := source.Create(); err != nil {
+		t.Fatal(err)
+	}
+	oldest := read()
+	if err := errors.Join(source.AddKey(), source.AddKey()); err != nil {
+		t.Fatal(err)
+	}
+	lines := read()
+	newest := lines[2]
+	lines = append(lines, oldest...)
+	r := search.Rand(t)
+	for range 50 {
+		r.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
+		if got := load(lines); len(got) != 4 || fmt.Sprint(got[0]) != newest {
+			t.Fatalf("Load(%q) = %v, want 4 keys, and %s first", lines, got, newest)
+		}
+	}
+	withoutNewest := load(slices.DeleteFunc(lines, func(line string) bool { return line == newest }))
+	if _, err := Recipient(withoutNewest[0]); !errors.Is(err, errAllReplaced) {
+		t.Errorf("Recipient of a replaced key = %v, want %v", err, errAllReplaced)
 	}
 }
 

@@ -84,6 +84,8 @@ func secretHint(err error) string {
 		return "set --secret and import --secret encrypt the new value; to store plain text, delete the key first"
 	case errors.Is(err, secret.ErrNoIdentity):
 		return IdentityHint
+	case errors.Is(err, secret.ErrKeyInVariable):
+		return "put the key in another variable, such as AGE_KEY, and set only " + secret.CommandVariable + "='printenv AGE_KEY'"
 	case errors.Is(err, secret.ErrWrongIdentity):
 		return "set " + secret.FileVariable + " to the identity file with which it was stored"
 	case errors.Is(err, secret.ErrDamaged):

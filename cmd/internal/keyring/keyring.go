@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 
 	"kvsh/cmd/internal/backups"
@@ -16,10 +17,13 @@ import (
 )
 
 // A Keyring loads the user's identities when they are first needed. It reads them only once, because they may come from a pipe,
-// or from a command that asks for a password.
+// or from a command that asks for a password. A regular file is read again if it has changed, so that an open shell stops
+// using a key that another process has replaced.
 type Keyring struct {
 	terminal   *terminal.Terminal
 	identities []age.Identity // nil until they have been read
+	path       string         // the file that they came from, or ""
+	file       os.FileInfo    // its state at that time, or nil if it is not a regular file
 }
 
 // New returns a Keyring that finds the identities through the environment of t.
@@ -32,13 +36,14 @@ func (k *Keyring) Source() (secret.Source, error) {
 
 // Identities returns the user's age identities. If the identity file does not exist, the error is secret.ErrNoIdentity.
 func (k *Keyring) Identities(ctx context.Context) ([]age.Identity, error) {
-	if k.identities != nil {
+	if k.identities != nil && !hasChanged(k.file, statRegular(k.path)) {
 		return k.identities, nil
 	}
 	source, err := k.Source()
 	if err != nil {
 		return nil, err
 	}
+	k.path, k.file = source.File, statRegular(source.File)
 	if source.Command != "" { // it may prompt
 		if err := k.terminal.FlushOutput(); err != nil {
 			return nil, err
@@ -46,6 +51,23 @@ func (k *Keyring) Identities(ctx context.Context) ([]age.Identity, error) {
 	}
 	k.identities, err = source.Load(ctx, k.terminal.Err)
 	return k.identities, err
+}
+
+// statRegular describes the named file. It returns nil unless that is a regular file.
+func statRegular(name string) os.FileInfo {
+	info, err := os.Stat(name)
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	return info
+}
+
+// hasChanged reports whether a file was replaced or rewritten between two calls of statRegular.
+func hasChanged(before, now os.FileInfo) bool {
+	if before == nil || now == nil {
+		return false
+	}
+	return !os.SameFile(before, now) || !before.ModTime().Equal(now.ModTime()) || before.Size() != now.Size()
 }
 
 // AtHand returns the identities if they are available without starting a password manager, and otherwise nil.

@@ -1,0 +1,82 @@
+package secret
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+)
+
+// replacedPrefix begins a line of an identity file that names the public key of a replaced key. For age, the line is a comment.
+// It counts wherever it stands, so the files of two machines can be joined in either order.
+const replacedPrefix = "# replaced: "
+
+var errAllReplaced = errors.New("every key in the identity has been replaced; add the new key to it, or run rekey --new-key")
+
+// A decryptOnly stands in for the first identity if all have been replaced. Recipient refuses it.
+type decryptOnly struct{ age.Identity }
+
+// HasReplaced reports whether s.File marks a public key as replaced. It reads only a regular file, never a pipe or a command.
+func (s Source) HasReplaced(recipient age.Recipient) bool {
+	if info, err := os.Stat(s.File); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	text, err := os.ReadFile(s.File)
+	return err == nil && replacedKeys(string(text))[fmt.Sprint(recipient)]
+}
+
+// replacedKeys returns the public keys that the text of an identity file marks as replaced.
+func replacedKeys(text string) map[string]bool {
+	keys := make(map[string]bool)
+	for line := range strings.Lines(text) {
+		if key, ok := strings.CutPrefix(line, replacedPrefix); ok {
+			keys[strings.TrimSpace(key)] = true
+		}
+	}
+	return keys
+}
+
+// demoteReplaced moves the identities whose public keys were replaced behind the others.
+func demoteReplaced(identities []age.Identity, isReplaced map[string]bool) []age.Identity {
+	var current, replaced []age.Identity
+	for _, identity := range identities {
+		if isReplaced[publicKey(identity)] {
+			replaced = append(replaced, identity)
+		} else {
+			current = append(current, identity)
+		}
+	}
+	if len(current) == 0 {
+		replaced[0] = decryptOnly{replaced[0]}
+	}
+	return append(current, replaced...)
+}
+
+// replacedText returns the lines that mark all the identities as replaced. If a file has leaked, all its keys have.
+func replacedText(identities []age.Identity) string {
+	var lines []string
+	for _, identity := range identities {
+		line := replacedPrefix + publicKey(identity) + "\n"
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "")
+}
+
+// publicKey returns the public key of an identity that Load returned, as age-keygen prints it.
+func publicKey(identity age.Identity) string {
+	recipient, _ := Recipient(unwrap(identity)) // Load returns no type that Recipient does not know
+	return fmt.Sprint(recipient)
+}
+
+// unwrap returns an identity as age has parsed it.
+func unwrap(identity age.Identity) age.Identity {
+	if wrapped, ok := identity.(decryptOnly); ok {
+		return wrapped.Identity
+	}
+	return identity
+}
