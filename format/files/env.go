@@ -19,13 +19,19 @@ import (
 // An unquoted value that sh would not read as one word, such as two words or it's, is taken literally up to a comment,
 // as dotenv libraries do. The same applies to JSON and Windows paths, which sh would mangle. sh and dotenv disagree
 // about \n inside double quotes, so the user must choose its meaning. Importer.Reading says how many settings sh would read
-// differently.
+// differently, and Importer.Warnings names those that have lost characters which dotenv would keep.
 type envReader struct {
 	*Importer
 	variables          int64 // values with a $ that sh would expand
 	differsFromSh      int64 // settings that sh would read differently for another reason
 	firstDifferingLine int64 // the line number of the first such setting
+
+	stripped int64    // settings that have lost quotes or backslashes which dotenv would keep
+	examples []string // the names of the first few
 }
+
+// maxExamples is how many settings a warning names.
+const maxExamples = 10
 
 // bareExport matches a line such as "export NAME", which assigns no value.
 var bareExport = lazyRegexp(`^export([ \t]+[A-Za-z_]\w*)+([ \t]+#.*)?$`)
@@ -68,6 +74,7 @@ func (m *envReader) read() error {
 		case len(line) == 0 && !ended:
 			m.assumeCounted(m.variables, "value", "with a $ not expanded")
 			m.guessCounted(m.differsFromSh, "setting", fmt.Sprintf("taken literally, unlike sh (first in line %d)", m.firstDifferingLine))
+			m.warnOfStripped()
 			return nil
 		}
 		n := len(line)
@@ -124,7 +131,7 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	case !isQuoted && (w.fault != "" || w.hasQuotedLines || m.Quotes != "none" && (w.escapesLetter || json.Valid(plain))):
 		value, n = plain, len(line)
 		isAsSh = isAsSh && w.fault == "" && bytes.Equal(plain, w.shell)
-		w.hasVariable = bytes.IndexByte(plain, '$') >= 0
+		w.hasVariable, w.hasInnerQuotes = bytes.IndexByte(plain, '$') >= 0, false
 	case w.fault != "":
 		return 0, m.errorAt(start+w.faultAt, w.fault)
 	case m.Quotes == "none" || bytes.Equal(w.shell, w.dotenv):
@@ -138,11 +145,30 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	if w.hasVariable {
 		m.variables++
 	}
+	isStripped := w.hasInnerQuotes || !isQuoted && !bytes.Equal(value, plain)
+	if isStripped && m.Quotes != "none" {
+		m.stripped++
+		if len(m.examples) < maxExamples {
+			m.examples = append(m.examples, string(key))
+		}
+	}
 	if !isAsSh {
 		m.differsFromSh++
 		m.firstDifferingLine = cmp.Or(m.firstDifferingLine, m.lineNumber())
 	}
 	return n, m.emit(0, Record{Key: key, Value: value})
+}
+
+// warnOfStripped names the settings that sh and dotenv read differently. It never shows a value, which may be a password.
+func (m *envReader) warnOfStripped() {
+	if m.stripped == 0 {
+		return
+	}
+	names := strings.Join(m.examples, ", ")
+	if more := m.stripped - int64(len(m.examples)); more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	m.warn("quotes or backslashes were removed from the value of " + names + ", as in sh; dotenv libraries keep them")
 }
 
 // A shellWord is the value of an assignment after quote removal.
@@ -159,7 +185,13 @@ type shellWord struct {
 	hasVariable    bool // sh would expand a $
 	isExpanded     bool // sh would expand a ~, or run a command in backquotes
 	hasQuotedLines bool // quotes span several lines
+	hasInnerQuotes bool // the word has quotes where a program that writes for sh would not put them, as in 'a'b'c' or 'a''b'
 	escapesLetter  bool // an unquoted backslash precedes a character that needs no escaping
+}
+
+// continuesWord reports whether the text after a closing quote goes on with plain text, or with the same quote.
+func continuesWord(rest []byte, quote byte) bool {
+	return len(rest) > 0 && (rest[0] == quote || strings.IndexByte(" \t\r\n\\\"'", rest[0]) < 0)
 }
 
 // splitWord parses the word at the start of text, and any comment after it.
@@ -171,6 +203,7 @@ func splitWord(text []byte) (w shellWord) {
 		switch c := text[i]; {
 		case quote != 0 && c == quote:
 			quote = 0
+			w.hasInnerQuotes = w.hasInnerQuotes || continuesWord(text[i+1:], c)
 		case quote == 0 && (c == '"' || c == '\''):
 			quote, w.faultAt = c, i
 		case c != '\\' || quote == '\'' || i+1 == len(text) || text[i+1] == '\r':

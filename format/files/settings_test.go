@@ -95,6 +95,31 @@ func TestEnvWarnsUnlikeSh(t *testing.T) {
 	}
 }
 
+// A value that loses characters which dotenv would keep gets a warning with its name. The quoting that programs write for sh gets none.
+func TestEnvWarnsUnlikeDotenv(t *testing.T) {
+	for value, warns := range map[string]bool{
+		`k9'x2'Lm`: true, `k9"x2"Lm`: true, `k9'x2'`: true, `'k9'x2'Lm'`: true, `"k9""x2"`: true, `k9\$x2`: true,
+		`k9`: false, `'k9 x2' # it's`: false, `"k9'x2'Lm"`: false, `k9'x2`: false, `'k9'\''x2'`: false, `'k9'"'"'x2'`: false,
+		`{"k9":"x2"}`: false, `k9 "x2"s`: false, `""`: false, "'k9'\r": false,
+	} {
+		for _, quotes := range []string{"", "none"} {
+			m, err := NewImporter(strings.NewReader("FIRST=1\nPW="+value+"\n"), ImportOptions{Format: Env, Quotes: quotes})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, err := range m.Records() {
+				if err != nil {
+					t.Errorf("import of %s = %v", value, err)
+				}
+			}
+			got, want := strings.Join(m.Warnings, "\n"), warns && quotes == ""
+			if strings.Contains(got, "value of PW,") != want || strings.Contains(got, "k9") {
+				t.Errorf("import of %s with Quotes %q warns %q, want a warning without the value: %v", value, quotes, got, want)
+			}
+		}
+	}
+}
+
 // The error of an ambiguous escape names the one that the value has.
 func TestEnvNamesTheEscape(t *testing.T) {
 	for _, escape := range []string{`\n`, `\r`, `\t`} {
