@@ -1,0 +1,72 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/times"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/format/secret"
+)
+
+// maxEnvHintKeys limits the keys in the command that withGetEnvHint prints.
+const maxEnvHintKeys = 1000
+
+// withPlainEnvHint adds a hint to the error of a listing in the env format that has met a secret.
+func withPlainEnvHint(ctx context.Context, s *session.Session, sel *query.Selector, err error) error {
+	if !errors.Is(err, secret.ErrSecret) {
+		return err
+	}
+	return withGetEnvHint(ctx, s, sel, "to print the variables in plain text", err)
+}
+
+// withEnvGlobHint adds a hint to the error of get -m env with a glob. The usual hint, list -v, would not decrypt secrets.
+func withEnvGlobHint(ctx context.Context, s *session.Session, keys []string, at times.Moment, err error) error {
+	isGlob := len(keys) == 1 && strings.ContainsAny(keys[0], "*?[")
+	if !isGlob || !errors.Is(err, engine.ErrNotFound) || !s.Options().IsShScript() {
+		return err
+	}
+	return withGetEnvHint(ctx, s, &query.Selector{Pattern: keys[0], At: at}, "get takes exact keys", err)
+}
+
+// withGetEnvHint suggests the get command that prints the selected keys as variables. There is no such command if a key
+// is not the name of a variable.
+func withGetEnvHint(ctx context.Context, s *session.Session, sel *query.Selector, text string, err error) error {
+	keys := selectedVariables(ctx, s, sel)
+	if len(keys) == 0 || !sel.At.IsNow() {
+		return err
+	}
+	words := []string{"get", "-m", "env"}
+	if s.Settings.Family != "" {
+		words = append(words, "--cf", s.Settings.Family)
+	}
+	return &exit.Error{Err: err, Hint: notice.Hint(text, append(words, keys...)...)}
+}
+
+// selectedVariables returns the keys that sel selects, or nil unless there are only a few, and all are names of variables.
+func selectedVariables(ctx context.Context, s *session.Session, sel *query.Selector) (keys []string) {
+	r, err := sel.Resolve(ctx)
+	if err != nil {
+		return nil
+	}
+	err = s.View(ctx, func(tx engine.Tx) error {
+		keys = nil
+		return query.Each(ctx, s, sel.Filter(ctx, tx), r, query.EntryJob(func(e *engine.Entry) error {
+			if !format.IsEnvName(e.Key) || len(keys) == maxEnvHintKeys {
+				return format.ErrEnvName
+			}
+			keys = append(keys, strings.Clone(e.Key))
+			return nil
+		}))
+	})
+	if err != nil {
+		return nil
+	}
+	return keys
+}
