@@ -47,9 +47,10 @@ func (n *note) isLive(now int64) bool {
 // hasEnded reports whether the note describes a tombstone, or a value that has expired at now.
 func (n *note) hasEnded(now int64) bool { return n.stamp != 0 && !n.isLive(now) }
 
-// lacksValue reports whether the files of the store hold no value for the write that the note describes.
+// lacksValue reports whether the files of the store hold no value for the write that the note describes. After a restore,
+// the note of a tombstone can point to the revision of an expired value.
 func (n *note) lacksValue(latest *latestWrite) bool {
-	return latest.rev == 0 || latest.deleted || latest.rev != n.rev
+	return n.deleted || latest.rev == 0 || latest.deleted || latest.rev != n.rev
 }
 
 // A latestWrite is the newest write of a key in the files of a store. If the files have none, rev is 0.
