@@ -73,7 +73,7 @@ func Newest(dir string, o *Request) (Backup, error) {
 	return o.choose(all, dir)
 }
 
-// choose returns the snapshot to restore among those of a directory.
+// choose returns which of a directory's snapshots to restore.
 func (o *Request) choose(all []Backup, dir string) (Backup, error) {
 	candidates, doubt := o.candidates(all)
 	newest, err := newestOf(candidates, dir, o)

@@ -24,7 +24,7 @@ type Sorted struct {
 	sorter *table.Sorter
 }
 
-// Sort reads all the writes, which are those of in.Writes, possibly with encrypted values. It keeps what does not fit in memory
+// Sort reads all the writes. They come from in.Writes, possibly with encrypted values. It keeps what does not fit in memory
 // in temporary files in dir. With Options.Delete, it refuses an input that may be incomplete. The caller must close the result.
 func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error], dir string) (*Sorted, error) {
 	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory)}
