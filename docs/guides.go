@@ -63,6 +63,21 @@ func (t Topic) Anchors() []string {
 	return anchors
 }
 
+// Titled returns the guide or section whose heading is title, ignoring case, punctuation and plural endings. Of several, it
+// returns the first, because the index lists the guides for new users first.
+func Titled(title string) (Topic, bool) {
+	wanted := searchWords(title)
+	for _, guide := range Guides() {
+		blocks := readPage(guide.page)
+		i := slices.IndexFunc(blocks, func(b Block) bool { return b.Kind == Heading && slices.Equal(searchWords(b.Text), wanted) })
+		if i >= 0 {
+			guide.heading, guide.body = blocks[i], sectionBody(blocks[i:])
+			return guide, true
+		}
+	}
+	return Topic{}, false
+}
+
 // A Match is a section of a guide that mentions a phrase.
 type Match struct {
 	Guide  string

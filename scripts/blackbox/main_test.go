@@ -147,14 +147,14 @@ func finish(t *testing.T, c *exec.Cmd, stdin string) result {
 // advice is a command that a message tells the user of.
 var advice = regexp.MustCompile(`"kvsh (?:-\S+ \S+ )*([a-z]+)`)
 
-var known sync.Map // command to whether help knows it
+var known sync.Map // command to whether the program knows it
 
 // isCommand reports whether the program has a command.
 func isCommand(name string) bool {
 	if is, ok := known.Load(name); ok {
 		return is.(bool)
 	}
-	is := exec.Command(program, "help", name).Run() == nil
+	is := exec.Command(program, name, "--help").Run() == nil
 	known.Store(name, is)
 	return is
 }
