@@ -78,7 +78,8 @@ func TestShellHintsAtWhatWasMeant(t *testing.T) {
 	do(t, term, "echo a > f", toSh+`"!echo"`)
 	do(t, term, `kvsh -c "get a"`, toSh+`"!kvsh"`)
 	do(t, term, "kvsh set a -c", "OK rev 1")
-	do(t, term, "DECR c", `hint: did you mean "incr KEY -1"?`)
+	do(t, term, "DECR c", "      incr c -1")
+	do(t, term, "SET color #ff8800", `      set color "#ff8800"`)
 	for _, n := range "0123456789" {
 		term.Finish(strings.ReplaceAll("mset a/x# 1 a/y# 1 car:# 1\r", "#", string(n)))
 	}

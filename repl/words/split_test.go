@@ -102,15 +102,30 @@ func TestSplitStrayQuotes(t *testing.T) {
 		{`del -M don't a`, 10, ""},
 		{`get it's; a`, 6, `get "it's"; a`},
 		{`del --prefix='a b' -y`, 13, `del '--prefix=a b' -y`},
-		{"a\nset j {a: \"x  y\"} # b\nc", 12, `set j '{a: "x  y"}' # b`},
-		{`set j {'a': 1}`, 7, `set j "{'a': 1}"`},
-		{`set j {"a":1}"b"`, 7, `set j '{"a":1}"b"'`},
-		{`set j {"a":1`, 7, `set j '{"a":1'`},
 	} {
 		got, err := Split(nil, c.src, ScriptGrammar)
 		var syntax *SyntaxError
 		if !errors.As(err, &syntax) || syntax.Offset != c.offset || syntax.Fixed != c.fixed || syntax.Open {
 			t.Errorf("Split(%q) = %q, %#v, want offset %d and the line %q", c.src, texts(got), err, c.offset, c.fixed)
+		}
+	}
+}
+
+// Broken JSON is reported at its mistake, and without a corrected line, which would store it as text.
+func TestSplitBrokenJSON(t *testing.T) {
+	for src, offset := range map[string]int{
+		"a\nset j {a: \"x  y\"} # b\nc": 9,
+		`set j {'a': 1}`:                7,
+		`set j {"a":1,}`:                13,
+		`set j ["a" "b"]`:               11,
+		`set j {"a":1}"b"`:              13,
+		`set j {"a":1`:                  6,
+		"set j {\"a\":1\nget j":         13,
+	} {
+		_, err := Split(nil, src, ScriptGrammar)
+		var syntax *SyntaxError
+		if !errors.As(err, &syntax) || syntax.Offset != offset || syntax.Fixed != "" || !strings.HasPrefix(syntax.Reason, "invalid JSON: ") {
+			t.Errorf("Split(%q) = %#v, want invalid JSON at offset %d", src, err, offset)
 		}
 	}
 }

@@ -48,16 +48,24 @@ func Translate(root *cobra.Command, typed []string, isCommand func(word string) 
 		return line
 	}
 	word, lower := line[0], strings.ToLower(line[0])
-	meant := lookUp(translations, word)
-	switch {
+	switch translated := translateName(line); {
 	case word == "kvsh":
 		return withDatabaseFlag(root, line[1:])
 	case word == "EXEC" && len(line) == 1: // of Redis; kvsh's exec needs a program
-		meant = "commit"
-	case meant == "" && word != lower && isCommand(lower):
+		return []string{"commit"}
+	case translated != nil:
+		return translated
+	case word != lower && isCommand(lower):
 		return slices.Concat([]string{lower}, line[1:])
-	case meant == "":
-		return line
+	}
+	return line
+}
+
+// translateName rewrites a line whose command is in translations. It returns nil for any other line.
+func translateName(line []string) []string {
+	meant := lookUp(translations, line[0])
+	if meant == "" {
+		return nil
 	}
 	line = slices.Concat(strings.Fields(meant), line[1:])
 	if meant == ".set mode" && len(line) == 3 {

@@ -1,6 +1,7 @@
 package cmdline
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -33,6 +34,8 @@ func UnknownCommand(c *cobra.Command, word string) *exit.Error {
 		return e.WithHint(`leave out "kvsh": start the line with the command`)
 	case word == "clear" || word == "cls":
 		return e.WithHint("in the shell, Ctrl-L clears the screen")
+	case word == `\!`:
+		return e.WithHint("in the shell, !CMD runs CMD in sh")
 	case meant != "":
 		return e.WithHint(fmt.Sprintf("did you mean %q?", meant))
 	case c.HasParent():
@@ -45,20 +48,14 @@ const helpListsCommands = `"help" lists the commands`
 
 // guessCommand returns the command below c that an unknown word probably means, or "".
 func guessCommand(c *cobra.Command, word string) string {
-	lower := strings.ToLower(word)
-	if lower != word && slices.Contains(ChildNames(c), lower) {
-		return lower
+	if slices.Contains(falseFriends, word) {
+		return ""
 	}
-	meant := Synonym(word)
-	if c.HasParent() {
-		meant = lookUp(childSynonyms, word)
+	names, table := ChildNames(c), childSynonyms
+	if !c.HasParent() {
+		names, table = append(names, "help"), synonyms // the library adds help by itself
 	}
-	near := likely(c, word)
-	if meant != "" || len(near) == 0 {
-		return meant
-	}
-	// Of several equally near commands, take the first in the order of help, which begins with the everyday ones.
-	return slices.MinFunc(near, func(a, b string) int { return mistyped(lower, a) - mistyped(lower, b) })
+	return cmp.Or(lookUp(table, word), misspelled(strings.ToLower(word), names))
 }
 
 // UnknownFirst is UnknownCommand for the first word of a line. In the arguments of the process, it may be a database.
@@ -69,22 +66,25 @@ func UnknownFirst(s *session.Session, root *cobra.Command, word string, rest []s
 		e.Hint = notice.Note("", notice.Fix(len(line), "set", key, value))
 		return e
 	}
-	if s.Origin != session.FromArgs {
-		return e
-	}
 	meant := guessCommand(root, word)
-	if strings.HasPrefix(meant, ".") { // dot commands only work in the shell and in scripts
-		meant, e.Hint.Text = "", helpListsCommands
+	// If no respelling fits these operands, then the similar command of kvsh cannot do what they ask for.
+	lacksEquivalent := len(rest) > 0 && hasRespellings(word) && !strings.EqualFold(word, meant)
+	respelling := SuggestRespelling(s, line)
+	switch {
+	case !respelling.IsZero():
+		e.Hint = respelling
+	case lacksEquivalent, !worksHere(s, meant):
+		e.Hint.Text = helpListsCommands
 	}
-	if s.Settings.DB != "" || word == "kvsh" { // the word cannot be the database
+	if s.Origin != session.FromArgs || s.Settings.DB != "" || word == "kvsh" { // the word cannot be the database
 		return e
 	}
 	if datafile.IsMissing(word) {
 		return e.WithHint("there is no file of that name either")
 	}
-	hint := meantAsDatabase(word, meant != "")
-	isCommand := len(rest) > 0 && slices.Contains(ChildNames(root), rest[0])
-	if hint == "" && meant == "" && (isCommand || strings.Contains(word, ".")) {
+	isKnown := meant != "" || !respelling.IsZero()
+	hint := meantAsDatabase(word, isKnown)
+	if hint == "" && !isKnown && mayBeNewDatabase(word, CommandWord(root, rest)) {
 		hint = "use -d for a database whose name does not end in .kv"
 	}
 	if hint != "" {
@@ -93,29 +93,43 @@ func UnknownFirst(s *session.Session, root *cobra.Command, word string, rest []s
 	return e
 }
 
-// mistyped returns how far a word is from a name. The beginning of a name has distance 0.
-func mistyped(word, name string) int {
-	if len(word) > 1 && strings.HasPrefix(name, word) {
-		return 0
+// mayBeNewDatabase reports whether a word that names no directory was probably meant as a database. next is the word after it
+// that is not a flag, or "". The word in "notes.db list" and "notes set" was, but not in etcdctl's "member list".
+func mayBeNewDatabase(word, next string) bool {
+	spec := Lookup(next)
+	if strings.Index(word, ".") > 0 {
+		return next == "" || spec != nil
 	}
-	return editDistance(word, name)
+	return spec != nil && spec.Writes && !strings.ContainsAny(word, `.\`) // only a write would create it
+}
+
+// misspelled returns the name that a word abbreviates or misspells, or "" if there is no such name or more than one.
+//
+// Like git, it accepts the beginning of a name, or a name at a small edit distance. These names are shorter than git's, so
+// only one slip is allowed, and it must not change the first letter: Redis' lset and xdel are not misspellings.
+func misspelled(word string, names []string) string {
+	if len(word) < 2 || len(word) > maxMistyped {
+		return ""
+	}
+	if slices.Contains(names, word) {
+		return word
+	}
+	near := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasPrefix(name, word) })
+	if len(near) == 0 && len(word) > 2 {
+		near = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return editDistance(word, name) != 1 })
+	}
+	if len(near) != 1 {
+		return ""
+	}
+	startsAlike := near[0][0] == word[0] || strings.HasPrefix(near[0], word[1:2]+word[:1])
+	if !startsAlike {
+		return ""
+	}
+	return near[0]
 }
 
 // maxMistyped is the longest word, in bytes, that is compared with names.
 const maxMistyped = 64
-
-// likely returns the commands below c that a word could mean.
-func likely(c *cobra.Command, word string) []string {
-	if len(word) > maxMistyped {
-		return nil
-	}
-	names := ChildNames(c)
-	if !c.HasParent() {
-		names = append(names, "help") // which the library adds by itself
-	}
-	most := min(2, (len(word)+1)/3) // one letter of three may be wrong
-	return slices.DeleteFunc(names, func(name string) bool { return mistyped(strings.ToLower(word), name) > most })
-}
 
 // A FlagHint is advice about flags that a command lacks, but that users know from other commands or programs.
 type FlagHint struct {
@@ -142,6 +156,8 @@ func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
 			return hint.Text
 		}
 	}
+	needed, _ := spec.OperandCount()
+	mayBeForProgram := c.Flags().NArg() > needed // the parser has collected the operands before the flag
 	switch near := guessFlag(c, dashes, name); {
 	case dashes == "--" && slices.Contains(format.ModeNames(), name):
 		return "the output mode is -m " + name
@@ -149,9 +165,9 @@ func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
 		return "did you mean --" + near + "?"
 	case strings.ReplaceAll(name, "-", "") == "keepttl":
 		return "set --keep-ttl changes a value and keeps its expiry"
-	case spec.Program == MayRunProgram:
+	case spec.Program == MayRunProgram && mayBeForProgram:
 		return describeFlags(c) + "; put -- before the program and its flags"
-	case spec.Program == RunsProgram:
+	case spec.Program == RunsProgram && mayBeForProgram:
 		return "put -- before the program and its flags: " + c.Use
 	case c.HasParent():
 		return describeFlags(c)
@@ -187,20 +203,13 @@ func guessFlag(c *cobra.Command, dashes, name string) string {
 	if inRedis != "" && c.Flags().Lookup(inRedis) != nil {
 		return inRedis
 	}
-	best, bestDistance := "", min(3, 1+(len(name)+1)/3) // as for the names of commands
-	if len(name) > maxMistyped {
-		return best
-	}
+	var names []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		d := editDistance(name, f.Name)
-		if strings.HasPrefix(f.Name, name) && len(name) > 2 {
-			d = 1
-		}
-		if d < bestDistance && !f.Hidden {
-			best, bestDistance = f.Name, d
+		if !f.Hidden {
+			names = append(names, f.Name)
 		}
 	})
-	return best
+	return misspelled(strings.ToLower(name), names)
 }
 
 // editDistance returns how many bytes to insert, delete, replace, or swap with their neighbour to turn a into b.

@@ -2,6 +2,7 @@ package cmdline
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/repl/words"
+
+	"github.com/spf13/cobra"
 )
 
 // curlyQuotes are the quotes of word processors. They are ordinary letters for kvsh and sh.
@@ -33,21 +36,52 @@ func SuggestQuotedKey(e *exit.Error, args []string) {
 // without quotes.
 func SuggestQuotedValue(err error, args []string) error {
 	var e *exit.Error
-	if len(args) == 0 || !errors.As(err, &e) || SuggestForAssignment(e, args) ||
-		len(args) < 3 || slices.ContainsFunc(args[1:], func(word string) bool { return strings.HasPrefix(word, "-") }) {
+	if len(args) == 0 || !errors.As(err, &e) || SuggestForAssignment(e, args) || len(args) < 3 {
 		return err
 	}
-	asInRedis := map[string][]string{"NX": {"--if-absent"}, "XX": {"--if-exists"}, "EX": {"--ttl", args[len(args)-1] + "s"}}
-	if flag := asInRedis[strings.ToUpper(args[2])]; flag != nil && len(args) == 2+len(flag) {
-		e.Hint = notice.Note("", notice.Fix(len(args), slices.Concat(args[:2], flag)...))
-		return err
-	}
-	if value := strings.Join(args[1:], " "); strings.ContainsAny(args[0]+value, curlyQuotes) {
+	_, hasRedisOption := findSetOption(args[2])
+	switch value := strings.Join(args[1:], " "); {
+	case hasRedisOption:
+		if respelled := respellSet(args); respelled != nil {
+			e.Hint = notice.Note("", notice.Fix(len(args), respelled...))
+		}
+	case slices.ContainsFunc(args[1:], func(word string) bool { return strings.HasPrefix(word, "-") }): // perhaps a flag
+	case strings.ContainsAny(args[0]+value, curlyQuotes):
 		e.Hint.Text = noCurlyQuotes
-	} else if len(args[0])+len(value) <= mostQuoted {
+	case isBrokenJSON(value): // quotes would store it as text
+		e.Hint.Text = brokenJSON
+	case len(args[0])+len(value) <= mostQuoted:
 		e.Hint = notice.Note("a key or value with spaces needs quotes; if the key is "+quote.Word(args[0]), notice.Fix(len(args), args[0], value))
 	}
 	return err
+}
+
+const brokenJSON = "the value is not valid JSON; in sh, JSON also needs single quotes around it"
+
+// isBrokenJSON reports whether a text looks like a JSON object or array, but is not one.
+func isBrokenJSON(text string) bool {
+	isObject := strings.HasPrefix(text, "{") && strings.Contains(text, ":")
+	isArray := strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]")
+	return (isObject || isArray) && !json.Valid([]byte(text))
+}
+
+// SuggestQuotedComment replaces the hint of a usage error if the line lacks a value and ends in a comment, as in
+// set color #ff8800. root has the command of the line.
+func SuggestQuotedComment(root *cobra.Command, line []string, comment string, err error) error {
+	l := Parse(root, line)
+	needed, _ := l.Spec().OperandCount()
+	lacksPartner := l.Spec().Literals == PairsOfValues && len(l.Operands)%2 == 1
+	lacksValue := len(l.Operands) < needed || lacksPartner || l.Flag != nil
+	// A flag such as --file can take the place of an operand, and then the error is about something else.
+	mayBeComplete := slices.Contains(l.Roles, AsFlag) && strings.HasPrefix(comment, "# ")
+	if !lacksValue || mayBeComplete {
+		return err
+	}
+	hint := notice.Note("# starts a comment, so the rest of the line was ignored; a value that starts with # needs quotes")
+	if len(comment) <= mostQuoted && !strings.ContainsAny(comment, " \t;") {
+		hint.Commands = append(hint.Commands, notice.Written(quote.Command(slices.Concat(line, []string{comment}), true)))
+	}
+	return &exit.Error{Err: err, Hint: hint}
 }
 
 // NoteCurlyQuotes tells the user if a key or value begins or ends with a curly quote.

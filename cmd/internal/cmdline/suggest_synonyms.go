@@ -21,63 +21,66 @@ func lookUp(table, word string) string {
 	return ""
 }
 
-// synonyms has the commands of kvsh, each with the words of other programs.
-const synonyms = `set: put add store write insert update
-set --if-absent: setnx create
+// synonyms has the commands of kvsh, each with the words that other programs use for the same job. A word that is only
+// related to a command does not belong here, and neither does one that means another job in redis-cli, etcdctl or SQL.
+const synonyms = `set: put add store write insert
+set --if-absent: setnx
 set --ttl: setex psetex
-set --if-value: cas replace
+set --if-value: cas
 set --old: getset
-set --field: hset hmset hsetnx json.set
-get: mget cat read fetch print hgetall lrange smembers zrange
-get --field: hget hmget hexists json.get lindex zscore
-incr --field: hincrby json.numincrby
-del --field: hdel json.del
+set --field: hset
+get: mget cat read fetch print
+get --field: hget
+incr --field: hincrby
+del --field: hdel
 mset --if-absent: msetnx
 forget: purge shred
-del: delete remove unlink erase drop
-list: keys scan select dir
+del: delete remove unlink erase unset
+list: keys scan dir
 list --limit: head
 grep: find search
 count: dbsize size len wc
 exists: has contains
-show: type object strlen describe stat
-ttl: expire expireat pexpire pexpireat pttl persist lease touch
+show: strlen stat
+ttl: expire pexpire pttl persist
 incr: incrby increment inc
 incr KEY -1: decr decrement dec
 incr KEY -N: decrby
-mv: rename renamenx move
+mv: rename renamenx
 cp: copy
-del --all: flushdb flushall truncate wipe
+del --all: flushdb wipe
 begin: multi txn transaction
-commit: end apply
+commit: end
 rollback: discard abort
-edit: append eval
-watch: subscribe psubscribe listen monitor tail
-export: dump unload
-import: load
-snapshot save: save bgsave backup
+watch: monitor tail
+export: dump .dump unload
+import: load .import
+snapshot save: save bgsave backup .backup .save
 snapshot ls: lastsave snapshots backups
+restore: .restore
 log: changes
 history: versions revisions blame
 undo: revert
 stats: summary avg average mean min max median histogram top group fields schema
 list --where: where filter query
-info: status endpoint ping databases tables families namespaces
+info: status databases tables families namespaces .dbinfo
 check: fsck verify integrity_check
-repair: recover fix
+repair: recover .recover fix
 compact: vacuum defrag compaction bgrewriteaof gc
-config: settings pragma
+config: settings
 hash: checksum digest
+version: .version
 help: ? commands \? \h
-.quit: quit exit bye logout close \q
+.quit: quit exit bye logout \q
 .open: open connect
 .read: source
-.set mode: headers separator
-.set mode vertical: \x
 `
 
+// falseFriends are commands of Redis and SQL that have the name of a command of kvsh, but do another job.
+var falseFriends = []string{"CONFIG", "EXEC", "LOCK", "RESTORE", "SHOW", "SYNC", "WATCH"}
+
 // childSynonyms is the same for the commands below snapshot.
-const childSynonyms = `ls: list all status show
+const childSynonyms = `ls: list all show
 rm: del delete remove drop
 save: create make new take add
 verify: check

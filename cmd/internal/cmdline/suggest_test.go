@@ -29,6 +29,7 @@ var hintTests = []lineTest{
 	{"zap --where x", "use peek --where"},
 	{"zap --bogus k", "zap takes --prefix"},
 	{"hold k ls -l", "put -- before the program and its flags: hold KEY -- CMD…"},
+	{"hold k --ttl 5", `hold takes only the global flags, which "help --all" lists`},
 	{"hold k ls x", `put -- before the program ["--" "ls" "x"]`},
 	{"peek my key", `a key with spaces needs quotes ["my key"]`},
 	{"box list", `did you mean "ls"?`},
@@ -48,6 +49,11 @@ func TestUnknownCommand(t *testing.T) {
 		{"hlep", `did you mean "help"?`},
 		{"dump", `did you mean "export"?`}, // a synonym counts more than the similar bump
 		{"xyzzy", helpListsCommands},
+		{"stoop", helpListsCommands}, // two slips
+		{"xpeek", helpListsCommands},
+		{"seek", helpListsCommands},
+		{"hol", `did you mean "hold"?`},
+		{"held", helpListsCommands}, // hold or help
 	}
 	checkLines(t, "UnknownCommand", tests, func(word string) string { return hintOf(UnknownCommand(newRoot(), word)) })
 }
@@ -58,6 +64,10 @@ func TestSuggestQuotedValue(t *testing.T) {
 		{"k=v", `a space separates KEY and VALUE ["k" "v"]`},
 		{"k = v", `a space separates KEY and VALUE ["k" "v"]`},
 		{"k v EX 10", `["k" "v" "--ttl" "10s"]`},
+		{"k v NX XX", ""},
+		{"k {a: 1}", brokenJSON},
+		{"k [1, 2,]", brokenJSON},
+		{"k {a} b", `a key or value with spaces needs quotes; if the key is "k" ["k" "{a} b"]`},
 		{"k “two words”", noCurlyQuotes},
 		{"k v -x", ""},
 		{"k v " + strings.Repeat("w", mostQuoted), ""},

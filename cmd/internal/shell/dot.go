@@ -69,7 +69,7 @@ func findDotCommand(name string) *DotCommand {
 func RunDotCommand(ctx context.Context, s *session.Session, words []string, read func(file string) error) error {
 	d, args := findDotCommand(words[0]), words[1:]
 	if d == nil {
-		return unknownDot(words[0])
+		return unknownDot(s, words)
 	}
 	operands := strings.Fields(d.Usage)[1:]
 	switch {
@@ -89,16 +89,17 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 
 // unknownDot returns the error about a dot-command that does not exist. Many dot-commands of sqlite3 are settings or
 // commands here.
-func unknownDot(name string) error {
+func unknownDot(s *session.Session, line []string) error {
+	name := line[0]
 	e := &exit.Error{Code: exit.Usage, Msg: "unknown command " + quote.Word(name), Hint: notice.Hint(`".help" lists the dot commands`), Word: name}
-	meant := strings.TrimPrefix(name, ".")
+	setting, respelling := strings.TrimPrefix(name, "."), cmdline.SuggestRespelling(s, line)
 	switch {
-	case session.FindShellSetting(meant) != nil:
-		e.Hint.Text = fmt.Sprintf("did you mean %q?", ".set "+meant)
-	case cmdline.IsCommand(meant):
-		e.Hint.Text = fmt.Sprintf("did you mean %q?", meant)
-	case cmdline.Synonym(meant) != "":
-		e.Hint.Text = fmt.Sprintf("did you mean %q?", cmdline.Synonym(meant))
+	case !respelling.IsZero():
+		e.Hint = respelling
+	case session.FindShellSetting(setting) != nil:
+		e.Hint.Text = fmt.Sprintf("did you mean %q?", ".set "+setting)
+	case cmdline.Synonym(name) != "":
+		e.Hint.Text = fmt.Sprintf("did you mean %q?", cmdline.Synonym(name))
 	}
 	return e
 }

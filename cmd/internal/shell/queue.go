@@ -124,7 +124,7 @@ func (q *writeQueue) runHeld(g *local.Group, lines []queuedLine) (n int) {
 	q.s.WithUpdater(g, func() {
 		for n < len(lines) {
 			line := &lines[n]
-			line.err = q.runner.Line(q.ctx, q.s, line.words)
+			line.err = q.runner.lineWithComment(q.ctx, q.s, line.words, line.command.Comment)
 			line.output, line.parsed = hold.Take(), q.s.Line
 			if errors.Is(line.err, session.ErrLeavesGroup) {
 				return // it runs again after the commit
@@ -160,7 +160,7 @@ func (q *writeQueue) runAlone(lines []queuedLine) int {
 	for i := 0; i < len(lines) && q.err == nil; i++ {
 		err := q.ctx.Err()
 		if err == nil {
-			err = q.runner.Line(q.ctx, q.s, lines[i].words)
+			err = q.runner.lineWithComment(q.ctx, q.s, lines[i].words, lines[i].command.Comment)
 		}
 		q.err = endLine(q.ctx, q.s, lines[i].command, err, q.run)
 	}

@@ -86,6 +86,15 @@ func (r *Runner) Line(ctx context.Context, s *session.Session, words []string) e
 	return err
 }
 
+// lineWithComment is Line for a line that may end in a comment. If the comment has swallowed a value, the hint says so.
+func (r *Runner) lineWithComment(ctx context.Context, s *session.Session, words []string, comment string) error {
+	err := r.Line(ctx, s, words)
+	if comment == "" || exit.Status(err) != exit.Usage {
+		return err
+	}
+	return cmdline.SuggestQuotedComment(r.Tree(s, words), words, comment, err)
+}
+
 // scriptRun is the result of the scripts so far.
 type scriptRun struct {
 	firstError error    // reported
@@ -133,7 +142,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 			err = ctx.Err()
 		}
 		if err == nil {
-			err = r.Line(ctx, s, run.words)
+			err = r.lineWithComment(ctx, s, run.words, c.Comment)
 		}
 		if errors.Is(err, ErrQuit) {
 			return nil

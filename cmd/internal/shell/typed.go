@@ -52,7 +52,7 @@ func (r *Runner) typedCommand(ctx context.Context, s *session.Session, source st
 	if startsAtHome(source[c.File.Start:c.File.End]) {
 		c.Target = withHome(s, c.Target)
 	}
-	return s.Redirect(ctx, c, func() error { return r.Line(ctx, s, line) })
+	return s.Redirect(ctx, c, func() error { return r.lineWithComment(ctx, s, line, c.Comment) })
 }
 
 func clearScreen(s *session.Session) error {

@@ -1,0 +1,221 @@
+package cmdline
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+)
+
+// respellings has lines of redis-cli, psql and sqlite3, each with the line of kvsh that does the same job. The words in
+// braces are placeholders. A Redis hash is a JSON object here, as it is after an import.
+const respellings = `get {key} = get {key}
+getset {key} {value} = set --old {key} {value}
+setex {key} {n} {value} = set --ttl {n}s {key} {value}
+psetex {key} {n} {value} = set --ttl {n}ms {key} {value}
+mset {words} = mset {words}
+msetnx {words} = mset --if-absent {words}
+incr {key} = incr {key}
+decr {key} = incr {key} -1
+decrby {key} {n} = incr {key} -{n}
+exists {words} = exists {words}
+del {words} = del {words}
+unlink {words} = del {words}
+flushdb = del --all
+rename {key} {to} = mv -f {key} {to}
+renamenx {key} {to} = mv {key} {to}
+copy {key} {to} = cp {key} {to}
+copy {key} {to} replace = cp -f {key} {to}
+expire {key} {n} = ttl {key} {n}s
+pexpire {key} {n} = ttl {key} {n}ms
+persist {key} = ttl {key} none
+ttl {key} = ttl {key}
+pttl {key} = ttl {key}
+scan 0 = list
+scan 0 match {value} = list {value}
+scan 0 match {value} count {n} = list {value}
+hset {key} {field} {value} = set -F {field} {key} {value}
+hget {key} {field} = get -F {field} {key}
+hgetall {key} = get {key}
+hdel {key} {field} = del -F {field} {key}
+hincrby {key} {field} {n} = incr -F {field} {key} {n}
+exec = commit
+\d = tree --depth 1
+\d+ = tree --depth 1
+\dt = tree --depth 1
+\dt+ = tree --depth 1
+\l = info
+\l+ = info
+\conninfo = info
+\c {value} = .open {value}
+\connect {value} = .open {value}
+\i {value} = .read {value}
+\x = .set mode vertical
+\x on = .set mode vertical
+\x off = .set mode auto
+\timing = .set timer on
+\timing on = .set timer on
+\timing off = .set timer off
+\pset pager off = .set pager off
+\pset format csv = .set mode csv
+.tables = tree --depth 1
+.schema = stats
+dump = export
+insert {key} {value} = set {key} {value}
+delete {key} = del {key}
+pragma integrity_check = check
+`
+
+// restOfLine is the placeholder for one or more words, each of which could be a {key}.
+const restOfLine = "{words}"
+
+// maxRespelled is the longest line, in bytes, that a hint repeats.
+const maxRespelled = 1000
+
+// SuggestRespelling returns the hint for a line of another program: the same line as kvsh spells it. The hint is zero if
+// no line of kvsh does the same job.
+func SuggestRespelling(s *session.Session, line []string) notice.Notice {
+	respelled := respell(line)
+	switch {
+	case respelled == nil, len(strings.Join(line, " ")) > maxRespelled, !worksHere(s, respelled[0]):
+		return notice.Notice{}
+	case s.Origin == session.FromArgs:
+		return notice.Note("", notice.Fix(len(line), respelled...))
+	}
+	return notice.Note("", notice.Written(quote.Command(respelled, true)))
+}
+
+// worksHere reports whether a command is of any use where the line came from. Dot commands and transactions need the shell
+// or a script.
+func worksHere(s *session.Session, command string) bool {
+	needsShell := strings.HasPrefix(command, ".") || slices.Contains([]string{"begin", "commit", "rollback"}, command)
+	return !needsShell || s.Origin != session.FromArgs
+}
+
+// respell returns the line of kvsh that does the same job as a line of another program, or nil.
+func respell(line []string) []string {
+	if strings.EqualFold(line[0], "set") {
+		if operands := respellSet(line[1:]); operands != nil {
+			return append([]string{"set"}, operands...)
+		}
+	}
+	for rule := range strings.Lines(respellings) {
+		theirs, ours, _ := strings.Cut(rule, " = ")
+		values, ok := matchLine(strings.Fields(theirs), line)
+		if ok {
+			return fillIn(strings.Fields(ours), values)
+		}
+	}
+	if hasRespellings(line[0]) {
+		return nil
+	}
+	return translateName(line)
+}
+
+// hasRespellings reports whether a word is a command in respellings.
+func hasRespellings(word string) bool {
+	return strings.Contains("\n"+respellings, "\n"+strings.ToLower(word)+" ")
+}
+
+// matchLine returns the words that a line has in the place of each placeholder of a pattern.
+func matchLine(pattern, line []string) (values map[string][]string, ok bool) {
+	takesRest := pattern[len(pattern)-1] == restOfLine
+	if len(line) < len(pattern) || len(line) > len(pattern) && !takesRest {
+		return nil, false
+	}
+	values = map[string][]string{}
+	for i, word := range line {
+		part := pattern[min(i, len(pattern)-1)]
+		if !matchWord(part, word) {
+			return nil, false
+		}
+		values[part] = append(values[part], word)
+	}
+	return values, true
+}
+
+// matchWord reports whether a word matches a part of a pattern. A placeholder does not match a word that kvsh would read
+// differently from the other program: as a flag, a glob, or the path of a nested field.
+func matchWord(part, word string) bool {
+	switch part {
+	case "{key}", "{to}", restOfLine:
+		return ArePlain([]string{word}) && !MayBeGlob(word)
+	case "{value}":
+		return !mayBeFlag(word)
+	case "{field}":
+		isName, _ := regexp.MatchString(`^[A-Za-z_]\w*$`, word)
+		return isName
+	case "{n}":
+		n, err := strconv.ParseUint(word, 10, 31)
+		return err == nil && n > 0
+	}
+	return strings.EqualFold(part, word)
+}
+
+// fillIn replaces the placeholders of a pattern. Only {n} can be part of a longer word.
+func fillIn(pattern []string, values map[string][]string) []string {
+	var line []string
+	for _, part := range pattern {
+		if strings.HasPrefix(part, "{") && values[part] != nil {
+			line = append(line, values[part]...)
+		} else {
+			line = append(line, strings.Replace(part, "{n}", strings.Join(values["{n}"], ""), 1))
+		}
+	}
+	return line
+}
+
+// A setOption is an option of Redis' SET.
+type setOption struct {
+	flag  string
+	group string               // a line can have only one option of each group
+	value func(n int64) string // converts the number that follows the option; nil if none follows
+}
+
+// findSetOption returns the option of Redis' SET that a word names.
+func findSetOption(word string) (setOption, bool) {
+	option, ok := map[string]setOption{
+		"NX":      {"--if-absent", "condition", nil},
+		"XX":      {"--if-exists", "condition", nil},
+		"GET":     {"--old", "output", nil},
+		"KEEPTTL": {"--keep-ttl", "expiry", nil},
+		"EX":      {"--ttl", "expiry", func(n int64) string { return strconv.FormatInt(n, 10) + "s" }},
+		"PX":      {"--ttl", "expiry", func(n int64) string { return strconv.FormatInt(n, 10) + "ms" }},
+		"EXAT":    {"--expires-at", "expiry", func(n int64) string { return time.Unix(n, 0).UTC().Format(time.RFC3339) }},
+		"PXAT":    {"--expires-at", "expiry", func(n int64) string { return time.UnixMilli(n).UTC().Format(time.RFC3339Nano) }},
+	}[strings.ToUpper(word)]
+	return option, ok
+}
+
+// respellSet returns the arguments of set for the arguments of Redis' SET, or nil if set cannot do the same.
+func respellSet(args []string) []string {
+	if len(args) < 2 || !ArePlain(args[:1]) || mayBeFlag(args[1]) {
+		return nil
+	}
+	var flags, used []string
+	for rest := args[2:]; len(rest) > 0; rest = rest[1:] {
+		option, ok := findSetOption(rest[0])
+		if !ok || slices.Contains(used, option.group) {
+			return nil
+		}
+		flags, used = append(flags, option.flag), append(used, option.group)
+		if option.value == nil {
+			continue
+		}
+		rest = rest[1:]
+		n, err := strconv.ParseInt(OptionalOperand(rest, ""), 10, 64)
+		if err != nil || n <= 0 {
+			return nil
+		}
+		flags = append(flags, option.value(n))
+	}
+	if slices.Contains(flags, "--if-absent") && slices.Contains(flags, "--old") {
+		return nil // Redis then prints the value that it does not replace, and set does not
+	}
+	return slices.Concat(args[:2], flags)
+}
