@@ -12,10 +12,11 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/times"
+	"kvsh/repl/words"
 )
 
 // startRedis starts a Redis server, and returns a function that sends it lines and returns the replies.
-func startRedis(t *testing.T) func(lines string) string {
+func startRedis(t *testing.T) func(lines ...string) string {
 	t.Helper()
 	for _, program := range []string{"redis-server", "redis-cli"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -42,9 +43,9 @@ func startRedis(t *testing.T) func(lines string) string {
 			t.Fatal("redis-server did not start")
 		}
 	}
-	return func(lines string) string {
+	return func(lines ...string) string {
 		client := exec.Command("redis-cli", "-s", socket)
-		client.Stdin = strings.NewReader(lines + "\n")
+		client.Stdin = strings.NewReader(strings.Join(lines, "\n") + "\n")
 		out, err := client.Output()
 		if err != nil {
 			t.Fatalf("redis-cli %q: %v", lines, err)
@@ -64,9 +65,33 @@ func respelled(t *testing.T, line string) string {
 	return strings.TrimSpace(suggested)
 }
 
+// inMemory returns a function that runs a script on a database in memory, and returns its output. Only a usage error
+// fails the test.
+func inMemory(t *testing.T) func(script string) string {
+	s, out, _ := testSession(t)
+	s.Settings.Yes = true
+	return func(script string) string {
+		t.Helper()
+		commands, err := words.Split(nil, script, words.ScriptGrammar)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out.Reset()
+		for _, c := range commands {
+			if err := runner().Line(t.Context(), s, c.Texts(nil)); exit.Status(err) == exit.Usage {
+				t.Fatalf("%s: %v", script, err)
+			}
+		}
+		if err := s.Data.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		return strings.TrimSpace(out.String())
+	}
+}
+
 // The line that kvsh suggests for a line of Redis leaves the same values and TTLs as Redis does, whether or not the keys exist.
 func TestRespelledLinesDoWhatRedisDoes(t *testing.T) {
-	redis := startRedis(t)
+	redis, kvsh := startRedis(t), inMemory(t)
 	sameReply := []string{
 		"GET k", "MGET k", "GETSET k 5", "SET k 5 GET", "SET k 5 XX GET", "INCR k", "INCRBY k 5", "DECR k", "DECRBY k 5", "DBSIZE",
 		"KEYS k*", "DEL k j", "UNLINK k", "HGET h f", "HINCRBY h f 5",
@@ -90,19 +115,11 @@ func TestRespelledLinesDoWhatRedisDoes(t *testing.T) {
 			continue
 		}
 		for _, start := range starts {
-			redis("FLUSHALL\n" + start.redis)
-			reply := redis(line)
-			want := strings.Split(redis("GET k\nGET j\nHGET h f\nTTL k\nTTL j"), "\n")
+			const mark, reads = "ECHO ===", "GET k\nGET j\nHGET h f\nTTL k\nTTL j"
+			replies := strings.Split(redis("FLUSHALL", start.redis, mark, line, mark, reads), "===\n")
+			reply, want := replies[1], strings.Split(replies[2], "\n")
 
-			db := filepath.Join(t.TempDir(), "t.kv")
-			kvsh := func(script string) string {
-				code, out, errs := invoke(t, script, "-y", "-d", db)
-				if code == exit.Usage {
-					t.Fatalf("%s: %s", script, errs)
-				}
-				return strings.TrimSpace(out)
-			}
-			kvsh(start.kvsh)
+			kvsh("del --all; " + start.kvsh)
 			if got := kvsh(ours); i < len(sameReply) && got != strings.TrimSpace(reply) {
 				t.Errorf("after %q, %s prints %q, but %s replies %q", start.kvsh, ours, got, line, reply)
 			}
