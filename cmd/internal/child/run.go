@@ -166,6 +166,9 @@ func (r *Run) supervise() error {
 				r.stopped = nil
 			}
 		case <-r.leave:
+			if r.command.Lock.Outlived != nil {
+				r.command.Lock.Outlived()
+			}
 			r.keeper.leave()
 			return nil
 		case <-r.kill:
@@ -200,6 +203,9 @@ func (r *Run) onReport(m message) (isOver bool) {
 	case r.command.Lock.ProgramOnly && r.mustEndItsStep():
 		r.keeper.send(orderCleanUpAttached, int(2*groupDelay.Milliseconds())) // after any signal that is held back
 		r.awaitEnd(grace)
+	case r.command.Lock.Outlived != nil && r.stopped == nil && r.status == 0:
+		r.keeper.send(orderWait, 0)
+		r.leave = time.After(settleTime)
 	case r.command.Lock.ProgramOnly, r.stopped == nil && r.status == 0:
 		r.keeper.leave()
 		return true

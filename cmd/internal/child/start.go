@@ -54,6 +54,10 @@ type Lock struct {
 	// ProgramOnly ends the run when the program exits. What it leaves behind lives on, without the lock, unless
 	// the run has timed out.
 	ProgramOnly bool
+
+	// Outlived is called if the run ends while processes of the program remain. It may be nil. If it is set, the processes get
+	// settleTime to end after a success, as the logger of a script does.
+	Outlived func()
 }
 
 // Lost returns why the lock was lost, or nil.
