@@ -42,6 +42,7 @@ type client struct {
 	public  bool         // etcd needs no password
 	cluster uint64       // its ID
 	newest  uint64       // revision of etcd in all answers
+	lost    bool         // etcd has lost transactions; newest would no longer show that once others have written enough
 }
 
 func newClient(a *store.Address, how store.Connection, secure *tls.Config) *client {
@@ -172,11 +173,19 @@ func (c *client) check(host string, seen uint64, header message) error {
 	cluster, newest := header.get(1).number, header.get(3).number
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.cluster != 0 && c.cluster != cluster || newest != 0 && newest < seen {
+	c.lost = c.lost || c.cluster != 0 && c.cluster != cluster || newest != 0 && newest < seen
+	if c.lost {
 		return &store.Error{Text: host + " has lost transactions: it is back with older data", Class: engine.ErrReplaced}
 	}
 	c.cluster, c.newest = cluster, max(c.newest, newest)
 	return nil
+}
+
+// Replaced implements store.Backend.
+func (c *client) Replaced() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lost
 }
 
 // login exchanges the password for a token.
@@ -308,7 +317,7 @@ var refusals = map[string]struct {
 	"user name is empty":        {"needs a user and a password: write USER@ before the host, and set KVSH_PASSWORD", engine.ErrUnavailable},
 	"password is empty":         {"needs a password: set KVSH_PASSWORD", engine.ErrUnavailable},
 	"authentication failed":     {"refused the password", engine.ErrUnavailable},
-	"permission denied":         {"does not permit this user to do that", engine.ErrReadOnly},
+	"permission denied":         {"does not permit this user to do that: its role needs readwrite on the prefix kvsh/NAME/", engine.ErrReadOnly},
 	"not supported for learner": {"is a new member of its cluster, which does not answer yet", engine.ErrUnavailable},
 	"no leader":                 {"cannot reach most machines of its cluster", engine.ErrUnavailable},
 }

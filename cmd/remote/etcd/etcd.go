@@ -215,6 +215,21 @@ func (b *backend) Scan(ctx context.Context, s store.Scan) (p store.Page, err err
 	return p, err
 }
 
+func (b *backend) Tombstones(ctx context.Context, s store.Span) (all []engine.Entry, err error) {
+	defer store.CheckForm(&err)
+	prefix := b.prefix + "x"
+	for from := prefix + s.From; ; {
+		_, found, count, err := b.page(ctx, from, prefix+s.To, 1000, false)
+		for _, f := range found {
+			all = append(all, store.DecodeVersion(f.key[len(prefix):], f.value))
+		}
+		if err != nil || len(found) >= count {
+			return all, err
+		}
+		from = found[len(found)-1].key + "\x00"
+	}
+}
+
 // gone returns the key that says when a version stops being a value, or "".
 func (b *backend) gone(e *engine.Entry) string {
 	at := e.Expires
@@ -258,6 +273,8 @@ func (b *backend) Commit(ctx context.Context, t *store.Transaction) (a store.Ans
 		return store.Answer{Rev: h.Newest}, ctx.Err()
 	case h.Newest != t.Since:
 		return store.Answer{Rev: h.Newest}, nil // the store finds out what has changed
+	case h.Stamp != t.SinceStamp:
+		return a, store.ErrReadsLost
 	}
 	rev, stamp := h.Newest+1, max(h.Stamp, t.After).Next(t.Now)
 	ops := []operation{put(b.prefix+"h", fmt.Sprint(rev, " ", stamp))}
@@ -288,7 +305,7 @@ func (b *backend) Commit(ctx context.Context, t *store.Transaction) (a store.Ans
 	}
 	r, err := b.txn(ctx, unchanged(b.prefix+"h", h.mod), ops...)
 	switch {
-	case errors.As(err, new(store.LostError)):
+	case errors.As(err, new(store.LostError)), errors.Is(err, engine.ErrReplaced): // only the answer shows a replacement
 		return a, fmt.Errorf("%w: %w", engine.ErrUnknownOutcome, err)
 	case errors.Is(err, engine.ErrTooLarge) && len(t.Writes) == 1:
 		return a, &store.Error{Text: "etcd accepts no value of this size; 500,000 bytes are possible", Class: engine.ErrTooLarge}

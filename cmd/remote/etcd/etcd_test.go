@@ -362,3 +362,35 @@ func TestOlderData(t *testing.T) {
 		}
 	}
 }
+
+// A transaction is not committed on top of another history, even one that has reached the same revision.
+func TestCommitInAnotherHistory(t *testing.T) {
+	t.Parallel()
+	ctx, hosts := t.Context(), etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
+	b, err := Open("etcd://"+hosts+"/app", store.Connection{Wait: storetest.Limit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	db := store.New(b, store.Options{})
+	defer db.Close()
+	if err := engine.Set(ctx, db, "a", nil); err != nil {
+		t.Fatal(err)
+	}
+	tx, err := db.Begin(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = b.(*backend).txn(ctx, nil, remove("kvsh/app/", "kvsh/app0"))
+	later := open(t, hosts, "app", store.Options{Now: func() time.Time { return time.Now().Add(time.Second) }})
+	if err := errors.Join(err, engine.Set(ctx, later, "b", nil), tx.Set("c", nil)); err != nil {
+		t.Fatal(err)
+	}
+	if err := tx.Commit(ctx); !errors.Is(err, engine.ErrReplaced) {
+		t.Errorf("Commit() = %v, want ErrReplaced", err)
+	}
+}
+
+func TestTombstones(t *testing.T) {
+	t.Parallel()
+	storetest.Tombstones(t, open(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts(), "tombstones", store.Options{}))
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -71,7 +72,7 @@ func (c *client) try(ctx context.Context, limit time.Duration, f func(*conn, any
 	case isRefusal:
 		err = c.became(refused)
 	case err != nil && c.secure != nil && cn.greeted.IsZero():
-		if why := store.NoTLS(cn.addr, c.secure, err); why != nil {
+		if why := store.NoTLS(cn.addr, c.tlsConfig(cn.addr), err); why != nil {
 			return nil, false, c.failed(cn.addr, why)
 		}
 	}
@@ -173,13 +174,20 @@ func (c *client) ask(ctx context.Context, sentinel string, limit time.Duration) 
 	}
 	defer cn.Close()
 	defer context.AfterFunc(ctx, func() { cn.Close() })()
-	var refused error
-	for _, g := range c.login() { // the password is that of the servers, and a sentinel often has none
-		_, refused = cn.call(g.command)
+	for _, command := range c.sentinelLogins() {
+		if _, err = cn.call(command); !errors.As(err, new(refusal)) { // a sentinel often needs no password, and refuses any
+			break
+		}
 	}
-	answer, err := cn.call([]any{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", c.sentinel})
+	var answer any
+	if err == nil || errors.As(err, new(refusal)) {
+		answer, err = cn.call([]any{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", c.sentinel})
+	}
+	if refused, _ := errors.AsType[refusal](err); strings.HasPrefix(string(refused), "NOAUTH") {
+		err = c.sentinelRefusal(sentinel)
+	}
 	if err != nil {
-		return "", c.failed(sentinel, cmp.Or(refused, err))
+		return "", c.failed(sentinel, err)
 	}
 	list, _ := answer.([]any)
 	if len(list) != 2 {

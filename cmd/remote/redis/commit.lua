@@ -45,12 +45,8 @@ if rev > since then
 end
 if many then return {0, rev} end
 
-if acks > 0 then
-  local info = redis.pcall('INFO', 'replication') -- which this user may not be permitted to do
-  if type(info) == 'string' and select(2, info:gsub('state=online', '')) < acks then
-    return redis.error_reply('NOREPLICAS too few')
-  end
-end
+local refusal = tooFewReplicas(acks)
+if refusal then return refusal end
 
 -- Redis checks maxmemory only until a script's first write, and only for commands that can take memory. So such a command
 -- comes first, unless the transaction only deletes.
@@ -61,6 +57,7 @@ for i = writes + 1, #ARGV, 3 do
   end
 end
 redis.call('HDEL', head, '') -- changes nothing, but counts as the first write
+permit('ZREM', 'ZADD', 'HSET', 'EXISTS', 'XADD')
 
 -- As engine.Stamp.Next. The high part is the number of times that the clock was set back, and 42 bits of milliseconds.
 local ahi, alo = tonumber(ARGV[5]), tonumber(ARGV[6])

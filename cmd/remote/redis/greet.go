@@ -1,12 +1,14 @@
 package redis
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"kvsh/cmd/remote/store"
+	"kvsh/engine"
 )
 
 // greetTime is how long a connection is taken to lead to the master without asking.
@@ -36,6 +38,28 @@ func (c *client) login() []greeting {
 		}
 		return err
 	}}}
+}
+
+// sentinelLogins returns the commands that may log in to a sentinel. If the sentinels have a password of their own, it is usually
+// their requirepass, and they do not know the user of the servers.
+func (c *client) sentinelLogins() (commands [][]any) {
+	password := cmp.Or(c.SentinelPassword, c.Password)
+	if c.username != "" {
+		commands = append(commands, []any{"AUTH", c.username, password})
+	}
+	if password != "" {
+		commands = append(commands, []any{"AUTH", password})
+	}
+	return commands
+}
+
+// sentinelRefusal returns the error for a sentinel that has accepted none of the logins.
+func (c *client) sentinelRefusal(sentinel string) error {
+	text := " is a sentinel that needs a password: set KVSH_SENTINEL_PASSWORD"
+	if c.SentinelPassword != "" {
+		text = " refused the password in KVSH_SENTINEL_PASSWORD"
+	}
+	return &store.Error{Text: sentinel + text, Class: engine.ErrUnavailable}
 }
 
 // role asks whether the server is the master. A program that has used a master does not go on with a replica, whose data may

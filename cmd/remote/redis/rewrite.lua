@@ -3,6 +3,7 @@
 local log, copy = unpack(KEYS)
 local changes = {}
 for i = 1, #ARGV, 2 do changes[ARGV[i]] = ARGV[i + 1] end
+permit('RENAME')
 redis.call('DEL', copy)
 local entries = redis.call('XRANGE', log, '-', '+', 'COUNT', 100)
 if #entries == 0 then return 0 end

@@ -5,7 +5,9 @@ package redistest
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +46,22 @@ func (s *Server) run(args ...string) *Server {
 	s.Args = append(s.Args, "--bind", "127.0.0.1", "--dir", s.Data)
 	s.Restart()
 	return s
+}
+
+// ACL returns the arguments of the ACL SETUSER line in the manual: the user app with the password PASSWORD, for the database app.
+func ACL(t testing.TB) []string {
+	t.Helper()
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "kvsh").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(root)), "docs", "replication.md"))
+	_, rest, found := strings.Cut(string(page), "ACL SETUSER ")
+	if !found {
+		t.Fatalf("the manual has no ACL line: %v", err)
+	}
+	line, _, _ := strings.Cut(rest, "\n")
+	return strings.Fields(line)
 }
 
 // Ask runs a command with redis-cli and returns what that prints.

@@ -33,6 +33,9 @@ type Backend interface {
 	// Scan returns the newest versions of the first keys of a span, in order. Deleted keys are left out.
 	Scan(ctx context.Context, s Scan) (Page, error)
 
+	// Tombstones returns the newest versions of the deleted keys of a span. They may be out of order, and may be repeated.
+	Tombstones(ctx context.Context, s Span) ([]engine.Entry, error)
+
 	// Commit writes a transaction, or returns why it did not.
 	Commit(ctx context.Context, t *Transaction) (Answer, error)
 
@@ -60,6 +63,9 @@ type Backend interface {
 
 	// Lock takes or renews a lock for some time, or frees it if that is 0. If another holder has it, Lock returns that one.
 	Lock(ctx context.Context, name, holder string, d time.Duration) (other string, err error)
+
+	// Replaced reports whether the server has lost a transaction that this backend has seen. The backend is of no use then.
+	Replaced() bool
 
 	// Close closes the connections. The contexts of all calls have ended.
 	Close() error

@@ -38,10 +38,10 @@ func (t *tx) commit(ctx context.Context, begin time.Time) (engine.Rev, error) {
 		}
 		c.Writes = append(c.Writes, e)
 	}
+	sent := &delivery{caller: ctx}
 	ctx, stop := sending(ctx)
 	defer stop()
-	wasResent := false
-	ctx = context.WithValue(ctx, resentKey{}, &wasResent)
+	ctx = context.WithValue(ctx, deliveryKey{}, sent)
 	for {
 		a, err := t.s.b.Commit(ctx, &c)
 		if err != nil {
@@ -49,10 +49,10 @@ func (t *tx) commit(ctx context.Context, begin time.Time) (engine.Rev, error) {
 		}
 		if !a.Committed {
 			if a.Rev < c.Since {
-				return 0, replaced(c.Since)
+				return 0, t.s.errReplaced(c.Since)
 			}
 			committed, err := t.review(ctx, &c, &a)
-			if wasResent && errors.Is(err, engine.ErrHistoryGone) { // the trimmed part of the log may have an earlier try
+			if sent.wasResent && errors.Is(err, engine.ErrHistoryGone) { // the trimmed part of the log may have an earlier try
 				return 0, fmt.Errorf("%w: the answer was lost, and the log has been trimmed since", engine.ErrUnknownOutcome)
 			}
 			if err != nil && !errors.Is(err, engine.ErrConflict) { // the answer to an earlier try may be lost
@@ -60,6 +60,9 @@ func (t *tx) commit(ctx context.Context, begin time.Time) (engine.Rev, error) {
 			}
 			if err != nil {
 				return 0, err
+			}
+			if !committed && !sent.wasResent && sent.caller.Err() != nil {
+				return 0, sent.caller.Err()
 			}
 			if !committed || a.Again {
 				continue

@@ -27,6 +27,9 @@ func (e *Error) Unwrap() error { return e.Class }
 // acknowledged is lost.
 var ErrAgain = fmt.Errorf("lost before it was acknowledged: %w", engine.ErrReplaced)
 
+// ErrReadsLost is the ErrAgain of a commit whose revision Since is gone.
+var ErrReadsLost = &Error{"the server has lost what this transaction has read", ErrAgain}
+
 var (
 	// ErrFull means that the server has no room for a write.
 	ErrFull = fmt.Errorf("no room: %w", engine.ErrUnavailable)
@@ -88,9 +91,4 @@ func Explain(server string, err error) error {
 // gone is the error for a revision that is older than the log.
 func gone(at, first engine.Rev) error {
 	return fmt.Errorf("revision %d: %w: history begins at revision %d", at, engine.ErrHistoryGone, first)
-}
-
-// replaced is the error if the newest revision is older than one that was there before.
-func replaced(seen engine.Rev) error {
-	return fmt.Errorf("revision %d is no longer there: %w", seen, engine.ErrReplaced)
 }

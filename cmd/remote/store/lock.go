@@ -29,9 +29,15 @@ func (s *Store) Lock(ctx context.Context, name string, wait time.Duration) (held
 	var renewed time.Time // before the call, because the time of the lock may begin at once
 	for begin := time.Now(); ; {
 		renewed = time.Now()
-		other, err := s.b.Lock(ctx, name, holder, lockTime)
+		other, err := s.lease(ctx, name, holder, lockTime)
+		if errors.As(err, new(LostError)) { // the server may have granted it
+			s.unlock(ctx, name, holder)
+		}
 		if err != nil {
 			return nil, nil, err
+		}
+		if other == "" && time.Since(renewed) > lostTime/2 {
+			continue // the call has waited for a failover, and too little of the lease is certain to be left
 		}
 		if other == "" {
 			break
@@ -53,7 +59,7 @@ func (s *Store) Lock(ctx context.Context, name string, wait time.Duration) (held
 			}
 			now := time.Now()
 			limited, cancel := context.WithDeadline(held, renewed.Add(lostTime))
-			other, err := s.b.Lock(limited, name, holder, lockTime)
+			other, err := s.lease(limited, name, holder, lockTime)
 			cancel()
 			switch {
 			case other != "", err != nil && time.Since(renewed) >= lostTime:
@@ -70,15 +76,34 @@ func (s *Store) Lock(ctx context.Context, name string, wait time.Duration) (held
 	return held, func() {
 		end(nil)
 		renewing.Wait()
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
-		defer cancel()
-		_, _ = s.b.Lock(limited, name, holder, 0) // or it is free after lockTime
+		s.unlock(ctx, name, holder)
 	}, nil
+}
+
+// unlock frees a lock, even if ctx has ended. If that fails, the lock is free after lockTime.
+func (s *Store) unlock(ctx context.Context, name, holder string) {
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+	defer cancel()
+	_, _ = s.lease(limited, name, holder, 0)
+}
+
+// lease is Backend.Lock. It also works after the server has lost transactions, so that a running job keeps its lock.
+func (s *Store) lease(ctx context.Context, name, holder string, d time.Duration) (other string, err error) {
+	other, err = s.b.Lock(ctx, name, holder, d)
+	if !errors.Is(err, engine.ErrReplaced) || s.o.Reopen == nil {
+		return other, err
+	}
+	b, err := s.o.Reopen()
+	if err != nil {
+		return "", err
+	}
+	defer b.Close()
+	return b.Lock(ctx, name, holder, d)
 }
 
 // LockHolder returns the author who holds a lock, or "" if it is free.
 func (s *Store) LockHolder(ctx context.Context, name string) (string, error) {
-	other, err := s.b.Lock(ctx, name, rand.Text(), 0) // frees nothing, because nobody holds a lock under that name
+	other, err := s.lease(ctx, name, rand.Text(), 0) // frees nothing, because nobody holds a lock under that name
 	if _, who, _ := strings.Cut(other, " "); who != "" {
 		return who, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"kvsh/engine"
@@ -18,6 +19,11 @@ const (
 	brief = 200 * time.Millisecond
 
 	firstPause, maxPause = 10 * time.Millisecond, 100 * time.Millisecond
+
+	// After quickTries, which take about a second, servers that are not ready are asked only once per slowPause. Each try may
+	// open a connection, and a failover can take a minute.
+	quickTries = 15
+	slowPause  = time.Second
 )
 
 // Classes of errors after which another try may help.
@@ -32,14 +38,23 @@ type LostError struct{ error }
 
 func (e LostError) Unwrap() error { return e.error }
 
-// resentKey is the key of a *bool in a context. Repeat sets it if a command may have been executed without an answer.
-type resentKey struct{}
+// A delivery is the state of a commit on its way to the server. Repeat finds it in the context, under deliveryKey.
+type delivery struct {
+	caller    context.Context // its end does not interrupt a try, but ends the wait for a new master or leader
+	wasResent bool            // a command may have been executed without an answer
+}
+
+type deliveryKey struct{}
 
 // A Connection says how to reach the servers of a database.
 type Connection struct {
 	Password string
 	Wait     time.Duration // how long to wait while the servers choose a new master or leader
 	Notice   func(string)  // if not nil, it is told why a call takes long
+
+	SentinelPassword string // "": the sentinels of Redis need none, or have the same as the servers
+
+	outage atomic.Value // the latest outage
 }
 
 // Repeat calls try until a server answers, or until waiting longer makes no sense. Each call of try should ask the next of
@@ -50,8 +65,16 @@ func (c *Connection) Repeat(ctx context.Context, hosts int, try func(limit time.
 		lost  bool  // the command was sent, and there was no answer
 		soon  bool  // the last server that could be reached returned ErrSoon
 		cause error // why there is no answer
+		told  bool  // the user knows why the call waits
+
+		err      error     // of the latest try
+		failedAt time.Time // when it ended
 	)
-	begin, notice := time.Now(), c.Notice
+	commit, ok := ctx.Value(deliveryKey{}).(*delivery)
+	if !ok {
+		commit = &delivery{caller: ctx}
+	}
+	begin := time.Now()
 	end := begin.Add(Patience)
 	for tries := 1; ; tries++ {
 		limit := brief
@@ -61,7 +84,15 @@ func (c *Connection) Repeat(ctx context.Context, hosts int, try func(limit time.
 		if soon { // leave time for the next one
 			limit = max(brief, time.Until(end)/2)
 		}
-		sent, err := try(limit)
+		sent := false
+		isStillDown := c.outageOf(err).lastTry.After(failedAt) // another call has tried meanwhile, with the same result
+		if !isStillDown {
+			sent, err = try(limit)
+		}
+		if !isStillDown && errors.Is(err, ErrSoon) {
+			c.noteOutage(err)
+		}
+		failedAt = time.Now()
 		if at, ok := ctx.Deadline(); ok && err != nil && !time.Now().Before(at) {
 			<-ctx.Done() // a dialer does not wait for it
 		}
@@ -72,9 +103,8 @@ func (c *Connection) Repeat(ctx context.Context, hosts int, try func(limit time.
 			end = time.Now().Add(Patience)
 		}
 		lost = lost || sent
-		if resent, ok := ctx.Value(resentKey{}).(*bool); ok && sent {
-			*resent = true
-		}
+		commit.wasResent = commit.wasResent || sent
+		mayWait := time.Since(begin) < c.Wait && commit.caller.Err() == nil
 		over := false // another try cannot help
 		switch {
 		case ctx.Err() != nil:
@@ -82,7 +112,7 @@ func (c *Connection) Repeat(ctx context.Context, hosts int, try func(limit time.
 		case errors.Is(err, ErrMoved):
 			cause = cmp.Or(cause, err)
 		case errors.Is(err, ErrAway) && soon:
-		case errors.Is(err, ErrSoon) && time.Since(begin) < c.Wait:
+		case errors.Is(err, ErrSoon) && mayWait:
 			soon, cause, end = true, err, time.Now().Add(Patience)
 		default:
 			soon, cause = false, err
@@ -94,11 +124,19 @@ func (c *Connection) Repeat(ctx context.Context, hosts int, try func(limit time.
 			}
 			return cause
 		}
-		if soon && notice != nil && time.Since(begin) > Patience {
-			notice("waiting: " + cause.Error())
-			notice = nil
+		if soon && !told && time.Since(begin) > Patience {
+			c.tellOutage(cause)
+			told = true
 		}
-		Pause(ctx, min(time.Duration(tries-1)*firstPause, maxPause))
+		pause := min(time.Duration(tries-1)*firstPause, maxPause)
+		isSlow := max(tries, c.outageOf(err).tries) > quickTries && errors.Is(err, ErrSoon)
+		if isSlow {
+			pause = slowPause
+		}
+		if isSlow && mayWait {
+			end = end.Add(pause) // the next try still gets its time to connect
+		}
+		Pause(ctx, pause)
 	}
 }
 

@@ -1,7 +1,10 @@
 package store
 
 import (
+	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,4 +53,72 @@ func TestRepeat(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A long failover is waited for with few tries. A signal ends that wait even for a commit, which it does not interrupt otherwise.
+func TestRepeatBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		caller, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		ctx := context.WithValue(t.Context(), deliveryKey{}, &delivery{caller: caller})
+		begin, tries := time.Now(), 0
+		err := (&Connection{Wait: time.Hour}).Repeat(ctx, 3, func(time.Duration) (bool, error) {
+			tries++
+			return false, ErrSoon
+		})
+		if took := time.Since(begin); !errors.Is(err, ErrSoon) || took < 30*time.Second || took > 32*time.Second || tries > 50 {
+			t.Errorf("Repeat() = %v after %v and %d tries, want at most 50 tries in 30 s", err, took, tries)
+		}
+	})
+}
+
+// Calls that wait for the same failover share their tries and their notice, and all end soon after it.
+func TestRepeatSharesAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var tries, notices atomic.Int64
+		c := &Connection{Wait: time.Hour, Notice: func(string) { notices.Add(1) }}
+		over := time.Now().Add(30 * time.Second)
+		var calls sync.WaitGroup
+		for range 20 {
+			calls.Go(func() {
+				err := c.Repeat(t.Context(), 1, func(time.Duration) (bool, error) {
+					if time.Now().After(over) {
+						return false, nil
+					}
+					tries.Add(1)
+					return false, ErrSoon
+				})
+				if err != nil || time.Since(over) > 2*slowPause {
+					t.Errorf("Repeat() = %v, %v after the outage", err, time.Since(over))
+				}
+			})
+			time.Sleep(237 * time.Millisecond)
+		}
+		calls.Wait()
+		if tries.Load() >= 100 || notices.Load() != 1 {
+			t.Errorf("%d tries and %d notices, want fewer than 100 and one", tries.Load(), notices.Load())
+		}
+	})
+}
+
+// A conflictServer is an empty database in which every transaction conflicts.
+type conflictServer struct{ Backend }
+
+func (conflictServer) Head(ctx context.Context) (Head, error) { return Head{}, ctx.Err() }
+
+func TestUpdatePausesAfterConflicts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		tries, notices := 0, 0
+		err := New(conflictServer{}, Options{Notice: func(string) { notices++ }}).Update(ctx, func(engine.Tx) error {
+			if tries++; tries > 3000 {
+				return errors.New("too many tries")
+			}
+			return engine.ErrConflict
+		})
+		if !errors.Is(err, context.DeadlineExceeded) || notices != 1 {
+			t.Errorf("Update() = %v after %d notices, want the deadline and one notice", err, notices)
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"kvsh/engine"
@@ -19,6 +20,9 @@ type Store struct {
 	turn    chan struct{}  // full while an Update runs: the Updates of one process take turns, so they do not conflict
 	ending  context.Context
 	endsNow context.CancelFunc // ends ending when the store is closed
+
+	wasReplaced atomic.Bool                   // see errReplaced
+	watched     atomic.Pointer[engine.Commit] // where the last Watch ended, and the next one may resume after an outage
 }
 
 // Options are the options of New.
@@ -28,6 +32,10 @@ type Options struct {
 	Missing  error            // of reading before the first commit; nil: the database is empty then
 	Created  func()           // called after the first commit; may be nil
 	Now      func() time.Time // nil: time.Now
+	Notice   func(string)     // is told why an Update takes long; may be nil
+
+	// Reopen returns another backend for the same database. With it, locks outlive a store that was replaced. It may be nil.
+	Reopen func() (Backend, error)
 }
 
 // New returns the store of a backend.
@@ -47,6 +55,16 @@ func (s *Store) Close() error {
 	s.mu.Unlock()
 	s.users.Wait()
 	return s.b.Close()
+}
+
+// Replaced reports whether the server has lost transactions that this store has seen. To continue with the older data, open
+// the database again.
+func (s *Store) Replaced() bool { return s.wasReplaced.Load() || s.b.Replaced() }
+
+// errReplaced marks the store as replaced, and returns the error that says which revision the server has lost.
+func (s *Store) errReplaced(lost engine.Rev) error {
+	s.wasReplaced.Store(true)
+	return engine.Errorf(engine.ErrReplaced, "the server has lost transactions: revision %d is gone", lost)
 }
 
 // HasForeignKey reports whether another program keeps a key of this name on the server.

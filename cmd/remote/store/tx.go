@@ -205,17 +205,48 @@ func (t *tx) Families() (names []string, err error) {
 	return names, nil
 }
 
-// Latest is as in a transaction of a local.DB, but leaves out deletes.
+// Latest is as in a transaction of a local.DB. Finding the deletes takes a pass over all of them, so it leaves them out if the
+// span begins within a column family. Sync needs them only when it scans the whole database.
 func (t *tx) Latest(from, to string, keysOnly bool) iter.Seq2[engine.Entry, error] {
 	return sequence(func(yield func(engine.Entry) bool) error {
+		var deleted []engine.Entry
+		if !strings.Contains(from, "\x00") {
+			var err error
+			if deleted, err = t.tombstones(Span{from, to}); err != nil {
+				return err
+			}
+		}
+		wantsMore := true
+		emit := func(e engine.Entry) {
+			e.Origin = t.id
+			wantsMore = wantsMore && yield(e)
+		}
+		emitDeleted := func(before string) {
+			for ; len(deleted) > 0 && deleted[0].Key < before; deleted = deleted[1:] {
+				emit(deleted[0])
+			}
+		}
 		core := *t.txCore
 		core.now = time.Time{} // so that nothing has expired
 		all := &tx{&core, t.ctx, t.family}
-		return all.walk(Span{from, to}, &engine.Range{KeysOnly: keysOnly}, func(e *engine.Entry) bool {
-			e.Origin = t.id
-			return yield(*e)
+		err := all.walk(Span{from, to}, &engine.Range{KeysOnly: keysOnly}, func(e *engine.Entry) bool {
+			emitDeleted(e.Key)
+			emit(*e)
+			return wantsMore
 		})
+		if err == nil {
+			emitDeleted(to)
+		}
+		return err
 	})
+}
+
+// tombstones returns the deletes of a span in order, except those of keys that were written after the transaction began.
+func (t *tx) tombstones(s Span) ([]engine.Entry, error) {
+	deleted, err := t.s.b.Tombstones(t.ctx, s)
+	deleted = slices.DeleteFunc(deleted, func(e engine.Entry) bool { return e.Rev > t.rev })
+	slices.SortFunc(deleted, func(a, b engine.Entry) int { return strings.Compare(a.Key, b.Key) })
+	return slices.CompactFunc(deleted, func(a, b engine.Entry) bool { return a.Key == b.Key }), err
 }
 
 // walk calls f with the entries of a span, in order, until f returns false. Of the range it uses only Reverse,

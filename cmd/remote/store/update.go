@@ -7,11 +7,20 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"kvsh/engine"
+)
+
+const (
+	// The pause after a conflict is random, so that rivals do not meet again. Its upper bound doubles with each conflict.
+	minBackoff, maxBackoff = time.Millisecond, 100 * time.Millisecond
+
+	// slowUpdate is how long an Update may run into conflicts before the user is told.
+	slowUpdate = 10 * time.Second
 )
 
 // Update implements engine.Store. If another transaction has changed what fn read, it runs fn again.
@@ -40,13 +49,19 @@ func (s *Store) update(ctx context.Context, fn func(*tx) error) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	for begin := time.Now(); ; {
+	begin, notice := time.Now(), s.o.Notice
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		var err error
 		t, rev, err = s.try(ctx, fn, begin)
 		again := errors.Is(err, engine.ErrConflict) || errors.Is(err, ErrAgain)
 		if !again || errors.Is(err, engine.ErrUnknownOutcome) {
 			return err
 		}
+		if notice != nil && time.Since(begin) > slowUpdate {
+			notice("trying again: " + err.Error())
+			notice = nil
+		}
+		Pause(ctx, rand.N(backoff)) // if ctx ends, the next try fails
 	}
 }
 

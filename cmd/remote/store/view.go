@@ -57,6 +57,8 @@ func (s *Store) Watch(ctx context.Context, after engine.Rev) iter.Seq2[engine.Co
 	})
 }
 
+// watch makes sure that each transaction follows the previous one. Revisions alone do not show that, because a server that is
+// back with older data gives the lost revisions to other transactions.
 func (s *Store) watch(ctx context.Context, after engine.Rev, yield func(engine.Commit) bool) error {
 	head, err := s.b.Head(ctx)
 	if err != nil {
@@ -65,16 +67,16 @@ func (s *Store) watch(ctx context.Context, after engine.Rev, yield func(engine.C
 	if after == engine.Newest {
 		after = head.Newest
 	}
-	for seen := engine.Rev(0); ; {
-		records, err := s.b.Log(ctx, after+1, engine.Newest, true)
-		if err == nil && len(records) == 0 {
-			if err = s.b.Wait(ctx, after); err == nil {
-				head, err = s.b.Head(ctx)
-			}
-			if err == nil && head.Newest < seen {
-				return replaced(seen)
-			}
-		}
+	var last engine.Commit // the transaction of after; empty while it is unknown
+	if after == head.Newest {
+		last = engine.Commit{Rev: head.Newest, Stamp: head.Stamp}
+	}
+	if watched := s.watched.Load(); watched != nil && watched.Rev == after {
+		last = *watched
+	}
+	defer s.watched.Store(&last)
+	for {
+		records, err := s.nextRecords(ctx, after, &last)
 		if err != nil {
 			return err
 		}
@@ -83,10 +85,37 @@ func (s *Store) watch(ctx context.Context, after engine.Rev, yield func(engine.C
 				return fmt.Errorf("revision %d: %w", after+1, engine.ErrHistoryGone)
 			}
 			after++
-			seen = after
+			last = records[i].Commit
 			if !yield(records[i].commit()) {
 				return nil
 			}
 		}
 	}
+}
+
+// nextRecords returns transactions after a revision. If there are none, it waits for a while. It fails if the server has lost
+// the transaction last.
+func (s *Store) nextRecords(ctx context.Context, after engine.Rev, last *engine.Commit) ([]Record, error) {
+	records, err := s.b.Log(ctx, after+1, engine.Newest, true)
+	if err != nil {
+		return nil, err
+	}
+	if len(records) == 0 {
+		if err := s.b.Wait(ctx, after); err != nil {
+			return nil, err
+		}
+		head, err := s.b.Head(ctx)
+		if err == nil && (head.Newest < last.Rev || head.Newest == last.Rev && head.Stamp != last.Stamp) {
+			err = s.errReplaced(last.Rev)
+		}
+		return nil, err
+	}
+	if last.Rev == 0 {
+		return records, nil
+	}
+	current, err := s.b.Log(ctx, last.Rev, last.Rev, false) // empty if it was trimmed
+	if len(current) > 0 && current[0].Stamp != last.Stamp {
+		err = s.errReplaced(last.Rev)
+	}
+	return records, err
 }

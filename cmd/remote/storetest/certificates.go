@@ -18,15 +18,26 @@ import (
 // Certificate writes a certificate for 127.0.0.1 that is its own authority, and its key. Servers and clients can use the same.
 func Certificate(t testing.TB) (certFile, keyFile string) {
 	t.Helper()
+	return CertificateFor(t, "127.0.0.1")
+}
+
+// CertificateFor is Certificate for any host name or IP address.
+func CertificateFor(t testing.TB, host string) (certFile, keyFile string) {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
+	if ip := net.ParseIP(host); ip != nil {
+		c.IPAddresses = []net.IP{ip}
+	} else {
+		c.DNSNames = []string{host}
 	}
 	signed, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	if err != nil {

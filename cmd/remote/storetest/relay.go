@@ -37,12 +37,12 @@ func NewRelay(t testing.TB, server string) *Relay {
 			if err != nil {
 				return
 			}
+			n := r.accepted.Add(1)
 			server, err := net.Dial("tcp", *r.server.Load())
 			if err != nil {
 				client.Close()
 				continue
 			}
-			n := r.accepted.Add(1)
 			go r.pass(server, client, n, false)
 			go r.pass(client, server, n, r.loses.Load())
 		}
@@ -79,6 +79,9 @@ func OneInThree(t testing.TB) func() bool {
 		return r.IntN(3) == 0
 	}
 }
+
+// Connections returns how many connections the relay has accepted.
+func (r *Relay) Connections() int { return int(r.accepted.Load()) }
 
 // LeadTo leads new connections to another server.
 func (r *Relay) LeadTo(server string) { r.server.Store(&server) }

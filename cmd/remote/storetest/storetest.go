@@ -193,3 +193,50 @@ func LostAnswers(t *testing.T, server string, open func(addr string) *store.Stor
 		t.Error(err)
 	}
 }
+
+// Tombstones checks that a scan of the whole database lists the deletes of its revision, in order among the other keys.
+func Tombstones(t *testing.T, s *store.Store) {
+	t.Helper()
+	const keys, batch = 1500, 500 // more than a page
+	ctx := t.Context()
+	name := func(i int) string { return fmt.Sprintf("%04d", i) }
+	update := func(from, to int, fn func(tx engine.Tx, i int) error) {
+		t.Helper()
+		err := s.Update(ctx, func(tx engine.Tx) (err error) {
+			for i := from; i < to && err == nil; i++ {
+				err = fn(tx, i)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	isKept := func(i int) bool { return i%10 == 5 }
+	for from := 0; from < keys; from += batch {
+		update(from, from+batch, func(tx engine.Tx, i int) error { return tx.SetExpiring(name(i), nil, tx.Now().Add(time.Hour)) })
+		update(from, from+batch, func(tx engine.Tx, i int) error {
+			if isKept(i) {
+				return nil
+			}
+			return tx.Delete(name(i))
+		})
+	}
+	err := s.View(ctx, func(tx engine.Tx) error {
+		update(5, 6, func(later engine.Tx, i int) error { return later.Delete(name(i)) })
+		i := 0
+		for e, err := range history.Latest(tx, "", "\xff", true) {
+			if err != nil || e.Key != "\x00"+name(i) || e.Deleted == isKept(i) || e.Stamp == 0 {
+				return fmt.Errorf("entry %d is %+v, %v", i, e, err)
+			}
+			i++
+		}
+		if i != keys {
+			t.Errorf("Latest() yields %d entries, want %d", i, keys)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}

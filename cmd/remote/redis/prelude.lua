@@ -1,0 +1,45 @@
+-- Every script begins with this file.
+local server = redis
+
+local function failed(reply) return type(reply) == 'table' and reply.err end
+local function deny(command) error("this user has no permissions to run the '" .. command:lower() .. "' command") end
+local function denied(reply)
+  return failed(reply) and (reply.err:find("can't run this command") or reply.err:find('no permissions to run'))
+end
+
+-- The scripts get a redis.call that names a command that the user may not run. Before 7.2, Redis does not.
+local redis = {call = function(command, ...)
+  local reply = server.pcall(command, ...)
+  if denied(reply) then deny(command) end
+  if failed(reply) then return server.call(command, ...) end -- fails again, in the words of the server
+  return reply
+end}
+
+-- Redis does not roll a script back. So before its first write, a script calls permit with the commands that follow.
+-- Redis 6 has no acl_check_cmd. There permit runs each command, with arguments that are invalid or change nothing.
+local function permit(...)
+  local k = KEYS[1]
+  local harmless = {
+    EXISTS = {k}, HDEL = {k, 'x'}, HGET = {k, 'x'}, HKEYS = {k}, HSET = {k, 'x', 'x', 'x'}, RENAME = {k, k}, SET = {k, 'x', 'x'},
+    WAIT = {0, 0}, XADD = {k, 'x', 'x', 'x'}, ZADD = {k, 'x', 'x'}, ZRANGEBYSCORE = {k, 'x', 'x'}, ZREM = {k, 'x'},
+  }
+  for _, command in ipairs({...}) do
+    if server.acl_check_cmd then
+      local exists, allowed = pcall(server.acl_check_cmd, command, unpack(harmless[command]))
+      if exists and not allowed then deny(command) end
+    elseif denied(server.pcall(command, unpack(harmless[command]))) then
+      deny(command)
+    end
+  end
+end
+
+-- Returns the error for a write that fewer than acks replicas could confirm, or nil.
+local function tooFewReplicas(acks)
+  if acks == 0 then return nil end
+  permit('WAIT')
+  local info = server.pcall('INFO', 'replication') -- which this user may not be permitted to do
+  if type(info) == 'string' and select(2, info:gsub('state=online', '')) < acks then
+    return server.error_reply('NOREPLICAS too few')
+  end
+end
+

@@ -1,0 +1,40 @@
+package store
+
+import "time"
+
+// An outage is a series of tries that have all failed with the same ErrSoon. The calls of a process share it, so a worker with a
+// watch and many leases bothers the servers, and the user, no more than a single call does.
+type outage struct {
+	err     error
+	lastTry time.Time
+	tries   int
+	isTold  bool // the user has been told
+}
+
+// outageOf returns the current outage if it has the same message as err, and otherwise an empty one.
+func (c *Connection) outageOf(err error) outage {
+	o, _ := c.outage.Load().(outage)
+	if o.err == nil || err == nil || o.err.Error() != err.Error() || time.Since(o.lastTry) > 2*slowPause {
+		return outage{}
+	}
+	return o
+}
+
+// noteOutage adds a try that has failed with an ErrSoon.
+func (c *Connection) noteOutage(err error) {
+	o := c.outageOf(err)
+	o.err, o.lastTry = err, time.Now()
+	o.tries++
+	c.outage.Store(o)
+}
+
+// tellOutage tells the user why a call waits, unless another call has done so.
+func (c *Connection) tellOutage(err error) {
+	o := c.outageOf(err)
+	if o.isTold || c.Notice == nil {
+		return
+	}
+	o.isTold = true
+	c.outage.Store(o)
+	c.Notice("waiting: " + err.Error())
+}
