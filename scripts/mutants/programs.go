@@ -43,6 +43,11 @@ var programMutants = []mutant{
 		tests: "^TestStoppedJobStaysLockedByItsDaemon$",
 	},
 	{
+		name: "serve: repeats no write of unknown outcome", promise: "P6 an increment counts once", file: "cmd/internal/server/server.go",
+		old: "if errors.Is(err, engine.ErrUnknownOutcome) {", new: "if false {",
+		tests: "^TestWhenCommandsRunAgain$",
+	},
+	{
 		name: "work: keeps a stopped job", promise: "P4 a stopped job is never done", file: "cmd/internal/jobs/job.go",
 		old: "stop := cmp.Or(c.Stopped, c.Err)", new: "stop := c.Err",
 		tests: "^TestWorkSignalKeepsJobs$",

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/child"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/locks"
 	"kvsh/cmd/internal/quote"
@@ -42,6 +43,9 @@ const (
 	firstRetryDelay = time.Second
 	maxRetryDelay   = 30 * time.Second
 )
+
+// recordGrace is how long a worker that was told to stop still waits for a server, to record the result of a job.
+const recordGrace = 5 * time.Second
 
 // errJobTimeout is the cause with which --job-timeout stops a try.
 var errJobTimeout = errors.New("timed out")
@@ -232,7 +236,11 @@ func (w *Worker) commit(ctx context.Context, c *claim) error {
 		outcome += fmt.Sprintf(" after %d attempts", c.tries)
 	}
 	// The work is done, so Ctrl-C does not keep it from being recorded.
-	recording := engine.WithMessage(context.WithoutCancel(ctx), "work: "+outcome)
+	recording, stopRecording := context.WithCancel(engine.WithMessage(context.WithoutCancel(ctx), "work: "+outcome))
+	defer stopRecording()
+	if dbpath.IsURL(w.queue.db.Path()) {
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(recordGrace, stopRecording) })()
+	}
 	var note string
 	err := w.persist(ctx, func() error {
 		return w.queue.db.Update(recording, func(tx engine.Tx) (err error) {

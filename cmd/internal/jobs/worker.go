@@ -46,6 +46,7 @@ type Worker struct {
 	ended    chan *claim    // receives each running job when its try has ended
 	rested   chan *claim    // receives a job that has failed when its next try is due
 	pool     child.Pool
+	signals  chan os.Signal // receives finishSignal
 
 	accepting    context.Context // ends when no more programs are to be started
 	stop         error           // why the worker has failed
@@ -74,9 +75,9 @@ func (w *Worker) Run(ctx context.Context, q *Queue) error {
 	began := time.Now()
 	w.ended, w.rested = make(chan *claim, w.Slots), make(chan *claim, w.Slots)
 	defer w.pool.Close()
-	finish := make(chan os.Signal, 1)
-	signal.Notify(finish, finishSignal)
-	defer signal.Stop(finish)
+	w.signals = make(chan os.Signal, 1)
+	signal.Notify(w.signals, finishSignal)
+	defer signal.Stop(w.signals)
 	var stopAccepting context.CancelFunc
 	w.accepting, stopAccepting = context.WithCancel(ctx)
 	defer stopAccepting()
@@ -108,7 +109,7 @@ func (w *Worker) Run(ctx context.Context, q *Queue) error {
 		var next, canceled <-chan struct{}
 		var arrivals <-chan arrival
 		switch {
-		case hasRoom && q.ready() > 0 && len(finish) == 0:
+		case hasRoom && q.ready() > 0 && len(w.signals) == 0:
 			next = closedChannel()
 		case hasRoom && q.ready() == 0:
 			arrivals, canceled = w.arrivals, ctx.Done()
@@ -130,7 +131,7 @@ func (w *Worker) Run(ctx context.Context, q *Queue) error {
 			if a.err != nil {
 				w.stop = w.watchAgain(w.accepting, a.err)
 			}
-		case <-finish:
+		case <-w.signals:
 			w.isFinishing = true
 			w.note("finishing " + format.Plural(int64(w.running), "running job") + ", and starting no more")
 		case <-canceled:
@@ -172,15 +173,14 @@ func (w *Worker) watchAgain(ctx context.Context, err error) error {
 	return nil
 }
 
-// persist calls f again while the server is down or the database is busy: for as long as Wait says, or with Follow for
-// ever. Calling f twice must be harmless.
+// persist calls f again while the server is down or the database is busy: for as long as Wait says, or with Follow until
+// the worker is told to finish. Calling f twice must be harmless.
 func (w *Worker) persist(ctx context.Context, f func() error) error {
 	began := time.Now()
 	for first := true; ; first = false {
 		err := f()
-		isAway := dbpath.IsURL(w.queue.db.Path()) && !errors.Is(err, engine.ErrReplaced) &&
-			(errors.Is(err, engine.ErrUnavailable) || errors.Is(err, engine.ErrUnknownOutcome))
-		if !isAway && !errors.Is(err, engine.ErrBusy) || !w.Follow && time.Since(began) >= w.Wait {
+		isPatient := w.Follow && !w.isFinishing && len(w.signals) == 0
+		if !w.isTemporary(err) || !isPatient && time.Since(began) >= w.Wait {
 			return err
 		}
 		if first {
@@ -190,6 +190,19 @@ func (w *Worker) persist(ctx context.Context, f func() error) error {
 			return err
 		}
 	}
+}
+
+// isTemporary reports whether an error of the database may go away by itself.
+func (w *Worker) isTemporary(err error) bool {
+	switch {
+	case errors.Is(err, engine.ErrBusy):
+		return true
+	case !dbpath.IsURL(w.queue.db.Path()):
+		return false
+	case errors.Is(err, engine.ErrNoDatabase): // the server is back without any data
+		return w.Follow
+	}
+	return errors.Is(err, engine.ErrUnavailable) || errors.Is(err, engine.ErrUnknownOutcome)
 }
 
 func (w *Worker) showProgress(began time.Time) {

@@ -138,9 +138,12 @@ func (s *Server) store() engine.Store {
 	return s.Store
 }
 
-// reopen reports whether there is another store after err, an error of a store.
+// reopen reports whether commands that have failed with err can run again, on another store.
 func (s *Server) reopen(store engine.Store, err error) bool {
 	if s.Reopen == nil || !errors.Is(err, engine.ErrReplaced) && !errors.Is(err, engine.ErrClosed) {
+		return false
+	}
+	if errors.Is(err, engine.ErrUnknownOutcome) { // they must not run twice
 		return false
 	}
 	s.opening.Lock()
@@ -153,5 +156,5 @@ func (s *Server) reopen(store engine.Store, err error) bool {
 		return false
 	}
 	s.Store = next
-	return true
+	return next != store
 }

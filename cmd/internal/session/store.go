@@ -77,6 +77,9 @@ func (s *Session) Open(want Access) (Store, error) {
 			return s.Store, nil
 		}
 		// Either this command's settings differ from the previous command's, or the database has been replaced.
+		if _, isLocal := s.Store.(*local.DB); !isLocal && s.isReplaced() {
+			s.Warn("the server has lost recent writes; continuing with its older data")
+		}
 		if err := s.CloseStore(); err != nil {
 			return nil, err
 		}
@@ -154,15 +157,19 @@ func (s *Session) Begin(ctx context.Context) error {
 
 // begin starts a transaction on the store that open returns.
 func (s *Session) begin(ctx context.Context, open func() (Store, error)) (engine.OpenTx, error) {
-	store, err := open()
-	if err != nil {
-		return nil, err
+	for retries := 0; ; retries++ {
+		store, err := open()
+		if err != nil {
+			return nil, err
+		}
+		tx, err := store.Begin(ctx)
+		if !s.RefreshIfReplaced(err) {
+			return tx, err
+		}
+		if err := backOff(ctx, retries); err != nil {
+			return nil, err
+		}
 	}
-	tx, err := store.Begin(ctx)
-	if s.RefreshIfReplaced(err) {
-		return s.begin(ctx, open)
-	}
-	return tx, err
 }
 
 // An OpenKey specifies which store to open and how. The session reuses its store while the key stays the same.
@@ -329,11 +336,17 @@ func (s *Session) WithUnpacked(ctx context.Context, path string, use func(path s
 // Commands such as forget and restore --replace put a new database at the path of the old one, and a store that is still
 // open then returns engine.ErrReplaced. The session reopens the path itself instead of using local.Options.Reopen,
 // because the database may also have been removed. In that case a read must report that there is no database, and a
-// write must create one.
+// write must create one. A server that is back with older data counts as replaced too.
+
+// isReplaced reports whether the open store is known to have been replaced.
+func (c *connection) isReplaced() bool {
+	store, ok := c.Store.(interface{ Replaced() bool })
+	return ok && store.Replaced()
+}
 
 // Refresh makes the next Open reopen the database if it has been replaced.
 func (c *connection) Refresh() {
-	if db, ok := c.Store.(*local.DB); ok && db.Replaced() {
+	if c.isReplaced() {
 		c.OpenedAs = OpenKey{}
 	}
 }
@@ -348,11 +361,21 @@ func (c *connection) RefreshIfReplaced(err error) bool {
 	return true
 }
 
+// backOff waits before a database that was replaced is opened again. The first retry does not wait.
+func backOff(ctx context.Context, retries int) error {
+	const step, longest = 50 * time.Millisecond, time.Second
+	select {
+	case <-time.After(min(time.Duration(retries)*step, longest)):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
 // transact opens the store and runs fn in a read-only or read-write transaction. If the database was replaced before
 // fn started, transact tries again on the new database. It does not retry once fn has started, because fn may already
 // have printed results from the old database.
 func (s *Session) transact(ctx context.Context, want Access, fn func(engine.Tx) error) error {
-	for {
+	for retries := 0; ; retries++ {
 		store, err := s.Open(want)
 		if err != nil {
 			return err
@@ -368,6 +391,9 @@ func (s *Session) transact(ctx context.Context, want Access, fn func(engine.Tx) 
 			return fn(tx)
 		})
 		if started || !s.RefreshIfReplaced(err) {
+			return err
+		}
+		if err := backOff(ctx, retries); err != nil {
 			return err
 		}
 	}
