@@ -58,6 +58,7 @@ prepare() {
 		javac default-jdk-headless
 		mount.exfat-fuse exfat-fuse
 		mkfs.exfat exfatprogs
+		bindfs bindfs
 	END
 	[ -e /usr/share/bash-completion/bash_completion ] || missing+=(bash-completion)
 	if [ ${#missing[@]} -gt 0 ] && [ -z "${CI-}" ]; then

@@ -3,14 +3,18 @@ package cmd
 import (
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
 )
 
-// Root must not rename or remove files in a directory of another user, who could redirect those operations with a link;
+// Root must not rename or remove files in a database of another user, who could redirect those operations with a link;
 // see manifest.CheckOwner. So to prune the backups of another user's database or to restore it, root takes on that user's
 // identity. It can then do no more than the user could, and all new files belong to the user.
 
@@ -70,4 +74,83 @@ func (o owner) canEnter(dir string) bool {
 		_, err := os.Stat(dir + "/.")
 		return err
 	}) == nil
+}
+
+// An installer creates or replaces the database at the path name. If the process has left the user's working directory, dir is
+// the path from there to the current one.
+type installer func(dir, name string, with backup.Options) error
+
+// restoreAs calls install with the identity of user. If a directory above target is closed to the user, as /var/lib/docker is,
+// root first enters the directory that has the database.
+func restoreAs(user owner, target string, with backup.Options, install installer) error {
+	dir, name := "", target
+	if !user.canEnter(filepath.Dir(target)) {
+		back, err := os.Open(".")
+		if err != nil {
+			return err
+		}
+		defer back.Close()
+		dir, name = filepath.Split(target)
+		if err := os.Chdir(filepath.Dir(target)); err != nil {
+			return err
+		}
+		defer back.Chdir()
+		if !user.canEnter(".") { // the user may have access through a group that root does not know of
+			return &engine.OwnerError{Path: target, UID: user.uid, User: manifest.UserName(user.uid)}
+		}
+	}
+	return user.restore(name, with, func(with backup.Options) error { return install(dir, name, with) })
+}
+
+// restore calls install with the identity of the owner, who may be unable to create or rename anything in the directory above
+// target, such as /var/lib. Root does those steps. They touch only the entries of that directory and follow no link.
+func (o owner) restore(target string, with backup.Options, install func(backup.Options) error) error {
+	parent, err := os.OpenRoot(filepath.Dir(target))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	build := filepath.Base(target)
+	info, err := parent.Lstat(build)
+	if err == nil && !info.IsDir() {
+		return o.do(func() error { return install(with) })
+	}
+	if err == nil {
+		build += manifest.FreshSuffix
+	}
+	with.InParent = o.asRoot
+	err = parent.Mkdir(build, 0o700)
+	if err == nil {
+		defer parent.Remove(build) // succeeds only if the restore has failed and left it empty
+		err = o.giveEmpty(parent, build)
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return o.do(func() error { return install(with) })
+}
+
+// giveEmpty gives the owner a directory that root has just created in parent. It checks what it has opened, because another
+// user may have put something else in that place.
+func (o owner) giveEmpty(parent *os.Root, name string) error {
+	dir, err := parent.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	opened, err := dir.Stat()
+	if err != nil {
+		return err
+	}
+	named, err := parent.Lstat(name)
+	if err != nil {
+		return err
+	}
+	if _, err := dir.ReadDir(1); err != io.EOF || !os.SameFile(opened, named) {
+		return engine.Errorf(engine.ErrShared, "a link or another directory has taken the place of %s", dir.Name())
+	}
+	if int(opened.Sys().(*syscall.Stat_t).Uid) == o.uid { // the mount shows one owner for every file
+		return nil
+	}
+	return dir.Chown(o.uid, o.gid)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -126,19 +127,27 @@ func TestExportStaysInItsDirectory(t *testing.T) {
 	}
 }
 
-// In a directory that others can write to, kvsh saves backups but removes none.
+// In a directory that others can write to, --keep prunes as anywhere else. It does not read a link that somebody has put in the
+// place of its own file.
 func TestKeepInSharedDirectory(t *testing.T) {
-	path, dir := testDirectory(t), t.TempDir()
-	if err := os.Chmod(dir, 0o777); err != nil {
+	path, dir, private := testDirectory(t), t.TempDir(), filepath.Join(t.TempDir(), "private")
+	if err := errors.Join(os.Chmod(dir, 0o777), os.WriteFile(private, []byte("opensesame\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := invoke(t, "", path, "snapshot", "save", dir); code != exit.Yes {
-		t.Errorf("snapshot save = %d, want 0: %s", code, errs)
+	lastRun := filepath.Join(dir, "."+dbpath.Name(path)+".last-run")
+	if err := os.Symlink(private, lastRun); err != nil {
+		t.Fatal(err)
 	}
-	if code, _, errs := invoke(t, "", path, "snapshot", "save", "--keep", "1d", dir); code != exit.Refused {
-		t.Errorf("snapshot save --keep = %d, want %d: %s", code, exit.Refused, errs)
+	save := []string{path, "snapshot", "save", "--keep", "1", dir}
+	for _, args := range [][]string{save, {path, "set", "changed", "1"}, save, save} {
+		if code, _, errs := invoke(t, "", args...); code != exit.Yes {
+			t.Fatalf("%q = %d, want 0: %s", args, code, errs)
+		}
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("the directory has %v, %v, want the first backup", left, err)
+	if left, err := filepath.Glob(filepath.Join(dir, "*.kvs")); err != nil || len(left) != 1 {
+		t.Errorf("the directory has %v, %v, want one backup", left, err)
+	}
+	if text, err := os.ReadFile(lastRun); err != nil || strings.Contains(string(text), "opensesame") {
+		t.Errorf("%s has %q, %v, want nothing of the private file", lastRun, text, err)
 	}
 }

@@ -3,8 +3,6 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"syscall"
 
 	"kvsh/engine/manifest"
@@ -25,22 +23,23 @@ func (e *FixedError) Error() string {
 	return fmt.Sprintf("%s is part of a container image and cannot be renamed", e.Path)
 }
 
-// checkFixed returns a *FixedError if the directory at path cannot be renamed. err is the error of making the
-// directory fresh beside it. If that has worked, fresh is not empty. Then checkFixed asks the system to rename path
-// to fresh, which never succeeds, because rename replaces no directory that has files.
-func checkFixed(fsys vfs.FS, path, fresh string, err error) error {
-	if fsys != vfs.OS {
+// checkFixed returns a *FixedError if the old directory cannot be renamed. err is the error of making the
+// fresh directory beside it. If that has worked, it is not empty. Then checkFixed asks the system to rename the old one
+// to it, which never succeeds, because rename replaces no directory that has files.
+func (r *replacement) checkFixed(err error) error {
+	if r.FS != vfs.OS {
 		return err
 	}
+	path := r.old.Path()
 	if err != nil {
-		here, hereErr := os.Stat(path)
-		above, aboveErr := os.Stat(filepath.Dir(path))
-		if hereErr == nil && aboveErr == nil && !manifest.SameDisk(here, above) {
+		above, aboveErr := r.parent.Stat(".")
+		if aboveErr == nil && !manifest.SameDisk(r.oldInfo, above) {
 			return &FixedError{Path: path, Mount: true}
 		}
 		return err
 	}
-	err = syscall.Rename(path, fresh) // os.Rename would not ask the system
+	old := r.parent.SystemPath(r.name)
+	err = syscall.Rename(old, old+manifest.FreshSuffix) // os.Rename would not ask the system
 	if mount := errors.Is(err, syscall.EBUSY); mount || errors.Is(err, syscall.EXDEV) {
 		return &FixedError{Path: path, Mount: mount}
 	}

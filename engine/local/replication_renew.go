@@ -49,13 +49,23 @@ func (r *receiver) removeOlderReplica(ctx context.Context, kept string) {
 	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
 	for _, e := range entries {
 		path := filepath.Join(parent, e.Name())
-		if !e.IsDir() || !isKeptName(name, e.Name()) || !r.isDisposable(fsys, path, state) {
+		if !e.IsDir() || !isKeptName(name, e.Name()) {
+			continue
+		}
+		dir := vfs.At(fsys, path)
+		if dir.Hold() != nil {
+			continue
+		}
+		info, err := dir.Stat(".")
+		isDisposable := err == nil && r.isDisposable(fsys, dir.SystemPath("."), state)
+		dir.Release()
+		if !isDisposable {
 			continue
 		}
 		if !r.isSuperseded(ctx, path, kept) {
 			return
 		}
-		if err := backup.RemoveTree(fsys, path); err != nil {
+		if err := manifest.Remove(fsys, path, info); err != nil {
 			r.opts.backupOptions().Tell(fmt.Sprintf("cannot remove the older replica %s: %v", path, err))
 		} else {
 			r.opts.backupOptions().Tell("removed the older replica " + path)

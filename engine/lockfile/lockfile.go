@@ -108,15 +108,20 @@ func open(ctx context.Context, database, name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := manifest.CheckOwner(database, info); err != nil {
+	if err := manifest.MayWriteTo(vfs.At(vfs.OS, database), info); err != nil {
 		return nil, err
 	}
-	if err := dir.Mkdir(manifest.LocksDir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	err = dir.Mkdir(manifest.LocksDir, 0o700)
+	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
+	isNew := err == nil
 	folder, err := dir.Open(manifest.LocksDir)
 	if err != nil {
 		return nil, err
+	}
+	if isNew {
+		manifest.Share(vfs.NewFile(folder), dir.Stat)
 	}
 	if err := Wait(ctx, folder, manifest.LocksWait); err != nil {
 		return nil, err
@@ -127,12 +132,14 @@ func open(ctx context.Context, database, name string) (*os.File, error) {
 	}
 	const flags = os.O_RDWR | os.O_CREATE | unix.O_NOFOLLOW | unix.O_NONBLOCK
 	f, err := dir.OpenFile(filepath.Join(manifest.LocksDir, name), flags, 0o600)
-	if !refusesName(err) {
-		return f, err
+	if refusesName(err) {
+		f, err = dir.OpenFile(filepath.Join(manifest.LocksDir, digestName(name)), flags, 0o600)
 	}
-	f, err = dir.OpenFile(filepath.Join(manifest.LocksDir, digestName(name)), flags, 0o600)
 	if errors.Is(err, fs.ErrNotExist) && hasItsName(folder) {
 		return nil, fmt.Errorf("create the lock file: %v", err) // not wrapped, because Take would try again for ever
+	}
+	if err == nil {
+		manifest.Share(vfs.NewFile(f), dir.Stat)
 	}
 	return f, err
 }

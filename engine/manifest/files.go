@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"kvsh/engine"
@@ -32,7 +33,7 @@ func IsOwn(name string) bool {
 		File + ".new", CopyFile + ".new", UnfinishedFile, RepairLog:
 		return true
 	}
-	return false
+	return strings.HasPrefix(name, probePrefix)
 }
 
 // CheckPlain returns a *engine.CorruptError if one of the files at the top of a database directory
@@ -58,15 +59,6 @@ func CheckPlain(dir *vfs.Dir) (foreign []string, err error) {
 		}
 	}
 	return foreign, err
-}
-
-// MayWrite returns an *engine.OwnerError if a database belongs to another user.
-func MayWrite(dir *vfs.Dir) error {
-	info, err := dir.Stat(".")
-	if err != nil {
-		return err
-	}
-	return CheckOwner(dir.Path(), info)
 }
 
 // ReadFile reads a small file of a database, such as MANIFEST or MARK.

@@ -3,10 +3,11 @@ package manifest
 import (
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"kvsh/engine"
@@ -31,32 +32,61 @@ func CheckOwner(path string, info fs.FileInfo) error {
 	return nil
 }
 
-// CheckFolder returns engine.ErrShared if another user, except root, could rename files in a
-// directory. That is possible if the directory, or one above it, belongs to another user, or if
-// others may write to it and it does not have the sticky bit, as /tmp has. Directories on FAT are
-// exempt, as in CheckOwner.
-func CheckFolder(dir string) error {
-	dir, err := filepath.Abs(dir)
-	if err == nil {
-		dir, err = filepath.EvalSymlinks(dir)
+// MayWrite returns an *engine.OwnerError if a database belongs to another user, unless the files that this process creates
+// there belong to that user too. Some mounts show one owner for every file, such as NTFS and the shared folders of Docker Desktop.
+func MayWrite(dir *vfs.Dir) error {
+	info, err := dir.Stat(".")
+	if err != nil {
+		return err
 	}
-	for path := dir; err == nil; path = filepath.Dir(path) {
-		var info fs.FileInfo
-		if info, err = os.Stat(path); err != nil {
-			break
-		}
-		of := info.Sys().(*syscall.Stat_t)
-		// On many systems each user has a group of their own.
-		others := info.Mode().Perm()&0o002 != 0 || info.Mode().Perm()&0o020 != 0 && int(of.Gid) != os.Getegid()
-		isShared := of.Uid != 0 && int(of.Uid) != os.Geteuid() || others && info.Mode()&fs.ModeSticky == 0
-		if isShared && !vfs.VolumeOf(path).FAT {
-			return fmt.Errorf("%w: %s belongs to another user or others can write to it", engine.ErrShared, path)
-		}
-		if path == filepath.Dir(path) {
-			return nil
-		}
+	return MayWriteTo(dir, info)
+}
+
+// MayWriteTo is MayWrite for a caller that has opened the directory itself. info describes the open directory.
+func MayWriteTo(dir *vfs.Dir, info fs.FileInfo) error {
+	err := CheckOwner(dir.Path(), info)
+	if err != nil && createsAsOwner(dir.SystemPath("."), info) {
+		return nil
 	}
 	return err
+}
+
+// probePrefix begins the name of the empty file that createsAsOwner may create for a moment.
+const probePrefix = ".owner-"
+
+// lastProbed is the last directory for which createsAsOwner was true. It saves creating a file for every commit.
+var lastProbed atomic.Pointer[syscall.Stat_t]
+
+// createsAsOwner reports whether a file that this process creates in the directory at path shows the owner of the directory.
+// info describes the directory.
+func createsAsOwner(path string, info fs.FileInfo) bool {
+	dir, last := info.Sys().(*syscall.Stat_t), lastProbed.Load()
+	if last != nil && last.Dev == dir.Dev && last.Ino == dir.Ino && last.Uid == dir.Uid {
+		return true
+	}
+	root, err := os.OpenRoot(path)
+	if err != nil {
+		return false
+	}
+	defer root.Close()
+	if checkSame(root.Stat, path, info) != nil {
+		return false
+	}
+	f, err := createUnnamed(root)
+	if err != nil {
+		name := fmt.Sprintf("%s%08x", probePrefix, rand.Uint32())
+		if f, err = root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+			return false
+		}
+		defer root.Remove(name) // if it stays, everybody ignores it
+	}
+	defer f.Close()
+	created, err := f.Stat()
+	if err != nil || created.Sys().(*syscall.Stat_t).Uid != dir.Uid {
+		return false
+	}
+	lastProbed.Store(dir)
+	return true
 }
 
 // UserName returns the name of a user. If the user has none, it returns # and the number, which sudo
@@ -84,13 +114,4 @@ func SameDisk(a, b fs.FileInfo) bool {
 	ofA, okA := a.Sys().(*syscall.Stat_t)
 	ofB, okB := b.Sys().(*syscall.Stat_t)
 	return okA && okB && ofA.Dev == ofB.Dev
-}
-
-// ChownLike changes the owner and group of a directory to those of another one.
-func ChownLike(path string, like os.FileInfo) error {
-	of := like.Sys().(*syscall.Stat_t)
-	if int(of.Uid) == os.Geteuid() && int(of.Gid) == os.Getegid() {
-		return nil
-	}
-	return os.Chown(path, int(of.Uid), int(of.Gid))
 }

@@ -117,4 +117,29 @@ var exchangeMutants = []mutant{
 		old: "if r.Rev >= g.man.HistoryFrom {", new: "if false {",
 		tests: "^TestRepairAgain$",
 	},
+	{
+		name: "remove: the directory that was meant", promise: "P8 nothing outside the database is changed", file: "engine/manifest/directory.go",
+		old: "if err == nil && !vfs.SameFile(now, was) {", new: "if err == nil && !vfs.SameFile(now, was) && false {",
+		tests: "^TestReplaceStaysInItsDirectories$",
+	},
+	{
+		name: "replace: no link at NAME.new", promise: "P8 nothing outside the database is changed", file: "engine/backup/replace.go",
+		old: "lstat = os.Lstat", new: "lstat = os.Stat",
+		tests: "^TestReplaceAdoptsNothingElse$",
+	},
+	{
+		name: "restore: not into another program's log/", promise: "P8 nothing outside the database is changed", file: "engine/backup/restore.go",
+		old: "foreign = append(foreign, inLog...)", new: "_ = inLog",
+		tests: "^TestReplaceAdoptsNothingElse$",
+	},
+	{
+		name: "prune: in the open directory", promise: "P8 nothing outside the directory of backups is changed", file: "cmd/internal/backups/save.go",
+		old: "if err := dir.Hold(); err != nil {", new: "if err := error(nil); err != nil {",
+		tests: "^TestJobStaysInItsDirectory$",
+	},
+	{
+		name: "writer: the owner of a new file", promise: "nobody writes where another user can replace the files", file: "engine/manifest/owner.go",
+		old: ".Uid != dir.Uid {", new: ".Uid != dir.Uid && false {",
+		tests: "^TestOnlyTheOwnerWrites$",
+	},
 }

@@ -33,7 +33,7 @@ func (r *run) warnOfGrowth(all []Backup, saved Backup) {
 		"Save from a fixed path and, in a container, with a fixed host name that is different for each deployment. To see the files",
 		format.Plural(int64(len(left)), "file"))
 	r.notices = append(r.notices, notice.Warning(text, notice.Run("snapshot", "ls", r.Dir)))
-	_ = saved.recordWarning(time.Now()) // at worst, the warning is repeated
+	_ = r.dir.pin(saved).recordWarning(time.Now()) // at worst, the warning is repeated
 }
 
 // leftBehind returns the snapshots of the database that no job prunes any more, the latest first, and the number of their

@@ -3,6 +3,7 @@ package backups
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -27,6 +28,8 @@ import (
 
 const concurrentWord = "concurrent"
 
+const maxLastRunSize = 16 << 20 // bytes
+
 func (b *Backup) lastRunFile() string {
 	return filepath.Join(filepath.Dir(b.Path), "."+b.Name+".last-run")
 }
@@ -41,7 +44,13 @@ func (b *Backup) statePrefix() string {
 
 // recordedRuns returns the lines of the last-run file, or nil if it does not exist.
 func (b *Backup) recordedRuns() []string {
-	text, _ := vfs.ReadFrom(vfs.OS, b.lastRunFile(), 0)
+	// The lines are copied to a file that everybody can read, so a link must not lead to somebody's private file.
+	f, err := vfs.OS.OpenFile(b.lastRunFile(), os.O_RDONLY|vfs.NoFollow, 0)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.NewSectionReader(f, 0, maxLastRunSize))
 	return strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
 }
 

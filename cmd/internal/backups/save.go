@@ -35,25 +35,26 @@ type Job struct {
 // Run saves a snapshot unless nothing has changed since the last one. It cleans up before it saves, because the disk may be
 // full, and prunes again afterward.
 func (j Job) Run(ctx context.Context) (Notices, error) {
-	unsafeDir := manifest.CheckFolder(j.Dir) // another user could swap the files that are about to be removed
-	if j.Keep != nil && unsafeDir != nil {
-		return nil, fmt.Errorf("--keep: %w", unsafeDir)
+	dir := vfs.At(vfs.OS, j.Dir)
+	if err := dir.Hold(); err != nil {
+		return nil, err
 	}
+	defer dir.Release()
 	unlock, err := lockBackups(ctx, j.Dir, j.Wait)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
 
-	r := &run{Job: j, database: Identify(j.Path)}
+	r := &run{Job: j, dir: heldDir{dir}, database: Identify(j.Path)}
 	r.database.Source = j.DB.Source() // the database may be a snapshot, which has no manifest
 	r.database, err = r.database.WithLog(ctx, j.DB)
 	if err != nil {
 		return nil, err
 	}
 	r.database.lastUse = time.Now()
-	if unsafeDir == nil && !j.DryRun {
-		r.removed, err = removeLeftovers(j.Dir, r.database.Name)
+	if !j.DryRun {
+		r.removed, err = r.dir.removeLeftovers(r.database.Name)
 		if err != nil {
 			r.notices.warnf("cannot remove the files of an interrupted backup: %v", err)
 		}
@@ -65,6 +66,7 @@ func (j Job) Run(ctx context.Context) (Notices, error) {
 // A run is the state of Job.Run.
 type run struct {
 	Job
+	dir      heldDir
 	database Database
 	series   Series // of the database, as it is on the disk
 	removed  int    // files
@@ -98,7 +100,9 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	current, isUnchanged := r.findUnchanged(ctx)
 	summary := "nothing has changed since " + current.Path
 	if !isUnchanged {
-		current.Info, err = Save(ctx, r.DB, r.Path, freeName(r.Dir, r.database.Name, len(r.To) > 0), r.To)
+		current.Info, err = r.dir.save(freeName(r.Dir, r.database.Name, len(r.To) > 0), func(target string) (backup.Info, error) {
+			return Save(ctx, r.DB, r.Path, target, r.To)
+		})
 		if manifest.IsDiskFull(err) {
 			return &exit.Error{Err: err, Hint: notice.Hint("the disk needs room for one more snapshot than --keep retains; free some space, or lower --keep")}
 		}
@@ -109,12 +113,12 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 		current = Read(current.Path)
 		r.series = slices.Insert(r.series, 0, current)
 	}
-	if err := current.recordPairs(r.database.site(), neighbors, all); err != nil {
-		r.notices.warnf("cannot record that another copy of the database also saves to %s: %v", r.Dir, err)
+	if err := r.dir.pin(current).recordPairs(r.database.site(), neighbors, all); err != nil {
+		r.notices.warnf("cannot record that another copy of the database also saves to %s: %v", r.Dir, r.dir.WithUserPaths(err))
 	}
 	if r.mayHaveMoved(all, earlier) {
-		if err := current.recordSettled(); err != nil {
-			r.notices.warnf("cannot record in %s that the database may have been moved: %v", r.Dir, err)
+		if err := r.dir.pin(current).recordSettled(); err != nil {
+			r.notices.warnf("cannot record in %s that the database may have been moved: %v", r.Dir, r.dir.WithUserPaths(err))
 		}
 	}
 	if err := r.prune(current.Path); err != nil {
@@ -224,8 +228,8 @@ func (r *run) findUnchanged(ctx context.Context) (Backup, bool) {
 			r.warnOfDamage(b.Path, err)
 			continue
 		}
-		if err := b.RecordRun(time.Now()); err != nil {
-			r.notices.warnf("cannot record this run for snapshot verify --max-age: %v", err)
+		if err := r.dir.pin(b).RecordRun(time.Now()); err != nil {
+			r.notices.warnf("cannot record this run for snapshot verify --max-age: %v", r.dir.WithUserPaths(err))
 		}
 		return b, true
 	}
@@ -240,8 +244,8 @@ func (r *run) prune(spared string) error {
 		if b.Path == spared {
 			continue
 		}
-		if err := Remove(b.Path); err != nil {
-			return fmt.Errorf("remove older backups from %s: %w", r.Dir, err)
+		if err := Remove(r.dir.pin(b).Path); err != nil {
+			return fmt.Errorf("remove older backups from %s: %w", r.Dir, r.dir.WithUserPaths(err))
 		}
 		if abandoned.has(&b) {
 			r.notices.warnf("removed %s, which had changes that a restore has discarded", b)
@@ -252,7 +256,7 @@ func (r *run) prune(spared string) error {
 	if r.removed == before {
 		return nil
 	}
-	return vfs.OS.SyncDir(r.Dir)
+	return r.dir.SyncDir(".")
 }
 
 // warnOfRestore warns, at the first save after a restore, if the database lacks changes that an earlier snapshot has.

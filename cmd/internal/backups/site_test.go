@@ -10,6 +10,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
 )
 
 // A world is a directory of backups with a simulated clock. Its snapshots exist only as descriptions, so that they can come from
@@ -41,7 +42,7 @@ func (w *world) save(d Database, keep int) {
 	d.Rev, d.Stamp, d.lastUse = engine.Rev(w.saves), engine.Stamp(w.saves), time.Now()
 	saved := d.Backup
 	saved.Path, saved.Created = fmt.Sprintf("%s/%d", w.dir, w.saves), time.Now()
-	r := run{database: d}
+	r := run{database: d, dir: heldDir{vfs.At(vfs.OS, w.dir)}}
 	r.Keep, _ = ParseKeep(fmt.Sprint(keep))
 	own := d.Own(w.files)
 	if err := saved.recordPairs(d.site(), d.neighbors(w.files, own), w.files); err != nil {

@@ -49,8 +49,6 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("this database needs a newer version of kvsh; nothing was changed")
 	case errors.Is(err, engine.ErrTxTooLarge):
 		return notice.Hint("use import, which has no transaction size limit")
-	case errors.Is(err, engine.ErrShared):
-		return notice.Hint("use a directory that only you can write to, or restrict this one with chmod go-w")
 	case errors.Is(err, fs.ErrPermission) && isOnFAT(err):
 		return notice.Hint(fmt.Sprintf("on FAT and exFAT, ownership is set at mount time: mount the disk with -o uid=%d,gid=%d", os.Geteuid(), os.Getegid()))
 	case errors.Is(err, fs.ErrPermission):

@@ -1,0 +1,148 @@
+//go:build linux
+
+package blackbox
+
+import (
+	"fmt"
+	"testing"
+)
+
+// life is a shell function that runs the life of a database in a directory. It runs kvsh through the function "as", which
+// chooses the user.
+const life = `
+life() {
+	db=$1/a.kv
+	as mkdir $1/backups
+	for rent in 1100 1200 1250; do
+		as kvsh -q $db set rent $rent
+		as kvsh -q $db snapshot save $1/backups --keep 2
+	done
+	echo backups $(ls $1/backups | wc -l)
+	as kvsh $db set secret opensesame
+	segment=$(grep -l 1250 $db/log/*)
+	printf 9 | as dd of=$segment bs=1 seek=$(grep -abo 1250 $segment | cut -d: -f1) conv=notrunc 2>/dev/null
+	as kvsh $db get rent 2>/dev/null || echo damaged $?
+	as kvsh -q $db repair --from $1/backups --apply -y >/dev/null
+	echo repaired $(as kvsh $db get rent secret)
+	as kvsh -q -y $db forget secret 2>/dev/null
+	grep -rl opensesame $db || echo forgotten
+	as kvsh $db set rent 0
+	as kvsh -q $db restore $1/backups --replace
+	as kvsh -q $db lock job -- true
+	as kvsh -q $db sync --create --once $1/b.kv
+	as kvsh $1/b.kv list -v
+	as kvsh -q $db check >/dev/null 2>&1
+}
+`
+
+const lifeOutput = "backups 2\ndamaged 4\nrepaired 1250 opensesame\nforgotten\nrent\t1250\n"
+
+// The owner and the mode of the directories above a database make no difference, and its files stay private.
+func TestLifeInAnyDirectory(t *testing.T) {
+	places := map[string]string{
+		"private":      `mkdir -m 700 d; chown $user d; dir=d`,
+		"mode 0777":    `mkdir -m 777 d; dir=d`,
+		"of a group":   `mkdir d; chown 4001:4000 d; chmod 2770 d; dir=d`,
+		"below a home": `mkdir -p home/d; chown 4001:4001 home; chmod 711 home; chown $user home/d; dir=home/d`,
+	}
+	for place, setup := range places {
+		for _, user := range []int{0, 65534} {
+			t.Run(fmt.Sprintf("%s, user %d", place, user), func(t *testing.T) {
+				out := asRoot(t, life+fmt.Sprintf("user=%d\n", user)+setup+`
+as() { setpriv --reuid=$user --regid=$user --groups=4000 "$@"; }
+life $dir
+find $dir/*.kv $dir/backups/* ! -user $user -o -perm /077
+`)
+				if out != lifeOutput {
+					t.Errorf("the script printed %q, want %q", out, lifeOutput)
+				}
+			})
+		}
+	}
+}
+
+// On a mount that shows one owner for every file, whoever can create files can write to a database.
+func TestLifeOnMountWithOneOwner(t *testing.T) {
+	need(t, "bindfs")
+	out := asRoot(t, life+`
+mkdir host shared
+bindfs --force-user=root --force-group=root --perms=a+rwX --chown-deny --chmod-deny host shared || { echo "skip: no FUSE"; exit; }
+trap 'umount -l shared' EXIT
+as() { nobody "$@"; }
+life shared
+find host -name '.owner-*'
+`)
+	if out != lifeOutput {
+		t.Errorf("the script printed %q, want %q", out, lifeOutput)
+	}
+}
+
+// Root backs up and restores the database of another user for that user, wherever it is.
+func TestRootRestoresInAnyDirectory(t *testing.T) {
+	out := asRoot(t, `
+mkdir -m 777 volume
+mkdir -p home/d closed/d backups
+chown 4001:4001 home home/d
+chown 65534 closed/d
+chmod 700 closed
+for dir in volume home/d closed/d; do
+	db=$dir/a.kv
+	kvsh -q $db set k good
+	chown -R 65534:65534 $db
+	kvsh -q $db snapshot save $dir --keep 1
+	kvsh $db restore $dir --replace 2>&1 | grep -c "the old database is $dir/a-old-"
+	rm -r $db
+	kvsh -q $db restore $dir
+	(cd $dir; nobody kvsh a.kv incr n)
+	find $dir/* ! -user 65534
+done
+`)
+	if want := "1\n1\n1\n1\n1\n1\n"; out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}
+
+// Users who were allowed to read a database can still read it after every kind of write. Snapshots, exports and new copies stay
+// private, and so does a database whose directory alone was opened.
+func TestReadersKeepTheirAccess(t *testing.T) {
+	out := asRoot(t, `
+reader() { setpriv --reuid=4001 --regid=4001 --groups=4000 "$@"; }
+big=$(head -c 100000 /dev/zero | tr '\0' x)
+seq 5000 | sed "s/.*/k&\t$(echo $big | cut -c1-1000)/" >in.tsv
+writes() {
+	for i in 1 2 3 4 5 6; do echo "set big$i $big"; done | kvsh a.kv; $1 segments
+	kvsh -q a.kv import in.tsv; $1 import
+	kvsh -q a.kv compact; $1 compact
+	kvsh a.kv lock job -- true; $1 lock
+	kvsh -q a.kv sync --create --once b.kv; $1 sync
+	kvsh -q a.kv snapshot save s.kvs
+	kvsh -q a.kv export -o out.csv
+	kvsh -q a.kv restore s.kvs --to c.kv
+	kvsh -q -y a.kv forget big1 2>/dev/null; $1 forget
+	kvsh -q a.kv restore s.kvs --replace; $1 replace
+	rm a.kv/MANIFEST a.kv/MARK; kvsh -q a.kv set k 2 2>/dev/null; $1 recovery
+	echo bad >a.kv/MANIFEST
+	kvsh -q a.kv repair --apply -y >/dev/null; $1 repair
+	find b.kv c.kv s.kvs out.csv -perm /077
+	rm -r ./*.kv s.kvs out.csv
+}
+group() { reader kvsh a.kv get k >/dev/null; find a.kv \( ! -group 4000 -o ! -perm -040 -o -perm /027 \) -exec echo $1 {} +; }
+private() { find a.kv -mindepth 1 -perm /077 -exec echo $1 {} +; }
+
+kvsh -q a.kv set k 1; chgrp -R 4000 a.kv; chmod -R g+rX a.kv; writes group
+kvsh -q a.kv set k 1; chmod 777 a.kv; writes private
+
+# A writer was killed before it could set the permissions of a new segment.
+kvsh -q a.kv set k 1; chmod -R a+rX a.kv; chmod 600 a.kv/log/*
+kvsh a.kv set k 2; reader kvsh a.kv get k
+
+# The owner is not in the group, so the bits of the group must not pass to the owner's own group.
+mkdir home; kvsh -q home/a.kv mset k 1 secret 2; chown -R 65534:4000 home; chmod -R g+rX home
+nobody kvsh -q home/a.kv compact
+nobody kvsh -q -y home/a.kv forget secret
+find home ! -group 4000 -perm /070
+`)
+	if want := "2"; out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}
