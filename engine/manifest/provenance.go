@@ -69,8 +69,11 @@ func ParseRestore(text string) (r Restore) {
 // LocationOf returns the location of a path on this host. The path need not exist.
 func LocationOf(path string) Location {
 	host, _ := os.Hostname() // without a name, the path alone decides
-	return Location{Host: hashOf(host), Path: hashOf(realPath(path))}
+	return LocationOn(host, realPath(path))
 }
+
+// LocationOn returns the location of a path on any host.
+func LocationOn(host, path string) Location { return Location{Host: hashOf(host), Path: hashOf(path)} }
 
 // realPath returns the absolute form of a path, with the symbolic links resolved in the part that exists.
 func realPath(path string) string {
@@ -113,6 +116,12 @@ func (m *Manifest) SetOrigin(dir *vfs.Dir) {
 	}
 	m.Set(settingPlace, place.String())
 	m.Set(settingLocation, location)
+}
+
+// SetProvenance is SetOrigin for a database on a server, which has no Place.
+func (m *Manifest) SetProvenance(location Location, restored Restore) {
+	m.Set(settingLocation, location.String()+" "+Place{}.String())
+	m.Set(settingRestored, restored.String())
 }
 
 // SetRestored records that m is the manifest of a database that is being restored from a snapshot with this stamp.

@@ -11,7 +11,6 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
-	"kvsh/engine/local"
 )
 
 // clockSlack is how far in the future a backup may seem to be, because the clocks of two machines differ. One that is
@@ -51,7 +50,7 @@ func CheckAge(place string, intact []Backup, maxAge time.Duration) (n Notices, _
 }
 
 // CheckAgeOf returns an error unless there is a current backup of db, which is at path.
-func CheckAgeOf(ctx context.Context, db *local.DB, path, place string, intact []Backup, maxAge time.Duration) error {
+func CheckAgeOf(ctx context.Context, db DB, path, place string, intact []Backup, maxAge time.Duration) error {
 	now := time.Now()
 	d, err := Identify(path).WithLog(ctx, db)
 	if err != nil {
@@ -81,7 +80,7 @@ func CheckAgeOf(ctx context.Context, db *local.DB, path, place string, intact []
 
 // wasUpToDate reports whether a snapshot from another series held the newest state of db at its last run. It does if the
 // database was moved or restored since, but not if the job saves a stale copy.
-func wasUpToDate(ctx context.Context, db *local.DB, b Backup) bool {
+func wasUpToDate(ctx context.Context, db DB, b Backup) bool {
 	if db.Follows(ctx, b.Rev, b.Stamp) != nil {
 		return false
 	}

@@ -27,6 +27,8 @@ type Request struct {
 	Replace bool
 	For     []string // the databases whose series is wanted, in the order of preference
 	Keys    []string // the flags that select keys, as they were typed
+
+	OpenServer func(url string) (*Server, error) // for the URLs in For
 }
 
 // Command returns a restore command with the same flags for another backup.
@@ -85,7 +87,7 @@ func (o *Request) choose(all []Backup, dir string) (Backup, error) {
 func (o *Request) candidates(all []Backup) (_ []Backup, doubt error) {
 	current := withoutAbandonedTwins(currentSeries(all), timelineOf(all, Database{}))
 	for _, path := range o.For {
-		d, release := identifyWithLog(path)
+		d, release := o.identifyWithLog(path)
 		defer release()
 		own := d.Own(all)
 		if own == nil {
@@ -121,8 +123,16 @@ func withoutAbandonedTwins(series []Series, t timeline) []Series {
 }
 
 // identifyWithLog is Identify followed by WithLog, if the database can be opened.
-func identifyWithLog(path string) (d Database, release func()) {
+func (o *Request) identifyWithLog(path string) (d Database, release func()) {
 	d = Identify(path)
+	if dbpath.IsURL(path) {
+		server, err := o.OpenServer(path)
+		if err != nil {
+			return d, func() {}
+		}
+		d, _ = d.WithLog(context.Background(), server)
+		return d, func() { server.Close() }
+	}
 	if d.Source == "" {
 		return d, func() {}
 	}

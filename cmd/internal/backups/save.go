@@ -14,7 +14,6 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/local"
 	"kvsh/engine/lockfile"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
@@ -23,7 +22,7 @@ import (
 
 // A Job saves a database into a directory of backups.
 type Job struct {
-	DB     *local.DB
+	DB     DB
 	Path   string // of DB
 	Dir    string
 	Keep   KeepRules     // nil: prune nothing

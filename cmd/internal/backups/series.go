@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/local"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
@@ -140,10 +139,15 @@ type Database struct {
 	follows func(*Backup) error // see local.DB.Follows
 }
 
-// Identify describes the database at path, which need not exist.
+// Identify describes the database at path, which need not exist. Of a database on a server, it knows only the name and the
+// location, and WithLog adds the rest.
 func Identify(path string) (d Database) {
 	d.Path, d.Name = path, dbpath.Name(path)
 	if path == "" || dbpath.IsSnapshot(path) {
+		return d
+	}
+	if dbpath.IsURL(path) {
+		d.Provenance.Location = locationOfURL(path)
 		return d
 	}
 	dir := vfs.At(vfs.OS, path)
@@ -159,10 +163,13 @@ func Identify(path string) (d Database) {
 
 // WithLog adds what only the open database knows. The result is valid until db is closed. If db cannot be read, WithLog
 // returns the error, and d as it is.
-func (d Database) WithLog(ctx context.Context, db *local.DB) (Database, error) {
+func (d Database) WithLog(ctx context.Context, db DB) (Database, error) {
 	rev, stamp, err := db.Newest(ctx)
 	if err != nil {
 		return d, err
+	}
+	if server, ok := db.(*Server); ok {
+		d.Source, d.Created, d.Provenance = server.Source(), server.identity.Created, manifest.ProvenanceIn(server.settings)
 	}
 	d.Rev, d.Stamp, d.lastUse = rev, stamp, stamp.Time()
 	d.follows = func(b *Backup) error { return db.Follows(ctx, b.Rev, b.Stamp) }
@@ -272,7 +279,7 @@ const (
 )
 
 // Origin returns the origin of a snapshot. own is the result of Own, and db is nil if the database cannot be opened.
-func (d Database) Origin(ctx context.Context, db *local.DB, own Series, b *Backup) Origin {
+func (d Database) Origin(ctx context.Context, db DB, own Series, b *Backup) Origin {
 	switch {
 	case b.DatabaseID() != d.DatabaseID():
 		return OtherDatabase

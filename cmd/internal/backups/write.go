@@ -10,16 +10,28 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
-	"kvsh/engine/local"
 
 	"filippo.io/age"
 )
 
+// A DB is an open database that can be backed up: a *local.DB, which documents the methods, or a *Server.
+type DB interface {
+	Source() string
+	EndUnknown() bool
+	Newest(ctx context.Context) (engine.Rev, engine.Stamp, error)
+	RevAt(ctx context.Context, t time.Time) (engine.Rev, error)
+	Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error
+	Snapshot(ctx context.Context, path string) (backup.Info, error)
+	WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error)
+	WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error)
+}
+
 // Write writes a snapshot of db to out, encrypted if there are recipients.
-func Write(ctx context.Context, db *local.DB, out io.Writer, to Recipients) (backup.Info, error) {
+func Write(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Info, error) {
 	if len(to) == 0 {
 		return db.WriteSnapshot(ctx, out, engine.Newest)
 	}
@@ -28,7 +40,7 @@ func Write(ctx context.Context, db *local.DB, out io.Writer, to Recipients) (bac
 }
 
 // encrypt writes an encrypted snapshot of db to out. The keys that it returns decrypt only that snapshot.
-func encrypt(ctx context.Context, db *local.DB, out io.Writer, to Recipients) (backup.Info, *Keys, error) {
+func encrypt(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Info, *Keys, error) {
 	var (
 		first     = &labeler{Recipient: to[0]}
 		counted   = &countingWriter{Writer: out}
@@ -48,7 +60,7 @@ func encrypt(ctx context.Context, db *local.DB, out io.Writer, to Recipients) (b
 
 // Save saves a snapshot of db, which is at the path database, in the new file target. The snapshot is encrypted if there are
 // recipients. Otherwise it is compressed with gzip if the name ends in .gz. The file appears only after it has been read back.
-func Save(ctx context.Context, db *local.DB, database, target string, to Recipients) (saved backup.Info, err error) {
+func Save(ctx context.Context, db DB, database, target string, to Recipients) (saved backup.Info, err error) {
 	switch {
 	case len(to) > 0:
 		saved, err = saveEncrypted(ctx, db, database, target, to)
@@ -68,7 +80,7 @@ func Save(ctx context.Context, db *local.DB, database, target string, to Recipie
 	return saved, nil
 }
 
-func saveCompressed(ctx context.Context, db *local.DB, database, target string) (saved backup.Info, err error) {
+func saveCompressed(ctx context.Context, db DB, database, target string) (saved backup.Info, err error) {
 	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {
 		z := gzip.NewWriter(out)
 		saved, err = db.WriteSnapshot(ctx, z, engine.Newest)
@@ -80,7 +92,7 @@ func saveCompressed(ctx context.Context, db *local.DB, database, target string) 
 	return saved, err
 }
 
-func saveEncrypted(ctx context.Context, db *local.DB, database, target string, to Recipients) (saved backup.Info, err error) {
+func saveEncrypted(ctx context.Context, db DB, database, target string, to Recipients) (saved backup.Info, err error) {
 	var keys *Keys
 	hash := sha256.New()
 	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {

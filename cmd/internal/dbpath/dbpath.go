@@ -33,6 +33,14 @@ func IsURL(path string) bool {
 	return slices.ContainsFunc(schemes, func(scheme string) bool { return strings.HasPrefix(path, scheme) })
 }
 
+// SplitURL returns the hosts in the URL of a database, and its name on the server. It drops the user and the options.
+func SplitURL(url string) (hosts, name string) {
+	_, rest, _ := strings.Cut(url, "://")
+	rest, _, _ = strings.Cut(rest, "?")
+	hosts, name, _ = strings.Cut(rest, "/")
+	return hosts[strings.LastIndexByte(hosts, '@')+1:], strings.Trim(name, "/")
+}
+
 // HasURL reports whether word contains a server URL anywhere, as in --db=redis://host/app.
 func HasURL(word string) bool {
 	return slices.ContainsFunc(schemes, func(scheme string) bool { return strings.Contains(word, scheme) })
@@ -120,8 +128,12 @@ func CheckOnDisk(path string) error {
 	return nil
 }
 
-// Name returns the last element of path without its extension.
+// Name returns the last element of path without its extension, or the last element of the name in a URL.
 func Name(path string) string {
+	if IsURL(path) {
+		_, name := SplitURL(path)
+		return filepath.Base(name)
+	}
 	return strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 }
 

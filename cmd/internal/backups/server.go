@@ -1,0 +1,180 @@
+package backups
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"iter"
+	"math/rand/v2"
+	"time"
+
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/history"
+	"kvsh/engine/manifest"
+	"kvsh/engine/setting"
+	"kvsh/engine/table"
+)
+
+// A ServerStore is a database on a server. Package cmd/remote/store implements and documents it.
+type ServerStore interface {
+	history.Store
+	setting.Store
+	Newest(ctx context.Context) (engine.Rev, engine.Stamp, error)
+	Entries(ctx context.Context, at engine.Rev) iter.Seq2[engine.Entry, error]
+	Identity(ctx context.Context) (text string, syncID uint64, err error)
+	SetIdentity(ctx context.Context, text string) error
+	CanRestore(ctx context.Context) error
+	Restore(ctx context.Context, fill func(isNew bool, put func(...engine.Write) error) error) error
+}
+
+// A serverIdentity is what the manifest of a directory would say about a database on a server. It is stored when the database
+// is created or restored. It includes the location, so that the series goes on when the URL changes.
+type serverIdentity struct {
+	manifest.Identity
+	location manifest.Location
+	restored manifest.Restore
+}
+
+func newServerIdentity(url string) serverIdentity {
+	return serverIdentity{Identity: manifest.NewIdentity(time.Now()), location: locationOfURL(url)}
+}
+
+// NewServerIdentity returns the text to store in a database that has just been created at url.
+func NewServerIdentity(url string) string { return newServerIdentity(url).String() }
+
+func (id serverIdentity) String() string {
+	return fmt.Sprintf("%x %x %d %s %s", id.ID, id.Copy, id.Created.Unix(), id.location, id.restored)
+}
+
+// parseServerIdentity parses the result of String. Releases up to 0.4.0 stored no identity. For their databases, it is derived
+// from the ID that sync has assigned, or else from the URL.
+func parseServerIdentity(text string, syncID uint64, url string) (id serverIdentity) {
+	var (
+		database           []byte
+		created            int64
+		location, restored string
+	)
+	if _, err := fmt.Sscanf(text, "%x %x %d %s %s", &database, &id.Copy, &created, &location, &restored); err == nil {
+		copy(id.ID[:], database)
+		id.Created, id.location, id.restored = time.Unix(created, 0), manifest.ParseLocation(location), manifest.ParseRestore(restored)
+		return id
+	}
+	id.location = locationOfURL(url)
+	seed := id.location.String()
+	if syncID != 0 {
+		seed = fmt.Sprint(syncID)
+	}
+	sum := sha256.Sum256([]byte(seed))
+	id.ID, id.Copy = [16]byte(sum[:]), binary.BigEndian.Uint64(sum[16:])|1
+	return id
+}
+
+func locationOfURL(url string) manifest.Location { return manifest.LocationOn(dbpath.SplitURL(url)) }
+
+// A Server is a DB on a server. It only reads.
+type Server struct {
+	ServerStore
+	identity manifest.Identity
+	settings []manifest.Setting // of its snapshots
+}
+
+// NewServer returns the DB for the store at url. It returns an error if the database does not exist.
+func NewServer(ctx context.Context, store ServerStore, url string) (*Server, error) {
+	text, syncID, err := store.Identity(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id := parseServerIdentity(text, syncID, url)
+	var man manifest.Manifest
+	man.SetProvenance(id.location, id.restored)
+	settings, err := store.Settings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range settings {
+		stored, err := setting.Stored(s.Name, s.Value)
+		if err != nil {
+			return nil, err
+		}
+		man.Set(s.Name, stored)
+	}
+	return &Server{store, id.Identity, man.Settings}, nil
+}
+
+// Source implements DB.
+func (s *Server) Source() string { return s.identity.Source() }
+
+// EndUnknown implements DB.
+func (*Server) EndUnknown() bool { return false }
+
+// Follows implements DB.
+func (s *Server) Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error {
+	c, err := s.Commit(ctx, rev)
+	if err == nil && c.Stamp != stamp {
+		return fmt.Errorf("revision %d: %w", rev, backup.ErrOtherHistory)
+	}
+	return err
+}
+
+// Snapshot implements DB.
+func (s *Server) Snapshot(ctx context.Context, path string) (saved backup.Info, err error) {
+	err = backup.SaveStream(path, "", func(out io.Writer) error {
+		_, err := s.WriteSnapshot(ctx, out, engine.Newest)
+		return err
+	}, func(temp string) (err error) {
+		saved, err = backup.Verify(ctx, nil, temp)
+		return err
+	})
+	saved.Path = path
+	return saved, err
+}
+
+// WriteSnapshot implements DB.
+func (s *Server) WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error) {
+	return s.WriteSnapshotFunc(ctx, at, func(backup.Info) (io.Writer, error) { return out, nil })
+}
+
+// WriteSnapshotFunc implements DB.
+func (s *Server) WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
+	rev, stamp, err := s.position(ctx, at)
+	if err != nil {
+		return backup.Info{}, err
+	}
+	o := table.Options{
+		ID: rand.Uint64(), Database: s.identity.ID, Copy: s.identity.Copy, Settings: string(manifest.AppendSettings(nil, s.settings)),
+		Kind: table.KindSnapshot, Created: time.Now().UnixMilli(), Compress: true, SnapshotRev: rev, SnapshotStamp: stamp,
+	}
+	// A key is left out only if both the clock of the commit and the clock here say that it had expired.
+	passed := min(stamp.Time().UnixMilli(), o.Created)
+	return backup.WriteStream(o, begin, func(w *table.Writer) error {
+		for e, err := range s.Entries(ctx, rev) {
+			if err != nil {
+				return err
+			}
+			v := table.Version{Key: []byte(e.Key), Value: e.Value, Size: e.Size, Rev: e.Rev, Stamp: e.Stamp, Origin: e.Origin}
+			if !e.Expires.IsZero() {
+				v.Expires = e.Expires.UnixMilli()
+			}
+			if v.Expired(passed) {
+				continue
+			}
+			if err := w.Add(&v); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// position returns the number and the stamp of a revision, which may be engine.Newest.
+func (s *Server) position(ctx context.Context, at engine.Rev) (engine.Rev, engine.Stamp, error) {
+	if at == engine.Newest {
+		return s.Newest(ctx)
+	}
+	c, err := s.Commit(ctx, at)
+	return at, c.Stamp, err
+}

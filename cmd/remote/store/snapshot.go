@@ -1,0 +1,161 @@
+package store
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+)
+
+// identitySetting is a setting that users do not see. It tells the backups of one database from those of another.
+const identitySetting = "identity"
+
+// Identity returns the text of SetIdentity and the ID that sync has given to the database. Either may be zero. Unlike ID, it
+// never writes.
+func (s *Store) Identity(ctx context.Context) (text string, syncID uint64, err error) {
+	err = s.view(ctx, func(_ *tx, head Head) error {
+		syncID = head.ID
+		text, err = s.b.Setting(ctx, identitySetting)
+		return err
+	})
+	return text, syncID, err
+}
+
+// SetIdentity stores a text that identifies the database to its backups.
+func (s *Store) SetIdentity(ctx context.Context, text string) error {
+	return s.b.SetSetting(ctx, identitySetting, text)
+}
+
+// Newest returns the newest revision and its stamp.
+func (s *Store) Newest(ctx context.Context) (rev engine.Rev, stamp engine.Stamp, err error) {
+	err = s.view(ctx, func(_ *tx, head Head) error {
+		rev, stamp = head.Newest, head.Stamp
+		return nil
+	})
+	return rev, stamp, err
+}
+
+// Entries yields the keys of all column families at a revision, in the order of their internal keys, including expired ones.
+// Unlike a scan in a transaction, it does not keep every value that others overwrite meanwhile in memory.
+func (s *Store) Entries(ctx context.Context, at engine.Rev) iter.Seq2[engine.Entry, error] {
+	return sequence(func(yield func(engine.Entry) bool) error {
+		return s.view(ctx, func(t *tx, _ Head) error {
+			t.rev, t.seen = at, at
+			d := &dump{tx: t, rest: allKeys}
+			for d.rest.From < d.rest.To {
+				page, err := d.nextPage()
+				if err != nil {
+					return err
+				}
+				for _, v := range page {
+					e, err := d.entryOf(v)
+					if err != nil || !yield(e) {
+						return err
+					}
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// allKeys is the span of all internal keys.
+var allKeys = Span{"\x00", "\xff"}
+
+// maxHeldBytes limits the overwritten values that a dump keeps in memory. It reads the others from the log a second time.
+var maxHeldBytes = 16 << 20
+
+// entryCost is about how much memory an entry takes besides its key and value, in bytes.
+const entryCost = 128
+
+// A dump reads all keys at one revision, page by page.
+type dump struct {
+	*tx
+	rest  Span          // the keys that have not been read yet
+	ahead []dumpVersion // the keys in rest that have changed since the revision, in order
+	held  int           // bytes in the entries of ahead
+}
+
+// A dumpVersion is the version of a key at the revision of a dump.
+type dumpVersion struct {
+	key        string
+	entry      *engine.Entry // nil if it is only in the log
+	replacedBy engine.Rev
+}
+
+func compareKeys(a, b dumpVersion) int { return strings.Compare(a.key, b.key) }
+
+// nextPage returns the next keys in order.
+func (d *dump) nextPage() ([]dumpVersion, error) {
+	p, err := d.s.b.Scan(d.ctx, Scan{Span: d.rest, Limit: pageKeys})
+	if err != nil {
+		return nil, err
+	}
+	if p.Newest < d.seen {
+		return nil, replaced(d.seen)
+	}
+	d.report(len(p.Entries), p.Left)
+	if err := d.readChanges(p.Newest); err != nil {
+		return nil, err
+	}
+	d.rest.From = d.rest.To
+	if p.Left > 0 {
+		d.rest.From = p.Entries[len(p.Entries)-1].Key + "\x00"
+	}
+	n, _ := slices.BinarySearchFunc(d.ahead, dumpVersion{key: d.rest.From}, compareKeys)
+	page := slices.Clone(d.ahead[:n])
+	clear(d.ahead[:n])
+	d.ahead = d.ahead[n:]
+	for _, v := range page {
+		if v.entry != nil {
+			d.held -= v.entry.Size + entryCost
+		}
+	}
+	for i, e := range p.Entries {
+		if e.Rev <= d.rev {
+			page = append(page, dumpVersion{key: e.Key, entry: &p.Entries[i]})
+		}
+	}
+	slices.SortFunc(page, compareKeys)
+	return page, nil
+}
+
+// readChanges adds to d.ahead the versions that the transactions up to a revision have replaced.
+func (d *dump) readChanges(upTo engine.Rev) error {
+	known := len(d.ahead)
+	err := d.s.records(d.ctx, &d.seen, upTo, func(r *Record) error {
+		for _, c := range r.Changes {
+			old := c.Old
+			if old.Deleted || old.Rev > d.rev || old.Key < d.rest.From {
+				continue
+			}
+			old.Key = strings.Clone(old.Key) // it is a part of the whole record
+			v := dumpVersion{key: old.Key, replacedBy: r.Rev}
+			if size := old.Size + entryCost; d.held+size <= maxHeldBytes {
+				v.entry = &old
+				d.held += size
+			}
+			d.ahead = append(d.ahead, v)
+		}
+		return nil
+	})
+	if len(d.ahead) > known {
+		slices.SortFunc(d.ahead, compareKeys)
+	}
+	return err
+}
+
+func (d *dump) entryOf(v dumpVersion) (e engine.Entry, err error) {
+	if v.entry != nil {
+		e = *v.entry
+	} else {
+		e, err = d.before(v.key, v.replacedBy)
+	}
+	if err == nil && e.Rev == 0 {
+		err = engine.Errorf(engine.ErrHistoryGone, "forget has erased a value of revision %d meanwhile", d.rev)
+	}
+	e.Origin = d.id
+	return e, err
+}

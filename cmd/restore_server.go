@@ -1,0 +1,133 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path/filepath"
+
+	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/times"
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/vfs"
+)
+
+// openServerStore opens a database on a server, which need not be the one of the session.
+func openServerStore(s *session.Session, url string, want session.Access, note func(string)) (backups.ServerStore, error) {
+	key := session.OpenKey{Path: url, ReadOnly: want == session.ToRead, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	store, err := session.OpenStore(key, want, note)
+	if err != nil {
+		return nil, err
+	}
+	return store.(backups.ServerStore), nil
+}
+
+// openServer opens an existing database on a server for reading.
+func openServer(ctx context.Context, s *session.Session, url string) (*backups.Server, error) {
+	store, err := openServerStore(s, url, session.ToRead, func(string) {})
+	if err != nil {
+		return nil, err
+	}
+	server, err := backups.NewServer(ctx, store, url)
+	if err != nil {
+		store.Close()
+	}
+	return server, err
+}
+
+// identify is backups.Identify for a database that may be on a server.
+func identify(ctx context.Context, s *session.Session, path string) backups.Database {
+	d := backups.Identify(path)
+	if !dbpath.IsURL(path) {
+		return d
+	}
+	server, err := openServer(ctx, s, path)
+	if err != nil {
+		return d // as for a directory that is missing or damaged
+	}
+	defer server.Close()
+	d, _ = d.WithLog(ctx, server)
+	return d
+}
+
+// serverSource returns the state at a moment of the database at url, which is to be restored to target.
+func serverSource(ctx context.Context, s *session.Session, url string, at times.Moment, target string) (backups.Source, error) {
+	found := backups.Source{Backup: backups.Backup{Info: backup.Info{Path: url}}}
+	if url == target && at.IsNow() {
+		return found, ownStateError(url)
+	}
+	server, err := openServer(ctx, s, url)
+	if err != nil {
+		return found, err
+	}
+	defer server.Close()
+	found.Source = server.Source()
+	rev := engine.Newest
+	if !at.IsNow() {
+		if rev, err = s.RevOf(ctx, server, at); err == nil {
+			_, err = server.Commit(ctx, rev) // so that a dry run fails too
+		}
+	}
+	found.Copy = func(ctx context.Context, dir string) (*vfs.Unlinked, error) {
+		server, err := openServer(ctx, s, url)
+		if err != nil {
+			return nil, err
+		}
+		defer server.Close()
+		return vfs.WriteUnlinked(dir, dbpath.Name(url), func(w io.Writer) error {
+			_, err := server.WriteSnapshot(ctx, w, rev)
+			return err
+		})
+	}
+	return found, err
+}
+
+// canRestoreToServer is canRestore for a database on a server.
+func canRestoreToServer(ctx context.Context, s *session.Session, url string, replace bool) error {
+	const alternatives = "restore to a new name on the server; --key, --prefix and --all restore keys into an existing database"
+	switch {
+	case replace:
+		return exit.Refusedf("--replace is not available on a server").WithHint(alternatives)
+	case s.Settings.ReadOnly:
+		return engine.ErrReadOnly
+	case s.Tx != nil:
+		return exit.Usagef("not allowed inside a transaction")
+	}
+	store, err := openServerStore(s, url, session.ToRead, func(string) {})
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	err = store.CanRestore(ctx)
+	if errors.Is(err, engine.ErrExists) {
+		return exit.Refusedf("%s is not empty", quote.Word(url)).WithHint(alternatives)
+	}
+	return err
+}
+
+// installOnServer is installSnapshot for a database on a server. source is the name of the snapshot for the user.
+func installOnServer(ctx context.Context, s *session.Session, snapshot, source, url string, endProgress func()) error {
+	store, err := openServerStore(s, url, session.ToWrite, s.Note)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	if s.Settings.Message == "" {
+		ctx = engine.WithMessage(ctx, "restore from "+filepath.Base(source))
+	}
+	info, err := backups.RestoreToServer(ctx, snapshot, store, url)
+	if err != nil {
+		return aboutSource(err, snapshot, source)
+	}
+	endProgress()
+	s.Note(restoredText(url, info))
+	if dbpath.IsSnapshot(source) {
+		noteSecretCount(ctx, s, source)
+	}
+	return nil
+}
