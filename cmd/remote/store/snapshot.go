@@ -94,7 +94,7 @@ func (d *dump) nextPage() ([]dumpVersion, error) {
 		return nil, err
 	}
 	if p.Newest < d.seen {
-		return nil, replaced(d.seen)
+		return nil, engine.Errorf(engine.ErrReplaced, "the server has lost revision %d", d.seen)
 	}
 	d.report(len(p.Entries), p.Left)
 	if err := d.readChanges(p.Newest); err != nil {

@@ -1,0 +1,232 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/remote/etcdtest"
+	"kvsh/cmd/remote/redistest"
+	"kvsh/cmd/remote/store"
+	"kvsh/engine"
+)
+
+// onEachServer runs a test on Redis and on etcd. server is a URL without the name of a database.
+func onEachServer(t *testing.T, test func(t *testing.T, server string)) {
+	t.Run("redis", func(t *testing.T) { test(t, "redis://"+redistest.Start(t, "--appendonly", "no").Addr()) })
+	t.Run("etcd", func(t *testing.T) { test(t, "etcd://"+etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()) })
+}
+
+func openStore(t *testing.T, url string) *store.Store {
+	t.Helper()
+	db, err := open(session.OpenKey{Path: url}, nil, func(string) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	return db.(*store.Store)
+}
+
+// fill writes n keys with the value 100 to a directory. They expire, which takes etcd the most operations.
+func fill(t *testing.T, db, prefix string, n int) {
+	t.Helper()
+	var lines strings.Builder
+	for i := range n {
+		fmt.Fprintf(&lines, "set --ttl 24h %s%d 100\n", prefix, i)
+	}
+	mustRunKvsh(t, lines.String(), db, "--atomic")
+}
+
+// cronJobs returns the commands of the example crontab, except for send, which needs a directory.
+func cronJobs(t *testing.T) (jobs []string) {
+	crontab, err := os.ReadFile("../../scripts/backup/crontab")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(crontab)) {
+		words := strings.Fields(line)
+		if len(words) > 5 && words[0] != "#" && !strings.Contains(line, " send ") {
+			jobs = append(jobs, strings.Join(words[5:], " "))
+		}
+	}
+	if len(jobs) != 3 {
+		t.Fatalf("the crontab has the jobs %q, want a backup, a check and a drill", jobs)
+	}
+	return jobs
+}
+
+// The shipped jobs succeed in silence while a writer moves money between accounts, and no snapshot has half a transfer.
+func TestShippedJobsBesideWriter(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		const accounts = 3000 // several pages, and several batches
+		url, dir, local := server+"/bank", t.TempDir(), filepath.Join(t.TempDir(), "bank.kv")
+		fill(t, local, "", accounts)
+		mustRunKvsh(t, "", "restore", local, "--to", url)
+		if got, want := mustRunKvsh(t, "", url, "hash"), mustRunKvsh(t, "", local, "hash"); got != want {
+			t.Fatalf("hash = %s on the server, want %s", got, want)
+		}
+
+		db, written := openStore(t, url), make(chan error)
+		ctx, stop := context.WithCancel(t.Context())
+		go func() {
+			var err error
+			for i := 0; err == nil; i = (i + 7) % (accounts / 2) {
+				err = db.Update(ctx, func(tx engine.Tx) error { return errors.Join(add(tx, i, -1), add(tx, accounts-1-i, 1)) })
+			}
+			written <- err
+		}()
+		for range 3 {
+			for _, job := range cronJobs(t) {
+				c := exec.Command("sh", "-c", job)
+				c.Env = append(os.Environ(), "KVSH_DB="+url, "BACKUPS="+dir, "EXAMPLES=../../scripts")
+				if out, err := c.CombinedOutput(); err != nil || len(out) > 0 {
+					t.Errorf("%s = %v: %s", job, err, out)
+				}
+			}
+			files, _ := filepath.Glob(filepath.Join(dir, "*.kvs"))
+			sum := 0
+			for line := range strings.Lines(mustRunKvsh(t, "", files[len(files)-1], "list", "-v")) {
+				n, _ := strconv.Atoi(strings.Fields(line)[1])
+				sum += n
+			}
+			if sum != 100*accounts {
+				t.Errorf("the accounts in the snapshot add up to %d, want %d", sum, 100*accounts)
+			}
+		}
+		stop()
+		if err := <-written; !errors.Is(err, context.Canceled) {
+			t.Errorf("the writer has failed: %v", err)
+		}
+	})
+}
+
+func add(tx engine.Tx, account, amount int) error {
+	e, err := tx.Get(strconv.Itoa(account))
+	if err != nil {
+		return err
+	}
+	n, _ := strconv.Atoi(string(e.Value))
+	return tx.Set(e.Key, []byte(strconv.Itoa(n+amount)))
+}
+
+// Nothing can use a database whose restore was interrupted. The next restore leaves no trace of it.
+func TestInterruptedRestore(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		url, dir := server+"/notes", t.TempDir()
+		local := filepath.Join(dir, "a.kv")
+		fill(t, local, "k", 10)
+		errStopped := errors.New("stopped")
+		err := openStore(t, url).Restore(t.Context(), func(_ bool, put func(...engine.Write) error) error {
+			for i := range 2500 {
+				if err := put(engine.Write{Family: "left", Key: strconv.Itoa(i)}); err != nil {
+					return err
+				}
+			}
+			return errStopped
+		})
+		if !errors.Is(err, errStopped) {
+			t.Fatalf("Restore() = %v, want %v", err, errStopped)
+		}
+		for _, line := range [][]string{
+			{"count"},
+			{"get", "--default", "x", "k"},
+			{"set", "k", "v"},
+			{"hash"},
+			{"export"},
+			{"undo"},
+			{"snapshot", "save", dir},
+			{"sync", "--once", local},
+		} {
+			if out, err := runKvsh("", append([]string{url}, line...)...); err == nil || !strings.Contains(out, "the database is incomplete") {
+				t.Errorf("%q = %v: %s", line, err, out)
+			}
+		}
+		mustRunKvsh(t, "", url, "restore", local)
+		if got, want := mustRunKvsh(t, "", url, "hash"), mustRunKvsh(t, "", local, "hash"); got != want {
+			t.Errorf("hash = %s after the second restore, want %s", got, want)
+		}
+	})
+}
+
+// Of two restores at once, the later one wins, and the earlier one writes no more.
+func TestRivalRestores(t *testing.T) {
+	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/notes"
+	local := filepath.Join(t.TempDir(), "a.kv")
+	fill(t, local, "k", 10)
+	err := openStore(t, url).Restore(t.Context(), func(_ bool, put func(...engine.Write) error) error {
+		mustRunKvsh(t, "", url, "restore", local)
+		return put(engine.Write{Key: "late"})
+	})
+	if got := mustRunKvsh(t, "", url, "count"); err == nil || got != "10\n" {
+		t.Errorf("Restore() = %v and count = %q, want an error and 10", err, got)
+	}
+}
+
+// A series goes on when the URL changes, when the database is first synced, and when it is restored. A database that was created
+// in the place of a lost one never prunes the backups of that one.
+func TestSeriesOnServer(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url, dir := "redis://"+server.Addr()+"/notes", t.TempDir()
+	save := func(url string, wantFiles int, wantSaid string) {
+		t.Helper()
+		mustRunKvsh(t, "", url, "incr", "n")
+		said := mustRunKvsh(t, "", "-q", url, "snapshot", "save", dir, "--keep", "1")
+		files, _ := filepath.Glob(filepath.Join(dir, "notes-*.kvs"))
+		if len(files) != wantFiles || !strings.Contains(said, wantSaid) || wantSaid == "" && said != "" {
+			t.Fatalf("saving %s says %q and leaves %q, want %q and %d files", url, said, files, wantSaid, wantFiles)
+		}
+	}
+	save(url, 1, "")
+	save(fmt.Sprintf("redis://default@%s,localhost:%d/notes?", server.Addr(), server.Port), 1, "")
+	mustRunKvsh(t, "", url, "sync", "--once", "--create", filepath.Join(t.TempDir(), "copy.kv"))
+	save(url, 1, "")
+
+	server.Ask("FLUSHALL")
+	if out, _ := runKvsh("", url, "snapshot", "save", dir); !strings.Contains(out, "the server has lost it; restore it") {
+		t.Errorf("saving a lost database says %q", out)
+	}
+	mustRunKvsh(t, "", url, "restore", dir)
+	save(url, 2, "") // the earlier snapshot stays for two days
+	mustRunKvsh(t, "", url, "restore", dir, "--key", "n")
+
+	server.Ask("FLUSHALL")
+	save(url, 3, "is not the database that")
+}
+
+// A backup needs no permission to write, also of a database that an older release has created.
+func TestBackupWithReadAccess(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	dir := t.TempDir()
+	server.Ask("ACL", "SETUSER", "backup", "on", ">secret", "~kvsh:{notes}:*", "+@read", "+eval")
+	for _, value := range []string{"1", "2"} {
+		t.Setenv(passwordVariable, "")
+		mustRunKvsh(t, "", "redis://"+server.Addr()+"/notes", "set", "k", value)
+		server.Ask("HDEL", "kvsh:{notes}:head", "identity")
+		t.Setenv(passwordVariable, "secret")
+		mustRunKvsh(t, "", "redis://backup@"+server.Addr()+"/notes", "snapshot", "save", dir, "--keep", "1")
+	}
+	files, _ := filepath.Glob(filepath.Join(dir, "*.kvs"))
+	if len(files) != 1 || mustRunKvsh(t, "", files[0], "get", "k") != "2" {
+		t.Errorf("the backups are %q, want one with the value 2", files)
+	}
+}
+
+// A transaction that is too large for the server gets the limit, and no command that could change other keys.
+func TestTooLargeHint(t *testing.T) {
+	url := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts() + "/notes"
+	local := filepath.Join(t.TempDir(), "a.kv")
+	fill(t, local, "k", 2000)
+	mustRunKvsh(t, "", url, "restore", local)
+	out, err := runKvsh("", url, "del", "-y", "--prefix", "k")
+	_, hint, _ := strings.Cut(out, "hint:")
+	if err == nil || !strings.Contains(hint, "1,000 keys") || strings.Contains(hint, "del ") {
+		t.Errorf("del = %v: %s", err, out)
+	}
+}
