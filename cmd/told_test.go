@@ -24,6 +24,9 @@ func TestWritesTell(t *testing.T) {
 		{"get A", `did you mean "a"?`},
 		{"del b", "OK rev 8"},
 		{"get b", "it was deleted just now; to get it back:\n      kvsh " + db + " undo b"},
+		{"--cf c mset 2 x", "OK rev 9"},
+		{"--cf c del 2", "OK rev 10"},
+		{"--cf c get 2", "to get it back:\n      kvsh " + db + " undo --key 2 --cf c"},
 		{"restore --replace --at 6 " + db, "to go back:\n      kvsh " + db + " restore --replace " + strings.TrimSuffix(db, ".kv") + "-old-"},
 	} {
 		_, errs := atTerminal(t, 80, nil, append([]string{db}, strings.Fields(c.line)...)...)

@@ -314,7 +314,7 @@ func SuggestDeletedKey(ctx context.Context, s *session.Session, key string, err 
 			break
 		}
 		text := fmt.Sprintf("it was deleted %s; to get it back", times.Ago(time.Now(), v.Stamp.Time()))
-		return &exit.Error{Err: err, Hint: notice.Hint(text, "undo", key)}
+		return &exit.Error{Err: err, Hint: notice.Hint(text, s.UndoKey(key)...)}
 	}
 	return nil
 }

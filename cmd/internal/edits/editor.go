@@ -82,7 +82,7 @@ func ValueOperand(c *cobra.Command, s *session.Session, args []string, file stri
 		if !cmdline.SuggestForAssignment(e, args) {
 			e.Hint.Text = "-i reads the value from stdin; '' is an empty value"
 			if s.Origin == session.FromShell {
-				e.Hint = notice.Hint("'' is an empty value; to write it in an editor", "edit", args[0])
+				e.Hint = notice.Hint("'' is an empty value; to write it in an editor", s.InFamily("edit", args[0])...)
 			}
 		}
 		return nil, e
@@ -92,7 +92,7 @@ func ValueOperand(c *cobra.Command, s *session.Session, args []string, file stri
 	}
 	f, err := s.InputFile(c, file)
 	if e := (*exit.Error)(nil); s.Origin == session.FromShell && file == "-" && errors.As(err, &e) {
-		e.Hint = notice.Hint("write the value in an editor", "edit", args[0])
+		e.Hint = notice.Hint("write the value in an editor", s.InFamily("edit", args[0])...)
 	}
 	if err != nil {
 		return nil, err

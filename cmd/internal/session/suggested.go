@@ -3,6 +3,7 @@ package session
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
@@ -54,6 +55,23 @@ func (s *Session) correctedLine(fix notice.Command) string {
 		return quote.Command(append([]string{"kvsh"}, line...), false)
 	}
 	return quote.Command(line, true)
+}
+
+// InFamily adds the current column family to the words of a suggested command. Without it, a command that selects keys would
+// change the keys of those names in the default family.
+func (s *Session) InFamily(words ...string) []string {
+	if s.Settings.Family == "" {
+		return words
+	}
+	return slices.Concat(words, []string{"--cf", s.Settings.Family})
+}
+
+// UndoKey returns the words of a command that reverts the last change to a key.
+func (s *Session) UndoKey(key string) []string {
+	if strings.IndexAny(key, "+-0123456789") == 0 { // undo would take it for a flag, or for a number of transactions
+		return s.InFamily("undo", "--key", key)
+	}
+	return s.InFamily("undo", key)
 }
 
 // commandPrefix returns the words that must precede a command for it to run on the current database.
