@@ -126,11 +126,20 @@ func (s *Server) Snapshot(ctx context.Context, path string) (saved backup.Info, 
 		_, err := s.WriteSnapshot(ctx, out, engine.Newest)
 		return err
 	}, func(temp string) (err error) {
-		saved, err = backup.Verify(ctx, nil, temp)
+		saved, err = verifyUnmapped(ctx, temp)
 		return err
 	})
 	saved.Path = path
 	return saved, err
+}
+
+// verifyUnmapped verifies a plain snapshot one block at a time. backup.Verify maps the file, which counts as memory in use.
+func verifyUnmapped(ctx context.Context, path string) (info backup.Info, err error) {
+	err = withPlainContent(path, func(content *io.SectionReader) error {
+		info, err = backup.VerifyFrom(ctx, content, path)
+		return err
+	})
+	return info, err
 }
 
 // WriteSnapshot implements DB.

@@ -1,8 +1,9 @@
 package backups
 
 import (
+	"bytes"
 	"context"
-	"slices"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -12,6 +13,7 @@ import (
 	"kvsh/engine/progress"
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
+	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 
@@ -19,18 +21,13 @@ import (
 // database continues the series of the snapshot, and has its settings and its sync metadata. A database whose keys had all been
 // deleted remains the same database, so the restored keys count as new writes there.
 func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string) (backup.Info, error) {
-	info, err := backup.Verify(ctx, nil, snapshot)
+	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
 		return info, err
 	}
-	db, err := local.Open(snapshot, local.Options{ReadOnly: true, MustExist: true})
-	if err != nil {
-		return info, err
-	}
-	defer db.Close()
 	err = server.Restore(engine.WithStampAfter(ctx, info.Stamp), func(isNew bool, put func(...engine.Write) error) error {
 		step := progress.Begin(ctx, progress.Progress{Doing: "write", Total: info.Keys})
-		err := copyKeys(ctx, db, isNew, func(writes ...engine.Write) error {
+		err := copyKeys(ctx, snapshot, isNew, func(writes ...engine.Write) error {
 			if !engine.IsReserved(writes[0].Family) {
 				progress.Add(step, 1)
 			}
@@ -44,39 +41,34 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 	return info, err
 }
 
-// copyKeys passes the keys of db to put. The other reserved column families are left out, because they refer to revisions.
-func copyKeys(ctx context.Context, db *local.DB, withSyncState bool, put func(...engine.Write) error) error {
+// copyKeys passes the keys of a snapshot to put. Of the reserved column families, only the state of sync can be copied.
+func copyKeys(ctx context.Context, snapshot string, withSyncState bool, put func(...engine.Write) error) error {
+	db, err := local.Open(snapshot, local.Options{ReadOnly: true, MustExist: true})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
 	isSynced, err := syncer.IsSynced(ctx, db)
 	if err != nil {
 		return err
 	}
-	return db.View(ctx, func(tx engine.Tx) error {
-		if isSynced && withSyncState {
-			if err := syncer.Export(ctx, db, put); err != nil {
-				return err
-			}
-			return copyFamilies(tx, []string{history.ConflictFamily}, put)
-		}
-		families, err := tx.Families()
-		if err != nil {
+	isWanted := func(family string) bool { return !engine.IsReserved(family) }
+	if isSynced && withSyncState {
+		if err := syncer.Export(ctx, db, put); err != nil {
 			return err
 		}
-		return copyFamilies(tx, append(slices.DeleteFunc(families, engine.IsReserved), ""), put)
-	})
-}
-
-func copyFamilies(tx engine.Tx, families []string, put func(...engine.Write) error) error {
-	for _, family := range families {
-		for e, err := range tx.In(family).Scan(engine.Range{}) {
-			if err == nil {
-				err = put(engine.Write{Family: family, Key: e.Key, Value: e.Value, Expires: e.Expires})
-			}
-			if err != nil {
-				return err
-			}
-		}
+		isWanted = func(family string) bool { return family == history.ConflictFamily }
 	}
-	return nil
+	return eachLive(ctx, snapshot, nil, func(family, key []byte, v *table.Version) error {
+		if !isWanted(string(family)) {
+			return nil
+		}
+		w := engine.Write{Family: string(family), Key: string(key), Value: bytes.Clone(v.Value)}
+		if v.Expires != 0 {
+			w.Expires = time.UnixMilli(v.Expires)
+		}
+		return put(w)
+	})
 }
 
 // copyIdentity makes the database at url a new copy of the database in a snapshot, with the same history.keep.

@@ -16,6 +16,16 @@ import (
 // EachValue calls f with every key that a restore of the snapshot at path would have now, outside the reserved column families.
 // The arguments of f are valid only during the call. EachValue writes no decrypted data to any file.
 func EachValue(ctx context.Context, path string, keys *Keys, f func(key, value []byte)) error {
+	return eachLive(ctx, path, keys, func(family, key []byte, v *table.Version) error {
+		if !engine.IsReserved(string(family)) {
+			f(key, v.Value)
+		}
+		return nil
+	})
+}
+
+// eachLive is like EachValue for all column families. It stops if f returns an error.
+func eachLive(ctx context.Context, path string, keys *Keys, f func(family, key []byte, v *table.Version) error) error {
 	return withContent(ctx, path, keys, func(content *io.SectionReader) error {
 		t, err := table.OpenReader(content, filepath.Base(path))
 		if err != nil {
@@ -27,35 +37,45 @@ func EachValue(ctx context.Context, path string, keys *Keys, f func(key, value [
 		return table.Each(ctx, t.Iter(table.Query{}), func(v *table.Version) error {
 			isNewest := !bytes.Equal(v.Key, previous)
 			previous = append(previous[:0], v.Key...)
-			family, key := table.SplitKey(v.Key)
-			if isNewest && v.Live(now) && !engine.IsReserved(string(family)) {
-				f(key, v.Value)
+			if !isNewest || !v.Live(now) {
+				return nil
 			}
-			return nil
+			family, key := table.SplitKey(v.Key)
+			return f(family, key, v)
 		})
 	})
 }
 
 // withContent calls use with the bytes of the snapshot in a file, which may be compressed or encrypted.
 func withContent(ctx context.Context, path string, keys *Keys, use func(*io.SectionReader) error) error {
+	encoding := EncodingOf(path)
+	if encoding == Plain {
+		return withPlainContent(path, use)
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	switch EncodingOf(path) {
-	case Encrypted:
+	if encoding == Encrypted {
 		d := &decoder{name: filepath.Base(path), keys: keys}
 		return d.withPlaintext(ctx, f, use)
-	case Compressed:
-		var plain *vfs.Unlinked
-		plain, err = Unpack(ctx, f, filepath.Base(path), os.TempDir(), nil)
-		if err != nil {
-			return err
-		}
-		defer plain.Close()
-		f = plain.File
 	}
+	plain, err := Unpack(ctx, f, filepath.Base(path), os.TempDir(), nil)
+	if err != nil {
+		return err
+	}
+	defer plain.Close()
+	return withPlainContent(plain.Path, use)
+}
+
+// withPlainContent is withContent for a plain snapshot, which may be a vfs.Unlinked.
+func withPlainContent(path string, use func(*io.SectionReader) error) error {
+	f, err := vfs.OS.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
 		return err
