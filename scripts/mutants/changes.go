@@ -67,4 +67,9 @@ var changeMutants = []mutant{
 		old: "if isChanged && !r.force {", new: "if isChanged && !r.force && false {",
 		tests: "^TestScripts$",
 	},
+	{
+		name: "changes: a hint keeps the column family", promise: "a hint changes only selected keys", file: "cmd/internal/session/suggested.go",
+		old: `return slices.Concat(words, []string{"--cf", s.Settings.Family})`, new: "return words",
+		tests: "^TestWritesTell$",
+	},
 }
