@@ -1,0 +1,90 @@
+package backups
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
+	"kvsh/engine/manifest"
+	"kvsh/engine/progress"
+	"kvsh/engine/setting"
+	"kvsh/engine/syncer"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+)
+
+// RestoreToServer verifies a plain snapshot, and restores it into the empty database at url. Like a restored directory, a new
+// database continues the series of the snapshot, and has its settings and its sync metadata. A database whose keys had all been
+// deleted remains the same database, so the restored keys count as new writes there.
+func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string) (backup.Info, error) {
+	info, err := verifyUnmapped(ctx, snapshot)
+	if err != nil {
+		return info, err
+	}
+	err = server.Restore(engine.WithStampAfter(ctx, info.Stamp), func(isNew bool, put func(...engine.Write) error) error {
+		step := progress.Begin(ctx, progress.Progress{Doing: "write", Total: info.Keys})
+		err := copyKeys(ctx, snapshot, isNew, func(writes ...engine.Write) error {
+			if !engine.IsReserved(writes[0].Family) {
+				progress.Add(step, 1)
+			}
+			return put(writes...)
+		})
+		if err != nil || !isNew {
+			return err
+		}
+		return copyIdentity(ctx, snapshot, server, url)
+	})
+	return info, err
+}
+
+// copyKeys passes the keys of a snapshot to put. Of the reserved column families, only the state of sync can be copied.
+func copyKeys(ctx context.Context, snapshot string, withSyncState bool, put func(...engine.Write) error) error {
+	db, err := local.Open(snapshot, local.Options{ReadOnly: true, MustExist: true})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	isSynced, err := syncer.IsSynced(ctx, db)
+	if err != nil {
+		return err
+	}
+	isWanted := func(family string) bool { return !engine.IsReserved(family) }
+	if isSynced && withSyncState {
+		if err := syncer.Export(ctx, db, put); err != nil {
+			return err
+		}
+		isWanted = func(family string) bool { return family == history.ConflictFamily }
+	}
+	return eachLive(ctx, snapshot, nil, func(family, key []byte, v *table.Version) error {
+		if !isWanted(string(family)) {
+			return nil
+		}
+		w := engine.Write{Family: string(family), Key: string(key), Value: bytes.Clone(v.Value)}
+		if v.Expires != 0 {
+			w.Expires = time.UnixMilli(v.Expires)
+		}
+		return put(w)
+	})
+}
+
+// copyIdentity makes the database at url a new copy of the database in a snapshot, with the same history.keep.
+func copyIdentity(ctx context.Context, snapshot string, server ServerStore, url string) error {
+	t, err := backup.OpenSnapshot(vfs.OS, snapshot)
+	if err != nil {
+		return err
+	}
+	defer t.Release()
+	if keep := backup.ManifestOf(&t.Info).Setting(setting.Keep, ""); keep != "" {
+		if err := server.SetSetting(ctx, setting.Keep, keep); err != nil {
+			return err
+		}
+	}
+	id := newServerIdentity(url)
+	id.ID = t.Info.Database
+	id.restored = manifest.Restore{Stamp: t.Info.SnapshotStamp, Copy: id.Copy}
+	return server.SetIdentity(ctx, id.String())
+}
