@@ -200,6 +200,21 @@ func TestSeriesOnServer(t *testing.T) {
 	save(url, 3, "is not the database that")
 }
 
+// The first backup of a database from an older release stores its identity, so its series goes on too.
+func TestSeriesOfOlderDatabase(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url, dir := "redis://"+server.Addr()+"/notes", t.TempDir()
+	mustRunKvsh(t, "", url, "incr", "n")
+	server.Ask("HDEL", "kvsh:{notes}:head", "identity")
+	mustRunKvsh(t, "", url, "snapshot", "save", dir, "--keep", "1")
+	mustRunKvsh(t, "", url, "incr", "n")
+	mustRunKvsh(t, "", url, "sync", "--once", "--create", filepath.Join(t.TempDir(), "copy.kv"))
+	said := mustRunKvsh(t, "", "-q", fmt.Sprintf("redis://localhost:%d/notes", server.Port), "snapshot", "save", dir, "--keep", "1")
+	if files, _ := filepath.Glob(filepath.Join(dir, "*.kvs")); len(files) != 1 || said != "" {
+		t.Errorf("the second save says %q and leaves %q, want silence and one file", said, files)
+	}
+}
+
 // A backup needs no permission to write, also of a database that an older release has created.
 func TestBackupWithReadAccess(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")

@@ -75,11 +75,12 @@ func parseServerIdentity(text string, syncID uint64, url string) (id serverIdent
 
 func locationOfURL(url string) manifest.Location { return manifest.LocationOn(dbpath.SplitURL(url)) }
 
-// A Server is a DB on a server. It only reads.
+// A Server is a DB on a server. It only reads, except in StoreIdentity.
 type Server struct {
 	ServerStore
 	identity manifest.Identity
 	settings []manifest.Setting // of its snapshots
+	derived  string             // the identity, if it is not stored on the server
 }
 
 // NewServer returns the DB for the store at url. It returns an error if the database does not exist.
@@ -102,7 +103,22 @@ func NewServer(ctx context.Context, store ServerStore, url string) (*Server, err
 		}
 		man.Set(s.Name, stored)
 	}
-	return &Server{store, id.Identity, man.Settings}, nil
+	server := &Server{ServerStore: store, identity: id.Identity, settings: man.Settings}
+	if text == "" {
+		server.derived = id.String()
+	}
+	return server, nil
+}
+
+// StoreIdentity stores the identity of a database that has none, so that its series survives a sync and a change of hosts. It
+// gives up soon and in silence, because a backup needs only read access.
+func (s *Server) StoreIdentity(ctx context.Context) {
+	if s.derived == "" {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, time.Second)
+	defer stop()
+	_ = s.SetIdentity(ctx, s.derived)
 }
 
 // Source implements DB.
