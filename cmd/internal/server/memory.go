@@ -2,7 +2,6 @@ package server
 
 import (
 	"runtime"
-	"runtime/debug"
 
 	"kvsh/engine"
 )
@@ -78,12 +77,4 @@ func (s *Server) forget(c *conn) {
 		delete(s.clients, c)
 		s.memory -= c.counted
 	}
-}
-
-// limitMemory makes the garbage collector work harder before the process takes much more than the clients need. It returns
-// a function that undoes that.
-func limitMemory() (undo func()) {
-	before := debug.SetMemoryLimit(-1)
-	debug.SetMemoryLimit(min(before, int64(3*maxMemory)))
-	return func() { debug.SetMemoryLimit(before) }
 }

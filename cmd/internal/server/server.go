@@ -61,7 +61,6 @@ type Server struct {
 
 // Serve answers clients until the context ends. Then it closes l, ends the commands that have arrived, and returns nil.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	defer limitMemory()()
 	s.clients = map[*conn]struct{}{}
 	var running sync.WaitGroup
 	defer running.Wait()

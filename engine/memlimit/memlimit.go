@@ -1,0 +1,56 @@
+// Package memlimit decides how much memory the process aims to use. Every bulk command must fit in 256 MB, or in GOMEMLIMIT if
+// that is set. The limit is a goal for the garbage collector and for the size of buffers, never a reason to fail.
+package memlimit
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+)
+
+const (
+	// standard is the limit in bytes without GOMEMLIMIT. It leaves room for the collector to overshoot.
+	standard = 224 << 20
+
+	// maxLive is how many bytes of live data fit in the standard limit.
+	maxLive = 200 << 20
+
+	// smallest is the limit in bytes below which buffers shrink no further.
+	smallest = 32 << 20
+)
+
+// Scale returns how many bytes a buffer may take that takes size bytes under the standard limit. A lower limit shrinks it in
+// proportion.
+func Scale(size int64) int64 {
+	limit := debug.SetMemoryLimit(-1) // only reads the limit
+	if limit >= standard {
+		return size
+	}
+	return size * max(limit, smallest) / standard
+}
+
+// Apply makes the garbage collector keep the process within the standard limit, unless GOMEMLIMIT sets another. It affects the
+// whole process, so only a main program should call it.
+func Apply() {
+	if os.Getenv("GOMEMLIMIT") == "" {
+		adjustAfterNextCollection()
+	}
+}
+
+// adjustAfterNextCollection allocates an object whose cleanup runs once the collector has found it unreachable.
+func adjustAfterNextCollection() {
+	runtime.AddCleanup(new(*byte), func(struct{}) {
+		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		metrics.Read(live)
+		debug.SetMemoryLimit(limitFor(int64(live[0].Value.Uint64())))
+		adjustAfterNextCollection()
+	}, struct{}{})
+}
+
+// limitFor returns the limit for a process with that many bytes of live data. Some work cannot fit in the standard limit, such
+// as a sort of ten million keys, and the collector would run without pause. So the limit rises faster than the live data, until
+// the collector has its usual headroom. It has no step, because a brief excess must not double the memory.
+func limitFor(live int64) int64 {
+	return standard + 3*max(live-maxLive, 0)
+}
