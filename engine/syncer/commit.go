@@ -21,10 +21,19 @@ func (s *storeState) advanceWatermark(rev engine.Rev) {
 	s.notesTrusted = true
 }
 
-// commit runs f as one transaction of about keyCount keys. If that many keys need a history.Loader, and the store has none or
-// other writers keep getting in first, commit returns engine.ErrConflict.
-func (s *storeEnd) commit(ctx context.Context, message string, keyCount int, f txFunc) error {
-	rev, err := s.loadOrUpdate(engine.WithMessage(ctx, message), keyCount, f)
+// A txSize estimates the size of a transaction.
+type txSize struct{ keys, valueBytes int }
+
+// suitsLoader reports whether the transaction should go through a history.Loader, which is faster for many keys and does not
+// hold several copies of the values in memory.
+func (size txSize) suitsLoader() bool {
+	return size.keys > loaderThreshold || size.valueBytes > loaderBytes
+}
+
+// commit runs f as one transaction. If it has so many keys that it needs a history.Loader, and the store has none or other
+// writers keep getting in first, commit returns engine.ErrConflict.
+func (s *storeEnd) commit(ctx context.Context, message string, size txSize, f txFunc) error {
+	rev, err := s.loadOrUpdate(engine.WithMessage(ctx, message), size, f)
 	if err == nil && rev == s.reportedUpTo+1 { // nobody else has committed in between
 		s.reportedUpTo = rev
 	}
@@ -34,9 +43,9 @@ func (s *storeEnd) commit(ctx context.Context, message string, keyCount int, f t
 const maxLoadAttempts = 3
 
 // loadOrUpdate returns the revision of the new commit, or 0 if f wrote nothing.
-func (s *storeEnd) loadOrUpdate(ctx context.Context, keyCount int, f txFunc) (rev engine.Rev, err error) {
+func (s *storeEnd) loadOrUpdate(ctx context.Context, size txSize, f txFunc) (rev engine.Rev, err error) {
 	loader, isLoader := s.Store.(history.Loader)
-	for attempt := 0; isLoader && keyCount > loaderThreshold && attempt < maxLoadAttempts; attempt++ {
+	for attempt := 0; isLoader && size.suitsLoader() && attempt < maxLoadAttempts; attempt++ {
 		err = s.View(ctx, func(tx engine.Tx) error {
 			result, err := loader.LoadIf(ctx, s.writesOf(tx, f), tx.Rev())
 			rev = revIfNew(result.Rev, tx.Rev())
@@ -46,7 +55,7 @@ func (s *storeEnd) loadOrUpdate(ctx context.Context, keyCount int, f txFunc) (re
 			return rev, err
 		}
 	}
-	if keyCount > maxKeys {
+	if size.keys > maxKeys {
 		return 0, engine.ErrConflict
 	}
 	err = s.Update(ctx, func(tx engine.Tx) error {
@@ -114,7 +123,7 @@ func (s *storeEnd) writesOf(tx engine.Tx, f txFunc) iter.Seq2[engine.Write, erro
 
 // updateAllNotes scans the whole store and gives every write its current note.
 func (s *storeEnd) updateAllNotes(ctx context.Context) error {
-	err := s.commit(ctx, anonymousMerge, math.MaxInt, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+	err := s.commit(ctx, anonymousMerge, txSize{keys: math.MaxInt}, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
 		err := state.forEachKey(tx, func(k *keyState) bool { return !k.dirty || k.yieldUpdates(tx.Now(), s.keep, yield) })
 		state.advanceWatermark(tx.Rev())
 		return err
@@ -149,7 +158,7 @@ func (s *storeEnd) updateAllNotes(ctx context.Context) error {
 // the store's watermark to it.
 func (s *storeEnd) updateNotes(ctx context.Context, refs []keyRef, watermark engine.Rev) error {
 	updateBatch := func(from, to int) error {
-		return s.commit(ctx, anonymousMerge, to-from, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+		return s.commit(ctx, anonymousMerge, txSize{keys: to - from}, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
 			err := state.readKeys(tx, refs[from:to], func(_ int, k *keyState) bool {
 				return !k.dirty || k.yieldUpdates(tx.Now(), s.keep, yield)
 			})

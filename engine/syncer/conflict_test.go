@@ -272,6 +272,8 @@ func TestConflictLimit(t *testing.T) {
 // TestLargestConflict: two values of the maximum size do not fit in one transaction, but they still sync, and the winner's
 // store keeps the losing value.
 func TestLargestConflict(t *testing.T) {
+	defer func(was int) { loaderBytes = was }(loaderBytes)
+	loaderBytes = engine.MaxTxSize // as in a store that has no history.Loader, which would take both values
 	all := authoredStores(t, "a", "b")
 	for i, db := range all {
 		value := make([]byte, engine.MaxValueSize)

@@ -19,7 +19,7 @@ func (s *storeEnd) put(ctx context.Context, items []item) (putResult, error) {
 	var result putResult
 	mergeBatch := func(batch []item, keepValues bool) error {
 		var m merge
-		err := s.commit(ctx, mergeMessage(batch), len(batch), func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+		err := s.commit(ctx, mergeMessage(batch), sizeOf(batch), func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
 			m = merge{ctx: ctx, store: s, tx: tx, state: state, yield: yield, keepValues: keepValues}
 			return m.run(batch)
 		})
@@ -53,6 +53,14 @@ func (s *storeEnd) put(ctx context.Context, items []item) (putResult, error) {
 	}
 	result.position, err = s.positionOf(ctx, s.reportedUpTo)
 	return result, err
+}
+
+func sizeOf(items []item) txSize {
+	size := txSize{keys: len(items)}
+	for i := range items {
+		size.valueBytes += len(items[i].value)
+	}
+	return size
 }
 
 // A merge is one attempt to write incoming items in one transaction.

@@ -88,11 +88,15 @@ func (p *pipe) read() ([]byte, error) {
 	if size > uint64(maxFrame) {
 		return nil, &NoAnswerError{"a frame that is too long"}
 	}
-	var frame bytes.Buffer
-	if _, err := io.CopyN(&frame, p.in, int64(size)); err != nil {
-		return nil, io.ErrUnexpectedEOF
+	frame := []byte{}
+	for len(frame) < int(size) {
+		grown := make([]byte, min(4*len(frame)+64<<10, int(size)))
+		if _, err := io.ReadFull(p.in, grown[copy(grown, frame):]); err != nil {
+			return nil, io.ErrUnexpectedEOF
+		}
+		frame = grown
 	}
-	return frame.Bytes(), nil
+	return frame, nil
 }
 
 // A pipeTransport is the client's side of a pipe. It closes the connection if the server stays silent during a call.

@@ -23,25 +23,36 @@ type Change struct {
 
 // preview calls report for each write that run would make. Both ends must be in dry-run mode.
 func (x *exchange) preview(ctx context.Context, report func(Change) error) error {
+	defer closeDryRun(x.ends[0])
+	defer closeDryRun(x.ends[1])
 	if _, err := x.ends[1].identify(ctx); err != nil {
 		return err
 	}
 	state := storeState{now: time.Now().UnixMilli()}
 	c := comparison{scope: x.scope, horizon: state.now - history.KeepEnds.Milliseconds()}
-	for i := range c.wants { // a preview lists the keys in order, and its ends keep all notes in memory anyway
-		c.wants[i].inMemory, c.losers[i].inMemory = true, true
+	defer c.close()
+	for i := range c.wants {
+		c.wants[i].byID = true // a preview lists the keys in order
 	}
 	if err := c.compareAll(ctx, x.ends, false); err != nil {
 		return err
 	}
 	for receiver := range c.wants {
-		wants := c.wants[receiver].pending
-		for len(wants) > 0 {
+		queue := &c.wants[receiver]
+		queue.sort()
+		for {
+			wants, err := queue.peek()
+			if err != nil {
+				return err
+			}
+			if len(wants) == 0 {
+				break
+			}
 			items, err := x.ends[1-receiver].read(ctx, requestsFor(wants))
 			if err != nil {
 				return err
 			}
-			wants = wants[len(items):]
+			queue.drop(len(items))
 			if err := x.previewPut(ctx, receiver, x.scope.filterItems(items), &state, report); err != nil {
 				return err
 			}
@@ -122,10 +133,19 @@ func inProcess(e end) (*dryRunEnd, bool) {
 }
 
 // A dryRunEnd answers the calls of a preview without changing its store. It computes the notes that a sync would write, and
-// keeps them in memory.
+// keeps them in a queue.
 type dryRunEnd struct {
-	store *storeEnd
-	notes []keyNote // sorted by id; nil until prepare has run
+	store      *storeEnd
+	notes      wantQueue         // the notes from listedFrom on
+	listedFrom string            // where the last call of list began
+	longNames  map[string]string // the names of the hashed ids; nil until prepare has run
+}
+
+// closeDryRun releases the temporary files of an end, if it is a dryRunEnd in this process.
+func closeDryRun(e end) {
+	if d, ok := inProcess(e); ok {
+		d.notes.reset()
+	}
 }
 
 // readOnlyIf returns a dryRunEnd for s if dryRun is set, and otherwise s itself.
@@ -138,24 +158,40 @@ func readOnlyIf(dryRun bool, s *storeEnd) end {
 
 func (d *dryRunEnd) identify(ctx context.Context) (uint64, error) { return d.store.identify(ctx) }
 
-func (d *dryRunEnd) list(ctx context.Context, ids idRange) (notePage, error) {
+func (d *dryRunEnd) list(ctx context.Context, ids idRange) (page notePage, err error) {
+	if ids.from < d.listedFrom { // the queue has dropped those notes; a comparison never goes back
+		d.longNames = nil
+	}
 	if err := d.prepare(ctx); err != nil {
 		return notePage{}, err
 	}
-	from, _ := slices.BinarySearchFunc(d.notes, ids.from, compareID)
-	notes := d.notes[from:]
-	if ids.to != "" {
-		to, _ := slices.BinarySearchFunc(notes, ids.to, compareID)
-		notes = notes[:to]
-	}
+	front, err := d.notesFrom(ids.from)
 	size := 0
-	for i := range notes {
-		size += len(notes[i].id)
-		if isPageFull(i, size) {
-			return notePage{notes: slices.Clone(notes[:i]), next: notes[i].id}, nil
+	for _, w := range front {
+		if ids.to != "" && w.id >= ids.to {
+			break
 		}
+		size += len(w.id)
+		if isPageFull(len(page.notes), size) {
+			page.next = w.id
+			break
+		}
+		page.notes = append(page.notes, w.keyNote())
 	}
-	return notePage{notes: slices.Clone(notes)}, nil
+	return page, err
+}
+
+// notesFrom drops the notes before an id, and returns the front of the queue.
+func (d *dryRunEnd) notesFrom(id string) ([]want, error) {
+	d.listedFrom = id
+	for {
+		front, err := d.notes.peek()
+		count, _ := slices.BinarySearchFunc(front, id, func(w want, id string) int { return strings.Compare(w.id, id) })
+		if count == 0 {
+			return front, err
+		}
+		d.notes.drop(count)
+	}
 }
 
 func (d *dryRunEnd) read(ctx context.Context, requests []readRequest) ([]item, error) {
@@ -165,8 +201,8 @@ func (d *dryRunEnd) read(ctx context.Context, requests []readRequest) ([]item, e
 	refs := make([]keyRef, len(requests))
 	for i := range requests {
 		refs[i] = requests[i].keyRef
-		if at, ok := slices.BinarySearchFunc(d.notes, refs[i].id, compareID); ok {
-			refs[i].name = d.notes[at].name // the store cannot resolve a hashed id before the note is written
+		if name, ok := d.longNames[refs[i].id]; ok {
+			refs[i].name = name // the store cannot resolve a hashed id before the note is written
 		}
 	}
 	items, _, err := d.store.readItems(ctx, refs)
@@ -206,7 +242,7 @@ func (*dryRunEnd) recordSync(context.Context, string) error { return engine.ErrR
 
 // prepare computes the notes on first use.
 func (d *dryRunEnd) prepare(ctx context.Context) error {
-	if d.notes != nil {
+	if d.longNames != nil {
 		return nil
 	}
 	if err := d.store.prepare(ctx); err != nil {
@@ -220,16 +256,21 @@ func (d *dryRunEnd) prepare(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.notes = []keyNote{}
+		d.notes.reset()
+		d.longNames = make(map[string]string)
 		err = state.forEachKey(tx, func(k *keyState) bool {
-			if k.stamp != 0 {
-				ref := keyRef{id: strings.Clone(k.id), name: strings.Clone(k.name)}
-				d.notes = append(d.notes, keyNote{keyRef: ref, note: k.note})
+			_, isRepeated := d.longNames[k.id] // a long key may be visited twice
+			if k.stamp == 0 || isRepeated {
+				return true
+			}
+			w := wantOf(&k.keyNote)
+			d.notes.add(w)
+			if k.isHashed() {
+				d.longNames[w.id] = strings.Clone(k.name)
 			}
 			return true
 		})
-		slices.SortFunc(d.notes, func(a, b keyNote) int { return compareID(a, b.id) })
-		d.notes = slices.CompactFunc(d.notes, func(a, b keyNote) bool { return a.id == b.id }) // a long key may be visited twice
+		d.notes.sort()
 		return err
 	})
 }

@@ -39,8 +39,10 @@ func Restored(ctx context.Context, restored, old Store) (n int, err error) {
 		return 0, err
 	}
 	var diff restoreDiff
+	defer diff.notes.reset()
 	err = old.View(ctx, func(oldTx engine.Tx) error {
 		return restored.View(ctx, func(restoredTx engine.Tx) error {
+			diff.notes.reset()
 			diff = restoreDiff{old: oldTx, restored: restoredTx, storeID: s.id, writer: s.writer}
 			return diff.run()
 		})
@@ -48,17 +50,33 @@ func Restored(ctx context.Context, restored, old Store) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	err = s.inBatches(len(diff.notes), func(from, to int) error {
-		return s.commit(ctx, anonymousMerge, to-from, func(tx engine.Tx, _ *storeState, yield func(engine.Write) bool) error {
-			for i := from; i < to; i++ {
-				if !yield(diff.notes[i].asWrite(tx.Now(), s.keep)) {
+	diff.notes.sort()
+	for {
+		notes, err := diff.notes.peek()
+		if err != nil || len(notes) == 0 {
+			return diff.changedKeys, err
+		}
+		notes = notes[:min(len(notes), maxKeys)]
+		if err := s.writeNotes(ctx, notes); err != nil {
+			return diff.changedKeys, err
+		}
+		diff.notes.drop(len(notes))
+	}
+}
+
+// writeNotes stores the notes that the wants carry.
+func (s *storeEnd) writeNotes(ctx context.Context, notes []want) error {
+	return s.inBatches(len(notes), func(from, to int) error {
+		return s.commit(ctx, anonymousMerge, txSize{keys: to - from}, func(tx engine.Tx, _ *storeState, yield func(engine.Write) bool) error {
+			for _, w := range notes[from:to] {
+				n := w.keyNote()
+				if !yield(n.asWrite(tx.Now(), s.keep)) {
 					break
 				}
 			}
 			return nil
 		})
 	})
-	return diff.changedKeys, err
 }
 
 // A restoreDiff compares a restored store with the one that it replaces, and collects the notes that the restored store needs.
@@ -70,7 +88,7 @@ type restoreDiff struct {
 	stamp    engine.Stamp // the time of the restore
 	oldState storeState
 
-	notes       []keyNote
+	notes       wantQueue
 	changedKeys int
 }
 
@@ -121,7 +139,7 @@ func (d *restoreDiff) compareKey(old *keyState) error {
 	}
 	next.rev = e.Rev
 	if next.stamp != 0 {
-		d.notes = append(d.notes, keyNote{keyRef: old.clone(), note: next})
+		d.notes.add(wantOf(&keyNote{keyRef: old.keyRef, note: next}))
 	}
 	return nil
 }

@@ -48,6 +48,7 @@ func serve(ctx context.Context, open func(create bool) (Store, error), alwaysCre
 	}
 	local := &storeEnd{Store: store, lifetime: ctx, forOldClient: !client.extended}
 	s := server{pipe: p, frames: frames, end: readOnlyIf(client.dryRun, local), features: client.features}
+	defer closeDryRun(s.end)
 	return s.run(ctx, frame)
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"kvsh/engine"
 	"kvsh/engine/table"
@@ -17,7 +18,13 @@ type want struct {
 	id        string
 	rev       engine.Rev // the revision that holds the write in the sending store
 	contested bool       // the write may be part of a conflict
+	note      string     // the encoded note, if the want is from wantOf
 }
+
+// wantOf returns a want that carries a note. It has no revision, so a wantQueue returns such wants in the order of their ids.
+func wantOf(n *keyNote) want { return want{id: strings.Clone(n.id), note: string(n.encode())} }
+
+func (w *want) keyNote() keyNote { return decodeNote(&engine.Entry{Key: w.id, Value: []byte(w.note)}) }
 
 // requestsFor returns the read requests for as many wants as fit in one call.
 func requestsFor(wants []want) []readRequest {
@@ -34,13 +41,14 @@ var (
 	wantSortMemory  int64 = 32 << 20 // bytes; beyond this the sorter uses temporary files
 )
 
-// A wantQueue takes wants in the order of their ids, as a comparison finds them, and returns them in the order of their
-// revisions, so that the writes of a transaction travel together. Its memory does not grow with the number of wants.
+// A wantQueue returns wants in the order of their revisions and then their ids, so that the writes of a transaction travel
+// together. Its memory does not grow with the number of wants.
 //
 // Call add any number of times, then sort, then peek and drop until peek returns nothing. Finally call reset.
 type wantQueue struct {
 	pending  []want // before sort, the wants that the sorter does not have; afterwards, the front of the queue
 	inMemory bool   // never use a sorter
+	byID     bool   // ignore the revisions
 
 	sorter *table.Sorter // nil for a short queue
 	sorted table.Source  // the wants behind pending; nil if there are none
@@ -50,6 +58,9 @@ type wantQueue struct {
 func (q *wantQueue) isEmpty() bool { return len(q.pending) == 0 && q.sorter == nil }
 
 func (q *wantQueue) add(w want) {
+	if q.byID {
+		w.rev = 0
+	}
 	q.pending = append(q.pending, w)
 	if len(q.pending) < maxPendingWants || q.inMemory {
 		return
@@ -75,7 +86,7 @@ func canCreateTempFile() bool {
 }
 
 // revDigits is the length of a revision in hexadecimal. In the sorter, a want has its revision in place of a column family,
-// its id as the key, and a tombstone if it is contested.
+// its id as the key, its note as the value, and a tombstone if it is contested.
 const revDigits = 16
 
 func (q *wantQueue) moveToSorter() {
@@ -86,14 +97,14 @@ func (q *wantQueue) moveToSorter() {
 			rev = fmt.Sprintf("%0*x", revDigits, uint64(w.rev))
 		}
 		key = table.AppendKey(key[:0], rev, w.id)
-		q.err = cmp.Or(q.err, q.sorter.Add(key, nil, 0, w.contested))
+		q.err = cmp.Or(q.err, q.sorter.Add(key, []byte(w.note), 0, w.contested))
 	}
 	q.pending = q.pending[:0]
 }
 
 func (q *wantQueue) sort() {
 	if q.sorter == nil {
-		slices.SortStableFunc(q.pending, func(a, b want) int { return cmp.Compare(a.rev, b.rev) })
+		slices.SortStableFunc(q.pending, func(a, b want) int { return cmp.Or(cmp.Compare(a.rev, b.rev), strings.Compare(a.id, b.id)) })
 		return
 	}
 	q.moveToSorter()
@@ -114,7 +125,8 @@ func (q *wantQueue) peek() ([]want, error) {
 		v := q.sorted.Cur()
 		digits, id := table.SplitKey(v.Key)
 		rev, err := strconv.ParseUint(string(digits), 16, 64)
-		q.pending, q.err = append(q.pending, want{id: string(id), rev: engine.Rev(rev), contested: v.Deleted}), err
+		w := want{id: string(id), rev: engine.Rev(rev), contested: v.Deleted, note: string(v.Value)}
+		q.pending, q.err = append(q.pending, w), err
 	}
 	if q.err != nil {
 		return nil, fmt.Errorf("sort the keys to sync in %s: %w", os.TempDir(), q.err)
