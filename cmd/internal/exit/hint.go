@@ -13,6 +13,8 @@ import (
 	"kvsh/format"
 	"kvsh/format/secret"
 	"kvsh/repl/words"
+
+	"golang.org/x/sys/unix"
 )
 
 // HintOf returns the hint for err, which may be zero.
@@ -27,6 +29,8 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint(syntax.Hint)
 	case errors.As(err, &syntax) && syntax.ShellOnly != "":
 		return notice.Hint("to use it literally, quote it: '" + syntax.ShellOnly + "'")
+	case lacksTempDir(err):
+		return notice.Hint("set TMPDIR to a directory that you can write to")
 	case errors.Is(err, engine.ErrReplica):
 		return notice.Hint("to make it independent", "config", "replica", "off")
 	case errors.Is(err, engine.ErrBeforeFirst):
@@ -57,6 +61,19 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("you need read permission on the whole directory, and write permission to change it")
 	}
 	return notice.Hint(secretHint(err))
+}
+
+// lacksTempDir reports whether an error is about the temporary directory or a file in it, and no file can be created there.
+func lacksTempDir(err error) bool {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	if !ok {
+		return false
+	}
+	dir, path := filepath.Clean(os.TempDir()), filepath.Clean(failed.Path)
+	if path != dir && filepath.Dir(path) != dir {
+		return false
+	}
+	return unix.Access(dir+"/.", unix.W_OK) != nil
 }
 
 // isOnFAT reports whether an error is about a file on a FAT or exFAT disk. The file need not exist.
