@@ -90,6 +90,18 @@ func TestShellPagerIsLeft(t *testing.T) {
 	do(t, term, "count", "31")
 }
 
+// The less of BusyBox may reject flags, so the default pager gets its options in LESS, before the user's own.
+func TestShellRunsLessWithoutFlags(t *testing.T) {
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "less"), []byte("#!/bin/sh\ncat >/dev/null; echo \"$# flags, $LESS\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	term, _ := atShell(t, "PAGER=", "LESS=-i")
+	many(t, term, 30)
+	do(t, term, "list", "0 flags, -FRX -i")
+}
+
 // With less itself, which says how to leave it: with q, or with Ctrl-C.
 func TestShellPagesWithLess(t *testing.T) {
 	if _, err := exec.LookPath("less"); err != nil {

@@ -16,8 +16,8 @@ import (
 	"kvsh/repl/words"
 )
 
-// defaultPager pages long output, and exits at once if the output fits on the screen.
-const defaultPager = "less -FRX"
+// defaultPager gets its options through the variable LESS, as in Git, because the less of BusyBox may reject them as flags.
+const defaultPager = "less"
 
 // PagerProgram returns the pager as a shell command, or "off".
 func (s *Session) PagerProgram() string {
@@ -25,7 +25,7 @@ func (s *Session) PagerProgram() string {
 	if program != "" {
 		return program
 	}
-	if _, err := exec.LookPath("less"); err != nil {
+	if _, err := exec.LookPath(defaultPager); err != nil {
 		return "off"
 	}
 	return defaultPager
@@ -46,7 +46,7 @@ func (s *Session) Redirect(ctx context.Context, c words.Command, run func() erro
 	if s.InTerminal && s.OutTerminal && s.Height != nil && s.Getenv("TERM") != "dumb" {
 		program := s.PagerProgram()
 		if program != "off" {
-			return s.Through(ctx, terminal.Filter{Command: program, Env: s.childEnvironment}, run)
+			return s.Through(ctx, terminal.Filter{Command: program, Env: s.pagerEnvironment}, run)
 		}
 	}
 	return run()
@@ -55,6 +55,17 @@ func (s *Session) Redirect(ctx context.Context, c words.Command, run func() erro
 // childEnvironment returns the environment of a pager or a piped program.
 func (s *Session) childEnvironment() []string {
 	return append(os.Environ(), "KVSH_DB="+s.absolutePath())
+}
+
+// pagerEnvironment returns the environment of a pager. The default pager must show colors and leave the output on the screen
+// even if the user's LESS does not say so.
+func (s *Session) pagerEnvironment() []string {
+	env := s.childEnvironment()
+	isDefault := s.Settings.Pager == "" && s.Getenv("PAGER") == ""
+	if isDefault {
+		env = append(env, "LESS=-FRX "+s.Getenv("LESS"))
+	}
+	return env
 }
 
 // runToFile runs a shell command with its output redirected to a file.
