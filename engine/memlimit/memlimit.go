@@ -1,5 +1,7 @@
 // Package memlimit decides how much memory the process aims to use. Every bulk command must fit in 256 MB, or in GOMEMLIMIT if
 // that is set. The limit is a goal for the garbage collector and for the size of buffers, never a reason to fail.
+//
+// Other programs should not use this package.
 package memlimit
 
 import (
@@ -12,9 +14,6 @@ import (
 const (
 	// standard is the limit in bytes without GOMEMLIMIT. It leaves room for the collector to overshoot.
 	standard = 224 << 20
-
-	// maxLive is how many bytes of live data fit in the standard limit.
-	maxLive = 200 << 20
 
 	// smallest is the limit in bytes below which buffers shrink no further.
 	smallest = 32 << 20
@@ -52,5 +51,5 @@ func adjustAfterNextCollection() {
 // as a sort of ten million keys, and the collector would run without pause. So the limit rises faster than the live data, until
 // the collector has its usual headroom. It has no step, because a brief excess must not double the memory.
 func limitFor(live int64) int64 {
-	return standard + 3*max(live-maxLive, 0)
+	return standard + 4*max(live-standard, 0)
 }

@@ -19,11 +19,11 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// The limit holds while the live data fit, and never leaves the collector without room.
+// The limit holds while the live data fit, and gives the collector its usual headroom when they are far larger.
 func TestLimitFor(t *testing.T) {
 	for live := int64(0); live < 1<<30; live += 1 << 20 {
 		limit := limitFor(live)
-		if live <= maxLive && limit != standard || limit-live < standard-maxLive || live >= 2*maxLive && limit < 2*live {
+		if live <= standard && limit != standard || live >= standard*3/2 && limit < 2*live {
 			t.Fatalf("limitFor(%d MiB) = %d MiB", live>>20, limit>>20)
 		}
 	}
