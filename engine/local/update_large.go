@@ -88,7 +88,8 @@ type largeUpdate struct {
 func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
 	u.discard()
 	u.load = loader{db: u.db, upTo: math.MaxUint64, replaceCheck: engine.ReplaceCheckOf(ctx)}
-	if err := u.load.openSorter(); err != nil {
+	memory := u.db.opts.sizes.loadMemory / 2 // compute may have a sorter of its own
+	if err := u.load.openSorter(memory); err != nil {
 		return err
 	}
 	if err := u.load.sortItems(ctx, u.compute(&familyTx{txCore: core, ctx: ctx})); err != nil {

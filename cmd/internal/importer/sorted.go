@@ -14,7 +14,7 @@ import (
 )
 
 // compareMemory is what the sorter may use, in bytes. A large commit sorts its writes again, and needs the rest of the memory.
-const compareMemory = 24 << 20
+const compareMemory = 48 << 20
 
 // A Sorted is an input in the order of its keys, with the last write of each key. It can be compared with any number of states.
 //
