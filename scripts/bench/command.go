@@ -4,9 +4,13 @@ package main
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -17,6 +21,9 @@ type command struct {
 	args   []string
 	stdin  string     // a file; empty: no input
 	answer answerFunc // nil: the output is not checked
+	status int        // the expected exit status
+
+	withChildren bool // the anonymous memory is that of the largest process that the command starts, or of itself
 }
 
 // answering returns the command with a way to read its answer.
@@ -59,7 +66,7 @@ func (c command) run() (sample, error) {
 	defer stdout.Close()
 	var stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = stdout, &stderr
-	s, err := wait(cmd)
+	s, err := c.wait(cmd)
 	if err != nil {
 		return s, fmt.Errorf("%s: %w: %.300s", c, err, &stderr)
 	}
@@ -71,19 +78,19 @@ func (c command) run() (sample, error) {
 }
 
 // wait starts a process and measures it until it exits.
-func wait(cmd *exec.Cmd) (sample, error) {
+func (c command) wait(cmd *exec.Cmd) (sample, error) {
 	start := time.Now()
 	if err := cmd.Start(); err != nil {
 		return sample{}, err
 	}
 	exited, private := make(chan struct{}), make(chan int64)
-	go func() { private <- watch(cmd.Process, exited) }()
+	go func() { private <- c.watch(cmd.Process, exited) }()
 	err := cmd.Wait()
 	s := sample{value: millisSince(start)}
 	close(exited)
 	s.private = <-private
-	if err != nil {
-		return s, err
+	if cmd.ProcessState.ExitCode() != c.status {
+		return s, cmp.Or(err, errors.New("exit status 0"))
 	}
 	s.resident = cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss
 	return s, nil
@@ -91,7 +98,7 @@ func wait(cmd *exec.Cmd) (sample, error) {
 
 // watch returns the peak anonymous memory of a process in KiB, which unlike its resident memory excludes mapped files. It
 // kills the process after commandTimeout.
-func watch(p *os.Process, exited <-chan struct{}) (peak int64) {
+func (c command) watch(p *os.Process, exited <-chan struct{}) (peak int64) {
 	tick := time.NewTicker(memoryInterval)
 	defer tick.Stop()
 	timeout := time.After(commandTimeout)
@@ -102,14 +109,27 @@ func watch(p *os.Process, exited <-chan struct{}) (peak int64) {
 		case <-timeout:
 			_ = p.Kill()
 		case <-tick.C:
-			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid)) // the process may have just exited
-			_, line, _ := strings.Cut(string(status), "RssAnon:")
-			var size int64
-			if _, err := fmt.Sscan(line, &size); err == nil {
-				peak = max(peak, size)
-			}
+			peak = max(peak, c.privateMemory(strconv.Itoa(p.Pid)))
 		}
 	}
+}
+
+// privateMemory returns the anonymous memory of a process in KiB, or 0 if it has just exited.
+func (c command) privateMemory(pid string) (size int64) {
+	status, _ := os.ReadFile("/proc/" + pid + "/status")
+	_, line, _ := strings.Cut(string(status), "RssAnon:")
+	_, _ = fmt.Sscan(line, &size)
+	if !c.withChildren {
+		return size
+	}
+	lists, _ := filepath.Glob("/proc/" + pid + "/task/*/children")
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for child := range strings.FieldsSeq(string(children)) {
+			size = max(size, c.privateMemory(child))
+		}
+	}
+	return size
 }
 
 func millisSince(start time.Time) float64 { return time.Since(start).Seconds() * 1000 }

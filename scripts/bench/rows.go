@@ -51,6 +51,8 @@ var extraRows = []namedRow{
 	{"check", (*bench).check},
 	{"snapshot", (*bench).saveSnapshot},
 	{"snapshot-encrypted", (*bench).saveEncrypted},
+	{"memory-small", (*bench).memoryOfSmallValues},
+	{"memory-large", (*bench).memoryOfLargeValues},
 	{"go-write", (*bench).goWrites},
 	{"go-read", (*bench).goReads},
 }

@@ -46,6 +46,9 @@ type row struct {
 	limits    []limit
 	maxMiB    int64 // limit for the peak resident memory; 0: none
 
+	maxPrivateMiB int64 // limit for the peak anonymous memory; 0: none
+	once          bool  // the job cannot be repeated
+
 	// beside, if not nil, starts a load that runs during the measurement. The binaries are then measured one after the
 	// other, each for duration, so that one's load does not disturb another.
 	beside   func(*binary) (stop func() error)
@@ -86,7 +89,7 @@ func (b *bench) measure(r row) error {
 	answers := make(map[int]answer)
 	if r.beside == nil {
 		err := takeTurns(append(slices.Concat(groups...), peers...), answers, func(c *contender) bool {
-			return c.spent < b.budget && len(c.samples) < maxRounds
+			return !r.once && c.spent < b.budget && len(c.samples) < maxRounds
 		})
 		if err != nil {
 			return err
@@ -103,7 +106,7 @@ func (b *bench) measure(r row) error {
 			}
 		}
 	}
-	res := result{title: r.title, unit: r.unit, limits: r.limits, maxMiB: r.maxMiB, peers: summarizeAll(peers)}
+	res := result{title: r.title, unit: r.unit, limits: r.limits, maxMiB: r.maxMiB, maxPrivateMiB: r.maxPrivateMiB, peers: summarizeAll(peers)}
 	for _, group := range groups {
 		res.binaries = append(res.binaries, column{summarize(group[0]), summarizeAll(group[1:])})
 	}

@@ -55,12 +55,13 @@ type column struct {
 
 // A result is a row that was measured.
 type result struct {
-	title    string
-	unit     unit
-	limits   []limit
-	maxMiB   int64
-	binaries []column // a row that measures the source tree instead of the binaries has only one
-	peers    []program
+	title         string
+	unit          unit
+	limits        []limit
+	maxMiB        int64
+	maxPrivateMiB int64
+	binaries      []column // a row that measures the source tree instead of the binaries has only one
+	peers         []program
 }
 
 // ratio returns the ratio of a binary to the program that a limit names, in bold if it misses the limit.
@@ -84,7 +85,8 @@ func (r *result) memory(c column) string {
 		return "-"
 	}
 	resident := boldIf(r.maxMiB > 0 && c.resident > r.maxMiB<<10, fmt.Sprint((c.resident+1023)>>10))
-	return fmt.Sprintf("%s (%d)", resident, (c.private+1023)>>10)
+	private := boldIf(r.maxPrivateMiB > 0 && c.private > r.maxPrivateMiB<<10, fmt.Sprint((c.private+1023)>>10))
+	return fmt.Sprintf("%s (%s)", resident, private)
 }
 
 func boldIf(bold bool, text string) string {
