@@ -13,8 +13,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )
 
@@ -169,6 +172,25 @@ func TestWorkFinishesOnRequest(t *testing.T) {
 	open.Close()
 	w.wantSuccess(t)
 	wantKeys(t, path, "job:2\n")
+}
+
+// After SIGUSR1, a worker with --follow still waits for the database to record a finished job.
+func TestWorkRecordsPatientlyOnRequest(t *testing.T) {
+	path := addJobs(t, 1)
+	gate, open := testPipe(t)
+	w := startWorker(t, path, gate, `echo begun; cat <&3`, "--follow", "--wait", "10ms", "--quiet=false")
+	w.wantLine(t, "begun")
+	_ = w.Process.Signal(syscall.SIGUSR1)
+	w.wantLine(t, "finishing 1 running job, and starting no more")
+	unlock, err := manifest.LockWriters(t.Context(), vfs.At(vfs.OS, path), time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	open.Close()
+	w.line() // says that the worker waits
+	unlock()
+	w.wantSuccess(t)
+	wantKeys(t, path, "")
 }
 
 // A signal neither fails nor finishes a job, however its program reacts.

@@ -242,7 +242,8 @@ func (w *Worker) commit(ctx context.Context, c *claim) error {
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(recordGrace, stopRecording) })()
 	}
 	var note string
-	err := w.persist(ctx, func() error {
+	isPatient := func() bool { return w.Follow } // even after finishSignal, or the job would run again
+	err := w.persistWhile(ctx, isPatient, func() error {
 		return w.queue.db.Update(recording, func(tx engine.Tx) (err error) {
 			note, err = c.settle(tx)
 			return err

@@ -176,11 +176,16 @@ func (w *Worker) watchAgain(ctx context.Context, err error) error {
 // persist calls f again while the server is down or the database is busy: for as long as Wait says, or with Follow until
 // the worker is told to finish. Calling f twice must be harmless.
 func (w *Worker) persist(ctx context.Context, f func() error) error {
+	isPatient := func() bool { return w.Follow && !w.isFinishing && len(w.signals) == 0 }
+	return w.persistWhile(ctx, isPatient, f)
+}
+
+// persistWhile is like persist, but waits beyond Wait for as long as isPatient returns true.
+func (w *Worker) persistWhile(ctx context.Context, isPatient func() bool, f func() error) error {
 	began := time.Now()
 	for first := true; ; first = false {
 		err := f()
-		isPatient := w.Follow && !w.isFinishing && len(w.signals) == 0
-		if !w.isTemporary(err) || !isPatient && time.Since(began) >= w.Wait {
+		if !w.isTemporary(err) || !isPatient() && time.Since(began) >= w.Wait {
 			return err
 		}
 		if first {
