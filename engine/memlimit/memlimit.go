@@ -9,11 +9,15 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync/atomic"
 )
 
 const (
 	// standard is the limit in bytes without GOMEMLIMIT. It leaves room for the collector to overshoot.
 	standard = 224 << 20
+
+	// relaxed is the limit in bytes after Relax.
+	relaxed = 768 << 20
 
 	// smallest is the limit in bytes below which buffers shrink no further.
 	smallest = 32 << 20
@@ -37,12 +41,23 @@ func Apply() {
 	}
 }
 
+// isRelaxed is the last argument of Relax.
+var isRelaxed atomic.Bool
+
+// Relax raises the standard limit, or lowers it again, from the next collection on. It is for work that is exempt from the limit
+// because it holds its data in memory, as an explicit transaction does. Near the limit, the collector would run almost without pause.
+func Relax(on bool) { isRelaxed.Store(on) }
+
 // adjustAfterNextCollection allocates an object whose cleanup runs once the collector has found it unreachable.
 func adjustAfterNextCollection() {
 	runtime.AddCleanup(new(*byte), func(struct{}) {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(live)
-		debug.SetMemoryLimit(limitFor(int64(live[0].Value.Uint64())))
+		limit := limitFor(int64(live[0].Value.Uint64()))
+		if isRelaxed.Load() {
+			limit = max(limit, relaxed)
+		}
+		debug.SetMemoryLimit(limit)
 		adjustAfterNextCollection()
 	}, struct{}{})
 }

@@ -48,6 +48,10 @@ func TestApply(t *testing.T) {
 	waitForLimit(t, "room for large data", func(limit int64) bool { return limit > 4*standard })
 	runtime.KeepAlive(large)
 	waitForLimit(t, "the standard again", func(limit int64) bool { return limit == standard })
+	Relax(true)
+	waitForLimit(t, "the relaxed limit", func(limit int64) bool { return limit == relaxed })
+	Relax(false)
+	waitForLimit(t, "the standard after that", func(limit int64) bool { return limit == standard })
 }
 
 func waitForLimit(t *testing.T, want string, isWanted func(int64) bool) {

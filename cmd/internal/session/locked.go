@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"kvsh/engine"
+	"kvsh/engine/memlimit"
 )
 
 // WithLockedTx calls run with an open transaction that cannot conflict, and commits it unless run returns an error. In a
@@ -14,6 +15,7 @@ func (s *Session) WithLockedTx(ctx context.Context, run func() error) (w WriteRe
 		tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })
 		s.queued = map[QueuedKey]bool{}
 		s.Tx = &lockedTx{Tx: tx, queued: s.queued}
+		memlimit.Relax(true)
 		defer s.EndTx()
 		return run()
 	})

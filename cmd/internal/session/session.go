@@ -9,6 +9,7 @@ import (
 	"kvsh/cmd/internal/keyring"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
+	"kvsh/engine/memlimit"
 	"kvsh/repl/words"
 
 	"github.com/spf13/cobra"
@@ -108,4 +109,5 @@ func (c *connection) EndTx() {
 		c.Tx.Rollback()
 	}
 	c.Tx, c.queued, c.Atomic, c.DryTx = nil, nil, false, false
+	memlimit.Relax(false)
 }

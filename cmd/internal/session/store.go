@@ -21,6 +21,7 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
+	"kvsh/engine/memlimit"
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
 	"kvsh/format"
@@ -152,6 +153,7 @@ func (s *Session) OpenOrEmpty() (Store, error) {
 func (s *Session) Begin(ctx context.Context) error {
 	tx, err := s.begin(ctx, func() (Store, error) { return s.Open(Access(!s.Settings.ReadOnly)) })
 	s.Tx, s.queued = tx, map[QueuedKey]bool{}
+	memlimit.Relax(err == nil)
 	return err
 }
 
