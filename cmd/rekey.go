@@ -67,6 +67,11 @@ func rekey(ctx context.Context, s *session.Session, newKey bool) error {
 	if err != nil {
 		return err
 	}
+	if work.count.total > 0 && !newKey {
+		if _, err := secret.Recipient(work.count.identities[0]); err != nil { // every key has been replaced
+			return err
+		}
+	}
 	if work.count.total == 0 && !newKey {
 		s.Note("the database has no secrets")
 		return nil

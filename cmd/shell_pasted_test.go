@@ -78,6 +78,8 @@ func TestShellHintsAtWhatWasMeant(t *testing.T) {
 	do(t, term, "echo a > f", toSh+`"!echo"`)
 	do(t, term, `kvsh -c "get a"`, toSh+`"!kvsh"`)
 	do(t, term, "kvsh set a -c", "OK rev 1")
+	do(t, term, "get a='b'", `      get a=b`)
+	do(t, term, "DELETE FROM kv WHERE key='a'", strings.Repeat(" ", 27)+"^") // and no corrected line
 	do(t, term, "DECR c", "      incr c -1")
 	do(t, term, "SET color #ff8800", `      set color "#ff8800"`)
 	for _, n := range "0123456789" {

@@ -145,8 +145,7 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	if w.hasVariable {
 		m.variables++
 	}
-	isStripped := w.hasInnerQuotes || !isQuoted && !bytes.Equal(value, plain)
-	if isStripped && m.Quotes != "none" {
+	if w.hasInnerQuotes || !isQuoted && !bytes.Equal(value, plain) {
 		m.stripped++
 		if len(m.examples) < maxExamples {
 			m.examples = append(m.examples, string(key))

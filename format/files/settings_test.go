@@ -102,20 +102,18 @@ func TestEnvWarnsUnlikeDotenv(t *testing.T) {
 		`k9`: false, `'k9 x2' # it's`: false, `"k9'x2'Lm"`: false, `k9'x2`: false, `'k9'\''x2'`: false, `'k9'"'"'x2'`: false,
 		`{"k9":"x2"}`: false, `k9 "x2"s`: false, `""`: false, "'k9'\r": false,
 	} {
-		for _, quotes := range []string{"", "none"} {
-			m, err := NewImporter(strings.NewReader("FIRST=1\nPW="+value+"\n"), ImportOptions{Format: Env, Quotes: quotes})
+		m, err := NewImporter(strings.NewReader("FIRST=1\nPW="+value+"\n"), ImportOptions{Format: Env})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range m.Records() {
 			if err != nil {
-				t.Fatal(err)
+				t.Errorf("import of %s = %v", value, err)
 			}
-			for _, err := range m.Records() {
-				if err != nil {
-					t.Errorf("import of %s = %v", value, err)
-				}
-			}
-			got, want := strings.Join(m.Warnings, "\n"), warns && quotes == ""
-			if strings.Contains(got, "value of PW,") != want || strings.Contains(got, "k9") {
-				t.Errorf("import of %s with Quotes %q warns %q, want a warning without the value: %v", value, quotes, got, want)
-			}
+		}
+		got := strings.Join(m.Warnings, "\n")
+		if strings.Contains(got, "value of PW,") != warns || strings.Contains(got, "k9") {
+			t.Errorf("import of %s warns %q, want a warning without the value: %v", value, got, warns)
 		}
 	}
 }

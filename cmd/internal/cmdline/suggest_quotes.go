@@ -74,7 +74,8 @@ func SuggestQuotedComment(root *cobra.Command, line []string, comment string, er
 	lacksValue := len(l.Operands) < needed || lacksPartner || l.Flag != nil
 	// A flag such as --file can take the place of an operand, and then the error is about something else.
 	mayBeComplete := slices.Contains(l.Roles, AsFlag) && strings.HasPrefix(comment, "# ")
-	if !lacksValue || mayBeComplete {
+	isAboutWord := exit.FindError(err, func(e *exit.Error) bool { return e.Word != "" }) != nil // such as an unknown flag
+	if !lacksValue || mayBeComplete || isAboutWord {
 		return err
 	}
 	hint := notice.Note("# starts a comment, so the rest of the line was ignored; a value that starts with # needs quotes")

@@ -236,3 +236,9 @@ func scriptFlag(root *cobra.Command, line []string) string {
 	}
 	return ""
 }
+
+// startsWithCommand reports whether the first word of a line is a command, a dot command or kvsh, in either case.
+func startsWithCommand(line string) bool {
+	word, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(line)), " ")
+	return word == "kvsh" || cmdline.IsCommand(word) || findDotCommand(word) != nil
+}
