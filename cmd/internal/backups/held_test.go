@@ -49,7 +49,7 @@ func TestJobStaysInItsDirectory(t *testing.T) {
 		return time.Now()
 	}})
 	must(err)
-	defer job.DB.Close()
+	defer job.DB.(*local.DB).Close()
 	job.Keep, err = ParseKeep("1")
 	must(err)
 	isArmed = true
