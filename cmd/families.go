@@ -65,15 +65,28 @@ func hasOtherFamilies(ctx context.Context, path, family string) (has bool) {
 
 // hasKeysOutside is hasOtherFamilies for a transaction. It returns false if a read fails.
 func hasKeysOutside(tx engine.Tx, family string) bool {
+	families, err := familiesWithKeys(tx)
+	return err == nil && slices.ContainsFunc(families, func(name string) bool { return name != family })
+}
+
+// familiesWithKeys returns the user's column families that have keys, including the default one.
+func familiesWithKeys(tx engine.Tx) ([]string, error) {
 	families, err := query.Families(tx)
 	if err != nil {
-		return false
+		return nil, err
 	}
 	n, err := tx.In("").Count(engine.Range{Limit: 1})
 	if n > 0 {
-		families = append(families, "")
+		families = slices.Insert(families, 0, "")
 	}
-	return err == nil && slices.ContainsFunc(families, func(name string) bool { return name != family })
+	return families, err
+}
+
+func familyPhrase(family string) string {
+	if family == "" {
+		return "the default column family"
+	}
+	return "column family " + quote.Word(family)
 }
 
 // outsideKeys has the keys that a command changes outside the column family of --cf, by family.

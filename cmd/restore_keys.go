@@ -93,11 +93,11 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *backups.R
 			return fmt.Errorf("--key: %w", err)
 		}
 	}
-	store, err := s.Open(session.ToRead)
+	ctx := c.Context()
+	store, err := s.OpenCurrent(ctx)
 	if err != nil {
 		return err
 	}
-	ctx := c.Context()
 	found, err := findSource(c, s, s.Database(from), o, s.Path())
 	if err != nil {
 		return err
@@ -156,6 +156,9 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 	if err != nil {
 		return err
 	}
+	if k.all {
+		noteOtherFamilies(s, saved, name)
+	}
 	if spared > 0 {
 		s.Note(fmt.Sprintf("kept %s not found in the backup; --delete removes such keys", format.Plural(spared, "key")))
 	}
@@ -173,6 +176,20 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		s.Tell(notice.Tip("to undo this", notice.Run("undo", "--rev", fmt.Sprint(result.Rev))))
 	}
 	return s.Acknowledge(session.WriteResult{Rev: result.Rev, Dry: s.Settings.DryRun})
+}
+
+// noteOtherFamilies names the column families of the backup that --all leaves out.
+func noteOtherFamilies(s *session.Session, saved engine.Tx, name string) {
+	families, _ := familiesWithKeys(saved) // damage in another family does not concern this restore
+	var others []string
+	for _, family := range families {
+		if family != s.Settings.Family {
+			others = append(others, familyPhrase(family))
+		}
+	}
+	if len(others) > 0 {
+		s.Note(fmt.Sprintf("--all restores one column family; %s also has keys in %s", name, strings.Join(others, ", ")))
+	}
 }
 
 // checkSaved returns an error if the backup has nothing for a key or the prefix, which is more likely a typo or the wrong

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
@@ -15,6 +16,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/vfs"
+	"kvsh/format"
 )
 
 // openServerStore opens a database on a server, which need not be the one of the session.
@@ -84,12 +86,13 @@ func serverSource(ctx context.Context, s *session.Session, url string, at times.
 			return err
 		})
 	}
-	return found, err
+	return found, ofSource(url, err)
 }
 
 // canRestoreToServer is canRestore for a database on a server.
 func canRestoreToServer(ctx context.Context, s *session.Session, url string, replace bool) error {
-	const alternatives = "restore to a new name on the server; --key, --prefix and --all restore keys into an existing database"
+	const alternatives = "to restore the whole database, stop its writers, delete all its keys, and restore again; " +
+		"--key, --prefix and --all restore keys of one column family"
 	switch {
 	case replace:
 		return exit.Refusedf("--replace is not available on a server").WithHint(alternatives)
@@ -104,10 +107,35 @@ func canRestoreToServer(ctx context.Context, s *session.Session, url string, rep
 	}
 	defer store.Close()
 	err = store.CanRestore(ctx)
-	if errors.Is(err, engine.ErrExists) {
-		return exit.Refusedf("%s is not empty", quote.Word(url)).WithHint(alternatives)
+	if !errors.Is(err, engine.ErrExists) {
+		return err
 	}
-	return err
+	contents, err := describeKeys(ctx, store)
+	if err != nil {
+		return err
+	}
+	return exit.Refusedf("%s is not empty: it has %s", quote.Word(url), contents).WithHint(alternatives)
+}
+
+// describeKeys says how many keys each column family of a database has.
+func describeKeys(ctx context.Context, store engine.Store) (text string, err error) {
+	err = store.View(ctx, func(tx engine.Tx) error {
+		families, err := familiesWithKeys(tx)
+		if err != nil {
+			return err
+		}
+		var counts []string
+		for _, family := range families {
+			n, err := tx.In(family).Count(engine.Range{})
+			if err != nil {
+				return err
+			}
+			counts = append(counts, format.Plural(n, "key")+" in "+familyPhrase(family))
+		}
+		text = strings.Join(counts, ", ")
+		return nil
+	})
+	return text, err
 }
 
 // installOnServer is installSnapshot for a database on a server. source is the name of the snapshot for the user.

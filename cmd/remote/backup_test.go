@@ -155,6 +155,67 @@ func TestInterruptedRestore(t *testing.T) {
 	})
 }
 
+// A process that has just used a database notices at once that a restore has begun, even if its own commit comes in between.
+func TestRestoreStopsActiveProcess(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		url, ctx := server+"/jobs", t.Context()
+		worker := openStore(t, url)
+		err := errors.Join(engine.Set(ctx, worker, "job", nil), worker.Update(ctx, func(tx engine.Tx) error { return tx.Delete("job") }))
+		if err != nil {
+			t.Fatal(err)
+		}
+		late, err := worker.Begin(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkRefused := func(when string) {
+			if _, err := engine.Get(ctx, worker, "job"); err == nil || !strings.Contains(err.Error(), "incomplete") {
+				t.Errorf("Get() %s = %v, want the error of an incomplete database", when, err)
+			}
+		}
+		err = openStore(t, url).Restore(ctx, func(bool, func(...engine.Write) error) error {
+			checkRefused("during a restore")
+			if err := errors.Join(late.Set("late", nil), late.Commit(ctx)); err != nil {
+				t.Error(err)
+			}
+			checkRefused("after a commit during a restore")
+			return nil
+		})
+		if err == nil {
+			t.Error("Restore() succeeds although another process has written")
+		}
+	})
+}
+
+// After a total loss, a write may create the database again. Once its keys are deleted, a restore brings back the original.
+func TestRestoreAfterRecreation(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url, dir := "redis://"+server.Addr()+"/notes", t.TempDir()
+	mustRunKvsh(t, "set a 1\nset b 2\nconfig history.keep 90d\n", url)
+	mustRunKvsh(t, "", url, "snapshot", "save", dir)
+	server.Ask("FLUSHALL")
+	mustRunKvsh(t, "set stray 1\ndel stray\n", url)
+	mustRunKvsh(t, "", url, "restore", dir)
+	if got := mustRunKvsh(t, "", url, "config", "history.keep"); got != "90d\n" {
+		t.Errorf("history.keep = %q, want 90d", got)
+	}
+	if said := mustRunKvsh(t, "", "-q", url, "snapshot", "save", dir, "--keep", "2"); said != "" {
+		t.Errorf("the next save says %q", said)
+	}
+	if list := mustRunKvsh(t, "", url, "snapshot", "ls", dir, "--json"); strings.Count(list, `"this database"`) != 2 {
+		t.Errorf("the snapshots are %s, want two of this database", list)
+	}
+	mustRunKvsh(t, "", "restore", dir, "--to", filepath.Join(t.TempDir(), "drill.kv"))
+
+	// The series also survives a restore through another URL.
+	other := fmt.Sprintf("redis://localhost:%d/notes", server.Port)
+	mustRunKvsh(t, "del a b\n", other)
+	mustRunKvsh(t, "", other, "restore", dir)
+	if list := mustRunKvsh(t, "", other, "snapshot", "ls", dir, "--json"); strings.Count(list, `"this database"`) != 2 {
+		t.Errorf("through another URL, the snapshots are %s, want two of this database", list)
+	}
+}
+
 // Of two restores at once, the later one wins, and the earlier one writes no more.
 func TestRivalRestores(t *testing.T) {
 	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/notes"

@@ -91,7 +91,75 @@ func TestLongRunningOnEmptiedRedis(t *testing.T) {
 	})
 }
 
-const lostWrites = "warning: the server has lost recent writes"
+// serve warns of a loss, even if no client has used it before.
+func TestIdleServeWarnsOfLoss(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, "--appendonly", "no")
+	f := &fleet{t: t, url: "redis://" + server.Addr() + "/app", serveAddr: fmt.Sprint("127.0.0.1:", storetest.FreePort(t))}
+	mustRunKvsh(t, "", f.url, "set", "k", "v")
+	serve := startCommand(t, f.url, "serve", "--listen", f.serveAddr, "--no-password")
+	await(t, "serve to start", func() bool { return strings.Contains(serve.output(), "ready") })
+	server.Kill()
+	server.Restart()
+	await(t, "an answer of serve", func() bool { return f.askServe("GET", "k") == "$-1" })
+	if !strings.Contains(serve.output(), lostWrites) {
+		t.Errorf("serve has printed %q, want a warning", serve.output())
+	}
+}
+
+// Whichever command of a session is the first after a loss, it reopens the database.
+func TestFirstCommandAfterLoss(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, "--appendonly", "no")
+	url, dir := "redis://"+server.Addr()+"/app", t.TempDir()
+	mustRunKvsh(t, "", url, "set", "k", "v")
+	mustRunKvsh(t, "", url, "snapshot", "save", dir+"/old.kvs")
+	for _, c := range []struct {
+		line, want string
+		isTotal    bool
+	}{
+		{line: "snapshot save " + dir + "/new.kvs", want: "saved "},
+		{line: "restore " + dir + "/old.kvs --all", want: "restored 1 key"},
+		{line: "get k", want: "hint: the server has lost it; restore it", isTotal: true},
+	} {
+		session := startCommand(t, url, "--wait", "1m")
+		fmt.Fprintln(session.stdin, "set lost seen\nget lost")
+		await(t, "the session to start", func() bool { return strings.Contains(session.output(), "seen") })
+		server.Kill()
+		server.Restart()
+		if !c.isTotal {
+			mustRunKvsh(t, "", url, "set", "other", "1")
+		}
+		fmt.Fprintln(session.stdin, c.line)
+		session.stdin.(io.Closer).Close()
+		await(t, "the session to end", session.hasEnded)
+		if out := session.output(); !strings.Contains(out, lostWrites) || !strings.Contains(out, c.want) {
+			t.Errorf("%s prints %q, want a warning and %q", c.line, out, c.want)
+		}
+	}
+}
+
+// The address of a Sentinel is not mistaken for a server.
+func TestSentinelWithoutOption(t *testing.T) {
+	t.Parallel()
+	c := redistest.StartSentinels(t)
+	if out, _ := runKvsh("", "redis://"+c.Sentinels[0].Addr()+"/app", "count"); !strings.Contains(out, "add ?sentinel=") {
+		t.Errorf("count prints %q", out)
+	}
+}
+
+// startCommand starts kvsh, and ends it with the test.
+func startCommand(t *testing.T, args ...string) *longCommand {
+	c := &longCommand{args: args, log: filepath.Join(t.TempDir(), "log")}
+	c.start(t)
+	t.Cleanup(func() {
+		c.cmd.Process.Kill()
+		<-c.ended
+	})
+	return c
+}
+
+const lostWrites = "warning: the server has lost some or all of its data"
 
 // await waits for a condition. Its time limit only catches hangs.
 func await(t *testing.T, what string, isDone func() bool) {

@@ -449,7 +449,11 @@ func warnOfOtherHistory(n *Notices, chosen Backup, all []Backup, o *Request) {
 			n.warnf(rollbackWarning, b, chosen.Path)
 			return
 		case t.isFreshCopy(&b, &chosen):
-			n.warnf("%s seems to be of a copy; if the database was moved there, restore that file with --replace", b.Path)
+			how := "with --replace"
+			if slices.ContainsFunc(o.For, dbpath.IsURL) {
+				how = "instead"
+			}
+			n.warnf("%s seems to be of a copy; if the database was moved there, restore that file %s", b.Path, how)
 			return
 		}
 	}

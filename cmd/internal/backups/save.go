@@ -134,6 +134,7 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	}
 	r.notices.notef("%s", summary)
 	if !isUnchanged {
+		r.notices = append(r.notices, HistoryNotes(r.DB)...)
 		r.warnOfRollback(all, earlier)
 		r.warnOfRestore(earlier)
 		r.warnOfGrowth(all, current)
@@ -203,7 +204,8 @@ func (r *run) checkHistory(ctx context.Context) error {
 		if !r.database.Continues(b) || errors.Is(r.DB.Follows(ctx, b.Rev, b.Stamp), backup.ErrOtherHistory) {
 			return &exit.Error{
 				Code: exit.No, Msg: fmt.Sprintf("the backup is saved, but %s has a different history: the database was replaced with an older copy", b),
-				Hint: notice.Hint("move that file to another directory, so that restore knows which state is the newest"),
+				Hint: notice.Hint("that file may have the only copy of the lost writes: compare it with diff, and restore the keys that you need. " +
+					"Then move that file to another directory, so that restore knows which state is the newest"),
 			}
 		}
 	}

@@ -121,6 +121,14 @@ func (s *Server) StoreIdentity(ctx context.Context) {
 	_ = s.SetIdentity(ctx, s.derived)
 }
 
+// HistoryNotes returns what to tell the user after a snapshot of db was written.
+func HistoryNotes(db DB) (n Notices) {
+	if _, ok := db.(*Server); ok {
+		n.notef("a snapshot has no history; earlier revisions stay on the server")
+	}
+	return n
+}
+
 // Source implements DB.
 func (s *Server) Source() string { return s.identity.Source() }
 
@@ -129,6 +137,9 @@ func (*Server) EndUnknown() bool { return false }
 
 // Follows implements DB.
 func (s *Server) Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error {
+	if stamp <= manifest.ProvenanceIn(s.settings).Restored.Stamp { // a restore numbers the revisions anew
+		return fmt.Errorf("revision %d: %w", rev, engine.ErrHistoryGone)
+	}
 	c, err := s.Commit(ctx, rev)
 	if err == nil && c.Stamp != stamp {
 		return fmt.Errorf("revision %d: %w", rev, backup.ErrOtherHistory)

@@ -17,14 +17,16 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// RestoreToServer verifies a plain snapshot, and restores it into the empty database at url. Like a restored directory, a new
-// database continues the series of the snapshot, and has its settings and its sync metadata. A database whose keys had all been
-// deleted remains the same database, so the restored keys count as new writes there.
+// RestoreToServer verifies a plain snapshot, and restores it into the empty database at url. Like a restored directory, the
+// database continues the series of the snapshot, and has its settings. Only a new database also gets its sync metadata: where all
+// keys had been deleted, the restored keys count as new writes, so that they win over those deletes.
 func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
 		return info, err
 	}
+	text, syncID, _ := server.Identity(ctx) // an unfinished restore has no identity to read
+	previous := parseServerIdentity(text, syncID, url)
 	err = server.Restore(engine.WithStampAfter(ctx, info.Stamp), func(isNew bool, put func(...engine.Write) error) error {
 		step := progress.Begin(ctx, progress.Progress{Doing: "write", Total: info.Keys})
 		err := copyKeys(ctx, snapshot, isNew, func(writes ...engine.Write) error {
@@ -33,10 +35,10 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 			}
 			return put(writes...)
 		})
-		if err != nil || !isNew {
+		if err != nil {
 			return err
 		}
-		return copyIdentity(ctx, snapshot, server, url)
+		return copyIdentity(ctx, snapshot, server, url, previous)
 	})
 	return info, err
 }
@@ -72,19 +74,21 @@ func copyKeys(ctx context.Context, snapshot string, withSyncState bool, put func
 }
 
 // copyIdentity makes the database at url a new copy of the database in a snapshot, with the same history.keep.
-func copyIdentity(ctx context.Context, snapshot string, server ServerStore, url string) error {
+func copyIdentity(ctx context.Context, snapshot string, server ServerStore, url string, previous serverIdentity) error {
 	t, err := backup.OpenSnapshot(vfs.OS, snapshot)
 	if err != nil {
 		return err
 	}
 	defer t.Release()
-	if keep := backup.ManifestOf(&t.Info).Setting(setting.Keep, ""); keep != "" {
-		if err := server.SetSetting(ctx, setting.Keep, keep); err != nil {
-			return err
-		}
+	keep := backup.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep)
+	if err := server.SetSetting(ctx, setting.Keep, keep); err != nil {
+		return err
 	}
 	id := newServerIdentity(url)
 	id.ID = t.Info.Database
+	if id.ID == previous.ID { // the series goes on, even if the URL has changed
+		id.location = previous.location
+	}
 	id.restored = manifest.Restore{Stamp: t.Info.SnapshotStamp, Copy: id.Copy}
 	return server.SetIdentity(ctx, id.String())
 }

@@ -89,6 +89,8 @@ type connection struct {
 
 	dependsOnQuery bool // a data file was opened that is read as pairs or as a table, depending on the command
 
+	lostURL string // the last database on a server that was found to have lost data
+
 	endChecked Store // the last store that WarnIfEndUnknown has checked
 }
 

@@ -78,7 +78,8 @@ func (s *Session) Open(want Access) (Store, error) {
 		}
 		// Either this command's settings differ from the previous command's, or the database has been replaced.
 		if _, isLocal := s.Store.(*local.DB); !isLocal && s.isReplaced() {
-			s.Warn("the server has lost recent writes; continuing with its older data")
+			s.Warn("the server has lost some or all of its data; continuing with whatever is left")
+			s.lostURL = key.Path
 		}
 		if err := s.CloseStore(); err != nil {
 			return nil, err
@@ -100,6 +101,14 @@ func (s *Session) Open(want Access) (Store, error) {
 // Reopen is like Open(ToRead), but closes and reopens a store that is already open.
 func (s *Session) Reopen() (Store, error) {
 	s.OpenedAs = OpenKey{}
+	return s.Open(ToRead)
+}
+
+// OpenCurrent is like Open(ToRead), but first finds out whether a store that is already open has been replaced.
+func (s *Session) OpenCurrent(ctx context.Context) (Store, error) {
+	if err := s.View(ctx, func(engine.Tx) error { return nil }); err != nil {
+		return nil, err
+	}
 	return s.Open(ToRead)
 }
 

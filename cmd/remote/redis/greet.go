@@ -78,6 +78,8 @@ func (c *client) role() greeting {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		switch {
+		case slices.Contains(fields, any("sentinel")) && c.sentinel == "":
+			return &store.Error{Text: "the server is a Sentinel: add ?sentinel=MASTER to the URL", Class: engine.ErrUnavailable}
 		case slices.Contains(fields, any("cluster")):
 		case slices.Contains(fields, any("master")):
 			c.led = true

@@ -29,42 +29,63 @@ const (
 )
 
 var (
-	errUnfinished  = engine.Errorf(engine.ErrUnavailable, "the database is incomplete: a restore is running, or was interrupted and has to be run again")
+	errUnfinished  = engine.Errorf(engine.ErrUnavailable, "the database is incomplete: a restore is running, or was interrupted; run it again, or restore another backup")
 	errInterleaved = engine.Errorf(engine.ErrUnavailable, "another process has written to the database during the restore")
 )
 
 // restoringKey marks the context of a restore, which a Guarded backend lets pass.
 type restoringKey struct{}
 
-// recheckAfter is how long a guard relies on its last check. That spares a busy process a round trip in each transaction.
-const recheckAfter = time.Second
-
 // Guarded returns a backend that refuses to begin a transaction while a restore is unfinished.
 func Guarded(b Backend) Backend { return &guard{Backend: b} }
 
 type guard struct {
 	Backend
-	checked atomic.Pointer[time.Time] // when the database was last found complete
+
+	// complete is the latest state that is known not to have unfinishedKey. It spares a round trip in each transaction, as long
+	// as no other process writes.
+	complete atomic.Pointer[position]
+}
+
+// A position is a revision and its stamp. A server that has lost data uses the revision again, with another stamp.
+type position struct {
+	rev   engine.Rev
+	stamp engine.Stamp // 0 after a commit of this process, whose answer has no stamp
+}
+
+func (g *guard) isComplete(p position) bool {
+	known := g.complete.Load()
+	return known != nil && (*known == p || *known == position{rev: p.rev})
 }
 
 func (g *guard) Head(ctx context.Context) (Head, error) {
 	head, err := g.Backend.Head(ctx)
-	checked, now := g.checked.Load(), time.Now()
-	isChecked := checked != nil && now.Sub(*checked) < recheckAfter
-	if err != nil || head.Newest == 0 || isChecked || ctx.Value(restoringKey{}) != nil {
+	if err != nil || head.Newest == 0 || ctx.Value(restoringKey{}) != nil {
 		return head, err
 	}
-	found, err := g.Newest(ctx, []string{unfinishedKey})
-	switch {
-	case err != nil:
-		return Head{}, err
-	case !found[0].Deleted:
-		return Head{}, errUnfinished
-	case found[0].Rev > head.Newest: // the restore has ended just now
-		return g.Backend.Head(ctx)
+	newest := position{head.Newest, head.Stamp}
+	if !g.isComplete(newest) {
+		found, err := g.Newest(ctx, []string{unfinishedKey})
+		switch {
+		case err != nil:
+			return Head{}, err
+		case !found[0].Deleted:
+			return Head{}, errUnfinished
+		case found[0].Rev > head.Newest: // the restore has ended just now
+			return g.Head(ctx)
+		}
 	}
-	g.checked.Store(&now)
+	g.complete.Store(&newest)
 	return head, nil
+}
+
+func (g *guard) Commit(ctx context.Context, t *Transaction) (Answer, error) {
+	a, err := g.Backend.Commit(ctx, t)
+	isNext := err == nil && a.Committed && a.Rev == t.Since+1
+	if isNext && ctx.Value(restoringKey{}) == nil && g.isComplete(position{t.Since, t.SinceStamp}) {
+		g.complete.Store(&position{rev: a.Rev})
+	}
+	return a, err
 }
 
 // CanRestore returns engine.ErrExists if Restore would.
