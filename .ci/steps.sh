@@ -59,6 +59,8 @@ prepare() {
 		mount.exfat-fuse exfat-fuse
 		mkfs.exfat exfatprogs
 		bindfs bindfs
+		mergerfs mergerfs
+		setfacl acl
 	END
 	[ -e /usr/share/bash-completion/bash_completion ] || missing+=(bash-completion)
 	if [ ${#missing[@]} -gt 0 ] && [ -z "${CI-}" ]; then

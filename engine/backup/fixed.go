@@ -39,7 +39,7 @@ func (r *replacement) checkFixed(err error) error {
 		return err
 	}
 	old := r.parent.SystemPath(r.name)
-	err = syscall.Rename(old, old+manifest.FreshSuffix) // os.Rename would not ask the system
+	r.inParent(func() { err = syscall.Rename(old, old+manifest.FreshSuffix) }) // os.Rename would not ask the system
 	if mount := errors.Is(err, syscall.EBUSY); mount || errors.Is(err, syscall.EXDEV) {
 		return &FixedError{Path: path, Mount: mount}
 	}

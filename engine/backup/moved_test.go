@@ -142,3 +142,17 @@ func replaceWithIntruder(t *testing.T, run func(string, func()), name, kind stri
 	}
 	return reached
 }
+
+// The files that macOS leaves in any folder do not make log/ the folder of another program.
+func TestFinderFilesDoNotPreventRestore(t *testing.T) {
+	for name, want := range map[string]error{".DS_Store": nil, "._x": nil, "app.log": engine.ErrExists} {
+		target := t.TempDir()
+		folder := filepath.Join(target, "log")
+		if err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, name), nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if err := backup.CanRestore(target); !errors.Is(err, want) {
+			t.Errorf("CanRestore with log/%s = %v, want %v", name, err, want)
+		}
+	}
+}

@@ -121,7 +121,7 @@ func open(ctx context.Context, database, name string) (*os.File, error) {
 		return nil, err
 	}
 	if isNew {
-		manifest.Share(vfs.NewFile(folder), dir.Stat)
+		manifest.Share(vfs.NewFile(folder), database, dir.Stat)
 	}
 	if err := Wait(ctx, folder, manifest.LocksWait); err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func open(ctx context.Context, database, name string) (*os.File, error) {
 		return nil, fmt.Errorf("create the lock file: %v", err) // not wrapped, because Take would try again for ever
 	}
 	if err == nil {
-		manifest.Share(vfs.NewFile(f), dir.Stat)
+		manifest.Share(vfs.NewFile(f), database, dir.Stat)
 	}
 	return f, err
 }

@@ -20,13 +20,13 @@ const readBits = 0o044 // of the group and of others
 // from. Both directories are on fsys.
 func InheritAccess(fsys vfs.FS, dir, from *vfs.Dir) {
 	if fsys == vfs.OS {
-		dir.OnCreate = func(f vfs.File) { Share(f, from.Stat) }
+		dir.OnCreate = func(f vfs.File) { Share(f, from.SystemPath("."), from.Stat) }
 	}
 }
 
-// Share gives a new file or folder the group and the read bits of MANIFEST, which it looks up with stat. If that fails, the file
-// stays private.
-func Share(f vfs.File, stat func(name string) (fs.FileInfo, error)) {
+// Share gives a new file or folder the group and the read bits of MANIFEST, which it looks up with stat in the directory at
+// path. If that fails, the file stays private.
+func Share(f vfs.File, path string, stat func(name string) (fs.FileInfo, error)) {
 	model, err := stat(File)
 	if err != nil {
 		model, err = stat(CopyFile)
@@ -38,7 +38,7 @@ func Share(f vfs.File, stat func(name string) (fs.FileInfo, error)) {
 	if err != nil || HasAccessOf(info, model) {
 		return
 	}
-	bits := model.Mode() & readBits
+	bits := modeWithoutACL(model, filepath.Join(path, model.Name())) & readBits
 	if info.IsDir() {
 		bits |= bits >> 2 // whoever may read a folder may also enter it
 	}
@@ -69,8 +69,8 @@ func HasAccessOf(info, model fs.FileInfo) bool {
 	return groupOf(info) == groupOf(model) && info.Mode()&readBits == model.Mode()&readBits
 }
 
-// CopyMode gives a directory the group and the whole mode of another one.
-func CopyMode(dir *vfs.Dir, model fs.FileInfo) error {
+// CopyMode gives a directory the group and the whole mode of another one, which is at modelPath.
+func CopyMode(dir *vfs.Dir, model fs.FileInfo, modelPath string) error {
 	f, err := dir.Open(".")
 	if err != nil {
 		return err
@@ -78,9 +78,18 @@ func CopyMode(dir *vfs.Dir, model fs.FileInfo) error {
 	defer f.Close()
 	info, err := f.Stat()
 	if err == nil {
-		setAccess(f, info, groupOf(model), model.Mode())
+		setAccess(f, info, groupOf(model), modeWithoutACL(model, modelPath))
 	}
 	return err
+}
+
+// modeWithoutACL returns the mode of the file at path, which info describes, for use on another file. If the file has a POSIX
+// ACL, its group bits are the mask of the ACL. They are dropped, because on the other file they would let the whole group in.
+func modeWithoutACL(info fs.FileInfo, path string) fs.FileMode {
+	if info.Mode()&0o070 != 0 && hasACL(path) {
+		return info.Mode() &^ 0o070
+	}
+	return info.Mode()
 }
 
 // setAccess sets the group and the mode of the open file that info describes. If the group cannot be set, its bits are

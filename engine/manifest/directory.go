@@ -27,6 +27,16 @@ func Reopen(fsys vfs.FS, path string, was fs.FileInfo) (*vfs.Dir, error) {
 	return dir, nil
 }
 
+// ReopenRenamed is Reopen for an open directory that has since been renamed to path. It does not rely on an earlier Stat, because
+// some file systems, such as mergerfs, change the inode number of a directory when it is renamed.
+func ReopenRenamed(fsys vfs.FS, path string, open vfs.File) (*vfs.Dir, error) {
+	info, err := open.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return Reopen(fsys, path, info)
+}
+
 // checkSame returns an error unless the directory in which stat looks up names is the one that was describes.
 func checkSame(stat func(string) (fs.FileInfo, error), path string, was fs.FileInfo) error {
 	now, err := stat(".")

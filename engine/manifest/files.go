@@ -36,6 +36,12 @@ func IsOwn(name string) bool {
 	return strings.HasPrefix(name, probePrefix)
 }
 
+// IsFinderFile reports whether macOS keeps attributes in a file. It leaves such files in any folder.
+func IsFinderFile(name string) bool {
+	base := filepath.Base(name)
+	return strings.HasPrefix(base, "._") || base == ".DS_Store"
+}
+
 // CheckPlain returns a *engine.CorruptError if one of the files at the top of a database directory
 // is a link, a pipe or a device. A user who can write to the directory could use one to make others
 // read or write a file elsewhere, or wait forever. For files in the folders, vfs.NoFollow prevents

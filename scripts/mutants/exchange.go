@@ -142,4 +142,9 @@ var exchangeMutants = []mutant{
 		old: ".Uid != dir.Uid {", new: ".Uid != dir.Uid && false {",
 		tests: "^TestOnlyTheOwnerWrites$",
 	},
+	{
+		name: "share: the mask of an ACL", promise: "a write never lets more users read", file: "engine/manifest/access.go",
+		old: "&& hasACL(path) {", new: "&& hasACL(path) && false {",
+		tests: "^TestACLDoesNotOpenToGroup$",
+	},
 }
