@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
@@ -95,11 +97,21 @@ func restoreAs(user owner, target string, with backup.Options, install installer
 			return err
 		}
 		defer back.Chdir()
-		if !user.canEnter(".") { // the user may have access through a group that root does not know of
-			return &engine.OwnerError{Path: target, UID: user.uid, User: manifest.UserName(user.uid)}
+		if !user.canEnter(".") {
+			return closedParentError(user, target)
 		}
 	}
 	return user.restore(name, with, func(with backup.Options) error { return install(dir, name, with) })
+}
+
+// closedParentError is the error for a database in the working directory, which root cannot enter as the owner of the database.
+func closedParentError(user owner, target string) error {
+	err := &engine.OwnerError{Path: target, UID: user.uid, User: manifest.UserName(user.uid)}
+	if info, statErr := os.Stat("."); statErr == nil && info.Mode()&0o010 != 0 {
+		return err // sudo may help: the user may have access through a group that root does not know of
+	}
+	text := fmt.Sprintf("let %s read and enter %s, or restore to a new database with --to", err.User, filepath.Dir(target))
+	return &exit.Error{Err: err, Hint: notice.Hint(text)}
 }
 
 // restore calls install with the identity of the owner, who may be unable to create or rename anything in the directory above

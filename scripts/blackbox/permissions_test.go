@@ -146,3 +146,109 @@ find home ! -group 4000 -perm /070
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }
+
+// mergerfs changes the inode number of a directory when it is renamed.
+func TestForgetOnMergerfs(t *testing.T) {
+	need(t, "mergerfs")
+	out := asRoot(t, `
+mkdir disk pool
+mergerfs -o use_ino,category.create=mfs,minfreespace=1M $PWD/disk $PWD/pool || { echo "skip: no FUSE"; exit; }
+trap 'umount -l pool' EXIT
+kvsh -q pool/a.kv mset k 1 secret opensesame
+echo mine >pool/a.kv/notes
+kvsh -q -y pool/a.kv forget secret
+ls pool
+cat pool/a.kv/notes
+grep -rl opensesame disk || echo forgotten
+`)
+	if want := "a.kv\nmine\nforgotten\n"; out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}
+
+// Root enters a directory that the owner cannot reach. It still reports the right path if a link leads elsewhere from there.
+func TestRootNamesTheOldDatabase(t *testing.T) {
+	out := asRoot(t, `
+mkdir -p closed/d home
+chmod 700 closed
+kvsh -q home/a.kv set k 1
+kvsh -q home/a.kv snapshot save s.kvs
+chown -R 65534:65534 home closed/d
+ln -s $PWD/home/a.kv closed/d/a.kv
+old=$(kvsh closed/d/a.kv restore s.kvs --replace 2>&1 | sed -n 's/.*the old database is //p')
+kvsh -d "$old" get k
+`)
+	if want := "1"; out != want {
+		t.Errorf("the old database has %q, want %q", out, want)
+	}
+}
+
+// The hints for a directory of another user work in a container, which has no sudo, and never suggest half of a connection.
+func TestHintsForDirectoryOfAnotherUser(t *testing.T) {
+	out := asRoot(t, `
+hint() { nobody kvsh "$@" 2>&1 </dev/null | tail -n 1; }
+mkdir -m 777 volume empty.kv
+nobody sh -c "$(hint -q -d volume set k volume)"
+nobody kvsh volume/data.kv list -v
+
+kvsh -q image.kv set k 1
+chmod -R a+rX image.kv
+hint image.kv set k image
+chmod -R a+rwX image.kv
+sh -c "$(hint image.kv set k image)"
+nobody kvsh image.kv set k image
+nobody kvsh image.kv list -v
+
+nobody kvsh -q volume/data.kv snapshot save volume/s.kvs
+hint restore volume/s.kvs --to empty.kv
+nobody kvsh volume/data.kv send empty.kv 2>&1 | grep -e hint -e sudo
+`)
+	want := `k	volume
+      sudo -u root kvsh image.kv set k image
+k	image
+hint: use a new subdirectory, such as empty.kv/data.kv
+hint: run receive as root, or send to a directory that does not exist yet
+`
+	if out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}
+
+// If a parent directory is in the way, the hint names it.
+func TestHintsNameTheParent(t *testing.T) {
+	out := asRoot(t, `
+mkdir -m 700 closed
+mkdir lib
+kvsh -q closed/a.kv set k 1
+kvsh -q lib/a.kv set k 1
+kvsh -q closed/a.kv snapshot save s.kvs
+chown -R 65534 closed/a.kv lib/a.kv
+nobody kvsh -y lib/a.kv forget k 2>&1 | tail -n 1 | sed "s|$PWD/||"
+kvsh closed/a.kv restore s.kvs --replace 2>&1 | tail -n 1
+`)
+	want := `hint: you need write permission on the parent directory lib
+hint: let nobody read and enter closed, or restore to a new database with --to
+`
+	if out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}
+
+// Neither root's backup job nor a hint that root follows leaves a file that the owner cannot use.
+func TestRootLeavesNothingInTheWay(t *testing.T) {
+	out := asRoot(t, `
+mkdir -m 1777 backups
+mkdir volume
+mount -t tmpfs -o uid=65534,mode=755 tmpfs volume
+nobody kvsh -q -d volume set k 1
+kvsh -q -d volume snapshot save backups
+kvsh -q -d volume snapshot save backups
+nobody kvsh -q -d volume snapshot save backups
+sh -c "$(kvsh -d volume restore backups --replace 2>&1 | tail -n 1)"
+nobody kvsh volume/data.kv incr k
+find backups volume -mindepth 1 ! -user 65534
+`)
+	if want := "2\n"; out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}

@@ -75,6 +75,9 @@ func (b *Backup) writeLines(lines []string) error {
 	if err != nil {
 		return err
 	}
+	if snapshot, err := os.Lstat(b.Path); err == nil { // in a sticky directory, its owner could not replace a file of root
+		vfs.GiveTo(vfs.NewFile(f), snapshot)
+	}
 	_, err = f.WriteString(strings.Join(lines, "\n") + "\n")
 	if err := vfs.Finish(vfs.NewFile(f), err); err != nil {
 		return err

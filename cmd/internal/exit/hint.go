@@ -23,7 +23,10 @@ func HintOf(err error) notice.Notice {
 	if e != nil {
 		return e.Hint
 	}
-	var syntax *words.SyntaxError
+	var (
+		syntax *words.SyntaxError
+		failed *fs.PathError
+	)
 	switch {
 	case errors.As(err, &syntax) && syntax.Hint != "":
 		return notice.Hint(syntax.Hint)
@@ -55,6 +58,9 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("use import, which has no transaction size limit")
 	case errors.Is(err, fs.ErrPermission) && isOnFAT(err):
 		return notice.Hint(fmt.Sprintf("on FAT and exFAT, ownership is set at mount time: mount the disk with -o uid=%d,gid=%d", os.Geteuid(), os.Getegid()))
+	case errors.Is(err, fs.ErrPermission) && errors.As(err, &failed) && failed.Op == "mkdir":
+		parent, _ := filepath.Abs(filepath.Dir(failed.Path))
+		return notice.Hint("you need write permission on the parent directory " + parent)
 	case errors.Is(err, fs.ErrPermission):
 		return notice.Hint("you need read permission on the whole directory, and write permission to change it")
 	}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -24,8 +25,11 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
 	"kvsh/format"
 	"kvsh/repl/words"
+
+	"golang.org/x/sys/unix"
 )
 
 // hintText returns the lines of the hint for err, or "".
@@ -54,8 +58,8 @@ func (s *Session) hint(err error) notice.Notice {
 		syntax *words.SyntaxError
 	)
 	switch {
-	case errors.As(err, &owner):
-		return notice.Note("run it as the owner of the database", s.sudoCommand(owner.User))
+	case errors.As(err, &owner) && hint.IsZero():
+		return s.ownerHint(owner, db)
 	case errors.As(err, &fixed):
 		return movableHint(fixed)
 	case errors.As(err, &syntax) && syntax.Fixed != "" && format.Safe(syntax.Fixed) == syntax.Fixed:
@@ -86,6 +90,25 @@ func (s *Session) subdirectoryHint(inside string) notice.Notice {
 		return notice.Hint("use a new subdirectory, such as " + inside)
 	}
 	return notice.Note("use a new subdirectory", notice.Fix(len(s.Args)-at, append([]string{inside}, s.Args[at+1:]...)...))
+}
+
+// ownerHint returns the hint for a directory of another user. db is the database of the command. If an ordinary user is allowed
+// to create files in the directory, it was meant for that user, as a volume or a database in a container image is.
+func (s *Session) ownerHint(e *engine.OwnerError, db string) notice.Notice {
+	hint := notice.Note("run it as the owner of the database", s.sudoCommand(e.User))
+	if os.Geteuid() == 0 || unix.Access(e.Path, unix.W_OK) != nil {
+		return hint
+	}
+	if dir := vfs.At(vfs.OS, e.Path); manifest.Exists(dir) || manifest.IsLost(dir) {
+		chown := notice.Sh("chown", "-R", strconv.Itoa(os.Geteuid()), backup.ResolveLinks(e.Path))
+		hint.Commands = append(hint.Commands, chown.WithLabel(notice.Indent+"or have root make you its owner"))
+		return hint
+	}
+	inside := filepath.Join(e.Path, "data.kv")
+	if filepath.Clean(e.Path) != filepath.Clean(db) {
+		return notice.Hint("use a new subdirectory, such as " + inside)
+	}
+	return s.subdirectoryHint(inside)
 }
 
 // sudoCommand returns a shell command that reruns this process as user, the database's owner.
@@ -146,8 +169,13 @@ func movableHint(e *backup.FixedError) notice.Notice {
 			names = append(names, e.Name())
 		}
 	}
+	create := "mkdir " + folder
+	if info, err := os.Stat(path); err == nil && os.Geteuid() == 0 && manifest.CheckOwner(path, info) != nil {
+		of := info.Sys().(*syscall.Stat_t)
+		create += fmt.Sprintf(" && chown %d:%d %s", of.Uid, of.Gid, folder)
+	}
 	return notice.Note("stop all processes that use the database, move it into a subdirectory, and use "+quote.Word(filepath.Join(path, folder))+" from then on",
-		notice.Written("(cd "+quote.ForSh(path)+" && mkdir "+folder+" && mv "+strings.Join(names, " ")+" "+folder+")"))
+		notice.Written("(cd "+quote.ForSh(path)+" && "+create+" && mv "+strings.Join(names, " ")+" "+folder+")"))
 }
 
 // isDatabaseDiskFull reports whether err is a full-disk error for one of the database's own files. Compaction would not
