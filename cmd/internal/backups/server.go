@@ -137,7 +137,7 @@ func (*Server) EndUnknown() bool { return false }
 
 // Follows implements DB.
 func (s *Server) Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error {
-	if stamp <= manifest.ProvenanceIn(s.settings).Restored.Stamp { // a restore numbers the revisions anew
+	if stamp <= manifest.ProvenanceIn(s.settings).Restored.Stamp { // a restore does not keep the revision numbers
 		return fmt.Errorf("revision %d: %w", rev, engine.ErrHistoryGone)
 	}
 	c, err := s.Commit(ctx, rev)
