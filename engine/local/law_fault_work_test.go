@@ -74,12 +74,10 @@ func (f *faultRun) with(work func(db *DB)) {
 	if f.fails("Open", err) {
 		return
 	}
-	defer func() {
-		if !f.fsys.Dead.Load() { // after a panic, the locks would remain
-			f.fails("Close", db.Close())
-		}
-	}()
 	work(db)
+	if !f.fsys.Dead.Load() { // not deferred: after a panic the locks remain, so Close would hang and hide it
+		f.fails("Close", db.Close())
+	}
 }
 
 // set returns writes of the keys from one number up to another, with values of size bytes.
