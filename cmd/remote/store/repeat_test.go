@@ -12,9 +12,14 @@ import (
 	"kvsh/engine"
 )
 
+// shippedPatience is Patience before package storetest raises it for the tests that use real servers.
+var shippedPatience = Patience
+
 // Servers that are gone are reported within two seconds, and those that choose a new master get the time Wait. If a command
 // was sent and there is no answer, the error says so.
 func TestRepeat(t *testing.T) {
+	defer func(d time.Duration) { Patience = d }(Patience)
+	Patience = shippedPatience
 	const wait = 10 * time.Second
 	away, soon, refused := &Error{"away", ErrAway}, &Error{"soon", ErrSoon}, &Error{"refused", engine.ErrReadOnly}
 	for _, c := range []struct {
