@@ -209,8 +209,11 @@ func TestRestoreAfterRecreation(t *testing.T) {
 
 	// The series also survives a restore through another URL.
 	other := fmt.Sprintf("redis://localhost:%d/notes", server.Port)
-	mustRunKvsh(t, "del a b\n", other)
+	mustRunKvsh(t, "del a b\nconfig history.keep forever\n", other)
 	mustRunKvsh(t, "", other, "restore", dir)
+	if got := mustRunKvsh(t, "", url, "config", "history.keep"); got != "forever\n" {
+		t.Errorf("history.keep = %q, want it not to be shortened", got)
+	}
 	if list := mustRunKvsh(t, "", other, "snapshot", "ls", dir, "--json"); strings.Count(list, `"this database"`) != 2 {
 		t.Errorf("through another URL, the snapshots are %s, want two of this database", list)
 	}

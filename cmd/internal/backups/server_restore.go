@@ -3,6 +3,7 @@ package backups
 import (
 	"bytes"
 	"context"
+	"errors"
 	"time"
 
 	"kvsh/engine"
@@ -36,6 +37,9 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 			return put(writes...)
 		})
 		if err != nil {
+			return err
+		}
+		if err := copyRetention(ctx, snapshot, server, isNew); err != nil {
 			return err
 		}
 		return copyIdentity(ctx, snapshot, server, url, previous)
@@ -73,17 +77,31 @@ func copyKeys(ctx context.Context, snapshot string, withSyncState bool, put func
 	})
 }
 
-// copyIdentity makes the database at url a new copy of the database in a snapshot, with the same history.keep.
+// copyRetention gives the database the history.keep of a snapshot. It never shortens the setting of a database that has a history.
+func copyRetention(ctx context.Context, snapshot string, server ServerStore, isNew bool) error {
+	t, err := backup.OpenSnapshot(vfs.OS, snapshot)
+	if err != nil {
+		return err
+	}
+	defer t.Release()
+	text := backup.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep)
+	if !isNew {
+		saved, savedErr := setting.ParseKeep(text)
+		current, currentErr := setting.KeepOf(ctx, server)
+		if err := errors.Join(savedErr, currentErr); err != nil || saved <= current {
+			return err
+		}
+	}
+	return server.SetSetting(ctx, setting.Keep, text)
+}
+
+// copyIdentity makes the database at url a new copy of the database in a snapshot.
 func copyIdentity(ctx context.Context, snapshot string, server ServerStore, url string, previous serverIdentity) error {
 	t, err := backup.OpenSnapshot(vfs.OS, snapshot)
 	if err != nil {
 		return err
 	}
 	defer t.Release()
-	keep := backup.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep)
-	if err := server.SetSetting(ctx, setting.Keep, keep); err != nil {
-		return err
-	}
 	id := newServerIdentity(url)
 	id.ID = t.Info.Database
 	if id.ID == previous.ID { // the series goes on, even if the URL has changed
