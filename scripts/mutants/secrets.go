@@ -54,7 +54,12 @@ var secretMutants = []mutant{
 	},
 	{
 		name: "secrets: a new key keeps the old ones", promise: "older backups stay readable", file: "format/secret/identity.go",
-		old: `key+"\n"+string(old)`, new: "key",
+		old: `key+replacedText(identities)+"\n"+string(old)`, new: "key",
 		tests: "^TestAddKeyKeepsEveryKey$",
+	},
+	{
+		name: "secrets: a replaced key comes last", promise: "nothing is encrypted to a leaked key", file: "format/secret/replaced.go",
+		old: "if isReplaced[publicKey(identity)] {", new: "if isReplaced[publicKey(identity)] && false {",
+		tests: "^TestReplacedKeyIsNeverFirst$",
 	},
 }
