@@ -40,7 +40,7 @@ func Share(f vfs.File, path string, stat func(name string) (fs.FileInfo, error))
 	}
 	bits := modeWithoutACL(model, filepath.Join(path, model.Name())) & readBits
 	if info.IsDir() {
-		bits |= bits >> 2 // whoever may read a folder may also enter it
+		bits |= bits >> 2 // a user who may read a folder may also enter it
 	}
 	setAccess(f, info, groupOf(model), info.Mode()&^0o077|bits)
 }

@@ -23,7 +23,7 @@ type command struct {
 	answer answerFunc // nil: the output is not checked
 	status int        // the expected exit status
 
-	withChildren bool // the anonymous memory is that of the largest process that the command starts, or of itself
+	withChildren bool // report the anonymous memory of the largest process, counting the command and its descendants
 }
 
 // answering returns the command with a way to read its answer.

@@ -61,7 +61,7 @@ find $dir/*.kv $dir/backups/* ! -user $user -o -perm /077
 	}
 }
 
-// On a mount that shows one owner for every file, whoever can create files can write to a database.
+// On a mount that shows one owner for every file, any user who can create files can write to a database.
 func TestLifeOnMountWithOneOwner(t *testing.T) {
 	need(t, "bindfs")
 	out := asRoot(t, life+`

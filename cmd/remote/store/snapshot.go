@@ -9,7 +9,7 @@ import (
 	"kvsh/engine"
 )
 
-// identitySetting is a setting that users do not see. It tells the backups of one database from those of another.
+// identitySetting is a setting that users do not see. It records which database a backup belongs to.
 const identitySetting = "identity"
 
 // Identity returns the text of SetIdentity and the ID that sync has given to the database. Either may be zero. Unlike ID, it

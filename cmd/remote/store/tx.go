@@ -241,7 +241,7 @@ func (t *tx) Latest(from, to string, keysOnly bool) iter.Seq2[engine.Entry, erro
 	})
 }
 
-// tombstones returns the deletes of a span in order, except those of keys that were written after the transaction began.
+// tombstones returns the deletes of a span in order. It leaves out keys that were written after the transaction began.
 func (t *tx) tombstones(s Span) ([]engine.Entry, error) {
 	deleted, err := t.s.b.Tombstones(t.ctx, s)
 	deleted = slices.DeleteFunc(deleted, func(e engine.Entry) bool { return e.Rev > t.rev })
