@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 )
 
@@ -80,7 +82,10 @@ func (db *DB) reopen(old *DB) *DB {
 	o.MustExist = true // the path may be free for a moment, while somebody renames directories
 	next, err := Open(db.path, o)
 	if err != nil {
-		return nil
+		awaitExchange(o.FS, db.path)
+		if next, err = Open(db.path, o); err != nil {
+			return nil
+		}
 	}
 	db.reopening.current.Store(next)
 	db.reopening.closing.Go(func() {
@@ -89,6 +94,14 @@ func (db *DB) reopen(old *DB) *DB {
 		}
 	})
 	return next
+}
+
+// awaitExchange waits for a replacement that is between its two renames, on a file system that cannot exchange names. It soon
+// gives up, because that process may have been killed.
+func awaitExchange(fsys vfs.FS, path string) {
+	for begin := time.Now(); manifest.InExchange(fsys, path) && time.Since(begin) < 2*time.Second; {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // closeReopening is Close with Options.Reopen.

@@ -16,6 +16,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/internal/fixture"
+	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 )
 
@@ -87,6 +88,25 @@ func TestReopen(t *testing.T) {
 	n, err := engine.Get(ctx, openTest(t, path, Options{}), "n")
 	if want := strconv.Itoa(3*each + 1); err != nil || string(n) != want {
 		t.Errorf("n = %s, %v, want %s", n, err, want)
+	}
+}
+
+// Where names cannot be exchanged, the path is free between two renames. A call waits for the second one.
+func TestReopenBetweenRenames(t *testing.T) {
+	ctx, path := t.Context(), filepath.Join(fixture.Dir(t), "a.kv")
+	fresh := path + manifest.FreshSuffix
+	db := openTest(t, path, Options{Reopen: true})
+	err := errors.Join(engine.Set(ctx, db, "k", nil), Create(ctx, fresh, Options{}), os.Rename(path, path+".old"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	renamed := make(chan error)
+	time.AfterFunc(100*time.Millisecond, func() { renamed <- os.Rename(fresh, path) })
+	if err := errors.Join(engine.Set(ctx, db, "late", nil), <-renamed); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := engine.Get(ctx, openTest(t, path, Options{}), "late"); err != nil {
+		t.Errorf("Get from the new database = %v, want the key", err)
 	}
 }
 
