@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -138,17 +139,26 @@ func TestBackupToShare(t *testing.T) {
 	}
 	d := newDB(t)
 	dir := t.TempDir()
-	save := func(straceFlags ...string) (trace string) {
+	attempt := func(straceFlags []string) (_ result, trace string) {
 		d.must(t, "", "incr", "n")
 		file := filepath.Join(t.TempDir(), "trace")
 		args := append([]string{"-f", "-y", "-qq", "-o", file}, straceFlags...)
 		c := exec.Command("strace", append(args, program, "-q", "-d", string(d), "snapshot", "save", dir, "--keep", "1")...)
 		c.Env = environment(t.TempDir())
-		if r := finish(t, c, ""); r.code != 0 || r.stderr != "" {
+		r := finish(t, c, "")
+		text, _ := os.ReadFile(file)
+		return r, string(text)
+	}
+	save := func(straceFlags ...string) string {
+		r, trace := attempt(straceFlags)
+		// strace counts the calls of each thread. If a goroutine moves to another one, its second fsync fails as well.
+		for tries := 1; tries < 10 && strings.Contains(r.stderr, syscall.ENOTTY.Error()); tries++ {
+			r, trace = attempt(straceFlags)
+		}
+		if r.code != 0 || r.stderr != "" {
 			t.Errorf("snapshot save under strace %q = exit %d, %q, want 0", straceFlags, r.code, r.stderr)
 		}
-		text, _ := os.ReadFile(file)
-		return string(text)
+		return trace
 	}
 	for _, flags := range [][]string{
 		{"-P", dir, "-e", "inject=fsync:error=EINVAL"},
