@@ -219,6 +219,32 @@ func TestRestoreAfterRecreation(t *testing.T) {
 	}
 }
 
+// A server that restarts from an older dump counts past the revision of the last backup. restore does not pass over that backup.
+func TestRestoreAfterRollback(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url, dir := "redis://"+server.Addr()+"/notes", t.TempDir()
+	mustRunKvsh(t, "", url, "set", "dumped", "1")
+	server.Ask("SAVE")
+	mustRunKvsh(t, "", url, "set", "lost", "1")
+	mustRunKvsh(t, "", url, "snapshot", "save", dir)
+	first, _ := filepath.Glob(filepath.Join(dir, "*.kvs"))
+	server.Kill()
+	server.Restart()
+	mustRunKvsh(t, "", url, "incr", "n")
+	mustRunKvsh(t, "", url, "incr", "n")
+	if out, _ := runKvsh("", url, "snapshot", "save", dir); !strings.Contains(out, "has a different history") {
+		t.Fatalf("the save after the restart says %q", out)
+	}
+	mustRunKvsh(t, "", url, "del", "--all", "-y")
+	if out, err := runKvsh("", url, "restore", dir); err == nil || !strings.Contains(out, "restore "+first[0]+"\n") {
+		t.Fatalf("restore = %v, %q, want a refusal that offers %s", err, out, first[0])
+	}
+	if err := os.Rename(first[0], filepath.Join(t.TempDir(), "lost.kvs")); err != nil {
+		t.Fatal(err)
+	}
+	mustRunKvsh(t, "", url, "restore", dir)
+}
+
 // Of two restores at once, the later one wins, and the earlier one writes no more.
 func TestRivalRestores(t *testing.T) {
 	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/notes"

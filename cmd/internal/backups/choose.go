@@ -16,6 +16,7 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
+	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/vfs"
 )
@@ -83,7 +84,7 @@ func (o *Request) choose(all []Backup, dir string) (Backup, error) {
 }
 
 // candidates narrows the snapshots of a directory to the series of the requested database. If it has none, as on a new
-// machine, candidates returns the current series with its name, or else all current ones. doubt is the result of checkSite.
+// machine, candidates returns the current series with its name, or else all current ones. doubt asks the user to choose.
 func (o *Request) candidates(all []Backup) (_ []Backup, doubt error) {
 	current := withoutAbandonedTwins(currentSeries(all), timelineOf(all, Database{}))
 	for _, path := range o.For {
@@ -101,7 +102,7 @@ func (o *Request) candidates(all []Backup) (_ []Backup, doubt error) {
 				wanted = append(wanted, s[0])
 			}
 		}
-		return withUnreadable(all, d.Name, wanted.has), o.checkSite(d, own, all, t)
+		return withUnreadable(all, d.Name, wanted.has), cmp.Or(o.checkSite(d, own, all, t), o.checkRollback(d, own))
 	}
 	for _, path := range o.For {
 		name := dbpath.Name(path)
@@ -166,6 +167,21 @@ func (o *Request) checkSite(d Database, own Series, all []Backup, t timeline) er
 			return o.twinError(last, b, all, t)
 		case d.mayHaveMovedTo(b, last, own, t):
 			return o.choiceError(last, b, "after %s, the backups continue elsewhere with %s: either the database was moved, or that is a copy")
+		}
+	}
+	return nil
+}
+
+// checkRollback returns an error if a server has lost writes that an earlier snapshot has, and has since counted past the revision
+// of that snapshot. The files alone then look like one history.
+func (o *Request) checkRollback(d Database, own Series) error {
+	own = slices.DeleteFunc(slices.Clone(own), func(b Backup) bool { return o.isLater(b) || b.Source != d.Source })
+	if !dbpath.IsURL(d.Path) || d.follows == nil || len(own) == 0 || d.follows(&own[0]) != nil {
+		return nil
+	}
+	for _, b := range own[1:] {
+		if errors.Is(d.follows(&b), backup.ErrOtherHistory) {
+			return o.choiceError(own[0], b, "%s lacks writes that %s has, because the server went back to an older state")
 		}
 	}
 	return nil
