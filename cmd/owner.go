@@ -11,6 +11,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
@@ -76,6 +77,15 @@ func (o owner) canEnter(dir string) bool {
 		_, err := os.Stat(dir + "/.")
 		return err
 	}) == nil
+}
+
+// noteRootsCopy says so if root has created a database in the directory of another user, who cannot open it.
+func noteRootsCopy(s *session.Session, path string) {
+	user, isOthers := otherOwner(filepath.Dir(path))
+	if _, wasGiven := otherOwner(path); isOthers && !wasGiven {
+		text := fmt.Sprintf("%s belongs to root; to hand it over to %s", path, manifest.UserName(user.uid))
+		s.Tell(notice.Note(text, notice.Sh("chown", "-hR", fmt.Sprintf("%d:%d", user.uid, user.gid), path)))
+	}
 }
 
 // An installer creates or replaces the database at the path name. If the process has left the user's working directory, dir is

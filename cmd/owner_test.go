@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,6 +42,24 @@ func TestHintOfOwner(t *testing.T) {
 		out, err := exec.Command("sh", "-c", `sudo() { printf '%s\n' "$@"; }; `+hint).Output()
 		if want := strings.Join(append([]string{"-u", "#4000000", "kvsh"}, args...), "\n") + "\n"; err != nil || string(out) != want {
 			t.Errorf("sh reads the hint %q as %q, %v, want %q", hint, out, err, want)
+		}
+	}
+}
+
+// A database that root creates in a user's directory stays root's. Root is told how to hand it over.
+func TestRootsCopyInUsersDirectory(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can make a directory of another user")
+	}
+	path, home := testDirectory(t), t.TempDir()
+	if err := os.Chown(home, 4_000_000, 4_000_001); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"restore", path}, {"repair"}} {
+		to := filepath.Join(home, args[0]+".kv")
+		code, _, errs := invoke(t, "", slices.Concat([]string{path}, args, []string{"--to", to})...)
+		if want := "chown -hR 4000000:4000001 " + to + "\n"; code != exit.Yes || !strings.HasSuffix(errs, want) {
+			t.Errorf("%q = %d, %q, want 0 and %q", args, code, errs, want)
 		}
 	}
 }
