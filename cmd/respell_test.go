@@ -180,15 +180,45 @@ func TestNoHintWithoutEquivalent(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
 		"PING", "RESET", "APPEND k v", "GETEX k EX 5", "EXPIRE k 5 NX", "EXPIRE k 0", "EXPIREAT k 1900000000", "MOVE k 1", "DUMP k",
-		"SELECT 1", "WATCH k", "EXEC", "MULTI", "CONFIG GET save", "LSET l 0 a", "XDEL s 1", "SUBSCRIBE c", "JSON.GET k",
+		"SELECT 1", "EXEC", "MULTI", "CONFIG GET save", "LSET l 0 a", "XDEL s 1", "SUBSCRIBE c", "JSON.GET k",
 		"UNLINK k*", "HSET h a.b 1", "HSET h f 1 g 2", "set k v NX GET", "set k v NX XX", "set k v EX", "set k v EX soon",
-		"member list", "lease grant 60", "elect e p", "create table t", "drop table t", "delete from t", "copy t from stdin",
+		"member list", "lease grant 60", "elect e p", "create table t", "drop table t", "copy t from stdin",
 		".headers on", ".schema users", ".show", ".stats on", ".load ext", `\pset border 2`, `\watch 2`, `\set a 1`, `\x`,
 	} {
 		_, _, errs := invoke(t, "", strings.Fields(line)...)
 		_, hint, _ := strings.Cut(errs, "hint: ")
 		if hint != "\"help\" lists the commands\n" && !strings.HasPrefix(hint, "usage: ") {
 			t.Errorf("%s: %s", line, errs)
+		}
+	}
+}
+
+// A statement of SQL is named as such, also if its quotes are not valid in kvsh.
+func TestHintForSQL(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"SELECT * FROM kv LIMIT 3;", "select name from sqlite_master where type='table';", "delete from t",
+		"INSERT OR REPLACE INTO kv VALUES ('name', 'bob');", "UPDATE kv SET value=1",
+	} {
+		for stdin, args := range map[string][]string{line: {"t.kv"}, "": {"t.kv", line}} {
+			code, _, errs := invoke(t, stdin, args...)
+			if code != exit.Usage || !strings.Contains(errs, "unknown command") || !strings.Contains(errs, "hint: kvsh has no SQL") {
+				t.Errorf("%q with input %q = %d, %q, want 2 and a hint about SQL", args, stdin, code, errs)
+			}
+		}
+	}
+}
+
+// The options of redis-cli and the commands of etcdctl lead to kvsh's spelling.
+func TestHintForServerHabits(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for line, want := range map[string]string{
+		"-h db1 -p 6379 set a 1": "redis://HOST/NAME",
+		"snapshot restore a.kvs": `leave out "snapshot"`,
+		"snapshot status a.kvs":  `did you mean "verify"?`,
+	} {
+		if _, out, errs := invoke(t, "", strings.Fields(line)...); !strings.Contains(errs, want) || strings.Contains(out, "db1") {
+			t.Errorf("%s prints %q and %q, want a hint with %q", line, out, errs, want)
 		}
 	}
 }

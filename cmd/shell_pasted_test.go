@@ -79,7 +79,9 @@ func TestShellHintsAtWhatWasMeant(t *testing.T) {
 	do(t, term, `kvsh -c "get a"`, toSh+`"!kvsh"`)
 	do(t, term, "kvsh set a -c", "OK rev 1")
 	do(t, term, "get a='b'", `      get a=b`)
-	do(t, term, "DELETE FROM kv WHERE key='a'", strings.Repeat(" ", 27)+"^") // and no corrected line
+	do(t, term, "DELETE FROM kv WHERE key='a'", `hint: kvsh has no SQL; "help queries" shows how to select keys and values`)
+	do(t, term, "WHERE key='a'", strings.Repeat(" ", 12)+"^") // and no corrected line
+	do(t, term, "WATCH a", "hint: no WATCH is needed: commit fails if a key that was read has changed")
 	do(t, term, "DECR c", "      incr c -1")
 	do(t, term, "SET color #ff8800", `      set color "#ff8800"`)
 	for _, n := range "0123456789" {

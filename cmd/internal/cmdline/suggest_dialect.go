@@ -53,6 +53,8 @@ func Translate(root *cobra.Command, typed []string, isCommand func(word string) 
 		return withDatabaseFlag(root, line[1:])
 	case word == "EXEC" && len(line) == 1: // of Redis; kvsh's exec needs a program
 		return []string{"commit"}
+	case word == "WATCH": // of Redis; kvsh's watch would swallow the transaction that is typed next
+		return line
 	case translated != nil:
 		return translated
 	case word != lower && isCommand(lower):

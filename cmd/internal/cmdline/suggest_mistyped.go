@@ -32,12 +32,18 @@ func UnknownCommand(c *cobra.Command, word string) *exit.Error {
 	switch meant := guessCommand(c, word); {
 	case word == "kvsh":
 		return e.WithHint(`leave out "kvsh": start the line with the command`)
+	case sqlStatement().MatchString(word):
+		return e.WithHint(noSQL)
+	case word == "WATCH":
+		return e.WithHint("no WATCH is needed: commit fails if a key that was read has changed")
 	case word == "clear" || word == "cls":
 		return e.WithHint("in the shell, Ctrl-L clears the screen")
 	case word == `\!`:
 		return e.WithHint("in the shell, !CMD runs CMD in sh")
 	case meant != "":
 		return e.WithHint(fmt.Sprintf("did you mean %q?", meant))
+	case c.HasParent() && slices.Contains(misplaced, c.Name()+" "+word):
+		return e.WithHint(fmt.Sprintf("leave out %q: %s is a command of its own", c.Name(), word))
 	case c.HasParent():
 		return e.WithHint(fmt.Sprintf("%s has %s", c.Name(), strings.Join(ChildNames(c), ", ")))
 	}
@@ -71,6 +77,8 @@ func UnknownFirst(s *session.Session, root *cobra.Command, word string, rest []s
 	lacksEquivalent := len(rest) > 0 && hasRespellings(word) && !strings.EqualFold(word, meant)
 	respelling := SuggestRespelling(s, line)
 	switch {
+	case sqlStatement().MatchString(strings.Join(line, " ")):
+		return e.WithHint(noSQL)
 	case !respelling.IsZero():
 		e.Hint = respelling
 	case lacksEquivalent, !worksHere(s, meant):

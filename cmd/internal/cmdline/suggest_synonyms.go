@@ -83,5 +83,8 @@ var falseFriends = []string{"CONFIG", "EXEC", "LOCK", "RESTORE", "SHOW", "SYNC",
 const childSynonyms = `ls: list all show
 rm: del delete remove drop
 save: create make new take add
-verify: check
+verify: check status
 `
+
+// misplaced are commands that are below another one in etcdctl, and stand alone in kvsh.
+var misplaced = []string{"snapshot restore"}

@@ -89,7 +89,8 @@ func (r *Runner) Loop(ctx context.Context, s *session.Session, editor repl.Edito
 		},
 		Skipped: func(source string, rest []words.Command) { s.Note(skipped(source, rest)) },
 		Syntax: func(source string, e *words.SyntaxError) {
-			if !startsWithCommand(e.Fixed) { // other quotes would not make a line of SQL work
+			cmdline.ExplainSQL(e)
+			if !startsWithCommand(e.Fixed) { // other quotes would not make the line work
 				e.Fixed = ""
 			}
 			s.ReportAt(e, marked(&s.Streams, source, e.Offset))

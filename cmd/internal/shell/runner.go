@@ -138,6 +138,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		if err == io.EOF {
 			return nil
 		}
+		cmdline.ExplainSQL(err)
 		if err == nil {
 			err = ctx.Err()
 		}
