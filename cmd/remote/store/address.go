@@ -23,9 +23,21 @@ type Address struct {
 func cutAuthority(address string) (scheme, user, hosts, rest string) {
 	scheme, rest, _ = strings.Cut(address, "://")
 	end := strings.IndexAny(rest+"/", "/?")
+	if at := strings.LastIndexByte(rest, '@'); at > end && endsInPassword(rest[:end]) {
+		end = at + strings.IndexAny(rest[at:]+"/", "/?")
+	}
 	hosts, rest = rest[:end], rest[end:]
 	at := strings.LastIndexByte(hosts, '@') + 1
 	return scheme, strings.TrimSuffix(hosts[:at], "@"), hosts[at:], rest
+}
+
+// endsInPassword reports whether text cannot be a list of hosts, because what follows its last colon is no port. That is so if a
+// password has an unescaped slash, as Base64 often does.
+func endsInPassword(text string) bool {
+	colon := strings.LastIndexByte(text, ':')
+	after := text[colon+1:]
+	isPort := colon > 0 && after != "" && strings.Trim(after, "0123456789") == ""
+	return colon >= 0 && !isPort && !strings.ContainsAny(after, "@],")
 }
 
 // ParseAddress reads an address. A host without a port gets defaultPort. options are the names of those that are allowed.

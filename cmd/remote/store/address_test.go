@@ -36,6 +36,10 @@ func TestCutPassword(t *testing.T) {
 		"redis://jo@a/app":           {"redis://jo@a/app", ""},
 		"redis://jo:s%2Fx@a/app?b=c": {"redis://jo@a/app?b=c", "s/x"},
 		"redis://:a@b@c:1,d:2/app":   {"redis://c:1,d:2/app", "a@b"},
+		"redis://:12/b?c=@h:1/app":   {"redis://h:1/app", "12/b?c="},
+		"redis://jo:a/b@h/app":       {"redis://jo@h/app", "a/b"},
+		"redis://h:1/a@b":            {"redis://h:1/a@b", ""},
+		"redis://[::1]/a@b":          {"redis://[::1]/a@b", ""},
 		"notes.kv":                   {"notes.kv", ""},
 		"a@b:c/d.kv":                 {"a@b:c/d.kv", ""},
 	} {
