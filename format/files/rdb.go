@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc64"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -134,6 +135,10 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 			}
 			return m.Set(m.key, redis.Value{Bytes: m.value, Expires: expires})
 		}
+		if ok && isKeyOfStore(m.key) {
+			m.leaveOut("storage of kvsh", m.key)
+			return m.skipLayout(parts[1])
+		}
 		encoding, isCollection := collectionEncodingOf(code, m.isValkey)
 		if ok && isCollection && !m.SkipUnsupported {
 			return m.importCollection(parts[0], encoding, expires)
@@ -151,6 +156,13 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 		return m.skipArray()
 	}
 	return m.skipLayout(parts[1])
+}
+
+// isKeyOfStore reports whether a Redis key holds part of a database that kvsh keeps on that server. Importing it would copy every
+// old value, where forget cannot find it.
+func isKeyOfStore(key []byte) bool {
+	name, part, _ := bytes.Cut(key, []byte("}:"))
+	return bytes.HasPrefix(name, []byte("kvsh:{")) && slices.Contains([]string{"data", "keys", "gone", "log", "head"}, string(part))
 }
 
 // skipTooLarge marks the current value as too large to be stored. It returns an error unless an option allows skipping it.

@@ -330,6 +330,24 @@ func TestRedisOtherTypes(t *testing.T) {
 	}
 }
 
+// The keys in which kvsh keeps a database on the same server are left out without any option.
+func TestRedisDumpWithOwnDatabase(t *testing.T) {
+	needRedis(t, "kvsh's own keys are left out")
+	s := newRedis(t, t.TempDir())
+	s.cli("HSET", "kvsh:{app}:data", "k", "old value")
+	s.cli("XADD", "kvsh:{app}:log", "1-1", "k", "older value")
+	s.cli("HSET", "kvsh:{app}:mine", "f", "v")
+	s.cli("SAVE")
+	dump, err := os.ReadFile(filepath.Join(s.dir, "dump.rdb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	records, said := importSaying(t, string(dump), ImportOptions{})
+	if got := show(records); !strings.HasPrefix(got, "kvsh:{app}:mine=") || len(records) != 1 || !strings.Contains(said, "kvsh:{app}:log") {
+		t.Errorf("import = %s with %q, want one record and the names of the others", got, said)
+	}
+}
+
 // Ensure that files of the newest servers are read, with types that older ones do not have. REDIS8 and VALKEY9 name the
 // programs.
 func TestNewServers(t *testing.T) {
