@@ -91,7 +91,8 @@ func serverSource(ctx context.Context, s *session.Session, url string, at times.
 
 // canRestoreToServer is canRestore for a database on a server.
 func canRestoreToServer(ctx context.Context, s *session.Session, url string, replace bool) error {
-	const alternatives = "to restore the whole database, stop its writers, delete all its keys with del --all in each column family, and restore again; " +
+	const alternatives = "to restore the whole database, choose a new name with --to, or stop its writers and its backup job, " +
+		"delete all its keys with del --all in each column family, and restore again; " +
 		"--key, --prefix and --all restore keys of one column family"
 	switch {
 	case replace:

@@ -335,3 +335,50 @@ func TestTooLargeHint(t *testing.T) {
 		t.Errorf("del = %v: %s", err, out)
 	}
 }
+
+// The hints lead from a database that is too large to empty at once to a restored one. They never advise emptying it for a file
+// that is no backup.
+func TestRestoreInPlaceOnEtcd(t *testing.T) {
+	url := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts() + "/notes"
+	local := filepath.Join(t.TempDir(), "a.kv")
+	fill(t, local, "k", 2000)
+	mustRunKvsh(t, "", url, "restore", local)
+	if out, err := runKvsh("", url, "restore", "go.mod"); err == nil || strings.Contains(out, "del --all") {
+		t.Errorf("restore of another file = %v: %s", err, out)
+	}
+	if out, _ := runKvsh("", url, "del", "-y", "--all"); !strings.Contains(out, "replace --all with --limit 500") {
+		t.Fatalf("del --all says %q", out)
+	}
+	for range 4 {
+		mustRunKvsh(t, "", url, "del", "-y", "--limit", "500")
+	}
+	mustRunKvsh(t, "", url, "restore", local)
+}
+
+// A command that waits for a database goes on waiting while a restore fills it.
+func TestAwaitDuringRestore(t *testing.T) {
+	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/notes"
+	var get *longCommand
+	err := openStore(t, url).Restore(t.Context(), func(_ bool, put func(...engine.Write) error) error {
+		get = startCommand(t, url, "get", "--await", "k")
+		await(t, "get to wait", func() bool { return strings.Contains(get.output(), "incomplete") })
+		return put(engine.Write{Key: "k", Value: []byte("restored")})
+	})
+	await(t, "get to end", get.hasEnded)
+	if out := get.output(); err != nil || !strings.HasSuffix(out, "restored") {
+		t.Errorf("Restore() = %v, and get prints %q, want the value", err, out)
+	}
+}
+
+// If Redis has evicted the keys or the values of a database, a backup fails instead of being empty.
+func TestBackupAfterEviction(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	for _, part := range []string{"keys", "data"} {
+		url := "redis://" + server.Addr() + "/" + part
+		mustRunKvsh(t, "set a 1\nset b 2\ndel b\n", url)
+		server.Ask("DEL", "kvsh:{"+part+"}:"+part)
+		if out, err := runKvsh("", url, "snapshot", "save", t.TempDir()); err == nil || !strings.Contains(out, "evicted") {
+			t.Errorf("without %s, snapshot save = %v: %s", part, err, out)
+		}
+	}
+}

@@ -47,6 +47,7 @@ func TestDocumentedDifferences(t *testing.T) {
 	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/notes"
 	mustRunKvsh(t, "", url, "set", "k", "v")
 	t.Chdir(t.TempDir())
+	mustRunKvsh(t, "", url, "snapshot", "save", ".")
 	operands := map[string][]string{"send": {"copy.kv"}, "try": {"--", "true"}, "restore": {"."}, "config": {"on"}}
 	for line, refused := range isRefused {
 		words := strings.Fields(line)

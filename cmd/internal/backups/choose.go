@@ -343,11 +343,13 @@ func (v *survey) rivalError(dir string, o *Request) error {
 		e.Hint.Commands = append(e.Hint.Commands, notice.Run("snapshot", "ls", dir).WithLabel(notice.Indent+"or see all snapshots"))
 		return e
 	}
-	last := v.newest
-	if v.rival.Stamp.Time().After(last.Stamp.Time()) {
-		last = v.rival
+	last, other := v.newest, v.rival
+	if other.Stamp.Time().After(last.Stamp.Time()) {
+		last, other = other, last
 	}
-	return e.WithHint("restore the one that was written last", o.Command(last.Path)...)
+	e.Hint = notice.Note("restore the one that was written last", notice.Run(o.Command(last.Path)...),
+		notice.Run(o.Command(other.Path)...).WithLabel(notice.Indent+"or the one with the writes that it lacks"))
+	return e
 }
 
 func (v *survey) damagedError(o *Request) error {

@@ -28,10 +28,7 @@ const (
 	batchBytes = 512 << 10
 )
 
-var (
-	errUnfinished  = engine.Errorf(engine.ErrUnavailable, "the database is incomplete: a restore is running, or was interrupted; run it again, or restore another backup")
-	errInterleaved = engine.Errorf(engine.ErrUnavailable, "another process has written to the database during the restore")
-)
+var errInterleaved = engine.Errorf(engine.ErrUnavailable, "another process has written to the database during the restore")
 
 // restoringKey marks the context of a restore, which a Guarded backend lets pass.
 type restoringKey struct{}
@@ -70,7 +67,7 @@ func (g *guard) Head(ctx context.Context) (Head, error) {
 		case err != nil:
 			return Head{}, err
 		case !found[0].Deleted:
-			return Head{}, errUnfinished
+			return Head{}, engine.ErrRestoring
 		case found[0].Rev > head.Newest: // the restore has ended just now
 			return g.Head(ctx)
 		}
