@@ -15,6 +15,8 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
+
+	"golang.org/x/sys/unix"
 )
 
 // Root must not rename or remove files in a database of another user, who could redirect those operations with a link;
@@ -77,6 +79,30 @@ func (o owner) canEnter(dir string) bool {
 		_, err := os.Stat(dir + "/.")
 		return err
 	}) == nil
+}
+
+// may reports whether the owner has a kind of access, such as unix.R_OK, to all paths.
+func (o owner) may(access uint32, paths ...string) bool {
+	return o.do(func() (err error) {
+		for _, path := range paths {
+			err = errors.Join(err, unix.Faccessat(unix.AT_FDCWD, path, access, unix.AT_EACCESS))
+		}
+		return err
+	}) == nil
+}
+
+// withHintForTwoOwners replaces the hint to run a sync as the owner of one database, if the other one has another owner.
+func withHintForTwoOwners(err error, paths ...string) error {
+	refusal, ok := errors.AsType[*engine.OwnerError](err)
+	for _, path := range paths {
+		info, statErr := os.Stat(path)
+		if ok && statErr == nil && int(info.Sys().(*syscall.Stat_t).Uid) != refusal.UID {
+			text := "the databases have different owners, and each can be written only by its own; to sync them through sudo, " +
+				"replace the second one with: -- sudo -u " + refusal.User + " kvsh PATH sync --stdio"
+			return &exit.Error{Err: err, Hint: notice.Hint(text)}
+		}
+	}
+	return err
 }
 
 // noteRootsCopy says so if root has created a database in the directory of another user, who cannot open it.

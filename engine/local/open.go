@@ -40,7 +40,7 @@ func Open(path string, o Options) (*DB, error) {
 		}
 	}
 	dir := vfs.At(o.FS, path)
-	manifest.InheritAccess(o.FS, dir, dir)
+	manifest.InheritAccess(o.FS, dir, dir, o.notice)
 	db := &DB{path: path, dir: dir, opts: o, boot: o.backupOptions().BootOf(dir), commitSignal: make(chan struct{}), turn: make(turn, 1)}
 	db.cache.Dir, db.writer.syncFunc = dir, db.syncOnTimer
 	err := db.identify()

@@ -1,9 +1,11 @@
 package manifest
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 
 	"kvsh/engine"
@@ -17,32 +19,41 @@ import (
 const readBits = 0o044 // of the group and of others
 
 // InheritAccess makes the files and folders that are created in dir readable for the users who can read the database in
-// from. Both directories are on fsys.
-func InheritAccess(fsys vfs.FS, dir, from *vfs.Dir) {
-	if fsys == vfs.OS {
-		dir.OnCreate = func(f vfs.File) { Share(f, from.SystemPath("."), from.Stat) }
+// from. Both directories are on fsys. It calls tell once if a group loses its access.
+func InheritAccess(fsys vfs.FS, dir, from *vfs.Dir, tell func(string)) {
+	if fsys != vfs.OS {
+		return
+	}
+	var once sync.Once
+	dir.OnCreate = func(f vfs.File) {
+		if Share(f, from.SystemPath("."), from.Stat) {
+			once.Do(func() { tell(fmt.Sprintf(groupLost, from.Path())) })
+		}
 	}
 }
 
+const groupLost = "the group of %s cannot read its new files, because you are not in that group; join it, then repeat chgrp -R and chmod -R g+rX"
+
 // Share gives a new file or folder the group and the read bits of MANIFEST, which it looks up with stat in the directory at
-// path. If that fails, the file stays private.
-func Share(f vfs.File, path string, stat func(name string) (fs.FileInfo, error)) {
+// path. If that fails, the file stays private. It reports whether the group is left without the access that it should have.
+func Share(f vfs.File, path string, stat func(name string) (fs.FileInfo, error)) (locksOutGroup bool) {
 	model, err := stat(File)
 	if err != nil {
 		model, err = stat(CopyFile)
 	}
 	if err != nil {
-		return
+		return false
 	}
 	info, err := f.Stat()
 	if err != nil || HasAccessOf(info, model) {
-		return
+		return false
 	}
 	bits := modeWithoutACL(model, filepath.Join(path, model.Name())) & readBits
 	if info.IsDir() {
 		bits |= bits >> 2 // a user who may read a folder may also enter it
 	}
-	setAccess(f, info, groupOf(model), info.Mode()&^0o077|bits)
+	hasGroup := setAccess(f, info, groupOf(model), info.Mode()&^0o077|bits)
+	return !hasGroup && bits&readBits == 0o040
 }
 
 // ShareSegments calls Share for the segments in log/ that begin after a revision. The log library creates them itself, so
@@ -94,20 +105,22 @@ func modeWithoutACL(info fs.FileInfo, path string) fs.FileMode {
 
 // setAccess sets the group and the mode of the open file that info describes. If the group cannot be set, its bits are
 // dropped, because they would apply to another group. Some file systems allow neither change, which is no error.
-func setAccess(f vfs.File, info fs.FileInfo, group int, mode fs.FileMode) {
+func setAccess(f vfs.File, info fs.FileInfo, group int, mode fs.FileMode) (hasGroup bool) {
 	file, ok := f.(interface {
 		Chown(uid, gid int) error
 		Chmod(fs.FileMode) error
 	})
 	if !ok {
-		return
+		return false
 	}
-	if groupOf(info) != group && file.Chown(-1, group) != nil {
+	hasGroup = groupOf(info) == group || file.Chown(-1, group) == nil
+	if !hasGroup {
 		mode &^= 0o070 | fs.ModeSetgid
 	}
 	if mode != info.Mode() {
 		_ = file.Chmod(mode)
 	}
+	return hasGroup
 }
 
 // groupOf returns the group of a file, or -1 on a file system in memory.

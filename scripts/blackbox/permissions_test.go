@@ -252,3 +252,54 @@ find backups volume -mindepth 1 ! -user 65534
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }
+
+// If the owner cannot repair a database, root's hint leads to a repaired one that belongs to the owner.
+func TestRootRepairsFromItsOwnBackups(t *testing.T) {
+	out := asRoot(t, `
+mkdir -m 700 backups
+kvsh -q a.kv set rent 1250
+kvsh -q a.kv snapshot save backups
+kvsh -q a.kv set later 1
+chown -R 65534:65534 a.kv
+segment=$(grep -l 1250 a.kv/log/*)
+printf 9 | dd of=$segment bs=1 seek=$(grep -abo 1250 $segment | cut -d: -f1) conv=notrunc 2>/dev/null
+kvsh a.kv repair --from backups --apply 2>&1 | grep '^  *kvsh ' | sh -e >/dev/null 2>&1
+nobody kvsh a.kv incr later
+nobody kvsh a.kv get rent
+`)
+	if want := "2\n1250"; out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}
+
+// Two users share a directory. The private backups of one do not fail the monitoring of the other, and neither is told to run a
+// sync as the other.
+func TestTwoOwners(t *testing.T) {
+	out := asRoot(t, `
+mkdir -m 1777 team
+kvsh -q team/a.kv set k 1
+kvsh -q team/a.kv snapshot save team
+chmod -R a+rX team/a.kv
+nobody kvsh -q team/b.kv set k 2
+nobody kvsh -q team/b.kv snapshot save team
+nobody kvsh -q team/b.kv snapshot verify team --max-age 1h >/dev/null && echo current
+nobody kvsh -q team/a.kv snapshot verify team --max-age 1h >/dev/null 2>&1 || echo unreadable $?
+nobody kvsh team/b.kv sync --once team/a.kv 2>&1 | grep -c 'different owners'
+`)
+	if want := "current\nunreadable 3\n1\n"; out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}
+
+// An owner who is not in the group of the readers cannot give it new files, and is told so once.
+func TestGroupThatOwnerIsNotIn(t *testing.T) {
+	out := asRoot(t, `
+kvsh -q a.kv set k 1
+chown -R 65534:4242 a.kv
+chmod -R g+rX a.kv
+nobody kvsh a.kv compact 2>&1 | grep -c 'not in that group'
+`)
+	if want := "1\n"; out != want {
+		t.Errorf("the script printed %q, want %q", out, want)
+	}
+}

@@ -82,6 +82,18 @@ func UnlockAll(ctx context.Context, list []Backup, keys *Keys) {
 	Sort(list)
 }
 
+// WithoutOthers leaves out the snapshots that this user may not read, and whose names say that they are not of the database
+// called name. If nothing would be left, it returns the list as it is.
+func WithoutOthers(list []Backup, name string) []Backup {
+	rest := slices.DeleteFunc(slices.Clone(list), func(b Backup) bool {
+		return errors.Is(b.Err, os.ErrPermission) && b.Name != "" && b.Name != name
+	})
+	if len(rest) == 0 {
+		return list
+	}
+	return rest
+}
+
 // WithoutLocked leaves out the snapshots that another program has encrypted, and for which there is no key. It warns of
 // those that may be newer than all the others. The list must be sorted as by List.
 func WithoutLocked(list []Backup) (rest []Backup, n Notices) {
