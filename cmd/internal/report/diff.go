@@ -133,8 +133,8 @@ func diffCells(family string, d history.Difference) []any {
 }
 
 // DiffPatch is like DiffRows, but writes a patch that import can apply.
-func DiffPatch(s *session.Session) (write func(family string, d history.Difference) error, end func() error, err error) {
-	x, err := files.NewExporter(s.Data, files.Kvsh, files.ExportOptions{})
+func DiffPatch(out io.Writer) (write func(family string, d history.Difference) error, end func() error, err error) {
+	x, err := files.NewExporter(out, files.Kvsh, files.ExportOptions{})
 	isEmpty := true
 	write = func(family string, d history.Difference) error {
 		isEmpty = false
@@ -146,7 +146,7 @@ func DiffPatch(s *session.Session) (write func(family string, d history.Differen
 	}
 	end = func() error {
 		if isEmpty {
-			_, err := io.WriteString(s.Data, files.EmptyPatch)
+			_, err := io.WriteString(out, files.EmptyPatch)
 			return err
 		}
 		return x.Close()
