@@ -34,6 +34,8 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("to use it literally, quote it: '" + syntax.ShellOnly + "'")
 	case lacksTempDir(err):
 		return notice.Hint("set TMPDIR to a directory that you can write to")
+	case errors.Is(err, unix.ENOEXEC):
+		return notice.Hint("a script needs a first line such as #!/bin/sh")
 	case errors.Is(err, engine.ErrReplica):
 		return notice.Hint("to make it independent", "config", "replica", "off")
 	case errors.Is(err, engine.ErrBeforeFirst):

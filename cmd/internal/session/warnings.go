@@ -183,10 +183,13 @@ func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 }
 
 // engineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
-// the removed data.
+// the removed data. A new database in a Git checkout gets advice too.
 func (s *Session) engineNotice(text string) {
 	s.Note(text)
 	if strings.HasSuffix(text, recovery.Kept) {
 		s.Tell(notice.Note("to see what was cut off", notice.Run("log", "--uncommitted")))
+	}
+	if path := s.Path(); strings.HasPrefix(text, "created "+path) && dbpath.CheckHasFiles(path) == nil && dbpath.IsInCheckout(path) {
+		s.Note("it is in a Git checkout; list it in .gitignore, or git reset and git clean can discard its data")
 	}
 }
