@@ -11,6 +11,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -81,28 +82,34 @@ func (o owner) canEnter(dir string) bool {
 	}) == nil
 }
 
-// may reports whether the owner has a kind of access, such as unix.R_OK, to all paths.
-func (o owner) may(access uint32, paths ...string) bool {
-	return o.do(func() (err error) {
-		for _, path := range paths {
-			err = errors.Join(err, unix.Faccessat(unix.AT_FDCWD, path, access, unix.AT_EACCESS))
-		}
-		return err
-	}) == nil
-}
-
-// withHintForTwoOwners replaces the hint to run a sync as the owner of one database, if the other one has another owner.
-func withHintForTwoOwners(err error, paths ...string) error {
+// withHintForUnreadable replaces root's hint to run a command as the owner of the database, if that user cannot read the backups
+// that the command needs.
+func withHintForUnreadable(err error, backups ...string) error {
 	refusal, ok := errors.AsType[*engine.OwnerError](err)
-	for _, path := range paths {
-		info, statErr := os.Stat(path)
-		if ok && statErr == nil && int(info.Sys().(*syscall.Stat_t).Uid) != refusal.UID {
-			text := "the databases have different owners, and each can be written only by its own; to sync them through sudo, " +
-				"replace the second one with: -- sudo -u " + refusal.User + " kvsh PATH sync --stdio"
+	if !ok {
+		return err
+	}
+	user, isRoot := otherOwner(refusal.Path)
+	for _, path := range backups {
+		read := func() error { return unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS) }
+		if isRoot && errors.Is(user.do(read), fs.ErrPermission) {
+			text := fmt.Sprintf("%[1]s cannot read %[2]s; give that user a copy, then run the command on the copy with sudo -u %[1]s",
+				quote.Command([]string{refusal.User}, false), path)
 			return &exit.Error{Err: err, Hint: notice.Hint(text)}
 		}
 	}
 	return err
+}
+
+// withHintForTwoOwners replaces the hint to run a sync as the owner of the other database, who could not write to this one.
+func withHintForTwoOwners(err error, own string) error {
+	refusal, ok := errors.AsType[*engine.OwnerError](err)
+	info, statErr := os.Stat(own)
+	if !ok || statErr != nil || int(info.Sys().(*syscall.Stat_t).Uid) == refusal.UID {
+		return err
+	}
+	other := quote.Command([]string{"sudo", "-u", refusal.User, "kvsh", "-d", refusal.Path, "sync", "--stdio"}, false)
+	return &exit.Error{Err: err, Hint: notice.Hint("the databases have different owners; in place of the second path, write: -- " + other)}
 }
 
 // noteRootsCopy says so if root has created a database in the directory of another user, who cannot open it.

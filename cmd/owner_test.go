@@ -24,10 +24,6 @@ func TestHintOfOwner(t *testing.T) {
 		t.Skip("only root can make a database of another user")
 	}
 	path := testDirectory(t)
-	parent := filepath.Dir(path) // a repair needs to write to it
-	if err := errors.Join(os.Chmod(parent, 0o777), os.Chmod(filepath.Dir(parent), 0o755)); err != nil {
-		t.Fatal(err)
-	}
 	if err := os.Chown(path, 4_000_000, 4_000_000); err != nil { // a user without a name
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -27,12 +26,13 @@ func InheritAccess(fsys vfs.FS, dir, from *vfs.Dir, tell func(string)) {
 	var once sync.Once
 	dir.OnCreate = func(f vfs.File) {
 		if Share(f, from.SystemPath("."), from.Stat) {
-			once.Do(func() { tell(fmt.Sprintf(groupLost, from.Path())) })
+			once.Do(func() { tell(from.Path() + ": " + GroupLost) })
 		}
 	}
 }
 
-const groupLost = "the group of %s cannot read its new files, because you are not in that group; join it, then repeat chgrp -R and chmod -R g+rX"
+// GroupLost ends the notice that new files could not be given the group of the database.
+const GroupLost = "its group cannot read the new files, because you are not in that group; join it, then repeat chgrp -R and chmod -R g+rX"
 
 // Share gives a new file or folder the group and the read bits of MANIFEST, which it looks up with stat in the directory at
 // path. If that fails, the file stays private. It reports whether the group is left without the access that it should have.

@@ -253,21 +253,21 @@ find backups volume -mindepth 1 ! -user 65534
 	}
 }
 
-// If the owner cannot repair a database, root's hint leads to a repaired one that belongs to the owner.
-func TestRootRepairsFromItsOwnBackups(t *testing.T) {
+// Root is not sent to the owner of a database with backups that only root can read.
+func TestBackupsThatOwnerCannotRead(t *testing.T) {
 	out := asRoot(t, `
 mkdir -m 700 backups
 kvsh -q a.kv set rent 1250
 kvsh -q a.kv snapshot save backups
-kvsh -q a.kv set later 1
+kvsh -q a.kv set rent 1300
 chown -R 65534:65534 a.kv
+kvsh -q a.kv restore backups --key rent 2>&1 | tail -n 1
 segment=$(grep -l 1250 a.kv/log/*)
 printf 9 | dd of=$segment bs=1 seek=$(grep -abo 1250 $segment | cut -d: -f1) conv=notrunc 2>/dev/null
-kvsh a.kv repair --from backups --apply 2>&1 | grep '^  *kvsh ' | sh -e >/dev/null 2>&1
-nobody kvsh a.kv incr later
-nobody kvsh a.kv get rent
+kvsh a.kv repair --from backups --apply 2>&1 | tail -n 1
 `)
-	if want := "2\n1250"; out != want {
+	const hint = "hint: nobody cannot read backups; give that user a copy, then run the command on the copy with sudo -u nobody\n"
+	if want := hint + hint; out != want {
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }
@@ -297,7 +297,7 @@ func TestGroupThatOwnerIsNotIn(t *testing.T) {
 kvsh -q a.kv set k 1
 chown -R 65534:4242 a.kv
 chmod -R g+rX a.kv
-nobody kvsh a.kv compact 2>&1 | grep -c 'not in that group'
+nobody kvsh -q a.kv compact 2>&1 | grep -c 'not in that group'
 `)
 	if want := "1\n"; out != want {
 		t.Errorf("the script printed %q, want %q", out, want)

@@ -12,6 +12,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/manifest"
 	"kvsh/engine/recovery"
 	"kvsh/engine/repair"
 	"kvsh/format"
@@ -185,11 +186,15 @@ func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 // engineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
 // the removed data. A new database in a Git checkout gets advice too.
 func (s *Session) engineNotice(text string) {
+	if strings.HasSuffix(text, manifest.GroupLost) {
+		s.Warn(text)
+		return
+	}
 	s.Note(text)
 	if strings.HasSuffix(text, recovery.Kept) {
 		s.Tell(notice.Note("to see what was cut off", notice.Run("log", "--uncommitted")))
 	}
 	if path := s.Path(); strings.HasPrefix(text, "created "+path) && dbpath.CheckHasFiles(path) == nil && dbpath.IsInCheckout(path) {
-		s.Note("it is in a Git checkout; list it in .gitignore, or git reset and git clean can discard its data")
+		s.Note("it is in a Git checkout; unless .gitignore lists it, git reset and git clean can discard its data")
 	}
 }
