@@ -279,8 +279,10 @@ func TestSeriesOnServer(t *testing.T) {
 	save(url, 1, "")
 
 	server.Ask("FLUSHALL")
-	if out, _ := runKvsh("", url, "snapshot", "save", dir); !strings.Contains(out, "the server has lost it; restore it") {
-		t.Errorf("saving a lost database says %q", out)
+	for _, job := range [][]string{{url, "snapshot", "save", dir}, {url, "snapshot", "verify", "--max-age", "1h", dir}} {
+		if out, _ := runKvsh("", job...); !strings.Contains(out, "the server has lost it; restore it") {
+			t.Errorf("for a lost database, %q says %q", job, out)
+		}
 	}
 	mustRunKvsh(t, "", url, "restore", dir)
 	save(url, 2, "") // the earlier snapshot stays for two days
@@ -380,5 +382,20 @@ func TestBackupAfterEviction(t *testing.T) {
 		if out, err := runKvsh("", url, "snapshot", "save", t.TempDir()); err == nil || !strings.Contains(out, "evicted") {
 			t.Errorf("without %s, snapshot save = %v: %s", part, err, out)
 		}
+	}
+}
+
+// Revisions start again after a restore. --at names the earlier snapshot that has the very revision.
+func TestRevisionFromBeforeRestore(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url, dir := "redis://"+server.Addr()+"/notes", t.TempDir()
+	mustRunKvsh(t, strings.Repeat("incr n\n", 20), url)
+	mustRunKvsh(t, "", url, "snapshot", "save", dir)
+	server.Ask("FLUSHALL")
+	mustRunKvsh(t, "", url, "restore", dir)
+	mustRunKvsh(t, "", url, "set", "n", "wrong")
+	mustRunKvsh(t, "", url, "snapshot", "save", dir)
+	if out := mustRunKvsh(t, "", "-q", url, "restore", dir, "--at", "20", "--key", "n"); !strings.Contains(out, "(revision 20, ") {
+		t.Errorf("restore --at 20 says %q, want a warning that names that snapshot", out)
 	}
 }

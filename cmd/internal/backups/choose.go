@@ -181,7 +181,8 @@ func (o *Request) checkRollback(d Database, own Series) error {
 	}
 	for _, b := range own[1:] {
 		if errors.Is(d.follows(&b), backup.ErrOtherHistory) {
-			return o.choiceError(own[0], b, "%s lacks writes that %s has, because the server went back to an older state")
+			return o.choiceError(own[0], b, "%s lacks writes that %s has, because the server went back to an older state; "+
+				"restore asks until the second file is moved away")
 		}
 	}
 	return nil
@@ -428,6 +429,9 @@ func explainChoice(chosen Backup, all []Backup, dir string, o *Request) (n Notic
 		}
 		if b.isDamaged() && b.isNamedBefore(chosen) {
 			n.warnf("skipped %s: it is damaged, and its name says that it is older", b.Path)
+		}
+		if b.Err == nil && b.Rev == o.At.Rev && b.Rev != 0 && b.Rev != chosen.Rev && b.DatabaseID() == chosen.DatabaseID() {
+			n.warnf("skipped %s: it has that revision, but is of another copy, or from before a restore; name that file if you mean it", b)
 		}
 		if b.Err != nil || !b.Created.After(chosen.Created) || b.Source == chosen.Source && b.Stamp == chosen.Stamp {
 			continue

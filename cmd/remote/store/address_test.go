@@ -38,6 +38,8 @@ func TestCutPassword(t *testing.T) {
 		"redis://:a@b@c:1,d:2/app":   {"redis://c:1,d:2/app", "a@b"},
 		"redis://:12/b?c=@h:1/app":   {"redis://h:1/app", "12/b?c="},
 		"redis://jo:a/b@h/app":       {"redis://jo@h/app", "a/b"},
+		"redis://:a,b/c@h/app":       {"redis://h/app", "a,b/c"},
+		"redis://:pw@h/a@b":          {"redis://h/a@b", "pw"},
 		"redis://h:1/a@b":            {"redis://h:1/a@b", ""},
 		"redis://[::1]/a@b":          {"redis://[::1]/a@b", ""},
 		"notes.kv":                   {"notes.kv", ""},
