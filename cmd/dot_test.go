@@ -55,7 +55,7 @@ func TestDotCommands(t *testing.T) {
 		{".set bogus", "", "kvsh: .set: unknown setting \"bogus\"\n  .set bogus\n       ^\nhint: \".set\" lists them\n"},
 		{".mode", "auto\n", ""},
 		{".pager", "", "kvsh: unknown command \".pager\"\n  .pager\n  ^\nhint: did you mean \".set pager\"?\n"},
-		{".dump", "", "kvsh: unknown command \".dump\"\n  .dump\n  ^\nhint: did you mean \"export\"?\n"},
+		{".dump", "", "kvsh: unknown command \".dump\"\n  .dump\n  ^\nhint: did you mean:\n      export\n"},
 		{".open", "", "kvsh: .open: DB is missing\nhint: usage: .open DB\n"},
 		{".quit now", "", "kvsh: .quit: unexpected argument \"now\"\n  .quit now\n        ^\nhint: usage: .quit\n"},
 		{".set cf drafts; set a 2; .set cf; .set cf ''; get a", "drafts\n1\n", ""},

@@ -183,6 +183,7 @@ func TestNoHintWithoutEquivalent(t *testing.T) {
 		"SELECT 1", "EXEC", "MULTI", "CONFIG GET save", "LSET l 0 a", "XDEL s 1", "SUBSCRIBE c", "JSON.GET k",
 		"UNLINK k*", "HSET h a.b 1", "HSET h f 1 g 2", "set k v NX GET", "set k v NX XX", "set k v EX", "set k v EX soon",
 		"member list", "lease grant 60", "elect e p", "create table t", "drop table t", "copy t from stdin",
+		".dump users", ".import --csv a.csv people", ".tables user%", `\dt public.*`,
 		".headers on", ".schema users", ".show", ".stats on", ".load ext", `\pset border 2`, `\watch 2`, `\set a 1`, `\x`,
 	} {
 		_, _, errs := invoke(t, "", strings.Fields(line)...)
@@ -213,9 +214,10 @@ func TestHintForSQL(t *testing.T) {
 func TestHintForServerHabits(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
-		"-h db1 -p 6379 set a 1": "redis://HOST/NAME",
-		"snapshot restore a.kvs": `leave out "snapshot"`,
-		"snapshot status a.kvs":  `did you mean "verify"?`,
+		"-h db1 -p 6379 set a 1":    "redis://HOST/NAME",
+		"t.kv import redis://db1/0": "redis-cli --rdb",
+		"snapshot restore a.kvs":    `leave out "snapshot"`,
+		"snapshot status a.kvs":     `did you mean "verify"?`,
 	} {
 		if _, out, errs := invoke(t, "", strings.Fields(line)...); !strings.Contains(errs, want) || strings.Contains(out, "db1") {
 			t.Errorf("%s prints %q and %q, want a hint with %q", line, out, errs, want)

@@ -66,7 +66,8 @@ func Translate(root *cobra.Command, typed []string, isCommand func(word string) 
 // translateName rewrites a line whose command is in translations. It returns nil for any other line.
 func translateName(line []string) []string {
 	meant := lookUp(translations, line[0])
-	if meant == "" {
+	hasSQLPattern := len(line) == 2 && (strings.Contains(line[1], "%") || strings.HasPrefix(line[1], "public."))
+	if meant == "" || strings.HasPrefix(meant, "tree") && hasSQLPattern {
 		return nil
 	}
 	line = slices.Concat(strings.Fields(meant), line[1:])

@@ -53,8 +53,8 @@ begin: multi txn transaction
 commit: end
 rollback: discard abort
 watch: monitor tail
-export: dump .dump unload
-import: load .import
+export: dump unload
+import: load
 snapshot save: save bgsave backup .backup .save
 snapshot ls: lastsave snapshots backups
 restore: .restore
