@@ -23,7 +23,7 @@ func TestUndoAsksAboutOtherAuthor(t *testing.T) {
 	setAsOther("host")
 	term.Type("undo\r")
 	term.WaitText("rev 2 was written by")
-	do(t, term, "n", "kvsh: undo: not done")
+	do(t, term, "n", "hint: "+undoOwnWrite)
 	do(t, term, "get host", "1")
 
 	term.Type("undo\r")
