@@ -34,13 +34,10 @@ func cutAuthority(address string) (scheme, user, hosts, rest string) {
 // endsInPassword reports whether text cannot be a list of hosts, because what follows its last colon is no port. That is so if a
 // password has an unescaped slash, as Base64 often does.
 func endsInPassword(text string) bool {
-	if strings.Contains(text, "@") {
-		return false
-	}
 	colon := strings.LastIndexByte(text, ':')
 	after := text[colon+1:]
 	isPort := after != "" && strings.Trim(after, "0123456789") == ""
-	return colon == 0 || colon > 0 && !isPort && !strings.ContainsAny(after, "],")
+	return !strings.Contains(after, "@") && (colon == 0 || colon > 0 && !isPort && !strings.ContainsAny(after, "],"))
 }
 
 // ParseAddress reads an address. A host without a port gets defaultPort. options are the names of those that are allowed.

@@ -40,6 +40,7 @@ func TestCutPassword(t *testing.T) {
 		"redis://jo:a/b@h/app":       {"redis://jo@h/app", "a/b"},
 		"redis://:a,b/c@h/app":       {"redis://h/app", "a,b/c"},
 		"redis://:pw@h/a@b":          {"redis://h/a@b", "pw"},
+		"redis://j@x:a/b@h/app":      {"redis://j@x@h/app", "a/b"},
 		"redis://h:1/a@b":            {"redis://h:1/a@b", ""},
 		"redis://[::1]/a@b":          {"redis://[::1]/a@b", ""},
 		"notes.kv":                   {"notes.kv", ""},
