@@ -101,15 +101,21 @@ func withHintForUnreadable(err error, backups ...string) error {
 	return err
 }
 
-// withHintForTwoOwners replaces the hint to run a sync as the owner of the other database, who could not write to this one.
-func withHintForTwoOwners(err error, own string) error {
+// withHintForTwoOwners replaces the hint to run a sync as the owner of one database, who could not write to the other one.
+func withHintForTwoOwners(err error, first, second string) error {
 	refusal, ok := errors.AsType[*engine.OwnerError](err)
-	info, statErr := os.Stat(own)
-	if !ok || statErr != nil || int(info.Sys().(*syscall.Stat_t).Uid) == refusal.UID {
+	if !ok {
 		return err
 	}
-	other := quote.Command([]string{"sudo", "-u", refusal.User, "kvsh", "-d", refusal.Path, "sync", "--stdio"}, false)
-	return &exit.Error{Err: err, Hint: notice.Hint("the databases have different owners; in place of the second path, write: -- " + other)}
+	hasOtherOwner := func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && int(info.Sys().(*syscall.Stat_t).Uid) != refusal.UID
+	}
+	if !hasOtherOwner(first) && !hasOtherOwner(second) {
+		return err
+	}
+	theirs := quote.Command([]string{"sudo", "-u", refusal.User, "kvsh", "-d", refusal.Path, "sync", "--stdio"}, false)
+	return &exit.Error{Err: err, Hint: notice.Hint("the databases have different owners; name only your own, and follow sync with: -- " + theirs)}
 }
 
 // noteRootsCopy says so if root has created a database in the directory of another user, who cannot open it.

@@ -285,8 +285,9 @@ nobody kvsh -q team/b.kv snapshot save team
 nobody kvsh -q team/b.kv snapshot verify team --max-age 1h >/dev/null && echo current
 nobody kvsh -q team/a.kv snapshot verify team --max-age 1h >/dev/null 2>&1 || echo unreadable $?
 nobody kvsh team/b.kv sync --once team/a.kv 2>&1 | grep -c 'different owners'
+nobody kvsh team/a.kv sync --once team/b.kv 2>&1 | grep -c 'different owners'
 `)
-	if want := "current\nunreadable 3\n1\n"; out != want {
+	if want := "current\nunreadable 3\n1\n1\n"; out != want {
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }

@@ -182,7 +182,7 @@ func (o *Request) checkRollback(d Database, own Series) error {
 	for _, b := range own[1:] {
 		if errors.Is(d.follows(&b), backup.ErrOtherHistory) {
 			return o.choiceError(own[0], b, "%s lacks writes that %s has, because the server went back to an older state; "+
-				"restore asks until the second file is moved away")
+				"restore refuses to choose until you move the second file away")
 		}
 	}
 	return nil
@@ -431,7 +431,7 @@ func explainChoice(chosen Backup, all []Backup, dir string, o *Request) (n Notic
 			n.warnf("skipped %s: it is damaged, and its name says that it is older", b.Path)
 		}
 		if b.Err == nil && b.Rev == o.At.Rev && b.Rev != 0 && b.Rev != chosen.Rev && b.DatabaseID() == chosen.DatabaseID() {
-			n.warnf("skipped %s: it has that revision, but is of another copy, or from before a restore; name that file if you mean it", b)
+			n.warnf("skipped %s: it has the revision of --at, but is of another copy, or from before a restore; name that file if you mean it", b)
 		}
 		if b.Err != nil || !b.Created.After(chosen.Created) || b.Source == chosen.Source && b.Stamp == chosen.Stamp {
 			continue

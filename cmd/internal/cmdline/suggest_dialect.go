@@ -66,7 +66,7 @@ func Translate(root *cobra.Command, typed []string, isCommand func(word string) 
 // translateName rewrites a line whose command is in translations. It returns nil for any other line.
 func translateName(line []string) []string {
 	meant := lookUp(translations, line[0])
-	hasSQLPattern := len(line) == 2 && (strings.Contains(line[1], "%") || strings.HasPrefix(line[1], "public."))
+	hasSQLPattern := len(line) == 2 && (strings.HasSuffix(line[1], "%") || line[1] == "public.*")
 	if meant == "" || strings.HasPrefix(meant, "tree") && hasSQLPattern {
 		return nil
 	}

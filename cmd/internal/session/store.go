@@ -91,7 +91,7 @@ func (s *Session) Open(want Access) (Store, error) {
 			return nil, err
 		}
 	}
-	store, err := s.OpenStore(key, want, s.engineNotice)
+	store, err := s.OpenStore(key, want, s.EngineNotice)
 	if err != nil {
 		return nil, err
 	}

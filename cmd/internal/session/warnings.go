@@ -183,9 +183,9 @@ func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 	}
 }
 
-// engineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
+// EngineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
 // the removed data. A new database in a Git checkout gets advice too.
-func (s *Session) engineNotice(text string) {
+func (s *Session) EngineNotice(text string) {
 	if strings.HasSuffix(text, manifest.GroupLost) {
 		s.Warn(text)
 		return
