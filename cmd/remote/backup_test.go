@@ -15,6 +15,7 @@ import (
 	"kvsh/cmd/remote/etcdtest"
 	"kvsh/cmd/remote/redistest"
 	"kvsh/cmd/remote/store"
+	"kvsh/cmd/remote/storetest"
 	"kvsh/engine"
 )
 
@@ -372,16 +373,41 @@ func TestAwaitDuringRestore(t *testing.T) {
 	}
 }
 
-// If Redis has evicted the keys or the values of a database, a backup fails instead of being empty.
+// If Redis has evicted the keys or the values of a database, a backup fails instead of being empty, also after later writes.
 func TestBackupAfterEviction(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")
 	for _, part := range []string{"keys", "data"} {
 		url := "redis://" + server.Addr() + "/" + part
 		mustRunKvsh(t, "set a 1\nset b 2\ndel b\n", url)
 		server.Ask("DEL", "kvsh:{"+part+"}:"+part)
-		if out, err := runKvsh("", url, "snapshot", "save", t.TempDir()); err == nil || !strings.Contains(out, "evicted") {
-			t.Errorf("without %s, snapshot save = %v: %s", part, err, out)
+		for writes := range 3 {
+			if out, err := runKvsh("", url, "snapshot", "save", t.TempDir()); err == nil || !strings.Contains(out, "evicted") {
+				t.Errorf("without %s, after %d writes, snapshot save = %v: %s", part, writes, err, out)
+			}
+			mustRunKvsh(t, "", url, "incr", "n")
 		}
+	}
+}
+
+// Releases up to 0.4.0 left no set of keys in a database whose keys were all deleted. That is not an eviction.
+func TestEmptiedIsNotEvicted(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url := "redis://" + server.Addr() + "/notes"
+	mustRunKvsh(t, "set a 1\nset --ttl 1h b 2\ndel a b\n", url)
+	server.Ask("DEL", "kvsh:{notes}:keys")
+	if out := mustRunKvsh(t, "set c 3\nlist\n", "-q", url); strings.TrimSpace(out) != "c" {
+		t.Errorf("list prints %q, want c", out)
+	}
+}
+
+// A backup from a replica that its master does not reach is stale, and cron has to hear of it.
+func TestBackupOfStaleReplica(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url := "redis://" + server.Addr() + "/notes"
+	mustRunKvsh(t, "", url, "set", "a", "1")
+	server.Ask("REPLICAOF", "127.0.0.1", fmt.Sprint(storetest.RefusingPort(t)))
+	if out := mustRunKvsh(t, "", "-q", url, "snapshot", "save", t.TempDir()); !strings.Contains(out, "warning: the server is a replica") {
+		t.Errorf("snapshot save -q prints %q, want a warning", out)
 	}
 }
 

@@ -186,7 +186,7 @@ func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 // EngineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
 // the removed data. A new database in a Git checkout gets advice too.
 func (s *Session) EngineNotice(text string) {
-	if strings.HasSuffix(text, manifest.GroupLost) {
+	if strings.HasSuffix(text, manifest.GroupLost) || text == notice.StaleReplica {
 		s.Warn(text)
 		return
 	}
@@ -195,6 +195,6 @@ func (s *Session) EngineNotice(text string) {
 		s.Tell(notice.Note("to see what was cut off", notice.Run("log", "--uncommitted")))
 	}
 	if path := s.Path(); strings.HasPrefix(text, "created "+path) && dbpath.CheckHasFiles(path) == nil && dbpath.IsInCheckout(path) {
-		s.Note("it is in a Git checkout; unless .gitignore lists it, git reset and git clean can discard its data")
+		s.Note("it is in a Git checkout; git reset and git clean can discard its data, and git clean -x does so despite .gitignore")
 	}
 }

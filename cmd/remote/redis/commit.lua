@@ -59,6 +59,9 @@ end
 redis.call('HDEL', head, '') -- changes nothing, but counts as the first write
 permit('ZREM', 'ZADD', 'HSET', 'EXISTS', 'XADD')
 
+-- This commit would start a new set of keys, and a listing or a backup would take that for all of them.
+if lacksKeys(data, keys, gone) then redis.call('HSET', head, 'evicted', 1) end
+
 -- As engine.Stamp.Next. The high part is the number of times that the clock was set back, and 42 bits of milliseconds.
 local ahi, alo = tonumber(ARGV[5]), tonumber(ARGV[6])
 if ahi > hi or ahi == hi and alo > lo then hi, lo = ahi, alo end

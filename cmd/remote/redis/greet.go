@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/remote/store"
 	"kvsh/engine"
 )
@@ -99,7 +100,7 @@ func (c *client) checkInfo(answer any, err error) error {
 	}
 	text, _ := answer.(string)
 	if infoField(text, "master_link_status") == "down" {
-		c.tell("the server is a replica without a connection to its master: its data may be old or missing")
+		c.tell(notice.StaleReplica)
 	}
 	c.mu.Lock()
 	c.forgets = infoField(text, "aof_enabled") == "0"

@@ -43,3 +43,10 @@ local function tooFewReplicas(acks)
   end
 end
 
+-- Reports whether the server has evicted the sorted set of keys: it is missing, although not every key in data is gone.
+local function lacksKeys(data, keys, gone)
+  if server.pcall('ZCARD', keys) ~= 0 then return false end
+  local stored, ended = server.pcall('HLEN', data), server.pcall('ZCOUNT', gone, '-inf', '(+inf')
+  return not failed(stored) and not failed(ended) and stored > ended
+end
+
