@@ -182,7 +182,7 @@ func TestNoHintWithoutEquivalent(t *testing.T) {
 		"PING", "RESET", "APPEND k v", "GETEX k EX 5", "EXPIRE k 5 NX", "EXPIRE k 0", "EXPIREAT k 1900000000", "MOVE k 1", "DUMP k",
 		"SELECT 1", "EXEC", "MULTI", "CONFIG GET save", "LSET l 0 a", "XDEL s 1", "SUBSCRIBE c", "JSON.GET k",
 		"UNLINK k*", "HSET h a.b 1", "HSET h f 1 g 2", "set k v NX GET", "set k v NX XX", "set k v EX", "set k v EX soon",
-		"member list", "lease grant 60", "elect e p", "create table t", "drop table t", "copy t from stdin",
+		"member list", "compaction 5", "lease grant 60", "elect e p", "create table t", "drop table t", "copy t from stdin",
 		".dump users", ".import --csv a.csv people", ".tables user%", `\dt public.*`,
 		".headers on", ".schema users", ".show", ".stats on", ".load ext", `\pset border 2`, `\watch 2`, `\set a 1`, `\x`,
 	} {
@@ -199,7 +199,7 @@ func TestHintForSQL(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
 		"SELECT * FROM kv LIMIT 3;", "select name from sqlite_master where type='table';", "delete from t",
-		"INSERT OR REPLACE INTO kv VALUES ('name', 'bob');", "UPDATE kv SET value=1",
+		"INSERT OR REPLACE INTO kv VALUES ('name', 'bob');", "UPDATE kv SET value=1", "SELECT name FROM users WHERE age > 30 ORDER BY age;",
 	} {
 		for stdin, args := range map[string][]string{line: {"t.kv"}, "": {"t.kv", line}} {
 			code, _, errs := invoke(t, stdin, args...)

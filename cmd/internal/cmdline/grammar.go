@@ -190,7 +190,7 @@ func WarnOfFlagValues(s *session.Session, c *cobra.Command, operands []string) {
 // selectingFlags are the flags that choose what a command reads or changes.
 var selectingFlags = []string{
 	"prefix", "suffix", "contains", "regex", "from", "to", "key", "field", "id",
-	"at", "rev", "after", "if-value", "if-rev", "by", "sort",
+	"at", "rev", "after", "if-value", "if-rev", "by", "sort", "author",
 }
 
 // WarnOfRepeatedFlags makes the selecting flags of c warn when a second value replaces the first, because the user may

@@ -66,7 +66,7 @@ list --where: where filter query
 info: status databases tables families namespaces .dbinfo
 check: fsck verify integrity_check
 repair: recover .recover fix
-compact: vacuum defrag compaction bgrewriteaof gc
+compact: vacuum defrag bgrewriteaof gc
 config: settings
 hash: checksum digest
 version: .version
