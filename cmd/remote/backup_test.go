@@ -376,10 +376,12 @@ func TestAwaitDuringRestore(t *testing.T) {
 // If Redis has evicted the keys or the values of a database, a backup fails instead of being empty, also after later writes.
 func TestBackupAfterEviction(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")
-	for _, part := range []string{"keys", "data"} {
+	for _, part := range []string{"keys", "data", "keys-data", "keys-data-gone-log"} {
 		url := "redis://" + server.Addr() + "/" + part
 		mustRunKvsh(t, "set a 1\nset b 2\ndel b\n", url)
-		server.Ask("DEL", "kvsh:{"+part+"}:"+part)
+		for key := range strings.SplitSeq(part, "-") {
+			server.Ask("DEL", "kvsh:{"+part+"}:"+key)
+		}
 		for writes := range 3 {
 			if out, err := runKvsh("", url, "snapshot", "save", t.TempDir()); err == nil || !strings.Contains(out, "evicted") {
 				t.Errorf("without %s, after %d writes, snapshot save = %v: %s", part, writes, err, out)
@@ -389,14 +391,24 @@ func TestBackupAfterEviction(t *testing.T) {
 	}
 }
 
-// Releases up to 0.4.0 left no set of keys in a database whose keys were all deleted. That is not an eviction.
+// A trim that removes the last expired key leaves no set of keys. That is not an eviction.
 func TestEmptiedIsNotEvicted(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")
-	url := "redis://" + server.Addr() + "/notes"
-	mustRunKvsh(t, "set a 1\nset --ttl 1h b 2\ndel a b\n", url)
-	server.Ask("DEL", "kvsh:{notes}:keys")
-	if out := mustRunKvsh(t, "set c 3\nlist\n", "-q", url); strings.TrimSpace(out) != "c" {
-		t.Errorf("list prints %q, want c", out)
+	for _, name := range []string{"current", "earlier"} {
+		url, prefix := "redis://"+server.Addr()+"/"+name, "kvsh:{"+name+"}:"
+		mustRunKvsh(t, "", url, "set", "--ttl", "1h", "a", "1")
+		listed := server.Ask("HGET", prefix+"head", "listed")
+		server.Ask("EVAL", `redis.call('ZADD', KEYS[1], 1, '\0a')`, "1", prefix+"gone") // the hour has passed
+		mustRunKvsh(t, "", url, "compact", "--keep", "0", "-y")
+		if got := server.Ask("EXISTS", prefix+"keys"); got != "0" {
+			t.Fatalf("after the trim, EXISTS keys = %q, want 0", got)
+		}
+		if name == "earlier" { // the trim of a release up to 0.4.0 leaves this field alone
+			server.Ask("HSET", prefix+"head", "listed", listed)
+		}
+		if out := mustRunKvsh(t, "list\nset c 3\nlist\n", "-q", url); strings.TrimSpace(out) != "c" {
+			t.Errorf("%s release: list prints %q, want c", name, out)
+		}
 	}
 }
 

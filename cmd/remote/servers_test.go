@@ -134,7 +134,7 @@ func TestFullServerHint(t *testing.T) {
 // In the URLs of other Redis clients, a number selects a database of the server.
 func TestNumberAsName(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")
-	for name, want := range map[string]bool{"1": true, "0": false, "app1": false} {
+	for name, want := range map[string]bool{"1": true, "0": false, "app1": false, "app/3": false} {
 		out := mustRunKvsh(t, "", "redis://"+server.Addr()+"/"+name, "set", "a", "1")
 		if strings.Contains(out, "Redis database 0") != want {
 			t.Errorf("the first write to %s prints %q", name, out)

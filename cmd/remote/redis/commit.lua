@@ -60,7 +60,7 @@ redis.call('HDEL', head, '') -- changes nothing, but counts as the first write
 permit('ZREM', 'ZADD', 'HSET', 'EXISTS', 'XADD')
 
 -- This commit would start a new set of keys, and a listing or a backup would take that for all of them.
-if lacksKeys(data, keys, gone) then redis.call('HSET', head, 'evicted', 1) end
+if lacksKeys() then redis.call('HSET', head, 'evicted', 1) end
 
 -- As engine.Stamp.Next. The high part is the number of times that the clock was set back, and 42 bits of milliseconds.
 local ahi, alo = tonumber(ARGV[5]), tonumber(ARGV[6])
@@ -112,4 +112,5 @@ if redis.call('EXISTS', gone) == 0 then redis.call('ZADD', gone, '+inf', '') end
 redis.call('XADD', log, string.format('%.0f-0', rev),
   'id', id, 'stamp', stamp, 'author', ARGV[7], 'message', ARGV[8], 'changes', table.concat(changes))
 redis.call('HSET', head, 'rev', string.format('%.0f', rev), 'hi', string.format('%.0f', hi), 'lo', lo)
+redis.call('HSET', head, 'listed', lastChange(head))
 return {1, rev, stamp}

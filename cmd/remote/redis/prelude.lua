@@ -43,9 +43,19 @@ local function tooFewReplicas(acks)
   end
 end
 
--- Reports whether the server has evicted the sorted set of keys: it is missing, although not every key in data is gone.
-local function lacksKeys(data, keys, gone)
+-- Only a commit or a trim changes the sorted set of keys, and each of them also changes this text. If the set exists afterwards,
+-- they save the text in the field listed. Releases up to 0.4.0 do not, and may leave an empty database without the set.
+local function lastChange(head)
+  local h = redis.call('HMGET', head, 'rev', 'trimmed')
+  return (h[1] or '') .. ' ' .. (h[2] or '')
+end
+
+-- Reports whether the server has evicted the set of keys: it is missing, although the last change left it, or not every key
+-- in data is gone.
+local function lacksKeys()
+  local data, keys, gone, _, head = unpack(KEYS)
   if server.pcall('ZCARD', keys) ~= 0 then return false end
+  if redis.call('HGET', head, 'listed') == lastChange(head) then return true end
   local stored, ended = server.pcall('HLEN', data), server.pcall('ZCOUNT', gone, '-inf', '(+inf')
   return not failed(stored) and not failed(ended) and stored > ended
 end

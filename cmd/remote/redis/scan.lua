@@ -2,7 +2,7 @@
 -- the command, its two ends, the limit, and 1 to leave out the values. The last result is how many keys are left.
 local found = redis.call(ARGV[1], KEYS[2], ARGV[2], ARGV[3], 'LIMIT', 0, ARGV[4])
 local evicted = 'part of the database is missing, probably evicted; restore a backup under another name'
-if redis.call('HGET', KEYS[5], 'evicted') or #found == 0 and lacksKeys(unpack(KEYS)) then return server.error_reply(evicted) end
+if redis.call('HGET', KEYS[5], 'evicted') or #found == 0 and lacksKeys() then return server.error_reply(evicted) end
 local keys, versions, size = {}, {}, 0
 for i, key in ipairs(found) do
   local v = redis.call('HGET', KEYS[1], key)

@@ -10,7 +10,8 @@ if tonumber(ARGV[3]) > now + 60000 then return 0 end
 local h = redis.call('HMGET', head, 'rev', 'first')
 local newest, first = tonumber(h[1] or 0), math.max(tonumber(ARGV[1]), tonumber(h[2] or 0))
 if first > newest then return 0 end -- the server has lost transactions meanwhile
-permit('HKEYS', 'HGET', 'HDEL', 'ZRANGEBYSCORE', 'ZADD', 'ZREM', 'HSET')
+if lacksKeys() then return 0 end -- a trim would hide the eviction
+permit('EXISTS', 'HKEYS', 'HGET', 'HDEL', 'ZRANGEBYSCORE', 'ZADD', 'ZREM', 'HSET')
 redis.call('XTRIM', log, 'MAXLEN', string.format('%.0f', newest - first + 1)) -- MINID needs Redis 6.2
 for _, field in ipairs(redis.call('HKEYS', head)) do
   if field:find('^lock:') and tonumber(redis.call('HGET', head, field):match('^%d+')) < now then redis.call('HDEL', head, field) end
@@ -26,4 +27,5 @@ for _, key in ipairs(ended) do
   end
 end
 redis.call('HSET', head, 'first', string.format('%.0f', first), 'trimmed', ARGV[2])
+redis.call('HSET', head, 'listed', redis.call('EXISTS', keys) == 1 and lastChange(head) or '')
 return #ended == 1000 and 1 or 0
