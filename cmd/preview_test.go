@@ -50,6 +50,7 @@ func deletedLines(first, last int) (lines string) {
 
 // A preview shows its first screen and counts the rest, in a dry run and before a question. A pipe gets none.
 func TestLongPreviews(t *testing.T) {
+	t.Setenv("KVSH_AUTHOR", "jo") // for the program of try, as in noVariables
 	db, input := numberedDB(t, 20)
 	allDeleted := deletedLines(1, 6) + "… and 14 more to delete (LINES=1000 kvsh … shows more)\n"
 	selected := deletedLines(1, 6) + "… and 14 more to delete (to see all, run list with the same selection)\n"

@@ -142,7 +142,9 @@ nobody kvsh -q home/a.kv compact
 nobody kvsh -q -y home/a.kv forget secret
 find home ! -group 4000 -perm /070
 `)
-	if want := "2"; out != want {
+	want := "2warning: home/a.kv: its group cannot read the new files, because you are not in that group; " +
+		"join it, then repeat chgrp -R and chmod -R g+rX\n"
+	if out != want {
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }

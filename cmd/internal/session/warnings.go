@@ -195,6 +195,6 @@ func (s *Session) EngineNotice(text string) {
 		s.Tell(notice.Note("to see what was cut off", notice.Run("log", "--uncommitted")))
 	}
 	if path := s.Path(); strings.HasPrefix(text, "created "+path) && dbpath.CheckHasFiles(path) == nil && dbpath.IsInCheckout(path) {
-		s.Note("it is in a Git checkout; git reset and git clean can discard its data, and git clean -x does so despite .gitignore")
+		s.Note("it is in a Git checkout; git reset and git clean can discard its data. Listing it in .gitignore protects it, except from git clean -x")
 	}
 }
