@@ -43,8 +43,9 @@ local function tooFewReplicas(acks)
   end
 end
 
--- Only a commit or a trim changes the sorted set of keys, and each of them also changes this text. If the set exists afterwards,
--- they save the text in the field listed. Releases up to 0.4.0 do not, and may leave an empty database without the set.
+-- Only a commit or a trim changes the sorted set of keys, and this text names the last one. If the set exists when they have
+-- finished, they save the text in the field listed.
+-- Releases up to 0.4.0 do not, and may leave an empty database without the set.
 local function lastChange(head)
   local h = redis.call('HMGET', head, 'rev', 'trimmed')
   return (h[1] or '') .. ' ' .. (h[2] or '')
