@@ -32,6 +32,7 @@ type transfer struct {
 
 	status int // -1 if it was killed
 	output string
+	stderr string // may tell of the recovery from another process's kill
 }
 
 func (tr *transfer) run(db string) {
@@ -43,8 +44,8 @@ func (tr *transfer) run(db string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	c := exec.CommandContext(ctx, "kvsh", args...)
-	var out strings.Builder
-	c.Stdout, c.Stderr = &out, &out
+	var out, errs strings.Builder
+	c.Stdout, c.Stderr = &out, &errs
 	err := c.Start()
 	if err == nil {
 		if tr.killAfter > 0 {
@@ -52,9 +53,9 @@ func (tr *transfer) run(db string) {
 		}
 		err = c.Wait()
 	}
-	tr.status, tr.output = c.ProcessState.ExitCode(), out.String()
+	tr.status, tr.output, tr.stderr = c.ProcessState.ExitCode(), out.String(), errs.String()
 	if err != nil {
-		tr.output += err.Error()
+		tr.stderr += err.Error()
 	}
 }
 
