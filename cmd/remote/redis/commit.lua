@@ -59,7 +59,7 @@ end
 redis.call('HDEL', head, '') -- changes nothing, but counts as the first write
 permit('ZREM', 'ZADD', 'HSET', 'EXISTS', 'XADD')
 
--- This commit would start a new set of keys, and a listing or a backup would take that for all of them.
+-- Record an eviction now. This commit creates a new set of keys, which a listing or a backup would take to be complete.
 if lacksKeys() then redis.call('HSET', head, 'evicted', 1) end
 
 -- As engine.Stamp.Next. The high part is the number of times that the clock was set back, and 42 bits of milliseconds.

@@ -43,16 +43,16 @@ local function tooFewReplicas(acks)
   end
 end
 
--- Only a commit or a trim changes the sorted set of keys, and this text names the last one. If the set exists when they have
--- finished, they save the text in the field listed.
--- Releases up to 0.4.0 do not, and may leave an empty database without the set.
+-- Returns a text that identifies the last commit or trim. Nothing else changes the sorted set of keys. A commit or trim that
+-- leaves the set in place stores this text in the head's field "listed". Releases up to 0.4.0 never update that field, and they
+-- can remove the set of an empty database.
 local function lastChange(head)
   local h = redis.call('HMGET', head, 'rev', 'trimmed')
   return (h[1] or '') .. ' ' .. (h[2] or '')
 end
 
--- Reports whether the server has evicted the set of keys: it is missing, although the last change left it, or not every key
--- in data is gone.
+-- Reports whether the server has evicted the set of keys. A missing set counts as evicted if the last change left it in place,
+-- or if data still holds keys that were not deleted.
 local function lacksKeys()
   local data, keys, gone, _, head = unpack(KEYS)
   if server.pcall('ZCARD', keys) ~= 0 then return false end

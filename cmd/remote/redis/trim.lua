@@ -27,6 +27,6 @@ for _, key in ipairs(ended) do
   end
 end
 redis.call('HSET', head, 'first', string.format('%.0f', first), 'trimmed', ARGV[2])
-local hasMore = #ended == 1000 -- then an earlier release may finish this trim, without changing the head
+local hasMore = #ended == 1000 -- if so, an earlier release could empty the set without changing lastChange
 redis.call('HSET', head, 'listed', not hasMore and redis.call('EXISTS', keys) == 1 and lastChange(head) or '')
 return hasMore and 1 or 0
