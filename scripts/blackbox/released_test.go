@@ -12,13 +12,14 @@ import (
 	"testing"
 )
 
-// The commits of releases 0.1.0 to 0.4.0. Their programs may run beside every later one on the same
+// The commits of releases 0.1.0 to 0.5.0. Their programs may run beside every later one on the same
 // database: an old one in cron, say, and a new one in the shell.
 const (
 	firstRelease  = "e9348aaef1fa7b15c493922bfe67344cb2754466"
 	secondRelease = "d993c138c70970e334a07ad6c1fa12e2eed032e4"
 	thirdRelease  = "332f92e871c83cbeaa6cdadd6fc204f020279740"
 	fourthRelease = "c577a591db97bbd2f4ff1a4081f7aabc76548294"
+	fifthRelease  = "19bd90b220ebf8db5a2ecf2ad11f787eec8bb9d9"
 )
 
 // buildRelease returns the path of the program of a release. It skips the test if that cannot be
@@ -39,18 +40,21 @@ func buildRelease(t *testing.T, commit string) string {
 }
 
 // TestKillBesideReleases repeats the tests in which processes of one database are killed. Here the
-// process ID decides whether a process runs this program or one of the releases.
+// process ID decides whether a process runs this program or one of the releases. Release 0.1.0 only reads and
+// writes: as the changelog says, it must not sync copies that a later release syncs too.
 func TestKillBesideReleases(t *testing.T) {
 	anyVersion := filepath.Join(t.TempDir(), "kvsh")
 	script := fmt.Sprintf(`#!/bin/sh
-case $(($$ / 7 %% 8)) in
-0) exec %s "$@" ;;
+case $(($$ / 7 %% 10)) in
+0) [ "$3" = sync ] || exec %s "$@" ;; # the arguments begin with -d DB
 2) exec %s "$@" ;;
 4) exec %s "$@" ;;
 6) exec %s "$@" ;;
+8) exec %s "$@" ;;
 esac
 exec %s "$@"
-`, buildRelease(t, firstRelease), buildRelease(t, secondRelease), buildRelease(t, thirdRelease), buildRelease(t, fourthRelease), program)
+`, buildRelease(t, firstRelease), buildRelease(t, secondRelease), buildRelease(t, thirdRelease), buildRelease(t, fourthRelease),
+		buildRelease(t, fifthRelease), program)
 	if err := os.WriteFile(anyVersion, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -123,6 +127,9 @@ func TestReleasesInTurn(t *testing.T) {
 	})
 	t.Run("fourth", func(t *testing.T) {
 		takeTurns(t, buildRelease(t, fourthRelease), slices.Concat(turns, pipeTurns, secretTurns, rekeyTurns))
+	})
+	t.Run("fifth", func(t *testing.T) {
+		takeTurns(t, buildRelease(t, fifthRelease), slices.Concat(turns, pipeTurns, secretTurns, rekeyTurns))
 	})
 }
 

@@ -33,6 +33,7 @@ func TestTranscripts(t *testing.T) {
 		"second/lines.txt", "second/databases.txt",
 		"third/lines.txt", "third/databases.txt",
 		"fourth/lines.txt", "fourth/databases.txt",
+		"fifth/lines.txt", "fifth/databases.txt",
 	}
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
