@@ -209,7 +209,8 @@ func (m *comparedImport) preview(plan *importer.Plan) {
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.
 func (m *comparedImport) print(changes func(func(string, history.Difference) error) error, rev engine.Rev) error {
-	write, end := report.FoldedDiffRows(m.s, m.s.Options().WithDefault(format.Pretty))
+	toSeeAll := fmt.Sprintf("diff --json %d %d", rev-1, rev) // repeating the import would show no changes
+	write, end := report.FoldedDiffRows(m.s, m.s.Options().WithDefault(format.Pretty), toSeeAll)
 	err := changes(func(family string, d history.Difference) error {
 		if d.New != nil {
 			d.New.Rev = rev

@@ -2,8 +2,10 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,39 +22,47 @@ const (
 	// minFolded is how many keys must share a change before it is counted instead of being shown for each key.
 	minFolded = 20
 
+	// maxNamedKeys is how many keys are listed below a folded change.
+	maxNamedKeys = 100
+
 	// maxPendingBytes is roughly how many bytes of differences are held back to find the changes that they share.
 	maxPendingBytes = 4 << 20
 )
 
 // A foldingWriter shows people the differences of a diff. A change that many JSON objects share, such as a new column of a
-// table, gets one line at the end:
+// table, gets one line at the end, followed by its keys:
 //
 //	~ 503 keys: added field Founded
+//	      A AAL AAPL ABBV ABNB
 type foldingWriter struct {
-	s *session.Session
-	o format.Options
+	s        *session.Session
+	o        format.Options
+	toSeeAll string // the flag or command that prints the changes without folding them
 
 	pending      []pendingDifference
 	pendingBytes int
-	folded       []string         // the descriptions of the changes that are not shown, in the order of their first key
-	foldedKeys   map[string]int64 // how many keys had each of them
+	folded       []string            // the descriptions of the changes that are not shown, in the order of their first key
+	keyCounts    map[string]int64    // how many keys had each of them
+	keyNames     map[string][]string // the first of those keys, as they are printed
+	renames      map[string]string   // maps the removal of a renamed field to its addition, and the other way round
 }
 
 type pendingDifference struct {
 	history.Difference
 	family  string
-	changes []string // see describeChanges
+	changes []string          // see describeChanges
+	cells   map[string]string // the value of each added or removed field, by the description of that change
 }
 
 func (w *foldingWriter) write(family string, d history.Difference) error {
 	const overhead = 300 // of a difference in memory
 	w.pendingBytes += overhead + len(d.Key)
-	changes := w.describeChanges(d)
+	changes, cells := w.describeChanges(d)
 	for _, text := range changes {
-		w.pendingBytes += len(text)
+		w.pendingBytes += len(text) + len(cells[text])
 	}
 	d = history.Difference{Key: strings.Clone(d.Key), Old: w.hold(d.Old), New: w.hold(d.New)}
-	w.pending = append(w.pending, pendingDifference{d, family, changes})
+	w.pending = append(w.pending, pendingDifference{d, family, changes, cells})
 	if len(w.pending[0].changes) > 0 && w.pendingBytes < maxPendingBytes {
 		return nil
 	}
@@ -70,24 +80,29 @@ func (w *foldingWriter) hold(e *engine.Entry) *engine.Entry {
 
 // describeChanges returns a text for each change of a JSON object, which is the same for all keys that share the change. It
 // returns nil for any other difference.
-func (w *foldingWriter) describeChanges(d history.Difference) (changes []string) {
+func (w *foldingWriter) describeChanges(d history.Difference) (changes []string, cells map[string]string) {
 	if !isObject(d.Old) || !isObject(d.New) || bytes.Equal(d.Old.Value, d.New.Value) {
-		return nil
+		return nil, nil
 	}
+	cells = map[string]string{}
 	view := change.View{Width: w.o.Width}
 	for _, p := range view.Parts(d.Old.Value, d.New.Value) {
 		if p.Name == "" { // the values were compared as a whole
-			return nil
+			return nil, nil
 		}
-		changes = append(changes, describePart(p))
+		text := describePart(p)
+		changes = append(changes, text)
+		if p.Old == nil || p.New == nil {
+			cells[text] = string(p.Old) + string(p.New)
+		}
 	}
 	switch {
 	case len(changes) > 0:
-		return changes
+		return changes, cells
 	case !slices.Equal(memberNames(d.Old.Value), memberNames(d.New.Value)):
-		return []string{"fields reordered"}
+		return []string{"fields reordered"}, nil
 	}
-	return []string{"only reformatted"}
+	return []string{"only reformatted"}, nil
 }
 
 func isObject(e *engine.Entry) bool { return e != nil && field.Parse(e.Value).Kind == field.Object }
@@ -97,6 +112,9 @@ func memberNames(object []byte) (names []string) {
 	return names
 }
 
+// These begin the description of a field that only one side has.
+const addedField, removedField = "added field ", "removed field "
+
 // describePart returns "" for a change within an array, which is never folded, because an index does not name a column.
 func describePart(p change.Part) string {
 	isIndex := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
@@ -104,9 +122,9 @@ func describePart(p change.Part) string {
 	case slices.ContainsFunc(strings.Split(p.Name, ".")[1:], isIndex):
 		return ""
 	case p.Old == nil:
-		return "added field " + p.Name
+		return addedField + p.Name
 	case p.New == nil:
-		return "removed field " + p.Name
+		return removedField + p.Name
 	}
 	plain := func(text string) string { return text }
 	view := change.View{Removed: plain, Added: plain}
@@ -122,19 +140,22 @@ func (w *foldingWriter) flush() error {
 			counts[text]++
 		}
 	}
-	isFolded := func(text string) bool { return text != "" && (counts[text] >= minFolded || w.foldedKeys[text] > 0) }
+	w.findRenames(counts)
+	isFolded := func(text string) bool { return text != "" && (counts[text] >= minFolded || w.keyCounts[text] > 0) }
 	for _, d := range w.pending {
-		hidden := 0
+		hidden := map[string]bool{}
 		for _, text := range d.changes {
 			if isFolded(text) {
-				w.count(text)
-				hidden++
+				w.addKey(text, d.family, d.Key)
+				otherHalf, isRename := w.renames[text]
+				hidden[text] = !isRename || d.cells[text] == d.cells[otherHalf]
 			}
 		}
-		if hidden > 0 && hidden == len(d.changes) && d.Old.Expires.Equal(d.New.Expires) {
+		isAllHidden := len(d.changes) > 0 && !slices.ContainsFunc(d.changes, func(text string) bool { return !hidden[text] })
+		if isAllHidden && d.Old.Expires.Equal(d.New.Expires) {
 			continue
 		}
-		isHidden := func(p change.Part) bool { return hidden > 0 && isFolded(describePart(p)) }
+		isHidden := func(p change.Part) bool { return len(hidden) > 0 && hidden[describePart(p)] }
 		lines := changeLinesWithout(&w.o, d.family, d.Difference, isHidden)
 		if _, err := io.WriteString(w.s.Data, strings.Join(lines, "\n")+"\n"); err != nil {
 			return err
@@ -144,14 +165,48 @@ func (w *foldingWriter) flush() error {
 	return nil
 }
 
-func (w *foldingWriter) count(text string) {
-	if w.foldedKeys == nil {
-		w.foldedKeys = map[string]int64{}
+// findRenames pairs the removed fields that are about to be folded with added fields. As Git does for files, it takes a
+// pair for a rename if more than half of its cells are the same, and prefers the most similar pairs.
+func (w *foldingWriter) findRenames(counts map[string]int) {
+	type rename struct{ removed, added string }
+	sameCells := map[rename]int{}
+	for _, d := range w.pending {
+		for removed, old := range d.cells {
+			isNewlyFolded := counts[removed] >= minFolded && w.keyCounts[removed] == 0
+			if !isNewlyFolded || !strings.HasPrefix(removed, removedField) {
+				continue
+			}
+			for added, cell := range d.cells {
+				if cell == old && strings.HasPrefix(added, addedField) {
+					sameCells[rename{removed, added}]++
+				}
+			}
+		}
 	}
-	if w.foldedKeys[text] == 0 {
+	bySimilarity := func(a, b rename) int {
+		return cmp.Or(sameCells[b]-sameCells[a], cmp.Compare(a.removed, b.removed), cmp.Compare(a.added, b.added))
+	}
+	for _, r := range slices.SortedFunc(maps.Keys(sameCells), bySimilarity) {
+		isPaired := w.renames[r.removed] != "" || w.renames[r.added] != ""
+		if !isPaired && 2*sameCells[r] > counts[r.removed] {
+			w.renames[r.removed], w.renames[r.added] = r.added, r.removed
+		}
+	}
+}
+
+// addKey records that a key has the folded change that text describes.
+func (w *foldingWriter) addKey(text, family, key string) {
+	if w.keyCounts[text] == 0 {
 		w.folded = append(w.folded, text)
 	}
-	w.foldedKeys[text]++
+	w.keyCounts[text]++
+	if w.keyCounts[text] <= maxNamedKeys {
+		name := format.Word([]byte(key))
+		if family != "" {
+			name = format.Safe(family) + "/" + name
+		}
+		w.keyNames[text] = append(w.keyNames[text], name)
+	}
 }
 
 func (w *foldingWriter) end() error {
@@ -159,11 +214,27 @@ func (w *foldingWriter) end() error {
 		return err
 	}
 	for _, text := range w.folded {
-		line := "~ " + format.HumanPlural(w.foldedKeys[text], "key") + ": " + text
-		if _, err := fmt.Fprintln(w.s.Data, strings.Join(format.Wrap(line, w.o.Width), "\n")); err != nil {
-			return err
+		heading := "~ " + format.HumanPlural(w.keyCounts[text], "key") + ": " + text
+		for _, line := range append([]string{heading}, w.listKeys(text)...) {
+			if _, err := fmt.Fprintln(w.s.Data, strings.Join(format.Wrap(line, w.o.Width), "\n")); err != nil {
+				return err
+			}
 		}
 	}
-	w.s.Tell(notice.Tip("--json lists the changes of every key"))
+	w.s.Tell(notice.Tip(w.toSeeAll + " lists the changes of every key"))
 	return nil
+}
+
+// listKeys returns the lines that name the first keys of a folded change.
+func (w *foldingWriter) listKeys(text string) []string {
+	const mailWidth = 78 // as RFC 5322 recommends
+	names := w.keyNames[text]
+	list := keyLines{width: cmp.Or(w.o.Width, mailWidth), lines: []string{continuation + names[0]}}
+	for _, name := range names[1:] {
+		list.add(" " + name)
+	}
+	if more := w.keyCounts[text] - maxNamedKeys; more > 0 {
+		return append(list.lines, continuation+"… "+format.HumanCount(more)+" more: "+w.toSeeAll+" shows all")
+	}
+	return list.lines
 }
