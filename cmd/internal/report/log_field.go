@@ -35,8 +35,9 @@ func CompareField(before, after []byte, path string) (old, current field.Value, 
 // writeFieldChanges is writeChanges for --field.
 func (w *CommitWriter) writeFieldChanges(ctx context.Context, r *repair.Record, headingMatches bool) error {
 	selected := 0
-	err := w.eachFieldChange(ctx, r, headingMatches, func(e *engine.Write, d history.Difference) error {
+	err := w.eachFieldChange(ctx, r, headingMatches, func(e *engine.Write, before, after field.Value) error {
 		selected++
+		d := history.Difference{Key: e.Key, Old: entryOfField(before), New: entryOfField(after)}
 		if w.rows != nil {
 			var old any
 			if d.Old != nil {
@@ -46,6 +47,10 @@ func (w *CommitWriter) writeFieldChanges(ctx context.Context, r *repair.Record, 
 		}
 		if selected == 1 {
 			w.writeHeading(r)
+		}
+		hasBothSides := d.Old != nil && d.New != nil
+		if hasBothSides && before.Kind != after.Kind { // only within JSON do 5 and "5" look different
+			d.Old, d.New = entryWithField(w.request.Field, before), entryWithField(w.request.Field, after)
 		}
 		if selected <= w.maxChanges {
 			fmt.Fprintln(w.s.Data, ChangeText(&w.output, e.Family, d))
@@ -69,10 +74,10 @@ func (w *CommitWriter) writeFieldChanges(ctx context.Context, r *repair.Record, 
 	return w.countShown()
 }
 
-// eachFieldChange calls f with each selected write of a transaction that changed the field. The write and the difference
-// have only that field, and a missing field counts as deleted.
+// eachFieldChange calls f with each selected write of a transaction that changed the field, and with the field's two values.
+// The write has only that field, and a missing field counts as deleted.
 func (w *CommitWriter) eachFieldChange(
-	ctx context.Context, r *repair.Record, headingMatches bool, f func(*engine.Write, history.Difference) error,
+	ctx context.Context, r *repair.Record, headingMatches bool, f func(e *engine.Write, before, after field.Value) error,
 ) error {
 	store, err := w.s.Open(session.ToRead)
 	if err != nil {
@@ -96,7 +101,7 @@ func (w *CommitWriter) eachFieldChange(
 				return ctx.Err()
 			}
 			e.Value, e.Delete = current.Text(), current.Kind == field.Missing
-			return f(&e, history.Difference{Key: e.Key, Old: entryOfField(old), New: entryOfField(current)})
+			return f(&e, old, current)
 		}
 		for _, e := range r.Writes {
 			if err := compare(e); err != nil {
@@ -115,4 +120,9 @@ func entryOfField(v field.Value) *engine.Entry {
 		return nil
 	}
 	return &engine.Entry{Value: v.Text()}
+}
+
+// entryWithField returns a JSON object that has only the given field.
+func entryWithField(name string, v field.Value) *engine.Entry {
+	return &engine.Entry{Value: fmt.Appendf(nil, "{%s:%s}", field.Quote(name), v.Raw)}
 }
