@@ -64,6 +64,17 @@ func (m *jsonReader) emptyLists(members []member, path []string) (paths [][]stri
 	return paths
 }
 
+// emptyArray matches an empty array under any name and at any depth.
+var emptyArray = lazyRegexp(`:\s*\[\s*\]`)
+
+// mayWrapEmptyList reports whether the current object may be a page of a feed that has no records. A key taken from such an
+// object would replace the records with their wrapper. Until the user has chosen a key, several objects count as records.
+func (m *jsonReader) mayWrapEmptyList(isOnly bool) bool {
+	isTopLevel := !m.isNested && !m.isArray
+	mayBePage := isOnly || isTopLevel && m.Key != ""
+	return m.IsFeed && mayBePage && emptyArray().Match(m.object)
+}
+
 // simplePath matches a path that neither jq nor the shell needs quoted.
 var simplePath = lazyRegexp(`^(?:\.[A-Za-z_]\w*)+$`)
 

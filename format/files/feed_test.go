@@ -29,3 +29,21 @@ func TestEmptyFeedIsNoError(t *testing.T) {
 		}
 	}
 }
+
+// A key from the wrapper would replace all records with the wrapper itself.
+func TestNoKeyFromEmptyWrapper(t *testing.T) {
+	for _, test := range []struct{ key, file, want string }{
+		{"id", `{"page":{"id":"p1"},"incidents":[]}`, "jq .incidents %s"},
+		{"id", `{"request_id":"r1","data":{"items":[ ]}}`, "jq .data.items %s"},
+		{"id", `{"request_id":"r1","messages":[]}`, ""},
+		{"id", `{"page":{"id":"p1"},"items":[{"id":1}]} {"page":{"id":"p2"},"items":[]}`, ""},
+		{"", `{"id":"p1","incidents":[]}`, ""},
+		{"id", `[{"order_id":1,"tags":[]}]`, "--key order_id"},
+		{"", `{"id":1,"tags":[]} {"id":2,"tags":[]}`, "--key id"},
+	} {
+		_, err := imported(t, strings.NewReader(test.file), ImportOptions{Key: test.key, IsFeed: true})
+		if got := ways(err); err == nil || got != test.want {
+			t.Errorf("import of %s = %v with %q, want %q", test.file, err, got, test.want)
+		}
+	}
+}

@@ -202,6 +202,8 @@ func (m *jsonReader) handleIncomplete(r Record, isOnly bool) error {
 		return m.missingField("value", isOnly)
 	case !isOnly || r.Value != nil || len(names) == 0:
 		return m.missingField("key", isOnly)
+	case m.hasID() && m.mayWrapEmptyList(isOnly):
+		return m.missingField("key", isOnly)
 	case len(lists) == 1 && len(lists[0].path) == 1, m.hasID():
 		return m.missingField("key", isOnly).suggest(Suggestion{Text: "if each field is a key", Convert: entriesOfObject})
 	}
@@ -514,6 +516,9 @@ func (m *jsonReader) missingField(want string, isOnly bool) *InputError {
 			e.suggest(m.fieldSuggestions(m.members, want)...)
 		}
 		return e
+	}
+	if want != m.Value && m.mayWrapEmptyList(isOnly) {
+		return m.noFieldError(names, want, nil)
 	}
 	return m.noFieldError(names, want, m.fieldSuggestions(m.members, want))
 }
