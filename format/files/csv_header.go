@@ -286,10 +286,12 @@ func (t *csvReader) guessHeader(rows []leadingRow, maxFilled int) error {
 	switch {
 	case isRecord && hasTwoColumns && !t.selectsFields():
 		var cells []string
-		if len(rows) > 1 && at == rows[0].at {
+		if first < len(rows)-1 {
 			cells = t.columnWordsAt(at)
 		}
-		if isPairHeader(cells) {
+		if first > 0 {
+			t.lineBelowTitle = t.lineNumber() + int64(bytes.Count(t.window()[:at], lineFeed))
+		} else if isPairHeader(cells) {
 			t.headerIsGuess = true
 			return t.readHeader(at)
 		}

@@ -40,6 +40,17 @@ func TestReading(t *testing.T) {
 			"read as CSV: comma, header in line 1 (Norway, NO, Oslo), Excel quotes, key = row number",
 		},
 		{
+			ImportOptions{},
+			"People\t\nname\temail\nann\ta@b.org\n", `People= name=email ann=a@b.org`,
+			"read as TSV: tab, no header, line 2 stored although it may be a header below a title (see --header), Excel quotes (doubtful)",
+		},
+		{
+			ImportOptions{},
+			"Leute\t\n\t\nPerson\tOrt\nann\tBonn\n", `Leute= Person=Ort ann=Bonn`,
+			"read as TSV: tab, no header, line 3 stored although it may be a header below a title (see --header), Excel quotes, " +
+				"more records after a blank line (line 3) (doubtful)",
+		},
+		{
 			ImportOptions{Number: true, Secret: true},
 			"root;hunter\nann;swordfish\n", `000000001={"root":"ann","hunter":"swordfish"}`,
 			"read as CSV: semicolon, header in line 1, Excel quotes, key = row number",
