@@ -113,7 +113,7 @@ func askHidden(ctx context.Context, s *session.Session, key, ifEmpty string) ([]
 		return nil, err
 	}
 	defer editor.Close()
-	value, err := editor.Ask(ctx, "value of "+quote.Word(key)+" (not shown): ")
+	value, err := s.Ask(ctx, editor, "value of "+quote.Word(key)+" (not shown): ")
 	switch {
 	case errors.Is(err, repl.ErrInterrupt):
 		if s.Origin != session.FromShell && s.Signals != nil {

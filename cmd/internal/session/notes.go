@@ -47,9 +47,6 @@ func (s *Session) Confirm(what string) error {
 	if s.AskUser == nil {
 		return exit.Refusedf("needs -y to %s", what).WithHint("--dry-run shows what would happen")
 	}
-	if err := s.FlushOutput(); err != nil { // show pending output before the question
-		return err
-	}
 	answer, err := s.AskUser(format.Safe(what) + "? [y/N] ")
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, repl.ErrInterrupt) {
 		return err

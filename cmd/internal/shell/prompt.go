@@ -43,7 +43,7 @@ func (r *Runner) Shell(ctx context.Context, s *session.Session) error {
 	}
 	defer editor.Close()
 	if s.OutTerminal {
-		s.AskUser = func(question string) (string, error) { return editor.Ask(ctx, question) }
+		s.AskUser = func(question string) (string, error) { return s.Ask(ctx, editor, question) }
 	}
 	s.Note(`type "help" for commands, Ctrl-D to exit`)
 	starting, stop := signal.NotifyContext(ctx, os.Interrupt)

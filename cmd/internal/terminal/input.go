@@ -3,16 +3,30 @@ package terminal
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 
 	"kvsh/repl"
 )
 
+// Ask reads the answer to a question with an editor, once the user has left the pager. Every question and hidden prompt goes
+// through Ask, so that the keyboard has only one reader.
+func (t *Terminal) Ask(ctx context.Context, editor repl.Editor, question string) (string, error) {
+	err := t.FlushOutput()
+	if err == nil && t.pager != nil {
+		err = t.pager.ctx.Err() // Ctrl-C in the pager cancels the command
+	}
+	if err != nil {
+		return "", err
+	}
+	return editor.Ask(ctx, question)
+}
+
 // askOnStderr prints a question on stderr and reads the answer from stdin. Ctrl-C also cancels the command.
 func (t *Terminal) askOnStderr(question string) (string, error) {
 	t.WatchSignals()
-	answer, err := repl.NewPlainEditor(t.In, t.Notes).Ask(t.Running, question)
+	answer, err := t.Ask(t.Running, repl.NewPlainEditor(t.In, t.Notes), question)
 	if err != nil && err != io.EOF {
 		fmt.Fprintln(t.Notes) // the cursor is still after the question
 	}

@@ -16,9 +16,25 @@ func (t *Terminal) dataOut() io.Writer {
 	return t.Out
 }
 
-// FlushOutput flushes Data and, unless the pager has already started, sends the rest of the command's output straight
-// to the terminal. Commands call it before they ask a question or wait, as watch does.
+// FlushOutput shows all pending output and frees the keyboard: if the user's pager is running, FlushOutput waits until the
+// user has left it. The rest of the command's output goes straight to the terminal.
+//
+// Ask calls it before every question, and package child before every program. A command calls it only before it waits, as
+// watch does.
 func (t *Terminal) FlushOutput() error {
+	err := t.flushData()
+	p := t.pager
+	if p == nil || p.program == nil || p.isPipe {
+		return err
+	}
+	err = p.end(err)
+	p.program, p.dest = nil, p.terminal
+	t.Data.Reset(p) // clears the error of a pager that was left early
+	return err
+}
+
+// flushData flushes Data. A pager that is running keeps running, but one that has not started will not start.
+func (t *Terminal) flushData() error {
 	err := t.Data.Flush()
 	if t.pager != nil {
 		err = errors.Join(err, t.pager.release())
@@ -26,7 +42,7 @@ func (t *Terminal) FlushOutput() error {
 	return err
 }
 
-// StopPaging keeps the pager of the prompt from starting. Commands whose output has no end call it before they write.
+// StopPaging is FlushOutput for commands that are about to write something that must not be paged, such as endless output.
 func (t *Terminal) StopPaging() {
 	_ = t.FlushOutput() // the next write of data returns the error
 }
@@ -40,7 +56,7 @@ func (w dataWriter) Write(b []byte) (int, error) { return w.Progress.Write(w.Out
 type notesWriter struct{ *Terminal }
 
 func (w notesWriter) Write(b []byte) (int, error) {
-	_ = w.FlushOutput() // the next write of data returns the error
+	_ = w.flushData() // the next write of data returns the error
 	if w.pager != nil && w.pager.program != nil {
 		return w.pager.notes.Write(b) // the pager controls the terminal
 	}
@@ -48,20 +64,24 @@ func (w notesWriter) Write(b []byte) (int, error) {
 }
 
 // WrapLines wraps a message at word boundaries, since the terminal would wrap it in the middle of words. Indented lines
-// are commands, and are left intact so that they can be copied.
+// are commands, and are left intact so that they can be copied. Colors do not affect where a line breaks.
 func (s *Streams) WrapLines(text string) string {
 	if !s.ErrTerminal || !s.OutTerminal || s.Width == nil {
 		return text
 	}
 	var b strings.Builder
 	for line := range strings.Lines(text) {
-		for width := s.Width(); line[0] != ' ' && format.Width(strings.TrimSuffix(line, "\n")) > width; {
-			end := strings.LastIndexByte(format.Cut(line, width+1), ' ')
+		visible := visibleText(line)
+		for width := s.Width(); !strings.HasPrefix(visible, " ") && format.Width(visible) > width; {
+			end := strings.LastIndexByte(format.Cut(visible, width+1), ' ')
 			if end < width/2 {
 				break // a long word has no good place to break
 			}
-			b.WriteString(line[:end] + "\n")
-			line = line[end+1:]
+			// Color codes contain no spaces, so line has the same number of words before the break.
+			count := strings.Count(visible[:end], " ") + 1
+			words := strings.SplitN(line, " ", count+1)
+			b.WriteString(strings.Join(words[:count], " ") + "\n")
+			line, visible = words[count], visible[end+1:]
 		}
 		b.WriteString(line)
 	}
@@ -83,10 +103,19 @@ func Paint(o *format.Options, color, text string) string {
 	return color + text + "\x1b[0m"
 }
 
+// visibleText returns a line without its color codes and its final newline.
+func visibleText(line string) string {
+	parts := strings.Split(strings.TrimSuffix(line, "\n"), "\x1b[")
+	for i := 1; i < len(parts); i++ {
+		parts[i] = strings.TrimPrefix(strings.TrimLeft(parts[i], "0123456789;"), "m")
+	}
+	return strings.Join(parts, "")
+}
+
 // Unbuffered is a writer of results that flushes after every write.
 type Unbuffered struct{ *Terminal }
 
 func (u Unbuffered) Write(b []byte) (int, error) {
 	n, err := u.Data.Write(b)
-	return n, errors.Join(err, u.FlushOutput())
+	return n, errors.Join(err, u.flushData())
 }

@@ -9,10 +9,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/proc"
+	"kvsh/format"
 )
 
 // A Filter is a shell command that receives the results of a command.
@@ -32,7 +34,7 @@ func (t *Terminal) Through(ctx context.Context, f Filter, run func() error) erro
 	t.pager = p
 	t.Data.Reset(p)
 	err := run()
-	err = cmp.Or(err, t.FlushOutput())
+	err = cmp.Or(err, t.flushData())
 	if p.isPipe && p.program == nil && completed(err) {
 		err = cmp.Or(p.start(), err) // empty output is a result too
 	}
@@ -41,11 +43,19 @@ func (t *Terminal) Through(ctx context.Context, f Filter, run func() error) erro
 	return p.end(err)
 }
 
+// OutlastPager lets the running command continue if the user leaves the pager. The output that the pager would have shown is
+// discarded. A pipe that is closed still ends the command.
+func (t *Terminal) OutlastPager() {
+	if t.pager != nil && !t.pager.isPipe {
+		t.pager.mayBeLeft = true
+	}
+}
+
 // completed reports whether a command that returned err ran to completion, even if its answer was negative.
 func completed(err error) bool { return err == nil || errors.Is(err, exit.ErrNo) }
 
 // A pager feeds a command's output to a program: either the right-hand side of a pipe, or the user's pager. A piped
-// program starts on the first output. The user's pager starts only when the output may no longer fit on the screen.
+// program starts on the first output. The user's pager starts only when the output no longer fits on the screen.
 type pager struct {
 	Streams
 	ctx      context.Context // the command's context
@@ -53,6 +63,8 @@ type pager struct {
 	isPipe   bool            // the program follows a | on the command line
 	prepare  func(*exec.Cmd) // called before the program starts
 	terminal io.Writer       // where output goes if the program is not started
+
+	mayBeLeft bool // writes succeed after the program has exited
 
 	dest     io.Writer     // the program or the terminal; nil until decided
 	program  *exec.Cmd     // nil: not started
@@ -120,7 +132,7 @@ func (p *pager) start() error {
 // screen.
 func (p *pager) Write(b []byte) (int, error) {
 	if p.dest != nil {
-		return p.dest.Write(b)
+		return p.forward(b)
 	}
 	p.buffered = append(p.buffered, b...)
 	if !p.isPipe && p.fitsScreen() {
@@ -129,13 +141,26 @@ func (p *pager) Write(b []byte) (int, error) {
 	if err := p.start(); err != nil {
 		return 0, err
 	}
-	_, err := p.dest.Write(p.buffered)
+	_, err := p.forward(p.buffered)
 	return len(b), err
 }
 
+func (p *pager) forward(b []byte) (int, error) {
+	n, err := p.dest.Write(b)
+	if p.mayBeLeft && errors.Is(err, syscall.EPIPE) {
+		return len(b), nil
+	}
+	return n, err
+}
+
+// fitsScreen reports whether the buffered output leaves a row for the prompt.
 func (p *pager) fitsScreen() bool {
-	maxRows := bytes.Count(p.buffered, []byte{'\n'}) + len(p.buffered)/max(p.Width(), 1)
-	return maxRows < p.Height()
+	rows, width := 0, max(p.Width(), 1)
+	for line := range strings.Lines(string(p.buffered)) {
+		columns := max(format.Width(visibleText(line)), 1)
+		rows += (columns + width - 1) / width
+	}
+	return rows < p.Height()
 }
 
 // release sends buffered and future output to the terminal, unless it is already destined for a program.
