@@ -180,3 +180,30 @@ func TestStreamsOfPreviews(t *testing.T) {
 		}
 	}
 }
+
+// No view of a change that encrypts a value, or reverts that, shows people the plain text. history and output for programs do.
+func TestEncryptedValueIsHidden(t *testing.T) {
+	dir := t.TempDir()
+	term := shellIn(t, dir, "t.kv", "PAGER=cat")
+	if err := os.WriteFile(filepath.Join(dir, "a.env"), []byte("a=hunter2\nb=hunter2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	term.Finish("import a.env; import --secret a.env\r")
+	term.WaitLine("t.kv> |")
+	for _, c := range []struct{ line, want string }{
+		{"log 2", "set a (hidden) -> (secret)"},
+		{"diff 1", "~ a (hidden) -> (secret)"},
+		{"diff 1 --json", `"old":"hunter2"`},
+		{"undo", "~ a (secret) -> (hidden)"},
+		{"redo", "~ a (hidden) -> (secret)"},
+		{`del a; set a '{"b":1}'; history a`, "~ a hunter2 -> (secret)"},
+	} {
+		start := len(term.Output())
+		term.Finish(c.line + "\r")
+		term.WaitLine("t.kv> |")
+		got := term.Output()[start:]
+		if !strings.Contains(got, c.want) || strings.Contains(got, "hunter2") != strings.Contains(c.want, "hunter2") {
+			t.Errorf("%s shows %q, want %q and no other plain text", c.line, got, c.want)
+		}
+	}
+}

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/terminal"
+	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/format"
 	"kvsh/format/change"
+	"kvsh/format/secret"
 )
 
 // ChangeLines returns the lines in which every command shows people the change of one key:
@@ -27,6 +29,25 @@ func ChangeLines(o *format.Options, family string, d history.Difference) []strin
 
 // changeLinesWithout is ChangeLines without the fields for which isHidden is true.
 func changeLinesWithout(o *format.Options, family string, d history.Difference, isHidden func(change.Part) bool) []string {
+	return layOutChange(o, family, withoutPlainText(d), isHidden)
+}
+
+// withoutPlainText hides the plain side of a change that encrypts a value or reverts that, because it is often the text of the
+// secret.
+func withoutPlainText(d history.Difference) history.Difference {
+	if d.Old == nil || d.New == nil || secret.Is(d.Old.Value) == secret.Is(d.New.Value) {
+		return d
+	}
+	hidden := []byte("(hidden)")
+	if secret.Is(d.New.Value) {
+		d.Old = &engine.Entry{Value: hidden, Expires: d.Old.Expires}
+	} else {
+		d.New = &engine.Entry{Value: hidden, Expires: d.New.Expires}
+	}
+	return d
+}
+
+func layOutChange(o *format.Options, family string, d history.Difference, isHidden func(change.Part) bool) []string {
 	view := change.View{
 		Width:   o.Width,
 		Removed: func(text string) string { return terminal.Paint(o, terminal.Red, text) },
@@ -128,6 +149,11 @@ func (k *keyLines) addValue(value []byte, note string) {
 // ChangeText returns ChangeLines as one text without a final newline.
 func ChangeText(o *format.Options, family string, d history.Difference) string {
 	return strings.Join(ChangeLines(o, family, d), "\n")
+}
+
+// VersionText is ChangeText for the history of a key, which shows every value that is stored as plain text.
+func VersionText(o *format.Options, d history.Difference) string {
+	return strings.Join(layOutChange(o, "", d, func(change.Part) bool { return false }), "\n")
 }
 
 func expiryPart(before, after time.Time) change.Part {

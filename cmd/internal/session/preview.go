@@ -14,7 +14,6 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/format"
-	"kvsh/format/secret"
 )
 
 // ChangeLines lays out the change of one key for people. Package cmd sets it, because package report is above this one.
@@ -79,7 +78,7 @@ func (p *Preview) Add(family string, d history.Difference) {
 	if p.room == 0 {
 		return
 	}
-	lines := ChangeLines(&p.options, family, withoutPlainText(d))
+	lines := ChangeLines(&p.options, family, d)
 	if len(lines) > p.room {
 		if len(p.lines) > 0 {
 			p.room = 0
@@ -91,14 +90,6 @@ func (p *Preview) Add(family string, d history.Difference) {
 	countChange(&p.shown, d)
 	p.lines = append(p.lines, lines...)
 	p.room -= len(lines)
-}
-
-// withoutPlainText hides the old value of a key that becomes a secret, because it is often the same text.
-func withoutPlainText(d history.Difference) history.Difference {
-	if d.Old != nil && d.New != nil && secret.Is(d.New.Value) && !secret.Is(d.Old.Value) {
-		d.Old = &engine.Entry{Value: []byte("(hidden)"), Expires: d.Old.Expires}
-	}
-	return d
 }
 
 func countChange(counts *engine.LoadResult, d history.Difference) {
@@ -126,6 +117,9 @@ func (p *Preview) Stop(err error) {
 func (p *Preview) Show() {
 	if p == nil {
 		return
+	}
+	if !p.s.Settings.DryRun {
+		p.s.StopPaging() // the changes must be on the screen when the question is asked
 	}
 	for _, line := range p.lines {
 		if p.onStderr {
