@@ -56,6 +56,8 @@ func TestDotCommands(t *testing.T) {
 		{".mode", "auto\n", ""},
 		{".pager", "", "kvsh: unknown command \".pager\"\n  .pager\n  ^\nhint: did you mean \".set pager\"?\n"},
 		{".dump", "", "kvsh: unknown command \".dump\"\n  .dump\n  ^\nhint: did you mean:\n      export\n"},
+		{".import a.csv people", "", "kvsh: unknown command \".import\"\n  .import a.csv people\n  ^\nhint: did you mean \"import\"?\n"},
+		{".log", "", "kvsh: unknown command \".log\"\n  .log\n  ^\nhint: did you mean \"log\"?\n"},
 		{".open", "", "kvsh: .open: DB is missing\nhint: usage: .open DB\n"},
 		{".quit now", "", "kvsh: .quit: unexpected argument \"now\"\n  .quit now\n        ^\nhint: usage: .quit\n"},
 		{".set cf drafts; set a 2; .set cf; .set cf ''; get a", "drafts\n1\n", ""},

@@ -90,6 +90,24 @@ func TestShellPagerIsLeft(t *testing.T) {
 	do(t, term, "count", "31")
 }
 
+// A script runs to its end if the user leaves the pager. A closed pipe stops it, with a warning.
+func TestShellScriptOutlastsPager(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"big":    strings.Repeat("0123456789abcdef\n", 60_000), // more than a pipe holds
+		"script": "get big\nincr runs\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	term := shellIn(t, dir, "t.kv", "PAGER=head -n 1")
+	do(t, term, "set big --file big", "OK rev 1")
+	do(t, term, ".read script; get --default 0 runs", "1")
+	do(t, term, ".read script | head -n 1", `warning: "script" stopped early, because the program after | has exited`)
+	do(t, term, "get runs", "1")
+}
+
 // The less of BusyBox may reject flags, so the default pager gets its options in LESS, before the user's own.
 func TestShellRunsLessWithoutFlags(t *testing.T) {
 	bin := t.TempDir()

@@ -81,10 +81,15 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 		e.Word = word
 		return e
 	}
-	if d.run == nil {
-		return read(args[0])
+	if d.run != nil {
+		return d.run(ctx, s, args)
 	}
-	return d.run(ctx, s, args)
+	s.OutlastPager()
+	err := read(args[0])
+	if s.Redirected && exit.Status(err) == exit.ClosedPipe {
+		s.Warn(quote.Word(args[0]) + " stopped early, because the program after | has exited")
+	}
+	return err
 }
 
 // unknownDot returns the error about a dot-command that does not exist. Many dot-commands of sqlite3 are settings or
@@ -92,14 +97,16 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 func unknownDot(s *session.Session, line []string) error {
 	name := line[0]
 	e := &exit.Error{Code: exit.Usage, Msg: "unknown command " + quote.Word(name), Hint: notice.Hint(`".help" lists the dot commands`), Word: name}
-	setting, respelling := strings.TrimPrefix(name, "."), cmdline.SuggestRespelling(s, line)
+	bare, respelling := strings.TrimPrefix(name, "."), cmdline.SuggestRespelling(s, line)
 	switch {
 	case !respelling.IsZero():
 		e.Hint = respelling
-	case session.FindShellSetting(setting) != nil:
-		e.Hint.Text = fmt.Sprintf("did you mean %q?", ".set "+setting)
+	case session.FindShellSetting(bare) != nil:
+		e.Hint.Text = fmt.Sprintf("did you mean %q?", ".set "+bare)
 	case cmdline.Synonym(name) != "":
 		e.Hint.Text = fmt.Sprintf("did you mean %q?", cmdline.Synonym(name))
+	case cmdline.IsCommand(bare):
+		e.Hint.Text = fmt.Sprintf("did you mean %q?", bare)
 	}
 	return e
 }
