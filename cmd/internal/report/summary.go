@@ -101,7 +101,11 @@ func (t *Summary) Add(pattern, name string, f *field.Summary) {
 	case n.N > 0 && n.N >= f.Times.N:
 		numbers = [...]string{n.Smallest(), n.Median(), n.Average(), n.Largest(), n.Sum.String()}
 	case f.Times.N > 0:
-		numbers = [...]string{timeText(f.Times.Min), timeText(f.Times.Quantile(0.5)), "", timeText(f.Times.Max), ""}
+		text := timeText
+		if t.s.ForPeople() && isMidnight(f.Times.Min) && isMidnight(f.Times.Max) {
+			text = dateText
+		}
+		numbers = [...]string{text(f.Times.Min), text(f.Times.Quantile(0.5)), "", text(f.Times.Max), ""}
 	}
 	cells := []any{textCell(name), textCell(f.Type()), t.numberCell(fmt.Sprint(f.Filled)), textCell(formatDistinctCount(distinct, exact))}
 	if !t.s.ForPeople() {
@@ -137,6 +141,13 @@ func textCell(text string) field.Value { return field.Value{Kind: field.Text, Ra
 
 func timeText(ms float64) string { return string(format.AppendTime(nil, time.UnixMilli(int64(ms)))) }
 
+func dateText(ms float64) string { return time.UnixMilli(int64(ms)).Format(time.DateOnly) }
+
+// isMidnight reports whether a time is the start of a local day, which is how a date without a time is read.
+func isMidnight(ms float64) bool {
+	return time.UnixMilli(int64(ms)).Format("15:04:05.000") == "00:00:00.000"
+}
+
 // formatDistinctCount returns the number of different values for people. A ~ marks an estimate.
 func formatDistinctCount(n int64, exact bool) string {
 	if exact {
@@ -159,7 +170,7 @@ func describeDistribution(f *field.Summary) string {
 		}
 		low, high := format.HumanNumber(n.Smallest()), format.HumanNumber(n.Largest())
 		if n == &f.Times {
-			low, high = time.UnixMilli(int64(n.Min)).Format(time.DateOnly), time.UnixMilli(int64(n.Max)).Format(time.DateOnly)
+			low, high = dateText(n.Min), dateText(n.Max)
 		}
 		return low + " " + Bars(" ▁▂▃▄▅▆▇█", n.Spread(n.BulkEnd(), 10)) + " " + high
 	}
