@@ -1,9 +1,11 @@
 package cmd
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -11,6 +13,7 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/format"
 	"kvsh/format/field"
 	"kvsh/format/secret"
 
@@ -107,6 +110,46 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 		}
 		return field.Quote(string(text)), nil
 	})
+}
+
+// append returns the value of old with text as a new last line, or as a new last element of the array in the field. A field
+// that is missing or null counts as an empty array.
+func (f fieldFlag) append(old engine.Entry, exists bool, text []byte, isJSON bool) ([]byte, error) {
+	if f == "" {
+		return appendLine(old.Value, text)
+	}
+	return f.put(old, exists, func(array field.Value) ([]byte, error) {
+		if array.Kind == field.Missing || array.Kind == field.Null {
+			array = field.Parse([]byte("[]"))
+		}
+		if array.Kind != field.List {
+			return nil, exit.Usagef("field %s is %s, not an array", quote.Word(string(f)), array.Kind.Describe())
+		}
+		length := len(slices.Collect(array.Elements()))
+		return fieldFlag(strconv.Itoa(length)).set(engine.Entry{Value: array.Raw}, true, text, isJSON)
+	})
+}
+
+// appendLine returns value with one more line. A JSON record may grow into JSON Lines, but any other text would ruin it.
+func appendLine(value, line []byte) ([]byte, error) {
+	switch {
+	case secret.Is(value):
+		return nil, secret.ErrSecret
+	case kindOfValue(value) == field.Object && !format.IsJSON(line):
+		return nil, exit.Usagef("the value is a JSON object, and a line of text would make it invalid").
+			WithHint("add -F FIELD to append to an array in the object")
+	case kindOfValue(value) == field.List && !format.IsJSON(line):
+		return nil, exit.Usagef("the value is a JSON array, and a line of text would make it invalid").
+			WithHint(`to add an element, use edit KEY -- jq -c '. + ["TEXT"]'`)
+	case len(value) == 0, bytes.HasSuffix(value, []byte("\n")):
+		return slices.Concat(value, line), nil
+	}
+	return slices.Concat(value, []byte("\n"), line), nil
+}
+
+// kindOfValue returns the JSON type of a whole value. Like --field, it ignores a byte order mark.
+func kindOfValue(value []byte) field.Kind {
+	return field.Parse(bytes.TrimPrefix(value, []byte("\ufeff"))).Kind
 }
 
 // errNotJSON says where and why text is not JSON.

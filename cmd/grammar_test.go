@@ -63,7 +63,7 @@ func TestFlagsGoAnywhere(t *testing.T) {
 // Whatever a VALUE looks like, it is stored, with or without flags around it.
 func TestValueIsLiteral(t *testing.T) {
 	s, out, errs := testSession(t)
-	for _, value := range []string{"-1", "-", "--", "-i", "--ttl", "--ttl=5m", "--old", "-q", "-qy", "--help", "-march=native", "--nothing", ""} {
+	for _, value := range []string{"-1", "-", "--", "-i", "--ttl", "--ttl=5m", "--old", "-q", "-qy", "--help", "-march=native", "--nothing", "", "--append"} {
 		spellsFlag := slices.Contains([]string{"--ttl", "--ttl=5m", "-q", "-qy", "--help"}, value)
 		for _, line := range [][]string{
 			{"set", "k", value},
@@ -83,7 +83,7 @@ func TestValueIsLiteral(t *testing.T) {
 			if err != nil || out.String() != value+"\n" {
 				t.Errorf("%q stored %q (error %v)", line, out, err)
 			}
-			want := spellsFlag || line[0] == "set" && (value == "-i" || value == "--old")
+			want := spellsFlag || line[0] == "set" && slices.Contains([]string{"-i", "--old", "--append"}, value)
 			if warned := strings.Contains(errs.String(), "warning"); warned != want {
 				t.Errorf("%q said %q, want a warning: %v", line, errs, want)
 			}

@@ -51,7 +51,7 @@ func TestScriptHoldsOutputUntilCommit(t *testing.T) {
 // A command that can wait for something, or that does more than one transaction, must not run under the lock of a group.
 func TestGroupRoles(t *testing.T) {
 	for want, lines := range map[cmdline.GroupRole][]string{
-		cmdline.OpensGroup: {"set k v", "set --ttl=1h k -1.5", "incr -F n k -2", "rm a b", "mset --cf x a 1 b *"},
+		cmdline.OpensGroup: {"set k v", "set --ttl=1h k -1.5", "incr -F n k -2", "rm a b", "mset --cf x a 1 b *", "set --append -F l k v"},
 		cmdline.JoinsGroup: {"get k", "get --default 0 -F n a b", "exists k", "ttl k", "ttl k none"},
 		cmdline.RunsAlone: {
 			"set -i k", "set -qi k", "set --file f k", "set k --secret", "set -d other.kv k v", "set --wait 1s k v",
@@ -112,7 +112,7 @@ var scriptLines = []string{
 	"set K N", "set K N", "set --rev K N", "set --old K N", "set --if-absent K N", "set --if-value N K N", "set --cf x K N",
 	"set --expires-at 2100-01-01 K N", "set --expires-at 2001-01-01 K N", "mset K N K N", "incr K", "incr K -N", "del K", "del K K",
 	"set --ttl 1000d K N", "set -q --if-value N K N", "set -M note K N", "mset --if-absent K N K N", "incr --json K", "del --rev K K",
-	"del -y '[bc]'", "set K N; incr K",
+	"del -y '[bc]'", "set K N; incr K", "set --append log K", "set --append -F l record K",
 	"get K", "get K", "get K K", "get --default none K", "get --json K", "get --cf x K", "get -F f K", "get K token",
 	"exists K", "exists K K", "ttl K", "ttl K none", "ttl K 1000d", "count", "begin; incr K; get K; commit",
 }

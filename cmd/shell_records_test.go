@@ -45,6 +45,8 @@ func TestShellOffersValuesAndSortFields(t *testing.T) {
 	}
 	term.Type("\x15set token \t")
 	term.WaitText("t.kv> set token\n  nothing to complete")
+	term.Type("\x15set --append note \t")
+	term.WaitText("t.kv> set --append note\n  nothing to complete")
 	do(t, term, "\x15begin; set note queued", "queued")
 	term.Type("set note \t")
 	term.WaitLine("t.kv(tx:1)> set note queued|")

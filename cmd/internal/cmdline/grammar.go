@@ -40,9 +40,12 @@ func FlagsFirst(root *cobra.Command, words []string) []string {
 	if c == nil || SpecOf(c).Literals == NoLiterals || !hasDash {
 		return words
 	}
-	r := readArguments(c, rest, true)
+	r := readArguments(c, rest, anyWordIsValue)
 	if !r.makesSense() {
-		r = readArguments(c, rest, false)
+		r = readArguments(c, rest, appendIsValue)
+	}
+	if !r.makesSense() {
+		r = readArguments(c, rest, noFlagIsValue)
 	}
 	if r.lacksFlagValue {
 		r.operands = nil // or the flag would take the first of them
@@ -50,11 +53,27 @@ func FlagsFirst(root *cobra.Command, words []string) []string {
 	return slices.Concat(words[:at+1], r.flags, r.terminator, r.operands)
 }
 
+// A valueRule says how to read a word that stands in the place of a VALUE and spells a flag.
+type valueRule uint8
+
+const (
+	anyWordIsValue valueRule = iota
+	appendIsValue            // see isAppendFlag
+	noFlagIsValue
+)
+
+// isAppendFlag reports whether a word spells the flag --append. Older releases lack that flag, so lines such as
+// set k --ttl 5m --append store the word, and they must keep doing so.
+func isAppendFlag(word string) bool {
+	name, _, _ := strings.Cut(word, "=")
+	return name == "--append"
+}
+
 // A reading is one way to divide the arguments of a command into flags and operands.
 type reading struct {
-	command       *cobra.Command
-	slot          LiteralSlot
-	prefersValues bool // a word in the place of a VALUE is never a flag
+	command *cobra.Command
+	slot    LiteralSlot
+	rule    valueRule
 
 	flags          []string // with their values
 	terminator     []string // "--", if it ended the flags
@@ -63,8 +82,8 @@ type reading struct {
 	lacksFlagValue bool // the line ends where a flag needs its value
 }
 
-func readArguments(c *cobra.Command, args []string, prefersValues bool) reading {
-	r := reading{command: c, slot: SpecOf(c).Literals, prefersValues: prefersValues}
+func readArguments(c *cobra.Command, args []string, rule valueRule) reading {
+	r := reading{command: c, slot: SpecOf(c).Literals, rule: rule}
 	for len(args) > 0 {
 		word := args[0]
 		args = args[1:]
@@ -102,7 +121,7 @@ func (r *reading) isAtLiteral() bool {
 // endsFlagsHere reports whether -- ends the flags, or else is an operand. wordsLeft counts the words after it.
 func (r *reading) endsFlagsHere(wordsLeft int) bool {
 	switch {
-	case len(r.operands) == 0, !r.prefersValues, r.slot == SecondIsNumber:
+	case len(r.operands) == 0, r.rule != anyWordIsValue, r.slot == SecondIsNumber:
 		return true
 	case r.slot == PairsOfValues:
 		return false
@@ -118,7 +137,8 @@ func (r *reading) isFlagHere(word string) bool {
 	case r.isAtLiteral() && r.slot == SecondIsNumber:
 		return LooksLikeFlag(word)
 	case r.isAtLiteral():
-		return !r.prefersValues && IsFlagOf(r.command, word)
+		isValue := r.rule == anyWordIsValue || r.rule == appendIsValue && isAppendFlag(word)
+		return !isValue && IsFlagOf(r.command, word)
 	case r.slot == PairsOfValues: // any other word is a key
 		return IsFlagOf(r.command, word)
 	}
@@ -132,10 +152,15 @@ func (r *reading) makesSense() bool {
 		return len(r.operands)%2 == 0
 	case r.replacesValue:
 		return len(r.operands) <= 1
-	case len(r.operands) == 2 && slices.Contains(r.flags, "--secret"): // nobody would notice an encrypted flag
-		return !SpellsFlag(r.command, r.operands[1])
+	case len(r.operands) == 2 && slices.Contains(r.flags, "--secret"):
+		return MayBeSecret(r.command, r.operands[1])
 	}
 	return len(r.operands) <= 2
+}
+
+// MayBeSecret reports whether set --secret accepts a word as its VALUE. Nobody would notice an encrypted flag.
+func MayBeSecret(c *cobra.Command, word string) bool {
+	return !SpellsFlag(c, word) || isAppendFlag(word)
 }
 
 // flagsInWord returns the flags that a word sets: one long flag, or short ones up to the first that takes a value. It

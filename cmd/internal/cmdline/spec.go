@@ -161,7 +161,7 @@ func (spec *Spec) Command(s *session.Session) *cobra.Command {
 // ask a question or open another store, and none of that may happen under the write lock.
 var groupFlags = []string{
 	"--", "--ttl", "--expires-at", "--keep-ttl", "--if-absent", "--if-exists", "--if-value", "--if-rev", "--old", "--exact",
-	"--field", "-F", "--parse", "--cf", "--message", "-M", "--rev", "--quiet", "-q", "--json", "--default", "--newline",
+	"--field", "-F", "--parse", "--cf", "--message", "-M", "--rev", "--quiet", "-q", "--json", "--default", "--newline", "--append",
 }
 
 // A GroupRole says whether a line of a script may share an fsync with its neighbors.

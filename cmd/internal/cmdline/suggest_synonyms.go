@@ -29,6 +29,8 @@ set --ttl: setex psetex
 set --if-value: cas
 set --old: getset
 set --field: hset
+set --append: append
+set --append --field: rpush
 get: mget cat read fetch print
 get --field: hget
 incr --field: hincrby

@@ -210,11 +210,13 @@ func (g *generator) lifetime() []string {
 }
 
 func (g *generator) set() []string {
-	switch g.r.IntN(6) {
+	switch g.r.IntN(7) {
 	case 0:
 		return slices.Concat(words("set", "--secret"), g.lifetime(), words("--file", g.file("txt", g.token("hush")), g.key()))
 	case 1:
 		return g.either(words("set", "-F", "t", g.key(), g.token("val")), words("set", "--file", g.file("bin", "\xff\x00"+g.token("val")), g.key()))
+	case 2:
+		return slices.Concat(words("set", "--append"), g.maybe(40, "-F", pick(g, "l", "l", "t")), g.lifetime(), words(g.key(), g.value()))
 	}
 	condition := g.maybe(20, g.either(words("--if-absent"), words("--if-exists"), words("--if-value", "5"), words("--old"))...)
 	return slices.Concat(words("set"), g.either(g.lifetime(), g.maybe(30, "--keep-ttl")), condition, words(g.key(), g.value()))

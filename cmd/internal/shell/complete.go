@@ -54,7 +54,7 @@ func completeWord(s *session.Session, root *cobra.Command, before []string, word
 	case l.Flag != nil:
 		return completeFlag(s, &l, l.Flag, word)
 	case l.Spec().Literals == cmdline.SecondIsValue && len(l.Operands) == 1 && word == "" && s.Origin == session.FromShell:
-		return completeValue(s, &l), cmdline.Word
+		return completeValue(s, &l, slices.Contains(before, "--append")), cmdline.Word
 	case strings.HasPrefix(word, "-") && !l.Ended:
 		if name, value, ok := strings.Cut(word, "="); ok {
 			f := cmdline.FindFlag(l.Command, name)

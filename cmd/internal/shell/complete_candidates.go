@@ -229,8 +229,8 @@ func either(a, b lookup) lookup {
 const maxOfferedValue = 16 << 10
 
 // completeValue offers the current value of the key of set for editing, or its field with --field. It never offers a
-// secret.
-func completeValue(s *session.Session, l *cmdline.Line) lookup {
+// secret, or a value that would be appended to itself.
+func completeValue(s *session.Session, l *cmdline.Line, appends bool) lookup {
 	store, err := s.Open(session.ToRead)
 	if err != nil || l.Values["db"] != "" {
 		return nil
@@ -244,7 +244,8 @@ func completeValue(s *session.Session, l *cmdline.Line) lookup {
 		if err == nil && path != "" {
 			value = field.NewSet(path).Find(key, value)[0].Text()
 		}
-		if err != nil || secret.Is(e.Value) || len(value) == 0 || len(value) > maxOfferedValue {
+		fitsLine := len(value) > 0 && len(value) <= maxOfferedValue
+		if err != nil || appends || secret.Is(e.Value) || !fitsLine {
 			return repl.Completion{}
 		}
 		candidate := repl.Candidate{Text: string(value), ToEdit: true}
