@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,12 +33,12 @@ func TestUndoAsksAboutOtherAuthor(t *testing.T) {
 	do(t, term, "count host", "0")
 }
 
-// After a conflict at a terminal, the changes of try are in a patch, which applies without the line of the conflict.
+// After a conflict at a terminal, even with -q, the other changes of try are in a patch.
 func TestTryKeepsPatchAfterConflict(t *testing.T) {
 	dir := t.TempDir()
 	term := shellIn(t, dir, "t.kv", "TMPDIR="+dir)
 	do(t, term, "set id 1", "OK rev 1")
-	term.Type("try -- kvsh -c 'incr id; set work done'\r")
+	term.Type("try -q -- kvsh -c 'incr id; set work done'\r")
 	term.WaitText("[y/N]")
 	db := filepath.Join(dir, "t.kv")
 	invoke(t, "", db, "set", "id", "7")
@@ -50,9 +49,6 @@ func TestTryKeepsPatchAfterConflict(t *testing.T) {
 		t.Fatalf("the patches are %q, want one", patches)
 	}
 	patch, _ := os.ReadFile(patches[0])
-	if err := os.WriteFile(patches[0], bytes.Replace(patch, []byte(`set "id" "2"`), nil, 1), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	_, _, errs := invoke(t, "", db, "import", patches[0])
 	if _, out, _ := invoke(t, "", db, "list", "-v"); out != "id\t7\nwork\tdone\n" {
 		t.Errorf("after the patch %q, import says %q and the database has %q", patch, errs, out)
