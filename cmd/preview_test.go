@@ -196,6 +196,7 @@ func TestEncryptedValueIsHidden(t *testing.T) {
 		{"diff 1 --json", `"old":"hunter2"`},
 		{"undo", "~ a (secret) -> (hidden)"},
 		{"redo", "~ a (hidden) -> (secret)"},
+		{"try --dry-run -- kvsh -c 'del a; set a other'", "~ a (secret) -> other"},
 		{`del a; set a '{"b":1}'; history a`, "~ a hunter2 -> (secret)"},
 	} {
 		start := len(term.Output())

@@ -108,6 +108,23 @@ func TestShellScriptOutlastsPager(t *testing.T) {
 	do(t, term, "get runs", "1")
 }
 
+// While the user reads the output of a script, a later line holds no lock.
+func TestShellLocksAfterPager(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"big":    strings.Repeat("line\n", 100),
+		"script": "get big\nlock job -- true\n",
+		"pager":  "cat >/dev/null; kvsh t.kv lock --wait 0s job -- kvsh -q t.kv set lock free\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	term := shellIn(t, dir, "t.kv", "PAGER=sh pager")
+	do(t, term, "set big --file big", "OK rev 1")
+	do(t, term, ".read script; get lock", "free")
+}
+
 // The less of BusyBox may reject flags, so the default pager gets its options in LESS, before the user's own.
 func TestShellRunsLessWithoutFlags(t *testing.T) {
 	bin := t.TempDir()

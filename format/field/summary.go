@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 )
 
 // A Summary describes the values of a field. Each element of a list counts as a value, except in Filled and Type.
@@ -16,6 +17,7 @@ type Summary struct {
 	typeCounts   [len(typeNames)]int64
 	hasCodes     bool // some numbers are codes
 	hasFractions bool // some numbers are not integers
+	hasTimeOfDay bool // some times are more than a date
 
 	counts  counter // rare texts are forgotten
 	pruneAt int     // the number of counted texts at which the rare ones are next forgotten
@@ -102,6 +104,7 @@ func (s *Summary) addScalar(leaf *scalar) {
 		return
 	case leaf.class == TimeClass:
 		s.Times.add(float64(leaf.time.UnixMilli()))
+		s.hasTimeOfDay = s.hasTimeOfDay || len(leaf.text) > len(time.DateOnly)
 	case leaf.class == NumberClass && leaf.number.canBeAdded():
 		s.Numbers.addNumber(&leaf.number)
 		s.hasCodes = s.hasCodes || leaf.number.isCode
@@ -116,6 +119,9 @@ func (s *Summary) addScalar(leaf *scalar) {
 		s.addHash(hashText(leaf.text))
 	}
 }
+
+// HasOnlyDates reports whether all times are dates without a time of day.
+func (s *Summary) HasOnlyDates() bool { return !s.hasTimeOfDay }
 
 // Values returns how many values were added, counting each element of a list.
 func (s *Summary) Values() int64 { return s.Mix.Except(EmptyClass).N }

@@ -151,9 +151,9 @@ func ChangeText(o *format.Options, family string, d history.Difference) string {
 	return strings.Join(ChangeLines(o, family, d), "\n")
 }
 
-// VersionText is ChangeText for the history of a key, which shows every value that is stored as plain text.
-func VersionText(o *format.Options, d history.Difference) string {
-	return strings.Join(layOutChange(o, "", d, func(change.Part) bool { return false }), "\n")
+// UnhiddenChangeText is like ChangeText, but shows every value that is stored as plain text.
+func UnhiddenChangeText(o *format.Options, family string, d history.Difference) string {
+	return strings.Join(layOutChange(o, family, d, func(change.Part) bool { return false }), "\n")
 }
 
 func expiryPart(before, after time.Time) change.Part {

@@ -102,7 +102,7 @@ func (t *Summary) Add(pattern, name string, f *field.Summary) {
 		numbers = [...]string{n.Smallest(), n.Median(), n.Average(), n.Largest(), n.Sum.String()}
 	case f.Times.N > 0:
 		text := timeText
-		if t.s.ForPeople() && isMidnight(f.Times.Min) && isMidnight(f.Times.Max) {
+		if t.s.ForPeople() && f.HasOnlyDates() {
 			text = dateText
 		}
 		numbers = [...]string{text(f.Times.Min), text(f.Times.Quantile(0.5)), "", text(f.Times.Max), ""}
@@ -142,11 +142,6 @@ func textCell(text string) field.Value { return field.Value{Kind: field.Text, Ra
 func timeText(ms float64) string { return string(format.AppendTime(nil, time.UnixMilli(int64(ms)))) }
 
 func dateText(ms float64) string { return time.UnixMilli(int64(ms)).Format(time.DateOnly) }
-
-// isMidnight reports whether a time is the start of a local day, which is how a date without a time is read.
-func isMidnight(ms float64) bool {
-	return time.UnixMilli(int64(ms)).Format("15:04:05.000") == "00:00:00.000"
-}
 
 // formatDistinctCount returns the number of different values for people. A ~ marks an estimate.
 func formatDistinctCount(n int64, exact bool) string {

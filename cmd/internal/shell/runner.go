@@ -216,6 +216,9 @@ func Execute(ctx context.Context, s *session.Session, root *cobra.Command, words
 	before, cancel := root.PersistentPreRunE, context.CancelFunc(func() {})
 	defer func() { cancel() }()
 	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {
+		if cmdline.SpecOf(c).Program != cmdline.NoProgram {
+			s.AwaitPager() // before the command takes a lock, and before its time starts to run
+		}
 		if s.Settings.Timeout > 0 {
 			ctx, cancel = context.WithTimeout(ctx, s.Settings.Timeout)
 			c.SetContext(ctx)

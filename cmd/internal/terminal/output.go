@@ -33,6 +33,17 @@ func (t *Terminal) FlushOutput() error {
 	return err
 }
 
+// AwaitPager waits until the user has left a pager that an earlier command of a script has started.
+func (t *Terminal) AwaitPager() {
+	if t.pager == nil {
+		return
+	}
+	_ = t.Data.Flush() // this may start the pager; the next write of data returns the error
+	if t.pager.program != nil {
+		t.StopPaging()
+	}
+}
+
 // flushData flushes Data. A pager that is running keeps running, but one that has not started will not start.
 func (t *Terminal) flushData() error {
 	err := t.Data.Flush()

@@ -156,12 +156,26 @@ func (p *pager) forward(b []byte) (int, error) {
 // fitsScreen reports whether the buffered output leaves a row for the prompt.
 func (p *pager) fitsScreen() bool {
 	rows, width := 0, max(p.Width(), 1)
+	if len(p.buffered) > maxBytesPerCell*width*p.Height() {
+		return false
+	}
 	for line := range strings.Lines(string(p.buffered)) {
-		columns := max(format.Width(visibleText(line)), 1)
-		rows += (columns + width - 1) / width
+		columns := 0
+		for i, text := range strings.Split(visibleText(line), "\t") {
+			if i > 0 {
+				columns += tabWidth - columns%tabWidth
+			}
+			columns += format.Width(text)
+		}
+		rows += (max(columns, 1) + width - 1) / width
 	}
 	return rows < p.Height()
 }
+
+const (
+	tabWidth        = 8
+	maxBytesPerCell = 32 // with color codes and combining characters; larger output is not worth measuring
+)
 
 // release sends buffered and future output to the terminal, unless it is already destined for a program.
 func (p *pager) release() error {

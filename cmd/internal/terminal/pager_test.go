@@ -1,0 +1,24 @@
+package terminal
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestFitsScreen(t *testing.T) {
+	screen := Streams{Width: func() int { return 10 }, Height: func() int { return 3 }}
+	for output, want := range map[string]bool{
+		"0123456789\n0123456789\n":      true,
+		Red + "0123456789\x1b[0m\nab\n": true,
+		"a\n\nb\n":                      false,
+		"東京都渋谷区\na\n":                   false,
+		"a\tbc\nd\n":                    true,
+		"a\tb\tc\nd\n":                  false,
+		strings.Repeat("a", 1000):       false,
+	} {
+		p := pager{Streams: screen, buffered: []byte(output)}
+		if got := p.fitsScreen(); got != want {
+			t.Errorf("fitsScreen(%q) = %v, want %v", output, got, want)
+		}
+	}
+}
