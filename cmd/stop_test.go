@@ -151,9 +151,6 @@ func signalUntil[T any](p *os.Process, sig syscall.Signal, effect <-chan T) T {
 
 // SIGTERM ends the editor, although kvsh runs it through sh.
 func TestSignalEndsTheEditor(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("the keeper cannot tell the editor from a process under nohup")
-	}
 	t.Setenv("VISUAL", `true; sh -c 'echo begun; cat <&3; echo survived'`)
 	gate, open := testPipe(t)
 	p := kvshProcess(t, testDirectory(t), "edit", "k")

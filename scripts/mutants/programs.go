@@ -33,8 +33,13 @@ var programMutants = []mutant{
 		tests: "^TestStopEndsConsumersFirst$",
 	},
 	{
+		name: "keeper: spares a logger at a timeout", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/keeper.go",
+		old: "isLogger := r.logs[p.stdin] && p.pid != r.program", new: "isLogger := false",
+		tests: "^TestStopSparesLoggers$",
+	},
+	{
 		name: "keeper: spares nohup after a timeout", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/tree.go",
-		old: "t.sparesNohup && p.ignoresHangup", new: "false",
+		old: "t.sparesNohup && p.pid != t.program", new: "false && p.pid != t.program",
 		tests: "^TestTimeoutSparesOnlyDetachedProcesses$",
 	},
 	{

@@ -6,8 +6,10 @@
 //
 // Stopping follows systemd's KillMode=mixed: a signal goes to the program alone, and only SIGKILL goes to all processes.
 // What the program leaves behind gets SIGTERM to keep two runs from overlapping, that is, if a program under a lock was stopped
-// or will be retried. Without such a lock it gets SIGTERM after a timeout, unless it ignores SIGHUP, as under nohup. A process
-// that starts a session of its own is a daemon, and is never signaled.
+// or will be retried.
+//
+// A timeout follows timeout(1) instead: all processes get SIGTERM at once. Those that ignore SIGHUP, as under nohup, are spared
+// unless a lock covers them. A process that starts a session of its own is a daemon, and is never signaled.
 //
 //	start.go    starts a program, in a new or reused keeper
 //	run.go      decides when to signal, wait and kill
@@ -15,6 +17,7 @@
 //	orphans.go  the order in which a keeper terminates what a program has left behind
 //	message.go  the protocol between kvsh and a keeper
 //	tree*.go    finds the processes of a run
+//	mask*.go    finds out which signals a process ignores
 //	streams.go  pipes for the input and output of one program
 //	shared.go   the output of programs that run concurrently
 package child

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -64,6 +65,9 @@ const (
 
 	// treePoll is how often a keeper looks at the remaining processes. No signal tells it when one starts a session.
 	treePoll = 200 * time.Millisecond
+
+	// maxFreezeRounds ends the search for new processes if one that cannot be suspended, as under sudo, keeps starting them.
+	maxFreezeRounds = 10
 )
 
 // keep returns when kvsh has no further use for the keeper, or when kvsh has died and the last run is over.
@@ -219,11 +223,14 @@ func (k *keeper) obey(m message) {
 	case orderWait:
 		r.isWaiting = true
 	case orderCleanUpAttached:
-		r.sparesNohup = !signal.Ignored(syscall.SIGHUP) // if kvsh runs under nohup, all processes have the mark
+		r.spareNohup()
 		fallthrough
 	case orderCleanUp:
 		r.isWaiting, r.isCleaning, r.patience = true, true, time.Duration(m.value)*time.Millisecond
+	case orderTimeOut:
+		r.timeOut()
 	case orderKill:
+		r.sparesNohup = r.sparesNohup && r.hasExited // a program that is still running may be waiting for such a process
 		r.isWaiting, r.isCleaning, r.isKilling = true, true, true
 	case orderForward, orderStop:
 		k.catchUpOnSignals()
@@ -268,6 +275,48 @@ func (r *keptRun) stop(sig syscall.Signal) {
 	}
 	r.signal(r.program, sig)
 }
+
+// timeOut sends SIGTERM to the whole run, as timeout(1) does, because a step has probably hung and its script is waiting for it.
+// The run is frozen meanwhile, so no consumer sees the end of its input before it has the signal, and the commands that a trap
+// starts do not get it. Loggers are left to terminateOrphans.
+func (r *keptRun) timeOut() {
+	r.isStopped = true
+	if r.programOnly {
+		r.spareNohup()
+	}
+	members := r.freeze()
+	r.logs.discover(members, r.program)
+	for _, p := range members {
+		isLogger := r.logs[p.stdin] && p.pid != r.program
+		if !isLogger && r.terminated[p.pid].IsZero() {
+			r.terminated[p.pid] = time.Now()
+			_ = syscall.Kill(p.pid, syscall.SIGTERM)
+		}
+	}
+	for _, p := range slices.Backward(members) { // children first, or a shell with job control would find them suspended
+		_ = syscall.Kill(p.pid, syscall.SIGCONT)
+	}
+}
+
+// freeze suspends the processes of the run, including those that start meanwhile, and returns them, parents first.
+func (r *keptRun) freeze() (frozen []process) {
+	isFrozen := map[int]bool{}
+	for range maxFreezeRounds {
+		found := slices.DeleteFunc(r.members(!r.hasExited), func(p process) bool { return isFrozen[p.pid] })
+		if len(found) == 0 {
+			break
+		}
+		for _, p := range found {
+			isFrozen[p.pid] = true
+			_ = syscall.Kill(p.pid, syscall.SIGSTOP)
+		}
+		frozen = append(frozen, found...)
+	}
+	return frozen
+}
+
+// spareNohup takes the processes that ignore SIGHUP out of the run. If kvsh itself runs under nohup, they all do, so none is spared.
+func (r *keptRun) spareNohup() { r.sparesNohup = !signal.Ignored(syscall.SIGHUP) }
 
 // signal sends sig to a process, but SIGTERM only once.
 func (r *keptRun) signal(pid int, sig syscall.Signal) {

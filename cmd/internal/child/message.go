@@ -44,6 +44,7 @@ const (
 
 	orderWait            // after reportExited: wait for the remaining processes, but do not signal them
 	orderCleanUpAttached // like orderCleanUp, but the processes that ignore SIGHUP no longer belong to the run
+	orderTimeOut         // send SIGTERM to all processes of the run at once, except its loggers
 )
 
 // A launch is everything that a keeper needs to start a program.

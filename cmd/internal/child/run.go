@@ -16,7 +16,7 @@ import (
 )
 
 // A Policy says how a run is stopped. A signal to kvsh is passed on to the program. A second SIGTERM kills all processes of
-// the run, and a third one ends kvsh. A deadline counts as SIGTERM. The policies differ in when SIGKILL follows unasked:
+// the run, and a third one ends kvsh. At a deadline, all processes get SIGTERM. The policies differ in when SIGKILL follows:
 //
 //	             after SIGINT  after SIGTERM or SIGHUP  after a deadline  after a lost lease
 //	Ordinary     never         grace                    grace             leaseGrace
@@ -123,7 +123,7 @@ func (r *Run) Wait() error {
 	switch {
 	case r.command.Lock.Lost() != nil:
 		return r.command.Lock.Lost()
-	case result.Failure != nil && errors.Is(result.Stopped, context.DeadlineExceeded):
+	case errors.Is(result.Stopped, context.DeadlineExceeded): // even if a trap has exited with 0
 		return context.DeadlineExceeded
 	}
 	return cmp.Or(result.Failure, result.Err)
@@ -153,7 +153,7 @@ func (r *Run) supervise() error {
 			r.onCancel(context.Cause(r.ctx))
 		case <-lost:
 			lost = nil
-			r.terminate(r.command.Lock.Lost(), leaseGrace)
+			r.terminate(r.command.Lock.Lost(), orderStop, leaseGrace)
 		case sig := <-r.signals:
 			r.onSignal(sig.(syscall.Signal))
 		case <-r.passOn:
@@ -251,9 +251,11 @@ func (r *Run) onCancel(cause error) {
 		r.interrupt(cause, syscall.Signal(sig))
 	case errors.Is(cause, context.Canceled):
 		r.interrupt(cause, syscall.SIGINT)
+	case errors.Is(cause, context.DeadlineExceeded):
+		r.hasTimedOut = true
+		r.terminate(cause, orderTimeOut, grace)
 	default:
-		r.hasTimedOut = errors.Is(cause, context.DeadlineExceeded)
-		r.terminate(cause, grace)
+		r.terminate(cause, orderStop, grace)
 	}
 }
 
@@ -305,10 +307,10 @@ func (r *Run) interrupt(cause error, sig syscall.Signal) {
 	}
 }
 
-// terminate stops the run for a reason other than a signal.
-func (r *Run) terminate(cause error, killDelay time.Duration) {
+// terminate stops the run for a reason other than a signal. The order says which processes get SIGTERM.
+func (r *Run) terminate(cause error, order kind, killDelay time.Duration) {
 	if r.markStopped(cause) {
-		r.keeper.send(orderStop, int(syscall.SIGTERM))
+		r.keeper.send(order, int(syscall.SIGTERM))
 		r.awaitEnd(killDelay)
 	}
 }

@@ -144,14 +144,54 @@ func TestStopSparesWhatNoLockCovers(t *testing.T) {
 
 func needLinux(t *testing.T) {
 	if !adoptsOrphans {
-		t.Skip("this system shows neither the pipes of a process nor the signals that it ignores")
+		t.Skip("this system does not show the pipes of a process")
 	}
+}
+
+// forEachStop runs a test with a signal, which goes to the program alone, and with a timeout, which goes to all processes.
+func forEachStop(t *testing.T, test func(t *testing.T, cause error)) {
+	var running sync.WaitGroup
+	for name, cause := range map[string]error{"signal": proc.CauseOf(syscall.SIGTERM), "timeout": context.DeadlineExceeded} {
+		running.Go(func() { t.Run(name, func(t *testing.T) { test(t, cause) }) })
+	}
+	running.Wait()
+}
+
+// A timeout reaches a step that hangs, so the script gets to run its trap. The run has timed out even if the trap exits with 0.
+func TestTimeoutEndsTheStep(t *testing.T) {
+	for name, lock := range map[string]*Lock{"with a lock": {}, "without a lock": nil} {
+		s := startScript(t, Command{Lock: lock}, `trap 'echo cleaned; exit 0' TERM; sh -c 'echo ready; exec sleep 600'`)
+		s.wantLine(t, "ready")
+		s.cancel(context.DeadlineExceeded)
+		if err := s.Wait(); err != context.DeadlineExceeded {
+			t.Errorf("%s: Wait() = %v, want %v", name, err, context.DeadlineExceeded)
+		}
+		s.wantRest(t, "cleaned\n")
+	}
+}
+
+// nohup does not protect the program itself from a timeout, nor the step of a program that has to be killed.
+func TestTimeoutEndsAProgramUnderNohup(t *testing.T) {
+	setGrace(t, time.Minute)
+	s := startScript(t, Command{}, `trap '' HUP; echo ready; exec sleep 600`)
+	s.wantLine(t, "ready")
+	s.cancel(context.DeadlineExceeded)
+	s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
+
+	setGrace(t, time.Millisecond)
+	s = startScript(t, Command{}, `trap '' HUP TERM; `+survivor+`echo ready; wait`)
+	s.wantLine(t, "ready")
+	s.cancel(context.DeadlineExceeded)
+	s.wantResult(t, 128+int(syscall.SIGKILL), context.DeadlineExceeded)
+	s.wantRest(t, "")
 }
 
 // A timeout ends the program's current step even without a lock, but neither a daemon nor a process under nohup.
 func TestTimeoutSparesOnlyDetachedProcesses(t *testing.T) {
-	needLinux(t)
 	for _, detach := range []string{"nohup", "setsid"} {
+		if _, err := exec.LookPath(detach); err != nil {
+			t.Skip(detach + " is not installed")
+		}
 		s := startScript(t, Command{}, survivor+detach+` sh -c 'echo ready; cat <&9; echo detached' 2>&1 & wait`)
 		s.wantLine(t, "ready")
 		s.cancel(context.DeadlineExceeded)
@@ -176,6 +216,10 @@ func TestStopEndsConsumersFirst(t *testing.T) {
 	setGrace(t, time.Hour)
 	t.Setenv("produce", `echo data; exec sleep 600`)
 	t.Setenv("consume", `read line; echo ready; cat && echo committed`)
+	forEachStop(t, testConsumersEndFirst)
+}
+
+func testConsumersEndFirst(t *testing.T, cause error) {
 	var running sync.WaitGroup
 	for _, c := range []struct{ pipeline, want string }{
 		{`sh -c "$produce" | sh -c "$consume"`, ""},
@@ -192,7 +236,7 @@ func TestStopEndsConsumersFirst(t *testing.T) {
 	} {
 		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c '`+c.pipeline+`; true'`)
 		s.wantLine(t, "ready")
-		s.cancel(context.DeadlineExceeded)
+		s.cancel(cause)
 		running.Go(func() {
 			s.Finish()
 			if got, _ := io.ReadAll(s.out); string(got) != c.want {
@@ -233,21 +277,25 @@ func TestStopSparesOnlyOtherSessions(t *testing.T) {
 	if _, err := exec.LookPath("setsid"); err != nil {
 		t.Skip("setsid is not installed")
 	}
-	s := startScript(t, Command{Lock: &Lock{}}, survivor+`setsid sh -c 'echo ready; cat <&9; echo daemon' & wait`)
-	s.wantLine(t, "ready")
-	s.cancel(context.DeadlineExceeded)
-	s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
-	s.wantRest(t, "daemon\n")
+	forEachStop(t, func(t *testing.T, cause error) {
+		s := startScript(t, Command{Lock: &Lock{}}, survivor+`setsid sh -c 'echo ready; cat <&9; echo daemon' & wait`)
+		s.wantLine(t, "ready")
+		s.cancel(cause)
+		s.wantResult(t, 128+int(syscall.SIGTERM), cause)
+		s.wantRest(t, "daemon\n")
+	})
 }
 
 // The commands of a trap are not signaled, even after the program has exited and left the trap's shell behind.
 func TestStopLetsScriptsCleanUp(t *testing.T) {
-	s := startScript(t, Command{Lock: &Lock{}},
-		`(trap 'sleep 0.5 && echo cleaned; exit' TERM; (echo ready; exec sleep 600) & wait) & wait`)
-	s.wantLine(t, "ready")
-	s.cancel(context.DeadlineExceeded)
-	s.wantResult(t, 128+int(syscall.SIGTERM), context.DeadlineExceeded)
-	s.wantRest(t, "cleaned\n")
+	forEachStop(t, func(t *testing.T, cause error) {
+		s := startScript(t, Command{Lock: &Lock{}},
+			`(trap 'sleep 0.5 && echo cleaned; exit' TERM; (echo ready; exec sleep 600) & wait) & wait`)
+		s.wantLine(t, "ready")
+		s.cancel(cause)
+		s.wantResult(t, 128+int(syscall.SIGTERM), cause)
+		s.wantRest(t, "cleaned\n")
+	})
 }
 
 func TestStopKillsAfterTheGracePeriod(t *testing.T) {
@@ -270,14 +318,16 @@ func TestLeftoversMayEndByThemselves(t *testing.T) {
 
 // The logger of a script outlives the script and its step, so their traps do not die of SIGPIPE.
 func TestStopSparesLoggers(t *testing.T) {
-	const cleansUp = `trap "sleep 0.05; echo cleaned; kill \$!; exit" TERM; (echo ready; exec sleep 600) & wait`
-	for _, text := range []string{cleansUp, "(" + cleansUp + "); true", "(" + cleansUp + ") 2>&1 | cat | cat"} {
-		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'exec > >(exec cat); `+text+`'`)
-		s.wantLine(t, "ready")
-		s.cancel(context.DeadlineExceeded)
-		s.Finish()
-		s.wantRest(t, "cleaned\n")
-	}
+	const cleansUp = `trap "sleep 0.05; echo cleaned; kill \$! 2>/dev/null; exit" TERM; (echo ready; exec sleep 600) & wait`
+	forEachStop(t, func(t *testing.T, cause error) {
+		for _, text := range []string{cleansUp, "(" + cleansUp + "); true", "(" + cleansUp + ") 2>&1 | cat | cat"} {
+			s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'exec > >(exec cat); `+text+`'`)
+			s.wantLine(t, "ready")
+			s.cancel(cause)
+			s.Finish()
+			s.wantRest(t, "cleaned\n")
+		}
+	})
 }
 
 // However quickly a program exits after its keeper was signaled, the run counts as stopped.

@@ -11,7 +11,6 @@ type process struct {
 	pid, parent    int
 	group, session int
 	plumbing            // what the system reveals about its pipes
-	ignoresHangup  bool // as under nohup
 	diesOfTerm     bool // it is known to neither handle nor ignore SIGTERM
 }
 
@@ -19,7 +18,7 @@ type process struct {
 // started a session of their own, as daemons do.
 type tree struct {
 	program     int
-	sparesNohup bool            // a process that ignores SIGHUP is no member, nor are its descendants
+	sparesNohup bool            // a descendant of the program that ignores SIGHUP is no member, nor are its descendants
 	seen        map[int]process // the last result of members, if the keeper cannot adopt orphans
 }
 
@@ -48,7 +47,7 @@ func (t *tree) members(programLives bool) []process {
 	byPid := map[int]process{}
 	for queue := children[keeper]; len(queue) > 0; queue = queue[1:] {
 		p := queue[0]
-		if t.sparesNohup && p.ignoresHangup {
+		if t.sparesNohup && p.pid != t.program && ignoresHangup(p.pid) {
 			continue
 		}
 		queue = append(queue, children[p.pid]...)

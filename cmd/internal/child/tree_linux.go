@@ -50,7 +50,6 @@ func listProcesses() []process {
 		}
 		status, _ := os.ReadFile(dir + "/status")
 		p.plumbing = plumbingOf(dir)
-		p.ignoresHangup = isInMask(status, "SigIgn", syscall.SIGHUP)
 		p.diesOfTerm = !isInMask(status, "SigIgn", syscall.SIGTERM) && !isInMask(status, "SigCgt", syscall.SIGTERM)
 		table = append(table, p)
 	}
@@ -76,14 +75,6 @@ func plumbingOf(dir string) (p plumbing) {
 	}
 	p.stdin, p.stdout, p.stderr = pipes["0"], pipes["1"], pipes["2"]
 	return p
-}
-
-// isInMask reports whether the named signal mask in the text of /proc/PID/status has sig.
-func isInMask(status []byte, name string, sig syscall.Signal) bool {
-	_, text, _ := strings.Cut(string(status), "\n"+name+":")
-	var mask uint64
-	_, _ = fmt.Sscanf(text, "%x", &mask)
-	return mask&(1<<(sig-1)) != 0
 }
 
 // candidates returns the directories in /proc of the descendants of a process. If the kernel was built without lists of

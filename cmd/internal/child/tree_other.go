@@ -65,17 +65,13 @@ func guessPlumbing(name string) plumbing {
 
 // listProcesses returns the process table, without zombies.
 func listProcesses() []process {
-	ps := exec.Command("/bin/ps", "-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "state=", "-o", "ucomm=")
-	ps.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // out of reach of Ctrl-C
-	out, _ := ps.Output()
 	var table []process
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(ps("-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "state=", "-o", "ucomm=")) {
 		p, state, name := process{}, "", ""
 		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.group, &state, &name); err != nil || state[0] == 'Z' {
 			continue
 		}
 		p.plumbing = guessPlumbing(name)
-		p.ignoresHangup = true // ps has no portable way to tell, and a kill cannot be undone
 		var err error
 		p.session, err = unix.Getsid(p.pid)
 		if err == nil { // otherwise it has exited, as ps itself has
@@ -83,4 +79,12 @@ func listProcesses() []process {
 		}
 	}
 	return table
+}
+
+// ps returns the output of ps(1), which is empty if it fails.
+func ps(args ...string) string {
+	c := exec.Command("/bin/ps", args...)
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // out of reach of Ctrl-C
+	out, _ := c.Output()
+	return string(out)
 }

@@ -47,8 +47,8 @@ const (
 // recordGrace is how long a worker that was told to stop still waits for a server, to record the result of a job.
 const recordGrace = 5 * time.Second
 
-// errJobTimeout is the cause with which --job-timeout stops a try.
-var errJobTimeout = errors.New("timed out")
+// errJobTimeout is the cause with which --job-timeout stops a try. Package child treats it like any other deadline.
+var errJobTimeout = fmt.Errorf("job: %w", context.DeadlineExceeded)
 
 // A claim is a job whose lock this worker holds.
 type claim struct {

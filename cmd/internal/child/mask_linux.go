@@ -1,0 +1,22 @@
+package child
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+)
+
+// ignoresHangup reports whether a process is known to ignore SIGHUP, as under nohup.
+func ignoresHangup(pid int) bool {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	return isInMask(status, "SigIgn", syscall.SIGHUP)
+}
+
+// isInMask reports whether the named signal mask in the text of /proc/PID/status has sig.
+func isInMask(status []byte, name string, sig syscall.Signal) bool {
+	_, text, _ := strings.Cut(string(status), "\n"+name+":")
+	var mask uint64
+	_, _ = fmt.Sscanf(text, "%x", &mask)
+	return mask&(1<<(sig-1)) != 0
+}
