@@ -47,13 +47,16 @@ const (
 // recordGrace is how long a worker that was told to stop still waits for a server, to record the result of a job.
 const recordGrace = 5 * time.Second
 
+// strayGrace is how long the processes of a try that has timed out may keep the job locked, before the job fails. Tests shorten it.
+var strayGrace = 10 * time.Second
+
 // errJobTimeout is the cause with which --job-timeout stops a try. Package child treats it like any other deadline.
 var errJobTimeout = fmt.Errorf("job: %w", context.DeadlineExceeded)
 
 // A claim is a job whose lock this worker holds.
 type claim struct {
 	job
-	lock         *locks.Held
+	lock         *locks.Held  // nil if the job fails because an earlier try still holds the lock
 	entry        engine.Entry // what the program was given
 	child.Result              // of the latest try
 }
@@ -64,14 +67,19 @@ func (w *Worker) take(ctx context.Context, j job) error {
 	if isJob, err := w.read(ctx, c); err != nil || !isJob { // cheaper than a lock
 		return err
 	}
+	var busy error
 	err := w.persist(ctx, func() (err error) {
 		c.lock, err = w.queue.db.Locks().Hold(ctx, w.queue.lockName(j.key), 0)
 		if errors.Is(err, engine.ErrBusy) {
+			busy = err
 			w.noteWait(j.key, err)
 			return nil
 		}
 		return err
 	})
+	if j.isStuck(busy) {
+		return w.reject(ctx, c, fmt.Errorf("%v, and is still %v", w.timeoutFailure(), busy))
+	}
 	if c.lock == nil {
 		w.queue.locked = append(w.queue.locked, j)
 		return err
@@ -79,6 +87,20 @@ func (w *Worker) take(ctx context.Context, j job) error {
 	c.lock.Inherited = true // for the processes that the keeper cannot account for
 	w.queue.backoff = minLockPoll
 	return w.start(ctx, c)
+}
+
+// isStuck reports whether a try that has timed out has kept the lock of the job for too long, as its daemon would for ever.
+// A lock that was taken after that try belongs to another worker.
+func (j job) isStuck(busy error) bool {
+	holder, ok := errors.AsType[*engine.BusyError](busy)
+	if !ok || holder.Since.IsZero() {
+		return false
+	}
+	return holder.Since.Before(j.timedOutAt) && time.Since(j.timedOutAt) >= strayGrace
+}
+
+func (w *Worker) timeoutFailure() error {
+	return fmt.Errorf("timed out after %s", times.DurationText(w.JobTimeout))
 }
 
 // noteWait says once why the worker is idle, if a job has been locked for a while.
@@ -167,7 +189,7 @@ func (w *Worker) reject(ctx context.Context, c *claim, reason error) error {
 // finish acts on the result of a try. An error stops the worker.
 func (w *Worker) finish(ctx context.Context, c *claim) error {
 	if c.Stopped == errJobTimeout {
-		c.Stopped, c.Failure = nil, fmt.Errorf("timed out after %s", times.DurationText(w.JobTimeout))
+		c.Stopped, c.Failure, c.timedOutAt = nil, w.timeoutFailure(), time.Now()
 	}
 	stop := cmp.Or(c.Stopped, c.Err)
 	if c.Failure != nil && slices.ContainsFunc(w.Outputs, hasNoReader) { // as in work | head, where every job would fail
@@ -295,6 +317,9 @@ func (w *Worker) giveUp(c *claim) {
 // release frees the lock of a job and removes its file. A daemon that has inherited the lock keeps only the removed file, and so
 // blocks nobody. But a stray may be a part of the job, so it keeps the job locked, as under flock(1).
 func (w *Worker) release(c *claim) {
+	if c.lock == nil {
+		return
+	}
 	if c.lock.File != nil && !c.MayHaveStrays {
 		_ = os.Remove(c.lock.File.Name()) // or RemoveFreeLocks does
 	}

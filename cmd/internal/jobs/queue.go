@@ -37,6 +37,8 @@ type job struct {
 	key   string
 	rev   engine.Rev // that had written the key when the job was queued
 	tries int        // failed so far in this worker
+
+	timedOutAt time.Time // when the last try that timed out in this worker ended; zero if none has
 }
 
 func compareJobs(a, b job) int {

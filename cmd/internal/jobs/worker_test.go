@@ -3,8 +3,11 @@ package jobs
 import (
 	"context"
 	"os"
+	"os/exec"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/notice"
@@ -97,4 +100,74 @@ func TestWorkerStopsAtItsLimit(t *testing.T) {
 	w := newWorker(func(string) {})
 	w.Slots, w.Limit = 2, 1
 	runWorker(t, w, loadQueue(t, newDatabase(t, "job:0", "job:1"), "job:*"), "1 of 2 done", "job:1")
+}
+
+func setStrayGrace(t *testing.T, d time.Duration) {
+	old := strayGrace
+	strayGrace = d
+	t.Cleanup(func() { strayGrace = old })
+}
+
+// If a try times out and its daemon keeps the lock, the job fails without another try.
+func TestWorkerGivesUpOnTheDaemonOfATimedOutJob(t *testing.T) {
+	if _, err := exec.LookPath("setsid"); err != nil {
+		t.Skip("setsid is not installed")
+	}
+	setStrayGrace(t, 0)
+	gate, open, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer gate.Close()
+	defer open.Close() // ends the daemon
+	tries, said := 0, ""
+	w := newWorker(func(string) { tries++ })
+	w.Template.Words = []string{"sh", "-c", `exec 9<&0; setsid sh -c 'echo ready; exec cat >/dev/null' <&9 & wait`}
+	w.MaxTries, w.JobTimeout = 3, time.Millisecond
+	w.Tell = func(n ...notice.Notice) { said = n[0].Text }
+	w.Start = func(ctx context.Context, c child.Command) (*child.Run, error) {
+		ready := make(firstWrite, 1)
+		c.Stdin, c.Stdout, c.Notice = gate, ready, nil
+		run, err := child.Start(ctx, terminal.New(terminal.Streams{Err: os.Stderr}), c)
+		if err == nil {
+			<-ready // the timeout begins when Start returns
+		}
+		return run, err
+	}
+	runWorker(t, w, loadQueue(t, newDatabase(t, "job:0"), "job:*"), "0 of 1 done, 1 failed", "failed:job:0")
+	if want := `"job:0" failed: timed out after 1ms, and is still locked by `; tries != 1 || !strings.HasPrefix(said, want) {
+		t.Errorf("after %d tries, the worker said %q, want 1 try and %q", tries, said, want)
+	}
+}
+
+// A firstWrite is a writer that announces its first write.
+type firstWrite chan struct{}
+
+func (c firstWrite) Write(b []byte) (int, error) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+	return len(b), nil
+}
+
+// A job is stuck only if the lock is still that of its own try, and the grace period is over.
+func TestStuckJobs(t *testing.T) {
+	setStrayGrace(t, time.Hour)
+	now := time.Now()
+	for _, c := range []struct {
+		name               string
+		lockedAt, timedOut time.Time
+		want               bool
+	}{
+		{"its own try", now.Add(-3 * time.Hour), now.Add(-2 * time.Hour), true},
+		{"within the grace period", now.Add(-3 * time.Hour), now, false},
+		{"another worker", now.Add(-2 * time.Hour), now.Add(-3 * time.Hour), false},
+		{"an unknown holder", time.Time{}, now.Add(-2 * time.Hour), false},
+		{"no timeout", now.Add(-3 * time.Hour), time.Time{}, false},
+	} {
+		if got := (job{timedOutAt: c.timedOut}).isStuck(&engine.BusyError{Since: c.lockedAt}); got != c.want {
+			t.Errorf("%s: isStuck() = %v, want %v", c.name, got, c.want)
+		}
+	}
 }
