@@ -238,7 +238,11 @@ func reportWork(ctx context.Context, s *session.Session, w *jobs.Worker, queue *
 		if err != nil {
 			return err
 		}
-		if left > 0 {
+		switch {
+		case left == 0:
+		case w.HasRequeued(): // --drain might never end
+			s.Note(format.HumanPlural(int64(left), "job") + " added or rewritten during this run left for the next one")
+		default:
 			s.Note(format.HumanPlural(int64(left), "job") + " added during this run left for the next one; --drain runs new jobs too")
 		}
 	}

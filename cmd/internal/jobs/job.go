@@ -59,6 +59,8 @@ type claim struct {
 	lock         *locks.Held  // nil if the job fails because an earlier try still holds the lock
 	entry        engine.Entry // what the program was given
 	child.Result              // of the latest try
+
+	rewritten *engine.Entry // what has replaced entry while the program ran, or nil
 }
 
 // take locks a job and starts it, unless another process has it or has finished it.
@@ -275,6 +277,7 @@ func (w *Worker) commit(ctx context.Context, c *claim) error {
 		w.putBack(c)
 		return fmt.Errorf("record the result of %s: %w", quote.Word(c.key), err)
 	}
+	w.noteRequeue(c)
 	if c.Failure == nil {
 		w.done++
 		return nil
@@ -284,8 +287,19 @@ func (w *Worker) commit(ctx context.Context, c *claim) error {
 	return nil
 }
 
+// noteRequeue says once that a job which was rewritten while it ran is still in the queue.
+func (w *Worker) noteRequeue(c *claim) {
+	if w.hasRequeued || c.rewritten == nil || !w.queue.selectsValue(c.key, c.rewritten.Value) {
+		return
+	}
+	w.hasRequeued = true
+	w.note(quote.Word(c.key) + " will run again, because it was rewritten while it ran; " +
+		"if jobs update their own keys, select only the unfinished ones, as in -w 'status!=done'")
+}
+
 // settle writes the result of a job to tx. If a failed job is not moved, the note may say why.
 func (c *claim) settle(tx engine.Tx) (note string, err error) {
+	c.rewritten = nil // the transaction may be retried
 	e, err := tx.Get(c.key)
 	switch {
 	case errors.Is(err, engine.ErrNotFound):
@@ -293,6 +307,7 @@ func (c *claim) settle(tx engine.Tx) (note string, err error) {
 	case err != nil:
 		return "", err
 	case e.Rev != c.entry.Rev || !e.Same(&c.entry): // a restore can reuse a revision
+		c.rewritten = &e
 		return "; the key was kept, because it was rewritten in the meantime", nil
 	case c.Failure == nil:
 		return "", tx.Delete(c.key)

@@ -52,6 +52,7 @@ type Worker struct {
 	stop         error           // why the worker has failed
 	isFinishing  bool            // finishSignal has arrived
 	hasNotedWait bool            // for a job that another process has locked
+	hasRequeued  bool            // a job was rewritten while it ran, and is still selected
 
 	running         int   // including the jobs that wait for their next try
 	done, failed    int64 // by this worker
@@ -235,6 +236,9 @@ func (w *Worker) Failed() int64 { return w.failed + w.failedElsewhere }
 
 // IsFinishing reports whether SIGUSR1 has told the worker to start no more jobs.
 func (w *Worker) IsFinishing() bool { return w.isFinishing }
+
+// HasRequeued reports whether a job will run again because it was rewritten while it ran, perhaps by its own program.
+func (w *Worker) HasRequeued() bool { return w.hasRequeued }
 
 // Totals returns a text like "412 of 1,000 done, 4 running, 2 failed".
 func (w *Worker) Totals() string {
