@@ -8,3 +8,12 @@ import (
 func (s *Session) Locks() locks.Set {
 	return locks.Set{Path: s.Path(), Store: s.Store, Note: s.Note}
 }
+
+// RealLocks is like Locks, but under try it returns the locks of the real database, because a program's actions are real there too.
+func (s *Session) RealLocks() locks.Set {
+	set := s.Locks()
+	if s.TriedCopy() != "" {
+		set.Path = s.originalOf(s.absolutePath())
+	}
+	return set
+}

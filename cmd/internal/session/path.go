@@ -94,6 +94,17 @@ func (s *Session) TriedCopy() string {
 	return ""
 }
 
+// originalOf returns the real database behind a copy that try has made. A nested try makes a copy of a copy.
+func (s *Session) originalOf(path string) string {
+	tried := strings.Split(s.Getenv(TryVariable), "\n")
+	for i := len(tried) - 1; i >= 2; i -= 2 {
+		if unquoteTryPath(tried[i]) == path {
+			path = unquoteTryPath(tried[i-1])
+		}
+	}
+	return path
+}
+
 // WarnIfTried warns that an effect of the command is lost if it runs under try, which applies only the changes of keys.
 func (s *Session) WarnIfTried(lost string) {
 	s.warnUnderTry("try applies only changes to keys, so " + lost)
