@@ -187,6 +187,24 @@ func TestAtomicScriptSaysThatItCommitted(t *testing.T) {
 	}
 }
 
+// If the list of what a script has deleted is lost, the warning has the command that brings the keys back.
+func TestAtomicScriptWithLostOutputShowsUndo(t *testing.T) {
+	t.Chdir(t.TempDir())
+	closed, broken := io.Pipe()
+	closed.Close()
+	invoke(t, "", "a.kv", "--cf", "orders", "set", "done:1", "x")
+	var said strings.Builder
+	args := []string{"a.kv", "-q", "--cf", "orders", "--atomic", "-c", "list -v; del -y --prefix done:"}
+	Run(t.Context(), args, terminal.Streams{Out: broken, Err: &said, LookupEnv: noVariables})
+	if want := "kvsh a.kv undo --rev 2\n"; !strings.Contains(said.String(), want) {
+		t.Fatalf("the script said %q, want %q", &said, want)
+	}
+	invoke(t, "", "a.kv", "undo", "--rev", "2")
+	if _, value, _ := invoke(t, "", "a.kv", "--cf", "orders", "get", "done:1"); value != "x" {
+		t.Errorf("after the undo, done:1 = %q, want %q", value, "x")
+	}
+}
+
 func TestScriptEndsAtFailedCommit(t *testing.T) {
 	const transaction = "begin; incr hot; commit"
 	nested := filepath.Join(t.TempDir(), "nested")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
@@ -141,9 +142,18 @@ func (a *atomicRun) finish(w session.WriteResult, err error) error {
 	case try.writes == 0:
 		return cmp.Or(outputErr, try.result())
 	}
-	err = cmp.Or(outputErr, s.Acknowledge(w), try.result(), s.Data.Flush())
-	if err != nil { // the same status can mean a rollback, after which the caller would try again
-		s.Warn(fmt.Sprintf("the transaction was committed as revision %d, although the exit status is %d; do not repeat it", w.Rev, exit.Status(err)))
+	outputErr = cmp.Or(outputErr, s.Acknowledge(w))
+	flushErr := s.Data.Flush()
+	err = cmp.Or(outputErr, try.result(), flushErr)
+	if err == nil {
+		return nil
+	}
+	// The same status can mean a rollback, after which the caller would try again.
+	committed := fmt.Sprintf("the transaction was committed as revision %d, although the exit status is %d", w.Rev, exit.Status(err))
+	if outputErr != nil || flushErr != nil { // the output may have been the only copy of what the script has deleted
+		s.Tell(notice.Warning(committed+"; its output is incomplete, so revert it before you repeat it", notice.Run("undo", "--rev", fmt.Sprint(w.Rev))))
+	} else {
+		s.Warn(committed + "; do not repeat it")
 	}
 	return err
 }
