@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -8,9 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -110,6 +114,54 @@ func TestAtomicScriptBesideRival(t *testing.T) {
 		if code != c.want || code == exit.Yes && !committedOnce || code == exit.No && !conflicted {
 			t.Errorf("%q exited with %d, printed %q and left mine = %q, want status %d", c.args, code, out, mine, c.want)
 		}
+	}
+}
+
+// A contendedServer acts like a server on which every transaction takes a second, and then conflicts.
+type contendedServer struct{ *local.DB }
+
+type conflictingTx struct{ engine.OpenTx }
+
+func (conflictingTx) Commit(context.Context) error {
+	time.Sleep(time.Second)
+	return engine.ErrConflict
+}
+
+func (s contendedServer) Begin(ctx context.Context) (engine.OpenTx, error) {
+	tx, err := s.DB.Begin(ctx)
+	return conflictingTx{tx}, err
+}
+
+func (s contendedServer) Update(ctx context.Context, fn func(engine.Tx) error) error {
+	for {
+		tx, err := s.Begin(ctx)
+		if err != nil {
+			return err
+		}
+		if err = fn(tx); err == nil {
+			err = tx.Commit(ctx)
+		}
+		tx.Rollback()
+		if !errors.Is(err, engine.ErrConflict) {
+			return err
+		}
+	}
+}
+
+// On a server, the retries end when --wait has passed, but not within ten seconds. The clock of this test is a fake one.
+func TestAtomicScriptGivesUpOnAServer(t *testing.T) {
+	session.OpenURL = func(session.OpenKey, error, func(string)) (engine.Store, error) {
+		return contendedServer{local.Memory(local.Options{})}, nil
+	}
+	defer func() { session.OpenURL = nil }()
+	for wait, want := range map[string]time.Duration{"0s": 10 * time.Second, "1m": time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			code, out, errs := invoke(t, "", "redis://server/db", "--wait", wait, "--timeout", "5m", "--atomic", "-c", "incr n")
+			if took := time.Since(began); code != exit.No || out != "" || !strings.Contains(errs, "conflict") || took != want {
+				t.Errorf("--wait %s: status %d after %v with %q and %q, want a conflict after %v", wait, code, took, out, errs, want)
+			}
+		})
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 // WithLockedTx calls run with an open transaction that cannot conflict, and commits it unless run returns an error. In a
 // directory, run holds the write lock, so it must not wait or print. A server has no such lock, and calls run again until the
-// commit succeeds.
+// commit succeeds or run fails.
 func (s *Session) WithLockedTx(ctx context.Context, run func() error) (w WriteResult, err error) {
 	err = s.transact(ctx, ToWrite, func(tx engine.Tx) error {
 		tx.OnCommit(func(rev engine.Rev) { w.Rev, s.Committed = rev, true })

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
@@ -16,6 +18,16 @@ import (
 
 // optimisticTries is how often a self-contained script runs without the write lock, before it makes other writers wait.
 const optimisticTries = 2
+
+// minRetryTime is how long a script on a server is retried at least, because a short --wait is usually meant for locks.
+const minRetryTime = 10 * time.Second
+
+// errKeptConflicting ends the retries on a server. It does not wrap engine.ErrConflict, which would make the store try again.
+var errKeptConflicting = &exit.Error{
+	Code: exit.No,
+	Msg:  "conflict: other writers kept changing what the script read",
+	Hint: notice.Hint("nothing was written; to keep trying for longer, use --wait 5m"),
+}
 
 // An atomicRun runs scripts as one transaction, in one or more tries.
 type atomicRun struct {
@@ -60,7 +72,9 @@ func (r *Runner) atomic(ctx context.Context, s *session.Session, scripts []sessi
 	return a.finish(a.tryWithoutLock(ctx))
 }
 
+// tryUntilNoConflict ends with a try under the write lock. A server has no such lock, so there it gives up after --wait.
 func (a *atomicRun) tryUntilNoConflict(ctx context.Context) (session.WriteResult, error) {
+	began := time.Now()
 	for range optimisticTries {
 		w, err := a.tryWithoutLock(ctx)
 		if !errors.Is(err, engine.ErrConflict) || errors.Is(err, engine.ErrUnknownOutcome) {
@@ -68,7 +82,13 @@ func (a *atomicRun) tryUntilNoConflict(ctx context.Context) (session.WriteResult
 		}
 		a.last, a.s.Settings = atomicTry{}, a.settings
 	}
-	w, err := a.s.WithLockedTx(ctx, func() error { return a.runLines(ctx) })
+	w, err := a.s.WithLockedTx(ctx, func() error {
+		if dbpath.IsURL(a.s.Path()) && time.Since(began) >= max(a.settings.Wait, minRetryTime) {
+			a.last, a.s.Settings = atomicTry{}, a.settings
+			return errKeptConflicting
+		}
+		return a.runLines(ctx)
+	})
 	return w, exit.WithCommand("commit", err)
 }
 
