@@ -125,8 +125,8 @@ func (w *world) execute(s *step, f form, in invocation, flags ...string) (r resu
 	case atomically:
 		return run(start, words("--atomic"), script)
 	case afterBegin:
-		if slices.Contains(flags, "--dry-run") { // which makes the script a transaction by itself
-			return run(start, script)
+		if slices.Contains(flags, "--dry-run") { // which does not allow begin
+			return run(start, words("--atomic"), script)
 		}
 		return run(start, words("-c", "begin"), script, words("-c", "commit"))
 	case underTry:

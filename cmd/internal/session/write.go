@@ -65,7 +65,7 @@ func (s *Session) Update(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 // set can, the transaction lacks that write. An interactive user can decide whether to commit the rest. A script
 // cannot, so there the error discards the transaction.
 func (s *Session) RejectedWrite(err error) error {
-	if s.Tx == nil || !exit.IsAnswer(err) || exit.DiscardsTx(err) {
+	if !s.inRealTx() || !exit.IsAnswer(err) || exit.DiscardsTx(err) {
 		return err
 	}
 	e := &exit.Error{Err: err, Hint: notice.Hint("the transaction continues without this write; rollback discards the others too")}
@@ -73,6 +73,12 @@ func (s *Session) RejectedWrite(err error) error {
 		e.DiscardsTx, e.Hint.Text = true, "the transaction was discarded, and the script ends here"
 	}
 	return e
+}
+
+// inRealTx reports whether a transaction is open that would be open without --dry-run too.
+func (s *Session) inRealTx() bool {
+	isOnlyForDryRun := s.DryTx && !s.Settings.Atomic
+	return s.Tx != nil && !isOnlyForDryRun
 }
 
 // Commit commits the open transaction. A dry run shows its preview instead.
@@ -216,7 +222,7 @@ func sortedKeys(keys map[QueuedKey]bool) []QueuedKey {
 // exit status. Other errors are still printed. So is a false condition inside a transaction, because it determines what
 // happens to the other writes.
 func (s *Session) ConditionError(err error) error {
-	if s.Settings.Quiet && s.Tx == nil && exit.IsAnswer(err) && !errors.Is(err, engine.ErrConflict) {
+	if s.Settings.Quiet && !s.inRealTx() && exit.IsAnswer(err) && !errors.Is(err, engine.ErrConflict) {
 		return exit.Reported(err)
 	}
 	return err
