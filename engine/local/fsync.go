@@ -77,7 +77,7 @@ func (db *DB) syncReplacedLog(replaced error) error {
 	if err != nil || !vfs.SameFile(info, db.dirInfo) { // vfs.Dir.Hold does nothing on some systems
 		return errors.Join(replaced, err)
 	}
-	found, err := recovery.Recover(db.dir, db.boot, db.opts.now(), db.opts.notice)
+	found, err := recovery.Recover(db.dir, db.boot, db.opts.now(), db.opts.notify)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func Open(path string, o Options) (*DB, error) {
 		}
 	}
 	dir := vfs.At(o.FS, path)
-	manifest.InheritAccess(o.FS, dir, dir, o.notice)
+	manifest.InheritAccess(o.FS, dir, dir, o.warn)
 	db := &DB{path: path, dir: dir, opts: o, boot: o.backupOptions().BootOf(dir), commitSignal: make(chan struct{}), turn: make(turn, 1)}
 	db.cache.Dir, db.writer.syncFunc = dir, db.syncOnTimer
 	err := db.identify()
@@ -172,7 +172,7 @@ func (db *DB) create(ctx context.Context) error {
 		}
 		err = manifest.Create(dir, man, db.boot)
 		if err == nil {
-			db.opts.notice("created " + db.path)
+			db.opts.notify(engine.Notice{Kind: engine.NoticeCreated, Text: "created " + db.path})
 			err = identify()
 		}
 	}

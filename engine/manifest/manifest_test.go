@@ -49,7 +49,7 @@ func TestValidManifest(t *testing.T) {
 			if err != nil || got.Generation != now.Generation || !got.Ident.Is(&now.Ident) || stale == nil || stale.File != filepath.Base(files[i]) {
 				t.Errorf("with %s as %s: readManifests = %+v, %v, %v, want the other one", name, filepath.Base(files[i]), got, stale, err)
 			}
-			e, err := recovery.Recover(at, vfs.BootID{}, time.Now(), func(string) {})
+			e, err := recovery.Recover(at, vfs.BootID{}, time.Now(), func(engine.Notice) {})
 			if err != nil || !e.Man.Ident.Is(&now.Ident) {
 				t.Errorf("with %s as %s: recoverLog = %v", name, filepath.Base(files[i]), err)
 			}

@@ -1,0 +1,16 @@
+package engine
+
+// A Notice reports something that a store did or found, although the caller did not ask for it.
+type Notice struct {
+	Kind NoticeKind // zero if the notice is of none of the kinds below
+	Text string     // one line for people; its wording may change
+}
+
+// A NoticeKind lets a program act on a notice without reading its text. Later releases may add kinds.
+type NoticeKind int
+
+const (
+	NoticeCreated     NoticeKind = iota + 1 // the database was created
+	NoticeQuarantined                       // recovery moved uncommitted data from the log to quarantine/
+	NoticeWarning                           // something needs attention, so even a quiet program should show it
+)
