@@ -294,15 +294,20 @@ nobody kvsh team/a.kv sync --once team/b.kv 2>&1 | grep -c 'different owners'
 	}
 }
 
-// An owner who is not in the group of the readers cannot give it new files, and is told so once.
+// An owner who is not in the group of the readers cannot give it new files, and is told so once, even with -q.
 func TestGroupThatOwnerIsNotIn(t *testing.T) {
 	out := asRoot(t, `
 kvsh -q a.kv set k 1
 chown -R 65534:4242 a.kv
 chmod -R g+rX a.kv
 nobody kvsh -q a.kv compact 2>&1 | grep -c 'not in that group'
+mkdir -m 777 open
+kvsh -q open/b.kv mset k 1 other 2
+chown -R 65534:4242 open/b.kv
+chmod -R g+rX open/b.kv
+nobody kvsh -q open/b.kv forget -y k 2>&1 | grep -c 'not in that group'
 `)
-	if want := "1\n"; out != want {
+	if want := "1\n1\n"; out != want {
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }
