@@ -1,4 +1,4 @@
-package cmd
+package times
 
 import (
 	"fmt"
@@ -35,7 +35,7 @@ func TestLocalTimeIsThatOfDate(t *testing.T) {
 		if tz == "here" {
 			t.Setenv("TZDIR", zones)
 		}
-		setLocalZone()
+		SetLocalZone()
 		for month := range 24 {
 			moment := time.Date(2026, time.Month(month+1), 29, 1, 30, 0, 0, time.UTC)
 			out, err := exec.Command("date", "-d", fmt.Sprint("@", moment.Unix()), "+%F %T").Output()
