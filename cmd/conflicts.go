@@ -409,3 +409,49 @@ func describeSide(side, other syncer.Side) string {
 	}
 	return fmt.Sprintf("%s, %s (%s)", text, times.Ago(time.Now(), side.Time), side.Time.Local().Format(time.DateTime))
 }
+
+// noteConflicts tells the user about the unresolved conflicts of a key, after show or history.
+func noteConflicts(ctx context.Context, s *session.Session, key string) {
+	if s.Store == nil {
+		return
+	}
+	var conflicts []syncer.Conflict
+	// The note is an extra: if it cannot be read, the result of the command still stands.
+	_ = s.View(ctx, func(tx engine.Tx) (err error) {
+		conflicts, err = syncer.ConflictsOf(tx, s.Settings.Family, key)
+		return err
+	})
+	for i, c := range conflicts {
+		text := "conflict: " + describeWrite(c.Loser) + " lost to " + describeWrite(c.Winner)
+		if i < len(conflicts)-1 {
+			s.Note(text)
+			continue
+		}
+		s.Tell(notice.Note(text+". To see both values", notice.Run(conflictCommand(c, "conflicts")...)))
+	}
+}
+
+// conflictCommand returns the words of a command that has the key of a conflict as its operand.
+func conflictCommand(c syncer.Conflict, words ...string) []string {
+	if c.Family != "" {
+		words = append(words, "--cf", c.Family)
+	}
+	if strings.HasPrefix(c.Key, "-") {
+		words = append(words, "--")
+	}
+	return append(words, c.Key)
+}
+
+func describeWrite(side syncer.Side) string {
+	text := "a write"
+	if side.Deleted {
+		text = "a delete"
+	}
+	if side.Author != "" {
+		text += " by " + side.Author
+	}
+	if !side.Time.IsZero() {
+		text += fmt.Sprintf(" (%s)", side.Time.Local().Format(time.DateTime))
+	}
+	return text
+}

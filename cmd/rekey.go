@@ -134,11 +134,6 @@ func findSecretsToRekey(ctx context.Context, s *session.Session, all bool) (r re
 	return r, err
 }
 
-func usesFirstKey(value []byte, identities []age.Identity) bool {
-	_, err := secret.Decrypt(value, identities[:1])
-	return err == nil
-}
-
 func (r *rekeying) undecryptableError() error {
 	if r.count.undecryptable == 0 {
 		return nil

@@ -167,3 +167,8 @@ func warnIfReplaced(s *session.Session, recipients backups.Recipients) {
 		s.Warn("--encrypt-to names a key that rekey --new-key has replaced; use the new public key, or " + backups.OwnKey)
 	}
 }
+
+func usesFirstKey(value []byte, identities []age.Identity) bool {
+	_, err := secret.Decrypt(value, identities[:1])
+	return err == nil
+}
