@@ -28,7 +28,7 @@ func withPlainEnvHint(ctx context.Context, s *session.Session, sel *query.Select
 
 // withEnvGlobHint adds a hint to the error of get -m env with a glob. The usual hint, list -v, would not decrypt secrets.
 func withEnvGlobHint(ctx context.Context, s *session.Session, keys []string, at times.Moment, err error) error {
-	isGlob := len(keys) == 1 && strings.ContainsAny(keys[0], "*?[")
+	isGlob := len(keys) == 1 && query.MayBeGlob(keys[0])
 	if !isGlob || !errors.Is(err, engine.ErrNotFound) || !s.Options().IsShScript() {
 		return err
 	}

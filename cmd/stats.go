@@ -87,7 +87,7 @@ kvsh stats total --by status -w 'total>100'`,
 
 // fieldsOf takes the first word as the pattern if it has a star, and returns the others.
 func fieldsOf(sel *query.Selector, words []string) []string {
-	if len(words) > 0 && strings.ContainsAny(words[0], "*?[") {
+	if len(words) > 0 && query.MayBeGlob(words[0]) {
 		sel.Pattern, words = words[0], words[1:]
 	}
 	return words

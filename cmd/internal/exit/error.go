@@ -102,15 +102,6 @@ func WithCommandAndKey(command, key string, err error) error {
 	return err
 }
 
-// WithGlobHint adds a hint to the error about a missing key that looks like a glob, for a command that takes it literally.
-func WithGlobHint(err error) error {
-	missing, ok := errors.AsType[*MissingKeyError](err)
-	if !ok || !strings.ContainsAny(missing.Key, "*?[") {
-		return err
-	}
-	return &Error{Err: err, Hint: notice.Hint("show the keys that the pattern selects", "list", "-v", missing.Key)}
-}
-
 // DiscardsTx reports whether err discards a script's transaction, even though it is only a negative answer.
 func DiscardsTx(err error) bool {
 	return FindError(err, func(e *Error) bool { return e.DiscardsTx }) != nil

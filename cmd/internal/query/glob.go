@@ -6,7 +6,22 @@ import (
 	"errors"
 	"strings"
 	"unicode/utf8"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 )
+
+// MayBeGlob reports whether a word has a character that is special in a glob.
+func MayBeGlob(word string) bool { return strings.ContainsAny(word, "*?[") }
+
+// WithGlobHint adds a hint to the error about a missing key that looks like a glob, for a command that takes it literally.
+func WithGlobHint(err error) error {
+	missing, ok := errors.AsType[*exit.MissingKeyError](err)
+	if !ok || !MayBeGlob(missing.Key) {
+		return err
+	}
+	return &exit.Error{Err: err, Hint: notice.Hint("show the keys that the pattern selects", "list", "-v", missing.Key)}
+}
 
 // EscapeGlob returns the pattern that only a text matches.
 func EscapeGlob(text string) string {

@@ -65,7 +65,7 @@ func completePatternOrField(s *session.Session, l *cmdline.Line, word string) lo
 	patterns := func(ctx context.Context) repl.Completion {
 		found := keys(ctx)
 		found.Candidates = slices.DeleteFunc(found.Candidates, func(c repl.Candidate) bool {
-			return !c.Partial && !strings.ContainsAny(c.Text, "*?[")
+			return !c.Partial && !query.MayBeGlob(c.Text)
 		})
 		return found
 	}
