@@ -56,7 +56,7 @@ See "kvsh help where" for fields and conditions.`,
 kvsh stats 'order:*' total
 kvsh stats total --by status -w 'total>100'`,
 		RunE: func(c *cobra.Command, args []string) error {
-			names := fieldsOf(&sel, args)
+			names := sel.TakePattern(args)
 			sel.Aggregates(names, by)
 			query.NameFields(s, append(names, by)...)
 			sel.UseRows(s)
@@ -83,14 +83,6 @@ kvsh stats total --by status -w 'total>100'`,
 	session.BindAt(c, &sel.At)
 	sel.SkipSecrets(s, c)
 	return c
-}
-
-// fieldsOf takes the first word as the pattern if it has a star, and returns the others.
-func fieldsOf(sel *query.Selector, words []string) []string {
-	if len(words) > 0 && query.MayBeGlob(words[0]) {
-		sel.Pattern, words = words[0], words[1:]
-	}
-	return words
 }
 
 // describe writes the numbers of fields. For a single field, it also writes the values.
@@ -126,7 +118,7 @@ func describe(ctx context.Context, s *session.Session, sel *query.Selector, name
 	}
 	for i, name := range names {
 		warnAboutFigures(s, name, &all[i])
-		warnSkipped(s, name, all[i].Mix.Commonest(), unreadable[i])
+		query.NoteSkipped(s, name, all[i].Mix.Commonest(), unreadable[i])
 	}
 	if len(names) > 1 || !s.ForPeople() {
 		return nil
@@ -142,7 +134,7 @@ func warnAboutFigures(s *session.Session, name string, f *field.Summary) {
 		class, figures = field.TimeClass, &f.Times
 	}
 	if figures.N > 0 {
-		warnSkipped(s, name, class, f.Mix.Except(class))
+		query.NoteSkipped(s, name, class, f.Mix.Except(class))
 	}
 	if figures.MedianIsEstimate() {
 		s.Note("the median of " + quote.Word(name) + " is an estimate")
@@ -245,6 +237,6 @@ func writeGroups(ctx context.Context, s *session.Session, sel *query.Selector, g
 	if g.Of != "" && !g.Seen {
 		query.NoteUnseenField(s, g.Of)
 	}
-	warnSkipped(s, g.Of, field.NumberClass, g.Skipped)
+	query.NoteSkipped(s, g.Of, field.NumberClass, g.Skipped)
 	return nil
 }

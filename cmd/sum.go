@@ -2,13 +2,11 @@ package cmd
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format"
@@ -46,7 +44,7 @@ kvsh sum total -w status=paid`,
 			names := args
 			isOnlyField := len(args) == 1 && !strings.ContainsAny(args[0], "*?") // even if it has brackets
 			if !isOnlyField {
-				names = fieldsOf(&sel, args)
+				names = sel.TakePattern(args)
 			}
 			if len(names) != 1 {
 				return exit.CommandUsagef(c, "exactly one FIELD is required; a PATTERN must contain a *")
@@ -83,20 +81,12 @@ func sumField(ctx context.Context, s *session.Session, sel *query.Selector, name
 		return err
 	}
 	if sum.N == 0 {
-		warnSkipped(s, name, field.NumberClass, skipped)
+		query.NoteSkipped(s, name, field.NumberClass, skipped)
 		return query.NoField(s, name, "has a number in")
 	}
 	err = s.Row([]format.Column{{Name: "sum", Kind: format.Field}}, field.Value{Kind: field.Number, Raw: []byte(sum.String())})
 	if err == nil {
-		warnSkipped(s, name, field.NumberClass, skipped)
+		query.NoteSkipped(s, name, field.NumberClass, skipped)
 	}
 	return err
-}
-
-// warnSkipped reports the values of a field that were left out of a result because they are not of the given class.
-func warnSkipped(s *session.Session, name string, class field.Class, skipped field.Tally) {
-	if skipped.N > 0 {
-		s.Note(fmt.Sprintf("left out %s of %s that cannot be read as a %s%s",
-			format.HumanPlural(skipped.N, "value"), quote.Word(name), class, query.Example(skipped)))
-	}
 }

@@ -344,3 +344,11 @@ func NoField(s *session.Session, name, has string) error {
 	}
 	return exit.ErrNo
 }
+
+// NoteSkipped reports the values of a field that were left out of a result because they are not of the given class.
+func NoteSkipped(s *session.Session, name string, class field.Class, skipped field.Tally) {
+	if skipped.N > 0 {
+		s.Note(fmt.Sprintf("left out %s of %s that cannot be read as a %s%s",
+			format.HumanPlural(skipped.N, "value"), quote.Word(name), class, Example(skipped)))
+	}
+}

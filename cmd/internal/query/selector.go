@@ -57,6 +57,14 @@ func (sel *Selector) BindTests(c *cobra.Command) {
 	f.StringVar(&sel.To, "to", "", "stop at key `B` (exclusive)")
 }
 
+// TakePattern takes the first word as the pattern if it may be a glob, and returns the other words.
+func (sel *Selector) TakePattern(words []string) []string {
+	if len(words) > 0 && MayBeGlob(words[0]) {
+		sel.Pattern, words = words[0], words[1:]
+	}
+	return words
+}
+
 // Tester returns a function that reports whether a key is selected. It ignores the limit and the order.
 func (sel *Selector) Tester(ctx context.Context) (func(key string) bool, error) {
 	r, err := sel.Resolve(ctx)
