@@ -20,17 +20,13 @@ import (
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/shell"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/repair"
-	"kvsh/format"
-	"kvsh/format/files"
 	"kvsh/repl"
-	"kvsh/repl/words"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -174,52 +170,6 @@ func flipBlock(ts *testscript.TestScript, neg bool, args []string) {
 			return
 		}
 		flip(ts, false, []string{names[0], fmt.Sprint(at)})
-	}
-}
-
-func TestExitCodes(t *testing.T) {
-	for _, c := range []struct {
-		err  error
-		want int
-	}{
-		{nil, 0},
-		{exit.ErrNo, 1},
-		{engine.ErrNotFound, 1},
-		{engine.ErrConflict, 1},
-		{exit.AnswerNo("differs"), 1},
-		{exit.Usagef("what"), 2},
-		{&words.SyntaxError{}, 2},
-		{engine.ErrInvalid, 2},
-		{engine.ErrTooLarge, 2},
-		{os.ErrPermission, 3},
-		{dbpath.NoDatabase("x.kv"), 3},
-		{syscall.ENOSPC, 3},
-		{engine.ErrUnavailable, 3},
-		{engine.ErrUnknownOutcome, 3},
-		{fmt.Errorf("%w: %w", engine.ErrUnknownOutcome, context.Canceled), 3},
-		{&engine.CorruptError{}, 4},
-		{&engine.BusyError{}, 5},
-		{engine.ErrReadOnly, 6},
-		{engine.ErrExists, 6},
-		{engine.ErrUnsupported, 6},
-		{&exit.Error{Code: exit.Refused}, 6},
-		{&files.InputError{}, 7},
-		{&files.InputError{Err: syscall.EIO}, 3},
-		{&files.InputError{Err: context.Canceled}, 130},
-		{format.ErrNUL, 7},
-		{format.ErrEnvName, 7},
-		{context.DeadlineExceeded, 124},
-		{context.Canceled, 130},
-		{syscall.EPIPE, 141},
-		{proc.SignalError(syscall.SIGTERM), 143},
-	} {
-		err := c.err
-		if err != nil {
-			err = fmt.Errorf("get: %w", err)
-		}
-		if got := exit.Status(err); got != c.want {
-			t.Errorf("exitCode(%v) = %d, want %d", c.err, got, c.want)
-		}
 	}
 }
 

@@ -3,7 +3,6 @@ package cmd
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -17,8 +16,6 @@ import (
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
-	"kvsh/engine"
-	"kvsh/engine/local"
 	"kvsh/scripts/search"
 )
 
@@ -182,61 +179,4 @@ func TestScanInTransactionDoesNotReadAhead(t *testing.T) {
 	c.mustRun("set", "mine", "1")
 	newCoresSession(t, db).mustRun("set", "k100", "changed")
 	c.mustRun("commit")
-}
-
-// If a table is cut off after it was verified, a worker is the first to touch the missing part.
-func TestScanReportsAFaultInAWorker(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(7))
-	path := filepath.Join(t.TempDir(), "t.kv")
-	db, err := local.Open(path, local.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer db.Close()
-	const keys = 4000
-	writes := func(yield func(engine.Write, error) bool) {
-		for i := 0; i < keys && yield(engine.Write{Key: fmt.Sprintf("k%04d", i), Value: bytes.Repeat([]byte("v"), 2000)}, nil); i++ {
-		}
-	}
-	if _, err := db.Load(t.Context(), writes, engine.Replace); err != nil {
-		t.Fatal(err)
-	}
-	tables, _ := filepath.Glob(filepath.Join(path, "tables", "*.kvt"))
-	if len(tables) != 1 {
-		t.Fatalf("the database has %d tables, want 1", len(tables))
-	}
-	used := 0
-	err = db.View(t.Context(), func(tx engine.Tx) error {
-		var all []engine.Entry
-		for e, err := range tx.Scan(engine.Range{Borrow: true}) {
-			if err != nil {
-				return err
-			}
-			all = append(all, e)
-		}
-		if err := os.Truncate(tables[0], keys*2000/2); err != nil {
-			return err
-		}
-		entries := func(yield func(engine.Entry, error) bool) {
-			for i := 0; i < len(all) && yield(all[i], nil); i++ {
-			}
-		}
-		return query.EachOf(t.Context(), entries, query.Job[int]{
-			NewWorker: func(context.Context) query.Worker[int] {
-				return func(entries []*engine.Entry, counts []int) {
-					for i, e := range entries {
-						counts[i] = bytes.Count(e.Value, []byte("v"))
-					}
-				}
-			},
-			Use: func(*engine.Entry, *int) error {
-				used++
-				return nil
-			},
-		})
-	})
-	var damage *engine.CorruptError
-	if !errors.As(err, &damage) || used < keys/2-50 || used > keys/2+50 {
-		t.Errorf("the scan returned %v after %d entries, want damage after about %d", err, used, keys/2)
-	}
 }

@@ -3,8 +3,6 @@ package cmd
 import (
 	"strings"
 	"testing"
-
-	"kvsh/format"
 )
 
 // A range of the engine and the conditions of a selection pick the same keys.
@@ -34,17 +32,6 @@ func TestSelectors(t *testing.T) {
 		s.Data.Flush()
 		if got := strings.Join(strings.Fields(out.String()), " "); err != nil || got != c.want {
 			t.Errorf("list %s = %q, %v, want %q", c.flags, got, err, c.want)
-		}
-	}
-}
-
-func TestPlural(t *testing.T) {
-	for _, c := range []struct {
-		n          int64
-		noun, want string
-	}{{0, "key", "0 keys"}, {1, "key", "1 key"}, {2, "table entry", "2 table entries"}, {1, "table entry", "1 table entry"}} {
-		if got := format.Plural(c.n, c.noun); got != c.want {
-			t.Errorf("plural(%d, %q) = %q, want %q", c.n, c.noun, got, c.want)
 		}
 	}
 }

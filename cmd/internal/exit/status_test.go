@@ -3,14 +3,18 @@ package exit
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
 	"syscall"
 	"testing"
 
 	"kvsh/cmd/internal/proc"
 	"kvsh/engine"
+	"kvsh/format"
 	"kvsh/format/files"
+	"kvsh/repl/words"
 )
 
 // The status of an error does not depend on how it is wrapped, and an unknown outcome outranks its cause.
@@ -39,6 +43,51 @@ func TestStatus(t *testing.T) {
 			if got := Status(err); got != c.want {
 				t.Errorf("Status(%v) = %d, want %d", err, got, c.want)
 			}
+		}
+	}
+}
+
+func TestExitCodes(t *testing.T) {
+	for _, c := range []struct {
+		err  error
+		want int
+	}{
+		{nil, 0},
+		{ErrNo, 1},
+		{engine.ErrNotFound, 1},
+		{engine.ErrConflict, 1},
+		{AnswerNo("differs"), 1},
+		{Usagef("what"), 2},
+		{&words.SyntaxError{}, 2},
+		{engine.ErrInvalid, 2},
+		{engine.ErrTooLarge, 2},
+		{os.ErrPermission, 3},
+		{syscall.ENOSPC, 3},
+		{engine.ErrUnavailable, 3},
+		{engine.ErrUnknownOutcome, 3},
+		{fmt.Errorf("%w: %w", engine.ErrUnknownOutcome, context.Canceled), 3},
+		{&engine.CorruptError{}, 4},
+		{&engine.BusyError{}, 5},
+		{engine.ErrReadOnly, 6},
+		{engine.ErrExists, 6},
+		{engine.ErrUnsupported, 6},
+		{&Error{Code: Refused}, 6},
+		{&files.InputError{}, 7},
+		{&files.InputError{Err: syscall.EIO}, 3},
+		{&files.InputError{Err: context.Canceled}, 130},
+		{format.ErrNUL, 7},
+		{format.ErrEnvName, 7},
+		{context.DeadlineExceeded, 124},
+		{context.Canceled, 130},
+		{syscall.EPIPE, 141},
+		{proc.SignalError(syscall.SIGTERM), 143},
+	} {
+		err := c.err
+		if err != nil {
+			err = fmt.Errorf("get: %w", err)
+		}
+		if got := Status(err); got != c.want {
+			t.Errorf("Status(%v) = %d, want %d", c.err, got, c.want)
 		}
 	}
 }

@@ -1,15 +1,32 @@
-package cmd
+package shell
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"strconv"
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/shell"
+	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 )
+
+// promptSession returns a session at the prompt, on an empty store in memory, and its stderr.
+func promptSession(t *testing.T) (*session.Session, *bytes.Buffer) {
+	errs := new(bytes.Buffer)
+	noVariables := func(string) (string, bool) { return "", false }
+	s := session.NewSession(terminal.Streams{In: strings.NewReader(""), Out: io.Discard, Err: errs, LookupEnv: noVariables})
+	s.Settings.DB, s.Origin = dbpath.Memory, session.FromShell
+	t.Cleanup(func() {
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return s, errs
+}
 
 // A slowStore is a store in which counting always runs out of time, after 255 keys.
 type slowStore struct{ session.Store }
@@ -25,13 +42,13 @@ func (t slowTx) WithContext(context.Context) engine.Tx { return t }
 func (slowTx) Count(engine.Range) (int64, error) { return 255, context.DeadlineExceeded }
 
 func TestGreetingHasNoPartialCount(t *testing.T) {
-	s, _, errs := promptSession(t)
+	s, errs := promptSession(t)
 	store, err := s.Open(session.ToWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Store = slowStore{store}
-	shell.Greet(t.Context(), s)
+	Greet(t.Context(), s)
 	if got := errs.String(); strings.Contains(got, "255") || !strings.Contains(got, `"count"`) {
 		t.Errorf("the greeting is %q, want a pointer to count and no number", got)
 	}
@@ -49,7 +66,7 @@ type untimedTx struct{ engine.Tx }
 func (t untimedTx) WithContext(context.Context) engine.Tx { return t }
 
 func TestGreetingStopsCounting(t *testing.T) {
-	s, _, errs := promptSession(t)
+	s, errs := promptSession(t)
 	store, err := s.Open(session.ToWrite)
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +79,7 @@ func TestGreetingStopsCounting(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Store = untimedStore{store}
-	shell.Greet(t.Context(), s)
+	Greet(t.Context(), s)
 	if got, want := errs.String(), "more than 100000 keys"; !strings.Contains(got, want) {
 		t.Errorf("the greeting is %q, want %q", got, want)
 	}
