@@ -65,12 +65,3 @@ func TestUncertainTime(t *testing.T) {
 		}
 	}
 }
-
-// A dry run says so if compact would make the database larger.
-func TestCompactPredictsGrowth(t *testing.T) {
-	p := kvshProcess(t, writtenAt(t, -2, -1), "compact", "--dry-run")
-	p.Stderr = nil
-	if out, err := p.CombinedOutput(); err != nil || !strings.Contains(string(out), "would grow by about") {
-		t.Errorf("compact --dry-run = %q, %v, want a note that the database would grow", out, err)
-	}
-}

@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
+	"kvsh/repl/screentest"
 )
 
 // signalCalls notes what a session asks of Signals.
@@ -57,5 +58,22 @@ func TestWhoWatchesSignals(t *testing.T) {
 		if calls := watched(c.code, c.stdin, c.args...); calls != c.want {
 			t.Errorf("kvsh %q asked of signals: %q, want %q", c.args, calls, c.want)
 		}
+	}
+}
+
+// Ctrl-C at the question of a command ends the command, and nothing is done.
+func TestInterruptQuestion(t *testing.T) {
+	p := shellProcess(t)
+	db := p.Args[1]
+	kvshOutput(t, db, "set", "a", "1")
+	p.Args = append(p.Args, "del", "--all")
+	term := screentest.Start(t, 60, 16, p)
+	term.WaitText("[y/N]")
+	term.TypeNow("\x03")
+	if err := p.Wait(); exitStatus(err) != 130 {
+		t.Errorf("Ctrl-C at a question: %v, want exit status 130", err)
+	}
+	if got := kvshOutput(t, db, "count"); got != "1\n" {
+		t.Errorf("%s keys are left, want 1", got)
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"kvsh/repl/screentest"
 )
 
 // A person learns from a write what has become of the data, and what has not.
@@ -40,22 +38,5 @@ func TestWritesTell(t *testing.T) {
 	}
 	if out, _ := atTerminal(t, 80, nil, db, "get", "a"); out != "2\n" {
 		t.Errorf("get a = %q after undo --to 2, want 2", out)
-	}
-}
-
-// Ctrl-C at the question of a command ends the command, and nothing is done.
-func TestInterruptQuestion(t *testing.T) {
-	p := shellProcess(t)
-	db := p.Args[1]
-	kvshOutput(t, db, "set", "a", "1")
-	p.Args = append(p.Args, "del", "--all")
-	term := screentest.Start(t, 60, 16, p)
-	term.WaitText("[y/N]")
-	term.TypeNow("\x03")
-	if err := p.Wait(); exitStatus(err) != 130 {
-		t.Errorf("Ctrl-C at a question: %v, want exit status 130", err)
-	}
-	if got := kvshOutput(t, db, "count"); got != "1\n" {
-		t.Errorf("%s keys are left, want 1", got)
 	}
 }
