@@ -85,18 +85,6 @@ func IsDatabase(dir string) bool { return manifest.Exists(vfs.At(vfs.OS, dir)) }
 var ErrNoName = exit.Usagef("no database specified").
 	WithHint("give it as the first argument, with -d PATH or in KVSH_DB; there is no default database unless you own your home directory")
 
-// IsInCheckout reports whether a path is in the work tree of a Git repository.
-func IsInCheckout(path string) bool {
-	dir, err := filepath.Abs(path)
-	for err == nil && dir != filepath.Dir(dir) {
-		dir = filepath.Dir(dir)
-		if _, err := os.Stat(filepath.Join(dir, ".git")); err == nil {
-			return true
-		}
-	}
-	return false
-}
-
 // NoDatabase returns the error for reading a database that does not exist.
 func NoDatabase(path string) error {
 	if absolute, err := filepath.Abs(path); err == nil && !IsURL(path) {

@@ -184,7 +184,7 @@ func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 }
 
 // EngineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
-// the removed data. A new database in a Git checkout gets advice too.
+// the removed data.
 func (s *Session) EngineNotice(text string) {
 	if strings.HasSuffix(text, manifest.GroupLost) || text == notice.StaleReplica {
 		s.Warn(text)
@@ -193,8 +193,5 @@ func (s *Session) EngineNotice(text string) {
 	s.Note(text)
 	if strings.HasSuffix(text, recovery.Kept) {
 		s.Tell(notice.Note("to see what was cut off", notice.Run("log", "--uncommitted")))
-	}
-	if path := s.Path(); strings.HasPrefix(text, "created "+path) && dbpath.CheckHasFiles(path) == nil && dbpath.IsInCheckout(path) {
-		s.Note("it is in a Git checkout; git reset and git clean can discard its data. Listing it in .gitignore protects it, except from git clean -x")
 	}
 }
