@@ -20,9 +20,9 @@ import (
 )
 
 // openServerStore opens a database on a server, which need not be the one of the session.
-func openServerStore(s *session.Session, url string, want session.Access, note func(string)) (backups.ServerStore, error) {
+func openServerStore(s *session.Session, url string, want session.Access, notify func(engine.Notice)) (backups.ServerStore, error) {
 	key := session.OpenKey{Path: url, ReadOnly: want == session.ToRead, Wait: s.Settings.EngineWait(), Author: s.Author()}
-	store, err := session.OpenStore(key, want, note)
+	store, err := session.OpenStore(key, want, notify)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func openServerStore(s *session.Session, url string, want session.Access, note f
 
 // openServer opens an existing database on a server for reading.
 func openServer(ctx context.Context, s *session.Session, url string) (*backups.Server, error) {
-	store, err := openServerStore(s, url, session.ToRead, func(string) {})
+	store, err := openServerStore(s, url, session.ToRead, func(engine.Notice) {})
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func canRestoreToServer(ctx context.Context, s *session.Session, url string, rep
 	case s.Tx != nil:
 		return exit.Usagef("not allowed inside a transaction")
 	}
-	store, err := openServerStore(s, url, session.ToRead, func(string) {})
+	store, err := openServerStore(s, url, session.ToRead, func(engine.Notice) {})
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func describeKeys(ctx context.Context, store engine.Store) (text string, err err
 
 // installOnServer is installSnapshot for a database on a server. source is the name of the snapshot for the user.
 func installOnServer(ctx context.Context, s *session.Session, snapshot, source, url string, endProgress func()) error {
-	store, err := openServerStore(s, url, session.ToWrite, s.Note)
+	store, err := openServerStore(s, url, session.ToWrite, s.NoticesOf(url))
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func onEachServer(t *testing.T, test func(t *testing.T, server string)) {
 
 func openStore(t *testing.T, url string) *store.Store {
 	t.Helper()
-	db, err := open(session.OpenKey{Path: url}, nil, func(string) {})
+	db, err := open(session.OpenKey{Path: url}, nil, func(engine.Notice) {})
 	if err != nil {
 		t.Fatal(err)
 	}

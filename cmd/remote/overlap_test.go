@@ -156,9 +156,9 @@ func (c *cell) create() {
 	var err error
 	switch {
 	case strings.HasPrefix(c.db, "redis:"):
-		c.backend, err = redis.Open(c.db, store.Connection{Wait: time.Minute, Notice: func(string) {}})
+		c.backend, err = redis.Open(c.db, store.Connection{Wait: time.Minute, Notice: func(engine.Notice) {}})
 	case strings.HasPrefix(c.db, "etcd:"):
-		c.backend, err = etcd.Open(c.db, store.Connection{Wait: time.Minute, Notice: func(string) {}})
+		c.backend, err = etcd.Open(c.db, store.Connection{Wait: time.Minute, Notice: func(engine.Notice) {}})
 	}
 	c.must(err)
 	if c.backend != nil {

@@ -105,6 +105,3 @@ func (n Notice) Format(escape func(string) string, spell func(Command) string) s
 	}
 	return b.String()
 }
-
-// StaleReplica is the notice of a server whose answers may be wrong. It is a warning, because a backup from cron would be stale too.
-const StaleReplica = "the server is a replica without a connection to its master: its data may be old or missing"

@@ -215,7 +215,7 @@ func ViewSide(ctx context.Context, s *session.Session, side Side, fn func(engine
 	key := s.OpenedAs
 	key.Path, key.ReadOnly = s.Database(side.Path), true
 	key.Table = datafile.Options{Key: side.Key, NeedsKey: true, Input: side.Input}
-	store, err := s.OpenStore(key, session.ToRead, s.Note)
+	store, err := s.OpenStore(key, session.ToRead)
 	if err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func (s *Session) Open(want Access) (Store, error) {
 			return nil, err
 		}
 	}
-	store, err := s.OpenStore(key, want, s.EngineNotice)
+	store, err := s.OpenStore(key, want)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ type Store interface {
 
 // OpenStore opens the store that key specifies. If the database does not exist, ToRead returns engine.ErrNoDatabase,
 // whereas ToWrite succeeds and the first commit creates the database.
-func OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
+func OpenStore(key OpenKey, want Access, notify func(engine.Notice)) (Store, error) {
 	if dbpath.IsMemory(key.Path) {
 		return local.Memory(local.Options{Author: key.Author}), nil
 	}
@@ -222,19 +222,19 @@ func OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
 		return nil, err
 	}
 	if dbpath.IsURL(key.Path) {
-		return openURL(key, want, note)
+		return openURL(key, want, notify)
 	}
 	o := local.Options{
-		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, Notice: note, Author: key.Author,
+		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, OnNotice: notify, Author: key.Author,
 		Background: key.Background,
 	}
 	if key.IsArchive {
 		o.Settings = []local.Setting{{Name: setting.Keep, Value: fmt.Sprintf("%dy", archiveYears)}}
-		o.Notice = func(text string) {
-			if text == "created "+key.Path {
-				text += fmt.Sprintf(", which keeps its history for %d years (%s)", archiveYears, setting.Keep)
+		o.OnNotice = func(n engine.Notice) {
+			if n.Kind == engine.NoticeCreated {
+				n.Text += fmt.Sprintf(", which keeps its history for %d years (%s)", archiveYears, setting.Keep)
 			}
-			note(text)
+			notify(n)
 		}
 	}
 	db, err := local.Open(key.Path, o)
@@ -249,18 +249,18 @@ func OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
 
 // OpenURL opens a database on a server. Only kvsh-remote sets it, because linking the network code would slow down
 // every start of kvsh. If missing is not nil, it is the error returned for reading a database that does not exist.
-var OpenURL func(key OpenKey, missing error, note func(string)) (engine.Store, error)
+var OpenURL func(key OpenKey, missing error, notify func(engine.Notice)) (engine.Store, error)
 
 // remoteProgram is the program that sets OpenURL.
 const remoteProgram = "kvsh-remote"
 
-func openURL(key OpenKey, want Access, note func(string)) (Store, error) {
+func openURL(key OpenKey, want Access, notify func(engine.Notice)) (Store, error) {
 	if OpenURL != nil {
 		var missing error
 		if want == ToRead {
 			missing = dbpath.NoDatabase(key.Path)
 		}
-		store, err := OpenURL(key, missing, note)
+		store, err := OpenURL(key, missing, notify)
 		if err != nil {
 			return nil, err
 		}
@@ -289,13 +289,14 @@ func FindRemote() string {
 }
 
 // OpenStore is like the function OpenStore, but also opens a snapshot that is compressed or encrypted, and a data file.
-func (s *Session) OpenStore(key OpenKey, want Access, note func(string)) (Store, error) {
+// It prints the notices of the store.
+func (s *Session) OpenStore(key OpenKey, want Access) (Store, error) {
 	if key.Table.Input != nil {
-		return s.openDataFile(key, want, note)
+		return s.openDataFile(key, want)
 	}
-	store, err := OpenStore(key, want, note)
+	store, err := OpenStore(key, want, s.NoticesOf(key.Path))
 	if errors.Is(err, backup.ErrNoSnapshot) && datafile.Is(key.Path) {
-		return s.openDataFile(key, want, note)
+		return s.openDataFile(key, want)
 	}
 	if errors.Is(err, engine.ErrNoDatabase) && datafile.IsMissing(key.Path) && !dbpath.IsURL(key.Path) {
 		return nil, &exit.Error{Code: exit.IO, Msg: "no such file: " + key.Path, Err: engine.ErrNoDatabase}
@@ -305,14 +306,14 @@ func (s *Session) OpenStore(key OpenKey, want Access, note func(string)) (Store,
 	}
 	err = s.WithUnpacked(s.Running, key.Path, func(plain string) (err error) {
 		key.Path = plain
-		store, err = OpenStore(key, want, note)
+		store, err = OpenStore(key, want, s.NoticesOf(key.Path))
 		return err
 	})
 	return store, err
 }
 
 // openDataFile opens a file that import can read as a read-only database.
-func (s *Session) openDataFile(key OpenKey, want Access, note func(string)) (Store, error) {
+func (s *Session) openDataFile(key OpenKey, want Access) (Store, error) {
 	if want == ToWrite {
 		return nil, engine.ErrReadOnly
 	}
@@ -327,7 +328,7 @@ func (s *Session) openDataFile(key OpenKey, want Access, note func(string)) (Sto
 	}
 	s.dependsOnQuery = s.dependsOnQuery || snapshot.HasLostRows || len(snapshot.ExtraColumns) > 0
 	key.Path = snapshot.Path
-	return OpenStore(key, want, note)
+	return OpenStore(key, want, s.NoticesOf(key.Path))
 }
 
 // WithUnpacked calls use with the path of a database or snapshot. For a snapshot that is compressed or encrypted, it passes

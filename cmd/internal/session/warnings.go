@@ -12,8 +12,6 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
-	"kvsh/engine/recovery"
 	"kvsh/engine/repair"
 	"kvsh/format"
 )
@@ -183,15 +181,21 @@ func (s *Session) NoteRemnants(remnants []repair.Remnant) {
 	}
 }
 
-// EngineNotice prints a notice from the engine. If recovery truncated the log, it also suggests the command that shows
-// the removed data.
-func (s *Session) EngineNotice(text string) {
-	if strings.HasSuffix(text, manifest.GroupLost) || text == notice.StaleReplica {
-		s.Warn(text)
-		return
-	}
-	s.Note(text)
-	if strings.HasSuffix(text, recovery.Kept) {
-		s.Tell(notice.Note("to see what was cut off", notice.Run("log", "--uncommitted")))
+// NoticesOf returns the function that prints the notices of the database at path, which need not be the current one. If
+// recovery has truncated the log, the function also suggests the command that shows the removed data.
+func (s *Session) NoticesOf(path string) func(engine.Notice) {
+	return func(n engine.Notice) {
+		if n.Kind == engine.NoticeWarning {
+			s.Warn(n.Text)
+			return
+		}
+		s.Note(n.Text)
+		if n.Kind == engine.NoticeQuarantined {
+			words := []string{"log", "--uncommitted"}
+			if path != s.Path() {
+				words = append([]string{"-d", path}, words...)
+			}
+			s.Tell(notice.Note("to see what was cut off", notice.Run(words...)))
+		}
 	}
 }

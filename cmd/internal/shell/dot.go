@@ -131,7 +131,7 @@ func openDatabase(ctx context.Context, s *session.Session, args []string) error 
 		return exit.Refusedf(".open: a transaction is open").WithHint("run commit or rollback first")
 	}
 	key := session.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.Damaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
-	store, err := s.OpenStore(key, session.ToRead, s.Note)
+	store, err := s.OpenStore(key, session.ToRead)
 	if errors.Is(err, engine.ErrNoDatabase) {
 		store, err = nil, nil // the first write creates it
 	}

@@ -216,7 +216,7 @@ func (c *client) login(ctx context.Context, host string) (token string, err erro
 	c.token, c.public = token, public
 	c.mu.Unlock()
 	if public && c.Notice != nil {
-		c.Notice("the server needs no password: anyone who can reach it can use it")
+		c.Notice(engine.Notice{Text: "the server needs no password: anyone who can reach it can use it"})
 	}
 	return token, nil
 }

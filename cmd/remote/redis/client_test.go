@@ -94,7 +94,7 @@ func TestEviction(t *testing.T) {
 	for policy, warns := range map[string]bool{"volatile-lru": false, "allkeys-lru": true} {
 		server := redistest.Start(t, "--maxmemory", "100mb", "--maxmemory-policy", policy)
 		var told []string
-		b, err := Open("redis://"+server.Addr()+"/app", store.Connection{Notice: func(s string) { told = append(told, s) }})
+		b, err := Open("redis://"+server.Addr()+"/app", store.Connection{Notice: func(n engine.Notice) { told = append(told, n.Text) }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -205,7 +205,7 @@ func TestLonelyReplica(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, "--replicaof", "127.0.0.1", fmt.Sprint(storetest.RefusingPort(t)))
 	told := ""
-	b, err := Open("redis://"+server.Addr()+"/app", store.Connection{Notice: func(s string) { told += s }})
+	b, err := Open("redis://"+server.Addr()+"/app", store.Connection{Notice: func(n engine.Notice) { told += n.Text }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,7 +220,7 @@ func TestAppendOnly(t *testing.T) {
 	t.Parallel()
 	for appends, want := range map[string]int{"yes": 0, "no": 1} {
 		warnings := 0
-		b, err := Open("redis://"+redistest.Start(t, "--appendonly", appends).Addr()+"/app", store.Connection{Notice: func(string) { warnings++ }})
+		b, err := Open("redis://"+redistest.Start(t, "--appendonly", appends).Addr()+"/app", store.Connection{Notice: func(engine.Notice) { warnings++ }})
 		if err != nil {
 			t.Fatal(err)
 		}

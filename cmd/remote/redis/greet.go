@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/remote/store"
 	"kvsh/engine"
 )
@@ -100,7 +99,9 @@ func (c *client) checkInfo(answer any, err error) error {
 	}
 	text, _ := answer.(string)
 	if infoField(text, "master_link_status") == "down" {
-		c.tell(notice.StaleReplica)
+		// This is a warning, because a backup from cron would be stale too.
+		const stale = "the server is a replica without a connection to its master: its data may be old or missing"
+		c.notify(engine.Notice{Kind: engine.NoticeWarning, Text: stale})
 	}
 	c.mu.Lock()
 	c.forgets = infoField(text, "aof_enabled") == "0"
@@ -120,13 +121,16 @@ func infoField(info, name string) string {
 }
 
 // tell says something about the server, once.
-func (c *client) tell(text string) {
+func (c *client) tell(text string) { c.notify(engine.Notice{Text: text}) }
+
+// notify is tell for a notice of any kind.
+func (c *client) notify(n engine.Notice) {
 	c.mu.Lock()
-	told := c.told[text]
-	c.told[text] = true
+	told := c.told[n.Text]
+	c.told[n.Text] = true
 	c.mu.Unlock()
 	if !told && c.Notice != nil {
-		c.Notice(text)
+		c.Notice(n)
 	}
 }
 

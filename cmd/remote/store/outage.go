@@ -1,6 +1,10 @@
 package store
 
-import "time"
+import (
+	"time"
+
+	"kvsh/engine"
+)
 
 // An outage is a series of tries that have all failed with the same ErrSoon. The calls of a process share it, so a worker with a
 // watch and many leases bothers the servers, and the user, no more than a single call does.
@@ -36,5 +40,5 @@ func (c *Connection) tellOutage(err error) {
 	}
 	o.isTold = true
 	c.outage.Store(o)
-	c.Notice("waiting: " + err.Error())
+	c.Notice(engine.Notice{Text: "waiting: " + err.Error()})
 }

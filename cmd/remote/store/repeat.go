@@ -49,8 +49,8 @@ type deliveryKey struct{}
 // A Connection says how to reach the servers of a database.
 type Connection struct {
 	Password string
-	Wait     time.Duration // how long to wait while the servers choose a new master or leader
-	Notice   func(string)  // if not nil, it is told why a call takes long
+	Wait     time.Duration       // how long to wait while the servers choose a new master or leader
+	Notice   func(engine.Notice) // if not nil, it is told why a call takes long
 
 	SentinelPassword string // "": the sentinels of Redis need none, or have the same as the servers
 

@@ -41,7 +41,7 @@ func TestRepeat(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begin, tries, notices := time.Now(), 0, 0
-			connection := Connection{Wait: wait, Notice: func(string) { notices++ }}
+			connection := Connection{Wait: wait, Notice: func(engine.Notice) { notices++ }}
 			err := connection.Repeat(t.Context(), 3, func(limit time.Duration) (sent bool, err error) {
 				err = c.errs[min(tries, len(c.errs)-1)]
 				if tries++; err == away {
@@ -81,7 +81,7 @@ func TestRepeatBacksOff(t *testing.T) {
 func TestRepeatSharesAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var tries, notices atomic.Int64
-		c := &Connection{Wait: time.Hour, Notice: func(string) { notices.Add(1) }}
+		c := &Connection{Wait: time.Hour, Notice: func(engine.Notice) { notices.Add(1) }}
 		over := time.Now().Add(30 * time.Second)
 		var calls sync.WaitGroup
 		for range 20 {
@@ -116,7 +116,7 @@ func TestUpdatePausesAfterConflicts(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		tries, notices := 0, 0
-		err := New(conflictServer{}, Options{Notice: func(string) { notices++ }}).Update(ctx, func(engine.Tx) error {
+		err := New(conflictServer{}, Options{Notice: func(engine.Notice) { notices++ }}).Update(ctx, func(engine.Tx) error {
 			if tries++; tries > 3000 {
 				return errors.New("too many tries")
 			}

@@ -28,11 +28,11 @@ type Store struct {
 // Options are the options of New.
 type Options struct {
 	ReadOnly bool
-	Author   string           // of the commits
-	Missing  error            // of reading before the first commit; nil: the database is empty then
-	Created  func()           // called after the first commit; may be nil
-	Now      func() time.Time // nil: time.Now
-	Notice   func(string)     // is told why an Update takes long; may be nil
+	Author   string              // of the commits
+	Missing  error               // of reading before the first commit; nil: the database is empty then
+	Created  func()              // called after the first commit; may be nil
+	Now      func() time.Time    // nil: time.Now
+	Notice   func(engine.Notice) // is told why an Update takes long; may be nil
 
 	// Reopen returns another backend for the same database. With it, locks outlive a store that was replaced. It may be nil.
 	Reopen func() (Backend, error)

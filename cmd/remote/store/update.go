@@ -58,7 +58,7 @@ func (s *Store) update(ctx context.Context, fn func(*tx) error) error {
 			return err
 		}
 		if notice != nil && time.Since(begin) > slowUpdate {
-			notice("trying again: " + err.Error())
+			notice(engine.Notice{Text: "trying again: " + err.Error()})
 			notice = nil
 		}
 		Pause(ctx, rand.N(backoff)) // if ctx ends, the next try fails
