@@ -14,6 +14,7 @@ import (
 	"kvsh/engine/manifest"
 	"kvsh/engine/recovery"
 	"kvsh/engine/vfs"
+	"kvsh/format"
 )
 
 // This file has what check, repair and other commands say about a database that is damaged or may have lost the end of its log.
@@ -92,3 +93,32 @@ func warnOfUnknownEnd(ctx context.Context, s *session.Session, path string) erro
 
 // endUnknownText says what follows from the loss of MARK, for a log that ends at rev, and what to do about it.
 func endUnknownText(rev engine.Rev) string { return session.EndUnknownText(rev) + session.CompareHint }
+
+// unverifiedNames accompanies keys that were read from a record that fails its checksum.
+const unverifiedNames = "key names read from a damaged record are unverified and may be wrong"
+
+// A keyCount is what is known about the number of affected keys.
+type keyCount struct {
+	min, max int64
+	isOpen   bool // there may be more than max
+}
+
+// text says how many keys are affected. total is the number of keys in the database, an upper bound unless isExact, or 0
+// if it is unknown.
+func (c keyCount) text(total int64, isExact bool) string {
+	switch {
+	case c.isOpen && c.min == 0:
+		return "an unknown number of keys affected"
+	case c.isOpen:
+		return "at least " + format.HumanPlural(c.min, "key") + " affected"
+	case c.min < c.max:
+		return "up to " + format.HumanPlural(c.max, "key") + " affected"
+	case total == 0:
+		return format.HumanPlural(c.max, "key") + " affected"
+	}
+	of := "of"
+	if !isExact {
+		of = "of at most"
+	}
+	return fmt.Sprintf("%s %s %s affected", format.HumanCount(c.max), of, format.HumanPlural(max(total, c.max), "key"))
+}

@@ -14,6 +14,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/jobs"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -90,7 +91,7 @@ kvsh work --dry-run 'job:*'`,
 			case s.Tx != nil:
 				return exit.Usagef("not allowed inside a transaction, because each job is committed when it ends")
 			}
-			if err := w.Template.Check(shells); err != nil {
+			if err := w.Template.Check(proc.Shells); err != nil {
 				return err
 			}
 			return work(c.Context(), s, w, &sel)
@@ -130,7 +131,7 @@ func work(ctx context.Context, s *session.Session, w *jobs.Worker, sel *query.Se
 		return err
 	}
 	if w.Follow && !s.Settings.DryRun {
-		if err := awaitDatabase(ctx, s); err != nil {
+		if err := s.AwaitDatabase(ctx); err != nil {
 			return err
 		}
 	}
@@ -152,7 +153,7 @@ func work(ctx context.Context, s *session.Session, w *jobs.Worker, sel *query.Se
 		s.Tell(notice.Tip("no jobs"))
 		return nil
 	}
-	question := fmt.Sprintf("run %s for each and %s", format.Word([]byte(w.Template.Words[0])), deletion(int64(len(keys)), sel, s.Settings.Family))
+	question := fmt.Sprintf("run %s for each and %s", format.Word([]byte(w.Template.Words[0])), sel.DescribeDeletion(int64(len(keys)), s.Settings.Family))
 	if w.Watches() {
 		question += ", and any that follow"
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 )
 
@@ -182,7 +183,7 @@ func GroupRoleOf(words []string) GroupRole {
 	takesGlob := spec.Operand(0).Kind == KeyOrGlob // a bulk change asks for confirmation
 	for _, w := range words[1:] {
 		name, _, _ := strings.Cut(w, "=")
-		if mayBeFlag(w) && !slices.Contains(groupFlags, name) || takesGlob && MayBeGlob(w) {
+		if mayBeFlag(w) && !slices.Contains(groupFlags, name) || takesGlob && query.MayBeGlob(w) {
 			return RunsAlone
 		}
 	}
@@ -196,9 +197,6 @@ func GroupRoleOf(words []string) GroupRole {
 func mayBeFlag(word string) bool {
 	return strings.HasPrefix(word, "-") && strings.Trim(word[1:], "0123456789.") != ""
 }
-
-// MayBeGlob reports whether a word has a character that is special in a glob.
-func MayBeGlob(word string) bool { return strings.ContainsAny(word, "*?[") }
 
 // ArePlain reports whether no word is empty or begins with a dash, so that Spec.Fast can take them as operands.
 func ArePlain(words []string) bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 )
@@ -146,7 +147,7 @@ func matchLine(pattern, line []string) (values map[string][]string, ok bool) {
 func matchWord(part, word string) bool {
 	switch part {
 	case "{key}", "{to}", restOfLine:
-		return ArePlain([]string{word}) && !MayBeGlob(word)
+		return ArePlain([]string{word}) && !query.MayBeGlob(word)
 	case "{value}":
 		return !mayBeFlag(word)
 	case "{field}":

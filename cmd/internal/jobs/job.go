@@ -16,6 +16,7 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
@@ -222,7 +223,7 @@ func (w *Worker) finish(ctx context.Context, c *claim) error {
 	// make the whole queue fail at full speed.
 	w.running++
 	go func() {
-		_ = pause(w.accepting, delay)
+		_ = proc.Pause(w.accepting, delay)
 		w.rested <- c
 	}()
 	return nil

@@ -142,16 +142,6 @@ func (w *Worker) Run(ctx context.Context, q *Queue) error {
 
 func (w *Worker) note(text string) { w.Tell(notice.Note(text)) }
 
-// pause waits for d. It returns the error of ctx if that ends first.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 func closedChannel() <-chan struct{} {
 	c := make(chan struct{})
 	close(c)
@@ -163,7 +153,7 @@ func (w *Worker) watchAgain(ctx context.Context, err error) error {
 	if !errors.Is(err, engine.ErrHistoryGone) && !errors.Is(err, engine.ErrUnavailable) && !errors.Is(err, engine.ErrClosed) {
 		return err
 	}
-	if err := pause(ctx, rescanDelay); err != nil { // the next watch may fail in the same way
+	if err := proc.Pause(ctx, rescanDelay); err != nil { // the next watch may fail in the same way
 		return err
 	}
 	w.queue.db.Refresh()
@@ -192,7 +182,7 @@ func (w *Worker) persistWhile(ctx context.Context, isPatient func() bool, f func
 		if first {
 			w.note("waiting: " + exit.Message(err))
 		}
-		if err := pause(ctx, time.Second); err != nil {
+		if err := proc.Pause(ctx, time.Second); err != nil {
 			return err
 		}
 	}

@@ -194,3 +194,33 @@ func Families(tx engine.Tx) ([]string, error) {
 	all, err := tx.Families()
 	return slices.DeleteFunc(all, engine.IsReserved), err
 }
+
+// DescribeDeletion describes a deletion of n selected keys, for the question to the user.
+func (sel *Selector) DescribeDeletion(n int64, family string) string {
+	text := "delete " + format.HumanPlural(n, "key")
+	if n > 1 && *sel == (Selector{}) {
+		text = "delete all " + format.HumanPlural(n, "key")
+	}
+	if family != "" {
+		text += " of family " + family
+	}
+	before := " "
+	for _, c := range []struct{ words, value, after string }{
+		{"matching", sel.Pattern, ""},
+		{"with prefix", sel.Prefix, ""},
+		{"with suffix", sel.Suffix, ""},
+		{"containing", sel.Contains, ""},
+		{"matching the expression", sel.Regex, ""},
+		{"from", sel.From, " on"},
+		{"before", sel.To, ""},
+	} {
+		if c.value != "" {
+			text += before + c.words + " " + format.Word([]byte(c.value)) + c.after
+			before = ", "
+		}
+	}
+	if sel.Where != nil {
+		text += before + "where " + sel.Where.String()
+	}
+	return text
+}

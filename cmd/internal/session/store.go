@@ -16,6 +16,7 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -111,6 +112,25 @@ func (s *Session) OpenCurrent(ctx context.Context) (Store, error) {
 		return nil, err
 	}
 	return s.Open(ToRead)
+}
+
+// databasePoll is how often AwaitDatabase looks for the database.
+const databasePoll = 200 * time.Millisecond
+
+// AwaitDatabase waits until the database exists, and no restore is filling it. It says so, because the path may be mistyped.
+func (s *Session) AwaitDatabase(ctx context.Context) error {
+	for first := true; ; first = false {
+		err := s.View(ctx, func(engine.Tx) error { return nil })
+		if !errors.Is(err, engine.ErrNoDatabase) && !errors.Is(err, engine.ErrRestoring) {
+			return err
+		}
+		if first {
+			s.Note("waiting: " + exit.Message(err))
+		}
+		if err := proc.Pause(ctx, databasePoll); err != nil {
+			return err
+		}
+	}
 }
 
 // Files opens the database for a command that needs its files. It returns an error for a database in memory or on a
