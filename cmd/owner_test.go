@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"errors"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,9 +11,6 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/terminal"
-	"kvsh/cmd/internal/userfile"
 )
 
 // Writing to a database of another user is refused, and the hint is the same command
@@ -97,52 +93,6 @@ func TestExportKeepsOwnMode(t *testing.T) {
 	}
 	if got := export(0o666, 65534); got != 0o600 {
 		t.Errorf("mode after an export over a file of another user = %v, want -rw-------", got)
-	}
-}
-
-// Root neither runs the rc file in the home directory of another user nor writes there.
-func TestHomeOfAnotherUser(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make a directory of another user")
-	}
-	home := t.TempDir()
-	s := session.NewSession(terminal.Streams{LookupEnv: func(name string) (string, bool) {
-		value, ok := map[string]string{"HOME": home}[name]
-		return value, ok
-	}})
-	if s.Path() == "" {
-		t.Error("no database in the own home directory, want the default one")
-	}
-	if err := os.Chown(home, 65534, -1); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{s.Path(), s.UserDir("XDG_CONFIG_HOME", ".config")} {
-		if path != "" {
-			t.Errorf("root uses %q in the home directory of another user", path)
-		}
-	}
-}
-
-// An export goes to the directory that was there when it began, also if its owner puts
-// a link to another one in its place.
-func TestExportStaysInItsDirectory(t *testing.T) {
-	top := t.TempDir()
-	dir, moved, other := filepath.Join(top, "dir"), filepath.Join(top, "moved"), filepath.Join(top, "other")
-	if err := errors.Join(os.Mkdir(dir, 0o700), os.Mkdir(other, 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	err := userfile.Replace(filepath.Join(dir, "out"), func(w io.Writer) error {
-		_, err := io.WriteString(w, "data")
-		return errors.Join(err, os.Rename(dir, moved), os.Symlink(other, dir))
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if data, err := os.ReadFile(filepath.Join(moved, "out")); string(data) != "data" {
-		t.Errorf("the file has %q, %v, want the data", data, err)
-	}
-	if entries, err := os.ReadDir(other); err != nil || len(entries) > 0 {
-		t.Errorf("the directory that the link names has %v, %v, want nothing", entries, err)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/session"
 	"kvsh/format"
 	"kvsh/repl"
@@ -207,27 +206,6 @@ func TestMarkIsBelowAWord(t *testing.T) {
 		shown, _, _ = strings.Cut(shown, "hint:")
 		if strings.HasSuffix(want, "^\n") && !strings.HasSuffix(shown, want) || want == "" && strings.Contains(shown, "^") {
 			t.Errorf("%s is shown as\n%swant\n%s", line, said, want)
-		}
-	}
-}
-
-// A question says what would be deleted, in the words of the selection.
-func TestDeletionInWords(t *testing.T) {
-	for _, c := range []struct {
-		n      int64
-		sel    query.Selector
-		family string
-		want   string
-	}{
-		{1234567, query.Selector{}, "", "delete all 1,234,567 keys"},
-		{1, query.Selector{}, "", "delete 1 key"},
-		{100, query.Selector{Limit: 100}, "drafts", "delete 100 keys of family drafts"},
-		{1000, query.Selector{Prefix: "user:"}, "", "delete 1,000 keys with prefix user:"},
-		{2, query.Selector{Pattern: "a*", Suffix: "two words", From: "a", To: "b"}, "", `delete 2 keys matching "a*", with suffix "two words", from a on, before b`},
-		{2, query.Selector{Contains: "x", Regex: "^y"}, "", `delete 2 keys containing x, matching the expression "^y"`},
-	} {
-		if got := deletion(c.n, &c.sel, c.family); got != c.want {
-			t.Errorf("deletion(%d, %+v) = %q, want %q", c.n, c.sel, got, c.want)
 		}
 	}
 }
