@@ -150,7 +150,7 @@ func (s contendedServer) Update(ctx context.Context, fn func(engine.Tx) error) e
 
 // On a server, the retries end when --wait has passed, but not within ten seconds. The clock of this test is a fake one.
 func TestAtomicScriptGivesUpOnAServer(t *testing.T) {
-	session.OpenURL = func(session.OpenKey, error, func(string)) (engine.Store, error) {
+	session.OpenURL = func(session.OpenKey, error, func(engine.Notice)) (engine.Store, error) {
 		return contendedServer{local.Memory(local.Options{})}, nil
 	}
 	defer func() { session.OpenURL = nil }()
