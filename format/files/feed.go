@@ -64,14 +64,14 @@ func (m *jsonReader) emptyLists(members []member, path []string) (paths [][]stri
 	return paths
 }
 
-// emptyArray matches an empty array under any name and at any depth.
-var emptyArray = lazyRegexp(`:\s*\[\s*\]`)
+// emptyArray matches an empty array under any name and at any depth. Programs in Go often write it as null.
+var emptyArray = lazyRegexp(`:\s*(?:\[\s*\]|null)`)
 
 // mayWrapEmptyList reports whether the current object may be a page of a feed that has no records. A key taken from such an
-// object would replace the records with their wrapper. Until the user has chosen a key, several objects count as records.
+// object would replace the records with their wrapper. The first of several objects counts as a record.
 func (m *jsonReader) mayWrapEmptyList(isOnly bool) bool {
 	isTopLevel := !m.isNested && !m.isArray
-	mayBePage := isOnly || isTopLevel && m.Key != ""
+	mayBePage := isOnly || isTopLevel && m.hasRecords
 	return m.IsFeed && mayBePage && emptyArray().Match(m.object)
 }
 

@@ -39,6 +39,8 @@ func TestNoKeyFromEmptyWrapper(t *testing.T) {
 		{"id", `{"page":{"id":"p1"},"items":[{"id":1}]} {"page":{"id":"p2"},"items":[]}`, ""},
 		{"", `{"id":"p1","incidents":[]}`, ""},
 		{"id", `[{"order_id":1,"tags":[]}]`, "--key order_id"},
+		{"id", `{"page":{"id":"p1"},"incidents":null}`, ""},
+		{"id", `{"order_id":1,"tags":[]} {"order_id":2,"tags":["a"]}`, "--key order_id"},
 		{"", `{"id":1,"tags":[]} {"id":2,"tags":[]}`, "--key id"},
 	} {
 		_, err := imported(t, strings.NewReader(test.file), ImportOptions{Key: test.key, IsFeed: true})

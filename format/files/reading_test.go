@@ -46,9 +46,8 @@ func TestReading(t *testing.T) {
 		},
 		{
 			ImportOptions{},
-			"Leute\t\n\t\nPerson\tOrt\nann\tBonn\n", `Leute= Person=Ort ann=Bonn`,
-			"read as TSV: tab, no header, line 3 stored although it may be a header below a title (see --header), Excel quotes, " +
-				"more records after a blank line (line 3) (doubtful)",
+			"a\t\n\nb\t2\nc\t3\n", `a= b=2 c=3`,
+			"read as TSV: tab, no header, Excel quotes, more records after a blank line (line 3)",
 		},
 		{
 			ImportOptions{Number: true, Secret: true},

@@ -97,10 +97,7 @@ func FoldedDiffRows(s *session.Session, o format.Options, toSeeAll string) (
 	if isPreview || !o.ForPeople() {
 		return diffRows(s, o)
 	}
-	w := &foldingWriter{
-		s: s, o: o, toSeeAll: toSeeAll,
-		keyCounts: map[string]int64{}, keyNames: map[string][]string{}, renames: map[string]string{},
-	}
+	w := &foldingWriter{s: s, o: o, toSeeAll: toSeeAll, keyCounts: map[string]int64{}, keyNames: map[string][]string{}}
 	return w.write, w.end
 }
 

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -44,25 +43,24 @@ type foldingWriter struct {
 	folded       []string            // the descriptions of the changes that are not shown, in the order of their first key
 	keyCounts    map[string]int64    // how many keys had each of them
 	keyNames     map[string][]string // the first of those keys, as they are printed
-	renames      map[string]string   // maps the removal of a renamed field to its addition, and the other way round
 }
 
 type pendingDifference struct {
 	history.Difference
 	family  string
 	changes []string          // see describeChanges
-	cells   map[string]string // the value of each added or removed field, by the description of that change
+	renames map[string]string // see describeRenames
 }
 
 func (w *foldingWriter) write(family string, d history.Difference) error {
 	const overhead = 300 // of a difference in memory
 	w.pendingBytes += overhead + len(d.Key)
-	changes, cells := w.describeChanges(d)
+	changes, renames := w.describeChanges(d)
 	for _, text := range changes {
-		w.pendingBytes += len(text) + len(cells[text])
+		w.pendingBytes += len(text)
 	}
 	d = history.Difference{Key: strings.Clone(d.Key), Old: w.hold(d.Old), New: w.hold(d.New)}
-	w.pending = append(w.pending, pendingDifference{d, family, changes, cells})
+	w.pending = append(w.pending, pendingDifference{d, family, changes, renames})
 	if len(w.pending[0].changes) > 0 && w.pendingBytes < maxPendingBytes {
 		return nil
 	}
@@ -80,25 +78,26 @@ func (w *foldingWriter) hold(e *engine.Entry) *engine.Entry {
 
 // describeChanges returns a text for each change of a JSON object, which is the same for all keys that share the change. It
 // returns nil for any other difference.
-func (w *foldingWriter) describeChanges(d history.Difference) (changes []string, cells map[string]string) {
+func (w *foldingWriter) describeChanges(d history.Difference) (changes []string, renames map[string]string) {
 	if !isObject(d.Old) || !isObject(d.New) || bytes.Equal(d.Old.Value, d.New.Value) {
 		return nil, nil
 	}
-	cells = map[string]string{}
 	view := change.View{Width: w.o.Width}
-	for _, p := range view.Parts(d.Old.Value, d.New.Value) {
-		if p.Name == "" { // the values were compared as a whole
+	parts := view.Parts(d.Old.Value, d.New.Value)
+	renames = describeRenames(parts)
+	for _, p := range parts {
+		switch {
+		case p.Name == "": // the values were compared as a whole
 			return nil, nil
-		}
-		text := describePart(p)
-		changes = append(changes, text)
-		if p.Old == nil || p.New == nil {
-			cells[text] = string(p.Old) + string(p.New)
+		case renames[p.Name] == "":
+			changes = append(changes, describePart(p))
+		case p.New == nil: // a rename counts once
+			changes = append(changes, renames[p.Name])
 		}
 	}
 	switch {
 	case len(changes) > 0:
-		return changes, cells
+		return changes, renames
 	case !slices.Equal(memberNames(d.Old.Value), memberNames(d.New.Value)):
 		return []string{"fields reordered"}, nil
 	}
@@ -112,8 +111,26 @@ func memberNames(object []byte) (names []string) {
 	return names
 }
 
-// These begin the description of a field that only one side has.
-const addedField, removedField = "added field ", "removed field "
+// describeRenames pairs each removed field with an added field that has the same value, and describes the pair under both names.
+// A cell that changes while its column is renamed has no such partner, so it is not folded with the other cells.
+func describeRenames(parts []change.Part) map[string]string {
+	added := map[string][]string{} // the names of the added fields, by value
+	for _, p := range parts {
+		if p.Old == nil && describePart(p) != "" {
+			added[string(p.New)] = append(added[string(p.New)], p.Name)
+		}
+	}
+	renames := map[string]string{}
+	for _, p := range parts {
+		names := added[string(p.Old)]
+		if p.New == nil && len(names) > 0 && describePart(p) != "" {
+			text := "renamed field " + p.Name + " to " + names[0]
+			renames[p.Name], renames[names[0]] = text, text
+			added[string(p.Old)] = names[1:]
+		}
+	}
+	return renames
+}
 
 // describePart returns "" for a change within an array, which is never folded, because an index does not name a column.
 func describePart(p change.Part) string {
@@ -122,9 +139,9 @@ func describePart(p change.Part) string {
 	case slices.ContainsFunc(strings.Split(p.Name, ".")[1:], isIndex):
 		return ""
 	case p.Old == nil:
-		return addedField + p.Name
+		return "added field " + p.Name
 	case p.New == nil:
-		return removedField + p.Name
+		return "removed field " + p.Name
 	}
 	plain := func(text string) string { return text }
 	view := change.View{Removed: plain, Added: plain}
@@ -140,22 +157,19 @@ func (w *foldingWriter) flush() error {
 			counts[text]++
 		}
 	}
-	w.findRenames(counts)
 	isFolded := func(text string) bool { return text != "" && (counts[text] >= minFolded || w.keyCounts[text] > 0) }
 	for _, d := range w.pending {
-		hidden := map[string]bool{}
+		hidden := 0
 		for _, text := range d.changes {
 			if isFolded(text) {
 				w.addKey(text, d.family, d.Key)
-				otherHalf, isRename := w.renames[text]
-				hidden[text] = !isRename || d.cells[text] == d.cells[otherHalf]
+				hidden++
 			}
 		}
-		isAllHidden := len(d.changes) > 0 && !slices.ContainsFunc(d.changes, func(text string) bool { return !hidden[text] })
-		if isAllHidden && d.Old.Expires.Equal(d.New.Expires) {
+		if hidden > 0 && hidden == len(d.changes) && d.Old.Expires.Equal(d.New.Expires) {
 			continue
 		}
-		isHidden := func(p change.Part) bool { return len(hidden) > 0 && hidden[describePart(p)] }
+		isHidden := func(p change.Part) bool { return hidden > 0 && isFolded(cmp.Or(d.renames[p.Name], describePart(p))) }
 		lines := changeLinesWithout(&w.o, d.family, d.Difference, isHidden)
 		if _, err := io.WriteString(w.s.Data, strings.Join(lines, "\n")+"\n"); err != nil {
 			return err
@@ -165,35 +179,6 @@ func (w *foldingWriter) flush() error {
 	return nil
 }
 
-// findRenames pairs the removed fields that are about to be folded with added fields. As Git does for files, it takes a
-// pair for a rename if more than half of its cells are the same, and prefers the most similar pairs.
-func (w *foldingWriter) findRenames(counts map[string]int) {
-	type rename struct{ removed, added string }
-	sameCells := map[rename]int{}
-	for _, d := range w.pending {
-		for removed, old := range d.cells {
-			isNewlyFolded := counts[removed] >= minFolded && w.keyCounts[removed] == 0
-			if !isNewlyFolded || !strings.HasPrefix(removed, removedField) {
-				continue
-			}
-			for added, cell := range d.cells {
-				if cell == old && strings.HasPrefix(added, addedField) {
-					sameCells[rename{removed, added}]++
-				}
-			}
-		}
-	}
-	bySimilarity := func(a, b rename) int {
-		return cmp.Or(sameCells[b]-sameCells[a], cmp.Compare(a.removed, b.removed), cmp.Compare(a.added, b.added))
-	}
-	for _, r := range slices.SortedFunc(maps.Keys(sameCells), bySimilarity) {
-		isPaired := w.renames[r.removed] != "" || w.renames[r.added] != ""
-		if !isPaired && 2*sameCells[r] > counts[r.removed] {
-			w.renames[r.removed], w.renames[r.added] = r.added, r.removed
-		}
-	}
-}
-
 // addKey records that a key has the folded change that text describes.
 func (w *foldingWriter) addKey(text, family, key string) {
 	if w.keyCounts[text] == 0 {
@@ -201,11 +186,7 @@ func (w *foldingWriter) addKey(text, family, key string) {
 	}
 	w.keyCounts[text]++
 	if w.keyCounts[text] <= maxNamedKeys {
-		name := format.Word([]byte(key))
-		if family != "" {
-			name = format.Safe(family) + "/" + name
-		}
-		w.keyNames[text] = append(w.keyNames[text], name)
+		w.keyNames[text] = append(w.keyNames[text], session.KeyName(format.Safe(family), key))
 	}
 }
 

@@ -48,8 +48,8 @@ func (w *CommitWriter) writeFieldChanges(ctx context.Context, r *repair.Record, 
 		if selected == 1 {
 			w.writeHeading(r)
 		}
-		hasBothSides := d.Old != nil && d.New != nil
-		if hasBothSides && before.Kind != after.Kind { // only within JSON do 5 and "5" look different
+		looksUnchanged := d.Old != nil && d.New != nil && bytes.Equal(d.Old.Value, d.New.Value)
+		if looksUnchanged { // only within JSON do 5 and "5" look different
 			d.Old, d.New = entryWithField(w.request.Field, before), entryWithField(w.request.Field, after)
 		}
 		if selected <= w.maxChanges {
