@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
@@ -16,6 +19,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
 
 	"golang.org/x/sys/unix"
 )
@@ -84,13 +88,13 @@ func (o owner) canEnter(dir string) bool {
 
 // withHintForUnreadable replaces root's hint to run a command as the owner of the database, if that user cannot read the backups
 // that the command needs.
-func withHintForUnreadable(err error, backups ...string) error {
+func withHintForUnreadable(err error, paths ...string) error {
 	refusal, ok := errors.AsType[*engine.OwnerError](err)
 	if !ok {
 		return err
 	}
 	user, isRoot := otherOwner(refusal.Path)
-	for _, path := range backups {
+	for _, path := range paths {
 		read := func() error { return unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS) }
 		if isRoot && errors.Is(user.do(read), fs.ErrPermission) {
 			text := fmt.Sprintf("%[1]s cannot read %[2]s; give that user a copy, then run the command on the copy with sudo -u %[1]s",
@@ -127,13 +131,43 @@ func noteRootsCopy(s *session.Session, path string) {
 	}
 }
 
-// An installer creates or replaces the database at the path name. If the process has left the user's working directory, dir is
-// the path from there to the current one.
-type installer func(dir, name string, with backup.Options) error
+// ownerOfRestored returns the user who must own the database that root restores at target from the snapshot from. A
+// database that is replaced keeps its owner. A new one belongs to the owner of the snapshot if it is in that user's
+// directory or takes the name of the database that was saved. Otherwise it is root's own copy, and ok is false.
+func ownerOfRestored(target string, from backups.Backup) (user owner, ok bool) {
+	if _, err := os.Stat(target); err == nil {
+		return otherOwner(target)
+	}
+	user, ok = otherOwner(from.Path)
+	if !ok {
+		return owner{}, false
+	}
+	parent, err := filepath.Abs(filepath.Dir(target))
+	if err != nil {
+		return owner{}, false
+	}
+	hasSameName := from.Name == dbpath.Name(target)
+	return user, user.owns(parent) || hasSameName && user.canEnter(parent)
+}
+
+// An installer creates or replaces the database at the path name from a snapshot file. If the process has left the user's working
+// directory, dir is the path from there to the current one.
+type installer func(snapshot, dir, name string, with backup.Options) error
+
+// restoreForUser is root's restore of a database that belongs to user. It works from a temporary copy of the snapshot, because
+// the user may be unable to read the original.
+func restoreForUser(ctx context.Context, user owner, found backups.Source, target string, with backup.Options, install installer) error {
+	if found.Copy == nil {
+		found.Copy = func(ctx context.Context, dir string) (*vfs.Unlinked, error) {
+			return backups.UnpackFile(ctx, found.Path, dir, nil)
+		}
+	}
+	return withSnapshot(ctx, found, os.TempDir(), func(snapshot string) error { return restoreAs(user, snapshot, target, with, install) })
+}
 
 // restoreAs calls install with the identity of user. If a directory above target is closed to the user, as /var/lib/docker is,
 // root first enters the directory that has the database.
-func restoreAs(user owner, target string, with backup.Options, install installer) error {
+func restoreAs(user owner, snapshot, target string, with backup.Options, install installer) error {
 	dir, name := "", target
 	if !user.canEnter(filepath.Dir(target)) {
 		back, err := os.Open(".")
@@ -150,7 +184,7 @@ func restoreAs(user owner, target string, with backup.Options, install installer
 			return closedParentError(user, target)
 		}
 	}
-	return user.restore(name, with, func(with backup.Options) error { return install(dir, name, with) })
+	return user.restore(name, with, func(with backup.Options) error { return install(snapshot, dir, name, with) })
 }
 
 // closedParentError is the error for a database in the working directory, which root cannot enter as the owner of the database.

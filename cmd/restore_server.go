@@ -1,9 +1,11 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -17,6 +19,8 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/vfs"
 	"kvsh/format"
+
+	"github.com/spf13/cobra"
 )
 
 // openServerStore opens a database on a server, which need not be the one of the session.
@@ -87,6 +91,27 @@ func serverSource(ctx context.Context, s *session.Session, url string, at times.
 		})
 	}
 	return found, ofSource(url, err)
+}
+
+// restoreToServer fills the empty database at url.
+func restoreToServer(c *cobra.Command, s *session.Session, from string, o *backups.Request, url string) error {
+	refusal := canRestoreToServer(c.Context(), s, url, o.Replace)
+	if refusal != nil && exit.Status(refusal) != exit.Refused {
+		return refusal
+	}
+	// An error in the source comes first, because nobody should empty a database for a backup that cannot be restored.
+	found, err := findSource(c, s, from, o, url)
+	if err := cmp.Or(err, refusal); err != nil {
+		return err
+	}
+	if err := beginRestore(c.Context(), s, found, o, url); err != nil || s.Settings.DryRun {
+		return err
+	}
+	ctx, end := s.WithProgress(c.Context(), "restore")
+	defer end()
+	return withSnapshot(ctx, found, os.TempDir(), func(snapshot string) error {
+		return installOnServer(ctx, s, snapshot, found.Path, url, end)
+	})
 }
 
 // canRestoreToServer is canRestore for a database on a server.
