@@ -38,12 +38,23 @@ func Restored(ctx context.Context, restored, old Store) (n int, err error) {
 	if err := s.prepare(ctx); err != nil {
 		return 0, err
 	}
+	n, err = s.noteRestore(ctx, old, false)
+	if errors.Is(err, errSort) {
+		// The temporary directory may be full. The old store is already replaced, so giving up would let the next sync undo the
+		// restore.
+		return s.noteRestore(ctx, old, true)
+	}
+	return n, err
+}
+
+// noteRestore does the work of Restored. It can be repeated after an error. With inMemory, it uses no temporary files.
+func (s *storeEnd) noteRestore(ctx context.Context, old Store, inMemory bool) (changedKeys int, err error) {
 	var diff restoreDiff
 	defer diff.notes.reset()
 	err = old.View(ctx, func(oldTx engine.Tx) error {
-		return restored.View(ctx, func(restoredTx engine.Tx) error {
+		return s.View(ctx, func(restoredTx engine.Tx) error {
 			diff.notes.reset()
-			diff = restoreDiff{old: oldTx, restored: restoredTx, storeID: s.id, writer: s.writer}
+			diff = restoreDiff{old: oldTx, restored: restoredTx, storeID: s.id, writer: s.writer, notes: wantQueue{inMemory: inMemory}}
 			return diff.run()
 		})
 	})

@@ -2,6 +2,7 @@ package syncer
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -113,6 +114,9 @@ func (q *wantQueue) sort() {
 	}
 }
 
+// errSort begins the error of a queue whose temporary files have failed.
+var errSort = errors.New("sort the keys to sync")
+
 // peek returns the front of the queue: either all wants, or more than fit in one call, so that the caller can tell whether the
 // last transaction of the call is complete.
 func (q *wantQueue) peek() ([]want, error) {
@@ -129,7 +133,7 @@ func (q *wantQueue) peek() ([]want, error) {
 		q.pending, q.err = append(q.pending, w), err
 	}
 	if q.err != nil {
-		return nil, fmt.Errorf("sort the keys to sync in %s: %w", os.TempDir(), q.err)
+		return nil, fmt.Errorf("%w in %s: %w", errSort, os.TempDir(), q.err)
 	}
 	return q.pending, nil
 }
