@@ -24,3 +24,37 @@ func TestACLDoesNotOpenToGroup(t *testing.T) {
 		t.Errorf("getfacl after Forget = %s, %v, want no access for the group", out, err)
 	}
 }
+
+// New files and folders get the read permissions of the ACL of MANIFEST, and nothing from the default ACL of a directory above.
+func TestNewFilesFollowManifestACL(t *testing.T) {
+	for _, isShared := range []bool{true, false} {
+		top := t.TempDir()
+		path := filepath.Join(top, "a.kv")
+		newDatabase(t, path)
+		script := `chmod -R g+rX a.kv; setfacl -m d:u:61003:rwX .`
+		if isShared {
+			script += `; setfacl -R -m g:61000:rwX a.kv`
+		}
+		prepare := exec.Command("sh", "-ec", script)
+		prepare.Dir = top
+		if out, err := prepare.CombinedOutput(); err != nil {
+			t.Skipf("setfacl: %v: %s", err, out)
+		}
+		if err := local.Forget(t.Context(), path, "", []string{"k"}, local.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		for name, perm := range map[string]string{"MANIFEST": "r--", "log": "r-x"} {
+			want := "group::" + perm + "\n"
+			if isShared {
+				want += "group:61000:" + perm + "\nmask::" + perm + "\n"
+			}
+			out, err := exec.Command("getfacl", "-n", filepath.Join(path, name)).Output()
+			if err != nil || !strings.Contains(string(out), want+"other::---") {
+				t.Errorf("getfacl %s = %s, %v, want %s", name, out, err, want)
+			}
+		}
+		if out, err := exec.Command("getfacl", "-nR", path).Output(); err != nil || strings.Contains(string(out), ":61003:") {
+			t.Errorf("getfacl = %s, %v, want nothing for user 61003", out, err)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -12,8 +13,9 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// MANIFEST decides who may read a database. New files take its group and its read bits, as the journals of SQLite take the
-// permissions of the database file. The directory has no say, because a volume often has mode 0777.
+// MANIFEST decides who may read a database. New files take its group, its read bits and the read permissions in its ACL, as the
+// journals of SQLite take the permissions of the database file. The directory has no say, because a volume often has mode 0777,
+// or a default ACL for other users.
 
 const readBits = 0o044 // of the group and of others
 
@@ -34,8 +36,8 @@ func InheritAccess(fsys vfs.FS, dir, from *vfs.Dir, tell func(string)) {
 // GroupLost ends the notice that new files could not be given the group of the database.
 const GroupLost = "its group cannot read the new files, because you are not in that group; join it, then repeat chgrp -R and chmod -R g+rX"
 
-// Share gives a new file or folder the group and the read bits of MANIFEST, which it looks up with stat in the directory at
-// path. If that fails, the file stays private. It reports whether the group is left without the access that it should have.
+// Share gives a new file or folder the group and the read permissions of MANIFEST, which it looks up with stat in the directory
+// at path. If that fails, the file stays private. It reports whether the group is left without the access that it should have.
 func Share(f vfs.File, path string, stat func(name string) (fs.FileInfo, error)) (locksOutGroup bool) {
 	model, err := stat(File)
 	if err != nil {
@@ -45,15 +47,26 @@ func Share(f vfs.File, path string, stat func(name string) (fs.FileInfo, error))
 		return false
 	}
 	info, err := f.Stat()
-	if err != nil || HasAccessOf(info, model) {
+	file, isOS := f.(systemFile)
+	if err != nil || !isOS {
 		return false
 	}
-	bits := modeWithoutACL(model, filepath.Join(path, model.Name())) & readBits
-	if info.IsDir() {
-		bits |= bits >> 2 // a user who may read a folder may also enter it
+	list := aclAt(filepath.Join(path, model.Name())).readOnly(info)
+	if HasAccessOf(info, model) && list == nil && !hasACL(file.Fd()) {
+		return false
 	}
-	hasGroup := setAccess(f, info, groupOf(model), info.Mode()&^0o077|bits)
-	return !hasGroup && bits&readBits == 0o040
+	bits := model.Mode() & readBits
+	hasGroup := setAccess(f, info, groupOf(model), info.Mode()&^0o077|withSearch(bits, info), list)
+	hadGroup := list == nil || !slices.Equal(list, list.withoutGroup())
+	return !hasGroup && hadGroup && bits == 0o040
+}
+
+// withSearch adds to read bits that a user who may read a folder may also enter it.
+func withSearch(read fs.FileMode, info fs.FileInfo) fs.FileMode {
+	if info.IsDir() {
+		return read | read>>2
+	}
+	return read
 }
 
 // ShareSegments calls Share for the segments in log/ that begin after a revision. The log library creates them itself, so
@@ -80,7 +93,7 @@ func HasAccessOf(info, model fs.FileInfo) bool {
 	return groupOf(info) == groupOf(model) && info.Mode()&readBits == model.Mode()&readBits
 }
 
-// CopyMode gives a directory the group and the whole mode of another one, which is at modelPath.
+// CopyMode gives a directory the group, the whole mode and the ACL of another one, which is at modelPath.
 func CopyMode(dir *vfs.Dir, model fs.FileInfo, modelPath string) error {
 	f, err := dir.Open(".")
 	if err != nil {
@@ -89,33 +102,32 @@ func CopyMode(dir *vfs.Dir, model fs.FileInfo, modelPath string) error {
 	defer f.Close()
 	info, err := f.Stat()
 	if err == nil {
-		setAccess(f, info, groupOf(model), modeWithoutACL(model, modelPath))
+		setAccess(f, info, groupOf(model), model.Mode(), aclAt(modelPath))
 	}
 	return err
 }
 
-// modeWithoutACL returns the mode of the file at path, which info describes, for use on another file. If the file has a POSIX
-// ACL, its group bits are the mask of the ACL. They are dropped, because on the other file they would let the whole group in.
-func modeWithoutACL(info fs.FileInfo, path string) fs.FileMode {
-	if info.Mode()&0o070 != 0 && hasACL(path) {
-		return info.Mode() &^ 0o070
-	}
-	return info.Mode()
+// A systemFile is a file of vfs.OS.
+type systemFile interface {
+	Chown(uid, gid int) error
+	Chmod(fs.FileMode) error
+	Fd() uintptr
 }
 
-// setAccess sets the group and the mode of the open file that info describes. If the group cannot be set, its bits are
-// dropped, because they would apply to another group. Some file systems allow neither change, which is no error.
-func setAccess(f vfs.File, info fs.FileInfo, group int, mode fs.FileMode) (hasGroup bool) {
-	file, ok := f.(interface {
-		Chown(uid, gid int) error
-		Chmod(fs.FileMode) error
-	})
+// setAccess sets the group, the mode and the ACL of the open file that info describes. If the group or the ACL cannot be set,
+// it drops the permissions that would then apply to other users. Some file systems allow no such change, which is no error.
+func setAccess(f vfs.File, info fs.FileInfo, group int, mode fs.FileMode, list acl) (hasGroup bool) {
+	file, ok := f.(systemFile)
 	if !ok {
 		return false
 	}
 	hasGroup = groupOf(info) == group || file.Chown(-1, group) == nil
 	if !hasGroup {
-		mode &^= 0o070 | fs.ModeSetgid
+		mode &^= fs.ModeSetgid
+		list = list.withoutGroup()
+	}
+	if err := setACL(file.Fd(), list); err != nil || !hasGroup && list == nil {
+		mode &^= 0o070
 	}
 	if mode != info.Mode() {
 		_ = file.Chmod(mode)

@@ -2,4 +2,8 @@
 
 package manifest
 
-func hasACL(string) bool { return false }
+func aclAt(string) acl { return nil }
+
+func hasACL(uintptr) bool { return false }
+
+func setACL(uintptr, acl) error { return nil }

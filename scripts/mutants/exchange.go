@@ -144,7 +144,7 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "share: the mask of an ACL", promise: "a write never lets more users read", file: "engine/manifest/access.go",
-		old: "&& hasACL(path) {", new: "&& hasACL(path) && false {",
+		old: "withSearch(bits, info), list)", new: "withSearch(bits, info), nil)",
 		tests: "^TestACLDoesNotOpenToGroup$",
 	},
 }
