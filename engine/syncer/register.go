@@ -72,6 +72,11 @@ type storeState struct {
 	watermark    engine.Rev // every write up to this revision has been given a note
 	notesTrusted bool       // only writes after the watermark can have made a note out of date
 	writer       uint32     // identifies the store in lineages; never 0
+
+	// The writes up to restoredRev were restored from a snapshot with the stamp restoredStamp. Both are known only until the
+	// store has a watermark; see setting.RestoreStampKey.
+	restoredRev   engine.Rev
+	restoredStamp engine.Stamp
 }
 
 // clockTolerance is how far, in milliseconds, the clocks of machines that share a store may differ.
@@ -122,6 +127,9 @@ func (s *storeState) versionOf(latest *latestWrite, stored *note, seen engine.St
 		return version{unknownStamp, latest.tag}
 	}
 	stamp := latest.stamp & timeMask
+	if latest.rev <= s.restoredRev {
+		stamp = min(stamp, s.restoredStamp&timeMask) // an old backup must not beat the writes that were made since
+	}
 	if stamp <= seen {
 		return version{seen + 1, latest.tag} // the clock is behind, but the write must beat what it replaces
 	}

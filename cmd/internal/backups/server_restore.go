@@ -3,6 +3,7 @@ package backups
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"time"
 
@@ -19,8 +20,8 @@ import (
 )
 
 // RestoreToServer verifies a plain snapshot, and restores it into the empty database at url. Like a restored directory, the
-// database continues the series of the snapshot, and has its settings. Only a new database also gets its sync metadata: where all
-// keys had been deleted, the restored keys count as new writes, so that they win over those deletes.
+// database continues the series of the snapshot, and has its settings. Only a new database also gets its sync metadata and its
+// age: where all keys had been deleted, the restored keys count as new writes, so that they win over those deletes.
 func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
@@ -38,6 +39,12 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 		})
 		if err != nil {
 			return err
+		}
+		if isNew {
+			stamp := binary.BigEndian.AppendUint64(nil, uint64(info.Stamp))
+			if err := put(engine.Write{Family: setting.RestoreFamily, Key: setting.RestoreStampKey, Value: stamp}); err != nil {
+				return err
+			}
 		}
 		if err := copyRetention(ctx, snapshot, server, isNew); err != nil {
 			return err
