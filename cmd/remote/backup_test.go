@@ -412,6 +412,49 @@ func TestEmptiedIsNotEvicted(t *testing.T) {
 	}
 }
 
+// An eviction takes nothing from a database whose keys were all deleted or have expired, even if sync has left its metadata.
+func TestEvictionOfEmptyDatabase(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	for _, c := range []struct{ how, parts string }{
+		{"deleted", "keys-data-gone"}, {"deleted", "keys-gone"}, {"synced", "keys-data"}, {"synced", "data"}, {"expired", "keys"}, {"expired", "data"},
+	} {
+		name := c.how + "-" + c.parts
+		url := "redis://" + server.Addr() + "/" + name
+		if c.how == "expired" {
+			mustRunKvsh(t, "", url, "set", "--ttl", "100ms", "a", "1")
+			await(t, "the key to expire", func() bool { return mustRunKvsh(t, "", url, "count") == "0\n" })
+		} else {
+			mustRunKvsh(t, "set a 1\ndel a\n", url)
+		}
+		if c.how == "synced" {
+			mustRunKvsh(t, "", url, "sync", "--once", "--create", filepath.Join(t.TempDir(), "copy.kv"))
+		}
+		for key := range strings.SplitSeq(c.parts, "-") {
+			server.Ask("DEL", "kvsh:{"+name+"}:"+key)
+		}
+		if out := mustRunKvsh(t, "list\ncompact --keep 0 -y\nlist\nset c 3\nlist\n", "-q", url); strings.TrimSpace(out) != "c" {
+			t.Errorf("%s: list prints %q, want c", name, out)
+		}
+	}
+}
+
+// A database that was restored into a new one on a server does not undo the writes made since the snapshot, at its first sync.
+func TestFirstSyncAfterRestore(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		url, dir := server+"/shop", t.TempDir()
+		live, snapshot := filepath.Join(dir, "a.kv"), filepath.Join(dir, "night.kvs")
+		mustRunKvsh(t, "mset price old token revoked stock old\nsnapshot save "+snapshot+"\nmset price new stock live\ndel token\n", live)
+		mustRunKvsh(t, "", "restore", snapshot, "--to", url)
+		mustRunKvsh(t, "", url, "set", "stock", "server")
+		mustRunKvsh(t, "", live, "sync", "--once", url)
+		for _, db := range []string{live, url} {
+			if got, want := mustRunKvsh(t, "", db, "list", "-v"), "price\tnew\nstock\tserver\n"; got != want {
+				t.Errorf("%s has %q, want %q", db, got, want)
+			}
+		}
+	})
+}
+
 // A backup from a replica that its master does not reach is stale, and cron has to hear of it.
 func TestBackupOfStaleReplica(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")

@@ -61,6 +61,7 @@ permit('ZREM', 'ZADD', 'HSET', 'EXISTS', 'XADD')
 
 -- Record an eviction now. This commit creates a new set of keys, which a listing or a backup would take to be complete.
 if lacksKeys() then redis.call('HSET', head, 'evicted', 1) end
+dropRemains()
 
 -- As engine.Stamp.Next. The high part is the number of times that the clock was set back, and 42 bits of milliseconds.
 local ahi, alo = tonumber(ARGV[5]), tonumber(ARGV[6])
@@ -113,4 +114,5 @@ redis.call('XADD', log, string.format('%.0f-0', rev),
   'id', id, 'stamp', stamp, 'author', ARGV[7], 'message', ARGV[8], 'changes', table.concat(changes))
 redis.call('HSET', head, 'rev', string.format('%.0f', rev), 'hi', string.format('%.0f', hi), 'lo', lo)
 redis.call('HSET', head, 'listed', lastChange(head))
+recordEmptiness()
 return {1, rev, stamp}

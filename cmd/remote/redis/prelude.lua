@@ -51,11 +51,41 @@ local function lastChange(head)
   return (h[1] or '') .. ' ' .. (h[2] or '')
 end
 
+-- Records in the head's field "empty" from when on the database has none of the user's keys, in Unix milliseconds. An eviction
+-- takes nothing from such a database, but afterwards only the head can tell. Every commit and trim ends with this.
+local function recordEmptiness()
+  local data, keys, gone, _, head = unpack(KEYS)
+  local before, after = server.pcall('ZLEXCOUNT', keys, '(', '(.'), server.pcall('ZLEXCOUNT', keys, '[/', '+') -- the reserved families
+  if failed(before) or failed(after) then return end
+  local from = 0
+  if before + after > 0 then
+    local stored, ended = server.pcall('HLEN', data), server.pcall('ZCOUNT', gone, '-inf', '(+inf')
+    if failed(stored) or stored ~= ended or stored < before + after then return end -- some key never expires
+    from = (server.pcall('ZREVRANGEBYSCORE', gone, '(+inf', '-inf', 'WITHSCORES', 'LIMIT', 0, 1))[2]
+  end
+  if from then redis.call('HSET', head, 'empty', lastChange(head) .. ' ' .. from) end
+end
+
+-- Reports whether the database is known to be empty, whatever the server has evicted.
+local function isEmpty()
+  local head = KEYS[5]
+  local change, from = (redis.call('HGET', head, 'empty') or ''):match('^(.*) (%d+)$')
+  if change ~= lastChange(head) then return false end
+  local now = server.pcall('TIME') -- which a user for backups may not be permitted to do
+  return tonumber(from) <= (failed(now) and 0 or now[1] * 1000 + now[2] / 1000)
+end
+
+-- Removes the sets of an empty database if the server has evicted the versions that they refer to.
+local function dropRemains()
+  local data, keys, gone = unpack(KEYS)
+  if redis.call('EXISTS', data) == 0 and isEmpty() then server.pcall('DEL', keys, gone) end
+end
+
 -- Reports whether the server has evicted the set of keys. A missing set counts as evicted if the last change left it in place,
 -- or if data still holds keys that were not deleted.
 local function lacksKeys()
   local data, keys, gone, _, head = unpack(KEYS)
-  if server.pcall('ZCARD', keys) ~= 0 then return false end
+  if server.pcall('ZCARD', keys) ~= 0 or isEmpty() then return false end
   if redis.call('HGET', head, 'listed') == lastChange(head) then return true end
   local stored, ended = server.pcall('HLEN', data), server.pcall('ZCOUNT', gone, '-inf', '(+inf')
   return not failed(stored) and not failed(ended) and stored > ended

@@ -6,6 +6,7 @@ if redis.call('HGET', KEYS[5], 'evicted') or #found == 0 and lacksKeys() then re
 local keys, versions, size = {}, {}, 0
 for i, key in ipairs(found) do
   local v = redis.call('HGET', KEYS[1], key)
+  if not v and isEmpty() then return {redis.call('HGET', KEYS[5], 'rev'), {}, {}, 0} end
   if not v then return server.error_reply(evicted) end
   if ARGV[5] == '1' then v = v:match('^%S+ %S+ %S+ %S+ %S+ ') end
   keys[i], versions[i], size = key, v, size + #v

@@ -13,6 +13,7 @@ if first > newest then return 0 end -- the server has lost transactions meanwhil
 if lacksKeys() then return 0 end -- a trim would hide the eviction
 permit('EXISTS', 'HKEYS', 'HGET', 'HDEL', 'ZRANGEBYSCORE', 'ZADD', 'ZREM', 'HSET')
 redis.call('XTRIM', log, 'MAXLEN', string.format('%.0f', newest - first + 1)) -- MINID needs Redis 6.2
+dropRemains()
 for _, field in ipairs(redis.call('HKEYS', head)) do
   if field:find('^lock:') and tonumber(redis.call('HGET', head, field):match('^%d+')) < now then redis.call('HDEL', head, field) end
 end
@@ -29,4 +30,5 @@ end
 redis.call('HSET', head, 'first', string.format('%.0f', first), 'trimmed', ARGV[2])
 local hasMore = #ended == 1000 -- if so, an earlier release could empty the set without changing lastChange
 redis.call('HSET', head, 'listed', not hasMore and redis.call('EXISTS', keys) == 1 and lastChange(head) or '')
+recordEmptiness()
 return hasMore and 1 or 0
