@@ -8,6 +8,9 @@ import (
 	"io"
 	"iter"
 	"math/rand/v2"
+	"net"
+	"os"
+	"strings"
 	"time"
 
 	"kvsh/cmd/internal/dbpath"
@@ -73,7 +76,26 @@ func parseServerIdentity(text string, syncID uint64, url string) (id serverIdent
 	return id
 }
 
-func locationOfURL(url string) manifest.Location { return manifest.LocationOn(dbpath.SplitURL(url)) }
+// locationOfURL returns the location of a database on a server. A loopback address leads to a different server on each machine,
+// so its location includes the name of this machine.
+func locationOfURL(url string) manifest.Location {
+	hosts, name := dbpath.SplitURL(url)
+	if isLoopback(hosts) {
+		machine, _ := os.Hostname() // without a name, the URL alone decides
+		hosts = machine + " " + hosts
+	}
+	return manifest.LocationOn(hosts, name)
+}
+
+// isLoopback reports whether the first of the hosts in a URL is this machine.
+func isLoopback(hosts string) bool {
+	host, _, _ := strings.Cut(hosts, ",")
+	if withoutPort, _, err := net.SplitHostPort(host); err == nil {
+		host = withoutPort
+	}
+	address := net.ParseIP(strings.Trim(host, "[]"))
+	return address.IsLoopback() || address.IsUnspecified() || strings.EqualFold(host, "localhost")
+}
 
 // A Server is a DB on a server. It only reads, except in StoreIdentity.
 type Server struct {
