@@ -127,7 +127,7 @@ func noteRootsCopy(s *session.Session, path string) {
 	user, isOthers := otherOwner(filepath.Dir(path))
 	if _, wasGiven := otherOwner(path); isOthers && !wasGiven {
 		text := fmt.Sprintf("%s belongs to root; to hand it over to %s", path, manifest.UserName(user.uid))
-		s.Tell(notice.Note(text, notice.Sh("chown", "-hR", fmt.Sprintf("%d:%d", user.uid, user.gid), path)))
+		s.Tell(notice.Note(text, user.chown(path)))
 	}
 }
 
@@ -148,6 +148,52 @@ func ownerOfRestored(target string, from backups.Backup) (user owner, ok bool) {
 	}
 	hasSameName := from.Name == dbpath.Name(target)
 	return user, user.owns(parent) || hasSameName && user.canEnter(parent)
+}
+
+// checkHandover covers root's restore of a snapshot at target, if only a matching name gives the data to a user. The snapshot may
+// belong to the account that carried it, and the target to a user who created a database where another one was lost.
+// checkHandover returns the warning to print after the restore, or an error if anybody could have created the target.
+func checkHandover(target string, from backups.Backup) (backups.Notices, error) {
+	user, isGiven := ownerOfRestored(target, from)
+	saver, hasSaver := otherOwner(from.Path)
+	if !isGiven || !hasSaver {
+		return nil, nil
+	}
+	warning := func(reason string, instead owner) backups.Notices {
+		text := fmt.Sprintf("%s now belongs to %s, %s; to give it to %s", target, manifest.UserName(user.uid), reason, manifest.UserName(instead.uid))
+		return backups.Notices{notice.Warning(text, instead.chown(target))}
+	}
+	if _, err := os.Stat(target); err != nil {
+		if user.owns(filepath.Dir(target)) {
+			return nil, nil
+		}
+		return warning("who owns "+from.Path, owner{}), nil
+	}
+	old := backups.Identify(target)
+	if saver.uid == user.uid || old.Source == "" || old.DatabaseID() == from.DatabaseID() {
+		return nil, nil
+	}
+	if user.sharesDirectory(filepath.Dir(backup.ResolveLinks(target))) {
+		return nil, exit.Refusedf("%s belongs to %s, but %s is of another database and belongs to %s",
+			target, manifest.UserName(user.uid), from.Path, manifest.UserName(saver.uid)).
+			WithHint("other users can create databases in that directory; move " + target + " away, then restore again")
+	}
+	return warning("who owned the database that it replaced", saver), nil
+}
+
+// sharesDirectory reports whether users other than the owner can create and rename the entries of a directory.
+func (o owner) sharesDirectory(dir string) bool {
+	info, err := os.Stat(dir)
+	if err != nil || info.Mode()&fs.ModeSticky != 0 {
+		return false
+	}
+	isOwnGroup := int(info.Sys().(*syscall.Stat_t).Gid) == o.gid // on many systems, each user has one
+	return info.Mode()&0o002 != 0 || info.Mode()&0o020 != 0 && !isOwnGroup
+}
+
+// chown returns the command that gives a database to the owner.
+func (o owner) chown(path string) notice.Command {
+	return notice.Sh("chown", "-hR", fmt.Sprintf("%d:%d", o.uid, o.gid), path)
 }
 
 // An installer creates or replaces the database at the path name from a snapshot file. If the process has left the user's working

@@ -26,9 +26,11 @@ type Request struct {
 	At      times.Moment
 	To      string
 	Replace bool
+	Latest  bool     // take the newest file with the name of the database, whatever its series
 	For     []string // the databases whose series is wanted, in the order of preference
 	Keys    []string // the flags that select keys, as they were typed
 
+	IsUnnamed  bool                              // the user has named no database, so For begins with the default one
 	OpenServer func(url string) (*Server, error) // for the URLs in For
 }
 
@@ -41,6 +43,17 @@ func (o *Request) Command(from string) []string {
 		words = append(words, "--to", o.To)
 	}
 	return words
+}
+
+// AtFlag returns the flag --at with its value, or nil.
+func (o *Request) AtFlag() []string {
+	switch {
+	case o.At.Rev != 0:
+		return []string{"--at", fmt.Sprint(o.At.Rev)}
+	case !o.At.IsNow():
+		return []string{"--at", o.At.Time.Format(time.RFC3339Nano)}
+	}
+	return nil
 }
 
 // A Source is a state to restore.
@@ -78,9 +91,17 @@ func Newest(dir string, o *Request) (Backup, error) {
 
 // choose returns which of a directory's snapshots to restore.
 func (o *Request) choose(all []Backup, dir string) (Backup, error) {
+	if o.Latest {
+		return o.latest(all, dir)
+	}
 	candidates, doubt := o.candidates(all)
 	newest, err := newestOf(candidates, dir, o)
-	return newest, cmp.Or(err, doubt)
+	err = cmp.Or(err, doubt)
+	if q, ok := err.(question); ok {
+		q.e.Hint.Commands = append(q.e.Hint.Commands, o.latestAlternative(all, dir))
+		err = q.e
+	}
+	return newest, err
 }
 
 // candidates narrows the snapshots of a directory to the series of the requested database. If it has none, as on a new
@@ -116,7 +137,7 @@ func (o *Request) candidates(all []Backup) (_ []Backup, doubt error) {
 	return slices.DeleteFunc(slices.Clone(all), func(b Backup) bool { return b.Err == nil && !wanted.has(&b) }), nil
 }
 
-// withoutAbandonedTwins leaves out each series that is an abandoned twin of another.
+// withoutAbandonedTwins keeps a trial restore that the user gave up long ago from making restore ask forever.
 func withoutAbandonedTwins(series []Series, t timeline) []Series {
 	return slices.DeleteFunc(slices.Clone(series), func(twin Series) bool {
 		return slices.ContainsFunc(series, func(s Series) bool { return t.isAbandonedTwin(&twin[0], &s[0]) })
@@ -145,8 +166,8 @@ func (o *Request) identifyWithLog(path string) (d Database, release func()) {
 	return d, func() { db.Close() }
 }
 
-// checkSite returns an error if the wanted data may have been saved from another site than the database's last one. A move looks
-// the same as a test copy until the original saves again, and a lost database could have been either of two twins.
+// checkSite covers the user who restores at a place that the database may have left, or where two twins were in use. It asks,
+// because a move looks the same as a test copy until the original saves again, and a lost database could have been either twin.
 func (o *Request) checkSite(d Database, own Series, all []Backup, t timeline) error {
 	own = slices.DeleteFunc(slices.Clone(own), o.isLater)
 	if len(own) == 0 {
@@ -166,14 +187,14 @@ func (o *Request) checkSite(d Database, own Series, all []Backup, t timeline) er
 		case isTwin && !isInPlace && !t.isAbandonedTwin(&b, &last):
 			return o.twinError(last, b, all, t)
 		case d.mayHaveMovedTo(b, last, own, t):
-			return o.choiceError(last, b, "after %s, the backups continue elsewhere with %s: either the database was moved, or that is a copy")
+			return o.ask(b, last, "%s was saved elsewhere, after %s: either the database was moved, or that is a copy", b, last)
 		}
 	}
 	return nil
 }
 
-// checkRollback returns an error if a server has lost writes that an earlier snapshot has, and has since counted past the revision
-// of that snapshot. The files alone then look like one history.
+// checkRollback covers a server that restarted from an old dump, and has since counted past the revision of an earlier snapshot.
+// The files alone then look like one history, although only that snapshot has the lost writes.
 func (o *Request) checkRollback(d Database, own Series) error {
 	own = slices.DeleteFunc(slices.Clone(own), func(b Backup) bool { return o.isLater(b) || b.Source != d.Source })
 	if !dbpath.IsURL(d.Path) || d.follows == nil || len(own) == 0 || d.follows(&own[0]) != nil {
@@ -181,14 +202,15 @@ func (o *Request) checkRollback(d Database, own Series) error {
 	}
 	for _, b := range own[1:] {
 		if errors.Is(d.follows(&b), backup.ErrOtherHistory) {
-			return o.choiceError(own[0], b, "%s lacks writes that %s has, because the server went back to an older state; "+
-				"restore refuses to choose until you move the second file away")
+			return o.ask(own[0], b, "%s lacks writes that %s has, because the server went back to an older state; "+
+				"restore refuses to choose until you move %s away", own[0], b, b.Path)
 		}
 	}
 	return nil
 }
 
-// mayHaveMovedTo reports whether b may be what became of the database after the snapshot last.
+// mayHaveMovedTo covers the user who moved the database after the snapshot last, and now restores at the old place. It reports
+// whether b may be from the new place, in which case last would be stale.
 func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 	isLater := b.Stamp > last.Stamp && b.Created.After(t.spans[last.site()].last)
 	switch {
@@ -207,22 +229,31 @@ func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 	return !wasWrittenSince || sameDirectory(&d.Backup, &b)
 }
 
-// choiceError asks the user to choose between two snapshots, which the message names.
-func (o *Request) choiceError(first, second Backup, message string) *exit.Error {
-	e := exit.Refusedf(message, first, second)
-	e.Hint = o.choiceHint("restore the first one", first, second)
-	return e
+// A question is the refusal to choose between two snapshots.
+type question struct{ e *exit.Error }
+
+func (q question) Error() string { return q.e.Error() }
+
+// ask returns a question with a formatted message. Its hint has the command that restores each snapshot.
+func (o *Request) ask(a, b Backup, format string, args ...any) question {
+	newer, older := newerFirst(a, b)
+	e := exit.Refusedf(format, args...)
+	e.Hint = notice.Note("restore one of these files, listed newest first", notice.Run(o.Command(newer.Path)...), notice.Run(o.Command(older.Path)...))
+	return question{e}
 }
 
-// choiceHint returns a hint with the command that restores each of two snapshots. text introduces the first command.
-func (o *Request) choiceHint(text string, first, second Backup) notice.Notice {
-	return notice.Note(text, notice.Run(o.Command(first.Path)...),
-		notice.Run(o.Command(second.Path)...).WithLabel(notice.Indent+"or the second one"))
+// newerFirst orders two snapshots by the time at which they were saved.
+func newerFirst(a, b Backup) (newer, older Backup) {
+	if b.Created.After(a.Created) {
+		return b, a
+	}
+	return a, b
 }
 
-// twinError asks the user to choose between twins. If the second has fallen silent, the hint says how to end the question.
+// twinError asks the user to choose between twins. If twin has fallen silent, the hint says how to end the question.
 func (o *Request) twinError(last, twin Backup, all []Backup, t timeline) error {
-	e := o.choiceError(last, twin, "%s and %s are of two databases that were in use at the same time, with one host name and path")
+	newer, older := newerFirst(last, twin)
+	q := o.ask(newer, older, "%s and %s are of two databases that were in use at the same time, with one host name and path", newer, older)
 	if last.LastRun().Sub(t.spans[twin.site()].last) > waitForDirectory {
 		remove := []string{"snapshot", "rm"}
 		for _, b := range all {
@@ -230,9 +261,10 @@ func (o *Request) twinError(last, twin Backup, all []Backup, t timeline) error {
 				remove = append(remove, b.Path)
 			}
 		}
-		e.Hint.Commands = append(e.Hint.Commands, notice.Run(remove...).WithLabel(notice.Indent+"if the second one was only a trial, remove its snapshots"))
+		label := fmt.Sprintf("%sif %s is only of a trial, remove the snapshots of that trial", notice.Indent, twin.Path)
+		q.e.Hint.Commands = append(q.e.Hint.Commands, notice.Run(remove...).WithLabel(label))
 	}
-	return e
+	return q
 }
 
 // withUnreadable returns the wanted backups, and the unreadable files that could belong to a database with that name.
@@ -324,33 +356,29 @@ func (v *survey) tooEarlyError(dir string) error {
 }
 
 func (v *survey) rivalError(dir string, o *Request) error {
-	e := exit.Refusedf("%s and %s have different histories: either could be the newest", v.newest, v.rival)
 	for _, pair := range [][2]Backup{{v.newest, v.rival}, {v.rival, v.newest}} {
 		if later, earlier := pair[0], pair[1]; !v.isOneSeries && later.isRestoredFrom(earlier) {
-			e = exit.Refusedf("%s is of a copy that was restored from %s to another path", later, earlier)
-			e.Hint = o.choiceHint("if that copy has replaced the original, restore the first one", later, earlier)
-			return e
+			return o.ask(later, earlier, "%s is of a copy that was restored from %s to another path, and may have replaced the original", later, earlier)
 		}
 	}
-	if !v.isOneSeries { // the later one may be a test copy, or an empty database that replaced a lost one
-		text := "they come from different copies of one database"
-		if v.newest.DatabaseID() != v.rival.DatabaseID() {
-			text = "they come from different databases"
-		}
-		if v.newest.Keys != UnknownKeys && v.rival.Keys != UnknownKeys {
-			text += fmt.Sprintf(", with %d and %d keys", v.newest.Keys, v.rival.Keys)
-		}
-		e.Hint = o.choiceHint(text+"; restore the first one", v.newest, v.rival)
-		e.Hint.Commands = append(e.Hint.Commands, notice.Run("snapshot", "ls", dir).WithLabel(notice.Indent+"or see all snapshots"))
-		return e
+	newer, older := newerFirst(v.newest, v.rival)
+	q := o.ask(newer, older, "%s and %s have different histories: either could be the newest", newer, older)
+	hint := &q.e.Hint
+	if v.isOneSeries {
+		hint.Text = "each has writes that the other lacks; " + hint.Text
+		return q
 	}
-	last, other := v.newest, v.rival
-	if other.Stamp.Time().After(last.Stamp.Time()) {
-		last, other = other, last
+	// The newer one may be a test copy, or an empty database that replaced a lost one.
+	text := "they come from different copies of one database"
+	if newer.DatabaseID() != older.DatabaseID() {
+		text = "they come from different databases"
 	}
-	e.Hint = notice.Note("restore the one that was written last", notice.Run(o.Command(last.Path)...),
-		notice.Run(o.Command(other.Path)...).WithLabel(notice.Indent+"or the one with the writes that it lacks"))
-	return e
+	if newer.Keys != UnknownKeys && older.Keys != UnknownKeys {
+		text += fmt.Sprintf(", with %d and %d keys", newer.Keys, older.Keys)
+	}
+	hint.Text = text + "; " + hint.Text
+	hint.Commands = append(hint.Commands, notice.Run("snapshot", "ls", dir).WithLabel(notice.Indent+"or see all snapshots"))
+	return q
 }
 
 func (v *survey) damagedError(o *Request) error {
@@ -419,7 +447,11 @@ func FromFile(ctx context.Context, path string, o *Request, keys *Keys) (found S
 
 func explainChoice(chosen Backup, all []Backup, dir string, o *Request) (n Notices) {
 	n.notef("using %s", chosen)
-	warnOfOtherHistory(&n, chosen, all, o)
+	if o.Latest {
+		o.warnOfSetback(&n, chosen, all)
+	} else {
+		warnOfOtherHistory(&n, chosen, all, o)
+	}
 	// A directory may hold hundreds of newer files, so name one of each database and count the rest.
 	var newer []Backup
 	count := make(map[string]int)
@@ -446,9 +478,12 @@ func explainChoice(chosen Backup, all []Backup, dir string, o *Request) (n Notic
 		if more := count[b.Source] - 1; more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
-		if o.isLater(b) {
+		switch {
+		case o.isLater(b):
 			n.notef("%s: later than --at", text)
-		} else {
+		case o.Latest:
+			n.notef("%s: newer, but not named after this database", text)
+		default:
 			n.notef("%s: newer, but from another database or copy", text)
 		}
 	}

@@ -155,7 +155,8 @@ func (d Database) mayPrune(own Series) func(Backup) bool {
 // isRepacked reports whether the user has compressed or encrypted the file.
 func (b *Backup) isRepacked() bool { return b.Encoding != Plain && b.Recipients == "" }
 
-// abandoned returns the snapshots of the database's series that have changes which a later restore has discarded.
+// abandoned covers the user who restored an old state, perhaps by mistake. It returns the snapshots of the database's series
+// that have the discarded changes.
 func (d Database) abandoned(own Series) (abandoned Series) {
 	restore := d.Provenance.Restored
 	lastKept := engine.Stamp(math.MaxUint64)

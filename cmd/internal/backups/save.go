@@ -143,7 +143,8 @@ func (r *run) saveAndPrune(ctx context.Context) error {
 	return diverged
 }
 
-// mayHaveMoved reports whether the database looks more like the successor of one in another directory than like a fresh copy.
+// mayHaveMoved covers the user who moved the database to another disk. Unlike a test copy, it saves again from there, or is
+// reached through a link at the old path. The site is then settled.
 func (r *run) mayHaveMoved(all []Backup, earlier Series) bool {
 	info, err := os.Lstat(filepath.Clean(r.Path))
 	isLink := err == nil && info.Mode()&os.ModeSymlink != 0

@@ -106,9 +106,9 @@ func (s Series) rivals() (newest, rival Backup, found bool) {
 	return s[0], s[i], true
 }
 
-// supersedes reports whether s is what became of the series old on a new machine: it was restored at the same path, from a
-// state with all changes of old, and old has not been saved since. A test server can look the same, so this decides only which
-// series is current, and never what is pruned.
+// supersedes covers the user who replaced a machine: s was restored at the same path, from a state with all changes of old, and
+// old has not been saved since. A test server can look the same, so this decides only which series is current, and never what
+// is pruned.
 func (s Series) supersedes(old Series, t timeline) bool {
 	first, last := s[len(s)-1], old[0]
 	isAtSamePath := first.Provenance.Location.Path == last.Provenance.Location.Path
@@ -176,8 +176,9 @@ func (d Database) WithLog(ctx context.Context, db DB) (Database, error) {
 	return d, nil
 }
 
-// isClone reports whether b seems to be of this directory at another host or path, but is proven to have another history. A
-// snapshot that is merely ahead proves nothing, because the database may have lost writes.
+// isClone covers the user who cloned a virtual machine or a file system. The clone's snapshot b seems to be of this directory
+// before a move, so only a different history gives it away. A snapshot that is merely ahead proves nothing, because the database
+// may have lost writes.
 func (d Database) isClone(b *Backup) bool {
 	isElsewhere := b.Provenance.Location != manifest.Location{} && !d.isAtLocationOf(*b)
 	if d.follows == nil || !isElsewhere || !sameDirectory(&d.Backup, b) || b.Provenance.Restored != d.Provenance.Restored {
@@ -245,9 +246,9 @@ func (d Database) hasPathOf(b Backup) bool {
 	return own == other
 }
 
-// predecessor returns the newest backup of another database that used to be at this path, or one without a path. That
-// database may have been lost, and the next write may have created an empty one in its place. A database that somebody
-// has restored is the intended one, so it has no predecessor. own is the result of Own.
+// predecessor covers the user who lost a database, after which the next write created an empty one in its place. It returns the
+// newest backup of the lost database, or a Backup without a path. A database that somebody has restored is the intended one, so
+// it has no predecessor. own is the result of Own.
 func (d Database) predecessor(all []Backup, own Series) Backup {
 	current := d.Backup
 	if d.Source == "" && own != nil {

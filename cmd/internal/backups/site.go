@@ -50,7 +50,8 @@ func (s *span) add(u use) {
 	}
 }
 
-// isBeside reports whether two spans that overlap are of two copies of one database that were in use at the same time.
+// isBeside tells a copy that ran beside its original from a laptop that changes its host name, or a clock that was set back. In
+// all three cases the spans overlap, but only the first has two databases.
 func (s span) isBeside(other span) bool {
 	a, b := s.uses[0], other.uses[0]
 	switch {
@@ -143,8 +144,8 @@ func (t timeline) separates(s Series, b *Backup) bool {
 // waitForTwin is how long a twin must have been silent before restore disregards it.
 const waitForTwin = 30 * day
 
-// isAbandonedTwin reports whether b is of a twin that was given up long before the backup last, such as a trial restore. The
-// twin must also have been silent for longer than it had existed, or it may be the original, whose job has stopped.
+// isAbandonedTwin covers the user who tried a restore beside the original and gave it up. It reports whether b is of such a trial,
+// long before the backup last. A twin that existed for longer than it has been silent may be the original, whose job has stopped.
 func (t timeline) isAbandonedTwin(b, last *Backup) bool {
 	location := b.Provenance.Location
 	isAtSameLocation := location != manifest.Location{} && location == last.Provenance.Location
@@ -156,8 +157,8 @@ func (t timeline) isAbandonedTwin(b, last *Backup) bool {
 	return !ended.IsZero() && t.spans[last.site()].last.Sub(ended) > max(waitForTwin, ended.Sub(began))
 }
 
-// isFreshCopy reports whether b is the only backup of a copy, made soon after the last run of the original. The original has
-// hardly had the chance to save again, so its silence does not suggest a move.
+// isFreshCopy covers the user who saves a test copy once, as b, and loses the original soon after its backup last. The original
+// has hardly had the chance to save again, so its silence does not suggest a move.
 func (t timeline) isFreshCopy(b, last *Backup) bool {
 	if b.DatabaseID() != last.DatabaseID() || sameDirectory(b, last) || b.Provenance.Location == last.Provenance.Location {
 		return false
@@ -167,8 +168,8 @@ func (t timeline) isFreshCopy(b, last *Backup) bool {
 	return copied.first.Equal(copied.last) && delay > 0 && delay < waitForDirectory && !b.isSettled()
 }
 
-// mayBeRolledBack reports whether b is of the same directory as last, and has another history that ended before the site of
-// last was first used.
+// mayBeRolledBack covers a disk that was reset to an older image, and came back under another host name or path. That looks like
+// a clone, but b, which was saved before the site of last was first used, may have the only copy of the lost writes.
 func (t timeline) mayBeRolledBack(b, last *Backup) bool {
 	isEarlier := t.spans[b.site()].last.Before(t.spans[last.site()].first)
 	return isEarlier && sameDirectory(last, b) && t.areConcurrent(b.site(), last.site())
