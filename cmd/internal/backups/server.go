@@ -217,7 +217,8 @@ func (s *Server) WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin fun
 			if !e.Expires.IsZero() {
 				v.Expires = e.Expires.UnixMilli()
 			}
-			if v.Expired(passed) {
+			isServerOnly := strings.HasPrefix(e.Key, setting.RestoreFamily+"\x00") // a restore of this snapshot has its own stamp
+			if v.Expired(passed) || isServerOnly {
 				continue
 			}
 			if err := w.Add(&v); err != nil {
