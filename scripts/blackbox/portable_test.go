@@ -59,7 +59,7 @@ for pair in home/app.kv:home/backups var/app.kv:private; do
 	kvsh -q $db restore $backups --replace
 	nobody kvsh $db list -v
 	rm -r $db
-	kvsh -q $db restore $backups
+	kvsh -q $db restore $backups 2>&1 | cut -d, -f1
 	nobody kvsh $db incr n
 	find $db $backups/* ! -user 65534
 done
@@ -68,7 +68,7 @@ find own.kv ! -user 0
 chown 0 home/backups/*
 nobody kvsh home/app.kv restore home/backups --replace 2>/dev/null || echo $?
 `)
-	if want := "1\nk\tgood\n1\n1\nk\tgood\n1\n3\n"; out != want {
+	if want := "1\nk\tgood\n1\n1\nk\tgood\nwarning: var/app.kv now belongs to nobody\n      chown -hR 0:0 var/app.kv\n1\n3\n"; out != want {
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }
