@@ -92,12 +92,13 @@ for dir in volume home/d closed/d; do
 	kvsh -q $db snapshot save $dir --keep 1
 	kvsh $db restore $dir --replace 2>&1 | grep -c "the old database is $dir/a-old-"
 	rm -r $db
-	kvsh -q $db restore $dir
+	kvsh -q $db restore $dir 2>&1 | sed -n 's/, who owns .*//p'
 	(cd $dir; nobody kvsh a.kv incr n)
 	find $dir/* ! -user 65534
 done
 `)
-	if want := "1\n1\n1\n1\n1\n1\n"; out != want {
+	want := "1\nwarning: volume/a.kv now belongs to nobody\n1\n1\nwarning: home/d/a.kv now belongs to nobody\n1\n1\n1\n"
+	if out != want {
 		t.Errorf("the script printed %q, want %q", out, want)
 	}
 }
