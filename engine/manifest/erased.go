@@ -31,22 +31,26 @@ func (m *Manifest) Erasures() (all []engine.Erasure) {
 	return all
 }
 
-// SetErasures records erasures. It leaves out those that end before the kept history. If the rest is too large, the record stays
-// as it was.
+// SetErasures records erasures. It leaves out those that end before the kept history. If the rest is too large, it no longer
+// records which revisions within a gap wrote the key. If that is too large as well, the record stays as it was.
 func (m *Manifest) SetErasures(all []engine.Erasure) {
-	var text []byte
-	for _, e := range mergeAdjacent(all) {
-		if e.End > m.FirstReadable() {
-			text = fmt.Appendf(text, erasureFormat, e.Family, e.Key, e.First, e.Last, e.End)
+	for _, isExact := range []bool{true, false} {
+		var text []byte
+		for _, e := range mergeAdjacent(all, isExact) {
+			if e.End > m.FirstReadable() {
+				text = fmt.Appendf(text, erasureFormat, e.Family, e.Key, e.First, e.Last, e.End)
+			}
 		}
-	}
-	if len(text) <= maxErasedBytes {
-		m.Set(settingErased, string(text))
+		if len(text) <= maxErasedBytes {
+			m.Set(settingErased, string(text))
+			return
+		}
 	}
 }
 
-// mergeAdjacent sorts erasures, and joins the ranges of a key that have no known state between them.
-func mergeAdjacent(all []engine.Erasure) (merged []engine.Erasure) {
+// mergeAdjacent sorts erasures, and joins the ranges of a key that have no known state between them. If isExact is set, it only
+// joins those of consecutive revisions, so that undo can tell that the revisions between the others did not write the key.
+func mergeAdjacent(all []engine.Erasure, isExact bool) (merged []engine.Erasure) {
 	byKeyAndRev := func(a, b engine.Erasure) int {
 		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key), cmp.Compare(a.First, b.First))
 	}
@@ -54,7 +58,8 @@ func mergeAdjacent(all []engine.Erasure) (merged []engine.Erasure) {
 		if n := len(merged); n > 0 {
 			last := &merged[n-1]
 			isSameKey := last.Family == e.Family && last.Key == e.Key
-			if isSameKey && e.First <= last.End {
+			isAdjacent := e.First <= last.Last+1 || !isExact && e.First <= last.End
+			if isSameKey && isAdjacent {
 				last.Last, last.End = max(last.Last, e.Last), max(last.End, e.End)
 				continue
 			}
