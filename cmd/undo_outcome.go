@@ -121,14 +121,47 @@ func (u *undoOutcome) changeList(s *session.Session, total int64) string {
 		}
 	}
 	o := s.Options()
-	lines := []string{format.Plural(total, "key")}
+	if o.Width == 0 && s.Width != nil { // stdout is redirected, but these lines still go to the terminal
+		o.Width = s.Width()
+	}
+	var changes [][]string
 	for _, k := range u.first {
-		lines = append(lines, report.ChangeLines(&o, k.family, k.Difference)...)
+		changes = append(changes, report.ChangeLines(&o, k.family, k.Difference))
+	}
+	lines := []string{format.Plural(total, "key")}
+	share := linesPerKey(changes)
+	for _, change := range changes {
+		switch {
+		case len(change) <= share:
+			lines = append(lines, change...)
+		case share == 1:
+			lines = append(lines, change[0])
+		default:
+			lines = append(lines, change[:share-1]...)
+			lines = append(lines, fmt.Sprintf("    … %d more lines", len(change)-share+1))
+		}
 	}
 	if more := total - int64(len(u.first)); more > 0 {
 		lines = append(lines, fmt.Sprintf("… %d more", more))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// maxChangeLines limits the list of changes, so that it fits on a screen of 24 lines together with the notices around it.
+const maxChangeLines = 14
+
+// linesPerKey returns the most lines that each change may take, if all must fit in maxChangeLines. It is at least 1.
+func linesPerKey(changes [][]string) int {
+	for share := maxChangeLines; share > 1; share-- {
+		total := 0
+		for _, change := range changes {
+			total += min(len(change), share)
+		}
+		if total <= maxChangeLines {
+			return share
+		}
+	}
+	return 1
 }
 
 // hasFields reports whether a value looks like a JSON object or array.

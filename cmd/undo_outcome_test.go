@@ -2,11 +2,13 @@ package cmd
 
 import (
 	"bytes"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"kvsh/cmd/internal/terminal"
+	"kvsh/format"
 )
 
 // undo shows values only if stderr is a terminal, and a JSON value by field.
@@ -25,6 +27,44 @@ func TestUndoShowsValuesOnTerminal(t *testing.T) {
 			})
 			if errs.String() != want {
 				t.Errorf("undo of %s, terminal %t, says %q, want %q", c.next, isTerminal, errs.String(), want)
+			}
+		}
+	}
+}
+
+// What undo and redo report fits on a screen of 80 by 24, however large the values are, and names the first ten keys.
+func TestUndoReportFitsScreen(t *testing.T) {
+	object := func(word string) string {
+		var fields []string
+		for i := range 50 {
+			fields = append(fields, fmt.Sprintf(`"f%d":"%s"`, i, strings.Repeat(word, 1+i)))
+		}
+		return "{" + strings.Join(fields, ",") + "}"
+	}
+	for _, keys := range []int{1, 3, 10, 12} {
+		db := filepath.Join(t.TempDir(), "t.kv")
+		for _, word := range []string{"hello ", "bonjour "} {
+			args := []string{db, "mset"}
+			for i := range keys {
+				args = append(args, fmt.Sprintf("key%02d", i), object(word))
+			}
+			atTerminal(t, 80, map[string]string{"KVSH_AUTHOR": "someone"}, args...)
+		}
+		for _, command := range []string{"undo", "redo"} {
+			var out, errs bytes.Buffer
+			Run(t.Context(), []string{db, command}, terminal.Streams{
+				In: strings.NewReader(""), Out: &out, Err: &errs, LookupEnv: variables(nil),
+				OutTerminal: command == "undo", ErrTerminal: true, Width: func() int { return 80 },
+			})
+			rows := 0
+			for line := range strings.Lines(errs.String()) {
+				if !strings.Contains(line, db) { // the path of a temporary directory is unusually long
+					rows += (format.Width(strings.TrimSuffix(line, "\n")) - 1) / 80
+				}
+				rows++
+			}
+			if rows > 23 || strings.Count(errs.String(), "~ key") != min(keys, 10) {
+				t.Errorf("%s of %d keys takes %d rows:\n%s", command, keys, rows, &errs)
 			}
 		}
 	}
