@@ -9,3 +9,7 @@ import (
 func TestLawsAcrossFeatures(t *testing.T) {
 	lawtest.Check(t, lawtest.Options{Program: Run, Sessions: 12})
 }
+
+func TestUndoMergesFieldsLikeKeys(t *testing.T) {
+	lawtest.CheckMerge(t, lawtest.Options{Program: Run, Sessions: 6}, 100)
+}

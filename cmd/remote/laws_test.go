@@ -22,4 +22,7 @@ func checkLaws(t *testing.T, server string) {
 	session.OpenURL = open
 	defer func() { session.OpenURL = nil }()
 	lawtest.Check(t, lawtest.Options{Program: cmd.Run, Sessions: 2, Server: server})
+	t.Run("merge", func(t *testing.T) {
+		lawtest.CheckMerge(t, lawtest.Options{Program: cmd.Run, Sessions: 1, Server: server}, 10)
+	})
 }

@@ -109,29 +109,37 @@ func (u *undo) authorItem(p Tx, family, key string) (*engine.Write, error) {
 	if err != nil {
 		return nil, err
 	}
-	isUnchanged := sameAt(p.Now(), &before, &newest)
-	if isUnchanged && hasErasedWrite {
+	if hasErasedWrite && sameAt(p.Now(), &before, &newest) {
 		u.leaveErased(family, key)
 		return nil, nil
 	}
-	var keptRev engine.Rev
+	result := keyUndo{entry: before, reverted: reverted}
 	if hasErasedWrite && before.Live(p.Now()) { // the lineage lacks the erased writes
-		keptRev = before.Rev
+		result.keptRev = before.Rev
 	}
-	for i := standing; i > 0; i = l.standing(i-1, isByAuthor) {
-		if isByAuthor(i) {
-			keptRev = l[standing].rev
-			break
+	if l.holds(standing, isByAuthor) {
+		result.keptRev = l[standing].rev
+	}
+	if before.Live(p.Now()) && looksLikeObject(before.Value) && !hasErasedWrite {
+		if err := u.lookInside(p, family, key, l, l[standing], &result); err != nil {
+			return nil, err
 		}
 	}
-	if keptRev != 0 {
-		u.report.Kept = append(u.report.Kept, ChangedKey{Family: family, Key: key, Rev: keptRev})
+	if result.keptRev != 0 {
+		u.report.Kept = append(u.report.Kept, ChangedKey{Family: family, Key: key, Rev: result.keptRev})
 	}
-	if isUnchanged {
+	if sameAt(p.Now(), &result.entry, &newest) {
 		return nil, nil
 	}
-	for _, rev := range reverted {
+	for _, rev := range result.reverted {
 		u.reverted[rev] = true
 	}
-	return u.restore(p.Now(), family, key, before, newest), nil
+	return u.restore(p.Now(), family, key, result.entry, newest), nil
+}
+
+// A keyUndo is the result of reverting the writes of an author in one key.
+type keyUndo struct {
+	entry    engine.Entry
+	reverted []engine.Rev
+	keptRev  engine.Rev // the write of someone else because of which a change of the author may remain; 0: none
 }

@@ -1,12 +1,14 @@
 package history
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/history/merge"
 )
 
 // UndoOptions say which changes Undo reverts. At most one of Last, Rev, To, Key, Again and Redo may be
@@ -67,6 +69,7 @@ type UndoResult struct {
 // undo is the state of one call of Undo.
 type undo struct {
 	o        UndoOptions
+	fields   *merge.Options
 	merged   map[engine.Rev]bool // revisions between those to revert that were merged from another store
 	byAuthor map[engine.Rev]bool // the revisions of Author, including merges
 	res      UndoResult
@@ -83,6 +86,7 @@ type undo struct {
 // start prepares an attempt to revert the changes in the state that p reads.
 func (u *undo) start(p Tx) error {
 	u.res.Keys, u.report.Kept, u.report.Erased, u.changed = 0, nil, nil, ChangedError{}
+	u.fields.Kept, u.fields.MayHelp = make(map[[2]string][][]string), false
 	u.notes, u.reverted = make(map[engine.Rev]undoNote), make(map[engine.Rev]bool)
 	if err := u.findErased(p); err != nil {
 		return err
@@ -231,6 +235,8 @@ func (u *undo) chooseKey(p Tx) error {
 const (
 	undoFamily = ".undo"
 	undoKey    = "last"
+
+	mergeSuffix = " merge" // ends the note if isMerge is set; releases up to 0.5.0 ignore it
 )
 
 // An undoNote says what an undo has reverted.
@@ -238,6 +244,7 @@ type undoNote struct {
 	rev         engine.Rev // of the undo; 0: there is none
 	after, upTo engine.Rev // it has reverted the revisions after one, up to another one
 	isRedo      bool       // and these were an undo
+	isMerge     bool       // it was asked to revert single fields
 
 	// An undo of one key or one author leaves other changes of its revisions, so after is upTo. It has reverted writes after
 	// since, all by the author of upTo. For other undos, and in the notes of releases up to 0.4.0, since is after.
@@ -250,8 +257,11 @@ func (u *undo) note(p Tx) engine.Write {
 	if u.o.Key != "" || u.o.Author != "" { // other changes of these revisions remain
 		after = u.res.UpTo
 	}
-	// Nobody reads the last field. It makes the note differ from the previous one, because a load skips an unchanged value.
+	// Nobody reads the last number. It makes the note differ from the previous one, because a load skips an unchanged value.
 	text := fmt.Appendf(nil, "%d %d %t %d %d", after, u.res.UpTo, u.o.Redo, u.res.After, p.Rev())
+	if u.fields.Enabled {
+		text = append(text, mergeSuffix...)
+	}
 	return engine.Write{Family: undoFamily, Key: undoKey, Value: text}
 }
 
@@ -268,7 +278,7 @@ func noteAt(p Tx, at engine.Rev) (n undoNote, err error) {
 	if err != nil {
 		n.since = n.after
 	}
-	n.rev = v.Rev
+	n.rev, n.isMerge = v.Rev, bytes.HasSuffix(v.Value, []byte(mergeSuffix))
 	return n, nil
 }
 

@@ -14,6 +14,9 @@ type version struct {
 	rev      engine.Rev
 	isUndo   bool // an undo or a redo has written it
 	restores int  // the index of the version that the undo has brought back
+
+	// mayBeMerge is set if the undo may have reverted single fields. If it has, it brought back no version, and isUndo is false.
+	mayBeMerge bool
 }
 
 // standing returns the index of the write that version i holds: it looks through undos, except those for which stop is true.
@@ -22,6 +25,23 @@ func (l lineage) standing(i int, stop func(i int) bool) int {
 		i = l[i].restores
 	}
 	return i
+}
+
+// without returns the index of the version that is left if the newest writes are dropped as long as isDropped is true of them.
+func (l lineage) without(isDropped func(i int) bool) int {
+	i := len(l) - 1
+	for isDropped(l.standing(i, isDropped)) {
+		i = l.standing(i, isDropped) - 1
+	}
+	return i
+}
+
+// holds reports whether isWanted is true of the write at index standing, or of an earlier write that has not been undone.
+func (l lineage) holds(standing int, isWanted func(i int) bool) bool {
+	for standing > 0 && !isWanted(standing) {
+		standing = l.standing(standing-1, isWanted)
+	}
+	return standing > 0
 }
 
 // lineageOf returns the lineage of a key from u.res.After to its version v.
@@ -35,6 +55,7 @@ func (u *undo) lineageOf(p Tx, family, key string, v engine.Entry) (l lineage, e
 	}
 	l = append(l, version{rev: u.res.After})
 	slices.Reverse(l)
+	isAfterMerge := false // from then on, every undo of an author works by field
 	for i := 1; i < len(l); i++ {
 		n, ok := u.notes[l[i].rev]
 		if !ok {
@@ -46,34 +67,42 @@ func (u *undo) lineageOf(p Tx, family, key string, v engine.Entry) (l lineage, e
 		if n.rev != l[i].rev {
 			continue
 		}
-		l[i].isUndo = true
-		if l[i].restores, err = u.findRestored(p, family, key, l[:i], n); err != nil {
+		isAfterMerge = isAfterMerge || n.isMerge
+		l[i].mayBeMerge = isAfterMerge && n.after == n.upTo
+		if l[i].restores, err = u.findRestored(p, family, key, l[:i], n, l[i].mayBeMerge); err != nil {
 			return nil, err
 		}
+		l[i].isUndo = l[i].restores >= 0
 	}
 	return l, nil
 }
 
 // findRestored returns the index of the version in l that the undo with note n has brought back. That is the latest one with the
-// same value that no undo has reverted.
-func (u *undo) findRestored(p Tx, family, key string, l lineage, n undoNote) (int, error) {
+// same value that no undo has reverted. If the undo has merged an object instead, the result is -1.
+func (u *undo) findRestored(p Tx, family, key string, l lineage, n undoNote, mayBeMerge bool) (int, error) {
 	written, err := p.VersionAt(family, key, n.rev)
 	if err != nil {
 		return 0, err
 	}
-	isOfOneAuthor := n.after == n.upTo
-	isReverted := func(i int) bool {
-		rev := l[i].rev
-		return rev > n.since && !u.merged[rev] && (!isOfOneAuthor || u.authors[rev] == u.authors[n.upTo])
-	}
+	isReverted := func(i int) bool { return u.isRevertedBy(n, l[i].rev) }
 	for i := len(l) - 1; i > 0; i = l.standing(i, isReverted) - 1 {
-		if standing := l.standing(i, isReverted); standing > 0 && isReverted(standing) {
+		standing := l.standing(i, isReverted)
+		if standing > 0 && isReverted(standing) {
 			continue
 		}
 		v, err := p.VersionAt(family, key, l[i].rev)
 		if err != nil || sameAt(p.Now(), &v, &written) {
 			return i, err
 		}
+		if mayBeMerge && standing > 0 && looksLikeObject(written.Value) { // an older version could only be equal by chance
+			return -1, nil
+		}
 	}
 	return 0, nil
+}
+
+// isRevertedBy reports whether a revision is among those that the undo with note n was asked to revert.
+func (u *undo) isRevertedBy(n undoNote, rev engine.Rev) bool {
+	isOfOneAuthor := n.after == n.upTo
+	return rev > n.since && !u.merged[rev] && (!isOfOneAuthor || u.authors[rev] == u.authors[n.upTo])
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/history/merge"
 	"kvsh/engine/progress"
 )
 
@@ -39,7 +40,7 @@ type largeUpdater interface {
 // never written, and engine.ErrUnsupported if the store cannot read earlier revisions in a
 // transaction.
 func Undo(ctx context.Context, store engine.Store, o UndoOptions) (UndoResult, error) {
-	u := undo{o: o}
+	u := undo{o: o, fields: merge.OptionsOf(ctx)}
 	if o.Author != "" {
 		if err := u.findAuthor(ctx, store); err != nil {
 			return u.res, err

@@ -44,8 +44,13 @@ var changeMutants = []mutant{
 	},
 	{
 		name: "changes: undo --author names what remains", promise: "every change of the author is gone or named", file: "engine/history/author.go",
-		old: "if isByAuthor(i) {", new: "if isByAuthor(i) && target == len(l)-1 {",
+		old: "if l.holds(standing, isByAuthor) {", new: "if l.holds(standing, isByAuthor) && target == len(l)-1 {",
 		tests: "^TestUndoAuthorAgainstModel$",
+	},
+	{
+		name: "changes: undo looks through a merge", promise: "an undone value does not come back", file: "engine/history/fields.go",
+		old: "if isAfterMerge || isWanted {", new: "if isWanted || isAfterMerge && false {",
+		tests: "^TestUndoMergesFieldsLikeKeys$",
 	},
 	{
 		name: "changes: undo leaves an erased key alone", promise: "what forget has erased is not taken for absent", file: "engine/history/undo.go",

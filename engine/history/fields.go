@@ -1,0 +1,271 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/history/merge"
+)
+
+// maxMergeBytes limits the total size of the versions that are read to merge one key. Beyond it, the key is kept whole.
+const maxMergeBytes = 64 << 20
+
+// lookInside corrects the result for an object by comparing its fields. That is needed if a merge is wanted, and also after an
+// earlier merge, because whole versions do not show what that has reverted. standing is the write that the result holds.
+func (u *undo) lookInside(p Tx, family, key string, l lineage, standing version, result *keyUndo) error {
+	isAfterMerge := slices.ContainsFunc(l, func(v version) bool { return v.mayBeMerge })
+	isWanted := u.fields.Enabled && result.keptRev != 0
+	if isAfterMerge || isWanted {
+		if err := u.mergeFields(p, family, key, l, standing, result); err != nil {
+			return err
+		}
+	}
+	if result.keptRev == 0 || u.fields.Enabled || u.fields.MayHelp {
+		return nil
+	}
+	first := slices.IndexFunc(l, func(v version) bool { return u.isByAuthor(v.rev) })
+	original, err := p.VersionAt(family, key, l[first].rev-1)
+	u.fields.MayHelp = looksLikeObject(original.Value) // a key that the author created is kept anyway
+	return err
+}
+
+// mergeFields reverts the writes of the author by field. Unless a merge is wanted, it stops at the last write of someone else.
+func (u *undo) mergeFields(p Tx, family, key string, l lineage, standing version, result *keyUndo) (err error) {
+	f := fieldUndo{undo: u, format: u.fields.Format, undos: make(map[engine.Rev]undoNote)}
+	var entries []engine.Entry
+	if f.format != nil {
+		entries, err = f.read(p, family, key, l)
+	}
+	if entries == nil {
+		return err
+	}
+	if !standing.mayBeMerge {
+		f.lastWrite = standing.rev
+	}
+	versions := valuesOf(entries)
+	var floor engine.Rev
+	if !u.fields.Enabled {
+		floor = max(f.lastWrite, f.lastFieldWrite(versions, f.isByAuthor))
+	}
+	value, err := f.revert(nil, versions, floor)
+	if err != nil {
+		return fmt.Errorf("merge %q: %w", key, err)
+	}
+	if value != nil && f.hasSetExpiry(entries, result.entry.Expires) {
+		f.keptRev = cmp.Or(f.keptRev, result.keptRev)
+	}
+	if !f.format.Same(value, result.entry.Value) { // otherwise the earlier version also has the earlier layout
+		result.entry = engine.Entry{Key: key, Value: value, Size: len(value), Expires: result.entry.Expires, Deleted: value == nil}
+	}
+	result.reverted, result.keptRev = append(result.reverted, f.revertedRevs...), f.keptRev
+	if u.fields.Enabled && f.keptRev != 0 {
+		u.fields.Kept[[2]string{family, key}] = f.keptPaths
+	}
+	return nil
+}
+
+// hasSetExpiry reports whether the author has changed the expiry of a key to the given time. A merge does not revert that,
+// because the key might expire with everyone's changes in it.
+func (u *undo) hasSetExpiry(entries []engine.Entry, expires time.Time) bool {
+	for i := len(entries) - 1; i > 0; i-- {
+		if entries[i].Expires.Equal(expires) && !entries[i-1].Expires.Equal(expires) && u.isByAuthor(entries[i].Rev) {
+			return true
+		}
+	}
+	return false
+}
+
+// A fieldUndo reverts the writes of an author in one key by treating each field as a key with a lineage of its own. In the
+// lineage of an object, all objects count as the same value, so it only shows who has created, replaced or deleted the object.
+type fieldUndo struct {
+	*undo
+	format merge.Format
+	undos  map[engine.Rev]undoNote // what the undos among the versions have reverted in this key
+
+	lastWrite engine.Rev // the newest write of the key by someone else, even if it changed no field; 0: unknown
+
+	revertedRevs []engine.Rev
+	keptPaths    [][]string // the fields in which a change of the author remains; the empty path is the whole key
+	keptRev      engine.Rev // the newest write that is in the way; 0: none
+}
+
+// A fieldVersion is the value that a revision gave to a key or a field. The value is nil if the key or field is missing.
+type fieldVersion struct {
+	rev   engine.Rev
+	value []byte
+}
+
+// read returns the values of the versions in l, or nil if they are too large or forget has erased one that is needed.
+func (f *fieldUndo) read(p Tx, family, key string, l lineage) (entries []engine.Entry, _ error) {
+	size := 0
+	for _, v := range l {
+		e, err := p.VersionAt(family, key, v.rev)
+		size += len(e.Value)
+		isErased := f.isByAuthor(v.rev) && f.isUnknownAt(family, key, v.rev-1)
+		if err != nil || size > maxMergeBytes || isErased {
+			return nil, err
+		}
+		entries = append(entries, e)
+		switch {
+		case v.mayBeMerge:
+			f.undos[v.rev] = f.notes[v.rev]
+		case v.isUndo && v.restores > 0:
+			f.undos[v.rev] = undoNote{since: l[v.restores].rev, upTo: v.rev}
+		case v.isUndo:
+			f.undos[v.rev] = undoNote{upTo: v.rev}
+		}
+	}
+	return entries, nil
+}
+
+// valuesOf returns the values of a key's versions. If one expired before the next was written, a missing value comes between.
+func valuesOf(entries []engine.Entry) (versions []fieldVersion) {
+	for i, e := range entries {
+		if i > 0 && !entries[i-1].Live(e.Stamp.Time()) {
+			versions = append(versions, fieldVersion{})
+		}
+		v := fieldVersion{rev: e.Rev}
+		if !e.Deleted {
+			v.value = append([]byte{}, e.Value...)
+		}
+		versions = append(versions, v)
+	}
+	return versions
+}
+
+// byField returns, for each field, the first of versions and those that changed the field.
+func (f *fieldUndo) byField(versions []fieldVersion) map[string][]fieldVersion {
+	all := make(map[string][]fieldVersion)
+	var previous map[string][]byte
+	for i, v := range versions {
+		fields := f.format.Fields(v.value)
+		for name, value := range fields {
+			if i > 0 && all[name] == nil {
+				all[name] = []fieldVersion{{}}
+			}
+			if !bytes.Equal(value, previous[name]) {
+				all[name] = append(all[name], fieldVersion{v.rev, value})
+			}
+		}
+		for name := range previous {
+			if fields[name] == nil {
+				all[name] = append(all[name], fieldVersion{rev: v.rev})
+			}
+		}
+		previous = fields
+	}
+	return all
+}
+
+// trace returns the lineage of versions. A version that changes nothing appears as an undo to its predecessor, with revision 0.
+func (f *fieldUndo) trace(versions []fieldVersion) lineage {
+	isObject := make([]bool, len(versions))
+	for i, v := range versions {
+		isObject[i] = f.format.Fields(v.value) != nil
+	}
+	isSame := func(i, j int) bool {
+		return isObject[i] && isObject[j] || f.format.Same(versions[i].value, versions[j].value)
+	}
+	l := make(lineage, len(versions))
+	for i := 1; i < len(l); i++ {
+		n, isUndo := f.undos[versions[i].rev]
+		isRevertedRev := func(rev engine.Rev) bool { return isUndo && f.isRevertedBy(n, rev) }
+		isReverted := func(i int) bool { return isRevertedRev(l[i].rev) }
+		isChanged := !isSame(i-1, i)
+		if isUndo && isObject[i] && !isChanged { // it may have gone back to an object that was deleted and created again
+			created := l[l.standing(i-1, isReverted)].rev
+			isChanged = isRevertedRev(created) && f.lastFieldWrite(versions[:i], isRevertedRev) < created
+		}
+		if !isChanged {
+			l[i] = version{isUndo: true, restores: i - 1}
+			continue
+		}
+		l[i].rev = versions[i].rev
+		// An undo has reverted some or all of the newest writes. If several of them have its value, assume the oldest.
+		for j := i - 1; isUndo; {
+			standing := l.standing(j, isReverted)
+			if isSame(j, i) || standing == 0 && n.since < f.res.After {
+				l[i].isUndo, l[i].restores = true, j
+			}
+			if !isReverted(standing) {
+				break
+			}
+			j = standing - 1
+		}
+	}
+	return l
+}
+
+// lastFieldWrite returns the newest write to a field, at any depth, that has not been undone and is not ignored.
+func (f *fieldUndo) lastFieldWrite(versions []fieldVersion, isIgnored func(engine.Rev) bool) (last engine.Rev) {
+	for _, field := range f.byField(versions) {
+		l := f.trace(field)
+		isDropped := func(i int) bool { return isIgnored(l[i].rev) }
+		last = max(last, l[l.standing(l.without(isDropped), isDropped)].rev, f.lastFieldWrite(field, isIgnored))
+	}
+	return last
+}
+
+// revert returns the last of versions without the writes that the author made after revision floor.
+func (f *fieldUndo) revert(path []string, versions []fieldVersion, floor engine.Rev) ([]byte, error) {
+	l := f.trace(versions)
+	isByAuthor := func(i int) bool { return f.isByAuthor(l[i].rev) }
+	// Writes that cancel each other leave no trace of an earlier merge. Reverting only some would bring back an undone value.
+	if i := l.without(isByAuthor); !f.fields.Enabled && f.format.Same(versions[i].value, versions[len(l)-1].value) {
+		versions = versions[:i+1]
+	}
+	standing := l.standing(len(versions)-1, isByAuthor)
+	for isByAuthor(standing) {
+		lastOther := floor
+		if f.format.Fields(versions[len(versions)-1].value) != nil { // an object stays if someone else has changed it
+			lastOther = max(lastOther, f.lastFieldWrite(versions, f.isByAuthor))
+		}
+		if len(path) == 0 {
+			lastOther = max(lastOther, f.lastWrite)
+		}
+		if lastOther > l[standing].rev {
+			floor = lastOther
+			break
+		}
+		f.revertedRevs = append(f.revertedRevs, l[standing].rev)
+		versions = versions[:standing]
+		standing = l.standing(standing-1, isByAuthor)
+	}
+	floor = max(floor, l[standing].rev) // the fields of an earlier object have been overwritten
+
+	named := len(f.keptPaths)
+	value, err := f.revertFields(path, versions, floor)
+	if l.holds(standing, isByAuthor) {
+		f.keptPaths, f.keptRev = append(f.keptPaths[:named], path), max(f.keptRev, floor)
+	}
+	return value, err
+}
+
+// revertFields calls revert for each field, and puts the results into the last of versions. If that is no object, it only finds
+// the fields to name: they come back if someone undoes the write that has replaced the object.
+func (f *fieldUndo) revertFields(path []string, versions []fieldVersion, floor engine.Rev) ([]byte, error) {
+	object := versions[len(versions)-1].value
+	current := f.format.Fields(object)
+	if len(versions) == 1 {
+		return object, nil
+	}
+	fields := f.byField(versions)
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		value, err := f.revert(append(slices.Clone(path), name), fields[name], floor)
+		if err == nil && current != nil && !bytes.Equal(value, current[name]) {
+			object, err = f.format.Put(object, name, value)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return object, nil
+}
+
+// looksLikeObject is a quick test that rules out most values that cannot be merged.
+func looksLikeObject(value []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(value), []byte("{")) }
