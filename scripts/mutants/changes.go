@@ -48,9 +48,9 @@ var changeMutants = []mutant{
 		tests: "^TestUndoAuthorAgainstModel$",
 	},
 	{
-		name: "changes: undo looks through a merge", promise: "an undone value does not come back", file: "engine/history/fields.go",
-		old: "if isAfterMerge || isWanted {", new: "if isWanted || isAfterMerge && false {",
-		tests: "^TestUndoMergesFieldsLikeKeys$",
+		name: "changes: undo looks through a merge", promise: "an earlier merge does not hide the writes of an author", file: "cmd/undo.go",
+		old: "ctx = merge.WithOptions(ctx, fields)", new: "if byField { ctx = merge.WithOptions(ctx, fields) }",
+		tests: "^TestScripts$",
 	},
 	{
 		name: "changes: undo leaves an erased key alone", promise: "what forget has erased is not taken for absent", file: "engine/history/undo.go",
