@@ -197,6 +197,7 @@ func TestEncryptedValueIsHidden(t *testing.T) {
 		{"undo", "~ a (secret) -> (hidden)"},
 		{"redo", "~ a (hidden) -> (secret)"},
 		{"try --dry-run -- kvsh -c 'del a; set a other'", "~ a (secret) -> other"},
+		{"undo --key b", `"b" is now plain text`},
 		{`del a; set a '{"b":1}'; history a`, "~ a hunter2 -> (secret)"},
 	} {
 		start := len(term.Output())

@@ -116,6 +116,8 @@ func (u *undoOutcome) changeList(s *session.Session, total int64) string {
 			return isNow + "deleted"
 		case secret.Is(k.New.Value):
 			return isNow + secret.Placeholder
+		case k.Old != nil && secret.Is(k.Old.Value): // the new value is often the text of the secret
+			return isNow + "plain text"
 		case !hasFields(k.New.Value):
 			return isNow + format.Safe(quote.Word(string(k.New.Value)))
 		}
