@@ -286,8 +286,9 @@ func (r *keptRun) timeOut() {
 	}
 	members := r.freeze()
 	r.logs.discover(members, r.program)
+	needed := logsOfSurvivors(members, r.program)
 	for _, p := range members {
-		isLogger := r.logs[p.stdin] && p.pid != r.program
+		isLogger := (needed[p.stdin] || p.onlyLogs) && p.pid != r.program
 		if !isLogger && r.terminated[p.pid].IsZero() {
 			r.terminated[p.pid] = time.Now()
 			_ = syscall.Kill(p.pid, syscall.SIGTERM)

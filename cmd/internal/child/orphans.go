@@ -35,6 +35,20 @@ func (logs logPipes) discover(members []process, program int) {
 	}
 }
 
+// logsOfSurvivors returns the log pipes of the program and of the processes that may outlive SIGTERM. Nobody needs the reader of
+// any other pipe, and behind 2>&1 it may well be a consumer.
+func logsOfSurvivors(members []process, program int) logPipes {
+	members = slices.Clone(members)
+	for i, p := range members {
+		if p.diesOfTerm && p.pid != program {
+			members[i].stderr = ""
+		}
+	}
+	logs := logPipes{}
+	logs.discover(members, program)
+	return logs
+}
+
 func (logs logPipes) add(pipe string) {
 	if pipe != "" {
 		logs[pipe] = true

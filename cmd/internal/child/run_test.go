@@ -247,6 +247,25 @@ func testConsumersEndFirst(t *testing.T, cause error) {
 	running.Wait()
 }
 
+// A timeout does not take a consumer behind 2>&1 for a logger, and spares a tee whose pipe the script has set aside.
+func TestTimeoutTellsLoggersFromConsumers(t *testing.T) {
+	needLinux(t)
+	t.Setenv("produce", `echo data; exec sleep 600`)
+	t.Setenv("consume", `read line; echo ready; cat && echo committed`)
+	for _, step := range []string{
+		`sh -c "$produce" 2>&1 | sh -c "$consume"`,
+		`sh -c "$produce" 2>&1 | (read line; echo ready; exec sleep 600)`,
+		`sh -c "$produce" | tee /dev/null | sh -c "$consume"`,
+		`exec > >(exec tee /dev/null); step() { until [ "$(cat /proc/$!/comm)" = tee ]; do :; done; sh -c "echo ready >/proc/$!/fd/1; exec sleep 600"; }; step >/dev/null 2>&1`,
+	} {
+		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'trap : TERM; `+step+`; echo cleaned'`)
+		s.wantLine(t, "ready")
+		s.cancel(context.DeadlineExceeded)
+		s.Finish()
+		s.wantRest(t, "cleaned\n")
+	}
+}
+
 // A keeper understands kvsh 0.4.0.
 func TestReleasedMessagesKeepTheirFormat(t *testing.T) {
 	for want, got := range []kind{
