@@ -80,7 +80,7 @@ func (w *Worker) take(ctx context.Context, j job) error {
 		}
 		return err
 	})
-	if j.isStuck(busy) {
+	if j.isStuck(busy) && c.entry.Rev == j.timedOutRev { // a value that was written since has not had its turn
 		return w.reject(ctx, c, fmt.Errorf("%v, and is still %v", w.timeoutFailure(), busy))
 	}
 	if c.lock == nil {
@@ -192,7 +192,8 @@ func (w *Worker) reject(ctx context.Context, c *claim, reason error) error {
 // finish acts on the result of a try. An error stops the worker.
 func (w *Worker) finish(ctx context.Context, c *claim) error {
 	if c.Stopped == errJobTimeout {
-		c.Stopped, c.Failure, c.timedOutAt = nil, w.timeoutFailure(), time.Now()
+		c.Stopped, c.Failure = nil, w.timeoutFailure()
+		c.timedOutAt, c.timedOutRev = time.Now(), c.entry.Rev
 	}
 	stop := cmp.Or(c.Stopped, c.Err)
 	if c.Failure != nil && slices.ContainsFunc(w.Outputs, hasNoReader) { // as in work | head, where every job would fail

@@ -38,7 +38,8 @@ type job struct {
 	rev   engine.Rev // that had written the key when the job was queued
 	tries int        // failed so far in this worker
 
-	timedOutAt time.Time // when the last try that timed out in this worker ended; zero if none has
+	timedOutAt  time.Time  // when the last try that timed out in this worker ended; zero if none has
+	timedOutRev engine.Rev // of the value that this try was given
 }
 
 func compareJobs(a, b job) int {

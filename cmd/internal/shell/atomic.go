@@ -170,7 +170,8 @@ func (a *atomicRun) finish(w session.WriteResult, err error) error {
 	}
 	// The same status can mean a rollback, after which the caller would try again.
 	committed := fmt.Sprintf("the transaction was committed as revision %d, although the exit status is %d", w.Rev, exit.Status(err))
-	if outputErr != nil || flushErr != nil { // the output may have been the only copy of what the script has deleted
+	// The output may have been the only copy of what the script has deleted. Under try, the revision is not the real database's.
+	if cmp.Or(outputErr, flushErr) != nil && s.TriedCopy() == "" {
 		s.Tell(notice.Warning(committed+"; its output is incomplete, so revert it before you repeat it", notice.Run("undo", "--rev", fmt.Sprint(w.Rev))))
 	} else {
 		s.Warn(committed + "; do not repeat it")
