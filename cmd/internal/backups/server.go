@@ -67,7 +67,7 @@ func parseServerIdentity(text string, syncID uint64, url string) (id serverIdent
 		return id
 	}
 	id.location = locationOfURL(url)
-	seed := id.location.String()
+	seed := manifest.LocationOn(dbpath.SplitURL(url)).String() // without the name of this machine, as in the existing snapshots
 	if syncID != 0 {
 		seed = fmt.Sprint(syncID)
 	}

@@ -1,11 +1,20 @@
 package backups
 
 import (
+	"crypto/sha256"
 	"os"
 	"testing"
 
 	"kvsh/engine/manifest"
 )
+
+// A database without a stored ID keeps the one that release 0.5.0 derived, or its snapshots would seem to be of another database.
+func TestDerivedIDIgnoresTheMachine(t *testing.T) {
+	want := sha256.Sum256([]byte(manifest.LocationOn("localhost", "app").String()))
+	if got := parseServerIdentity("", 0, "redis://localhost/app").ID; got != [16]byte(want[:]) {
+		t.Errorf("the ID is %x, want %x", got, want[:16])
+	}
+}
 
 // The location of a loopback URL depends on the machine, and that of any other URL does not.
 func TestLocationOfURL(t *testing.T) {
