@@ -33,9 +33,13 @@ func openServerStore(s *session.Session, url string, want session.Access, notify
 	return store.(backups.ServerStore), nil
 }
 
-// openServer opens an existing database on a server for reading.
+// openServer opens an existing database on a server for a look at it. It leaves the notices to the connection that does the work.
 func openServer(ctx context.Context, s *session.Session, url string) (*backups.Server, error) {
-	store, err := openServerStore(s, url, session.ToRead, func(engine.Notice) {})
+	return openServerWith(ctx, s, url, func(engine.Notice) {})
+}
+
+func openServerWith(ctx context.Context, s *session.Session, url string, notify func(engine.Notice)) (*backups.Server, error) {
+	store, err := openServerStore(s, url, session.ToRead, notify)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +84,7 @@ func serverSource(ctx context.Context, s *session.Session, url string, at times.
 		}
 	}
 	found.Copy = func(ctx context.Context, dir string) (*vfs.Unlinked, error) {
-		server, err := openServer(ctx, s, url)
+		server, err := openServerWith(ctx, s, url, s.NoticesOf(url))
 		if err != nil {
 			return nil, err
 		}

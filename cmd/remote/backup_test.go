@@ -464,6 +464,10 @@ func TestBackupOfStaleReplica(t *testing.T) {
 	if out := mustRunKvsh(t, "", "-q", url, "snapshot", "save", t.TempDir()); !strings.Contains(out, "warning: the server is a replica") {
 		t.Errorf("snapshot save -q prints %q, want a warning", out)
 	}
+	copied := filepath.Join(t.TempDir(), "copy.kv")
+	if out := mustRunKvsh(t, "", "-q", "restore", url, "--to", copied); strings.Count(out, "warning: the server is a replica") != 1 {
+		t.Errorf("restore -q prints %q, want one warning", out)
+	}
 }
 
 // Revisions start again after a restore. --at names the earlier snapshot that has the very revision.
