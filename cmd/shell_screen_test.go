@@ -242,7 +242,7 @@ func TestShellEditsLine(t *testing.T) {
 	if _, err := exec.LookPath("sed"); err != nil {
 		t.Skip("no sed here, which is the editor")
 	}
-	term, _ := atShell(t, "VISUAL=sed -i 's/one/two/;$a # more'")
+	term, _ := atShell(t, `VISUAL=f() { text=$(sed s/one/two/ "$1"); printf '%s\n# more\n' "$text" >"$1"; }; f`)
 	term.Type("set k one\x18\x05")
 	term.Wait("the edited line", func(s screentest.Screen) bool { return strings.HasSuffix(s.Line(), "# more") })
 	term.Finish("\r")
