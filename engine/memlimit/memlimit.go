@@ -1,4 +1,4 @@
-// Package memlimit decides how much memory the process aims to use. Every bulk command must fit in 256 MB, or in GOMEMLIMIT if
+// Package memlimit decides how much memory the process aims to use. Bulk commands should fit in 256 MB, or in GOMEMLIMIT if
 // that is set. The limit is a goal for the garbage collector and for the size of buffers, never a reason to fail.
 //
 // Other programs should not use this package.
@@ -51,9 +51,9 @@ func Relax(on bool) { isRelaxed.Store(on) }
 // adjustAfterNextCollection allocates an object whose cleanup runs once the collector has found it unreachable.
 func adjustAfterNextCollection() {
 	runtime.AddCleanup(new(*byte), func(struct{}) {
-		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-		metrics.Read(live)
-		limit := limitFor(int64(live[0].Value.Uint64()))
+		heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+		metrics.Read(heap)
+		limit := limitFor(int64(heap[0].Value.Uint64()), int64(heap[1].Value.Uint64()))
 		if isRelaxed.Load() {
 			limit = max(limit, relaxed)
 		}
@@ -62,9 +62,15 @@ func adjustAfterNextCollection() {
 	}, struct{}{})
 }
 
-// limitFor returns the limit for a process with that many bytes of live data. Some work cannot fit in the standard limit, such
-// as a sort of ten million keys, and the collector would run without pause. So the limit rises faster than the live data, until
-// the collector has its usual headroom. It has no step, because a brief excess must not double the memory.
-func limitFor(live int64) int64 {
-	return standard + 4*max(live-standard, 0)
+// limitFor returns the limit for a process with live bytes of live data, including scannable bytes that may hold pointers.
+//
+// The limit always leaves headroom above the live data, because otherwise the collector would run without pause. An eighth
+// covers the runtime's own overhead, and is enough for buffers without pointers, as in an import. The rest grows with the
+// scannable bytes, because they decide what a collection costs.
+//
+// Some work cannot fit in the standard limit, such as a sort of ten million keys. There the limit rises faster than the live data,
+// until the collector has its usual headroom. It has no step, because a brief excess must not double the memory.
+func limitFor(live, scannable int64) int64 {
+	headroom := live/8 + scannable/2
+	return max(live+headroom, standard+4*max(live-standard, 0))
 }

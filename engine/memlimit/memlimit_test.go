@@ -2,6 +2,7 @@ package memlimit
 
 import (
 	"math"
+	"math/bits"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -19,13 +20,22 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// The limit holds while the live data fit, and gives the collector its usual headroom when they are far larger.
+// The limit holds while the live data fit with room to spare. It always leaves the collector some headroom, more if the data
+// are full of pointers, and the usual headroom when they are far larger than the standard limit.
 func TestLimitFor(t *testing.T) {
 	for live := int64(0); live < 1<<30; live += 1 << 20 {
-		limit := limitFor(live)
-		if live <= standard && limit != standard || live >= standard*3/2 && limit < 2*live {
-			t.Fatalf("limitFor(%d MiB) = %d MiB", live>>20, limit>>20)
+		buffers, pointers := limitFor(live, 0), limitFor(live, live)
+		check := func(ok bool, want string) {
+			t.Helper()
+			if !ok {
+				t.Fatalf("limitFor(%d MiB) = %d MiB without pointers and %d MiB with them, want %s", live>>20, buffers>>20, pointers>>20, want)
+			}
 		}
+		check(buffers >= live+live/10, "a tenth of headroom")
+		check(pointers >= live+live/2, "half as headroom for pointers")
+		check(live > standard*7/8 || buffers == standard, "the standard limit for buffers")
+		check(live > standard*3/5 || pointers == standard, "the standard limit for pointers")
+		check(live < standard*3/2 || buffers >= 2*live, "the usual headroom")
 	}
 }
 
@@ -48,6 +58,10 @@ func TestApply(t *testing.T) {
 	waitForLimit(t, "room for large data", func(limit int64) bool { return limit > 4*standard })
 	runtime.KeepAlive(large)
 	waitForLimit(t, "the standard again", func(limit int64) bool { return limit == standard })
+	pointers := make([]*byte, standard*3/4/(bits.UintSize/8))
+	waitForLimit(t, "room to scan pointers", func(limit int64) bool { return limit > standard })
+	runtime.KeepAlive(pointers)
+	waitForLimit(t, "the standard without them", func(limit int64) bool { return limit == standard })
 	Relax(true)
 	waitForLimit(t, "the relaxed limit", func(limit int64) bool { return limit == relaxed })
 	Relax(false)
