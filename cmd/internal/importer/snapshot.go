@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"iter"
@@ -39,20 +40,12 @@ func Convert(ctx context.Context, in io.Reader, o files.ImportOptions) (_ *Snaps
 	if err != nil {
 		return nil, err
 	}
-	sorter := table.NewSorter(vfs.OS, os.TempDir(), sortMemory)
-	sorter.Nameless = true
-	defer sorter.Close()
-	count := int64(0)
-	err = sorter.AddWrites(ctx, plainWrites(records), func(engine.Write) error {
-		count++
-		return nil
-	})
-	if err != nil {
-		return nil, err
+	var counts tally
+	write := counts.writeSorted
+	if o.Number {
+		write = counts.writeNumbered
 	}
-
-	var written tally
-	file, err := vfs.WriteUnlinked(os.TempDir(), filepath.Base(o.Name), func(out io.Writer) error { return written.write(ctx, out, sorter) })
+	file, err := write(ctx, filepath.Base(o.Name), plainWrites(records))
 	if err != nil {
 		return nil, err
 	}
@@ -70,12 +63,12 @@ func Convert(ctx context.Context, in io.Reader, o files.ImportOptions) (_ *Snaps
 		}
 		alert(text)
 	}
-	repeated := count - written.keys
+	repeated := counts.records - counts.keys
 	if repeated > 0 && !records.IsHistory() {
 		alert(format.Plural(repeated, "record") + " replaced by later ones with the same key")
 	}
-	if written.expired > 0 {
-		alert(format.Plural(written.expired, "record") + " left out as expired")
+	if counts.expired > 0 {
+		alert(format.Plural(counts.expired, "record") + " left out as expired")
 	}
 	if records.HasRows() {
 		snapshot.HasLostRows, snapshot.ExtraColumns = repeated > 0, records.DroppedFields()
@@ -95,15 +88,53 @@ func plainWrites(records *files.Importer) iter.Seq2[engine.Write, error] {
 	}
 }
 
-// A tally counts the different keys of a file.
-type tally struct{ keys, expired int64 }
+// A tally counts the records of a file, its different keys, and the keys that have expired.
+type tally struct{ records, keys, expired int64 }
 
-// write writes the sorted records to out in the format of a snapshot.
-func (t *tally) write(ctx context.Context, out io.Writer, sorter *table.Sorter) error {
-	sorted, err := sorter.Finish()
+// writeSorted sorts the records by key and writes them to a temporary snapshot. The last record with each key wins.
+func (t *tally) writeSorted(ctx context.Context, name string, records iter.Seq2[engine.Write, error]) (*vfs.Unlinked, error) {
+	sorter := table.NewSorter(vfs.OS, os.TempDir(), sortMemory)
+	sorter.Nameless = true
+	defer sorter.Close()
+	err := sorter.AddWrites(ctx, records, func(engine.Write) error {
+		t.records++
+		return nil
+	})
 	if err != nil {
-		return err
+		return nil, err
 	}
+	each := func(add func(*table.Version) error) error {
+		sorted, err := sorter.Finish()
+		if err != nil {
+			return err
+		}
+		return table.Each(ctx, sorted, add)
+	}
+	return vfs.WriteUnlinked(os.TempDir(), name, func(out io.Writer) error { return t.write(out, each) })
+}
+
+// writeNumbered writes numbered records to a temporary snapshot as it reads them. They need no sort, because their keys ascend.
+// They have no expiry time, and none of them is a delete.
+func (t *tally) writeNumbered(ctx context.Context, name string, records iter.Seq2[engine.Write, error]) (*vfs.Unlinked, error) {
+	each := func(add func(*table.Version) error) error {
+		var v table.Version
+		for r, err := range records {
+			if err := cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+			t.records++
+			v.Key, v.Value, v.Size = table.AppendKey(v.Key[:0], r.Family, r.Key), r.Value, len(r.Value)
+			if err := add(&v); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return vfs.WriteUnlinked(os.TempDir(), name, func(out io.Writer) error { return t.write(out, each) })
+}
+
+// write writes a snapshot to out. It calls each, which must pass the versions to add in key order.
+func (t *tally) write(out io.Writer, each func(add func(*table.Version) error) error) error {
 	now := time.Now()
 	stamp := engine.Stamp(0).Next(now)
 	w := table.NewWriterOn(vfs.OS, "", streamFile{Writer: out}, table.Options{
@@ -111,7 +142,7 @@ func (t *tally) write(ctx context.Context, out io.Writer, sorter *table.Sorter) 
 	})
 	defer w.Abort()
 	var version table.Version
-	err = table.Each(ctx, sorted, func(v *table.Version) error {
+	err := each(func(v *table.Version) error {
 		t.keys++
 		if !v.Deleted && v.Expired(now.UnixMilli()) {
 			t.expired++
