@@ -56,10 +56,6 @@ var ForegroundChildren atomic.Int32
 // does not end kvsh.
 var SupervisedChildren atomic.Int32
 
-// lateWatch is the delay of WatchLate: several times the duration of a short command, and too short for a person
-// to press a key twice.
-const lateWatch = 10 * time.Millisecond
-
 // endingSignals are the signals that end the process.
 var endingSignals = []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
 
@@ -78,9 +74,9 @@ type SignalWatcher struct {
 // the context of the process.
 func (w *SignalWatcher) KeepInterrupts() { w.inShell.Store(true) }
 
-// WatchLate calls Watch soon. A command that writes one key calls WatchLate when it begins, and Hold before the commit. Until
-// then, a signal can simply end the process.
-func (w *SignalWatcher) WatchLate() { time.AfterFunc(lateWatch, w.Watch) }
+// WatchLate calls Watch in the background, because Watch starts threads, which would slow down a command that writes one key.
+// Until Watch has run, a signal simply ends the process. So the command must call Hold, which waits for it, before the commit.
+func (w *SignalWatcher) WatchLate() { go w.Watch() }
 
 // Watch makes the next signal cancel the context of the process. A second call does nothing.
 func (w *SignalWatcher) Watch() {
