@@ -84,6 +84,13 @@ func (b *bench) onJSONLines(query string, f answerFunc) peer {
 	}}
 }
 
+// onCSV is DuckDB with a query in which orders is the CSV file.
+func (b *bench) onCSV(query string, f answerFunc) peer {
+	return peer{"DuckDB", func() job {
+		return duckDB(":memory:", "create view orders as from "+b.duckDBCSV()+"; "+query).answering(f).job()
+	}}
+}
+
 // onDuckDBColumns is DuckDB with a query of its own table.
 func (b *bench) onDuckDBColumns(query string, f answerFunc) peer {
 	return peer{"DuckDB on columns", func() job {

@@ -19,6 +19,7 @@ var mainRows = []namedRow{
 	{"count-restore", func(b *bench) error { return b.countAfter("`restore`", b.restored) }},
 	{"count-serve", (*bench).countBesideServer},
 	{"count-cold", (*bench).countCold},
+	{"count-csv", (*bench).countInCSV},
 	{"sum", (*bench).sum},
 	{"stats", (*bench).stats},
 	{"grep-i", func(b *bench) error { return b.grep("`grep -i`", "-i", "urgent") }},

@@ -2,7 +2,12 @@
 
 package main
 
-import "slices"
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+)
 
 // onFresh returns a job that runs a command on the fresh database.
 func (b *bench) onFresh(f answerFunc, words ...string) func(*binary) job {
@@ -62,6 +67,22 @@ func (b *bench) countCold() error {
 		peers:  []peer{{"sqlite3", func() job { return cold(b.sqlitePairs(), b.onPairs(countPairs, sameFigures(1)).prepare()) }}},
 		limits: []limit{{1, "sqlite3"}},
 	})
+}
+
+// countInCSV queries the CSV file itself, without an import.
+func (b *bench) countInCSV() error {
+	f := sameFigures(1)
+	r := row{
+		title:  "`count -w` in a CSV file",
+		kvsh:   func(k *binary) job { return k.command(b.ordersCSV(), "count", "-w", "total>100").answering(f).job() },
+		peers:  []peer{b.onCSV(countColumns, f)},
+		limits: []limit{{0, "DuckDB"}},
+	}
+	if _, err := exec.LookPath("duckdb"); err != nil && !b.noPeers {
+		fmt.Fprintln(os.Stderr, "bench: duckdb is not installed, so count-csv measures only kvsh")
+		r.peers = nil
+	}
+	return b.measure(r)
 }
 
 func (b *bench) sum() error {
