@@ -65,12 +65,12 @@ func adjustAfterNextCollection() {
 // limitFor returns the limit for a process with live bytes of live data, including scannable bytes that may hold pointers.
 //
 // The limit always leaves headroom above the live data, because otherwise the collector would run without pause. An eighth
-// covers the runtime's own overhead, and is enough for buffers without pointers, as in an import. The rest grows with the
-// scannable bytes, because they decide what a collection costs.
+// covers the runtime's own overhead, and is enough for buffers without pointers, as in an import. The scannable bytes decide
+// what a collection costs, so they get the collector's usual headroom, which is their own size.
 //
 // Some work cannot fit in the standard limit, such as a sort of ten million keys. There the limit rises faster than the live data,
 // until the collector has its usual headroom. It has no step, because a brief excess must not double the memory.
 func limitFor(live, scannable int64) int64 {
-	headroom := live/8 + scannable/2
+	headroom := live/8 + scannable
 	return max(live+headroom, standard+4*max(live-standard, 0))
 }

@@ -20,8 +20,8 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// The limit holds while the live data fit with room to spare. It always leaves the collector some headroom, more if the data
-// are full of pointers, and the usual headroom when they are far larger than the standard limit.
+// The limit holds while the live data fit with room to spare. It always leaves the collector some headroom, and the usual
+// headroom if the data are full of pointers or far larger than the standard limit.
 func TestLimitFor(t *testing.T) {
 	for live := int64(0); live < 1<<30; live += 1 << 20 {
 		buffers, pointers := limitFor(live, 0), limitFor(live, live)
@@ -32,10 +32,10 @@ func TestLimitFor(t *testing.T) {
 			}
 		}
 		check(buffers >= live+live/10, "a tenth of headroom")
-		check(pointers >= live+live/2, "half as headroom for pointers")
+		check(pointers >= 2*live, "the usual headroom for pointers")
 		check(live > standard*7/8 || buffers == standard, "the standard limit for buffers")
-		check(live > standard*3/5 || pointers == standard, "the standard limit for pointers")
-		check(live < standard*3/2 || buffers >= 2*live, "the usual headroom")
+		check(live > standard*2/5 || pointers == standard, "the standard limit for pointers")
+		check(live < standard*3/2 || buffers >= 2*live, "the usual headroom for large buffers")
 	}
 }
 
