@@ -66,8 +66,9 @@ func (m *Importer) nextNumber() ([]byte, error) {
 		return nil, m.lineError(fmt.Sprintf("--number supports at most %d records", maxRecordNumber))
 	}
 	m.lastNumber++
-	m.keyBuffer = fmt.Appendf(m.keyBuffer[:0], "%09d", m.lastNumber)
-	return m.keyBuffer, nil
+	// A leading 1, which is then cut off, pads the number with zeros. That is much faster than package fmt.
+	m.keyBuffer = strconv.AppendInt(m.keyBuffer[:0], maxRecordNumber+1+m.lastNumber, 10)
+	return m.keyBuffer[1:], nil
 }
 
 // A keyHash is a fixed-size hash of a key and its column family. At 128 bits, collisions do not occur in practice.
