@@ -126,24 +126,18 @@ func (u *undoOutcome) changeList(s *session.Session, total int64) string {
 	if o.Width == 0 && s.Width != nil { // stdout is redirected, but these lines still go to the terminal
 		o.Width = s.Width()
 	}
-	var changes [][]string
+	lines, shown := []string{format.Plural(total, "key")}, 0
 	for _, k := range u.first {
-		changes = append(changes, report.ChangeLines(&o, k.family, k.Difference))
-	}
-	lines := []string{format.Plural(total, "key")}
-	share := linesPerKey(changes)
-	for _, change := range changes {
-		switch {
-		case len(change) <= share:
-			lines = append(lines, change...)
-		case share == 1:
-			lines = append(lines, change[0])
-		default:
-			lines = append(lines, change[:share-1]...)
-			lines = append(lines, fmt.Sprintf("    … %d more lines", len(change)-share+1))
+		change, room := report.ChangeLines(&o, k.family, k.Difference), maxChangeLines-(len(lines)-1)
+		if len(change) > room && shown > 0 {
+			break
 		}
+		if len(change) > room {
+			change = append(change[:room-1], fmt.Sprintf("    … %d more lines", len(change)-room+1))
+		}
+		lines, shown = append(lines, change...), shown+1
 	}
-	if more := total - int64(len(u.first)); more > 0 {
+	if more := total - int64(shown); more > 0 {
 		lines = append(lines, fmt.Sprintf("… %d more", more))
 	}
 	return strings.Join(lines, "\n")
@@ -151,20 +145,6 @@ func (u *undoOutcome) changeList(s *session.Session, total int64) string {
 
 // maxChangeLines limits the list of changes, so that it fits on a screen of 24 lines together with the notices around it.
 const maxChangeLines = 14
-
-// linesPerKey returns the most lines that each change may take, if all must fit in maxChangeLines. It is at least 1.
-func linesPerKey(changes [][]string) int {
-	for share := maxChangeLines; share > 1; share-- {
-		total := 0
-		for _, change := range changes {
-			total += min(len(change), share)
-		}
-		if total <= maxChangeLines {
-			return share
-		}
-	}
-	return 1
-}
 
 // hasFields reports whether a value looks like a JSON object or array.
 func hasFields(value []byte) bool {

@@ -32,7 +32,7 @@ func TestUndoShowsValuesOnTerminal(t *testing.T) {
 	}
 }
 
-// What undo and redo report fits on a screen of 80 by 24, however large the values are, and names the first ten keys.
+// What undo and redo report fits on a screen of 80 by 24, however large the values are, and counts what it leaves out.
 func TestUndoReportFitsScreen(t *testing.T) {
 	object := func(word string) string {
 		var fields []string
@@ -63,7 +63,8 @@ func TestUndoReportFitsScreen(t *testing.T) {
 				}
 				rows++
 			}
-			if rows > 23 || strings.Count(errs.String(), "~ key") != min(keys, 10) {
+			countsRest := strings.Contains(errs.String(), "more lines") && (keys == 1 || strings.Contains(errs.String(), fmt.Sprintf("… %d more\n", keys-1)))
+			if rows > 23 || !countsRest {
 				t.Errorf("%s of %d keys takes %d rows:\n%s", command, keys, rows, &errs)
 			}
 		}
