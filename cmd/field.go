@@ -105,8 +105,11 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 			}
 			return v.Raw, nil
 		case current.Kind != field.Missing && current.Kind != field.Null && current.Kind != field.String:
-			return nil, exit.Usagef("field %s is %s, and would become a string", quote.Word(string(f)), current.Kind.Describe()).
-				WithHint(`add --parse to write JSON, such as 5433, true or '"a string"'`)
+			hint := `add --parse to write JSON, such as 5433, true or '"a string"'`
+			if current.Kind == field.List {
+				hint = "add --append to add an element, or --parse to replace the whole array"
+			}
+			return nil, exit.Usagef("field %s is %s, and would become a string", quote.Word(string(f)), current.Kind.Describe()).WithHint(hint)
 		}
 		return field.Quote(string(text)), nil
 	})
