@@ -10,6 +10,7 @@ import (
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/importer"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/report"
 	"kvsh/cmd/internal/session"
@@ -140,7 +141,7 @@ func (m *comparedImport) apply(ctx context.Context, tx engine.Tx, db *local.DB) 
 		changes = func(f func(string, history.Difference) error) error { return report.EachCommitted(ctx, db, w.Rev, f) }
 	}
 	if m.o.diff {
-		err = m.print(changes, w.Rev)
+		err = m.print(changes, &plan.Result, w.Rev)
 	} else if isDry {
 		m.preview(plan)
 	}
@@ -208,9 +209,12 @@ func (m *comparedImport) preview(plan *importer.Plan) {
 }
 
 // print writes the changes, which revision rev has committed. Cron mails them, so even a pipe gets the view for people.
-func (m *comparedImport) print(changes func(func(string, history.Difference) error) error, rev engine.Rev) error {
-	toSeeAll := fmt.Sprintf("diff --json %d %d", rev-1, rev) // repeating the import would show no changes
-	write, end := report.FoldedDiffRows(m.s, m.s.Options().WithDefault(format.Pretty), toSeeAll)
+func (m *comparedImport) print(changes func(func(string, history.Difference) error) error, r *engine.LoadResult, rev engine.Rev) error {
+	folding := report.Folding{ToSeeAll: "run " + m.s.Spell(notice.Run("log", fmt.Sprint(rev), "-m", "pretty"))}
+	if m.o.Delete {
+		folding.CommonKeys = r.Changed + r.Same + r.Kept
+	}
+	write, end := report.FoldedDiffRows(m.s, m.s.Options().WithDefault(format.Pretty), folding)
 	err := changes(func(family string, d history.Difference) error {
 		if d.New != nil {
 			d.New.Rev = rev

@@ -89,15 +89,13 @@ func DryRunRows(s *session.Session) (write func(family string, d history.Differe
 }
 
 // FoldedDiffRows is like DiffRows, but shows people a change that many keys share in one line. That line can hide values, so
-// nothing is folded in a preview of changes that are not yet committed. toSeeAll is the flag or command that prints every change.
-func FoldedDiffRows(s *session.Session, o format.Options, toSeeAll string) (
-	write func(family string, d history.Difference) error, end func() error,
-) {
+// nothing is folded in a preview of changes that are not yet committed.
+func FoldedDiffRows(s *session.Session, o format.Options, f Folding) (write func(family string, d history.Difference) error, end func() error) {
 	isPreview := s.Settings.DryRun || s.Tx != nil
 	if isPreview || !o.ForPeople() {
 		return diffRows(s, o)
 	}
-	w := &foldingWriter{s: s, o: o, toSeeAll: toSeeAll, keyCounts: map[string]int64{}, keyNames: map[string][]string{}}
+	w := &foldingWriter{s: s, o: o, Folding: f, keyCounts: map[string]int64{}, keyNames: map[string][]string{}, renames: map[string]string{}}
 	return w.write, w.end
 }
 

@@ -28,39 +28,46 @@ const (
 	maxPendingBytes = 4 << 20
 )
 
-// A foldingWriter shows people the differences of a diff. A change that many JSON objects share, such as a new column of a
-// table, gets one line at the end, followed by its keys:
+// Folding has what FoldedDiffRows needs to know about a comparison.
+type Folding struct {
+	ToSeeAll   string // how to print the changes without folding them, such as "add --json"
+	CommonKeys int64  // how many keys both sides have, or 0 if that is unknown
+}
+
+// A foldingWriter shows people the differences of a diff. A change that many JSON objects share, such as a new status or
+// column, gets one line at the end, followed by its keys:
 //
-//	~ 503 keys: added field Founded
-//	      A AAL AAPL ABBV ABNB
+//	~ 25 keys: status  open -> cancelled
+//	      order100 order120 order140
 type foldingWriter struct {
-	s        *session.Session
-	o        format.Options
-	toSeeAll string // the flag or command that prints the changes without folding them
+	s *session.Session
+	o format.Options
+	Folding
 
 	pending      []pendingDifference
 	pendingBytes int
 	folded       []string            // the descriptions of the changes that are not shown, in the order of their first key
 	keyCounts    map[string]int64    // how many keys had each of them
 	keyNames     map[string][]string // the first of those keys, as they are printed
+	renames      map[string]string   // maps the removal of a renamed field to its addition, and the other way round
 }
 
 type pendingDifference struct {
 	history.Difference
 	family  string
 	changes []string          // see describeChanges
-	renames map[string]string // see describeRenames
+	cells   map[string]string // the value of each added or removed field, by the description of that change
 }
 
 func (w *foldingWriter) write(family string, d history.Difference) error {
 	const overhead = 300 // of a difference in memory
 	w.pendingBytes += overhead + len(d.Key)
-	changes, renames := w.describeChanges(d)
+	changes, cells := w.describeChanges(d)
 	for _, text := range changes {
-		w.pendingBytes += len(text)
+		w.pendingBytes += len(text) + len(cells[text])
 	}
 	d = history.Difference{Key: strings.Clone(d.Key), Old: w.hold(d.Old), New: w.hold(d.New)}
-	w.pending = append(w.pending, pendingDifference{d, family, changes, renames})
+	w.pending = append(w.pending, pendingDifference{d, family, changes, cells})
 	if len(w.pending[0].changes) > 0 && w.pendingBytes < maxPendingBytes {
 		return nil
 	}
@@ -78,28 +85,27 @@ func (w *foldingWriter) hold(e *engine.Entry) *engine.Entry {
 
 // describeChanges returns a text for each change of a JSON object, which is the same for all keys that share the change. It
 // returns nil for any other difference.
-func (w *foldingWriter) describeChanges(d history.Difference) (changes []string, renames map[string]string) {
+func (w *foldingWriter) describeChanges(d history.Difference) (changes []string, cells map[string]string) {
 	if !isObject(d.Old) || !isObject(d.New) || bytes.Equal(d.Old.Value, d.New.Value) {
 		return nil, nil
 	}
 	view := change.View{Width: w.o.Width}
-	parts := view.Parts(d.Old.Value, d.New.Value)
-	renames = describeRenames(parts)
-	for _, p := range parts {
-		switch {
-		case p.Name == "": // the values were compared as a whole
+	cells = map[string]string{}
+	for _, p := range view.Parts(d.Old.Value, d.New.Value) {
+		if p.Name == "" { // the values were compared as a whole
 			return nil, nil
-		case renames[p.Name] == "":
-			changes = append(changes, describePart(p))
-		case p.New == nil: // a rename counts once
-			changes = append(changes, renames[p.Name])
+		}
+		text := describePart(p)
+		changes = append(changes, text)
+		if p.Old == nil || p.New == nil {
+			cells[text] = string(p.Old) + string(p.New)
 		}
 	}
 	switch {
 	case len(changes) > 0:
-		return changes, renames
+		return changes, cells
 	case !slices.Equal(memberNames(d.Old.Value), memberNames(d.New.Value)):
-		return []string{"fields reordered"}, nil
+		return []string{reordered}, nil
 	}
 	return []string{"only reformatted"}, nil
 }
@@ -111,26 +117,8 @@ func memberNames(object []byte) (names []string) {
 	return names
 }
 
-// describeRenames pairs each removed field with an added field that has the same value, and describes the pair under both names.
-// A cell that changes while its column is renamed has no such partner, so it is not folded with the other cells.
-func describeRenames(parts []change.Part) map[string]string {
-	added := map[string][]string{} // the names of the added fields, by value
-	for _, p := range parts {
-		if p.Old == nil && describePart(p) != "" {
-			added[string(p.New)] = append(added[string(p.New)], p.Name)
-		}
-	}
-	renames := map[string]string{}
-	for _, p := range parts {
-		names := added[string(p.Old)]
-		if p.New == nil && len(names) > 0 && describePart(p) != "" {
-			text := "renamed field " + p.Name + " to " + names[0]
-			renames[p.Name], renames[names[0]] = text, text
-			added[string(p.Old)] = names[1:]
-		}
-	}
-	return renames
-}
+// These begin the descriptions of changes to the columns of a table.
+const addedField, removedField, reordered = "added field ", "removed field ", "fields reordered"
 
 // describePart returns "" for a change within an array, which is never folded, because an index does not name a column.
 func describePart(p change.Part) string {
@@ -139,9 +127,9 @@ func describePart(p change.Part) string {
 	case slices.ContainsFunc(strings.Split(p.Name, ".")[1:], isIndex):
 		return ""
 	case p.Old == nil:
-		return "added field " + p.Name
+		return addedField + p.Name
 	case p.New == nil:
-		return "removed field " + p.Name
+		return removedField + p.Name
 	}
 	plain := func(text string) string { return text }
 	view := change.View{Removed: plain, Added: plain}
@@ -157,19 +145,22 @@ func (w *foldingWriter) flush() error {
 			counts[text]++
 		}
 	}
+	w.findRenames()
 	isFolded := func(text string) bool { return text != "" && (counts[text] >= minFolded || w.keyCounts[text] > 0) }
 	for _, d := range w.pending {
-		hidden := 0
+		hidden := map[string]bool{}
 		for _, text := range d.changes {
 			if isFolded(text) {
 				w.addKey(text, d.family, d.Key)
-				hidden++
+				otherHalf, isRename := w.renames[text]
+				hidden[text] = !isRename || d.cells[text] == d.cells[otherHalf]
 			}
 		}
-		if hidden > 0 && hidden == len(d.changes) && d.Old.Expires.Equal(d.New.Expires) {
+		isAllHidden := len(d.changes) > 0 && !slices.ContainsFunc(d.changes, func(text string) bool { return !hidden[text] })
+		if isAllHidden && d.Old.Expires.Equal(d.New.Expires) {
 			continue
 		}
-		isHidden := func(p change.Part) bool { return hidden > 0 && isFolded(cmp.Or(d.renames[p.Name], describePart(p))) }
+		isHidden := func(p change.Part) bool { return len(hidden) > 0 && hidden[describePart(p)] }
 		lines := changeLinesWithout(&w.o, d.family, d.Difference, isHidden)
 		if _, err := io.WriteString(w.s.Data, strings.Join(lines, "\n")+"\n"); err != nil {
 			return err
@@ -177,6 +168,37 @@ func (w *foldingWriter) flush() error {
 	}
 	w.pending, w.pendingBytes = nil, 0
 	return nil
+}
+
+// findRenames pairs removed fields with added ones, so that a cell which changes in a renamed column is not folded away. As Git
+// does for files, it sees a rename if more than half of the content is the same. Empty cells do not count.
+func (w *foldingWriter) findRenames() {
+	type rename struct{ removed, added string }
+	filledCells, sameCells := map[string]int{}, map[rename]int{}
+	for _, d := range w.pending {
+		added := map[string][]string{} // by value
+		for _, text := range d.changes {
+			if strings.HasPrefix(text, addedField) {
+				added[d.cells[text]] = append(added[d.cells[text]], text)
+			}
+		}
+		for _, text := range d.changes {
+			cell := d.cells[text]
+			if !strings.HasPrefix(text, removedField) || cell == `""` || cell == "null" {
+				continue
+			}
+			filledCells[text]++
+			if candidates := added[cell]; len(candidates) > 0 {
+				sameCells[rename{text, candidates[0]}]++
+				added[cell] = candidates[1:]
+			}
+		}
+	}
+	for r, same := range sameCells {
+		if 2*same > filledCells[r.removed] {
+			w.renames[r.removed], w.renames[r.added] = r.added, r.removed
+		}
+	}
 }
 
 // addKey records that a key has the folded change that text describes.
@@ -202,20 +224,24 @@ func (w *foldingWriter) end() error {
 			}
 		}
 	}
-	w.s.Tell(notice.Tip(w.toSeeAll + " lists the changes of every key"))
+	w.s.Tell(notice.Tip("to see the changes of every key, " + w.ToSeeAll))
 	return nil
 }
 
-// listKeys returns the lines that name the first keys of a folded change.
+// listKeys returns the lines that name the first keys of a folded change. A change to the columns of all rows needs none.
 func (w *foldingWriter) listKeys(text string) []string {
-	const mailWidth = 78 // as RFC 5322 recommends
+	isOfColumns := strings.HasPrefix(text, addedField) || strings.HasPrefix(text, removedField) || text == reordered
+	if isOfColumns && w.keyCounts[text] == w.CommonKeys {
+		return nil
+	}
+	const mailWidth = 80
 	names := w.keyNames[text]
 	list := keyLines{width: cmp.Or(w.o.Width, mailWidth), lines: []string{continuation + names[0]}}
 	for _, name := range names[1:] {
 		list.add(" " + name)
 	}
 	if more := w.keyCounts[text] - maxNamedKeys; more > 0 {
-		return append(list.lines, continuation+"… "+format.HumanCount(more)+" more: "+w.toSeeAll+" shows all")
+		return append(list.lines, continuation+"… "+format.HumanCount(more)+" more; to see them, "+w.ToSeeAll)
 	}
 	return list.lines
 }

@@ -41,12 +41,12 @@ func (s *Session) hintText(err error) string {
 	}
 	hint := s.hint(err)
 	hint.Commands = slices.DeleteFunc(slices.Clone(hint.Commands), func(c notice.Command) bool {
-		return c.Label == "" && s.spell(c) == ""
+		return c.Label == "" && s.Spell(c) == ""
 	})
 	if hint.Text == "" && len(hint.Commands) > 0 {
 		hint.Text = "did you mean"
 	}
-	return hint.Format(format.Safe, s.spell)
+	return hint.Format(format.Safe, s.Spell)
 }
 
 // hint returns advice for err. It adds the hints that depend on the database to those that the error carries.

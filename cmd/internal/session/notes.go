@@ -23,7 +23,7 @@ import (
 func (s *Session) Tell(notices ...notice.Notice) {
 	for _, n := range notices {
 		if n.Level.Reaches(s.audience()) {
-			fmt.Fprintln(s.Notes, s.WrapLines(n.Format(format.Safe, s.spell)))
+			fmt.Fprintln(s.Notes, s.WrapLines(n.Format(format.Safe, s.Spell)))
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"kvsh/format"
 )
 
-// spell returns a suggested command as the user would type it. It returns "" if the command has no words, has
+// Spell returns a suggested command as the user would type it. It returns "" if the command has no words, has
 // characters that cannot be displayed, or may contain the plain text of a secret.
-func (s *Session) spell(c notice.Command) string {
+func (s *Session) Spell(c notice.Command) string {
 	var line string
 	switch {
 	case c.Base == notice.OnLine:
