@@ -3,6 +3,7 @@ package backups
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
@@ -42,8 +43,10 @@ func (o *Request) namesakes(all []Backup) []Backup {
 		}
 	}
 	for _, path := range o.For {
-		if named := byName[dbpath.Name(path)]; named != nil {
-			return named
+		for _, spelling := range []string{path, strings.TrimRight(path, "/")} { // tab completion adds a slash
+			if named := byName[dbpath.Name(spelling)]; named != nil {
+				return named
+			}
 		}
 	}
 	if o.IsUnnamed && len(byName) == 1 {
@@ -52,8 +55,8 @@ func (o *Request) namesakes(all []Backup) []Backup {
 	return nil
 }
 
-// warnOfSetback warns if the file that --latest has taken may lack the user's data: a lost database was created again, or a
-// stale copy was the last to save.
+// warnOfSetback warns if the file that --latest has taken may lack the user's data: a lost database was created again, a
+// stale copy was the last to save, or two copies both took writes, as in a rolling update.
 func (o *Request) warnOfSetback(n *Notices, chosen Backup, all []Backup) {
 	earlier := slices.DeleteFunc(latestSavedFirst(o.namesakes(all)), o.isLater)[1:]
 	if len(earlier) > 0 && earlier[0].DatabaseID() != chosen.DatabaseID() {
@@ -66,6 +69,9 @@ func (o *Request) warnOfSetback(n *Notices, chosen Backup, all []Backup) {
 			n.warnf("%s is the newest snapshot, but %s has a later state", chosen, b)
 			return
 		}
+	}
+	if len(earlier) > 0 && earlier[0].Provenance.Restored != chosen.Provenance.Restored && !chosen.isRestoredFrom(earlier[0]) {
+		n.warnf("%s is the newest snapshot, but %s is of another copy, and may have writes that it lacks", chosen, earlier[0])
 	}
 }
 
