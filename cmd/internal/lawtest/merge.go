@@ -114,11 +114,10 @@ func (m *mirror) undo(author string) {
 	}
 }
 
-var keptPattern = regexp.MustCompile(`\b(r\d+)(?:/([a-z.]+)| \(fields? ([^)]*)\))?`)
-
 // compare checks each object against its keys. After a merge, they have the same values, and the warnings name the same fields.
 // After any other undo, they have the same values unless a warning names the object.
 func (m *mirror) compare(r result, isMerge bool) {
+	keptPattern := regexp.MustCompile(`\b(r\d+)(?:/([a-z.]+)| \(fields? ([^)]*)\))?`)
 	isNamed, keptKeys, keptFields := map[string]bool{}, map[string][]string{}, map[string][]string{}
 	for line := range strings.Lines(r.errs) {
 		if !strings.HasPrefix(line, "warning: kept") {

@@ -184,7 +184,7 @@ func (w *foldingWriter) findRenames() {
 		}
 		for _, text := range d.changes {
 			cell := d.cells[text]
-			if !strings.HasPrefix(text, removedField) || cell == `""` || cell == "null" {
+			if !strings.HasPrefix(text, removedField) || slices.Contains([]string{"", `""`, "null"}, cell) {
 				continue
 			}
 			filledCells[text]++
