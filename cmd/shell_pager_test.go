@@ -108,6 +108,22 @@ func TestShellScriptOutlastsPager(t *testing.T) {
 	do(t, term, "get runs", "1")
 }
 
+// Long output is paged even if a note or a program has already written to the terminal.
+func TestShellPagesAgain(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"big":    strings.Repeat("line\n", 100),
+		"script": "set a 1\nget big\nlock job -- true\nget big\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	term := shellIn(t, dir, "t.kv", "PAGER=cat >/dev/null; kvsh -q t.kv incr pagers >/dev/null")
+	do(t, term, "set big --file big", "OK rev 1")
+	do(t, term, ".read script; get --default 0 pagers", "2")
+}
+
 // While the user reads the output of a script, a later line holds no lock.
 func TestShellLocksAfterPager(t *testing.T) {
 	dir := t.TempDir()

@@ -86,7 +86,10 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 	}
 	s.OutlastPager()
 	err := read(args[0])
-	if s.Redirected && exit.Status(err) == exit.ClosedPipe {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		s.Warn(quote.Word(args[0]) + " stopped early, because it was interrupted")
+	case s.Redirected && exit.Status(err) == exit.ClosedPipe:
 		s.Warn(quote.Word(args[0]) + " stopped early, because the program after | has exited")
 	}
 	return err

@@ -67,7 +67,11 @@ func (w dataWriter) Write(b []byte) (int, error) { return w.Progress.Write(w.Out
 type notesWriter struct{ *Terminal }
 
 func (w notesWriter) Write(b []byte) (int, error) {
+	mayPage := w.pager != nil && w.pager.dest == nil
 	_ = w.flushData() // the next write of data returns the error
+	if mayPage {
+		w.ResumePaging()
+	}
 	if w.pager != nil && w.pager.program != nil {
 		return w.pager.notes.Write(b) // the pager controls the terminal
 	}

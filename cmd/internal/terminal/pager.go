@@ -51,6 +51,14 @@ func (t *Terminal) OutlastPager() {
 	}
 }
 
+// ResumePaging lets the user's pager start for later output, although earlier output went straight to the terminal.
+func (t *Terminal) ResumePaging() {
+	if p := t.pager; p != nil && p.dest != nil && p.program == nil {
+		_ = t.Data.Flush() // the next write of data returns the error
+		p.dest, p.buffered = nil, nil
+	}
+}
+
 // completed reports whether a command that returned err ran to completion, even if its answer was negative.
 func completed(err error) bool { return err == nil || errors.Is(err, exit.ErrNo) }
 
@@ -103,7 +111,7 @@ func (p *pager) start() error {
 	c.Stdout, c.Stderr = p.Out, p.Err
 	p.prepare(c)
 	if p.Getenv("LESS") == "" { // the user may not know less, so show its keys
-		c.Env = append(c.Env, "LESSSECURE=1", `LESS=FRXKPsSpace\: more, q\: back$`)
+		c.Env = append(c.Env, `LESS=FRXKPsSpace\: more, q\: back$`)
 	}
 	out, in, err := os.Pipe()
 	if err != nil {
@@ -147,7 +155,7 @@ func (p *pager) Write(b []byte) (int, error) {
 
 func (p *pager) forward(b []byte) (int, error) {
 	n, err := p.dest.Write(b)
-	if p.mayBeLeft && errors.Is(err, syscall.EPIPE) {
+	if p.mayBeLeft && errors.Is(err, syscall.EPIPE) && p.ctx.Err() == nil {
 		return len(b), nil
 	}
 	return n, err
