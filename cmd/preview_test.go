@@ -193,6 +193,7 @@ func TestEncryptedValueIsHidden(t *testing.T) {
 	for _, c := range []struct{ line, want string }{
 		{"log 2", "set a (hidden) -> (secret)"},
 		{"diff 1", "~ a (hidden) -> (secret)"},
+		{"diff 1 -m table", "(hidden)"},
 		{"diff 1 --json", `"old":"hunter2"`},
 		{"undo", "~ a (secret) -> (hidden)"},
 		{"redo", "~ a (hidden) -> (secret)"},

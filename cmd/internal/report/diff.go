@@ -107,7 +107,12 @@ func diffRows(s *session.Session, o format.Options) (write func(family string, d
 		}, func() error { return nil }
 	}
 	rows := format.NewRows(s.Data, o.WithDefault(format.JSONL), session.Columns("op", "cf", "key", "old", "new", "rev", "old_expires", "expires")...)
-	return func(family string, d history.Difference) error { return rows.Row(diffCells(family, d)...) }, rows.Close
+	return func(family string, d history.Difference) error {
+		if o.IsDrawn() {
+			d = withoutPlainText(d)
+		}
+		return rows.Row(diffCells(family, d)...)
+	}, rows.Close
 }
 
 func diffSign(d history.Difference) string {

@@ -104,6 +104,8 @@ func (t *Summary) Add(pattern, name string, f *field.Summary) {
 		text := timeText
 		if t.s.ForPeople() && f.HasOnlyDates() {
 			text = dateText
+		} else if t.s.ForPeople() {
+			text = localTimeText
 		}
 		numbers = [...]string{text(f.Times.Min), text(f.Times.Quantile(0.5)), "", text(f.Times.Max), ""}
 	}
@@ -140,6 +142,8 @@ func numberCell(s *session.Session, text string) any {
 func textCell(text string) field.Value { return field.Value{Kind: field.Text, Raw: []byte(text)} }
 
 func timeText(ms float64) string { return string(format.AppendTime(nil, time.UnixMilli(int64(ms)))) }
+
+func localTimeText(ms float64) string { return time.UnixMilli(int64(ms)).Format(time.DateTime) }
 
 func dateText(ms float64) string { return time.UnixMilli(int64(ms)).Format(time.DateOnly) }
 
