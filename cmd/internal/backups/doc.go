@@ -8,24 +8,24 @@
 //
 // The snapshots of one database, saved from one host and path, form a series. The series continues when the database is
 // restored there, and when its directory moves. Two copies that were in use at the same time never share a series. --keep
-// prunes only the series of the database that it saves, and first waits for files from another site to prove abandoned.
+// prunes only the series of the database that it saves, and an earlier site's files only once that site has stopped saving.
 // restore DIR takes the newest state in the series, and asks if the data may have continued somewhere else.
 //
 //   - A site is one database directory at one host and path. A move or a restore leads to a new site.
 //   - Twins are two directories that were in use at the same time with one host name and path, as in two containers.
 //   - A clone is the same directory on a copy of the whole disk. Only its host or path, and its history, differ.
-//   - A site is settled once it has saved twice, or through a symbolic link. Until then it may be just a test copy.
+//   - A site is settled once it has saved twice, or once through a symbolic link. Until then it may be just a test copy.
 //
 // In the usual situations, that comes to:
 //
 //	situation                       --keep                                       restore DIR
-//	moved, same disk                prunes old files after a month, except one   the newest
+//	moved, same disk                prunes old files after a month, except one   the newest; asks at the old path
 //	moved, new disk and path        leaves the old files                         the newest; asks at the old path
 //	restored, same host and path    continues after two days                     the newest
 //	restored elsewhere              leaves the old files                         the newest; may ask at the old place
 //	cloned                          each prunes its own                          each its own; asks on a third host
 //	container with a fixed name     continues                                    the newest; asks after any overlap
-//	container with a changing name  without a volume, files pile up, and warns   the newest
+//	container with a changing name  without a volume, warns that files pile up   the newest
 //	laptop with two host names      each name prunes its own                     the newest; asks unless this name saved last
 //	two hosts                       each prunes its own                          each its own
 //
