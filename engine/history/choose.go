@@ -86,7 +86,7 @@ type undo struct {
 // start prepares an attempt to revert the changes in the state that p reads.
 func (u *undo) start(p Tx) error {
 	u.res.Keys, u.report.Kept, u.report.Erased, u.changed = 0, nil, nil, ChangedError{}
-	u.fields.Kept, u.fields.MayHelp = make(map[[2]string][][]string), false
+	u.fields.Kept, u.fields.KeptTTL, u.fields.MayHelp = make(map[[2]string][][]string), make(map[[2]string]bool), false
 	u.notes, u.reverted = make(map[engine.Rev]undoNote), make(map[engine.Rev]bool)
 	if err := u.findErased(p); err != nil {
 		return err

@@ -58,6 +58,7 @@ func (u *undo) mergeFields(p Tx, family, key string, l lineage, standing version
 	}
 	if value != nil && f.hasSetExpiry(entries, result.entry.Expires) {
 		f.keptRev = cmp.Or(f.keptRev, result.keptRev)
+		u.fields.KeptTTL[[2]string{family, key}] = !result.entry.Expires.IsZero()
 	}
 	if !f.format.Same(value, result.entry.Value) { // otherwise the earlier version also has the earlier layout
 		result.entry = engine.Entry{Key: key, Value: value, Size: len(value), Expires: result.entry.Expires, Deleted: value == nil}

@@ -21,6 +21,7 @@ type Options struct {
 	Enabled bool   // also revert the fields that the author changed before someone else wrote the key
 
 	Kept    map[[2]string][][]string // receives, by family and key, the paths of the fields that keep a change of the author
+	KeptTTL map[[2]string]bool       // receives the keys that keep an expiry which the author has set
 	MayHelp bool                     // receives whether Enabled might revert more
 }
 
