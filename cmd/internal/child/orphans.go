@@ -49,6 +49,13 @@ func logsOfSurvivors(members []process, program int) logPipes {
 	return logs
 }
 
+// isHiddenLogger reports whether p is a tee or logger that the program feeds through a FIFO, or through a pipe that it has set
+// aside while it runs a redirected function. At the end of a pipeline, the same programs are consumers.
+func (p process) isHiddenLogger(members []process, program int) bool {
+	feedsIt := func(m process) bool { return m.pid == program && slices.Contains(m.writes, p.stdin) }
+	return p.isTee && (p.stdin == "" || slices.ContainsFunc(members, feedsIt))
+}
+
 func (logs logPipes) add(pipe string) {
 	if pipe != "" {
 		logs[pipe] = true

@@ -256,6 +256,7 @@ func TestTimeoutTellsLoggersFromConsumers(t *testing.T) {
 		`sh -c "$produce" 2>&1 | sh -c "$consume"`,
 		`sh -c "$produce" 2>&1 | (read line; echo ready; exec sleep 600)`,
 		`sh -c "$produce" | tee /dev/null | sh -c "$consume"`,
+		`sh -c "echo ready; exec sleep 600" | tee /dev/null && echo committed`,
 		`exec > >(exec tee /dev/null); step() { until [ "$(cat /proc/$!/comm)" = tee ]; do :; done; sh -c "echo ready >/proc/$!/fd/1; exec sleep 600"; }; step >/dev/null 2>&1`,
 	} {
 		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'trap : TERM; `+step+`; echo cleaned'`)

@@ -12,7 +12,7 @@ type process struct {
 	group, session int
 	plumbing            // what the system reveals about its pipes
 	diesOfTerm     bool // it is known to neither handle nor ignore SIGTERM
-	onlyLogs       bool // it is tee or logger, whose pipe is hidden if it is a FIFO or the script has redirected a function
+	isTee          bool // it is known to be tee(1) or logger(1)
 }
 
 // A tree finds the processes of a run. These are the program and the other descendants of the keeper, except those that have

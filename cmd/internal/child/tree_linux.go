@@ -50,7 +50,7 @@ func listProcesses() []process {
 		}
 		status, _ := os.ReadFile(dir + "/status")
 		p.plumbing = plumbingOf(dir)
-		p.onlyLogs = strings.HasPrefix(string(status), "Name:\ttee\n") || strings.HasPrefix(string(status), "Name:\tlogger\n")
+		p.isTee = strings.HasPrefix(string(status), "Name:\ttee\n") || strings.HasPrefix(string(status), "Name:\tlogger\n")
 		p.diesOfTerm = !isInMask(status, "SigIgn", syscall.SIGTERM) && !isInMask(status, "SigCgt", syscall.SIGTERM)
 		table = append(table, p)
 	}
