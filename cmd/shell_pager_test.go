@@ -103,7 +103,8 @@ func TestShellScriptOutlastsPager(t *testing.T) {
 	}
 	term := shellIn(t, dir, "t.kv", "PAGER=head -n 1")
 	do(t, term, "set big --file big", "OK rev 1")
-	do(t, term, ".read script; get --default 0 runs", "1")
+	do(t, term, ".read script", "OK rev 2")
+	term.WaitText("\n1\nOK rev 2") // the pager has not swallowed the output of incr
 	do(t, term, ".read script | head -n 1", `warning: "script" stopped early, because the program after | has exited`)
 	do(t, term, "get runs", "1")
 }
@@ -113,7 +114,7 @@ func TestShellPagesAgain(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"big":    strings.Repeat("line\n", 100),
-		"script": "set a 1\nget big\nlock job -- true\nget big\n",
+		"script": "set a 1\nget big\nget nosuch\nlock job -- true\nget big\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -122,6 +123,9 @@ func TestShellPagesAgain(t *testing.T) {
 	term := shellIn(t, dir, "t.kv", "PAGER=cat >/dev/null; kvsh -q t.kv incr pagers >/dev/null")
 	do(t, term, "set big --file big", "OK rev 1")
 	do(t, term, ".read script; get --default 0 pagers", "2")
+	if n := strings.Count(term.Output(), "key not found"); n != 1 {
+		t.Errorf("the missing key is reported %d times, want once", n)
+	}
 }
 
 // While the user reads the output of a script, a later line holds no lock.

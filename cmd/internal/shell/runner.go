@@ -51,7 +51,6 @@ func (r *Runner) read(ctx context.Context, s *session.Session, file string) erro
 // Line runs a line of a script or of the shell. The flags of the line hold for this line only.
 func (r *Runner) Line(ctx context.Context, s *session.Session, words []string) error {
 	s.LineDB = ""
-	s.ResumePaging() // an earlier line of a script may have asked a question or run a program
 	if IsDotCommand(words) {
 		return RunDotCommand(ctx, s, words, func(file string) error { return r.read(ctx, s, file) })
 	}
@@ -145,6 +144,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		}
 		if err == nil {
 			err = r.lineWithComment(ctx, s, run.words, c.Comment)
+			s.ResumePaging()
 		}
 		if errors.Is(err, ErrQuit) {
 			return nil

@@ -28,18 +28,14 @@ func (t *Terminal) FlushOutput() error {
 		return err
 	}
 	err = p.end(err)
-	p.program, p.dest = nil, p.terminal
+	p.program, p.ended, p.dest = nil, nil, p.terminal
 	t.Data.Reset(p) // clears the error of a pager that was left early
 	return err
 }
 
 // AwaitPager waits until the user has left a pager that an earlier command of a script has started.
 func (t *Terminal) AwaitPager() {
-	if t.pager == nil {
-		return
-	}
-	_ = t.Data.Flush() // this may start the pager; the next write of data returns the error
-	if t.pager.program != nil {
+	if t.IsPaging() {
 		t.StopPaging()
 	}
 }
@@ -70,7 +66,7 @@ func (w notesWriter) Write(b []byte) (int, error) {
 	mayPage := w.pager != nil && w.pager.dest == nil
 	_ = w.flushData() // the next write of data returns the error
 	if mayPage {
-		w.ResumePaging()
+		w.pager.undecide()
 	}
 	if w.pager != nil && w.pager.program != nil {
 		return w.pager.notes.Write(b) // the pager controls the terminal

@@ -43,7 +43,7 @@ func (t *Terminal) Through(ctx context.Context, f Filter, run func() error) erro
 	return p.end(err)
 }
 
-// OutlastPager lets the running command continue if the user leaves the pager. The output that the pager would have shown is
+// OutlastPager lets the running command continue if the user leaves the pager. The rest of the current line's output is
 // discarded. A pipe that is closed still ends the command.
 func (t *Terminal) OutlastPager() {
 	if t.pager != nil && !t.pager.isPipe {
@@ -51,10 +51,29 @@ func (t *Terminal) OutlastPager() {
 	}
 }
 
-// ResumePaging lets the user's pager start for later output, although earlier output went straight to the terminal.
+// ResumePaging follows a line of a script. It lets the pager start for later lines, although this one has asked a question or run a
+// program, or the user has left the pager.
 func (t *Terminal) ResumePaging() {
-	if p := t.pager; p != nil && p.dest != nil && p.program == nil {
-		_ = t.Data.Flush() // the next write of data returns the error
+	if t.pager == nil || t.pager.isPipe {
+		return
+	}
+	_ = t.Data.Flush() // the next write of data returns the error
+	select {
+	case <-t.pager.ended:
+		t.StopPaging()
+	default:
+	}
+	t.pager.undecide()
+}
+
+// IsPaging reports whether the user's pager has the screen.
+func (t *Terminal) IsPaging() bool {
+	return t.pager != nil && t.pager.program != nil && !t.pager.isPipe
+}
+
+// undecide makes the pager buffer output again, if that has been going to the terminal.
+func (p *pager) undecide() {
+	if p.dest != nil && p.program == nil {
 		p.dest, p.buffered = nil, nil
 	}
 }
@@ -92,7 +111,7 @@ func (p *pager) end(err error) error {
 	if exit.Status(exit.OfProgram(p.program.ProcessState.Sys().(syscall.WaitStatus))) == exit.Interrupted {
 		fmt.Fprintln(p.Err) // the terminal has shown ^C
 	}
-	_, _ = p.Err.Write(p.notes.Bytes())
+	_, _ = p.notes.WriteTo(p.Err)
 	if errors.Is(err, syscall.EPIPE) {
 		return nil
 	}
@@ -156,6 +175,7 @@ func (p *pager) Write(b []byte) (int, error) {
 func (p *pager) forward(b []byte) (int, error) {
 	n, err := p.dest.Write(b)
 	if p.mayBeLeft && errors.Is(err, syscall.EPIPE) && p.ctx.Err() == nil {
+		<-p.ended // so that ResumePaging sees it
 		return len(b), nil
 	}
 	return n, err
