@@ -297,7 +297,8 @@ func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err erro
 const mostCompared = 10_000
 
 // SuggestSimilarKey adds a hint to err, the error about a missing key: the key that was probably meant. That is one with other
-// capitals, with the spaces between the typed words, or without curly quotes. It returns nil if there is none.
+// capitals, with the spaces between the typed words, without curly quotes, or with the zeros of import --number. It returns nil
+// if there is none.
 func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err error) error {
 	if datafile.Is(s.Path()) {
 		if _, getErr := tx.Get(datafile.FirstRow); getErr == nil {
@@ -309,6 +310,12 @@ func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err err
 		return nil
 	}
 	text := strings.Trim(strings.Join(typed, " "), curlyQuotes)
+	prefix := strings.TrimRight(text, "0123456789")
+	zeros := strings.Repeat("0", max(len(datafile.FirstRow)-len(text[len(prefix):]), 0))
+	numbered := prefix + zeros + text[len(prefix):]
+	if _, getErr := tx.Get(numbered); getErr == nil {
+		return &exit.Error{Err: err, Hint: notice.Hint(fmt.Sprintf("did you mean %s?", quote.Word(numbered)))}
+	}
 	for e, scanErr := range tx.Scan(engine.Range{KeysOnly: true, Limit: mostCompared}) {
 		if scanErr == nil && strings.EqualFold(e.Key, text) {
 			return &exit.Error{Err: err, Hint: notice.Hint(fmt.Sprintf("did you mean %s?", quote.Word(e.Key)))}
