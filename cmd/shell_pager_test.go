@@ -128,6 +128,19 @@ func TestShellPagesAgain(t *testing.T) {
 	}
 }
 
+// A short answer after a listing is printed, even if the whole listing has fit in the pager's pipe.
+func TestShellPagesEachLine(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"big": strings.Repeat("line\n", 100), "script": "get big\ncount\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	term := shellIn(t, dir, "t.kv", "PAGER=cat >/dev/null")
+	do(t, term, "set big --file big", "OK rev 1")
+	do(t, term, ".read script", "1")
+}
+
 // While the user reads the output of a script, a later line holds no lock.
 func TestShellLocksAfterPager(t *testing.T) {
 	dir := t.TempDir()

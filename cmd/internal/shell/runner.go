@@ -138,13 +138,14 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		if err == io.EOF {
 			return nil
 		}
+		s.RestartPaging() // the queue may have printed
 		cmdline.ExplainSQL(err)
 		if err == nil {
 			err = ctx.Err()
 		}
 		if err == nil {
 			err = r.lineWithComment(ctx, s, run.words, c.Comment)
-			s.ResumePaging()
+			s.RestartPaging()
 		}
 		if errors.Is(err, ErrQuit) {
 			return nil
@@ -217,9 +218,6 @@ func Execute(ctx context.Context, s *session.Session, root *cobra.Command, words
 	before, cancel := root.PersistentPreRunE, context.CancelFunc(func() {})
 	defer func() { cancel() }()
 	root.PersistentPreRunE = func(c *cobra.Command, args []string) error {
-		if cmdline.SpecOf(c).Program != cmdline.NoProgram {
-			s.AwaitPager() // before the command takes a lock, and before its time starts to run
-		}
 		if s.Settings.Timeout > 0 {
 			ctx, cancel = context.WithTimeout(ctx, s.Settings.Timeout)
 			c.SetContext(ctx)

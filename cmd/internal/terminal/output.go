@@ -28,16 +28,9 @@ func (t *Terminal) FlushOutput() error {
 		return err
 	}
 	err = p.end(err)
-	p.program, p.ended, p.dest = nil, nil, p.terminal
+	p.program, p.dest = nil, p.terminal
 	t.Data.Reset(p) // clears the error of a pager that was left early
 	return err
-}
-
-// AwaitPager waits until the user has left a pager that an earlier command of a script has started.
-func (t *Terminal) AwaitPager() {
-	if t.IsPaging() {
-		t.StopPaging()
-	}
 }
 
 // flushData flushes Data. A pager that is running keeps running, but one that has not started will not start.

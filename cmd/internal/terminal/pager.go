@@ -51,24 +51,13 @@ func (t *Terminal) OutlastPager() {
 	}
 }
 
-// ResumePaging follows a line of a script. It lets the pager start for later lines, although this one has asked a question or run a
-// program, or the user has left the pager.
-func (t *Terminal) ResumePaging() {
-	if t.pager == nil || t.pager.isPipe {
-		return
-	}
-	_ = t.Data.Flush() // the next write of data returns the error
-	select {
-	case <-t.pager.ended:
+// RestartPaging separates the lines of a script, each of which gets its own pager, as in psql. It waits until the user has left
+// the current pager, so that a later line neither loses its output there nor holds a lock meanwhile.
+func (t *Terminal) RestartPaging() {
+	if t.pager != nil && !t.pager.isPipe {
 		t.StopPaging()
-	default:
+		t.pager.undecide()
 	}
-	t.pager.undecide()
-}
-
-// IsPaging reports whether the user's pager has the screen.
-func (t *Terminal) IsPaging() bool {
-	return t.pager != nil && t.pager.program != nil && !t.pager.isPipe
 }
 
 // undecide makes the pager buffer output again, if that has been going to the terminal.
@@ -175,7 +164,6 @@ func (p *pager) Write(b []byte) (int, error) {
 func (p *pager) forward(b []byte) (int, error) {
 	n, err := p.dest.Write(b)
 	if p.mayBeLeft && errors.Is(err, syscall.EPIPE) && p.ctx.Err() == nil {
-		<-p.ended // so that ResumePaging sees it
 		return len(b), nil
 	}
 	return n, err
