@@ -27,6 +27,7 @@ func TestWritesTell(t *testing.T) {
 		{"--cf c get 2", "to get it back:\n      kvsh " + db + " undo --key 2 --cf c"},
 		{"set row:000000007 x", "OK rev 11"},
 		{"get row:7", `did you mean "row:000000007"?`},
+		{"set -F age row:7 23", `"row:7" is a new key`},
 		{"restore --replace --at 6 " + db, "to go back:\n      kvsh " + db + " restore --replace " + strings.TrimSuffix(db, ".kv") + "-old-"},
 	} {
 		_, errs := atTerminal(t, 80, nil, append([]string{db}, strings.Fields(c.line)...)...)
