@@ -34,7 +34,7 @@ var programMutants = []mutant{
 	},
 	{
 		name: "keeper: spares a logger at a timeout", promise: "P4 a stop cuts no other work short", file: "cmd/internal/child/keeper.go",
-		old: "isLogger := (needed[p.stdin] || p.isHiddenLogger(members, r.program)) && p.pid != r.program", new: "isLogger := needed == nil",
+		old: "!p.isLogger(needed, members, r.program)", new: "needed != nil",
 		tests: "^TestStopSparesLoggers$",
 	},
 	{

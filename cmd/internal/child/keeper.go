@@ -288,8 +288,7 @@ func (r *keptRun) timeOut() {
 	r.logs.discover(members, r.program)
 	needed := logsOfSurvivors(members, r.program)
 	for _, p := range members {
-		isLogger := (needed[p.stdin] || p.isHiddenLogger(members, r.program)) && p.pid != r.program
-		if !isLogger && r.terminated[p.pid].IsZero() {
+		if !p.isLogger(needed, members, r.program) && r.terminated[p.pid].IsZero() {
 			r.terminated[p.pid] = time.Now()
 			_ = syscall.Kill(p.pid, syscall.SIGTERM)
 		}

@@ -49,11 +49,17 @@ func logsOfSurvivors(members []process, program int) logPipes {
 	return logs
 }
 
-// isHiddenLogger reports whether p is a tee or logger that the program feeds through a FIFO, or through a pipe that it has set
-// aside while it runs a redirected function. At the end of a pipeline, the same programs are consumers.
-func (p process) isHiddenLogger(members []process, program int) bool {
+// isLogger reports whether a timeout leaves p for last. needed is the result of logsOfSurvivors.
+func (p process) isLogger(needed logPipes, members []process, program int) bool {
+	switch {
+	case p.pid == program, p.name == "kvsh", p.name == "kvsh-remote": // an import would commit its partial input
+		return false
+	case needed[p.stdin]:
+		return true
+	}
+	// The program may also feed a logger through a FIFO, or through a pipe that it has set aside while it runs a redirected function.
 	feedsIt := func(m process) bool { return m.pid == program && slices.Contains(m.writes, p.stdin) }
-	return p.isTee && (p.stdin == "" || slices.ContainsFunc(members, feedsIt))
+	return (p.name == "tee" || p.name == "logger") && (p.stdin == "" || slices.ContainsFunc(members, feedsIt))
 }
 
 func (logs logPipes) add(pipe string) {

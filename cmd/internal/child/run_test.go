@@ -252,7 +252,12 @@ func TestTimeoutTellsLoggersFromConsumers(t *testing.T) {
 	needLinux(t)
 	t.Setenv("produce", `echo data; exec sleep 600`)
 	t.Setenv("consume", `read line; echo ready; cat && echo committed`)
+	importer := filepath.Join(t.TempDir(), "kvsh")
+	if err := os.WriteFile(importer, []byte("#!/bin/sh\nread line; echo ready; read rest; echo committed\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	for _, step := range []string{
+		`(trap exit TERM; sh -c "$produce"; true) 2>&1 | ` + importer,
 		`sh -c "$produce" 2>&1 | sh -c "$consume"`,
 		`sh -c "$produce" 2>&1 | (read line; echo ready; exec sleep 600)`,
 		`sh -c "$produce" | tee /dev/null | sh -c "$consume"`,

@@ -10,9 +10,9 @@ import (
 type process struct {
 	pid, parent    int
 	group, session int
-	plumbing            // what the system reveals about its pipes
-	diesOfTerm     bool // it is known to neither handle nor ignore SIGTERM
-	isTee          bool // it is known to be tee(1) or logger(1)
+	plumbing              // what the system reveals about its pipes
+	diesOfTerm     bool   // it is known to neither handle nor ignore SIGTERM
+	name           string // of its executable, perhaps shortened
 }
 
 // A tree finds the processes of a run. These are the program and the other descendants of the keeper, except those that have

@@ -50,7 +50,7 @@ func listProcesses() []process {
 		}
 		status, _ := os.ReadFile(dir + "/status")
 		p.plumbing = plumbingOf(dir)
-		p.isTee = strings.HasPrefix(string(status), "Name:\ttee\n") || strings.HasPrefix(string(status), "Name:\tlogger\n")
+		_, _ = fmt.Sscanf(string(status), "Name: %s", &p.name)
 		p.diesOfTerm = !isInMask(status, "SigIgn", syscall.SIGTERM) && !isInMask(status, "SigCgt", syscall.SIGTERM)
 		table = append(table, p)
 	}
