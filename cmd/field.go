@@ -144,10 +144,15 @@ func appendLine(value, line []byte) ([]byte, error) {
 	case kindOfValue(value) == field.List && !format.IsJSON(line):
 		return nil, exit.Usagef("the value is a JSON array, and a line of text would make it invalid").
 			WithHint(`to add an element, use edit KEY -- jq -c '. + ["TEXT"]'`)
-	case len(value) == 0, bytes.HasSuffix(value, []byte("\n")):
-		return slices.Concat(value, line), nil
+	case len(value) > 0:
+		value = withNewline(value)
 	}
-	return slices.Concat(value, []byte("\n"), line), nil
+	return slices.Concat(value, withNewline(line)), nil
+}
+
+// withNewline ends text with a newline, as echo >> does. Without one, read and wc -l would miss the last line.
+func withNewline(text []byte) []byte {
+	return slices.Concat(bytes.TrimSuffix(text, []byte("\n")), []byte("\n"))
 }
 
 // kindOfValue returns the JSON type of a whole value. Like --field, it ignores a byte order mark.
