@@ -131,7 +131,7 @@ func TestShellPagesAgain(t *testing.T) {
 // A short answer after a listing is printed, even if the whole listing has fit in the pager's pipe.
 func TestShellPagesEachLine(t *testing.T) {
 	dir := t.TempDir()
-	for name, text := range map[string]string{"big": strings.Repeat("line\n", 100), "script": "get big\ncount\n"} {
+	for name, text := range map[string]string{"big": strings.Repeat("line\n", 100), "script": "get big\ncount\n", "queued": "set a ok\nget big\nget a\n"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -139,6 +139,7 @@ func TestShellPagesEachLine(t *testing.T) {
 	term := shellIn(t, dir, "t.kv", "PAGER=cat >/dev/null")
 	do(t, term, "set big --file big", "OK rev 1")
 	do(t, term, ".read script", "1")
+	do(t, term, ".read queued", "ok")
 }
 
 // While the user reads the output of a script, a later line holds no lock.

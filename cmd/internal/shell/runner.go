@@ -138,14 +138,12 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		if err == io.EOF {
 			return nil
 		}
-		s.RestartPaging() // the queue may have printed
 		cmdline.ExplainSQL(err)
 		if err == nil {
 			err = ctx.Err()
 		}
 		if err == nil {
 			err = r.lineWithComment(ctx, s, run.words, c.Comment)
-			s.RestartPaging()
 		}
 		if errors.Is(err, ErrQuit) {
 			return nil
@@ -158,6 +156,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 
 // endLine records the outcome of a command, and reports its error or a syntax error. It returns nil if the script continues.
 func endLine(ctx context.Context, s *session.Session, c words.ScriptCommand, err error, run *scriptRun) error {
+	s.RestartPaging()
 	if err == nil {
 		run.answer = nil
 		return nil
