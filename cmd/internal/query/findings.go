@@ -65,6 +65,11 @@ func (w *Conditions) problems() (all []problem) {
 	return all
 }
 
+// hasTestedValues reports whether any value has reached the conditions. If none has, their fields are not to blame.
+func (w *Conditions) hasTestedValues() bool {
+	return w.skippedSecrets || w.all[0].findings.raised != [field.DoubtCount]int64{}
+}
+
 // hasKnownField reports whether some value has the field of c. The condition 0= needs no such value if it only narrows
 // another condition. By itself it would select every key.
 func (w *Conditions) hasKnownField(c *condition) bool {
@@ -285,7 +290,7 @@ func WarnAfter(s *session.Session, c *cobra.Command) *cobra.Command {
 
 func (sel *Selector) warn(s *session.Session) {
 	var problems []problem
-	if w := sel.Where; w != nil && w.tested {
+	if w := sel.Where; w != nil && w.hasTestedValues() {
 		if w.skippedSecrets {
 			s.Note(skippedSecretsNote)
 		}

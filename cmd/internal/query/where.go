@@ -19,7 +19,6 @@ type Conditions struct {
 	aggregated     []string // see Selector.Aggregates
 	shapes         shapes   // of the latest scan
 	skippedSecrets bool
-	tested         bool // the command got as far as testing values
 }
 
 // BindWhere declares --where. WarnAfter makes the command report what the conditions could not compare.
@@ -58,7 +57,6 @@ func (w *Conditions) Tester(ctx context.Context) func(key string, value []byte) 
 	if w == nil {
 		return func(string, []byte) bool { return true }
 	}
-	w.tested = true
 	var names []string
 	for _, c := range w.all {
 		names = append(names, c.name)
