@@ -112,7 +112,7 @@ func TestLockDoesNotRepeatAGroupSignal(t *testing.T) {
 
 // exec is replaced by its program. If it has to stay, it forwards every signal.
 func TestExecPassesSignalsOn(t *testing.T) {
-	const script = `for s in HUP INT USR1; do trap "echo $s" $s; done; trap 'kill $!; exit 9' TERM; sleep 600 & echo $$; until wait; do :; done`
+	const script = `for s in HUP INT USR1; do trap "echo $s" $s; done; trap 'kill -9 $!; exit 9' TERM; sleep 600 & echo $$; until wait; do :; done`
 	for _, flag := range []string{"--quiet", "--timeout=1h"} {
 		p := kvshProcess(t, testDirectory(t), "exec", flag, "k", "--", "sh", "-c", script)
 		out, in := testPipe(t)
