@@ -80,7 +80,7 @@ func (set *Settings) Bind(root *cobra.Command) {
 	f.BoolVar(&set.DryRun, "dry-run", set.DryRun, "show what would change, without writing")
 	f.BoolFunc("readonly", "refuse all writes", setIfTrue(&set.ReadOnly, true)) // once set, nothing can turn it off
 	f.StringVar(&set.Family, "cf", set.Family, "use the column family `NAME`")
-	f.Func("wait", "wait up to `D` for a lock or for retries (default 30s)", FlagParser(&set.Wait, times.ParseDuration))
+	f.Func("wait", "wait up to `D`, such as 5m, for a lock (default 30s)", FlagParser(&set.Wait, times.ParseDuration))
 	f.Func("timeout", "give up after duration `D`, with exit status 124", FlagParser(&set.Timeout, times.ParseDuration))
 	f.BoolVar(&set.NoColor, "no-color", set.NoColor, "disable color")
 	f.BoolVar(&set.Timer, "timer", set.Timer, "report how long the command took")
