@@ -49,7 +49,7 @@ func (m *Manifest) SetErasures(all []engine.Erasure) {
 }
 
 // mergeAdjacent sorts erasures, and joins the ranges of a key that have no known state between them. If isExact is set, it only
-// joins those of consecutive revisions, so that undo can tell that the revisions between the others did not write the key.
+// joins ranges whose writes have consecutive revisions. Undo can then tell which revisions did not write the key.
 func mergeAdjacent(all []engine.Erasure, isExact bool) (merged []engine.Erasure) {
 	byKeyAndRev := func(a, b engine.Erasure) int {
 		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key), cmp.Compare(a.First, b.First))

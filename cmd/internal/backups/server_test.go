@@ -16,7 +16,7 @@ func TestDerivedIDIgnoresTheMachine(t *testing.T) {
 	}
 }
 
-// The location of a loopback URL depends on the machine, and that of any other URL does not.
+// Only a loopback URL has a location that depends on the machine.
 func TestLocationOfURL(t *testing.T) {
 	machine, _ := os.Hostname()
 	for hosts, want := range map[string]string{

@@ -151,7 +151,7 @@ func (c firstWrite) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// A job is stuck only if the lock is still that of its own try, and the grace period is over.
+// A job is stuck only if its own try still holds the lock, and the grace period is over.
 func TestStuckJobs(t *testing.T) {
 	setStrayGrace(t, time.Hour)
 	now := time.Now()
