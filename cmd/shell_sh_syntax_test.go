@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -60,6 +61,30 @@ func TestShellExportsByFileName(t *testing.T) {
 	do(t, term, "import --key id --add-prefix copy: t.tsv.gz; get -F city copy:7", "Oslo")
 }
 
+func TestShellAppendsExportsInOneFormat(t *testing.T) {
+	dir := t.TempDir()
+	term := shellIn(t, dir, "t.kv")
+	do(t, term, "mset a 1 b 2", "OK rev 1")
+	for first, names := range map[string]string{">": "a.json a.csv a.tsv a.jsonl a.jsonl.gz", ">>": "b.json b.csv"} {
+		for name := range strings.FieldsSeq(names) {
+			do(t, term, fmt.Sprintf("export a %s %s; export b >> %[2]s; count", first, name), "2")
+			db := filepath.Join(t.TempDir(), "copy.kv")
+			_, _, errs := invoke(t, "", db, "import", filepath.Join(dir, name))
+			if _, got, _ := invoke(t, "", db, "list", "-v"); got != "a\t1\nb\t2\n" {
+				t.Errorf("after %s and >>, %s is imported as %q, want both keys: %s", first, name, got, errs)
+			}
+		}
+	}
+}
+
+func TestShellSaysThatCSVFileHasTabs(t *testing.T) {
+	term := shellIn(t, t.TempDir(), "t.kv")
+	do(t, term, "set a 1", "OK rev 1")
+	do(t, term, "list -v > t.csv", `wrote 4 B to "t.csv", with tabs; -m csv writes CSV`)
+	do(t, term, "list -v > t.tsv", `wrote 4 B to "t.tsv"`)
+	do(t, term, "list -v -m csv > t.csv", `wrote 14 B to "t.csv"`)
+}
+
 func TestShellRedirectsOnlyResults(t *testing.T) {
 	dir := t.TempDir()
 	term := shellIn(t, dir, "t.kv")
@@ -96,6 +121,11 @@ func TestShellHintsAtWhatWasMeant(t *testing.T) {
 	do(t, term, "kvsh set a -c", "OK rev 1")
 	do(t, term, "get a='b'", `      get a=b`)
 	do(t, term, "DELETE FROM kv WHERE key='a'", `hint: kvsh has no SQL; "help queries" shows how to select keys and values`)
+	do(t, term, "delete from kv where n < 5;", `hint: kvsh has no SQL; "help queries" shows how to select keys and values`)
+	for _, condition := range []string{"n>5 and city=Rome", "n>5 and city='Rome'", "'city='Rome' OR n>5'"} {
+		do(t, term, "count -w "+condition, `hint: put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`)
+	}
+	do(t, term, "count -w 'n>5 and city='Rome''", `      count -w "n>5 and city='Rome'"`)
 	do(t, term, "WHERE key='a'", strings.Repeat(" ", 12)+"^") // and no corrected line
 	do(t, term, "WATCH a", "hint: no WATCH is needed: commit fails if a key that was read has changed")
 	do(t, term, "DECR c", "      incr c -1")

@@ -17,9 +17,26 @@ var sqlStatement = sync.OnceValue(func() *regexp.Regexp {
 
 const noSQL = `kvsh has no SQL; "help queries" shows how to select keys and values`
 
-// ExplainSQL corrects a syntax error in a line of SQL, which other quotes would not make work.
+// unquotedFormula matches a line in which "and" or "or" follows the argument of --where.
+var unquotedFormula = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\s(-w|--where)\s+("[^"]*"|[^\s'"]+)\s+(?i:and|or)\s`)
+})
+
+const quoteCondition = `put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`
+
+// ExplainSQL corrects a syntax error in a line of SQL or in a formula, which the suggested quotes would not make work.
 func ExplainSQL(err error) {
-	if e, ok := errors.AsType[*words.SyntaxError](err); ok && sqlStatement().MatchString(e.Line) {
+	e, ok := errors.AsType[*words.SyntaxError](err)
+	switch {
+	case !ok:
+	case sqlStatement().MatchString(e.Line):
 		e.Reason, e.Fixed, e.Hint = "unknown command "+quote.Word(strings.Fields(e.Line)[0]), "", noSQL
+	case unquotedFormula().MatchString(e.Fixed):
+		e.Fixed, e.Hint = "", quoteCondition
 	}
+}
+
+// isJoiner reports whether a word joins the tests of a formula.
+func isJoiner(word string) bool {
+	return strings.EqualFold(word, "and") || strings.EqualFold(word, "or")
 }

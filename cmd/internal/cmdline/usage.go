@@ -3,6 +3,7 @@ package cmdline
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,6 +34,9 @@ func OperandRange(min, max int) cobra.PositionalArgs {
 			return exit.CommandUsagef(c, "%s is missing", operandName(c, len(args)))
 		case max >= 0 && len(args) > max:
 			e := ExtraWordError(c, args[max])
+			if c.Flags().Changed("where") && slices.ContainsFunc(args, isJoiner) {
+				return e.WithHint(quoteCondition)
+			}
 			kind := SpecOf(c).Operand(0).Kind
 			isOneKey := max == 1 && (kind == Key || kind == PastKey)
 			if isOneKey && c.Flags().NFlag() == 0 {

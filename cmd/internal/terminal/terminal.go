@@ -18,7 +18,8 @@ type Terminal struct {
 	Data       *bufio.Writer    // results
 	Notes      io.Writer        // notes and errors; flushes Data, then writes to Err
 	Redirected bool             // the results of this command go to a file or program
-	OutFile    string           // the name of that file if they replace its contents, or ""
+	OutFile    string           // the name of that file if it is a regular one, or ""
+	Appends    bool             // the results are appended to OutFile
 	Progress   *proc.StatusLine // the most recent status line, or nil
 	pager      *pager           // nil if output is not being paged or piped
 
