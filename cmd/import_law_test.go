@@ -100,7 +100,8 @@ func checkComesBack(t *testing.T, how []string, name, text string, want map[stri
 	load := func(more ...string) (map[string]string, error) {
 		l := newLawSession(t, dbpath.Memory)
 		_, err := l.try(slices.Concat([]string{"import"}, flags, more, []string{path})...)
-		if strings.Contains(l.errs.String(), "the first line is treated as the header") {
+		_, hasFirstRow := l.pairs()["key"]
+		if want["key"] == "value" && !hasFirstRow && strings.Contains(l.errs.String(), "header in line 1 (key, value)") {
 			// A listing that begins with the key "key" and the value "value" is also a table with a header.
 			l = newLawSession(t, dbpath.Memory)
 			_, err = l.try(slices.Concat([]string{"import", "--header", "no"}, more, []string{path})...)
