@@ -126,18 +126,22 @@ func (l *syncedLife) save(c int) {
 
 func (l *syncedLife) goBack(c int) {
 	from := l.sources[l.r.IntN(len(l.sources))]
+	want := l.read(from)
 	switch l.r.IntN(6) {
 	case 0:
 		l.change(c, "undo")
 		return
 	case 1:
+		if len(want) == 0 { // --all writes nothing if the source is empty
+			want = l.read(l.path(c))
+		}
 		l.change(c, "restore", "-y", from, "--all", "--delete")
 	default:
 		l.change(c, "restore", "-y", from, "--replace")
 		kept, _ := filepath.Glob(strings.TrimSuffix(l.path(c), ".kv") + "-old-*")
 		l.sources = append(l.sources, slices.DeleteFunc(kept, func(path string) bool { return slices.Contains(l.sources, path) })...)
 	}
-	if got, want := l.read(l.path(c)), l.read(from); !maps.Equal(got, want) {
+	if got := l.read(l.path(c)); !maps.Equal(got, want) {
 		l.fatalf("the database has %v, want %v", got, want)
 	}
 }
