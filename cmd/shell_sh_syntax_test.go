@@ -77,6 +77,19 @@ func TestShellAppendsExportsInOneFormat(t *testing.T) {
 	}
 }
 
+func TestShellWarnsOfAppendedTable(t *testing.T) {
+	dir := t.TempDir()
+	term := shellIn(t, dir, "t.kv")
+	do(t, term, `mset a {"x":1} b {"y":2}`, "OK rev 1")
+	do(t, term, "export --key id a > t.csv; export --key id b >> t.csv; export >> new.csv; count", "2")
+	term.WaitText("warning: t.csv gets a second header")
+	term.WaitText("new.csv is written as jsonl")
+	do(t, term, "export --format csv >> p.gz; export --format csv >> p.gz; count a", "1")
+	if got, err := os.ReadFile(filepath.Join(dir, "p.gz")); strings.Count(string(got), "key,value") != 2 {
+		t.Errorf("p.gz has %q, %v, want two uncompressed exports", got, err)
+	}
+}
+
 func TestShellSaysThatCSVFileHasTabs(t *testing.T) {
 	term := shellIn(t, t.TempDir(), "t.kv")
 	do(t, term, "set a 1", "OK rev 1")
@@ -125,6 +138,7 @@ func TestShellHintsAtWhatWasMeant(t *testing.T) {
 	for _, condition := range []string{"n>5 and city=Rome", "n>5 and city='Rome'", "'city='Rome' OR n>5'"} {
 		do(t, term, "count -w "+condition, `hint: put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`)
 	}
+	do(t, term, "del -w n>5 and city=Rome", `hint: put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`)
 	do(t, term, "count -w 'n>5 and city='Rome''", `      count -w "n>5 and city='Rome'"`)
 	do(t, term, "WHERE key='a'", strings.Repeat(" ", 12)+"^") // and no corrected line
 	do(t, term, "WATCH a", "hint: no WATCH is needed: commit fails if a key that was read has changed")

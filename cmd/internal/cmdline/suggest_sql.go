@@ -3,11 +3,15 @@ package cmdline
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/quote"
 	"kvsh/repl/words"
+
+	"github.com/spf13/cobra"
 )
 
 // sqlStatement matches the start of a query or a change in SQL. Redis has a SELECT too, but without FROM.
@@ -36,7 +40,11 @@ func ExplainSQL(err error) {
 	}
 }
 
-// isJoiner reports whether a word joins the tests of a formula.
-func isJoiner(word string) bool {
-	return strings.EqualFold(word, "and") || strings.EqualFold(word, "or")
+// WithFormulaHint adds a hint to the error about extra operands if they are the rest of a formula that lacks its quotes.
+func WithFormulaHint(e *exit.Error, c *cobra.Command, operands []string) *exit.Error {
+	isJoiner := func(word string) bool { return strings.EqualFold(word, "and") || strings.EqualFold(word, "or") }
+	if c.Flags().Changed("where") && slices.ContainsFunc(operands, isJoiner) {
+		return e.WithHint(quoteCondition)
+	}
+	return e
 }

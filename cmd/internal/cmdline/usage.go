@@ -3,7 +3,6 @@ package cmdline
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -33,10 +32,7 @@ func OperandRange(min, max int) cobra.PositionalArgs {
 		case len(args) < min:
 			return exit.CommandUsagef(c, "%s is missing", operandName(c, len(args)))
 		case max >= 0 && len(args) > max:
-			e := ExtraWordError(c, args[max])
-			if c.Flags().Changed("where") && slices.ContainsFunc(args, isJoiner) {
-				return e.WithHint(quoteCondition)
-			}
+			e := WithFormulaHint(ExtraWordError(c, args[max]), c, args)
 			kind := SpecOf(c).Operand(0).Kind
 			isOneKey := max == 1 && (kind == Key || kind == PastKey)
 			if isOneKey && c.Flags().NFlag() == 0 {
