@@ -106,7 +106,8 @@ func WithCreateHint(path string, err error) error {
 	if !errors.Is(err, engine.ErrNoDatabase) || hasEntries(path) {
 		return err
 	}
-	return (&exit.Error{Err: err}).WithHint("if the path is right, create the database with any write", "set", "created", "yes")
+	const text = "if the path is right, restore a backup, or create the database with any write"
+	return (&exit.Error{Err: err}).WithHint(text, "set", "created", "yes")
 }
 
 func hasEntries(dir string) bool {
