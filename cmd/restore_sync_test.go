@@ -21,3 +21,25 @@ func TestRestoreSaysWhatSyncWillDelete(t *testing.T) {
 		t.Errorf("%s shows %q, want %q", suggested, got, want)
 	}
 }
+
+// Going back to the old database would delete what the peer has written since the restore.
+func TestUndoAfterRestoreOffersToRevertSync(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const script = "set x 1; snapshot save s.kvs; set x 2; sync --create --once b.kv; restore --replace s.kvs; sync --once b.kv"
+	if code, _, errs := invoke(t, "", "a.kv", "-c", script); code != 0 {
+		t.Fatal(errs)
+	}
+	if _, _, errs := invoke(t, "", "a.kv", "undo"); !strings.Contains(errs, "restore --replace") {
+		t.Errorf("undo right after the restore prints %q, want a way back to the old database", errs)
+	}
+	invoke(t, "", "b.kv", "-c", "set work precious; sync --once a.kv; set x oops; sync --once a.kv")
+	code, _, errs := invoke(t, "", "a.kv", "undo")
+	suggested := regexp.MustCompile(`a\.kv undo --rev \d+`).FindString(errs)
+	if code != 1 || suggested == "" || strings.Contains(errs, "restore --replace") {
+		t.Fatalf("undo = %d, %q, want status 1 and only a way to revert the sync", code, errs)
+	}
+	invoke(t, "", strings.Fields(suggested)...)
+	if _, got, _ := invoke(t, "", "a.kv", "list", "-v"); got != "work\tprecious\nx\t1\n" {
+		t.Errorf("after %s, the database has %q, want only the last sync reverted", suggested, got)
+	}
+}
