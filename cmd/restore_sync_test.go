@@ -35,8 +35,8 @@ func TestUndoAfterRestoreOffersToRevertSync(t *testing.T) {
 	invoke(t, "", "b.kv", "-c", "set work precious; sync --once a.kv; set x oops; sync --once a.kv")
 	code, _, errs := invoke(t, "", "a.kv", "undo")
 	suggested := regexp.MustCompile(`a\.kv undo --rev \d+`).FindString(errs)
-	if code != 1 || suggested == "" || strings.Contains(errs, "restore --replace") {
-		t.Fatalf("undo = %d, %q, want status 1 and only a way to revert the sync", code, errs)
+	if code != 1 || suggested == "" || !strings.Contains(errs, "also reverts every write since then") {
+		t.Fatalf("undo = %d, %q, want status 1, a way to revert the sync, and the cost of going back", code, errs)
 	}
 	invoke(t, "", strings.Fields(suggested)...)
 	if _, got, _ := invoke(t, "", "a.kv", "list", "-v"); got != "work\tprecious\nx\t1\n" {
