@@ -13,7 +13,7 @@ func (s *Session) Locks() locks.Set {
 func (s *Session) RealLocks() locks.Set {
 	set := s.Locks()
 	if s.TriedCopy() != "" {
-		set.Path = s.originalOf(s.absolutePath())
+		set.Path = s.OriginalOf(s.absolutePath())
 	}
 	return set
 }

@@ -94,8 +94,8 @@ func (s *Session) TriedCopy() string {
 	return ""
 }
 
-// originalOf returns the real database behind a copy that try has made. A nested try makes a copy of a copy.
-func (s *Session) originalOf(path string) string {
+// OriginalOf returns the real database behind a copy that try has made. A nested try makes a copy of a copy.
+func (s *Session) OriginalOf(path string) string {
 	tried := strings.Split(s.Getenv(TryVariable), "\n")
 	for i := len(tried) - 1; i >= 2; i -= 2 {
 		if unquoteTryPath(tried[i]) == path {
