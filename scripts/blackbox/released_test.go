@@ -12,15 +12,16 @@ import (
 	"testing"
 )
 
-// The commits of releases 0.1.0 to 0.6.0. Their programs may run beside every later one on the same
+// The commits of releases 0.1.0 to 1.0.0. Their programs may run beside every later one on the same
 // database: an old one in cron, say, and a new one in the shell.
 const (
-	firstRelease  = "e9348aaef1fa7b15c493922bfe67344cb2754466"
-	secondRelease = "d993c138c70970e334a07ad6c1fa12e2eed032e4"
-	thirdRelease  = "332f92e871c83cbeaa6cdadd6fc204f020279740"
-	fourthRelease = "c577a591db97bbd2f4ff1a4081f7aabc76548294"
-	fifthRelease  = "19bd90b220ebf8db5a2ecf2ad11f787eec8bb9d9"
-	sixthRelease  = "1abb8aa44427af772883c3fd1d3be5d7efa618f4"
+	firstRelease   = "e9348aaef1fa7b15c493922bfe67344cb2754466"
+	secondRelease  = "d993c138c70970e334a07ad6c1fa12e2eed032e4"
+	thirdRelease   = "332f92e871c83cbeaa6cdadd6fc204f020279740"
+	fourthRelease  = "c577a591db97bbd2f4ff1a4081f7aabc76548294"
+	fifthRelease   = "19bd90b220ebf8db5a2ecf2ad11f787eec8bb9d9"
+	sixthRelease   = "1abb8aa44427af772883c3fd1d3be5d7efa618f4"
+	seventhRelease = "d4253fcbed9083384a9f15fcff6bb7edd52865a7"
 )
 
 // buildRelease returns the path of the program of a release. It skips the test if that cannot be
@@ -46,17 +47,18 @@ func buildRelease(t *testing.T, commit string) string {
 func TestKillBesideReleases(t *testing.T) {
 	anyVersion := filepath.Join(t.TempDir(), "kvsh")
 	script := fmt.Sprintf(`#!/bin/sh
-case $(($$ / 7 %% 12)) in
+case $(($$ / 7 %% 14)) in
 0) [ "$3" = sync ] || exec %s "$@" ;; # the arguments begin with -d DB
 2) exec %s "$@" ;;
 4) exec %s "$@" ;;
 6) exec %s "$@" ;;
 8) exec %s "$@" ;;
 10) exec %s "$@" ;;
+12) exec %s "$@" ;;
 esac
 exec %s "$@"
 `, buildRelease(t, firstRelease), buildRelease(t, secondRelease), buildRelease(t, thirdRelease), buildRelease(t, fourthRelease),
-		buildRelease(t, fifthRelease), buildRelease(t, sixthRelease), program)
+		buildRelease(t, fifthRelease), buildRelease(t, sixthRelease), buildRelease(t, seventhRelease), program)
 	if err := os.WriteFile(anyVersion, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -131,6 +133,7 @@ func TestReleasesInTurn(t *testing.T) {
 	t.Run("fourth", func(t *testing.T) { takeTurns(t, buildRelease(t, fourthRelease), allTurns) })
 	t.Run("fifth", func(t *testing.T) { takeTurns(t, buildRelease(t, fifthRelease), allTurns) })
 	t.Run("sixth", func(t *testing.T) { takeTurns(t, buildRelease(t, sixthRelease), allTurns) })
+	t.Run("seventh", func(t *testing.T) { takeTurns(t, buildRelease(t, seventhRelease), allTurns) })
 }
 
 // TestDryRunWithOldPeer: 0.2.0 does not know dry runs and would write its notes, so the sync is refused before it changes anything.
