@@ -28,7 +28,7 @@ var unquotedFormula = sync.OnceValue(func() *regexp.Regexp {
 
 const quoteCondition = `put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`
 
-// ExplainSQL corrects a syntax error in a line of SQL or in a formula, which the suggested quotes would not make work.
+// ExplainSQL replaces the hint of a syntax error if the line is SQL or has an unquoted formula. The usual correction would fail too.
 func ExplainSQL(err error) {
 	e, ok := errors.AsType[*words.SyntaxError](err)
 	switch {
