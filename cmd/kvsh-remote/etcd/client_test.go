@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -125,4 +126,31 @@ func TestSlowUpload(t *testing.T) {
 			t.Errorf("call() = %v", err)
 		}
 	})
+}
+
+// A large request does not wait longer for a silent member than a small one does, if there is another member to ask.
+func TestLargeRequestLeavesSilentMember(t *testing.T) {
+	host := fmt.Sprint("127.0.0.1:", storetest.RefusingPort(t))
+	synctest.Test(t, func(t *testing.T) {
+		c := newClient(&store.Address{Hosts: []string{host, host}}, store.Connection{}, nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		c.http.Transport = silentMember{onGiveUp: cancel}
+		begin := time.Now()
+		_, err := c.call(ctx, "KV/Txn", make(message, 1_500_000))
+		if waited := time.Since(begin); err == nil || waited != answerTime {
+			t.Errorf("call() = %v after %s, want an error after %s", err, waited, answerTime)
+		}
+	})
+}
+
+// A silentMember is an http.RoundTripper that connects and never answers.
+type silentMember struct{ onGiveUp func() }
+
+func (m silentMember) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx := r.Context()
+	httptrace.ContextClientTrace(ctx).GotConn(httptrace.GotConnInfo{})
+	<-ctx.Done()
+	m.onGiveUp()
+	return nil, ctx.Err()
 }
