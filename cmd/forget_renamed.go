@@ -36,9 +36,9 @@ func warnOfOldNames(ctx context.Context, s *session.Session, store history.Store
 	for _, name := range names {
 		quoted = append(quoted, quote.Word(name))
 	}
-	erase := withOperands(s.InFamily("forget", "--keep-current"), names...) // an old name may be in use again
+	erase := s.ForgetEarlierCommand(s.Settings.Family, names) // an old name may be in use again
 	text := "values from before a rename remain in the history of " + session.JoinFirst(quoted, int64(len(quoted)))
-	s.Tell(notice.Warning(text+"; to erase them", notice.Run(erase...)))
+	s.Tell(notice.Warning(text+"; to erase them", erase))
 }
 
 // A renameSearch finds the earlier names of keys. As in Git, a rename is inferred from the content: one commit deletes a key,

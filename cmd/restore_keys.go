@@ -254,20 +254,12 @@ func refuseExpired(s *session.Session, saved engine.Tx, r engine.Range, name str
 			Msg:  fmt.Sprintf("%s has the key %s, but it expired at %s; nothing was written", name, quote.Word(key), e.Expires.Local().Format(time.DateTime)),
 		}
 		if dbpath.IsSnapshot(name) {
-			get := s.InFamily("-d", name, "get", "--at", fmt.Sprint(saved.Rev()))
-			refusal.Hint = notice.Hint("to print its value", withOperands(get, key)...)
+			get := []string{"-d", name, "get", "--at", fmt.Sprint(saved.Rev())}
+			refusal.Hint = notice.Note("to print its value", s.CommandIn(s.Settings.Family, get, key))
 		}
 		return refusal
 	}
 	return nil
-}
-
-// withOperands adds operands to a suggested command, after -- if one of them could be taken for a flag.
-func withOperands(command []string, operands ...string) []string {
-	if slices.ContainsFunc(operands, func(word string) bool { return strings.HasPrefix(word, "-") }) {
-		return slices.Concat(command, []string{"--"}, operands)
-	}
-	return slices.Concat(command, operands)
 }
 
 // differences yields the changes that the restore makes. It counts in spared the keys that only the database has and that

@@ -55,10 +55,6 @@ func lastVersionWithTTL(ctx context.Context, store history.Store, k history.Chan
 }
 
 func ttlCommand(s *session.Session, k history.ChangedKey, ttl time.Duration) notice.Command {
-	command := []string{"ttl"}
-	if k.Family != "" || s.Settings.Family != "" {
-		command = append(command, "--cf", k.Family)
-	}
 	ttl = max(ttl.Round(time.Second), time.Second)
-	return notice.Run(withOperands(command, k.Key, times.DurationText(ttl))...)
+	return s.CommandIn(k.Family, []string{"ttl"}, k.Key, times.DurationText(ttl))
 }

@@ -76,20 +76,14 @@ func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, k
 	}
 	var commands []notice.Command
 	for _, family := range slices.Sorted(maps.Keys(byFamily)) {
-		commands = append(commands, s.forgetEarlierCommand(family, byFamily[family]))
+		commands = append(commands, s.ForgetEarlierCommand(family, byFamily[family]))
 	}
 	s.Tell(notice.Notice{Level: level, Text: text, Commands: commands})
 }
 
-func (s *Session) forgetEarlierCommand(family string, keys []string) notice.Command {
-	words := []string{"forget", "--keep-current"}
-	if family != "" || s.Settings.Family != "" {
-		words = append(words, "--cf", family)
-	}
-	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, "-") }) {
-		words = append(words, "--")
-	}
-	return notice.Run(append(words, keys...)...)
+// ForgetEarlierCommand returns the command that erases the earlier values of some keys, and keeps their current values.
+func (s *Session) ForgetEarlierCommand(family string, keys []string) notice.Command {
+	return s.CommandIn(family, []string{"forget", "--keep-current"}, keys...)
 }
 
 func hasVersion(ctx context.Context, store Store, k QueuedKey, matches func(value []byte) bool) bool {
