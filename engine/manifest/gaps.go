@@ -15,9 +15,11 @@ const settingGaps = "repair.gaps"
 func (m *Manifest) RebuiltBefore() time.Time { return m.Ident.Created.Add(time.Second) }
 
 // Gaps returns the gaps that repairs have recorded. Older releases did not record them.
-func (m *Manifest) Gaps() []engine.Gap {
+func (m *Manifest) Gaps() []engine.Gap { return parseGaps(m.Setting(settingGaps, "")) }
+
+func parseGaps(text string) []engine.Gap {
 	var gaps []engine.Gap
-	for field := range strings.SplitSeq(m.Setting(settingGaps, ""), ",") {
+	for field := range strings.SplitSeq(text, ",") {
 		kind, revs, _ := strings.Cut(field, ":")
 		gap := engine.Gap{OpenEnd: kind == "end", Unproven: kind == "unproven"}
 		gap.Inexact = kind == "state" || gap.OpenEnd || gap.Unproven

@@ -35,10 +35,7 @@ func (m *Manifest) History() History {
 }
 
 // Gaps returns what repairs have lost of the history.
-func (h History) Gaps() []engine.Gap {
-	m := Manifest{Settings: []Setting{{settingGaps, h.gaps}}}
-	return m.Gaps()
-}
+func (h History) Gaps() []engine.Gap { return parseGaps(h.gaps) }
 
 const historyFormat = "%d.%d.%x.%t.%s"
 

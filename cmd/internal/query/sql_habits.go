@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format"
@@ -126,7 +125,7 @@ func (w *Conditions) differencesFromSQL() (all []problem) {
 	for _, c := range w.all {
 		test := quote.Bare(c.text)
 		for _, t := range c.terms {
-			// A lone ? marks unknown figures, and whoever cleans a table tries it on columns that have none too.
+			// Tables often use ? for a missing number, so a lone ? is probably meant literally, even if no value equals it.
 			mayMeanText := t.textMatched || t.text == "?"
 			if mayMeanText && t.otherMatch != "" {
 				all = append(all, problem{
@@ -159,8 +158,7 @@ func (w *Conditions) tellSQLDifferences(s *session.Session, alwaysAlert bool) bo
 		return false
 	}
 	for _, p := range w.differencesFromSQL() {
-		isAlert := alwaysAlert || !p.mayBeMeant
-		s.Tell(notice.AlertIf(isAlert, p.text), notice.AlertIf(isAlert, "hint: "+p.hint))
+		p.tell(s, alwaysAlert)
 		w.hasWarnedOfSQL = true
 	}
 	return w.hasWarnedOfSQL
