@@ -12,8 +12,8 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// History comes back in one way only: a file from snapshot save --history is restored to a new directory. This file tells the
-// user who takes another way.
+// A restore includes the history only if it restores a file from snapshot save --history to a new directory. This file has the
+// notices for the other cases.
 
 // replaceLeavesHistory says how to get the history in a file although there is a database at target.
 func replaceLeavesHistory(target string) string {

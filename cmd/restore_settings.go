@@ -20,8 +20,7 @@ func manifestAt(path string) *manifest.Manifest {
 	return man
 }
 
-// warnOfWeakerSettings warns if the settings that a restore has brought back protect less data than those of the database that it
-// has replaced. Either manifest may be nil.
+// warnOfWeakerSettings warns if a restore has weakened fsync or shortened history.keep. Either manifest may be nil.
 func warnOfWeakerSettings(s *session.Session, replaced, restored *manifest.Manifest) {
 	if replaced == nil || restored == nil {
 		return
