@@ -125,8 +125,9 @@ func (w *world) execute(s *step, f form, in invocation, flags ...string) (r resu
 	case atomically:
 		return run(start, words("--atomic"), script)
 	case afterBegin:
-		if slices.Contains(flags, "--dry-run") { // which does not allow begin
-			return run(start, words("--atomic"), script)
+		// A dry run does not allow begin. A script has the exit status of its last command, so a no-op stands in for commit.
+		if slices.Contains(flags, "--dry-run") {
+			return run(start, words("--atomic"), script, words("-c", ".set timer off"))
 		}
 		return run(start, words("-c", "begin"), script, words("-c", "commit"))
 	case underTry:
