@@ -120,7 +120,7 @@ func (r *run) warnOfLastHistory(series Series) {
 		if b.Name != r.database.Name || b.isRepacked() { // --keep never removes those
 			continue
 		}
-		remedy := "a restore or a repair has cut the history since, so move that file away or remove it"
+		remedy := "a restore or a repair has cut the history since, so move that file to another directory"
 		if !HasHistory(r.database.Info) {
 			remedy = "add --history, or move that file away or remove it"
 		}
