@@ -2,12 +2,14 @@ package etcd
 
 import (
 	"bytes"
-	"context"
-	"fmt"
+	"crypto/tls"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -103,54 +105,56 @@ func TestMeasured(t *testing.T) {
 	}
 }
 
-// An uplink is an http.RoundTripper that uploads so many bytes per second, and then answers with an empty message.
+// An uplink is an http.RoundTripper that uploads so many bytes per second, and then answers with an empty message. The host
+// "silent" never answers, and the host "down" refuses the connection.
 type uplink int
 
 func (rate uplink) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == "down" {
+		return nil, syscall.ECONNREFUSED
+	}
 	ctx := r.Context()
 	httptrace.ContextClientTrace(ctx).GotConn(httptrace.GotConnInfo{})
 	store.Pause(ctx, time.Duration(r.ContentLength)*time.Second/time.Duration(rate))
+	if r.URL.Host == "silent" {
+		<-ctx.Done()
+	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(make([]byte, 5)))}, nil
 }
 
+// callOver sends a request of some size over an uplink, and returns how long the call took on a simulated clock.
+func callOver(t *testing.T, link uplink, hosts string, size int) (took time.Duration, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClient(&store.Address{Hosts: strings.Split(hosts, ",")}, store.Connection{Wait: time.Hour}, nil)
+		c.newTransport = func(*tls.Config) http.RoundTripper { return link }
+		c.connectAgain()
+		begin := time.Now()
+		_, err = c.call(t.Context(), "KV/Txn", make(message, size))
+		took = time.Since(begin)
+	})
+	return took, err
+}
+
 // The time of an upload does not count as silence of the server.
 func TestSlowUpload(t *testing.T) {
-	hosts := []string{fmt.Sprint("127.0.0.1:", storetest.RefusingPort(t))} // A second try would fail there.
-	synctest.Test(t, func(t *testing.T) {
-		c := newClient(&store.Address{Hosts: hosts}, store.Connection{}, nil)
-		c.http.Transport = uplink(40_000)
-		if _, err := c.call(t.Context(), "KV/Txn", make(message, 1_500_000)); err != nil {
-			t.Errorf("call() = %v", err)
+	for _, hosts := range []string{"up", "up,up,up", "down,up,up", "up,down,up", "silent,up,up", "up,silent,up"} {
+		if _, err := callOver(t, 20_000, hosts, 1_500_000); err != nil {
+			t.Errorf("call() to %s = %v", hosts, err)
 		}
-	})
+	}
 }
 
-// A large request does not wait longer for a silent member than a small one does, if there is another member to ask.
+// A large request waits no longer for a silent member than a small one does.
 func TestLargeRequestLeavesSilentMember(t *testing.T) {
-	host := fmt.Sprint("127.0.0.1:", storetest.RefusingPort(t))
-	synctest.Test(t, func(t *testing.T) {
-		c := newClient(&store.Address{Hosts: []string{host, host}}, store.Connection{}, nil)
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		c.http.Transport = silentMember{onGiveUp: cancel}
-		begin := time.Now()
-		_, err := c.call(ctx, "KV/Txn", make(message, 1_500_000))
-		if waited := time.Since(begin); err == nil || waited != answerTime {
-			t.Errorf("call() = %v after %s, want an error after %s", err, waited, answerTime)
+	const instant = math.MaxInt
+	for _, hosts := range []string{"silent", "silent,up", "silent,silent,up"} {
+		small, smallErr := callOver(t, instant, hosts, 10)
+		large, largeErr := callOver(t, instant, hosts, 1_500_000)
+		if large != small || (largeErr == nil) != (smallErr == nil) {
+			t.Errorf("call() to %s = %v after %s, want %v after %s", hosts, largeErr, large, smallErr, small)
 		}
-	})
-}
-
-// A silentMember is an http.RoundTripper that connects and never answers.
-type silentMember struct{ onGiveUp func() }
-
-func (m silentMember) RoundTrip(r *http.Request) (*http.Response, error) {
-	ctx := r.Context()
-	httptrace.ContextClientTrace(ctx).GotConn(httptrace.GotConnInfo{})
-	<-ctx.Done()
-	m.onGiveUp()
-	return nil, ctx.Err()
+	}
 }
