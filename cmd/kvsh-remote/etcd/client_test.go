@@ -106,7 +106,7 @@ func TestMeasured(t *testing.T) {
 }
 
 // An uplink is an http.RoundTripper that uploads so many bytes per second, and then answers with an empty message. The host
-// "silent" never answers, and the host "down" refuses the connection.
+// "silent" never answers, "stalling" answers only a probe, and "down" refuses the connection.
 type uplink int
 
 func (rate uplink) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -116,7 +116,8 @@ func (rate uplink) RoundTrip(r *http.Request) (*http.Response, error) {
 	ctx := r.Context()
 	httptrace.ContextClientTrace(ctx).GotConn(httptrace.GotConnInfo{})
 	store.Pause(ctx, time.Duration(r.ContentLength)*time.Second/time.Duration(rate))
-	if r.URL.Host == "silent" {
+	isProbe := strings.HasSuffix(r.URL.Path, "/Status")
+	if r.URL.Host == "silent" || (r.URL.Host == "stalling" && !isProbe) {
 		<-ctx.Done()
 	}
 	if ctx.Err() != nil {
@@ -150,7 +151,7 @@ func TestSlowUpload(t *testing.T) {
 // A large request waits no longer for a silent member than a small one does.
 func TestLargeRequestLeavesSilentMember(t *testing.T) {
 	const instant = math.MaxInt
-	for _, hosts := range []string{"silent", "silent,up", "silent,silent,up"} {
+	for _, hosts := range []string{"silent", "silent,up", "silent,silent,up", "stalling,stalling,up"} {
 		small, smallErr := callOver(t, instant, hosts, 10)
 		large, largeErr := callOver(t, instant, hosts, 1_500_000)
 		if large != small || (largeErr == nil) != (smallErr == nil) {
