@@ -76,7 +76,12 @@ func (e *textEvidence) hasSignsOrMixedUnits() bool {
 		if prefix := text[:strings.IndexFunc(text, unicode.IsDigit)]; strings.ContainsAny(prefix, "-(") {
 			return true
 		}
-		units[text[len(strings.TrimRightFunc(text, unicode.IsLetter)):]] = true
+		amount := strings.TrimRightFunc(text, unicode.IsLetter)
+		number := strings.TrimSpace(amount[strings.IndexFunc(amount, unicode.IsDigit):])
+		isNumber := strings.Trim(number, "0123456789,.") == "" && strings.Count(number, ".") <= 1
+		if isNumber { // The letters in 1.2.3-alpha or 10-12 Main St are no unit.
+			units[text[len(amount):]] = true
+		}
 	}
 	return len(units) > 1
 }
