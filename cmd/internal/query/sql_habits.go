@@ -14,6 +14,7 @@ import (
 // This file recognizes tests that are valid in both SQL and kvsh, but select different keys.
 //
 //	email <> lower(email)  compares with a text           del, edit and work refuse
+//	total <> price * qty   is a glob                      del, edit and work refuse
 //	active <> 1            selects true                   del, edit and work refuse
 //	score = '?'            is a glob                      a warning, since this is documented
 //	age <> 30              selects keys without an age    a warning, since this is documented
@@ -28,14 +29,16 @@ var (
 		`(.*\)(\s*([-+*/|]|::|collate\s).+)?\s*;?|[\w\s.(]+)$`,
 	}, ""))
 
+	// product matches arithmetic with a *, which makes the operand a glob. Other arithmetic is a text, and raises field.AsText.
+	product = lazyRegexp(`^[-+*/\w.()\s]*[\w)]\s*\*\s*[\w(][-+*/\w.()\s]*$`)
+
 	// callToken matches a string, the name of a function with its parenthesis, or a name that may contain spaces.
 	callToken = lazyRegexp(`'[^']*'|\w+\s*\(|("[^"]*"|[\pL\pN_.])("[^"]*"|[\pL\pN_. -])*`)
 )
 
 // noteSQLOperand records what a new term of c would mean in SQL.
 func (c *condition) noteSQLOperand(t *term) {
-	mayBeCall := t.quoting == field.Bare && strings.Contains(t.text, "(")
-	if mayBeCall && c.call == "" && functionCall().MatchString(t.text) {
+	if t.quoting == field.Bare && c.call == "" && isComputed(t.text) {
 		c.call, c.arguments = t.text, argumentNames(t.text)
 	}
 	isNumber := t.operand.Class() == field.NumberClass && t.quoting != field.DoubleQuoted
@@ -47,6 +50,12 @@ func (c *condition) noteSQLOperand(t *term) {
 			c.bits = append(c.bits, bit)
 		}
 	}
+}
+
+// isComputed reports whether an operand has the form of a function call or a product.
+func isComputed(text string) bool {
+	mayBeProduct := strings.Contains(text, "*") && strings.Trim(text, "*") == text
+	return (strings.Contains(text, "(") && functionCall().MatchString(text)) || (mayBeProduct && product().MatchString(text))
 }
 
 // argumentNames returns everything in a function call that could be the name of a field. Several words may be one name, as in
