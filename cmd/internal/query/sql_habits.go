@@ -38,8 +38,12 @@ var (
 
 // noteSQLOperand records what a new term of c would mean in SQL.
 func (c *condition) noteSQLOperand(t *term) {
-	if t.quoting == field.Bare && c.call == "" && isComputed(t.text) {
-		c.call, c.arguments = t.text, argumentNames(t.text)
+	if t.quoting == field.Bare && c.call == "" {
+		isCall := strings.Contains(t.text, "(") && functionCall().MatchString(t.text)
+		c.isProduct = !isCall && looksLikeProduct(t.text)
+		if isCall || c.isProduct {
+			c.call, c.arguments = t.text, argumentNames(t.text)
+		}
 	}
 	isNumber := t.operand.Class() == field.NumberClass && t.quoting != field.DoubleQuoted
 	if !isNumber || c.operator != "=" {
@@ -52,10 +56,9 @@ func (c *condition) noteSQLOperand(t *term) {
 	}
 }
 
-// isComputed reports whether an operand has the form of a function call or a product.
-func isComputed(text string) bool {
-	mayBeProduct := strings.Contains(text, "*") && strings.Trim(text, "*") == text
-	return (strings.Contains(text, "(") && functionCall().MatchString(text)) || (mayBeProduct && product().MatchString(text))
+func looksLikeProduct(text string) bool {
+	hasInnerStar := strings.Contains(text, "*") && strings.Trim(text, "*") == text
+	return hasInnerStar && product().MatchString(text)
 }
 
 // argumentNames returns everything in a function call that could be the name of a field. Several words may be one name, as in
@@ -74,8 +77,12 @@ func argumentNames(call string) (names []string) {
 	return slices.DeleteFunc(Unique(names), func(name string) bool { return field.IsNumber([]byte(name)) })
 }
 
-// callsFunctionOfField reports whether t looks like a function that is applied to a field.
+// callsFunctionOfField reports whether t looks like a function that is applied to a field. A product counts only if the tested field
+// mostly holds numbers, because msg != user*timeout is an ordinary glob.
 func (c *condition) callsFunctionOfField(t *term) bool {
+	if c.isProduct && 2*c.findings.numbers <= c.findings.filled {
+		return false
+	}
 	return t.text == c.call && (c.findings.argumentSeen || slices.ContainsFunc(c.arguments, c.hasSQLName))
 }
 
