@@ -14,7 +14,7 @@ import (
 var (
 	failureName  = lazyRegexp(`error|exception|fail|timedout|incomplete|partial`)
 	nextPageName = lazyRegexp(`^(?:odata\.|has|is)?(?:more|next|continu|truncated|exceeded|after$|lastevaluatedkey)`)
-	nextTimeName = lazyRegexp(`update|refresh|run|poll|time|date`) // as in next_update, which is not a page
+	nextTimeName = lazyRegexp(`update|refresh|run|poll|sync|time|date`) // as in next_update, which is not a page
 	totalName    = lazyRegexp(`^(?:odata\.)?(?:total|count|numfound|numbermatched|total(?:count|results|items|records|size|elements|features))$`)
 )
 
@@ -34,20 +34,26 @@ func (m *jsonReader) addPage(list recordList) {
 	for range (field.Value{Kind: field.List, Raw: list.array}).Elements() {
 		m.pages.records++
 	}
-	m.inspectPage(m.members, nil)
+	// A list named errors can be what the user asked for, unless it stands beside data, as in GraphQL and JSON:API.
+	recordsPath := list.path
+	if m.member("data") != nil && list.path[0] != "data" {
+		recordsPath = nil
+	}
+	m.inspectPage(m.members, nil, recordsPath)
 }
 
-func (m *jsonReader) inspectPage(members []member, path []string) {
+// inspectPage looks at the members of the object at path, apart from the member at recordsPath.
+func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 	for _, f := range members {
 		name, inner := plainName(f), append(slices.Clone(path), f.name)
 		switch {
-		case isUnset(f.value):
+		case isUnset(f.value), slices.Equal(inner, recordsPath):
 		case failureName().MatchString(name):
 			m.pages.failure = strings.Join(inner, ".")
 		case nextPageName().MatchString(name) && !nextTimeName().MatchString(name):
 			m.pages.next = strings.Join(inner, ".")
 		case f.value[0] == '{' && len(path) < maxWrapperDepth:
-			m.inspectPage(m.membersOf(f.value), inner)
+			m.inspectPage(m.membersOf(f.value), inner, recordsPath)
 		case totalName().MatchString(name):
 			if total, err := strconv.ParseInt(string(f.value), 10, 64); err == nil && total > m.pages.total {
 				m.pages.total, m.pages.totalField = total, strings.Join(inner, ".")
@@ -70,10 +76,13 @@ func (p *pages) warning() string {
 	return ""
 }
 
-// isUnset reports whether a JSON value is null, false, zero or empty.
+// isUnset reports whether a JSON value is null, false, zero or empty, or a word for success.
 func isUnset(value []byte) bool {
-	switch string(value) {
-	case "null", "false", "0", `""`, "{}":
+	if len(value) > len(`"success"`) {
+		return isEmptyArray(value)
+	}
+	switch strings.ToLower(string(value)) {
+	case "null", "false", "0", `"0"`, `""`, "{}", `"ok"`, `"success"`:
 		return true
 	}
 	return isEmptyArray(value)

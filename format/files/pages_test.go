@@ -13,6 +13,8 @@ func TestIncompleteResponse(t *testing.T) {
 		`{"has_more":false,"errors":[ ],"error":{},"failed":0,R}`: "",
 		`{"next_update":"06:00","crs":{"type":"name"},R}`:         "",
 		`{"count":4,"next":"?page=2",R} {"count":4,R}`:            "",
+		`{"nextSyncToken":"x","error":"OK",R}`:                    "",
+		`{"failures":[{"id":1}]}`:                                 "",
 		`{"count":4,"next":"?page=2",R}`:                          "next",
 		`{"next":null,R} {"next":"?page=3",R}`:                    "next",
 		`{R,"has_more":true}`:                                     "has_more",
