@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"bufio"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,7 +21,7 @@ func LockHolder(info fs.FileInfo) (pid int, program string) {
 	if !ok {
 		return 0, ""
 	}
-	list, err := os.ReadFile("/proc/locks")
+	list, err := readLocks()
 	if err != nil {
 		return 0, ""
 	}
@@ -39,7 +41,22 @@ func LockHolder(info fs.FileInfo) (pid int, program string) {
 		}
 		return heir(file) // it has ended, and a program that it has started has the file open
 	}
+	const maxLine = 128
+	if len(list) > os.Getpagesize()-maxLine { // It took several reads, so the line may have been skipped.
+		return heir(file)
+	}
 	return 0, ""
+}
+
+// readLocks returns /proc/locks. Only a single read is consistent: if a lock is released between two reads, a line is skipped. So
+// readLocks asks for as much as the kernel gives at once, a page, where os.ReadFile would begin with 512 bytes.
+func readLocks() ([]byte, error) {
+	f, err := os.Open("/proc/locks")
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(bufio.NewReaderSize(f, os.Getpagesize()))
 }
 
 // programOf returns the name of a process, or "" if there is none.
