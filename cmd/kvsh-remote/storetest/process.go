@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -37,22 +38,39 @@ func NewProcess(t testing.TB) *Process {
 	return p
 }
 
-// FreePort returns a port that is free, and so is the one 10,000 above it, which a server of a Redis cluster uses too.
+// Servers get ports from firstPort on. These and their bus ports lie below the ephemeral ports, so that the kernel cannot hand
+// one to another socket before the server has started, or while it restarts.
+const (
+	firstPort, portCount = 11_000, 10_000
+	busOffset            = 10_000 // from the port of a Redis server to its cluster bus
+)
+
+// portsTried makes each call of FreePort go on where the last one stopped.
+var portsTried atomic.Int64
+
+// FreePort reserves a port for the rest of the test. The port of its cluster bus is free too.
 func FreePort(t testing.TB) int {
 	t.Helper()
-	for {
-		one, err := net.Listen("tcp", "127.0.0.1:0")
+	for range portCount {
+		port := firstPort + (100*os.Getpid()+int(portsTried.Add(1)))%portCount
+		// Holding the UDP port of the same number keeps the tests in other processes away.
+		claim, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
-			t.Fatal(err)
+			continue
 		}
-		port := one.Addr().(*net.TCPAddr).Port
-		other, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+10_000))
-		one.Close()
-		if err == nil {
-			other.Close()
+		if isFree(port) && isFree(port+busOffset) {
+			t.Cleanup(func() { claim.Close() })
 			return port
 		}
+		claim.Close()
 	}
+	t.Fatal("no port is free")
+	return 0
+}
+
+func isFree(port int) bool {
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+	return err == nil && l.Close() == nil
 }
 
 // RefusingPort returns a port that refuses connections, and that nobody else gets during the test.
