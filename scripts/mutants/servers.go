@@ -9,7 +9,7 @@ var serverMutants = []mutant{
 	},
 	{
 		name: "server: time for an upload", promise: "P4 a slow write has a known outcome", file: "cmd/kvsh-remote/etcd/client.go",
-		old: "timer.Reset(limits.upload + limits.silence)", new: "timer.Reset(limits.silence)",
+		old: "firstByteTime += limits.upload", new: "firstByteTime += 0",
 		tests: "^TestSlowUpload$",
 	},
 }
