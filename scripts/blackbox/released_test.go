@@ -14,7 +14,7 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// The commits of releases 0.1.0 to 1.0.0. Their programs may run beside every later one on the same
+// The commits of releases 0.1.0 to 1.1.0. Their programs may run beside every later one on the same
 // database: an old one in cron, say, and a new one in the shell.
 const (
 	firstRelease   = "e9348aaef1fa7b15c493922bfe67344cb2754466"
@@ -24,6 +24,7 @@ const (
 	fifthRelease   = "19bd90b220ebf8db5a2ecf2ad11f787eec8bb9d9"
 	sixthRelease   = "1abb8aa44427af772883c3fd1d3be5d7efa618f4"
 	seventhRelease = "deb72ded79613d94f13b64accdfef5ef7b6bf3da"
+	eighthRelease  = "c18061920954530d3cd4015cfb7408384e587996"
 )
 
 // buildRelease returns the path of the program of a release. If that cannot be built, such as from a clone
@@ -54,7 +55,7 @@ func buildRelease(t *testing.T, commit string) string {
 func TestKillBesideReleases(t *testing.T) {
 	anyVersion := filepath.Join(t.TempDir(), "kvsh")
 	script := fmt.Sprintf(`#!/bin/sh
-case $(($$ / 7 %% 14)) in
+case $(($$ / 7 %% 16)) in
 0) [ "$3" = sync ] || exec %s "$@" ;; # the arguments begin with -d DB
 2) exec %s "$@" ;;
 4) exec %s "$@" ;;
@@ -62,10 +63,11 @@ case $(($$ / 7 %% 14)) in
 8) exec %s "$@" ;;
 10) exec %s "$@" ;;
 12) exec %s "$@" ;;
+14) exec %s "$@" ;;
 esac
 exec %s "$@"
 `, buildRelease(t, firstRelease), buildRelease(t, secondRelease), buildRelease(t, thirdRelease), buildRelease(t, fourthRelease),
-		buildRelease(t, fifthRelease), buildRelease(t, sixthRelease), buildRelease(t, seventhRelease), program)
+		buildRelease(t, fifthRelease), buildRelease(t, sixthRelease), buildRelease(t, seventhRelease), buildRelease(t, eighthRelease), program)
 	if err := os.WriteFile(anyVersion, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -141,6 +143,7 @@ func TestReleasesInTurn(t *testing.T) {
 	t.Run("fifth", func(t *testing.T) { takeTurns(t, buildRelease(t, fifthRelease), allTurns) })
 	t.Run("sixth", func(t *testing.T) { takeTurns(t, buildRelease(t, sixthRelease), allTurns) })
 	t.Run("seventh", func(t *testing.T) { takeTurns(t, buildRelease(t, seventhRelease), allTurns) })
+	t.Run("eighth", func(t *testing.T) { takeTurns(t, buildRelease(t, eighthRelease), allTurns) })
 }
 
 // TestDryRunWithOldPeer: 0.2.0 does not know dry runs and would write its notes, so the sync is refused before it changes anything.
