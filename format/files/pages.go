@@ -34,7 +34,8 @@ func (m *jsonReader) addPage(list recordList) {
 	for range (field.Value{Kind: field.List, Raw: list.array}).Elements() {
 		m.pages.records++
 	}
-	// A list named errors can be what the user asked for, unless it stands beside data, as in GraphQL and JSON:API.
+	// The records may themselves be a list named errors. But if the wrapper also has a member named data, as in GraphQL and
+	// JSON:API, that list reports a failure.
 	recordsPath := list.path
 	if m.member("data") != nil && list.path[0] != "data" {
 		recordsPath = nil
