@@ -3,8 +3,10 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
 	"kvsh/format/secret"
 )
@@ -47,6 +49,10 @@ type guardedTx struct {
 	family string
 
 	plainKey string // the command has just read this key and found no secret, so a write needs no second read
+
+	// These fields are used only inside an open transaction, see checkCommitted.
+	announced []string         // by Prefetch, and not checked yet
+	verdicts  map[string]error // the results of refuseSecret for the keys that were checked last
 }
 
 func (tx *guardedTx) In(family string) engine.Tx {
@@ -55,6 +61,11 @@ func (tx *guardedTx) In(family string) engine.Tx {
 
 func (tx *guardedTx) WithContext(ctx context.Context) engine.Tx {
 	return &guardedTx{Tx: tx.Tx.WithContext(ctx), s: tx.s, ctx: ctx, family: tx.family}
+}
+
+func (tx *guardedTx) Prefetch(keys []string) {
+	tx.announced = keys
+	prefetch.Keys(tx.Tx, keys)
 }
 
 func (tx *guardedTx) Get(key string) (engine.Entry, error) {
@@ -88,8 +99,31 @@ func (tx *guardedTx) check(key string, value []byte) error {
 	if tx.s.Tx == nil || tx.s.queued[QueuedKey{tx.family, key}] {
 		return refuseSecret(tx.Tx, key)
 	}
-	// If the open transaction read the key, its commit would conflict with any other write of that key.
-	return tx.s.ViewCommitted(tx.ctx, func(committed engine.Tx) error { return refuseSecret(committed.In(tx.family), key) })
+	return tx.checkCommitted(key)
+}
+
+// checkCommitted looks for a secret in the newest state. If the open transaction read the key instead, its commit would conflict
+// with any other write of that key. The announced keys are checked in the same view, to save round trips.
+func (tx *guardedTx) checkCommitted(key string) error {
+	if verdict, ok := tx.verdicts[key]; ok {
+		return verdict
+	}
+	keys := []string{key}
+	if slices.Contains(tx.announced, key) {
+		keys = tx.announced
+	}
+	tx.announced, tx.verdicts = nil, make(map[string]error, len(keys))
+	return tx.s.ViewCommitted(tx.ctx, func(committed engine.Tx) error {
+		committed = committed.In(tx.family)
+		for _, k := range prefetch.All(committed, keys) {
+			err := refuseSecret(committed, k)
+			if errors.Is(err, engine.ErrUnavailable) { // Each further key would wait for the server again.
+				return err
+			}
+			tx.verdicts[k] = err
+		}
+		return tx.verdicts[key]
+	})
 }
 
 func refuseSecret(tx engine.Tx, key string) error {

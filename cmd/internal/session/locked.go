@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 
+	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
 	"kvsh/engine/memlimit"
 )
@@ -34,6 +35,7 @@ type lockedTx struct {
 	queued map[QueuedKey]bool
 }
 
+func (t *lockedTx) Prefetch(keys []string)       { prefetch.Keys(t.Tx, keys) }
 func (t *lockedTx) Writes() int                  { return len(t.queued) }
 func (t *lockedTx) Commit(context.Context) error { return engine.ErrUnsupported }
 func (t *lockedTx) Rollback()                    {}

@@ -11,6 +11,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/format"
@@ -180,7 +181,7 @@ func (s *Session) PreviewTx(ctx context.Context) error {
 // CompareKeys calls f for each of the keys that differs between the newest state of the store and tx.
 func CompareKeys(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey, f func(family string, d history.Difference) error) error {
 	return store.View(ctx, func(newest engine.Tx) error {
-		for _, k := range keys {
+		for _, k := range Prefetched(keys, newest, tx.WithContext(ctx)) {
 			old, oldErr := EntryOrNil(newest.In(k.Family), k.Key)
 			written, err := EntryOrNil(tx.WithContext(ctx).In(k.Family), k.Key)
 			if err := errors.Join(oldErr, err); err != nil {
@@ -228,6 +229,8 @@ func (tx recordingTx) In(family string) engine.Tx {
 func (tx recordingTx) WithContext(ctx context.Context) engine.Tx {
 	return recordingTx{tx.Tx.WithContext(ctx), tx.family, tx.written}
 }
+
+func (tx recordingTx) Prefetch(keys []string) { prefetch.Keys(tx.Tx, keys) }
 
 func (tx recordingTx) Set(key string, value []byte) error {
 	tx.record(key)

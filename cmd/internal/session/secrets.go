@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -32,7 +33,7 @@ func (s *Session) ViewCommitted(ctx context.Context, fn func(engine.Tx) error) (
 // HasSecret reports whether one of the keys is known to hold a secret.
 func (s *Session) HasSecret(ctx context.Context, keys []string) (found bool) {
 	_ = s.ViewCommitted(ctx, func(tx engine.Tx) error {
-		for _, key := range keys {
+		for _, key := range prefetch.All(tx, keys) {
 			view := tx
 			if s.queued[QueuedKey{s.Settings.Family, key}] {
 				view = s.Family(s.Tx.WithContext(ctx))

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"time"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
 )
 
@@ -167,6 +169,8 @@ func (t *stagedTx) In(family string) engine.Tx {
 	return &stagedTx{Tx: t.Tx.In(family), family: family, root: root}
 }
 
+func (t *stagedTx) Prefetch(keys []string) { prefetch.Keys(t.Tx, keys) }
+
 func (t *stagedTx) add(write engine.Write) error {
 	write.Family = t.family
 	w := stagedWrite{t.Tx, write}
@@ -217,6 +221,37 @@ type QueuedKey struct{ Family, Key string }
 
 // QueuedKeys returns the keys that the open transaction writes, sorted by family and key.
 func (c *connection) QueuedKeys() []QueuedKey { return sortedKeys(c.queued) }
+
+// Prefetched is prefetch.All for keys of several column families, which will be read in each of the transactions. The keys of
+// one family should be adjacent.
+func Prefetched(keys []QueuedKey, txs ...engine.Tx) iter.Seq2[int, QueuedKey] {
+	return func(yield func(int, QueuedKey) bool) {
+		announced := 0
+		for i, k := range keys {
+			if i == announced {
+				batch := firstBatch(keys[i:])
+				for _, tx := range txs {
+					prefetch.Keys(tx.In(k.Family), batch)
+				}
+				announced += len(batch)
+			}
+			if !yield(i, k) {
+				return
+			}
+		}
+	}
+}
+
+// firstBatch returns as many of the first keys as can be announced together.
+func firstBatch(keys []QueuedKey) (batch []string) {
+	for _, k := range keys {
+		if k.Family != keys[0].Family || len(batch) == prefetch.BatchSize {
+			break
+		}
+		batch = append(batch, k.Key)
+	}
+	return batch
+}
 
 func sortedKeys(keys map[QueuedKey]bool) []QueuedKey {
 	return slices.SortedFunc(maps.Keys(keys), func(a, b QueuedKey) int {
