@@ -69,8 +69,9 @@ func TestShellTypeAheadOfCommand(t *testing.T) {
 	term.WaitText("t.kv> get a\n1\n")
 	term.WaitLine("t.kv> get |")
 	// What stands behind Enter is for the program that the line runs, also when
-	// it was there before the shell read that Enter.
-	term.Finish("\x15exec a -- sh -c 'read x && echo [$x]'\nfor the program\nget ")
+	// it was there before the shell read that Enter. dd takes exactly one line here,
+	// whereas the read of bash would take all that is waiting.
+	term.Finish("\x15exec a -- sh -c 'echo \"[$(dd bs=1 count=16 2>/dev/null)]\"'\nfor the program\nget ")
 	term.WaitText("\n[for the program]\n")
 	term.WaitLine("t.kv> get |")
 }
