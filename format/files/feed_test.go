@@ -8,14 +8,29 @@ import (
 // An empty feed deletes every key, so an error response must never pass for one.
 func TestEmptyFeedIsNoError(t *testing.T) {
 	for input, want := range map[string]bool{
-		`{"items":[]}`:                               true,
-		`{"items":[],"total":0,"page":1}`:            true,
-		`{"type":"FeatureCollection","features":[]}`: true,
-		`{"items":[],"total":12}`:                    false,
-		`{"items":[],"error":"rate limit"}`:          false,
-		`{"items":[],"status":"maintenance"}`:        false,
-		`{"errors":[]}`:                              false,
+		`{"items":[]}`:                                   true,
+		`{"items":[],"total":0,"page":1}`:                true,
+		`{"type":"FeatureCollection","features":[]}`:     true,
+		`{"items":[],"total":12}`:                        false,
+		`{"items":[],"error":"rate limit"}`:              false,
+		`{"items":[],"status":"maintenance"}`:            false,
+		`{"items":[],"error":{}}`:                        false,
+		`{"items":[],"next":{"page":2}}`:                 false,
+		`{"items":[],"success":false}`:                   false,
+		`{"items":[],"name":"Timeout"}`:                  false,
+		`{"items":[],"cursor":"x","total_pages":1}`:      true,
+		`{"items":[],"incomplete_results":false}`:        true,
+		`{"failed_jobs":[],"failures":{}}`:               true,
+		`{GEO,"name":"a","bbox":[1],"crs":{"type":"b"}}`: true,
+		`{GEO,"metadata":{"url":"x","status":200}}`:      true,
+		`{GEO,"metadata":{"status":503}}`:                false,
+		`{GEO,"metadata":{"count":3}}`:                   false,
+		`{GEO,"metadata":{"query":{"error":"x"}}}`:       false,
+		`{GEO,"message":"try later"}`:                    false,
+		`{"type":"FeatureCollection","name":"a"}`:        false,
+		`{"errors":[]}`:                                  false,
 	} {
+		input = strings.Replace(input, "GEO", `"type":"FeatureCollection","features":[]`, 1)
 		m, err := NewImporter(strings.NewReader(input), ImportOptions{Format: JSON, Key: "id", IsFeed: true})
 		if err == nil {
 			for _, err = range m.Records() {

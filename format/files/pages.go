@@ -10,27 +10,45 @@ import (
 	"kvsh/format/field"
 )
 
-// These match the names of the members of a wrapper, as plainName returns them.
-var (
-	failureName  = lazyRegexp(`error|exception|fail|timedout|incomplete|partial`)
-	nextPageName = lazyRegexp(`^(?:odata\.|has|is)?(?:more|next|continu|truncated|exceeded|after$|lastevaluatedkey)`)
-	nextTimeName = lazyRegexp(`update|refresh|run|poll|sync|time|date`) // as in next_update, which is not a page
-	totalName    = lazyRegexp(`^(?:odata\.)?(?:total|count|numfound|numbermatched|total(?:count|results|items|records|size|elements|features))$`)
-)
-
 // pages collects the signs that the wrappers of an API response do not hold all its records. Any page can report a failure.
 // Only the last page can tell whether more records follow.
 type pages struct {
-	records    int64  // in all pages
-	failure    string // the path of a member that reports a failure
-	next       string // the path of a member of the latest page that points to another page
-	total      int64  // the number of records that the latest page announces
-	totalField string
+	count   int64
+	records int64  // in all pages
+	failure string // the path of a member that reports a failure
+	latest  page
+}
+
+// A page is what one wrapper says about the other pages.
+type page struct {
+	next, cursor     string // the paths of members that point to another page
+	saysIsLast       bool   // a member such as has_more is unset, which overrules a cursor
+	total, pageCount announcedCount
+}
+
+// An announcedCount is the highest number that the members with one role hold.
+type announcedCount struct {
+	n    int64
+	path string
+}
+
+func (c *announcedCount) add(path string, value []byte) {
+	n := countIn(value)
+	if n > c.n {
+		c.n, c.path = n, path
+	}
+}
+
+// countIn returns the integer in a JSON number or string, or 0.
+func countIn(value []byte) int64 {
+	n, _ := strconv.ParseInt(strings.Trim(string(value), `"`), 10, 64)
+	return n
 }
 
 // addPage inspects the current object, which is a wrapper around list.
 func (m *jsonReader) addPage(list recordList) {
-	m.pages = pages{records: m.pages.records, failure: m.pages.failure}
+	m.pages.count++
+	m.pages.latest = page{}
 	for range (field.Value{Kind: field.List, Raw: list.array}).Elements() {
 		m.pages.records++
 	}
@@ -45,34 +63,49 @@ func (m *jsonReader) addPage(list recordList) {
 
 // inspectPage looks at the members of the object at path, apart from the member at recordsPath.
 func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
+	latest := &m.pages.latest
 	for _, f := range members {
-		name, inner := plainName(f), append(slices.Clone(path), f.name)
+		role, inner := meaningOf(f).role, append(slices.Clone(path), f.name)
+		name := strings.Join(inner, ".")
 		switch {
-		case isUnset(f.value), slices.Equal(inner, recordsPath):
-		case failureName().MatchString(name):
-			m.pages.failure = strings.Join(inner, ".")
-		case nextPageName().MatchString(name) && !nextTimeName().MatchString(name):
-			m.pages.next = strings.Join(inner, ".")
+		case slices.Equal(inner, recordsPath):
+		case role == successRole && string(f.value) == "false":
+			m.pages.failure = name
+		case isUnset(f.value):
+			latest.saysIsLast = latest.saysIsLast || role == nextRole
+		case role == errorRole, role == failureRole:
+			m.pages.failure = name
+		case role == nextRole:
+			latest.next = name
 		case f.value[0] == '{' && len(path) < maxWrapperDepth:
 			m.inspectPage(m.membersOf(f.value), inner, recordsPath)
-		case totalName().MatchString(name):
-			if total, err := strconv.ParseInt(string(f.value), 10, 64); err == nil && total > m.pages.total {
-				m.pages.total, m.pages.totalField = total, strings.Join(inner, ".")
-			}
+		case role == cursorRole:
+			latest.cursor = name
+		case role == totalRole:
+			latest.total.add(name, f.value)
+		case role == pageCountRole:
+			latest.pageCount.add(name, f.value)
 		}
 	}
 }
 
 // warning returns a warning if the input seems to be incomplete, and otherwise "".
 func (p *pages) warning() string {
-	const start = "the response may be incomplete: its field "
+	about := func(path, finding string) string {
+		return "the response may be incomplete: its field " + format.QuoteStart([]byte(path)) + " " + finding
+	}
+	latest := &p.latest
 	switch {
 	case p.failure != "":
-		return start + format.QuoteStart([]byte(p.failure)) + " reports a failure"
-	case p.next != "":
-		return start + format.QuoteStart([]byte(p.next)) + " says that more records follow"
-	case p.total > p.records:
-		return start + fmt.Sprintf("%s announces %d records, but it has %d", format.QuoteStart([]byte(p.totalField)), p.total, p.records)
+		return about(p.failure, "reports a failure")
+	case latest.next != "":
+		return about(latest.next, "says that more records follow")
+	case latest.total.n > p.records:
+		return about(latest.total.path, fmt.Sprintf("announces %d records, but it has %d", latest.total.n, p.records))
+	case latest.pageCount.n > p.count:
+		return about(latest.pageCount.path, fmt.Sprintf("announces %d pages, but it has %d", latest.pageCount.n, p.count))
+	case latest.cursor != "" && !latest.saysIsLast:
+		return about(latest.cursor, "says that more records follow")
 	}
 	return ""
 }

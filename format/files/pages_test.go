@@ -24,21 +24,18 @@ func TestIncompleteResponse(t *testing.T) {
 		`{R,"links":{"next":{"href":"x"}}}`:                       "links.next",
 		`{"data":{R,"pageInfo":{"hasNextPage":true}}}`:            "data.pageInfo.hasNextPage",
 		`{R,"meta":{"count":2,"total":3}}`:                        "meta.total",
+		`{R,"IsTruncated":true}`:                                  "IsTruncated",
+		`{R,"page":1,"total_pages":2}`:                            "total_pages",
+		`{R,"total_pages":2} {R,"total_pages":2}`:                 "",
+		`{R,"cursor":"x"}`:                                        "cursor",
+		`{R,"cursor":"x","has_more":false}`:                       "",
+		`{R,"success":false}`:                                     "success",
+		`{R,"success":true}`:                                      "",
 		`{R,"timed_out":true}`:                                    "timed_out",
 		`{R,"error":"shard failed"} {R}`:                          "error",
 		`{"data":null,"errors":[{"id":"e1"}]}`:                    "errors",
 	} {
-		text := strings.ReplaceAll(input, "R", `"items":[{"id":1},{"id":2}]`)
-		m, err := NewImporter(strings.NewReader(text), ImportOptions{Format: JSON, Key: "id"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, err := range m.Records() {
-			if err != nil {
-				t.Fatalf("%s: %v", input, err)
-			}
-		}
-		alerts := slices.DeleteFunc(slices.Clone(m.Warnings), m.IsExpected)
+		alerts := alertsOf(t, input, true)
 		got := ""
 		if len(alerts) > 0 {
 			got = strings.Split(alerts[0], `"`)[1]
@@ -47,4 +44,35 @@ func TestIncompleteResponse(t *testing.T) {
 			t.Errorf("%s: warnings %q, want one about the field %q", input, alerts, want)
 		}
 	}
+}
+
+// A script may import the pages one by one, but no correct script loses a record or ignores a failure.
+func TestAlertsOfImportThatOnlyAdds(t *testing.T) {
+	for input, want := range map[string]int{
+		`{R,"next":"?page=2"}`:                 0,
+		`{R,"total":9,"total_pages":5}`:        0,
+		`{R,"next":"?page=2","success":false}`: 1,
+		`{"data":{"name":"Ada",R}}`:            0,
+		`{"data":{"id":7,"name":"Ada",R}}`:     1,
+	} {
+		if got := alertsOf(t, input, false); len(got) != want {
+			t.Errorf("%s: alerts %q, want %d", input, got, want)
+		}
+	}
+}
+
+// alertsOf returns the unexpected warnings about a response, in which R stands for two records.
+func alertsOf(t *testing.T, input string, isFeed bool) []string {
+	t.Helper()
+	text := strings.ReplaceAll(input, "R", `"items":[{"id":1},{"id":2}]`)
+	m, err := NewImporter(strings.NewReader(text), ImportOptions{Format: JSON, Key: "id", IsFeed: isFeed})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, err := range m.Records() {
+		if err != nil {
+			t.Fatalf("%s: %v", input, err)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(m.Warnings), m.IsExpected)
 }

@@ -1,0 +1,63 @@
+package files
+
+import (
+	"regexp"
+	"strings"
+)
+
+// An API wraps its records in an object whose other members describe the response. No standard names those members, so kvsh knows
+// only the usual names.
+
+// A role is what a member of a wrapper says about the response.
+type role uint8
+
+const (
+	unknownRole   role = iota
+	errorRole          // an error; JavaScript serializes one as {}
+	failureRole        // a part of the request has failed
+	successRole        // whether the request has succeeded
+	nextRole           // whether more records follow, or where
+	cursorRole         // where to continue; some APIs also send it with the last page
+	totalRole          // the number of records in all pages
+	pageCountRole      // the number of pages
+	neutralRole        // a time, or the position or size of this page
+)
+
+// A meaning describes the members whose names match a pattern.
+type meaning struct {
+	role         role
+	isDiagnostic bool // an empty array in such a member is not an empty list of records
+	pattern      func() *regexp.Regexp
+}
+
+// meanings matches names in lower case and without punctuation. The first match wins.
+var meanings = []meaning{
+	{role: errorRole, isDiagnostic: true, pattern: lazyRegexp(`error`)},
+	{role: failureRole, isDiagnostic: true, pattern: lazyRegexp(`exception|failure`)},
+	{role: failureRole, pattern: lazyRegexp(`fail|timedout|incomplete|partial`)},
+	{isDiagnostic: true, pattern: lazyRegexp(`warning|trace|stack|debug|^(?:meta|metadata|links|messages?|details?|notices|causes|reasons|violations)$`)},
+	{role: successRole, pattern: lazyRegexp(`^(?:ok|success|status)$`)},
+	{role: neutralRole, pattern: lazyRegexp(`^(?:date|time|timestamp|(?:last)?(?:updated|modified|generated|created)(?:at)?)$`)},
+	{role: neutralRole, pattern: lazyRegexp(`^next.*(?:update|refresh|run|poll|sync|time|date)`)},
+	{role: neutralRole, pattern: lazyRegexp(`^(?:page|(?:current|per)pages?|pagesize|limit|offset|start|prev|previous)$`)},
+	{role: nextRole, pattern: lazyRegexp(`^(?:odata\.|has|is)?(?:more|next|continu|truncated|exceeded|after$|lastevaluatedkey)`)},
+	{role: cursorRole, pattern: lazyRegexp(`^cursor$`)},
+	{role: totalRole, pattern: lazyRegexp(`^(?:odata\.)?(?:total|count|numfound|numbermatched)$`)},
+	{role: totalRole, pattern: lazyRegexp(`^(?:total|result|item)(?:count|results|items|records|size|elements|features)$`)},
+	{role: pageCountRole, pattern: lazyRegexp(`^(?:pages|pagecount|(?:total|last|num)pages?)$`)},
+}
+
+var punctuation = strings.NewReplacer("_", "", "-", "", "@", "")
+
+func plainName(f member) string { return punctuation.Replace(strings.ToLower(f.name)) }
+
+// meaningOf returns the zero meaning for an unknown name.
+func meaningOf(f member) meaning {
+	name := plainName(f)
+	for _, m := range meanings {
+		if m.pattern().MatchString(name) {
+			return m
+		}
+	}
+	return meaning{}
+}
