@@ -15,6 +15,7 @@
 //	run.go      decides when to signal, wait and kill
 //	keeper.go   the keeper process
 //	orphans.go  the order in which a keeper terminates what a program has left behind
+//	guess.go    tells a step from a logger, on systems that do not show pipes
 //	message.go  the protocol between kvsh and a keeper
 //	tree*.go    finds the processes of a run
 //	mask*.go    finds out which signals a process ignores

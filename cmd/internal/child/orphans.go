@@ -52,7 +52,7 @@ func logsOfSurvivors(members []process, program int) logPipes {
 // isLogger reports whether a timeout leaves p for last. needed is the result of logsOfSurvivors.
 func (p process) isLogger(needed logPipes, members []process, program int) bool {
 	switch {
-	case p.pid == program, p.name == "kvsh", p.name == "kvsh-remote": // an import would commit its partial input
+	case p.pid == program, p.isKvsh(): // an import would commit its partial input
 		return false
 	case needed[p.stdin]:
 		return true
@@ -94,6 +94,25 @@ func orphansOf(members []process) (orphans []*orphan) {
 	return orphans
 }
 
+// runsKvsh reports whether o or one of its descendants is kvsh, and so may be importing the output of another orphan.
+func (o *orphan) runsKvsh() bool {
+	return o.isKvsh() || slices.ContainsFunc(o.descendants, process.isKvsh)
+}
+
+// pathsToKvsh returns the descendants of o that are kvsh or a script around it, parents first. It leaves out the children of
+// a kvsh process, which that process stops itself.
+func (o *orphan) pathsToKvsh() []process {
+	isKvsh := map[int]bool{o.pid: o.isKvsh()}
+	leadsToKvsh := map[int]bool{}
+	for _, p := range slices.Backward(o.descendants) {
+		isKvsh[p.pid] = p.isKvsh()
+		if p.isKvsh() || leadsToKvsh[p.pid] {
+			leadsToKvsh[p.pid], leadsToKvsh[p.parent] = true, true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool { return !leadsToKvsh[p.pid] || isKvsh[p.parent] })
+}
+
 // terminateOrphans sends SIGTERM to the orphans whose turn has come. Their children may be the commands with which they clean
 // up, so they wait until they are orphans too.
 //
@@ -111,7 +130,8 @@ func (r *keptRun) terminateOrphans(members []process) {
 		}
 		mustGoFirst := func(c *orphan) bool {
 			hasHadItsTurn := !r.terminated[c.pid].IsZero() && now.Sub(r.terminated[c.pid]) >= settleTime
-			return !hasHadItsTurn && r.consumes(c.process, o)
+			mayImport := !seesPipes && c.runsKvsh() && !o.runsKvsh()
+			return !hasHadItsTurn && (mayImport || r.consumes(c.process, o))
 		}
 		switch {
 		case now.Sub(r.exitedAt) < r.patience, now.Sub(r.lastFed[o.pid]) < settleTime:
@@ -156,15 +176,32 @@ func (r *keptRun) terminateOrphan(o *orphan, orphans []*orphan) {
 		return p.stdin == "" || p.stdin != o.stdout || r.logs[p.stdin]
 	})
 	if len(consumers) > 0 && r.terminated[consumers[0].pid].IsZero() {
-		for _, p := range consumers {
-			r.signal(p.pid, syscall.SIGTERM)
-		}
+		r.terminateTogether(append(consumers, o.importers()...))
 		return
 	}
-	r.signal(o.pid, syscall.SIGTERM)
-	for _, p := range o.descendants {
-		if slices.ContainsFunc(orphans, func(producer *orphan) bool { return producer != o && r.consumes(p, producer) }) {
-			r.signal(p.pid, syscall.SIGTERM)
-		}
+	consumers = slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool {
+		return !slices.ContainsFunc(orphans, func(producer *orphan) bool { return producer != o && r.consumes(p, producer) })
+	})
+	if len(consumers) > 0 || !seesPipes {
+		consumers = append(consumers, o.importers()...)
 	}
+	r.terminateTogether(append([]process{o.process}, consumers...))
+}
+
+// importers returns the descendants of o that may be importing its data: kvsh behind a pipe within o, as in jq | kvsh import, and
+// the scripts around it. Where pipes are not visible, any kvsh counts.
+func (o *orphan) importers() []process {
+	return slices.DeleteFunc(o.pathsToKvsh(), func(p process) bool { return seesPipes && !slices.Contains(o.writes, p.stdin) })
+}
+
+// terminateTogether sends SIGTERM to processes that are listed parents first. They are suspended meanwhile, so that none acts on
+// the death of another.
+func (r *keptRun) terminateTogether(processes []process) {
+	for _, p := range processes {
+		_ = syscall.Kill(p.pid, syscall.SIGSTOP)
+	}
+	for _, p := range slices.Backward(processes) {
+		r.terminate(p.pid)
+	}
+	resume(processes)
 }

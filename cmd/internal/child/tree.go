@@ -15,6 +15,8 @@ type process struct {
 	name           string // of its executable, perhaps shortened
 }
 
+func (p process) isKvsh() bool { return p.name == "kvsh" || p.name == "kvsh-remote" }
+
 // A tree finds the processes of a run. These are the program and the other descendants of the keeper, except those that have
 // started a session of their own, as daemons do.
 type tree struct {

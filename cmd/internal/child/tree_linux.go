@@ -15,6 +15,9 @@ import (
 // adoptsOrphans is true if a descendant whose parent exits becomes a child of the keeper.
 const adoptsOrphans = true
 
+// seesPipes is true if the plumbing of a process is known rather than guessed.
+const seesPipes = true
+
 func becomeKeeper() {
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 	_ = os.WriteFile("/proc/self/comm", []byte("keeper"), 0) // without "kvsh", so that it survives pkill -9 kvsh

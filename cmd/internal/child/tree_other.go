@@ -19,6 +19,8 @@ import (
 // their parents were alive.
 const adoptsOrphans = false
 
+const seesPipes = false
+
 func becomeKeeper() {}
 
 func programAttributes() *syscall.SysProcAttr { return nil }
@@ -51,13 +53,13 @@ func executable() (path string, isCopy bool, err error) {
 	return f.Name(), true, nil
 }
 
-// filters are programs through which scripts commonly send their output.
-var filters = []string{"tee", "cat", "logger", "ts", "awk", "gawk", "sed", "grep", "gzip"}
+// loggers are programs through which scripts commonly send their messages.
+var loggers = []string{"tee", "logger", "ts"}
 
-// guessPlumbing assumes that the filters are the loggers of all other programs, because ps does not show pipes.
+// guessPlumbing assumes that loggers and filters read the messages of all other programs, because ps does not show pipes.
 func guessPlumbing(name string) plumbing {
 	const pipe = "log"
-	if slices.Contains(filters, name) {
+	if slices.Contains(loggers, name) || slices.Contains(filters, name) {
 		return plumbing{stdin: pipe, reads: []string{pipe}}
 	}
 	return plumbing{stderr: pipe, writes: []string{pipe}}
@@ -67,11 +69,11 @@ func guessPlumbing(name string) plumbing {
 func listProcesses() []process {
 	var table []process
 	for line := range strings.Lines(ps("-A", "-o", "pid=", "-o", "ppid=", "-o", "pgid=", "-o", "state=", "-o", "ucomm=")) {
-		p, state, name := process{}, "", ""
-		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.group, &state, &name); err != nil || state[0] == 'Z' {
+		p, state := process{}, ""
+		if _, err := fmt.Sscan(line, &p.pid, &p.parent, &p.group, &state, &p.name); err != nil || state[0] == 'Z' {
 			continue
 		}
-		p.plumbing = guessPlumbing(name)
+		p.plumbing = guessPlumbing(p.name)
 		var err error
 		p.session, err = unix.Getsid(p.pid)
 		if err == nil { // otherwise it has exited, as ps itself has

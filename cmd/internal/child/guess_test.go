@@ -1,0 +1,120 @@
+package child
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"kvsh/cmd/internal/proc"
+	"kvsh/scripts/testenv"
+)
+
+// When the test binary runs as "kvsh import", it reports its first line of input, and the end of its input.
+func init() {
+	if !slices.Equal(os.Args, []string{"kvsh", "import"}) {
+		return
+	}
+	in := bufio.NewReader(os.Stdin)
+	_, _ = in.ReadString('\n')
+	fmt.Println("ready")
+	_, _ = io.Copy(io.Discard, in)
+	time.Sleep(100 * time.Millisecond) // another thread may be about to end the process because of a signal
+	fmt.Println("committed")
+	os.Exit(0)
+}
+
+// A stop reaches an import before its input ends, however it is wrapped, and the scripts around it do not go on.
+func TestStopEndsImportsFirst(t *testing.T) {
+	testenv.Need(t, "bash")
+	setGrace(t, time.Hour)
+	self, err := os.ReadFile(os.Args[0]) // ps may list a script or a link under another name
+	if err != nil {
+		t.Fatal(err)
+	}
+	bin := t.TempDir()
+	for name, content := range map[string]string{
+		"kvsh":  string(self),
+		"fetch": "#!/bin/sh\necho data; exec sleep 600\n",
+		"load":  "#!/bin/sh\nkvsh import; echo loaded\n",
+	} {
+		if err := os.WriteFile(filepath.Join(bin, name), []byte(content), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	var running sync.WaitGroup
+	defer running.Wait()
+	for _, pipeline := range []string{
+		`fetch | kvsh import`,
+		`fetch | load`,
+		`fetch | cat | load`,
+		`fetch | (load; echo next)`,
+		`fetch | (trap exit TERM; load; echo next)`,
+		`fetch | (cat | kvsh import; echo next)`,
+		`(fetch | load; echo next)`,
+		`load < <(fetch)`,
+		`fetch > >(load)`,
+		`fetch > >(cat | load)`,
+	} {
+		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c '`+pipeline+`; true'`)
+		s.wantLine(t, "ready")
+		s.cancel(proc.CauseOf(syscall.SIGTERM))
+		running.Go(func() {
+			s.Finish()
+			if got, _ := io.ReadAll(s.out); len(got) > 0 {
+				t.Errorf("%s printed %q, want nothing", pipeline, got)
+			}
+		})
+	}
+}
+
+// A timeout reaches a step that is a filter, but not the filter through which the trap then writes its message.
+func TestTimeoutEndsAFilter(t *testing.T) {
+	testenv.Need(t, "bash")
+	setGrace(t, time.Minute)
+	s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'exec > >(exec cat); trap "echo cleaned; exit" TERM; cat; true'`)
+	fmt.Fprintln(s.gate, "ready")
+	s.wantLine(t, "ready")
+	s.cancel(context.DeadlineExceeded)
+	s.Finish()
+	s.wantRest(t, "cleaned\n")
+}
+
+func TestLikelyStep(t *testing.T) {
+	program := process{pid: 900, name: "sh"}
+	for _, c := range []struct {
+		others []process
+		want   int
+	}{
+		{nil, 0},
+		{[]process{{pid: 901, name: "sed"}, {pid: 902, name: "gzip"}}, 902},
+		{[]process{{pid: 901, name: "sed"}, {pid: 902, name: "curl"}}, 0},
+		{[]process{{pid: 901, name: "sed"}, {pid: 902, name: "tee"}}, 0},
+		{[]process{{pid: 901, name: "sed"}, {pid: 100, name: "gzip"}}, 100}, // the process IDs have wrapped around
+	} {
+		if got := likelyStep(append(c.others, program), program.pid); got != c.want {
+			t.Errorf("likelyStep(%+v) = %d, want %d", c.others, got, c.want)
+		}
+	}
+}
+
+// A nested kvsh would not pass on a signal that its keeper has received too.
+func TestPathsToKvshExcludeKeepers(t *testing.T) {
+	orphans := orphansOf([]process{
+		{pid: 2, parent: 1, name: "sh"},
+		{pid: 3, parent: 2, name: "kvsh"},
+		{pid: 4, parent: 3, name: "kvsh"},
+		{pid: 5, parent: 4, name: "sleep"},
+	})
+	if got := orphans[0].pathsToKvsh(); len(got) != 1 || got[0].pid != 3 {
+		t.Errorf("pathsToKvsh() = %+v, want only process 3", got)
+	}
+}
