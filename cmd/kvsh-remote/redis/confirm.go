@@ -41,10 +41,13 @@ func (b *backend) countCurrentReplicas(ctx context.Context) (int, error) {
 	defer cancel()
 	var replicas int64
 	wait := func(cn *conn, _ any) error {
-		answer, err := cn.call([]any{"WAIT", b.acks, confirmTime.Milliseconds()})
+		answer, err := cn.wait(b.acks, confirmTime)
 		replicas, _ = answer.(int64)
 		return err
 	}
 	_, err := b.doAnd(ctx, wait, script("touch", []string{b.keys[headKey]})...)
-	return int(replicas), err
+	if err != nil { // The pipeline may still be running wait.
+		return 0, err
+	}
+	return int(replicas), nil
 }

@@ -120,7 +120,7 @@ func (c *client) opinionOf(ctx context.Context, sentinel string, limit time.Dura
 // logInToSentinel tries each login. It ignores refusals, because a sentinel often needs no password, and then refuses any.
 func (c *client) logInToSentinel(cn *conn) error {
 	for _, command := range c.sentinelLogins() {
-		if _, err := cn.call(command); !errors.As(err, new(refusal)) {
+		if _, err := cn.call(command); !isRefusal(err) {
 			return err
 		}
 	}

@@ -42,6 +42,9 @@ var (
 // with the values before and after them.
 const MaxAnswer = 1 << 30
 
+// ErrLongAnswer means that an answer exceeds MaxAnswer.
+var ErrLongAnswer = fmt.Errorf("the answer is too long: %w", engine.ErrUnavailable)
+
 // CheckForm is deferred by what reads an answer. If the answer has another form than that of the server that was expected,
 // reading it panics, and CheckForm returns an error instead.
 func CheckForm(err *error) {

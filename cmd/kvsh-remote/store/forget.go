@@ -127,7 +127,7 @@ func (t *tx) currentValues(family string, keys []string) ([]engine.Entry, error)
 			ikeys = append(ikeys, history.ConflictFamily+"\x00"+name)
 		}
 	}
-	versions, err := t.versionsAt(t.rev, ikeys)
+	versions, err := t.versions(ikeys)
 	var values []engine.Entry
 	for _, e := range versions {
 		if e.Rev > 0 && !e.Deleted {

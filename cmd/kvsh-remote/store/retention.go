@@ -105,7 +105,7 @@ func (s *Store) purge(ctx context.Context) error {
 	commitErr := s.dropLosingValues(ctx)
 	if commitErr == nil {
 		commitErr = s.update(engine.WithMessage(ctx, "compact"), func(t *tx) error {
-			t.commitsIfEmpty = t.rev > 0
+			t.commitsIfEmpty = t.Rev() > 0
 			return nil
 		})
 	}

@@ -15,6 +15,9 @@ func (t *tx) write(key string, e engine.Entry) error {
 	if err := errors.Join(t.usable(), engine.CheckKey(key)); err != nil {
 		return err
 	}
+	if err := t.begin(); err != nil {
+		return err
+	}
 	if t.readOnly {
 		return engine.ErrReadOnly
 	}

@@ -14,11 +14,12 @@ import (
 type Relay struct {
 	breaks func() bool // decides which pieces are lost
 
-	Addr     string
-	server   atomic.Pointer[string]
-	silenced atomic.Int64 // how many connections were silenced, and all before them
-	accepted atomic.Int64
-	loses    atomic.Bool // one connection in three breaks when an answer comes
+	Addr             string
+	server           atomic.Pointer[string]
+	silenced         atomic.Int64 // how many connections were silenced, and all before them
+	accepted         atomic.Int64
+	trips, bytesSent atomic.Int64
+	loses            atomic.Bool // one connection in three breaks when an answer comes
 }
 
 // NewRelay starts a relay to the server at an address.
@@ -43,6 +44,7 @@ func NewRelay(t testing.TB, server string) *Relay {
 				client.Close()
 				continue
 			}
+			client = &meteredConn{Conn: client, relay: r}
 			go r.pass(server, client, n, false)
 			go r.pass(client, server, n, r.loses.Load())
 		}
@@ -88,3 +90,30 @@ func (r *Relay) LeadTo(server string) { r.server.Store(&server) }
 
 // Silence lets nothing pass any more on the connections that exist. They stay open, as after a firewall has forgotten them.
 func (r *Relay) Silence() { r.silenced.Store(r.accepted.Load()) }
+
+// Trips returns how many round trips Redis clients have made. Pipelined requests count once.
+func (r *Relay) Trips() int { return int(r.trips.Load()) }
+
+// BytesSent returns how many bytes the clients have sent.
+func (r *Relay) BytesSent() int { return int(r.bytesSent.Load()) }
+
+// A meteredConn is a connection to a client that counts its requests.
+type meteredConn struct {
+	net.Conn
+	relay        *Relay
+	awaitsAnswer atomic.Bool
+}
+
+func (c *meteredConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.relay.bytesSent.Add(int64(n))
+	if n > 0 && !c.awaitsAnswer.Swap(true) {
+		c.relay.trips.Add(1)
+	}
+	return n, err
+}
+
+func (c *meteredConn) Write(b []byte) (int, error) {
+	c.awaitsAnswer.Store(false)
+	return c.Conn.Write(b)
+}

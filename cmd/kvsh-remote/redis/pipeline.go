@@ -1,0 +1,139 @@
+package redis
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Callers that have just got an answer usually have another request. If a round trip took at least farTime, the next batch gives
+// them lingerTime to join it, which saves them the wait for a whole round trip.
+const farTime, lingerTime = 10 * time.Millisecond, time.Millisecond
+
+// A pipeline lets many goroutines share one connection. One batch of requests is under way at a time, and the requests that
+// arrive meanwhile form the next batch. A connection for each goroutine would exhaust the server's maxclients.
+type pipeline struct {
+	mu        sync.Mutex // guards the fields below, and those of the batches
+	next      *batch     // nil if no request is waiting
+	isRunning bool       // a goroutine is sending batches
+}
+
+// A request is one try of some commands, which the server executes in order.
+type request struct {
+	commands [][]any
+	then     func(*conn, any) error // if not nil, it gets the connection and each answer; see doAnd
+	limit    time.Duration          // for connecting
+
+	// The outcome is valid once the batch is done.
+	answers []any
+	sent    bool // the server may have executed the commands
+	err     error
+}
+
+// A batch is the requests that share a round trip.
+type batch struct {
+	requests []*request // those whose callers are still waiting
+	limit    time.Duration
+	isSealed bool // the requests may have reached the server
+
+	ctx    context.Context // ends when all callers have left
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+// try sends a request once, as part of the next batch. The end of ctx does not disturb the other requests.
+func (p *pipeline) try(ctx context.Context, c *client, r *request) (answers []any, sent bool, err error) {
+	if err := ctx.Err(); err != nil {
+		return nil, false, err
+	}
+	b := p.join(c, r)
+	select {
+	case <-b.done:
+		return r.answers, r.sent, r.err
+	case <-ctx.Done():
+		return nil, p.leave(b, r), ctx.Err()
+	}
+}
+
+// join adds a request to the next batch.
+func (p *pipeline) join(c *client, r *request) *batch {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.next == nil {
+		p.next = &batch{done: make(chan struct{})}
+		p.next.ctx, p.next.cancel = context.WithCancel(context.Background())
+	}
+	p.next.requests = append(p.next.requests, r)
+	p.next.limit = max(p.next.limit, r.limit)
+	if !p.isRunning {
+		p.isRunning = true
+		go p.run(c)
+	}
+	return p.next
+}
+
+// leave withdraws a request, and reports whether it is too late to keep it from the server.
+func (p *pipeline) leave(b *batch, r *request) (sent bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	b.requests = slices.DeleteFunc(b.requests, func(other *request) bool { return other == r })
+	if len(b.requests) == 0 {
+		b.cancel()
+		if p.next == b {
+			p.next = nil
+		}
+	}
+	return b.isSealed
+}
+
+// run sends batches until no request is waiting.
+func (p *pipeline) run(c *client) {
+	for b := p.take(); b != nil; b = p.take() {
+		begin := time.Now()
+		cn, err := c.get(b.ctx, b.limit)
+		requests := p.seal(b, err)
+		if err == nil {
+			c.serve(b.ctx, cn, requests)
+		}
+		isShared := len(requests) > 1 || p.hasNext()
+		b.cancel()
+		close(b.done)
+		if isShared && time.Since(begin) >= farTime {
+			time.Sleep(lingerTime)
+		}
+	}
+}
+
+// take removes the next batch. If there is none, run has to end.
+func (p *pipeline) take() *batch {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	b := p.next
+	p.next, p.isRunning = nil, b != nil
+	return b
+}
+
+func (p *pipeline) hasNext() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.next != nil
+}
+
+// seal returns the requests to send. If there is no connection, it fails them with connectErr instead.
+func (p *pipeline) seal(b *batch, connectErr error) []*request {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if connectErr != nil {
+		failAll(b.requests, false, connectErr)
+		return nil
+	}
+	b.isSealed = true
+	return slices.Clone(b.requests)
+}
+
+func failAll(requests []*request, sent bool, err error) {
+	for _, r := range requests {
+		r.sent, r.err = sent, err
+	}
+}
