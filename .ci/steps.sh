@@ -55,6 +55,8 @@ prepare() {
 		less less
 		zsh zsh
 		busybox busybox
+		original-awk original-awk
+		bsdtar libarchive-tools
 		fish fish
 		javac default-jdk-headless
 		mount.exfat-fuse exfat-fuse
@@ -77,7 +79,7 @@ prepare() {
 		exit 1
 	fi
 	# Tests build the releases, which a shallow clone does not have.
-	for commit in $(sed -n 's/.*Release *= "\([0-9a-f]*\)"/\1/p' scripts/blackbox/released_test.go); do
+	for commit in $(grep -Eo '[0-9a-f]{40}' scripts/blackbox/released_test.go); do
 		git cat-file -e "$commit" 2>/dev/null || git fetch -q --depth 1 origin "$commit" || echo "git could not fetch $commit"
 	done
 	go version

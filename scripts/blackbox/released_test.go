@@ -4,6 +4,7 @@ package blackbox
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,35 +13,55 @@ import (
 	"testing"
 
 	"kvsh/scripts/testenv"
+
+	"golang.org/x/mod/semver"
 )
 
-// The commits of releases 0.1.0 to 1.1.0. Their programs may run beside every later one on the same
-// database: an old one in cron, say, and a new one in the shell.
-const (
-	firstRelease   = "e9348aaef1fa7b15c493922bfe67344cb2754466"
-	secondRelease  = "d993c138c70970e334a07ad6c1fa12e2eed032e4"
-	thirdRelease   = "332f92e871c83cbeaa6cdadd6fc204f020279740"
-	fourthRelease  = "c577a591db97bbd2f4ff1a4081f7aabc76548294"
-	fifthRelease   = "19bd90b220ebf8db5a2ecf2ad11f787eec8bb9d9"
-	sixthRelease   = "1abb8aa44427af772883c3fd1d3be5d7efa618f4"
-	seventhRelease = "deb72ded79613d94f13b64accdfef5ef7b6bf3da"
-	eighthRelease  = "c18061920954530d3cd4015cfb7408384e587996"
-)
+// releaseCommits has the commit of each release. The fixtures of a release are in testdata/VERSION. Its program may run
+// beside every later one on the same database: an old one in cron, say, and a new one in the shell.
+var releaseCommits = map[string]string{
+	"0.1.0": "e9348aaef1fa7b15c493922bfe67344cb2754466",
+	"0.2.0": "d993c138c70970e334a07ad6c1fa12e2eed032e4",
+	"0.3.0": "332f92e871c83cbeaa6cdadd6fc204f020279740",
+	"0.4.0": "c577a591db97bbd2f4ff1a4081f7aabc76548294",
+	"0.5.0": "19bd90b220ebf8db5a2ecf2ad11f787eec8bb9d9",
+	"0.6.0": "1abb8aa44427af772883c3fd1d3be5d7efa618f4",
+	"1.0.0": "deb72ded79613d94f13b64accdfef5ef7b6bf3da",
+	"1.1.0": "5d0d27e72da2c09c1c3360c1e87a9906b5f23e3e",
+}
+
+// releases lists the versions, oldest first.
+var releases = slices.SortedFunc(maps.Keys(releaseCommits), compareVersions)
+
+func compareVersions(a, b string) int { return semver.Compare("v"+a, "v"+b) }
+
+// Fixtures whose release is not in the table would never be tested.
+func TestReleasesAreListed(t *testing.T) {
+	entries, err := os.ReadDir("testdata")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if semver.IsValid("v"+e.Name()) && releaseCommits[e.Name()] == "" {
+			t.Errorf("testdata/%s has no row in releaseCommits", e.Name())
+		}
+	}
+}
 
 // buildRelease returns the path of the program of a release. If that cannot be built, such as from a clone
 // without the history, it skips the test. If CI is set, it fails the test instead.
-func buildRelease(t *testing.T, commit string) string {
+func buildRelease(t *testing.T, version string) string {
 	t.Helper()
 	testenv.Slow(t)
-	dir := filepath.Join(scratch, commit)
+	dir := filepath.Join(scratch, version)
 	release := filepath.Join(dir, "kvsh")
 	if _, err := os.Stat(release); err == nil {
 		return release
 	}
 	build := `cd "$(git rev-parse --show-toplevel)" && mkdir -p "$2" && git archive -o "$2/source.tar" "$1" &&
 		cd "$2" && tar -xf source.tar && CGO_ENABLED=0 go build -trimpath -o kvsh .`
-	if out, err := exec.Command("sh", "-c", build, "sh", commit, dir).CombinedOutput(); err != nil {
-		t.Logf("building the release %s: %v: %s", commit, err, short(string(out)))
+	if out, err := exec.Command("sh", "-c", build, "sh", releaseCommits[version], dir).CombinedOutput(); err != nil {
+		t.Logf("building the release %s: %v: %s", version, err, short(string(out)))
 		if os.Getenv("CI") != "" {
 			t.FailNow()
 		}
@@ -54,20 +75,15 @@ func buildRelease(t *testing.T, commit string) string {
 // writes: as the changelog says, it must not sync copies that a later release syncs too.
 func TestKillBesideReleases(t *testing.T) {
 	anyVersion := filepath.Join(t.TempDir(), "kvsh")
-	script := fmt.Sprintf(`#!/bin/sh
-case $(($$ / 7 %% 16)) in
-0) [ "$3" = sync ] || exec %s "$@" ;; # the arguments begin with -d DB
-2) exec %s "$@" ;;
-4) exec %s "$@" ;;
-6) exec %s "$@" ;;
-8) exec %s "$@" ;;
-10) exec %s "$@" ;;
-12) exec %s "$@" ;;
-14) exec %s "$@" ;;
-esac
-exec %s "$@"
-`, buildRelease(t, firstRelease), buildRelease(t, secondRelease), buildRelease(t, thirdRelease), buildRelease(t, fourthRelease),
-		buildRelease(t, fifthRelease), buildRelease(t, sixthRelease), buildRelease(t, seventhRelease), buildRelease(t, eighthRelease), program)
+	script := fmt.Sprintf("#!/bin/sh\ncase $(($$ / 7 %% %d)) in\n", 2*len(releases)) // half of the processes run this program
+	for i, version := range releases {
+		guard := ""
+		if version == "0.1.0" {
+			guard = `[ "$3" = sync ] ||` // the arguments begin with -d DB
+		}
+		script += fmt.Sprintf("%d) %s exec %s \"$@\" ;;\n", 2*i, guard, buildRelease(t, version))
+	}
+	script += fmt.Sprintf("esac\nexec %s \"$@\"\n", program)
 	if err := os.WriteFile(anyVersion, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +126,7 @@ var turns = []string{
 	"other config history.keep 1h && kvsh config history.keep | grep 1h",
 }
 
-// pipeTurns sync through a pipe, which the first release could not do.
+// pipeTurns sync through a pipe.
 var pipeTurns = []string{
 	"kvsh sync --create --once -- other desk.kv sync --stdio && other desk.kv exists tried",
 	"kvsh desk.kv set e 1 && kvsh del d && kvsh sync --once -- other desk.kv sync --stdio",
@@ -119,36 +135,33 @@ var pipeTurns = []string{
 	`test "$(kvsh hash)" = "$(other desk.kv hash)"`,
 }
 
-// secretTurns use encryption, which came with the third release.
+// secretTurns use encryption.
 var secretTurns = []string{
 	`printf %s token | kvsh set --secret s && test "$(other get s)" = token`,
 	"kvsh snapshot save --encrypt-to self s.kvs.age && other opened.kv restore s.kvs.age",
 }
 
-// rekeyTurns replace the encryption key, which came with the fourth release.
+// rekeyTurns replace the encryption key.
 var rekeyTurns = []string{
 	`kvsh -y rekey --new-key && test "$(other get s)" = token`,
 	`kvsh -y forget --keep-current s && test "$(other get s)" = token`,
 }
 
+// turnsSince groups the turns by the oldest release that can take them.
+var turnsSince = map[string][]string{"0.1.0": turns, "0.2.0": pipeTurns, "0.3.0": secretTurns, "0.4.0": rekeyTurns}
+
 // TestReleasesInTurn: what one program does to a database, the other one finds there, and goes on.
 func TestReleasesInTurn(t *testing.T) {
-	t.Run("first", func(t *testing.T) { takeTurns(t, buildRelease(t, firstRelease), turns) })
-	t.Run("second", func(t *testing.T) { takeTurns(t, buildRelease(t, secondRelease), slices.Concat(turns, pipeTurns)) })
-	t.Run("third", func(t *testing.T) {
-		takeTurns(t, buildRelease(t, thirdRelease), slices.Concat(turns, pipeTurns, secretTurns))
-	})
-	allTurns := slices.Concat(turns, pipeTurns, secretTurns, rekeyTurns)
-	t.Run("fourth", func(t *testing.T) { takeTurns(t, buildRelease(t, fourthRelease), allTurns) })
-	t.Run("fifth", func(t *testing.T) { takeTurns(t, buildRelease(t, fifthRelease), allTurns) })
-	t.Run("sixth", func(t *testing.T) { takeTurns(t, buildRelease(t, sixthRelease), allTurns) })
-	t.Run("seventh", func(t *testing.T) { takeTurns(t, buildRelease(t, seventhRelease), allTurns) })
-	t.Run("eighth", func(t *testing.T) { takeTurns(t, buildRelease(t, eighthRelease), allTurns) })
+	var known []string
+	for _, version := range releases {
+		known = append(known, turnsSince[version]...)
+		t.Run(version, func(t *testing.T) { takeTurns(t, buildRelease(t, version), known) })
+	}
 }
 
 // TestDryRunWithOldPeer: 0.2.0 does not know dry runs and would write its notes, so the sync is refused before it changes anything.
 func TestDryRunWithOldPeer(t *testing.T) {
-	release, dir := buildRelease(t, secondRelease), t.TempDir()
+	release, dir := buildRelease(t, "0.2.0"), t.TempDir()
 	run := func(line string) result {
 		c := exec.CommandContext(t.Context(), "sh", "-c", line)
 		c.Dir, c.Env = dir, append(environment(dir), "NEW="+program, "OLD="+release)

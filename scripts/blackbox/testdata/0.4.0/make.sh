@@ -5,7 +5,7 @@
 set -eu
 kvsh() { "$program" -q "$@" >/dev/null; }
 program=$1
-sh "$(dirname "$0")/../third/make.sh" "$program" "$2"
+sh "$(dirname "$0")/../0.3.0/make.sh" "$program" "$2"
 cd "$2"
 export HOME="$PWD" KVSH_AUTHOR=jo LC_ALL=C TZ=UTC
 
