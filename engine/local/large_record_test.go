@@ -14,6 +14,15 @@ import (
 	"kvsh/engine/log"
 )
 
+// patternedValue returns bytes that count up from start. Their period is a prime, so a misplaced buffer changes them.
+func patternedValue(start, size int) []byte {
+	value := make([]byte, size)
+	for i := range value {
+		value[i] = byte((start + i) % 251)
+	}
+	return value
+}
+
 // largeRecordDB creates a database whose second record is several times larger than the buffer that
 // reads the log. It returns the segment, and the offset and the length of that record.
 func largeRecordDB(t *testing.T) (dir, segment string, offset, length int64) {
@@ -25,7 +34,7 @@ func largeRecordDB(t *testing.T) (dir, segment string, offset, length int64) {
 	set := func(keys, size int) {
 		fixture.Update(t, db, func(ctx context.Context, tx engine.Tx) (err error) {
 			for i := range keys {
-				err = errors.Join(err, tx.Set(fmt.Sprintf("%d of %d", i, keys), bytes.Repeat([]byte{byte(i)}, size)))
+				err = errors.Join(err, tx.Set(fmt.Sprintf("%d of %d", i, keys), patternedValue(i, size)))
 			}
 			return err
 		})
@@ -44,9 +53,13 @@ func TestLargeRecord(t *testing.T) {
 	dir, _, _, _ := largeRecordDB(t)
 	db := openTest(t, dir, Options{MustExist: true})
 	err := db.View(t.Context(), func(tx engine.Tx) error {
-		for _, key := range []string{"0 of 1", "0 of 5", "4 of 5", "2 of 3"} {
-			if _, err := tx.Get(key); err != nil {
-				t.Errorf("Get(%q) = %v", key, err)
+		for keys, size := range map[int]int{1: 10, 5: log.ScanBuffer, 3: 10} {
+			for i := range keys {
+				key := fmt.Sprintf("%d of %d", i, keys)
+				got, err := tx.Get(key)
+				if want := patternedValue(i, size); err != nil || !bytes.Equal(got.Value, want) {
+					t.Errorf("Get(%q) = %.20q (%d bytes), %v, want %.20q (%d bytes)", key, got.Value, len(got.Value), err, want, size)
+				}
 			}
 		}
 		return nil

@@ -104,11 +104,13 @@ func TestWatchRefusesSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, after := range []engine.Rev{0, 9, engine.Newest} {
+		var first error
 		for _, err := range openTest(t, dir+"s", Options{MustExist: true}).Watch(t.Context(), after) {
-			if !errors.Is(err, engine.ErrUnsupported) {
-				t.Errorf("Watch(%d) of a snapshot = %v, want %v", after, err, engine.ErrUnsupported)
-			}
+			first = err
 			break
+		}
+		if !errors.Is(first, engine.ErrUnsupported) {
+			t.Errorf("Watch(%d) of a snapshot = %v, want %v", after, first, engine.ErrUnsupported)
 		}
 	}
 }
