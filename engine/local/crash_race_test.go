@@ -5,12 +5,20 @@ package local
 import (
 	"errors"
 	"path/filepath"
+	"testing"
 	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/vfs/crashfs"
+	"kvsh/scripts/search"
 )
+
+// On a full disk, Compact overwrites the manifests in place. It takes many readers for one to find both half written.
+func TestCrashReadersOnFullDisk(t *testing.T) {
+	x := newCrashExplorer(t, "fulldisk", crashFullDisk, search.Seed(t))
+	x.race(x.whole(), 5000)
+}
 
 // race opens readers while a writer runs: the writer continues between any two calls of a reader,
 // and even within its writes. Each reader must see a complete state that was the newest at some

@@ -51,19 +51,33 @@ func Budget(t testing.TB) time.Duration {
 // for the test, Seed first runs the test with each of them in a child process.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	seed, ok := givenSeed(t)
-	if !ok {
-		replayRegressions(t)
-		seed = source(t).Uint64()
+	seed := UnloggedSeed(t)
+	OnFailure(t, func() { logIfFailed(t, seed) })
+	return seed
+}
+
+// UnloggedSeed is like Seed, but logs no line for seeds.txt. It is for a test that
+// needs more than its seed to repeat a failure, and logs the way to do that itself.
+func UnloggedSeed(t testing.TB) uint64 {
+	t.Helper()
+	if seed, ok := givenSeed(t); ok {
+		return seed
 	}
+	replayRegressions(t)
+	return source(t).Uint64()
+}
+
+// OnFailure calls report at the end of a test that has failed or panicked.
+func OnFailure(t testing.TB, report func()) {
 	t.Cleanup(func() {
 		// After a panic, cleanup functions run before the test is marked as failed.
 		if bytes.Contains(debug.Stack(), []byte("\npanic(")) {
 			t.Fail()
 		}
-		logIfFailed(t, seed)
+		if t.Failed() {
+			report()
+		}
 	})
-	return seed
 }
 
 // Rand returns a generator that starts from Seed.
