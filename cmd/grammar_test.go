@@ -19,7 +19,7 @@ import (
 )
 
 // linesWithOperands adds the commands that readingLines lacks and that take operands.
-var linesWithOperands = []string{"lock job -- /bin/true", "try -- /bin/true", "sync --dry-run --once %[1]s.kvs"}
+var linesWithOperands = []string{"lock job -- /bin/sh -c :", "try -- /bin/sh -c :", "sync --dry-run --once %[1]s.kvs"}
 
 // runFresh runs a line of readingLines, and removes the snapshot that it may have saved.
 func runFresh(t *testing.T, db string, words ...string) (code int, out, errs string) {

@@ -45,7 +45,7 @@ func kvshProcess(t *testing.T, path string, args ...string) *exec.Cmd {
 func TestLockBelongsToTheJob(t *testing.T) {
 	path := testDirectory(t)
 	// The shell ends at once. The job is cat, which ends only with its input.
-	holder := kvshProcess(t, path, "lock", "a", "--", "sh", "-c", "trap '' TERM; exec 3<&0; cat <&3 & echo begun")
+	holder := kvshProcess(t, path, "lock", "a", "--", "sh", "-c", "trap '' TERM; exec 3<&0; cat <&3 >/dev/null & echo begun")
 	in, job, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -25,12 +25,12 @@ var readingLines = []string{
 	"compact --dry-run", "--dry-run set a 9", "--dry-run del -y --prefix a", "--dry-run incr n", "--dry-run mset a 1",
 	"--dry-run ttl a 1h", "--dry-run mv a z", "--dry-run cp a z", "--dry-run --cf drafts del --all", "--dry-run import %[1]s.jsonl",
 	"--dry-run config fsync never", "--dry-run restore --replace %[1]s.kvs", "--readonly set a 9", "--readonly import %[1]s.jsonl",
-	"show a", "hash", "hash --json", "tree", "stats", "sum value", "grep 4", "exec a -- /bin/true", "--dry-run memo -- /bin/true", "watch --after 0 --limit 1", "--dry-run del --all",
-	"--dry-run edit a -- /bin/true", "--dry-run forget a", "--dry-run forget --keep-current a", "--dry-run rekey --new-key", "--dry-run work a -- /bin/true",
+	"show a", "hash", "hash --json", "tree", "stats", "sum value", "grep 4", "exec a -- /bin/sh -c :", "--dry-run memo -- /bin/sh -c :", "watch --after 0 --limit 1", "--dry-run del --all",
+	"--dry-run edit a -- /bin/sh -c :", "--dry-run forget a", "--dry-run forget --keep-current a", "--dry-run rekey --new-key", "--dry-run work a -- /bin/sh -c :",
 	"get --at 1 a", "list -l --at 10m", "hash --at 1", "export --at 1", "history a", "diff", "diff --patch 1", "diff 1 %[1]s.kvs", "--dry-run undo", "--dry-run redo",
 	"--dry-run undo -f --to 1", "--dry-run restore %[1]s --at 1 --to %[1]s-new.kv",
 	"repair", "repair --json", "--dry-run repair --to %[1]s-salvaged.kv",
-	"conflicts", "--dry-run conflicts --dismiss --all", "send", "--readonly receive", "serve -- /bin/true",
+	"conflicts", "--dry-run conflicts --dismiss --all", "send", "--readonly receive", "serve -- /bin/sh -c :",
 	"help", "man", "completion bash", "version",
 }
 

@@ -90,7 +90,7 @@ same "the number of keys" 1001 "$(kvsh shop.kv count)"
 
 step "Keys are listed by prefix and by suffix."
 same "keys that begin with order:0042:" "order:0042:city order:0042:total" "$(echo $(kvsh shop.kv list --prefix order:0042:))"
-seq -f 'order:%04.0f:total' 500 >want
+printf 'order:%04d:total\n' {1..500} >want
 kvsh shop.kv list --suffix :total >got
 same_file "keys that end in :total" want got
 
@@ -135,7 +135,7 @@ survivor_writes() {
 }
 survivor_writes
 for round in 1 2 3; do
-	seq -f "set victim:$round:%.0f x"$'\n'"incr victims:$round" 50000 >script
+	printf "set victim:$round:%d x\nincr victims:$round\n" {1..50000} >script
 	kvsh shop.kv <script >victim 2>/dev/null &
 	victim=$!
 	exec 5<victim

@@ -15,7 +15,8 @@ import (
 // it prints. kvsh is on the PATH, and "nobody CMD" runs a command as that user. The script can print "skip: " and a reason.
 func asRoot(t *testing.T, script string) string {
 	t.Helper()
-	need(t, "unshare", "setpriv")
+	need(t, "unshare")
+	testenv.NeedFull(t, "setpriv")
 	testenv.NeedRoot(t)
 	testenv.ShareTempDir(t)
 	dir, err := os.MkdirTemp("", "kvsh-root-")

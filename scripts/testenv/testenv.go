@@ -6,6 +6,7 @@
 package testenv
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +21,15 @@ func Need(t testing.TB, program string) string {
 		t.Skip(program + " is not installed")
 	}
 	return path
+}
+
+// NeedFull is like Need, but also skips the test if the program is BusyBox's reduced version.
+func NeedFull(t testing.TB, program string) {
+	t.Helper()
+	help, _ := exec.Command(Need(t, program), "--help").CombinedOutput()
+	if bytes.Contains(help, []byte("BusyBox")) {
+		t.Skip("only BusyBox's " + program + " is installed")
+	}
 }
 
 // Slow skips the test under go test -short, which is how make test runs.
