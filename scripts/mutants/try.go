@@ -27,7 +27,7 @@ func (m *mutant) try(root, temp string, o *options) (v verdict) {
 		return v
 	}
 	binary := filepath.Join(temp, "test")
-	build := exec.Command("go", "test", "-c", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, "./"+dir)
+	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, "./"+dir)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		v.err = fmt.Errorf("does not compile: %s", strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", " / "))
