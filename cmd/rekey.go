@@ -9,7 +9,6 @@ import (
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/edits"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -45,9 +44,10 @@ the file, because older backups still need them.
 Sync first: rekey writes every secret again, so the next sync would overwrite a
 token that you have changed in another copy.
 
-If your key has leaked, pass --new-key once, and then run a plain rekey on each
-of your other databases. Revoke the tokens too: the old key still decrypts any
-copy of the database that was made earlier.`,
+If your key has leaked, revoke the tokens, because it still decrypts earlier
+copies. Pass --new-key once, and put the identity file in front of the one on
+each other machine. Only then store new tokens. Run a plain rekey on every other
+database and copy: it also shows how to erase the earlier values.`,
 		Example: "kvsh --dry-run rekey --new-key\nkvsh rekey",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return exit.WithCommand("rekey", rekey(c.Context(), s, newKey))
@@ -75,6 +75,7 @@ func rekey(ctx context.Context, s *session.Session, newKey bool) error {
 	}
 	if work.count.total == 0 && !newKey {
 		s.Note("the database has no secrets")
+		noteHistoryUnderOldKey(ctx, s)
 		return nil
 	}
 	if work.count.total > 0 && work.count.undecryptable == work.count.total { // a new key would not help
@@ -93,13 +94,14 @@ func rekey(ctx context.Context, s *session.Session, newKey bool) error {
 		s.Note("dry run: would encrypt " + what + " with your current key")
 	case len(work.keys) == 0 && !newKey:
 		if work.count.undecryptable == 0 {
-			s.Note("nothing to do: the secrets already use your current key; only --new-key replaces that key")
+			s.Note("nothing to do for the current secrets: they already use your current key; only --new-key replaces that key")
 		}
 	default:
 		if err := work.run(ctx, s, newKey); err != nil {
 			return err
 		}
 	}
+	noteHistoryUnderOldKey(ctx, s)
 	return work.undecryptableError()
 }
 
@@ -189,7 +191,6 @@ func (r *rekeying) run(ctx context.Context, s *session.Session, newKey bool) err
 	if isSynced, _ := syncer.IsSynced(ctx, s.Store); isSynced {
 		s.Note("if a token has changed in another copy, the next sync reports a conflict; run conflicts --take, and then rekey again")
 	}
-	s.NoteExposedVersions(ctx, notice.LevelNote, r.keys, "under an old key", func(value []byte) bool { return !usesFirstKey(value, identities) })
 	return nil
 }
 

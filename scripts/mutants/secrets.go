@@ -3,6 +3,11 @@ package main
 // secretMutants weaken the guards around secrets.
 var secretMutants = []mutant{
 	{
+		name: "secrets: rekey spares the history of a secret that it cannot decrypt", promise: "a hint is safe to follow", file: "cmd/rekey_history.go",
+		old: "case secret.Is(current.Value) &&", new: "case false && secret.Is(current.Value) &&",
+		tests: "^TestScripts$",
+	},
+	{
 		name: "secrets: the server checks blind writes", promise: "plain text never replaces a secret", file: "cmd/internal/server/secrets.go",
 		old: "case secret.CheckReplace(old.Value, value) != nil:", new: "case secret.CheckReplace(old.Value, value) != nil && false:",
 		tests: "^TestServeRefusesSecrets$",

@@ -91,7 +91,7 @@ func AddKey(ctx context.Context, s *session.Session) error {
 		return err
 	}
 	source, _ := s.Keys.Source() // AddKey has used it
-	s.Tell(notice.Alert("added a new key to " + withTilde(s, source.File) + "; back the file up again, add the key on your other machines, and run rekey on your other databases"))
+	s.Tell(notice.Alert("added a new key to " + withTilde(s, source.File) + "; back the file up again, put it in front of the identity file on each other machine, and run rekey on your other databases"))
 	return nil
 }
 
