@@ -13,7 +13,8 @@ import (
 	"kvsh/engine/history"
 )
 
-// warnOfOldNames warns if keys were renamed, because forget does not erase the history of their old names.
+// warnOfOldNames warns if keys may have been renamed, because forget does not erase the history of their old names. An equal
+// value can be a coincidence, so the command that it prints erases nothing.
 func warnOfOldNames(ctx context.Context, s *session.Session, store history.Store, keys []string, keepCurrent bool) {
 	var names []string
 	_ = store.View(ctx, func(tx engine.Tx) error { // unreadable history must not prevent a forget
@@ -36,9 +37,13 @@ func warnOfOldNames(ctx context.Context, s *session.Session, store history.Store
 	for _, name := range names {
 		quoted = append(quoted, quote.Word(name))
 	}
-	erase := s.ForgetEarlierCommand(s.Settings.Family, names) // an old name may be in use again
-	text := "values from before a rename remain in the history of " + session.JoinFirst(quoted, int64(len(quoted)))
-	s.Tell(notice.Warning(text+"; to erase them", erase))
+	subject := "these keys"
+	if len(keys) == 1 {
+		subject = quote.Word(keys[0])
+	}
+	text := subject + " may have been renamed from " + session.JoinFirst(quoted, int64(len(quoted))) +
+		", whose history keeps the earlier values. If so, erase them there with forget --keep-current. To check"
+	s.Tell(notice.Warning(text, s.CommandIn(s.Settings.Family, []string{"history"}, names[0])))
 }
 
 // A renameSearch finds the earlier names of keys. As in Git, a rename is inferred from the content: one commit deletes a key,
