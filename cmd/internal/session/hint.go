@@ -25,12 +25,16 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
+	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 	"kvsh/format"
 	"kvsh/repl/words"
 
 	"golang.org/x/sys/unix"
 )
+
+// hintTimeout is how long a hint waits for an answer from a server.
+const hintTimeout = 2 * time.Second
 
 // hintText returns the lines of the hint for err, or "".
 func (s *Session) hintText(err error) string {
@@ -77,14 +81,52 @@ func (s *Session) hint(err error) notice.Notice {
 	case errors.Is(err, local.ErrOtherFiles):
 		return s.subdirectoryHint(filepath.Join(db, "data.kv"))
 	case isDatabaseDiskFull(err, db):
+		what, command := s.LastResortForSpace()
 		return notice.Note("the disk is full; free space on it, or remove the values that are no longer kept", notice.Run("compact"),
-			notice.Run("compact", "--keep", "0s").WithLabel(notice.Indent+"or all old values, which undo and --at need"))
+			command.WithLabel(notice.Indent+"or "+what))
 	case errors.Is(err, syscall.ENOMEM) && dbpath.IsURL(db):
-		return notice.Hint("raise maxmemory on the server, or remove expired keys and all old values, which undo and --at need", "compact", "--keep", "0s")
+		what, command := s.LastResortForSpace()
+		return notice.Note("raise maxmemory on the server, or "+what, command)
 	case errors.Is(err, engine.ErrDamaged) && !dbpath.IsURL(db): // A server has no check.
 		return s.DamageHint("see what is affected", "check")
 	}
 	return hint
+}
+
+// LastResortForSpace returns the command that frees space by erasing all history, and a description of it. If the database keeps
+// its history for longer than the default, that history is data which the user wants, so the command is only a dry run.
+func (s *Session) LastResortForSpace() (what string, command notice.Command) {
+	usual, _ := setting.ParseKeep(setting.DefaultKeep)
+	keep, err := setting.ParseKeep(s.keepSetting())
+	if err != nil || keep > usual {
+		return "see what it would free to erase the whole history for good", notice.Run("compact", "--keep", "0s", "--dry-run")
+	}
+	return "remove expired keys and all old values, which undo and --at need", notice.Run("compact", "--keep", "0s")
+}
+
+// keepSetting returns history.keep of the database that a hint is about, or "" if it cannot be read. That database need not be
+// the open one, as when the other side of a sync is full.
+func (s *Session) keepSetting() string {
+	db := cmp.Or(s.LineDB, s.Path())
+	if !dbpath.IsURL(db) {
+		m, err := manifest.Read(vfs.At(vfs.OS, db))
+		if err != nil {
+			return ""
+		}
+		return m.Setting(setting.Keep, setting.DefaultKeep)
+	}
+	if s.Store == nil || s.OpenedAs.Path != db {
+		return ""
+	}
+	ctx, stop := context.WithTimeout(context.Background(), hintTimeout)
+	defer stop()
+	settings, _ := s.Store.Settings(ctx)
+	for _, set := range settings {
+		if set.Name == setting.Keep {
+			return set.Value
+		}
+	}
+	return ""
 }
 
 // subdirectoryHint suggests the database inside in place of a directory that has other files.
@@ -208,7 +250,7 @@ func (s *Session) serverHint(err error) string {
 	if !isServer || !isMissing {
 		return ""
 	}
-	ctx, stop := context.WithTimeout(context.Background(), 2*time.Second)
+	ctx, stop := context.WithTimeout(context.Background(), hintTimeout)
 	defer stop()
 	if found, err := server.HasForeignKey(ctx, missing.Key); found && err == nil {
 		return "the server has a key of that name, but " + dbpath.OwnKeysHint
