@@ -17,6 +17,7 @@ type SSHTarget struct {
 	Path string
 
 	operand string // as the user wrote it
+	isKnown bool   // an earlier sync has reached it, so it is not a mistyped local path
 }
 
 // IsSSHTarget reports whether a name has the form HOST:PATH. As in rsync and git, that means a colon before the first slash.
@@ -95,10 +96,11 @@ func (r SSHTarget) Explain(line []string, err error, args ...string) error {
 	}
 	switch failure.Code {
 	case sshFailed:
-		return &exit.Error{
-			Code: exit.IO, Msg: "the ssh connection to " + r.Host + " failed",
-			Hint: notice.Hint("HOST:PATH means ssh; ports and keys are set in ~/.ssh/config. For a local path with a colon, put ./ in front"),
+		e := &exit.Error{Code: exit.IO, Msg: "the ssh connection to " + r.Host + " failed"}
+		if !r.isKnown {
+			e.Hint = notice.Hint("HOST:PATH means ssh; ports and keys are set in ~/.ssh/config. For a local path with a colon, put ./ in front")
 		}
+		return e
 	case commandNotFound:
 		return &exit.Error{
 			Code: commandNotFound, Msg: "kvsh is not in the PATH on " + r.Host,
