@@ -25,5 +25,7 @@
 // /mnt and /media are redirected to temporary ones. redis:// and etcd:// addresses and redis-cli lead to servers that
 // the test starts.
 //
+// A recipe also has a test in recipes_test.go, which runs the lines of its page and checks that they achieve their purpose.
+//
 // Other programs should not use this package.
 package doctest
