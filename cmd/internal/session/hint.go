@@ -68,8 +68,6 @@ func (s *Session) hint(err error) notice.Notice {
 		return movableHint(fixed)
 	case errors.As(err, &syntax) && syntax.Fixed != "" && format.Safe(syntax.Fixed) == syntax.Fixed:
 		return notice.Note("", notice.Written(syntax.Fixed))
-	case errors.Is(err, engine.ErrHistoryGone) && backups.IsFileWithHistory(db):
-		return backups.HistoryHint(db)
 	case len(hint.Commands) > 0:
 		return hint
 	case errors.Is(err, engine.ErrNoDatabase) && db != "" && db == s.lostURL:
