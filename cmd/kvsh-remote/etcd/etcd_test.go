@@ -290,8 +290,9 @@ func TestRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = db.Update(t.Context(), func(tx engine.Tx) error {
+		setErr := tx.Set("b", nil) // The transaction begins here.
 		_, err := b.txn(t.Context(), nil, remove(b.prefix, b.prefix+"z"))
-		return errors.Join(err, tx.Set("b", nil))
+		return errors.Join(setErr, err)
 	})
 	if !errors.Is(err, engine.ErrReplaced) {
 		t.Errorf("Update() = %v, want ErrReplaced", err)

@@ -71,7 +71,10 @@ func hostile(t *testing.T, answer string) {
 		"Newest": func() error { _, err := b.Newest(t.Context(), []string{"a", "b"}); return err },
 		"Scan":   func() error { _, err := b.Scan(t.Context(), store.Scan{Limit: 1}); return err },
 		"Log":    func() error { _, err := b.Log(t.Context(), 1, engine.Newest, true); return err },
-		"Commit": func() error { _, err := b.Commit(t.Context(), &store.Transaction{ID: "1"}); return err },
+		"Commit": func() error {
+			_, err := b.Commit(t.Context(), &store.Transaction{ID: "1", Contest: new(store.Contest)})
+			return err
+		},
 	} {
 		if err := f(); !errors.Is(err, engine.ErrUnavailable) && !errors.Is(err, engine.ErrUnknownOutcome) {
 			t.Errorf("%s() = %v, want ErrUnavailable", call, err)
