@@ -146,7 +146,7 @@ func (r *rekeying) undecryptableError() error {
 
 // preview adds the first secrets to p. It need not encrypt them, because a preview never shows a ciphertext.
 func (r *rekeying) preview(p *session.Preview, tx engine.Tx) error {
-	for _, k := range r.keys[:min(len(r.keys), p.Room())] {
+	for _, k := range session.Prefetched(r.keys[:min(len(r.keys), p.Room())], tx) {
 		old, err := tx.In(k.Family).Get(k.Key)
 		if err != nil {
 			return err
@@ -173,12 +173,17 @@ func (r *rekeying) run(ctx context.Context, s *session.Session, newKey bool) err
 		done := 0
 		_, err := s.Update(engine.WithMessage(ctx, "rekey"), func(tx engine.Tx) error {
 			done = 0
-			for size := 0; done < len(rest) && size < maxRekeyBatch; done++ {
-				n, err := encryptAgain(tx.In(rest[done].Family), rest[done].Key, identities)
+			size := 0
+			for _, k := range session.Prefetched(rest, tx) {
+				n, err := encryptAgain(tx.In(k.Family), k.Key, identities)
 				if err != nil {
-					return exit.WithCommandAndKey("rekey", rest[done].Key, err)
+					return exit.WithCommandAndKey("rekey", k.Key, err)
 				}
 				size += n
+				done++
+				if size >= maxRekeyBatch {
+					break
+				}
 			}
 			return nil
 		})

@@ -30,7 +30,7 @@ func noteHistoryUnderOldKey(ctx context.Context, s *session.Session) {
 	searchErr := found.addAll(ctx, s.Store)
 	err := s.Store.View(ctx, func(tx engine.Tx) error {
 		existing, deleted = nil, nil
-		for _, k := range found.sorted() {
+		for _, k := range session.Prefetched(found.sorted(), tx) {
 			current, err := tx.In(k.Family).Get(k.Key)
 			switch {
 			case errors.Is(err, engine.ErrNotFound):
