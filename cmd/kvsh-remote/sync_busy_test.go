@@ -1,0 +1,60 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/engine/syncer"
+)
+
+// A pairWriter is a store with another writer, which changes a counter before each View, and x and y too before each Update. So
+// the pair has its notes when a sync reads it, but has changed when the sync stores the note of the counter.
+type pairWriter struct {
+	*store.Store
+	writes int
+}
+
+func (s *pairWriter) write(ctx context.Context, keys ...string) error {
+	s.writes++
+	if s.writes > 100 {
+		return errors.New("the sync has needed 100 transactions")
+	}
+	return s.Store.Update(ctx, func(tx engine.Tx) (err error) {
+		for _, key := range keys {
+			err = errors.Join(err, tx.Set(key, fmt.Append(nil, s.writes)))
+		}
+		return err
+	})
+}
+
+func (s *pairWriter) View(ctx context.Context, fn func(engine.Tx) error) error {
+	return errors.Join(s.write(ctx, "counter"), s.Store.View(ctx, fn))
+}
+
+func (s *pairWriter) Update(ctx context.Context, fn func(engine.Tx) error) error {
+	return errors.Join(s.write(ctx, "counter", "x", "y"), s.Store.Update(ctx, fn))
+}
+
+func TestSyncBesideAWriterBringsWholeTransactions(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		fill(t, server+"/app", "k", 600)
+		mustRunKvsh(t, "", server+"/app", "mset", "x", "0", "y", "0")
+		laptop := local.Memory(local.Options{})
+		defer laptop.Close()
+		if err := syncer.Sync(t.Context(), laptop, &pairWriter{Store: openStore(t, server+"/app")}, syncer.Options{Once: true}); err != nil {
+			t.Fatal(err)
+		}
+		want, _ := engine.Get(t.Context(), laptop, "counter")
+		for _, key := range []string{"x", "y"} {
+			if got, err := engine.Get(t.Context(), laptop, key); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("Get(%q) = %q, %v, want %q, like the counter", key, got, err, want)
+			}
+		}
+	})
+}
