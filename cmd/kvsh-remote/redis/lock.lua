@@ -1,27 +1,50 @@
--- Takes or renews the lock KEYS[1] for the holder ARGV[1] and ARGV[2] milliseconds; 0 frees it. Returns another holder, or ''.
--- A server that runs out of memory may remove KEYS[1], because it expires. So the field ARGV[3] of KEYS[2] has the holder too.
--- ARGV[4] is how many replicas there must be.
-local lock, head = unpack(KEYS)
+-- Takes, renews or frees the first locks of a list that nobody else holds. Returns the holder of each lock afterwards, or ''.
+-- KEYS has the locks, the head and the set of keys. ARGV has: the holder, the milliseconds (0 frees),
+-- how many replicas there must be, how many locks to change, and for each lock its field and the key that must exist, or ''.
+--
+-- A server that runs out of memory may remove a lock, because it expires. So its field in the head has the holder too.
+local me, millis, acks, wanted = ARGV[1], ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
+local count = (#ARGV - 4) / 2
+local head, keys = KEYS[count + 1], KEYS[count + 2]
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local holder = redis.call('GET', lock)
-if not holder then
-  local ends, who = (redis.call('HGET', head, ARGV[3]) or ''):match('^(%d+) (.*)$')
-  if ends and tonumber(ends) > now then holder = who end
+
+local function holderOf(lock, field)
+  local holder = redis.call('GET', lock)
+  if holder then return holder end
+  local ends, who = (redis.call('HGET', head, field) or ''):match('^(%d+) (.*)$')
+  return ends and tonumber(ends) > now and who or ''
 end
-if holder and holder ~= ARGV[1] then return holder end
-if ARGV[2] == '0' then
+
+-- For a user who may not run ZSCORE, every key counts as existing.
+local function exists(key) return key == '' or server.pcall('ZSCORE', keys, key) end
+
+local holders, chosen = {}, {}
+for i = 1, count do
+  local field, key = ARGV[3 + 2 * i], ARGV[4 + 2 * i]
+  holders[i] = holderOf(KEYS[i], field)
+  local isAvailable = holders[i] == '' or holders[i] == me
+  if #chosen < wanted and isAvailable and exists(key) then chosen[#chosen + 1] = i end
+end
+if #chosen == 0 then return holders end
+
+if millis == '0' then
   permit('HDEL')
 else
-  local refusal = tooFewReplicas(tonumber(ARGV[4]))
+  local refusal = tooFewReplicas(acks)
   if refusal then return refusal end
   permit('SET', 'HSET')
 end
-redis.call('DEL', lock) -- also before SET: a server that is out of memory accepts more writes only after one that frees some
-if ARGV[2] == '0' then
-  redis.call('HDEL', head, ARGV[3])
-else
-  redis.call('SET', lock, ARGV[1], 'PX', ARGV[2])
-  redis.call('HSET', head, ARGV[3], string.format('%.0f ', now + ARGV[2]) .. ARGV[1])
+for _, i in ipairs(chosen) do
+  local lock, field = KEYS[i], ARGV[3 + 2 * i]
+  redis.call('DEL', lock) -- also before SET: a server that is out of memory accepts more writes only after one that frees some
+  if millis == '0' then
+    redis.call('HDEL', head, field)
+    holders[i] = ''
+  else
+    redis.call('SET', lock, me, 'PX', millis)
+    redis.call('HSET', head, field, string.format('%.0f ', now + millis) .. me)
+    holders[i] = me
+  end
 end
-return ''
+return holders

@@ -1,0 +1,69 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"kvsh/cmd/internal/locks"
+	"kvsh/engine"
+)
+
+// A FirstLocker is a Backend that can choose among several locks in one call.
+type FirstLocker interface {
+	// LockFirst takes the first candidates that are free and whose keys exist, for the time d. It takes at least one if it can, and
+	// at most n each time that the request is delivered. n is between 1 and the number of candidates. The result has the holder of
+	// each lock afterwards, or "".
+	LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) (holders []string, err error)
+}
+
+// LockFirst is the server's part of locks.Set.HoldFirst.
+func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n int) ([]locks.Attempt, error) {
+	for {
+		holder, begin := s.newHolder(), time.Now()
+		holders, err := s.leaseFirst(ctx, candidates, n, holder)
+		if err != nil {
+			return nil, err
+		}
+		isFresh := isFreshLease(begin)
+		attempts := make([]locks.Attempt, len(candidates))
+		end, taken := len(candidates), 0
+		var surplus []string // A request that was sent twice may have taken more than n.
+		for i, c := range candidates {
+			switch {
+			case holders[i] == "":
+			case holders[i] != holder:
+				attempts[i].Busy = busyError(holders[i])
+			case taken == n || !isFresh:
+				surplus = append(surplus, c.Name)
+			default:
+				attempts[i].Held = locks.Leased(s.keepLock(context.WithoutCancel(ctx), c.Name, holder, begin))
+				end, taken = i+1, taken+1
+			}
+		}
+		s.unlock(ctx, holder, surplus...)
+		if isFresh {
+			return attempts[:end], nil
+		}
+	}
+}
+
+// leaseFirst is FirstLocker.LockFirst. If there is no answer, it tries to free whichever locks the server has granted.
+func (s *Store) leaseFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string) (holders []string, err error) {
+	err = s.evenIfReplaced(func(b Backend) (err error) {
+		locker, ok := unguarded(b).(FirstLocker)
+		if !ok {
+			return engine.ErrUnsupported
+		}
+		holders, err = locker.LockFirst(ctx, candidates, n, holder, lockTime)
+		return err
+	})
+	if errors.As(err, new(LostError)) {
+		var names []string
+		for _, c := range candidates {
+			names = append(names, c.Name)
+		}
+		s.unlock(ctx, holder, names...)
+	}
+	return holders, err
+}

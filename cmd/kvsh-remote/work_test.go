@@ -1,0 +1,113 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"kvsh/cmd/internal/locks"
+)
+
+func TestWorkersShareAQueueCheaply(t *testing.T) {
+	const jobs = 160
+	relay := startCountedRedis(t)
+	for _, workers := range []int{1, 4} {
+		url := fmt.Sprintf("redis://%s/queue%d", relay.Addr, workers)
+		fill(t, url, "job:", jobs)
+		before := relay.Trips()
+		runWorkers(t, url, workers, 1, jobs)
+		if got := relay.Trips() - before; got > 6*jobs {
+			t.Errorf("%d workers made %d round trips for %d jobs, want at most 6 for each", workers, got, jobs)
+		}
+	}
+}
+
+func TestSlotsRunEachJobOnce(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		fill(t, server+"/queue", "job:", 100)
+		runWorkers(t, server+"/queue", 3, 20, 100)
+	})
+}
+
+// runWorkers drains a queue, and checks that each job has run once and has a revision of its own.
+func runWorkers(t *testing.T, url string, workers, slots, jobs int) {
+	t.Helper()
+	outputs := make([]string, workers)
+	var running sync.WaitGroup
+	for i := range outputs {
+		running.Go(func() {
+			var err error
+			outputs[i], err = runKvsh("", "-q", url, "work", "-y", "-j", fmt.Sprint(slots), "job:*", "--", "sh", "-c", "echo ran")
+			if err != nil {
+				t.Errorf("work: %v: %s", err, outputs[i])
+			}
+		})
+	}
+	running.Wait()
+	runs := strings.Count(strings.Join(outputs, ""), "ran\n")
+	commits := strings.Count(mustRunKvsh(t, "", url, "log"), "work: done")
+	if runs != jobs || commits != jobs {
+		t.Errorf("%d jobs had %d runs and %d commits", jobs, runs, commits)
+	}
+}
+
+func TestSlotsObeyTheLimitAndRecordFailures(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		url := server + "/queue"
+		mustRunKvsh(t, numberedText("set job:%d x\n", 7), url, "--cf", "app")
+		out, _ := runKvsh("", "-q", url, "--cf", "app", "work", "-y", "-j", "4", "-n", "6", "job:*", "--", "sh", "-c", "[ $KVSH_KEY != job:2 ]")
+		if want := `5 of 7 done, 1 failed; "job:2" failed: exit status 1`; !strings.Contains(out, want) {
+			t.Errorf("work printed %q, want %q", out, want)
+		}
+		if got, want := mustRunKvsh(t, "", url, "--cf", "app", "list"), "failed:job:2\njob:6\n"; got != want {
+			t.Errorf("list = %q, want %q", got, want)
+		}
+	})
+}
+
+func TestLockFirst(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		url := server + "/queue"
+		fill(t, url, "", locks.MaxCandidates)
+		mustRunKvsh(t, "", url, "del", "1")
+		set := locks.Set{Path: url, Store: openStore(t, url)}
+		var candidates []locks.Candidate
+		for i := range locks.MaxCandidates {
+			candidates = append(candidates, locks.Candidate{Name: fmt.Sprint(i), Key: fmt.Sprint("\x00", i)})
+		}
+		first, err := set.Hold(t.Context(), "0", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer first.Release()
+		check := func(from, n int, want ...string) {
+			t.Helper()
+			attempts, err := set.HoldFirst(t.Context(), candidates[from:], n)
+			var got []string
+			for _, a := range attempts {
+				switch {
+				case a.Held != nil:
+					t.Cleanup(a.Held.Release)
+					got = append(got, "held")
+				case a.Busy != nil:
+					got = append(got, "busy")
+				default:
+					got = append(got, "gone")
+				}
+			}
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("HoldFirst(from %d, %d) = %q, %v, want %q", from, n, got, err, want)
+			}
+		}
+		check(0, 1, "busy", "gone", "held")
+		check(2, 1, "busy", "held")
+		check(4, 3, "held", "held", "held")
+		check(locks.MaxCandidates-1, 16, "held")
+		check(locks.MaxCandidates-1, 1, "busy")
+		if _, err := set.Hold(t.Context(), "5", 0); err == nil {
+			t.Error("Hold() took a lock that HoldFirst holds")
+		}
+	})
+}
