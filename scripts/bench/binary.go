@@ -15,9 +15,10 @@ import (
 
 // A binary is a kvsh under test.
 type binary struct {
-	name string // of its column
-	path string
-	hash string // of its contents; a binary reuses only the databases that it has made itself
+	name   string // of its column
+	path   string
+	source string // the program that was installed; empty for a build of the source tree
+	hash   string // of its contents; a binary reuses only the databases that it has made itself
 }
 
 // command returns a kvsh command on a database.
@@ -30,7 +31,8 @@ func (b *bench) installAll(args []string) error {
 	if err := os.Mkdir(b.bin, 0o700); err != nil {
 		return err
 	}
-	if len(args) == 0 {
+	isBuilt := len(args) == 0
+	if isBuilt {
 		args = []string{"kvsh=" + b.build(".", ".", "kvsh")}
 	}
 	for i, arg := range args {
@@ -38,11 +40,24 @@ func (b *bench) installAll(args []string) error {
 		if !ok {
 			name, source = arg, arg
 		}
-		k := &binary{name: name, path: filepath.Join(b.bin, fmt.Sprint("kvsh", i))}
+		k := &binary{name: name, path: filepath.Join(b.bin, fmt.Sprint(i), "kvsh")}
+		if !isBuilt {
+			k.source = source
+		}
+		b.must(os.Mkdir(filepath.Dir(k.path), 0o700))
 		k.hash = b.install(source, k.path)
 		b.binaries = append(b.binaries, k)
 	}
 	return b.err
+}
+
+// installRemote puts the matching kvsh-remote beside a binary.
+func (b *bench) installRemote(k *binary) {
+	source := filepath.Join(filepath.Dir(k.source), "kvsh-remote")
+	if k.source == "" {
+		source = b.build(".", "./cmd/kvsh-remote", "kvsh-remote")
+	}
+	b.install(source, k.path+"-remote")
 }
 
 // install copies a program as "make install" does, and returns a hash of it. The way in which a file was written decides how

@@ -175,12 +175,20 @@ func (b *bench) background(args ...string) (stop func() error) {
 // listen starts a server and waits for its socket.
 func (b *bench) listen(socket string, args ...string) (stop func() error) {
 	stop = b.background(args...)
-	for start := time.Now(); b.err == nil; time.Sleep(10 * time.Millisecond) {
+	b.await(func() error {
 		_, err := os.Stat(socket)
+		return err
+	})
+	return stop
+}
+
+// await waits up to ten seconds for check to succeed.
+func (b *bench) await(check func() error) {
+	for start := time.Now(); b.err == nil; time.Sleep(10 * time.Millisecond) {
+		err := check()
 		if err == nil || time.Since(start) > 10*time.Second {
 			b.must(err)
-			break
+			return
 		}
 	}
-	return stop
 }

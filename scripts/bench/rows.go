@@ -64,6 +64,8 @@ var extraRows = []namedRow{
 	{"stats-groups", (*bench).statsOfManyGroups},
 	{"memory-small", (*bench).memoryOfSmallValues},
 	{"memory-large", (*bench).memoryOfLargeValues},
+	{"server-redis", func(b *bench) error { return b.onServer(b.startRedis()) }},
+	{"server-etcd", func(b *bench) error { return b.onServer(b.startEtcd()) }},
 	{"go-write", (*bench).goWrites},
 	{"go-read", (*bench).goReads},
 }
