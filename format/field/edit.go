@@ -69,6 +69,14 @@ func (p pathEnd) errNeedsIndex() error {
 	return fmt.Errorf("%s is an array; name one element, as in %q", p.describe(), example[len("."):])
 }
 
+func (p pathEnd) errNotObject(kind Kind) error {
+	return fmt.Errorf("%s is %s, not an object", p.describe(), kind.Describe())
+}
+
+func (p pathEnd) errNoElement(index string, count int) error {
+	return fmt.Errorf("%s has no element %s; the index %d appends to it", p.describe(), index, count)
+}
+
 // Put returns a copy of doc in which a field has the JSON text that change returns. The argument of change is the
 // current field, which may be Missing. Objects on the path that are missing or null are created, and the index after
 // the last element of an array appends to it.
@@ -89,7 +97,7 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	case p.crossesArray(doc):
 		return nil, p.errNeedsIndex()
 	case !isContainer(doc[p.start]) && reached.Kind != Null:
-		return nil, fmt.Errorf("%s is %s, not an object", p.describe(), reached.Kind.Describe())
+		return nil, p.errNotObject(reached.Kind)
 	}
 	value, err := change(old)
 	if err != nil {
@@ -165,18 +173,40 @@ func appendMember(doc []byte, p pathEnd, name string, value []byte) ([]byte, err
 	var last member
 	count := 0
 	eachMember(doc, p.start, func(m member) { last, count = m, count+1 })
-	at, comma, colon := p.start+1, "", ":"
-	if count > 0 {
-		indent := len(bytes.TrimRight(doc[:last.start], " \t\r\n"))
-		at, comma, colon = last.end, ","+string(doc[indent:last.start]), string(doc[last.nameEnd:last.value])
+	isArray := doc[p.start] == '['
+	if isArray && arrayIndex(name) != count {
+		return nil, p.errNoElement(name, count)
 	}
-	if doc[p.start] == '{' {
-		return slices.Concat(doc[:at], []byte(comma), Quote(name), []byte(colon), value, doc[at:]), nil
+	at := max(last.end, p.start+1)
+	leadIn := layoutOf(doc, last, isArray).appendLeadIn(nil, count, name)
+	return slices.Concat(doc[:at], leadIn, value, doc[at:]), nil
+}
+
+// A layout is the punctuation and white space of a member.
+type layout struct {
+	indent, colon []byte
+	isElement     bool
+}
+
+// layoutOf returns the layout of a member, or a compact layout for the zero member.
+func layoutOf(doc []byte, m member, isElement bool) layout {
+	if m == (member{}) {
+		return layout{colon: []byte(":"), isElement: isElement}
 	}
-	if arrayIndex(name) != count {
-		return nil, fmt.Errorf("%s has no element %s; the index %d appends to it", p.describe(), name, count)
+	indentStart := len(bytes.TrimRight(doc[:m.start], " \t\r\n"))
+	return layout{doc[indentStart:m.start], doc[m.nameEnd:m.value], isElement}
+}
+
+// appendLeadIn appends the text that precedes the value of a new member, which will have the given index.
+func (l layout) appendLeadIn(dst []byte, index int, name string) []byte {
+	if index > 0 {
+		dst = append(dst, ',')
 	}
-	return slices.Concat(doc[:at], []byte(comma), value, doc[at:]), nil
+	dst = append(dst, l.indent...)
+	if l.isElement {
+		return dst
+	}
+	return append(append(dst, Quote(name)...), l.colon...)
 }
 
 // Delete returns a copy of doc without a field. If the object has the name several times, all of them are removed.
