@@ -16,6 +16,7 @@ type dialect struct {
 	quotes      bool // "a ""b""" is a "b"
 	backslashes bool // \t is a tab, \\ is a backslash and \N is NULL
 	skipSpaces  bool // spaces after a separator are not part of the field
+	skipsTabs   bool // tabs after a closing quote are ignored
 }
 
 // A quotingStyle is a value of --quotes.
@@ -98,6 +99,9 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 			n += size
 			if n > end { // the field has line feeds
 				end = r.find(text, n, '\n')
+			}
+			for r.skipsTabs && n < end && text[n] == '\t' {
+				n++
 			}
 			if n < end && text[n] != r.separator && len(bytes.Trim(text[n:end], "\r")) > 0 {
 				return n, true, faultAfterQuote

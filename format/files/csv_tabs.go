@@ -1,0 +1,54 @@
+package files
+
+import (
+	"bytes"
+	"errors"
+	"io"
+)
+
+// Some banks write a tab after each cell, even after its closing quote, so that Excel leaves the cell alone. Such tabs are skipped
+// only in a table that would otherwise be refused, so that every other table keeps its meaning.
+
+// detectPadding sets the separator and skipsTabs if the sample has tabs after closing quotes. Left to itself, chooseSeparator may
+// take those tabs for separators.
+func (t *csvReader) detectPadding() {
+	if !t.maySkipTabs() || !bytes.Contains(t.sampleText(), []byte("\"\t")) {
+		return
+	}
+	separators := []byte(";|,")
+	if t.separator != 0 {
+		separators = []byte{t.separator}
+	}
+	var best sample
+	for _, separator := range separators {
+		strict := t.sampleWith(dialect{separator: separator, quotes: true})
+		padded := t.sampleWith(dialect{separator: separator, quotes: true, skipsTabs: true})
+		if strict.fault != "" && padded.regularity() > best.regularity() {
+			best = padded
+		}
+	}
+	if best.skipsTabs && t.isRefusedWithTabs() {
+		t.separator, t.skipsTabs = best.separator, true
+	}
+}
+
+// hasPaddedRow reports whether the next row is invalid because of a tab after a closing quote.
+func (t *csvReader) hasPaddedRow() bool {
+	at, _, fault := t.split(t.window())
+	return t.maySkipTabs() && fault == faultAfterQuote && t.window()[at] == '\t'
+}
+
+func (t *csvReader) maySkipTabs() bool { return !t.keepsTabs && !t.skipsTabs && t.separator != '\t' }
+
+// isRefusedWithTabs reports whether the window fails to import unless tabs are skipped.
+func (t *csvReader) isRefusedWithTabs() bool {
+	var r io.Reader = bytes.NewReader(t.window())
+	if !t.eof {
+		r = io.MultiReader(r, failingReader{errSampleEnd})
+	}
+	trial := &csvReader{Importer: newImporter(r, t.ImportOptions), keepsTabs: true}
+	trial.line, trial.separator, trial.formatGiven = t.lineNumber(), t.separator, t.formatGiven
+	trial.yield = func(Record, error) bool { return true }
+	err := trial.read()
+	return err != nil && !errors.Is(err, errSampleEnd)
+}
