@@ -9,6 +9,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/secret"
@@ -43,10 +44,14 @@ func (plain plainKeys) withDeleteHint(ctx context.Context, s *session.Session, r
 	var commands []notice.Command
 	err := s.ViewCommitted(ctx, func(tx engine.Tx) error {
 		for _, family := range slices.Sorted(maps.Keys(plain)) {
-			secrets := slices.DeleteFunc(plain[family], func(key string) bool {
-				e, _ := tx.In(family).Get(key)
-				return !secret.Is(e.Value)
-			})
+			var secrets []string
+			familyTx := tx.In(family)
+			for _, key := range prefetch.All(familyTx, plain[family]) {
+				e, _ := familyTx.Get(key)
+				if secret.Is(e.Value) {
+					secrets = append(secrets, key)
+				}
+			}
 			if len(secrets) == 0 {
 				continue
 			}

@@ -14,6 +14,8 @@ import (
 func splitImportHint(c *cobra.Command, s *session.Session, o *importOptions, planned engine.LoadResult) notice.Notice {
 	isStdin := o.Name == ""
 	switch {
+	case o.IsMerged:
+		return notice.Hint("split the file, and merge each part; etcd accepts about 1,000 changed keys at once, and Redis 100,000")
 	case o.batch > 0:
 		return notice.Hint("use a smaller --batch")
 	case o.Delete && planned.Added+planned.Changed == 0:

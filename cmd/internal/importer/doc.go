@@ -1,6 +1,7 @@
 // Package importer takes the records of a file to a database. It neither prints nor asks anything.
 //
 // An [Input] turns the records into writes, which a plain import loads at once or with [LoadBatches]. For --delete and --diff,
-// the writes become a [Sorted], and a merge join with the database gives a [Plan] of the changes. [Convert] writes the
+// the writes become a [Sorted], and a merge join with the database gives a [Plan] of the changes. So does
+// --on-conflict merge, whose join sets the fields of each record in the stored object. [Convert] writes the
 // records to a temporary [Snapshot] instead, so that a data file can be opened as a database.
 package importer

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
+	"kvsh/cmd/internal/prefetch"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/table"
@@ -18,7 +20,7 @@ func (s *Sorted) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.L
 		return engine.LoadResult{}, err
 	}
 	defer input.Close()
-	j := mergeJoin{o: &s.o, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
+	j := mergeJoin{Sorted: s, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
 	j.advance()
 	if s.o.Delete { // the input has no other family, but may be empty
 		if err := j.joinFamily(ctx, s.o.Family); err != nil {
@@ -35,12 +37,13 @@ func (s *Sorted) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.L
 
 // A mergeJoin is one comparison of the sorted input with the keys of a database.
 type mergeJoin struct {
-	o      *Options
+	*Sorted
 	tx     engine.Tx
 	yield  changeFunc
 	check  engine.ReplaceCheck
 	result engine.LoadResult
 
+	familyTx              engine.Tx // tx in the column family that is being compared
 	input                 table.Source
 	hasInput              bool
 	inputFamily, inputKey []byte
@@ -57,11 +60,8 @@ func (j *mergeJoin) advance() {
 func (j *mergeJoin) joinFamily(ctx context.Context, family string) error {
 	hasInput := func() bool { return j.hasInput && string(j.inputFamily) == family }
 	absent := engine.Entry{Deleted: true}
-	r := engine.Range{From: string(j.inputKey), Borrow: true}
-	if j.o.Delete {
-		r = engine.Range{Prefix: j.o.AddPrefix, Borrow: true}
-	}
-	for stored, err := range j.tx.In(family).Scan(r) {
+	j.familyTx = j.tx.In(family)
+	for stored, err := range j.storedEntries(family) {
 		for err == nil && hasInput() && string(j.inputKey) < stored.Key {
 			err = j.takeInput(family, absent)
 		}
@@ -90,6 +90,24 @@ func (j *mergeJoin) joinFamily(ctx context.Context, family string) error {
 	return nil
 }
 
+// storedEntries yields, in order, at least the entries of the current column family that the import can change.
+func (j *mergeJoin) storedEntries(family string) iter.Seq2[engine.Entry, error] {
+	switch {
+	case j.o.Delete:
+		return j.familyTx.Scan(engine.Range{Prefix: j.o.AddPrefix, Borrow: true})
+	case !j.o.ReadsByName:
+		return j.familyTx.Scan(engine.Range{From: string(j.inputKey), Borrow: true})
+	}
+	return func(yield func(engine.Entry, error) bool) {
+		for _, key := range prefetch.All(j.familyTx, j.keys[family]) {
+			e, err := j.familyTx.Get(key)
+			if !errors.Is(err, engine.ErrNotFound) && !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
 // takeInput compares the current record of the input with the stored entry of its key, and moves on to the next record.
 func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 	defer j.advance()
@@ -99,6 +117,11 @@ func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 		j.next.Expires = time.UnixMilli(v.Expires)
 	}
 	now := j.tx.Now()
+	if j.merger != nil && j.next.Live(now) {
+		if err := j.merger.merge(j.familyTx, j.inputKey, &j.old, &j.next); err != nil {
+			return fmt.Errorf("key %q: %w", j.inputKey, err)
+		}
+	}
 	isChange, err := j.result.Count(j.o.OnConflict, now, &j.old, &j.next)
 	if isChange {
 		err = j.check.Run(now, &j.old, &j.next)

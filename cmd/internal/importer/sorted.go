@@ -3,6 +3,8 @@ package importer
 import (
 	"context"
 	"iter"
+	"slices"
+	"strings"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
@@ -22,12 +24,16 @@ const compareMemory = 48 << 20
 type Sorted struct {
 	o      Options
 	sorter *table.Sorter
+
+	namespaces namespaces          // only with IsMerged
+	merger     *merger             // nil without IsMerged
+	keys       map[string][]string // by column family, in order; only with ReadsByName
 }
 
 // Sort reads all the writes. They come from in.Writes, possibly with encrypted values. It keeps what does not fit in memory
 // in temporary files in dir. With Options.Delete, it refuses an input that may be incomplete. The caller must close the result.
 func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error], dir string) (*Sorted, error) {
-	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory)}
+	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory), keys: map[string][]string{}}
 	s.sorter.Nameless = true
 	count, err := s.add(ctx, writes)
 	if err == nil && in.o.Delete {
@@ -36,6 +42,13 @@ func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error]
 	if err != nil {
 		s.Close()
 		return nil, err
+	}
+	if in.o.IsMerged {
+		s.merger = newMerger(in.records, &s.namespaces)
+	}
+	for family, keys := range s.keys {
+		slices.Sort(keys)
+		s.keys[family] = slices.Compact(keys)
 	}
 	return s, nil
 }
@@ -52,6 +65,12 @@ func (s *Sorted) add(ctx context.Context, writes iter.Seq2[engine.Write, error])
 		if s.o.Delete && w.Family != s.o.Family {
 			return exit.Usagef("--delete works on one column family, but the input has records of %s", quote.Word(w.Family)).
 				WithHint("--cf NAME imports all records into that column family")
+		}
+		if s.o.IsMerged {
+			s.namespaces.add(w.Key)
+		}
+		if s.o.ReadsByName {
+			s.keys[w.Family] = append(s.keys[w.Family], strings.Clone(w.Key))
 		}
 		if !w.Delete {
 			count++

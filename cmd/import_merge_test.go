@@ -1,0 +1,234 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/scripts/search"
+)
+
+type pairsByKey = map[string]string
+
+func sessionWithPairs(t *testing.T, pairs pairsByKey) *lawSession {
+	t.Helper()
+	l := newLawSession(t, dbpath.Memory)
+	if err := setPairs(t, l.s, pairs); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// importText imports a file with the given name and text.
+func (l *lawSession) importText(name, text, flags string) (string, error) {
+	path := filepath.Join(l.t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		l.t.Fatal(err)
+	}
+	return l.try(slices.Concat([]string{"import", path}, strings.Fields(flags))...)
+}
+
+func TestMerge(t *testing.T) {
+	before := pairsByKey{
+		"cheese:1": `{"age":"ripe","kg":2}`,
+		"u:1":      `{ "age": null, "s": "\u00f6" }`,
+		"u:2":      `{"age":1.50,"ok":false,"s":"007","at":{"x":1},"l":[1]}`,
+		"dot:1":    `{"a":{"b":1}}`,
+		"dot:2":    `{"a.b":true}`,
+		"p:7:home": `{"n":1}`,
+		"items":    `{"l":[{"n":1},{"n":2}]}`,
+		"visits":   "5",
+	}
+	for _, test := range []struct {
+		input, flags string
+		changed      pairsByKey
+		status       int
+	}{
+		{input: "id,age,ok,s,at\nu:2,+1.5,FALSE,007,\"{\"\"x\"\": 1}\"\nu:1,,,ö,"},
+		{input: "id,age,ok,s,l\nu:2,2,TRUE,8,[]", changed: pairsByKey{"u:2": `{"age":2,"ok":true,"s":"8","at":{"x":1},"l":[]}`}},
+		{input: "id,age,s,at\nu:2,,,", changed: pairsByKey{"u:2": `{"age":null,"ok":false,"s":"","at":null,"l":[1]}`}},
+		{input: "id,age,ok,s\nu:2,1.5"},
+		{input: "id;age\nu:1;3\nu:2;1,5", status: exit.BadInput},
+		{input: "id,ok\nu:2,1", status: exit.BadInput},
+
+		// A gap takes its type from the namespace.
+		{input: "id,age,kg\nu:1,4,5", changed: pairsByKey{"u:1": `{ "age": 4, "s": "\u00f6", "kg": "5" }`}},
+		{input: "id,age,ok,s\nu:3,old,True,", changed: pairsByKey{"u:3": `{"age":"old","ok":true}`}},
+		{input: "id,age\nu:3,4\ncheese:2,4", changed: pairsByKey{"u:3": `{"age":4}`, "cheese:2": `{"age":"4"}`}},
+		{input: "id,kg\n9,4", changed: pairsByKey{"9": `{"kg":"4"}`}},
+		{input: "id,n\np:8:home,4", changed: pairsByKey{"p:8:home": `{"n":4}`}},
+
+		// A dotted column may be a path.
+		{input: "id,at.x,at.y,l.0,l.1,No.,b.c\nu:3,2,3,4,x,5,6", changed: pairsByKey{"u:3": `{"at":{"x":2,"y":"3"},"l":[4,"x"],"No.":"5","b.c":"6"}`}},
+		{input: "id,a.b\ndot:1,false", changed: pairsByKey{"dot:1": `{"a":{"b":1},"a.b":false}`}},
+		{input: "id,a.b\ndot:1,"},
+		{input: "id,l.n\nitems,\"[1,2]\""},
+		{input: "id,l.n\nitems,[3]", status: exit.BadInput},
+
+		// Only new records get the columns of a composite key.
+		{input: "T,N,s\nu,2,007\nu,3,x", flags: "--key t,n", changed: pairsByKey{"u:3": `{"T":"u","N":"3","s":"x"}`}},
+		{input: `{"t":"cheese","n":1,"kg":"2","a.b":null}`, flags: "--key t,n", changed: pairsByKey{"cheese:1": `{"age":"ripe","kg":"2","a.b":null}`}},
+
+		// Plain values have no fields.
+		{input: "id,value,age\nvisits,5,"},
+		{input: "id,value,value_b64\nvisits,,NQ=="},
+		{input: "id,value\nvisits,6", status: exit.Refused},
+		{input: "id,age\nu:1,3\nvisits,3", status: exit.Refused},
+		{input: "id,v\nu:1,3", flags: "--value v", status: exit.Refused},
+		{input: "id,v\nvisits,6", flags: "--value v", changed: pairsByKey{"visits": "6"}},
+
+		{input: "id,age\nu:1,3", flags: "--dry-run"},
+		{input: "id,age\nu:1,3", flags: "--delete", status: exit.Usage},
+		{input: "id,age\nu:1,3", flags: "--secret", status: exit.Usage},
+		{input: "id,age\nu:1,3", flags: "--batch 5", status: exit.Usage},
+		{input: "id,age\nu:1,3", flags: "--number", status: exit.Usage},
+	} {
+		flags := "--on-conflict merge " + test.flags
+		if !strings.Contains(flags, "--key") && !strings.Contains(flags, "--number") {
+			flags += " --key id"
+		}
+		name := "t.csv"
+		if test.input[0] == '{' {
+			name = "t.json"
+		}
+		l := sessionWithPairs(t, before)
+		_, err := l.importText(name, test.input+"\n", flags)
+		want := maps.Clone(before)
+		maps.Copy(want, test.changed)
+		if got := l.pairs(); exit.Status(err) != test.status || !maps.Equal(got, want) {
+			t.Errorf("merge %s of %q = %v, %v\nwant status %d and the changes %v", test.flags, test.input, got, err, test.status, test.changed)
+		}
+	}
+}
+
+// A rivalStore commits as a server does: an Update runs again if another writer has changed what it has read.
+type rivalStore struct {
+	session.Store
+	rival func(engine.Tx) error // commits during the first attempt of an Update
+}
+
+func (s rivalStore) Update(ctx context.Context, fn func(engine.Tx) error) error {
+	tx, err := s.Begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	err = errors.Join(fn(tx), s.Store.Update(ctx, s.rival), tx.Commit(ctx))
+	if errors.Is(err, engine.ErrConflict) {
+		return s.Store.Update(ctx, fn)
+	}
+	return err
+}
+
+func TestMergeKeepsConcurrentFields(t *testing.T) {
+	l := sessionWithPairs(t, pairsByKey{"k": `{}`})
+	l.s.Store = rivalStore{l.s.Store, func(tx engine.Tx) error { return tx.Set("k", []byte(`{"theirs":1}`)) }}
+	_, err := l.importText("t.csv", "id,ours\nk,x\n", "--key id --on-conflict merge")
+	if got, want := l.pairs()["k"], `{"theirs":1,"ours":"x"}`; got != want || err != nil {
+		t.Errorf("merge = %s, %v, want %s", got, err, want)
+	}
+}
+
+func TestTipAboutMerge(t *testing.T) {
+	for _, test := range []struct {
+		old, flags       string
+		isTerminal, want bool
+	}{
+		{`{"n":1}`, "", true, true},
+		{`{"n":"1","more":"x"}`, "", true, true},
+		{`{"n":"1"}`, "", true, false},
+		{`{"n":null}`, "", true, false},
+		{`plain`, "", true, false},
+		{`{"n":1}`, "", false, false},
+		{`{"n":1}`, "--delete", true, false},
+		{`{"n":1}`, "--on-conflict replace", true, false},
+	} {
+		l := sessionWithPairs(t, pairsByKey{"a": test.old})
+		l.s.OutTerminal = test.isTerminal
+		_, err := l.importText("t.csv", "id,n\na,2\n", "--key id "+test.flags)
+		if got := strings.Contains(l.errs.String(), "merge"); got != test.want || err != nil {
+			t.Errorf("%+v: import = %v, and printed %q", test, err, &l.errs)
+		}
+	}
+}
+
+// tableText returns a JSON string that means something to a reader of tables or paths.
+func tableText(r *rand.Rand) string {
+	text := readerWord(r)
+	if r.IntN(3) == 0 {
+		words := []string{"a", "a.a", "a.0", ".a", "a.", " a", "a\u00a0", "\ufeffa", "'90s", "TRUE", "null", "1.50", "ROW", "a_b64", "\x00", `C:\new`}
+		text = words[r.IntN(len(words))]
+	}
+	return string(format.AppendJSON(nil, []byte(text)))
+}
+
+const tableKinds = 6
+
+// tableValue returns a JSON value of one of tableKinds kinds.
+func tableValue(r *rand.Rand, kind int) string {
+	switch kind {
+	case 0:
+		return "null"
+	case 1:
+		return fmt.Sprint(r.IntN(2) == 0)
+	case 2:
+		return []string{"-0", "1.50", "1E3", "12345678901234567891", "12345678901234567892", "1e9999999999"}[r.IntN(6)]
+	case 3:
+		return "[ " + tableValue(r, r.IntN(tableKinds)) + "]"
+	case 4:
+		return "{\"a\":\r\n" + tableValue(r, r.IntN(tableKinds)) + "}"
+	}
+	return tableText(r)
+}
+
+// An exported table merges back without a revision. After one cell is edited, only its field differs.
+func TestLawTableMergesBack(t *testing.T) {
+	search.Rounds(t, 100, func(t *testing.T, r *rand.Rand) {
+		before, after := pairsByKey{}, pairsByKey{}
+		isEdited := false
+		for _, key := range r.Perm(1 + r.IntN(4)) {
+			var members, edited []string
+			isTaken := map[string]bool{`""`: true}
+			for range r.IntN(5) {
+				name, kind := tableText(r), r.IntN(tableKinds)
+				if isTaken[name] {
+					continue
+				}
+				isTaken[name] = true
+				value := tableValue(r, kind)
+				members = append(members, name+": "+value)
+				if !isEdited && r.IntN(2) == 0 {
+					value, isEdited = tableValue(r, kind), true
+				}
+				edited = append(edited, name+": "+value)
+			}
+			before[fmt.Sprint(key)] = " {" + strings.Join(members, " ,") + "}\n"
+			after[fmt.Sprint(key)] = " {" + strings.Join(edited, " ,") + "}\n"
+		}
+		for _, f := range []string{"csv", "sheet", "tsv"} {
+			l := sessionWithPairs(t, before)
+			for _, want := range []pairsByKey{before, after} {
+				table := sessionWithPairs(t, want).run("export", "--key", "row", "--format", f)
+				rev, err := l.importText("table", table, "--key row --on-conflict merge --rev --format "+f)
+				if got := l.pairs(); err != nil || !maps.Equal(got, want) {
+					t.Fatalf("merge of %s %q = %v\n got %q\nwant %q", f, table, err, got, want)
+				}
+				if maps.Equal(want, before) && rev != "1\n" {
+					t.Fatalf("merge of the unchanged %s %q made revision %s", f, table, rev)
+				}
+			}
+		}
+	})
+}
