@@ -97,7 +97,7 @@ func (s *Session) LastResortForSpace() (what string, command notice.Command) {
 	usual, _ := setting.ParseKeep(setting.DefaultKeep)
 	keep, err := setting.ParseKeep(s.keepSetting())
 	if err != nil || keep > usual {
-		return "see what it would free to erase the whole history for good", notice.Run("compact", "--keep", "0s", "--dry-run")
+		return "see how much you would gain by erasing all history for good", notice.Run("compact", "--keep", "0s", "--dry-run")
 	}
 	return "remove expired keys and all old values, which undo and --at need", notice.Run("compact", "--keep", "0s")
 }
