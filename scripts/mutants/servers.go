@@ -12,4 +12,34 @@ var serverMutants = []mutant{
 		old: "firstByteTime += limits.upload", new: "firstByteTime += 0",
 		tests: "^TestSlowUpload$",
 	},
+	{
+		name: "server: a refusal after a lost answer", promise: "P4 an error tells the outcome", file: "cmd/kvsh-remote/store/commit.go",
+		old: "mayBeInLog := sent.wasResent", new: "mayBeInLog := false",
+		tests: "^TestTimeoutAfterRefusal$",
+	},
+	{
+		name: "server: a call that leaves its batch", promise: "P4 an error tells the outcome", file: "cmd/kvsh-remote/redis/pipeline.go",
+		old: "return b.isSealed", new: "return false",
+		tests: "^TestPipeline$",
+	},
+	{
+		name: "server: keys that were read by name", promise: "P6 no update is lost", file: "cmd/kvsh-remote/redis/commit.go",
+		old: "b.wantsTurn(t), ownTurn, namedKeys,", new: "b.wantsTurn(t), ownTurn, \"\",",
+		tests: "^TestTrips$",
+	},
+	{
+		name: "server: a rest after an unused turn", promise: "P6 a slow client does not stop the others", file: "cmd/kvsh-remote/redis/turn.go",
+		old: "time.Now().Add(turnTime + b.rest)", new: "time.Now()",
+		tests: "^TestRestAfterUnusedTurns$",
+	},
+	{
+		name: "server: the version that a missed commit wrote", promise: "P6 history has every write", file: "cmd/kvsh-remote/etcd/commit.go",
+		old: "c.olds[i] = store.EncodeVersion(&change.New)", new: "_ = i",
+		tests: "^TestComingSecond$",
+	},
+	{
+		name: "server: the quota of etcd", promise: "P4 a full server refuses a write", file: "cmd/kvsh-remote/etcd/commit.go",
+		old: "if addsData && fitsBesideNested {", new: "if !addsData && fitsBesideNested {",
+		tests: "^TestLargeCommitCountsAgainstQuota$",
+	},
 }

@@ -1,0 +1,133 @@
+package etcd
+
+import (
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"kvsh/cmd/kvsh-remote/etcdtest"
+	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/cmd/kvsh-remote/storetest"
+	"kvsh/engine"
+)
+
+// A meter counts the requests of a client.
+type meter struct {
+	http.RoundTripper
+	count  atomic.Int64
+	before func(n int) // if not nil, it runs before request number n
+}
+
+func (m *meter) RoundTrip(r *http.Request) (*http.Response, error) {
+	if n := m.count.Add(1); m.before != nil {
+		m.before(int(n))
+	}
+	return m.RoundTripper.RoundTrip(r)
+}
+
+func (m *meter) requests() int { return int(m.count.Load()) }
+
+// openMetered opens the database app. The test must not be parallel, because this keeps slow answers from causing more requests.
+func openMetered(t *testing.T, hosts string) (*store.Store, *meter) {
+	t.Helper()
+	usual := answerTime
+	answerTime = storetest.Limit
+	t.Cleanup(func() { answerTime = usual })
+	b, err := Open("etcd://"+hosts+"/app", store.Connection{Wait: storetest.Limit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &meter{RoundTripper: newTransport(nil)}
+	b.(*backend).newTransport = func(*tls.Config) http.RoundTripper { return m }
+	b.(*backend).connectAgain()
+	db := store.New(store.Guarded(b), store.Options{})
+	t.Cleanup(func() { db.Close() })
+	storetest.Set(t, db, "first", 1) // This waits for a leader.
+	m.count.Store(0)
+	return db, m
+}
+
+func TestTrips(t *testing.T) {
+	db, m := openMetered(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts())
+	storetest.Trips(t, db, m.requests, 2)
+	storetest.Prefetch(t, db)
+}
+
+// Coming second costs one more request. The log still has the version that the commit has really replaced.
+func TestComingSecond(t *testing.T) {
+	hosts := etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
+	db, m := openMetered(t, hosts)
+	rival := open(t, hosts, "app", store.Options{})
+	m.before = func(n int) {
+		if n <= 4 { // These are the two reads, and two tries.
+			storetest.Set(t, rival, "a", n)
+		}
+	}
+	storetest.Set(t, db, "a", 5)
+	if m.requests() != 5 {
+		t.Errorf("%d requests, want 5", m.requests())
+	}
+	values := ""
+	for e, err := range rival.Versions(t.Context(), "", "a") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		values += string(e.Value)
+	}
+	if values != "54321" {
+		t.Errorf("the versions are %q, want 54321", values)
+	}
+}
+
+func TestCommitsOfOneProcessDoNotCollide(t *testing.T) {
+	const writers = 16
+	db, m := openMetered(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts())
+	var ready, done sync.WaitGroup
+	ready.Add(writers)
+	for _, key := range storetest.Keys("k", writers) {
+		done.Go(func() {
+			err := db.UpdateConcurrently(t.Context(), func(tx engine.Tx) error {
+				err := storetest.Replace(tx, key)
+				ready.Done()
+				ready.Wait()
+				return err
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	done.Wait()
+	if m.requests() != 3*writers {
+		t.Errorf("%d requests, want %d", m.requests(), 3*writers)
+	}
+}
+
+func TestLargeCommitCountsAgainstQuota(t *testing.T) {
+	t.Parallel()
+	db := open(t, etcdtest.Start(t, 1, "--unsafe-no-fsync", "--quota-backend-bytes", "200000").Hosts(), "app", store.Options{})
+	err := db.Update(t.Context(), func(tx engine.Tx) (err error) {
+		for _, key := range storetest.Keys("k", 100) {
+			err = errors.Join(err, tx.Set(key, make([]byte, 3000)))
+		}
+		return err
+	})
+	if !errors.Is(err, store.ErrFull) {
+		t.Errorf("Update() = %v, want ErrFull", err)
+	}
+}
+
+// Keeping the record outside the nested transactions does not make the largest commit smaller.
+func TestLargestCommits(t *testing.T) {
+	t.Parallel()
+	hosts := etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
+	db := open(t, hosts, "app", store.Options{})
+	for _, n := range []int{62, 63, 64*63 - 1, 64 * 63, 64*64 - 2} {
+		if err := db.Update(t.Context(), func(tx engine.Tx) error { return storetest.Replace(tx, storetest.Keys("k", n)...) }); err != nil {
+			t.Errorf("Update() of %d keys = %v", n, err)
+		}
+	}
+}
