@@ -43,8 +43,7 @@ func HintOf(err error) notice.Notice {
 	case errors.Is(err, engine.ErrHistoryGone):
 		return notice.Hint("see how long history is kept", "config", "history.keep")
 	case errors.Is(err, engine.ErrServerTxTooLarge):
-		return notice.Hint("use smaller transactions, up to about 1,000 keys or 1.5 MiB on etcd and 100,000 keys on Redis; " +
-			"import --batch 500 splits an import; to restore this way, export the snapshot or revision first")
+		return notice.Hint("use smaller transactions, up to about 1,000 keys or 1.5 MiB on etcd and 100,000 keys on Redis")
 	case FindError(err, func(e *Error) bool { return e.Code != 0 }) != nil:
 		return notice.Notice{} // the command's own message is sufficient
 	case errors.Is(err, engine.ErrUnknownOutcome):

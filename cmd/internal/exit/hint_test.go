@@ -34,4 +34,7 @@ func TestSizeLimitHints(t *testing.T) {
 			t.Errorf("HintOf(%v) = %q, want %q", c.err, got, c.want)
 		}
 	}
+	if hint := HintOf(WithCommand("undo", engine.ErrServerTxTooLarge)).Text; strings.Contains(hint, "import") {
+		t.Errorf("HintOf(a large undo on a server) = %q, want no advice about import", hint)
+	}
 }
