@@ -20,6 +20,7 @@ type Terminal struct {
 	Redirected bool             // the results of this command go to a file or program
 	OutFile    string           // the name of that file if it is a regular one, or ""
 	Appends    bool             // the results are appended to OutFile
+	PagerLeft  bool             // the user has stopped the current command by leaving the pager
 	Progress   *proc.StatusLine // the most recent status line, or nil
 	outFile    *outFile         // the file that OutFile names, or nil
 	pager      *pager           // nil if output is not being paged or piped
