@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
@@ -22,6 +24,8 @@ import (
 	"kvsh/completions"
 	"kvsh/format"
 	"kvsh/repl"
+
+	"github.com/spf13/cobra"
 )
 
 // tabWord is the first argument with which the scripts in completions ask what completes a line:
@@ -36,11 +40,25 @@ import (
 // more can follow in the same word.
 const tabWord = "__tab"
 
-// tabPatience limits how long Tab in another shell waits for an answer, unless KVSH_TAB_TIME is set.
-const tabPatience = 100 * time.Millisecond
+// These limit how long Tab in another shell waits for an answer, unless KVSH_TAB_TIME is set.
+const (
+	tabPatience       = 100 * time.Millisecond
+	serverTabPatience = 500 * time.Millisecond // includes the connection
+)
+
+// tabTimeLimit returns how long Tab waits for a database. db is empty if the line names none.
+func tabTimeLimit(s *terminal.Streams, db string) time.Duration {
+	if d, err := times.ParseDuration(s.Getenv("KVSH_TAB_TIME")); err == nil {
+		return d
+	}
+	if dbpath.IsURL(cmp.Or(db, s.Getenv("KVSH_DB"))) {
+		return serverTabPatience
+	}
+	return tabPatience
+}
 
 // AnswerCompletion answers the question of a completion script, if the arguments are one. It writes nothing to the database,
-// takes no lock, reports no error of the database, and takes no longer than tabPatience.
+// takes no lock, reports no error of the database, and takes no longer than tabTimeLimit.
 func AnswerCompletion(ctx context.Context, s *session.Session, args []string, tree cmdline.Tree) (asked bool, err error) {
 	if len(args) < 3 || args[0] != tabWord {
 		return false, nil
@@ -52,10 +70,12 @@ func AnswerCompletion(ctx context.Context, s *session.Session, args []string, tr
 // candidatesOf returns what can replace a word. before are the words between the name of the program and that word.
 // After the time limit, it returns nothing.
 func candidatesOf(ctx context.Context, s *terminal.Streams, tree cmdline.Tree, before []string, word string) ([]repl.Candidate, cmdline.Kind) {
-	patience := tabPatience
-	if d, err := times.ParseDuration(s.Getenv("KVSH_TAB_TIME")); err == nil {
-		patience = d
-	}
+	// This session may stay open for ever, because opening a database can take long. Nobody waits for it.
+	own := session.NewSession(terminal.Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, LookupEnv: s.LookupEnv})
+	isFirst := len(before) == 0
+	root := CompletionRoot(own, tree, own.Settings.BindTopLevel)
+	before = cmdline.TakeDatabase(&own.Settings, root, before)
+	patience := tabTimeLimit(s, cmp.Or(cmdline.Parse(root, before).Values["db"], own.Settings.DB))
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	type answer struct {
@@ -63,12 +83,10 @@ func candidatesOf(ctx context.Context, s *terminal.Streams, tree cmdline.Tree, b
 		kind cmdline.Kind
 	}
 	answers := make(chan answer, 1)
-	// This session may stay open for ever, because opening a database can take long. Nobody waits for it.
-	own := session.NewSession(terminal.Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, LookupEnv: s.LookupEnv})
 	own.Settings.ReadOnly, own.Settings.TabTime = true, patience*2/5
 	go func() {
 		var a answer
-		a.all, a.kind = findCandidates(ctx, own, tree, before, word)
+		a.all, a.kind = findCandidates(ctx, own, root, before, word, isFirst)
 		answers <- a
 		_ = own.Close() // it has only read
 	}()
@@ -80,13 +98,12 @@ func candidatesOf(ctx context.Context, s *terminal.Streams, tree cmdline.Tree, b
 	}
 }
 
-// findCandidates is candidatesOf without the time limit.
-func findCandidates(ctx context.Context, s *session.Session, tree cmdline.Tree, before []string, word string) ([]repl.Candidate, cmdline.Kind) {
-	first := len(before) == 0
-	root := CompletionRoot(s, tree, s.Settings.BindTopLevel)
-	before = cmdline.TakeDatabase(&s.Settings, root, before)
+// findCandidates is candidatesOf without the time limit. isFirst says that the word follows the name of the program.
+func findCandidates(
+	ctx context.Context, s *session.Session, root *cobra.Command, before []string, word string, isFirst bool,
+) ([]repl.Candidate, cmdline.Kind) {
 	find, k := completeWord(s, root, before, word)
-	if first && !strings.HasPrefix(word, "-") {
+	if isFirst && !strings.HasPrefix(word, "-") {
 		// A database may come before the command.
 		if strings.Contains(word, "/") {
 			return nil, cmdline.Path

@@ -53,6 +53,11 @@ func containsFold(text string) func(key []byte) bool {
 	}
 }
 
+// hasPrefixFold is strings.HasPrefix, ignoring case.
+func hasPrefixFold(text, prefix string) bool {
+	return strings.HasPrefix(strings.Map(fold, text), strings.Map(fold, prefix))
+}
+
 // fold maps all cases of a letter to one. Going through upper case also unites σ with ς, and i with ı.
 func fold(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }
 

@@ -1,0 +1,107 @@
+package shell
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/repl"
+)
+
+const (
+	maxPageKeys   = 1000      // what a server returns in one round trip
+	maxPageValues = 256 << 10 // the bytes of values that are worth fetching for the notes of a menu
+)
+
+// A keyPage holds all keys with a prefix, so that Tab need not ask a server once for each name. It is a transaction only as far as
+// Tab needs one: it has Get, Count and Scan, which ignores Range.Match.
+type keyPage struct {
+	engine.Tx
+	prefix  string
+	entries []engine.Entry // sorted, and without values
+	values  map[string][]byte
+}
+
+// readKeyPage reads the keys with a prefix. It returns nil if there are too many, or if they cannot be read.
+func readKeyPage(tx engine.Tx, prefix string) *keyPage {
+	page := &keyPage{Tx: tx, prefix: prefix}
+	for e, err := range tx.Scan(engine.Range{Prefix: prefix, KeysOnly: true, Limit: maxPageKeys + 1}) {
+		if err != nil || len(page.entries) == maxPageKeys {
+			return nil
+		}
+		page.entries = append(page.entries, e)
+	}
+	return page
+}
+
+// complete returns the next level of the keys. live is the transaction from which values are read.
+func (p *keyPage) complete(live engine.Tx, showsValues bool) (repl.Completion, error) {
+	if showsValues {
+		p.readValues(live)
+	}
+	noDeadline := time.Now().Add(time.Hour) // the rest happens in memory
+	found, err := levels(p, p.prefix, noDeadline)
+	describeKeys(p, found.Candidates, showsValues, noDeadline)
+	return found, err
+}
+
+// readValues fetches the values in one scan, unless they are too large.
+func (p *keyPage) readValues(tx engine.Tx) {
+	size := 0
+	for _, e := range p.entries {
+		size += e.Size
+	}
+	if len(p.entries) == 0 || size > maxPageValues {
+		return
+	}
+	p.values = make(map[string][]byte, len(p.entries))
+	for e, err := range tx.Scan(engine.Range{Prefix: p.prefix}) {
+		if err == nil {
+			p.values[e.Key] = e.Value
+		}
+	}
+}
+
+func (p *keyPage) Get(key string) (engine.Entry, error) {
+	value, ok := p.values[key]
+	if !ok {
+		return engine.Entry{}, engine.ErrNotFound
+	}
+	return engine.Entry{Key: key, Value: value}, nil
+}
+
+func (p *keyPage) Count(r engine.Range) (int64, error) { return int64(len(p.within(r))), nil }
+
+func (p *keyPage) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
+	return func(yield func(engine.Entry, error) bool) {
+		for _, e := range p.within(r) {
+			if !yield(e, nil) {
+				return
+			}
+		}
+	}
+}
+
+// within returns the entries of a range, in its order.
+func (p *keyPage) within(r engine.Range) []engine.Entry {
+	entries := p.entries
+	indexOf := func(key string) int {
+		i, _ := slices.BinarySearchFunc(entries, key, func(e engine.Entry, key string) int { return strings.Compare(e.Key, key) })
+		return i
+	}
+	first, end := r.Bounds()
+	entries = entries[indexOf(first):]
+	if end != "" {
+		entries = entries[:indexOf(end)]
+	}
+	if r.Reverse {
+		entries = slices.Clone(entries)
+		slices.Reverse(entries)
+	}
+	if r.Limit > 0 {
+		entries = entries[:min(r.Limit, len(entries))]
+	}
+	return entries
+}
