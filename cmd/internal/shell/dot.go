@@ -12,6 +12,7 @@ import (
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -162,14 +163,16 @@ const (
 	countTime    = 100 * time.Millisecond
 )
 
-// Greet tells the user how many keys a database has, or that it does not exist or is damaged. A damaged database
-// becomes read-only until it is repaired.
+// Greet tells the user how many keys and which column families a database has, or that it does not exist or is damaged. A
+// damaged database becomes read-only until it is repaired.
 func Greet(ctx context.Context, s *session.Session) {
 	keys, counted := int64(0), false
+	var families []string
 	err := s.View(ctx, func(tx engine.Tx) error {
 		if _, err := tx.Get("\x00"); !errors.Is(err, engine.ErrNotFound) { // any key: the end of the log is read for it
 			return err
 		}
+		families = familiesToGreet(ctx, tx)
 		ctx, stop := context.WithTimeout(ctx, countTime)
 		defer stop()
 		n, err := tx.WithContext(ctx).Count(engine.Range{Limit: greetingKeys + 1})
@@ -191,5 +194,16 @@ func Greet(ctx context.Context, s *session.Session) {
 	case errors.Is(err, engine.ErrUnavailable): // a server that does not answer
 		s.Report(err)
 	}
+	if len(families) > 0 {
+		s.Note("column families: " + session.JoinFirst(families, int64(len(families))) + `; ".set cf NAME" selects one`)
+	}
 	s.NoteRemnants(s.Remnants(ctx))
+}
+
+// familiesToGreet returns the named column families, or nil if they cannot be read quickly. On a server, each takes a round trip.
+func familiesToGreet(ctx context.Context, tx engine.Tx) []string {
+	ctx, stop := context.WithTimeout(ctx, 500*time.Millisecond)
+	defer stop()
+	families, _ := query.Families(tx.WithContext(ctx))
+	return families
 }

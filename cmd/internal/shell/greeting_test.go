@@ -84,3 +84,19 @@ func TestGreetingStopsCounting(t *testing.T) {
 		t.Errorf("the greeting is %q, want %q", got, want)
 	}
 }
+
+func TestGreetingNamesFamilies(t *testing.T) {
+	s, errs := promptSession(t)
+	store, err := s.Open(session.ToWrite)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := store.Update(t.Context(), func(tx engine.Tx) error { return tx.In("invoices").Set("1", nil) }); err != nil {
+		t.Fatal(err)
+	}
+	s.Store = untimedStore{store}
+	Greet(t.Context(), s)
+	if got, want := errs.String(), "column families: invoices;"; !strings.Contains(got, want) {
+		t.Errorf("the greeting is %q, want %q", got, want)
+	}
+}
