@@ -64,15 +64,21 @@ type Tally struct {
 	Columns       int
 	HiddenColumns int  // the columns that did not fit
 	Shortened     bool // a cell did not fit
+
+	knowsVertical bool // as in Options
 }
 
 // Omissions returns what is missing from the screen and how to see it, or "".
 func (t Tally) Omissions() string {
+	var missing, advice string
 	switch {
 	case t.HiddenColumns > 0:
-		return fmt.Sprintf("%d of %d columns; -m vertical shows all", t.Columns-t.HiddenColumns, t.Columns)
+		missing, advice = fmt.Sprintf("%d of %d columns", t.Columns-t.HiddenColumns, t.Columns), "; -m vertical shows all"
 	case t.Shortened:
-		return "shortened to fit; -m vertical shows everything"
+		missing, advice = "shortened to fit", "; -m vertical shows everything"
 	}
-	return ""
+	if t.knowsVertical {
+		return missing
+	}
+	return missing + advice
 }

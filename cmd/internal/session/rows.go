@@ -12,6 +12,7 @@ func (s *Session) Options() format.Options {
 	if s.OutTerminal && !s.Redirected {
 		o.Terminal = true
 		o.Width = s.Width()
+		o.KnowsVertical = s.verticalExplained && s.IsTyped()
 		o.Color = s.Colors() && s.Getenv("TERM") != "" // without TERM, the terminal's capabilities are unknown
 		o.Closed = func(t format.Tally) { s.noteTally("", t) }
 	} else if s.Getenv("CLICOLOR_FORCE") != "" && s.Getenv("CLICOLOR_FORCE") != "0" {
@@ -42,6 +43,9 @@ func (s *Session) noteTally(count string, t format.Tally) {
 	}
 	if !n.IsZero() {
 		s.Tell(n)
+	}
+	if omissions != "" && n.Level.Reaches(s.audience()) {
+		s.verticalExplained = true
 	}
 }
 
