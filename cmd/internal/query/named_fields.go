@@ -38,6 +38,20 @@ func (sel *Selector) TestsFields() bool {
 	return slices.ContainsFunc(sel.Where.fieldNames(), func(name string) bool { return name != "value" })
 }
 
+// FieldsToShow returns the fields that the conditions test, if the user reads the result at the prompt.
+func (sel *Selector) FieldsToShow(s *session.Session) (names []string) {
+	isOnScreen := s.IsTyped() && !s.Redirected && s.ForPeople()
+	if !isOnScreen || sel.Where == nil {
+		return nil
+	}
+	for _, c := range sel.Where.all {
+		if c.name != field.Key && !c.excludesArrays() {
+			names = append(names, c.name)
+		}
+	}
+	return Unique(names)
+}
+
 // fieldNames returns the fields that the conditions test. w may be nil.
 func (w *Conditions) fieldNames() (names []string) {
 	if w == nil {

@@ -136,6 +136,56 @@ func (w *Conditions) testsForEmpty(name string) bool {
 	return slices.ContainsFunc(w.all, func(c *condition) bool { return c.name == name && slices.ContainsFunc(c.terms, isEmpty) })
 }
 
+// hasEmptyLeaf reports whether a field is empty, or is an array with an empty element.
+func hasEmptyLeaf(v field.Value) bool {
+	if v.Kind != field.List {
+		return v.Empty()
+	}
+	for leaf := range v.Leaves() {
+		if leaf.Empty() {
+			return true
+		}
+	}
+	return false
+}
+
+// withEmptyFields returns a formula that selects the same keys as the negation c, but says that empty fields are meant. It is in
+// parentheses, because its "or" would otherwise override an "and" beside it.
+func (c *condition) withEmptyFields() string {
+	name, test := c.inFormula()
+	either := fmt.Sprintf("(%s or %s is null)", test, name)
+	if c.findings.rejectedNull {
+		return fmt.Sprintf("(%s and %s)", test, either)
+	}
+	return either
+}
+
+// inFormula returns the name and the text of a negation as a formula needs them. A test that stands alone may have spaces without
+// quotes, as in "home town<>New York".
+func (c *condition) inFormula() (name, test string) {
+	var p parser
+	p.parse(c.text)
+	if !p.failed && len(p.tests) == 1 {
+		return c.name, strings.TrimSpace(c.text)
+	}
+	name = c.name
+	if nameLength(name) < len(name) {
+		name = `"` + strings.ReplaceAll(name, ".", `"."`) + `"`
+	}
+	var operands []string
+	for _, t := range c.terms {
+		switch {
+		case t.quoting == field.DoubleQuoted:
+			operands = append(operands, `"`+t.text+`"`)
+		case t.quoting == field.Bare && IsWord(t.text):
+			operands = append(operands, t.text)
+		default:
+			operands = append(operands, "'"+strings.ReplaceAll(t.text, "'", "''")+"'")
+		}
+	}
+	return name, name + " not in (" + strings.Join(operands, ",") + ")"
+}
+
 // differencesFromSQL returns the documented rules that have selected other keys than SQL would.
 func (w *Conditions) differencesFromSQL() (all []problem) {
 	for _, c := range w.all {
@@ -154,7 +204,7 @@ func (w *Conditions) differencesFromSQL() (all []problem) {
 		if c.findings.selectedEmpty > 0 && w.hasKnownField(c) && !w.testsForEmpty(c.name) {
 			all = append(all, problem{
 				text:       test + ": unlike in SQL, an empty field satisfies this test, which selects " + format.HumanPlural(c.findings.selectedEmpty, "value"),
-				hint:       "to leave them out, add -w " + quote.Word(c.name+"!="),
+				hint:       "to leave them out, add -w " + quote.Word(c.name+"!=") + "; to keep them, replace this test with " + c.withEmptyFields(),
 				mayBeMeant: true,
 			})
 		}

@@ -17,8 +17,8 @@ import (
 // This file reports the fields that a query names, but no selected value has. Such a field may be optional, as "error" is on
 // a good day. So -q hides the notice, unless the name looks like a formula or a typo.
 
-// UnseenFieldText says that no value has a field, and what to try instead.
-func UnseenFieldText(name string) string {
+// unseenFieldText says that no value has a field, and what to try instead.
+func unseenFieldText(name string) string {
 	return "no value has the field " + quote.Word(name) + "; " + fieldHint(name)
 }
 
@@ -48,11 +48,43 @@ func pathHint(name string) string {
 // NoteUnseenFields tells the user about the first of some fields that no value has, and about any others that look like mistakes.
 func (sel *Selector) NoteUnseenFields(ctx context.Context, s *session.Session, names ...string) {
 	for i, name := range names {
-		mistake := sel.findMistake(ctx, s, name)
-		if i == 0 || mistake.isFormula {
-			s.AlertIf(mistake.isFormula, UnseenFieldText(name))
-		}
-		sel.warnOfTypo(s, mistake)
+		sel.reportUnseen(ctx, s, name, func(isFormula bool) {
+			if i == 0 || isFormula {
+				s.AlertIf(isFormula, unseenFieldText(name))
+			}
+		})
+	}
+}
+
+// reportUnseen reports a field in which a query has found nothing. explain prints the general message, which a warning about a
+// typo may follow. At the prompt, each field gets only one message.
+func (sel *Selector) reportUnseen(ctx context.Context, s *session.Session, name string, explain func(isFormula bool)) {
+	isRepeated := slices.Contains(s.Settings.ReportedFields, name) // as in "n>1 and n<9"
+	if isRepeated && s.IsTyped() {
+		return
+	}
+	s.Settings.ReportedFields = slices.Concat(s.Settings.ReportedFields, []string{name})
+	mistake := sel.findMistake(ctx, s, name)
+	isTypo := mistake.similar != ""
+	mayComeLater := s.PagerLeft && !mistake.isFormula && sel.searchField(ctx, s, name) != absent
+	switch {
+	case mayComeLater:
+	case isTypo && s.IsTyped():
+		s.Alert("no value has the field " + quote.Word(name) + "; did you mean " + quote.Word(mistake.similar) + "?")
+		return
+	default:
+		explain(mistake.isFormula)
+	}
+	if isTypo && !isRepeated {
+		s.Warn(quote.Word(name) + " may be a typo for the field " + quote.Word(mistake.similar) + "; if it is not, write " + quote.Word("."+name))
+	}
+}
+
+// AlertOfUnseenField says that no value has a field, for a command that prints no rows because of that. -q does not hide it.
+func AlertOfUnseenField(s *session.Session, name string) {
+	s.Alert(unseenFieldText(name))
+	if s.IsTyped() { // a condition on the same field adds no second message
+		s.Settings.ReportedFields = slices.Concat(s.Settings.ReportedFields, []string{name})
 	}
 }
 
@@ -64,15 +96,14 @@ func (sel *Selector) NoField(ctx context.Context, s *session.Session, name strin
 
 // NoNumbers returns the answer "no", after a remark that no value has a number in the field.
 func (sel *Selector) NoNumbers(ctx context.Context, s *session.Session, name string) error {
-	mistake := sel.findMistake(ctx, s, name)
-	s.AlertIf(mistake.isFormula, "no value has a number in the field "+quote.Word(name)+"; "+cmp.Or(pathHint(name), "stats lists the fields"))
-	sel.warnOfTypo(s, mistake)
+	sel.reportUnseen(ctx, s, name, func(isFormula bool) {
+		s.AlertIf(isFormula, "no value has a number in the field "+quote.Word(name)+"; "+cmp.Or(pathHint(name), "stats lists the fields"))
+	})
 	return exit.ErrNo
 }
 
 // A nameMistake is evidence that a name does not stand for an optional field. The zero nameMistake means that there is none.
 type nameMistake struct {
-	name      string
 	isFormula bool
 	similar   string // an existing field with nearly this name, or ""
 }
@@ -80,27 +111,18 @@ type nameMistake struct {
 // findMistake examines the name of a field in which a query has found nothing.
 func (sel *Selector) findMistake(ctx context.Context, s *session.Session, name string) nameMistake {
 	known := sel.sampleFields(ctx, s)
-	mistake := nameMistake{name: name, isFormula: isFormula(name, known)}
+	mistake := nameMistake{isFormula: isFormula(name, known)}
 	if i := slices.IndexFunc(known, func(other string) bool { return isTypoOf(name, other) }); i >= 0 {
 		mistake.similar = known[i]
 	}
 	// The field may only be empty, or belong to values that the query has not selected.
 	everything := Selector{At: sel.At}
-	mistake.isFormula = mistake.isFormula && !everything.hasField(ctx, s, name)
+	mistake.isFormula = mistake.isFormula && everything.searchField(ctx, s, name) != present
 	isSuspect := mistake.isFormula || mistake.similar != ""
-	if !isSuspect || sel.hasField(ctx, s, name) {
+	if !isSuspect || sel.searchField(ctx, s, name) == present {
 		return nameMistake{}
 	}
 	return mistake
-}
-
-// warnOfTypo warns if the mistake is a typo. A name that is repeated, as in "n>1 and n<9", gets one warning.
-func (sel *Selector) warnOfTypo(s *session.Session, m nameMistake) {
-	if m.similar == "" || m.name == sel.reportedTypo {
-		return
-	}
-	sel.reportedTypo = m.name
-	s.Warn(quote.Word(m.name) + " may be a typo for the field " + quote.Word(m.similar) + "; if it is not, write " + quote.Word("."+m.name))
 }
 
 // sampleFields returns the top-level fields of the first values in the range.
@@ -113,16 +135,29 @@ func (sel *Selector) sampleFields(ctx context.Context, s *session.Session) (name
 	return Unique(names)
 }
 
-// hasField reports whether a value in the range has a field, even an empty one.
-func (sel *Selector) hasField(ctx context.Context, s *session.Session, name string) bool {
+// A presence says whether any value has a field.
+type presence uint8
+
+const (
+	absent presence = iota
+	present
+	undecided // there are too many values to search
+)
+
+// searchField looks for a value in the range that has a field, even an empty one.
+func (sel *Selector) searchField(ctx context.Context, s *session.Session, name string) presence {
 	const maxValues = 100_000 // a typo in "list -n 5" must not read all of a large database
-	set := field.NewSet(name)
+	set, searched := field.NewSet(name), 0
 	for e := range sel.firstEntries(ctx, s, maxValues) {
 		if set.Find(e.Key, e.Value)[0].Kind != field.Missing {
-			return true
+			return present
 		}
+		searched++
 	}
-	return false
+	if searched == maxValues {
+		return undecided
+	}
+	return absent
 }
 
 // isFormula reports whether a name is an expression, or a path in the syntax of another program. known are existing fields.

@@ -144,3 +144,10 @@ func (s *spill) entryOf(record *table.Version, tx engine.Tx) (engine.Entry, erro
 	}
 	return e, nil
 }
+
+// close removes the temporary files. s may be nil.
+func (s *spill) close() {
+	if s != nil {
+		s.sorter.Close()
+	}
+}
