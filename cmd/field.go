@@ -105,14 +105,25 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 			}
 			return v.Raw, nil
 		case current.Kind != field.Missing && current.Kind != field.Null && current.Kind != field.String:
-			hint := `add --parse to write JSON, such as 5433, true or '"a string"'`
-			if current.Kind == field.List {
-				hint = "add --append to add an element, or --parse to replace the whole array"
-			}
-			return nil, exit.Usagef("field %s is %s, and would become a string", quote.Word(string(f)), current.Kind.Describe()).WithHint(hint)
+			return nil, f.wouldBecomeString(current.Kind, text)
 		}
 		return field.Quote(string(text)), nil
 	})
+}
+
+// errSameType matches the refusal to replace a number with the text of a number, or a boolean with the text of a boolean.
+var errSameType = errors.New("the value has the type of the field")
+
+// wouldBecomeString returns the refusal to replace a field of another kind with the string text.
+func (f fieldFlag) wouldBecomeString(kind field.Kind, text []byte) error {
+	e := exit.Usagef("field %s is %s, and would become a string", quote.Word(string(f)), kind.Describe())
+	if kind == field.List {
+		return e.WithHint("add --append to add an element, or --parse to replace the whole array")
+	}
+	if kind != field.Object && field.Parse(text).Kind == kind {
+		e.Err = errSameType
+	}
+	return e.WithHint(`add --parse to write JSON, such as 5433, true or '"a string"'`)
 }
 
 // append returns the value of old with text as a new last line, or as a new last element of the array in the field. A field

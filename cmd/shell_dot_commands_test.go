@@ -49,16 +49,16 @@ func TestDotCommands(t *testing.T) {
 	for _, c := range []struct{ line, out, errs string }{
 		{".set mode", "auto\n", ""},
 		{".read lines; .set mode; .set mode auto; get a", "csv\n1\n", ""},
-		{".set mode loud", "", "kvsh: .set mode: unknown mode \"loud\"\n  .set mode loud\n            ^\nhint: modes are " + strings.Join(format.ModeNames(), " ") + "\n"},
-		{"memo date", "", "kvsh: memo: unexpected argument \"date\"\n  memo date\n       ^\nhint: put -- before the program:\n      memo -- date\n"},
-		{".set bogus", "", "kvsh: .set: unknown setting \"bogus\"\n  .set bogus\n       ^\nhint: \".set\" lists them\n"},
+		{".set mode loud", "", "kvsh: .set mode: unknown mode \"loud\"\nhint: modes are " + strings.Join(format.ModeNames(), " ") + "\n"},
+		{"memo date", "", "kvsh: memo: unexpected argument \"date\"\nhint: put -- before the program:\n      memo -- date\n"},
+		{".set bogus", "", "kvsh: .set: unknown setting \"bogus\"\nhint: \".set\" lists them\n"},
 		{".mode", "auto\n", ""},
-		{".pager", "", "kvsh: unknown command \".pager\"\n  .pager\n  ^\nhint: did you mean \".set pager\"?\n"},
-		{".dump", "", "kvsh: unknown command \".dump\"\n  .dump\n  ^\nhint: did you mean:\n      export\n"},
-		{".import a.csv people", "", "kvsh: unknown command \".import\"\n  .import a.csv people\n  ^\nhint: did you mean \"import\"?\n"},
-		{".log", "", "kvsh: unknown command \".log\"\n  .log\n  ^\nhint: did you mean \"log\"?\n"},
+		{".pager", "", "kvsh: unknown command \".pager\"\nhint: did you mean \".set pager\"?\n"},
+		{".dump", "", "kvsh: unknown command \".dump\"\nhint: did you mean:\n      export\n"},
+		{".import a.csv people", "", "kvsh: unknown command \".import\"\nhint: did you mean \"import\"?\n"},
+		{".log", "", "kvsh: unknown command \".log\"\nhint: did you mean \"log\"?\n"},
 		{".open", "", "kvsh: .open: DB is missing\nhint: usage: .open DB\n"},
-		{".quit now", "", "kvsh: .quit: unexpected argument \"now\"\n  .quit now\n        ^\nhint: usage: .quit\n"},
+		{".quit now", "", "kvsh: .quit: unexpected argument \"now\"\nhint: usage: .quit\n"},
 		{".set cf drafts; set a 2; .set cf; .set cf ''; get a", "drafts\n1\n", ""},
 		{".set prompt '(%d) '; .set prompt; .set prompt '%d> '", "(%d) \n", ""},
 		{"list --limit 1 | tr a-z A-Z", "A\n", ""},
@@ -156,7 +156,7 @@ func TestMarkIsBelowAWord(t *testing.T) {
 		for range 1 + random.IntN(4) {
 			line += words[random.IntN(len(words))] + strings.Repeat(" ", 1+random.IntN(2))
 		}
-		line = strings.TrimRight(line, " ")
+		line = "count;" + strings.TrimRight(line, " ") // a single command gets no mark
 		_, said := prompted(t, s, out, errs, line)
 		lines := strings.Split(said, "\n")
 		for i, mark := range lines {
@@ -201,8 +201,11 @@ func TestMarkIsBelowAWord(t *testing.T) {
 		"list '[a'":                   "  list '[a'\n       ^\n",
 		fmt.Sprintf("get %s", "a' b"): "  get a' b\n       ^\n",
 	} {
-		_, said := prompted(t, s, out, errs, line)
+		_, said := prompted(t, s, out, errs, "count; "+line)
 		_, shown, _ := strings.Cut(said, "\n")
+		if want != "" {
+			want = "  count; " + strings.Replace(want[2:], "\n", "\n       ", 1)
+		}
 		shown, _, _ = strings.Cut(shown, "hint:")
 		if (strings.HasSuffix(want, "^\n") && !strings.HasSuffix(shown, want)) || (want == "" && strings.Contains(shown, "^")) {
 			t.Errorf("%s is shown as\n%swant\n%s", line, said, want)

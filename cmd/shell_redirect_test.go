@@ -1,25 +1,12 @@
 package cmd
 
 import (
-	"bytes"
-	"io"
 	"strings"
 	"testing"
-
-	"kvsh/cmd/internal/terminal"
-	"kvsh/repl"
 )
 
 // typeAtPrompt types lines into the interactive shell of t.kv, and returns all that it prints.
-func typeAtPrompt(t *testing.T, lines ...string) string {
-	var screen bytes.Buffer
-	Run(t.Context(), []string{"t.kv"}, terminal.Streams{
-		In: strings.NewReader(""), Out: &screen, Err: &screen, LookupEnv: noVariables,
-		InTerminal: true, OutTerminal: true, Width: func() int { return 80 },
-		Editor: repl.NewPlainEditor(strings.NewReader(strings.Join(lines, "\n")+"\n"), io.Discard),
-	})
-	return screen.String()
-}
+func typeAtPrompt(t *testing.T, lines ...string) string { return atPrompt(t, "t.kv", lines...) }
 
 func TestRedirectRemarksOnJSONName(t *testing.T) {
 	t.Chdir(t.TempDir())

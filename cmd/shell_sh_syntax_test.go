@@ -142,7 +142,7 @@ func TestShellHintsAtWhatWasMeant(t *testing.T) {
 	do(t, term, "count -w 'n>5 and city='Rome''", `      count -w "n>5 and city='Rome'"`)
 	do(t, term, "WHERE key='a'", strings.Repeat(" ", 12)+"^") // and no corrected line
 	do(t, term, "WATCH a", "hint: no WATCH is needed: commit fails if a key that was read has changed")
-	do(t, term, "DECR c", "      incr c -1")
+	do(t, term, "insert c 1", "      set c 1")
 	do(t, term, "SET color #ff8800", `      set color "#ff8800"`)
 	for _, n := range "0123456789" {
 		term.Finish(strings.ReplaceAll("mset a/x# 1 a/y# 1 car:# 1\r", "#", string(n)))

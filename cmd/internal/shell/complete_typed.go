@@ -40,6 +40,9 @@ func classify(root *cobra.Command, typed []string) []repl.Style {
 		switch {
 		case l.Roles[i] == cmdline.AsCommand, i == 0 && slices.Contains(ofPrompt, word):
 			styles[i] = repl.CommandOK
+		case i == 0 && cmdline.RunsRespelled(word):
+			styles[i] = repl.CommandOK
+			return styles
 		case l.Command == root && l.Roles[i] == cmdline.AsOperand && word == l.Operands[0] && !IsDotCommand(typed):
 			styles[i] = repl.Unknown
 			return styles

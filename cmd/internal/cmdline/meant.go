@@ -1,0 +1,197 @@
+package cmdline
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/query"
+
+	"github.com/spf13/cobra"
+)
+
+// Meant returns kvsh's spelling of a line that has failed with err, if the line has done nothing and can mean only one thing.
+// Otherwise it returns nil. The prompt runs the result. firstTyped is the first word of the line before Translate, and root has
+// all commands.
+func Meant(root *cobra.Command, line []string, firstTyped string, err error) []string {
+	at := FirstWord(root, line)
+	if at == len(line) || exit.IsReported(err) { // a reported error comes from a script or a program, which may have done something
+		return nil
+	}
+	flags, words := line[:at], line[at:]
+	f := failedLine{Line: Parse(root, words), words: words, firstTyped: firstTyped}
+	meant := f.meant(err)
+	if meant == nil || slices.Equal(meant, words) {
+		return nil
+	}
+	return slices.Concat(flags, meant)
+}
+
+// A failedLine is a line from the name of its command on. Its methods return a corrected line, or nil if that would be a guess.
+type failedLine struct {
+	Line
+	words      []string
+	firstTyped string
+}
+
+func (f *failedLine) meant(err error) []string {
+	if f.Ended { // after --, every word is meant literally
+		return nil
+	}
+	if e := exit.FindError(err, func(e *exit.Error) bool { return e.LacksFlag != "" }); e != nil && len(f.Operands) > 0 {
+		return f.withOperand(0, e.LacksFlag, f.Operands[0])
+	}
+	if _, isMissing := errors.AsType[*exit.MissingKeyError](err); isMissing {
+		return f.globsForKeys()
+	}
+	if exit.Status(err) != exit.Usage {
+		return nil
+	}
+	switch f.Spec().Name {
+	case "set":
+		return f.optionsOfSet()
+	case "list", "log", "history":
+		return f.limitAndOrder()
+	case "count":
+		return f.countByGroup()
+	case "grep":
+		return f.grepInPrefix()
+	}
+	return applyRules(f.words, runRule)
+}
+
+// withOperand returns the line with other words in the place of operand n, counting from 0.
+func (f *failedLine) withOperand(n int, words ...string) []string {
+	at := f.operandIndex(n)
+	return slices.Concat(f.words[:at], words, f.words[at+1:])
+}
+
+func (f *failedLine) operandIndex(n int) int {
+	var indexes []int
+	for i, role := range f.Roles {
+		if role == AsOperand {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes[n]
+}
+
+// globsForKeys corrects get P*, mv A* B* and cp A* B*.
+func (f *failedLine) globsForKeys() []string {
+	switch f.Spec().Name {
+	case "get":
+		isGlob := len(f.Operands) == 1 && strings.Contains(f.Operands[0], "*")
+		if isGlob && f.Values["field"] == "" {
+			return slices.Concat([]string{"list", "-v"}, f.words[1:])
+		}
+	case "mv", "cp":
+		if len(f.Operands) != 2 {
+			return nil
+		}
+		from, to := globPrefix(f.Operands[0]), globPrefix(f.Operands[1])
+		if from != "" && to != "" {
+			at := f.operandIndex(0)
+			return slices.Replace(f.withOperand(1, to), at, at+1, "--prefix", from)
+		}
+	}
+	return nil
+}
+
+// globPrefix returns P for a glob of the form P*, and otherwise "".
+func globPrefix(word string) string {
+	prefix, ok := strings.CutSuffix(word, "*")
+	if !ok || query.EscapeGlob(prefix) != prefix {
+		return ""
+	}
+	return prefix
+}
+
+// optionsOfSet corrects the options of Redis' SET. They count only in capitals, or after SET in capitals, because
+// "set font Helvetica px 12" is a value that lacks its quotes.
+func (f *failedLine) optionsOfSet() []string {
+	args := respellSet(f.words[1:])
+	if args == nil {
+		return nil
+	}
+	options := strings.Join(f.words[3:], " ")
+	if f.firstTyped != "SET" && options != strings.ToUpper(options) {
+		return nil
+	}
+	return slices.Concat([]string{"set"}, args)
+}
+
+// limitAndOrder corrects the LIMIT of SQL, the -3 of git log, and --desc. list has no -N, because ls -1 lists every file.
+func (f *failedLine) limitAndOrder() []string {
+	isList := f.Spec().Name == "list"
+	_, hasLimit := f.Values["limit"]
+	var meant []string
+	for i, word := range f.words {
+		next := OptionalOperand(f.words[i+1:], "")
+		number, hasDash := strings.CutPrefix(word, "-")
+		isLimit := strings.EqualFold(word, "limit") && isCount(next)
+		isShortLimit := !isList && hasDash && isCount(number)
+		switch {
+		case f.Roles[i] == AsValue:
+			meant = append(meant, word)
+		case hasLimit && (isLimit || isShortLimit):
+			return nil
+		case isLimit:
+			meant, hasLimit = append(meant, "-n"), true
+		case isShortLimit:
+			meant, hasLimit = append(meant, "-n", number), true
+		case isList && word == "--desc":
+			if !f.isDescReverse(next) {
+				return nil
+			}
+			meant = append(meant, "--reverse")
+		default:
+			meant = append(meant, word)
+		}
+	}
+	return meant
+}
+
+// isDescReverse reports whether --desc means --reverse, given the word after it. It does not in "--desc age", where it seems to take
+// a field, nor in "--sort -age --desc". With several sort fields, SQL would reverse only the last.
+func (f *failedLine) isDescReverse(next string) bool {
+	if matchWord("{key}", next) && !strings.EqualFold(next, "limit") {
+		return false
+	}
+	sorts := 0
+	for _, word := range f.words {
+		if strings.HasPrefix(word, "--sort") {
+			sorts++
+		}
+	}
+	isOneField := sorts <= 1 && !strings.Contains(f.Values["sort"], ",")
+	return isOneField && !strings.HasPrefix(f.Values["sort"], "-")
+}
+
+// countByGroup corrects count --by FIELD.
+func (f *failedLine) countByGroup() []string {
+	meant := slices.Concat([]string{"stats"}, f.words[1:])
+	stats := Parse(f.Command.Root(), meant)
+	_, hasLimit := stats.Values["limit"] // count applies it to keys, and stats to groups
+	if stats.Values["by"] == "" || hasLimit {
+		return nil
+	}
+	if len(stats.Operands) > 1 || !query.MayBeGlob(OptionalOperand(stats.Operands, "*")) { // stats would take that for a field
+		return nil
+	}
+	return meant
+}
+
+// grepInPrefix corrects grep RE P*.
+func (f *failedLine) grepInPrefix() []string {
+	if len(f.Operands) != 2 || f.Values["prefix"] != "" {
+		return nil
+	}
+	if f.Operands[1] == "*" {
+		return f.withOperand(1)
+	}
+	if prefix := globPrefix(f.Operands[1]); prefix != "" {
+		return f.withOperand(1, "--prefix", prefix)
+	}
+	return nil
+}

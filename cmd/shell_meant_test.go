@@ -1,0 +1,146 @@
+package cmd
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/terminal"
+	"kvsh/repl"
+)
+
+// A typist is an editor that types prepared lines, and records which of them the shell would save in its history file.
+type typist struct {
+	repl.Editor
+	saved        []string
+	beforeAnswer func() // may be nil
+	screen       bytes.Buffer
+}
+
+func (e *typist) Remember(line string, outcome repl.Outcome) {
+	if outcome != repl.Rejected {
+		e.saved = append(e.saved, line)
+	}
+}
+
+func (e *typist) Ask(ctx context.Context, question string) (string, error) {
+	if e.beforeAnswer != nil {
+		e.beforeAnswer()
+	}
+	e.screen.WriteString(question + "\n")
+	return e.Editor.Ask(ctx, question)
+}
+
+// run types lines at the prompt of db, on a terminal of 80 columns, and returns what the shell prints.
+func (e *typist) run(t *testing.T, db string, lines ...string) string {
+	t.Helper()
+	e.Editor = repl.NewPlainEditor(strings.NewReader(strings.Join(lines, "\n")+"\n"), io.Discard)
+	home := t.TempDir()
+	code := Run(t.Context(), []string{"-d", db}, terminal.Streams{
+		In: strings.NewReader(""), Out: &e.screen, Err: &e.screen, Editor: e,
+		InTerminal: true, OutTerminal: true, Width: func() int { return 80 },
+		LookupEnv: func(name string) (string, bool) { return map[string]string{"HOME": home}[name], name == "HOME" },
+	})
+	if code != exit.Yes {
+		t.Fatalf("the shell ends with %d after %q:\n%s", code, lines, &e.screen)
+	}
+	return e.screen.String()
+}
+
+func atPrompt(t *testing.T, db string, lines ...string) string {
+	t.Helper()
+	return new(typist).run(t, db, lines...)
+}
+
+const somePeople = `mset a 1 b 2 u:1 {"age":30,"on":true,"city":"Oslo"} u:2 {"age":71,"on":true,"city":"Lima"}`
+
+// A corrected line prints kvsh's spelling, and then does what that spelling does. In a script it still fails.
+func TestPromptRunsWhatWasMeant(t *testing.T) {
+	for typed, meant := range map[string]string{
+		"HGET u:1 city":                      "get -F city u:1",
+		"--json hget u:1 none":               "--json get -F none u:1",
+		"EXPIRE a 600":                       "ttl a 600s",
+		"SET a 5 ex 600":                     "set a 5 --ttl 600s",
+		"set c 5 NX":                         "set c 5 --if-absent",
+		"rename a c":                         "mv a c",
+		"RENAME a b":                         "mv a b",
+		"cat a b":                            "get a b",
+		"get u:*":                            `list -v "u:*"`,
+		"grep -i o u:*":                      "grep -i o --prefix u:",
+		"grep 1 *":                           "grep 1",
+		"mv u:* p:*":                         "mv --prefix u: p:",
+		"cp u:* --dry-run p:*":               "cp --prefix u: --dry-run p:",
+		"ls LIMIT 1":                         "ls -n 1",
+		"list u:* --sort age --desc limit 1": `list "u:*" --sort age --reverse -n 1`,
+		"count u:* --by city":                `stats "u:*" --by city`,
+		"set -F age u:1 -0.5":                "set -F age --parse u:1 -0.5",
+		"set u:1 false -F on":                "set --parse u:1 false -F on",
+	} {
+		got := atPrompt(t, "mem:", somePeople, typed, "list -v -m tsv")
+		before, after, isShown := strings.Cut(got, "= "+meant+"\n")
+		if want := atPrompt(t, "mem:", somePeople, meant, "list -v -m tsv"); !isShown || before+after != want {
+			t.Errorf("%s prints\n%s\nwant the line %q and\n%s", typed, got, meant, want)
+		}
+		if code, _, _ := invoke(t, somePeople+"\n"+typed, "-d", "mem:"); code == exit.Yes {
+			t.Errorf("%s succeeds in a script", typed)
+		}
+	}
+}
+
+// These lines print times or take two corrections, so only their last spelling is compared.
+func TestPromptSpellings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	invoke(t, somePeople+"\ndel b", "t.kv")
+	for typed, meant := range map[string]string{
+		"log -1":          "log -n 1",
+		"log b":           "log --key b",
+		"log a limit 1":   "log --key a -n 1",
+		"history a -2":    "history a -n 2",
+		"blame a":         "history a",
+		"type a":          "show a",
+		".backup t.kvs":   "snapshot save t.kvs",
+		"HSET u:1 age 31": "set -F age --parse u:1 31",
+	} {
+		if got := atPrompt(t, "t.kv", typed); !strings.Contains(got, "\n= "+meant+"\n") || strings.Contains(got, "kvsh: ") {
+			t.Errorf("%s prints\n%s\nwant it to run %q", typed, got, meant)
+		}
+	}
+}
+
+func TestPromptDoesNotGuess(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{"script": "set -F age u:1 31\n", "number": "31"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, typed := range []string{
+		"set a Helvetica px 12", "set a go get", "SET a 5 EX 010", "exec", "add a 1", "insert a 9", ".dump", "use x", `\x`, "where age>1",
+		"ls -1", "count limit 5", "list -n 1 limit 2", "list limit 010", "list --desc age", "list --sort -age --desc",
+		"list --sort on,age --desc", "count age --by city", "count --by city -n 1", "get -F age u:*", "get a u:*", "get -- u:*",
+		"mv u:* p", "mv *:1 *:2", "mv u:* *", "grep o u:1", "grep o --prefix a u:*", "UNLINK u:*", "log nokey", "log --key b a",
+		"set -F age u:1 true", "set -F age u:1 007", "set -F on u:1 1", "set -F age --file number u:1", ".read script",
+	} {
+		got := atPrompt(t, "mem:", somePeople, typed, "set last 1")
+		if strings.Contains(got, "\n= ") || !strings.Contains(got, "kvsh: ") || !strings.HasSuffix(got, "OK rev 2\n") {
+			t.Errorf("%s prints\n%s\nwant an error and no write", typed, got)
+		}
+	}
+	if got := atPrompt(t, "mem:", somePeople, "set u:* star", "mv u:* p:*", "get p:*"); !strings.HasSuffix(got, "OK rev 3\nstar\n") {
+		t.Errorf("a key with a * is not taken literally:\n%s", got)
+	}
+}
+
+func TestRespelledSecretsStayOutOfHistory(t *testing.T) {
+	var user typist
+	user.run(t, "mem:", "set --secret token old",
+		"GETSET token hunter2", "psetex token 9 hunter2", "MSETNX a 1 token hunter2", "HSET token f hunter2", "SETNX token hunter2",
+		"SET token hunter2 EX 9", "GETSET plain 1")
+	if got, want := strings.Join(user.saved, "\n"), "GETSET plain 1"; got != want {
+		t.Errorf("the history has %q, want %q", got, want)
+	}
+}
