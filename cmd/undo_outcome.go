@@ -79,7 +79,7 @@ func (u *undoOutcome) tell(ctx context.Context, s *session.Session, store histor
 	canGoFurther := isPlainUndo && result.After > 0 && o.Report.SkippedSync == 0
 	if canGoFurther && !s.UndoExplained {
 		s.UndoExplained = s.Origin == session.FromShell
-		further := notice.Hint("running undo again reverses this; to go further back", "undo", "--again")
+		further := notice.Hint("another plain undo would cancel this one; to go further back", "undo", "--again")
 		further.Level = hintLevel
 		s.Tell(further)
 	}

@@ -14,7 +14,7 @@ func TestUndoOfNumberThatIsAlsoKey(t *testing.T) {
 	if said := typeAtPrompt(t, "undo --dry-run 2"); strings.Contains(said, "--key") {
 		t.Errorf("undo 2 says %q, although 2 is not a key", said)
 	}
-	_, commands, _ := strings.Cut(typeAtPrompt(t, "undo 3"), "to revert only that key:")
+	_, commands, _ := strings.Cut(typeAtPrompt(t, "undo 3\ny"), "to revert only that key:")
 	typeAtPrompt(t, commands)
 	if _, got, _ := invoke(t, "", "t.kv", "list", "-v"); got != "3\topen\na\tdone\nb\tdone\n" {
 		t.Errorf("after %q, the database has %q, want only the key 3 reverted", commands, got)

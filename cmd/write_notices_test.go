@@ -16,7 +16,7 @@ func TestWritesTell(t *testing.T) {
 		{"set a 2", "OK rev 2"},
 		{"del a none other", `not found: "none" and 1 other key`},
 		{"undo", "undid rev 3: a\n"},
-		{"undo", "undid rev 4, which was an undo: a (deleted)\nrunning undo again reverses this; to go further back:\n      kvsh " + db + " undo --again\n"},
+		{"undo", "undid rev 4, which was an undo: a (deleted)\nanother plain undo would cancel this one; to go further back:\n      kvsh " + db + " undo --again\n"},
 		{"undo --to 2", "OK rev 6"},
 		{"edit a -- cat", "unchanged"},
 		{"set x “1”", "are ordinary characters"},
