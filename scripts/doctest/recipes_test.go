@@ -235,3 +235,39 @@ func TestRecipeForFzf(t *testing.T) {
 		}
 	}
 }
+
+// The unit restarts a sync that begins offline, and a running sync outlasts a shutdown of the other side.
+func TestRecipeForALaptop(t *testing.T) {
+	r := newRecipe(t, "docs/replication.md", "Sync a laptop")
+	unit := make(map[string]string)
+	for line := range strings.SplitSeq(r.blocks[0], "\n") {
+		name, value, _ := strings.Cut(line, "=")
+		unit[name] = value
+	}
+	if unit["Restart"] != "always" || unit["RestartSec"] != "30" { // systemd gives up on a unit that restarts quickly
+		t.Errorf("the unit is %q, want a restart after 30 seconds", unit)
+	}
+	service := strings.NewReplacer("/usr/local/bin/", "", "%h", "$HOME").Replace(unit["ExecStart"])
+	r.do(`mkdir bin; cat > bin/ssh <<'EOF'
+#!/bin/sh
+[ ! -e offline ] || exit 255
+for command; do :; done
+echo $$ > remote.pid
+cd desk && eval "exec $command"
+EOF
+		chmod +x bin/ssh; PATH=$HOME/bin:$PATH; mkdir desk; kvsh notes.kv set k 1`)
+
+	offline := "touch offline; " + service + " || echo $?; rm offline"
+	if got := r.do(offline); !strings.Contains(got, "colon") {
+		t.Errorf("a sync with an unknown peer printed %q, want the hint about colons", got)
+	}
+	r.do(service + " --create --once")
+	r.want(offline, "kvsh: sync: the ssh connection to ada@desk failed 3")
+
+	// sync reconnects only after it has been in sync once, so let it pass on several keys first.
+	r.do(`arrives() { kvsh notes.kv set "$1" 1 && kvsh desk/notes.kv get --await --timeout 1m "$1"; }`,
+		service+" >/dev/null 2>&1 &", "arrives first; arrives second; arrives third")
+	for _, signal := range []string{"TERM", "HUP"} {
+		r.do("pid=$(cat remote.pid); kill -"+signal+" $pid", "while kill -0 $pid; do sleep 0.1; done", "arrives "+signal)
+	}
+}
