@@ -3,9 +3,7 @@ package field
 import (
 	"bytes"
 	"slices"
-	"strconv"
 	"strings"
-	"unsafe"
 )
 
 // An Assignment gives a field a new value.
@@ -56,8 +54,8 @@ func appendAssigned(dst, text []byte, path string, assignments []Assignment) ([]
 		return nil, pathEnd{walked: path}.errNotObject(KindOf(text[0]))
 	}
 	c := container{text: text, path: path, slots: make([]slot, 0, 8), indexes: map[string]int{}}
-	eachMember(text, 0, func(m member) {
-		c.add(slot{member: m, name: c.nameOf(m), text: text[m.value:m.end]})
+	eachNamedMember(text, 0, func(name string, m member) {
+		c.add(slot{member: m, name: name, text: text[m.value:m.end]})
 	})
 	existing := len(c.slots)
 	for _, a := range assignments {
@@ -87,15 +85,6 @@ func appendAssigned(dst, text []byte, path string, assignments []Assignment) ([]
 		}
 	}
 	return append(dst, text[copied:]...), nil
-}
-
-// nameOf returns the name of the next member, or its index in an array. The result shares the bytes of the container.
-func (c *container) nameOf(m member) string {
-	if c.text[0] == '[' {
-		return strconv.Itoa(len(c.slots))
-	}
-	name := m.name(c.text)
-	return unsafe.String(unsafe.SliceData(name), len(name))
 }
 
 func (c *container) add(s slot) {

@@ -103,6 +103,7 @@ type resolver struct {
 	doc           []byte
 	crossesArrays bool // a path may continue in all elements of an array
 	found         []span
+	index         *memberIndex // may be nil
 }
 
 // resolve appends the values that path names below the value at from to r.found, and reports whether there are any.
@@ -115,7 +116,7 @@ func (r *resolver) resolve(from span, path string) bool {
 		return false
 	}
 	var buffer [2]step
-	for _, s := range appendSteps(buffer[:0], r.doc, from.start, path) {
+	for _, s := range r.index.appendSteps(buffer[:0], r.doc, from.start, path) {
 		if r.resolve(s.span, s.rest) {
 			return true
 		}

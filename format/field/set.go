@@ -24,10 +24,14 @@ type pathStart struct {
 	rest   string
 }
 
+// minIndexedPaths is the number of nested paths from which a Set uses a memberIndex. A few scans cost less than the index.
+const minIndexedPaths = 16
+
 // NewSet returns a Set for the given paths, which may include Key and Whole.
 func NewSet(names ...string) *Set {
 	s := &Set{found: make([]Value, len(names)), resolver: resolver{crossesArrays: true}}
 	s.keepsRepeats = true
+	nestedPaths := 0
 	for _, name := range names {
 		f := setField{name: name, path: withDot(name)}
 		if name != Key {
@@ -35,13 +39,22 @@ func NewSet(names ...string) *Set {
 				f.starts = append(f.starts, pathStart{s.root.addChild(first), rest})
 			}
 		}
+		if len(f.starts) > 1 {
+			nestedPaths++
+		}
 		s.fields = append(s.fields, f)
+	}
+	if nestedPaths >= minIndexedPaths {
+		s.resolver.index = newMemberIndex()
 	}
 	return s
 }
 
 // Find returns the fields in the order of their names. They are valid until the next call.
 func (s *Set) Find(key string, value []byte) []Value {
+	if s.resolver.index != nil {
+		s.resolver.index.reset()
+	}
 	isObject := false
 	if len(s.root.children) > 0 { // otherwise leave the value alone: after a sort, touching it is a cache miss
 		value = trimByteOrderMark(value)
