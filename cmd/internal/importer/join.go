@@ -95,7 +95,7 @@ func (j *mergeJoin) storedEntries(family string) iter.Seq2[engine.Entry, error] 
 	switch {
 	case j.o.Delete:
 		return j.familyTx.Scan(engine.Range{Prefix: j.o.AddPrefix, Borrow: true})
-	case !j.o.ReadsByName:
+	case j.keys == nil:
 		return j.familyTx.Scan(engine.Range{From: string(j.inputKey), Borrow: true})
 	}
 	return func(yield func(engine.Entry, error) bool) {

@@ -18,6 +18,10 @@ import (
 // compareMemory is what the sorter may use, in bytes. A large commit sorts its writes again, and needs the rest of the memory.
 const compareMemory = 48 << 20
 
+// maxNamedKeys is how many keys a comparison reads by name, because a scan needs fewer requests for a large input. A merge has no
+// such limit, because its file is usually a small part of the records.
+const maxNamedKeys = 1000
+
 // A Sorted is an input in the order of its keys, with the last write of each key. It can be compared with any number of states.
 //
 // Its temporary files are mapped into memory, so a goroutine that uses it or its plans must defer table.CatchFault.
@@ -25,16 +29,22 @@ type Sorted struct {
 	o      Options
 	sorter *table.Sorter
 
-	namespaces namespaces          // only with IsMerged
-	merger     *merger             // nil without IsMerged
-	keys       map[string][]string // by column family, in order; only with ReadsByName
+	namespaces namespaces // only with IsMerged
+	merger     *merger    // nil without IsMerged
+
+	// keys has the keys of the input by column family, in order, if they are to be read by name. On a server, a scan would also
+	// fetch the keys between them, and conflict with their writers.
+	keys map[string][]string
 }
 
 // Sort reads all the writes. They come from in.Writes, possibly with encrypted values. It keeps what does not fit in memory
 // in temporary files in dir. With Options.Delete, it refuses an input that may be incomplete. The caller must close the result.
 func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error], dir string) (*Sorted, error) {
-	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory), keys: map[string][]string{}}
+	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory)}
 	s.sorter.Nameless = true
+	if in.o.IsOnServer && !in.o.Delete {
+		s.keys = map[string][]string{}
+	}
 	count, err := s.add(ctx, writes)
 	if err == nil && in.o.Delete {
 		err = checkComplete(in.records, count)
@@ -69,7 +79,10 @@ func (s *Sorted) add(ctx context.Context, writes iter.Seq2[engine.Write, error])
 		if s.o.IsMerged {
 			s.namespaces.add(w.Key)
 		}
-		if s.o.ReadsByName {
+		if count == maxNamedKeys && !s.o.IsMerged {
+			s.keys = nil
+		}
+		if s.keys != nil {
 			s.keys[w.Family] = append(s.keys[w.Family], strings.Clone(w.Key))
 		}
 		if !w.Delete {
