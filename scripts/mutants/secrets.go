@@ -39,7 +39,7 @@ var secretMutants = []mutant{
 	},
 	{
 		name: "secrets: an open transaction checks what it replaces", promise: "plain text never replaces a secret", file: "cmd/internal/session/guard.go",
-		old: "return refuseSecret(committed.In(tx.family), key)", new: "return nil",
+		old: "err := refuseSecret(committed, k)", new: "var err error",
 		tests: "^TestOnlyDeclaredCommandsReplaceSecrets$",
 	},
 	{
