@@ -226,7 +226,7 @@ func (r *route) tab() row {
 
 // work measures how many jobs of 100 ms some processes finish in a second, each with a number of slots.
 func (r *route) work(processes, slots int) row {
-	jobs := 10 * processes * slots
+	jobs := 8 * processes * slots
 	title := fmt.Sprintf("jobs with %d × `work -j %d`", processes, slots)
 	return row{title: title, unit: perSecond, once: true, kvsh: func(k *binary) job {
 		near, far := r.newDatabase()
