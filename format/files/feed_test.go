@@ -20,6 +20,7 @@ func TestEmptyFeedIsNoError(t *testing.T) {
 		`{"items":[],"name":"Timeout"}`:                  false,
 		`{"items":[],"cursor":"x","total_pages":1}`:      true,
 		`{"items":[],"incomplete_results":false}`:        true,
+		`{"items":[],"more_info":{"page":1}}`:            true,
 		`{"failed_jobs":[],"failures":{}}`:               true,
 		`{GEO,"name":"a","bbox":[1],"crs":{"type":"b"}}`: true,
 		`{GEO,"metadata":{"url":"x","status":200}}`:      true,

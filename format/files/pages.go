@@ -73,7 +73,7 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 			m.pages.failure = name
 		case isUnset(f.value):
 			latest.saysIsLast = latest.saysIsLast || role == nextRole
-		case role == errorRole, role == failureRole:
+		case role == failureRole:
 			m.pages.failure = name
 		case role == nextRole:
 			latest.next = name

@@ -13,8 +13,7 @@ type role uint8
 
 const (
 	unknownRole   role = iota
-	errorRole          // an error; JavaScript serializes one as {}
-	failureRole        // a part of the request has failed
+	failureRole        // the request, or a part of it, has failed
 	successRole        // whether the request has succeeded
 	nextRole           // whether more records follow, or where
 	cursorRole         // where to continue; some APIs also send it with the last page
@@ -27,12 +26,13 @@ const (
 type meaning struct {
 	role         role
 	isDiagnostic bool // an empty array in such a member is not an empty list of records
+	objectCounts bool // an object there rules out an empty feed, even {}, which is how JavaScript serializes an error
 	pattern      func() *regexp.Regexp
 }
 
 // meanings matches names in lower case and without punctuation. The first match wins.
 var meanings = []meaning{
-	{role: errorRole, isDiagnostic: true, pattern: lazyRegexp(`error`)},
+	{role: failureRole, isDiagnostic: true, objectCounts: true, pattern: lazyRegexp(`error`)},
 	{role: failureRole, isDiagnostic: true, pattern: lazyRegexp(`exception|failure`)},
 	{role: failureRole, pattern: lazyRegexp(`fail|timedout|incomplete|partial`)},
 	{isDiagnostic: true, pattern: lazyRegexp(`warning|trace|stack|debug|^(?:meta|metadata|links|messages?|details?|notices|causes|reasons|violations)$`)},
@@ -40,6 +40,7 @@ var meanings = []meaning{
 	{role: neutralRole, pattern: lazyRegexp(`^(?:date|time|timestamp|(?:last)?(?:updated|modified|generated|created)(?:at)?)$`)},
 	{role: neutralRole, pattern: lazyRegexp(`^next.*(?:update|refresh|run|poll|sync|time|date)`)},
 	{role: neutralRole, pattern: lazyRegexp(`^(?:page|(?:current|per)pages?|pagesize|limit|offset|start|prev|previous)$`)},
+	{role: nextRole, objectCounts: true, pattern: lazyRegexp(`^(?:has)?(?:more|next)(?:page)?(?:token|cursor|url)?$`)},
 	{role: nextRole, pattern: lazyRegexp(`^(?:odata\.|has|is)?(?:more|next|continu|truncated|exceeded|after$|lastevaluatedkey)`)},
 	{role: cursorRole, pattern: lazyRegexp(`^cursor$`)},
 	{role: totalRole, pattern: lazyRegexp(`^(?:odata\.)?(?:total|count|numfound|numbermatched)$`)},
