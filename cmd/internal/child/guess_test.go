@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -22,12 +23,33 @@ func init() {
 	if !slices.Equal(os.Args, []string{"kvsh", "import"}) {
 		return
 	}
-	in := bufio.NewReader(os.Stdin)
-	_, _ = in.ReadString('\n')
-	fmt.Println("ready")
-	_, _ = io.Copy(io.Discard, in)
-	time.Sleep(100 * time.Millisecond) // another thread may be about to end the process because of a signal
-	fmt.Println("committed")
+	stop, barrier := make(chan os.Signal, 1), make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	signal.Notify(barrier, proc.BarrierSignal)
+	inputEnded := make(chan struct{})
+	go func() {
+		in := bufio.NewReader(os.Stdin)
+		_, _ = in.ReadString('\n')
+		fmt.Println("ready")
+		_, _ = io.Copy(io.Discard, in)
+		close(inputEnded)
+	}()
+	select {
+	case <-stop:
+		os.Exit(1)
+	case <-inputEnded:
+	}
+	// Like a real import, it heeds a signal that was sent before its input ended.
+	isComplete := proc.FlushSignals(func() {
+		_ = syscall.Kill(os.Getpid(), proc.BarrierSignal)
+		<-barrier
+	})
+	if !isComplete {
+		time.Sleep(100 * time.Millisecond) // this build cannot wait for a signal handler
+	}
+	if len(stop) == 0 {
+		fmt.Println("committed")
+	}
 	os.Exit(0)
 }
 
@@ -59,10 +81,12 @@ func TestStopEndsImportsFirst(t *testing.T) {
 		`fetch | (load; echo next)`,
 		`fetch | (trap exit TERM; load; echo next)`,
 		`fetch | (cat | kvsh import; echo next)`,
+		`fetch | (trap exit TERM; cat | kvsh import; echo next)`,
 		`(fetch | load; echo next)`,
 		`load < <(fetch)`,
 		`fetch > >(load)`,
 		`fetch > >(cat | load)`,
+		`fetch > >(trap exit TERM; cat | load)`,
 	} {
 		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c '`+pipeline+`; true'`)
 		s.wantLine(t, "ready")
