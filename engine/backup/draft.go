@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/unpack"
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
@@ -26,7 +27,7 @@ const draftDir = table.Dir + "/draft"
 
 // unpack makes the state that of the snapshot.
 func (d *draft) unpack(ctx context.Context) error {
-	tables, err := unpack(ctx, d.snapshot, d.fresh, d.Options)
+	tables, err := unpack.State(ctx, d.snapshot, d.fresh, d.Clock())
 	d.man, d.db = newCopy(d.snapshot, tables, d.Options), nil
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"kvsh/engine/internal/unpack"
 	"kvsh/engine/table"
 )
 
@@ -18,7 +19,7 @@ func InfoFrom(r *io.SectionReader, path string) (Info, error) {
 // VerifyFrom is like Verify for a snapshot that is not a plain file. path only names it. VerifyFrom keeps one block of the
 // snapshot in memory at a time.
 func VerifyFrom(ctx context.Context, r *io.SectionReader, path string) (Info, error) {
-	return describeFrom(r, path, func(t *table.Table) error { return verifyWithHistory(ctx, t) })
+	return describeFrom(r, path, func(t *table.Table) error { return unpack.Verify(ctx, t) })
 }
 
 func describeFrom(r *io.SectionReader, path string, verify func(*table.Table) error) (info Info, err error) {

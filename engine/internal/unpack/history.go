@@ -1,4 +1,4 @@
-package backup
+package unpack
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/log"
@@ -17,48 +18,40 @@ import (
 
 // This file reads the history in a snapshot. engine/table/history.go describes where it is stored.
 
-// savedHistory returns the part of the saved database's manifest that describes its history, including gaps and erasures.
-func savedHistory(i *table.Info) *manifest.Manifest {
-	settings, _ := manifest.DecodeSettings(i.Settings) // OpenSnapshot has checked them
+// SavedManifest returns the part of the saved database's manifest that describes its history, including gaps and erasures.
+func SavedManifest(i *table.Info) *manifest.Manifest {
+	settings, _ := manifest.DecodeSettings(i.Settings) // backup.OpenSnapshot has checked them
 	return &manifest.Manifest{Ident: manifest.Identity{Copy: i.Copy}, HistoryFrom: i.History.From, HistoryStamp: i.History.Stamp, Settings: settings}
 }
 
-// historyOf returns Info.History for the table of a snapshot.
-func historyOf(i *table.Info) manifest.History {
-	if !i.HasHistory() {
-		return manifest.History{}
-	}
-	return savedHistory(i).History()
-}
-
-// verifyWithHistory verifies every byte of a snapshot, and decodes its history as a restore would.
-func verifyWithHistory(ctx context.Context, t *table.Table) error {
+// Verify verifies every byte of a snapshot, and decodes its history as a restore would.
+func Verify(ctx context.Context, t *table.Table) error {
 	if err := t.VerifyAll(ctx); err != nil || !t.Info.HasHistory() {
 		return err
 	}
-	if err := eachRecord(ctx, t, func(*log.Record, []byte) error { return nil }); err != nil {
+	if err := EachRecord(ctx, t, func(*log.Record, []byte) error { return nil }); err != nil {
 		return err
 	}
-	return table.Each(ctx, allVersions(ctx, t), func(*table.Version) error { return nil })
+	return table.Each(ctx, Versions(ctx, t), func(*table.Version) error { return nil })
 }
 
-// unpackWithHistory writes the tables and the log of a verified snapshot to a new database, and returns its manifest.
-func unpackWithHistory(ctx context.Context, t *table.Table, dir *vfs.Dir, o Options) (*manifest.Manifest, error) {
+// History writes the tables and the log of a verified snapshot with history to a new database, and describes them in man.
+func History(ctx context.Context, t *table.Table, dir *vfs.Dir, man *manifest.Manifest, now time.Time) (err error) {
 	if err := manifest.MakeFolders(dir, log.HistoryDir); err != nil {
-		return nil, err
+		return err
 	}
-	tables, err := unpackVersions(ctx, allVersions(ctx, t), &t.Info, dir, o)
+	man.Tables, err = writeVersions(ctx, Versions(ctx, t), &t.Info, dir, now)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	man, saved := restoredCopy(t, tables, o), savedHistory(&t.Info)
+	saved := SavedManifest(&t.Info)
 	man.HistoryFrom, man.HistoryStamp = saved.HistoryFrom, saved.HistoryStamp
 	man.SetGaps(saved.Gaps())
 	man.SetErasures(saved.Erasures())
 
 	w := log.HistoryWriter{Dir: dir}
 	var passed engine.Passed
-	err = eachRecord(ctx, t, func(r *log.Record, encoded []byte) error {
+	err = EachRecord(ctx, t, func(r *log.Record, encoded []byte) error {
 		if err := w.Add(r.Rev, encoded); err != nil {
 			return err
 		}
@@ -71,41 +64,77 @@ func unpackWithHistory(ctx context.Context, t *table.Table, dir *vfs.Dir, o Opti
 		})
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	// Until its first flush, a database counts the days from its creation. If it were restored every day, retention would never begin.
 	if man.Passed().Seen == 0 {
 		man.SetPassed(passed)
 	}
-	return man, w.Finish()
+	return w.Finish()
 }
 
-// eachRecord calls f with the records in a snapshot. It reports damage unless they form a log that ends at the snapshot's revision.
-func eachRecord(ctx context.Context, t *table.Table, f func(r *log.Record, encoded []byte) error) error {
-	in := log.NewFrameReader(t.OpenSection(ctx, table.LogSection))
-	r, at := &in.Record, view.AfterRev(t.Info.History.From-1)
+// EachRecord calls f with the records in a snapshot.
+func EachRecord(ctx context.Context, t *table.Table, f func(r *log.Record, encoded []byte) error) error {
+	records := NewRecordReader(ctx, t)
 	for {
-		err := in.Next()
-		switch {
-		case err == io.EOF && at.Rev == t.Info.SnapshotRev:
+		err := records.next()
+		if err == io.EOF {
 			return nil
-		case err == io.EOF:
-			err = fmt.Errorf("the log ends at revision %d", at.Rev)
-		case err != nil:
-		case !at.Matches(log.Position{Rev: r.Rev - 1, Sum: r.Prev}):
-			err = fmt.Errorf("the record of revision %d does not follow the previous one", r.Rev)
-		default:
-			err = r.Each(func(*log.Operation) error { return nil })
+		}
+		if err == nil {
+			err = f(&records.in.Record, records.in.Encoded)
 		}
 		if err != nil {
-			return historyError(ctx, t, table.LogSection, err)
-		}
-		// An empty record may replace a lost one, whose checksum the next record still has.
-		at = log.Position{Rev: r.Rev, Sum: r.Sum, NoSum: r.Count == 0}
-		if err := f(r, in.Encoded); err != nil {
 			return err
 		}
 	}
+}
+
+// A RecordReader reads the records in a snapshot. It reports damage unless they form a log that ends at the snapshot's revision.
+type RecordReader struct {
+	ctx context.Context
+	t   *table.Table
+	in  *log.FrameReader
+	at  log.Position // of the last record that was read
+}
+
+// NewRecordReader returns a reader that is before the first record of a snapshot with history.
+func NewRecordReader(ctx context.Context, t *table.Table) *RecordReader {
+	in := log.NewFrameReader(t.OpenSection(ctx, table.LogSection))
+	return &RecordReader{ctx: ctx, t: t, in: in, at: view.AfterRev(t.Info.History.From - 1)}
+}
+
+// SkipTo returns the record of a revision, which is valid until the next call. It cannot go back.
+func (s *RecordReader) SkipTo(rev engine.Rev) (*log.Record, error) {
+	for s.at.Rev < rev {
+		if err := s.next(); err != nil {
+			return nil, err
+		}
+	}
+	return &s.in.Record, nil
+}
+
+// next reads one record into s.in. It returns io.EOF after the last one.
+func (s *RecordReader) next() error {
+	r, at := &s.in.Record, s.at
+	err := s.in.Next()
+	switch {
+	case err == io.EOF && at.Rev == s.t.Info.SnapshotRev:
+		return io.EOF
+	case err == io.EOF:
+		err = fmt.Errorf("the log ends at revision %d", at.Rev)
+	case err != nil:
+	case !at.Matches(log.Position{Rev: r.Rev - 1, Sum: r.Prev}):
+		err = fmt.Errorf("the record of revision %d does not follow the previous one", r.Rev)
+	default:
+		err = r.Each(func(*log.Operation) error { return nil })
+	}
+	if err != nil {
+		return historyError(s.ctx, s.t, table.LogSection, err)
+	}
+	// An empty record may replace a lost one, whose checksum the next record still has.
+	s.at = log.Position{Rev: r.Rev, Sum: r.Sum, NoSum: r.Count == 0}
+	return nil
 }
 
 // historyError returns the error for a section that cannot be decoded.
@@ -119,9 +148,9 @@ func historyError(ctx context.Context, t *table.Table, section table.Section, er
 	return t.Corrupt(t.SectionOffset(section), "history: "+err.Error())
 }
 
-// allVersions returns the versions of a snapshot's state and of its history. If both have a version, the history has it as it was
+// Versions returns the versions of a snapshot's state and of its history. If both have a version, the history has it as it was
 // committed, and the state has an updated sync note. The history wins, because it agrees with the log.
-func allVersions(ctx context.Context, t *table.Table) table.Source {
+func Versions(ctx context.Context, t *table.Table) table.Source {
 	earlier := &earlierVersions{ctx: ctx, t: t, in: log.NewFrameReader(t.OpenSection(ctx, table.VersionsSection))}
 	return table.Merge([]table.Source{earlier, t.Iter(table.Query{})}, false)
 }

@@ -1,8 +1,10 @@
-package backup
+// Package unpack decodes the state and the history in a snapshot, and writes them as the files of a database.
+package unpack
 
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
@@ -10,21 +12,21 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// unpack durably writes the state in a verified snapshot to tables/ of a new database, and reads the tables back.
+// State durably writes the state in a verified snapshot to tables/ of a new database, and reads the tables back.
 //
 // A snapshot is itself a table and could be copied as it is. But it is compressed, so every lookup in the restored
 // database would have to inflate a block, which takes about fifty times as long as the lookup itself.
-func unpack(ctx context.Context, snapshot *table.Table, dir *vfs.Dir, o Options) ([]manifest.TableLine, error) {
-	return unpackVersions(ctx, snapshot.Prefetch(), &snapshot.Info, dir, o)
+func State(ctx context.Context, snapshot *table.Table, dir *vfs.Dir, now time.Time) ([]manifest.TableLine, error) {
+	return writeVersions(ctx, snapshot.Prefetch(), &snapshot.Info, dir, now)
 }
 
-// unpackVersions is unpack for the versions in src, which it closes.
-func unpackVersions(ctx context.Context, src table.Source, snapshot *table.Info, dir *vfs.Dir, o Options) ([]manifest.TableLine, error) {
+// writeVersions is State for the versions in src, which it closes.
+func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, dir *vfs.Dir, now time.Time) ([]manifest.TableLine, error) {
 	if err := manifest.MakeFolders(dir, table.Dir); err != nil {
 		src.Close()
 		return nil, err
 	}
-	w := &manifest.RunWriter{Dir: dir, Database: snapshot.Database, Kind: table.KindMerge, Created: o.Clock(), Run: 1}
+	w := &manifest.RunWriter{Dir: dir, Database: snapshot.Database, Kind: table.KindMerge, Created: now, Run: 1}
 	defer w.Close()
 	work := progress.Progress{Doing: "copy"}
 	if !snapshot.HasHistory() { // the file does not say how many versions its history has
