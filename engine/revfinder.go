@@ -21,6 +21,18 @@ const (
 //
 // Revisions that are dated before the database was created are skipped, such as those after a boot in 1970. Otherwise they
 // would hide all earlier revisions.
+//
+// For example, this is a search for 10:30, in the evening of a day on which the clock was wrong twice:
+//
+//	rev  date   match  what Add does
+//	1    10:00  1      replaceMatch takes each commit that is dated at or before 10:30.
+//	2    11:00  1      addLaterCommit notes that the clock has passed 10:30.
+//	3    10:20  3      The clock was set back, and shows 10:30 again. Revision 1 is kept as match.earlier.
+//	4    10:40  3      addLaterCommit again.
+//	5    1970   5      The machine has booted without a clock. skipPredating saves the match before it is replaced.
+//	6    12:00  3      The clock has jumped forward again, so skipPredating brings the saved match back.
+//
+// Find returns 3, and reports that the time could mean any revision from 1 to 3.
 type RevFinder struct {
 	at, now int64
 	created int64 // commits that are dated earlier predate the database
