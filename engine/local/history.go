@@ -14,6 +14,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/internal/unpack"
 	"kvsh/engine/log"
 	"kvsh/engine/progress"
 	"kvsh/engine/table"
@@ -32,7 +33,7 @@ func (db *DB) Newest(ctx context.Context) (rev engine.Rev, stamp engine.Stamp, e
 
 // Beginning implements history.Store.
 func (db *DB) Beginning(ctx context.Context) (rev engine.Rev, stamp engine.Stamp, err error) {
-	err = db.viewCore(ctx, func(core *txCore) error {
+	err = db.viewHistoryFrom(ctx, 0, func(core *txCore) error {
 		rev, stamp, err = core.db.oldestReadable(core)
 		return err
 	})
@@ -42,7 +43,7 @@ func (db *DB) Beginning(ctx context.Context) (rev engine.Rev, stamp engine.Stamp
 // Commit implements history.Store. It caches all commits that it has to read. A list of the versions of
 // a key calls it for many revisions that are close together.
 func (db *DB) Commit(ctx context.Context, rev engine.Rev) (c engine.Commit, err error) {
-	err = db.viewCore(ctx, func(core *txCore) error {
+	err = db.viewHistoryFrom(ctx, 0, func(core *txCore) error {
 		db := core.db
 		if rev == 0 || rev > core.rev {
 			return engine.Errorf(engine.ErrNotYet, "no revision %d yet; the newest is %d", rev, core.rev)
@@ -98,7 +99,11 @@ func (db *DB) RevAt(ctx context.Context, t time.Time) (rev engine.Rev, err error
 
 // ViewTime implements history.Store.
 func (db *DB) ViewTime(ctx context.Context, t time.Time, fn func(engine.Tx) error) error {
-	return db.viewCore(ctx, func(core *txCore) error {
+	file, from := db.active(), engine.Rev(0)
+	if file.hasPackedHistory() && !t.Before(file.snapshotFile.Info.SnapshotStamp.Time()) {
+		from = engine.Newest
+	}
+	return db.viewHistoryFrom(ctx, from, func(core *txCore) error {
 		rev, err := core.db.revAt(ctx, core, t)
 		if err != nil {
 			return err
@@ -111,6 +116,10 @@ func (db *DB) ViewTime(ctx context.Context, t time.Time, fn func(engine.Tx) erro
 // Gaps returns what repairs have lost of the kept history.
 func (db *DB) Gaps(ctx context.Context) (gaps []engine.Gap, err error) {
 	err = db.viewCore(ctx, func(core *txCore) error {
+		if core.db.hasPackedHistory() {
+			gaps = unpack.SavedManifest(&core.db.snapshotFile.Info).Gaps()
+			return nil
+		}
 		gaps = view.Gaps(ctx, core.db.dir, core.base.Man)
 		return nil
 	})
@@ -165,7 +174,7 @@ func (db *DB) StoredVersions(ctx context.Context, family, key string) iter.Seq2[
 func (db *DB) versions(ctx context.Context, family, key string, stored bool) iter.Seq2[engine.Entry, error] {
 	return func(yield func(engine.Entry, error) bool) {
 		stopped := false
-		err := db.viewCore(ctx, func(core *txCore) error {
+		err := db.viewHistoryFrom(ctx, 0, func(core *txCore) error {
 			if err := engine.CheckFamily(family); err != nil {
 				return err
 			}

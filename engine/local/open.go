@@ -19,6 +19,9 @@ import (
 
 // Open opens the database in the directory path. If there is none, its parent directory must
 // exist. Open is fast for a database of any size: it only reads the manifest and opens MARK.
+//
+// path may also be a snapshot file, which is read-only. If it has history, the first read of the past unpacks it into an unlinked
+// file in os.TempDir. That takes about as much time and space as a restore.
 func Open(path string, o Options) (*DB, error) {
 	if o.Reopen {
 		return openReopening(path, o)
@@ -98,6 +101,7 @@ func (db *DB) Close() error {
 	}
 	db.cache.Keep(func(uint64) bool { return false })
 	if db.snapshotFile != nil {
+		err = errors.Join(err, db.unpacked.close())
 		db.snapshotFile.Release()
 	}
 	return errors.Join(err, db.dir.Release())

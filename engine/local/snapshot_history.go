@@ -17,11 +17,17 @@ import (
 )
 
 // WriteSnapshotWithHistory is like WriteSnapshotFunc for the newest state, but also saves the kept history, and so values that were
-// overwritten or deleted. backup.Restore brings the history back. Every other reader sees only the state, and releases up to 1.0.0
+// overwritten or deleted. backup.Restore brings the history back, and Open and package repair can read it. Releases up to 1.0.0
 // refuse the file. Others can write, and trim the history, meanwhile.
 //
 // It returns engine.ErrUnsupported if the database is itself a snapshot.
 func (db *DB) WriteSnapshotWithHistory(ctx context.Context, begin func(backup.Info) (io.Writer, error)) (info backup.Info, err error) {
+	return db.WriteSnapshotWithHistoryAt(ctx, engine.Newest, begin)
+}
+
+// WriteSnapshotWithHistoryAt is like WriteSnapshotWithHistory, but leaves out the commits after a revision. It returns
+// engine.ErrHistoryGone and engine.ErrNotYet like ViewAt.
+func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (info backup.Info, err error) {
 	db = db.active()
 	if db.exists.Load() && db.isSnapshot() {
 		return info, engine.Errorf(engine.ErrUnsupported, "cannot save the history of a snapshot")
@@ -30,7 +36,7 @@ func (db *DB) WriteSnapshotWithHistory(ctx context.Context, begin func(backup.In
 	const maxTries = 100
 	hasBegun := false
 	for range maxTries {
-		err = db.snapshot(ctx, "", engine.Newest, stateAndHistory, func(o table.Options, fill func(*table.Writer) error) (err error) {
+		err = db.snapshot(ctx, "", at, stateAndHistory, func(o table.Options, fill func(*table.Writer) error) (err error) {
 			hasBegun = true
 			info, err = backup.WriteStream(o, begin, fill)
 			return err

@@ -15,7 +15,7 @@ func (db *DB) View(ctx context.Context, fn func(engine.Tx) error) error {
 
 // ViewAt implements Store. It takes no lock and writes nothing.
 func (db *DB) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) error) error {
-	return db.viewCore(ctx, func(core *txCore) error {
+	return db.viewHistoryFrom(ctx, at, func(core *txCore) error {
 		if at != engine.Newest {
 			if err := core.db.rewindTo(core, at); err != nil {
 				return err
