@@ -3,6 +3,7 @@ package backup_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -24,16 +25,9 @@ import (
 // if another process trims the history during the save. The life goes on in the restored database.
 func TestLawHistorySurvivesRestore(t *testing.T) {
 	search.Rounds(t, 12, func(t *testing.T, r *rand.Rand) {
-		l := &life{t: t, r: r, clock: fixture.NewClock()}
-		sizes := testhook.Sizes{Segment: 500, Flush: 1500, MergeStep: 4000, Load: 1 << 20, Small: 100, Keep: 1 << 20}
-		l.options = localtest.WithSizes(local.Options{Now: l.clock.Now}, sizes)
-		l.peer = localtest.Open(t, filepath.Join(fixture.Dir(t), "peer.kv"), l.options)
-		l.open(filepath.Join(fixture.Dir(t), "first.kv"))
-		l.write(l.db)
+		l := newLife(t, r)
 		for range 3 {
-			for range r.IntN(30) {
-				l.step()
-			}
+			l.steps(r.IntN(30))
 			l.moveToBackup()
 		}
 	})
@@ -50,9 +44,25 @@ type life struct {
 	db, peer *local.DB
 }
 
+func newLife(t *testing.T, r *rand.Rand) *life {
+	l := &life{t: t, r: r, clock: fixture.NewClock()}
+	sizes := testhook.Sizes{Segment: 500, Flush: 1500, MergeStep: 4000, Load: 1 << 20, Small: 100, Keep: 1 << 20}
+	l.options = localtest.WithSizes(local.Options{Now: l.clock.Now}, sizes)
+	l.peer = localtest.Open(t, filepath.Join(fixture.Dir(t), "peer.kv"), l.options)
+	l.open(filepath.Join(fixture.Dir(t), "first.kv"))
+	l.write(l.db)
+	return l
+}
+
 func (l *life) open(path string) {
 	l.options.Author = fmt.Sprint("author", l.r.IntN(100))
 	l.path, l.db = path, localtest.Open(l.t, path, l.options)
+}
+
+func (l *life) steps(n int) {
+	for range n {
+		l.step()
+	}
 }
 
 func (l *life) step() {
@@ -76,8 +86,10 @@ func (l *life) step() {
 	}
 }
 
+func (l *life) randomValue() []byte { return fmt.Appendf(nil, "<%d>", l.r.Uint64()) }
+
 func (l *life) randomWrite() engine.Write {
-	w := engine.Write{Family: []string{"", "other"}[l.r.IntN(2)], Key: fmt.Sprint("k", l.r.IntN(4)), Value: fmt.Append(nil, l.r.Uint64())}
+	w := engine.Write{Family: []string{"", "other"}[l.r.IntN(2)], Key: fmt.Sprint("k", l.r.IntN(4)), Value: l.randomValue()}
 	switch l.r.IntN(6) {
 	case 0:
 		w.Value, w.Delete = nil, true
@@ -101,7 +113,7 @@ func (l *life) write(db *local.DB) {
 func (l *life) load() {
 	_, err := l.db.Load(l.t.Context(), func(yield func(engine.Write, error) bool) {
 		for i := range 8 {
-			if !yield(engine.Write{Key: fmt.Sprint("k", i), Value: fmt.Append(nil, l.r.Uint64())}, nil) {
+			if !yield(engine.Write{Key: fmt.Sprint("k", i), Value: l.randomValue()}, nil) {
 				return
 			}
 		}
@@ -122,26 +134,25 @@ func (l *life) forget() {
 func (l *life) damageAndRepair() {
 	must(l.t, l.db.Close())
 	defer l.open(l.path)
-	files, _ := filepath.Glob(filepath.Join(l.path, []string{"log", "history", "tables"}[l.r.IntN(3)], "*"))
+	files := l.filesIn([]string{"log", "history", "tables"}[l.r.IntN(3)])
 	which, where := l.r.Int(), l.r.Int64()
 	if len(files) == 0 {
 		return
 	}
-	// The names of tables are random, so only their sizes give the same order in every run.
-	sizeOf := func(path string) int { return len(readFile(l.t, path)) }
-	slices.SortStableFunc(files, func(a, b string) int { return sizeOf(a) - sizeOf(b) })
 	file := files[which%len(files)]
-	if sizeOf(file) == 0 {
+	size := len(readFile(l.t, file))
+	if size == 0 {
 		return
 	}
-	fixture.Flip(l.t, file, where%int64(sizeOf(file)), 0)
-	o := repair.Options{Now: l.clock.Now}
-	_, err := repair.InPlace(l.t.Context(), nil, l.path, o)
-	if loss, ok := errors.AsType[*repair.LossError](err); ok {
-		o.AcceptLoss = loss.Plan.LossN
-		_, err = repair.InPlace(l.t.Context(), nil, l.path, o)
-	}
-	must(l.t, err)
+	fixture.Flip(l.t, file, where%int64(size), 0)
+	l.repair(l.path, repair.Options{})
+}
+
+// filesIn returns the paths in a folder of the database. The names of tables are random, so it sorts them by size.
+func (l *life) filesIn(folder string) []string {
+	files, _ := filepath.Glob(filepath.Join(l.path, folder, "*"))
+	slices.SortStableFunc(files, func(a, b string) int { return len(readFile(l.t, a)) - len(readFile(l.t, b)) })
+	return files
 }
 
 // moveToBackup saves the database, and continues with the restored one.
@@ -151,12 +162,16 @@ func (l *life) moveToBackup() {
 		return fixture.DumpState(t, localtest.Open(t, file.Path, l.options), engine.Newest)
 	}
 	want, wantState := dumpHistory(t, l.db), stateIn(fixture.Snapshot(t, l.db))
+	wantStates := statesOf(t, l.db)
 	saved := saveHistory(t, localtest.Open(t, l.path, l.options), func() {
 		l.write(l.db)
 		must(t, l.db.Compact(ctx, local.CompactOptions{Keep: new(time.Duration)}))
 	})
 	if got := stateIn(saved); got != wantState {
 		t.Fatalf("the file has another state than a default snapshot:\n%s", diffLines(got, wantState))
+	}
+	if got := statesOf(t, localtest.Open(t, saved.Path, l.options)); !maps.Equal(got, wantStates) {
+		t.Fatalf("the states in the file = %v, want %v", got, wantStates)
 	}
 	target := filepath.Join(fixture.Dir(t), "restored.kv")
 	_, err := backup.Restore(ctx, saved.Path, target, optionsOf(l.options))

@@ -24,18 +24,19 @@ func (w *HistoryWriter) Add(rev engine.Rev, encoded []byte) error {
 	if len(w.segment) < SegmentSize {
 		return nil
 	}
-	return w.endSegment()
+	return w.EndSegment()
 }
 
 // Finish makes all records durable.
 func (w *HistoryWriter) Finish() error {
-	if err := w.endSegment(); err != nil {
+	if err := w.EndSegment(); err != nil {
 		return err
 	}
 	return w.Dir.SyncDir(HistoryDir)
 }
 
-func (w *HistoryWriter) endSegment() error {
+// EndSegment writes the current segment, so that the next record begins a new one.
+func (w *HistoryWriter) EndSegment() error {
 	if len(w.segment) == 0 {
 		return nil
 	}

@@ -15,13 +15,9 @@ func (g *gatherer) addLogGap(first, last engine.Rev) {
 	}
 }
 
-// lostBefore computes Plan.LostBefore. History starts with the first surviving segment, see writeHistory.
+// lostBefore computes Plan.LostBefore.
 func (g *gatherer) lostBefore() engine.Rev {
-	l := &g.log
-	first := l.end.Rev
-	if len(l.segments) > 0 && l.end.Stamp != 0 {
-		first = min(first, l.segments[0].First-1)
-	}
+	first := g.log.firstState()
 	if g.lostManifest || first <= max(g.man.FirstReadable(), 1) || g.isSnapshot {
 		return 0
 	}

@@ -8,7 +8,7 @@ var historyMutants = []mutant{
 		tests: "^TestHistoryFlipsAndCutsRestoreNothing$",
 	},
 	{
-		name: "history: the log is complete", promise: "P3 damaged bytes are never data", file: "engine/backup/history.go",
+		name: "history: the log is complete", promise: "P3 damaged bytes are never data", file: "engine/internal/unpack/history.go",
 		old: "!at.Matches(log.Position{Rev: r.Rev - 1, Sum: r.Prev})", new: "false",
 		tests: "^TestHistoryMustBeWellFormed$",
 	},
@@ -21,5 +21,50 @@ var historyMutants = []mutant{
 		name: "history: --keep notices a cut", promise: "P8 the last backup of a history is not pruned", file: "cmd/internal/backups/history.go",
 		old: "&& !b.History.IsTrimmed", new: "&& false",
 		tests: "^TestLastWithHistory$",
+	},
+	{
+		name: "history: repair takes none without MANIFEST", promise: "P8 a trimmed value stays removed", file: "engine/repair/history.go",
+		old: "case g.lostManifest:", new: "case false:",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "history: repair takes none from before a forget", promise: "P8 an erased value stays erased", file: "engine/repair/history.go",
+		old: "(origin == g.man.Ident.Copy && rev >= h.intactFrom)", new: "true",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "history: repair takes none from a rejected state", promise: "P3 foreign bytes are never data", file: "engine/repair/history.go",
+		old: "case !s.isState:", new: "case false:",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "history: repair takes none that contradicts the log", promise: "P3 foreign bytes are never data", file: "engine/repair/history.go",
+		old: "return errOtherHistory", new: "return nil",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "history: repair takes nothing that was trimmed", promise: "P8 a trimmed value stays removed", file: "engine/repair/historyversions.go",
+		old: "all.Retention(r.options.now())", new: "table.Retention{Bottom: all.Retention(r.options.now()).Bottom}",
+		tests: "^TestLawHistoryDoesNoHarm$",
+	},
+	{
+		name: "history: repair takes no erased value from a state", promise: "P8 an erased value stays erased", file: "engine/repair/staged.go",
+		old: "return v.Rev < index.byKey[string(v.Key)]", new: "return false",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "history: a spare brings back no deleted key", promise: "P8 a repair brings back no deleted key", file: "engine/repair/refill.go",
+		old: "if g.spare != nil {", new: "if false {",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "history: repair links the checksums", promise: "P8 a repaired log can be read", file: "engine/repair/rebuildlog.go",
+		old: "r.Prev = b.at.Sum", new: "_ = r",
+		tests: "^TestScripts$",
+	},
+	{
+		name: "history: only the source of a repair is replaced", promise: "P8 a replica with lost writes is kept", file: "engine/local/replication_receive.go",
+		old: "return r.replaced.matches(commitID{rev: s.Rev, stamp: s.Stamp})", new: "return true",
+		tests: "^TestScripts$",
 	},
 }

@@ -1,0 +1,208 @@
+package repair
+
+import (
+	"errors"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/internal/unpack"
+	"kvsh/engine/log"
+)
+
+// A snapshot with history has the records and the old versions that its state lacks. A repair takes them under three rules:
+//
+//  1. History is never evidence, or a snapshot could prove itself. The states alone decide what is proven and what the user must
+//     accept. Only then does the repair take history, and only from snapshots whose state it has accepted.
+//  2. Nothing that forget has erased may come back. MANIFEST does not list every erasure, but forget gives the database a new copy
+//     number, as restore and repair do. So the repair takes only what was saved or written under the current number.
+//  3. Nothing that was trimmed may come back. Only MANIFEST can tell trimmed history from lost history.
+
+// An UnusedHistory is a snapshot with history that the repaired database will lack.
+type UnusedHistory struct {
+	Path      string // as in Options
+	Reason    string // a clause that can follow "because"
+	IsTrimmed bool   // the database had removed that history before it was damaged
+}
+
+// A savedHistory is the part of a snapshot's history that the repair may take.
+type savedHistory struct {
+	*givenSnapshot
+	recordsFrom  engine.Rev // the first record that may be taken
+	intactFrom   engine.Rev // the copy that was saved has lost or erased nothing from this revision on
+	completeFrom engine.Rev // the snapshot supplies every lost version from this revision on; 0: all that the database keeps
+}
+
+// A recordRange is a range of lost records that a snapshot supplies.
+type recordRange struct {
+	revRange
+	snapshot *givenSnapshot
+}
+
+var errOtherHistory = errors.New("it contradicts the log of the database")
+
+// takeHistory takes lost versions and records from the snapshots. lost are the losses that the log could not make up for.
+func (g *gatherer) takeHistory(lost []*Loss) error {
+	for _, s := range g.withSpare() {
+		if !s.Info.HasHistory() {
+			continue
+		}
+		switch err := g.takeHistoryOf(s, lost); {
+		case errors.Is(err, engine.ErrDamaged), errors.Is(err, engine.ErrNewer):
+			s.whyUnused = "it cannot be read"
+		case errors.Is(err, errOtherHistory):
+			s.whyUnused = err.Error()
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// takeHistoryOf is takeHistory for one snapshot. It sets s.whyUnused if a rule excludes any of its history.
+func (g *gatherer) takeHistoryOf(s *givenSnapshot, lost []*Loss) error {
+	switch {
+	case g.lostManifest:
+		s.whyUnused = "MANIFEST is lost, and only it says what was removed on purpose"
+		return nil
+	case !s.isState:
+		s.whyUnused = "nothing proves that it is the history of this database"
+		return nil
+	case !g.isSavedByThisCopy(s):
+		s.whyUnused = "it is from before the last forget, restore or repair, or from another copy"
+	}
+	h, err := g.usableHistory(s)
+	if err != nil {
+		return err
+	}
+	if !g.isSavedByThisCopy(s) && h.recordsFrom > s.Info.SnapshotRev {
+		return nil
+	}
+	if err := g.takeVersions(h, lost); err != nil {
+		return err
+	}
+	g.takeRecords(h)
+	g.histories = append(g.histories, h)
+	return nil
+}
+
+// isSavedByThisCopy reports whether a snapshot was saved from the database since its last forget, restore or repair.
+func (g *gatherer) isSavedByThisCopy(s *givenSnapshot) bool { return s.Info.Copy == g.man.Ident.Copy }
+
+// usableHistory reads the records of a snapshot, and finds out which part of its history the repair may take.
+func (g *gatherer) usableHistory(s *givenSnapshot) (*savedHistory, error) {
+	h, saved := &savedHistory{givenSnapshot: s}, unpack.SavedManifest(&s.Info)
+	if !g.isSavedByThisCopy(s) { // A replica may have had a repair or a forget of its own.
+		for _, gap := range saved.Gaps() {
+			h.intactFrom = max(h.intactFrom, gap.Last+1)
+		}
+		for _, erasure := range saved.Erasures() {
+			h.intactFrom = max(h.intactFrom, erasure.End)
+		}
+	}
+	h.recordsFrom, h.completeFrom = max(h.intactFrom, saved.HistoryFrom), h.intactFrom
+	if saved.HistoryFrom > g.man.HistoryFrom {
+		h.completeFrom = h.recordsFrom
+	}
+	err := unpack.EachRecord(g.ctx, s.Table, func(r *log.Record, _ []byte) error {
+		switch {
+		case !g.mayTake(h, r.Rev, r.Origin):
+			h.recordsFrom = max(h.recordsFrom, r.Rev+1)
+		case r.Rev >= g.man.HistoryFrom && g.contradicts(r):
+			return errOtherHistory
+		}
+		return nil
+	})
+	return h, err
+}
+
+// mayTake applies rule 2 to a record or a version.
+func (g *gatherer) mayTake(h *savedHistory, rev engine.Rev, origin uint64) bool {
+	return g.isSavedByThisCopy(h.givenSnapshot) || (origin == g.man.Ident.Copy && rev >= h.intactFrom)
+}
+
+// contradicts reports whether a record cannot be this database's. That can happen if the state of its snapshot is only assumed.
+func (g *gatherer) contradicts(r *log.Record) bool {
+	if r.Origin == 0 { // An earlier repair has made up the stamp of this placeholder.
+		return false
+	}
+	if stamp, ok := g.evidence.stamps[r.Rev]; ok {
+		return stamp != r.Stamp
+	}
+	return !g.fitsLog(r.Rev, r.Stamp)
+}
+
+// takeRecords moves the lost records that a snapshot has from the plan to g.log.taken. writeHistory copies them later.
+func (g *gatherer) takeRecords(h *savedHistory) {
+	var left []engine.Gap
+	for _, gap := range g.plan.LogGaps {
+		first, last := max(gap.First, h.recordsFrom), min(gap.Last, h.Info.SnapshotRev)
+		if first > last {
+			left = append(left, gap)
+			continue
+		}
+		if gap.First < first {
+			left = append(left, engine.Gap{First: gap.First, Last: first - 1})
+		}
+		if last < gap.Last {
+			left = append(left, engine.Gap{First: last + 1, Last: gap.Last})
+		}
+		g.log.addTaken(recordRange{revRange{first, last}, h.givenSnapshot})
+	}
+	g.plan.LogGaps = left
+}
+
+// chooseSpare covers a directory in which only some snapshots have history. If the chosen candidates have none, it moves the newest
+// intact candidate with history to g.spare.
+func (g *gatherer) chooseSpare(chosen []*givenSnapshot) error {
+	for i, s := range slices.Backward(g.snapshots) {
+		if !s.isCandidate || !s.Info.HasHistory() || slices.Contains(g.plan.Skipped, s.path) {
+			continue
+		}
+		if slices.Contains(chosen, s) {
+			return nil
+		}
+		isUsable, err := g.examine(s)
+		if err != nil {
+			return err
+		}
+		if isUsable && s.divergedAt == 0 {
+			s.isState = s.isProvenState() // The user is not asked to accept a spare, so it needs proof.
+			g.spare, g.snapshots = s, slices.Delete(g.snapshots, i, i+1)
+			return nil
+		}
+	}
+	return nil
+}
+
+// withSpare returns the snapshots and the spare, oldest first.
+func (g *gatherer) withSpare() []*givenSnapshot {
+	if g.spare == nil {
+		return g.snapshots
+	}
+	all := append([]*givenSnapshot{g.spare}, g.snapshots...)
+	slices.SortStableFunc(all, olderFirst)
+	return all
+}
+
+// unusedHistory computes Plan.UnusedHistory from the rest of the plan.
+func (g *gatherer) unusedHistory() (unused []UnusedHistory) {
+	lost := slices.DeleteFunc(g.gaps(), func(gap engine.Gap) bool { return gap.OpenEnd })
+	if g.lostManifest { // The plan has no gap for the oldest records then, because they may have been trimmed.
+		lost = append(lost, engine.Gap{Last: g.log.firstState()})
+	}
+	for _, s := range g.withSpare() {
+		saved := unpack.SavedManifest(&s.Info)
+		couldFill := func(gap engine.Gap) bool {
+			overlaps := max(gap.First, saved.HistoryFrom, g.man.HistoryFrom) <= min(gap.Last, s.Info.SnapshotRev)
+			return overlaps && !slices.Contains(saved.Gaps(), gap)
+		}
+		switch {
+		case !s.Info.HasHistory():
+		case s.whyUnused != "" && slices.ContainsFunc(lost, couldFill):
+			unused = append(unused, UnusedHistory{Path: s.path, Reason: s.whyUnused})
+		case saved.HistoryFrom <= min(g.man.FirstReadable(), s.Info.SnapshotRev):
+			unused = append(unused, UnusedHistory{Path: s.path, Reason: "the database no longer keeps it", IsTrimmed: true})
+		}
+	}
+	return unused
+}
