@@ -2,14 +2,17 @@ package cmd
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/times"
 	"kvsh/engine"
-	"kvsh/engine/vfs"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
 )
 
 // A restore includes the history only if it restores a file from snapshot save --history to a new directory. This file has the
@@ -43,7 +46,7 @@ func keepsHistory(source string) bool {
 // noteHistoryLeftInSource says so if a restore to a directory has read only one state of a source that has history.
 func noteHistoryLeftInSource(s *session.Session, found backups.Source, o *backups.Request) {
 	const text = "the restored database starts without history"
-	isFileAtMoment := !found.Chosen && !o.At.IsNow()
+	isFileAtMoment := found.IsInHistory || (!found.Chosen && !o.At.IsNow())
 	switch {
 	case dbpath.IsURL(found.Path):
 		s.Note(text)
@@ -56,18 +59,74 @@ func noteHistoryLeftInSource(s *session.Session, found backups.Source, o *backup
 	}
 }
 
-// onlyStateIfAt makes --at see only the state of a compressed or encrypted file, as it does in a plain one.
-func onlyStateIfAt(file backups.Source, at times.Moment) backups.Source {
-	if at.IsNow() || !backups.HasHistory(file.Info) {
-		return file
+// adviseExactState says so if the chosen snapshot is older than the moment of --at, and the database or the next snapshot still has
+// that moment.
+func adviseExactState(ctx context.Context, s *session.Session, found backups.Source, o *backups.Request) {
+	if o.At.Rev == found.Rev && o.At.Time.IsZero() {
+		return
 	}
-	state := file
-	state.Copy = func(ctx context.Context, dir string) (plain *vfs.Unlinked, err error) {
-		err = withSnapshot(ctx, file, dir, func(snapshot string) (err error) {
-			plain, err = copyState(ctx, snapshot, engine.Newest, dir)
-			return err
-		})
-		return plain, err
+	path, name := s.Path(), "the database"
+	rev := exactRevInDatabase(ctx, path, found, o)
+	if rev == 0 && found.NextWithHistory != "" {
+		path, name = found.NextWithHistory, found.NextWithHistory
+		rev = exactRevInNextFile(ctx, s, found, o)
 	}
-	return state
+	if rev <= found.Rev {
+		return
+	}
+	text := fmt.Sprintf("the snapshot has revision %d, but --at means revision %d; the history of %s still has exactly that state", found.Rev, rev, name)
+	s.Tell(notice.AlertIf(o.To == "", text, notice.Run(append(o.Command(path), "--at", fmt.Sprint(rev))...)))
+}
+
+// exactRevInDatabase returns the revision of --at, or 0 unless the database at path has saved found and can read that revision.
+func exactRevInDatabase(ctx context.Context, path string, found backups.Source, o *backups.Request) engine.Rev {
+	if backups.Identify(path).Own([]backups.Backup{found.Backup}) == nil {
+		return 0
+	}
+	db, err := local.Open(path, local.Options{ReadOnly: true})
+	if err != nil {
+		return 0
+	}
+	defer db.Close()
+	rev, err := session.RevOf(ctx, db, o.At)
+	if err != nil || db.ViewAt(ctx, rev, func(engine.Tx) error { return nil }) != nil {
+		return 0
+	}
+	return rev
+}
+
+// exactRevInNextFile returns the revision of --at, or 0 unless the next snapshot continues found and has all of that state.
+func exactRevInNextFile(ctx context.Context, s *session.Session, found backups.Source, o *backups.Request) engine.Rev {
+	db, err := openSource(ctx, s, found.NextWithHistory)
+	if err != nil {
+		return 0
+	}
+	defer db.Close()
+	rev, err := session.RevOf(ctx, db, o.At)
+	if err != nil || !continues(ctx, db, found.Backup) {
+		return 0
+	}
+	gaps, err := db.Gaps(ctx)
+	if err != nil || slices.ContainsFunc(gaps, func(g engine.Gap) bool { return g.Inexact && g.Has(rev) }) {
+		return 0
+	}
+	var erasures []engine.Erasure
+	err = db.ViewAt(ctx, rev, func(tx engine.Tx) (err error) {
+		erasures, err = history.Erasures(tx)
+		return err
+	})
+	if err != nil || slices.ContainsFunc(erasures, func(e engine.Erasure) bool { return e.Hides(rev) }) {
+		return 0
+	}
+	return rev
+}
+
+// continues reports whether the history of db includes the last commit of a snapshot.
+func continues(ctx context.Context, db *local.DB, b backups.Backup) bool {
+	first, stamp, err := db.Beginning(ctx)
+	if err == nil && first == b.Rev {
+		return stamp == b.Stamp
+	}
+	commit, err := db.Commit(ctx, b.Rev)
+	return err == nil && commit.Stamp == b.Stamp
 }

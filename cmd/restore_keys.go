@@ -104,6 +104,7 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *backups.R
 	if err != nil {
 		return err
 	}
+	defer found.Close()
 	snapshot := found.Path
 	if found.Copy != nil {
 		plain, err := found.Copy(ctx, os.TempDir())
@@ -159,6 +160,9 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		}
 		return err
 	})
+	if errors.Is(err, engine.ErrServerTxTooLarge) {
+		return &exit.Error{Err: err, Hint: notice.Hint("restore fewer keys at a time, or export them from the snapshot or revision, and use import --batch 500")}
+	}
 	if err != nil {
 		return err
 	}

@@ -105,6 +105,7 @@ func restoreToServer(c *cobra.Command, s *session.Session, from string, o *backu
 	}
 	// An error in the source comes first, because nobody should empty a database for a backup that cannot be restored.
 	found, err := findSource(c, s, from, o, url)
+	defer found.Close()
 	if err := cmp.Or(err, refusal); err != nil {
 		return err
 	}

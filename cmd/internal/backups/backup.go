@@ -39,6 +39,13 @@ func (b *Backup) Continues(older Backup) bool {
 	return b.Source == older.Source && (isLater || isSame)
 }
 
+// ReadUnlocked is Read followed by Unlock.
+func ReadUnlocked(ctx context.Context, path string, keys *Keys) Backup {
+	b := Read(path)
+	b.Unlock(ctx, keys)
+	return b
+}
+
 // Read reads a backup's metadata and verifies both ends of the file. A compressed backup must be read in full.
 // For an encrypted backup, it uses no key and trusts the label; see Unlock.
 func Read(path string) Backup {

@@ -7,14 +7,13 @@ import (
 	"slices"
 	"time"
 
-	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/engine/setting"
 )
 
-// WithHistory is a DB whose snapshots also hold its history. They are always of the newest revision.
+// WithHistory is a DB whose snapshots also hold its history.
 type WithHistory struct {
 	*local.DB
 	Path string // of the database
@@ -39,8 +38,8 @@ func (db WithHistory) WriteSnapshot(ctx context.Context, out io.Writer, at engin
 }
 
 // WriteSnapshotFunc implements DB.
-func (db WithHistory) WriteSnapshotFunc(ctx context.Context, _ engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
-	return db.WriteSnapshotWithHistory(ctx, begin)
+func (db WithHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
+	return db.WriteSnapshotWithHistoryAt(ctx, at, begin)
 }
 
 // HasHistory reports whether a snapshot was saved with --history.
@@ -50,12 +49,6 @@ func HasHistory(i backup.Info) bool { return i.History.From != 0 }
 func IsFileWithHistory(path string) bool {
 	file, err := os.Stat(path)
 	return err == nil && file.Mode().IsRegular() && HasHistory(Read(path).Info)
-}
-
-// HistoryHint says how to reach the history in the snapshot at path.
-func HistoryHint(path string) notice.Notice {
-	return notice.Note("the file has history, but shows only its newest state; to use history, log, --at or undo, restore it",
-		notice.Sh("kvsh", "restore", path, "--to", "restored.kv"))
 }
 
 // hasSameHistory reports whether two snapshots of one state have the same history, or both have none.
@@ -147,4 +140,37 @@ func (o *Request) olderWithHistory(chosen Backup, all []Backup) string {
 		}
 	}
 	return ""
+}
+
+// nextWithHistory returns the first snapshot after o.At, if there is only one series and the history of that snapshot reaches back to
+// o.At. A still later snapshot will not do, because it may be from after a restore, and have another past. isFirst means that no file
+// can have an earlier state.
+func (o *Request) nextWithHistory(all []Backup) (next Backup, isFirst bool) {
+	if o.At.IsNow() {
+		return Backup{}, false
+	}
+	candidates, doubt := o.candidates(all)
+	if o.Latest {
+		candidates, doubt = o.namesakes(all), nil
+	}
+	series := allSeries(candidates)
+	if doubt != nil || len(series) != 1 {
+		return Backup{}, false
+	}
+	for _, b := range latestSavedFirst(series[0]) {
+		if o.isLater(b) {
+			next = b
+		}
+	}
+	beginning := Backup{Info: backup.Info{Rev: next.History.From - 1, Stamp: next.History.Stamp}}
+	if !HasHistory(next.Info) || o.isLater(beginning) {
+		return Backup{}, false
+	}
+	mayBeEarlier := func(b Backup) bool {
+		if b.Err != nil {
+			return !next.isNamedBefore(b)
+		}
+		return !o.isLater(b)
+	}
+	return next, !slices.ContainsFunc(candidates, mayBeEarlier)
 }

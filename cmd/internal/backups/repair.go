@@ -16,9 +16,16 @@ import (
 
 // RepairSources are the backups that the user names with --from.
 type RepairSources struct {
-	Paths   []string
-	Backups []Backup        // the snapshots that were found at Paths
-	temps   []*vfs.Unlinked // snapshots that had to be made of a path
+	Paths       []string
+	Backups     []Backup // the snapshots that were found at Paths
+	Undecrypted string   // the newest encrypted snapshot with history that a newer one supersedes
+	temps       []tempSnapshot
+}
+
+// A tempSnapshot is a plain snapshot that had to be made of a source.
+type tempSnapshot struct {
+	*vfs.Unlinked
+	source string
 }
 
 // AddDirectory adds the snapshots of a directory to those from which the repair of database chooses.
@@ -44,6 +51,9 @@ func (r *RepairSources) AddDirectory(ctx context.Context, database, dir string, 
 		case errors.Is(b.Err, os.ErrPermission):
 			return n, unreadable(b, b.Err)
 		case isEncrypted && (isOther || slices.ContainsFunc(added, func(newer Backup) bool { return supersedes(newer, b) })):
+			if !isOther && HasHistory(b.Info) && r.Undecrypted == "" {
+				r.Undecrypted = b.Path
+			}
 			continue // not worth decrypting
 		}
 		err := b.Unusable(ctx)
@@ -61,13 +71,23 @@ func (r *RepairSources) AddDirectory(ctx context.Context, database, dir string, 
 				added = append(added, b)
 			}
 		case isEncrypted && errors.Is(err, engine.ErrDamaged):
-			n.warnf("skipped %s: it is damaged", b.Path)
+			n.warnf(SkippedFormat, b.Path)
 		case b.Err == nil:
 			return n, err
 		}
 	}
+	// Only the repair itself finds damage in the middle of a plain file, see repair.Plan.Skipped.
+	for _, b := range all {
+		mayBeNewest := len(added) > 0 && b.MayBeNewerThan(added[0])
+		if b.isDamaged() && b.Encoding != Encrypted && mayBeNewest {
+			n.warnf(SkippedFormat, b.Path)
+		}
+	}
 	return n, nil
 }
+
+// SkippedFormat is the warning about a damaged backup that a repair cannot use.
+const SkippedFormat = "skipped %s: it is damaged"
 
 // supersedes reports whether a repair that has the snapshot newer can do without the encrypted snapshot b. A plain snapshot
 // has not been verified yet, so it only supersedes one that cannot be decrypted anyway.
@@ -93,8 +113,18 @@ func (r *RepairSources) FileOf(ctx context.Context, found Source) (file string, 
 	if err != nil {
 		return "", err
 	}
-	r.temps = append(r.temps, temp)
+	r.temps = append(r.temps, tempSnapshot{temp, found.Path})
 	return temp.Path, Read(temp.Path).Err
+}
+
+// SourceOf returns the path by which the user knows a result of FileOf.
+func (r *RepairSources) SourceOf(file string) string {
+	for _, temp := range r.temps {
+		if temp.Path == file {
+			return temp.source
+		}
+	}
+	return file
 }
 
 // Remove removes the temporary files.

@@ -56,8 +56,11 @@ func ShowUncommitted(ctx context.Context, s *session.Session, file string) error
 	if err := dbpath.CheckHasFiles(s.Path()); err != nil {
 		return err
 	}
-	if err := checkHasLog(s.Path()); err != nil {
+	if err := checkHasLog(ctx, s); err != nil {
 		return err
+	}
+	if dbpath.IsSnapshot(s.Path()) {
+		return exit.Refusedf("a snapshot has no uncommitted writes")
 	}
 	remnants, err := repair.Remnants(ctx, nil, s.Path())
 	if err != nil {
