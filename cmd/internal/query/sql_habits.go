@@ -204,7 +204,7 @@ func (w *Conditions) differencesFromSQL() (all []problem) {
 		if c.findings.selectedEmpty > 0 && w.hasKnownField(c) && !w.testsForEmpty(c.name) {
 			all = append(all, problem{
 				text:       test + ": unlike in SQL, an empty field satisfies this test, which selects " + format.HumanPlural(c.findings.selectedEmpty, "value"),
-				hint:       "to leave them out, add -w " + quote.Word(c.name+"!=") + "; to keep them, replace this test with " + c.withEmptyFields(),
+				hint:       "to leave them out, add -w " + quote.Word(c.name+"!=") + "; if you mean to select them, replace this test with " + c.withEmptyFields(),
 				mayBeMeant: true,
 			})
 		}
