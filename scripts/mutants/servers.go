@@ -25,7 +25,7 @@ var serverMutants = []mutant{
 	{
 		name: "server: keys that were read by name", promise: "P6 no update is lost", file: "cmd/kvsh-remote/redis/commit.go",
 		old: "b.wantsTurn(t), ownTurn, namedKeys,", new: "b.wantsTurn(t), ownTurn, \"\",",
-		tests: "^TestTrips$",
+		tests: "^TestTripsOnRedis$",
 	},
 	{
 		name: "server: a rest after an unused turn", promise: "P6 a slow client does not stop the others", file: "cmd/kvsh-remote/redis/turn.go",

@@ -1,12 +1,15 @@
 package etcd
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/cmd/kvsh-remote/store"
@@ -50,7 +53,7 @@ func openMetered(t *testing.T, hosts string) (*store.Store, *meter) {
 	return db, m
 }
 
-func TestTrips(t *testing.T) {
+func TestTripsOnEtcd(t *testing.T) {
 	db, m := openMetered(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts())
 	storetest.Trips(t, db, m.requests, 2)
 	storetest.Prefetch(t, db)
@@ -129,5 +132,43 @@ func TestLargestCommits(t *testing.T) {
 		if err := db.Update(t.Context(), func(tx engine.Tx) error { return storetest.Replace(tx, storetest.Keys("k", n)...) }); err != nil {
 			t.Errorf("Update() of %d keys = %v", n, err)
 		}
+	}
+}
+
+// A lateBackend treats every transaction as late.
+type lateBackend struct{ *backend }
+
+func (b lateBackend) Commit(ctx context.Context, t *store.Transaction) (store.Answer, error) {
+	t.Begin = time.Now().Add(-time.Minute)
+	return b.backend.Commit(ctx, t)
+}
+
+// A conflict earns a late transaction a turn. If the transaction then gives up, so that a person can decide, the turn ends too.
+func TestUnusedTurnIsReleased(t *testing.T) {
+	t.Parallel()
+	hosts := etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
+	opened, err := Open("etcd://"+hosts+"/app", store.Connection{Wait: storetest.Limit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	b := opened.(*backend)
+	var hadTurn []bool
+	noteTurn := func() {
+		r, err := b.txn(t.Context(), nil, b.readHead())
+		hadTurn = append(hadTurn, err == nil && b.parseHead(r.found[0]).next != "")
+	}
+	err = store.New(lateBackend{b}, store.Options{}).Update(t.Context(), func(tx engine.Tx) error {
+		noteTurn()
+		if len(hadTurn) > 1 {
+			return nil
+		}
+		err := storetest.Replace(tx, "a")
+		storetest.Set(t, open(t, hosts, "app", store.Options{}), "a", 1)
+		return err
+	})
+	noteTurn()
+	if want := []bool{false, true, false}; err != nil || !slices.Equal(hadTurn, want) {
+		t.Errorf("Update() = %v with the turns %v, want %v", err, hadTurn, want)
 	}
 }

@@ -25,7 +25,7 @@ func openBackend(t *testing.T, host string) *backend {
 	return b.(*backend)
 }
 
-func TestTrips(t *testing.T) {
+func TestTripsOnRedis(t *testing.T) {
 	t.Parallel()
 	relay := storetest.NewRelay(t, redistest.Start(t, "--appendonly", "no").Addr())
 	db := store.New(store.Guarded(openBackend(t, relay.Addr)), store.Options{})
