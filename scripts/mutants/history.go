@@ -45,7 +45,7 @@ var historyMutants = []mutant{
 	{
 		name: "history: repair takes nothing that was trimmed", promise: "P8 a trimmed value stays removed", file: "engine/repair/historyversions.go",
 		old: "all.Retention(r.options.now())", new: "table.Retention{Bottom: all.Retention(r.options.now()).Bottom}",
-		tests: "^TestLawHistoryDoesNoHarm$",
+		tests: "^TestScripts$",
 	},
 	{
 		name: "history: repair takes no erased value from a state", promise: "P8 an erased value stays erased", file: "engine/repair/staged.go",
