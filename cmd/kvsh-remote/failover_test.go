@@ -120,6 +120,7 @@ func TestFirstCommandAfterLoss(t *testing.T) {
 	}{
 		{line: "snapshot save " + dir + "/new.kvs", want: "saved "},
 		{line: "restore " + dir + "/old.kvs --all", want: "restored 1 key"},
+		{line: "incr n 4711", want: "4711\n"},
 		{line: "get k", want: "hint: the server has lost it; restore it", isTotal: true},
 	} {
 		session := startCommand(t, url, "--wait", "1m")
