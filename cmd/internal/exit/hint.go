@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
@@ -34,6 +35,8 @@ func HintOf(err error) notice.Notice {
 		return notice.Hint("to use it literally, quote it: '" + syntax.ShellOnly + "'")
 	case lacksTempDir(err):
 		return notice.Hint("set TMPDIR to a directory that you can write to")
+	case isTempDirFull(err):
+		return notice.Hint("free space in " + os.TempDir() + ", or set TMPDIR to a directory on another disk")
 	case errors.Is(err, unix.ENOEXEC):
 		return notice.Hint("a script needs a first line such as #!/bin/sh")
 	case errors.Is(err, engine.ErrReplica):
@@ -80,6 +83,18 @@ func lacksTempDir(err error) bool {
 		return false
 	}
 	return unix.Access(dir+"/.", unix.W_OK) != nil
+}
+
+// isTempDirFull reports whether the temporary directory had no room for an unlinked file or for the plan of a repair. It goes by
+// their names, because the user's own files may be in that directory too.
+func isTempDirFull(err error) bool {
+	failed, ok := errors.AsType[*fs.PathError](err)
+	isFull := errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+	if !ok || !isFull {
+		return false
+	}
+	name, relErr := filepath.Rel(os.TempDir(), failed.Path)
+	return relErr == nil && (strings.HasPrefix(name, ".kvsh-") || strings.HasPrefix(name, "kvsh-repair-"))
 }
 
 // isOnFAT reports whether an error is about a file on a FAT or exFAT disk. The file need not exist.

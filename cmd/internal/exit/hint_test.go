@@ -2,7 +2,10 @@ package exit
 
 import (
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"kvsh/engine"
@@ -36,5 +39,22 @@ func TestSizeLimitHints(t *testing.T) {
 	}
 	if hint := HintOf(WithCommand("undo", engine.ErrServerTxTooLarge)).Text; strings.Contains(hint, "import") {
 		t.Errorf("HintOf(a large undo on a server) = %q, want no advice about import", hint)
+	}
+}
+
+func TestFullTempDirHint(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	for name, want := range map[string]bool{
+		".kvsh-1.tmp":                true,
+		"kvsh-repair-1/tables/1.tmp": true,
+		"app.kv/tables/1.tmp":        false,
+		"../.kvsh-1.tmp":             false,
+	} {
+		err := &fs.PathError{Op: "write", Path: filepath.Join(dir, name), Err: syscall.ENOSPC}
+		hint := HintOf(WithCommand("repair", err)).Text
+		if got := strings.Contains(hint, "set TMPDIR"); got != want {
+			t.Errorf("HintOf(%v) = %q, names TMPDIR = %t, want %t", err, hint, got, want)
+		}
 	}
 }
