@@ -23,6 +23,7 @@ type pages struct {
 type page struct {
 	next, cursor     string // the paths of members that point to another page
 	saysIsLast       bool   // a member such as has_more is unset, which overrules a cursor
+	reachesTotal     bool   // the input has all the announced records, as when a script has joined the pages
 	total, pageCount announcedCount
 }
 
@@ -70,7 +71,9 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 		switch {
 		case slices.Equal(inner, recordsPath):
 		case role == successRole && string(f.value) == "false":
-			m.pages.failure = name
+			if len(path) <= len(recordsPath) { // A deeper status is about something else, such as meta.cache.
+				m.pages.failure = name
+			}
 		case isUnset(f.value):
 			latest.saysIsLast = latest.saysIsLast || role == nextRole
 		case role == failureRole:
@@ -83,6 +86,10 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 			latest.cursor = name
 		case role == totalRole:
 			latest.total.add(name, f.value)
+			isOfAllPages := strings.HasPrefix(plainName(f), "total") // A count may cover only this page.
+			if isOfAllPages && countIn(f.value) == m.pages.records {
+				latest.reachesTotal = true
+			}
 		case role == pageCountRole:
 			latest.pageCount.add(name, f.value)
 		}
@@ -102,6 +109,8 @@ func (p *pages) warning() string {
 		return about(latest.next, "says that more records follow")
 	case latest.total.n > p.records:
 		return about(latest.total.path, fmt.Sprintf("announces %d records, but it has %d", latest.total.n, p.records))
+	case latest.reachesTotal:
+		return ""
 	case latest.pageCount.n > p.count:
 		return about(latest.pageCount.path, fmt.Sprintf("announces %d pages, but it has %d", latest.pageCount.n, p.count))
 	case latest.cursor != "" && !latest.saysIsLast:
