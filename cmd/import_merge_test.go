@@ -47,6 +47,8 @@ func TestMerge(t *testing.T) {
 		"u:2":      `{"age":1.50,"ok":false,"s":"007","at":{"x":1},"l":[1]}`,
 		"dot:1":    `{"a":{"b":1}}`,
 		"dot:2":    `{"a.b":true}`,
+		"case:1":   `{"n":1}`,
+		"case:2":   `{"N":null}`,
 		"p:7:home": `{"n":1}`,
 		"items":    `{"l":[{"n":1},{"n":2}]}`,
 		"visits":   "5",
@@ -81,6 +83,14 @@ func TestMerge(t *testing.T) {
 		{input: "T,N,s\nu,2,007\nu,3,x", flags: "--key t,n", changed: pairsByKey{"u:3": `{"T":"u","N":"3","s":"x"}`}},
 		{input: `{"t":"cheese","n":1,"kg":"2","a.b":null}`, flags: "--key t,n", changed: pairsByKey{"cheese:1": `{"age":"ripe","kg":"2","a.b":null}`}},
 
+		// A respelled column or key would leave the old field as it is.
+		{input: "id,AGE\nu:2,3", status: exit.BadInput},
+		{input: "id,age,AGE\nu:3,3,4", changed: pairsByKey{"u:3": `{"age":3,"AGE":"4"}`}},
+		{input: "id,N\ncase:1,3", changed: pairsByKey{"case:1": `{"n":1,"N":"3"}`}},
+		{input: "id,age\nu:2.0,3", status: exit.BadInput},
+		{input: "id,age\nu:3,3\nu:3.0,4", changed: pairsByKey{"u:3": `{"age":3}`, "u:3.0": `{"age":4}`}},
+		{input: "id,x\nitems.0,a", changed: pairsByKey{"items.0": `{"x":"a"}`}},
+
 		// Plain values have no fields.
 		{input: "id,value,age\nvisits,5,"},
 		{input: "id,value,value_b64\nvisits,,NQ=="},
@@ -110,6 +120,53 @@ func TestMerge(t *testing.T) {
 		if got := l.pairs(); exit.Status(err) != test.status || !maps.Equal(got, want) {
 			t.Errorf("merge %s of %q = %v, %v\nwant status %d and the changes %v", test.flags, test.input, got, err, test.status, test.changed)
 		}
+	}
+}
+
+func TestExportMergesBackWithoutFormat(t *testing.T) {
+	for _, value := range []string{`"two\nlines"`, `"a\tb"`, `"C:\\new"`, `"\\\\host\\new"`, `"a\u00a0b"`, `"\"a\" b\n"`, `{"a":"\"b\"\n"}`} {
+		for _, f := range []string{"csv", "tsv"} {
+			want := pairsByKey{"a": `{"l":["x"],"v":` + value + `}`}
+			l := sessionWithPairs(t, want)
+			table := l.run("export", "--key", "id", "--format", f)
+			_, err := l.importText("t."+f, table, "--key id --on-conflict merge")
+			if got := l.pairs(); err != nil || !maps.Equal(got, want) {
+				t.Errorf("merge of %q = %q, %v, want %q", table, got, err, want)
+			}
+		}
+	}
+}
+
+func TestMergeOfDoubtfulTable(t *testing.T) {
+	for _, test := range []struct {
+		row, flags, warning string
+		status              int
+	}{
+		{row: "b\t\"Bob, Jr\"\t1", status: exit.BadInput},
+		{row: "b\tC:\\temp\t1", status: exit.BadInput},
+		{row: "b\tCORP\\tom\t1", warning: "a guess"},
+		{row: "b\tCORP\\tom\t1", flags: "--quotes none"},
+		{row: "Total\t\t1", warning: "a total"},
+		{row: "Total\t\t1", flags: "--header 1"},
+		{row: "Total\toil\t1"},
+		{row: "b\tBob\t1,5", warning: `"1,5" is not a number`},
+	} {
+		l := sessionWithPairs(t, pairsByKey{"a": `{"n":1}`})
+		_, err := l.importText("t.tsv", "id\tname\tn\na\tAda\t1\n"+test.row+"\n", "-q --key id --on-conflict merge "+test.flags)
+		printed := l.errs.String()
+		warnsAsWanted := strings.Contains(printed, test.warning) && (printed == "") == (test.warning == "")
+		if exit.Status(err) != test.status || !warnsAsWanted {
+			t.Errorf("%+v: merge = %v, and printed %q", test, err, printed)
+		}
+	}
+}
+
+func TestMergeDoesNotSuggestRowNumbers(t *testing.T) {
+	l := sessionWithPairs(t, pairsByKey{"a": `{}`})
+	l.s.OutTerminal, l.s.ErrTerminal = true, true
+	_, err := l.importText("t.csv", "id,n\na,1\na,2\n", "--key id --on-conflict merge")
+	if printed := l.errs.String(); err != nil || !strings.Contains(printed, "--key A,B") || strings.Contains(printed, "--number") {
+		t.Errorf("merge of a repeated key = %v, and printed %q", err, printed)
 	}
 }
 

@@ -52,6 +52,7 @@ type schema struct {
 	names     []string
 	prefix    string
 	dotted    map[int]*dottedColumn // by the index of the column
+	spellings *spellings
 	isLearned bool
 
 	overall     []columnKinds
@@ -73,7 +74,7 @@ type columnKinds struct{ asName, asPath field.Kind }
 
 func newSchema(names []string, keys *namespaces) *schema {
 	s := &schema{
-		names: names, prefix: keys.prefix(), dotted: map[int]*dottedColumn{},
+		names: names, prefix: keys.prefix(), dotted: map[int]*dottedColumn{}, spellings: newSpellings(names),
 		overall: make([]columnKinds, len(names)), byNamespace: map[string][]columnKinds{},
 	}
 	for name := range keys.names {
@@ -137,6 +138,7 @@ func (s *schema) learn(tx engine.Tx) error {
 		for i, c := range s.dotted {
 			c.learn(fields[i], nested[i], parents[i])
 		}
+		s.spellings.learn(e.Value, fields)
 		learnKinds(s.overall, fields, nested)
 		untyped -= learnKinds(own, fields, nested)
 		if untyped == 0 {
