@@ -18,9 +18,15 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// When the test binary runs as "kvsh import", it reports its first line of input, and the end of its input.
+// When the test binary runs as "kvsh import" or "psql", it reports its first line of input, and the end of its input. As
+// "kvsh export", it prints a line and hangs.
 func init() {
-	if !slices.Equal(os.Args, []string{"kvsh", "import"}) {
+	if slices.Equal(os.Args, []string{"kvsh", "export"}) {
+		fmt.Println("data")
+		time.Sleep(10 * time.Minute)
+		os.Exit(1)
+	}
+	if !slices.Equal(os.Args, []string{"kvsh", "import"}) && os.Args[0] != "psql" {
 		return
 	}
 	stop, barrier := make(chan os.Signal, 1), make(chan os.Signal, 1)
@@ -64,6 +70,7 @@ func TestStopEndsImportsFirst(t *testing.T) {
 	bin := t.TempDir()
 	for name, content := range map[string]string{
 		"kvsh":  string(self),
+		"psql":  string(self),
 		"fetch": "#!/bin/sh\necho data; exec sleep 600\n",
 		"load":  "#!/bin/sh\nkvsh import; echo loaded\n",
 	} {
@@ -83,6 +90,11 @@ func TestStopEndsImportsFirst(t *testing.T) {
 		`fetch | (cat | kvsh import; echo next)`,
 		`fetch | (trap exit TERM; cat | kvsh import; echo next)`,
 		`(fetch | load; echo next)`,
+		`kvsh export | psql`,
+		`(kvsh export | psql; echo next)`,
+		`(kvsh export; true) | (psql; echo next)`,
+		`fetch | (psql; echo next)`,
+		`fetch | (cat | psql; echo next)`,
 		`load < <(fetch)`,
 		`fetch > >(load)`,
 		`fetch > >(cat | load)`,
@@ -106,6 +118,21 @@ func TestTimeoutEndsAFilter(t *testing.T) {
 	setGrace(t, time.Minute)
 	s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'exec > >(exec cat); trap "echo cleaned; exit" TERM; cat; true'`)
 	fmt.Fprintln(s.gate, "ready")
+	s.wantLine(t, "ready")
+	s.cancel(context.DeadlineExceeded)
+	s.Finish()
+	s.wantRest(t, "cleaned\n")
+}
+
+// A logger can be the youngest process. It stays while a slow trap is running.
+func TestTimeoutSparesTheFilterOfASlowTrap(t *testing.T) {
+	testenv.Need(t, "bash")
+	if seesPipes {
+		t.Skip("this system does not have to guess")
+	}
+	setGrace(t, time.Minute)
+	trap := fmt.Sprintf(`trap "sleep %.0f; echo cleaned; exit" TERM`, 2*filterDelay.Seconds())
+	s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c 'exec > >(exec cat); `+trap+`; echo ready; while :; do read -t 1; done'`)
 	s.wantLine(t, "ready")
 	s.cancel(context.DeadlineExceeded)
 	s.Finish()

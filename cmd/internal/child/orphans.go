@@ -94,11 +94,6 @@ func orphansOf(members []process) (orphans []*orphan) {
 	return orphans
 }
 
-// runsKvsh reports whether o or one of its descendants is kvsh, and so may be importing the output of another orphan.
-func (o *orphan) runsKvsh() bool {
-	return o.isKvsh() || slices.ContainsFunc(o.descendants, process.isKvsh)
-}
-
 // pathsToKvsh returns the descendants of o that are kvsh or a script around it, parents first. It leaves out the children of
 // a kvsh process, which that process stops itself.
 func (o *orphan) pathsToKvsh() []process {
@@ -121,8 +116,11 @@ func (o *orphan) pathsToKvsh() []process {
 func (r *keptRun) terminateOrphans(members []process) {
 	r.logs.discover(members, r.program)
 	orphans, now := orphansOf(members), time.Now()
-	var producers []*orphan
-	for _, o := range slices.Backward(orphans) { // where pipes are not visible, the younger process is the likely consumer
+	if now.Sub(r.exitedAt) >= r.patience {
+		r.rounds++
+	}
+	var due, producers []*orphan
+	for _, o := range slices.Backward(orphans) {
 		if slices.ContainsFunc(orphans, func(w *orphan) bool { return slices.ContainsFunc(o.pipesFrom(w.plumbing), r.logs.isLog) }) {
 			r.lastFed[o.pid] = now
 		} else if r.logs[o.stdin] && r.lastFed[o.pid].IsZero() {
@@ -130,22 +128,20 @@ func (r *keptRun) terminateOrphans(members []process) {
 		}
 		mustGoFirst := func(c *orphan) bool {
 			hasHadItsTurn := !r.terminated[c.pid].IsZero() && now.Sub(r.terminated[c.pid]) >= settleTime
-			mayImport := !seesPipes && c.runsKvsh() && !o.runsKvsh()
-			return !hasHadItsTurn && (mayImport || r.consumes(c.process, o))
+			return !hasHadItsTurn && (r.consumes(c.process, o) || !seesPipes && r.mayWrapConsumer(c, o))
 		}
 		switch {
 		case now.Sub(r.exitedAt) < r.patience, now.Sub(r.lastFed[o.pid]) < settleTime:
 		case slices.ContainsFunc(orphans, mustGoFirst):
 			producers = append(producers, o)
 		default:
-			r.terminateOrphan(o, orphans)
+			due = append(due, o)
 		}
 	}
+	r.terminateDue(due, orphans)
 	// If no process is having its turn, the producers are waiting for each other, as coprocesses do.
 	if !slices.ContainsFunc(members, func(p process) bool { return now.Sub(r.terminated[p.pid]) < settleTime }) {
-		for _, o := range producers {
-			r.terminateOrphan(o, orphans)
-		}
+		r.terminateDue(producers, orphans)
 	}
 }
 
@@ -165,33 +161,65 @@ func (r *keptRun) consumes(p process, producer *orphan) bool {
 	return slices.ContainsFunc(p.pipesFrom(producer.plumbing), r.logs.isData)
 }
 
-// terminateOrphan sends SIGTERM to o once. It includes the descendants that consume the output of another orphan, because a
-// shell with a trap would wait for them. The commands of that trap have not started yet.
-func (r *keptRun) terminateOrphan(o *orphan, orphans []*orphan) {
-	if !r.terminated[o.pid].IsZero() {
-		return
+// terminateDue sends SIGTERM to those of the due orphans that have not had it. They get it together, because they may be connected
+// in ways that the system does not show.
+func (r *keptRun) terminateDue(due, orphans []*orphan) {
+	var targets []process
+	for _, o := range due {
+		if r.terminated[o.pid].IsZero() {
+			targets = append(targets, r.targetsIn(o, orphans)...)
+		}
 	}
+	r.terminateTogether(targets)
+}
+
+// targetsIn returns the processes that get SIGTERM when it is the turn of o. They include the descendants that consume the output
+// of another orphan, because a shell with a trap would wait for them. The commands of that trap have not started yet.
+func (r *keptRun) targetsIn(o *orphan, orphans []*orphan) []process {
 	// In producer > >(consumer), the consumer is a child of the producer, which then waits for the next round.
 	consumers := slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool {
 		return p.stdin == "" || p.stdin != o.stdout || r.logs[p.stdin]
 	})
 	if len(consumers) > 0 && r.terminated[consumers[0].pid].IsZero() {
-		r.terminateTogether(append(consumers, o.importers()...))
-		return
+		return append(r.withReaders(consumers, o), o.importers()...)
 	}
 	consumers = slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool {
 		return !slices.ContainsFunc(orphans, func(producer *orphan) bool { return producer != o && r.consumes(p, producer) })
 	})
 	if len(consumers) > 0 || !seesPipes {
-		consumers = append(consumers, o.importers()...)
+		consumers = append(r.withReaders(consumers, o), o.importers()...)
 	}
-	r.terminateTogether(append([]process{o.process}, consumers...))
+	return append([]process{o.process}, consumers...)
+}
+
+// withReaders adds to targets the descendants of o whose data would end when the targets die, such as psql in jq | psql.
+func (r *keptRun) withReaders(targets []process, o *orphan) []process {
+	family := append([]process{o.process}, o.descendants...)
+	for i := 0; i < len(targets); i++ {
+		pipe := targets[i].stdout
+		keepsItOpen := func(p process) bool { return p.stdout == pipe && !p.diesOfTerm }
+		if pipe == "" || r.logs[pipe] || slices.ContainsFunc(family, keepsItOpen) {
+			continue
+		}
+		for _, p := range o.descendants {
+			if p.stdin == pipe && !slices.ContainsFunc(targets, func(t process) bool { return t.pid == p.pid }) {
+				targets = append(targets, p)
+			}
+		}
+	}
+	return targets
 }
 
 // importers returns the descendants of o that may be importing its data: kvsh behind a pipe within o, as in jq | kvsh import, and
-// the scripts around it. Where pipes are not visible, any kvsh counts.
+// the scripts around it. Where pipes are not visible, its arguments decide.
 func (o *orphan) importers() []process {
-	return slices.DeleteFunc(o.pathsToKvsh(), func(p process) bool { return seesPipes && !slices.Contains(o.writes, p.stdin) })
+	if seesPipes {
+		return slices.DeleteFunc(o.pathsToKvsh(), func(p process) bool { return !slices.Contains(o.writes, p.stdin) })
+	}
+	if slices.ContainsFunc(o.descendants, process.mayStoreInput) {
+		return o.pathsToKvsh()
+	}
+	return nil
 }
 
 // terminateTogether sends SIGTERM to processes that are listed parents first. They are suspended meanwhile, so that none acts on

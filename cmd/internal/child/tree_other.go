@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -81,12 +80,4 @@ func listProcesses() []process {
 		}
 	}
 	return table
-}
-
-// ps returns the output of ps(1), which is empty if it fails.
-func ps(args ...string) string {
-	c := exec.Command("/bin/ps", args...)
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // out of reach of Ctrl-C
-	out, _ := c.Output()
-	return string(out)
 }
