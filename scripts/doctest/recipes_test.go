@@ -202,6 +202,9 @@ EOF`)
 		r.do(r.command("usd="), r.command("eur="), r.command("sold=")+" || [ $? = 1 ]")
 		r.want(list, "1200 1200 2026-03-05 13.5 13.5 2026-12-31 1.234 1.234 NA -1234567.25 -1234567.25 NA 7 7 NA NA NA NA")
 	}
+	// Spreadsheets format amounts with no-break spaces.
+	r.do(`kvsh sales.kv set 7 '{"usd":"$\u00a07","eur":"1\u202f200,50\u00a0€"}'`, r.command("usd="), r.command("eur="))
+	r.want("kvsh sales.kv get 7", `{"usd":7,"eur":1200.5}`)
 	// An amount that is plainly in the other convention is an error.
 	r.do(`kvsh sales.kv set 7 '{"usd":"13,5","eur":"1,200.50"}'`)
 	for _, field := range []string{"usd=", "eur="} {
@@ -269,5 +272,12 @@ EOF
 		service+" >/dev/null 2>&1 &", "arrives first; arrives second; arrives third")
 	for _, signal := range []string{"TERM", "HUP"} {
 		r.do("pid=$(cat remote.pid); kill -"+signal+" $pid", "while kill -0 $pid; do sleep 0.1; done", "arrives "+signal)
+	}
+
+	// Without -q, it says why it cannot reconnect.
+	r.do(strings.Replace(service, " -q", "", 1)+" >/dev/null 2>notices &", "until grep -q 'in sync' notices; do sleep 0.1; done",
+		"touch offline; kill $(cat remote.pid)")
+	if got := r.do("until grep 255 notices; do sleep 0.1; done"); strings.Contains(got, `\n`) {
+		t.Errorf("the notice is %q, want no escaped newline", got)
 	}
 }
