@@ -13,6 +13,7 @@ import (
 const (
 	maxPageKeys   = 1000      // what a server returns in one round trip
 	maxPageValues = 256 << 10 // the bytes of values that are worth fetching for the notes of a menu
+	sampleKeys    = 100       // what etcd returns in its first round trip
 )
 
 // A keyPage holds all keys with a prefix, so that Tab need not ask a server once for each name. It is a transaction only as far as
@@ -21,19 +22,43 @@ type keyPage struct {
 	engine.Tx
 	prefix  string
 	entries []engine.Entry // sorted, and without values
+	size    int            // of all values
 	values  map[string][]byte
 }
 
-// readKeyPage reads the keys with a prefix. It returns nil if there are too many, or if they cannot be read.
-func readKeyPage(tx engine.Tx, prefix string) *keyPage {
+// readKeyPage reads the keys with a prefix. It returns nil if there are too many, or if they cannot be read. sendsValues says
+// that the server sends the values even if only keys are wanted. It then reads a sample first, and gives up if that is large.
+func readKeyPage(tx engine.Tx, prefix string, sendsValues bool) *keyPage {
 	page := &keyPage{Tx: tx, prefix: prefix}
-	for e, err := range tx.Scan(engine.Range{Prefix: prefix, KeysOnly: true, Limit: maxPageKeys + 1}) {
-		if err != nil || len(page.entries) == maxPageKeys {
+	if sendsValues {
+		err := page.readUpTo(sampleKeys)
+		if err == nil && len(page.entries) < sampleKeys {
+			return page
+		}
+		if err != nil || page.size > maxPageValues {
 			return nil
 		}
-		page.entries = append(page.entries, e)
+	}
+	if err := page.readUpTo(maxPageKeys + 1); err != nil || len(page.entries) > maxPageKeys {
+		return nil
 	}
 	return page
+}
+
+// readUpTo reads further keys until the page has total of them, or there are no more.
+func (p *keyPage) readUpTo(total int) error {
+	r := engine.Range{Prefix: p.prefix, KeysOnly: true, Limit: total - len(p.entries)}
+	if n := len(p.entries); n > 0 {
+		r.From = p.entries[n-1].Key + "\x00"
+	}
+	for e, err := range p.Tx.Scan(r) {
+		if err != nil {
+			return err
+		}
+		p.entries = append(p.entries, e)
+		p.size += e.Size
+	}
+	return nil
 }
 
 // complete returns the next level of the keys. live is the transaction from which values are read.
@@ -49,11 +74,7 @@ func (p *keyPage) complete(live engine.Tx, showsValues bool) (repl.Completion, e
 
 // readValues fetches the values in one scan, unless they are too large.
 func (p *keyPage) readValues(tx engine.Tx) {
-	size := 0
-	for _, e := range p.entries {
-		size += e.Size
-	}
-	if len(p.entries) == 0 || size > maxPageValues {
+	if len(p.entries) == 0 || p.size > maxPageValues {
 		return
 	}
 	p.values = make(map[string][]byte, len(p.entries))

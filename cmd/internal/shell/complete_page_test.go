@@ -38,18 +38,30 @@ func TestKeyPage(t *testing.T) {
 				return err
 			}
 		}
-		if readKeyPage(tx, "") != nil {
+		deadline := time.Now().Add(time.Hour)
+		if readKeyPage(tx, "", false) != nil {
 			t.Errorf("readKeyPage accepts %d keys", len(keys))
 		}
-		deadline := time.Now().Add(time.Hour)
 		for _, prefix := range []string{"h", "host:", "n", "n:", "n:99", "none"} {
 			want, _ := levels(tx, prefix, deadline)
 			describeKeys(tx, want.Candidates, true, deadline)
+			if sampled := readKeyPage(tx, prefix, true); !reflect.DeepEqual(sampled.entries, readKeyPage(tx, prefix, false).entries) {
+				t.Errorf("readKeyPage(%q) finds other keys if it reads a sample first", prefix)
+			}
 			server := &scanCounter{source: tx}
-			got, err := readKeyPage(server, prefix).complete(server, true)
+			got, err := readKeyPage(server, prefix, false).complete(server, true)
 			if err != nil || !reflect.DeepEqual(got, want) || server.scans > 2 {
 				t.Errorf("complete(%q) = %v, %v after %d scans, want %v after at most 2", prefix, got, err, server.scans, want)
 			}
+		}
+		if err := tx.Set("n:0", make([]byte, maxPageValues+1)); err != nil {
+			return err
+		}
+		if readKeyPage(tx, "n:", true) != nil {
+			t.Error("readKeyPage downloads large values")
+		}
+		if readKeyPage(tx, "n:", false) == nil {
+			t.Error("readKeyPage gives up on large values that the server does not send")
 		}
 		return nil
 	})
