@@ -6,7 +6,9 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
@@ -135,6 +137,30 @@ func TestPromptDoesNotGuess(t *testing.T) {
 	}
 }
 
+func TestCorrectedLineActsOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atPrompt(t, "mem:", somePeople, "begin", "decr b >> out", "hincrby u:1 age 1 >> out", "get u:* | sed -n '$=' >> out", "commit", "get a b >> out")
+	const want = "1\n31\n2\n1\n1\n"
+	if got, err := os.ReadFile("out"); err != nil || string(got) != want {
+		t.Errorf("the file has %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestNamedPipeIsOpenedOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := syscall.Mkfifo("fifo", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	reader, err := os.OpenFile("fifo", os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if got := atPrompt(t, "mem:", somePeople, "get u:* > fifo"); strings.Contains(got, "\n= ") || !strings.Contains(got, "key not found") {
+		t.Errorf("the prompt prints\n%s\nwant an error and no second attempt", got)
+	}
+}
+
 func TestRespelledSecretsStayOutOfHistory(t *testing.T) {
 	var user typist
 	user.run(t, "mem:", "set --secret token old",
@@ -142,5 +168,18 @@ func TestRespelledSecretsStayOutOfHistory(t *testing.T) {
 		"SET token hunter2 EX 9", "GETSET plain 1")
 	if got, want := strings.Join(user.saved, "\n"), "GETSET plain 1"; got != want {
 		t.Errorf("the history has %q, want %q", got, want)
+	}
+}
+
+func TestTabAfterRespelledCommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	invoke(t, "set port 80", "t.kv")
+	s := shellSession(t, "t.kv")
+	s.Settings.TabTime = time.Hour
+	const port = "port (80)"
+	for line, want := range map[string]string{"cat p": port, "HGET p": port, "expire p": port, "hget port p": "", "flushdb p": "", "insert p": ""} {
+		if got := strings.Join(candidates(t, s, line), ", "); got != want {
+			t.Errorf("Tab after %q offers %q, want %q", line, got, want)
+		}
 	}
 }

@@ -3,6 +3,11 @@ package main
 // promptMutants weaken the guards around the lines that the prompt corrects or asks about.
 var promptMutants = []mutant{
 	{
+		name: "prompt: a named pipe is opened once", promise: "a corrected line acts once", file: "cmd/internal/shell/typed.go",
+		old: " || writesToFIFO(s, source, c)", new: "",
+		tests: "^TestNamedPipeIsOpenedOnce$",
+	},
+	{
 		name: "prompt: the options of SET need capitals", promise: "the prompt never guesses a write", file: "cmd/internal/cmdline/meant.go",
 		old: "options != strings.ToUpper(options)", new: `options == ""`,
 		tests: "^TestPromptDoesNotGuess$",
