@@ -81,7 +81,7 @@ func TestStopEndsImportsFirst(t *testing.T) {
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	var running sync.WaitGroup
 	defer running.Wait()
-	for _, pipeline := range []string{
+	pipelines := []string{
 		`fetch | kvsh import`,
 		`fetch | load`,
 		`fetch | cat | load`,
@@ -99,7 +99,11 @@ func TestStopEndsImportsFirst(t *testing.T) {
 		`fetch > >(load)`,
 		`fetch > >(cat | load)`,
 		`fetch > >(trap exit TERM; cat | load)`,
-	} {
+	}
+	if seesPipes { // elsewhere, only kvsh is recognized inside a script that outlives the signal
+		pipelines = append(pipelines, `fetch | (trap exit TERM; cat | psql; echo next)`)
+	}
+	for _, pipeline := range pipelines {
 		s := startScript(t, Command{Lock: &Lock{}}, `exec bash -c '`+pipeline+`; true'`)
 		s.wantLine(t, "ready")
 		s.cancel(proc.CauseOf(syscall.SIGTERM))
