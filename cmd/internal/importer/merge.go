@@ -27,9 +27,6 @@ type merger struct {
 	cells   *field.Columns
 	schema  *schema
 
-	decimalKeys decimalKeys
-	firstMisfit string // describes the first cell that stayed text, although the schema has another type
-
 	assignments []field.Assignment // to the current record
 	merged      []byte
 }
@@ -51,9 +48,6 @@ func (m *merger) merge(tx engine.Tx, key []byte, old, next *engine.Entry) (err e
 			next.Expires = old.Expires
 		}
 	} else if m.cells != nil {
-		if err := m.decimalKeys.check(tx, key); err != nil {
-			return err
-		}
 		next.Value, err = m.mergeValue(tx, target{key: key, doc: []byte("{}"), isNew: true}, next.Value)
 	}
 	next.Size = len(next.Value)
@@ -178,25 +172,16 @@ func (m *merger) assignCell(t target, i int, cell, old field.Value, isPath bool)
 		if len(cellText(cell)) == 0 {
 			return nil
 		}
-		if err := m.schema.spellings.check(i); err != nil {
-			return err
-		}
 		kind = m.schema.kindOf(t.key, i)
 	}
 	value, fits := convert(cell, kind)
 	if !fits && !isGap(old) { // The type of another record is only a guess, so in a gap the cell stays text.
-		return &exit.Error{Code: exit.BadInput, Msg: describeMisfit(m.columns[i], cell, kind)}
-	}
-	if !fits && m.firstMisfit == "" {
-		m.firstMisfit = "key " + format.QuoteStart(t.key) + ": " + describeMisfit(m.columns[i], cell, kind)
+		text := fmt.Sprintf("field %s: %s is not %s", quote.Word(m.columns[i]), format.QuoteStart(cell.Text()), kind.Describe())
+		return &exit.Error{Code: exit.BadInput, Msg: text}
 	}
 	isElement := isPath && m.schema.isElement(i)
 	m.assignments = append(m.assignments, field.Assignment{Field: m.columns[i], IsPath: isPath, IsElement: isElement, Value: value})
 	return nil
-}
-
-func describeMisfit(column string, cell field.Value, kind field.Kind) string {
-	return fmt.Sprintf("field %s: %s is not %s", quote.Word(column), format.QuoteStart(cell.Text()), kind.Describe())
 }
 
 // isGap reports whether a field has no type of its own.

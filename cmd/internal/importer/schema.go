@@ -52,7 +52,6 @@ type schema struct {
 	names     []string
 	prefix    string
 	dotted    map[int]*dottedColumn // by the index of the column
-	spellings *spellings
 	isLearned bool
 
 	overall     []columnKinds
@@ -74,7 +73,7 @@ type columnKinds struct{ asName, asPath field.Kind }
 
 func newSchema(names []string, keys *namespaces) *schema {
 	s := &schema{
-		names: names, prefix: keys.prefix(), dotted: map[int]*dottedColumn{}, spellings: newSpellings(names),
+		names: names, prefix: keys.prefix(), dotted: map[int]*dottedColumn{},
 		overall: make([]columnKinds, len(names)), byNamespace: map[string][]columnKinds{},
 	}
 	for name := range keys.names {
@@ -138,7 +137,6 @@ func (s *schema) learn(tx engine.Tx) error {
 		for i, c := range s.dotted {
 			c.learn(fields[i], nested[i], parents[i])
 		}
-		s.spellings.learn(e.Value, fields)
 		learnKinds(s.overall, fields, nested)
 		untyped -= learnKinds(own, fields, nested)
 		if untyped == 0 {

@@ -55,7 +55,6 @@ func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error]
 	}
 	if in.o.IsMerged {
 		s.merger = newMerger(in.records, &s.namespaces)
-		in.merger = s.merger
 	}
 	for family, keys := range s.keys {
 		slices.Sort(keys)
