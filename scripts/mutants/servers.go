@@ -42,4 +42,9 @@ var serverMutants = []mutant{
 		old: "if addsData && fitsBesideNested {", new: "if !addsData && fitsBesideNested {",
 		tests: "^TestLargeCommitCountsAgainstQuota$",
 	},
+	{
+		name: "server: a renewal behind a slow batch", promise: "P6 a running job keeps its lock", file: "cmd/kvsh-remote/redis/lock.go",
+		old: "p := &b.renewals", new: "p := &b.shared",
+		tests: "^TestRenewalOvertakesASlowBatch$",
+	},
 }

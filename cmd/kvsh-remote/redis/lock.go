@@ -12,16 +12,26 @@ import (
 
 // Lock implements store.Backend.
 func (b *backend) Lock(ctx context.Context, name, holder string, d time.Duration) (other string, err error) {
-	holders, err := b.LockFirst(ctx, []locks.Candidate{{Name: name}}, 1, holder, d)
+	p := &b.renewals
+	if d == 0 { // A release is not urgent, so it shares the round trips of other jobs.
+		p = b.forWrites()
+	}
+	holders, err := b.lock(ctx, p, []locks.Candidate{{Name: name}}, 1, holder, d)
 	if err != nil || holders[0] == holder {
 		return "", err
 	}
 	return holders[0], nil
 }
 
-// LockFirst implements store.FirstLocker. Like a commit, a lock counts only when enough replicas have it. A release need not wait
-// for them: if it is lost, the lock expires.
-func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) (holders []string, err error) {
+// LockFirst implements store.FirstLocker.
+func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) ([]string, error) {
+	return b.lock(ctx, b.forWrites(), candidates, n, holder, d)
+}
+
+// lock runs lock.lua. Like a commit, a lock counts only when enough replicas have it. A release need not wait for them: if it is
+// lost, the lock expires.
+func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Candidate, n int, holder string, d time.Duration,
+) (holders []string, err error) {
 	defer store.CheckForm(&err)
 	var keys []string
 	args := []any{holder, d.Milliseconds(), b.acks, n}
@@ -38,13 +48,13 @@ func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n
 		}
 		return b.awaitReplicas(cn, "granted the lock", store.ErrSoon)
 	}
-	answer, err := b.doAnd(ctx, replicate, script("lock", keys, args...)...)
+	answers, err := b.doAll(ctx, p, replicate, script("lock", keys, args...))
 	if err != nil {
 		return nil, err
 	}
 	holders = make([]string, len(candidates))
 	for i := range holders {
-		holders[i] = answer.([]any)[i].(string)
+		holders[i] = answers[0].([]any)[i].(string)
 	}
 	return holders, nil
 }
