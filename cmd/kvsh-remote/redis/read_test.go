@@ -1,0 +1,44 @@
+package redis
+
+import (
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/prefetch"
+	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/cmd/kvsh-remote/storetest"
+	"kvsh/engine"
+)
+
+// Redis disconnects a client whose answer exceeds its output buffer. The user "reader" may not run scripts.
+func TestPrefetchOfLargeValues(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, "--appendonly", "no")
+	server.Ask("config", "set", "client-output-buffer-limit", "normal 16mb 0 0")
+	server.Ask("acl", "setuser", "reader", "on", ">PASSWORD", "~*", "+@read")
+	keys, padding := storetest.Keys("k", 40), strings.Repeat("x", 1<<20)
+	writer := store.New(openBackend(t, server.Addr()), store.Options{})
+	for _, key := range keys {
+		storetest.Set(t, writer, key, key+padding)
+	}
+	for _, user := range []string{"", "reader@"} {
+		db := store.New(store.Guarded(openBackend(t, user+server.Addr())), store.Options{})
+		err := db.ViewLazily(t.Context(), func(tx engine.Tx) error {
+			prefetch.Keys(tx, append([]string{"missing"}, keys...))
+			for _, key := range keys {
+				e, err := tx.Get(key)
+				if err != nil {
+					return err
+				}
+				if string(e.Value) != key+padding {
+					t.Errorf("user %q: Get(%q) = %.10q", user, key, e.Value)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Errorf("user %q: %v", user, err)
+		}
+	}
+}
