@@ -61,7 +61,7 @@ func (p process) mayStoreInput() bool {
 		return false
 	}
 	args := strings.Fields(ps("-ww", "-o", "args=", "-p", strconv.Itoa(p.pid)))
-	return slices.Contains(args, "import") || slices.Contains(args, "set")
+	return slices.Contains(args, "import") || slices.Contains(args, "set") || slices.Contains(args, "--atomic")
 }
 
 // ps returns the output of ps(1), which is empty if it fails.

@@ -18,15 +18,15 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// When the test binary runs as "kvsh import" or "psql", it reports its first line of input, and the end of its input. As
-// "kvsh export", it prints a line and hangs.
+// When the test binary runs as "kvsh import", "kvsh --atomic" or "psql", it reports its first line of input, and the end of its
+// input. As "kvsh export", it prints a line and hangs.
 func init() {
 	if slices.Equal(os.Args, []string{"kvsh", "export"}) {
 		fmt.Println("data")
 		time.Sleep(10 * time.Minute)
 		os.Exit(1)
 	}
-	if !slices.Equal(os.Args, []string{"kvsh", "import"}) && os.Args[0] != "psql" {
+	if !slices.Equal(os.Args, []string{"kvsh", "import"}) && !slices.Equal(os.Args, []string{"kvsh", "--atomic"}) && os.Args[0] != "psql" {
 		return
 	}
 	stop, barrier := make(chan os.Signal, 1), make(chan os.Signal, 1)
@@ -89,6 +89,7 @@ func TestStopEndsImportsFirst(t *testing.T) {
 		`fetch | (trap exit TERM; load; echo next)`,
 		`fetch | (cat | kvsh import; echo next)`,
 		`fetch | (trap exit TERM; cat | kvsh import; echo next)`,
+		`fetch | (trap exit TERM; kvsh --atomic; echo next)`,
 		`(fetch | load; echo next)`,
 		`kvsh export | psql`,
 		`(kvsh export | psql; echo next)`,
