@@ -42,3 +42,13 @@ func TestPrefetchOfLargeValues(t *testing.T) {
 		}
 	}
 }
+
+// A replica for readers may have scripts switched off.
+func TestPrefetchWithoutEval(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, "--rename-command", "EVAL", "HIDDEN")
+	_, found, err := openBackend(t, server.Addr()).Read(t.Context(), storetest.Keys("k", 2*fewKeys), store.NeedFirst)
+	if err != nil || len(found) != fewKeys {
+		t.Errorf("Read() = %d versions, %v, want %d", len(found), err, fewKeys)
+	}
+}
