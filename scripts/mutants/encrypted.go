@@ -15,11 +15,11 @@ var encryptedMutants = []mutant{
 	{
 		name: "encrypted: other recipients are a change", promise: "P8 the newest backup opens with the current key", file: "cmd/internal/backups/save.go",
 		old: " && b.Recipients == r.To.Digest()", new: "",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^(snapshot_encrypted|restore_latest)",
 	},
 	{
 		name: "encrypted: a file without a label may be the newest", promise: "P8 restore never falls back to an older state", file: "cmd/internal/backups/choose.go",
 		old: "&& !b.MayBeNewerThan(v.newest)", new: "&& true",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^(snapshot_encrypted|restore_latest)",
 	},
 }

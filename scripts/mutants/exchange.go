@@ -35,7 +35,7 @@ var exchangeMutants = []mutant{
 	{
 		name: "prune: not what is of a copy", promise: "P8 no backup of another database goes", file: "cmd/internal/backups/series.go",
 		old: "return newer.Place.Saved(older.Place, older.Created)", new: "return true",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^(backups|series|namesakes|restore$|snapshot$)",
 	},
 	{
 		name: "repair: only proof cancels a loss", promise: "P8 a repair admits what may be lost", file: "engine/repair/refill.go",

@@ -25,46 +25,46 @@ var historyMutants = []mutant{
 	{
 		name: "history: repair takes none without MANIFEST", promise: "P8 a trimmed value stays removed", file: "engine/repair/history.go",
 		old: "case g.lostManifest:", new: "case false:",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: repair takes none from before a forget", promise: "P8 an erased value stays erased", file: "engine/repair/history.go",
 		old: "(origin == g.man.Ident.Copy && rev >= h.intactFrom)", new: "true",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: repair takes none from a rejected state", promise: "P3 foreign bytes are never data", file: "engine/repair/history.go",
 		old: "case !s.isState:", new: "case false:",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: repair takes none that contradicts the log", promise: "P3 foreign bytes are never data", file: "engine/repair/history.go",
 		old: "return errOtherHistory", new: "return nil",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: repair takes nothing that was trimmed", promise: "P8 a trimmed value stays removed", file: "engine/repair/historyversions.go",
 		old: "all.Retention(r.options.now())", new: "table.Retention{Bottom: all.Retention(r.options.now()).Bottom}",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: repair takes no erased value from a state", promise: "P8 an erased value stays erased", file: "engine/repair/staged.go",
 		old: "return v.Rev < index.byKey[string(v.Key)]", new: "return false",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: a spare brings back no deleted key", promise: "P8 a repair brings back no deleted key", file: "engine/repair/refill.go",
 		old: "if g.spare != nil {", new: "if false {",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: repair links the checksums", promise: "P8 a repaired log can be read", file: "engine/repair/rebuildlog.go",
 		old: "r.Prev = b.at.Sum", new: "_ = r",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: only the source of a repair is replaced", promise: "P8 a replica with lost writes is kept", file: "engine/local/replication_receive.go",
 		old: "return r.replaced.matches(commitID{rev: s.Rev, stamp: s.Stamp})", new: "return true",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^repair_replica",
 	},
 }

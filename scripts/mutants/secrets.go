@@ -5,7 +5,7 @@ var secretMutants = []mutant{
 	{
 		name: "secrets: rekey spares the history of a secret that it cannot decrypt", promise: "a hint is safe to follow", file: "cmd/rekey_history.go",
 		old: "case secret.Is(current.Value) &&", new: "case false && secret.Is(current.Value) &&",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^rekey_history",
 	},
 	{
 		name: "secrets: the server checks blind writes", promise: "plain text never replaces a secret", file: "cmd/internal/server/secrets.go",
@@ -55,7 +55,7 @@ var secretMutants = []mutant{
 	{
 		name: "secrets: a backup job does not replace the identity", promise: "P8 a backup never destroys data", file: "cmd/secret_checks.go",
 		old: "if len(list) == 0 {", new: "if len(list) >= 0 {",
-		tests: "^TestScripts$",
+		tests: "^TestScripts$/^(secret|snapshot_encrypted)",
 	},
 	{
 		name: "secrets: a new key keeps the old ones", promise: "older backups stay readable", file: "format/secret/identity.go",

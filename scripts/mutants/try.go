@@ -107,8 +107,14 @@ func (m *mutant) testDir(root string) (string, error) {
 	return dir, nil
 }
 
+// testNames returns the functions that m.tests selects, without any subtests.
+func (m *mutant) testNames() []string {
+	functions, _, _ := strings.Cut(m.tests, "/")
+	return strings.Split(strings.Trim(functions, "^()$"), "|")
+}
+
 func (m *mutant) testDirBelow(root, top string) (dir string, err error) {
-	names := strings.Split(strings.Trim(m.tests, "^()$"), "|")
+	names := m.testNames()
 	err = filepath.WalkDir(filepath.Join(root, top), func(path string, _ os.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
