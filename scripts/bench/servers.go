@@ -136,11 +136,10 @@ func (r *route) fill(k *binary, database string, n int) command {
 }
 
 func (r *route) rows() []row {
-	rows := []row{r.script(), r.many("get"), r.many("mset"), r.many("del"), r.past(), r.sync(), r.tab()}
-	if r.scheme == "redis" { // The transaction is too large for etcd.
-		rows = append(rows, r.move())
+	return []row{
+		r.script(), r.many("get"), r.many("mset"), r.many("del"), r.past(), r.sync(), r.tab(), r.move(),
+		r.work(1, 1), r.work(4, 1), r.work(16, 1), r.work(1, 16),
 	}
-	return append(rows, r.work(1, 1), r.work(4, 1), r.work(16, 1), r.work(1, 16))
 }
 
 func (r *route) script() row {
