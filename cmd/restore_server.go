@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -105,9 +104,12 @@ func restoreToServer(c *cobra.Command, s *session.Session, from string, o *backu
 	}
 	// An error in the source comes first, because nobody should empty a database for a backup that cannot be restored.
 	found, err := findSource(c, s, from, o, url)
-	defer found.Close()
-	if err := cmp.Or(err, refusal); err != nil {
+	if err != nil {
 		return err
+	}
+	defer found.Close()
+	if refusal != nil {
+		return refusal
 	}
 	if err := beginRestore(c.Context(), s, found, o, url); err != nil || s.Settings.DryRun {
 		return err
