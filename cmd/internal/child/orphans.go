@@ -128,7 +128,8 @@ func (r *keptRun) terminateOrphans(members []process) {
 		}
 		mustGoFirst := func(c *orphan) bool {
 			hasHadItsTurn := !r.terminated[c.pid].IsZero() && now.Sub(r.terminated[c.pid]) >= settleTime
-			return !hasHadItsTurn && (r.consumes(c.process, o) || !seesPipes && r.mayWrapConsumer(c, o))
+			isLikelyConsumer := !seesPipes && r.mayWrapConsumer(c, o)
+			return !hasHadItsTurn && (isLikelyConsumer || r.consumes(c.process, o))
 		}
 		switch {
 		case now.Sub(r.exitedAt) < r.patience, now.Sub(r.lastFed[o.pid]) < settleTime:
