@@ -26,6 +26,7 @@ import (
 func TestLawHistorySurvivesRestore(t *testing.T) {
 	search.Rounds(t, 12, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t, r)
+		defer l.close()
 		for range 3 {
 			l.steps(r.IntN(30))
 			l.moveToBackup()
@@ -40,15 +41,17 @@ type life struct {
 	clock   *fixture.Clock
 	options local.Options
 
-	path     string
-	db, peer *local.DB
+	path, peerPath string
+	db, peer       *local.DB
+	handles        []*local.DB
 }
 
 func newLife(t *testing.T, r *rand.Rand) *life {
 	l := &life{t: t, r: r, clock: fixture.NewClock()}
 	sizes := testhook.Sizes{Segment: 500, Flush: 1500, MergeStep: 4000, Load: 1 << 20, Small: 100, Keep: 1 << 20}
 	l.options = localtest.WithSizes(local.Options{Now: l.clock.Now}, sizes)
-	l.peer = localtest.Open(t, filepath.Join(fixture.Dir(t), "peer.kv"), l.options)
+	l.peerPath = filepath.Join(fixture.Dir(t), "peer.kv")
+	l.peer = l.handle(l.peerPath)
 	l.open(filepath.Join(fixture.Dir(t), "first.kv"))
 	l.write(l.db)
 	return l
@@ -56,7 +59,20 @@ func newLife(t *testing.T, r *rand.Rand) *life {
 
 func (l *life) open(path string) {
 	l.options.Author = fmt.Sprint("author", l.r.IntN(100))
-	l.path, l.db = path, localtest.Open(l.t, path, l.options)
+	l.path, l.db = path, l.handle(path)
+}
+
+// handle opens a database until the life ends. A long search would run out of file descriptors before the test ends.
+func (l *life) handle(path string) *local.DB {
+	db := localtest.Open(l.t, path, l.options)
+	l.handles = append(l.handles, db)
+	return db
+}
+
+func (l *life) close() {
+	for _, db := range l.handles {
+		db.Close()
+	}
 }
 
 func (l *life) steps(n int) {
@@ -159,18 +175,18 @@ func (l *life) filesIn(folder string) []string {
 func (l *life) moveToBackup() {
 	t, ctx := l.t, l.t.Context()
 	stateIn := func(file backup.Info) string {
-		return fixture.DumpState(t, localtest.Open(t, file.Path, l.options), engine.Newest)
+		return fixture.DumpState(t, l.handle(file.Path), engine.Newest)
 	}
 	want, wantState := dumpHistory(t, l.db), stateIn(fixture.Snapshot(t, l.db))
 	wantStates := statesOf(t, l.db)
-	saved := saveHistory(t, localtest.Open(t, l.path, l.options), func() {
+	saved := saveHistory(t, l.handle(l.path), func() {
 		l.write(l.db)
 		must(t, l.db.Compact(ctx, local.CompactOptions{Keep: new(time.Duration)}))
 	})
 	if got := stateIn(saved); got != wantState {
 		t.Fatalf("the file has another state than a default snapshot:\n%s", diffLines(got, wantState))
 	}
-	if got := statesOf(t, localtest.Open(t, saved.Path, l.options)); !maps.Equal(got, wantStates) {
+	if got := statesOf(t, l.handle(saved.Path)); !maps.Equal(got, wantStates) {
 		t.Fatalf("the states in the file = %v, want %v", got, wantStates)
 	}
 	target := filepath.Join(fixture.Dir(t), "restored.kv")

@@ -3,6 +3,7 @@ package backup_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
@@ -11,12 +12,13 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/internal/localtest"
 	"kvsh/engine/local"
 	"kvsh/engine/repair"
+	"kvsh/engine/syncer"
 	"kvsh/scripts/search"
 )
 
@@ -25,6 +27,7 @@ import (
 func TestLawRepairRestoresHistory(t *testing.T) {
 	search.Rounds(t, 16, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t, r)
+		defer l.close()
 		for range 2 {
 			l.steps(r.IntN(25))
 			l.write(l.db)
@@ -53,14 +56,18 @@ func TestLawRepairRestoresHistory(t *testing.T) {
 }
 
 // Whatever happens after a backup or a send, its history does not change what the user must accept, or the newest state. It makes no
-// earlier state wrong, and brings back no value that was forgotten or trimmed. The yardstick is a repair from the same sources without
-// their history, which is what release 1.1.0 did.
+// earlier state and no later sync wrong, and brings back no value that was forgotten or trimmed. The yardstick is a repair from the same
+// sources without their history, which is what release 1.1.0 did.
 func TestLawHistoryDoesNoHarm(t *testing.T) {
 	search.Rounds(t, 24, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t, r)
+		defer l.close()
 		var plain, withHistory []string
 		for range 1 + r.IntN(2) {
 			l.steps(r.IntN(12))
+			if r.IntN(2) == 0 {
+				l.deleteUnsynced()
+			}
 			source := l.db
 			if r.IntN(3) == 0 {
 				source = l.newReplica()
@@ -74,9 +81,11 @@ func TestLawHistoryDoesNoHarm(t *testing.T) {
 		l.steps(r.IntN(8))
 		truth, stored := statesOf(t, l.db), valuesIn(t, l.path)
 		must(t, l.db.Close())
+		l.write(l.peer) // A database does not exist before its first write.
+		must(t, l.peer.Close())
+		syncedTruth := l.stateAfterSync(l.path)
 		l.damage(l.dataFiles())
-		yardstick := filepath.Join(fixture.Dir(t), "yardstick.kv")
-		must(t, os.CopyFS(yardstick, os.DirFS(l.path)))
+		yardstick := l.copyOf(l.path)
 
 		options := [2]repair.Options{{From: plain}, {From: withHistory}}
 		if r.IntN(2) == 0 {
@@ -92,8 +101,11 @@ func TestLawHistoryDoesNoHarm(t *testing.T) {
 				t.Fatalf("the value %s is back in the files", value)
 			}
 		}
+		if got := l.stateAfterSync(l.path); got != syncedTruth && l.stateAfterSync(yardstick) == syncedTruth {
+			t.Fatalf("the next sync is worse than without history:\n%s", diffLines(got, syncedTruth))
+		}
 		l.open(l.path)
-		got, want := statesOf(t, l.db), statesOf(t, localtest.Open(t, yardstick, l.options))
+		got, want := statesOf(t, l.db), statesOf(t, l.handle(yardstick))
 		for rev, state := range want {
 			mustAgree := state == truth[rev] || rev == plan.Rev
 			if mustAgree && got[rev] != state && got[rev] != truth[rev] {
@@ -113,6 +125,42 @@ func TestLawHistoryDoesNoHarm(t *testing.T) {
 	})
 }
 
+// deleteUnsynced deletes a key that the peer has. The peer may then write the key again, and the history may be trimmed.
+func (l *life) deleteUnsynced() {
+	t, ctx, key := l.t, l.t.Context(), fmt.Sprint("k", l.r.IntN(2))
+	if l.r.IntN(3) > 0 {
+		must(t, fixture.Set(ctx, l.db, "k0"))
+		must(t, fixture.Set(ctx, l.db, "k1"))
+		must(t, syncer.Sync(ctx, l.db, l.peer, syncer.Options{Once: true}))
+	}
+	l.clock.Ms++
+	must(t, l.db.Update(ctx, (&engine.Write{Key: key, Delete: true}).Apply))
+	l.clock.Ms++
+	if l.r.IntN(2) == 0 {
+		must(t, fixture.Set(ctx, l.peer, key))
+	}
+	l.clock.Ms++
+	l.write(l.db)
+	if l.r.IntN(2) == 0 {
+		must(t, l.db.Compact(ctx, local.CompactOptions{Keep: new(time.Duration)}))
+	}
+}
+
+// stateAfterSync returns the user's keys that the database at path would have after a sync. It changes neither side.
+func (l *life) stateAfterSync(path string) string {
+	db, peer := l.handle(l.copyOf(path)), l.handle(l.copyOf(l.peerPath))
+	must(l.t, syncer.Sync(l.t.Context(), db, peer, syncer.Options{Once: true}))
+	newest, err := engine.NewestRev(l.t.Context(), db)
+	must(l.t, err)
+	return statesOf(l.t, db)[newest]
+}
+
+func (l *life) copyOf(path string) string {
+	target := filepath.Join(fixture.Dir(l.t), "copy.kv")
+	must(l.t, os.CopyFS(target, os.DirFS(path)))
+	return target
+}
+
 // newReplica sends the database to a new replica.
 func (l *life) newReplica() *local.DB {
 	var stream bytes.Buffer
@@ -121,7 +169,7 @@ func (l *life) newReplica() *local.DB {
 	path := filepath.Join(fixture.Dir(l.t), "replica.kv")
 	_, err = local.Receive(l.t.Context(), path, &stream, nil, false, l.options)
 	must(l.t, err)
-	return localtest.Open(l.t, path, l.options)
+	return l.handle(path)
 }
 
 // dataFiles returns the sizes of the segments and tables, by their base names. A segment keeps that name when it moves to history/.

@@ -18,6 +18,7 @@ type historyRefill struct {
 	damage   []*Loss    // the losses that the history may help with
 	needed   []*Loss    // the losses that the log could not make up for
 	survived *view.Base // what had been gathered before, apart from the states of snapshots
+	noted    engine.Rev // the snapshot's sync watermark
 }
 
 // takeVersions copies the lost versions that a history has, and notes which states are exact again.
@@ -31,7 +32,11 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	if len(damage) == 0 {
 		return nil
 	}
-	r := historyRefill{gatherer: g, history: h, damage: damage, needed: lost, survived: g.baseOf(g.intact, g.written)}
+	noted, err := h.syncWatermark()
+	if err != nil {
+		return err
+	}
+	r := historyRefill{gatherer: g, history: h, damage: damage, needed: lost, survived: g.baseOf(g.intact, g.written), noted: noted}
 	defer r.survived.Release()
 	if h.completeFrom == 0 && g.man.FirstReadable() > 0 {
 		if err := g.writeRun(g.nextRun(), r.addTrimmedTombstones); err != nil {
@@ -52,7 +57,10 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 // keptVersions returns the versions in the history, except those that a compaction of the database would drop.
 func (r *historyRefill) keptVersions() table.Source {
 	all := r.survived.Select(func(*manifest.TableLine) bool { return true })
-	return table.Retained(unpack.Versions(r.ctx, r.history.Table), all.Retention(r.options.now()))
+	retention := all.Retention(r.options.now())
+	// A delete stays until a sync has noted it. The database may have lost its watermark and its notes, so those of the snapshot count.
+	retention.Unnoted = func(v *table.Version) bool { return v.Rev > r.noted }
+	return table.Retained(unpack.Versions(r.ctx, r.history.Table), retention)
 }
 
 // copyVersions adds the versions of the history that the database has lost.
