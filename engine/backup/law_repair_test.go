@@ -146,9 +146,10 @@ func (l *life) deleteUnsynced() {
 	}
 }
 
-// stateAfterSync returns the user's keys that the database at path would have after a sync. It changes neither side.
+// stateAfterSync returns the user's keys that the database at path would have after a compaction and a sync. It changes neither side.
 func (l *life) stateAfterSync(path string) string {
 	db, peer := l.handle(l.copyOf(path)), l.handle(l.copyOf(l.peerPath))
+	must(l.t, db.Compact(l.t.Context(), local.CompactOptions{}))
 	must(l.t, syncer.Sync(l.t.Context(), db, peer, syncer.Options{Once: true}))
 	newest, err := engine.NewestRev(l.t.Context(), db)
 	must(l.t, err)

@@ -54,7 +54,7 @@ var historyMutants = []mutant{
 	},
 	{
 		name: "history: a spare brings back no deleted key", promise: "P8 a repair brings back no deleted key", file: "engine/repair/refill.go",
-		old: "if g.spare != nil {", new: "if false {",
+		old: "if isSpareUsed {", new: "if isSpareUsed && false {",
 		tests: "^TestScripts$/^repair_history",
 	},
 	{
