@@ -28,6 +28,7 @@ var releaseCommits = map[string]string{
 	"0.6.0": "1abb8aa44427af772883c3fd1d3be5d7efa618f4",
 	"1.0.0": "deb72ded79613d94f13b64accdfef5ef7b6bf3da",
 	"1.1.0": "5d0d27e72da2c09c1c3360c1e87a9906b5f23e3e",
+	"1.2.0": "cee2c06dc36276311fd124dd9cb9c3c9fe304017",
 }
 
 // releases lists the versions, oldest first.
