@@ -58,7 +58,7 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 func (r *historyRefill) keptVersions() table.Source {
 	all := r.survived.Select(func(*manifest.TableLine) bool { return true })
 	retention := all.Retention(r.options.now())
-	// A delete stays until a sync has noted it. The database may have lost its watermark and its notes, so those of the snapshot count.
+	// Keep each delete until a sync has noted it. Use the snapshot's watermark, because the database may have lost its own.
 	retention.Unnoted = func(v *table.Version) bool { return v.Rev > r.noted }
 	return table.Retained(unpack.Versions(r.ctx, r.history.Table), retention)
 }
