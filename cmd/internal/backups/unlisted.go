@@ -1,0 +1,82 @@
+package backups
+
+import (
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A snapshot is unlisted if List leaves it out because of its name, such as notes.bak. Commands name such a file, but never choose
+// or prune it, because people also rename a snapshot to set it aside.
+
+// modTimePrecision is how far a modification time can lag behind the clock. FAT has the coarsest times.
+const modTimePrecision = 2 * time.Second
+
+// Unlisted yields the unlisted snapshots in dir, the most recently modified first. It does not open files that were last modified
+// before since, because a compressed snapshot has to be read in full.
+func Unlisted(dir string, since time.Time) iter.Seq[Backup] {
+	return func(yield func(Backup) bool) {
+		listed, _ := backupPaths(dir) // List reports a directory that cannot be read.
+		entries, _ := os.ReadDir(dir)
+		var files []fs.FileInfo
+		for _, e := range entries {
+			path := filepath.Join(dir, e.Name())
+			if _, ok := slices.BinarySearch(listed, path); ok {
+				continue
+			}
+			file, err := os.Stat(path)
+			if err != nil || !file.Mode().IsRegular() {
+				continue
+			}
+			if file.ModTime().Add(modTimePrecision).After(since) {
+				files = append(files, file)
+			}
+		}
+		// Of files with the same time, the last name comes first, because it probably has the latest date.
+		slices.SortStableFunc(files, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
+		for _, file := range slices.Backward(files) {
+			b := Read(filepath.Join(dir, file.Name()))
+			if b.Err == nil && !yield(b) {
+				return
+			}
+		}
+	}
+}
+
+// NoteUnlisted names one unlisted snapshot in dir that is newer than the listed snapshots of its database. If none are listed, it
+// names a snapshot of any database.
+func NoteUnlisted(dir string, listed []Backup) Notices {
+	return new(Request).noteUnlisted(dir, listed)
+}
+
+// noteUnlisted is like NoteUnlisted, but passes over the snapshots that are too late for the request.
+func (o *Request) noteUnlisted(dir string, listed []Backup) (n Notices) {
+	latest := map[string]Backup{} // by the ID of the database
+	var since time.Time
+	for _, b := range latestSavedFirst(listed) {
+		if _, ok := latest[b.DatabaseID()]; !ok {
+			latest[b.DatabaseID()], since = b, b.Created
+		}
+	}
+	for b := range Unlisted(dir, since) {
+		if isTemporary(b.Path) || o.isLater(b) {
+			continue
+		}
+		rival, hasRival := latest[b.DatabaseID()]
+		isNewer := hasRival && b.Created.After(rival.Created) && b.Stamp != rival.Stamp
+		if isNewer || len(latest) == 0 {
+			n.notef("skipped %s: its name does not end in %s; name that file if you mean it", b, Suffix)
+			break
+		}
+	}
+	return n
+}
+
+// isTemporary reports whether a file is named as kvsh and rsync name a file that they are still writing.
+func isTemporary(path string) bool {
+	return strings.HasPrefix(filepath.Base(path), ".") || filepath.Ext(path) == ".tmp"
+}
