@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,8 @@ func TestMerge(t *testing.T) {
 		"p:7:home": `{"n":1}`,
 		"items":    `{"l":[{"n":1},{"n":2}]}`,
 		"visits":   "5",
+		"b:1":      `{"ok":false,"l":[]}`,
+		"b:2":      `{"ok":null}`,
 	}
 	for _, test := range []struct {
 		input, flags string
@@ -63,7 +66,21 @@ func TestMerge(t *testing.T) {
 		{input: "id,age,s,at\nu:2,,,", changed: pairsByKey{"u:2": `{"age":null,"ok":false,"s":"","at":null,"l":[1]}`}},
 		{input: "id,age,ok,s\nu:2,1.5"},
 		{input: "id;age\nu:1;3\nu:2;1,5", status: exit.BadInput},
-		{input: "id,ok\nu:2,1", status: exit.BadInput},
+		{input: "id,ok\nu:2,2", status: exit.BadInput},
+
+		// Other programs have their own spellings.
+		{input: "id,ok\nu:2,0"},
+		{input: "id,ok\nb:1,1\nb:2,0\nb:3,1", changed: pairsByKey{"b:1": `{"ok":true,"l":[]}`, "b:2": `{"ok":false}`, "b:3": `{"ok":true}`}},
+		{input: "id,ok,l\nb:1,0,\nb:2,NULL,"},
+		{input: "id,age,s\nu:1,null,null", changed: pairsByKey{"u:1": `{ "age": null, "s": "null" }`}},
+		{input: "id,ok\nb:2,Null", changed: pairsByKey{"b:2": `{"ok":"Null"}`}},
+		{input: "id,age\nu:2,NULL", status: exit.BadInput},
+		{input: "id,at,at.x,l,l.0\nu:2,,1,,1"},
+
+		// The key column of a sheet can be anywhere.
+		{input: "seen,'id,n\nx,'case:1,'2", changed: pairsByKey{"case:1": `{"n":2,"seen":"x"}`}},
+		{input: "'n,'_id\n'2,case:1", flags: "--key _id", changed: pairsByKey{"case:1": `{"n":2}`}},
+		{input: "id,'id\ncase:1,'x", changed: pairsByKey{"case:1": `{"n":1,"'id":"'x"}`}},
 
 		// A gap takes its type from the namespace.
 		{input: "id,age,kg\nu:1,4,5", changed: pairsByKey{"u:1": `{ "age": 4, "s": "\u00f6", "kg": "5" }`}},
@@ -116,6 +133,67 @@ func TestMerge(t *testing.T) {
 		maps.Copy(want, test.changed)
 		if got := l.pairs(); exit.Status(err) != test.status || !maps.Equal(got, want) {
 			t.Errorf("merge %s of %q = %v, %v\nwant status %d and the changes %v", test.flags, test.input, got, err, test.status, test.changed)
+		}
+	}
+}
+
+func TestMergeOfShiftedArrays(t *testing.T) {
+	before := pairsByKey{
+		"1": `{"l":["a","b"]}`, "2": `{"l":["c","d"]}`, "3": `{"l":["e","f"]}`,
+		"objects": `{"l":[{"n":1},{"n":2}]}`, "nested": `{"l":[[1,2],[3,4]]}`, "years": `{"y":{"1":"a","2":"b","2025":["a","b"]}}`,
+	}
+	for table, isRefused := range map[string]bool{
+		"id,l.1,l.2\n1,a,b":                          true,
+		"id,l.1,l.2\n1,x,b\n2,c,x\n3,e,f":            true,
+		"id,l.1.n,l.2.n\nobjects,1,2":                true,
+		"id,l.1.1,l.1.2,l.2.1,l.2.2\nnested,1,2,3,4": true,
+		"id,y.2025.1,y.2025.2\nyears,a,b":            true,
+		"id,y.2,y.3\nyears,a,b":                      false,
+		"id,l.0,l.1,l.2\n1,x,a,b":                    false,
+		"id,l.1\n1,a":                                false,
+		"id,l.2\n1,b":                                false,
+		"id,l.1,l.2\n1,a,x\n2,x,y":                   false,
+		"id,l.1,l.2\n1,a,x\n2,d,y\n3,f,z":            false,
+	} {
+		l := sessionWithPairs(t, before)
+		_, err := l.importText("t.csv", table+"\n", "--key id --on-conflict merge")
+		namesCause := exit.Status(err) == exit.BadInput && strings.Contains(err.Error(), "count from 0")
+		if namesCause != isRefused || maps.Equal(l.pairs(), before) != isRefused {
+			t.Errorf("merge of %q = %v, %v, want a refusal: %v", table, l.pairs(), err, isRefused)
+		}
+	}
+}
+
+func TestMergeOfSheetWithTabs(t *testing.T) {
+	const row = "\"'\\\\nas\\new \"\"b\"\"\"\t'1\n"
+	for _, header := range []string{"share\t'id\n", "'share\tid\n", "\"share\"\t\"'id\"\n"} {
+		for _, rowsBefore := range []int{0, 20_000} { // The second is past the sample that decides the quoting.
+			for _, name := range []string{"t.tsv", "t.csv"} {
+				l := sessionWithPairs(t, pairsByKey{"1": `{"gb":36}`})
+				_, err := l.importText(name, header+strings.Repeat("x\t'2\n", rowsBefore)+row, "--key id --on-conflict merge")
+				if got, want := l.pairs()["1"], `{"gb":36,"share":"\\\\nas\\new \"b\""}`; err != nil || got != want {
+					t.Errorf("merge of %s with %q and %d rows before = %s, %v, want %s", name, header, rowsBefore, got, err, want)
+				}
+			}
+		}
+	}
+}
+
+func TestMergeNamesAdditions(t *testing.T) {
+	for _, test := range []struct{ table, flags, want string }{
+		{table: "id,age,note\n1,37,x"},
+		{table: "id,Age\n1,37\n2,41", want: `new fields: "Age"`},
+		{table: "id;age\n1.0;37\n3;1,5\n4;2,5", want: `new keys: "1.0", "3", "4"; kept as text: "1,5" in "age"`},
+		{table: "id,age\n3,1\n4,1\n5,1\n6,1\n7,1", flags: "--dry-run", want: `new keys: "3", "4", "5" and more`},
+		{table: "id,Age\n3,37", flags: "-q"},
+		{table: "id,Age\n3,37", flags: "--json"},
+		{table: "id,Age\n3,37", flags: "--diff"},
+	} {
+		l := sessionWithPairs(t, pairsByKey{"1": `{"age":36}`, "2": `{"age":40,"note":null}`})
+		_, err := l.importText("t.csv", test.table+"\n", "--key id --on-conflict merge "+test.flags)
+		got := regexp.MustCompile(`(?m)^(new|kept) .*`).FindString(l.errs.String())
+		if err != nil || got != test.want {
+			t.Errorf("merge %s of %q = %v, and printed %q, want %q", test.flags, test.table, err, l.errs.String(), test.want)
 		}
 	}
 }

@@ -29,6 +29,14 @@ func TestEmptyFeedIsNoError(t *testing.T) {
 		`{GEO,"metadata":{"query":{"error":"x"}}}`:       false,
 		`{GEO,"message":"try later"}`:                    false,
 		`{"type":"FeatureCollection","name":"a"}`:        false,
+		`{"items":[],"page":9,"page_count":4}`:           false,
+		`{GEO,"metadata":{"total_pages":4}}`:             false,
+		`{GEO,"metadata":{"code":503}}`:                  false,
+		`{GEO,"metadata":{"statusCode":"429"}}`:          false,
+		`{GEO,"metadata":{"error":{"code":7}}}`:          false,
+		`{GEO,"metadata":{"error":{},"code":200}}`:       true,
+		`{GEO,"metadata":{"crs":{"code":4326}}}`:         true,
+		`{GEO,"metadata":{"message":"no alerts"}}`:       true,
 		`{"errors":[]}`:                                  false,
 	} {
 		input = strings.Replace(input, "GEO", `"type":"FeatureCollection","features":[]`, 1)

@@ -29,12 +29,16 @@ type page struct {
 
 // An announcedCount is the highest number that the members with one role hold.
 type announcedCount struct {
-	n    int64
-	path string
+	n           int64
+	path        string
+	unambiguous int64 // the highest number under a name that has no other meaning
 }
 
-func (c *announcedCount) add(path string, value []byte) {
-	n := countIn(value)
+func (c *announcedCount) add(path string, f member) {
+	n := countIn(f.value)
+	if !meaningOf(f).isAmbiguous {
+		c.unambiguous = max(c.unambiguous, n)
+	}
 	if n > c.n {
 		c.n, c.path = n, path
 	}
@@ -85,13 +89,13 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 		case role == cursorRole:
 			latest.cursor = name
 		case role == totalRole:
-			latest.total.add(name, f.value)
+			latest.total.add(name, f)
 			isOfAllPages := strings.HasPrefix(plainName(f), "total") // A count may cover only this page.
 			if isOfAllPages && countIn(f.value) == m.pages.records {
 				latest.reachesTotal = true
 			}
 		case role == pageCountRole:
-			latest.pageCount.add(name, f.value)
+			latest.pageCount.add(name, f)
 		}
 	}
 }
@@ -117,6 +121,14 @@ func (p *pages) warning() string {
 		return about(latest.cursor, "says that more records follow")
 	}
 	return ""
+}
+
+// isClearlyIncomplete reports whether there would be a warning even without the cursor and the ambiguous counts.
+func (p *pages) isClearlyIncomplete() bool {
+	certain := *p
+	latest := &certain.latest
+	latest.cursor, latest.total.n, latest.pageCount.n = "", latest.total.unambiguous, latest.pageCount.unambiguous
+	return certain.warning() != ""
 }
 
 // isUnset reports whether a JSON value is null, false, zero or empty, or a word for success.

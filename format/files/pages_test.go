@@ -67,8 +67,32 @@ func TestAlertsOfImportThatOnlyAdds(t *testing.T) {
 	}
 }
 
-// alertsOf returns the unexpected warnings about a response, in which R stands for two records.
+func TestAmbiguousSignsOfMorePages(t *testing.T) {
+	for input, want := range map[string]bool{
+		`{R,"cursor":"x"}`:                            true,
+		`{R,"item_count":5,"count":2}`:                true,
+		`{R,"pages":300,"pageCount":3,"num_pages":3}`: true,
+		`{R,"item_count":5,"total":3}`:                false,
+		`{R,"item_count":5,"total_pages":2}`:          false,
+		`{R,"cursor":"x","has_more":true}`:            false,
+		`{R,"pages":3,"success":false}`:               false,
+	} {
+		m := readResponse(t, input, true)
+		if got := slices.ContainsFunc(m.Warnings, m.IsAmbiguous); got != want {
+			t.Errorf("%s: IsAmbiguous(%q) = %v, want %v", input, m.Warnings, got, want)
+		}
+	}
+}
+
+// alertsOf returns the unexpected warnings about a response.
 func alertsOf(t *testing.T, input string, isFeed bool) []string {
+	t.Helper()
+	m := readResponse(t, input, isFeed)
+	return slices.DeleteFunc(slices.Clone(m.Warnings), m.IsExpected)
+}
+
+// readResponse reads all of a response, in which R stands for two records.
+func readResponse(t *testing.T, input string, isFeed bool) *Importer {
 	t.Helper()
 	text := strings.ReplaceAll(input, "R", `"items":[{"id":1},{"id":2}]`)
 	m, err := NewImporter(strings.NewReader(text), ImportOptions{Format: JSON, Key: "id", IsFeed: isFeed})
@@ -80,5 +104,5 @@ func alertsOf(t *testing.T, input string, isFeed bool) []string {
 			t.Fatalf("%s: %v", input, err)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(m.Warnings), m.IsExpected)
+	return m
 }

@@ -15,6 +15,7 @@ const (
 	unknownRole   role = iota
 	failureRole        // the request, or a part of it, has failed
 	successRole        // whether the request has succeeded
+	codeRole           // a number that may be an HTTP status
 	nextRole           // whether more records follow, or where
 	cursorRole         // where to continue; some APIs also send it with the last page
 	totalRole          // the number of records in all pages
@@ -27,6 +28,7 @@ type meaning struct {
 	role         role
 	isDiagnostic bool // an empty array in such a member is not an empty list of records
 	objectCounts bool // an object there rules out an empty feed, even {}, which is how JavaScript serializes an error
+	isAmbiguous  bool // the name may also count something else, such as the goods in a cart or the pages of a book
 	pattern      func() *regexp.Regexp
 }
 
@@ -37,15 +39,18 @@ var meanings = []meaning{
 	{role: failureRole, pattern: lazyRegexp(`fail|timedout|incomplete|partial`)},
 	{isDiagnostic: true, pattern: lazyRegexp(`warning|trace|stack|debug|^(?:meta|metadata|links|messages?|details?|notices|causes|reasons|violations)$`)},
 	{role: successRole, pattern: lazyRegexp(`^(?:ok|success|status)$`)},
+	{role: codeRole, pattern: lazyRegexp(`^(?:(?:http|response)?(?:status)?code|httpstatus)$`)},
 	{role: neutralRole, pattern: lazyRegexp(`^(?:date|time|timestamp|(?:last)?(?:updated|modified|generated|created)(?:at)?)$`)},
 	{role: neutralRole, pattern: lazyRegexp(`^next.*(?:update|refresh|run|poll|sync|time|date)`)},
 	{role: neutralRole, pattern: lazyRegexp(`^(?:page|(?:current|per)pages?|pagesize|limit|offset|start|prev|previous)$`)},
 	{role: nextRole, objectCounts: true, pattern: lazyRegexp(`^(?:has)?(?:more|next)(?:page)?(?:token|cursor|url)?$`)},
 	{role: nextRole, pattern: lazyRegexp(`^(?:odata\.|has|is)?(?:more|next|continu|truncated|exceeded|after$|lastevaluatedkey)`)},
 	{role: cursorRole, pattern: lazyRegexp(`^cursor$`)},
+	{role: totalRole, isAmbiguous: true, pattern: lazyRegexp(`^itemcount$`)},
 	{role: totalRole, pattern: lazyRegexp(`^(?:odata\.)?(?:total|count|numfound|numbermatched)$`)},
 	{role: totalRole, pattern: lazyRegexp(`^(?:total|result|item)(?:count|results|items|records|size|elements|features)$`)},
-	{role: pageCountRole, pattern: lazyRegexp(`^(?:pages|pagecount|(?:total|last|num)pages?)$`)},
+	{role: pageCountRole, isAmbiguous: true, pattern: lazyRegexp(`^(?:pages|pagecount|numpages?)$`)},
+	{role: pageCountRole, pattern: lazyRegexp(`^(?:total|last)pages?$`)},
 }
 
 var punctuation = strings.NewReplacer("_", "", "-", "", "@", "")

@@ -26,18 +26,46 @@ type merger struct {
 	columns []string
 	cells   *field.Columns
 	schema  *schema
+	parents map[string]bool // see parentPaths
+
+	// These describe the latest comparison.
+	shifts    *shiftCheck
+	additions *additions
 
 	assignments []field.Assignment // to the current record
 	merged      []byte
 }
 
 // newMerger returns a merger for an input that has been read to its end.
-func newMerger(records *files.Importer, keys *namespaces) *merger {
-	m := &merger{keyFields: records.KeyFields, columns: records.Columns, stored: field.NewColumns(records.Columns...)}
+func newMerger(records *files.Importer, keys *namespaces, added *additions) *merger {
+	m := &merger{
+		keyFields: records.KeyFields, columns: records.Columns, stored: field.NewColumns(records.Columns...),
+		shifts: newShiftCheck(records.Columns), additions: added,
+	}
 	if records.HasCells() {
 		m.cells, m.schema = field.NewColumns(m.columns...), newSchema(m.columns, keys)
+		m.parents = parentPaths(m.columns)
 	}
 	return m
+}
+
+// parentPaths returns the paths that have columns below them. For the column a.b.c, those are a and a.b.
+func parentPaths(columns []string) map[string]bool {
+	parents := map[string]bool{}
+	for _, column := range columns {
+		for i, c := range column {
+			if c == '.' {
+				parents[column[:i]] = true
+			}
+		}
+	}
+	return parents
+}
+
+// reset prepares for a comparison with another state.
+func (m *merger) reset() {
+	m.shifts.reset()
+	*m.additions = additions{}
 }
 
 // merge turns next, the input's entry for a key of tx, into the entry to store. Its value is valid until the next call.
@@ -47,8 +75,11 @@ func (m *merger) merge(tx engine.Tx, key []byte, old, next *engine.Entry) (err e
 		if next.Expires.IsZero() {
 			next.Expires = old.Expires
 		}
-	} else if m.cells != nil {
-		next.Value, err = m.mergeValue(tx, target{key: key, doc: []byte("{}"), isNew: true}, next.Value)
+	} else {
+		m.additions.addKey(key)
+		if m.cells != nil {
+			next.Value, err = m.mergeValue(tx, target{key: key, doc: []byte("{}"), isNew: true}, next.Value)
+		}
 	}
 	next.Size = len(next.Value)
 	return err
@@ -133,6 +164,7 @@ func (m *merger) checkIsExportOf(plain, record []byte) error {
 // target, by column.
 func (m *merger) assignCells(tx engine.Tx, t target, fields []field.Value, row []byte) error {
 	cells, _ := m.cells.Find(row)
+	m.shifts.addRow(t.doc, cells)
 	var nested []field.Value
 	for i, cell := range cells {
 		name, old := m.columns[i], fields[i]
@@ -146,7 +178,7 @@ func (m *merger) assignCells(tx engine.Tx, t target, fields []field.Value, row [
 			}
 			old = nested[i]
 		}
-		if isUnchanged(cell, old) {
+		if isUnchanged(cell, old) || m.isFlattened(name, cell, old) {
 			continue
 		}
 		if mayBePath || isGap(old) {
@@ -165,6 +197,13 @@ func (m *merger) assignCells(tx engine.Tx, t target, fields []field.Value, row [
 	return nil
 }
 
+// isFlattened reports whether a cell is empty because the row has the members of its field, old, in other columns.
+// Miller and pandas write both address and address.city if some other record has a null or empty address.
+func (m *merger) isFlattened(column string, cell, old field.Value) bool {
+	hasMembers := old.Kind == field.Object || old.Kind == field.List
+	return hasMembers && cell.Empty() && m.parents[column]
+}
+
 // assignCell collects the assignment for a cell in column i, whose field has the value old.
 func (m *merger) assignCell(t target, i int, cell, old field.Value, isPath bool) error {
 	kind := old.Kind
@@ -173,11 +212,17 @@ func (m *merger) assignCell(t target, i int, cell, old field.Value, isPath bool)
 			return nil
 		}
 		kind = m.schema.kindOf(t.key, i)
+		if !m.schema.isStored[i] {
+			m.additions.addField(m.columns[i])
+		}
 	}
 	value, fits := convert(cell, kind)
 	if !fits && !isGap(old) { // The type of another record is only a guess, so in a gap the cell stays text.
 		text := fmt.Sprintf("field %s: %s is not %s", quote.Word(m.columns[i]), format.QuoteStart(cell.Text()), kind.Describe())
 		return &exit.Error{Code: exit.BadInput, Msg: text}
+	}
+	if !fits {
+		m.additions.addText(m.columns[i], cell)
 	}
 	isElement := isPath && m.schema.isElement(i)
 	m.assignments = append(m.assignments, field.Assignment{Field: m.columns[i], IsPath: isPath, IsElement: isElement, Value: value})
@@ -195,12 +240,18 @@ func cellText(v field.Value) []byte {
 	return v.Text()
 }
 
-// isUnchanged reports whether a cell is what export writes for the field old, or is the same number.
+// isUnchanged reports whether a cell is what export writes for the field old, or another spelling of that value.
 func isUnchanged(cell, old field.Value) bool {
 	if cell.Kind == field.Null { // The table has \N.
 		return isGap(old)
 	}
 	text := cell.Text()
+	switch {
+	case len(text) == 0:
+		return old.Empty() // An SQL export writes an empty array as NULL.
+	case old.Kind == field.Null:
+		return string(text) == "null" || string(text) == "NULL"
+	}
 	return bytes.Equal(text, cellText(old)) || (old.Kind == field.Number && field.SameNumber(text, old.Raw))
 }
 
@@ -214,13 +265,24 @@ func convert(cell field.Value, kind field.Kind) (value []byte, fits bool) {
 		return []byte("null"), true
 	}
 	if kind == field.Bool {
-		text = bytes.ToLower(text) // Spreadsheets write TRUE.
+		text = booleanText(text)
 	}
 	v := field.Parse(text)
 	if v.Kind != kind {
 		return cell.Raw, false
 	}
 	return v.Raw, true
+}
+
+// booleanText returns the JSON spelling of a boolean. Spreadsheets write TRUE, and SQLite writes 1.
+func booleanText(text []byte) []byte {
+	switch string(text) {
+	case "1":
+		return []byte("true")
+	case "0":
+		return []byte("false")
+	}
+	return bytes.ToLower(text)
 }
 
 // LosesFields reports whether replacing old with the row of a table drops one of its fields, or turns one into text.

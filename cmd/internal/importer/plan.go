@@ -32,6 +32,9 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 	}
 	var changes []familyChange
 	p, size := &Plan{}, 0
+	if s.merger != nil {
+		s.merger.reset()
+	}
 	var err error
 	p.Result, err = s.join(ctx, tx, func(family string, d history.Difference) error {
 		const overhead = 300 // of a change in memory
@@ -45,6 +48,9 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 		changes = append(changes, familyChange{family, history.Difference{Key: key, Old: cloneEntry(key, d.Old), New: cloneEntry(key, d.New)}})
 		return nil
 	})
+	if err == nil && s.merger != nil {
+		err = s.merger.shifts.err()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -53,6 +53,7 @@ type schema struct {
 	prefix    string
 	dotted    map[int]*dottedColumn // by the index of the column
 	isLearned bool
+	isStored  []bool // for each column, whether some record has its field
 
 	overall     []columnKinds
 	byNamespace map[string][]columnKinds
@@ -73,7 +74,7 @@ type columnKinds struct{ asName, asPath field.Kind }
 
 func newSchema(names []string, keys *namespaces) *schema {
 	s := &schema{
-		names: names, prefix: keys.prefix(), dotted: map[int]*dottedColumn{},
+		names: names, prefix: keys.prefix(), dotted: map[int]*dottedColumn{}, isStored: make([]bool, len(names)),
 		overall: make([]columnKinds, len(names)), byNamespace: map[string][]columnKinds{},
 	}
 	for name := range keys.names {
@@ -111,7 +112,7 @@ func (s *schema) newPathReader(pathOf func(column int) string) pathReader {
 
 func (s *schema) isDotted(column int) bool { return s.dotted[column] != nil }
 
-// learn reads records until no later record can change the schema. It must precede isPath, isElement and kindOf.
+// learn reads records until no later record can change the schema. It must precede any use of isStored, isPath, isElement and kindOf.
 func (s *schema) learn(tx engine.Tx) error {
 	if s.isLearned {
 		return nil
@@ -136,6 +137,11 @@ func (s *schema) learn(tx engine.Tx) error {
 		nested, parents := nestedOf(e.Value), parentsOf(e.Value)
 		for i, c := range s.dotted {
 			c.learn(fields[i], nested[i], parents[i])
+		}
+		for i := range s.names {
+			if fields[i].Kind != field.Missing || nested[i].Kind != field.Missing {
+				s.isStored[i] = true
+			}
 		}
 		learnKinds(s.overall, fields, nested)
 		untyped -= learnKinds(own, fields, nested)

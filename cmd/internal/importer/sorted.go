@@ -54,7 +54,7 @@ func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error]
 		return nil, err
 	}
 	if in.o.IsMerged {
-		s.merger = newMerger(in.records, &s.namespaces)
+		s.merger = newMerger(in.records, &s.namespaces, &in.additions)
 	}
 	for family, keys := range s.keys {
 		slices.Sort(keys)

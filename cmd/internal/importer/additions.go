@@ -1,0 +1,69 @@
+package importer
+
+import (
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/quote"
+	"kvsh/format"
+	"kvsh/format/field"
+)
+
+// additions has examples of what a merge adds. A merge does not guess that the key 1.0 means 1, or that the column Age means age,
+// because a wrong guess would overwrite data. The examples let the user notice such a mismatch.
+type additions struct {
+	keys, fields, texts examples
+}
+
+func (a *additions) addKey(key []byte) {
+	if a.keys.wants(string(key)) {
+		a.keys.add(string(key), format.QuoteStart(key))
+	}
+}
+
+func (a *additions) addField(column string) {
+	if a.fields.wants(column) {
+		a.fields.add(column, quote.Word(column))
+	}
+}
+
+// addText records a cell that stays text, although its field has another type in other records.
+func (a *additions) addText(column string, cell field.Value) {
+	if a.texts.wants(column) {
+		a.texts.add(column, format.QuoteStart(cell.Text())+" in "+quote.Word(column))
+	}
+}
+
+// String returns one line, or "" if the merge adds nothing.
+func (a *additions) String() string {
+	clauses := a.keys.appendClause(nil, "new keys")
+	clauses = a.fields.appendClause(clauses, "new fields")
+	clauses = a.texts.appendClause(clauses, "kept as text")
+	return strings.Join(clauses, "; ")
+}
+
+const maxExamples = 3
+
+// examples has a text for each of the first few keys or columns. It keeps one more than it shows, to know whether there are more.
+type examples struct {
+	subjects, texts []string
+}
+
+func (e *examples) wants(subject string) bool {
+	return len(e.subjects) <= maxExamples && !slices.Contains(e.subjects, subject)
+}
+
+func (e *examples) add(subject, text string) {
+	e.subjects, e.texts = append(e.subjects, subject), append(e.texts, text)
+}
+
+func (e *examples) appendClause(clauses []string, label string) []string {
+	if len(e.texts) == 0 {
+		return clauses
+	}
+	clause := label + ": " + strings.Join(e.texts[:min(len(e.texts), maxExamples)], ", ")
+	if len(e.texts) > maxExamples {
+		clause += " and more"
+	}
+	return append(clauses, clause)
+}

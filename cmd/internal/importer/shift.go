@@ -1,0 +1,145 @@
+package importer
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/format/field"
+)
+
+// A shiftCheck recognizes a table that counts the elements of arrays from 1, as Miller does. Merging the columns tags.1 and tags.2
+// of such a table would turn ["a","b"] into ["a","a","b"].
+//
+// A row shifts an array if it overwrites elements with their predecessors and also appends one. An ordinary edit can do that by
+// chance, so the rows vote.
+type shiftCheck struct {
+	arrays   []arrayVotes // the arrays that have no column for element 0
+	elements []elementColumn
+	paths    *field.Set // pathsPerElement paths for each of elements
+}
+
+// An elementColumn is one way to read the name of a column as a path through an array. The name sales.2025.1 has two, and only a
+// record can tell which is right.
+type elementColumn struct{ column, array int }
+
+// The column lines.2.sku needs the paths lines, lines.2, lines.2.sku and lines.1.sku.
+const pathsPerElement = 4
+
+type arrayVotes struct {
+	path                   string
+	shiftedRows, otherRows int
+	row                    rowEvidence
+}
+
+// rowEvidence is what the cells of the current row do to one array.
+type rowEvidence struct {
+	shiftedCells, otherCells int
+	appends                  bool
+}
+
+func newShiftCheck(columns []string) *shiftCheck {
+	s := &shiftCheck{}
+	named := parentPaths(columns)
+	for _, column := range columns {
+		named[column] = true
+	}
+	var paths []string
+	arrayIndex := map[string]int{}
+	for i, column := range columns {
+		names := strings.Split(column, ".")
+		for at := 1; at < len(names); at++ {
+			if indexIn(names[at]) < 1 {
+				continue
+			}
+			array := strings.Join(names[:at], ".")
+			if named[array+".0"] {
+				continue
+			}
+			if _, ok := arrayIndex[array]; !ok {
+				arrayIndex[array] = len(s.arrays)
+				s.arrays = append(s.arrays, arrayVotes{path: array})
+			}
+			s.elements = append(s.elements, elementColumn{column: i, array: arrayIndex[array]})
+			paths = append(paths, array, array+"."+names[at], column, array+"."+countedFromZero(names[at:]))
+		}
+	}
+	s.paths = field.NewSet(paths...)
+	return s
+}
+
+// indexIn returns the number that a name consists of, or 0.
+func indexIn(name string) int {
+	n, _ := strconv.Atoi(name)
+	return n
+}
+
+// countedFromZero joins names to a path, and lowers each index by one.
+func countedFromZero(names []string) string {
+	names = slices.Clone(names)
+	for i, name := range names {
+		if indexIn(name) > 0 {
+			names[i] = strconv.Itoa(indexIn(name) - 1)
+		}
+	}
+	return strings.Join(names, ".")
+}
+
+func (s *shiftCheck) reset() {
+	for i, a := range s.arrays {
+		s.arrays[i] = arrayVotes{path: a.path}
+	}
+}
+
+// addRow counts the votes of a row that is merged into doc.
+func (s *shiftCheck) addRow(doc []byte, cells []field.Value) {
+	values := s.paths.Find("", doc)
+	lastColumn := -1 // Only the outermost array of a column counts.
+	for i, e := range s.elements {
+		v := values[i*pathsPerElement:]
+		array, element, current, predecessor := v[0], v[1], v[2], v[3]
+		if array.Kind != field.List || e.column == lastColumn {
+			continue
+		}
+		lastColumn = e.column
+		cell, row := cells[e.column], &s.arrays[e.array].row
+		switch {
+		case cell.Empty():
+		case element.Kind == field.Missing:
+			row.appends = true
+		case !isUnchanged(cell, predecessor):
+			row.otherCells++
+		case !isUnchanged(cell, current):
+			row.shiftedCells++
+		}
+	}
+	for i := range s.arrays {
+		s.arrays[i].endRow()
+	}
+}
+
+func (a *arrayVotes) endRow() {
+	switch {
+	case a.row.otherCells > a.row.shiftedCells:
+		a.otherRows++
+	case a.row.shiftedCells > 0 && a.row.appends:
+		a.shiftedRows++
+	}
+	a.row = rowEvidence{}
+}
+
+// err refuses the table if most of the rows that have voted on an array shift it.
+func (s *shiftCheck) err() error {
+	for _, a := range s.arrays {
+		if a.shiftedRows > a.otherRows {
+			return &exit.Error{
+				Code: exit.BadInput, Msg: "the table seems to count the elements of " + quote.Word(a.path) + " from 1, but indexes count from 0",
+				Hint: notice.Hint("number those columns from 0, or leave them out"),
+			}
+		}
+	}
+	return nil
+}
