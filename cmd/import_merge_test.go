@@ -139,7 +139,7 @@ func TestMerge(t *testing.T) {
 
 func TestMergeOfShiftedArrays(t *testing.T) {
 	before := pairsByKey{
-		"1": `{"l":["a","b"]}`, "2": `{"l":["c","d"]}`, "3": `{"l":["e","f"]}`,
+		"1": `{"l":["a","b"]}`, "2": `{"l":["c","d"]}`, "3": `{"l":["e","f"]}`, "short": `{"l":["g"]}`,
 		"objects": `{"l":[{"n":1},{"n":2}]}`, "nested": `{"l":[[1,2],[3,4]]}`, "years": `{"y":{"1":"a","2":"b","2025":["a","b"]}}`,
 	}
 	for table, isRefused := range map[string]bool{
@@ -150,6 +150,7 @@ func TestMergeOfShiftedArrays(t *testing.T) {
 		"id,y.2025.1,y.2025.2\nyears,a,b":            true,
 		"id,y.2,y.3\nyears,a,b":                      false,
 		"id,l.0,l.1,l.2\n1,x,a,b":                    false,
+		"id,l.1,l.2\n1,a,x\nshort,y,z":               false,
 		"id,l.1\n1,a":                                false,
 		"id,l.2\n1,b":                                false,
 		"id,l.1,l.2\n1,a,x\n2,x,y":                   false,
@@ -166,7 +167,7 @@ func TestMergeOfShiftedArrays(t *testing.T) {
 
 func TestMergeOfSheetWithTabs(t *testing.T) {
 	const row = "\"'\\\\nas\\new \"\"b\"\"\"\t'1\n"
-	for _, header := range []string{"share\t'id\n", "'share\tid\n", "\"share\"\t\"'id\"\n"} {
+	for _, header := range []string{"share\t'id\n", "\"share\"\t\"'id\"\n"} {
 		for _, rowsBefore := range []int{0, 20_000} { // The second is past the sample that decides the quoting.
 			for _, name := range []string{"t.tsv", "t.csv"} {
 				l := sessionWithPairs(t, pairsByKey{"1": `{"gb":36}`})
@@ -179,9 +180,20 @@ func TestMergeOfSheetWithTabs(t *testing.T) {
 	}
 }
 
+func TestMergeWarnsOfEscapesInSheet(t *testing.T) {
+	for cell, warns := range map[string]bool{`a\nb`: true, `C:\new`: false, `"a, ""b"""`: false} {
+		l := sessionWithPairs(t, pairsByKey{"1": `{}`})
+		_, err := l.importText("t.tsv", "'id\ts\n'1\t"+cell+"\n", "-q --key id --on-conflict merge")
+		if printed := l.errs.String(); err != nil || strings.Contains(printed, "a guess") != warns {
+			t.Errorf("merge of the cell %s = %v, and printed %q, want a warning: %v", cell, err, printed, warns)
+		}
+	}
+}
+
 func TestMergeNamesAdditions(t *testing.T) {
 	for _, test := range []struct{ table, flags, want string }{
 		{table: "id,age,note\n1,37,x"},
+		{table: "id,note\n1,NULL\n2,NULL", want: `kept as text: "NULL" in "note"`},
 		{table: "id,Age\n1,37\n2,41", want: `new fields: "Age"`},
 		{table: "id;age\n1.0;37\n3;1,5\n4;2,5", want: `new keys: "1.0", "3", "4"; kept as text: "1,5" in "age"`},
 		{table: "id,age\n3,1\n4,1\n5,1\n6,1\n7,1", flags: "--dry-run", want: `new keys: "3", "4", "5" and more`},

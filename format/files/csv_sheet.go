@@ -15,7 +15,6 @@ func (t *csvReader) markedColumn(header [][]byte) int {
 	if len(header) == 0 {
 		return -1
 	}
-	startsWithMark := bytes.HasPrefix(header[0], []byte{format.SheetMark})
 	if t.IsMerged {
 		var c columns
 		for _, name := range header {
@@ -26,12 +25,9 @@ func (t *csvReader) markedColumn(header [][]byte) int {
 			if marked >= 0 && c.column(key) < 0 {
 				return marked
 			}
-			if marked == 0 && t.Format == TSV { // Another column has the plain name, so the mark is part of this name.
-				return -1
-			}
 		}
 	}
-	if startsWithMark && (t.Format != TSV || t.IsMerged) {
+	if t.Format != TSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
 		return 0
 	}
 	return -1

@@ -47,6 +47,9 @@ func Unlisted(dir string, since time.Time) iter.Seq[Backup] {
 	}
 }
 
+// maxUnpacked limits the time that a note may cost in a directory that is full of another database's compressed snapshots.
+const maxUnpacked = 3
+
 // NoteUnlisted names one unlisted snapshot in dir that is newer than the listed snapshots of its database. If none are listed, it
 // names a snapshot of any database.
 func NoteUnlisted(dir string, listed []Backup) Notices {
@@ -62,14 +65,19 @@ func (o *Request) noteUnlisted(dir string, listed []Backup) (n Notices) {
 			latest[b.DatabaseID()], since = b, b.Created
 		}
 	}
+	unpacked := 0
 	for b := range Unlisted(dir, since) {
-		if isTemporary(b.Path) || o.isLater(b) {
-			continue
-		}
 		rival, hasRival := latest[b.DatabaseID()]
 		isNewer := hasRival && b.Created.After(rival.Created) && b.Stamp != rival.Stamp
-		if isNewer || len(latest) == 0 {
+		isUsable := !isTemporary(b.Path) && !o.isLater(b)
+		if isUsable && (isNewer || len(latest) == 0) {
 			n.notef("skipped %s: its name does not end in %s; name that file if you mean it", b, Suffix)
+			break
+		}
+		if b.Encoding == Compressed {
+			unpacked++
+		}
+		if unpacked == maxUnpacked {
 			break
 		}
 	}

@@ -27,7 +27,7 @@ func (a *additions) addField(column string) {
 	}
 }
 
-// addText records a cell that stays text, although its field has another type in other records.
+// addText records a cell that stays text, although it was probably meant as another type.
 func (a *additions) addText(column string, cell field.Value) {
 	if a.texts.wants(column) {
 		a.texts.add(column, format.QuoteStart(cell.Text())+" in "+quote.Word(column))

@@ -221,7 +221,7 @@ func (m *merger) assignCell(t target, i int, cell, old field.Value, isPath bool)
 		text := fmt.Sprintf("field %s: %s is not %s", quote.Word(m.columns[i]), format.QuoteStart(cell.Text()), kind.Describe())
 		return &exit.Error{Code: exit.BadInput, Msg: text}
 	}
-	if !fits {
+	if !fits || (isGap(old) && isNullWord(cellText(cell))) {
 		m.additions.addText(m.columns[i], cell)
 	}
 	isElement := isPath && m.schema.isElement(i)
@@ -250,10 +250,13 @@ func isUnchanged(cell, old field.Value) bool {
 	case len(text) == 0:
 		return old.Empty() // An SQL export writes an empty array as NULL.
 	case old.Kind == field.Null:
-		return string(text) == "null" || string(text) == "NULL"
+		return isNullWord(text)
 	}
 	return bytes.Equal(text, cellText(old)) || (old.Kind == field.Number && field.SameNumber(text, old.Raw))
 }
+
+// isNullWord reports whether a cell spells null as Miller or mysql does. The surname Null does not count.
+func isNullWord(text []byte) bool { return string(text) == "null" || string(text) == "NULL" }
 
 // convert returns a cell as a JSON value of the given kind. If the cell does not fit, it returns the cell as a string.
 func convert(cell field.Value, kind field.Kind) (value []byte, fits bool) {

@@ -39,6 +39,7 @@ type arrayVotes struct {
 type rowEvidence struct {
 	shiftedCells, otherCells int
 	appends                  bool
+	appendsNew               bool // an appended element differs from the one that was last
 }
 
 func newShiftCheck(columns []string) *shiftCheck {
@@ -110,6 +111,7 @@ func (s *shiftCheck) addRow(doc []byte, cells []field.Value) {
 		case cell.Empty():
 		case element.Kind == field.Missing:
 			row.appends = true
+			row.appendsNew = row.appendsNew || !isUnchanged(cell, predecessor)
 		case !isUnchanged(cell, predecessor):
 			row.otherCells++
 		case !isUnchanged(cell, current):
@@ -127,6 +129,8 @@ func (a *arrayVotes) endRow() {
 		a.otherRows++
 	case a.row.shiftedCells > 0 && a.row.appends:
 		a.shiftedRows++
+	case a.row.appendsNew:
+		a.otherRows++
 	}
 	a.row = rowEvidence{}
 }
