@@ -1,0 +1,30 @@
+package main
+
+// repairMutants let a repair misjudge a replica, or record its gaps wrongly.
+var repairMutants = []mutant{
+	{
+		name: "repair: a replica is a state", promise: "P8 a repair brings back no deleted key", file: "engine/repair/gathersnapshot.go",
+		old: " || g.isFromReplica(s)", new: "",
+		tests: "^TestLawReplicaRepairsLikeBackup$",
+	},
+	{
+		name: "repair: only the last commit identifies a replica", promise: "P8 a repair keeps what can be read", file: "engine/repair/gathersnapshot.go",
+		old: "rev != s.Info.SnapshotRev || origin == 0", new: "origin == 0",
+		tests: "^TestScripts$/^repair_lost_log$",
+	},
+	{
+		name: "repair: a replica undoes no rollback", promise: "P8 a repair keeps what can be read", file: "engine/repair/gathersnapshot.go",
+		old: "if isAhead ||", new: "if isAhead && false ||",
+		tests: "^TestReplicaAheadAfterRestart$",
+	},
+	{
+		name: "repair: the number of older releases is exact", promise: "P8 loss needs an explicit word", file: "engine/repair/repair.go",
+		old: "accepted == old.plan.LossN", new: "accepted <= old.plan.LossN",
+		tests: "^TestScripts$/^repair_lost_log$",
+	},
+	{
+		name: "repair: inexact states are recorded", promise: "P8 a repair admits what may be lost", file: "engine/repair/gaps.go",
+		old: "if gap.First <= gap.Last {", new: "if false {",
+		tests: "^TestLawReplicaRepairsLikeBackup$",
+	},
+}
