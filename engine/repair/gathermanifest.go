@@ -116,7 +116,7 @@ func (g *gatherer) addManifestLoss() error {
 		}
 	}
 	if len(merged) > 0 {
-		err := g.scan(g.log.tables, table.Query{KeysOnly: true}, func(v *table.Version) error {
+		err := scan(g.ctx, g.log.tables, table.Query{KeysOnly: true}, func(v *table.Version) error {
 			l := merged[v.Rev]
 			if l != nil {
 				l.markFound(v)

@@ -36,14 +36,14 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	if err != nil {
 		return err
 	}
-	r := historyRefill{gatherer: g, history: h, damage: damage, needed: lost, survived: g.baseOf(g.intact, g.written), noted: noted}
+	r := historyRefill{gatherer: g, history: h, damage: damage, needed: lost, survived: g.tables.unstagedBase(), noted: noted}
 	defer r.survived.Release()
 	if h.completeFrom == 0 && g.man.FirstReadable() > 0 {
-		if err := g.writeRun(g.nextRun(), r.addTrimmedTombstones); err != nil {
+		if err := g.tables.writeNewRun(r.addTrimmedTombstones); err != nil {
 			return err
 		}
 	}
-	if err := g.writeRun(g.nextRun(), r.copyVersions); err != nil {
+	if err := g.tables.writeNewRun(r.copyVersions); err != nil {
 		return err
 	}
 	for _, l := range g.losses {
@@ -94,7 +94,7 @@ func (r *historyRefill) copyVersions(add func(*table.Version) error) error {
 func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) error {
 	first, saved := r.man.FirstReadable(), newCursor(r.keptVersions())
 	defer saved.Close()
-	return r.scanState(r.survived, first, func(v *table.Version) error {
+	return scanState(r.ctx, r.survived, first, func(v *table.Version) error {
 		mayHaveDeleted := func(l *Loss) bool { return l.Has(v.Key) && l.First <= first && l.Last > v.Rev }
 		if v.Rev == first || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
 			return nil

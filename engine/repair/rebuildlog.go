@@ -32,7 +32,7 @@ type logBuilder struct {
 // writeHistory writes the log to history/ in the repaired database, and sets its start and its last checksum in man.
 func (g *gatherer) writeHistory(man *manifest.Manifest, sources []*givenSnapshot) error {
 	l := &g.log
-	if err := manifest.MakeFolders(g.target, log.HistoryDir); err != nil {
+	if err := manifest.MakeFolders(g.tables.dir, log.HistoryDir); err != nil {
 		return err
 	}
 	// A segment that begins after the last revision has no record to keep.
@@ -42,7 +42,7 @@ func (g *gatherer) writeHistory(man *manifest.Manifest, sources []*givenSnapshot
 		man.HistoryFrom, man.HistoryStamp, man.HistoryBytes = l.end.Rev+1, l.end.Stamp, 0
 		return nil
 	}
-	b := logBuilder{gatherer: g, out: log.HistoryWriter{Dir: g.target}, taken: l.taken, readers: make(map[*givenSnapshot]*unpack.RecordReader)}
+	b := logBuilder{gatherer: g, out: log.HistoryWriter{Dir: g.tables.dir}, taken: l.taken, readers: make(map[*givenSnapshot]*unpack.RecordReader)}
 	if err := b.collectStamps(sources); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (b *logBuilder) positionBefore(segments []*keptSegment) log.Position {
 func (b *logBuilder) writeSegment(s *keptSegment, end engine.Rev) (err error) {
 	if b.canShare(s, end) {
 		b.at = s.parts[0].last
-		return shareFile(b.source, s.File(), b.target, s.File())
+		return shareFile(b.source, s.File(), b.tables.dir, s.File())
 	}
 	var data []byte
 	if len(s.parts) > 0 {

@@ -62,11 +62,11 @@ func (g *gatherer) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, 
 	if slices.ContainsFunc(man.Erasures(), func(e engine.Erasure) bool { return isLaterPlaceholder(e.End) }) {
 		return false, nil // The replica would keep an erased value.
 	}
-	b := g.base()
+	b := g.tables.base()
 	defer b.Release()
 
 	// A placeholder cannot deliver the writes of its revision that survive in the tables.
-	err := g.scan(b, table.Query{KeysOnly: true}, func(v *table.Version) error {
+	err := scan(g.ctx, b, table.Query{KeysOnly: true}, func(v *table.Version) error {
 		if isLaterPlaceholder(v.Rev) {
 			return log.ErrStop
 		}
@@ -76,7 +76,7 @@ func (g *gatherer) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, 
 		// The repair takes no deletes from such a snapshot, so the database may have more keys.
 		saved := newCursor(s.Iter(table.Query{KeysOnly: true}))
 		defer saved.Close()
-		err = g.scanState(b, rev, func(v *table.Version) error {
+		err = scanState(g.ctx, b, rev, func(v *table.Version) error {
 			inSnapshot, err := saved.seek(v.Key, rev)
 			if err == nil && inSnapshot == nil && v.Live(g.now) {
 				return log.ErrStop

@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"path/filepath"
 	"slices"
 
 	"kvsh/engine"
@@ -14,27 +13,20 @@ import (
 // losses. But some must stay out of the repaired database: values that forget has erased, and stand-ins for versions that a history
 // has supplied since.
 
-// stageRun is like writeRun, but adds the tables to g.staged.
-func (g *gatherer) stageRun(fill func(add func(*table.Version) error) error) error {
-	tables, err := g.writeTables(g.nextRun(), fill)
-	g.staged = append(g.staged, tables...)
-	return err
-}
-
-// adoptStaged moves the staged versions that belong in the repaired database to g.written.
+// adoptStaged moves the staged versions that belong in the repaired database to g.tables.written.
 func (g *gatherer) adoptStaged() error {
 	erasures := g.man.Erasures()
 	if len(erasures) == 0 && len(g.histories) == 0 {
-		g.written, g.staged = append(g.written, g.staged...), nil
+		g.tables.keepStaged()
 		return nil
 	}
-	staged, others, all := g.baseOf(nil, g.staged), g.baseOf(g.intact, g.written), g.base()
+	staged, others, all := g.tables.stagedBase(), g.tables.unstagedBase(), g.tables.base()
 	defer staged.Release()
 	defer others.Release()
 	defer all.Release()
 	erased := indexErasures(erasures)
-	err := g.writeRun(g.nextRun(), func(add func(*table.Version) error) error {
-		return g.scan(staged, table.Query{}, func(v *table.Version) error {
+	err := g.tables.writeNewRun(func(add func(*table.Version) error) error {
+		return scan(g.ctx, staged, table.Query{}, func(v *table.Version) error {
 			if v.Origin != g.man.Ident.Copy && erased.has(v) { // What this copy wrote is newer than every forget.
 				return nil
 			}
@@ -48,13 +40,7 @@ func (g *gatherer) adoptStaged() error {
 	if err != nil {
 		return err
 	}
-	for _, line := range g.staged {
-		if err := g.target.Remove(filepath.FromSlash(table.FileName(line.Ref.ID))); err != nil {
-			return err
-		}
-	}
-	g.staged = nil
-	return nil
+	return g.tables.removeStaged()
 }
 
 // isRedundant reports whether a history has supplied a staged version, or the real change for which the version stands in. others

@@ -1,0 +1,135 @@
+package repair
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/manifest"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+	"kvsh/engine/view"
+)
+
+// A tableSet holds the tables of the repaired database while a repair collects them. The intact tables are still in the damaged
+// database, and the others are written to dir.
+type tableSet struct {
+	man *manifest.Manifest // of the damaged database
+	dir *vfs.Dir           // the new database
+	now func() time.Time
+
+	intact  []manifest.TableLine // tables that the repaired database takes over unchanged
+	written []manifest.TableLine // new tables
+	staged  []manifest.TableLine // new tables with versions from the states of snapshots, see staged.go
+
+	sourceCache table.Cache // open tables of the damaged database
+	targetCache table.Cache // open tables in dir
+}
+
+// newTableSet returns an empty set for the repair of the database in source, whose manifest is man. The caller must close it.
+func newTableSet(source *vfs.Dir, man *manifest.Manifest, target *vfs.Dir, now func() time.Time) *tableSet {
+	return &tableSet{man: man, dir: target, now: now, sourceCache: table.Cache{Dir: source}, targetCache: table.Cache{Dir: target}}
+}
+
+func (t *tableSet) close() {
+	t.sourceCache.Keep(func(uint64) bool { return false })
+	t.targetCache.Keep(func(uint64) bool { return false })
+}
+
+// writeRun writes the versions that fill adds to new tables with the given run number.
+func (t *tableSet) writeRun(run uint64, fill func(add func(*table.Version) error) error) error {
+	tables, err := t.writeTables(run, fill)
+	t.written = append(t.written, tables...)
+	return err
+}
+
+// writeNewRun is writeRun with an unused run number.
+func (t *tableSet) writeNewRun(fill func(add func(*table.Version) error) error) error {
+	return t.writeRun(t.nextRun(), fill)
+}
+
+// stageRun is like writeNewRun, but adds the tables to t.staged.
+func (t *tableSet) stageRun(fill func(add func(*table.Version) error) error) error {
+	tables, err := t.writeTables(t.nextRun(), fill)
+	t.staged = append(t.staged, tables...)
+	return err
+}
+
+// keepStaged makes all staged tables part of the repaired database.
+func (t *tableSet) keepStaged() {
+	t.written, t.staged = append(t.written, t.staged...), nil
+}
+
+// removeStaged deletes the staged tables.
+func (t *tableSet) removeStaged() error {
+	for _, line := range t.staged {
+		if err := t.dir.Remove(filepath.FromSlash(table.FileName(line.Ref.ID))); err != nil {
+			return err
+		}
+	}
+	t.staged = nil
+	return nil
+}
+
+// writeTables is like writeRun, but returns the tables instead of adding them to t.written.
+func (t *tableSet) writeTables(run uint64, fill func(add func(*table.Version) error) error) ([]manifest.TableLine, error) {
+	w := manifest.RunWriter{Dir: t.dir, Database: t.man.Ident.ID, Kind: table.KindMerge, Created: t.now(), Run: run}
+	defer w.Close()
+	if err := fill(w.Add); err != nil {
+		return nil, err
+	}
+	err := w.Rename()
+	return w.Tables, err
+}
+
+// nextRun returns an unused run number.
+func (t *tableSet) nextRun() uint64 {
+	all := manifest.Manifest{Tables: slices.Concat(t.man.Tables, t.intact, t.written, t.staged), Merge: t.man.Merge}
+	return all.NextRun()
+}
+
+// base returns a view of the tables that have been gathered so far. The caller must release it.
+func (t *tableSet) base() *view.Base {
+	return t.baseOf(t.intact, slices.Concat(t.written, t.staged))
+}
+
+// stagedBase is like base, but has only the staged tables.
+func (t *tableSet) stagedBase() *view.Base { return t.baseOf(nil, t.staged) }
+
+// unstagedBase is like base, but leaves out the staged tables.
+func (t *tableSet) unstagedBase() *view.Base { return t.baseOf(t.intact, t.written) }
+
+// baseOf is like base for some tables of the damaged database and some new ones.
+func (t *tableSet) baseOf(intact, written []manifest.TableLine) *view.Base {
+	runs := append(view.NewRuns(intact, &t.sourceCache), view.NewRuns(written, &t.targetCache)...)
+	slices.SortStableFunc(runs, func(a, b *view.Run) int { return cmp.Compare(b.MaxRev, a.MaxRev) })
+	return view.NewBase(t.man, runs, &t.sourceCache)
+}
+
+// scan calls f with every version in a range.
+func scan(ctx context.Context, b *view.Base, o table.Query, f func(*table.Version) error) error {
+	sources, err := b.Sources(&o, table.Newest)
+	if err != nil {
+		return err
+	}
+	return table.Each(ctx, table.Merge(sources, false), f)
+}
+
+// scanState calls f with the newest version of each key up to a revision, unless it is a tombstone. The versions have no values.
+func scanState(ctx context.Context, b *view.Base, rev engine.Rev, f func(*table.Version) error) error {
+	var key []byte
+	return scan(ctx, b, table.Query{KeysOnly: true}, func(v *table.Version) error {
+		if v.Rev > rev || bytes.Equal(v.Key, key) {
+			return nil
+		}
+		key = append(key[:0], v.Key...)
+		if v.Deleted {
+			return nil
+		}
+		return f(v)
+	})
+}
