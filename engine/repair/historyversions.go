@@ -38,7 +38,7 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	}
 	r := historyRefill{gatherer: g, history: h, damage: damage, needed: lost, survived: g.tables.unstagedBase(), noted: noted}
 	defer r.survived.Release()
-	if h.completeFrom == 0 && g.man.FirstReadable() > 0 {
+	if h.completeFrom == 0 && g.db.man.FirstReadable() > 0 {
 		if err := g.tables.writeNewRun(r.addTrimmedTombstones); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (r *historyRefill) copyVersions(add func(*table.Version) error) error {
 // addTrimmedTombstones deletes the keys that did not exist at the beginning of the kept history, but have a surviving value from
 // before it. The damage has then destroyed a tombstone that is too old to be in the snapshot.
 func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) error {
-	first, saved := r.man.FirstReadable(), newCursor(r.keptVersions())
+	first, saved := r.db.man.FirstReadable(), newCursor(r.keptVersions())
 	defer saved.Close()
 	return scanState(r.ctx, r.survived, first, func(v *table.Version) error {
 		mayHaveDeleted := func(l *Loss) bool { return l.Has(v.Key) && l.First <= first && l.Last > v.Rev }
@@ -103,7 +103,7 @@ func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) err
 		if inHistory != nil || err != nil {
 			return err
 		}
-		return add(&table.Version{Key: v.Key, Rev: first, Stamp: r.man.HistoryStamp, Deleted: true})
+		return add(&table.Version{Key: v.Key, Rev: first, Stamp: r.db.man.HistoryStamp, Deleted: true})
 	})
 }
 

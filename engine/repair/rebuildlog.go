@@ -121,12 +121,12 @@ func (b *logBuilder) positionBefore(segments []*keptSegment) log.Position {
 func (b *logBuilder) writeSegment(s *keptSegment, end engine.Rev) (err error) {
 	if b.canShare(s, end) {
 		b.at = s.parts[0].last
-		return shareFile(b.source, s.File(), b.tables.dir, s.File())
+		return shareFile(b.db.dir, s.File(), b.tables.dir, s.File())
 	}
 	var data []byte
 	if len(s.parts) > 0 {
 		// Each part is a run of intact records. Unreadable sectors lie between the parts, so they may be read as zeros.
-		data, err = log.ReadSegmentFrom(vfs.Zeroing{FS: b.source}, s.File(), 0)
+		data, err = log.ReadSegmentFrom(vfs.Zeroing{FS: b.db.dir}, s.File(), 0)
 		if err != nil {
 			return err
 		}
@@ -157,7 +157,7 @@ func (b *logBuilder) canShare(s *keptSegment, end engine.Rev) bool {
 	if !hasAllRecords || !isLinked {
 		return false
 	}
-	info, err := b.source.Stat(s.File())
+	info, err := b.db.dir.Stat(s.File())
 	return err == nil && p.to == info.Size()
 }
 

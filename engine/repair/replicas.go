@@ -19,7 +19,7 @@ func (g *gatherer) absorbedSources() []*givenSnapshot {
 		at, end := s.position(), g.log.end
 		hasGivenHistory := slices.ContainsFunc(g.histories, func(h *savedHistory) bool { return h.givenSnapshot == s })
 		switch {
-		case g.isFromThisCopy(s) && !hasGivenHistory:
+		case g.db.isFromThisCopy(s) && !hasGivenHistory:
 			return true
 		case s.isState:
 			return false

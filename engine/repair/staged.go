@@ -15,7 +15,7 @@ import (
 
 // adoptStaged moves the staged versions that belong in the repaired database to g.tables.written.
 func (g *gatherer) adoptStaged() error {
-	erasures := g.man.Erasures()
+	erasures := g.db.man.Erasures()
 	if len(erasures) == 0 && len(g.histories) == 0 {
 		g.tables.keepStaged()
 		return nil
@@ -27,7 +27,7 @@ func (g *gatherer) adoptStaged() error {
 	erased := indexErasures(erasures)
 	err := g.tables.writeNewRun(func(add func(*table.Version) error) error {
 		return scan(g.ctx, staged, table.Query{}, func(v *table.Version) error {
-			if v.Origin != g.man.Ident.Copy && erased.has(v) { // What this copy wrote is newer than every forget.
+			if v.Origin != g.db.man.Ident.Copy && erased.has(v) { // What this copy wrote is newer than every forget.
 				return nil
 			}
 			isRedundant, err := g.isRedundant(v, others, all)
@@ -60,7 +60,7 @@ func (g *gatherer) isRedundant(v *table.Version, others, all *view.Base) (bool, 
 		return string(family) == history.SyncFamily && slices.ContainsFunc(g.histories, hasEveryDelete), nil
 	}
 	previous, ok, err := all.Get(v.Key, v.Rev-1)
-	hasExpired := previous.Expired(g.man.ExpiryTime(v.Rev, v.Stamp.Time()).UnixMilli())
+	hasExpired := previous.Expired(g.db.man.ExpiryTime(v.Rev, v.Stamp.Time()).UnixMilli())
 	return ok && (previous.Deleted || (hasExpired && slices.ContainsFunc(g.histories, reaches))), err
 }
 

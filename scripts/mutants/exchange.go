@@ -59,17 +59,17 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "repair: a dropped version in the log is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/keptversions.go",
-		old: "if lost.hasAllKeys || r.Rev >= g.man.HistoryFrom {", new: "if true {",
+		old: "if lost.hasAllKeys || r.Rev >= g.db.man.HistoryFrom {", new: "if true {",
 		tests: "^TestDroppedVersionIsNotFound$",
 	},
 	{
-		name: "repair: a dropped tombstone may be lost", promise: "P8 a repair admits what may be lost", file: "engine/repair/gather.go",
-		old: "l.Last = max(l.Last, g.man.FirstReadable())", new: "_ = l",
+		name: "repair: a dropped tombstone may be lost", promise: "P8 a repair admits what may be lost", file: "engine/repair/damaged.go",
+		old: "l.Last = max(l.Last, d.man.FirstReadable())", new: "_ = l",
 		tests: "^TestDroppedTombstone$",
 	},
 	{
 		name: "repair: a dropped version stays dropped", promise: "P8 a repair admits what may be lost", file: "engine/repair/gather.go",
-		old: "if v.Rev < g.man.HistoryFrom {", new: "if false {",
+		old: "if v.Rev < g.db.man.HistoryFrom {", new: "if false {",
 		tests: "^TestDroppedTombstone$",
 	},
 	{
@@ -99,7 +99,7 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "repair: a state is later than the tables", promise: "P8 a repair admits what may be lost", file: "engine/repair/gathersnapshot.go",
-		old: "if rev > g.tablesEnd && stamp <= g.man.Flushed.Stamp {", new: "if false {",
+		old: "if rev > g.db.tablesEnd && stamp <= g.db.man.Flushed.Stamp {", new: "if false {",
 		tests: "^TestSnapshotOlderThanTables$",
 	},
 	{
@@ -114,7 +114,7 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "repair: what an earlier one has lost", promise: "P8 a repair keeps what can be read", file: "engine/repair/keptlog.go",
-		old: "if r.Rev >= g.man.HistoryFrom {", new: "if false {",
+		old: "if r.Rev >= g.db.man.HistoryFrom {", new: "if false {",
 		tests: "^TestRepairAgain$",
 	},
 	{

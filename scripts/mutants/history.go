@@ -24,12 +24,12 @@ var historyMutants = []mutant{
 	},
 	{
 		name: "history: repair takes none without MANIFEST", promise: "P8 a trimmed value stays removed", file: "engine/repair/history.go",
-		old: "case g.lostManifest:", new: "case false:",
+		old: "case g.db.lostManifest:", new: "case false:",
 		tests: "^TestScripts$/^repair_history",
 	},
 	{
 		name: "history: repair takes none from before a forget", promise: "P8 an erased value stays erased", file: "engine/repair/history.go",
-		old: "(origin == g.man.Ident.Copy && rev >= h.intactFrom)", new: "true",
+		old: "(origin == g.db.man.Ident.Copy && rev >= h.intactFrom)", new: "true",
 		tests: "^TestScripts$/^repair_history",
 	},
 	{
