@@ -27,19 +27,19 @@ func (g *gatherer) absorbedSources() []*givenSnapshot {
 			return true
 		}
 		isBeforeEnd := at.Rev < end.Rev && at.Stamp < end.Stamp
-		return !isBeforeEnd || !g.fitsLog(at.Rev, at.Stamp)
+		return !isBeforeEnd || !g.log.fits(at.Rev, at.Stamp)
 	})
 }
 
 // recordSources stores the sources in the manifest of the repaired database, which must have its gaps already.
-func (g *gatherer) recordSources(man *manifest.Manifest, snapshots []*givenSnapshot) error {
+func (b *builder) recordSources(man *manifest.Manifest) error {
 	man.SetRepairSources(nil)
 	if len(man.Gaps()) == 0 {
 		return nil
 	}
 	var sources []manifest.RepairSource
-	for _, s := range snapshots {
-		canContinue, err := g.canContinue(man, s)
+	for _, s := range b.sources {
+		canContinue, err := b.canContinue(man, s)
 		if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func (g *gatherer) recordSources(man *manifest.Manifest, snapshots []*givenSnaps
 }
 
 // canContinue computes manifest.RepairSource.CanContinue.
-func (g *gatherer) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, error) {
+func (b *builder) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, error) {
 	rev, gaps := s.Info.SnapshotRev, man.Gaps()
 	isBeginning := rev == man.FirstReadable() && s.Info.SnapshotStamp == man.HistoryStamp
 	if rev < man.HistoryFrom && !isBeginning {
@@ -62,11 +62,11 @@ func (g *gatherer) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, 
 	if slices.ContainsFunc(man.Erasures(), func(e engine.Erasure) bool { return isLaterPlaceholder(e.End) }) {
 		return false, nil // The replica would keep an erased value.
 	}
-	b := g.tables.base()
-	defer b.Release()
+	base := b.tables.base()
+	defer base.Release()
 
 	// A placeholder cannot deliver the writes of its revision that survive in the tables.
-	err := scan(g.ctx, b, table.Query{KeysOnly: true}, func(v *table.Version) error {
+	err := scan(b.ctx, base, table.Query{KeysOnly: true}, func(v *table.Version) error {
 		if isLaterPlaceholder(v.Rev) {
 			return log.ErrStop
 		}
@@ -76,9 +76,9 @@ func (g *gatherer) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, 
 		// The repair takes no deletes from such a snapshot, so the database may have more keys.
 		saved := newCursor(s.Iter(table.Query{KeysOnly: true}))
 		defer saved.Close()
-		err = scanState(g.ctx, b, rev, func(v *table.Version) error {
+		err = scanState(b.ctx, base, rev, func(v *table.Version) error {
 			inSnapshot, err := saved.seek(v.Key, rev)
-			if err == nil && inSnapshot == nil && v.Live(g.now) {
+			if err == nil && inSnapshot == nil && v.Live(b.plannedAt) {
 				return log.ErrStop
 			}
 			return err

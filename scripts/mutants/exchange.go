@@ -98,8 +98,8 @@ var exchangeMutants = []mutant{
 		tests: "^TestDivergedSnapshot$",
 	},
 	{
-		name: "repair: a state is later than the tables", promise: "P8 a repair admits what may be lost", file: "engine/repair/gathersnapshot.go",
-		old: "if rev > g.db.tablesEnd && stamp <= g.db.man.Flushed.Stamp {", new: "if false {",
+		name: "repair: a state is later than the tables", promise: "P8 a repair admits what may be lost", file: "engine/repair/keptlog.go",
+		old: "if rev > l.db.tablesEnd && stamp <= l.db.man.Flushed.Stamp {", new: "if false {",
 		tests: "^TestSnapshotOlderThanTables$",
 	},
 	{

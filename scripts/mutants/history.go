@@ -59,7 +59,7 @@ var historyMutants = []mutant{
 	},
 	{
 		name: "history: repair links the checksums", promise: "P8 a repaired log can be read", file: "engine/repair/rebuildlog.go",
-		old: "r.Prev = b.at.Sum", new: "_ = r",
+		old: "r.Prev = w.at.Sum", new: "_ = r",
 		tests: "^TestScripts$/^repair_history",
 	},
 	{
