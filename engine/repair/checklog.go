@@ -15,7 +15,16 @@ import (
 	"kvsh/engine/table"
 )
 
-// checkLog checks every segment of log/ and history/.
+// checkLog checks every segment of log/ and history/. It depends on its place among the steps of checkDatabase:
+//
+//  1. checkMetadata has read MANIFEST and MARK, which say whether a damaged record was acknowledged.
+//  2. checkLogEnd has set c.end, and may have replaced c.man with a newer manifest. It may also have reported the first damaged
+//     record, to which addLogFault then adds the keys.
+//  3. pinTables has set c.live to the tables of MANIFEST. addIngested appends the tables that only the log names.
+//  4. checkTables and remarkOnForeignFiles come later, because they need those tables too.
+//
+// So c.Verdict does not reflect damage in the blocks of a table yet. If it is VerdictDamaged all the same, checkLog does not trust
+// c.end, and reads every segment to its end. Nor is c.Faults sorted yet, so its last element is the fault that was found last.
 func (c *checker) checkLog() error {
 	segments, _, err := log.List(c.dir)
 	if err != nil {
