@@ -27,4 +27,9 @@ var repairMutants = []mutant{
 		old: "if gap.First <= gap.Last {", new: "if false {",
 		tests: "^TestLawReplicaRepairsLikeBackup$",
 	},
+	{
+		name: "repair: a backup with lost writes is reported", promise: "P8 a repair admits what may be lost", file: "engine/local/snapshot.go",
+		old: "|| gap.Unproven ||", new: "|| true ||",
+		tests: "^TestScripts$/^repair_nightly$",
+	},
 }
