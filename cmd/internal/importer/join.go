@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"kvsh/cmd/internal/prefetch"
@@ -97,6 +98,8 @@ func (j *mergeJoin) storedEntries(family string) iter.Seq2[engine.Entry, error] 
 		return j.familyTx.Scan(engine.Range{Prefix: j.o.AddPrefix, Borrow: true})
 	case j.keys == nil:
 		return j.familyTx.Scan(engine.Range{From: string(j.inputKey), Borrow: true})
+	case len(j.keys[family]) > maxNamedKeys && !j.o.IsMerged:
+		return j.familyTx.Scan(rangeOf(j.keys[family]))
 	}
 	return func(yield func(engine.Entry, error) bool) {
 		for _, key := range prefetch.All(j.familyTx, j.keys[family]) {
@@ -106,6 +109,15 @@ func (j *mergeJoin) storedEntries(family string) iter.Seq2[engine.Entry, error] 
 			}
 		}
 	}
+}
+
+// rangeOf returns a range that selects exactly the given keys, which are sorted.
+func rangeOf(keys []string) engine.Range {
+	isListed := func(key []byte) bool {
+		_, found := slices.BinarySearch(keys, string(key))
+		return found
+	}
+	return engine.Range{From: keys[0], To: keys[len(keys)-1] + "\x00", Match: isListed, Borrow: true}
 }
 
 // takeInput compares the current record of the input with the stored entry of its key, and moves on to the next record.

@@ -32,8 +32,8 @@ type Sorted struct {
 	namespaces namespaces // only with IsMerged
 	merger     *merger    // nil without IsMerged
 
-	// keys has the keys of the input by column family, in order, if they are to be read by name. On a server, a scan would also
-	// fetch the keys between them, and conflict with their writers.
+	// keys has the keys of the input by column family, in order, if the comparison must depend on no others. On a server, a
+	// plain scan would conflict with the writers of the keys between them.
 	keys map[string][]string
 }
 
@@ -78,9 +78,6 @@ func (s *Sorted) add(ctx context.Context, writes iter.Seq2[engine.Write, error])
 		}
 		if s.o.IsMerged {
 			s.namespaces.add(w.Key)
-		}
-		if count == maxNamedKeys && !s.o.IsMerged {
-			s.keys = nil
 		}
 		if s.keys != nil {
 			s.keys[w.Family] = append(s.keys[w.Family], strings.Clone(w.Key))
