@@ -69,6 +69,7 @@ func (t *tx) readWindow(after, upTo engine.Rev) error {
 		}
 		return nil
 	})
+	t.windowedBytes += w.size
 	if err == nil {
 		t.window = w
 	}
