@@ -2,72 +2,104 @@ package syncer
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"kvsh/engine"
 )
 
-// An answer is the result of a read while it is being prepared. Its items always show one state of the store, so that the writes
-// of a transaction arrive together.
+// An answer is the result of a read while it is being prepared.
 type answer struct {
 	items   []item
-	rev     engine.Rev // the revision that the items were read at
-	unnoted []keyRef   // the keys whose notes were not stored yet
+	unnoted []int // the indexes of the items whose notes are not stored yet, in order
 }
 
-// errNeedsReread means that the notes of an answer have to be stored separately, and its keys read again afterwards.
-var errNeedsReread = errors.New("the keys must be read again")
+// readItems reads keys until it has maxBytes of them. Without a cut, it returns their newest writes.
+func (s *storeEnd) readItems(ctx context.Context, requests []readRequest) (a answer, err error) {
+	refs := convertAll(requests, func(r *readRequest) keyRef { return r.keyRef })
+	err = s.View(ctx, func(tx engine.Tx) error {
+		a = answer{items: make([]item, len(refs))}
+		state, err := s.stateIn(tx)
+		if err != nil {
+			return err
+		}
+		size := 0
+		add := func(i int, k *keyState) bool {
+			a.items[i] = s.itemOf(tx, k)
+			if k.dirty {
+				a.unnoted = append(a.unnoted, i)
+			}
+			size += a.items[i].size()
+			return size < maxBytes
+		}
 
-// storeNotes stores the missing notes of an answer, and returns its items as that transaction saw them. A later read would not
-// do, because a counter would have another write without a note by then.
-//
-// On a server, the transaction must be short to win against other writers. It reads only the keys that lack a note or have
-// changed, and gives up if there are more than limit.
-func (s *storeEnd) storeNotes(ctx context.Context, a answer, limit int) ([]item, error) {
-	outdated := outdatedKeys{ids: make(map[string]bool), upTo: a.rev}
-	for _, ref := range a.unnoted {
-		outdated.ids[ref.id] = true
-	}
-	var items []item
-	err := s.commit(ctx, anonymousMerge, txSize{keys: len(a.unnoted)}, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
-		readsAll := !isOnServer(tx)
-		if !readsAll {
-			if err := outdated.catchUp(ctx, s.Store, tx.Rev()); err != nil {
-				return err
+		// The keys that have changed since the cut are put off, so that a server's log is read once for all of them.
+		var overtaken []int
+		err = state.readKeys(tx, refs, func(i int, k *keyState) bool {
+			if !s.cut.isOvertaken(k) || s.asksForLoser(&requests[i]) {
+				return add(i, k)
 			}
-		}
-		items = slices.Clone(a.items)
-		var refs []keyRef
-		var indexes []int // of refs in items
-		for i := range items {
-			if readsAll || outdated.ids[items[i].id] {
-				refs, indexes = append(refs, items[i].keyRef), append(indexes, i)
-			}
-		}
-		if !readsAll && len(refs) > limit {
-			return errNeedsReread
-		}
-		size, hasStale := 0, false
-		err := state.readKeys(tx, refs, func(i int, k *keyState) bool {
-			hasStale = hasStale || k.stale
-			items[indexes[i]] = s.itemOf(tx, k)
-			size += k.size()
-			wantsMore := !k.dirty || k.yieldUpdates(tx.Now(), s.keep, yield)
-			return wantsMore && size < maxBytes // firstAnswer drops the items after this one.
+			refs[i] = k.keyRef // This adds the name of a long key.
+			overtaken = append(overtaken, i)
+			return true
 		})
-		if err == nil && hasStale { // The transaction would delete the value that it has read.
-			return errNeedsReread
+		if err != nil || len(overtaken) == 0 {
+			return err
+		}
+		size = 0 // Each pass must go on until its own items fill the answer, or it would leave a gap.
+		return s.cut.readKeys(tx, &state, pick(refs, overtaken), func(i int, k *keyState) bool { return add(overtaken[i], k) })
+	})
+	a.items = firstAnswer(a.items)
+	a.unnoted = slices.DeleteFunc(a.unnoted, func(i int) bool { return i >= len(a.items) })
+	slices.Sort(a.unnoted)
+	return a, err
+}
+
+// pick returns the references at some indexes.
+func pick(refs []keyRef, indexes []int) []keyRef {
+	return convertAll(indexes, func(i *int) keyRef { return refs[*i] })
+}
+
+// itemOf returns the write of a key, with its author if that is known without a lookup.
+func (s *storeEnd) itemOf(tx engine.Tx, k *keyState) item {
+	x := k.item
+	if k.stale {
+		x.value = nil
+	}
+	x.authorRev = findAuthorRev(tx, k)
+	if x.authorRev == k.rev && k.rev <= s.reportedUpTo { // recentAuthors covers only the values that news has seen
+		x.author = s.recentAuthors[k.id]
+	}
+	return x
+}
+
+// storeNotes stores the missing notes of an answer, and returns its items. It takes each unnoted item from the transaction that
+// stores the note. A later read would not do, because a counter would have another write without a note by then.
+func (s *storeEnd) storeNotes(ctx context.Context, a answer) ([]item, error) {
+	refs := convertAll(a.unnoted, func(i *int) keyRef { return a.items[*i].keyRef })
+	notedSize := 0
+	err := s.inBatches(len(refs), s.noteBatchSize(), func(from, to int) error {
+		if notedSize >= maxBytes { // The values have grown, and firstAnswer drops the remaining items.
+			return nil
+		}
+		var size int
+		err := s.commit(ctx, anonymousMerge, txSize{keys: to - from}, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+			size = notedSize
+			return state.readKeys(tx, refs[from:to], func(i int, k *keyState) bool {
+				x := s.itemOf(tx, k)
+				a.items[a.unnoted[from+i]] = x
+				size += x.size()
+				return s.updateNote(tx, k, yield) && size < maxBytes
+			})
+		})
+		if err == nil {
+			notedSize = size
 		}
 		return err
 	})
-	switch {
-	case errors.Is(err, engine.ErrTooLarge), errors.Is(err, errLogUnusable), errors.Is(err, engine.ErrConflict):
-		return nil, errNeedsReread
-	case err != nil:
+	if err != nil {
 		return nil, err
 	}
-	return firstAnswer(items), nil
+	return firstAnswer(a.items), nil
 }
 
 // size returns how much an item counts against maxBytes.
@@ -83,27 +115,4 @@ func firstAnswer(items []item) []item {
 		}
 	}
 	return items
-}
-
-// outdatedKeys is the set of keys whose items have to be read again. It outlives the attempts of a transaction, so that each
-// attempt reads only the newest part of the log.
-type outdatedKeys struct {
-	ids  map[string]bool
-	upTo engine.Rev
-}
-
-// catchUp adds the keys whose values or notes were written up to a revision.
-func (o *outdatedKeys) catchUp(ctx context.Context, s Store, rev engine.Rev) error {
-	scan := logScan{writesAfter: o.upTo, notesAfter: o.upTo}
-	if err := scan.run(ctx, s, rev); err != nil {
-		return err
-	}
-	for id := range scan.unnoted {
-		o.ids[id] = true
-	}
-	for id := range scan.changedNotes {
-		o.ids[id] = true
-	}
-	o.upTo = rev
-	return nil
 }

@@ -90,18 +90,22 @@ func (s *storeEnd) authorOf(ctx context.Context, rev engine.Rev) string {
 	if err == nil {
 		author = originalAuthor(&commit)
 	}
+	s.cacheAuthor(rev, author)
+	return author
+}
+
+func (s *storeEnd) cacheAuthor(rev engine.Rev, author string) {
 	if s.authorByRev == nil {
 		s.authorByRev = make(map[engine.Rev]string)
 	}
 	s.authorByRev[rev] = author
-	return author
 }
 
 // maxAuthorLookups is how many commits a read looks up for keys that are not part of a conflict.
 const maxAuthorLookups = 64
 
-// addAuthors fills in the authors that recentAuthors did not have: all of them if that is cheap, and otherwise only those of
-// contested writes. items[i] is the answer to requests[i].
+// addAuthors fills in the authors that recentAuthors did not have: all of them if that is cheap, and otherwise only the
+// authors that a conflict may name. items[i] is the answer to requests[i].
 func (s *storeEnd) addAuthors(ctx context.Context, items []item, requests []readRequest) {
 	revs := make(map[engine.Rev]bool)
 	for i := 0; i < len(items) && len(revs) <= maxAuthorLookups; i++ {
@@ -109,9 +113,55 @@ func (s *storeEnd) addAuthors(ctx context.Context, items []item, requests []read
 			revs[items[i].authorRev] = true
 		}
 	}
+	var wanted []*item
 	for i := len(items) - 1; i >= 0; i-- { // newest first, which is the order in which a local store caches commits
-		if items[i].author == "" && (requests[i].contested || len(revs) <= maxAuthorLookups) {
-			items[i].author = s.authorOf(ctx, items[i].authorRev)
+		if items[i].author == "" && (len(revs) <= maxAuthorLookups || s.mayBeInConflict(&items[i], &requests[i])) {
+			wanted = append(wanted, &items[i])
 		}
 	}
+	s.readAuthorsAhead(ctx, wanted)
+	for _, x := range wanted {
+		x.author = s.authorOf(ctx, x.authorRev)
+	}
+}
+
+// A commitReader is a store on a server, which can read many commits in one round trip.
+type commitReader interface {
+	ReadCommits(ctx context.Context, revs []engine.Rev) ([]engine.Commit, error)
+}
+
+// readAuthorsAhead fills the cache of authorOf, if the store is on a server.
+func (s *storeEnd) readAuthorsAhead(ctx context.Context, items []*item) {
+	server, ok := s.Store.(commitReader)
+	if !ok {
+		return
+	}
+	var revs []engine.Rev
+	for _, x := range items {
+		if _, isCached := s.authorByRev[x.authorRev]; !isCached && x.authorRev != 0 {
+			revs = append(revs, x.authorRev)
+		}
+	}
+	if len(revs) == 0 {
+		return
+	}
+	commits, err := server.ReadCommits(ctx, revs)
+	if err != nil { // authorOf tries them one by one.
+		return
+	}
+	for _, rev := range revs { // A commit that has been trimmed has no author.
+		s.cacheAuthor(rev, "")
+	}
+	for i := range commits {
+		s.cacheAuthor(commits[i].Rev, originalAuthor(&commits[i]))
+	}
+}
+
+// mayBeInConflict reports whether the receiver of an item may record a conflict. A contested winner has already met the loser in
+// this store, so its lineage tells. Only the notes of long keys have no lineage.
+func (s *storeEnd) mayBeInConflict(x *item, r *readRequest) bool {
+	if !r.contested {
+		return false
+	}
+	return s.asksForLoser(r) || x.isHashed() || len(x.lineage.unpack().defeated) > 0
 }

@@ -21,6 +21,9 @@
 // in commit order (wants.go). An end (end.go) is either a store in this process (store.go) or a store behind a pipe (pipe.go,
 // serve.go). Calls through a pipe are encoded by wire.go and frame.go.
 //
+// In each round, an end sends the values of one revision, its cut (cut.go, rewind.go), so that transactions arrive whole while
+// others keep writing.
+//
 // The first end keeps a checkpoint (checkpoint.go), so that the next exchange has to compare only what changed since. A
 // checkpoint is only an optimization. A sync may be interrupted anywhere, and a copy may be rolled back to any earlier
 // state. If the checkpoint no longer matches, the exchange compares all notes.

@@ -56,8 +56,6 @@ type wantQueue struct {
 	err    error         // from the sorter; peek returns it
 }
 
-func (q *wantQueue) isEmpty() bool { return len(q.pending) == 0 && q.sorter == nil }
-
 func (q *wantQueue) add(w want) {
 	if q.byID {
 		w.rev = 0

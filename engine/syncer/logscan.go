@@ -1,0 +1,122 @@
+package syncer
+
+import (
+	"context"
+	"errors"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// A logScan collects the keys and the notes that recent commits have written.
+type logScan struct {
+	writesAfter engine.Rev
+	notesAfter  engine.Rev
+
+	upTo         engine.Rev            // the last revision that was scanned
+	size         int                   // of the collected keys, in bytes
+	unnoted      map[string]writtenKey // the user's keys that were written after writesAfter, by note id
+	changedNotes map[string]bool       // the ids of the notes that were written after notesAfter
+	authors      map[string]string     // who last wrote each key in the scanned commits, by note id
+}
+
+// A writtenKey is a key that a logScan has found.
+type writtenKey struct {
+	keyRef
+	rev engine.Rev // an upper bound on the revision of its last write in the scan
+}
+
+// never is later than every revision.
+const never = ^engine.Rev(0)
+
+// errLogUnusable means that the commits to scan are no longer kept, or have more changes than fit in one answer.
+var errLogUnusable = errors.New("too many changes to read from the log")
+
+func unusableIfGone(err error) error {
+	if errors.Is(err, engine.ErrHistoryGone) {
+		return errLogUnusable
+	}
+	return err
+}
+
+// run scans the log up to and including the revision upTo. It discards the results of earlier calls.
+func (l *logScan) run(ctx context.Context, s Store, upTo engine.Rev) error {
+	l.unnoted, l.changedNotes, l.authors = map[string]writtenKey{}, map[string]bool{}, map[string]string{}
+	l.upTo, l.size = min(l.writesAfter, l.notesAfter, upTo), 0
+	return l.resume(ctx, s, upTo)
+}
+
+// resume continues the scan up to and including the revision upTo.
+func (l *logScan) resume(ctx context.Context, s Store, upTo engine.Rev) error {
+	if l.upTo >= upTo {
+		return nil
+	}
+	for commit, err := range s.Watch(ctx, l.upTo) {
+		if err != nil {
+			return unusableIfGone(err)
+		}
+		author := originalAuthor(&commit)
+		for w, err := range commit.Writes {
+			if err != nil {
+				return unusableIfGone(err) // The record of a load can outlive its writes.
+			}
+			if err := l.add(w.Family, w.Key, commit.Rev, author); err != nil {
+				return err
+			}
+		}
+		if commit.Rev >= upTo {
+			l.upTo = upTo
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+// extendTo continues the scan up to the revision that a running Update reads. In a directory, that revision may belong to the
+// same commit group, so that Watch would wait for it forever.
+func (l *logScan) extendTo(ctx context.Context, s Store, tx engine.Tx) error {
+	if l.upTo == tx.Rev() {
+		return nil
+	}
+	past, ok := tx.(history.Tx)
+	if !ok || isOnServer(tx) { // On a server, ChangedKeys would conflict with the writers of all those keys.
+		return l.resume(ctx, s, tx.Rev())
+	}
+	err := past.ChangedKeys(l.upTo, tx.Rev(), func(family, key string) (bool, error) {
+		return true, l.add(family, key, tx.Rev(), "")
+	})
+	if err == nil {
+		l.upTo = tx.Rev()
+	}
+	return unusableIfGone(err)
+}
+
+// add collects one write.
+func (l *logScan) add(family, key string, rev engine.Rev, author string) error {
+	if family == syncFamily && isNoteID(key) && rev > l.notesAfter {
+		l.changedNotes[key] = true
+		l.size += len(key)
+	}
+	if !engine.IsReserved(family) {
+		ref := refOf(family + "\x00" + key)
+		l.authors[ref.id] = author
+		if rev > l.writesAfter {
+			l.unnoted[ref.id] = writtenKey{ref, rev}
+			l.size += len(key)
+		}
+	}
+	if len(l.authors) > maxKeys || len(l.changedNotes) > maxKeys || l.size > maxBytes {
+		return errLogUnusable
+	}
+	return nil
+}
+
+// writtenAfter returns the keys that may have been written after a revision.
+func (l *logScan) writtenAfter(rev engine.Rev) (refs []keyRef) {
+	for _, k := range l.unnoted {
+		if k.rev > rev {
+			refs = append(refs, k.keyRef)
+		}
+	}
+	return refs
+}

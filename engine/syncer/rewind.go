@@ -1,0 +1,141 @@
+package syncer
+
+import (
+	"errors"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// This file decides which write a round sends for a key that has changed since the cut. As a rule it is the write that the key
+// had at the cut. Three kinds of key go as their newest write instead:
+//
+//   - A key whose write loses a conflict, because Take must bring back the user's last edit.
+//   - A key that was renewed and whose old TTL is running out, because the receiver would drop a key that never expired.
+//   - A key whose old value has been erased.
+
+// errCutGone means that the history no longer reaches back to the cut, or that reading it would exceed maxPastBytes.
+var errCutGone = errors.New("the state that the round sends can no longer be read")
+
+// maxPastBytes limits how much of a server's log one round reads to get back to the cut. The log holds the old and the new value
+// of each write, so this is twice the size of an answer.
+const maxPastBytes = 64 << 20
+
+// renewalMargin is how long, in milliseconds, the old write of a renewed key must still have to live in order to be sent. It
+// allows for the transfer, and for a receiver whose clock is ahead.
+const renewalMargin = clockTolerance
+
+// isOvertaken reports whether a key or its note was written after the cut, which may be nil.
+func (c *cut) isOvertaken(k *keyState) bool {
+	return c != nil && (k.latest.rev > c.rev || k.noteRev > c.notesRev)
+}
+
+// A rejection is an incoming write that has lost in this round. put has compared it only with the newest local write, so rewind
+// applies the result to the write of the cut.
+type rejection struct {
+	note
+	isAncestor bool // see isUnnotedAncestor
+	isConflict bool
+}
+
+// remember keeps a rejection if rewind may need it. The cut may be nil.
+//
+// Unless the key is overtaken, put stores the result in the note of the cut's write. That note is enough until another sync
+// replaces it, so only a limited number of these rejections are kept.
+func (c *cut) remember(local *keyState, r rejection) {
+	if c == nil {
+		return
+	}
+	changesNote := r.isAncestor || r.isConflict
+	if c.isOvertaken(local) || (changesNote && len(c.rejections) < maxKeys) {
+		c.rejections[local.id] = r
+	}
+}
+
+// readKeys is like storeState.readKeys for keys that are overtaken, but it visits the writes that the round sends. If it returns
+// errCutGone, the visited writes must be discarded.
+func (c *cut) readKeys(tx engine.Tx, state *storeState, refs []keyRef, visit func(i int, k *keyState) bool) error {
+	past, ok := tx.(history.Tx)
+	if !ok || tx.Rev() < c.notesRev {
+		return errCutGone
+	}
+	var rewindErr error
+	err := c.readAhead(tx, refs)
+	if err == nil {
+		err = state.readKeys(tx, refs, func(i int, k *keyState) bool {
+			rewindErr = c.rewind(past, state, k)
+			return rewindErr == nil && visit(i, k)
+		})
+	}
+	// In a directory, a version that compaction has dropped looks as if it had never existed. A compaction can end at any time, so
+	// this check comes last.
+	earliest, earliestErr := past.Earliest()
+	err = errors.Join(err, rewindErr, earliestErr)
+	if earliest > c.rev || errors.Is(err, engine.ErrHistoryGone) {
+		return errCutGone
+	}
+	return err
+}
+
+// readAhead fetches from a server the versions that rewind needs.
+func (c *cut) readAhead(tx engine.Tx, refs []keyRef) error {
+	server, ok := tx.(serverTx)
+	if !ok {
+		return nil
+	}
+	var names [][2]string
+	var revs []engine.Rev
+	for _, ref := range refs {
+		family, key := ref.split()
+		names = append(names, [2]string{syncFamily, ref.id}, [2]string{family, key})
+		revs = append(revs, c.notesRev, c.rev)
+	}
+	size, err := server.ReadPast(names, revs, maxPastBytes-c.pastBytes)
+	c.pastBytes += size
+	return err
+}
+
+// rewind replaces the newest state of a key with its state at the cut, unless the key has to go as its newest write.
+func (c *cut) rewind(tx history.Tx, state *storeState, k *keyState) error {
+	old, err := c.stateOf(tx, state, k.keyRef)
+	if err != nil || old.version == k.version {
+		return err
+	}
+	rejected := c.rejections[k.id]
+	isConcurrent := rejected.isConflict || (old.stamp != 0 && !rejected.hasSeen(&old.note))
+	wouldLose := isConcurrent && rejected.compare(old.version) > 0
+	isRunningOut := old.isLive(c.time) && !old.isLive(state.now+renewalMargin)
+	isRenewed := isRunningOut && k.isLive(max(state.now, old.expires))
+	isErased := old.dirty // The note no longer matches the history.
+	if wouldLose || isRenewed || isErased {
+		return nil
+	}
+	if rejected.isAncestor && rejected.rev < old.rev {
+		old.addAncestor(rejected.note)
+	}
+	if rejected.isConflict {
+		old.addRejected(rejected.note)
+	}
+	*k = old
+	return nil
+}
+
+// stateOf returns the state of a key at the cut. If the key did not exist yet, the state has no version and wins nowhere.
+func (c *cut) stateOf(tx history.Tx, state *storeState, ref keyRef) (keyState, error) {
+	family, key := ref.split()
+	entry, entryErr := tx.VersionAt(family, key, c.rev)
+	oldNote, oldErr := tx.VersionAt(syncFamily, ref.id, c.notesRev)
+	newestNote, newestErr := tx.VersionAt(syncFamily, ref.id, tx.Rev())
+	if err := errors.Join(entryErr, oldErr, newestErr); err != nil {
+		return keyState{}, err
+	}
+	stored, newest := decodeNote(&oldNote), decodeNote(&newestNote)
+	if newest.version == stored.version { // put may have added to the lineage.
+		stored.lineage = newest.lineage
+	}
+	stored.keyRef = ref
+	if stored.stamp == 0 && entry.Deleted {
+		return keyState{item: item{keyNote: stored, noValue: true}}, nil
+	}
+	return state.keyStateOf(stored, &entry), nil
+}
