@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"testing"
+	"time"
 
+	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/cmd/kvsh-remote/store"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -57,4 +60,21 @@ func TestSyncBesideAWriterBringsWholeTransactions(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A sync ends although the keys that it reads keep changing and expiring before it can commit their notes.
+func TestSyncBesideShortLivedKeys(t *testing.T) {
+	url, laptop := "redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/app", filepath.Join(t.TempDir(), "laptop.kv")
+	mustRunKvsh(t, "", url, "set", "kept", "1")
+	writer, now := openStore(t, url), time.Now().Add(time.Hour)
+	hooks := &serverHooks{now: func() time.Time { return now }}
+	hooks.beforeRead = func() {
+		if hooks.calls > 200 {
+			t.Fatal("the sync has needed 200 calls")
+		}
+		now = now.Add(time.Second)
+		must(t, writer.Update(t.Context(), func(tx engine.Tx) error { return tx.SetExpiring("lease", nil, now.Add(time.Second)) }))
+	}
+	hooks.run(t, "", laptop, "sync", "--once", url)
+	mustRunKvsh(t, "", laptop, "exists", "kept")
 }
