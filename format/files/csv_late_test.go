@@ -1,0 +1,78 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// numberedRows returns n rows from a format with one %d.
+func numberedRows(format string, n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, format, i)
+	}
+	return b.String()
+}
+
+// An early row that says nothing about escapes or quoted fields does not hide that a later one is decoded by a guess.
+func TestLateQuotingIsAGuess(t *testing.T) {
+	table := ImportOptions{Key: "id", Value: "item"}
+	for _, test := range []struct {
+		o                 ImportOptions
+		early, late, want string
+		isGuess           bool
+	}{
+		{table, `24" monitor`, `CORP\tom`, "CORP\tom", true},
+		{ImportOptions{}, `24" monitor`, `CORP\tom`, "CORP\tom", true},
+		{table, `CORP\ada`, `"Heroes"`, "Heroes", true},
+		{table, `24" monitor`, `27" monitor`, `27" monitor`, false},
+		{table, `24" monitor`, `CORP\\tom`, `CORP\tom`, false},
+		{table, `CORP\\ada`, `a\tb`, "a\tb", false},
+		{table, `CORP\ada`, `"27"" monitor"`, `27" monitor`, false},
+		{table, `CORP\ada`, "\"a\nb\"", "a\nb", false},
+		{ImportOptions{Key: "id", Value: "item", Format: TSV}, `24" monitor`, `a\tb`, "a\tb", false},
+		{ImportOptions{Key: "id", Value: "item", Quotes: "backslash"}, `24" monitor`, `a\tb`, "a\tb", false},
+	} {
+		for _, between := range []int{sampleRows, readSize / 8} {
+			file := "early\t" + test.early + "\n" + numberedRows("k%d\tmouse\n", between) + "late\t" + test.late + "\n"
+			if test.o.Key != "" {
+				file = "id\titem\n" + file
+			}
+			records, said := importSaying(t, file, test.o)
+			got := string(records[len(records)-1].Value)
+			isGuess := strings.Contains(said, "which is a guess (see --quotes)")
+			if got != test.want || isGuess != test.isGuess {
+				t.Errorf("%q, %d rows after %q = %q, %s; want %q, a guess: %v", test.late, between, test.early, got, said, test.want, test.isGuess)
+			}
+		}
+	}
+}
+
+// The first suggestion for a late row that is not UTF-8 garbles neither that row nor the others.
+func TestFirstEncodingSuggestion(t *testing.T) {
+	for _, test := range []struct{ name, key, header, row, last, wantKey string }{
+		{"old export", "", "key,value,expires\n", "k%d,Bern,\n", "\xe9,v,\n", "\xe9"},
+		{"old sheet", "", byteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
+		{"old table", "id", "id,city\n", "k%d,Zürich\n", "\xe9,v\n", "\xe9"},
+		{"listing", "", "key,value\n", "k%d,Bern\n", "\xe9\x01,v\n", "\xe9\x01"},
+		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
+		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
+	} {
+		for _, rows := range []int{sampleRows, readSize / 8} {
+			file := test.header + numberedRows(test.row, rows) + test.last
+			o := ImportOptions{Key: test.key}
+			_, err := imported(t, strings.NewReader(file), o)
+			refusal, ok := errors.AsType[*InputError](err)
+			if !ok || len(refusal.Suggestions) == 0 {
+				t.Fatalf("%s: import = %v, want a refusal with suggestions", test.name, err)
+			}
+			flags := refusal.Suggestions[0].Flags
+			records, _ := importSaying(t, file, o.with(flags))
+			if got := string(records[rows].Key); got != test.wantKey {
+				t.Errorf("%s of %d rows with %q: last key = %q, want %q", test.name, rows, flags, got, test.wantKey)
+			}
+		}
+	}
+}
