@@ -33,6 +33,7 @@ type Encrypter struct {
 	session    *session.Session
 	identities []age.Identity
 	recipient  age.Recipient
+	hasWarned  bool // the user has been told about a secret for another identity
 }
 
 // NewEncrypter returns an Encrypter. It creates the identity file if it does not exist.
@@ -44,9 +45,11 @@ func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
 	if err != nil {
 		return nil, err
 	}
-	warnOfOtherIdentity(ctx, s, identities)
-	recipient, err := secret.Recipient(identities[0])
-	return &Encrypter{s, identities, recipient}, err
+	e := &Encrypter{session: s, identities: identities}
+	existing, _ := findSecret(ctx, s, identityProbeKeys) // the write reports errors that concern it
+	e.warnOfOtherIdentity(existing.Key, existing.Value)
+	e.recipient, err = secret.Recipient(identities[0])
+	return e, err
 }
 
 // Encrypt returns value as a secret for a key. If the key already holds that secret, Encrypt returns the stored ciphertext, so
@@ -54,14 +57,19 @@ func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
 func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byte) ([]byte, error) {
 	if secret.Is(value) { // from an export; encrypted twice, it would come out of get as ciphertext
 		_, err := secret.Decrypt(value, e.identities)
+		if err == nil {
+			e.warnOfOtherIdentity(key, e.storedValue(ctx, family, key))
+		}
 		return value, err
 	}
 	if len(value) > secret.MaxSize {
 		return nil, engine.Errorf(engine.ErrTooLarge, "the limit for a secret is %d MiB", secret.MaxSize>>20)
 	}
-	if stored := e.storedValue(ctx, family, key); secret.Holds(stored, value, e.identities[:1]) {
+	stored := e.storedValue(ctx, family, key)
+	if secret.Holds(stored, value, e.identities[:1]) {
 		return stored, nil
 	}
+	e.warnOfOtherIdentity(key, stored)
 	return secret.Encrypt(value, e.recipient)
 }
 
@@ -131,17 +139,17 @@ func createIdentity(ctx context.Context, s *session.Session, missing error) ([]a
 	return s.Keys.Identities(ctx)
 }
 
-// identityProbeKeys is how many keys warnOfOtherIdentity reads, so that a write to a large database stays fast.
+// identityProbeKeys is how many keys NewEncrypter searches for a secret, so that a write to a large database stays fast.
 const identityProbeKeys = 1000
 
-// warnOfOtherIdentity warns if the user is about to mix the secrets of two identities in one database.
-func warnOfOtherIdentity(ctx context.Context, s *session.Session, identities []age.Identity) {
-	existing, _ := findSecret(ctx, s, identityProbeKeys) // the write reports errors that concern it
-	if existing.Key == "" {
+// warnOfOtherIdentity warns if the stored value of a key is a secret for another identity. It warns only once.
+func (e *Encrypter) warnOfOtherIdentity(key string, stored []byte) {
+	if e.hasWarned || !secret.Is(stored) {
 		return
 	}
-	if _, err := secret.Decrypt(existing.Value, identities); errors.Is(err, secret.ErrWrongIdentity) {
-		s.Tell(notice.Alert("your key cannot decrypt " + quote.Word(existing.Key) + "; the database will have secrets for more than one key"))
+	if _, err := secret.Decrypt(stored, e.identities); errors.Is(err, secret.ErrWrongIdentity) {
+		e.hasWarned = true
+		e.session.Tell(notice.Alert("your key cannot decrypt " + quote.Word(key) + "; the database will have secrets for more than one key"))
 	}
 }
 
