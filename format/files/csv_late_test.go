@@ -56,6 +56,8 @@ func TestFirstEncodingSuggestion(t *testing.T) {
 		{"old export", "", "key,value,expires\n", "k%d,Bern,\n", "\xe9,v,\n", "\xe9"},
 		{"old sheet", "", byteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
 		{"old table", "id", "id,city\n", "k%d,Zürich\n", "\xe9,v\n", "\xe9"},
+		{"old table with early text", "id", "id,Straße\n", "k%d,Bern\n", "\xe9,v\n", "\xe9"},
+		{"old table with text beside the key", "id", "id,city\n", "k%d,Bern\n", "\xe9,Zürich\n", "\xe9"},
 		{"listing", "", "key,value\n", "k%d,Bern\n", "\xe9\x01,v\n", "\xe9\x01"},
 		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
 		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
