@@ -40,7 +40,7 @@ func TestExitCodesOfCommands(t *testing.T) {
 	}{
 		{exit.Yes, []string{"get a", "-d mem: count", "set x 1", "del x", "check"}},
 		{exit.No, []string{"get none", "exists none", "set --if-absent a 1", "del none", "log 99", "mset --if-absent a 1"}},
-		{exit.Usage, []string{"gte a", "get", "list --bad", "incr a x", "log x", "begin", "--mode loud list", "set --ttl 5 a b"}},
+		{exit.Usage, []string{"gte a", "get", "list --bad", "incr a x", "log typo", "begin", "--mode loud list", "set --ttl 5x a b"}},
 		{exit.IO, []string{"-d " + dir + "/none.kv get a", "-d " + dir + "/no/x.kv set a 1", "import " + dir + "/none.csv", "snapshot save " + dir + "/no/x.kvs"}},
 		{exit.Damaged, []string{"-d " + bad + " get a", "-d " + bad + " set a 1", "-d " + bad + " check", "-d " + bad + " log"}},
 		{exit.Refused, []string{"--readonly set a 1", "del --prefix a", "-d " + db + ".kvs set a 1", "-d mem: check", "snapshot save " + db + ".kvs"}},

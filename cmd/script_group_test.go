@@ -56,7 +56,7 @@ func TestGroupRoles(t *testing.T) {
 		cmdline.RunsAlone: {
 			"set -i k", "set -qi k", "set --file f k", "set k --secret", "set -d other.kv k v", "set --wait 1s k v",
 			"set --dry-run k v", "del k*", "del -y --all", "del --prefix k", "exec k -- true", "-d other.kv set k v",
-			"get --await k", "get --at 1 k", "exists --at=1 k", "list",
+			"get --await k", "get --at 1 k", "get --rev 1 k", "exists --at=1 k", "list",
 		},
 	} {
 		for _, line := range lines {

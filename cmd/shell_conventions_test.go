@@ -41,7 +41,7 @@ func TestShellAcceptsOtherSpellings(t *testing.T) {
 	term.Finish("? get\r")
 	term.WaitOutput("--default")
 
-	for _, line := range []string{"SET a 2", "keys", ".mode csv", "!true", "kvsh get a", "clear"} {
+	for _, line := range []string{"SET a 2", "KEYS", "dbsize", ".mode csv", "!true", "kvsh get a", "clear"} {
 		if code, _, _ := invoke(t, line, "-d", filepath.Join(dir, "t.kv")); code != 2 {
 			t.Errorf("%s in a script: exit status %d, want 2", line, code)
 		}

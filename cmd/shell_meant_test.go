@@ -65,11 +65,12 @@ func TestPromptRunsWhatWasMeant(t *testing.T) {
 	for typed, meant := range map[string]string{
 		"HGET u:1 city":                      "get -F city u:1",
 		"--json hget u:1 none":               "--json get -F none u:1",
-		"EXPIRE a 600":                       "ttl a 600s",
+		"EXPIRE a 2147483647":                "ttl a 2147483647s",
+		"COPY a b REPLACE":                   "cp -f a b",
+		"SET a 5 GET":                        "set a 5 --old",
+		"rename u:* p:*":                     "rename --prefix u: p:",
 		"SET a 5 ex 600":                     "set a 5 --ttl 600s",
 		"set c 5 NX":                         "set c 5 --if-absent",
-		"rename a c":                         "mv a c",
-		"RENAME a b":                         "mv a b",
 		"cat a b":                            "get a b",
 		"get u:*":                            `list -v "u:*"`,
 		"grep -i o u:*":                      "grep -i o --prefix u:",
@@ -99,8 +100,7 @@ func TestPromptSpellings(t *testing.T) {
 	invoke(t, somePeople+"\ndel b", "t.kv")
 	for typed, meant := range map[string]string{
 		"log -1":          "log -n 1",
-		"log b":           "log --key b",
-		"log a limit 1":   "log --key a -n 1",
+		"log a limit 1":   "log a -n 1",
 		"history a -2":    "history a -n 2",
 		"blame a":         "history a",
 		"type a":          "show a",
@@ -126,6 +126,8 @@ func TestPromptDoesNotGuess(t *testing.T) {
 		"list --sort on,age --desc", "count age --by city", "count --by city -n 1", "get -F age u:*", "get a u:*", "get -- u:*",
 		"mv u:* p", "mv *:1 *:2", "mv u:* *", "grep o u:1", "grep o --prefix a u:*", "UNLINK u:*", "log nokey", "log --key b a",
 		"set -F age u:1 true", "set -F age u:1 007", "set -F on u:1 1", "set -F age --file number u:1", ".read script",
+		"set a POST GET", "put a POST GET", "set a 5 XX GET", "mv 'u:*' 'p:*'", `cp u:* "p:*"`, `mv u:\* p:\*`, "get u:* | cat",
+		"RENAME a b", "DELETE FROM a", "EXPIRE a",
 	} {
 		got := atPrompt(t, "mem:", somePeople, typed, "set last 1")
 		if strings.Contains(got, "\n= ") || !strings.Contains(got, "kvsh: ") || !strings.HasSuffix(got, "OK rev 2\n") {
@@ -139,7 +141,7 @@ func TestPromptDoesNotGuess(t *testing.T) {
 
 func TestCorrectedLineActsOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
-	atPrompt(t, "mem:", somePeople, "begin", "decr b >> out", "hincrby u:1 age 1 >> out", "get u:* | sed -n '$=' >> out", "commit", "get a b >> out")
+	atPrompt(t, "mem:", somePeople, "begin", "decr b >> out", "hincrby u:1 age 1 >> out", "scan 0 match u:* | sed -n '$=' >> out", "commit", "get a b >> out")
 	const want = "1\n31\n2\n1\n1\n"
 	if got, err := os.ReadFile("out"); err != nil || string(got) != want {
 		t.Errorf("the file has %q, %v, want %q", got, err, want)
@@ -156,7 +158,7 @@ func TestNamedPipeIsOpenedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reader.Close()
-	if got := atPrompt(t, "mem:", somePeople, "get u:* > fifo"); strings.Contains(got, "\n= ") || !strings.Contains(got, "key not found") {
+	if got := atPrompt(t, "mem:", somePeople, "hget u:1 age > fifo"); strings.Contains(got, "\n= ") || !strings.Contains(got, "unknown command") {
 		t.Errorf("the prompt prints\n%s\nwant an error and no second attempt", got)
 	}
 }
@@ -165,7 +167,7 @@ func TestRespelledSecretsStayOutOfHistory(t *testing.T) {
 	var user typist
 	user.run(t, "mem:", "set --secret token old",
 		"GETSET token hunter2", "psetex token 9 hunter2", "MSETNX a 1 token hunter2", "HSET token f hunter2", "SETNX token hunter2",
-		"SET token hunter2 EX 9", "GETSET plain 1")
+		"SET token hunter2 EX 9", "put token hunter2", "PUT token hunter2", "GETSET plain 1")
 	if got, want := strings.Join(user.saved, "\n"), "GETSET plain 1"; got != want {
 		t.Errorf("the history has %q, want %q", got, want)
 	}
@@ -180,6 +182,36 @@ func TestTabAfterRespelledCommand(t *testing.T) {
 	for line, want := range map[string]string{"cat p": port, "HGET p": port, "expire p": port, "hget port p": "", "flushdb p": "", "insert p": ""} {
 		if got := strings.Join(candidates(t, s, line), ", "); got != want {
 			t.Errorf("Tab after %q offers %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestRedirectedGlobLeavesTheFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atPrompt(t, "mem:", somePeople, "get a > out", "get u:* > out", "get typo:* > out", "export a typo > out")
+	if got, err := os.ReadFile("out"); err != nil || strings.TrimSpace(string(got)) != "1" {
+		t.Errorf("the file has %q, %v, want the value of a", got, err)
+	}
+}
+
+func TestNamespaceIsWidenedOnlyOnScreen(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("script", []byte("count u:\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for typed, want := range map[string]string{
+		"count u:":                 "= count \"u:*\"\n2\n",
+		"count img/":               "= count \"img/*\"\n1\n",
+		"keys -m tsv --from u: u:": "= keys -m tsv --from u: \"u:*\"\nkey\nu:1\nu:2\n",
+		"count dir/":               "\n1\n",
+		"count u":                  "\n0\n",
+		"count x:":                 "\n0\n",
+		"count u: | cat":           "\n0\n",
+		"source script":            "\n0\n",
+	} {
+		got := atPrompt(t, "mem:", somePeople, "mset img/a 1 dir/ 2 dir/a 3", typed)
+		if !strings.HasSuffix(got, want) || strings.Contains(got, "\n= ") != strings.HasPrefix(want, "= ") {
+			t.Errorf("%s prints\n%s\nwant it to end in %q", typed, got, want)
 		}
 	}
 }

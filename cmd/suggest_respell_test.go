@@ -159,7 +159,7 @@ func TestRespelledLinesRun(t *testing.T) {
 		".mode tabs":             ".set mode tsv",
 		"dump":                   "export",
 		"insert j 2":             "set j 2",
-		"delete j":               "del j",
+		"source script":          ".read script",
 		"PRAGMA integrity_check": "check",
 	} {
 		if got := respelled(t, line); got != want {
@@ -194,7 +194,7 @@ func TestNoHintWithoutEquivalent(t *testing.T) {
 func TestHintForSQL(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
-		"SELECT * FROM kv LIMIT 3;", "select name from sqlite_master where type='table';", "delete from t",
+		"SELECT * FROM kv LIMIT 3;", "select name from sqlite_master where type='table';", "DELETE FROM t",
 		"INSERT OR REPLACE INTO kv VALUES ('name', 'bob');", "UPDATE kv SET value=1", "SELECT name FROM users WHERE age > 30 ORDER BY age;",
 	} {
 		for stdin, args := range map[string][]string{line: {"t.kv"}, "": {"t.kv", line}} {
@@ -212,7 +212,6 @@ func TestHintForServerHabits(t *testing.T) {
 	for line, want := range map[string]string{
 		"-h db1 -p 6379 set a 1":    "redis://HOST/NAME",
 		"t.kv import redis://db1/0": "redis-cli --rdb",
-		"snapshot restore a.kvs":    `leave out "snapshot"`,
 		"snapshot status a.kvs":     `did you mean "verify"?`,
 	} {
 		if _, out, errs := invoke(t, "", strings.Fields(line)...); !strings.Contains(errs, want) || strings.Contains(out, "db1") {

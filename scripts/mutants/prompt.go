@@ -1,6 +1,6 @@
 package main
 
-// promptMutants weaken the guards around the lines that the prompt corrects or asks about.
+// promptMutants weaken the guards around the lines that the prompt corrects or asks about, and around aliases.
 var promptMutants = []mutant{
 	{
 		name: "prompt: a named pipe is opened once", promise: "a corrected line acts once", file: "cmd/internal/shell/typed.go",
@@ -26,5 +26,40 @@ var promptMutants = []mutant{
 		name: "prompt: undo N notices a write during its question", promise: "undo reverts only what was confirmed", file: "cmd/undo.go",
 		old: "current != newest", new: "current < newest",
 		tests: "^TestUndoOfSeveralAsks$",
+	},
+	{
+		name: "prompt: GET needs SET in capitals", promise: "the prompt never guesses a write", file: "cmd/internal/cmdline/meant.go",
+		old: ` || slices.Contains(f.words[3:], "GET")`, new: ``,
+		tests: "^TestPromptDoesNotGuess$",
+	},
+	{
+		name: "prompt: a quoted star is no prefix", promise: "the prompt never guesses a write", file: "cmd/internal/cmdline/meant.go",
+		old: ` || f.typed.HasQuotedStar`, new: ``,
+		tests: "^TestPromptDoesNotGuess$",
+	},
+	{
+		name: "prompt: a listing does not replace a file", promise: "the prompt never guesses a write", file: "cmd/internal/cmdline/meant.go",
+		old: ` && !f.typed.IsRedirected`, new: ``,
+		tests: "^TestRedirectedGlobLeavesTheFile$",
+	},
+	{
+		name: "prompt: a script gets no wider listing", promise: "only the named keys are selected", file: "cmd/internal/cmdline/meant.go",
+		old: `s.IsTyped() && !s.Redirected`, new: `true`,
+		tests: "^TestNamespaceIsWidenedOnlyOnScreen$",
+	},
+	{
+		name: "aliases: delete refuses SQL", promise: "only the named keys are selected", file: "cmd/del.go",
+		old: `hasKeyword && len(operands) > 1`, new: `hasKeyword && false`,
+		tests: "^TestScripts$/^aliases$",
+	},
+	{
+		name: "aliases: a database may have the name of an alias", promise: "an ambiguous line changes nothing", file: "cmd/internal/cmdline/alias.go",
+		old: `!dbpath.IsDatabase(word)`, new: `dbpath.IsDatabase(word)`,
+		tests: "^TestScripts$/^aliases$",
+	},
+	{
+		name: "aliases: import --prefix is not doubled", promise: "an ambiguous line changes nothing", file: "cmd/import.go",
+		old: `o.MayMeanFilter = c.Flags().Changed("prefix")`, new: ``,
+		tests: "^TestScripts$/^import_prefix$",
 	},
 }

@@ -7,20 +7,22 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/format"
 
 	"github.com/spf13/cobra"
 )
 
 // Meant returns kvsh's spelling of a line that has failed with err, if the line has done nothing and can mean only one thing.
-// Otherwise it returns nil. The prompt runs the result. firstTyped is the first word of the line before Translate, and root has
-// all commands.
-func Meant(root *cobra.Command, line []string, firstTyped string, err error) []string {
+// Otherwise it returns nil. The prompt runs the result. root has all commands.
+func Meant(root *cobra.Command, line []string, typed Typed, err error) []string {
 	at := FirstWord(root, line)
 	if at == len(line) || exit.IsReported(err) { // a reported error comes from a script or a program, which may have done something
 		return nil
 	}
 	flags, words := line[:at], line[at:]
-	f := failedLine{Line: Parse(root, words), words: words, firstTyped: firstTyped}
+	f := failedLine{Line: Parse(root, words), words: words, typed: typed}
 	meant := f.meant(err)
 	if meant == nil || slices.Equal(meant, words) {
 		return nil
@@ -28,11 +30,40 @@ func Meant(root *cobra.Command, line []string, firstTyped string, err error) []s
 	return slices.Concat(flags, meant)
 }
 
+// Typed has the facts about a typed line that its translated words do not show.
+type Typed struct {
+	FirstWord     string // before Translate
+	IsRedirected  bool
+	HasQuotedStar bool // a word ends in a star that is quoted or escaped
+}
+
+// ShowSpelling prints the line that runs in place of the typed one. It takes one row of the screen, however long its values are.
+func ShowSpelling(s *session.Session, line []string) {
+	text := "= " + quote.Command(line, true)
+	if s.OutTerminal && format.Width(text) > s.Width() {
+		text = format.Cut(text, s.Width()-1) + "…"
+	}
+	s.Note(text)
+}
+
+// WidenNamespace turns a pattern such as user: into user:* if a person has typed it at the prompt and will read the result.
+// Anywhere else, list "user:$id" must select nothing when $id is empty.
+func WidenNamespace(s *session.Session, c *cobra.Command, sel *query.Selector) {
+	isOnScreen := s.IsTyped() && !s.Redirected
+	if !isOnScreen || !sel.IsNamespace(c.Context(), s) {
+		return
+	}
+	sel.Pattern += "*"
+	s.Line = slices.Clone(s.Line)
+	s.Line[slices.Index(Parse(c.Root(), s.Line).Roles, AsOperand)] = sel.Pattern
+	ShowSpelling(s, s.Line)
+}
+
 // A failedLine is a line from the name of its command on. Its methods return a corrected line, or nil if that would be a guess.
 type failedLine struct {
 	Line
-	words      []string
-	firstTyped string
+	words []string
+	typed Typed
 }
 
 func (f *failedLine) meant(err error) []string {
@@ -82,11 +113,11 @@ func (f *failedLine) globsForKeys() []string {
 	switch f.Spec().Name {
 	case "get":
 		isGlob := len(f.Operands) == 1 && strings.Contains(f.Operands[0], "*")
-		if isGlob && f.Values["field"] == "" {
+		if isGlob && f.Values["field"] == "" && !f.typed.IsRedirected { // A file or a program expects the value, not a listing.
 			return slices.Concat([]string{"list", "-v"}, f.words[1:])
 		}
 	case "mv", "cp":
-		if len(f.Operands) != 2 {
+		if len(f.Operands) != 2 || f.typed.HasQuotedStar {
 			return nil
 		}
 		from, to := globPrefix(f.Operands[0]), globPrefix(f.Operands[1])
@@ -108,14 +139,15 @@ func globPrefix(word string) string {
 }
 
 // optionsOfSet corrects the options of Redis' SET. They count only in capitals, or after SET in capitals, because
-// "set font Helvetica px 12" is a value that lacks its quotes.
+// "set font Helvetica px 12" is a value that lacks its quotes. GET always needs SET, because of "set allow POST GET".
 func (f *failedLine) optionsOfSet() []string {
 	args := respellSet(f.words[1:])
 	if args == nil {
 		return nil
 	}
 	options := strings.Join(f.words[3:], " ")
-	if f.firstTyped != "SET" && options != strings.ToUpper(options) {
+	mayBeText := options != strings.ToUpper(options) || slices.Contains(f.words[3:], "GET")
+	if mayBeText && f.typed.FirstWord != "SET" {
 		return nil
 	}
 	return slices.Concat([]string{"set"}, args)

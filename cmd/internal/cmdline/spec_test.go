@@ -75,7 +75,11 @@ func newRoot() *cobra.Command {
 	root.PersistentFlags().BoolP("quiet", "q", false, "")
 	root.PersistentFlags().BoolP("help", "h", false, "")
 	for _, spec := range registered {
-		root.AddCommand(AddChecks(spec.Command(nil)))
+		c := AddChecks(spec.Command(nil))
+		for _, child := range spec.Children {
+			c.AddCommand(AddChecks(child.Command(nil)))
+		}
+		root.AddCommand(c)
 	}
 	return root
 }

@@ -23,7 +23,7 @@ func lookUp(table, word string) string {
 
 // synonyms has the commands of kvsh, each with the words that other programs use for the same job. A word that is only
 // related to a command does not belong here, and neither does one that means another job in redis-cli, etcdctl or SQL.
-const synonyms = `set: put add store write insert
+const synonyms = `set: add store write insert
 set --if-absent: setnx
 set --ttl: setex psetex
 set --if-value: cas
@@ -37,19 +37,18 @@ incr --field: hincrby
 del --field: hdel
 mset --if-absent: msetnx
 forget: purge shred
-del: delete remove unlink erase unset
-list: keys scan dir
+del: remove unlink erase unset
+list: scan dir
 list --limit: head
-grep: find search
+grep: find
 count: dbsize size len wc
-exists: has contains
+exists: contains
 show: strlen stat
-ttl: expire pexpire pttl persist
+ttl: pexpire pttl persist
 incr: incrby increment inc
 incr KEY -1: decr decrement dec
 incr KEY -N: decrby
-mv: rename renamenx
-cp: copy
+mv: renamenx
 del --all: flushdb wipe
 begin: multi txn transaction
 commit: end
@@ -62,10 +61,10 @@ snapshot ls: lastsave snapshots backups
 restore: .restore
 log: changes
 history: versions revisions blame
-undo: revert
+undo --rev: revert
 stats: summary avg average mean min max median histogram top group fields schema
 list --where: where filter query
-info: status databases tables families namespaces .dbinfo
+info: databases tables families namespaces .dbinfo
 check: fsck verify integrity_check
 repair: recover .recover fix
 compact: vacuum defrag bgrewriteaof gc
@@ -75,18 +74,14 @@ version: .version
 help: ? commands \? \h
 .quit: quit exit bye logout \q
 .open: open connect
-.read: source
 `
 
 // falseFriends are commands of Redis and SQL that have the name of a command of kvsh, but do another job.
 var falseFriends = []string{"CONFIG", "EXEC", "LOCK", "RESTORE", "SHOW", "SYNC", "WATCH"}
 
 // childSynonyms is the same for the commands below snapshot.
-const childSynonyms = `ls: list all show
-rm: del delete remove drop
-save: create make new take add
-verify: check status
+const childSynonyms = `ls: all show
+rm: remove drop
+save: make new take add
+verify: status
 `
-
-// misplaced are commands that are below another one in etcdctl, and stand alone in kvsh.
-var misplaced = []string{"snapshot restore"}

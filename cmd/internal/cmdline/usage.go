@@ -54,8 +54,8 @@ func checkDeclared(c *cobra.Command, args []string) error {
 	return OperandsBeforeProgram(least, most, spec.Program == RunsProgram)(c, args)
 }
 
-// AddChecks makes a command and those below it reject empty words and, unless the command has a check of its own, operands
-// that it does not declare. It sets up the guard for secrets, and adds the names of the commands to their errors.
+// AddChecks makes a command reject empty words and, unless the command has a check of its own, operands
+// that it does not declare. It sets up the guard for secrets, and adds the name of the command to its errors.
 func AddChecks(c *cobra.Command) *cobra.Command {
 	args, run := c.Args, c.RunE
 	if args == nil {
@@ -74,9 +74,6 @@ func AddChecks(c *cobra.Command) *cobra.Command {
 			c.SetContext(session.GuardLoads(c.Context()))
 		}
 		return exit.WithCommand(exit.CommandName(c), run(c, words))
-	}
-	for _, child := range c.Commands() {
-		AddChecks(child)
 	}
 	return c
 }

@@ -30,7 +30,7 @@ func (sel *Selector) UseRows(s *session.Session) {
 // NamesKeys reports whether sel selects keys by their names.
 func (sel *Selector) NamesKeys() bool {
 	keyTests := strings.Trim(sel.Pattern, "*") + sel.Prefix + sel.Suffix + sel.Contains + sel.Regex + sel.From + sel.To
-	return keyTests != ""
+	return keyTests != "" || sel.Keys != nil
 }
 
 // TestsFields reports whether a condition tests something other than the whole value.

@@ -3,6 +3,7 @@ package times
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"kvsh/cmd/internal/exit"
@@ -13,16 +14,43 @@ import (
 
 // ParseDuration parses a duration such as 90s or 7d. The error includes a hint.
 func ParseDuration(text string) (time.Duration, error) {
-	bad := exit.Usagef("not a duration: %s", quote.Word(text))
-	bad.Hint.Text = "use a duration such as 90s, 10m, 1h30m, 7d, 2w, 6mo or 1y, up to 106751d"
-	if _, err := strconv.ParseUint(text, 10, 31); err == nil {
-		bad.Hint.Text = fmt.Sprintf("add a unit: %ss for seconds, %sm for minutes, %sh for hours, %sd for days", text, text, text, text)
-	}
 	d, err := setting.ParseSpan(text)
-	if err != nil {
-		return 0, bad
+	if err == nil {
+		return d, nil
 	}
-	return d, nil
+	hint := "use a duration such as 90s, 10m, 1h30m, 7d, 2w, 6mo or 1y, up to 106751d"
+	if isShortNumber(text) {
+		hint = fmt.Sprintf("add a unit: %ss for seconds, %sm for minutes, %sh for hours, %sd for days", text, text, text, text)
+	}
+	return 0, exit.Usagef("not a duration: %s", quote.Word(text)).WithHint(hint)
+}
+
+// ParseTTL parses a time to live. That is a duration or, as in Redis and etcd, a number of seconds.
+func ParseTTL(text string) (time.Duration, error) {
+	if isShortNumber(text) {
+		text += "s"
+	}
+	return ParseDuration(text)
+}
+
+// isShortNumber reports whether text has one to nine digits, and nothing else. A longer number is probably a Unix time.
+func isShortNumber(text string) bool {
+	return text != "" && len(text) <= 9 && strings.Trim(text, digits) == ""
+}
+
+const digits = "0123456789"
+
+// parseAge parses a duration, or an age as git and journalctl write it, such as "2 hours ago".
+func parseAge(text string) (time.Duration, error) {
+	age, hasAgo := strings.CutSuffix(text, " ago")
+	word := strings.TrimLeft(age, digits+".")
+	units := map[string]string{
+		"sec": "s", "second": "s", "min": "m", "minute": "m", "hour": "h", "day": "d", "week": "w", "month": "mo", "year": "y",
+	}
+	if unit, ok := units[strings.TrimSuffix(strings.TrimSpace(word), "s")]; ok && hasAgo {
+		age = strings.TrimSuffix(age, word) + unit
+	}
+	return setting.ParseSpan(age)
 }
 
 // DurationText formats d, to the millisecond, in the syntax that ParseDuration accepts.

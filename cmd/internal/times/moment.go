@@ -26,7 +26,7 @@ func ParseMoment(text string, now time.Time) (Moment, error) {
 		}
 		return Moment{Rev: engine.Rev(rev)}, nil
 	}
-	if d, err := ParseDuration(text); err == nil {
+	if d, err := parseAge(text); err == nil {
 		return Moment{Time: now.Add(-d)}, nil
 	}
 	onToday := now.Local().Format(time.DateOnly) + " " + text // for a time of day

@@ -31,3 +31,15 @@ func TestParseMoment(t *testing.T) {
 		}
 	}
 }
+
+func TestAgesInWords(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"1 hour ago": time.Hour, "1.5 hours ago": 90 * time.Minute, "10 min ago": 10 * time.Minute, "5s ago": 5 * time.Second,
+		"2 months ago": 60 * 24 * time.Hour, "5ms ago": 5 * time.Millisecond,
+		"1 hour": 0, "hour ago": 0, "5 ago": 0, "-1 hour ago": 0,
+	} {
+		if got, err := parseAge(text); got != want || (err != nil) != (want == 0) {
+			t.Errorf("parseAge(%q) = %v, %v, want %v", text, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package cmdline
+
+import (
+	"slices"
+
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/session"
+
+	"github.com/spf13/cobra"
+)
+
+// CalledAs returns the name or alias by which the running line has called the top-level command c.
+func CalledAs(s *session.Session, c *cobra.Command) string { return CommandWord(c.Root(), s.Line) }
+
+// OtherNames returns the aliases of a command in full, such as "snapshot create".
+func OtherNames(c *cobra.Command) []string {
+	spec := SpecOf(c)
+	names := slices.Clone(spec.Aliases)
+	for _, parent := range registered {
+		if !slices.Contains(parent.Children, spec) {
+			continue
+		}
+		if c.Parent() == c.Root() { // restore is also below snapshot
+			names = append(names, spec.Name)
+		}
+		for i := range names {
+			names[i] = parent.Name + " " + names[i]
+		}
+	}
+	return names
+}
+
+// CheckAliasIsNoDatabase refuses the arguments of the process if they begin with an alias that is also a database here. The user
+// who types "kvsh keys list" most likely means that database. ls and rm are exempt, because scripts for 1.0 rely on them.
+func CheckAliasIsNoDatabase(s *session.Session, root *cobra.Command, args []string) error {
+	word := CommandWord(root, args)
+	spec := Lookup(word)
+	if spec == nil || slices.Contains([]string{spec.Name, "ls", "rm"}, word) {
+		return nil
+	}
+	hasDatabase := s.Settings.DB != "" || Parse(root, args).Values["db"] != ""
+	if hasDatabase || !dbpath.IsDatabase(word) {
+		return nil
+	}
+	return UnknownFirst(s, root, word, args[FirstWord(root, args)+1:])
+}
