@@ -61,7 +61,7 @@ func (p process) mayStoreInput() bool {
 		return false
 	}
 	args := strings.Fields(ps("-ww", "-o", "args=", "-p", strconv.Itoa(p.pid)))
-	return slices.Contains(args, "import") || slices.Contains(args, "set") || slices.Contains(args, "--atomic")
+	return slices.ContainsFunc([]string{"import", "set", "put", "--atomic"}, func(word string) bool { return slices.Contains(args, word) })
 }
 
 // ps returns the output of ps(1), which is empty if it fails.
