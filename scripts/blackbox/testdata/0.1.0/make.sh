@@ -1,5 +1,5 @@
 #!/bin/sh
-# This has made the files in db, with kvsh 0.1.0. They stay as they are. A later
+# This has made the files in db.zip, with kvsh 0.1.0. They stay as they are. A later
 # format of the files gets a directory of its own.
 #
 #	sh make.sh KVSH DIR

@@ -1,5 +1,5 @@
 #!/bin/sh
-# This script made the files in db, using kvsh 0.4.0. Those files never change.
+# This script made the files in db.zip, using kvsh 0.4.0. Those files never change.
 #
 #	sh make.sh KVSH DIR
 set -eu
