@@ -37,7 +37,7 @@ func TestSkipToo(t *testing.T) { t.Log("hidden"); t.Skip("no server\nhidden") }
 func TestFail(t *testing.T) { t.Error("shown") }
 `})
 	var out strings.Builder
-	if err := run(&out, dir, false, time.Hour, nil); err == nil {
+	if err := run(&out, dir, options{stall: time.Hour}, nil); err == nil {
 		t.Error("run returned no error although a test failed")
 	}
 	for _, want := range []string{"shown", "\nrounds: 3\nskipped: no server (2)\n1 passed, 1 failed, 2 skipped\n"} {
@@ -58,7 +58,7 @@ func TestHang(t *testing.T) { time.Sleep(time.Hour) }
 	// On a slow machine the signal may come before the test has begun, so try again with more time.
 	for stall := time.Second; ; stall *= 4 {
 		var out strings.Builder
-		err := run(&out, dir, false, stall, nil)
+		err := run(&out, dir, options{stall: stall}, nil)
 		if err == nil || !strings.Contains(err.Error(), "sample hangs") {
 			t.Fatalf("run = %v, want a hang:\n%s", err, &out)
 		}
@@ -96,6 +96,16 @@ func TestIsCompiling(t *testing.T) {
 	}
 }
 
+// The delays depend on the text of package syscall, which a new version of Go may change.
+func TestDelaysFitThisGo(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the overlay is for Linux")
+	}
+	if err := (overlay{}).addDelays(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestPortable(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the overlay is for Linux")
@@ -111,7 +121,7 @@ func TestFile(t *testing.T) {
 `,
 	})
 	var out strings.Builder
-	if err := run(&out, dir, true, time.Hour, nil); err != nil || !strings.Contains(out.String(), "1 passed") {
+	if err := run(&out, dir, options{portable: true, stall: time.Hour}, nil); err != nil || !strings.Contains(out.String(), "1 passed") {
 		t.Errorf("run = %v:\n%s", err, &out)
 	}
 }

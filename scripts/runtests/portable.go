@@ -1,8 +1,6 @@
 package main
 
 import (
-	"encoding/json"
-	"fmt"
 	"go/build"
 	"io/fs"
 	"os"
@@ -13,16 +11,14 @@ import (
 
 var buildConstraint = regexp.MustCompile(`(?m)^//go:build .*$`)
 
-// writePortableOverlay writes an overlay for go build into temp and returns its
-// path. With it, a build on Linux uses the files that a build for FreeBSD would
-// use, and the code sees "freebsd" in place of runtime.GOOS.
-func writePortableOverlay(root, temp string) (string, error) {
+// addPortableCode makes a build on Linux use the files below root that a build for
+// FreeBSD would use. The code sees "freebsd" in place of runtime.GOOS.
+func (o overlay) addPortableCode(root string) error {
 	root, err := filepath.Abs(root)
 	if err != nil {
-		return "", err
+		return err
 	}
-	replace := map[string]string{}
-	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".go" {
 			return err
 		}
@@ -37,7 +33,7 @@ func writePortableOverlay(root, temp string) (string, error) {
 		onLinux, onFreeBSD := builtFor("linux", path), builtFor("freebsd", path)
 		if !onFreeBSD {
 			if onLinux {
-				replace[path] = "" // deletes the file
+				o[path] = "" // deletes the file
 			}
 			return nil
 		}
@@ -45,21 +41,11 @@ func writePortableOverlay(root, temp string) (string, error) {
 		if !onLinux {
 			text = buildConstraint.ReplaceAllString(text, "")
 		}
-		if text == string(source) {
-			return nil
+		if text != string(source) {
+			o[path] = text
 		}
-		replace[path] = filepath.Join(temp, fmt.Sprint(len(replace), ".go"))
-		return os.WriteFile(replace[path], []byte(text), 0o600)
+		return nil
 	})
-	if err != nil {
-		return "", err
-	}
-	list, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		return "", err
-	}
-	overlay := filepath.Join(temp, "overlay.json")
-	return overlay, os.WriteFile(overlay, list, 0o600)
 }
 
 // needsBSDKernel reports whether path is NAME_SYSTEM.go and there is a NAME_bsd.go
