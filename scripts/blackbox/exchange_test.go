@@ -117,8 +117,9 @@ func addOne(ctx context.Context, db *local.DB, key string) (answer string, err e
 	return answer, err
 }
 
-// exchange runs kvsh, which replaces the database, and kills it at a random call.
-func (e *exchanged) exchange(t *testing.T, r *rand.Rand, args ...string) {
+// exchange runs kvsh, which replaces the database, and kills it at a random call. It reports whether kvsh
+// succeeded before it came to that call.
+func (e *exchanged) exchange(t *testing.T, r *rand.Rand, args ...string) (succeeded bool) {
 	e.replace.Add(1)
 	call := exchangeCalls[r.IntN(len(exchangeCalls))]
 	inject := fmt.Sprintf("inject=%s:signal=KILL:when=%d", call.name, 1+r.IntN(call.most))
@@ -128,6 +129,7 @@ func (e *exchanged) exchange(t *testing.T, r *rand.Rand, args ...string) {
 	switch res := finish(t, c, ""); {
 	case res.code == 0:
 		e.done++
+		succeeded = true
 	case res.code == -1 || res.code == 137:
 		e.killed++
 	default:
@@ -140,6 +142,7 @@ func (e *exchanged) exchange(t *testing.T, r *rand.Rand, args ...string) {
 	if err != nil {
 		t.Error(err)
 	}
+	return succeeded
 }
 
 // serve starts a server and returns a connection to it.
@@ -245,9 +248,12 @@ func TestRestoreBesideLocks(t *testing.T) {
 	}
 	search.Rounds(t, 2, func(t *testing.T, r *rand.Rand) {
 		e.must(t, "", "--wait", "1h", "set", "a", "2")
-		e.exchange(t, r, "restore", "--replace", snapshot)
-		if got := strings.TrimSpace(e.must(t, "", "get", "a")); got != "1" && got != "2" {
-			t.Errorf("a = %q, want 1 or 2", got)
+		succeeded := e.exchange(t, r, "restore", "--replace", snapshot)
+		if !succeeded && e.must(t, "", "get", "a") == "2" { // It was killed before the exchange.
+			e.must(t, "", "--wait", "1h", "restore", "--replace", snapshot)
+		}
+		if got := e.must(t, "", "get", "a"); got != "1" {
+			t.Errorf("after the restore, a = %q, want 1", got)
 		}
 	})
 	close(e.stop)
