@@ -1,7 +1,9 @@
 package arch
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,6 +12,10 @@ import (
 
 // Another module can use this one only if Go can pack all of its files. Files that Git ignores are not published.
 func TestFilesCanBePacked(t *testing.T) {
+	// Git would also answer for an unrelated repository in which a source archive was unpacked.
+	if _, err := os.Stat(filepath.Join(root(t), ".git")); err != nil {
+		t.Skip("no git repository here")
+	}
 	list := exec.Command("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
 	list.Dir = root(t)
 	out, err := list.Output()

@@ -243,10 +243,11 @@ hint: let nobody read and enter closed, or restore to a new database with --to
 
 // Neither root's backup job nor a hint that root follows leaves a file that the owner cannot use.
 func TestRootLeavesNothingInTheWay(t *testing.T) {
+	need(t, "mount")
 	out := asRoot(t, `
 mkdir -m 1777 backups
 mkdir volume
-mount -t tmpfs -o uid=65534,mode=755 tmpfs volume
+mount -t tmpfs -o uid=65534,mode=755 tmpfs volume || { echo "skip: cannot mount a tmpfs"; exit; }
 nobody kvsh -q -d volume set k 1
 kvsh -q -d volume snapshot save backups
 kvsh -q -d volume snapshot save backups
