@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"strconv"
@@ -22,6 +23,8 @@ import (
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine/repair"
 	"kvsh/repl"
+	"kvsh/repl/screentest"
+	"kvsh/scripts/testenv"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )
@@ -45,11 +48,7 @@ func TestMain(m *testing.M) {
 		}
 		// The first call starts a goroutine of os/signal, which must not belong to the bubble of a test with synctest.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGUSR2)
-		for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
-			if signal.Ignored(sig) { // by nohup or the & of a script; programs that the tests start are to meet them
-				signal.Notify(make(chan os.Signal, 1), sig)
-			}
-		}
+		testenv.RestoreSignals()
 	}
 	testscript.Main(m, map[string]func(){
 		"kvsh": func() {
@@ -69,7 +68,7 @@ func TestScripts(t *testing.T) {
 			e.Setenv("HOME", e.Getenv("WORK"))
 			e.Setenv("KVSH_TAB_TIME", "1h")
 			e.Setenv("KVSH_AUTHOR", "jo")
-			e.Setenv("TZ_AT_NOON", fmt.Sprintf("NOON%+d", time.Now().UTC().Hour()-12))
+			e.Setenv("TZ_AT_NOON", zoneAtNoon().String())
 			return nil
 		},
 		// Unlike the built-in [linux], this is false when the code for other systems is tested on Linux.
@@ -83,12 +82,37 @@ func TestScripts(t *testing.T) {
 		RequireUniqueNames:  true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"code":      expectCode,
+			"waitfor":   waitFor,
 			"addto":     addTo,
 			"flip":      flip,
 			"fliptable": flipTable,
 			"flipblock": flipBlock,
 		},
 	})
+}
+
+// zoneAtNoon returns a time zone in which the day does not end during a test. Its name is a valid value of TZ.
+func zoneAtNoon() *time.Location {
+	hoursWest := time.Now().UTC().Hour() - 12
+	return time.FixedZone(fmt.Sprintf("NOON%+d", hoursWest), -hoursWest*3600)
+}
+
+// waitFor is the script command "waitfor PATTERN FILE". It is like grep, but waits for a background program to write the text.
+func waitFor(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: waitfor PATTERN FILE")
+	}
+	pattern, err := regexp.Compile("(?m)" + args[0])
+	ts.Check(err)
+	for begin := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		text, _ := os.ReadFile(ts.MkAbs(args[1])) // The file may not exist yet.
+		if pattern.Match(text) {
+			return
+		}
+		if time.Since(begin) > screentest.Patience {
+			ts.Fatalf("no match for %#q in %s:\n%s", args[0], args[1], text)
+		}
+	}
 }
 
 // expectCode is the script command "code N PROGRAM ARGS…": the program ends

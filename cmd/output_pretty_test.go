@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
@@ -102,8 +103,12 @@ func TestPrettyFits(t *testing.T) {
 	}
 }
 
-// What people see is laid out just so; times and ages are put aside.
+// What people see is laid out just so; times are put aside.
 func TestPrettyScreens(t *testing.T) {
+	synctest.Test(t, testPrettyScreens) // The clock stands still, so every age is "now".
+}
+
+func testPrettyScreens(t *testing.T) {
 	_, db := prettyDB(t)
 	times := regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`)
 	for _, c := range []struct {
@@ -111,7 +116,7 @@ func TestPrettyScreens(t *testing.T) {
 		line  string
 		want  string
 	}{
-		{40, "list -l --prefix user", "key     size  rev  age  expires\nuser:1  39 B    2  AGE\n"},
+		{40, "list -l --prefix user", "key     size  rev  age  expires\nuser:1  39 B    2  now\n"},
 		{80, "history user:1", `rev 2  TIME  jo
 ~ user:1
   - n     12.50
@@ -120,16 +125,14 @@ rev 1  TIME  jo
 + user:1 {"name":"Ann","n":12.50}
 `},
 		{80, "history user:1 -F name", "rev  time                 author  name\n  1  TIME  jo      Ann\n"},
-		{36, "history user:1 -F tags", "rev  time  author  tags\n  2   AGE  jo      [\"a\",1,true,null]\n"},
-		{80, "show bin", "size      3 B, binary\nrevision  3 by USER\nage       AGE (TIME)\nexpires   never\nversions  1\n\n00000000  01 02 ff                                          |...|\n"},
+		{36, "history user:1 -F tags", "rev  time  author  tags\n  2   now  jo      [\"a\",1,true,null]\n"},
+		{80, "show bin", "size      3 B, binary\nrevision  3 by USER\nage       now (TIME)\nexpires   never\nversions  1\n\n00000000  01 02 ff                                          |...|\n"},
 		{80, "-m raw get bin", `\x01\x02\xff` + "\n"},
 		{80, "-0 get user:1", `{"name":"Ann","tags":["a",1,true,null]}\0`},
 		{80, "-0 list --prefix u", `user:1\0`},
 	} {
 		out, _ := atTerminal(t, c.width, map[string]string{"NO_COLOR": "1"}, append([]string{"-d", db}, strings.Fields(c.line)...)...)
 		out = times.ReplaceAllString(out, "TIME")
-		out = regexp.MustCompile(`(?m) \d[sm]( +-)$`).ReplaceAllString(out, "now$1") // in a column, which is wider
-		out = regexp.MustCompile(`\b(now|\d+[sm])\b`).ReplaceAllString(out, "AGE")
 		out = regexp.MustCompile(` by \S+`).ReplaceAllString(out, " by USER")
 		if out != c.want {
 			t.Errorf("%s at width %d shows\n%s\nwant\n%s", c.line, c.width, out, c.want)

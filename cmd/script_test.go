@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
@@ -161,7 +162,7 @@ func TestConflictShowsInTheExitCode(t *testing.T) {
 // sent after an answer sees what was written before that.
 func TestReadsSentLaterSeeNewerStates(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.kv")
-	db, err := local.Open(path, local.Options{})
+	db, err := local.Open(path, local.Options{Wait: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

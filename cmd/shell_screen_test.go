@@ -199,14 +199,25 @@ func TestShellCompletes(t *testing.T) {
 	term.WaitLine("t.kv> get user:|")
 	term.Type("\x1b[Z")
 	term.WaitLine("t.kv> get other|")
-	term.Type(" user:\t\x1b[Z")
+	// A key that is typed ahead waits only a second for the candidates, which is too short for a busy machine.
+	openMenu := func(keys, candidate string) {
+		t.Helper()
+		term.Type(keys + "\t")
+		term.Wait("a menu with "+candidate, func(s screentest.Screen) bool {
+			return strings.Contains(strings.Join(s.Rows[s.Row+1:], "\n"), candidate)
+		})
+	}
+	openMenu(" user:", "user:3")
+	term.Type("\x1b[Z")
 	term.WaitLine("t.kv> get other 'user:3 x'|")
 	term.Type("\x07")
 	term.WaitLine("t.kv> get other user:|")
-	term.Finish("\x15get \t\t\r") // Enter runs the line
+	openMenu("\x15get ", "other")
+	term.Finish("\t\r") // Enter runs the line
 	term.WaitLine("t.kv> |")
 	term.WaitText("\ne\n")
-	term.Type("get \t\t\t\r") // but not with a level
+	openMenu("get ", "other")
+	term.Type("\t\t\r") // but not with a level
 	term.WaitLine("t.kv> get user:|")
 	term.Type("\x15get 3\t") // no key begins with 3
 	term.WaitLine("t.kv> get 'user:3 x' |")

@@ -4,12 +4,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"kvsh/scripts/testenv"
 )
 
 // A person learns from a write what has become of the data, and what has not.
 func TestWritesTell(t *testing.T) {
+	synctest.Test(t, testWritesTell) // The clock stands still, so every write was "just now".
+}
+
+func testWritesTell(t *testing.T) {
 	db := filepath.Join(testenv.RealDir(t), "t.kv")
 	for _, c := range []struct{ line, said string }{
 		{"mset a 1 b 2", "created " + db + "\nOK rev 1\n"},

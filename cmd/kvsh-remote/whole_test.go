@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -100,7 +101,7 @@ func openAny(t *testing.T, db string) engine.Store {
 	if isURL(db) {
 		return openStore(t, db)
 	}
-	store, err := local.Open(db, local.Options{})
+	store, err := local.Open(db, local.Options{Wait: time.Minute})
 	must(t, err)
 	return store
 }

@@ -13,7 +13,7 @@ import (
 // DB passes the tests for every engine.Store.
 func TestDB(t *testing.T) {
 	enginetest.Run(t, func(t *testing.T, now func() time.Time) engine.Store {
-		db, err := local.Open(filepath.Join(t.TempDir(), "test.kv"), local.Options{Now: now})
+		db, err := local.Open(filepath.Join(t.TempDir(), "test.kv"), local.Options{Now: now, Wait: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,10 +21,7 @@ const goldenDir = "testdata/golden-v1"
 
 func openTest(t testing.TB, dir string, o Options) *DB {
 	t.Helper()
-	db, err := Open(dir, o)
-	if err != nil {
-		t.Fatalf("Open(%s) = %v", dir, err)
-	}
+	db := mustOpen(t, dir, o)
 	t.Cleanup(func() { db.Close() })
 	return db
 }

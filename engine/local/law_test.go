@@ -1,8 +1,10 @@
 package local
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"kvsh/engine/internal/fixture"
 	"kvsh/scripts/search"
@@ -26,6 +28,7 @@ func lawRand(t *testing.T) *rand.Rand {
 // mustOpen opens a database. If that fails, the test fails.
 func mustOpen(t testing.TB, dir string, o Options) *DB {
 	t.Helper()
+	o.Wait = cmp.Or(o.Wait, time.Minute) // The default is too short for a machine that stalls.
 	db, err := Open(dir, o)
 	if err != nil {
 		t.Fatalf("Open = %v, want no error", err)

@@ -14,7 +14,7 @@ import (
 
 func TestMemory(t *testing.T) {
 	enginetest.Run(t, func(_ *testing.T, now func() time.Time) engine.Store {
-		return local.Memory(local.Options{Now: now})
+		return local.Memory(local.Options{Now: now, Wait: time.Minute})
 	})
 }
 

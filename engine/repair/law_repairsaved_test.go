@@ -231,7 +231,7 @@ func TestRepairFromOther(t *testing.T) {
 	defer db.Close()
 	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "1"}})
 	// Both commits have revision 1. So they must have different times.
-	other := localtest.Open(t, filepath.Join(parent, "other"), local.Options{Now: func() time.Time { return time.Now().Add(-time.Second) }})
+	other := localtest.Open(t, filepath.Join(parent, "other"), local.Options{Now: func() time.Time { return time.Now().Add(-time.Hour) }})
 	defer other.Close()
 	fixture.MustUpdate(t, other, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "2"}})
 	snapshot := fixture.Snapshot(t, other)

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"iter"
 	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kvsh/engine"
@@ -47,6 +49,28 @@ func serveOverTCP(t *testing.T, open func(bool) (Store, error), silenced *atomic
 	if err != nil {
 		t.Fatal(err)
 	}
+	serveOn(t, server, open, silenced)
+	return client
+}
+
+// serveInMemory is like serveOverTCP, but works with the simulated clock of package synctest.
+func serveInMemory(t *testing.T, open func(bool) (Store, error), silenced *atomic.Bool) net.Conn {
+	// Both sides write before they read, so the connection needs the buffers of a relay.
+	client, toClient := net.Pipe()
+	server, toServer := net.Pipe()
+	relay := func(to, from net.Conn) {
+		defer to.Close()
+		defer from.Close()
+		_, _ = io.Copy(to, from)
+	}
+	go relay(toClient, toServer)
+	go relay(toServer, toClient)
+	serveOn(t, server, open, silenced)
+	return client
+}
+
+// serveOn runs Serve in the background, until the connection or the test ends.
+func serveOn(t *testing.T, server net.Conn, open func(bool) (Store, error), silenced *atomic.Bool) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -54,26 +78,46 @@ func serveOverTCP(t *testing.T, open func(bool) (Store, error), silenced *atomic
 		_ = Serve(t.Context(), open, server, tappedConn{Conn: server, silenced: silenced})
 	}()
 	t.Cleanup(func() { <-done })
-	return client
 }
 
-func shortenSilence(t *testing.T) {
-	every, limit := heartbeatEvery, silenceLimit
-	t.Cleanup(func() { heartbeatEvery, silenceLimit = every, limit })
-	heartbeatEvery, silenceLimit = 10*time.Millisecond, time.Second
+// A polledStore announces no new commits, so a sync finds them by polling. A real watch waits for the kernel, which would keep
+// the simulated clock from advancing.
+type polledStore struct{ DB }
+
+func (s polledStore) Watch(ctx context.Context, after engine.Rev) iter.Seq2[engine.Commit, error] {
+	return func(yield func(engine.Commit, error) bool) {
+		newest, err := engine.NewestRev(ctx, s)
+		if err != nil {
+			yield(engine.Commit{}, err)
+			return
+		}
+		if after < newest {
+			for commit, err := range s.DB.Watch(ctx, after) {
+				if !yield(commit, err) || err != nil {
+					return
+				}
+				if commit.Rev == newest {
+					break
+				}
+			}
+		}
+		<-ctx.Done()
+		yield(engine.Commit{}, ctx.Err())
+	}
 }
 
 // TestSilentConnection: a running sync gives up a connection that goes silent, says so, and continues on a new one.
-func TestSilentConnection(t *testing.T) {
-	shortenSilence(t)
-	here, there := openPath(t, t.TempDir()+"/here.kv"), openPath(t, t.TempDir()+"/there.kv")
+func TestSilentConnection(t *testing.T) { synctest.Test(t, testSilentConnection) }
+
+func testSilentConnection(t *testing.T) {
+	here, there := polledStore{openPath(t, t.TempDir()+"/here.kv")}, polledStore{openPath(t, t.TempDir()+"/there.kv")}
 	mustSet(t, here, "before")
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer stop()
 	var silenced *atomic.Bool
 	dial := func() (io.ReadWriteCloser, error) {
 		silenced = new(atomic.Bool)
-		return serveOverTCP(t, func(bool) (Store, error) { return there, nil }, silenced), nil
+		return serveInMemory(t, func(bool) (Store, error) { return there, nil }, silenced), nil
 	}
 	var notices []string
 	rounds := 0
@@ -99,12 +143,13 @@ func TestSilentConnection(t *testing.T) {
 }
 
 // TestBusyServer: heartbeats keep a connection open while the other side works for longer than the limit.
-func TestBusyServer(t *testing.T) {
-	shortenSilence(t)
+func TestBusyServer(t *testing.T) { synctest.Test(t, testBusyServer) }
+
+func testBusyServer(t *testing.T) {
 	here, there := openPath(t, t.TempDir()+"/here.kv"), openPath(t, t.TempDir()+"/there.kv")
 	busy := 2 * silenceLimit
 	dial := func() (io.ReadWriteCloser, error) {
-		return serveOverTCP(t, func(bool) (Store, error) { <-time.After(busy); return there, nil }, nil), nil
+		return serveInMemory(t, func(bool) (Store, error) { <-time.After(busy); return there, nil }, nil), nil
 	}
 	if err := SyncPipe(t.Context(), here, dial, false, Options{Once: true}); err != nil {
 		t.Error(err)

@@ -50,6 +50,7 @@ func TestBackupsWhileOthersWrite(t *testing.T) {
 	}
 	for n, end := 0, time.Now().Add(search.Budget(t)); n < 3 || (n < 100 && time.Now().Before(end)); n++ {
 		next := time.Now().Add(250 * time.Millisecond)
+		d.must(t, "", "watch", "--limit", "1") // Without a new commit, there would be no new snapshot.
 		d.must(t, "", "-q", "--wait", "1h", "snapshot", "save", dir)
 		time.Sleep(time.Until(next))
 	}

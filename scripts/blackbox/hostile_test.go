@@ -37,7 +37,7 @@ func runWatched(t *testing.T, c *exec.Cmd, stdin io.Reader) watchedRun {
 	t.Helper()
 	var stdout, stderr strings.Builder
 	c.Stdin, c.Stdout, c.Stderr = stdin, &stdout, &stderr
-	c.WaitDelay = time.Second // for a generator of stdin that never ends
+	c.WaitDelay = time.Minute // for a generator of stdin that never ends
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}

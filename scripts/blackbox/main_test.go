@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -39,17 +38,8 @@ const commandLimit = 3 * time.Minute
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	meetSignals()
+	testenv.RestoreSignals()
 	os.Exit(buildAndRun(m))
-}
-
-// meetSignals makes signals end the programs of the tests, also if nohup or the & of a script has made this process ignore them.
-func meetSignals() {
-	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
-		if signal.Ignored(sig) {
-			signal.Notify(make(chan os.Signal, 1), sig)
-		}
-	}
 }
 
 func buildAndRun(m *testing.M) int {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"kvsh/scripts/search"
+	"kvsh/scripts/testenv"
 )
 
 // A watcher is a process of watch whose rows are read as they come.
@@ -90,8 +91,7 @@ func (w *watcher) next(t *testing.T) watchRow {
 	return watchRow{}
 }
 
-// TestWatchLatency: a watch tells of the commits of another process at once,
-// and costs nothing while there are none.
+// TestWatchLatency: a watch tells of the commits of another process at once.
 func TestWatchLatency(t *testing.T) {
 	d := newDB(t)
 	d.must(t, "", "set", "k", "0")
@@ -121,7 +121,12 @@ func TestWatchLatency(t *testing.T) {
 	if took[0] > 500*time.Millisecond {
 		t.Errorf("none came within %v", took[0])
 	}
+}
 
+// A watch costs nothing while there are no commits.
+func TestIdleWatch(t *testing.T) {
+	testenv.Slow(t) // A virtual machine may count a stall as CPU time.
+	d := startedDB(t)
 	idle := d.command(t.Context(), "watch", "--timeout", "1s")
 	if err := idle.Start(); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,8 @@
 //
 // In the expected output, "…" matches any text within a line, and a line of just "…" matches any number of lines.
 // Timestamps, ages, sizes and hexadecimal IDs match any other of their kind, and the notices "created DB" and "OK rev N"
-// may be left out. A command must exit with 0, unless its output shows a "kvsh: " error or "echo $?" follows it.
+// may be left out, like those that only a slow machine prints.
+// A command must exit with 0, unless its output shows a "kvsh: " error or "echo $?" follows it.
 //
 // Comments, which readers do not see, control the test:
 //

@@ -9,8 +9,11 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"time"
 )
 
 // Need returns the path of a program. It skips the test if the program is not installed.
@@ -37,6 +40,24 @@ func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("left to make test-all")
+	}
+}
+
+// Widen raises a time limit of the code under test for the rest of the test, so that a machine that stalls does not exceed it.
+// The test must not be parallel.
+func Widen(t testing.TB, limit *time.Duration) {
+	old := *limit
+	t.Cleanup(func() { *limit = old })
+	*limit = 3 * time.Minute
+}
+
+// RestoreSignals lets signals reach the programs that tests start, even if nohup or the & of a script has made this process
+// ignore them. A child inherits an ignored signal, but not a handler. Call it from TestMain.
+func RestoreSignals() {
+	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 func memory(t testing.TB) engine.Store {
-	db := local.Memory(local.Options{})
+	db := local.Memory(local.Options{Wait: time.Minute})
 	t.Cleanup(func() { db.Close() })
 	return db
 }
@@ -137,6 +137,7 @@ func TestTogether(t *testing.T) {
 
 // TestPassword: without the password, a client cannot use the store, and takes little memory. Web pages cannot even try.
 func TestPassword(t *testing.T) {
+	testenv.Widen(t, &loginTime)
 	if got := connect(t, start(t, &Server{Password: "secret"})).say("SET", "a", "1"); got != "-NOAUTH Authentication required.\r\n" {
 		t.Errorf("SET without the password = %q", got) // and there is no store that it could use
 	}
@@ -305,6 +306,7 @@ func TestFlushMany(t *testing.T) {
 
 // TestStop: when the server ends, a command that has arrived is answered, and idle clients do not hold it up.
 func TestStop(t *testing.T) {
+	testenv.Widen(t, &endTime)
 	s := &slowStore{memory(t), make(chan struct{}), make(chan struct{})}
 	ctx, stop := context.WithCancel(t.Context())
 	l, err := net.Listen("unix", testenv.SocketDir(t)+"/s")

@@ -6,11 +6,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"kvsh/engine"
+	"kvsh/scripts/testenv"
 )
 
 // TestLongLine: the time to read a line grows with its length, not with the square. Without the password, lines are short.
@@ -18,15 +20,21 @@ func TestLongLine(t *testing.T) {
 	const n = 1 << 18
 	for _, word := range []string{"a ", `"a" `} {
 		line := []byte(strings.Repeat(word, n) + "\n")
-		begin := time.Now()
-		words, size, err := inline(line, len(line))
-		if len(words) != n || size != len(line) || err != nil {
-			t.Errorf("inline = %d words, %d, %v, want %d words, %d", len(words), size, err, n, len(line))
+		const limit = 3 * time.Second // It takes some 10 ms.
+		fastest := time.Hour
+		for try := 0; try < 3 && fastest > limit; try++ { // The machine may stall during a try.
+			begin := time.Now()
+			words, size, err := inline(slices.Clone(line), len(line))
+			fastest = min(fastest, time.Since(begin))
+			if len(words) != n || size != len(line) || err != nil {
+				t.Errorf("inline = %d words, %d, %v, want %d words, %d", len(words), size, err, n, len(line))
+			}
 		}
-		if took := time.Since(begin); took > 3*time.Second { // it takes some 10 ms
-			t.Errorf("%d words took %v", n, took)
+		if fastest > limit {
+			t.Errorf("%d words took %v", n, fastest)
 		}
 	}
+	testenv.Widen(t, &loginTime)
 	c := connect(t, start(t, &Server{Password: "secret"}))
 	if _, err := c.Write([]byte(strings.Repeat("a ", 9000) + "\n")); err != nil {
 		t.Fatal(err)

@@ -3,7 +3,9 @@
 package localtest
 
 import (
+	"cmp"
 	"testing"
+	"time"
 
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/internal/testhook"
@@ -15,6 +17,7 @@ import (
 // Open opens a database, and closes it when the test ends.
 func Open(t testing.TB, dir string, o local.Options) *local.DB {
 	t.Helper()
+	o.Wait = cmp.Or(o.Wait, time.Minute) // The default is too short for a machine that stalls.
 	db, err := local.Open(dir, o)
 	if err != nil {
 		t.Fatalf("Open(%s) = %v", dir, err)
