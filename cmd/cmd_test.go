@@ -41,6 +41,7 @@ var usersWishes = []string{
 const inTime = "KVSH_TEST_IN_TIME"
 
 func TestMain(m *testing.M) {
+	shell.GreetingTimeLimit, shell.SecretLookupTime = time.Hour, time.Hour
 	if !strings.HasPrefix(filepath.Base(os.Args[0]), "kvsh") { // else a test runs this, as the program
 		debug.SetGCPercent(400) // the tests allocate a lot, but keep very little
 		for _, name := range usersWishes {

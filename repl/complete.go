@@ -95,8 +95,8 @@ func (e *lineEditor) startLookup() bool {
 	return true
 }
 
-// lookupTimeout is how long the next key after Tab waits for the completion.
-const lookupTimeout = time.Second
+// lookupTimeout is how long the next key after Tab waits for the completion. Tests raise it.
+var lookupTimeout = time.Second
 
 // awaitLookup waits for the completion, so that the keys after Tab change the completed line. It returns false if Enter
 // must not run the line, because there are several candidates or the search takes too long.

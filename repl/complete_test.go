@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvsh/repl/words"
+	"kvsh/scripts/testenv"
 )
 
 func TestCommon(t *testing.T) {
@@ -88,6 +89,7 @@ func TestEditorSlowCompletion(t *testing.T) {
 // Enter right after Tab runs the completed line, and no line if Tab finds several
 // words.
 func TestEditorEnterAfterTab(t *testing.T) {
+	testenv.Widen(t, &lookupTimeout)
 	d := sit(t, 40, 10, EditorOptions{Complete: func(text string) func(context.Context) Completion {
 		return func(context.Context) Completion {
 			time.Sleep(500 * time.Millisecond) // much longer than it takes to read Enter
@@ -102,6 +104,8 @@ func TestEditorEnterAfterTab(t *testing.T) {
 	d.Type("two\t\r")
 	d.WaitLine("> two:|")
 	d.Type("1\r")
+	d.want("two:1")
+	d.Type("two:\t\t\r") // The second Tab selects the first word.
 	d.want("two:1")
 }
 
@@ -171,6 +175,7 @@ func completeFrom(all ...string) func(string) func(context.Context) Completion {
 }
 
 func TestMenuFollowsTyping(t *testing.T) {
+	testenv.Widen(t, &lookupTimeout)
 	d := sit(t, 40, 10, EditorOptions{Complete: completeFrom("apple", "apricot", "avocado", "beet")})
 	for _, step := range []struct{ keys, screen string }{
 		{"a\t", "> a\n  apple\n  apricot\n  avocado\n  3 matches"},

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Limits for a silent connection. Tests lower them.
-var (
+// Limits for a silent connection.
+const (
 	heartbeatEvery = 10 * time.Second // Serve sends an empty frame this often, even while it works on a call
 	silenceLimit   = 45 * time.Second // more than twice maxWait
 

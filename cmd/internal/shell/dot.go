@@ -157,11 +157,11 @@ func openDatabase(ctx context.Context, s *session.Session, args []string) error 
 // ExitWords end the shell, as .quit does.
 var ExitWords = []string{"exit", "quit"}
 
-// Greet stops counting at either limit, so that neither a large database nor a slow server delays the prompt.
-const (
-	greetingKeys = 100_000
-	countTime    = 100 * time.Millisecond
-)
+// greetingKeys is where Greet stops counting, so that a large database does not delay the prompt.
+const greetingKeys = 100_000
+
+// GreetingTimeLimit limits how long Greet counts keys, so that a slow server does not delay the prompt. Tests raise it.
+var GreetingTimeLimit = 100 * time.Millisecond
 
 // Greet tells the user how many keys and which column families a database has, or that it does not exist or is damaged. A
 // damaged database becomes read-only until it is repaired.
@@ -173,7 +173,7 @@ func Greet(ctx context.Context, s *session.Session) {
 			return err
 		}
 		families = familiesToGreet(ctx, tx)
-		ctx, stop := context.WithTimeout(ctx, countTime)
+		ctx, stop := context.WithTimeout(ctx, GreetingTimeLimit)
 		defer stop()
 		n, err := tx.WithContext(ctx).Count(engine.Range{Limit: greetingKeys + 1})
 		keys, counted = n, err == nil
