@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/shell"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/repl"
 )
@@ -169,6 +170,16 @@ func TestRespelledSecretsStayOutOfHistory(t *testing.T) {
 		"GETSET token hunter2", "psetex token 9 hunter2", "MSETNX a 1 token hunter2", "HSET token f hunter2", "SETNX token hunter2",
 		"SET token hunter2 EX 9", "put token hunter2", "PUT token hunter2", "GETSET plain 1")
 	if got, want := strings.Join(user.saved, "\n"), "GETSET plain 1"; got != want {
+		t.Errorf("the history has %q, want %q", got, want)
+	}
+}
+
+func TestSlowLookupKeepsSecretOutOfHistory(t *testing.T) {
+	defer func(limit time.Duration) { shell.SecretLookupTime = limit }(shell.SecretLookupTime)
+	shell.SecretLookupTime = 0
+	var user typist
+	user.run(t, "mem:", "set --secret token old", "set token hunter2", "count")
+	if got, want := strings.Join(user.saved, "\n"), "count"; got != want {
 		t.Errorf("the history has %q, want %q", got, want)
 	}
 }
