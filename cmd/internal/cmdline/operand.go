@@ -26,6 +26,7 @@ const (
 	Path                       // a file, a directory or a database
 	Snapshot                   // the path of a snapshot, or of a directory of them
 	Revision
+	RevisionOrKey
 	State // a revision, or the path of a snapshot
 	Family
 	Setting

@@ -74,6 +74,7 @@ version: .version
 help: ? commands \? \h
 .quit: quit exit bye logout \q
 .open: open connect
+.read: source
 `
 
 // falseFriends are commands of Redis and SQL that have the name of a command of kvsh, but do another job.
