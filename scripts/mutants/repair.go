@@ -13,6 +13,11 @@ var repairMutants = []mutant{
 		tests: "^TestScripts$/^repair_lost_log$",
 	},
 	{
+		name: "repair: a replica's loss is no delete", promise: "P8 a repair keeps what can be read", file: "engine/repair/gathersnapshot.go",
+		old: " || g.hasOwnLoss(s)", new: "",
+		tests: "^TestScripts$/^repair_lost_log$",
+	},
+	{
 		name: "repair: a replica undoes no rollback", promise: "P8 a repair keeps what can be read", file: "engine/repair/gathersnapshot.go",
 		old: "if isAhead ||", new: "if isAhead && false ||",
 		tests: "^TestReplicaAheadAfterRestart$",
