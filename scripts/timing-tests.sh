@@ -6,7 +6,7 @@
 # It recognizes them by words in their source, so that make stress picks up a new test by itself.
 set -eu
 
-in_tests='Process|syscall[.]Kill|Signal|start(Worker|Script|Piped|Serve)|newWorker|forEachStop|survivorsOf|term[.]|Silence|time[.](Sleep|After|Since)'
+in_tests='Process|syscall[.]Kill|Signal|start(Worker|Script|Piped|Serve)|newWorker|forEachStop|survivorsOf|term[.]|synctest[.]Test|Latency|Silence|time[.](Sleep|After|Since)'
 in_scripts='sleep|^kill|&$|timeout [0-9]|ttl [0-9]+ms'
 
 tests=$(for dir; do
