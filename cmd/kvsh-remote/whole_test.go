@@ -67,9 +67,9 @@ var ledgerChecks = []struct {
 		l.noteListing(l.quiet("", path, "list", "-v"))
 		l.checkConverges(path)
 	}},
-	{"import", func(l *ledger) { l.busy(l.accountFeed(), l.db, "import", "--add-prefix", "account:") }},
-	{"import --diff", func(l *ledger) { l.busy(l.accountFeed(), l.db, "import", "--add-prefix", "account:", "--diff") }},
-	{"import --delete", func(l *ledger) { l.busy(l.ticketFeed(), l.db, "import", "--add-prefix", "ticket:", "--delete") }},
+	{"import", func(l *ledger) { l.importTwice(l.accountFeed, "account:") }},
+	{"import --diff", func(l *ledger) { l.importTwice(l.accountFeed, "account:", "--diff") }},
+	{"import --delete", func(l *ledger) { l.importTwice(l.ticketFeed, "ticket:", "--delete") }},
 	{"restore --prefix", func(l *ledger) {
 		l.quiet("", l.db, "snapshot", "save", l.file("saved.kvs"))
 		l.quiet(l.accountFeed(), l.db, "import", "--add-prefix", "account:")
@@ -91,6 +91,7 @@ type ledger struct {
 	r             *rand.Rand
 	name, db, dir string
 	store         engine.Store // the writer's own connection
+	writesLate    bool         // on a server, the writer rests until the command commits
 	filledAt      engine.Rev
 	shown         []totals // the states that commands have printed or copied
 }
@@ -201,7 +202,8 @@ func (l *ledger) busy(stdin string, args ...string) string {
 	hooks := new(serverHooks)
 	hooks.beforeRead = func() {
 		isRetriedRewrite := hooks.commits > 0 && args[1] != "sync"
-		if !isRetriedRewrite && hooks.calls < 200 && r.IntN(3) == 0 {
+		isResting := l.writesLate || isRetriedRewrite || hooks.calls >= 200
+		if !isResting && r.IntN(3) == 0 {
 			l.write(r, 3)
 		}
 	}
@@ -211,6 +213,14 @@ func (l *ledger) busy(stdin string, args ...string) string {
 		}
 	}
 	return hooks.run(l.t, stdin, args...)
+}
+
+// importTwice imports a feed beside a late writer too, because a command may take shortcuts as long as nobody else has written.
+func (l *ledger) importTwice(feed func() string, prefix string, flags ...string) {
+	for _, isLate := range []bool{true, false} {
+		l.writesLate = isLate
+		l.busy(feed(), append([]string{l.db, "import", "--add-prefix", prefix}, flags...)...)
+	}
 }
 
 // checkConverges checks that one more sync brings all later writes to a copy, and that no sync has seen a conflict.
