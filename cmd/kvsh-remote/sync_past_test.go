@@ -130,3 +130,25 @@ func TestFirstSyncOfARestoredCopy(t *testing.T) {
 		}
 	})
 }
+
+// A restored copy that is written during its first sync gives the server only whole transactions, and no conflicts.
+func TestRestoredCopyWritesDuringItsFirstSync(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		r := search.Rand(t)
+		l := newLedger(t, r, "sync to the origin", server+"/app")
+		path := l.file("copy.kv")
+		l.quiet("", path, "restore", l.db)
+		laptop := &ledger{t: t, store: openAny(t, path)}
+		defer laptop.store.Close()
+		laptop.write(r, 20)
+		hooks := new(serverHooks)
+		hooks.beforeRead = func() {
+			if hooks.calls < 20 {
+				laptop.write(r, 1)
+			}
+		}
+		hooks.run(t, "", path, "sync", "--once", l.db)
+		l.checkConverges(path)
+		l.audit()
+	})
+}

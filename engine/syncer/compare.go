@@ -63,7 +63,9 @@ func compareFirstIDs(a, b []keyNote) int {
 
 // addNewer handles a key for which the receiver has the write loser, and the other end has the newer write winner.
 func (c *comparison) addNewer(receiver int, winner, loser *keyNote) {
-	contested := mayCollide(&winner.note, &loser.note)
+	// A server has no ID before its first sync, so a copy that was restored from it knows the same write with the tag 0.
+	isSameWrite := loser.tag == 0 && loser.stamp == winner.stamp && loser.rev == winner.rev
+	contested := !isSameWrite && mayCollide(&winner.note, &loser.note)
 	c.wants[receiver].add(want{id: winner.id, rev: winner.rev, contested: contested})
 	if contested {
 		sender := 1 - receiver

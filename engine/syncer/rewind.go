@@ -102,7 +102,8 @@ func (c *cut) rewind(tx history.Tx, state *storeState, k *keyState) error {
 		return err
 	}
 	rejected := c.rejections[k.id]
-	isConcurrent := rejected.isConflict || (old.stamp != 0 && !rejected.hasSeen(&old.note))
+	isRelated := rejected.isAncestor || rejected.hasSeen(&old.note)
+	isConcurrent := rejected.isConflict || (old.stamp != 0 && !isRelated)
 	wouldLose := isConcurrent && rejected.compare(old.version) > 0
 	isRunningOut := old.isLive(c.time) && !old.isLive(state.now+renewalMargin)
 	isRenewed := isRunningOut && k.isLive(max(state.now, old.expires))
