@@ -51,12 +51,15 @@ func TestScriptHoldsOutputUntilCommit(t *testing.T) {
 // A command that can wait for something, or that does more than one transaction, must not run under the lock of a group.
 func TestGroupRoles(t *testing.T) {
 	for want, lines := range map[cmdline.GroupRole][]string{
-		cmdline.OpensGroup: {"set k v", "set --ttl=1h k -1.5", "incr -F n k -2", "rm a b", "mset --cf x a 1 b *", "set --append -F l k v"},
-		cmdline.JoinsGroup: {"get k", "get --default 0 -F n a b", "exists k", "ttl k", "ttl k none"},
+		cmdline.OpensGroup: {
+			"set k v", "set --ttl=1h k -1.5", "incr -F n k -2", "rm a b", "mset --cf x a 1 b *", "set --append -F l k v",
+			"mv a b", "copy -f a b", "ttl k 1h", "ttl k none", "expire -M why --cf x -- k 60",
+		},
+		cmdline.JoinsGroup: {"get k", "get --default 0 -F n a b", "exists k", "ttl k", "ttl --cf x k"},
 		cmdline.RunsAlone: {
 			"set -i k", "set -qi k", "set --file f k", "set k --secret", "set -d other.kv k v", "set --wait 1s k v",
 			"set --dry-run k v", "del k*", "del -y --all", "del --prefix k", "exec k -- true", "-d other.kv set k v",
-			"get --await k", "get --at 1 k", "get --rev 1 k", "exists --at=1 k", "list",
+			"get --await k", "get --at 1 k", "get --rev 1 k", "exists --at=1 k", "list", "mv --prefix a b",
 		},
 	} {
 		for _, line := range lines {
@@ -115,10 +118,14 @@ var scriptLines = []string{
 	"del -y '[bc]'", "set K N; incr K", "set --append log K", "set --append -F l record K",
 	"get K", "get K", "get K K", "get --default none K", "get --json K", "get --cf x K", "get -F f K", "get K token",
 	"exists K", "exists K K", "ttl K", "ttl K none", "ttl K 1000d", "count", "begin; incr K; get K; commit",
+	"mv -f K K", "cp -f K K", "rename --rev -f K K", "ttl -M note K 1000d",
 }
 
 // failingLines end a script that runs without -k.
-var failingLines = []string{"get", "ttl K never", "set token N", "incr token", "get --at 999 K", "set K text; incr K", "set K", "set --ttl never K N", `set K "\x"`}
+var failingLines = []string{
+	"mv K K", "cp -f K token", "get --rev N K",
+	"get", "ttl K never", "set token N", "incr token", "get --at 999 K", "set K text; incr K", "set K", "set --ttl never K N", `set K "\x"`,
+}
 
 // timesInOutput matches whatever depends on the clock.
 var timesInOutput = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z|\d+[dy][\w.]*|deleted .*;`)

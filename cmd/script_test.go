@@ -9,81 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/shell"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )
-
-// A line means the same with the tree of commands and around it.
-func TestHotLinesAreTheSame(t *testing.T) {
-	lines := [][]string{
-		{"get", "user:1"},
-		{"get", "user:1", "none", "user:2"},
-		{"get", "none"},
-		{"get", ""},
-		{"get"},
-		{"set", "a", "1"},
-		{"set", "a", "-1"},
-		{"set", "", "x"},
-		{"set", "a"},
-		{"set", "a", "b", "c"},
-		{"set", "-x", "1"},
-		{"exists", "user:1"},
-		{"exists", "user:1", "none"},
-		{"exists", "--", "user:1"},
-		{"del", "user:1"},
-		{"del", "none"},
-		{"del", "user:1", "user:1", "none"},
-		{"del", "user:*"},
-		{"mset", "a", "1", "b", "-2"},
-		{"mset", "a", "1", "b"},
-		{"incr", "visits"},
-		{"incr", "text"},
-		{"incr", "new"},
-		{"incr", "visits", "-9"},
-		{"set", strings.Repeat("k", engine.MaxKeySize+1), "v"},
-	}
-	hot := 0
-	for _, inTx := range []bool{false, true} {
-		for _, line := range lines {
-			run := func(warm bool) string {
-				s, out, errs := testSession(t)
-				if inTx {
-					if err := s.Begin(t.Context()); err != nil {
-						t.Fatal(err)
-					}
-				}
-				var err error
-				handled := false
-				if fast := cmdline.Lookup(line[0]).Fast; warm && fast != nil {
-					if handled, err = fast(t.Context(), s, line[1:]); handled {
-						hot++
-					}
-				}
-				if !handled {
-					err = shell.Execute(t.Context(), s, newRoot(s, line), line)
-				}
-				if err != nil {
-					s.Report(err)
-				}
-				state := exit.Status(runLine(t.Context(), s, []string{"list", "-m", "kvsh"}))
-				s.Data.Flush()
-				return fmt.Sprint(exit.Status(err), state, out.String(), errs.String())
-			}
-			if warm, cold := run(true), run(false); warm != cold {
-				t.Errorf("%q (transaction %v) = %q around the tree, %q with it", line, inTx, warm, cold)
-			}
-		}
-	}
-	if hot < len(lines) {
-		t.Errorf("only %d of %d lines went around the tree", hot, 2*len(lines))
-	}
-}
 
 // The flags of a line end with it.
 func TestFlagsEndWithTheLine(t *testing.T) {

@@ -1,6 +1,6 @@
 package main
 
-// promptMutants weaken the guards around the lines that the prompt corrects or asks about, and around aliases.
+// promptMutants weaken the guards around the lines that the prompt corrects or asks about, around aliases, and between lines.
 var promptMutants = []mutant{
 	{
 		name: "prompt: a named pipe is opened once", promise: "a corrected line acts once", file: "cmd/internal/shell/typed.go",
@@ -61,5 +61,25 @@ var promptMutants = []mutant{
 		name: "aliases: import --prefix is not doubled", promise: "an ambiguous line changes nothing", file: "cmd/import.go",
 		old: `o.MayMeanFilter = c.Flags().Changed("prefix")`, new: ``,
 		tests: "^TestScripts$/^import_prefix$",
+	},
+	{
+		name: "lines: the options are reset", promise: "no flag outlasts its line", file: "cmd/internal/cmdline/cache.go",
+		old: `*options = initial`, new: `_ = initial`,
+		tests: "^TestNoFlagOutlastsItsLine$",
+	},
+	{
+		name: "lines: a mistake resets the command too", promise: "no flag outlasts its line", file: "cmd/internal/cmdline/cache.go",
+		old: `cache.Reset(c)`, new: ``,
+		tests: "^TestNoFlagOutlastsItsLine$",
+	},
+	{
+		name: "lines: the position of -- is forgotten", promise: "no flag outlasts its line", file: "cmd/internal/cmdline/cache.go",
+		old: `c.Flags().Init(c.Flags().Name(), pflag.ContinueOnError)`, new: ``,
+		tests: "^TestNoFlagOutlastsItsLine$",
+	},
+	{
+		name: "lines: warnings are forgotten", promise: "no flag outlasts its line", file: "cmd/internal/cmdline/grammar.go",
+		old: `warnings = nil`, new: ``,
+		tests: "^TestNoFlagOutlastsItsLine$",
 	},
 }

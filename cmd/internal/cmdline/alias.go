@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// CalledAs returns the name or alias by which the running line has called the top-level command c.
+// CalledAs returns the name or alias by which the running line has called the top-level command c. Unlike c.CalledAs, it
+// also works for a command from a Cache.
 func CalledAs(s *session.Session, c *cobra.Command) string { return CommandWord(c.Root(), s.Line) }
 
 // OtherNames returns the aliases of a command in full, such as "snapshot create".

@@ -73,7 +73,10 @@ func AddChecks(c *cobra.Command) *cobra.Command {
 		} else {
 			c.SetContext(session.GuardLoads(c.Context()))
 		}
-		return exit.WithCommand(exit.CommandName(c), run(c, words))
+		if err := run(c, words); err != nil {
+			return exit.WithCommand(exit.CommandName(c), err)
+		}
+		return nil
 	}
 	return c
 }
