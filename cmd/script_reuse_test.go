@@ -20,7 +20,7 @@ import (
 // reusedOperands has valid operands for each reusable command. The key j is a JSON object.
 var reusedOperands = map[string]string{
 	"get": "j none", "set": "j -q", "mset": "j 1", "del": "j", "exists": "j", "incr": "visits", "ttl": "j 1h", "mv": "j text", "cp": "j text",
-	"show": "j", "history": "j", "list": "", "count": "", "tree": "", "grep": "a.", "sum": "a",
+	"show": "j", "history": "j", "list": "", "count": "", "tree": "", "grep": "a.", "sum": "a", "stats": "a",
 	"begin": "", "commit": "", "rollback": "",
 }
 
