@@ -21,16 +21,11 @@ type Attempt struct {
 	Busy error // an engine.ErrBusy that names the holder, if somebody else has the lock
 }
 
-// A firstLocker is a store on a server that chooses among several locks in one call.
-type firstLocker interface {
-	LockFirst(ctx context.Context, candidates []Candidate, n int) ([]Attempt, error)
-}
-
 // HoldFirst asks a server for up to n of the first candidates that are free, without waiting. Their names must differ. It returns
 // an attempt for each candidate up to the last one that it took, or for all of them if it took none. As with Hold, the locks
 // outlive ctx.
 func (s Set) HoldFirst(ctx context.Context, candidates []Candidate, n int) ([]Attempt, error) {
-	server, ok := s.Store.(firstLocker)
+	server, ok := s.Store.(Server)
 	if !ok {
 		return nil, engine.ErrUnsupported
 	}

@@ -4,36 +4,29 @@ package prefetch
 
 import (
 	"iter"
+	"slices"
 
 	"kvsh/engine"
 )
 
-// A prefetcher is a transaction on a server. A type that wraps a transaction must pass Prefetch on.
-type prefetcher interface {
+// A Tx is a transaction on a server. A type that wraps a transaction must pass Prefetch on.
+type Tx interface {
 	Prefetch(keys []string)
 }
 
-// BatchSize is how many keys to announce at a time. It limits the memory that their values take.
+// BatchSize is how many keys to collect for one announcement. The store itself limits how many bytes it fetches ahead.
 const BatchSize = 500
 
 // Keys announces that some keys of the column family of tx will be read next. That includes keys that will only be written,
 // because the guard for secrets reads their old values.
 func Keys(tx engine.Tx, keys []string) {
-	if p, ok := tx.(prefetcher); ok && len(keys) > 1 {
+	if p, ok := tx.(Tx); ok && len(keys) > 1 {
 		p.Prefetch(keys)
 	}
 }
 
-// All is like slices.All, but announces each batch of keys before it yields them.
+// All is like slices.All, but announces the keys first.
 func All(tx engine.Tx, keys []string) iter.Seq2[int, string] {
-	return func(yield func(int, string) bool) {
-		for i, key := range keys {
-			if i%BatchSize == 0 {
-				Keys(tx, keys[i:min(i+BatchSize, len(keys))])
-			}
-			if !yield(i, key) {
-				return
-			}
-		}
-	}
+	Keys(tx, keys)
+	return slices.All(keys)
 }

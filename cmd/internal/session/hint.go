@@ -20,6 +20,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -241,9 +242,7 @@ func isDatabaseDiskFull(err error, db string) bool {
 // serverHint returns ownKeysHint if that is the likely reason for a missing key: the database is empty, or another program
 // has a key of that name on the server. Otherwise it returns "".
 func (s *Session) serverHint(err error) string {
-	server, isServer := s.Store.(interface {
-		HasForeignKey(ctx context.Context, key string) (bool, error)
-	})
+	server, isServer := s.Store.(remote.Store)
 	missing, isMissing := errors.AsType[*exit.MissingKeyError](err)
 	if !isServer || !isMissing {
 		return ""

@@ -11,6 +11,7 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/format"
@@ -57,9 +58,10 @@ const maxNamedKeys = 1000
 // NoteExposedVersions prints the commands that erase the earlier values of those keys that have an exposed one. how says in
 // what way they are exposed.
 func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, keys []QueuedKey, how string, isExposed func(value []byte) bool) {
-	exposed := slices.DeleteFunc(slices.Clone(keys), func(k QueuedKey) bool {
-		return s.Store == nil || !hasVersion(ctx, s.Store, k, isExposed)
-	})
+	if s.Store == nil || len(keys) == 0 {
+		return
+	}
+	exposed := keysWithVersion(ctx, s.Store, keys, isExposed)
 	if len(exposed) == 0 {
 		return
 	}
@@ -85,6 +87,27 @@ func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, k
 // ForgetEarlierCommand returns the command that erases the earlier values of some keys, and keeps their current values.
 func (s *Session) ForgetEarlierCommand(family string, keys []string) notice.Command {
 	return s.CommandIn(family, []string{"forget", "--keep-current"}, keys...)
+}
+
+// keysWithVersion returns the keys that have a matching value in their history.
+func keysWithVersion(ctx context.Context, store Store, keys []QueuedKey, matches func(value []byte) bool) (found []QueuedKey) {
+	isFound := func(i int) bool { return hasVersion(ctx, store, keys[i], matches) }
+	if server, ok := store.(remote.Store); ok {
+		names := make([][2]string, len(keys))
+		for i, k := range keys {
+			names[i] = [2]string{k.Family, k.Key}
+		}
+		had, err := server.HadValue(ctx, names, matches)
+		if err == nil { // Otherwise each key is tried alone, so that damage to one does not hide the others.
+			isFound = func(i int) bool { return had[i] }
+		}
+	}
+	for i, k := range keys {
+		if isFound(i) {
+			found = append(found, k)
+		}
+	}
+	return found
 }
 
 func hasVersion(ctx context.Context, store Store, k QueuedKey, matches func(value []byte) bool) bool {

@@ -13,6 +13,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/prefetch"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 )
 
@@ -169,6 +170,9 @@ func (t *stagedTx) In(family string) engine.Tx {
 	return &stagedTx{Tx: t.Tx.In(family), family: family, root: root}
 }
 
+// Every wrapper of a transaction passes announcements on.
+var _ = []prefetch.Tx{(*stagedTx)(nil), (*guardedTx)(nil), (*lockedTx)(nil), recordingTx{}}
+
 func (t *stagedTx) Prefetch(keys []string) { prefetch.Keys(t.Tx, keys) }
 
 func (t *stagedTx) add(write engine.Write) error {
@@ -204,7 +208,7 @@ func (t *stagedTx) Delete(key string) error {
 // queue adds the writes of a command to the open transaction.
 func (c *connection) queue(t *stagedTx) error {
 	// A server waits for its replicas even if a write changes nothing, but not if the transaction only reads.
-	if tx, ok := c.Tx.(interface{ MeanToWrite() }); ok {
+	if tx, ok := c.Tx.(remote.OpenTx); ok {
 		tx.MeanToWrite()
 	}
 	for _, w := range t.writes {

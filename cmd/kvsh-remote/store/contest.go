@@ -11,6 +11,12 @@ const (
 	// lateTime is how long a write may lose to other writers before it asks for a turn.
 	lateTime = 3 * time.Second
 
+	// A write asks sooner, after earlyLosses tries and earlyTime, if the database has had no turn for TurnGap. Without that gap, a
+	// few far clients would keep the other writers waiting most of the time.
+	earlyLosses = 3
+	earlyTime   = 200 * time.Millisecond
+	TurnGap     = time.Second
+
 	// slowUpdate is how long it may lose before the user is told.
 	slowUpdate = 10 * time.Second
 )
@@ -21,6 +27,7 @@ type Contest struct {
 	Begin time.Time // of the first try
 	Turn  *Turn     // the latest turn that the backend has granted, or nil
 
+	losses int                 // tries that another commit has overtaken
 	notice func(engine.Notice) // nil once the user has been told
 }
 
@@ -28,6 +35,7 @@ type Contest struct {
 type Turn struct {
 	Token   string                // identifies the turn to the backend
 	After   engine.Rev            // the newest revision when it was granted, if the backend needs that
+	Granted time.Time             // when it was granted, if the backend needs that
 	Release func(context.Context) // ends the turn early; if that fails, the turn expires
 }
 
@@ -35,6 +43,15 @@ func (s *Store) newContest() *Contest { return &Contest{Begin: time.Now(), notic
 
 // IsLate reports whether the write has tried for long enough to deserve a turn.
 func (c *Contest) IsLate() bool { return time.Since(c.Begin) > lateTime }
+
+// NoteLoss counts a try that another commit has overtaken.
+func (c *Contest) NoteLoss() { c.losses++ }
+
+// WantsEarlyTurn reports whether the write deserves a turn before it is late, provided that the database has had none for TurnGap.
+func (c *Contest) WantsEarlyTurn() bool {
+	keepsLosing := c.losses >= earlyLosses && time.Since(c.Begin) > earlyTime
+	return keepsLosing && c.Turn == nil
+}
 
 // TellIfSlow is called before another try. It tells the user, once, why the write takes long.
 func (c *Contest) TellIfSlow(cause error) {

@@ -45,13 +45,13 @@ const MaxAnswer = 1 << 30
 // ErrLongAnswer means that an answer exceeds MaxAnswer.
 var ErrLongAnswer = fmt.Errorf("the answer is too long: %w", engine.ErrUnavailable)
 
-// CheckForm is deferred by what reads an answer. If the answer has another form than that of the server that was expected,
-// reading it panics, and CheckForm returns an error instead.
+// CheckForm is deferred just before an answer is parsed. A parser panics if the answer has an unexpected form, and CheckForm turns
+// that panic into an error. No call to the server may follow it in the same function, or the server would be blamed for a bug in kvsh.
 func CheckForm(err *error) {
 	switch p := recover().(type) {
 	case nil:
 	case runtime.Error:
-		*err = &Error{"the server sends answers that make no sense", engine.ErrUnavailable}
+		*err = &Error{"the server sends answers that make no sense (" + p.Error() + ")", engine.ErrUnavailable}
 	default:
 		panic(p)
 	}

@@ -49,49 +49,38 @@ const (
 // reads no transaction twice, and returns how many bytes of the log it has read. If it needs more than limit, the error is
 // engine.ErrHistoryGone. The keys count as read. Package syncer calls it.
 func (t *tx) ReadPast(keys [][2]string, revs []engine.Rev, limit int) (size int, err error) {
-	waiting, err := t.changedAfter(internalKeys(keys), revs)
-	if err != nil || len(waiting) == 0 {
+	starts, err := t.changedAfter(internalKeys(keys), revs)
+	if err != nil || !slices.ContainsFunc(starts, func(m moment) bool { return m.rev > 0 }) {
 		return 0, err
 	}
 	t.known = make(map[moment]engine.Entry)
-	floor, start, knownBytes := slices.Min(revs), t.windowedBytes, 0
-	for rev := t.rev; len(waiting) > 0 && rev > floor; rev-- {
-		if size > limit {
-			return size, engine.ErrHistoryGone
+	start, knownBytes := t.windowedBytes, 0
+	err = t.rewind(starts, slices.Min(revs), limit, func(i int, e engine.Entry) (bool, error) {
+		if e.Rev <= revs[i] && knownBytes <= maxKnownBytes {
+			e.Key, e.Value = starts[i].ikey, bytes.Clone(e.Value) // The originals would keep the whole transaction in memory.
+			t.known[moment{e.Key, revs[i]}] = e
+			knownBytes += e.Size
 		}
-		for _, wanted := range waiting[rev] {
-			e, err := t.before(wanted.ikey, rev, floor)
-			size = t.windowedBytes - start
-			switch {
-			case err != nil:
-				return size, err
-			case e.Rev > wanted.rev:
-				waiting[e.Rev] = append(waiting[e.Rev], wanted)
-			case knownBytes <= maxKnownBytes:
-				e.Key, e.Value = wanted.ikey, bytes.Clone(e.Value) // The originals would keep the whole transaction in memory.
-				t.known[wanted] = e
-				knownBytes += e.Size
-			}
-		}
-		delete(waiting, rev)
-	}
-	return size, nil
+		return e.Rev > revs[i], nil
+	})
+	return t.windowedBytes - start, err
 }
 
-// changedAfter finds each ikeys[i] that was written after revs[i]. It groups these pairs by the revision of the key's last write.
-func (t *tx) changedAfter(ikeys []string, revs []engine.Rev) (map[engine.Rev][]moment, error) {
-	changed := make(map[engine.Rev][]moment)
+// changedAfter returns the last write of each ikeys[i] that was written after revs[i], and a zero moment for each other key.
+func (t *tx) changedAfter(ikeys []string, revs []engine.Rev) ([]moment, error) {
+	changed := make([]moment, len(ikeys))
+	i := 0
 	for part := range slices.Chunk(ikeys, pastPageKeys) {
 		versions, err := t.readAhead(part)
 		if err != nil {
 			return nil, err
 		}
-		for i, e := range versions {
+		for _, e := range versions {
 			if e.Rev > revs[i] {
-				changed[e.Rev] = append(changed[e.Rev], moment{part[i], revs[i]})
+				changed[i] = moment{ikeys[i], e.Rev}
 			}
+			i++
 		}
-		revs = revs[len(part):]
 	}
 	return changed, nil
 }

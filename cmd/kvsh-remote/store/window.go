@@ -7,12 +7,13 @@ import (
 )
 
 // Each version of a key leads to the previous one through the log. To save a round trip for each version, a transaction reads a
-// window of the log. Like the readahead of a file system, the window grows as long as the reads stay close together.
+// window of the log. Like the readahead of a file system, the window grows as long as the transactions on the way to the next
+// version cost less than a round trip.
 const (
 	windowGrowth   = 4
-	maxWindowGap   = 100     // revisions between two reads that count as close
-	maxWindowRevs  = 1000    // the most that one call returns
-	windowBytes    = 1 << 20 // the size to aim for
+	tripBytes      = 64 << 10 // a round trip takes about as long as this many bytes
+	maxWindowRevs  = 1000     // the most that one call returns
+	windowBytes    = 1 << 20  // the size to aim for
 	maxWindowBytes = 4 * windowBytes
 )
 
@@ -22,23 +23,30 @@ var errWindowTooLarge = errors.New("the window of the log is too large")
 type logWindow struct {
 	after, upTo engine.Rev
 	replaced    map[moment]engine.Entry
-	size        int // of the transactions, in bytes
+	commits     map[engine.Rev]engine.Commit // without their writes
+	lastUsed    engine.Rev                   // the transaction that was needed last
+	size        int                          // of the transactions, in bytes
 }
 
 // nextLength returns how many transactions to read for a window that ends at rev.
-func (w *logWindow) nextLength(rev engine.Rev) engine.Rev {
-	if rev > w.after || w.after-rev > maxWindowGap {
+func (t *tx) nextLength(rev engine.Rev) engine.Rev {
+	w := &t.window
+	if rev > w.after {
+		return 1
+	}
+	skippedBytes := (w.lastUsed - rev - 1) * engine.Rev(t.windowedBytes/t.windowedRevs)
+	if skippedBytes > tripBytes {
 		return 1
 	}
 	affordable := (w.upTo - w.after) * windowBytes / engine.Rev(w.size)
-	return max(1, min(windowGrowth*(w.upTo-rev), affordable, maxWindowRevs))
+	return max(1, min(windowGrowth*(w.upTo-w.after), affordable, maxWindowRevs))
 }
 
 // before returns the version of a key before the transaction rev, which changed it. The caller will not ask for the transaction
 // floor or for earlier ones.
 func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 	if rev <= t.window.after || rev > t.window.upTo {
-		length := min(t.window.nextLength(rev), rev-floor)
+		length := min(t.nextLength(rev), rev-floor)
 		if t.avoidsWindows {
 			length = 1
 		}
@@ -52,17 +60,19 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 			return engine.Entry{}, err
 		}
 	}
+	t.window.lastUsed = rev
 	return t.window.replaced[moment{ikey, rev}], nil
 }
 
 // readWindow replaces t.window, unless it fails.
 func (t *tx) readWindow(after, upTo engine.Rev) error {
-	w := logWindow{after: after, upTo: upTo, replaced: make(map[moment]engine.Entry)}
+	w := logWindow{after: after, upTo: upTo, replaced: make(map[moment]engine.Entry), commits: make(map[engine.Rev]engine.Commit)}
 	err := t.s.records(t.ctx, &after, upTo, func(r *Record) error {
 		if w.size > maxWindowBytes {
 			return errWindowTooLarge
 		}
-		w.size += entryCost
+		w.commits[r.Rev] = r.Commit
+		w.size += len(r.Message) + entryCost
 		for _, c := range r.Changes {
 			w.replaced[moment{c.Old.Key, r.Rev}] = c.Old
 			w.size += len(c.Old.Key) + c.Old.Size + c.New.Size + entryCost
@@ -70,6 +80,7 @@ func (t *tx) readWindow(after, upTo engine.Rev) error {
 		return nil
 	})
 	t.windowedBytes += w.size
+	t.windowedRevs += len(w.commits)
 	if err == nil {
 		t.window = w
 	}

@@ -1,0 +1,55 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"kvsh/engine"
+)
+
+// An Indexer is a Backend that answers from its indexes of keys and of expiries, without a scan. Both methods describe the newest
+// state, and return its revision. They return engine.ErrUnsupported if they would have to look at more than limit keys.
+type Indexer interface {
+	// CountLive counts the keys of a span that are not deleted, and have not expired by now.
+	CountLive(ctx context.Context, s Span, now time.Time, limit int) (n int64, newest engine.Rev, err error)
+
+	// Ended returns the keys that were deleted or expire after one time, up to another one.
+	Ended(ctx context.Context, after, upTo time.Time, limit int) (keys []string, newest engine.Rev, err error)
+}
+
+// The bounds of an Indexer's limit. Fewer keys cost less than a round trip, and more would stop the other clients of Redis.
+const minIndexKeys, maxIndexKeys = tripBytes / entryCost, 20_000
+
+// indexLimit returns how many keys of an index cost about half as much as the rest of a scan that begins with this page.
+func (p *Page) indexLimit() int {
+	size := 0
+	for _, e := range p.Entries {
+		size += entryCost + len(e.Value)
+	}
+	weight := size / max(len(p.Entries), 1) / entryCost
+	return min(max(p.Left*weight/2, minIndexKeys), maxIndexKeys)
+}
+
+// indexer returns nil if the transaction has to scan. One that may commit must learn when the keys that it has read expire.
+func (t *tx) indexer() Indexer {
+	onlyReads := t.readOnly && len(t.writes) == 0
+	if !onlyReads || t.usable() != nil || t.Rev() == 0 {
+		return nil
+	}
+	b, _ := unguarded(t.s.b).(Indexer)
+	return b
+}
+
+// indexError turns the error of an Indexer into engine.ErrUnsupported if a scan may still work. For example, the user may lack the
+// permission for a command that a scan does not need.
+func indexError(err error) error {
+	for _, final := range []error{ErrAway, ErrSoon, engine.ErrReplaced} {
+		if errors.Is(err, final) {
+			return err
+		}
+	}
+	return engine.ErrUnsupported
+}
+
+func (s Span) contains(ikey string) bool { return s.From <= ikey && ikey < s.To }
