@@ -32,7 +32,6 @@ func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n
 // lost, the lock expires.
 func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Candidate, n int, holder string, d time.Duration,
 ) (holders []string, err error) {
-	defer store.CheckForm(&err)
 	var keys []string
 	args := []any{holder, d.Milliseconds(), b.acks, n}
 	for _, c := range candidates {
@@ -52,6 +51,7 @@ func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Cand
 	if err != nil {
 		return nil, err
 	}
+	defer store.CheckForm(&err)
 	holders = make([]string, len(candidates))
 	for i := range holders {
 		holders[i] = answers[0].([]any)[i].(string)

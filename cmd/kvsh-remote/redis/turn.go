@@ -47,10 +47,18 @@ func (b *turnBudget) noteUsed() {
 	b.rest, b.restUntil = 0, time.Time{}
 }
 
-// wantsTurn reports whether a transaction should get a turn if this try is refused. A transaction that was refused without a
-// conflict need not be late for that, because it will use the turn within two round trips.
-func (b *backend) wantsTurn(t *store.Transaction) bool {
-	return (t.WasOvertaken || t.IsLate()) && b.turns.mayAsk()
+// turnWish tells commit.lua whether a transaction should get a turn if this try is refused. It returns for how many milliseconds the
+// database must have had no turn, or -1 for no. A transaction that was refused without a conflict need not be late, because it will
+// use the turn within two round trips.
+func (b *backend) turnWish(t *store.Transaction) int64 {
+	switch {
+	case !b.turns.mayAsk():
+	case t.WasOvertaken || t.IsLate():
+		return 0
+	case t.WantsEarlyTurn():
+		return store.TurnGap.Milliseconds()
+	}
+	return -1
 }
 
 // acceptTurn records a turn that commit.lua has granted.
@@ -74,11 +82,11 @@ func (b *backend) awaitTurn(ctx context.Context, token string, after engine.Rev,
 }
 
 func (b *backend) isTurnRunning(ctx context.Context, token string, after engine.Rev) (_ bool, err error) {
-	defer store.CheckForm(&err)
 	answer, err := b.do(ctx, "HMGET", b.keys[headKey], turnField, "rev")
 	if err != nil {
 		return false, err
 	}
+	defer store.CheckForm(&err)
 	f := answer.([]any)
 	return f[0] == token && engine.Rev(number(f[1])) == after, nil
 }
