@@ -17,7 +17,6 @@ const trimBatch = 1000
 
 // Trim implements store.Backend.
 func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.Time) (err error) {
-	defer store.CheckForm(&err)
 	if !now.IsZero() {
 		first, expired, err = b.checkedByServer(ctx, first, expired, now)
 		if first == 0 || err != nil {
@@ -82,7 +81,7 @@ func (b *backend) removeEnded(ctx context.Context, first engine.Rev, expiredMill
 			if engine.Rev(store.Number(p.value)) > first {
 				continue
 			}
-			key := p.key[len(b.prefix)+17:]
+			key := b.goneKey(p)
 			notRewritten := unchanged(p.key, p.mod) // a commit of the key removes or replaces p
 			removals = append(removals, onlyIf(notRewritten, remove(p.key, ""), remove(b.prefix+"d"+key, ""), remove(b.prefix+"x"+key, "")))
 		}
