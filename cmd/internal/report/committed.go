@@ -10,7 +10,6 @@ import (
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/engine/repair"
 )
 
 // EachCommitted calls f with each change of a revision. Unlike a diff of two revisions, it omits the keys that have only expired.
@@ -54,11 +53,18 @@ const (
 )
 
 // changeText returns a change of a transaction for people. If it has replaced a value, the text shows the difference as diff does.
-func (w *CommitWriter) changeText(ctx context.Context, r *repair.Record, e *engine.Write) string {
+func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write) string {
 	showsAll := w.maxChanges == math.MaxInt
 	isCompared := func(value []byte) bool { return showsAll || len(value) <= maxComparedBytes }
 	var old *engine.Entry
-	if w.store != nil && !e.Delete && isCompared(e.Value) {
+	switch {
+	case e.Delete || !isCompared(e.Value):
+	case r.onServer != nil:
+		replaced := r.onServer.Replaced(e.Family, e.Key)
+		if replaced.Live(r.Stamp.Time()) {
+			old = &replaced
+		}
+	case w.store != nil:
 		// Without the earlier value, which the history may have lost, the log can still show the new one.
 		_ = w.store.View(ctx, func(tx engine.Tx) (err error) {
 			if past, ok := tx.(history.Tx); ok {

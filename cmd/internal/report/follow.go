@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -17,10 +19,15 @@ import (
 // calls flush after each. If a server does not answer, it waits for the server too. If the database was replaced by
 // one with the same history, as by forget, it goes on there.
 func FollowCommits(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, flush func() error, f func(*engine.Commit) error) error {
+	return follow(ctx, s, store, after, flush, func(c *remote.Commit) error { return f(&c.Commit) })
+}
+
+// follow is FollowCommits with all that a server has sent. The commits of other stores have no Replaced.
+func follow(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, flush func() error, f func(*remote.Commit) error) error {
 	isWaitAnnounced := false
 	stamp := stampOf(ctx, store, after)
 	watch := func() error {
-		for change, err := range store.Watch(ctx, after) {
+		for change, err := range commitsAfter(ctx, store, after) {
 			if err == nil {
 				err = f(&change)
 			}
@@ -57,6 +64,19 @@ func FollowCommits(ctx context.Context, s *session.Session, store engine.Store, 
 		case <-time.After(time.Second):
 		case <-ctx.Done():
 			return ctx.Err()
+		}
+	}
+}
+
+func commitsAfter(ctx context.Context, store engine.Store, after engine.Rev) iter.Seq2[remote.Commit, error] {
+	if server, ok := store.(remote.Store); ok {
+		return server.Follow(ctx, after)
+	}
+	return func(yield func(remote.Commit, error) bool) {
+		for c, err := range store.Watch(ctx, after) {
+			if !yield(remote.Commit{Commit: c}, err) {
+				return
+			}
 		}
 	}
 }

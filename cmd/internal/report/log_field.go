@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/engine/repair"
 	"kvsh/format/change"
 	"kvsh/format/field"
 	"kvsh/format/secret"
@@ -33,7 +33,7 @@ func CompareField(before, after []byte, path string) (old, current field.Value, 
 }
 
 // writeFieldChanges is writeChanges for --field.
-func (w *CommitWriter) writeFieldChanges(ctx context.Context, r *repair.Record, headingMatches bool) error {
+func (w *CommitWriter) writeFieldChanges(ctx context.Context, r record, headingMatches bool) error {
 	selected := 0
 	err := w.eachFieldChange(ctx, r, headingMatches, func(e *engine.Write, before, after field.Value) error {
 		selected++
@@ -77,18 +77,14 @@ func (w *CommitWriter) writeFieldChanges(ctx context.Context, r *repair.Record, 
 // eachFieldChange calls f with each selected write of a transaction that changed the field, and with the field's two values.
 // The write has only that field, and a missing field counts as deleted.
 func (w *CommitWriter) eachFieldChange(
-	ctx context.Context, r *repair.Record, headingMatches bool, f func(e *engine.Write, before, after field.Value) error,
+	ctx context.Context, r record, headingMatches bool, f func(e *engine.Write, before, after field.Value) error,
 ) error {
-	store, err := w.s.Open(session.ToRead)
-	if err != nil {
-		return err
-	}
-	return store.ViewAt(ctx, r.Rev-1, func(before engine.Tx) error {
+	return w.viewBefore(ctx, r, func(get lookup) error {
 		compare := func(e engine.Write) error {
 			if !w.selects(&e, headingMatches) {
 				return nil
 			}
-			previous, err := before.In(e.Family).Get(e.Key)
+			previous, err := get(e.Family, e.Key)
 			if err != nil && !errors.Is(err, engine.ErrNotFound) {
 				return err
 			}
@@ -112,6 +108,35 @@ func (w *CommitWriter) eachFieldChange(
 			return nil
 		}
 		return w.eachImportedWrite(ctx, r.Rev, compare)
+	})
+}
+
+// A lookup is Get for a key of any column family.
+type lookup func(family, key string) (engine.Entry, error)
+
+// viewBefore lets fn look up the keys that a transaction has written, in the state of the previous revision.
+func (w *CommitWriter) viewBefore(ctx context.Context, r record, fn func(lookup) error) error {
+	fromRecord := func(now time.Time) error {
+		return fn(func(family, key string) (engine.Entry, error) {
+			old := r.onServer.Replaced(family, key)
+			if !old.Live(now) {
+				return engine.Entry{}, engine.ErrNotFound
+			}
+			return old, nil
+		})
+	}
+	if r.onServer != nil && r.onServer.Previous != 0 {
+		return fromRecord(r.onServer.Previous.Time())
+	}
+	store, err := w.s.Open(session.ToRead)
+	if err != nil {
+		return err
+	}
+	return store.ViewAt(ctx, r.Rev-1, func(before engine.Tx) error {
+		if r.onServer != nil {
+			return fromRecord(before.Now())
+		}
+		return fn(func(family, key string) (engine.Entry, error) { return before.In(family).Get(key) })
 	})
 }
 
