@@ -34,6 +34,8 @@ type Encrypter struct {
 	identities []age.Identity
 	recipient  age.Recipient
 	hasWarned  bool // the user has been told about a secret for another identity
+
+	stored map[session.QueuedKey][]byte // the values that ReadAhead has fetched
 }
 
 // NewEncrypter returns an Encrypter. It creates the identity file if it does not exist.
@@ -75,6 +77,9 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 
 // storedValue returns the committed value of a key, or nil. The write that follows reports any error that concerns it.
 func (e *Encrypter) storedValue(ctx context.Context, family, key string) (value []byte) {
+	if value, ok := e.stored[session.QueuedKey{Family: family, Key: key}]; ok {
+		return value
+	}
 	if e.session.Store == nil { // NewEncrypter has opened the database if it exists
 		return nil
 	}

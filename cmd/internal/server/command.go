@@ -197,6 +197,7 @@ func (c *conn) answer(r *request, run func(*conn, *request) error) error {
 }
 
 func (c *conn) onStrings(r *request) error {
+	c.announceKeys(r)
 	if err := c.checkBlindWrites(r); err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ func (c *conn) watch(r *request) error {
 	if c.inMulti {
 		return redis.Error("ERR WATCH inside MULTI is not allowed")
 	}
+	c.announceKeys(r)
 	for _, word := range r.words[1:] {
 		w, err := c.look(c.db, string(word))
 		if err == nil {
