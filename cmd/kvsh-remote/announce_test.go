@@ -23,14 +23,10 @@ func startCountedRedis(t *testing.T) *storetest.Relay {
 	return storetest.NewRelay(t, redistest.Start(t, "--appendonly", "no").Addr())
 }
 
-// wantFewTrips runs kvsh, which may make at most limit round trips.
-func wantFewTrips(t *testing.T, relay *storetest.Relay, limit int, stdin string, args ...string) {
+// wantCost runs kvsh on Redis, and checks its round trips and bytes.
+func wantCost(t *testing.T, relay *storetest.Relay, limit cost, stdin string, args ...string) {
 	t.Helper()
-	before := relay.Trips()
-	mustRunKvsh(t, stdin, args...)
-	if got := relay.Trips() - before; got > limit {
-		t.Errorf("kvsh %q with the input %.40q made %d round trips, want at most %d", args, stdin, got, limit)
-	}
+	meteredServer{t, relay, "redis://" + relay.Addr}.within(limit, fmt.Sprintf("%.20q %q", stdin, args[1:]), func() { mustRunKvsh(t, stdin, args...) })
 }
 
 func TestCommandsAnnounceTheirKeys(t *testing.T) {
@@ -44,13 +40,13 @@ func TestCommandsAnnounceTheirKeys(t *testing.T) {
 		for j, flag := range []string{"-q", "--dry-run", "--atomic"} {
 			url := fmt.Sprintf("redis://%s/db%d-%d", relay.Addr, i, j)
 			mustRunKvsh(t, "mset"+pairs, url, "--cf", "app")
-			wantFewTrips(t, relay, 10, line, url, "--cf", "app", flag)
+			wantCost(t, relay, cost{10, 60}, line, url, "--cf", "app", flag)
 		}
 	}
 	url := "redis://" + relay.Addr + "/other"
-	wantFewTrips(t, relay, 10, "begin\nmset"+pairs+"\ncommit", url)
-	wantFewTrips(t, relay, 10, "exec"+keys+" -- true", url)
-	wantFewTrips(t, relay, 30, "undo -y", url)
+	wantCost(t, relay, cost{10, 60}, "begin\nmset"+pairs+"\ncommit", url)
+	wantCost(t, relay, cost{10, 60}, "exec"+keys+" -- true", url)
+	wantCost(t, relay, cost{30, 100}, "undo -y", url)
 }
 
 func TestSyncReadsInBatches(t *testing.T) {
@@ -60,7 +56,7 @@ func TestSyncReadsInBatches(t *testing.T) {
 	mustRunKvsh(t, "", laptop, "sync", "--once", url)
 	for i, changed := range []string{url, laptop} {
 		mustRunKvsh(t, numberedText(fmt.Sprintf("set k%%d %d\n", i), 500), changed)
-		wantFewTrips(t, relay, 50, "", laptop, "sync", "--once", url)
-		wantFewTrips(t, relay, 50, "", laptop, "sync", "--once", url)
+		wantCost(t, relay, cost{50, 800}, "", laptop, "sync", "--once", url)
+		wantCost(t, relay, cost{50, 800}, "", laptop, "sync", "--once", url)
 	}
 }

@@ -16,11 +16,7 @@ func TestWorkersShareAQueueCheaply(t *testing.T) {
 	for _, workers := range []int{1, 4} {
 		url := fmt.Sprintf("redis://%s/queue%d", relay.Addr, workers)
 		fill(t, url, "job:", jobs)
-		before := relay.Trips()
-		runWorkers(t, url, workers, 1, jobs)
-		if got := relay.Trips() - before; got > 6*jobs {
-			t.Errorf("%d workers made %d round trips for %d jobs, want at most 6 for each", workers, got, jobs)
-		}
+		meteredServer{t, relay, url}.within(cost{6 * jobs, 10 * jobs}, fmt.Sprint(workers, " workers"), func() { runWorkers(t, url, workers, 1, jobs) })
 	}
 }
 

@@ -24,8 +24,28 @@ var serverMutants = []mutant{
 	},
 	{
 		name: "server: keys that were read by name", promise: "P6 no update is lost", file: "cmd/kvsh-remote/redis/commit.go",
-		old: "b.wantsTurn(t), ownTurn, namedKeys,", new: "b.wantsTurn(t), ownTurn, \"\",",
+		old: "b.turnWish(t), ownTurn, namedKeys,", new: "b.turnWish(t), ownTurn, \"\",",
 		tests: "^TestTripsOnRedis$",
+	},
+	{
+		name: "server: a count beside a writer", promise: "P6 a read sees one state", file: "cmd/kvsh-remote/store/count.go",
+		old: "if !t.hasEnded(ikey, t.now) {", new: "if old.Live(t.now) {",
+		tests: "^TestShortcutsAgreeWithScans$",
+	},
+	{
+		name: "server: expiries in a diff", promise: "P6 a read sees one state", file: "cmd/kvsh-remote/store/compare.go",
+		old: "slices.AppendSeq(ended,", new: "slices.AppendSeq(ended[:0],",
+		tests: "^TestShortcutsAgreeWithScans$",
+	},
+	{
+		name: "server: the form of an answer of etcd", promise: "P4 an error tells the outcome", file: "cmd/kvsh-remote/etcd/txn.go",
+		old: "if !isInRange && p.key != string(from) {", new: "if !isInRange && false {",
+		tests: "^TestHostileAnswers$",
+	},
+	{
+		name: "server: results after a stop", promise: "P6 a finished job does not run again", file: "cmd/internal/jobs/server.go",
+		old: "left = recordGrace - time.Since(*last)", new: "left = 0",
+		tests: "^TestGraceFollowsTheLastResult$",
 	},
 	{
 		name: "server: a rest after an unused turn", promise: "P6 a slow client does not stop the others", file: "cmd/kvsh-remote/redis/turn.go",

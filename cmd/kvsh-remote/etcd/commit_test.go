@@ -53,9 +53,38 @@ func openMetered(t *testing.T, hosts string) (*store.Store, *meter) {
 	return db, m
 }
 
-func TestTripsOnEtcd(t *testing.T) {
+func TestReadBesideUploadOnEtcd(t *testing.T) {
+	defer func(usual time.Duration) { answerTime = usual }(answerTime)
+	answerTime = storetest.Limit
+	relay := storetest.NewRelay(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts())
+	storetest.ReadBesideUpload(t, open(t, relay.Addr, "app", store.Options{}), relay)
+}
+
+// The second call of a large read is held until the third has begun.
+func TestParallelReads(t *testing.T) {
 	db, m := openMetered(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts())
-	storetest.Trips(t, db, m.requests, 2)
+	third := make(chan struct{})
+	m.before = func(n int) {
+		if n == 3 {
+			close(third)
+		}
+		if n == 2 {
+			select {
+			case <-third:
+			case <-time.After(storetest.Limit / 2):
+				t.Error("the calls go one by one")
+			}
+		}
+	}
+	if err := db.Update(t.Context(), func(tx engine.Tx) error { return storetest.Replace(tx, storetest.Keys("k", 500)...) }); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestTripsOnEtcd(t *testing.T) {
+	relay := storetest.NewRelay(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts())
+	db, m := openMetered(t, relay.Addr)
+	storetest.Trips(t, db, m.requests, relay.Bytes, 2)
 	storetest.Prefetch(t, db)
 }
 

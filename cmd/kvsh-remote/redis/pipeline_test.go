@@ -29,7 +29,7 @@ func TestTripsOnRedis(t *testing.T) {
 	t.Parallel()
 	relay := storetest.NewRelay(t, redistest.Start(t, "--appendonly", "no").Addr())
 	db := store.New(store.Guarded(openBackend(t, relay.Addr)), store.Options{})
-	storetest.Trips(t, db, relay.Trips, 1)
+	storetest.Trips(t, db, relay.Trips, relay.Bytes, 1)
 	storetest.Prefetch(t, db)
 }
 

@@ -19,7 +19,9 @@ type Relay struct {
 	silenced         atomic.Int64 // how many connections were silenced, and all before them
 	accepted         atomic.Int64
 	trips, bytesSent atomic.Int64
-	loses            atomic.Bool // one connection in three breaks when an answer comes
+	bytesReceived    atomic.Int64
+	hold             atomic.Pointer[func()] // is called after each read from a client
+	loses            atomic.Bool            // one connection in three breaks when an answer comes
 }
 
 // NewRelay starts a relay to the server at an address.
@@ -97,6 +99,21 @@ func (r *Relay) Trips() int { return int(r.trips.Load()) }
 // BytesSent returns how many bytes the clients have sent.
 func (r *Relay) BytesSent() int { return int(r.bytesSent.Load()) }
 
+// Bytes returns how many bytes the clients have sent and received.
+func (r *Relay) Bytes() int { return r.BytesSent() + int(r.bytesReceived.Load()) }
+
+// HoldUpload stops a connection once the clients have sent n more bytes, and then closes held. The other connections go on.
+func (r *Relay) HoldUpload(n int) (held <-chan struct{}, release func()) {
+	stopped, released, limit := make(chan struct{}), make(chan struct{}), r.BytesSent()+n
+	r.hold.Store(new(func() {
+		if r.BytesSent() > limit && r.hold.Swap(nil) != nil {
+			close(stopped)
+			<-released
+		}
+	}))
+	return stopped, func() { close(released) }
+}
+
 // A meteredConn is a connection to a client that counts its requests.
 type meteredConn struct {
 	net.Conn
@@ -110,10 +127,14 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 	if n > 0 && !c.awaitsAnswer.Swap(true) {
 		c.relay.trips.Add(1)
 	}
+	if hold := c.relay.hold.Load(); hold != nil {
+		(*hold)()
+	}
 	return n, err
 }
 
 func (c *meteredConn) Write(b []byte) (int, error) {
 	c.awaitsAnswer.Store(false)
+	c.relay.bytesReceived.Add(int64(len(b)))
 	return c.Conn.Write(b)
 }

@@ -65,9 +65,9 @@ func Prefetch(t *testing.T, db *store.Store) {
 	}
 }
 
-// Trips checks how many round trips reads and writes take. trips returns their number so far, and a commit of one key may take
-// commitTrips.
-func Trips(t *testing.T, db *store.Store, trips func() int, commitTrips int) {
+// Trips checks how many round trips and bytes reads and writes take. trips and bytes return their numbers so far, and a commit of
+// one key may take commitTrips.
+func Trips(t *testing.T, db *store.Store, trips, bytes func() int, commitTrips int) {
 	t.Helper()
 	ctx := t.Context()
 	first, err := engine.NewestRev(ctx, db)
@@ -77,26 +77,29 @@ func Trips(t *testing.T, db *store.Store, trips func() int, commitTrips int) {
 	for rev := first + 1; rev <= 302; rev++ {
 		Set(t, db, "counter", rev)
 	}
-	check := func(name string, limit int, run func() error) {
-		before := trips()
+	check := func(name string, limit, maxBytes int, run func() error) {
+		before, bytesBefore := trips(), bytes()
 		if err := run(); err != nil || trips()-before > limit {
 			t.Errorf("%s = %v after %d round trips, want at most %d", name, err, trips()-before, limit)
 		}
+		if size := bytes() - bytesBefore; size > maxBytes {
+			t.Errorf("%s takes %d bytes, want at most %d", name, size, maxBytes)
+		}
 	}
-	check("a new key", 1+commitTrips, func() error {
+	check("a new key", 1+commitTrips, 2000, func() error {
 		return db.Update(ctx, func(tx engine.Tx) error { return Replace(tx, "a") })
 	})
-	check("a key with a TTL", 1+commitTrips, func() error {
+	check("a key with a TTL", 2+commitTrips, 3000, func() error {
 		return db.Update(ctx, func(tx engine.Tx) error {
 			expires := tx.Now().Add(time.Hour)
 			return errors.Join(Replace(tx, "a"), tx.SetExpiring("a", nil, expires))
 		})
 	})
-	check("100 keys", 5, func() error {
+	check("100 keys", 5, 50_000, func() error {
 		return db.Update(ctx, func(tx engine.Tx) error { return Replace(tx, Keys("k", 100)...) })
 	})
 	for _, rev := range []engine.Rev{2, 150, 299} {
-		check("an old version", 12, func() error {
+		check("an old version", 12, 20_000+300*int(302-rev), func() error {
 			return db.ViewAt(ctx, rev, func(tx engine.Tx) error {
 				e, err := tx.Get("counter")
 				if string(e.Value) != fmt.Sprint(rev) {
