@@ -17,6 +17,7 @@ import (
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/report"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -129,12 +130,6 @@ func restoreKeys(c *cobra.Command, s *session.Session, from string, o *backups.R
 	return err
 }
 
-// A computingLoader is a database on a server. A server detects conflicts only with the reads of the transaction that commits, so
-// LoadComputed passes that transaction to compute.
-type computingLoader interface {
-	LoadComputed(ctx context.Context, compute func(engine.Tx) iter.Seq2[engine.Write, error]) (engine.LoadResult, error)
-}
-
 // apply makes the selected keys of store equal to the same keys in saved, the backup called name.
 func (k *keyRestore) apply(ctx context.Context, s *session.Session, store session.Store, saved engine.Tx, name string) error {
 	family := s.Settings.Family
@@ -162,7 +157,7 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		if db, ok := store.(*local.DB); ok {
 			result, err = db.UpdateLarge(ctx, now, compute, isSelected)
 		} else {
-			result, err = store.(computingLoader).LoadComputed(ctx, compute)
+			result, err = store.(remote.Store).LoadComputed(ctx, compute)
 		}
 		return err
 	})

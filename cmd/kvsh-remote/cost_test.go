@@ -64,7 +64,7 @@ func TestCostOfCountAndDiff(t *testing.T) {
 		m.load("done:", 2000, 1, 1000)
 		mustRunKvsh(m.T, strings.Repeat("del -y -n 1000 --prefix done:\n", 2), m.url)
 		m.load("row:", 3000, 100, 1000)
-		mustRunKvsh(m.T, "set row:7 new", m.url)
+		mustRunKvsh(m.T, "set row:6 new\nset row:7 new", m.url)
 		m.prints(cost{4, 20}, "count", "3000\n", 1)
 		m.prints(cost{4, 20}, "count --prefix row:1", "1111\n", 1)
 		m.prints(cost{16, 50}, "diff", "row:", 1)
@@ -85,6 +85,15 @@ func TestCostOfThePast(t *testing.T) {
 		m.prints(cost{10, wholeLog}, "log -f 1..400 -m pretty", " n  6 ", 20)
 		m.prints(cost{40, wholeLog}, "log -F n", "\t6\n", 20)
 	})
+}
+
+// A window of the log that reaches back into a large import is not downloaded. etcd has begun to send it by then.
+func TestCostOfThePastAfterAnImport(t *testing.T) {
+	relay := startCountedRedis(t)
+	m := meteredServer{t, relay, "redis://" + relay.Addr + "/app"}
+	m.load("row:", 2000, 1000, 500)
+	mustRunKvsh(t, strings.Repeat("incr hits\n", 30), m.url)
+	m.prints(cost{25, 60}, "history hits", "\tset\t", 30)
 }
 
 // If the transactions between two versions cost more than a round trip, they are not read.

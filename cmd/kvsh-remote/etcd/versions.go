@@ -91,7 +91,7 @@ func totalLength(texts []string) (n int) {
 func (b *backend) readInParallel(ctx context.Context, keys []string) (texts []string, heads [][]pair, err error) {
 	parts := slices.Collect(slices.Chunk(keys, readKeys))
 	answers, errs := make([][]string, len(parts)), make([]error, len(parts))
-	limited := context.WithValue(ctx, answerLimitKey{}, parallelBytes)
+	limited := store.WithAnswerLimit(ctx, parallelBytes)
 	var calls sync.WaitGroup
 	for i := 1; i < len(parts); i++ {
 		calls.Go(func() { answers[i], _, errs[i] = b.readVersions(limited, parts[i], nil) })

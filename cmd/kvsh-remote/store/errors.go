@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -42,7 +44,21 @@ var (
 // with the values before and after them.
 const MaxAnswer = 1 << 30
 
-// ErrLongAnswer means that an answer exceeds MaxAnswer.
+type answerLimitKey struct{}
+
+// WithAnswerLimit returns a context for a speculative read. A backend may fail with ErrLongAnswer instead of downloading an answer
+// of more than limit bytes.
+func WithAnswerLimit(ctx context.Context, limit int) context.Context {
+	return context.WithValue(ctx, answerLimitKey{}, min(limit, MaxAnswer))
+}
+
+// AnswerLimit returns the limit of WithAnswerLimit, or else MaxAnswer.
+func AnswerLimit(ctx context.Context) int {
+	limit, _ := ctx.Value(answerLimitKey{}).(int)
+	return cmp.Or(limit, MaxAnswer)
+}
+
+// ErrLongAnswer means that an answer exceeds AnswerLimit.
 var ErrLongAnswer = fmt.Errorf("the answer is too long: %w", engine.ErrUnavailable)
 
 // CheckForm is deferred just before an answer is parsed. A parser panics if the answer has an unexpected form, and CheckForm turns

@@ -42,6 +42,13 @@ func (t *tx) nextLength(rev engine.Rev) engine.Rev {
 	return max(1, min(windowGrowth*(w.upTo-w.after), affordable, maxWindowRevs))
 }
 
+// windowLimit returns the size above which a window is not worth its download, as when it reaches back into a large import. Each
+// such window wastes a round trip, so the next one gets more slack.
+func (t *tx) windowLimit(length int) int {
+	expected := length * (t.windowedBytes / t.windowedRevs)
+	return 2*expected + tripBytes + t.windowSlack
+}
+
 // before returns the version of a key before the transaction rev, which changed it. The caller will not ask for the transaction
 // floor or for earlier ones.
 func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
@@ -52,7 +59,12 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 		}
 		err := t.readWindow(rev-length, rev)
 		mayBeNeighbor := errors.Is(err, errWindowTooLarge) || errors.Is(err, engine.ErrHistoryGone) || errors.Is(err, engine.ErrDamaged)
-		if length > 1 && mayBeNeighbor {
+		switch {
+		case length > 1 && errors.Is(err, ErrLongAnswer):
+			t.windowSlack = min(windowGrowth*(t.windowSlack+tripBytes), maxWindowBytes)
+			t.avoidsWindows = t.windowSlack == maxWindowBytes
+			err = t.readWindow(rev-1, rev)
+		case length > 1 && mayBeNeighbor:
 			t.avoidsWindows = true
 			err = t.readWindow(rev-1, rev)
 		}
@@ -67,7 +79,11 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 // readWindow replaces t.window, unless it fails.
 func (t *tx) readWindow(after, upTo engine.Rev) error {
 	w := logWindow{after: after, upTo: upTo, replaced: make(map[moment]engine.Entry), commits: make(map[engine.Rev]engine.Commit)}
-	err := t.s.records(t.ctx, &after, upTo, func(r *Record) error {
+	ctx := t.ctx
+	if length := int(upTo - after); length > 1 {
+		ctx = WithAnswerLimit(ctx, t.windowLimit(length))
+	}
+	err := t.s.records(ctx, &after, upTo, func(r *Record) error {
 		if w.size > maxWindowBytes {
 			return errWindowTooLarge
 		}
