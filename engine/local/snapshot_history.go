@@ -68,7 +68,7 @@ func (c *txCore) copyWithHistory(ctx context.Context, w *table.Writer, records *
 		frames := log.FrameWriter{Out: out}
 		r := log.Record{Count: 1}
 		return c.eachVersionOutsideState(ctx, func(v *table.Version) error {
-			op := operationOf(v)
+			op := log.OperationOf(v)
 			r.Rev, r.Stamp, r.Origin, r.Body = v.Rev, v.Stamp, v.Origin, log.AppendOperation(r.Body[:0], &op)
 			return frames.Add(&r)
 		})

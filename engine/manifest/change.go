@@ -143,7 +143,7 @@ type HistoryCut struct {
 func (m *Manifest) TrimHistory(seen *Manifest, cut HistoryCut) {
 	if m.HistoryFrom == seen.HistoryFrom && cut.From > m.HistoryFrom {
 		m.HistoryFrom, m.HistoryStamp = cut.From, cut.Stamp
-		m.Set(settingTrimmed, m.historyStart())
+		m.MarkTrimmed()
 		m.HistoryBytes = max(m.HistoryBytes-cut.Bytes, 0) // a repair may have made records larger
 		m.UpdateUpkeep(func(u *Upkeep) { u.Trimmed, u.Trimming = u.Trimmed+cut.Bytes, cut.More })
 	}

@@ -14,6 +14,9 @@ func (m *Manifest) historyStart() string {
 	return fmt.Sprintf("%d %d", uint64(m.HistoryFrom), uint64(m.HistoryStamp))
 }
 
+// MarkTrimmed records that the history before HistoryFrom was removed on purpose.
+func (m *Manifest) MarkTrimmed() { m.Set(settingTrimmed, m.historyStart()) }
+
 // A History summarizes the kept history of a database or a snapshot, so that backups can be compared without reading them. It is
 // zero for a snapshot that holds only a state.
 type History struct {

@@ -1,0 +1,112 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"math/rand/v2"
+
+	"kvsh/engine"
+	"kvsh/engine/log"
+	"kvsh/engine/table"
+)
+
+// A Builder makes the history of a snapshot from the log of a server. Call AddCommit for each transaction after Base, and AddNewest
+// for each key. Then call Finish and Close.
+type Builder struct {
+	Base   engine.Rev // see Outline
+	Origin uint64     // of all commits; it must not be 0, which means that a repair has made them up
+
+	sum      uint32 // of the last record
+	records  sorter // the encoded records, by revision
+	versions sorter
+}
+
+// inStateRev is the revision of a marker in Builder.versions. The marker sorts before the versions of its key, and its value is the
+// revision of the version that the state has.
+const inStateRev = engine.Newest
+
+// AddCommit adds the next transaction. Its changes must be sorted by key.
+func (b *Builder) AddCommit(c engine.Commit, changes []Change) error {
+	ops := make([]log.Operation, len(changes))
+	for i := range changes {
+		written := VersionOf(&changes[i].New)
+		ops[i] = log.OperationOf(&written)
+		if err := b.versions.add(written); err != nil {
+			return err
+		}
+		old := &changes[i].Old
+		if old.Rev > 0 && old.Rev <= b.Base { // No transaction has the versions of the oldest state as its writes.
+			if err := b.versions.add(VersionOf(old)); err != nil {
+				return err
+			}
+		}
+	}
+	author := c.Author[:min(len(c.Author), log.MaxAuthorSize)]
+	r := log.Record{Rev: c.Rev, Stamp: c.Stamp, Origin: b.Origin, Prev: b.sum, Author: []byte(author), Message: []byte(c.Message)}
+	encoded, sum := log.AppendRecord(nil, &r, ops)
+	if len(encoded) > engine.MaxTxSize {
+		// No record may be this large. It becomes a load whose table was merged, so readers find its writes among the versions.
+		load := table.Ref{ID: rand.Uint64(), Size: int64(len(encoded)), Entries: int64(len(ops))}
+		encoded, sum = log.AppendRecord(nil, &r, []log.Operation{{Op: log.OpIngest, Table: load}})
+	}
+	b.sum = sum
+	return b.records.add(table.Version{Key: appendRev(nil, c.Rev), Value: encoded})
+}
+
+// AddNewest adds the newest version of a key. If the state of the snapshot has that version, the history leaves it out.
+func (b *Builder) AddNewest(v table.Version, isInState bool) error {
+	switch {
+	case !isInState:
+		return b.versions.add(v)
+	case v.Rev > b.Base:
+		return b.versions.add(table.Version{Key: v.Key, Rev: inStateRev, Value: appendRev(nil, v.Rev)})
+	}
+	return nil
+}
+
+// Finish adds the history to a snapshot whose state is complete.
+func (b *Builder) Finish(ctx context.Context, w *table.Writer) error {
+	err := w.AddSection(table.LogSection, func(out io.Writer) error {
+		return table.Each(ctx, b.records.sorted(), func(record *table.Version) error {
+			_, err := out.Write(log.AppendFrame(nil, record.Value))
+			return err
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return w.AddSection(table.VersionsSection, func(out io.Writer) error {
+		frames := log.FrameWriter{Out: out}
+		r := log.Record{Origin: b.Origin, Count: 1}
+		var marker table.Version
+		return table.Each(ctx, b.versions.sorted(), func(v *table.Version) error {
+			if v.Rev == inStateRev {
+				marker = *v
+				return nil
+			}
+			if bytes.Equal(v.Key, marker.Key) && v.Rev == revIn(marker.Value) {
+				return nil
+			}
+			op := log.OperationOf(v)
+			r.Rev, r.Stamp, r.Body = v.Rev, v.Stamp, log.AppendOperation(r.Body[:0], &op)
+			return frames.Add(&r)
+		})
+	})
+}
+
+// Close frees the temporary files.
+func (b *Builder) Close() {
+	b.records.close()
+	b.versions.close()
+}
+
+const revSize = 8
+
+// appendRev appends a revision in revSize bytes that sort like the number.
+func appendRev(dst []byte, rev engine.Rev) []byte {
+	return binary.BigEndian.AppendUint64(dst, uint64(rev))
+}
+
+func revIn(b []byte) engine.Rev { return engine.Rev(binary.BigEndian.Uint64(b)) }

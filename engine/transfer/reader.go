@@ -1,0 +1,167 @@
+package transfer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/internal/unpack"
+	"kvsh/engine/log"
+	"kvsh/engine/progress"
+	"kvsh/engine/table"
+)
+
+// A Reader reads a verified snapshot for an Image.
+type Reader struct {
+	snapshot    *table.Table
+	withHistory bool
+
+	notes   sorter
+	changes sorter // the new and the old version of each change, both under the revision of the change followed by the key
+}
+
+// NewReader returns a reader, which the caller must close. Without withHistory, it reads only the newest state.
+func NewReader(snapshot *table.Table, withHistory bool) *Reader {
+	return &Reader{snapshot: snapshot, withHistory: withHistory && snapshot.Info.HasHistory()}
+}
+
+// Close frees the temporary files.
+func (r *Reader) Close() {
+	r.notes.close()
+	r.changes.close()
+}
+
+// CheckGaps returns an ErrPartialHistory if a gap affects a revision after base. A server cannot record gaps, and would present
+// those revisions as exact.
+func CheckGaps(gaps []engine.Gap, base engine.Rev) error {
+	for _, gap := range gaps {
+		if gap.Last > base {
+			return fmt.Errorf("%w: a repair has left a gap at %s, and a server cannot record that", ErrPartialHistory, gap)
+		}
+	}
+	return nil
+}
+
+// Outline describes the history. It returns the error of CheckGaps.
+func (r *Reader) Outline() (Outline, error) {
+	info := &r.snapshot.Info
+	man := unpack.SavedManifest(info)
+	o := Outline{Base: info.SnapshotRev, Stamp: info.SnapshotStamp, Erasures: man.Erasures()}
+	if r.withHistory && man.FirstReadable() < o.Base {
+		o.Base, o.Stamp = man.FirstReadable(), man.HistoryStamp
+	}
+	o.Expired, o.IsTrimmed = man.ExpiryTime(o.Base, o.Stamp.Time()), man.History().IsTrimmed
+	return o, CheckGaps(man.Gaps(), o.Base)
+}
+
+// AddNote adds an entry of syncer.PendingNotes, which takes the place of the note in the snapshot. Call it before Newest.
+func (r *Reader) AddNote(note engine.Entry) error { return r.notes.add(VersionOf(&note)) }
+
+// Newest is Image.Newest. It includes expired values and, with the history, tombstones.
+func (r *Reader) Newest(ctx context.Context, put func(engine.Entry) error) error {
+	var (
+		key      []byte
+		newerRev engine.Rev // of the previous version, if that has the same key
+	)
+	return table.Each(ctx, table.Merge([]table.Source{r.notes.sorted(), r.versions(ctx)}, false), func(v *table.Version) error {
+		if !bytes.Equal(v.Key, key) {
+			key, newerRev = append(key[:0], v.Key...), 0
+			if err := put(entryOf(key, v)); err != nil {
+				return err
+			}
+		}
+		err := cmp.Or(r.addToChange(newerRev, *v), r.addToChange(v.Rev, *v))
+		newerRev = v.Rev
+		return err
+	})
+}
+
+func (r *Reader) versions(ctx context.Context) table.Source {
+	if r.withHistory {
+		return unpack.Versions(ctx, r.snapshot)
+	}
+	return r.snapshot.Iter(table.Query{})
+}
+
+// addToChange files a version under a transaction that has written or replaced it, if the log has that transaction.
+func (r *Reader) addToChange(rev engine.Rev, v table.Version) error {
+	if !r.withHistory || rev < r.snapshot.Info.History.From {
+		return nil
+	}
+	v.Key = append(appendRev(make([]byte, 0, revSize+len(v.Key)), rev), v.Key...)
+	return r.changes.add(v)
+}
+
+// Log is Image.Log.
+func (r *Reader) Log(ctx context.Context, put func(engine.Commit, iter.Seq[Change]) error) error {
+	if !r.withHistory {
+		return nil
+	}
+	info := &r.snapshot.Info
+	step := progress.Begin(ctx, progress.Progress{Doing: "write the log", Total: int64(info.SnapshotRev + 1 - info.History.From)})
+	cursor := changeCursor{Source: r.changes.sorted()}
+	defer cursor.Close()
+	cursor.hasMore = cursor.Next()
+	return unpack.EachRecord(ctx, r.snapshot, func(record *log.Record, _ []byte) error {
+		progress.Add(step, 1)
+		c := engine.Commit{Rev: record.Rev, Stamp: record.Stamp, Author: string(record.Author), Message: string(record.Message)}
+		err := put(c, cursor.changesOf(record))
+		return cmp.Or(cursor.Err(), err)
+	})
+}
+
+// A changeCursor reads Reader.changes in order.
+type changeCursor struct {
+	table.Source
+	hasMore bool // Cur is valid
+}
+
+// changesOf yields the changes of a transaction. It skips what is left of earlier ones.
+func (c *changeCursor) changesOf(record *log.Record) iter.Seq[Change] {
+	return func(yield func(Change) bool) {
+		isAdded := addedNotes(record)
+		for c.hasMore && revIn(c.Cur().Key) <= record.Rev {
+			change := c.take()
+			if change.New.Rev != record.Rev || isAdded(change.New.Key) {
+				continue
+			}
+			if !yield(change) {
+				return
+			}
+		}
+	}
+}
+
+// take returns the current change, and moves to the next one.
+func (c *changeCursor) take() (change Change) {
+	key := c.Cur().Key
+	change.New = entryOf(key[revSize:], c.Cur())
+	c.hasMore = c.Next()
+	if c.hasMore && bytes.Equal(c.Cur().Key, key) {
+		change.Old = entryOf(key[revSize:], c.Cur())
+		c.hasMore = c.Next()
+	}
+	return change
+}
+
+// addedNotes returns a function that recognizes the notes that have the revision of a record only because of AddNote, in this
+// restore or an earlier one. They stay out of the log, because they could make the transaction too large for the server.
+func addedNotes(record *log.Record) func(ikey string) bool {
+	isWritten, isLoad := make(map[string]bool), false
+	_ = record.Each(func(op *log.Operation) error { // unpack.EachRecord has checked the operations.
+		isLoad = isLoad || op.Op == log.OpIngest
+		if string(op.Family) == history.SyncFamily {
+			isWritten[string(op.Key)] = true
+		}
+		return nil
+	})
+	return func(ikey string) bool {
+		id, isNote := strings.CutPrefix(ikey, history.SyncFamily+"\x00")
+		return isNote && !isLoad && !isWritten[id]
+	}
+}
