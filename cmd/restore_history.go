@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -13,10 +14,63 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/transfer"
 )
 
-// A restore includes the history only if it restores a file from snapshot save --history to a new directory. This file has the
-// notices for the other cases.
+// A restore brings the history only with --history, except that a whole file restored to a new directory always keeps its own.
+// This file has the refusals of --history, and the notices for a history that is left behind.
+
+const historyNeedsNewName = "only a new database can take a history, so choose another name with --to"
+
+// checkWholeFile refuses --history for a state in the past of a file.
+func checkWholeFile(found backups.Source, o *backups.Request) error {
+	if !o.History || found.DB == nil {
+		return nil
+	}
+	if backups.HasHistory(found.Info) || backups.IsFileWithHistory(found.Path) {
+		return fmt.Errorf("%w: the history in a file can only be restored whole, without --at", transfer.ErrPartialHistory)
+	}
+	return nil
+}
+
+// checkHistoryForServer returns the refusals of --history that are known before the source is copied, and so in a dry run too.
+func checkHistoryForServer(ctx context.Context, found backups.Source, o *backups.Request) error {
+	if err := checkWholeFile(found, o); err != nil || !o.History {
+		return err
+	}
+	if found.DB == nil {
+		return transfer.CheckGaps(found.History.Gaps(), found.History.From-1)
+	}
+	gaps, gapsErr := found.DB.Gaps(ctx)
+	first, _, err := found.DB.Beginning(ctx)
+	if err := errors.Join(gapsErr, err); err != nil {
+		return ofSource(found.Path, err)
+	}
+	return transfer.CheckGaps(slices.DeleteFunc(gaps, func(g engine.Gap) bool { return g.First > found.DBRev }), first)
+}
+
+// asHistoryRefusal turns a transfer.ErrPartialHistory into a refusal that offers to keep the history in a file, and to restore only
+// the state. It returns other errors as they are.
+func asHistoryRefusal(err error, found backups.Source, o *backups.Request, target string) error {
+	if !errors.Is(err, transfer.ErrPartialHistory) {
+		return err
+	}
+	words := []string{"kvsh", "restore", found.Path, "--to", target}
+	if !found.Chosen || found.IsInHistory {
+		words = append(words, o.AtFlag()...)
+	}
+	e := &exit.Error{Code: exit.Refused, Err: err}
+	switch {
+	case found.Path == "-":
+		e.Hint = notice.Note("keep the history in a file from snapshot save --history, and restore without --history")
+	case dbpath.IsSnapshot(found.Path):
+		e.Hint = notice.Note("keep the file for its history, and restore only the state", notice.Sh(words...))
+	default:
+		save := notice.Sh("kvsh", found.Path, "snapshot", "save", "--history", dbpath.Name(found.Path)+"-history.kvs")
+		e.Hint = notice.Note("save the history in a file, and restore only the state", save, notice.Sh(words...))
+	}
+	return e
+}
 
 // replaceLeavesHistory says how to get the history in a file although there is a database at target.
 func replaceLeavesHistory(target string) string {
@@ -48,14 +102,13 @@ func noteHistoryLeftInSource(s *session.Session, found backups.Source, o *backup
 	const text = "the restored database starts without history"
 	isFileAtMoment := found.IsInHistory || (!found.Chosen && !o.At.IsNow())
 	switch {
-	case dbpath.IsURL(found.Path):
-		s.Note(text)
+	case o.History:
 	case dbpath.IsSnapshot(found.Path):
 		if isFileAtMoment && backups.IsFileWithHistory(found.Path) {
 			s.Note(text + "; to get it, restore the file to a new directory without --at")
 		}
-	case dbpath.IsDatabase(found.Path):
-		s.Note(text + "; only a file from snapshot save --history brings that back")
+	case keepsHistory(found.Path):
+		s.Note(text + "; to get it, restore with --history to a new directory")
 	}
 }
 

@@ -3,19 +3,22 @@ package cmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
-	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/transfer"
 	"kvsh/engine/vfs"
 	"kvsh/format"
 
@@ -64,8 +67,9 @@ func identify(ctx context.Context, s *session.Session, path string) backups.Data
 	return d
 }
 
-// serverSource returns the state at a moment of the database at url, which is to be restored to target.
-func serverSource(ctx context.Context, s *session.Session, url string, at times.Moment, target string) (backups.Source, error) {
+// serverSource returns the state at o.At of the database at url, which is to be restored to target.
+func serverSource(ctx context.Context, s *session.Session, url string, o *backups.Request, target string) (backups.Source, error) {
+	at := o.At
 	found := backups.Source{Backup: backups.Backup{Info: backup.Info{Path: url}}}
 	if url == target && at.IsNow() {
 		return found, ownStateError(url)
@@ -79,7 +83,9 @@ func serverSource(ctx context.Context, s *session.Session, url string, at times.
 	rev := engine.Newest
 	if !at.IsNow() {
 		if rev, err = s.RevOf(ctx, server, at); err == nil {
-			_, err = server.Commit(ctx, rev) // so that a dry run fails too
+			var c engine.Commit
+			c, err = server.Commit(ctx, rev) // so that a dry run fails too
+			found.Rev, found.Stamp = c.Rev, c.Stamp
 		}
 	}
 	found.Copy = func(ctx context.Context, dir string) (*vfs.Unlinked, error) {
@@ -88,6 +94,7 @@ func serverSource(ctx context.Context, s *session.Session, url string, at times.
 			return nil, err
 		}
 		defer server.Close()
+		server.WithHistory = o.History
 		return vfs.WriteUnlinked(dir, dbpath.Name(url), func(w io.Writer) error {
 			_, err := server.WriteSnapshot(ctx, w, rev)
 			return err
@@ -98,7 +105,7 @@ func serverSource(ctx context.Context, s *session.Session, url string, at times.
 
 // restoreToServer fills the empty database at url.
 func restoreToServer(c *cobra.Command, s *session.Session, from string, o *backups.Request, url string) error {
-	refusal := canRestoreToServer(c.Context(), s, url, o.Replace)
+	refusal := canRestoreToServer(c.Context(), s, url, o)
 	if refusal != nil && exit.Status(refusal) != exit.Refused {
 		return refusal
 	}
@@ -108,26 +115,78 @@ func restoreToServer(c *cobra.Command, s *session.Session, from string, o *backu
 		return err
 	}
 	defer found.Close()
+	if e, ok := errors.AsType[*exit.Error](refusal); ok && o.Replace {
+		offerUndo(c.Context(), s, e, found, url)
+	}
+	if refusal == nil {
+		refusal = checkHistoryForServer(c.Context(), found, o)
+	}
 	if refusal != nil {
-		return refusal
+		return asHistoryRefusal(refusal, found, o, url)
 	}
 	if err := beginRestore(c.Context(), s, found, o, url); err != nil || s.Settings.DryRun {
 		return err
 	}
 	ctx, end := s.WithProgress(c.Context(), "restore")
 	defer end()
-	return withSnapshot(ctx, found, os.TempDir(), func(snapshot string) error {
-		return installOnServer(ctx, s, snapshot, found.Path, url, end)
+	err = withSnapshot(ctx, found, os.TempDir(), func(snapshot string) error {
+		return installOnServer(ctx, s, snapshot, found.Path, url, o.History, end)
 	})
+	if errors.Is(err, syscall.ENOMEM) {
+		return outOfMemoryError(ctx, s, err, o, url)
+	}
+	return asHistoryRefusal(err, found, o, url)
+}
+
+// outOfMemoryError says what helps after a restore has filled the server. compact helps only if the target has a history of its own.
+func outOfMemoryError(ctx context.Context, s *session.Session, full error, o *backups.Request, url string) error {
+	e := &exit.Error{Err: full, DB: url}
+	if o.History {
+		return e.WithHint("raise maxmemory on the server, or keep the history in a file from snapshot save --history and restore without --history")
+	}
+	store, err := openServerStore(s, url, session.ToRead, func(engine.Notice) {})
+	if err != nil {
+		return e
+	}
+	defer store.Close()
+	if isNew, _ := store.CanRestore(ctx); isNew {
+		return e.WithHint("raise maxmemory on the server, and restore again")
+	}
+	return e
+}
+
+// offerUndo changes the hint of a refusal, if the history on the server still has the state that was to be restored.
+func offerUndo(ctx context.Context, s *session.Session, refusal *exit.Error, found backups.Source, url string) {
+	rev, stamp, err := found.Position(ctx)
+	if err != nil || rev == 0 {
+		return
+	}
+	server, err := openServer(ctx, s, url)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	if server.Follows(ctx, rev, stamp) != nil {
+		return
+	}
+	undo := []string{"undo", "--to", fmt.Sprint(rev)}
+	if s.Settings.DryRun {
+		undo = append(undo, "--dry-run")
+	}
+	refusal.DB = url
+	refusal.Hint = notice.Hint("restore to a new name with --to, or return all column families to that state, which is still in the history", undo...)
 }
 
 // canRestoreToServer is canRestore for a database on a server.
-func canRestoreToServer(ctx context.Context, s *session.Session, url string, replace bool) error {
-	const alternatives = "to restore the whole database, choose a new name with --to, or stop its writers and its backup job, " +
+func canRestoreToServer(ctx context.Context, s *session.Session, url string, o *backups.Request) error {
+	alternatives := "to restore the whole database, choose a new name with --to, or stop its writers and its backup job, " +
 		"delete all its keys with del --all in each column family, and restore again; " +
 		"--key, --prefix and --all restore keys of one column family"
+	if o.History {
+		alternatives = historyNeedsNewName
+	}
 	switch {
-	case replace:
+	case o.Replace:
 		return exit.Refusedf("--replace is not available on a server").WithHint(alternatives)
 	case s.Settings.ReadOnly:
 		return engine.ErrReadOnly
@@ -139,7 +198,10 @@ func canRestoreToServer(ctx context.Context, s *session.Session, url string, rep
 		return err
 	}
 	defer store.Close()
-	err = store.CanRestore(ctx)
+	_, err = backups.CheckServerTarget(ctx, store, url, o.History)
+	if errors.Is(err, transfer.ErrPartialHistory) {
+		return &exit.Error{Code: exit.Refused, Err: err}
+	}
 	if !errors.Is(err, engine.ErrExists) {
 		return err
 	}
@@ -172,7 +234,7 @@ func describeKeys(ctx context.Context, store engine.Store) (text string, err err
 }
 
 // installOnServer is installSnapshot for a database on a server. source is the name of the snapshot for the user.
-func installOnServer(ctx context.Context, s *session.Session, snapshot, source, url string, endProgress func()) error {
+func installOnServer(ctx context.Context, s *session.Session, snapshot, source, url string, withHistory bool, endProgress func()) error {
 	store, err := openServerStore(s, url, session.ToWrite, s.NoticesOf(url))
 	if err != nil {
 		return err
@@ -181,14 +243,18 @@ func installOnServer(ctx context.Context, s *session.Session, snapshot, source, 
 	if s.Settings.Message == "" {
 		ctx = engine.WithMessage(ctx, "restore from "+filepath.Base(source))
 	}
-	info, err := backups.RestoreToServer(ctx, snapshot, store, url)
+	info, err := backups.RestoreToServer(ctx, snapshot, store, url, withHistory)
 	if err != nil {
 		return aboutSource(err, snapshot, source)
 	}
 	endProgress()
-	s.Note(restoredText(url, info))
-	if backups.HasHistory(info) || keepsHistory(source) {
-		s.Note("a server gets only the state, and not the history of " + source)
+	text := restoredText(url, info)
+	if withHistory && backups.HasHistory(info) {
+		text += ", with history"
+	}
+	s.Note(text)
+	if !withHistory && (backups.HasHistory(info) || keepsHistory(source)) {
+		s.Note("the server has only the state of " + source + "; to get its history too, restore with --history to a new name")
 	}
 	if dbpath.IsSnapshot(source) {
 		noteSecretCount(ctx, s, source)

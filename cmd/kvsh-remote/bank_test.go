@@ -23,8 +23,8 @@ const (
 	transfers = 8 // per teller
 )
 
-// A transfer moves money between two accounts and writes a receipt, in one process.
-type transfer struct {
+// A bankTransfer moves money between two accounts and writes a receipt, in one process.
+type bankTransfer struct {
 	id               string
 	from, to, amount int
 	isAtomic         bool          // it uses --atomic instead of begin and commit
@@ -35,7 +35,7 @@ type transfer struct {
 	stderr string // may tell of the recovery from another process's kill
 }
 
-func (tr *transfer) run(db string) {
+func (tr *bankTransfer) run(db string) {
 	script := fmt.Sprintf("incr account:%d -%d; incr account:%d %[2]d; set receipt:%[4]s 1", tr.from, tr.amount, tr.to, tr.id)
 	args := []string{db, "--atomic", "-c", script}
 	if !tr.isAtomic {
@@ -77,13 +77,13 @@ func TestBank(t *testing.T) {
 	}
 }
 
-func runBank(t *testing.T, db string, r *rand.Rand) []transfer {
+func runBank(t *testing.T, db string, r *rand.Rand) []bankTransfer {
 	began := time.Now()
 	mustRunKvsh(t, "", db, "set", "open", "1")
 	lifetime := tellers * time.Since(began) // roughly, so that kills land at every stage
-	all := make([]transfer, tellers*transfers)
+	all := make([]bankTransfer, tellers*transfers)
 	for i := range all {
-		all[i] = transfer{id: strconv.Itoa(i), from: r.IntN(accounts), to: r.IntN(accounts), amount: 1 + r.IntN(1000), isAtomic: r.IntN(2) == 0}
+		all[i] = bankTransfer{id: strconv.Itoa(i), from: r.IntN(accounts), to: r.IntN(accounts), amount: 1 + r.IntN(1000), isAtomic: r.IntN(2) == 0}
 		if r.IntN(4) == 0 {
 			all[i].killAfter = 1 + time.Duration(r.Float64()*float64(lifetime))
 		}
@@ -100,7 +100,7 @@ func runBank(t *testing.T, db string, r *rand.Rand) []transfer {
 	return all
 }
 
-func auditBank(t *testing.T, db string, all []transfer) {
+func auditBank(t *testing.T, db string, all []bankTransfer) {
 	stored := map[string]int{}
 	for line := range strings.Lines(mustRunKvsh(t, "", db, "-q", "list", "-v")) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "\t")

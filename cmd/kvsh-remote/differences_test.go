@@ -48,7 +48,7 @@ func TestDocumentedDifferences(t *testing.T) {
 	mustRunKvsh(t, "", url, "set", "k", "v")
 	t.Chdir(t.TempDir())
 	mustRunKvsh(t, "", url, "snapshot", "save", ".")
-	operands := map[string][]string{"send": {"copy.kv"}, "try": {"--", "true"}, "restore": {"."}, "config": {"on"}}
+	operands := map[string][]string{"send": {"copy.kv"}, "try": {"--", "true"}, "restore": {"."}, "config": {"on"}, "import": {"2020-01-01"}}
 	for line, refused := range isRefused {
 		words := strings.Fields(line)
 		if !cmdline.IsCommand(words[0]) {

@@ -67,4 +67,29 @@ var historyMutants = []mutant{
 		old: "return r.replaced.matches(commitID{rev: s.Rev, stamp: s.Stamp})", new: "return true",
 		tests: "^TestScripts$/^repair_replica",
 	},
+	{
+		name: "history: a server takes no gaps", promise: "P3 an inexact state is never shown as exact", file: "engine/transfer/reader.go",
+		old: "if gap.Last > base {", new: "if gap.First > base {",
+		tests: "^TestCheckGaps$",
+	},
+	{
+		name: "history: the sorter encrypts its files", promise: "P8 an encrypted backup leaves no plain text", file: "engine/transfer/spool.go",
+		old: "cipher.StreamWriter{S: s.keystream(part), W: s.file}", new: "s.file",
+		tests: "^TestEncryptedSorter$",
+	},
+	{
+		name: "history: a restored state is no transaction", promise: "P6 history has every write", file: "cmd/kvsh-remote/store/restore_state.go",
+		old: "if changes && len(records) > 0", new: "if false && len(records) > 0",
+		tests: "^TestStateHasNoChanges$",
+	},
+	{
+		name: "history: a file is restored whole", promise: "P8 restore --history loses no state", file: "cmd/restore_history.go",
+		old: "if !o.History || found.DB == nil {", new: "if true {",
+		tests: "^TestScripts$/^restore_with_history$",
+	},
+	{
+		name: "history: --replace cannot take one", promise: "P8 restore --history loses no state", file: "cmd/restore.go",
+		old: "o.Replace = false //", new: "//",
+		tests: "^TestScripts$/^restore_with_history$",
+	},
 }

@@ -1,10 +1,14 @@
 package backups
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"kvsh/engine"
@@ -16,104 +20,162 @@ import (
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
 	"kvsh/engine/table"
-	"kvsh/engine/vfs"
+	"kvsh/engine/transfer"
 )
 
 // RestoreToServer verifies a plain snapshot, and restores it into the empty database at url. Like a restored directory, the
-// database continues the series of the snapshot, and has its settings. Only a new database also gets its sync metadata and its
-// age: where all keys had been deleted, the restored keys count as new writes, so that they win over those deletes.
-func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string) (backup.Info, error) {
+// database continues the series of the snapshot, and has its settings. Only a new database also gets its sync metadata, its
+// revisions and its dates: where all keys had been deleted, the restored keys count as new writes, so that they win over those deletes.
+//
+// With withHistory, the database gets every state in the snapshot, or the error is a transfer.ErrPartialHistory.
+func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string, withHistory bool) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
 		return info, err
 	}
-	text, syncID, _ := server.Identity(ctx) // an unfinished restore has no identity to read
-	previous := parseServerIdentity(text, syncID, url)
-	err = server.Restore(engine.WithStampAfter(ctx, info.Stamp), func(isNew bool, put func(...engine.Write) error) error {
-		step := progress.Begin(ctx, progress.Progress{Doing: "write", Total: info.Keys})
-		err := copyKeys(ctx, snapshot, isNew, func(writes ...engine.Write) error {
-			if !engine.IsReserved(writes[0].Family) {
-				progress.Add(step, 1)
-			}
-			return put(writes...)
-		})
+	isNew, err := CheckServerTarget(ctx, server, url, withHistory)
+	if err != nil {
+		return info, err
+	}
+	return info, withPlainContent(snapshot, func(content *io.SectionReader) error {
+		t, err := table.OpenReader(content, filepath.Base(snapshot))
 		if err != nil {
 			return err
 		}
+		defer t.Release()
+		r := serverRestore{
+			server: server, path: snapshot, info: info, reader: transfer.NewReader(t, withHistory),
+			keep:     backup.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep),
+			identity: restoredIdentity(ctx, &t.Info, server, url),
+		}
+		defer r.reader.Close()
 		if isNew {
-			stamp := binary.BigEndian.AppendUint64(nil, uint64(info.Stamp))
-			if err := put(engine.Write{Family: setting.RestoreFamily, Key: setting.RestoreStampKey, Value: stamp}); err != nil {
-				return err
-			}
+			return r.create(ctx, withHistory)
 		}
-		if err := copyRetention(ctx, snapshot, server, isNew); err != nil {
-			return err
-		}
-		return copyIdentity(ctx, snapshot, server, url, previous)
+		return r.refill(ctx)
 	})
-	return info, err
 }
 
-// copyKeys passes the keys of a snapshot to put. Of the reserved column families, only the state of sync can be copied.
-func copyKeys(ctx context.Context, snapshot string, withSyncState bool, put func(...engine.Write) error) error {
-	db, err := local.Open(snapshot, local.Options{ReadOnly: true, MustExist: true})
+// CheckServerTarget is like the server's CanRestore, but also refuses to restore a history into a database that has its own.
+func CheckServerTarget(ctx context.Context, server ServerStore, url string, withHistory bool) (isNew bool, err error) {
+	isNew, err = server.CanRestore(ctx)
+	if err == nil && withHistory && !isNew {
+		err = fmt.Errorf("%w: %s has been in use, and only a new name can take a history", transfer.ErrPartialHistory, url)
+	}
+	return isNew, err
+}
+
+// A serverRestore is the state of RestoreToServer.
+type serverRestore struct {
+	server   ServerStore
+	path     string // of the snapshot
+	info     backup.Info
+	reader   *transfer.Reader
+	keep     string // the setting history.keep in the snapshot
+	identity string
+}
+
+// create restores into a new database.
+func (r *serverRestore) create(ctx context.Context, withHistory bool) (err error) {
+	image := &transfer.Image{Rev: r.info.Rev, Stamp: r.info.Stamp, Keep: r.keep, Identity: r.identity}
+	isWanted := liveUserKeysAnd(history.SyncFamily, history.ConflictFamily)
+	if withHistory {
+		isWanted = func(e *engine.Entry) bool { return !isServerOnly(e.Key) }
+		image.Log = func(put func(engine.Commit, iter.Seq[transfer.Change]) error) error { return r.reader.Log(ctx, put) }
+		image.Outline, err = r.reader.Outline()
+		if err != nil {
+			return err
+		}
+	}
+	image.Newest = func(put func(engine.Entry) error) error { return r.copyKeys(ctx, isWanted, put) }
+	if err := r.addPendingNotes(ctx, withHistory && HasHistory(r.info)); err != nil {
+		return err
+	}
+	return r.server.Restore(ctx, image)
+}
+
+// addPendingNotes makes the writes that were not synced yet keep their versions.
+func (r *serverRestore) addPendingNotes(ctx context.Context, withTombstones bool) error {
+	db, err := local.Open(r.path, local.Options{ReadOnly: true, MustExist: true})
 	if err != nil {
 		return err
 	}
 	defer db.Close()
 	isSynced, err := syncer.IsSynced(ctx, db)
+	if err != nil || !isSynced {
+		return err
+	}
+	if !withTombstones {
+		return syncer.PendingNotes(ctx, db, r.reader.AddNote)
+	}
+	files, path, err := db.LogFiles(ctx) // Only the unpacked history has the tombstones.
 	if err != nil {
 		return err
 	}
-	isWanted := func(family string) bool { return !engine.IsReserved(family) }
-	if isSynced && withSyncState {
-		if err := syncer.Export(ctx, db, put); err != nil {
+	unpacked, err := local.Open(path, local.Options{FS: files, ReadOnly: true, MustExist: true})
+	if err != nil {
+		return err
+	}
+	defer unpacked.Close()
+	return syncer.PendingNotes(ctx, unpacked, r.reader.AddNote)
+}
+
+// refill restores into a database whose keys were all deleted.
+func (r *serverRestore) refill(ctx context.Context) error {
+	return r.server.Refill(engine.WithStampAfter(ctx, r.info.Stamp), func(put func(engine.Entry) error) error {
+		if err := r.copyKeys(ctx, liveUserKeysAnd(), put); err != nil {
 			return err
 		}
-		isWanted = func(family string) bool { return family == history.ConflictFamily }
-	}
-	return eachLive(ctx, snapshot, nil, func(family, key []byte, v *table.Version) error {
-		if !isWanted(string(family)) {
-			return nil
+		if err := r.extendRetention(ctx); err != nil {
+			return err
 		}
-		w := engine.Write{Family: string(family), Key: string(key), Value: bytes.Clone(v.Value)}
-		if v.Expires != 0 {
-			w.Expires = time.UnixMilli(v.Expires)
-		}
-		return put(w)
+		return r.server.SetIdentity(ctx, r.identity)
 	})
 }
 
-// copyRetention gives the database the history.keep of a snapshot. It never shortens the setting of a database that has a history.
-func copyRetention(ctx context.Context, snapshot string, server ServerStore, isNew bool) error {
-	t, err := backup.OpenSnapshot(vfs.OS, snapshot)
-	if err != nil {
-		return err
+// liveUserKeysAnd selects the keys that have not expired, in the user's column families and in some reserved ones.
+func liveUserKeysAnd(reserved ...string) func(*engine.Entry) bool {
+	now := time.Now()
+	return func(e *engine.Entry) bool {
+		family, _, _ := strings.Cut(e.Key, "\x00")
+		return e.Live(now) && (!engine.IsReserved(family) || slices.Contains(reserved, family))
 	}
-	defer t.Release()
-	text := backup.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep)
-	if !isNew {
-		saved, savedErr := setting.ParseKeep(text)
-		current, currentErr := setting.KeepOf(ctx, server)
-		if err := errors.Join(savedErr, currentErr); err != nil || saved <= current {
-			return err
-		}
-	}
-	return server.SetSetting(ctx, setting.Keep, text)
 }
 
-// copyIdentity makes the database at url a new copy of the database in a snapshot.
-func copyIdentity(ctx context.Context, snapshot string, server ServerStore, url string, previous serverIdentity) error {
-	t, err := backup.OpenSnapshot(vfs.OS, snapshot)
-	if err != nil {
+// copyKeys passes the newest versions that are wanted to put.
+func (r *serverRestore) copyKeys(ctx context.Context, isWanted func(*engine.Entry) bool, put func(engine.Entry) error) error {
+	step := progress.Begin(ctx, progress.Progress{Doing: "write", Total: r.info.Keys})
+	isCounted := liveUserKeysAnd()
+	return r.reader.Newest(ctx, func(e engine.Entry) error {
+		if isCounted(&e) {
+			progress.Add(step, 1)
+		}
+		if !isWanted(&e) {
+			return nil
+		}
+		return put(e)
+	})
+}
+
+// extendRetention gives the database the history.keep of the snapshot, unless that would shorten the history that it has.
+func (r *serverRestore) extendRetention(ctx context.Context) error {
+	saved, savedErr := setting.ParseKeep(r.keep)
+	current, currentErr := setting.KeepOf(ctx, r.server)
+	if err := errors.Join(savedErr, currentErr); err != nil || saved <= current {
 		return err
 	}
-	defer t.Release()
+	return r.server.SetSetting(ctx, setting.Keep, r.keep)
+}
+
+// restoredIdentity returns the identity that makes the database at url a new copy of the database in a snapshot.
+func restoredIdentity(ctx context.Context, snapshot *table.Info, server ServerStore, url string) string {
+	text, syncID, _ := server.Identity(ctx) // an unfinished restore has no identity to read
+	previous := parseServerIdentity(text, syncID, url)
 	id := newServerIdentity(url)
-	id.ID = t.Info.Database
+	id.ID = snapshot.Database
 	if id.ID == previous.ID { // the series goes on, even if the URL has changed
 		id.location = previous.location
 	}
-	id.restored = manifest.Restore{Stamp: t.Info.SnapshotStamp, Copy: id.Copy}
-	return server.SetIdentity(ctx, id.String())
+	id.restored = manifest.Restore{Stamp: snapshot.SnapshotStamp, Copy: id.Copy}
+	return id.String()
 }

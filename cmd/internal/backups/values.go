@@ -16,16 +16,6 @@ import (
 // EachValue calls f with every key that a restore of the snapshot at path would have now, outside the reserved column families.
 // The arguments of f are valid only during the call. EachValue writes no decrypted data to any file.
 func EachValue(ctx context.Context, path string, keys *Keys, f func(key, value []byte)) error {
-	return eachLive(ctx, path, keys, func(family, key []byte, v *table.Version) error {
-		if !engine.IsReserved(string(family)) {
-			f(key, v.Value)
-		}
-		return nil
-	})
-}
-
-// eachLive is like EachValue for all column families. It stops if f returns an error.
-func eachLive(ctx context.Context, path string, keys *Keys, f func(family, key []byte, v *table.Version) error) error {
 	return withContent(ctx, path, keys, func(content *io.SectionReader) error {
 		t, err := table.OpenReader(content, filepath.Base(path))
 		if err != nil {
@@ -41,7 +31,10 @@ func eachLive(ctx context.Context, path string, keys *Keys, f func(family, key [
 				return nil
 			}
 			family, key := table.SplitKey(v.Key)
-			return f(family, key, v)
+			if !engine.IsReserved(string(family)) {
+				f(key, v.Value)
+			}
+			return nil
 		})
 	})
 }

@@ -140,7 +140,11 @@ func (t *tx) currentValues(family string, keys []string) ([]engine.Entry, error)
 // eachRecord calls f with every transaction in the log.
 func (s *Store) eachRecord(ctx context.Context, f func(*Record)) error {
 	return s.view(ctx, func(_ *tx, head Head) error {
-		for next := head.First; next > 0 && next <= head.Newest; {
+		next, err := s.firstLogged(ctx, head)
+		if err != nil {
+			return err
+		}
+		for next > 0 && next <= head.Newest {
 			records, err := s.b.Log(ctx, next, head.Newest, true)
 			if err != nil || len(records) == 0 {
 				return err

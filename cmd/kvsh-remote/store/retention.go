@@ -81,7 +81,11 @@ func (s *Store) Compact(ctx context.Context, keep *time.Duration) error {
 		return engine.ErrReadOnly
 	}
 	if keep != nil && *keep == 0 {
-		return s.purge(ctx)
+		err := s.purge(ctx)
+		if errors.Is(err, engine.ErrRestoring) {
+			return s.purgeUnfinished(ctx)
+		}
+		return err
 	}
 	confirmed, err := s.confirmTime(ctx)
 	if err != nil {

@@ -1,0 +1,88 @@
+package etcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"kvsh/cmd/kvsh-remote/store"
+)
+
+// stepKey returns the key that has the ID of the last store.Step.
+func (b *backend) stepKey() string { return b.prefix + "r" }
+
+func (b *backend) markerKey() string { return b.prefix + "d" + store.UnfinishedKey }
+
+// Install implements store.Backend. Every step writes the head, so comparing the head also detects the steps of other restores.
+func (b *backend) Install(ctx context.Context, step *store.Step) error {
+	for {
+		r, err := b.txn(ctx, nil, b.readHead(), read(b.stepKey(), ""), read(b.markerKey(), ""))
+		if err != nil {
+			return err
+		}
+		h, lastStep := b.parseHead(r.found[0]), ""
+		for _, p := range r.found[1] {
+			lastStep = p.value
+		}
+		switch {
+		case lastStep == step.ID: // The first answer was lost.
+			return nil
+		case h.Newest != step.Since.Newest, h.Stamp != step.Since.Stamp,
+			step.After != "" && step.After != lastStep,
+			h.Newest > 0 && len(r.found[2]) == 0:
+			return store.ErrInterleaved
+		}
+		hasSameHead := unchanged(b.prefix+"h", h.mod)
+		r, err = b.txn(ctx, hasSameHead, b.operationsOf(step)...)
+		if errors.Is(err, store.ErrFull) {
+			if step.Clears { // A full etcd still accepts deletes. Its alarm stays, so the error does too.
+				_, _ = b.txn(ctx, hasSameHead, append(b.removeContent(), remove(b.stepKey(), ""))...)
+			}
+			return b.resolveFull(ctx, err, b.stepKey(), func(id string) bool { return id == step.ID })
+		}
+		if err != nil || r.succeeded {
+			return err
+		}
+	}
+}
+
+// removeContent removes the log and all versions but the marker. etcd cannot remove and put the same key in one transaction.
+func (b *backend) removeContent() []operation {
+	return []operation{
+		remove(b.prefix+"d", b.markerKey()), remove(b.markerKey()+"\x00", b.prefix+"e"),
+		remove(b.prefix+"g", b.prefix+"h"), remove(b.prefix+"l", b.prefix+"m"), remove(b.prefix+"x", b.prefix+"y"),
+	}
+}
+
+func (b *backend) operationsOf(step *store.Step) (ops []operation) {
+	if step.Clears {
+		ops = b.removeContent()
+	}
+	for _, e := range step.Versions {
+		kind := "d"
+		if e.Deleted {
+			kind = "x"
+		}
+		ops = append(ops, put(b.prefix+kind+e.Key, store.EncodeVersion(&e)))
+		if key := b.gone(&e); key != "" {
+			ops = append(ops, put(key, fmt.Sprint(e.Rev)))
+		}
+	}
+	for _, r := range step.Records {
+		ops = append(ops, put(b.logKey(r.Rev), string(recordHeader(r.ID, r.Stamp, r.Author, r.Message))+r.Changes))
+	}
+	for name, value := range step.Settings {
+		ops = append(ops, put(b.prefix+"s"+name, value))
+	}
+	if step.Ends {
+		ops = append(ops, remove(b.markerKey(), ""))
+	}
+	ops = append(nested(ops), put(b.stepKey(), step.ID)) // etcd checks its quota only for a put that is not nested.
+	h := step.Head
+	if h.Newest == 0 {
+		return append(ops, remove(b.prefix+"h", ""), remove(b.prefix+"hf", ""))
+	}
+	return append(ops,
+		put(b.prefix+"h", fmt.Sprint(h.Newest, " ", h.Stamp)),
+		put(b.prefix+"hf", fmt.Sprint(h.First, " ", max(h.Trimmed.UnixMilli(), 0))))
+}

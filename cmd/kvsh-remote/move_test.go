@@ -1,0 +1,229 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"kvsh/cmd/kvsh-remote/etcdtest"
+	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/cmd/kvsh-remote/storetest"
+	"kvsh/engine"
+	"kvsh/engine/setting"
+	"kvsh/engine/transfer"
+	"kvsh/scripts/search"
+)
+
+// imageOf returns a backup of revision 1 without history.
+func imageOf(newest func(put func(engine.Entry) error) error) *transfer.Image {
+	return &transfer.Image{Rev: 1, Stamp: 1, Keep: setting.DefaultKeep, Newest: newest}
+}
+
+func savedEntry(family, key, value string) engine.Entry {
+	return engine.Entry{Key: family + "\x00" + key, Value: []byte(value), Size: len(value), Rev: 1, Stamp: 1}
+}
+
+// wantFailure runs kvsh, and checks its exit status and a part of its message.
+func wantFailure(t *testing.T, status int, text string, args ...string) string {
+	t.Helper()
+	out, err := runKvsh("", args...)
+	if fmt.Sprint(err) != fmt.Sprint("exit status ", status) || !strings.Contains(out, text) {
+		t.Fatalf("kvsh %q = %v, %.500q, want status %d and %q", args, err, out, status, text)
+	}
+	return out
+}
+
+func wantSame(t *testing.T, script, db, source string) {
+	t.Helper()
+	if got, want := mustRunKvsh(t, script, "-q", db), mustRunKvsh(t, script, "-q", source); got != want {
+		t.Fatalf("%q in %s = %.500q, want %.500q", script, db, got, want)
+	}
+}
+
+// A first import of any size travels as a state, which nothing can go behind. A later one is refused, and the hint works.
+func TestMoveOfLargeImports(t *testing.T) {
+	url, r := "etcd://"+etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()+"/feed", search.Rand(t)
+	t.Chdir(t.TempDir())
+	mustRunKvsh(t, `{"key":"k","value":"first"}`+"\n"+randomRecords(r, 2500, 1000), "a.kv", "import")
+	mustRunKvsh(t, "", "a.kv", "set", "k", "second")
+	mustRunKvsh(t, "", "restore", "--history", "a.kv", "--to", url)
+	for _, line := range []string{"undo -y 2", "undo -y --rev 1", "watch --after 0 -n 1"} {
+		wantFailure(t, 1, "history begins at revision 1", append([]string{url}, strings.Fields(line)...)...)
+	}
+	mustRunKvsh(t, "", url, "snapshot", "save", "--history", "next.kvs")
+	wantSame(t, "hash --at 1; hash", "next.kvs", "a.kv")
+
+	mustRunKvsh(t, randomRecords(r, 2500, 1000), "a.kv", "import")
+	url += "2"
+	said := wantFailure(t, 6, "revision 3 is too large", "restore", "--history", "a.kv", "--to", url)
+	wantFailure(t, 3, "no database", url, "count")
+	_, commands, _ := strings.Cut(said, "\n      ")
+	if out, err := exec.Command("sh", "-ec", commands).CombinedOutput(); err != nil {
+		t.Fatalf("%s = %v: %s", commands, err, out)
+	}
+	wantSame(t, "hash; get --json k", url, "a.kv")
+	wantSame(t, "history k", "a-history.kvs", "a.kv")
+}
+
+// longHistory returns a file whose restore takes several steps for the keys, and several for the log.
+func longHistory(t *testing.T) string {
+	dir, r := t.TempDir(), search.Rand(t)
+	var script strings.Builder
+	for range 1500 {
+		fmt.Fprintf(&script, "set k%d %02000x\n", r.IntN(1500), r.Uint64())
+	}
+	file := filepath.Join(dir, "a.kvs")
+	mustRunKvsh(t, script.String()+"snapshot save --history "+file, filepath.Join(dir, "a.kv"))
+	return file
+}
+
+// interruptRestore starts a restore through a relay, and calls interrupt when some bytes have passed.
+func interruptRestore(t *testing.T, relay *storetest.Relay, bytes int, file, url string, interrupt func(*longCommand)) {
+	bytes += relay.BytesSent()
+	c := startCommand(t, "restore", "--history", file, "--to", url)
+	for relay.BytesSent() < bytes && !c.hasEnded() {
+		time.Sleep(time.Millisecond)
+	}
+	interrupt(c)
+	<-c.ended
+}
+
+// completeRestore runs a restore again unless it had finished, and checks the result.
+func completeRestore(t *testing.T, file, url string) {
+	t.Helper()
+	out, err := runKvsh("", "restore", "--history", file, "--to", url)
+	if err != nil && strings.Contains(out, "another process") { // The last request of the first run was still on its way.
+		out, err = runKvsh("", "restore", "--history", file, "--to", url)
+	}
+	if err != nil && !strings.Contains(out, "is not empty") {
+		t.Fatalf("the second restore = %v: %s", err, out)
+	}
+	t.Logf("the second restore: %s", out)
+	wantSame(t, "hash; hash --at 1; hash --at 700; log -n 3", url, file)
+}
+
+func TestKilledRestore(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		scheme, host, _ := strings.Cut(server, "://")
+		file, relay := longHistory(t), storetest.NewRelay(t, host)
+		relayed := scheme + "://" + relay.Addr
+		mustRunKvsh(t, "", "restore", "--history", file, "--to", relayed+"/whole")
+		total := relay.BytesSent()
+		const moments = 10
+		for i := range moments {
+			name := fmt.Sprint("/killed", i)
+			interruptRestore(t, relay, total*(2*i+1)/(2*moments), file, relayed+name, func(c *longCommand) { c.cmd.Process.Kill() })
+			completeRestore(t, file, server+name)
+		}
+	})
+}
+
+func TestRestoreDuringEtcdFailover(t *testing.T) {
+	c := etcdtest.Start(t, 3, "--unsafe-no-fsync")
+	var leader *storetest.Process
+	await(t, "a leader", func() bool {
+		leader = c.Leader()
+		return leader != nil
+	})
+	file, relay := longHistory(t), storetest.NewRelay(t, leader.Addr())
+	interruptRestore(t, relay, 3<<20, file, "etcd://"+relay.Addr+","+c.Hosts()+"/app", func(*longCommand) { leader.Kill() })
+	completeRestore(t, file, "etcd://"+c.Hosts()+"/app")
+}
+
+// A restore must not succeed if a failover has lost a part of the log that it had written.
+func TestRestoreDuringRedisFailover(t *testing.T) {
+	c := redistest.StartSentinels(t)
+	url := "redis://" + redistest.Addrs(c.Sentinels) + "/app?sentinel=main"
+	const part = 1500 // more than one step
+	image := imageOf(func(put func(engine.Entry) error) error { return put(savedEntry("", "k", "v")) })
+	image.Rev, image.Stamp = 3*part, 3*part
+	image.Log = func(put func(engine.Commit, iter.Seq[transfer.Change]) error) (err error) {
+		var commit engine.Commit
+		putPart := func() {
+			for i := 0; i < part && err == nil; i++ {
+				commit.Rev, commit.Stamp = commit.Rev+1, commit.Stamp+1
+				err = put(commit, func(func(transfer.Change) bool) {})
+			}
+		}
+		putPart()
+		c.ReplaceWithout("app", putPart)
+		putPart()
+		return err
+	}
+	if err := openStore(t, url).Restore(t.Context(), image); !errors.Is(err, store.ErrInterleaved) {
+		t.Fatalf("Restore() = %v, want %v", err, store.ErrInterleaved)
+	}
+	completeRestore(t, longHistory(t), url)
+}
+
+// A restore that has filled Redis does not keep it full.
+func TestRestoreFillsRedis(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url := "redis://" + server.Addr() + "/app"
+	t.Chdir(t.TempDir())
+	mustRunKvsh(t, randomRecords(search.Rand(t), 5000, 1000), "big.kv", "import")
+	server.Ask("CONFIG", "SET", "maxmemory", "5mb")
+	wantFailure(t, 3, "out of memory", url, "restore", "big.kv")
+	mustRunKvsh(t, "", url+"-neighbor", "set", "k", "v")
+
+	server.Ask("CONFIG", "SET", "maxmemory", "18mb") // This is room for three copies of the values, less their overhead.
+	mustRunKvsh(t, "restore big.kv; del --all", "-y", url)
+	wantFailure(t, 3, "out of memory", url, "restore", "big.kv")
+	mustRunKvsh(t, "", "-y", url, "compact", "--keep", "0s")
+	wantFailure(t, 3, "incomplete", url, "count")
+	mustRunKvsh(t, "", url, "restore", "big.kv")
+	wantSame(t, "hash", url, "big.kv")
+}
+
+// compact --keep 0s frees what an unfinished restore has written, even on a full server. That restore cannot go on.
+func TestCompactDuringRestore(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	url := "redis://" + server.Addr() + "/app"
+	err := openStore(t, url).Restore(t.Context(), imageOf(func(put func(engine.Entry) error) (err error) {
+		for i := range 1500 {
+			err = errors.Join(err, put(savedEntry("", strconv.Itoa(i), "v")))
+		}
+		server.Ask("CONFIG", "SET", "maxmemory", "1")
+		mustRunKvsh(t, "", "-y", url, "compact", "--keep", "0s")
+		server.Ask("CONFIG", "SET", "maxmemory", "0")
+		return err
+	}))
+	if left := server.Ask("HLEN", "kvsh:{app}:data"); left != "1" || !errors.Is(err, store.ErrInterleaved) {
+		t.Errorf("Restore() = %v and leaves %s keys, want %v and only the marker", err, left, store.ErrInterleaved)
+	}
+}
+
+// The manual's permissions suffice for a history. If a restore has left it out, --keep spares and names the last file that has it.
+func TestKeepAfterPlainRestore(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	server.Ask(append([]string{"ACL", "SETUSER"}, redistest.ACL(t)...)...)
+	server.Ask("ACL", "SETUSER", "backup", "on", ">PASSWORD", "~kvsh:{app}:*", "+@read", "+eval")
+	t.Setenv(passwordVariable, "PASSWORD")
+	url, dir := "redis://app@"+server.Addr()+"/app", t.TempDir()
+	save := func() string {
+		mustRunKvsh(t, "", url, "incr", "n")
+		return mustRunKvsh(t, "", "-q", "redis://backup@"+server.Addr()+"/app", "snapshot", "save", "--history", dir, "--keep", "1")
+	}
+	save()
+	server.Ask("FLUSHALL")
+	mustRunKvsh(t, "", url, "restore", "--history", dir)
+	if said := save(); said != "" {
+		t.Errorf("after a restore with history, the backup says %q", said)
+	}
+	for i, before := range []string{"", "set stray 1; del stray; "} {
+		server.Ask("FLUSHALL")
+		mustRunKvsh(t, before+"restore "+dir, url)
+		for range 2 {
+			if said := save(); strings.Count(said, "has history that no later snapshot has") != i+1 {
+				t.Errorf("after %d plain restores, the backup says %q", i+1, said)
+			}
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"kvsh/engine"
+)
+
+// Refill restores into a database whose keys were all deleted, or starts an unfinished Refill again. fill is a
+// transfer.Image.Newest. The database keeps its history, so the keys are committed as new writes.
+func (s *Store) Refill(ctx context.Context, fill func(put func(engine.Entry) error) error) error {
+	if err := s.use(ctx); err != nil {
+		return err
+	}
+	defer s.users.Done()
+	r := &refill{s: s, ctx: asRestore(ctx)}
+	if err := r.begin(); err != nil {
+		return err
+	}
+	err := r.deleteLeftovers()
+	if err == nil {
+		err = fill(r.put)
+	}
+	if err == nil {
+		err = r.flush()
+	}
+	if err == nil {
+		err = r.commit([]engine.Entry{{Key: UnfinishedKey, Deleted: true}})
+	}
+	return unfinishedError(err)
+}
+
+// A refill is the state of Store.Refill.
+type refill struct {
+	s   *Store
+	ctx context.Context
+	rev engine.Rev // of its last transaction
+
+	batch []engine.Entry // the writes that have not been committed yet
+	size  int            // of batch, in bytes
+}
+
+// begin marks the database as unfinished. Another restore that is still running fails at its next transaction.
+func (r *refill) begin() (err error) {
+	r.rev, err = r.s.tryOnce(r.ctx, func(t *tx) error {
+		target, err := t.restoreTarget()
+		if err != nil {
+			return err
+		}
+		if target != intoEmptied {
+			return ErrInterleaved
+		}
+		t.reads.add(allKeys, nil)
+		t.writes[UnfinishedKey] = markerOf(target)
+		return nil
+	})
+	return err
+}
+
+// deleteLeftovers deletes the keys that an unfinished restore has written, which may be from another backup.
+func (r *refill) deleteLeftovers() error {
+	for rest := allKeys; ; {
+		p, err := r.s.b.Scan(r.ctx, Scan{Span: rest, KeysOnly: true, Limit: pageKeys})
+		if err != nil {
+			return err
+		}
+		for _, e := range p.Entries {
+			rest.From = e.Key + "\x00"
+			if engine.IsReserved(e.Key) {
+				continue
+			}
+			if err := r.put(engine.Entry{Key: e.Key, Deleted: true}); err != nil {
+				return err
+			}
+		}
+		if p.Left == 0 {
+			return r.flush()
+		}
+	}
+}
+
+func (r *refill) put(e engine.Entry) error {
+	size := len(e.Key) + e.Size + writeCost
+	if len(r.batch) == batchKeys || r.size+size > batchBytes {
+		if err := r.flush(); err != nil {
+			return err
+		}
+	}
+	e.Rev, e.Stamp = 0, 0
+	r.batch, r.size = append(r.batch, e), r.size+size
+	return nil
+}
+
+func (r *refill) flush() error {
+	batch := r.batch
+	r.batch, r.size = nil, 0
+	return sendInParts(batch, r.commit, keyTooLarge)
+}
+
+func (r *refill) commit(batch []engine.Entry) error {
+	rev, err := r.s.tryOnce(r.ctx, func(t *tx) error {
+		if t.Rev() != r.rev {
+			return ErrInterleaved
+		}
+		t.reads.add(allKeys, nil)
+		for _, e := range batch {
+			t.writes[e.Key] = e
+		}
+		return nil
+	})
+	if errors.Is(err, engine.ErrConflict) {
+		return ErrInterleaved
+	}
+	if err == nil {
+		r.rev = rev
+	}
+	return err
+}

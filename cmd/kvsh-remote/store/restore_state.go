@@ -1,0 +1,63 @@
+package store
+
+import (
+	"context"
+
+	"kvsh/engine"
+)
+
+// The log of a restored database may begin with a record that stands for a state. It has the revision and the stamp, but not the
+// changes that led there. Such a record has one of these IDs.
+const (
+	restoredStateID = "restored" // a restore or a repair has left out the earlier history
+	trimmedStateID  = "trimmed"  // the source had removed the earlier history on purpose
+)
+
+func (r *Record) isState() bool { return r.ID == restoredStateID || r.ID == trimmedStateID }
+
+// Log refuses to return the changes of a state, so that no reader takes it for a transaction that has changed nothing.
+func (g *guard) Log(ctx context.Context, from, to engine.Rev, changes bool) ([]Record, error) {
+	records, err := g.Backend.Log(ctx, from, to, changes)
+	if changes && len(records) > 0 && records[0].isState() {
+		return nil, gone(from-1, records[0].Rev)
+	}
+	return records, err
+}
+
+// A logStart is the result of firstLogged for a head.
+type logStart struct {
+	head   Head
+	logged engine.Rev
+}
+
+// firstLogged returns the first revision whose changes are in the log. A log that begins with a state counts as trimmed, so this
+// takes a round trip only for a trimmed log, and only once for each trim.
+func (s *Store) firstLogged(ctx context.Context, head Head) (engine.Rev, error) {
+	g, isGuarded := s.b.(*guard)
+	if !isGuarded || head.Trimmed.UnixMilli() <= 0 {
+		return head.First, nil
+	}
+	known := g.start.Load()
+	if known != nil && known.head.First == head.First && known.head.Trimmed.Equal(head.Trimmed) {
+		return known.logged, nil
+	}
+	records, err := g.Log(ctx, head.First, head.First, false)
+	if err != nil {
+		return head.First, err
+	}
+	start := &logStart{head: head, logged: head.First}
+	if len(records) > 0 && records[0].isState() {
+		start.logged++
+	}
+	g.start.Store(start)
+	return start.logged, nil
+}
+
+// earliest returns the first revision to which an undo can go back.
+func (s *Store) earliest(ctx context.Context, head Head) (engine.Rev, error) {
+	if head.First != 1 {
+		return head.First, nil
+	}
+	first, err := s.firstLogged(ctx, head)
+	return first - 1, err
+}
