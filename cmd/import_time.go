@@ -26,7 +26,7 @@ func parseImportTime(s *session.Session, text string) (time.Time, error) {
 	case s.Tx != nil || s.TriedCopy() != "":
 		return t, exit.Usagef("--time cannot be used inside a transaction or try")
 	case dbpath.IsURL(s.Path()) || dbpath.IsMemory(s.Path()):
-		return t, exit.Refusedf("--time needs a database in a directory")
+		return t, exit.Refusedf("--time needs a database in a directory, and not in memory or on a server")
 	}
 	return t, nil
 }

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"iter"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -85,10 +87,10 @@ func longHistory(t *testing.T) string {
 }
 
 // interruptRestore starts a restore through a relay, and calls interrupt when some bytes have passed.
-func interruptRestore(t *testing.T, relay *storetest.Relay, bytes int, file, url string, interrupt func(*longCommand)) {
-	bytes += relay.BytesSent()
+func interruptRestore(t *testing.T, relay *storetest.Relay, limit int, file, url string, interrupt func(*longCommand)) {
+	limit += relay.BytesSent()
 	c := startCommand(t, "restore", "--history", file, "--to", url)
-	for relay.BytesSent() < bytes && !c.hasEnded() {
+	for relay.BytesSent() < limit && !c.hasEnded() {
 		time.Sleep(time.Millisecond)
 	}
 	interrupt(c)
@@ -137,10 +139,8 @@ func TestRestoreDuringEtcdFailover(t *testing.T) {
 	completeRestore(t, file, "etcd://"+c.Hosts()+"/app")
 }
 
-// A restore must not succeed if a failover has lost a part of the log that it had written.
-func TestRestoreDuringRedisFailover(t *testing.T) {
-	c := redistest.StartSentinels(t)
-	url := "redis://" + redistest.Addrs(c.Sentinels) + "/app?sentinel=main"
+// imageWithTrouble returns a backup with history. The middle part of its log is written when trouble calls write.
+func imageWithTrouble(trouble func(write func())) *transfer.Image {
 	const part = 1500 // more than one step
 	image := imageOf(func(put func(engine.Entry) error) error { return put(savedEntry("", "k", "v")) })
 	image.Rev, image.Stamp = 3*part, 3*part
@@ -153,10 +153,18 @@ func TestRestoreDuringRedisFailover(t *testing.T) {
 			}
 		}
 		putPart()
-		c.ReplaceWithout("app", putPart)
+		trouble(putPart)
 		putPart()
 		return err
 	}
+	return image
+}
+
+// A restore must not succeed if a failover has lost a part of the log that it had written.
+func TestRestoreDuringRedisFailover(t *testing.T) {
+	c := redistest.StartSentinels(t)
+	url := "redis://" + redistest.Addrs(c.Sentinels) + "/app?sentinel=main"
+	image := imageWithTrouble(func(write func()) { c.ReplaceWithout("app", write) })
 	if err := openStore(t, url).Restore(t.Context(), image); !errors.Is(err, store.ErrInterleaved) {
 		t.Fatalf("Restore() = %v, want %v", err, store.ErrInterleaved)
 	}
@@ -224,6 +232,39 @@ func TestKeepAfterPlainRestore(t *testing.T) {
 			if said := save(); strings.Count(said, "has history that no later snapshot has") != i+1 {
 				t.Errorf("after %d plain restores, the backup says %q", i+1, said)
 			}
+		}
+	}
+}
+
+// A server cannot record what a repair has lost, so it takes only the state of such a database.
+func TestMoveAfterRepair(t *testing.T) {
+	url := "redis://" + redistest.Start(t, "--appendonly", "no").Addr() + "/app"
+	t.Chdir(t.TempDir())
+	mustRunKvsh(t, "set a 1; set b INTACT; set c 3", "a.kv")
+	const segment = "a.kv/log/00000000000000000001"
+	content, err := os.ReadFile(segment)
+	if err := errors.Join(err, os.WriteFile(segment, bytes.ReplaceAll(content, []byte("INTACT"), []byte("broken")), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	mustRunKvsh(t, "", "-y", "a.kv", "repair", "--apply", "--accept-loss", "1")
+	wantFailure(t, 6, "a repair has left a gap", "--dry-run", "restore", "--history", "a.kv", "--to", url)
+	snapshot := mustRunKvsh(t, "", "-q", "a.kv", "snapshot", "save", "--history", "-")
+	if out, err := runKvsh(snapshot, url, "restore", "--history", "-"); err == nil || !strings.Contains(out, "a repair has left a gap") {
+		t.Errorf("restore --history - = %v, %q, want a refusal", err, out)
+	}
+	mustRunKvsh(t, "", "restore", "a.kv", "--to", url)
+	wantSame(t, "get --json a c", url, "a.kv")
+}
+
+func TestEvictionDuringRestore(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	for _, part := range []string{"data", "keys", "log", "head"} {
+		image := imageWithTrouble(func(write func()) {
+			write()
+			server.Ask("DEL", "kvsh:{"+part+"}:"+part)
+		})
+		if err := openStore(t, "redis://"+server.Addr()+"/"+part).Restore(t.Context(), image); !errors.Is(err, engine.ErrUnavailable) {
+			t.Errorf("Restore() = %v after an eviction of %s, want %v", err, part, engine.ErrUnavailable)
 		}
 	}
 }

@@ -27,8 +27,14 @@ local exists = tonumber(rev or 0) > 0
 if (exists and rev .. ' ' .. hi .. ' ' .. lo or '0 0 0') ~= since then return 0 end
 if after ~= '' and after ~= lastStep then return 0 end
 if exists and not redis.call('HGET', data, marker) then return 0 end
-local isEvicted = not exists and redis.call('EXISTS', log) == 1 or not clears and lacksKeys()
-if isEvicted then return server.error_reply('part of the database is missing, probably evicted; restore a backup under another name') end
+
+-- Reports whether the server has evicted the head of an earlier database, or something that this restore has written.
+local function isEvicted()
+  if not exists then return redis.call('EXISTS', log) == 1 end
+  if clears then return false end
+  return lacksKeys() or ends and #redis.call('XRANGE', log, ARGV[11], ARGV[11]) == 0
+end
+if isEvicted() then return server.error_reply('part of the database is missing, probably evicted; restore a backup under another name') end
 local refusal = tooFewReplicas(tonumber(ARGV[7]))
 if refusal then return refusal end
 

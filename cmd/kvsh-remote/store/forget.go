@@ -82,9 +82,10 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 	for { // until a pass finds nothing, because another Forget may put back an older text of a transaction
 		var rewritten []Record
 		var erasures []engine.Erasure
+		tombstones := make(map[string]engine.Entry)
 		err := s.eachRecord(ctx, func(r *Record) {
 			erasures = append(erasures, r.erasures(isErased)...)
-			if r.erase(isErased) {
+			if r.erase(isErased, tombstones) {
 				rewritten = append(rewritten, *r)
 			}
 		})
@@ -159,17 +160,23 @@ func (s *Store) eachRecord(ctx context.Context, f func(*Record)) error {
 }
 
 // erase removes the erased versions from a transaction, as if they had never been written. It reports whether there were any.
-func (r *Record) erase(isErased func(*engine.Entry) bool) bool {
+// tombstones collects the last delete before the erased values of each key. That delete takes their place, so that the history of
+// the key still leads to it, as in a directory.
+func (r *Record) erase(isErased func(*engine.Entry) bool, tombstones map[string]engine.Entry) bool {
 	var kept []Change
 	found := false
 	for _, c := range r.Changes {
 		if isErased(&c.New) {
 			found = true
+			if c.Old.Deleted {
+				tombstones[c.Old.Key] = c.Old
+			}
 			continue
 		}
 		if isErased(&c.Old) {
 			found = true
-			c.Old = engine.Entry{Key: c.Old.Key, Deleted: true}
+			previous := tombstones[c.Old.Key]
+			c.Old = engine.Entry{Key: c.Old.Key, Rev: previous.Rev, Stamp: previous.Stamp, Deleted: true}
 		}
 		kept = append(kept, c)
 	}
