@@ -157,7 +157,7 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 		if db, ok := store.(*local.DB); ok {
 			result, err = db.UpdateLarge(ctx, now, compute, isSelected)
 		} else {
-			result, err = store.(remote.Store).LoadComputed(ctx, compute)
+			result, err = store.(remote.Store).LoadComputed(remote.WithOverwrite(ctx, k.overwrite(saved)), compute)
 		}
 		return err
 	})
@@ -188,6 +188,14 @@ func (k *keyRestore) apply(ctx context.Context, s *session.Session, store sessio
 	}
 	restored.warn(s)
 	return s.Acknowledge(session.WriteResult{Rev: result.Rev, Dry: s.Settings.DryRun})
+}
+
+// overwrite tells a server that, without --delete, the restore does not depend on the keys that the backup lacks.
+func (k *keyRestore) overwrite(saved engine.Tx) remote.Overwrite {
+	return remote.Overwrite{LeavesAlone: func(key string) bool {
+		_, err := saved.Get(key)
+		return !k.delete && errors.Is(err, engine.ErrNotFound)
+	}}
 }
 
 // noteOtherFamilies names the column families of the backup that --all leaves out.
