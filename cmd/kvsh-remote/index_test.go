@@ -130,6 +130,8 @@ func TestCountAndDiffAfterEviction(t *testing.T) {
 		}
 	}
 	server.Ask("del", "kvsh:{app}:gone")
+	want("count", "50\n")
+	server.Ask("zadd", "kvsh:{app}:gone", "+inf", "") // A commit of release 1.2.0 does this.
 	for range 2 {
 		want("count", "50\n")
 		want("diff 1", "short")
@@ -139,6 +141,9 @@ func TestCountAndDiffAfterEviction(t *testing.T) {
 	fill(t, url, "k", 50)
 	mustRunKvsh(t, "del k1", url)
 	server.Ask("del", "kvsh:{app2}:data")
+	want("count", "evicted")
+	want("diff", "evicted")
+	fill(t, url, "a", 12) // The first keys have values again.
 	want("count", "evicted")
 	want("diff", "evicted")
 }

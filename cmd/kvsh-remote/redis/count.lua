@@ -4,9 +4,11 @@ local data, keys, gone, _, head = unpack(KEYS)
 local from, to, now = ARGV[1], ARGV[2], ARGV[3]
 local h = redis.call('HMGET', head, 'rev', 'trimmed', 'expiries')
 if h[3] == 'evicted' or redis.call('EXISTS', data, keys, gone) < 3 then return {} end
+if h[3] and not redis.call('ZSCORE', gone, 'indexed') then return {} end
 
 local listed = redis.call('ZLEXCOUNT', keys, '[' .. from, '(' .. to)
 local tombstones = redis.call('HLEN', data) - redis.call('ZLEXCOUNT', keys, '(', '+')
+if tombstones < 0 then return {} end -- The values were evicted, which a scan will report.
 if redis.call('ZCOUNT', gone, '-inf', '(+inf') == tombstones then return {h[1], listed} end -- No key has a TTL.
 
 local postponed = redis.call('ZCOUNT', gone, '(' .. now, (h[2] or 0) + 1) -- These may have expired; see trim.lua.

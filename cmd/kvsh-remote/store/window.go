@@ -43,7 +43,7 @@ func (t *tx) nextLength(rev engine.Rev) engine.Rev {
 }
 
 // windowLimit returns the size above which a window is not worth its download, as when it reaches back into a large import. Each
-// such window wastes a round trip, so the next one gets more slack.
+// such window wastes a round trip, so the later ones may be larger by what that is worth.
 func (t *tx) windowLimit(length int) int {
 	expected := length * (t.windowedBytes / t.windowedRevs)
 	return 2*expected + tripBytes + t.windowSlack
@@ -61,8 +61,8 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 		mayBeNeighbor := errors.Is(err, errWindowTooLarge) || errors.Is(err, engine.ErrHistoryGone) || errors.Is(err, engine.ErrDamaged)
 		switch {
 		case length > 1 && errors.Is(err, ErrLongAnswer):
-			t.windowSlack = min(windowGrowth*(t.windowSlack+tripBytes), maxWindowBytes)
-			t.avoidsWindows = t.windowSlack == maxWindowBytes
+			t.windowSlack += tripBytes
+			t.avoidsWindows = t.windowSlack >= windowBytes
 			err = t.readWindow(rev-1, rev)
 		case length > 1 && mayBeNeighbor:
 			t.avoidsWindows = true
