@@ -67,11 +67,8 @@ func (c *cut) readKeys(tx engine.Tx, state *storeState, refs []keyRef, visit fun
 			return rewindErr == nil && visit(i, k)
 		})
 	}
-	// In a directory, a version that compaction has dropped looks as if it had never existed. A compaction can end at any time, so
-	// this check comes last.
-	earliest, earliestErr := past.Earliest()
-	err = errors.Join(err, rewindErr, earliestErr)
-	if earliest > c.rev || errors.Is(err, engine.ErrHistoryGone) {
+	err = errors.Join(err, rewindErr)
+	if errors.Is(err, engine.ErrHistoryGone) {
 		return errCutGone
 	}
 	return err
