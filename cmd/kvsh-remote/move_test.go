@@ -18,6 +18,8 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
 	"kvsh/engine/setting"
 	"kvsh/engine/transfer"
 	"kvsh/scripts/search"
@@ -72,6 +74,100 @@ func TestMoveOfLargeImports(t *testing.T) {
 	}
 	wantSame(t, "hash; get --json k", url, "a.kv")
 	wantSame(t, "history k", "a-history.kvs", "a.kv")
+}
+
+// syncedCopies makes a.kv and its copy b.kv in a new working directory. The notes of their first sync are too large for etcd.
+func syncedCopies(t *testing.T) {
+	t.Chdir(t.TempDir())
+	r := search.Rand(t)
+	var records strings.Builder
+	for range 2500 {
+		fmt.Fprintf(&records, `{"key":"%0800x","value":"v"}`+"\n", r.Uint64())
+	}
+	for _, key := range []string{"w", "x", "y", "z"} { // These sort last, so their notes stay out of the log.
+		fmt.Fprintf(&records, `{"key":%q,"value":"v"}`+"\n", key)
+	}
+	mustRunKvsh(t, records.String(), "a.kv", "import")
+	mustRunKvsh(t, "", "a.kv", "sync", "--once", "--create", "b.kv")
+}
+
+// wantSync runs a sync, which must transfer exactly the given numbers of keys, without a conflict.
+func wantSync(t *testing.T, db, peer string, received, sent int) {
+	t.Helper()
+	want := fmt.Sprintf("in sync: %d keys received, %d sent\n", received, sent)
+	if said := mustRunKvsh(t, "", db, "sync", "--once", peer); said != want {
+		t.Fatalf("the sync of %s with %s says %q, want %q", db, peer, said, want)
+	}
+	wantSame(t, "hash", db, peer)
+}
+
+// The notes of a first sync do not prevent a move, and peers get exactly the writes that they lack.
+func TestMoveAfterLargeSync(t *testing.T) {
+	onEachServer(t, func(t *testing.T, server string) {
+		url := server + "/synced"
+		syncedCopies(t)
+		mustRunKvsh(t, "", "b.kv", "sync", "--once", "--create", "behind.kv")
+		mustRunKvsh(t, "", "a.kv", "sync", "--once", "behind.kv")
+		mustRunKvsh(t, "set w 2; del x; sync --once b.kv; set y 2; del z", "a.kv")
+		mustRunKvsh(t, "", "restore", "--history", "a.kv", "--to", url)
+		mustRunKvsh(t, "", url, "snapshot", "save", "--history", "next.kvs")
+		mustRunKvsh(t, "", "restore", "--history", "next.kvs", "--to", url+"2")
+		mustRunKvsh(t, "", "restore", "--history", url+"2", "--to", "back.kv")
+		mustRunKvsh(t, "", "back.kv", "check")
+		for _, db := range []string{url, url + "2", "back.kv"} {
+			wantSame(t, "hash --at 1; hash --at 2; hash; diff 1; log -n 4; undo --dry-run 4", db, "a.kv")
+			for rev, want := range map[engine.Rev]int{1: 0, 2: 2504} {
+				if got := notesAt(t, db, rev); got != want {
+					t.Errorf("%s has %d notes at revision %d, want %d", db, got, rev, want)
+				}
+			}
+			wantFailure(t, 1, "undo", db, "undo", "--dry-run", "6") // Only five transactions are not syncs.
+		}
+		wantSync(t, "b.kv", url, 2, 0)
+		wantSync(t, "behind.kv", url, 4, 0)
+		mustRunKvsh(t, "", "restore", url, "--at", "2", "--to", "past.kv")
+		wantSync(t, "past.kv", "behind.kv", 4, 0)
+		mustRunKvsh(t, "del w; set x 3", url)
+		wantSync(t, "b.kv", url, 2, 0)
+		wantSync(t, url+"2", "b.kv", 2, 0)
+		wantSync(t, "b.kv", "back.kv", 0, 2)
+	})
+}
+
+// notesAt returns how many sync notes a restore of one revision gets.
+func notesAt(t *testing.T, source string, rev engine.Rev) int {
+	path := filepath.Join(t.TempDir(), "past.kv")
+	mustRunKvsh(t, "", "restore", source, "--at", fmt.Sprint(rev), "--to", path)
+	db, err := local.Open(path, local.Options{ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	var n int64
+	err = db.View(t.Context(), func(tx engine.Tx) (err error) {
+		n, err = tx.In(history.SyncFamily).Count(engine.Range{Prefix: "="})
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return int(n)
+}
+
+// A copy gets its first keys in revision 2, which travels as a state. It cannot if revision 1 has a key.
+func TestMoveOfLargeCopy(t *testing.T) {
+	url := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts() + "/copy"
+	syncedCopies(t)
+	mustRunKvsh(t, "set w 2; del x", "b.kv")
+	mustRunKvsh(t, "", "restore", "--history", "b.kv", "--to", url)
+	wantFailure(t, 1, "history begins at revision 2", url, "watch", "--after", "0", "-n", "1")
+	wantFailure(t, 1, "history begins at revision 2", url, "undo", "-y", "--rev", "2")
+	mustRunKvsh(t, "", url, "snapshot", "save", "--history", "next.kvs")
+	wantSame(t, "hash --at 2; hash", "next.kvs", "b.kv")
+	wantSync(t, "a.kv", url, 2, 0)
+
+	mustRunKvsh(t, "set k v; sync --once a.kv", "c.kv")
+	wantFailure(t, 6, "is too large", "restore", "--history", "c.kv", "--to", url+"2")
 }
 
 // longHistory returns a file whose restore takes several steps for the keys, and several for the log.

@@ -37,7 +37,9 @@ func (b *Builder) AddCommit(c engine.Commit, changes []Change) error {
 			return err
 		}
 		old := &changes[i].Old
-		if old.Rev > 0 && old.Rev <= b.Base { // No transaction has the versions of the oldest state as its writes.
+		// The log lacks the writes of the oldest state, and the notes that a Reader has left out.
+		mayBeUnlogged := old.Rev <= b.Base || changes[i].IsSyncMetadata()
+		if old.Rev > 0 && mayBeUnlogged {
 			if err := b.versions.add(VersionOf(old)); err != nil {
 				return err
 			}

@@ -121,14 +121,29 @@ type changeCursor struct {
 	hasMore bool // Cur is valid
 }
 
+// maxNewNoteBytes is about how much of a transaction's new sync metadata goes into the log. A first sync writes the notes of all keys
+// in one transaction, which a server may not accept.
+//
+// A new note replaces nothing, so no earlier state needs its change. It still arrives as the newest version of its key, or as the old
+// version of a later change. No sync looks for it in the log: a restored database has a new ID, so each peer begins with a full
+// comparison. Some metadata must stay, because undo recognizes a sync by it.
+const maxNewNoteBytes = 64 << 10
+
 // changesOf yields the changes of a transaction. It skips what is left of earlier ones.
 func (c *changeCursor) changesOf(record *log.Record) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
-		isAdded := addedNotes(record)
+		isAdded, newNoteBytes := addedNotes(record), 0
 		for c.hasMore && revIn(c.Cur().Key) <= record.Rev {
 			change := c.take()
-			if change.New.Rev != record.Rev || isAdded(change.New.Key) {
+			if change.New.Rev != record.Rev {
 				continue
+			}
+			isNewNote := change.IsSyncMetadata() && change.Old.Rev == 0
+			if isNewNote || isAdded(change.New.Key) {
+				if newNoteBytes > maxNewNoteBytes {
+					continue
+				}
+				newNoteBytes += len(change.New.Key) + change.New.Size
 			}
 			if !yield(change) {
 				return
@@ -150,7 +165,8 @@ func (c *changeCursor) take() (change Change) {
 }
 
 // addedNotes returns a function that recognizes the notes that have the revision of a record only because of AddNote, in this
-// restore or an earlier one. They stay out of the log, because they could make the transaction too large for the server.
+// restore or an earlier one. They could make the transaction too large for the server, so maxNewNoteBytes limits them too. One that
+// is left out hides the note that it replaces, so a copy of an earlier state may record a false conflict for that key.
 func addedNotes(record *log.Record) func(ikey string) bool {
 	isWritten, isLoad := make(map[string]bool), false
 	_ = record.Each(func(op *log.Operation) error { // unpack.EachRecord has checked the operations.

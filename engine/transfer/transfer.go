@@ -11,9 +11,11 @@ import (
 	"bytes"
 	"errors"
 	"iter"
+	"strings"
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/table"
 )
 
@@ -47,6 +49,11 @@ type Outline struct {
 
 // A Change is a key before and after a transaction. The revision of Old is 0 if there was no earlier version.
 type Change struct{ Old, New engine.Entry }
+
+// IsSyncMetadata reports whether the key is one that sync keeps for itself, such as a note.
+func (c *Change) IsSyncMetadata() bool {
+	return strings.HasPrefix(c.New.Key, history.SyncFamily+"\x00")
+}
 
 // VersionOf returns an entry as a version, which shares its value.
 func VersionOf(e *engine.Entry) table.Version {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/log"
 	"kvsh/engine/table"
 	"kvsh/scripts/search"
 )
@@ -47,6 +49,27 @@ func TestEncryptedSorter(t *testing.T) {
 	stored, err := io.ReadAll(io.NewSectionReader(s.spool.file, 0, 1<<30))
 	if hasPlain := bytes.Contains(stored, []byte("PLAIN")); err != nil || len(s.runs) < 2 || hasPlain {
 		t.Errorf("the file has %d runs, plain text: %v, %v; want several encrypted runs", len(s.runs), hasPlain, err)
+	}
+}
+
+// Of a large sync, the log keeps the first new notes, every note that replaces another one, and the user's keys.
+func TestChangesOfLargeSync(t *testing.T) {
+	const notes = history.SyncFamily + "\x00="
+	r := Reader{snapshot: &table.Table{}, withHistory: true}
+	defer r.Close()
+	err := r.addToChange(2, table.Version{Key: []byte(notes + "replaced"), Rev: 1})
+	for _, key := range []string{notes + "first", notes + "new", notes + "replaced", "user\x00k"} {
+		err = errors.Join(err, r.addToChange(2, table.Version{Key: []byte(key), Value: make([]byte, maxNewNoteBytes), Rev: 2}))
+	}
+	load := log.Operation{Op: log.OpIngest, Table: table.Ref{ID: 1, Size: 1 << 20, Entries: 4}}
+	cursor := changeCursor{Source: r.changes.sorted()}
+	cursor.hasMore = cursor.Next()
+	var got []string
+	for change := range cursor.changesOf(&log.Record{Rev: 2, Count: 1, Body: log.AppendOperation(nil, &load)}) {
+		got = append(got, change.New.Key)
+	}
+	if want := []string{notes + "first", notes + "replaced", "user\x00k"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("changesOf() = %q, %v, want %q", got, err, want)
 	}
 }
 

@@ -73,6 +73,11 @@ var historyMutants = []mutant{
 		tests: "^TestCheckGaps$",
 	},
 	{
+		name: "history: a move keeps replaced notes", promise: "P6 history has every write", file: "engine/transfer/reader.go",
+		old: "change.IsSyncMetadata() && change.Old.Rev == 0", new: "change.IsSyncMetadata()",
+		tests: "^TestChangesOfLargeSync$",
+	},
+	{
 		name: "history: the sorter encrypts its files", promise: "P8 an encrypted backup leaves no plain text", file: "engine/transfer/spool.go",
 		old: "cipher.StreamWriter{S: s.keystream(part), W: s.file}", new: "s.file",
 		tests: "^TestEncryptedSorter$",

@@ -110,6 +110,10 @@ type installation struct {
 	first   engine.Rev // the final Head.First
 	trimmed time.Time  // the final Head.Trimmed
 
+	// isOpening means that no record has been sent, and that the states so far have only sync metadata. So the history can still
+	// begin with the state after the next transaction.
+	isOpening bool
+
 	// These have not been sent yet.
 	versions []engine.Entry
 	records  []EncodedRecord
@@ -175,7 +179,10 @@ func (in *installation) addLog(image *transfer.Image, last engine.Commit) error 
 		}
 		in.records = append(in.records, in.beginWithState(engine.Commit{Rev: o.Base, Stamp: o.Stamp}, id))
 	}
-	return image.Log(in.addCommit)
+	in.isOpening = o.Base == 0
+	err := image.Log(in.addCommit)
+	in.isOpening = false
+	return err
 }
 
 // beginWithState makes the history begin with the state after a commit, and returns the first record of the log.
@@ -192,31 +199,54 @@ func (in *installation) addCommit(c engine.Commit, changes iter.Seq[transfer.Cha
 		limit = maxFirstRecordBytes
 	}
 	var text strings.Builder
-	keys, written := 0, 0
+	keys, written, hasData := 0, 0, false
 	for change := range changes {
 		text.WriteString(EncodeChanges([]Change{Change(change)}))
 		keys, written = keys+1, written+change.New.Size
+		hasData = hasData || !change.IsSyncMetadata()
 		if keys > maxKeys || written > maxBytes || text.Len() > limit {
 			return in.sendTooLarge(c)
 		}
 	}
-	err := in.makeRoom(len(c.Author) + len(c.Message) + text.Len() + entryCost)
-	in.records = append(in.records, EncodedRecord{Commit: c, ID: "-", Changes: text.String()})
+	record := EncodedRecord{Commit: c, ID: "-", Changes: text.String()}
+	size := len(c.Author) + len(c.Message) + text.Len() + entryCost
+	if in.isOpening && (hasData || !in.hasRoom(size)) {
+		if err := in.sendOpening(append(in.records, record)); !errors.Is(err, engine.ErrTooLarge) {
+			return err
+		}
+		return in.sendTooLarge(c)
+	}
+	err := in.makeRoom(size)
+	in.records = append(in.records, record)
 	return err
 }
 
-// sendTooLarge handles a transaction whose changes the server cannot take. Only the first one can do without them, because no state
-// comes before it.
+// sendOpening sends the first records of the log in one step, in place of the records that are waiting.
+func (in *installation) sendOpening(records []EncodedRecord) error {
+	err := in.send(Step{Records: records, Head: in.head})
+	if err == nil {
+		in.isOpening, in.records, in.size = false, nil, 0
+	}
+	return err
+}
+
+// sendTooLarge handles a transaction whose changes the server cannot take. Only the first one with data can do without them, because
+// the states before it are empty.
 func (in *installation) sendTooLarge(c engine.Commit) error {
-	if c.Rev > 1 {
+	if !in.isOpening {
 		return fmt.Errorf("%w: the transaction of revision %d is too large for the server", transfer.ErrPartialHistory, c.Rev)
 	}
-	return in.send(Step{Records: []EncodedRecord{in.beginWithState(c, restoredStateID)}, Head: in.head})
+	return in.sendOpening([]EncodedRecord{in.beginWithState(c, restoredStateID)})
+}
+
+// hasRoom reports whether the next step can take an item of some bytes.
+func (in *installation) hasRoom(size int) bool {
+	return len(in.versions)+len(in.records) < batchKeys && in.size+size <= batchBytes
 }
 
 // makeRoom reserves some bytes in the next step.
 func (in *installation) makeRoom(size int) (err error) {
-	if len(in.versions)+len(in.records) == batchKeys || in.size+size > batchBytes {
+	if !in.hasRoom(size) {
 		err = in.flush()
 	}
 	in.size += size
