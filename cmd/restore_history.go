@@ -69,6 +69,9 @@ func asHistoryRefusal(err error, found backups.Source, o *backups.Request, targe
 		save := notice.Sh("kvsh", found.Path, "snapshot", "save", "--history", dbpath.Name(found.Path)+"-history.kvs")
 		e.Hint = notice.Note("save the history in a file, and restore only the state", save, notice.Sh(words...))
 	}
+	if errors.Is(err, backups.ErrNeedsNewName) {
+		e.Hint.Text = "a new name with --to takes the history; to use this name, " + e.Hint.Text
+	}
 	return e
 }
 

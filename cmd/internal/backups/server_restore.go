@@ -56,11 +56,14 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 	})
 }
 
+// ErrNeedsNewName is the cause of a transfer.ErrPartialHistory if the keys of the target were all deleted.
+var ErrNeedsNewName = errors.New("only a new name can take a history")
+
 // CheckServerTarget is like the server's CanRestore, but also refuses to restore a history into a database that has its own.
 func CheckServerTarget(ctx context.Context, server ServerStore, url string, withHistory bool) (isNew bool, err error) {
 	isNew, err = server.CanRestore(ctx)
 	if err == nil && withHistory && !isNew {
-		err = fmt.Errorf("%w: %s has been in use, and only a new name can take a history", transfer.ErrPartialHistory, url)
+		err = fmt.Errorf("%w: %s has been in use, and %w", transfer.ErrPartialHistory, url, ErrNeedsNewName)
 	}
 	return isNew, err
 }
