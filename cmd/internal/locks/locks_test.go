@@ -68,6 +68,7 @@ func TestRemoveFreeSparesHeldAndOtherLocks(t *testing.T) {
 
 // A leaseServer grants every lock, after it has called waiting.
 type leaseServer struct {
+	Server // for the methods that Hold does not call
 	engine.Store
 	waiting  func()
 	released bool
