@@ -277,8 +277,11 @@ func TestRestoreFillsRedis(t *testing.T) {
 	wantFailure(t, 3, "out of memory", url, "restore", "big.kv")
 	mustRunKvsh(t, "", url+"-neighbor", "set", "k", "v")
 
-	server.Ask("CONFIG", "SET", "maxmemory", "18mb") // This is room for three copies of the values, less their overhead.
-	mustRunKvsh(t, "restore big.kv; del --all", "-y", url)
+	// This history takes 21 MB, and another restore 12 MB more. Redis 8 also counts the garbage of scripts, until they are flushed.
+	server.Ask("CONFIG", "SET", "maxmemory", "0")
+	mustRunKvsh(t, "restore big.kv; del --all; restore big.kv; del --all", "-y", url)
+	server.Ask("SCRIPT", "FLUSH", "SYNC")
+	server.Ask("CONFIG", "SET", "maxmemory", "28mb")
 	wantFailure(t, 3, "out of memory", url, "restore", "big.kv")
 	mustRunKvsh(t, "", "-y", url, "compact", "--keep", "0s")
 	wantFailure(t, 3, "incomplete", url, "count")
