@@ -1,0 +1,4 @@
+package repair
+
+// isWriterKnown says whether manifest.CurrentWriter works on this system.
+const isWriterKnown = true
