@@ -13,7 +13,7 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// A cost is an upper bound. Its bytes are those of both directions.
+// A cost is an upper bound on the round trips and on the traffic in both directions.
 type cost struct{ trips, kilobytes int }
 
 // A meteredServer is a server behind a relay that counts.

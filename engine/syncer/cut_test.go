@@ -50,8 +50,8 @@ func meddledEnd(db DB, meddle func()) end {
 	return &storeEnd{Store: busyStore{db, func() error { meddle(); return nil }}}
 }
 
-// If only one copy is written, the others have only states that it really had, whatever it writes and whoever else syncs between
-// the transactions of a round.
+// If all writes go to one copy, the others show only states that this copy really had. That holds even if writes and other syncs
+// happen between the transactions of a round.
 func TestCopyGetsOnlyRealStates(t *testing.T) {
 	search.Rounds(t, 24, func(t *testing.T, r *rand.Rand) {
 		all := authoredStores(t, "source", "first", "second")

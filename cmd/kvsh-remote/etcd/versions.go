@@ -9,7 +9,7 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
-// etcd cannot limit an answer in bytes. So each round of calls expects its versions to be as large as those of the previous round.
+// etcd cannot limit the size of a response, so each round of calls estimates it from the previous round.
 const (
 	// readKeys is how many keys one call reads: etcd permits 128 operations, and this takes two for each key.
 	readKeys = 60
