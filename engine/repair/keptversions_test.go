@@ -21,15 +21,46 @@ func TestTrimmedValueStaysDeleted(t *testing.T) {
 	w.write("lemon", "orange")
 	w.compact(30 * time.Second)
 
-	w.changeRecord(log.HistoryDir, 3, func(frame []byte) { frame[len(frame)-1]++ })
-	files := w.files(w.path)
-	tableName := files[len(files)-1]
-	data := w.load(w.path, tableName)
-	data[bytes.Index(data, []byte("lemon"))]++
-	w.store(w.path, tableName, data)
+	w.changeRecord(log.HistoryDir, 3, flipValue)
+	w.changeTable(func(data []byte) { data[bytes.Index(data, []byte("lemon"))]++ })
 
 	plan := w.repair(w.path, repair.Options{}) // It fails the test if a key is wrong and the plan does not admit it.
 	if plan.Nothing() || plan.LossN != 0 {
 		t.Errorf("plan = %s, want a repair without loss", planText(plan))
 	}
+}
+
+// The versions of a key can span several blocks. Each one that the log supplies makes up for only one lost version.
+func TestFoundVersionCountsOnce(t *testing.T) {
+	for name, damage := range map[string]func(data []byte){
+		"the keys of two blocks": func(data []byte) { clear(data[100:40_000]) },
+		"keys, and values of the next block": func(data []byte) {
+			data[bytes.Index(data, []byte("apple"))]++
+			data[40_000]++
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.write("apple")
+			w.compact(0) // Only the table has this value.
+			w.padding = 5000
+			for range 20 {
+				w.write("mango")
+			}
+			w.compact(time.Hour)
+			w.changeTable(damage)
+			if plan := w.repair(w.path, repair.Options{}); plan.LossN != 1 {
+				t.Errorf("plan = %s, want a loss of one version", planText(plan))
+			}
+		})
+	}
+}
+
+// changeTable lets change damage the largest table.
+func (w *world) changeTable(change func(data []byte)) {
+	files := w.files(w.path)
+	name := files[len(files)-1]
+	data := w.load(w.path, name)
+	change(data)
+	w.store(w.path, name, data)
 }

@@ -54,13 +54,23 @@ var exchangeMutants = []mutant{
 	},
 	{
 		name: "repair: a dropped version in a snapshot is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/refill.go",
-		old: "if l.hasAllKeys || wasKept {", new: "if true || wasKept {",
+		old: "markFoundIn(r.needed, v, wasKept)", new: "markFoundIn(r.needed, v, true || wasKept)",
 		tests: "^TestDroppedVersionIsNotFound$",
 	},
 	{
 		name: "repair: a dropped version in the log is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/keptversions.go",
-		old: "if lost.hasAllKeys || r.Rev >= g.db.man.HistoryFrom {", new: "if true {",
+		old: "markFoundIn(g.losses, &v, wasKept)", new: "markFoundIn(g.losses, &v, true)",
 		tests: "^TestDroppedVersionIsNotFound$",
+	},
+	{
+		name: "repair: a found version counts once", promise: "P8 a repair admits what may be lost", file: "engine/repair/damaged.go",
+		old: "if i < 0 || next.hasAllKeys {", new: "if true {",
+		tests: "^TestFoundVersionCountsOnce$",
+	},
+	{
+		name: "repair: a trimmed value stays deleted", promise: "P8 a repair admits what may be lost", file: "engine/repair/keptversions.go",
+		old: "if v.Rev >= lastMissing ||", new: "if true || v.Rev >= lastMissing ||",
+		tests: "^TestTrimmedValueStaysDeleted$",
 	},
 	{
 		name: "repair: a dropped tombstone may be lost", promise: "P8 a repair admits what may be lost", file: "engine/repair/damaged.go",
