@@ -38,6 +38,11 @@ func TestFoundVersionCountsOnce(t *testing.T) {
 			data[bytes.Index(data, []byte("apple"))]++
 			data[40_000]++
 		},
+		"the same, and the footer": func(data []byte) {
+			data[bytes.Index(data, []byte("apple"))]++
+			data[40_000]++
+			data[len(data)-1]++
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

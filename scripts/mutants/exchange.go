@@ -63,8 +63,8 @@ var exchangeMutants = []mutant{
 		tests: "^TestDroppedVersionIsNotFound$",
 	},
 	{
-		name: "repair: a found version counts once", promise: "P8 a repair admits what may be lost", file: "engine/repair/damaged.go",
-		old: "if i < 0 || next.hasAllKeys {", new: "if true {",
+		name: "repair: a found version counts once", promise: "P8 a repair admits what may be lost", file: "engine/repair/plan.go",
+		old: " || l.span.IsInNeighbor(v):", new: ":",
 		tests: "^TestFoundVersionCountsOnce$",
 	},
 	{
