@@ -63,9 +63,14 @@ var exchangeMutants = []mutant{
 		tests: "^TestDroppedVersionIsNotFound$",
 	},
 	{
-		name: "repair: a found version counts once", promise: "P8 a repair admits what may be lost", file: "engine/repair/plan.go",
-		old: " || l.span.IsInNeighbor(v):", new: ":",
+		name: "repair: a found version counts once", promise: "P8 a repair admits what may be lost", file: "engine/repair/found.go",
+		old: " && !l.span.IsInNeighbor(v)", new: "",
 		tests: "^TestFoundVersionCountsOnce$",
+	},
+	{
+		name: "repair: a version that fits two tables is not found", promise: "P8 a repair admits what may be lost", file: "engine/repair/found.go",
+		old: "isAmbiguous = true", new: "isAmbiguous = false",
+		tests: "^TestFoundVersionFitsTwoTables$",
 	},
 	{
 		name: "repair: a trimmed value stays deleted", promise: "P8 a repair admits what may be lost", file: "engine/repair/keptversions.go",
@@ -80,7 +85,7 @@ var exchangeMutants = []mutant{
 	{
 		name: "repair: a dropped version stays dropped", promise: "P8 a repair admits what may be lost", file: "engine/repair/gather.go",
 		old: "if v.Rev < g.db.man.HistoryFrom {", new: "if false {",
-		tests: "^TestDroppedTombstone$",
+		tests: "^TestTrimmedVersionStaysTrimmed$",
 	},
 	{
 		name: "repair: another stamp is another history", promise: "P8 a repair admits what may be lost", file: "engine/repair/proof.go",

@@ -5,8 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/repair"
+	"kvsh/engine/table"
 )
 
 // The oldest segment can still have trimmed records. A value in one of them stays deleted even if the record of the delete is lost.
@@ -28,6 +30,26 @@ func TestTrimmedValueStaysDeleted(t *testing.T) {
 	if plan.Nothing() || plan.LossN != 0 {
 		t.Errorf("plan = %s, want a repair without loss", planText(plan))
 	}
+}
+
+// A trimmed record from before a lost table adds nothing to the history.
+func TestTrimmedVersionStaysTrimmed(t *testing.T) {
+	w := newWorld(t)
+	w.write("mango")
+	w.write("-mango")
+	w.ticks += 60
+	w.write("mango")
+	w.compact(30 * time.Second)
+	w.remove(table.Dir)
+	w.repair(w.path, repair.Options{})
+	w.with(w.path, func(db *local.DB) error {
+		for v, err := range db.Versions(t.Context(), "", "mango") {
+			if err != nil || v.Rev != 3 {
+				t.Errorf("history has revision %d, %v, want only 3", v.Rev, err)
+			}
+		}
+		return nil
+	})
 }
 
 // The versions of a key can span several blocks. Each one that the log supplies makes up for only one lost version.
@@ -68,4 +90,23 @@ func (w *world) changeTable(change func(data []byte)) {
 	data := w.load(w.path, name)
 	change(data)
 	w.store(w.path, name, data)
+}
+
+// A repair leaves tables that overlap in keys and in revisions. A version that fits two of them does not make up for a loss in each.
+func TestFoundVersionFitsTwoTables(t *testing.T) {
+	w := newWorld(t)
+	w.write("apple")
+	w.compact(0) // Only the table has this value.
+	w.padding = 5000
+	for range 20 {
+		w.write("mango")
+	}
+	w.compact(time.Hour)
+	w.changeTable(func(data []byte) { data[40_000]++ })
+	w.repair(w.path, repair.Options{})
+
+	w.remove(table.Dir)
+	if plan := w.repair(w.path, repair.Options{}); plan.LossN != 1 {
+		t.Errorf("plan = %s, want a loss of one version", planText(plan))
+	}
 }
