@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/repair"
 	"kvsh/engine/table"
@@ -32,7 +31,7 @@ func TestTrimmedValueStaysDeleted(t *testing.T) {
 	}
 }
 
-// A trimmed record from before a lost table adds nothing to the history.
+// A trimmed record from before a lost table adds nothing to the new tables.
 func TestTrimmedVersionStaysTrimmed(t *testing.T) {
 	w := newWorld(t)
 	w.write("mango")
@@ -42,14 +41,10 @@ func TestTrimmedVersionStaysTrimmed(t *testing.T) {
 	w.compact(30 * time.Second)
 	w.remove(table.Dir)
 	w.repair(w.path, repair.Options{})
-	w.with(w.path, func(db *local.DB) error {
-		for v, err := range db.Versions(t.Context(), "", "mango") {
-			if err != nil || v.Rev != 3 {
-				t.Errorf("history has revision %d, %v, want only 3", v.Rev, err)
-			}
-		}
-		return nil
-	})
+	report, err := repair.Check(t.Context(), nil, w.path, false)
+	if err != nil || report.Entries != 1 {
+		t.Errorf("the tables have %d versions, %v, want only the newest", report.Entries, err)
+	}
 }
 
 // The versions of a key can span several blocks. Each one that the log supplies makes up for only one lost version.
