@@ -31,7 +31,7 @@ func TestBigLines(t *testing.T) {
 		{"in quotes, over lines", `set d "` + strings.Repeat("x\r\n", 10<<20) + "\"\n", exit.Yes, "", "2"},
 		{"the largest", "set e " + whole + "\nexists e", exit.Yes, "", "2"},
 		{"a byte more", "count; set f " + whole + "y", exit.Usage, `kvsh: stdin:1:8: set "f": the value is too large (33554433 bytes; the limit is 33554432)`, "1"},
-		{"50 MiB", "count\n\nset f " + value(50) + "\nset g 1\n", exit.Usage, `kvsh: stdin:3:1: set "f": value of 52428800 bytes`, "2"},
+		{"50 MiB", "count\n\nset f " + value(50) + "\nset g 1\n", exit.Usage, `kvsh: stdin:3:1: set "f": the value is too large (52428800 bytes;`, "2"},
 		{"a transaction", "mset h " + value(30) + " i " + value(30) + " j " + value(30), exit.Usage, "kvsh: stdin:1:1: mset: ", "1"},
 		{"a key", "set " + value(1) + " 1", exit.Usage, `kvsh: stdin:1:1: set "xxx`, "1"},
 		{"an open quote", "set k '" + value(50), exit.Usage, "kvsh: stdin:1:7: quote ' is not closed", "1"},
