@@ -29,6 +29,7 @@ var releaseCommits = map[string]string{
 	"1.0.0": "deb72ded79613d94f13b64accdfef5ef7b6bf3da",
 	"1.1.0": "5d0d27e72da2c09c1c3360c1e87a9906b5f23e3e",
 	"1.2.0": "cee2c06dc36276311fd124dd9cb9c3c9fe304017",
+	"1.3.0": "bfb14c5b2434b563fcc5ea32e0ae9ae33ce2e77b",
 }
 
 // releases lists the versions, oldest first.
