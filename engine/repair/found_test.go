@@ -47,6 +47,19 @@ func TestTrimmedVersionStaysTrimmed(t *testing.T) {
 	}
 }
 
+// newWorldWithHotKey returns a world in which only the table has apple. The versions of mango fill several blocks, and are in the log too.
+func newWorldWithHotKey(t *testing.T) *world {
+	w := newWorld(t)
+	w.write("apple")
+	w.compact(0)
+	w.padding = 5000
+	for range 20 {
+		w.write("mango")
+	}
+	w.compact(time.Hour)
+	return w
+}
+
 // The versions of a key can span several blocks. Each one that the log supplies makes up for only one lost version.
 func TestFoundVersionCountsOnce(t *testing.T) {
 	for name, damage := range map[string]func(data []byte){
@@ -62,14 +75,7 @@ func TestFoundVersionCountsOnce(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.write("apple")
-			w.compact(0) // Only the table has this value.
-			w.padding = 5000
-			for range 20 {
-				w.write("mango")
-			}
-			w.compact(time.Hour)
+			w := newWorldWithHotKey(t)
 			w.changeTable(damage)
 			if plan := w.repair(w.path, repair.Options{}); plan.LossN != 1 {
 				t.Errorf("plan = %s, want a loss of one version", planText(plan))
@@ -89,14 +95,7 @@ func (w *world) changeTable(change func(data []byte)) {
 
 // A repair leaves tables that overlap in keys and in revisions. A version that fits two of them does not make up for a loss in each.
 func TestFoundVersionFitsTwoTables(t *testing.T) {
-	w := newWorld(t)
-	w.write("apple")
-	w.compact(0) // Only the table has this value.
-	w.padding = 5000
-	for range 20 {
-		w.write("mango")
-	}
-	w.compact(time.Hour)
+	w := newWorldWithHotKey(t)
 	w.changeTable(func(data []byte) { data[40_000]++ })
 	w.repair(w.path, repair.Options{})
 
