@@ -1,0 +1,92 @@
+package changes
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/terminal"
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// EachCommitted calls f with each change of a revision. Unlike a diff of two revisions, it omits the keys that have only expired.
+func EachCommitted(ctx context.Context, store engine.Store, rev engine.Rev, f func(family string, d history.Difference) error) error {
+	return store.View(ctx, func(tx engine.Tx) error {
+		past, ok := tx.(history.Tx)
+		if !ok {
+			return engine.ErrUnsupported
+		}
+		return past.ChangedKeys(rev-1, rev, func(family, key string) (bool, error) {
+			written, err := past.VersionAt(family, key, rev)
+			if err != nil {
+				return false, err
+			}
+			d := history.Difference{Key: key}
+			if !written.Deleted {
+				d.New = &written
+			}
+			if d.Old, err = replacedEntry(past, family, key, rev, written.Stamp.Time()); err != nil {
+				return false, err
+			}
+			return true, f(family, d)
+		})
+	})
+}
+
+// replacedEntry returns the entry that a key had just before a revision, which was committed at a time. It is nil if the key did
+// not exist.
+func replacedEntry(past history.Tx, family, key string, rev engine.Rev, committed time.Time) (*engine.Entry, error) {
+	old, err := past.VersionAt(family, key, rev-1)
+	if err != nil || !old.Live(committed) {
+		return nil, err
+	}
+	return &old, nil
+}
+
+// Unless people ask for one transaction alone, the log limits what it spends on a key.
+const (
+	maxComparedBytes = 64 << 10 // a larger value is not compared
+	maxLinesPerKey   = 10
+)
+
+// changeText returns a change of a transaction for people. If it has replaced a value, the text shows the difference as diff does.
+func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write) string {
+	showsAll := w.maxChanges == math.MaxInt
+	isCompared := func(value []byte) bool { return showsAll || len(value) <= maxComparedBytes }
+	var old *engine.Entry
+	switch {
+	case e.Delete || !isCompared(e.Value):
+	case r.onServer != nil:
+		replaced := r.onServer.Replaced(e.Family, e.Key)
+		if replaced.Live(r.Stamp.Time()) {
+			old = &replaced
+		}
+	case w.store != nil:
+		// Without the earlier value, which the history may have lost, the log can still show the new one.
+		_ = w.store.View(ctx, func(tx engine.Tx) (err error) {
+			if past, ok := tx.(history.Tx); ok {
+				old, err = replacedEntry(past, e.Family, e.Key, r.Rev, r.Stamp.Time())
+			}
+			return err
+		})
+	}
+	if old == nil || !isCompared(old.Value) || string(old.Value) == string(e.Value) {
+		return w.changeLine(e)
+	}
+	const lead, diffLead = "  set ", "~ "
+	indent := strings.Repeat(" ", len(lead)-len(diffLead))
+	narrow := w.output
+	if narrow.Width > 0 {
+		narrow.Width = max(narrow.Width-len(indent), 1)
+	}
+	written := e.Entry()
+	lines := ChangeLines(&narrow, e.Family, history.Difference{Key: e.Key, Old: old, New: &written})
+	if more := len(lines) - maxLinesPerKey; more > 1 && !showsAll {
+		lines = append(lines[:maxLinesPerKey], fmt.Sprintf("    … %d more lines: log %d shows all", more, r.Rev))
+	}
+	text := strings.TrimPrefix(strings.Join(lines, "\n"+indent), diffLead)
+	return "  " + terminal.Paint(&w.output, terminal.Green, "set") + " " + text
+}

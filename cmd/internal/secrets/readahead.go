@@ -1,0 +1,84 @@
+package secrets
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"iter"
+	"strings"
+
+	"kvsh/cmd/internal/prefetch"
+	"kvsh/cmd/internal/remote"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format/secret"
+)
+
+// readAheadBytes is about how many bytes of values ReadAhead holds back.
+const readAheadBytes = 1 << 20
+
+// ReadAhead passes on writes whose values the caller will encrypt. On a server, it first fetches their stored values in groups, so
+// that Encrypt needs no round trip. If batch is not 0, a group ends after each batch, whose commit must not wait for more input.
+func (e *Encrypter) ReadAhead(ctx context.Context, writes iter.Seq2[engine.Write, error], batch int) iter.Seq2[engine.Write, error] {
+	return func(yield func(engine.Write, error) bool) {
+		var group []engine.Write
+		count, size := 0, 0
+		for w, err := range writes {
+			if err != nil {
+				if e.passGroup(ctx, group, yield) {
+					yield(w, err)
+				}
+				return
+			}
+			w.Family, w.Key, w.Value = strings.Clone(w.Family), strings.Clone(w.Key), bytes.Clone(w.Value)
+			group = append(group, w)
+			count, size = count+1, size+len(w.Value)
+			endsBatch := batch > 0 && count%batch == 0
+			isFull := len(group) == prefetch.BatchSize || size > readAheadBytes
+			if endsBatch || isFull {
+				if !e.passGroup(ctx, group, yield) {
+					return
+				}
+				group, size = nil, 0
+			}
+		}
+		e.passGroup(ctx, group, yield)
+	}
+}
+
+// passGroup yields some writes while e.stored has their stored values. It reports whether the caller wants more.
+func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield func(engine.Write, error) bool) bool {
+	if server, ok := e.session.Store.(remote.Store); ok && len(group) > 1 {
+		e.stored = storedSecrets(ctx, server, group)
+		defer clear(e.stored)
+	}
+	for _, w := range group {
+		if !yield(w, nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// storedSecrets returns the secret that the key of each write holds, or nil if it holds none. After an error, keys are missing.
+func storedSecrets(ctx context.Context, server remote.Store, writes []engine.Write) map[session.QueuedKey][]byte {
+	keys := make([]session.QueuedKey, len(writes))
+	for i, w := range writes {
+		keys[i] = session.QueuedKey{Family: w.Family, Key: w.Key}
+	}
+	stored := make(map[session.QueuedKey][]byte, len(keys))
+	_ = server.ViewLazily(ctx, func(tx engine.Tx) error {
+		for _, k := range session.Prefetched(keys, tx) {
+			entry, err := tx.In(k.Family).Get(k.Key)
+			if err != nil && !errors.Is(err, engine.ErrNotFound) {
+				return err
+			}
+			if !secret.Is(entry.Value) {
+				entry.Value = nil
+			}
+			stored[k] = entry.Value
+		}
+		return nil
+	})
+	return stored
+}
