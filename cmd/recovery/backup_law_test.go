@@ -1,4 +1,4 @@
-package acceptance
+package recovery
 
 import (
 	"errors"
@@ -21,6 +21,7 @@ import (
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
 	"kvsh/scripts/search"
+	"kvsh/scripts/testenv"
 )
 
 // A backupModel is a database that is backed up into a directory, and what each of its
@@ -105,9 +106,7 @@ func (m *backupModel) restore(when times.Moment) (value string, err error) {
 // runJob saves into the directory. It removes the last-run file, whose times are not from the model's clock.
 func (m *backupModel) runJob(keep backups.KeepRules) error {
 	defer os.Remove(m.path("b/.a.last-run"))
-	job := backups.Job{DB: m.db, Path: m.s.Path(), Dir: m.path("b"), Keep: keep, Wait: m.s.Settings.Wait}
-	_, err := job.Run(m.t.Context())
-	return err
+	return saveInto(m.t.Context(), m.s, m.db, m.path("b"), keep, nil)
 }
 
 // save backs the database up and prunes. A restore up to the revision of any snapshot that is left
@@ -239,25 +238,14 @@ func (m *backupModel) damage() {
 	m.must(os.WriteFile(name, good, 0o600))
 }
 
-// memoryDir returns a fresh directory, in memory if the machine has one there, for
-// tests that commit often and are not about the disk.
-func memoryDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("/dev/shm", "kvsh-cmd-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
-
 // Whatever happens to a database, to its clock and to the directory of its backups, a
 // restore from there gives the newest state that was saved, or says why not.
 func TestBackupsGiveTheNewestState(t *testing.T) {
 	search.Rounds(t, 4, func(t *testing.T, r *rand.Rand) {
-		home := memoryDir(t)
+		home := testenv.MemoryDir(t)
 		defer os.RemoveAll(home) // there are many rounds
 		m := &backupModel{t: t, r: r, home: home, keep: []string{"1", "2", "1d", "3d,2w", "9"}[r.IntN(5)], clock: time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC), values: map[engine.Rev]string{}}
+		noVariables := func(string) (string, bool) { return "", false }
 		m.s = session.NewSession(terminal.Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, LookupEnv: noVariables})
 		m.s.Settings.DB = m.path("a.kv")
 		m.must(os.Mkdir(m.path("b"), 0o700))
