@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/locks"
+	"kvsh/cmd/kvsh-remote/etcdtest"
 )
 
 func TestWorkersShareAQueueCheaply(t *testing.T) {
@@ -106,4 +107,47 @@ func TestLockFirst(t *testing.T) {
 			t.Error("Hold() took a lock that HoldFirst holds")
 		}
 	})
+}
+
+// A failed job that etcd cannot move in one commit is never lost, and does not keep later jobs from running.
+func TestLargeFailedJobOnEtcd(t *testing.T) {
+	server := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
+	for _, test := range []struct {
+		name    string
+		size    int
+		earlier string // the letter that fills failed:job:big, if that key exists
+		isMoved bool
+		message string
+	}{
+		{"first-failure", 600_000, "", true, ""},
+		{"same-value", 600_000, "b", true, ""},
+		{"other-value", 490_000, "a", true, "replaces an earlier failed job"},
+		{"copy-too-large", 700_000, "a", false, "too large for the server to move"},
+	} {
+		for _, slots := range []string{"1", "2"} {
+			t.Run(test.name+slots, func(t *testing.T) {
+				url, value := server+"/"+test.name+slots, strings.Repeat("b", test.size)
+				if test.earlier != "" {
+					mustRunKvsh(t, strings.Repeat(test.earlier, test.size), url, "set", "--file", "-", "failed:job:big")
+				}
+				mustRunKvsh(t, value, url, "set", "--file", "-", "job:big")
+				mustRunKvsh(t, "", url, "set", "job:mail", "hello")
+
+				out, _ := runKvsh("", url, "work", "-y", "-j", slots, "job:*", "--", "sh", "-c", "[ $KVSH_KEY = job:mail ]")
+				if !strings.Contains(out, "1 of 2 done, 1 failed") || !strings.Contains(out, test.message) {
+					t.Errorf("work printed %q, want one job done, one failed, and %q", out, test.message)
+				}
+				key, wantKeys := "job:big", "failed:job:big\njob:big\n"
+				if test.isMoved {
+					key, wantKeys = "failed:job:big", "failed:job:big\n"
+				}
+				if got := mustRunKvsh(t, "", url, "list"); got != wantKeys {
+					t.Errorf("list = %q, want %q", got, wantKeys)
+				}
+				if got := mustRunKvsh(t, "", url, "get", key); got != value {
+					t.Errorf("get %s = %.20q, want the value of the job", key, got)
+				}
+			})
+		}
+	}
 }

@@ -319,13 +319,19 @@ func (w *Worker) commitNow(ctx context.Context, c *claim) error {
 	defer stopRecording()
 	var restore manifest.Restore
 	isPatient := func() bool { return w.Follow } // even after finishSignal, or the job would run again
-	err := w.persistWhile(ctx, isPatient, func() error {
-		return w.queue.db.Update(recording, func(tx engine.Tx) (err error) {
-			restore = w.queue.db.LastRestore() // the write lock keeps another restore from coming before the commit
-			c.note, err = c.settle(tx)
-			return err
+	record := func(step moveStep) error {
+		return w.persistWhile(ctx, isPatient, func() error {
+			return w.queue.db.Update(recording, func(tx engine.Tx) (err error) {
+				restore = w.queue.db.LastRestore() // the write lock keeps another restore from coming before the commit
+				c.note, err = c.settle(tx, step)
+				return err
+			})
 		})
-	})
+	}
+	err := record(wholeMove)
+	if c.Failure != nil && errors.Is(err, engine.ErrTooLarge) {
+		err = c.moveInSteps(record)
+	}
 	if err != nil {
 		w.putBack(c)
 		return c.recordError(err)
@@ -333,6 +339,32 @@ func (w *Worker) commitNow(ctx context.Context, c *claim) error {
 	w.warnIfDiscarded(c, restore)
 	w.count(c)
 	return nil
+}
+
+// A moveStep says how much of the move of a failed job one commit does.
+type moveStep int
+
+const (
+	wholeMove moveStep = iota
+	copyOnly
+	deleteOnly
+)
+
+// moveInSteps moves a failed job that is too large for one commit, as on etcd. The copy comes first, so a crash in between loses
+// nothing. If even the copy is too large, the job stays in the queue, and the worker goes on with the other jobs.
+func (c *claim) moveInSteps(record func(moveStep) error) error {
+	err := record(copyOnly)
+	if errors.Is(err, engine.ErrTooLarge) {
+		c.note, c.replacesFailure = "; the key was kept, because it is too large for the server to move", false
+		return nil
+	}
+	if err != nil || c.note != "" {
+		return err
+	}
+	replacesFailure := c.replacesFailure
+	err = record(deleteOnly)
+	c.replacesFailure = replacesFailure
+	return err
 }
 
 // recordingContext returns the context for the commit of a result. The work is done, so Ctrl-C does not keep it from being recorded.
@@ -393,7 +425,7 @@ func (w *Worker) noteRequeue(c *claim) {
 }
 
 // settle writes the result of a job to tx. If a failed job is not moved, the note may say why.
-func (c *claim) settle(tx engine.Tx) (note string, err error) {
+func (c *claim) settle(tx engine.Tx, step moveStep) (note string, err error) {
 	c.rewritten, c.replacesFailure = nil, false // the transaction may be retried
 	e, err := tx.Get(c.key)
 	switch {
@@ -411,12 +443,22 @@ func (c *claim) settle(tx engine.Tx) (note string, err error) {
 		return "", nil
 	case engine.CheckKey(FailedPrefix+c.key) != nil:
 		return "; the key was kept, because it is too long to add a prefix to", nil
+	case step == deleteOnly:
+		return "", tx.Delete(c.key)
 	}
 	moved := engine.Write{Key: FailedPrefix + c.key, Value: e.Value, Expires: e.Expires}
+	isCopied := false
 	if earlier, err := tx.Get(moved.Key); err == nil { // an unreadable value must not keep the job in the queue
 		c.replacesFailure = !bytes.Equal(earlier.Value, moved.Value)
+		isCopied = earlier.Same(&e)
 	}
-	return "", errors.Join(moved.Apply(tx), tx.Delete(c.key))
+	switch {
+	case step == wholeMove:
+		return "", errors.Join(moved.Apply(tx), tx.Delete(c.key))
+	case isCopied: // A second copy may not fit, because the commit also holds the value that it replaces.
+		return "", nil
+	}
+	return "", moved.Apply(tx)
 }
 
 // putBack returns a job to the queue, ahead of those that have not been looked at.

@@ -143,7 +143,7 @@ func (w *Worker) commitInBackground(ctx context.Context, s remote.Store, c *clai
 		defer stop()
 		w.recorders <- struct{}{}
 		err := s.UpdateConcurrently(ctx, func(tx engine.Tx) (err error) {
-			c.note, err = c.settle(tx.In(w.queue.family))
+			c.note, err = c.settle(tx.In(w.queue.family), wholeMove)
 			return err
 		})
 		if err == nil {
