@@ -106,7 +106,7 @@ func (m *backupModel) restore(when times.Moment) (value string, err error) {
 // runJob saves into the directory. It removes the last-run file, whose times are not from the model's clock.
 func (m *backupModel) runJob(keep backups.KeepRules) error {
 	defer os.Remove(m.path("b/.a.last-run"))
-	return saveInto(m.t.Context(), m.s, m.db, m.path("b"), keep, nil)
+	return saveInto(m.t.Context(), m.s, m.db, m.path("b"), saveOptions{keep: keep}, nil)
 }
 
 // save backs the database up and prunes. A restore up to the revision of any snapshot that is left
@@ -168,7 +168,7 @@ func (m *backupModel) copyElsewhere() {
 	m.home = home
 	keep, err := backups.ParseKeep("1y")
 	m.must(err)
-	_, err = backups.Job{DB: db, Path: m.path("copy/a.kv"), Dir: m.path("b"), Keep: keep}.Run(m.t.Context())
+	_, _, err = backups.Job{DB: db, Path: m.path("copy/a.kv"), Dir: m.path("b"), Keep: keep}.Run(m.t.Context())
 	m.must(err)
 	m.must(errors.Join(db.Close(), os.RemoveAll(m.path("copy"))))
 	after := m.files()

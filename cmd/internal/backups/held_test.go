@@ -32,7 +32,7 @@ func TestJobStaysInItsDirectory(t *testing.T) {
 	job := Job{DB: db, Path: path, Dir: dir}
 	for _, key := range []string{"a", "b"} {
 		must(engine.Set(t.Context(), db, key, nil))
-		_, err := job.Run(t.Context())
+		_, _, err := job.Run(t.Context())
 		must(err)
 	}
 	must(engine.Set(t.Context(), db, "c", nil))
@@ -53,7 +53,7 @@ func TestJobStaysInItsDirectory(t *testing.T) {
 	job.Keep, err = ParseKeep("1")
 	must(err)
 	isArmed = true
-	_, _ = job.Run(t.Context()) // it may fail
+	_, _, _ = job.Run(t.Context()) // it may fail
 	if isArmed {
 		t.Fatal("the directory was never replaced")
 	}

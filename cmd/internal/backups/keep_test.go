@@ -135,7 +135,7 @@ func TestRemoveOldBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	if _, err := (Job{DB: db, Path: filepath.Join(dir, "mine.kv"), Dir: filepath.Join(dir, "b"), Keep: rules}).Run(t.Context()); err != nil {
+	if _, _, err := (Job{DB: db, Path: filepath.Join(dir, "mine.kv"), Dir: filepath.Join(dir, "b"), Keep: rules}).Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	entries, err := os.ReadDir(filepath.Join(dir, "b"))
