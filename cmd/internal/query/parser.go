@@ -25,8 +25,8 @@ import (
 //	            | name "is" [ "not" ] "null"
 //	list        = "(" operand { "," operand } ")" | operand "," operand { "," operand }
 //
-// A name or an operand is one word, or is quoted. The parser only finds where each begins and ends. The functions in
-// syntax.go interpret them, so a test means the same in a formula as it does alone.
+// A name or an operand is one word, or is quoted. An operand may also be now(). The parser only finds where each begins and
+// ends. The functions in syntax.go interpret them, so a test means the same in a formula as it does alone.
 
 // maxDepth limits the nesting of parentheses.
 const maxDepth = 100
@@ -223,6 +223,9 @@ func nameLength(text string) int {
 func operandLength(text string) int {
 	if startsWithQuote(text) {
 		return quotedLength(text)
+	}
+	if n := len(nowCall); len(text) >= n && strings.EqualFold(text[:n], nowCall) {
+		return n
 	}
 	word := text[:wordLength(text, `()",;=<>`)]
 	if strings.Contains(word, "&&") || strings.Contains(word, "||") { // these do not join tests, but must not pass for text either
