@@ -159,7 +159,7 @@ func (w *Worker) readIn(tx engine.Tx, c *claim) (err error) {
 func (w *Worker) isStillJob(c *claim) bool {
 	if !c.isGone {
 		isQueuedAgain := w.Watches() && c.entry.Rev > c.rev // The watch delivers the newer write.
-		return !isQueuedAgain && w.queue.selectsValue(c.key, c.entry.Value)
+		return !isQueuedAgain && w.queue.admits(c.job, c.entry.Value)
 	}
 	switch {
 	case w.Follow: // Such a worker counts only its own jobs.

@@ -69,6 +69,11 @@ type Queue struct {
 	due     []job         // were locked, and go before waiting
 	backoff time.Duration // of polling the locked jobs
 
+	deadlines query.Deadlines  // nil unless the queue awaits them; see agenda.go
+	clock     func() time.Time // tests replace it
+	now       time.Time        // for which now() stands in the deadlines
+	agenda    agenda
+
 	restore manifest.Restore // the latest one before Load
 }
 
@@ -92,7 +97,7 @@ func NewQueue(ctx context.Context, db Database, family string, sel *query.Select
 	keys.KeysOnly, keys.Borrow = true, true
 	withFailed := strings.HasPrefix(keys.Prefix, FailedPrefix)
 	return &Queue{
-		db: db, family: family, sel: sel, keys: keys, backoff: minLockPoll,
+		db: db, family: family, sel: sel, keys: keys, backoff: minLockPoll, clock: wallClock,
 		selectsKey:   func(key string) bool { return (withFailed || !strings.HasPrefix(key, FailedPrefix)) && matches(key) },
 		selectsValue: sel.Where.Tester(ctx),
 	}, nil
@@ -102,7 +107,11 @@ func NewQueue(ctx context.Context, db Database, family string, sel *query.Select
 func (q *Queue) Load(ctx context.Context) (err error) {
 	restore := q.db.LastRestore()
 	q.locked, q.due = nil, nil
-	q.waiting, q.rev, err = q.scan(ctx, 0)
+	if q.deadlines == nil {
+		q.waiting, q.rev, err = q.scan(ctx, 0)
+	} else {
+		q.waiting, q.rev, err = q.scanDeadlines(ctx, false)
+	}
 	if err == nil {
 		q.restore = restore
 	}

@@ -43,6 +43,9 @@ type Worker struct {
 	Start   func(context.Context, child.Command) (*child.Run, error)
 	Tell    func(...notice.Notice) // may be called from any goroutine
 
+	// WarnOfValues is called between events if Follow is set, because such a worker cannot leave its warnings for the end. May be nil.
+	WarnOfValues func()
+
 	Stdout, Stderr io.Writer        // of the programs
 	Outputs        []io.Writer      // where Stdout and Stderr lead; if a job fails and one of them has no reader, the worker stops
 	Line           *proc.StatusLine // may be nil
@@ -126,6 +129,10 @@ func (w *Worker) Run(ctx context.Context, q *Queue) error {
 		if isIdle && !expectsJob {
 			return cmp.Or(w.stop, ctx.Err())
 		}
+		if w.Follow && w.WarnOfValues != nil {
+			w.WarnOfValues()
+		}
+		q.advance()
 		w.showProgress(began)
 		w.handleNextEvent(ctx, hasRoom)
 	}
@@ -152,6 +159,7 @@ func (w *Worker) handleNextEvent(ctx context.Context, hasRoom bool) {
 	// A nil channel disables its case.
 	var next, canceled <-chan struct{}
 	var arrivals <-chan arrival
+	var dueTime <-chan time.Time
 	hasSignal := len(w.signals) > 0 // select chooses at random, and no job may start after finishSignal
 	isOnServer := q.server() != nil
 	switch {
@@ -161,7 +169,7 @@ func (w *Worker) handleNextEvent(ctx context.Context, hasRoom bool) {
 	case q.ready() > 0 && !hasSignal:
 		next = closedChannel()
 	case q.ready() == 0:
-		arrivals, canceled = w.arrivals, ctx.Done()
+		arrivals, dueTime, canceled = w.arrivals, q.dueTimer(), ctx.Done()
 	}
 	select {
 	case <-next:
@@ -182,6 +190,8 @@ func (w *Worker) handleNextEvent(ctx context.Context, hasRoom bool) {
 	case <-w.poll:
 		w.poll = nil
 		q.retryLocked()
+	case <-dueTime:
+		w.stop = w.persist(ctx, func() error { return q.passHorizon(ctx) })
 	case a := <-arrivals:
 		q.add(a)
 		if a.err != nil {

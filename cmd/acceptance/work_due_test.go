@@ -1,0 +1,64 @@
+package acceptance
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kvsh/scripts/search"
+)
+
+// Two workers run each job once and not before its time, whether it was written before their start or after it, or was brought forward.
+func TestWorkersRunJobsWhenDue(t *testing.T) {
+	r := search.Rand(t)
+	path := filepath.Join(t.TempDir(), "t.kv")
+	dueTimes := map[string]time.Time{}
+	schedule := func(first, end int) {
+		line := []string{"-q", path, "mset"}
+		for i := first; i < end; i++ {
+			key, due := fmt.Sprint("job:", i), time.Now().Add(time.Duration(r.IntN(1000))*time.Millisecond)
+			dueTimes[key] = due
+			line = append(line, key, fmt.Sprintf(`{"due":%q}`, due.Format(time.RFC3339Nano)))
+		}
+		if code, _, errs := invoke(t, "", line...); code != 0 {
+			t.Fatalf("mset = %d, %s", code, errs)
+		}
+	}
+	const far = `{"due":"2100-01-01"}`
+	invoke(t, "", path, "mset", "job:far", far, "job:20", far)
+	schedule(0, 20)
+	ran, report := testPipe(t)
+	var workers []*testWorker
+	for range 2 {
+		workers = append(workers, startWorker(t, path, report, "echo $KVSH_KEY >&3", "--follow", "-j", "2", "-w", "due<now()"))
+	}
+	schedule(20, 40)
+	for len(dueTimes) > 0 {
+		var key string
+		if _, err := fmt.Fscanln(ran, &key); err != nil {
+			t.Fatal(err)
+		}
+		if due, isPending := dueTimes[key]; !isPending || time.Now().Before(due) {
+			t.Fatalf("%s ran twice, or before its time, %v", key, due)
+		}
+		delete(dueTimes, key)
+	}
+
+	// A worker that never ends cannot leave its warning for the end. The warning also shows that it is ready for the signal.
+	invoke(t, "", path, "set", "job:odd", `{"due":"Mon Jan  6 09:00:00 UTC 2020"}`)
+	for _, w := range workers {
+		if got, want := w.line(), `in key "job:odd"`; !strings.HasSuffix(got, want) {
+			t.Errorf("the worker said %q, want %q", got, want)
+		}
+		if err := w.Process.Signal(syscall.SIGUSR1); err != nil {
+			t.Fatal(err)
+		}
+		w.wantSuccess(t)
+	}
+	if _, got, _ := invoke(t, "", path, "list"); got != "job:far\njob:odd\n" {
+		t.Errorf("list = %q, want job:far and job:odd", got)
+	}
+}
