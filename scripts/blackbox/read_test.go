@@ -14,7 +14,7 @@ import (
 )
 
 // reading is commands that read the database of newReadable, one for each way into the
-// engine. That all others change nothing either is tested in package cmd.
+// engine. That all others change nothing either is tested in cmd/acceptance.
 var reading = [][]string{
 	{"get", "user:1"},
 	{"get", "--at", "1", "user:1"},
