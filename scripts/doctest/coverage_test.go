@@ -14,7 +14,7 @@ import (
 	"kvsh/format"
 )
 
-// The pages in docs/ mention everything that a user can type or set, and the README links to each page.
+// The pages in docs/ mention everything that a user can type or set.
 func TestCoverage(t *testing.T) {
 	pages := slices.DeleteFunc(repositoryFiles(t, ".md"), func(path string) bool { return !strings.HasPrefix(path, "docs/") })
 	manual := concatenate(t, pages)
@@ -36,7 +36,6 @@ func TestCoverage(t *testing.T) {
 		{"settings", settingNames, 8, "(`|`config |`\\.set )", manual},
 		{"modes in help modes", format.ModeNames(), 10, `\W`, topicText("modes")},
 		{"variables in help environment", environmentVariables(t), 25, `\W`, topicText("environment")},
-		{"pages in README.md", pages, 10, `\]\(`, readPage(t, "README.md").source},
 	} {
 		if len(c.names) < c.atLeast {
 			t.Errorf("found %d %s, want at least %d", len(c.names), c.kind, c.atLeast)

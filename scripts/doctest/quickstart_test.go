@@ -4,21 +4,30 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
-// The cron line of the README saves a backup that can be read, and gives cron nothing to mail.
+// backupJob matches a crontab line that saves a snapshot. Its group is the command.
+var backupJob = regexp.MustCompile(`(?m)^(?:[\d*/]+ +){5}(.* snapshot save .*)`)
+
+// The cron line of the README saves a backup to another disk, and gives cron nothing to mail. The backup has the history.
 func TestQuickStartCronLine(t *testing.T) {
-	job := regexp.MustCompile("```crontab\n(?:\\S+ ){5}(.*)").FindStringSubmatch(readPage(t, "README.md").source)
+	job := backupJob.FindStringSubmatch(readPage(t, "README.md").source)
 	if job == nil {
 		t.Fatal("README.md has no cron line")
 	}
+	if !strings.Contains(job[1], " /mnt/") {
+		t.Fatalf("the job %q does not save to another disk", job[1])
+	}
 	build(t, buildKvsh)
-	script := `mkdir -p .local/bin backups; ln -s "$0" .local/bin/kvsh; "$0" -q app.kv set k saved; ` + job[1] + `; "$0" backups/*.kvs get k`
+	script := `mkdir -p .local/bin mnt/disk/backups; ln -s "$0" .local/bin/kvsh; "$0" -q app.kv -c 'set k old; set k saved'; ` +
+		strings.ReplaceAll(job[1], " /mnt/", " mnt/") +
+		`; mv app.kv lost.kv; "$0" -q app.kv restore mnt/disk/backups; "$0" app.kv get k; "$0" app.kv get --at 1 k`
 	sh := exec.Command("/bin/sh", "-ec", script, filepath.Join(binDir, "kvsh"))
 	sh.Dir = t.TempDir()
 	sh.Env = []string{"HOME=" + sh.Dir, "PATH=/usr/bin:/bin"}
-	if out, err := sh.CombinedOutput(); err != nil || string(out) != "saved" {
-		t.Errorf("the job and a read of its backup print %q, %v, want %q", out, err, "saved")
+	if out, err := sh.CombinedOutput(); err != nil || string(out) != "savedold" {
+		t.Errorf("the job and two reads of the restored database print %q, %v, want %q", out, err, "savedold")
 	}
 }
