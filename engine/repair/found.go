@@ -54,5 +54,30 @@ func isSameAs(v *table.Version) func(table.Version) bool {
 	return func(w table.Version) bool { return w.Rev == v.Rev && bytes.Equal(w.Key, v.Key) }
 }
 
+// noteFallback notes that the repair has taken v although a tombstone that compaction has dropped may have deleted it.
+func noteFallback(losses []*Loss, v *table.Version) {
+	for _, l := range losses {
+		if l.lo != nil && !l.hasAllKeys && l.mayInclude(v) {
+			l.hasFallbacks = true
+		}
+	}
+}
+
+// countAsLogged notes that a record has v, and that no table does.
+func countAsLogged(losses []*Loss, v *table.Version) {
+	for _, l := range losses {
+		if l.mayHaveHad(v) {
+			l.logged++
+		}
+	}
+}
+
+// hasUnloggedVersions reports whether a table has lost more versions than the log could have written to it. Then even a complete log
+// does not make up for the loss. The number is too high if some of the versions also live in other tables.
+func (g *gatherer) hasUnloggedVersions(l *Loss) bool {
+	mayHaveDuplicates := l.isPartlyMoved || g.db.lostManifest
+	return l.lo != nil && l.logged < l.N && !mayHaveDuplicates && !g.db.hasOldRules
+}
+
 // isFound reports whether every version that a table has lost was recovered from elsewhere.
 func (l *Loss) isFound() bool { return l.lo != nil && !l.isLowerBound && l.found >= l.N }

@@ -9,12 +9,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/internal/localtest"
+	"kvsh/engine/internal/testhook"
 	"kvsh/engine/local"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
@@ -47,8 +50,9 @@ type world struct {
 	snapshots []string
 	states    map[string]map[string]string // by snapshot
 	ticks     int
-	padding   int      // bytes added to each value, so that a table can have several blocks
-	steps     []string // what happened, for the message of a failure
+	padding   int            // bytes added to each value, so that a table can have several blocks
+	sizes     testhook.Sizes // zero: the real thresholds
+	steps     []string       // what happened, for the message of a failure
 }
 
 func newWorld(t *testing.T) *world {
@@ -81,12 +85,13 @@ func (w *world) newPath(kind string) string {
 
 func (w *world) with(path string, f func(*local.DB) error) {
 	w.t.Helper()
-	db, err := local.Open(path, local.Options{Now: w.now, Author: "test"})
+	db, err := local.Open(path, localtest.WithSizes(local.Options{Now: w.now, Author: "test"}, w.sizes))
 	w.must(err)
 	w.must(errors.Join(f(db), db.Close()))
 }
 
-// commit sets keys to new values, deletes those that begin with "-", and returns the longer timeline.
+// commit sets keys to new values, deletes those that begin with "-", and returns the longer timeline. A key that begins with "~"
+// gets a value that lasts until the next call of expire.
 func (w *world) commit(path string, h timeline, keys ...string) timeline {
 	w.ticks++
 	w.logf("%s: revision %d writes %v", filepath.Base(path), len(h), keys)
@@ -94,10 +99,14 @@ func (w *world) commit(path string, h timeline, keys ...string) timeline {
 	writes := func(yield func(engine.Write, error) bool) {
 		for _, key := range keys {
 			key, isDelete := strings.CutPrefix(key, "-")
+			key, hasTTL := strings.CutPrefix(key, "~")
 			write := engine.Write{Key: key, Delete: isDelete}
 			delete(state, key)
 			if !isDelete {
 				state[key] = fmt.Sprint("value", w.ticks, strings.Repeat(".", w.padding))
+				if hasTTL {
+					state[key], write.Expires = "~"+state[key], w.now().Add(ttlTicks*time.Second)
+				}
 				write.Value = []byte(state[key])
 			}
 			if !yield(write, nil) {
@@ -113,6 +122,23 @@ func (w *world) commit(path string, h timeline, keys ...string) timeline {
 }
 
 func (w *world) write(keys ...string) { w.truth = w.commit(w.path, w.truth, keys...) }
+
+// ttlTicks is a TTL that outlasts any number of ordinary steps.
+const ttlTicks = 10_000
+
+// expire waits until all keys with a TTL have expired.
+func (w *world) expire() {
+	w.logf("keys expire")
+	w.ticks += ttlTicks
+	state := maps.Clone(w.truth.newest())
+	maps.DeleteFunc(state, func(_, value string) bool { return strings.HasPrefix(value, "~") })
+	w.setNewest(state)
+}
+
+// setNewest changes the true state without a commit.
+func (w *world) setNewest(state map[string]string) {
+	w.truth = append(slices.Clone(w.truth[:len(w.truth)-1]), state)
+}
 
 // importTable sets a key to a value so large that it goes to a table of its own instead of the log.
 func (w *world) importTable(key string) {
@@ -297,9 +323,9 @@ func (w *world) damage(r *rand.Rand, path string) {
 	}
 }
 
-// repair repairs the database at path, accepting any loss, and checks that the plan admits every wrong key. It returns nil
-// if the repair refuses the snapshots, or finds no database.
-func (w *world) repair(path string, o repair.Options) *repair.Plan {
+// repairAnyway repairs the database at path and accepts any loss. It returns nil if the repair refuses the snapshots, or finds no
+// database.
+func (w *world) repairAnyway(path string, o repair.Options) *repair.Plan {
 	w.t.Helper()
 	o.Now = w.now
 	plan, err := repair.InPlace(w.t.Context(), nil, path, o)
@@ -311,6 +337,17 @@ func (w *world) repair(path string, o repair.Options) *repair.Plan {
 		return nil
 	}
 	w.must(err)
+	return plan
+}
+
+// repair repairs the database at path, accepting any loss, and checks that the plan admits every wrong key. It returns nil
+// if the repair refuses the snapshots, or finds no database.
+func (w *world) repair(path string, o repair.Options) *repair.Plan {
+	w.t.Helper()
+	plan := w.repairAnyway(path, o)
+	if plan == nil {
+		return nil
+	}
 	for _, l := range plan.Losses {
 		w.logf("loses %d of revisions %d to %d: %s: %s", l.N, l.First, l.Last, l.File, l.Reason)
 	}
@@ -340,6 +377,9 @@ func (w *world) repair(path string, o repair.Options) *repair.Plan {
 
 // admits reports whether a plan warns that a key may have a wrong value. An empty value means that the key is missing.
 func (w *world) admits(plan *repair.Plan, key, value string) bool {
+	if slices.ContainsFunc(plan.Warnings, func(warning string) bool { return strings.Contains(warning, strconv.Quote(key)) }) {
+		return true
+	}
 	isOurs := value == "" || slices.ContainsFunc(w.truth, func(state map[string]string) bool { return state[key] == value })
 	for _, l := range plan.Lost {
 		if l.Key == key {
