@@ -13,7 +13,7 @@ import (
 
 // documentedDifferences returns the command lines in the manual's table of differences, and whether each is refused.
 func documentedDifferences(t *testing.T) map[string]bool {
-	page, err := os.ReadFile("../../docs/replication.md")
+	page, err := os.ReadFile("../../docs/redis-etcd.md")
 	if err != nil {
 		t.Fatal(err)
 	}

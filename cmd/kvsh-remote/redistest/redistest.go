@@ -55,7 +55,7 @@ func ACL(t testing.TB) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(root)), "docs", "replication.md"))
+	page, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(root)), "docs", "redis-etcd.md"))
 	_, rest, found := strings.Cut(string(page), "ACL SETUSER ")
 	if !found {
 		t.Fatalf("the manual has no ACL line: %v", err)
