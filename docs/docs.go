@@ -26,7 +26,7 @@ var topicPages = []struct{ name, page string }{
 	{"shell", "shell.md"},
 	{"patterns", "reference.md"},
 	{"where", "queries.md"},
-	{"modes", "scripting.md"},
+	{"modes", "reference.md"},
 	{"formats", "import-export.md"},
 	{"times", "reference.md"},
 	{"environment", "reference.md"},
