@@ -23,12 +23,17 @@ const minIndexKeys, maxIndexKeys = tripBytes / entryCost, 20_000
 
 // indexLimit returns how many keys of an index cost about half as much as the rest of a scan that begins with this page.
 func (p *Page) indexLimit() int {
+	weight := p.entryBytes() / entryCost
+	return min(max(p.Left*weight/2, minIndexKeys), maxIndexKeys)
+}
+
+// entryBytes returns about how many bytes the server has sent for each entry.
+func (p *Page) entryBytes() int {
 	size := 0
 	for _, e := range p.Entries {
 		size += entryCost + len(e.Value)
 	}
-	weight := size / max(len(p.Entries), 1) / entryCost
-	return min(max(p.Left*weight/2, minIndexKeys), maxIndexKeys)
+	return size / max(len(p.Entries), 1)
 }
 
 // indexer returns nil if the transaction has to scan. One that may commit must learn when the keys that it has read expire.
