@@ -289,6 +289,19 @@ func TestRestoreFillsRedis(t *testing.T) {
 	wantSame(t, "hash", url, "big.kv")
 }
 
+// If a restore fills etcd, compact cannot help, so the advice names what can.
+func TestRestoreFillsEtcd(t *testing.T) {
+	t.Chdir(t.TempDir())
+	mustRunKvsh(t, randomRecords(search.Rand(t), 3000, 1000), "big.kv", "import", "--batch", "100")
+	for advice, flags := range map[string][]string{"and restore again": nil, "restore without --history": {"--history"}} {
+		url := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync", "--quota-backend-bytes", "1000000").Hosts() + "/app"
+		out := wantFailure(t, 3, advice, append([]string{url, "restore", "big.kv"}, flags...)...)
+		if !strings.Contains(out, "alarm disarm") || !strings.Contains(out, "raise --quota-backend-bytes") || strings.Contains(out, "--keep") {
+			t.Errorf("restore %q prints %q", flags, out)
+		}
+	}
+}
+
 // compact --keep 0s frees what an unfinished restore has written, even on a full server. That restore cannot go on.
 func TestCompactDuringRestore(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")

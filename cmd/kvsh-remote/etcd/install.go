@@ -38,7 +38,8 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 			if step.Clears { // A full etcd still accepts deletes. Its alarm stays, so the error does too.
 				_, _ = b.txn(ctx, hasSameHead, append(b.removeContent(), remove(b.stepKey(), ""))...)
 			}
-			return b.resolveFull(ctx, err, b.stepKey(), func(id string) bool { return id == step.ID })
+			full := &store.Error{Text: b.host() + " " + outOfSpace, Class: store.ErrFull} // The command knows what else helps.
+			return b.resolveFull(ctx, full, b.stepKey(), func(id string) bool { return id == step.ID })
 		}
 		if err != nil || r.succeeded {
 			return err
@@ -77,7 +78,7 @@ func (b *backend) operationsOf(step *store.Step) (ops []operation) {
 	if step.Ends {
 		ops = append(ops, remove(b.markerKey(), ""))
 	}
-	ops = append(nested(ops), put(b.stepKey(), step.ID)) // etcd checks its quota only for a put that is not nested.
+	ops = append(nested(ops), put(b.stepKey(), step.ID)) // An older etcd checks its quota only for a put that is not nested.
 	h := step.Head
 	if h.Newest == 0 {
 		return append(ops, remove(b.prefix+"h", ""), remove(b.prefix+"hf", ""))
