@@ -6,12 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/vfs"
+	"kvsh/scripts/search"
 )
 
 // The tail is flushed even if a segment of history/ is damaged.
@@ -84,6 +86,97 @@ func TestFirstCommitFlushesEarlier(t *testing.T) {
 			t.Fatalf("%d records in the tail after %d handles with one commit each, want at most %d", last-flushed, n+1, first/record)
 		}
 		db.Close()
+	}
+}
+
+// smallSteps makes a flush due after each call of commitAndCancel.
+var smallSteps = sizes{segment: 2 << 10, flush: 1 << 10, mergeStep: 1 << 20, loadMemory: 1 << 20, smallLoad: 1 << 10, minHistory: 1 << 20}
+
+// commitAndCancel writes a key with a context that ends between the commit and its maintenance.
+func commitAndCancel(t *testing.T, db *DB, key string) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := db.Update(ctx, func(tx engine.Tx) error {
+		tx.OnCommit(func(engine.Rev) { cancel() })
+		return tx.Set(key, make([]byte, 2*smallSteps.flush))
+	})
+	if err != nil {
+		t.Errorf("Update of %s = %v, want nil", key, err)
+	}
+}
+
+// After one interruption, Close does not wait for the maintenance. After two, it does.
+func TestSecondInterruptionIsHandedOver(t *testing.T) {
+	for commits, want := range map[int]engine.Rev{1: 0, 2: 2} {
+		dir := filepath.Join(t.TempDir(), "t.kv")
+		db := openTest(t, dir, Options{sizes: smallSteps})
+		for i := range commits {
+			commitAndCancel(t, db, fmt.Sprint(i))
+		}
+		if err := db.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got := flushedRev(t, openTest(t, dir, Options{})); got != want {
+			t.Errorf("%d interruptions: flushed up to revision %d after Close, want %d", commits, got, want)
+		}
+	}
+}
+
+// Tables are written and merged, and no write is lost, even if no commit ever gets the time for maintenance.
+func TestMaintenanceOutlivesDeadlines(t *testing.T) {
+	const rounds, writers = 12, 4
+	random := search.Rand(t)
+	dir := filepath.Join(t.TempDir(), "t.kv")
+	db := openTest(t, dir, Options{sizes: smallSteps, Settings: []Setting{{Name: "fsync", Value: "never"}}})
+	commitAndCancel(t, db, "first")
+	for range rounds {
+		before := flushedRev(t, db)
+		var writing sync.WaitGroup
+		for range writers {
+			first, second := fmt.Sprint(random.Uint64()), fmt.Sprint(random.Uint64())
+			writing.Go(func() {
+				commitAndCancel(t, db, first)
+				commitAndCancel(t, db, second)
+			})
+		}
+		writing.Wait()
+		db.calls.Wait()
+		if after := flushedRev(t, db); after <= before {
+			t.Fatalf("flushed up to revision %d, and to %d before, want progress", after, before)
+		}
+	}
+	base, _, err := db.reload()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer base.Release()
+	if got := len(base.Man.Tables); got >= rounds {
+		t.Errorf("%d tables after %d rounds, want them merged", got, rounds)
+	}
+	if state, _, err := fixture.Dump(db, engine.Newest); err != nil || len(state) != 1+2*rounds*writers {
+		t.Errorf("%d keys, %v, want %d", len(state), err, 1+2*rounds*writers)
+	}
+}
+
+// If maintenance fails after it was handed over, the next commit says so.
+func TestHandedOverFailureIsReported(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "t.kv")
+	told := ""
+	db := openTest(t, dir, Options{sizes: smallSteps, Notice: func(text string) { told = text }})
+	commitAndCancel(t, db, "a")
+	tables := filepath.Join(dir, "tables")
+	if err := os.RemoveAll(tables); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(tables, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	commitAndCancel(t, db, "b")
+	db.calls.Wait()
+	commitAndCancel(t, db, "c")
+	if !strings.HasPrefix(told, "written; ") {
+		t.Errorf("the last notice is %q, want that the flush failed", told)
 	}
 }
 
