@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"kvsh/engine"
@@ -111,6 +112,42 @@ func TestWatchRefusesSnapshot(t *testing.T) {
 		}
 		if !errors.Is(first, engine.ErrUnsupported) {
 			t.Errorf("Watch(%d) of a snapshot = %v, want %v", after, first, engine.ErrUnsupported)
+		}
+	}
+}
+
+// A Commit yields its own writes, even in another goroutine and after the Watch has gone on or ended.
+func TestKeptCommitHasItsOwnWrites(t *testing.T) {
+	const commits = 200
+	db := openScript(t, filepath.Join(t.TempDir(), "t.kv"), 0, false)
+	valueOf := func(rev engine.Rev) string { return strings.Repeat(fmt.Sprint(rev), 1000) }
+	for rev := engine.Rev(1); rev <= commits; rev++ {
+		fixture.Update(t, db, func(_ context.Context, tx engine.Tx) error { return tx.Set(fmt.Sprint(rev), []byte(valueOf(rev))) })
+	}
+	check := func(c engine.Commit) {
+		count := 0
+		for w, err := range c.Writes {
+			count++
+			if err != nil || w.Key != fmt.Sprint(c.Rev) || string(w.Value) != valueOf(c.Rev) {
+				t.Errorf("revision %d yields %s=%.10q, %v, want its own write", c.Rev, w.Key, w.Value, err)
+			}
+		}
+		if count != 1 {
+			t.Errorf("revision %d yields %d writes, want 1", c.Rev, count)
+		}
+	}
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	for c, err := range db.Watch(t.Context(), 0) {
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case c.Rev == commits:
+			return
+		case c.Rev%2 == 0:
+			workers.Go(func() { check(c) })
+		default:
+			defer check(c)
 		}
 	}
 }
