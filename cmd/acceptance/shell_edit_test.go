@@ -1,0 +1,82 @@
+package acceptance
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestEditIndentsWideJSON(t *testing.T) {
+	pad := strings.Repeat("x", 80)
+	wide := `{"pad":"` + pad + `","z":1.50,"id":12345678901234567890,"s":"a\/b\u00e9 <&>","z":-0,"e":{},"w":"OLD"}`
+	indented := "{\n" + `  "pad": "` + pad + `",
+  "z": 1.50,
+  "id": 12345678901234567890,
+  "s": "a\/b\u00e9 <&>",
+  "z": -0,
+  "e": {},
+  "w": "OLD"` + "\n}\n"
+	spaced := strings.ReplaceAll(wide, ",", ", ")
+	const rename = `sed s/OLD/NEW/ seen >"$1"`
+	renamed := strings.NewReplacer("OLD", "NEW").Replace
+
+	for name, c := range map[string]struct {
+		old, line, editor  string
+		seen, stored, kept string // the text that the editor gets, the value afterwards, and the file that kvsh names
+		says               string
+	}{
+		"wide":          {old: wide, editor: rename, seen: indented, stored: renamed(wide), says: "OK rev 2"},
+		"final newline": {old: wide + "\n", editor: rename, seen: indented, stored: renamed(wide) + "\n", says: "OK rev 2"},
+		"narrow":        {old: `{"w":"OLD"}`, editor: `echo '{ }' >"$1"`, seen: `{"w":"OLD"}`, stored: "{ }", says: "OK rev 2"},
+		"not compact":   {old: spaced, editor: rename, seen: spaced, stored: renamed(spaced), says: "OK rev 2"},
+		"script":        {old: wide, line: ".read script", editor: rename, seen: wide, stored: renamed(wide), says: "OK rev 2"},
+		"command line":  {old: wide, line: "!kvsh edit r", editor: rename, seen: wide, stored: renamed(wide), says: "OK rev 2"},
+		"only spaces":   {old: wide, editor: `echo >>"$1"`, seen: indented, stored: wide, says: "unchanged"},
+		"editor fails":  {old: wide, editor: "exit 1", seen: indented, stored: wide, says: "nothing was written"},
+		"stray comma": {
+			old: wide, editor: `sed 's/"OLD"/&,/' seen >"$1"`, seen: indented, stored: wide,
+			kept: strings.Replace(indented, `"OLD"`, `"OLD",`, 1), says: "no longer JSON, so nothing was written: line 9:",
+		},
+		"not UTF-8": {
+			old: wide, editor: `printf '["\351"]' >"$1"`, seen: indented, stored: wide, kept: "[\"\xe9\"]", says: "invalid UTF-8",
+		},
+		"conflict": {
+			old: wide, editor: "kvsh -q set r theirs; " + rename, seen: indented, stored: "theirs",
+			kept: renamed(wide), says: "changed by another process",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, temporary := t.TempDir(), t.TempDir()
+			db := filepath.Join(dir, "t.kv")
+			invoke(t, c.old, db, "set", "-i", "r")
+			for file, text := range map[string]string{"script": "edit r", "editor": `cp "$1" seen; ` + c.editor} {
+				if err := os.WriteFile(filepath.Join(dir, file), []byte(text+"\n"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			term := shellIn(t, dir, "t.kv", "EDITOR=sh editor", "TMPDIR="+temporary)
+			if c.line == "" {
+				c.line = "edit r"
+			}
+			_, said := answer(term, c.line)
+			if !strings.Contains(strings.ReplaceAll(said, "\n", " "), c.says) {
+				t.Errorf("edit prints\n%s\nwant %q", said, c.says)
+			}
+			if seen, _ := os.ReadFile(filepath.Join(dir, "seen")); string(seen) != c.seen {
+				t.Errorf("the editor gets %q, want %q", seen, c.seen)
+			}
+			if _, stored, _ := invoke(t, "", db, "get", "r"); stored != c.stored {
+				t.Errorf("the value is %q, want %q", stored, c.stored)
+			}
+			var kept []byte
+			if files, _ := filepath.Glob(filepath.Join(temporary, "*", "*")); len(files) > 0 {
+				kept, _ = os.ReadFile(files[0])
+				term.WaitOutput(files[0])
+			}
+			if string(kept) != c.kept {
+				t.Errorf("the kept text is %q, want %q", kept, c.kept)
+			}
+		})
+	}
+}
