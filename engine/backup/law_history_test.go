@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -193,10 +194,27 @@ func (l *life) moveToBackup() {
 	_, err := backup.Restore(ctx, saved.Path, target, optionsOf(l.options))
 	must(t, err)
 	l.open(target)
-	if got := dumpHistory(t, l.db); got != want {
+	got, want := withoutMadeUpExpiries(dumpHistory(t, l.db)), withoutMadeUpExpiries(want)
+	if got != want {
 		t.Fatalf("the restored database has another history:\n%s", diffLines(got, want))
 	}
 	if report, err := repair.Check(ctx, nil, target, true); err != nil || report.Verdict != repair.VerdictClean {
 		t.Fatalf("Check = %+v, %v, want clean", report, err)
 	}
+}
+
+// withoutMadeUpExpiries removes from a result of dumpHistory the keys with a TTL at the revisions that a repair has made up. Whether
+// they had expired depends on the real time of the commit, which may be lost.
+func withoutMadeUpExpiries(dump string) string {
+	var b strings.Builder
+	isMadeUp := false
+	for line := range strings.Lines(dump) {
+		if strings.HasPrefix(line, "commit ") {
+			isMadeUp = strings.HasSuffix(line, `by "kvsh repair": "lost"`+"\n")
+		}
+		if !isMadeUp || !strings.Contains(line, " expires ") {
+			b.WriteString(line)
+		}
+	}
+	return b.String()
 }

@@ -90,6 +90,8 @@ func (w *logWriter) collectStamps() error {
 			w.log.addStamp(s.position())
 		}
 	}
+	// MANIFEST or MARK may have the stamp of the last commit. Without it, that revision would change its date at the next flush.
+	w.known = append(w.known, w.log.end)
 	slices.SortStableFunc(w.known, func(p, q log.Position) int { return cmp.Compare(p.Rev, q.Rev) })
 	return nil
 }
