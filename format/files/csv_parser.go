@@ -28,7 +28,7 @@ type quotingStyle struct {
 
 var quotingStyles = []quotingStyle{
 	{"double", "Excel quotes", `if fields are quoted, as Excel writes them`},
-	{"backslash", "backslash escapes", `if \n is a line feed and quotes are literal, as psql and mysql write them`},
+	{"backslash", "backslash escapes", `if \n is a line feed and quotes are literal, as kvsh, psql and mysql write TSV`},
 	{"both", "quotes and backslash escapes", `if \n is a line feed and \" a quote`},
 	{"none", "no quoting", `if quotes and backslashes are literal`},
 }
