@@ -178,6 +178,9 @@ func (l *crashLook) dig(mem *crashfs.FS, o Options, rev engine.Rev) error {
 	if r.Verdict != repair.VerdictClean {
 		return broken("Check says %s: %v", r.Verdict, r.Faults)
 	}
+	if r.Digest == repair.DigestDiffers {
+		return broken("the stored digest differs from the tables")
+	}
 	// A recovery after another restart must have the same result.
 	o.boot[1]++
 	again, err := Open(filepath.Join(mem.Path(), l.dir), o)

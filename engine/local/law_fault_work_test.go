@@ -444,6 +444,9 @@ func readEverything(f *faultRun) {
 		f.events(db)
 		report, err := repair.Check(ctx, f.fsys, f.dir, true)
 		f.fails("check", err)
+		if report.Digest == repair.DigestDiffers {
+			f.errorf("check: the stored digest differs from the tables")
+		}
 		for i := range report.Faults {
 			if report.Faults[i].Reason != vfs.ErrUnreadable.Error() {
 				f.errorf("check: %v", &report.Faults[i])

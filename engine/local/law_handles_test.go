@@ -473,6 +473,8 @@ func runHandles(t *testing.T, dir string, seeds []uint64, kinds map[string]int) 
 	}
 	if report, err := repair.Check(h.ctx, h.fsys, h.dir, true); err != nil || report.Verdict != repair.VerdictClean {
 		h.failf("Check = %v %v, %v", report.Verdict, report.Faults, err)
+	} else if report.Digest == repair.DigestDiffers {
+		h.failf("the stored digest differs from the tables")
 	}
 	for _, s := range h.steps {
 		if kinds != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/digest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
@@ -355,6 +356,19 @@ func (m *modelRun) compact() {
 	}
 }
 
+// compareDigest checks that every flush has advanced the digest, and that it equals one computed from the tables.
+func (m *modelRun) compareDigest() {
+	for _, db := range m.dbs {
+		if db == nil || !db.exists.Load() {
+			continue
+		}
+		if man := checkDigest(m.t, db); digest.Stored(man).Rev != man.Flushed.Rev {
+			m.failf("the digest is of revision %d, want %d", digest.Stored(man).Rev, man.Flushed.Rev)
+		}
+		return
+	}
+}
+
 // After random operations, the database reads as a model that keeps every state, at every revision
 // that the database still has.
 func TestLawModel(t *testing.T) {
@@ -364,6 +378,7 @@ func TestLawModel(t *testing.T) {
 		defer m.end()
 		for range 100 + r.IntN(400) {
 			m.step()
+			m.compareDigest()
 		}
 		m.close()
 		m.everything()

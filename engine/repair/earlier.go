@@ -19,11 +19,14 @@ import (
 //   - If the database has lost data, a source may have versions that the damaged tables never had.
 //   - The tables of a repaired database may have tombstones that no record has.
 
-// hasLostData reports whether a repair of a snapshot's source has lost data that the database had.
+// hasLostData reports whether a repair of a snapshot's source may have lost data that the database had.
 func (g *gatherer) hasLostData(s *givenSnapshot) bool {
 	hasUnknownMarks := g.db.lostManifest && g.db.isFromThisCopy(s) // The marks in the snapshot are probably the database's own.
 	if g.db.hasOldRules || g.db.isSavedByThisCopy(s) || hasUnknownMarks {
 		return false
+	}
+	if g.distrustsOtherCopies {
+		return true
 	}
 	saved := unpack.SavedManifest(&s.Info)
 	// Releases up to 1.3.0 record only gaps. A gap that ends before the snapshot's revision may have lost only history.
@@ -72,8 +75,8 @@ func (d *damagedDB) inferredDeletes() (revs []revRange) {
 
 // regainedWrites are the versions from snapshots that an earlier repair may have lost. They change keys that the damage did not touch.
 type regainedWrites struct {
-	values, deletes int64
-	byKey           map[string]regainedWrite // at most maxLostKeys, by internal key
+	writes, removals int64                    // A removal is a write that deletes its key, or lets it expire.
+	byKey            map[string]regainedWrite // at most maxLostKeys, by internal key
 }
 
 type regainedWrite struct {
@@ -86,10 +89,9 @@ func (w *regainedWrites) add(v, replaced *table.Version) {
 	if family, _ := table.SplitKey(v.Key); engine.IsReserved(string(family)) {
 		return
 	}
-	if v.Deleted {
-		w.deletes++
-	} else {
-		w.values++
+	w.writes++
+	if v.Deleted || v.Expires != 0 {
+		w.removals++
 	}
 	if w.byKey == nil {
 		w.byKey = make(map[string]regainedWrite)
@@ -101,13 +103,17 @@ func (w *regainedWrites) add(v, replaced *table.Version) {
 
 // warnOfRegained adds a warning that names the keys whose newest version in the result is a regained one.
 func (g *gatherer) warnOfRegained() error {
+	mayHaveMore := len(g.regained.byKey) == maxLostKeys
+	if g.plan.Digest == DigestMatches { // The database had these versions all along, as far as the digest covers them.
+		maps.DeleteFunc(g.regained.byKey, func(_ string, w regainedWrite) bool { return !w.hasExpiry })
+	}
 	result := g.tables.base()
 	defer result.Release()
 	names, err := g.regained.currentKeys(result)
 	if len(names) == 0 || err != nil {
 		return err
 	}
-	if len(g.regained.byKey) == maxLostKeys {
+	if mayHaveMore {
 		names = append(names, "and more")
 	}
 	g.plan.Warnings = append(g.plan.Warnings, "the sources have writes that an earlier repair lost, so these keys may change: "+strings.Join(names, ", "))

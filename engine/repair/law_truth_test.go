@@ -93,6 +93,12 @@ func (w *world) repairTruly(path string, o repair.Options) map[string]string {
 	}
 	got, _ := w.read(path)
 	w.logf("loses %d, and warns %.200q", plan.LossN, plan.Warnings)
+	if plan.Digest == repair.DigestDiffers && maps.Equal(got, w.truth.newest()) && len(plan.Losses) == 1 && plan.Losses[0].File == table.Dir {
+		w.must(fmt.Errorf("the result is right, but %s", plan.Losses[0].Reason))
+	}
+	if report, err := repair.Check(w.t.Context(), nil, path, true); err != nil || report.Digest == repair.DigestDiffers {
+		w.must(fmt.Errorf("Check after the repair = %+v, %v", report, err))
+	}
 	if plan.LossN > 0 || plan.EndUnknown {
 		return got
 	}

@@ -66,12 +66,18 @@ func (t *tableSet) keepStaged() {
 
 // removeStaged deletes the staged tables.
 func (t *tableSet) removeStaged() error {
-	for _, line := range t.staged {
+	staged := t.staged
+	t.staged = nil
+	return t.remove(staged)
+}
+
+// remove deletes the files of some new tables.
+func (t *tableSet) remove(lines []manifest.TableLine) error {
+	for _, line := range lines {
 		if err := t.dir.Remove(filepath.FromSlash(table.FileName(line.Ref.ID))); err != nil {
 			return err
 		}
 	}
-	t.staged = nil
 	return nil
 }
 

@@ -1,0 +1,166 @@
+package digest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// A digest advances by adding the new version of each changed key, and removing the old one. To find the old one may take a read from
+// the disk for each key. So the work has a deadline, and what is left is stored for later calls.
+
+// A Progress is a digest, and the work that has been done toward that of a later revision.
+type Progress struct {
+	Digest
+	next   Digest // has the keys before cursor at its revision, and the others as Digest has them; zero: no work is left
+	cursor string // an internal key
+}
+
+const (
+	// maxCatchUp is how many flushed versions Advance is willing to begin on, if the digest is missing or an older release has left
+	// it behind. A larger database gets its digest from a compaction.
+	maxCatchUp = 1 << 20
+
+	// Advance looks at the clock only after this much work, so that it makes progress on a busy machine, and never leaves the digest of a
+	// small database behind.
+	minSeeks = 32
+	minKeys  = 1 << 16
+)
+
+var errDeadline = errors.New("the digest is out of time")
+
+// Advance returns the digest of a revision, or the progress toward it at the deadline. unflushed, if not nil, returns a source with
+// the versions that the tables lack.
+//
+// If Advance cannot read what it needs, it returns the newest digest that it has. That one is still true of its own revision.
+func Advance(ctx context.Context, b *view.Base, to engine.Rev, unflushed func(table.Query) table.Source, deadline time.Time) Progress {
+	a := advance{Progress: storedProgress(b.Man), base: b, unflushed: unflushed, deadline: deadline}
+	if a.next.Rev == 0 && a.flushedSince() > maxCatchUp {
+		return a.Progress
+	}
+	for a.Rev < to {
+		if a.next.Rev == 0 {
+			a.next = a.Digest
+			a.next.Rev = to
+		}
+		switch err := a.finishNext(ctx); {
+		case err == nil:
+			a.Progress = Progress{Digest: a.next}
+		case errors.Is(err, errDeadline):
+			return a.Progress
+		default:
+			return Progress{Digest: a.Digest}
+		}
+	}
+	return a.Progress
+}
+
+// An advance is the state of one call of Advance.
+type advance struct {
+	Progress
+	base      *view.Base
+	unflushed func(table.Query) table.Source
+	deadline  time.Time
+}
+
+// flushedSince returns the number of versions in the tables that have changes which the digest lacks.
+func (a *advance) flushedSince() (versions int64) {
+	for _, line := range a.base.Man.Tables {
+		if line.MaxRev > a.Rev {
+			versions += line.Ref.Entries
+		}
+	}
+	return versions
+}
+
+// finishNext applies the changes of the keys from a.cursor on to a.next. If it returns errDeadline, it has moved the cursor.
+func (a *advance) finishNext(ctx context.Context) error {
+	keys := table.Query{Lo: []byte(a.cursor), KeysOnly: true}
+	changed := tablesAfter(a.base, a.Rev).Source(keys)
+	if a.unflushed != nil {
+		changed = table.Merge([]table.Source{a.unflushed(keys), changed}, false)
+	}
+	before := stateCursor{tables: tablesAfter(a.base, 0), at: a.Rev}
+	defer before.close()
+	var seen, checkedSeeks int
+	return table.Each(ctx, table.Latest(changed, a.next.Rev), func(v *table.Version) error {
+		seen++
+		hasWorked := seen%minKeys == 0 || before.seeks > max(checkedSeeks, minSeeks)
+		checkedSeeks = before.seeks
+		if hasWorked && time.Now().After(a.deadline) {
+			a.cursor = string(v.Key)
+			return errDeadline
+		}
+		if v.Rev <= a.Rev {
+			return nil
+		}
+		a.next.Add(v)
+		old, err := before.find(v.Key)
+		if old != nil {
+			a.next.remove(old)
+		}
+		return err
+	})
+}
+
+// A stateCursor finds the versions, without values, that ascending keys have in the tables at one revision.
+type stateCursor struct {
+	tables  *view.Selection
+	at      engine.Rev
+	source  table.Source   // nil before the first find
+	current *table.Version // of source; nil at its end
+	seeks   int
+}
+
+// maxSteps is how many versions a stateCursor steps over before it seeks instead.
+const maxSteps = 32
+
+// find returns the version of a key, or nil if it had none. The result is valid until the next call.
+func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
+	if c.at == 0 {
+		return nil, nil
+	}
+	if c.source == nil {
+		c.seek(ikey)
+	}
+	for steps := 0; c.current != nil; steps++ {
+		order := bytes.Compare(c.current.Key, ikey)
+		switch {
+		case order > 0:
+			return nil, nil
+		case order == 0 && c.current.Rev <= c.at:
+			return c.current, nil
+		case order < 0 && steps == maxSteps:
+			c.seek(ikey)
+		default:
+			c.step()
+		}
+	}
+	return nil, c.source.Err()
+}
+
+// seek moves to the first version of the first key from ikey on.
+func (c *stateCursor) seek(ikey []byte) {
+	c.close()
+	c.source = c.tables.Source(table.Query{Lo: ikey, KeysOnly: true, At: c.at})
+	c.seeks++
+	c.step()
+}
+
+func (c *stateCursor) step() {
+	c.current = nil
+	if c.source.Next() {
+		c.current = c.source.Cur()
+	}
+}
+
+func (c *stateCursor) close() {
+	if c.source != nil {
+		c.source.Close()
+	}
+}

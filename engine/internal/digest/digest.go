@@ -1,0 +1,87 @@
+// Package digest sums up the keys of a state in a few bytes, so that a repair can compare its result with what the database had.
+//
+// It knows nothing of how a repair works out its losses, so that the two cannot share a mistake.
+package digest
+
+import (
+	"context"
+	"encoding/binary"
+
+	"kvsh/engine"
+	"kvsh/engine/manifest"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// A Digest says which keys the state of a revision has, and which commit wrote each. The zero Digest is that of revision 0.
+//
+// It leaves out keys with an expiry, because a merge drops them without a commit. It also leaves out the reserved families, because
+// snapshots and repairs rewrite sync notes.
+type Digest struct {
+	Rev  engine.Rev
+	Keys int64
+	Sum  uint64 // of the hashes of their versions, modulo 2^64
+}
+
+// Add adds the version that a key has in the state.
+func (d *Digest) Add(v *table.Version) {
+	if covers(v) {
+		d.Keys++
+		d.Sum += hash(v)
+	}
+}
+
+// remove reverses Add.
+func (d *Digest) remove(v *table.Version) {
+	if covers(v) {
+		d.Keys--
+		d.Sum -= hash(v)
+	}
+}
+
+// covers reports whether a version counts toward a digest.
+func covers(v *table.Version) bool { return !v.Deleted && v.Expires == 0 && !IsReserved(v) }
+
+// IsReserved is engine.IsReserved for the family of a version, with which its internal key begins.
+func IsReserved(v *table.Version) bool { return v.Key[0] == '.' }
+
+// hash is part of the file format, see kvsh-format(5). A different function needs a different setting.
+func hash(v *table.Version) uint64 {
+	h := mix(mix(uint64(v.Rev)<<20+uint64(len(v.Key))) ^ uint64(v.Stamp))
+	key := v.Key
+	for ; len(key) >= 8; key = key[8:] {
+		h = mix(h ^ binary.LittleEndian.Uint64(key))
+	}
+	var rest uint64
+	for _, c := range key {
+		rest = rest<<8 | uint64(c)
+	}
+	return mix(h ^ rest)
+}
+
+// mix is the finalizer of SplitMix64 (Steele et al., 2014).
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// Of computes the digest of a revision from all versions in src, which it closes. They need no values.
+func Of(ctx context.Context, src table.Source, at engine.Rev) (Digest, error) {
+	d := Digest{Rev: at}
+	err := table.Each(ctx, table.Latest(src, at), func(v *table.Version) error {
+		d.Add(v)
+		return nil
+	})
+	return d, err
+}
+
+// OfTables computes the digest of a revision from the tables of a base.
+func OfTables(ctx context.Context, b *view.Base, at engine.Rev) (Digest, error) {
+	return Of(ctx, tablesAfter(b, 0).Source(table.Query{KeysOnly: true}), at)
+}
+
+// tablesAfter selects the tables that have versions after a revision.
+func tablesAfter(b *view.Base, rev engine.Rev) *view.Selection {
+	return b.Select(func(line *manifest.TableLine) bool { return line.MaxRev > rev })
+}

@@ -1,0 +1,24 @@
+package digest
+
+import (
+	"testing"
+
+	"kvsh/engine/table"
+)
+
+// Stored digests must stay valid in later releases.
+func TestHashIsStable(t *testing.T) {
+	var d Digest
+	for _, v := range []table.Version{
+		{Key: table.AppendKey(nil, "", "k"), Rev: 1, Stamp: 2},
+		{Key: table.AppendKey(nil, "orders", "a key of several words"), Rev: 1 << 50, Stamp: 1 << 60},
+		{Key: table.AppendKey(nil, "", "deleted"), Rev: 3, Deleted: true},
+		{Key: table.AppendKey(nil, "", "expiring"), Rev: 3, Expires: 1},
+		{Key: table.AppendKey(nil, ".sync", "note"), Rev: 3},
+	} {
+		d.Add(&v)
+	}
+	if want := (Digest{Keys: 2, Sum: 0x333d19e652c58954}); d != want {
+		t.Errorf("digest = %#v, want %#v", d, want)
+	}
+}
