@@ -31,3 +31,15 @@ func TestQuickStartCronLine(t *testing.T) {
 		t.Errorf("the job and two reads of the restored database print %q, %v, want %q", out, err, "savedold")
 	}
 }
+
+// A reader finds the same backup job on every page.
+func TestOneCronLine(t *testing.T) {
+	want := backupJob.FindString(readPage(t, "README.md").source)
+	for _, path := range repositoryFiles(t, ".md") {
+		for _, got := range backupJob.FindAllString(readPage(t, path).source, -1) {
+			if got != want {
+				t.Errorf("%s has the job %q, want the README's, %q", path, got, want)
+			}
+		}
+	}
+}
