@@ -67,3 +67,26 @@ func TestSetInTransactionReadsNothing(t *testing.T) {
 	invoke(t, "", filepath.Join(dir, "t.kv"), "set", "k", "theirs")
 	wantAnswer(t, term, "commit", "OK rev 3")
 }
+
+// Looking for removed fields does not keep set from replacing a value that cannot be read.
+func TestSetReplacesDamagedValueAtPrompt(t *testing.T) {
+	dir := fill(t, `set k {"a":"`+strings.Repeat("x", 10_000)+`"}; compact`)
+	db := filepath.Join(dir, "t.kv")
+	tables, err := filepath.Glob(filepath.Join(db, "tables", "*.kvt"))
+	if err != nil || len(tables) != 1 {
+		t.Fatalf("tables: %q, %v", tables, err)
+	}
+	term := shellIn(t, dir, "t.kv")
+	table, err := os.OpenFile(tables[0], os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer table.Close()
+	if _, err := table.WriteAt([]byte("damage"), 5000); err != nil {
+		t.Fatal(err)
+	}
+	if _, got := answer(term, "get k"); !strings.Contains(got, "checksum") {
+		t.Fatalf("get prints %q, want an error about damage", got)
+	}
+	wantAnswer(t, term, "set k {}", "OK rev 2")
+}
