@@ -31,6 +31,7 @@ import (
 // line, word by word, to the test.
 type person struct {
 	t     *testing.T
+	home  string
 	term  *os.File
 	words *os.File // what was run: each word before a NUL, at the end a line feed
 
@@ -115,7 +116,7 @@ func sit(t *testing.T, sh *tabShell, dir string) *person {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := &person{t: t}
+	p := &person{t: t, home: home}
 	if p.words, err = os.OpenFile(pipe, os.O_RDWR|syscall.O_NONBLOCK, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -323,6 +324,66 @@ func TestTabCandidates(t *testing.T) {
 					if got := strings.Join(p.run("sudo kvsh "+c.keys), " "); got != c.want {
 						t.Errorf("sudo kvsh %q gives %q, want %q", c.keys, got, c.want)
 					}
+				}
+			}
+			if _, err := os.Stat(filepath.Join(dir, "gone")); err == nil {
+				t.Error("Tab ran what stands on the line")
+			}
+		})
+	}
+}
+
+// TestTabUnderHome: Tab completes paths that begin with ~ or a variable, and offers the keys of the database that an alias or
+// an assignment names. It runs nothing to find that database.
+func TestTabUnderHome(t *testing.T) {
+	testenv.Slow(t)
+	for _, sh := range tabShells {
+		if strings.HasSuffix(sh.name, "installed") {
+			continue // the same script, loaded in another way
+		}
+		t.Run(sh.name, func(t *testing.T) {
+			if sh.program == "bash" {
+				sh.commands += "\nalias kv='kvsh ~/app.kv' sub='kvsh $(touch gone)'; complete -F _kvsh kv sub"
+			}
+			d := newDB(t)
+			d.must(t, "", "set", "color-of-default", "1")
+			dir := filepath.Dir(string(d))
+			p := sit(t, &sh, dir)
+			app := db(filepath.Join(p.home, "app.kv"))
+			app.must(t, "", "set", "color-of-app", "1")
+			app.must(t, "", "snapshot", "save", filepath.Join(p.home, "saved.kvs"))
+			for _, name := range []string{"my list.csv", "x:y.csv", "a=b.csv", "data.csv"} {
+				if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			const discard = "\x15kvsh get z"
+			for _, c := range []struct{ shells, keys, want string }{
+				{"bash zsh fish", "kvsh ~/ap\t", "~/app.kv/"},
+				{"bash zsh fish", "kvsh restore ~/sa\t", "restore ~/saved.kvs"},
+				{"bash zsh fish", "kvsh restore $HOME/sa\t", "restore ~/saved.kvs"},
+				{"bash zsh fish", "kvsh diff ~/sa\t", "diff ~/saved.kvs"},
+				{"bash zsh fish", "kvsh import my\\ l\t", "import my list.csv"},
+				{"fish", "kvsh import x:\t", "import x:y.csv"},
+				{"fish", "kvsh import a=d\t", "import a=d"},
+				{"fish", `kvsh import ~/"$(touch gone)"` + "\t" + discard, "get z"},
+				{"bash", "kv get col\t", "~/app.kv get color-of-app"},
+				{"bash", "true; kv get col\t", "~/app.kv get color-of-app"},
+				{"bash", "sub get col\t" + discard, "get z"},
+				{"zsh fish", "KVSH_DB=~/app.kv kvsh get col\t", "get color-of-app"},
+				{"zsh", `true; A=1 KVSH_DB="$HOME/app.kv" kvsh get col` + "\t", "get color-of-app"},
+				{"zsh", "KVSH_DB=~/app.kv kvsh test.kv get col\t", "test.kv get color-of-default"},
+				{"zsh", "KVSH_DB=~/app.kv true && kvsh get col\t", "get color-of-default"},
+				{"zsh", "kvsh get KVSH_DB=x col\t", "get KVSH_DB=x color-of-default"},
+				{"zsh", "KVSH_DB=$(echo other.kv) kvsh get col\t", "get col"},
+				{"zsh", "KVSH_DB=$(touch gone) kvsh get col\t" + discard, "get z"},
+			} {
+				if !strings.Contains(c.shells, sh.program) {
+					continue
+				}
+				got := strings.ReplaceAll(strings.Join(p.run(c.keys), " "), p.home, "~")
+				if strings.TrimSuffix(got, "/") != strings.TrimSuffix(c.want, "/") { // zsh removes the slash of a directory
+					t.Errorf("%q gives %q, want %q", c.keys, got, c.want)
 				}
 			}
 			if _, err := os.Stat(filepath.Join(dir, "gone")); err == nil {
