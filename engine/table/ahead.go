@@ -32,9 +32,6 @@ func readAhead(src Source, next func()) Source {
 	return s
 }
 
-// Prefetch returns a source of all versions in the table. Another goroutine reads and decompresses them ahead of the caller.
-func (t *Table) Prefetch() Source { return readAhead(t.Iter(Query{}), func() {}) }
-
 // read fills batches until the end of src, or until free is closed.
 func (s *aheadSource) read() {
 	defer close(s.ready)

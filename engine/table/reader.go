@@ -6,7 +6,7 @@ import "io"
 // parts in use are in memory, and Data is nil. A part that r fails to deliver is reported as a checksum mismatch, so a
 // caller that needs the cause must record the errors of r.
 //
-// The table supports Info, UserKeys, Iter and Verify.
+// The table supports Info, UserKeys, Iter, Prefetch and Verify. Prefetch and Verify call r only in the goroutine of their caller.
 func OpenReader(r *io.SectionReader, name string) (*Table, error) {
 	t := &Table{Name: name, reader: r, unmap: func() error { return nil }, adviseScan: func() {}}
 	t.refs.Store(1)
