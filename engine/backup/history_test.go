@@ -9,8 +9,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +27,7 @@ import (
 	"kvsh/engine/table"
 	"kvsh/engine/table/tabletest"
 	"kvsh/engine/vfs"
+	"kvsh/scripts/search"
 )
 
 func must(t testing.TB, err error) {
@@ -263,5 +267,46 @@ func TestRetentionGoesOnAcrossRestores(t *testing.T) {
 		if err != nil || v.Rev < first {
 			t.Errorf("the database stores revision %d, %v, want nothing before %d", v.Rev, err, first)
 		}
+	}
+}
+
+// A watchedReader counts the bytes that it delivers, and notices a call from a goroutine that is not a test's own.
+type watchedReader struct {
+	io.ReaderAt
+	bytes      atomic.Int64
+	wasForeign atomic.Bool
+}
+
+func (r *watchedReader) ReadAt(p []byte, offset int64) (int, error) {
+	r.bytes.Add(int64(len(p)))
+	if !bytes.Contains(debug.Stack(), []byte("testing.tRunner")) {
+		r.wasForeign.Store(true)
+	}
+	return r.ReaderAt.ReadAt(p, offset)
+}
+
+// The reader of an encrypted snapshot is not safe for concurrent use, and a second pass would decrypt the file again.
+func TestVerifyFromReadsOnceInOneGoroutine(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8))
+	db := localtest.Open(t, filepath.Join(fixture.Dir(t), "orders.kv"), local.Options{})
+	r := search.Rand(t)
+	_, err := db.Load(t.Context(), func(yield func(engine.Write, error) bool) {
+		for range 20_000 {
+			if !yield(engine.Write{Key: fmt.Sprint(r.Uint64()), Value: fmt.Append(nil, r.Uint64(), r.Uint64())}, nil) {
+				return
+			}
+		}
+	}, engine.Replace)
+	must(t, err)
+	file := readFile(t, saveHistory(t, db, func() {}).Path)
+	size := int64(len(file))
+	watched := &watchedReader{ReaderAt: bytes.NewReader(file)}
+	_, err = backup.VerifyFrom(t.Context(), io.NewSectionReader(watched, 0, size), "history.kvs")
+	must(t, err)
+	if got := watched.bytes.Load(); got < size || got > size+size/10 {
+		t.Errorf("VerifyFrom reads %d bytes, want little more than the %d of the file", got, size)
+	}
+	if watched.wasForeign.Load() {
+		t.Error("VerifyFrom reads in another goroutine than its caller's")
 	}
 }

@@ -16,8 +16,8 @@ func InfoFrom(r *io.SectionReader, path string) (Info, error) {
 	return describeFrom(r, path, func(*table.Table) error { return nil })
 }
 
-// VerifyFrom is like Verify for a snapshot that is not a plain file. path only names it. VerifyFrom keeps one block of the
-// snapshot in memory at a time.
+// VerifyFrom is like Verify for a snapshot that is not a plain file. path only names it. VerifyFrom keeps only a few blocks
+// of the snapshot in memory at a time, and reads r only in the goroutine of its caller.
 func VerifyFrom(ctx context.Context, r *io.SectionReader, path string) (Info, error) {
 	return describeFrom(r, path, func(t *table.Table) error { return unpack.Verify(ctx, t) })
 }
