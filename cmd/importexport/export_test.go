@@ -1,0 +1,35 @@
+package importexport
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"testing"
+
+	"kvsh/scripts/search"
+)
+
+func TestGzipLevelCostsAtMostAQuarter(t *testing.T) {
+	r := search.Rand(t)
+	words := []string{"after", "before", "box", "call", "deliver", "door", "evening", "fragile", "front", "gate", "gift", "invoice"}
+	word := func() string { return words[r.IntN(len(words))] }
+	var lines []byte
+	for i := range 10_000 {
+		lines = fmt.Appendf(lines, `{"id":"order:%08d","customer":"c%05d","total":%d,"note":"%s %s %s"}`+"\n",
+			i, r.IntN(30_000), r.IntN(200), word(), word(), word())
+	}
+	sizeAt := func(level int) int {
+		var out bytes.Buffer
+		z, err := gzip.NewWriterLevel(&out, level)
+		if err != nil {
+			t.Fatal(err)
+		}
+		z.Write(lines)
+		z.Close()
+		return out.Len()
+	}
+	standard := sizeAt(gzip.DefaultCompression)
+	if got := sizeAt(exportGzipLevel); got > standard+standard/4 {
+		t.Errorf("level %d takes %d bytes, want at most a quarter more than the default's %d", exportGzipLevel, got, standard)
+	}
+}
