@@ -22,21 +22,34 @@ func EachValue(ctx context.Context, path string, keys *Keys, f func(key, value [
 			return err
 		}
 		defer t.Release()
-		now := time.Now().UnixMilli()
-		var previous []byte
-		return table.Each(ctx, t.Iter(table.Query{}), func(v *table.Version) error {
-			isNewest := !bytes.Equal(v.Key, previous)
-			previous = append(previous[:0], v.Key...)
-			if !isNewest || !v.Live(now) {
-				return nil
-			}
-			family, key := table.SplitKey(v.Key)
-			if !engine.IsReserved(string(family)) {
-				f(key, v.Value)
-			}
+		visit := valueVisitor(f)
+		return table.Each(ctx, t.Prefetch(), func(v *table.Version) error {
+			visit(v)
 			return nil
 		})
 	})
+}
+
+// WithValues returns a context under which verifying a snapshot also calls f as EachValue would.
+func WithValues(ctx context.Context, f func(key, value []byte)) context.Context {
+	return table.WithVisitor(ctx, valueVisitor(f))
+}
+
+// valueVisitor returns a function that takes the versions of a snapshot in order, and calls f with the values of EachValue.
+func valueVisitor(f func(key, value []byte)) func(*table.Version) {
+	now := time.Now().UnixMilli()
+	var previous []byte
+	return func(v *table.Version) {
+		isNewest := !bytes.Equal(v.Key, previous)
+		previous = append(previous[:0], v.Key...)
+		if !isNewest || !v.Live(now) {
+			return
+		}
+		family, key := table.SplitKey(v.Key)
+		if !engine.IsReserved(string(family)) {
+			f(key, v.Value)
+		}
+	}
 }
 
 // withContent calls use with the bytes of the snapshot in a file, which may be compressed or encrypted.
