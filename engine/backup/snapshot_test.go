@@ -1,6 +1,8 @@
 package backup_test
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -184,6 +186,37 @@ func TestOpenNoSnapshot(t *testing.T) {
 		}
 		if _, err := local.Open(path, local.Options{MustExist: true}); !errors.Is(err, c.want) {
 			t.Errorf("Open of %.10q = %v, want %v", c.content, err, c.want)
+		}
+	}
+}
+
+// Restore says why it cannot read a compressed or encrypted snapshot, and creates nothing.
+func TestRestoreNamesEncoding(t *testing.T) {
+	dir, o := localtest.RichDir(t)
+	plain, err := os.ReadFile(fixture.Snapshot(t, localtest.Open(t, dir, o)).Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var compressed bytes.Buffer
+	z := gzip.NewWriter(&compressed)
+	_, err = z.Write(plain)
+	if err := errors.Join(err, z.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for want, content := range map[string][]byte{
+		"compressed with gzip": compressed.Bytes(),
+		"encrypted with age":   []byte("age-encryption.org/v1\n-> X25519 "),
+	} {
+		path, target := filepath.Join(t.TempDir(), "x.kvs"), filepath.Join(t.TempDir(), "r.kv")
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, err := backup.Restore(t.Context(), path, target, backup.Options{})
+		if !errors.Is(err, backup.ErrNoSnapshot) || !strings.Contains(err.Error(), want) {
+			t.Errorf("Restore = %v, want ErrNoSnapshot and %q", err, want)
+		}
+		if _, err := os.Stat(target); err == nil {
+			t.Errorf("Restore of a file that is %s created the target", want)
 		}
 	}
 }
