@@ -97,15 +97,3 @@ func evict(path string) error {
 		return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 	})
 }
-
-// sizeOf returns the size of a file or directory in bytes.
-func (b *bench) sizeOf(path string) (size int64) {
-	b.must(eachFile(path, func(f *os.File) error {
-		info, err := f.Stat()
-		if err == nil {
-			size += info.Size()
-		}
-		return err
-	}))
-	return size
-}

@@ -19,7 +19,6 @@ type unit struct {
 var (
 	micros    = unit{name: " µs"}
 	perSecond = unit{name: "/s", isRate: true}
-	megabytes = unit{name: " MB/s", isRate: true}
 )
 
 func (u unit) format(x float64) string {

@@ -57,16 +57,6 @@ func (b *bench) undo() error {
 	})
 }
 
-func (b *bench) restore() error {
-	path := b.temp("restored.kv")
-	return b.measure(row{
-		title: "`restore`",
-		kvsh: func(k *binary) job {
-			return b.creating(path, k.command(path, "restore", b.snapshot(k)), sumItems(k, path))
-		},
-	})
-}
-
 // setValue is the value of the sets that are measured.
 var setValue = strings.Repeat("0123456789", 10)
 
