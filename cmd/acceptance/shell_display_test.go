@@ -61,9 +61,11 @@ func TestEnterAcceptsSelectedCandidate(t *testing.T) {
 	term := shellIn(t, fill(t, "mset hero:14 a hero:141 b hero:142 c"), "t.kv")
 	term.Type("del hero:14\t")
 	term.WaitText("3 matches")
-	term.Type("\t\t\r")
-	term.Wait("no menu", func(s screentest.Screen) bool { return !strings.Contains(s.String(), "matches") })
-	term.WaitLine("t.kv> del hero:141 |")
+	term.Type("\t\t\rnext")
+	s := term.Wait("the next word", func(s screentest.Screen) bool { return strings.HasSuffix(s.Line(), "next") })
+	if s.Line() != "t.kv> del hero:141 next" || strings.Contains(s.String(), "matches") {
+		t.Fatalf("Enter has not just accepted the candidate and closed the menu:\n%s", s)
+	}
 	term.Type("\x15")
 	wantAnswer(t, term, "count", "3")
 
