@@ -81,14 +81,22 @@ func (a *advance) flushedSince() (versions int64) {
 // finishNext applies the changes of the keys from a.cursor on to a.next. If it returns errDeadline, it has moved the cursor.
 func (a *advance) finishNext(ctx context.Context) error {
 	keys := table.Query{Lo: []byte(a.cursor), KeysOnly: true}
-	changed := tablesAfter(a.base, a.Rev).Source(keys)
+	var changed []table.Source
 	if a.unflushed != nil {
-		changed = table.Merge([]table.Source{a.unflushed(keys), changed}, false)
+		changed = append(changed, a.unflushed(keys))
+	}
+	if flushed := tablesAfter(a.base, a.Rev); len(flushed.Runs) > 0 { // A merge of one source costs nothing.
+		changed = append(changed, flushed.Source(keys))
 	}
 	before := stateCursor{tables: tablesAfter(a.base, 0), at: a.Rev}
 	defer before.close()
 	var seen, checkedSeeks int
-	return table.Each(ctx, table.Latest(changed, a.next.Rev), func(v *table.Version) error {
+	var previous []byte
+	return table.Each(ctx, table.Merge(changed, false), func(v *table.Version) error {
+		if v.Rev > a.next.Rev || bytes.Equal(v.Key, previous) { // This is table.Latest, without its cost for each key.
+			return nil
+		}
+		previous = v.Key
 		seen++
 		hasWorked := seen%minKeys == 0 || before.seeks > max(checkedSeeks, minSeeks)
 		checkedSeeks = before.seeks
@@ -99,11 +107,8 @@ func (a *advance) finishNext(ctx context.Context) error {
 		if v.Rev <= a.Rev {
 			return nil
 		}
-		a.next.Add(v)
 		old, err := before.find(v.Key)
-		if old != nil {
-			a.next.remove(old)
-		}
+		a.next.replace(old, v)
 		return err
 	})
 }
@@ -114,6 +119,7 @@ type stateCursor struct {
 	at      engine.Rev
 	source  table.Source   // nil before the first find
 	current *table.Version // of source; nil at its end
+	isFound bool           // find has returned current
 	seeks   int
 }
 
@@ -128,12 +134,17 @@ func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 	if c.source == nil {
 		c.seek(ikey)
 	}
+	if c.isFound {
+		c.isFound = false
+		c.step()
+	}
 	for steps := 0; c.current != nil; steps++ {
 		order := bytes.Compare(c.current.Key, ikey)
 		switch {
 		case order > 0:
 			return nil, nil
 		case order == 0 && c.current.Rev <= c.at:
+			c.isFound = true
 			return c.current, nil
 		case order < 0 && steps == maxSteps:
 			c.seek(ikey)

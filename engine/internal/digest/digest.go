@@ -24,18 +24,18 @@ type Digest struct {
 }
 
 // Add adds the version that a key has in the state.
-func (d *Digest) Add(v *table.Version) {
+func (d *Digest) Add(v *table.Version) { d.replace(nil, v) }
+
+// replace adds v in place of an older version of its key, which is nil if there was none.
+func (d *Digest) replace(old, v *table.Version) {
+	key := hashKey(v.Key)
 	if covers(v) {
 		d.Keys++
-		d.Sum += hash(v)
+		d.Sum += hashVersion(key, v)
 	}
-}
-
-// remove reverses Add.
-func (d *Digest) remove(v *table.Version) {
-	if covers(v) {
+	if old != nil && covers(old) {
 		d.Keys--
-		d.Sum -= hash(v)
+		d.Sum -= hashVersion(key, old)
 	}
 }
 
@@ -45,10 +45,13 @@ func covers(v *table.Version) bool { return !v.Deleted && v.Expires == 0 && !IsR
 // IsReserved is engine.IsReserved for the family of a version, with which its internal key begins.
 func IsReserved(v *table.Version) bool { return v.Key[0] == '.' }
 
-// hash is part of the file format, see kvsh-format(5). A different function needs a different setting.
-func hash(v *table.Version) uint64 {
-	h := mix(mix(uint64(v.Rev)<<20+uint64(len(v.Key))) ^ uint64(v.Stamp))
-	key := v.Key
+// hashVersion and hashKey are part of the file format, see kvsh-format(5). Other functions would need another setting.
+func hashVersion(keyHash uint64, v *table.Version) uint64 {
+	return mix(keyHash ^ (mix(uint64(v.Rev)) + uint64(v.Stamp)))
+}
+
+func hashKey(key []byte) uint64 {
+	h := mix(uint64(len(key)))
 	for ; len(key) >= 8; key = key[8:] {
 		h = mix(h ^ binary.LittleEndian.Uint64(key))
 	}

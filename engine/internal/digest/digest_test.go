@@ -18,7 +18,7 @@ func TestHashIsStable(t *testing.T) {
 	} {
 		d.Add(&v)
 	}
-	if want := (Digest{Keys: 2, Sum: 0x333d19e652c58954}); d != want {
+	if want := (Digest{Keys: 2, Sum: 0xb270298cbfecbb8a}); d != want {
 		t.Errorf("digest = %#v, want %#v", d, want)
 	}
 }
