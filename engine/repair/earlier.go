@@ -33,7 +33,14 @@ func (g *gatherer) hasLostData(s *givenSnapshot) bool {
 	isCurrentLoss := func(gap engine.Gap) bool {
 		return lacksChanges(gap) && gap.Has(s.Info.SnapshotRev) && !slices.Contains(g.db.man.Gaps(), gap)
 	}
-	return len(marksOnlyIn(saved, g.db.man)) > 0 || slices.ContainsFunc(saved.Gaps(), isCurrentLoss)
+	return g.db.lacksMarkOf(saved) || slices.ContainsFunc(saved.Gaps(), isCurrentLoss)
+}
+
+// lacksMarkOf reports whether a source has a loss mark that the database did not have. That is not so if the source's last mark is
+// from the repair that created this very copy, which shows even if the database has lost its own marks with MANIFEST.
+func (d *damagedDB) lacksMarkOf(source *manifest.Manifest) bool {
+	marks := marksOnlyIn(source, d.man)
+	return len(marks) > 0 && marks[len(marks)-1].ID != uint32(d.man.Ident.Copy)
 }
 
 // lostEarlier returns the revisions of which a snapshot may have writes that an earlier repair of the database has lost.

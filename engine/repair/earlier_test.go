@@ -2,6 +2,8 @@ package repair_test
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -123,6 +125,26 @@ func TestSharedLossIsHarmless(t *testing.T) {
 	w.remove(table.Dir)
 	if plan := w.repairBlindly(repair.Options{From: []string{mended}}); plan.LossN != 0 {
 		t.Errorf("plan = %s, want no loss", planText(plan))
+	}
+}
+
+// A replica has inherited the database's mark, and the database has lost its own with MANIFEST.
+func TestSharedLossOutlastsManifest(t *testing.T) {
+	w := newWorldWithBlocks(t)
+	w.loseBlock(w.path, 0.5)
+	state, _ := w.read(w.path)
+	w.setNewest(state)
+	w.write("later")
+	w.compact(time.Hour)
+	w.write("-k099")
+	replica := w.newPath("replica")
+	w.send(replica)
+	w.remove(log.Dir)
+	w.must(os.Remove(filepath.Join(w.path, manifest.File)))
+	w.must(os.Remove(filepath.Join(w.path, manifest.File+".copy")))
+	plan := w.repair(w.path, repair.Options{From: []string{w.saveHistory(replica)}})
+	if got, _ := w.read(w.path); !maps.Equal(got, w.truth.newest()) {
+		t.Errorf("k099 = %.12q after the plan %s, want the replica's state", got["k099"], planText(plan))
 	}
 }
 
