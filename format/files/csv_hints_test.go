@@ -51,6 +51,8 @@ func TestDoubtsAboutTSV(t *testing.T) {
 		{"path\nC:\\\\temp\n", ImportOptions{Number: true}, "which is a guess"},
 		{"path\n" + strings.Repeat("plain\n", 1000) + "two\\nlines\n", tsv, "which is a guess"},
 		{"path\nC:\\Users\n", tsv, ""},
+		{"user\nCORP\\tom\nCORP\\nick\n", ImportOptions{Name: "users.txt", Number: true}, ""},
+		{"path\n\\\\nas\\temp\n", ImportOptions{Number: true}, ""},
 		{"path\nC:\\\\temp\n", ImportOptions{Name: "t.csv", Number: true}, ""},
 		{"path\nC:\\\\temp\n", ImportOptions{Name: "t.tsv", Number: true, Quotes: "none"}, ""},
 	} {
