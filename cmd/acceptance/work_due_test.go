@@ -62,3 +62,23 @@ func TestWorkersRunJobsWhenDue(t *testing.T) {
 		t.Errorf("list = %q, want job:far and job:odd", got)
 	}
 }
+
+// A bare now comes after every date, so each job runs early. The worker says so while it runs.
+func TestFollowerWarnsOfBareNow(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "t.kv")
+	invoke(t, "", path, "set", "job:1", `{"due":"asap"}`)
+	ran, report := testPipe(t)
+	w := startWorker(t, path, report, "echo $KVSH_KEY >&3", "--follow", "-w", "due<now")
+	if _, err := fmt.Fscanln(ran, new(string)); err != nil { // the worker has read the queue
+		t.Fatal(err)
+	}
+	const far = `{"due":"2100-01-01"}`
+	invoke(t, "", path, "mset", "job:2", far, "job:3", far, "job:4", far)
+	if got, want := w.line()+"\n"+w.line(), "write now()"; !strings.HasSuffix(got, want) {
+		t.Errorf("the worker said %q, want %q", got, want)
+	}
+	if err := w.Process.Signal(syscall.SIGUSR1); err != nil {
+		t.Fatal(err)
+	}
+	w.wantSuccess(t)
+}
