@@ -1,6 +1,7 @@
 package doctest
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -39,6 +40,27 @@ func TestOneCronLine(t *testing.T) {
 		for _, got := range backupJob.FindAllString(readPage(t, path).source, -1) {
 			if got != want {
 				t.Errorf("%s has the job %q, want the README's, %q", path, got, want)
+			}
+		}
+	}
+}
+
+// The systemd unit saves with the flags of the README's job, and all installed examples use one directory on another disk.
+func TestExampleJobsMatchCronLine(t *testing.T) {
+	const dir = "/mnt/disk/notes/backups"
+	save := regexp.MustCompile(`snapshot save .* `).FindString(backupJob.FindString(readPage(t, "README.md").source))
+	for file, lineEnds := range map[string][]string{
+		"crontab":                   {"BACKUPS=" + dir},
+		"kvsh-backup.service":       {save + dir, "ReadWritePaths=" + dir},
+		"kvsh-backup-check.service": {"snapshot verify " + dir + " --max-age 26h"},
+	} {
+		text, err := os.ReadFile(filepath.Join("..", "backup", file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range lineEnds {
+			if !strings.Contains(string(text), want+"\n") {
+				t.Errorf("%s has no line that ends in %q", file, want)
 			}
 		}
 	}
