@@ -184,8 +184,9 @@ func TestUnusedTurnIsReleased(t *testing.T) {
 	b := opened.(*backend)
 	var hadTurn []bool
 	noteTurn := func() {
-		r, err := b.txn(t.Context(), nil, b.readHead())
-		hadTurn = append(hadTurn, err == nil && b.parseHead(r.found[0]).next != "")
+		var h head
+		_, err := b.txn(t.Context(), nil, b.readHead(&h))
+		hadTurn = append(hadTurn, err == nil && h.next != "")
 	}
 	err = store.New(lateBackend{b}, store.Options{}).Update(t.Context(), func(tx engine.Tx) error {
 		noteTurn()

@@ -35,11 +35,12 @@ func TestEarlyTurnOnEtcd(t *testing.T) {
 	defer opened.Close()
 	b, rival := opened.(*backend), open(t, hosts, "app", store.Options{})
 	readHead := func() *head {
-		r, err := b.txn(t.Context(), nil, b.readHead())
+		var h head
+		_, err := b.txn(t.Context(), nil, b.readHead(&h))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return new(b.parseHead(r.found[0]))
+		return &h
 	}
 	losses := 0
 	err = store.New(agedBackend{b}, store.Options{}).Update(t.Context(), func(tx engine.Tx) error {

@@ -8,38 +8,34 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
-// stepKey returns the key that has the ID of the last store.Step.
-func (b *backend) stepKey() string { return b.prefix + "r" }
-
-func (b *backend) markerKey() string { return b.prefix + "d" + store.UnfinishedKey }
+func (b *backend) markerKey() string { return b.prefix + livePrefix + store.UnfinishedKey }
 
 // Install implements store.Backend. Every step writes the head, so comparing the head also detects the steps of other restores.
 func (b *backend) Install(ctx context.Context, step *store.Step) error {
 	for {
-		r, err := b.txn(ctx, nil, b.readHead(), read(b.stepKey(), ""), read(b.markerKey(), ""))
+		var h head
+		var storedStep, marker result
+		_, err := b.txn(ctx, nil, b.readHead(&h), read(b.prefix+stepKey, "").into(&storedStep), read(b.markerKey(), "").into(&marker))
 		if err != nil {
 			return err
 		}
-		h, lastStep := b.parseHead(r.found[0]), ""
-		for _, p := range r.found[1] {
-			lastStep = p.value
-		}
+		lastStep := storedStep.first().value
 		switch {
 		case lastStep == step.ID: // The first answer was lost.
 			return nil
 		case h.Newest != step.Since.Newest, h.Stamp != step.Since.Stamp,
 			step.After != "" && step.After != lastStep,
-			h.Newest > 0 && len(r.found[2]) == 0:
+			h.Newest > 0 && marker.isEmpty():
 			return store.ErrInterleaved
 		}
-		hasSameHead := unchanged(b.prefix+"h", h.mod)
-		r, err = b.txn(ctx, hasSameHead, b.operationsOf(step)...)
+		hasSameHead := unchanged(b.prefix+headKey, h.mod)
+		r, err := b.txn(ctx, hasSameHead, b.operationsOf(step)...)
 		if errors.Is(err, store.ErrFull) {
 			if step.Clears { // A full etcd still accepts deletes. Its alarm stays, so the error does too.
-				_, _ = b.txn(ctx, hasSameHead, append(b.removeContent(), remove(b.stepKey(), ""))...)
+				_, _ = b.txn(ctx, hasSameHead, append(b.removeContent(), remove(b.prefix+stepKey, ""))...)
 			}
 			full := &store.Error{Text: b.host() + " " + outOfSpace, Class: store.ErrFull} // The command knows what else helps.
-			return b.resolveFull(ctx, full, b.stepKey(), func(id string) bool { return id == step.ID })
+			return b.resolveFull(ctx, full, b.prefix+stepKey, func(id string) bool { return id == step.ID })
 		}
 		if err != nil || r.succeeded {
 			return err
@@ -50,8 +46,8 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 // removeContent removes the log and all versions but the marker. etcd cannot remove and put the same key in one transaction.
 func (b *backend) removeContent() []operation {
 	return []operation{
-		remove(b.prefix+"d", b.markerKey()), remove(b.markerKey()+"\x00", b.prefix+"e"),
-		remove(b.prefix+"g", b.prefix+"h"), remove(b.prefix+"l", b.prefix+"m"), remove(b.prefix+"x", b.prefix+"y"),
+		remove(b.prefix+livePrefix, b.markerKey()), remove(b.markerKey()+"\x00", b.endOf(livePrefix)),
+		remove(b.all(gonePrefix)), remove(b.all(logPrefix)), remove(b.all(deletedPrefix)),
 	}
 }
 
@@ -60,9 +56,9 @@ func (b *backend) operationsOf(step *store.Step) (ops []operation) {
 		ops = b.removeContent()
 	}
 	for _, e := range step.Versions {
-		kind := "d"
+		kind := livePrefix
 		if e.Deleted {
-			kind = "x"
+			kind = deletedPrefix
 		}
 		ops = append(ops, put(b.prefix+kind+e.Key, store.EncodeVersion(&e)))
 		if key := b.gone(&e); key != "" {
@@ -73,17 +69,17 @@ func (b *backend) operationsOf(step *store.Step) (ops []operation) {
 		ops = append(ops, put(b.logKey(r.Rev), string(recordHeader(r.ID, r.Stamp, r.Author, r.Message))+r.Changes))
 	}
 	for name, value := range step.Settings {
-		ops = append(ops, put(b.prefix+"s"+name, value))
+		ops = append(ops, put(b.prefix+settingPrefix+name, value))
 	}
 	if step.Ends {
 		ops = append(ops, remove(b.markerKey(), ""))
 	}
-	ops = append(nested(ops), put(b.stepKey(), step.ID)) // An older etcd checks its quota only for a put that is not nested.
+	ops = append(nested(ops), put(b.prefix+stepKey, step.ID)) // An older etcd checks its quota only for a put that is not nested.
 	h := step.Head
 	if h.Newest == 0 {
-		return append(ops, remove(b.prefix+"h", ""), remove(b.prefix+"hf", ""))
+		return append(ops, remove(b.prefix+headKey, ""), remove(b.prefix+trimKey, ""))
 	}
 	return append(ops,
-		put(b.prefix+"h", fmt.Sprint(h.Newest, " ", h.Stamp)),
-		put(b.prefix+"hf", fmt.Sprint(h.First, " ", max(h.Trimmed.UnixMilli(), 0))))
+		put(b.prefix+headKey, fmt.Sprint(h.Newest, " ", h.Stamp)),
+		put(b.prefix+trimKey, fmt.Sprint(h.First, " ", max(h.Trimmed.UnixMilli(), 0))))
 }

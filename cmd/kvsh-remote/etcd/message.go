@@ -5,19 +5,44 @@ import "encoding/binary"
 // A message is a protocol buffer: https://protobuf.dev/programming-guides/encoding/
 type message []byte
 
-// The names of the fields are in etcd's api/etcdserverpb/rpc.proto and api/mvccpb/kv.proto.
+// These are the numbers of the fields that kvsh uses, by message. They are from etcd's api/etcdserverpb/rpc.proto and
+// api/mvccpb/kv.proto.
+const (
+	responseHeader                = 1       // every response
+	headerCluster, headerRevision = 1, 3    // ResponseHeader
+	pairKey, pairMod, pairValue   = 1, 3, 5 // KeyValue
+
+	rangeFrom, rangeTo                    = 1, 2    // RangeRequest, DeleteRangeRequest and WatchCreateRequest
+	rangeLimit, rangeOrder, rangeKeysOnly = 3, 5, 8 // RangeRequest
+	rangePairs, rangeCount                = 2, 4    // RangeResponse
+	putKey, putValue, putLease            = 1, 2, 3 // PutRequest
+
+	txnCondition, thenBranch, elseBranch                 = 1, 2, 3    // TxnRequest
+	txnSucceeded, txnResponses                           = 2, 3       // TxnResponse
+	kindRange, kindPut, kindRemove, kindTxn              = 1, 2, 3, 4 // RequestOp and ResponseOp
+	compareResult, compareTarget, compareKey, compareMod = 1, 2, 3, 6 // Compare
+
+	watchCreate, watchStart, watchEvents = 1, 3, 11 // WatchRequest, WatchCreateRequest and WatchResponse
+	leaseSeconds, leaseID                = 1, 2     // LeaseGrantRequest and LeaseGrantResponse
+	authUser, authPassword, authToken    = 1, 2, 2  // AuthenticateRequest (the first two) and AuthenticateResponse
+)
+
+// These are values of the fields rangeOrder, compareResult and compareTarget.
+const orderDescending, resultGreater, targetMod = 2, 1, 2
+
+const wireNumber, wireBytes = 0, 2 // the types of fields, in the low three bits of a tag
 
 // number appends a field with a number, unless that is 0.
 func (m message) number(field int, n uint64) message {
 	if n == 0 {
 		return m
 	}
-	return binary.AppendUvarint(binary.AppendUvarint(m, uint64(field)<<3), n)
+	return binary.AppendUvarint(binary.AppendUvarint(m, uint64(field)<<3|wireNumber), n)
 }
 
 // bytes appends a field with bytes, also if there are none.
 func (m message) bytes(field int, b string) message {
-	m = binary.AppendUvarint(binary.AppendUvarint(m, uint64(field)<<3|2), uint64(len(b)))
+	m = binary.AppendUvarint(binary.AppendUvarint(m, uint64(field)<<3|wireBytes), uint64(len(b)))
 	return append(m, b...)
 }
 
@@ -44,8 +69,8 @@ func (m message) fields(yield func(int, field) bool) {
 		}
 		m = m[n:]
 		switch tag & 7 {
-		case 0:
-		case 2:
+		case wireNumber:
+		case wireBytes:
 			if f.number > uint64(len(m)) {
 				return
 			}

@@ -44,20 +44,17 @@ func (b *backend) checkedByServer(ctx context.Context, first engine.Rev, expired
 
 // trimLog removes the transactions before first, and records that.
 func (b *backend) trimLog(ctx context.Context, first engine.Rev, expiredMillis int64) error {
-	key := b.prefix + "hf"
+	key := b.prefix + trimKey
 	for {
-		r, err := b.txn(ctx, nil, read(key, ""))
+		stored, err := b.get(ctx, key)
 		if err != nil {
 			return err
 		}
-		var mod uint64
-		if len(r.found[0]) > 0 {
-			mod = r.found[0][0].mod
-		}
-		first = max(first, b.parseHead(r.found[0]).First)
+		mod := stored.first().mod
+		first = max(first, b.parseHead(stored).First)
 		removeLog := remove(b.logKey(0), b.logKey(first))
-		r, err = b.txn(ctx, unchanged(key, mod), put(key, fmt.Sprint(first, " ", expiredMillis)), removeLog)
-		if errors.Is(err, store.ErrFull) { // a full etcd still accepts deletes; see parseBounds
+		r, err := b.txn(ctx, unchanged(key, mod), put(key, fmt.Sprint(first, " ", expiredMillis)), removeLog)
+		if errors.Is(err, store.ErrFull) { // a full etcd still accepts deletes; see bounds
 			r, err = b.txn(ctx, unchanged(key, mod), remove(key, ""), removeLog)
 		}
 		if err != nil || r.succeeded {
@@ -69,21 +66,22 @@ func (b *backend) trimLog(ctx context.Context, first engine.Rev, expiredMillis i
 // removeEnded removes the keys that were deleted or have expired by a time, unless they were written after revision first,
 // which can be if a clock is wrong.
 func (b *backend) removeEnded(ctx context.Context, first engine.Rev, expiredMillis int64) error {
-	from, to := b.prefix+"g", fmt.Sprintf("%sg%016x", b.prefix, expiredMillis+1)
+	from, to := b.prefix+gonePrefix, b.goneAt(expiredMillis+1)
 	for {
-		r, err := b.txn(ctx, nil, read(from, to).limit(trimBatch))
-		if err != nil {
+		var ended result
+		if _, err := b.txn(ctx, nil, read(from, to).limit(trimBatch).into(&ended)); err != nil {
 			return err
 		}
 		var removals []operation
-		for _, p := range r.found[0] {
+		for _, p := range ended.pairs {
 			from = p.key + "\x00"
 			if engine.Rev(store.Number(p.value)) > first {
 				continue
 			}
 			key := b.goneKey(p)
 			notRewritten := unchanged(p.key, p.mod) // a commit of the key removes or replaces p
-			removals = append(removals, onlyIf(notRewritten, remove(p.key, ""), remove(b.prefix+"d"+key, ""), remove(b.prefix+"x"+key, "")))
+			live, deleted := b.prefix+livePrefix+key, b.prefix+deletedPrefix+key
+			removals = append(removals, onlyIf(notRewritten, remove(p.key, ""), remove(live, ""), remove(deleted, "")))
 		}
 		if len(removals) > 0 {
 			always := unchanged(b.prefix, 0) // there is no such key; txn nests many operations only if it has a condition
@@ -91,7 +89,7 @@ func (b *backend) removeEnded(ctx context.Context, first engine.Rev, expiredMill
 				return err
 			}
 		}
-		if len(r.found[0]) < trimBatch {
+		if len(ended.pairs) < trimBatch {
 			return nil
 		}
 	}
@@ -109,32 +107,34 @@ func (c *client) date() (time.Time, error) {
 }
 
 // measured returns what to trim if no machine tells the time. etcd does not tell it to its clients, and serves HTTP at another
-// port if it was started with --listen-client-http-urls. But it can count: the key hm has the newest revision and the time at a
-// moment, and hl has a lease that ends when history.keep has passed since. Then what was older at that moment can go, and the
-// next measurement begins. So the log is kept for up to twice as long. The result is 0 while there is nothing to trim.
+// port if it was started with --listen-client-http-urls. But it can count: measureKey has the newest revision and the time at a
+// moment, and timerKey has a lease that ends when history.keep has passed since. Then what was older at that moment can go, and
+// the next measurement begins. So the log is kept for up to twice as long. The result is 0 while there is nothing to trim.
 func (b *backend) measured(ctx context.Context, first engine.Rev, t, now time.Time) (engine.Rev, time.Time, error) {
-	measure, lasts, keep := b.prefix+"hm", b.prefix+"hl", now.Sub(t)
-	r, err := b.txn(ctx, nil, b.readHead(), read(measure, ""), read(lasts, ""))
-	if err != nil || len(r.found[2]) > 0 {
+	measure, timer, keep := b.prefix+measureKey, b.prefix+timerKey, now.Sub(t)
+	var h head
+	var begun, running result
+	_, err := b.txn(ctx, nil, b.readHead(&h), read(measure, "").into(&begun), read(timer, "").into(&running))
+	if err != nil || !running.isEmpty() {
 		return 0, t, err
 	}
-	var begun pair
-	if len(r.found[1]) > 0 {
-		begun = r.found[1][0]
-	}
-	lease, err := b.call(ctx, "Lease/LeaseGrant", message(nil).number(1, uint64(keep/time.Second)+1))
+	lease, err := b.grantLease(ctx, uint64(keep/time.Second)+1)
 	if err != nil {
 		return 0, t, err
 	}
-	_, err = b.txn(ctx, unchanged(measure, begun.mod),
-		put(measure, fmt.Sprint(b.parseHead(r.found[0]).Newest, " ", now.UnixMilli(), " ", int64(keep))), put(lasts, "").lease(lease.get(2).number))
-	f := strings.Fields(begun.value)
-	if err != nil || len(f) != 3 || store.Number(f[2]) < uint64(keep) {
+	_, err = b.txn(ctx, unchanged(measure, begun.first().mod),
+		put(measure, fmt.Sprint(h.Newest, " ", now.UnixMilli(), " ", int64(keep))), put(timer, "").lease(lease))
+	f := strings.Fields(begun.first().value)
+	if err != nil || len(f) != 3 {
 		return 0, t, err
 	}
-	at := time.UnixMilli(int64(store.Number(f[1])))
+	newest, millis, length := store.Number(f[0]), store.Number(f[1]), store.Number(f[2])
+	if length < uint64(keep) {
+		return 0, t, nil
+	}
+	at := time.UnixMilli(int64(millis))
 	if t.Before(at) {
 		at = t
 	}
-	return min(first, engine.Rev(store.Number(f[0]))), at, nil
+	return min(first, engine.Rev(newest)), at, nil
 }

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -26,39 +27,33 @@ const (
 type reading struct {
 	before head     // no version is older
 	texts  []string // the newest version of each key, or ""
-	after  [][]pair // the results of the final reads; no version is newer
+	after  head     // no version is newer
 }
 
-// versions reads the newest version of each key. Its last call also does the final reads, which must begin with readHead.
-func (b *backend) versions(ctx context.Context, keys []string, final []operation) (reading, error) {
-	return b.neededVersions(ctx, keys, store.NeedAll, final)
-}
-
-// neededVersions is like versions, but may leave out the last keys. The first and the last call run alone, so that their heads
-// enclose all versions.
-func (b *backend) neededVersions(ctx context.Context, keys []string, need store.Need, final []operation) (result reading, err error) {
+// versions reads the newest version of each key, but may leave out the last keys unless need is store.NeedAll. The first and the
+// last call run alone, so that their heads enclose all versions. The last call also does the read final.
+func (b *backend) versions(ctx context.Context, keys []string, need store.Need, final operation) (r reading, err error) {
 	calls, maxCalls, total := 1, parallelCalls, 0
 	for {
-		rest := keys[len(result.texts):]
+		rest := keys[len(r.texts):]
 		if need == store.NeedFirst {
 			affordable := (firstBytes - total) / max(int(b.versionBytes.Load()), 1)
 			rest = rest[:min(len(rest), max(affordable, 2))]
 		}
 		if len(rest) <= readKeys {
-			var texts []string
-			texts, result.after, err = b.readVersions(ctx, rest, final)
+			texts, err := b.readVersions(ctx, rest, b.readHead(&r.after), final)
 			if err != nil {
-				return result, err
+				return r, err
 			}
-			b.extend(&result, texts, result.after, need)
-			return result, nil
+			b.extend(&r, texts, r.after, need)
+			return r, nil
 		}
 		round := rest[:min(calls, (len(rest)-1)/readKeys)*readKeys]
-		texts, heads, err := b.readInParallel(ctx, round)
+		texts, h, err := b.readInParallel(ctx, round)
 		if err != nil {
-			return result, err
+			return r, err
 		}
-		b.extend(&result, texts, heads, need)
+		b.extend(&r, texts, h, need)
 		if len(texts) < len(round) { // The sizes vary too much to be predicted.
 			maxCalls = 1
 		}
@@ -68,10 +63,10 @@ func (b *backend) neededVersions(ctx context.Context, keys []string, need store.
 	}
 }
 
-// extend adds the versions of a round to a reading. found begins with the head of that round.
-func (b *backend) extend(r *reading, texts []string, found [][]pair, need store.Need) {
+// extend adds the versions of a round to a reading. h is the head of that round.
+func (b *backend) extend(r *reading, texts []string, h head, need store.Need) {
 	if len(r.texts) == 0 {
-		r.before = b.parseHead(found[0])
+		r.before = h
 	}
 	r.texts = append(r.texts, texts...)
 	if need == store.NeedFirst && len(texts) > 0 {
@@ -88,44 +83,37 @@ func totalLength(texts []string) (n int) {
 
 // readInParallel reads a multiple of readKeys keys, and returns the head that its first call has read. If the answer to a later call
 // is much longer than expected, it is not downloaded, and the result ends before its keys.
-func (b *backend) readInParallel(ctx context.Context, keys []string) (texts []string, heads [][]pair, err error) {
+func (b *backend) readInParallel(ctx context.Context, keys []string) (texts []string, h head, err error) {
 	parts := slices.Collect(slices.Chunk(keys, readKeys))
 	answers, errs := make([][]string, len(parts)), make([]error, len(parts))
 	limited := store.WithAnswerLimit(ctx, parallelBytes)
 	var calls sync.WaitGroup
 	for i := 1; i < len(parts); i++ {
-		calls.Go(func() { answers[i], _, errs[i] = b.readVersions(limited, parts[i], nil) })
+		calls.Go(func() { answers[i], errs[i] = b.readVersions(limited, parts[i]) })
 	}
-	answers[0], heads, errs[0] = b.readVersions(ctx, parts[0], []operation{b.readHead()})
+	answers[0], errs[0] = b.readVersions(ctx, parts[0], b.readHead(&h))
 	calls.Wait()
 	for i, err := range errs {
 		if i > 0 && errors.Is(err, store.ErrLongAnswer) {
 			break
 		}
 		if err != nil {
-			return nil, nil, err
+			return nil, h, err
 		}
 		texts = append(texts, answers[i]...)
 	}
-	return texts, heads, nil
+	return texts, h, nil
 }
 
-// readVersions reads up to readKeys keys in one call, and also returns the results of some other reads.
-func (b *backend) readVersions(ctx context.Context, keys []string, others []operation) (texts []string, found [][]pair, err error) {
-	ops := slices.Clone(others)
-	for _, key := range keys {
-		ops = append(ops, read(b.prefix+"d"+key, ""), read(b.prefix+"x"+key, ""))
+// readVersions reads up to readKeys keys in one call, which also does some other reads.
+func (b *backend) readVersions(ctx context.Context, keys []string, others ...operation) ([]string, error) {
+	ops, texts := slices.Clone(others), make([]string, len(keys))
+	for i, key := range keys {
+		keep := func(r result) { texts[i] = cmp.Or(r.first().value, texts[i]) } // At most one of the two exists.
+		ops = append(ops, read(b.prefix+livePrefix+key, "").then(keep), read(b.prefix+deletedPrefix+key, "").then(keep))
 	}
-	r, err := b.txn(ctx, nil, ops...)
-	if err != nil {
-		return nil, nil, err
+	if _, err := b.txn(ctx, nil, ops...); err != nil {
+		return nil, err
 	}
-	for liveOrDeleted := range slices.Chunk(r.found[len(others):], 2) {
-		text := ""
-		for _, p := range slices.Concat(liveOrDeleted...) {
-			text = p.value
-		}
-		texts = append(texts, text)
-	}
-	return texts, r.found[:len(others)], nil
+	return texts, nil
 }

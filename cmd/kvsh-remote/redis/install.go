@@ -59,5 +59,5 @@ func (b *backend) installCommand(step *store.Step) []any {
 	return script("install", b.keys, args...)
 }
 
-// stampText is the opposite of parseStamp.
+// stampText returns a stamp as the log has it: two numbers with a space.
 func stampText(s engine.Stamp) string { return fmt.Sprintf("%d %d", s>>16, s&0xffff) }

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -51,10 +52,8 @@ func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Cand
 	if err != nil {
 		return nil, err
 	}
-	defer store.CheckForm(&err)
-	holders = make([]string, len(candidates))
-	for i := range holders {
-		holders[i] = answers[0].([]any)[i].(string)
+	if err := cmp.Or(checkLength(answers[0], len(candidates)), decode(answers[0], &holders)); err != nil {
+		return nil, err
 	}
-	return holders, nil
+	return holders[:len(candidates)], nil
 }

@@ -27,14 +27,20 @@ type program struct {
 // programs maps the name of a script to its *program.
 var programs sync.Map
 
-func programOf(name string) *program {
+// programOf returns a script. It replaces each [$name] by the position of that argument, and $UNNAMED by the position after the
+// named arguments. A script must always be called with the same names.
+func programOf(name string, named []argument) *program {
 	if p, ok := programs.Load(name); ok {
 		return p.(*program)
 	}
 	prelude, _ := scripts.ReadFile("prelude.lua")
 	body, _ := scripts.ReadFile(name + ".lua")
+	source := string(prelude) + strings.ReplaceAll(string(body), "$UNNAMED", fmt.Sprint(len(named)+1))
+	for i, a := range named {
+		source = strings.ReplaceAll(source, "[$"+a.name+"]", fmt.Sprintf("[%d]", i+1))
+	}
 	var text []byte
-	for line := range strings.Lines(string(prelude) + string(body)) {
+	for line := range strings.Lines(source) {
 		line = strings.TrimLeft(line, " ")
 		if strings.HasPrefix(line, "--") {
 			line = "\n" // The server's errors have line numbers.
@@ -45,13 +51,27 @@ func programOf(name string) *program {
 	return p.(*program)
 }
 
+// An argument has a name, so that a script can write ARGV[$name] instead of a position.
+type argument struct {
+	name  string
+	value any
+}
+
 // script returns the command that runs a script. Its first word is a *program, which the connection spells out.
 func script(name string, keys []string, args ...any) []any {
-	words := []any{programOf(name), len(keys)}
+	return scriptWith(name, keys, nil, args)
+}
+
+// scriptWith is like script, with named arguments before the others.
+func scriptWith(name string, keys []string, named []argument, unnamed []any) []any {
+	words := []any{programOf(name, named), len(keys)}
 	for _, key := range keys {
 		words = append(words, key)
 	}
-	return append(words, args...)
+	for _, a := range named {
+		words = append(words, a.value)
+	}
+	return append(words, unnamed...)
 }
 
 // A scriptCache knows which scripts a connection has sent to its server.

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -68,8 +69,8 @@ func (b *backend) acceptTurn(t *store.Transaction, token string, after engine.Re
 	t.Turn = &store.Turn{Token: token, After: after, Release: release}
 }
 
-// awaitTurn waits until another client's turn is over, at most for the time that it has left. It only reads, so a timeout leaves
-// no doubt about the commit. It leaves errors to the next call.
+// awaitTurn waits until another client's turn is over, at most for the time that it has left. It only reads, so a timeout cannot
+// make the outcome of the commit unknown. It leaves errors to the next call.
 func (b *backend) awaitTurn(ctx context.Context, token string, after engine.Rev, left time.Duration) {
 	ctx = store.Interruptible(ctx)
 	end := time.Now().Add(min(left, turnTime))
@@ -81,12 +82,10 @@ func (b *backend) awaitTurn(ctx context.Context, token string, after engine.Rev,
 	}
 }
 
-func (b *backend) isTurnRunning(ctx context.Context, token string, after engine.Rev) (_ bool, err error) {
+func (b *backend) isTurnRunning(ctx context.Context, token string, after engine.Rev) (bool, error) {
 	answer, err := b.do(ctx, "HMGET", b.keys[headKey], turnField, "rev")
-	if err != nil {
-		return false, err
-	}
-	defer store.CheckForm(&err)
-	f := answer.([]any)
-	return f[0] == token && engine.Rev(number(f[1])) == after, nil
+	var turn any // nil if there is none
+	var newest engine.Rev
+	err = cmp.Or(err, decode(answer, items{&turn, &newest}))
+	return err == nil && turn == token && newest == after, err
 }

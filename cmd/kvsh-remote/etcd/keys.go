@@ -1,0 +1,60 @@
+package etcd
+
+import (
+	"fmt"
+
+	"kvsh/engine"
+)
+
+// These are the keys of a database. Each follows backend.prefix, which is kvsh/NAME/. All releases share them, so none may change.
+// Numbers in a key have 16 hexadecimal digits. Numbers in a value are decimal, and separated by spaces.
+const (
+	// The head is all keys that begin with headKey; see parseHead.
+	headKey     = "h"  // the newest revision and its stamp; every commit compares it, which puts the commits in order
+	trimKey     = "hf" // the first revision in the log, and the time before which expired keys may have been removed; see bounds
+	idKey       = "hi" // the ID of the database
+	turnKey     = "hn" // the client that may commit next; see takeTurn
+	lastTurnKey = "ht" // the stamp of the latest commit that had a turn
+	measureKey  = "hm" // the newest revision and the time when a measurement began, and its length; see measured
+	timerKey    = "hl" // exists until that measurement ends
+
+	livePrefix    = "d" // + KEY: the newest version of a key that is not deleted; see store/encode.go
+	deletedPrefix = "x" // + KEY: the tombstone of a deleted key
+	gonePrefix    = "g" // + TIME + KEY: the revision that deleted a key at that time, or wrote it with that expiry
+	logPrefix     = "l" // + REVISION: a transaction, with the versions of its keys before and after it; see recordHeader
+	settingPrefix = "s" // + NAME: a setting
+	lockPrefix    = "k" // + NAME: the holder of a lock
+	stepKey       = "r" // the ID of the last store.Step of a restore
+)
+
+// all returns the range of the keys that begin with one of the letters above.
+func (b *backend) all(letter string) (from, to string) { return b.prefix + letter, b.endOf(letter) }
+
+func (b *backend) endOf(letter string) string { return b.prefix + string(rune(letter[0]+1)) }
+
+func (b *backend) logKey(rev engine.Rev) string {
+	return fmt.Sprintf("%s%s%016x", b.prefix, logPrefix, uint64(rev))
+}
+
+// gone returns the entry of a version in the index of expiries, which says when it stops being a value, or "" if it never does.
+func (b *backend) gone(e *engine.Entry) string {
+	at := e.Expires
+	if e.Deleted {
+		at = e.Stamp.Time()
+	}
+	if e.Rev == 0 || at.IsZero() {
+		return ""
+	}
+	return b.goneAt(at.UnixMilli()) + e.Key
+}
+
+// goneAt returns where the entries of a time, in Unix milliseconds, begin in the index of expiries.
+func (b *backend) goneAt(millis int64) string {
+	return fmt.Sprintf("%s%s%016x", b.prefix, gonePrefix, millis)
+}
+
+// goneKey returns the key that an entry of the index of expiries is about, or "" if the entry is malformed.
+func (b *backend) goneKey(p pair) string {
+	const timeDigits = 16
+	return p.key[min(len(b.prefix)+len(gonePrefix)+timeDigits, len(p.key)):]
+}
