@@ -23,7 +23,7 @@ const propertyBlanks = " \t\f"
 // A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
 func (m *Importer) readProperties() error {
 	var setting []byte // the current setting, with its continuation lines joined
-	latin1 := int64(0)
+	var latin1, windowsPathLine int64
 	for {
 		line, n, err := m.propertyLine()
 		if err != nil {
@@ -41,7 +41,9 @@ func (m *Importer) readProperties() error {
 				setting = fromLatin1(setting)
 				latin1++
 			}
-			m.findWindowsPath(setting)
+			if windowsPathLine == 0 && hasWindowsPath(setting, false) {
+				windowsPathLine = m.lineNumber()
+			}
 			if err := m.emitProperty(setting); err != nil {
 				return err
 			}
@@ -52,8 +54,8 @@ func (m *Importer) readProperties() error {
 		}
 		if n == 0 {
 			m.guessCounted(latin1, "setting", "decoded from ISO 8859-1")
-			if m.windowsPathLine > 0 {
-				m.guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", m.windowsPathLine))
+			if windowsPathLine > 0 {
+				m.guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
 			}
 			return nil
 		}

@@ -54,7 +54,7 @@ func isSeedCommand(word string) bool {
 func (m *Importer) explainRefusal(err error) error {
 	bad, ok := errors.AsType[*InputError](err)
 	isAboutContent := ok && bad.Err == nil
-	isRedisCLI := m.mayBeRedisCLI && m.Format != Kvsh
+	isRedisCLI := m.detected.mayBeRedisCLI && m.Format != Kvsh
 	if !isAboutContent || !isRedisCLI {
 		return m.withTestedSuggestions(err)
 	}
