@@ -154,7 +154,7 @@ func (f *RevFinder) Find(ctx context.Context) Rev {
 	if m.rev == 0 || first == last {
 		return m.rev
 	}
-	if report, ok := ctx.Value(doubtKey{}).(func(*AmbiguousTimeError)); ok {
+	if report, ok := ctx.Value(ambiguousTimeKey{}).(func(*AmbiguousTimeError)); ok {
 		report(&AmbiguousTimeError{At: time.UnixMilli(f.at), First: first, Last: last})
 	}
 	return m.rev
@@ -190,10 +190,10 @@ type ambiguousTimeError struct{}
 func (ambiguousTimeError) Error() string { return "the clock was set back" }
 func (ambiguousTimeError) Unwrap() error { return ErrUnsupported }
 
-type doubtKey struct{}
+type ambiguousTimeKey struct{}
 
 // OnDoubtfulTime returns a context in which a search by time calls report if the time may also mean another revision than
 // the result. A caller that is about to discard the revisions after the result should give up if some of them are candidates.
 func OnDoubtfulTime(ctx context.Context, report func(*AmbiguousTimeError)) context.Context {
-	return context.WithValue(ctx, doubtKey{}, report)
+	return context.WithValue(ctx, ambiguousTimeKey{}, report)
 }

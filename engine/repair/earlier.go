@@ -66,7 +66,7 @@ func marksOnlyIn(man, other *manifest.Manifest) []manifest.LossMark {
 	return slices.DeleteFunc(man.LossMarks(), func(mark manifest.LossMark) bool { return slices.Contains(shared, mark) })
 }
 
-// lacksChanges reports whether the states in a gap are known to be inexact, and are not merely in doubt.
+// lacksChanges reports whether the states in a gap are known to be inexact, and are not merely unproven.
 func lacksChanges(gap engine.Gap) bool { return gap.Inexact && !gap.Unproven && !gap.OpenEnd }
 
 // inferredDeletes returns the revisions at which earlier repairs may have written tombstones for the keys that a snapshot lacked. The

@@ -27,7 +27,7 @@ func (m *Importer) readINI() error {
 		pending    Record // the latest setting, whose value may continue on the next line
 		indent     int    // indentation of its first line
 		blankLines int    // blank lines since its last line
-		doubtful   int64  // values that other programs would read differently
+		ambiguous  int64  // values that other programs would read differently
 
 		joined, firstJoined int64 // the number of continuation lines, and the line number of the first
 		cut, firstCut       int64 // the same for lines that follow a final backslash, but are not indented
@@ -40,7 +40,7 @@ func (m *Importer) readINI() error {
 			return nil
 		}
 		if bytes.HasPrefix(r.Value, []byte{'"'}) || bytes.Contains(r.Value, []byte(" ;")) || bytes.Contains(r.Value, []byte(" #")) {
-			doubtful++
+			ambiguous++
 		}
 		return m.emit(0, r)
 	}
@@ -64,7 +64,7 @@ func (m *Importer) readINI() error {
 			// Git reads such a line as a setting of its own. Python's lists start with an empty first line.
 			name, _ := cutSetting(text)
 			startsList := len(pending.Value) == 0 || pending.Value[0] == '\n'
-			m.isDoubtful = m.isDoubtful || (name != nil && !startsList)
+			m.isUncertain = m.isUncertain || (name != nil && !startsList)
 			pending.Value = append(append(pending.Value, bytes.Repeat(lineFeed, blankLines+1)...), text...)
 			blankLines, endsInBackslash = 0, isEscaped(text)
 		default:
@@ -95,7 +95,7 @@ func (m *Importer) readINI() error {
 			err := flush()
 			m.assumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
 			m.guessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
-			m.assumeCounted(doubtful, "value", "stored with quotes or a comment")
+			m.assumeCounted(ambiguous, "value", "stored with quotes or a comment")
 			return err
 		}
 		m.consume(len(line) + 1)

@@ -12,7 +12,7 @@
 // restore DIR takes the newest state in the series, and asks if the data may have continued somewhere else.
 //
 //   - A site is one database directory at one host and path. A move or a restore leads to a new site.
-//   - Twins are two directories that were in use at the same time with one host name and path, as in two containers.
+//   - Concurrent copies are two directories that were in use at the same time with one host name and path, as in two containers.
 //   - A clone is the same directory on a copy of the whole disk. Only its host or path, and its history, differ.
 //   - A site is settled once it has saved twice, or once through a symbolic link. Until then it may be just a test copy.
 //

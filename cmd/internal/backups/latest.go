@@ -28,8 +28,8 @@ func (o *Request) latest(all []Backup, dir string) (Backup, error) {
 			WithHint("check the clock; if it is right, name the file to restore, and move that one to another directory")
 	}
 	// A file that cannot be read stops the restore, unless its name says that it is older.
-	doubtful := slices.DeleteFunc(named, func(b Backup) bool { return b.Err == nil || b.isNamedBefore(newest) })
-	return newestOf(append(doubtful, newest), dir, o)
+	mayBeNewer := slices.DeleteFunc(named, func(b Backup) bool { return b.Err == nil || b.isNamedBefore(newest) })
+	return newestOf(append(mayBeNewer, newest), dir, o)
 }
 
 // namesakes returns the files that "snapshot save" has named after the requested database. If the user has not named a

@@ -141,12 +141,12 @@ func (t timeline) separates(s Series, b *Backup) bool {
 	return len(others) > 0 && slices.ContainsFunc(s, func(member Backup) bool { return slices.Contains(others, member.site()) })
 }
 
-// waitForTwin is how long a twin must have been silent before restore disregards it.
-const waitForTwin = 30 * day
+// waitForConcurrentCopy is how long a concurrent copy must have been silent before restore disregards it.
+const waitForConcurrentCopy = 30 * day
 
-// isAbandonedTwin covers the user who tried a restore beside the original and gave it up. It reports whether b is of such a trial,
-// long before the backup last. A twin that existed for longer than it has been silent may be the original, whose job has stopped.
-func (t timeline) isAbandonedTwin(b, last *Backup) bool {
+// isAbandonedTrial covers the user who tried a restore beside the original and gave it up. It reports whether b is of such a trial,
+// long before the backup last. A copy that existed for longer than it has been silent may be the original, whose job has stopped.
+func (t timeline) isAbandonedTrial(b, last *Backup) bool {
 	location := b.Provenance.Location
 	isAtSameLocation := location != manifest.Location{} && location == last.Provenance.Location
 	if !isAtSameLocation || !t.areConcurrent(b.site(), last.site()) {
@@ -154,7 +154,7 @@ func (t timeline) isAbandonedTwin(b, last *Backup) bool {
 	}
 	began := time.UnixMilli(max(time.Unix(0, b.Place.Born).UnixMilli(), b.Provenance.Restored.Stamp.Time().UnixMilli()))
 	ended := t.spans[b.site()].last
-	return !ended.IsZero() && t.spans[last.site()].last.Sub(ended) > max(waitForTwin, ended.Sub(began))
+	return !ended.IsZero() && t.spans[last.site()].last.Sub(ended) > max(waitForConcurrentCopy, ended.Sub(began))
 }
 
 // isFreshCopy covers the user who saves a test copy once, as b, and loses the original soon after its backup last. The original

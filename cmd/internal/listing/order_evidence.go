@@ -12,7 +12,7 @@ import (
 	"kvsh/format/field"
 )
 
-// textEvidence holds the distinct texts of a sorted field. They can show whether a doubtful order is right, and so whether -q may
+// textEvidence holds the distinct texts of a sorted field. They can show whether a questionable order is right, and so whether -q may
 // hide the notice about it.
 type textEvidence struct {
 	texts     map[string]bool

@@ -59,7 +59,7 @@ func likeGlob(pattern string, ignoresCase bool) []byte {
 	return glob
 }
 
-// isLike reports whether v matches the pattern. Since like ignores case in SQLite, a difference in case alone is a doubt.
+// isLike reports whether v matches the pattern. Since like ignores case in SQLite, a difference in case alone is a caveat.
 func (t *term) isLike(ctx context.Context, v field.Value) (bool, field.Doubt) {
 	switch {
 	case v.Empty():

@@ -13,7 +13,7 @@ const minIndexedTerms = 8
 // term.equal, and its IDs are positions in the list. It never changes, so forks share it.
 type listIndex struct {
 	operands *field.OperandIndex
-	parts    *field.OperandIndex // kept apart, because a part raises no doubts and so cannot stand for an operand
+	parts    *field.OperandIndex // kept apart, because a part raises no caveats and so cannot stand for an operand
 	globs    globIndex
 }
 
@@ -63,7 +63,7 @@ func (c *condition) shortlistFor(v field.Value) []*term {
 	positions := c.index.operands.AppendCandidates(c.shortlist.positions[:0], v)
 	positions = c.index.parts.AppendCandidates(positions, v)
 	positions = c.index.globs.appendCandidates(positions, v.Text())
-	slices.Sort(positions) // the order of the list decides which doubt is reported
+	slices.Sort(positions) // the order of the list decides which caveat is reported
 
 	terms := c.shortlist.terms[:0]
 	for _, position := range slices.Compact(positions) {

@@ -72,7 +72,7 @@ func TestLawIndexedListTestsLikeEveryItem(t *testing.T) {
 					single := condition{operator: "=", negated: list.negated, terms: each[i : i+1]}
 					single.testElement(t.Context(), v, &want)
 				}
-				if want.doubt == field.NoDoubt { // only a doubt can be risky
+				if want.caveat == field.NoDoubt { // only a doubt can be risky
 					want.isRisky = got.isRisky
 				}
 				if !reflect.DeepEqual(got, want) {

@@ -48,8 +48,8 @@ func RevOf(ctx context.Context, store history.Store, at times.Moment) (engine.Re
 
 // RevOf is like the function RevOf, but warns if the clock has also shown the time at an earlier revision.
 func (s *Session) RevOf(ctx context.Context, store history.Store, at times.Moment) (engine.Rev, error) {
-	rev, doubt, err := resolveMoment(ctx, store, at)
-	s.warnOfDoubt(rev, doubt)
+	rev, ambiguity, err := resolveMoment(ctx, store, at)
+	s.warnOfAmbiguousTime(rev, ambiguity)
 	return rev, withCandidates(err)
 }
 
@@ -71,19 +71,19 @@ func CertainRevAt(ctx context.Context, store history.Store, t time.Time) (engine
 	return rev, err
 }
 
-// resolveMoment implements CertainRevAt. doubt is not nil if the time may also mean an earlier revision.
-func resolveMoment(ctx context.Context, store history.Store, at times.Moment) (rev engine.Rev, doubt *engine.AmbiguousTimeError, err error) {
+// resolveMoment implements CertainRevAt. ambiguity is not nil if the time may also mean an earlier revision.
+func resolveMoment(ctx context.Context, store history.Store, at times.Moment) (rev engine.Rev, ambiguity *engine.AmbiguousTimeError, err error) {
 	if at.Time.IsZero() {
 		return at.Rev, nil, nil
 	}
-	rev, err = store.RevAt(engine.OnDoubtfulTime(ctx, func(e *engine.AmbiguousTimeError) { doubt = e }), at.Time)
+	rev, err = store.RevAt(engine.OnDoubtfulTime(ctx, func(e *engine.AmbiguousTimeError) { ambiguity = e }), at.Time)
 	switch {
 	case err != nil:
 		return 0, nil, err
-	case doubt != nil && doubt.Last > rev:
-		return 0, nil, doubt
+	case ambiguity != nil && ambiguity.Last > rev:
+		return 0, nil, ambiguity
 	}
-	return rev, doubt, nil
+	return rev, ambiguity, nil
 }
 
 // withCandidates adds the command that lists the possible revisions to the error of an ambiguous time.
@@ -96,22 +96,22 @@ func withCandidates(err error) error {
 	return (&exit.Error{Err: err}).WithHint("give a revision number instead of the time; to list the candidates", "log", span)
 }
 
-// warnOfDoubt names the other revision that a time may mean, if doubt is not nil.
-func (s *Session) warnOfDoubt(used engine.Rev, doubt *engine.AmbiguousTimeError) {
-	if doubt == nil {
+// warnOfAmbiguousTime names the other revision that a time may mean, if ambiguity is not nil.
+func (s *Session) warnOfAmbiguousTime(used engine.Rev, ambiguity *engine.AmbiguousTimeError) {
+	if ambiguity == nil {
 		return
 	}
-	other := doubt.Last
+	other := ambiguity.Last
 	if other == used {
-		other = doubt.First
+		other = ambiguity.First
 	}
 	s.Warn(fmt.Sprintf("the clock was set back near %s; using revision %d, but that time could also mean revision %d",
-		doubt.At.Local().Format(time.DateTime), used, other))
+		ambiguity.At.Local().Format(time.DateTime), used, other))
 }
 
-// warnOfClock warns if a wrong clock may have affected the past state that tx reads. doubt may be nil.
-func (s *Session) warnOfClock(tx engine.Tx, doubt *engine.AmbiguousTimeError) {
-	s.warnOfDoubt(tx.Rev(), doubt)
+// warnOfClock warns if a wrong clock may have affected the past state that tx reads. ambiguity may be nil.
+func (s *Session) warnOfClock(tx engine.Tx, ambiguity *engine.AmbiguousTimeError) {
+	s.warnOfAmbiguousTime(tx.Rev(), ambiguity)
 	if time.Until(tx.Now()) >= time.Minute {
 		s.Warn(fmt.Sprintf("revision %d is dated %s, which is in the future; keys that expire before then are left out",
 			tx.Rev(), tx.Now().Local().Format(time.DateTime)))
