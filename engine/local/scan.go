@@ -151,11 +151,14 @@ func (t *familyTx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 	}
 }
 
-// borrowedEntry returns an entry that shares the memory of v. Its key is the internal one.
-func borrowedEntry(v *table.Version) engine.Entry {
-	e := entryOf(borrowedString(v.Key), v, true)
-	e.Value, e.Deleted = v.Value, v.Deleted
-	return e
+// borrowEntry fills a zero entry so that it shares the memory of v. Its key is the internal one. Returning an entry instead would
+// copy it, which takes up to a tenth of the time of an import.
+func borrowEntry(e *engine.Entry, v *table.Version) {
+	e.Key, e.Value, e.Size, e.Deleted = borrowedString(v.Key), v.Value, v.Size, v.Deleted
+	e.Rev, e.Stamp, e.Origin = v.Rev, v.Stamp, v.Origin
+	if v.Expires != 0 {
+		e.Expires = time.UnixMilli(v.Expires)
+	}
 }
 
 // borrowedString returns a string that shares the memory of b. Nobody may change b while the
@@ -172,7 +175,8 @@ func (t *familyTx) Latest(from, to string, keysOnly bool) iter.Seq2[engine.Entry
 		left, stopped := math.MaxInt, false
 		err := t.retryIfTableVanished(func() error {
 			last, err := t.eachVisibleOnce(t.ctx, &query, &left, func(v *table.Version) bool {
-				e := borrowedEntry(v)
+				var e engine.Entry
+				borrowEntry(&e, v)
 				stopped = !yield(e, nil)
 				return !stopped
 			})
