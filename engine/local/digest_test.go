@@ -2,9 +2,13 @@ package local
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
+	"kvsh/engine"
 	"kvsh/engine/internal/digest"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/manifest"
@@ -27,18 +31,62 @@ func checkDigest(t testing.TB, db *DB) *manifest.Manifest {
 	return base.Man
 }
 
-// openWithManyKeys returns a database whose table has n keys.
+// openWithManyKeys returns a database whose table has n keys, a few hundred in each block.
 func openWithManyKeys(t *testing.T, n int) *DB {
 	db := mustOpen(t, filepath.Join(fixture.Dir(t), "db"), Options{})
 	writes := make(map[string]*fixture.Cell)
 	for i := range n {
-		writes[fixture.UserKey(fmt.Sprintf("k%06d", i))] = &fixture.Cell{Value: "old"}
+		writes[fixture.UserKey(fmt.Sprintf("k%06d", i))] = &fixture.Cell{Value: strings.Repeat("old", 30)}
 	}
 	fixture.MustUpdate(t, db, writes)
 	if err := db.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return db
+}
+
+// A load and the digest find the old version of each key, whether they step, skip or seek to it, in any number of runs.
+func TestLawDigestOfScatteredLoads(t *testing.T) {
+	step := digestStep
+	digestStep = time.Hour
+	defer func() { digestStep = step }()
+	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
+		const keys = 20_000
+		clock := fixture.NewClock()
+		o := Options{Now: clock.Now, sizes: sizes{segment: 1 << 20, flush: 1 << 20, mergeStep: 1 << 16, loadMemory: 1 << 20}}
+		db := openTest(t, filepath.Join(fixture.Dir(t), "db"), o)
+		model := make(map[string]engine.Entry)
+		for _, maxGap := range []int{2, 100, 5, 3000, 1, 30, 500, 3, 100} {
+			var items []engine.Write
+			var want engine.LoadResult
+			for i := r.IntN(maxGap); i < keys; i += 1 + r.IntN(maxGap) {
+				w := engine.Write{Key: fmt.Sprintf("%05d", i), Delete: r.IntN(8) == 0}
+				if !w.Delete {
+					w.Value = fmt.Append(nil, r.IntN(3))
+				}
+				if !w.Delete && r.IntN(8) == 0 {
+					w.Expires = clock.Now().Add(time.Minute)
+				}
+				items = append(items, w)
+				old, exists := model[w.Key]
+				old.Deleted = old.Deleted || !exists
+				next := engine.Entry{Value: w.Value, Size: len(w.Value), Expires: w.Expires, Deleted: w.Delete}
+				if _, err := want.Count(engine.Replace, clock.Now(), &old, &next); err != nil {
+					t.Fatal(err)
+				}
+				model[w.Key] = next
+			}
+			got, err := db.Load(t.Context(), yieldItems(items), engine.Replace)
+			want.Rev = got.Rev
+			if err != nil || got != want {
+				t.Fatalf("Load with gaps up to %d = %+v, %v, want %+v", maxGap, got, err, want)
+			}
+			if stored := digest.Stored(checkDigest(t, db)); stored.Rev != got.Rev {
+				t.Fatalf("the digest is of revision %d, want %d", stored.Rev, got.Rev)
+			}
+			clock.Ms += 25_000
+		}
+	})
 }
 
 // If the old versions take too long to read, the digest lags, and later commits complete it. They may flush and merge meanwhile.

@@ -10,35 +10,42 @@ import (
 // A join finds the current versions of keys that arrive in ascending order. It scans the state once, and seeks past long
 // stretches that nobody asks for.
 type join struct {
-	core       *txCore
-	ended      bool         // find deletes and expired values too
-	source     table.Source // nil before the first find
-	hasCurrent bool         // source has a current version
-	steps      int          // how many keys the scan has passed
+	core    *txCore
+	ended   bool           // find deletes and expired values too
+	source  table.Source   // nil before the first find
+	current *table.Version // of source; nil at its end
+	skip    table.Skip     // of source
+	steps   int            // how many keys the scan has passed
 }
 
-// maxJoinSkip is how many keys a join steps over before it seeks instead. A seek costs about as much as these steps.
+// maxJoinSkip is how many keys a join passes before it seeks instead. A block has about as many short keys.
 const maxJoinSkip = 1024
 
 // find returns the current version of a key, or nil. The keys of successive calls must ascend.
 func (j *join) find(ikey []byte) (*table.Version, error) {
-	for skipped := 0; j.source == nil || (j.hasCurrent && bytes.Compare(j.source.Cur().Key, ikey) < 0); skipped++ {
-		if j.source == nil || skipped == maxJoinSkip {
+	j.skip = table.Skip{}
+	for steps := 0; j.source == nil || (j.current != nil && bytes.Compare(j.current.Key, ikey) < 0); steps++ {
+		if j.source == nil || steps+j.skip.Skipped >= maxJoinSkip {
 			j.close()
 			var err error
-			j.source, err = j.core.openSource(&table.Query{Lo: bytes.Clone(ikey), Ended: j.ended})
+			j.source, err = j.core.openSource(&table.Query{Lo: bytes.Clone(ikey), Ended: j.ended, Skip: &j.skip})
 			if err != nil {
 				return nil, err
 			}
 		}
-		j.hasCurrent = j.source.Next()
+		j.current = nil
+		if j.source.Next() {
+			j.current = j.source.Cur()
+		}
 		j.steps++
+		j.skip.To = ikey // The first step is often enough, and is faster without it.
 	}
-	if !j.hasCurrent {
+	j.steps += j.skip.Skipped
+	if j.current == nil {
 		return nil, j.source.Err()
 	}
-	if bytes.Equal(j.source.Cur().Key, ikey) {
-		return j.source.Cur(), nil
+	if bytes.Equal(j.current.Key, ikey) {
+		return j.current, nil
 	}
 	return nil, nil
 }

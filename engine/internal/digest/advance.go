@@ -120,10 +120,11 @@ type stateCursor struct {
 	source  table.Source   // nil before the first find
 	current *table.Version // of source; nil at its end
 	isFound bool           // find has returned current
+	skip    table.Skip     // of source
 	seeks   int
 }
 
-// maxSteps is how many versions a stateCursor steps over before it seeks instead.
+// maxSteps is how many versions a stateCursor passes before it seeks instead.
 const maxSteps = 32
 
 // find returns the version of a key, or nil if it had none. The result is valid until the next call.
@@ -131,6 +132,7 @@ func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 	if c.at == 0 {
 		return nil, nil
 	}
+	c.skip = table.Skip{}
 	if c.source == nil {
 		c.seek(ikey)
 	}
@@ -146,19 +148,25 @@ func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 		case order == 0 && c.current.Rev <= c.at:
 			c.isFound = true
 			return c.current, nil
-		case order < 0 && steps == maxSteps:
+		case order < 0 && c.isSeekCheaper(steps):
 			c.seek(ikey)
 		default:
 			c.step()
+			c.skip.To = ikey // The first step is often enough, and is faster without it.
 		}
 	}
 	return nil, c.source.Err()
 }
 
+// isSeekCheaper reports whether find should stop stepping. Each run may first skip ahead within the block that it has read already.
+func (c *stateCursor) isSeekCheaper(steps int) bool {
+	return steps > len(c.tables.Runs) && steps+c.skip.Skipped >= maxSteps
+}
+
 // seek moves to the first version of the first key from ikey on.
 func (c *stateCursor) seek(ikey []byte) {
 	c.close()
-	c.source = c.tables.Source(table.Query{Lo: ikey, KeysOnly: true, At: c.at})
+	c.source = c.tables.Source(table.Query{Lo: ikey, KeysOnly: true, At: c.at, Skip: &c.skip})
 	c.seeks++
 	c.step()
 }
