@@ -51,7 +51,7 @@ func (m *Memtable) SkipDeadRange(o *Query, at engine.Rev, nowMillis int64) []byt
 
 // RecordDeadRange lets src remember a dead range in m. src must come from Visible, and must yield all that readers find in the range of o.
 func (m *Memtable) RecordDeadRange(src Source, o *Query) {
-	if s, ok := src.(*visible); ok && o.Match == nil && o.Hi != nil {
+	if s, ok := src.(*visible); ok && o.Match == nil && o.Skip == nil && o.Hi != nil {
 		s.recorder = deadRangeRecorder{m, o}
 	}
 }
