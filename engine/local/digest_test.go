@@ -123,6 +123,30 @@ func TestDigestCatchesUpInSteps(t *testing.T) {
 	}
 }
 
+// Keys that are less than a block apart are found without a seek. That still reads the whole table, so the deadline applies.
+func TestDigestLagsWithoutSeeks(t *testing.T) {
+	step := digestStep
+	digestStep = -1
+	defer func() { digestStep = step }()
+	const keys = 30_000
+	db := openWithManyKeys(t, keys)
+	fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("z"): {Value: "in a second run"}})
+	if err := db.Flush(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	writes := make(map[string]*fixture.Cell)
+	for i := 0; i < keys; i += 100 {
+		writes[fixture.UserKey(fmt.Sprintf("k%06d", i))] = &fixture.Cell{Value: "new"}
+	}
+	fixture.MustUpdate(t, db, writes)
+	if err := db.maintain(t.Context(), 1); err != nil {
+		t.Fatal(err)
+	}
+	if !digest.IsCatchingUp(checkDigest(t, db)) {
+		t.Error("the digest ran past its deadline")
+	}
+}
+
 func TestDigestFailsNoFlush(t *testing.T) {
 	db := openWithManyKeys(t, 1000)
 	before := checkDigest(t, db)

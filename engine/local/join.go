@@ -15,7 +15,7 @@ type join struct {
 	source  table.Source   // nil before the first find
 	current *table.Version // of source; nil at its end
 	skip    table.Skip     // of source
-	steps   int            // how many keys the scan has passed
+	steps   int            // how many keys the scan has passed, counting each version that it has skipped
 }
 
 // maxJoinSkip is how many keys a join passes before it seeks instead. A block has about as many short keys.

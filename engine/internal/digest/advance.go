@@ -28,7 +28,7 @@ const (
 
 	// Advance looks at the clock only after this much work, so that it makes progress on a busy machine, and never leaves the digest of a
 	// small database behind.
-	minSeeks = 32
+	minLeaps = 32
 	minKeys  = 1 << 16
 )
 
@@ -90,7 +90,7 @@ func (a *advance) finishNext(ctx context.Context) error {
 	}
 	before := stateCursor{tables: tablesAfter(a.base, 0), at: a.Rev}
 	defer before.close()
-	var seen, checkedSeeks int
+	var seen, checkedLeaps int
 	var previous []byte
 	return table.Each(ctx, table.Merge(changed, false), func(v *table.Version) error {
 		if v.Rev > a.next.Rev || bytes.Equal(v.Key, previous) { // This is table.Latest, without its cost for each key.
@@ -98,8 +98,8 @@ func (a *advance) finishNext(ctx context.Context) error {
 		}
 		previous = v.Key
 		seen++
-		hasWorked := seen%minKeys == 0 || before.seeks > max(checkedSeeks, minSeeks)
-		checkedSeeks = before.seeks
+		hasWorked := seen%minKeys == 0 || before.leaps > max(checkedLeaps, minLeaps)
+		checkedLeaps = before.leaps
 		if hasWorked && time.Now().After(a.deadline) {
 			a.cursor = string(v.Key)
 			return errDeadline
@@ -121,7 +121,7 @@ type stateCursor struct {
 	current *table.Version // of source; nil at its end
 	isFound bool           // find has returned current
 	skip    table.Skip     // of source
-	seeks   int
+	leaps   int            // seeks and long skips, each of which may have read a block
 }
 
 // maxSteps is how many versions a stateCursor passes before it seeks instead.
@@ -131,6 +131,9 @@ const maxSteps = 32
 func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 	if c.at == 0 {
 		return nil, nil
+	}
+	if c.skip.Skipped >= maxSteps {
+		c.leaps++
 	}
 	c.skip = table.Skip{}
 	if c.source == nil {
@@ -167,7 +170,7 @@ func (c *stateCursor) isSeekCheaper(steps int) bool {
 func (c *stateCursor) seek(ikey []byte) {
 	c.close()
 	c.source = c.tables.Source(table.Query{Lo: ikey, KeysOnly: true, At: c.at, Skip: &c.skip})
-	c.seeks++
+	c.leaps++
 	c.step()
 }
 
