@@ -69,7 +69,7 @@ func TestDigestCancelsNoLoss(t *testing.T) {
 	}
 }
 
-// Nothing but the digest shows that the source has lost keys. The second attempt leaves them alone.
+// Nothing but the digest shows that the source has lost keys.
 func TestDigestExposesLossySource(t *testing.T) {
 	w := newWorldWithBlocks(t)
 	w.write("later")
