@@ -215,7 +215,7 @@ func TestInferredDeleteIsNotReplayed(t *testing.T) {
 		losses += min(int(w.repair(path, repair.Options{}).LossN), 1)
 	}
 	if losses != 1 {
-		t.Errorf("%d of the repairs have a loss, want only that of the tombstone", losses)
+		t.Errorf("%d repairs report a loss, want only the one that loses the tombstone", losses)
 	}
 }
 

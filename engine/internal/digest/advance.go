@@ -14,7 +14,7 @@ import (
 // A digest advances by adding the new version of each changed key, and removing the old one. To find the old one may take a read from
 // the disk for each key. So the work has a deadline, and what is left is stored for later calls.
 
-// A Progress is a digest, and the work that has been done toward that of a later revision.
+// A Progress holds a complete digest, and a partly computed one for a later revision.
 type Progress struct {
 	Digest
 	next   Digest // has the keys before cursor at its revision, and the others as Digest has them; zero: no work is left

@@ -13,7 +13,7 @@ import (
 	"kvsh/engine/view"
 )
 
-// A Digest says which keys the state of a revision has, and which commit wrote each. The zero Digest is that of revision 0.
+// A Digest summarizes which keys exist at a revision, and which commit wrote each. The zero Digest describes revision 0.
 //
 // It leaves out keys with an expiry, because a merge drops them without a commit. It also leaves out the reserved families, because
 // snapshots and repairs rewrite sync notes.
