@@ -1,0 +1,312 @@
+package table
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"runtime"
+	"runtime/debug"
+
+	"kvsh/engine"
+)
+
+// A page of the index follows its blocks, so a truncated table ends with blocks that no page lists. A key run says how long its
+// block is, but only the page had the checksums and the codecs. These rules stand in for them:
+//
+//   - Blocks are followed from the end of the last page, and never searched for. So a value that holds a table cannot pass for one.
+//   - A block must have valid keys in the right order. Reading ends at the first block that does not.
+//   - A value run must end where another block or the page begins. That also shows its codec. lastValues has the exceptions.
+//   - A value is left out if a sector of its stored bytes is zero, because that is how a hole in a copy looks.
+//
+// No rule notices a changed byte in a value.
+
+const (
+	sectorSize = 512
+
+	// No Writer exceeds these limits, even after a key of the maximum length.
+	maxBlockVersions = minBlockKeys * maxIKeySize / VersionWeight
+	maxKeyRunSize    = keyRunHeaderSize + maxBlockVersions*blockColumns*8 + minBlockKeys*maxIKeySize
+)
+
+// EachUnverified continues after Each with the blocks that follow the last page of the index. No checksum confirms their versions. It
+// updates Read and Lost. It does nothing if the table still has its footer.
+func (t *Damaged) EachUnverified(ctx context.Context, f func(*Version) error) (err error) {
+	defer CatchFault(&err, debug.SetPanicOnFault(true))
+	if t.indexed || len(t.Data) <= tableHeaderSize || t.hasFooter() {
+		return nil
+	}
+	start := int(t.Lost[len(t.Lost)-1].Offset) // search has reported all the rest as one span
+	end, _ := t.readableEnd(start, len(t.Data))
+	r := blockFollower{
+		data: t.Data[:start+len(bytes.TrimRight(t.Data[start:end], "\x00"))], start: start, off: start,
+		as: t.as, last: Version{Key: t.last, Rev: t.lastRev}, mayBeCompressed: t.MayBeSnapshot(),
+	}
+	t.Lost = t.Lost[:len(t.Lost)-1]
+	for ctx.Err() == nil {
+		b, ok := r.next()
+		if !ok {
+			break
+		}
+		if err := t.unverifiedBlock(&b, f); err != nil {
+			return err
+		}
+	}
+	t.Lost = append(t.Lost, Span{Lo: t.last, Offset: int64(r.off), Entries: -1})
+	return ctx.Err()
+}
+
+// unverifiedBlock calls f with the complete versions of a block, and adds those in a hole to t.Lost.
+func (t *Damaged) unverifiedBlock(b *followedBlock, f func(*Version) error) error {
+	values := &b.values
+	hole := Span{Lo: t.last, Offset: int64(values.off)}
+	hasHole := t.touchesZeroSector(values.off, values.end)
+	for i := range b.keys.N {
+		var v Version
+		from, to := b.keys.load(i, t.as, &v)
+		if to > uint64(len(values.raw)) {
+			break
+		}
+		t.found(&v)
+		mayBeInHole := hasHole && v.Size > 0
+		if mayBeInHole && (values.isCompressed || t.touchesZeroSector(values.off+int(from), values.off+int(to))) {
+			v.Key = t.last
+			hole.Versions = append(hole.Versions, v)
+			continue
+		}
+		if !v.Deleted {
+			v.Value = values.raw[from:to:to]
+		}
+		t.Read++
+		if err := f(&v); err != nil {
+			return err
+		}
+	}
+	hole.Entries = int64(len(hole.Versions))
+	if hole.Entries > 0 {
+		t.Lost = append(t.Lost, hole)
+	}
+	return nil
+}
+
+// readableEnd returns the offset of the first sector from off on that the disk cannot read, or limit if there is none before it.
+func (t *Table) readableEnd(off, limit int) (end int, err error) {
+	defer CatchFault(&err, debug.SetPanicOnFault(true))
+	for end = off; end < limit; {
+		next := min(end-end%sectorSize+sectorSize, limit)
+		runtime.KeepAlive(bytes.Count(t.Data[end:next], []byte{0})) // This reads the sector.
+		end = next
+	}
+	return end, nil
+}
+
+// touchesZeroSector reports whether any of the bytes from..to-1 lie in a sector of zeros.
+func (t *Table) touchesZeroSector(from, to int) bool {
+	for off := from - from%sectorSize; off < to && off+sectorSize <= len(t.Data); off += sectorSize {
+		if bytes.Count(t.Data[off:off+sectorSize], []byte{0}) == sectorSize {
+			return true
+		}
+	}
+	return false
+}
+
+// hasFooter reports whether the file ends with its own footer. The footer of a table inside a value has another size.
+func (t *Table) hasFooter() bool {
+	off := len(t.Data) - tableFooterSize
+	if _, err := t.readableEnd(off, len(t.Data)); err != nil {
+		return false
+	}
+	foot := t.Data[off:]
+	return string(foot[footerMagicAt:]) == FootMagic && binary.LittleEndian.Uint64(foot) == uint64(len(t.Data))
+}
+
+// MayBeSnapshot is false only if the header shows that the table is of another kind.
+func (t *Damaged) MayBeSnapshot() bool {
+	end, _ := t.readableEnd(0, min(tableHeaderSize, len(t.Data)))
+	hasHeader := end == tableHeaderSize && isIntactHeader(t.Data)
+	return !hasHeader || Kind(binary.LittleEndian.Uint32(t.Data[headerKindAt:])) == KindSnapshot
+}
+
+// A blockFollower reads consecutive blocks without their page of the index.
+type blockFollower struct {
+	data            []byte // the file, without any zeros at its end
+	start           int    // the offset of the first block
+	as              Assigned
+	mayBeCompressed bool
+
+	off    int     // of the next block
+	last   Version // of the previous block
+	wasRaw bool    // the previous value run was not compressed
+}
+
+// A followedBlock is a block that a blockFollower has read. Its last values are missing if the file ends in it.
+type followedBlock struct {
+	keys   KeyRun
+	values followedRun
+}
+
+// A followedRun is a run, or the beginning of one.
+type followedRun struct {
+	raw          []byte
+	off, end     int // of the stored bytes
+	isCompressed bool
+}
+
+// next returns the next block. ok is false if there is none that can be read.
+func (r *blockFollower) next() (b followedBlock, ok bool) {
+	keysEnd, ok := r.keysAt(r.off, &b.keys)
+	if !ok || !r.acceptKeys(&b.keys) {
+		return b, false
+	}
+	b.values, ok = r.valuesAt(keysEnd, &b.keys)
+	if ok {
+		r.off, r.wasRaw = b.values.end, !b.values.isCompressed
+	}
+	return b, ok
+}
+
+// keysAt makes keys read the key run at an offset, and returns where the run ends.
+func (r *blockFollower) keysAt(off int, keys *KeyRun) (end int, ok bool) {
+	if size, ok := keys.parsePrefix(r.data[off:]); ok {
+		return off + size, true
+	}
+	run, err := r.inflate(off, maxKeyRunSize)
+	if err != nil {
+		return 0, false
+	}
+	size, ok := keys.parsePrefix(run.raw)
+	return run.end, ok && size == len(run.raw)
+}
+
+// acceptKeys reports whether a Writer could have written these versions after r.last, which it advances.
+func (r *blockFollower) acceptKeys(keys *KeyRun) bool {
+	for i := range keys.N {
+		var v Version
+		keys.load(i, r.as, &v)
+		order := bytes.Compare(v.Key, r.last.Key)
+		isInOrder := order > 0 || (order == 0 && v.Rev < r.last.Rev)
+		if !isInOrder || !isPlausible(&v) {
+			return false
+		}
+		r.last = v
+	}
+	return true
+}
+
+// isPlausible reports whether a database can hold a version, and still has revisions left after it.
+func isPlausible(v *Version) bool {
+	family, key := SplitKey(v.Key)
+	isKeyValid := engine.CheckFamily(string(family)) == nil && engine.CheckKey(string(key)) == nil
+	isSizeValid := v.Size <= engine.MaxValueSize && (!v.Deleted || v.Size == 0)
+	isRevValid := v.Rev > 0 && v.Rev < 1<<48
+	return isKeyValid && isSizeValid && isRevValid
+}
+
+// valuesAt returns the value run at an offset.
+func (r *blockFollower) valuesAt(off int, keys *KeyRun) (run followedRun, ok bool) {
+	size := int(keys.cols[colValueEnd].at(keys.N - 1))
+	inflated, err := r.inflate(off, size)
+	if err == nil && len(inflated.raw) != size {
+		err = errNotCompressed
+	}
+	end := min(off+size, len(r.data))
+	raw := followedRun{raw: r.data[off:end], off: off, end: end}
+	switch {
+	case err == nil && r.isBoundary(inflated.end):
+		return inflated, true
+	case r.isBoundary(raw.end):
+		return raw, true
+	}
+	return r.lastValues(keys, raw, inflated, err)
+}
+
+// lastValues chooses between the two readings of a value run that no boundary confirms. A raw value can look like a compressed run,
+// and a damaged compressed run looks like a raw one. So the run must also be stored like the previous one.
+func (r *blockFollower) lastValues(keys *KeyRun, raw, inflated followedRun, inflateErr error) (run followedRun, ok bool) {
+	switch inflateErr {
+	case nil:
+		return inflated, !r.wasRaw
+	case io.ErrUnexpectedEOF:
+		return inflated, !r.wasRaw && spansManyValues(keys, inflated.end-inflated.off)
+	}
+	// If anything other than the truncated next part follows, it may have overwritten the end of this run too.
+	return raw, (r.wasRaw || !r.mayBeCompressed) && r.mayBeCutBoundary(raw.end)
+}
+
+// spansManyValues reports whether the first n bytes of a raw value run would include so many values that they cannot be the
+// beginning of one DEFLATE stream, neither by chance nor because the user compresses values.
+func spansManyValues(keys *KeyRun, n int) bool {
+	const minBytes, minValues = 256, 16
+	values := 0
+	for i := range keys.N {
+		from, to := keys.cols[colValueEnd].span(i)
+		if from < to && to <= uint64(n) {
+			values++
+		}
+	}
+	return n >= minBytes && values >= minValues
+}
+
+// isBoundary reports whether a block begins at an offset, or the page, whose first entry has the offset of the first block.
+func (r *blockFollower) isBoundary(off int) bool {
+	rest := r.data[off:]
+	if len(rest) >= countSize+8 && binary.LittleEndian.Uint64(rest[countSize:]) == uint64(r.start) {
+		return true
+	}
+	_, ok := r.keysAt(off, new(KeyRun))
+	return ok
+}
+
+// mayBeCutBoundary reports whether the file ends at an offset, or continues like a key run or a page.
+func (r *blockFollower) mayBeCutBoundary(off int) bool {
+	rest := r.data[off:]
+	if len(rest) < countSize || startsWithCount(rest) {
+		return true
+	}
+	_, err := r.inflate(off, maxKeyRunSize)
+	return err == io.ErrUnexpectedEOF
+}
+
+var errNotCompressed = errors.New("not a compressed run")
+
+// inflate decompresses a run of at most limit bytes. If the file ends in it, inflate returns its beginning and io.ErrUnexpectedEOF.
+// The only other error is errNotCompressed.
+func (r *blockFollower) inflate(off, limit int) (followedRun, error) {
+	if !r.mayBeCompressed {
+		return followedRun{}, errNotCompressed
+	}
+	stored := r.data[off:min(off+limit, len(r.data))]
+	in := bytes.NewReader(stored) // flate does not read ahead in an io.ByteReader
+	raw, err := io.ReadAll(io.LimitReader(flate.NewReader(in), int64(limit)+1))
+	used := len(stored) - in.Len()
+	isCorrupt := err != nil && err != io.ErrUnexpectedEOF
+	if isCorrupt || len(raw) > limit || used == limit { // A run is compressed only if that makes it shorter.
+		return followedRun{}, errNotCompressed
+	}
+	return followedRun{raw: raw, off: off, end: off + used, isCompressed: true}, err
+}
+
+// startsWithCount reports whether raw begins with a possible number of versions in a block, or of blocks in a page.
+func startsWithCount(raw []byte) bool {
+	if len(raw) < countSize {
+		return false
+	}
+	n := binary.LittleEndian.Uint32(raw)
+	return n > 0 && n <= maxBlockVersions
+}
+
+// parsePrefix is parse and check for a key run that other bytes may follow. It returns the size of the run.
+func (r *KeyRun) parsePrefix(raw []byte) (size int, ok bool) {
+	if !startsWithCount(raw) || r.parse(raw, int(binary.LittleEndian.Uint32(raw))) != nil {
+		return 0, false
+	}
+	keysSize, valuesSize := r.cols[colKeyEnd].at(r.N-1), r.cols[colValueEnd].at(r.N-1)
+	if keysSize > uint64(len(r.keys)) || valuesSize > maxRunSize {
+		return 0, false
+	}
+	size = len(raw) - len(r.keys) + int(keysSize)
+	r.keys = r.keys[:keysSize]
+	return size, r.check(int(valuesSize)) == nil
+}
