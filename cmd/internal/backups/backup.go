@@ -77,9 +77,11 @@ func (b *Backup) wasSnapshot() bool {
 	return err == nil && info.Mode().IsRegular() && HasSuffix(b.Path) && (b.Name != "" || info.Size() == 0 || HasChecksum(b.Path))
 }
 
-// isOpaque reports whether check and repair can do nothing with a damaged snapshot, because it is compressed
-// or encrypted, is unrecognizable, or came from a pipe.
-func isOpaque(path string) bool {
+// IsOpaque reports whether repair can do nothing with a damaged snapshot, because it is unrecognizable or came from a pipe.
+func IsOpaque(path string) bool {
+	if EncodingOf(path) != Plain {
+		return false
+	}
 	_, err := backup.InfoOf(nil, path)
 	return errors.Is(err, backup.ErrNoSnapshot) || errors.Is(err, fs.ErrNotExist)
 }

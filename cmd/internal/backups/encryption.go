@@ -43,10 +43,12 @@ func keysOf(identity age.Identity) *Keys {
 
 // A decoder reads one snapshot file. It is also the identity that age calls with the stanzas of the header.
 type decoder struct {
-	name string // of the file, for errors
-	keys *Keys
+	name              string // of the file, for errors
+	keys              *Keys
+	keepsReadablePart bool // damage ends the snapshot, and is not an error
 
-	label *label // nil if the header has none
+	label  *label // nil if the header has none
+	damage error  // what keepsReadablePart has tolerated
 }
 
 // Unwrap implements age.Identity.
