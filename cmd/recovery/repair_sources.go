@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 
 	"kvsh/cmd/internal/backups"
@@ -189,7 +190,7 @@ func (set *sourceSet) drop(path string, cause error) {
 	if about, ok := errors.AsType[sourceError](cause); ok {
 		cause = about
 	}
-	warning := fmt.Sprintf("skipped %s: %s", path, exit.Message(cause))
+	warning := fmt.Sprintf("skipped %s: %s", path, strings.TrimPrefix(exit.Message(cause), path+": "))
 	switch {
 	case errors.Is(cause, repair.ErrNoSnapshot):
 		warning = fmt.Sprintf("skipped %s: it holds %v", path, repair.ErrNoSnapshot)
