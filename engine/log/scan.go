@@ -142,6 +142,11 @@ func (l *Scanner) Position() Position {
 	return l.at
 }
 
+// Piece returns the record that Next has just returned, with its place. folder is where its segment was opened.
+func (l *Scanner) Piece(folder string) *Piece {
+	return &Piece{Seg: &Segment{Folder: folder, First: l.before.Segment}, Before: l.before, End: l.s.At.Offset, Rec: &l.s.Rec}
+}
+
 // Close closes the current segment.
 func (l *Scanner) Close() {
 	if l.s != nil {

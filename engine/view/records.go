@@ -30,7 +30,24 @@ type RecordReader struct {
 	At  log.Position // after the last record for which f returned nil
 	buf []byte       // reused
 
+	// Observe, if not nil, is told where each record is in the files, just before f gets that record.
+	Observe func(*log.Piece)
+
 	pinned map[engine.Rev]*pinnedSegment // read in place of the files, see PinnedLog
+}
+
+type observerKey struct{}
+
+// WithObserver returns a context with which the Watch of a local database sets RecordReader.Observe. A follower thereby learns
+// what engine.Commit leaves out, without reading the log again.
+func WithObserver(ctx context.Context, observe func(*log.Piece)) context.Context {
+	return context.WithValue(ctx, observerKey{}, observe)
+}
+
+// ObserverOf returns the function that was given to WithObserver, or nil.
+func ObserverOf(ctx context.Context) func(*log.Piece) {
+	observe, _ := ctx.Value(observerKey{}).(func(*log.Piece))
+	return observe
 }
 
 // AfterRev returns the position after a revision of which nothing else is known: a start for RecordReader.At.
@@ -74,17 +91,20 @@ func (r *RecordReader) scan(ctx context.Context, firsts []engine.Rev, to engine.
 	}()
 	for {
 		rec, err := l.Next()
-		var bad *log.BadPlace
+		bad, isBad := errors.AsType[*log.BadPlace](err)
 		switch {
-		case errors.As(err, &bad) && !bad.Missing:
+		case isBad && !bad.Missing:
 			return bad.Corrupt(in.Folder), nil
-		case bad != nil, errors.Is(err, fs.ErrNotExist):
+		case isBad, errors.Is(err, fs.ErrNotExist):
 			return r.missing(), nil
 		case rec == nil:
 			return err, nil
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
+		}
+		if r.Observe != nil {
+			r.Observe(l.Piece(in.Folder))
 		}
 		if err := f(rec); err != nil {
 			return nil, err
