@@ -1,7 +1,6 @@
 package changes
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -15,23 +14,33 @@ import (
 	"kvsh/engine/local"
 )
 
-// FollowCommits calls f with each transaction after a revision, and waits for more, until f returns query.ErrEnough. It
-// calls flush after each. If a server does not answer, it waits for the server too. If the database was replaced by
-// one with the same history, as by forget, it goes on there.
-func FollowCommits(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, flush func() error, f func(*engine.Commit) error) error {
-	return follow(ctx, s, store, after, flush, func(c *remote.Commit) error { return f(&c.Commit) })
+// FollowCommits calls f with each transaction after a revision, and waits for more, until f returns query.ErrEnough. If a
+// server does not answer, it waits for the server too. If the database was replaced by one with the same history, as by
+// forget, it goes on there.
+func FollowCommits(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, f func(*engine.Commit) error) error {
+	return follow(ctx, s, store, after, func(_ engine.Store, c *remote.Commit) error { return f(&c.Commit) })
 }
 
-// follow is FollowCommits with all that a server has sent. The commits of other stores have no Replaced.
-func follow(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, flush func() error, f func(*remote.Commit) error) error {
+// FollowUnerased is FollowCommits for a caller that hands out the values, see erasureGuard. If a forget interrupts the writes of
+// a transaction, f must return their error, and is then called again with the remaining writes.
+func FollowUnerased(ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, f func(*engine.Commit) error) error {
+	guard := erasureGuard{path: s.Path()}
+	return follow(ctx, s, store, after, func(store engine.Store, c *remote.Commit) error {
+		return guard.handle(ctx, store, c, func() error { return f(&c.Commit) })
+	})
+}
+
+// follow is FollowCommits with the current store, and all that a server has sent. The commits of other stores have no Replaced.
+func follow(
+	ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, f func(engine.Store, *remote.Commit) error,
+) error {
 	isWaitAnnounced := false
 	stamp := stampOf(ctx, store, after)
 	watch := func() error {
 		for change, err := range commitsAfter(ctx, store, after) {
 			if err == nil {
-				err = f(&change)
+				err = f(store, &change)
 			}
-			err = cmp.Or(err, flush())
 			if err != nil {
 				return err
 			}

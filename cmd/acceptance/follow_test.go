@@ -1,0 +1,87 @@
+package acceptance
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"kvsh/cmd"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/terminal"
+)
+
+// A stallingReader receives output, and calls stall before it accepts the first bytes.
+type stallingReader struct {
+	text  []byte
+	stall func()
+}
+
+func (r *stallingReader) Write(b []byte) (int, error) {
+	if r.text == nil && r.stall != nil {
+		r.stall()
+	}
+	r.text = append(r.text, b...)
+	return len(b), nil
+}
+
+// runStalled returns the output of a command line, whose reader calls stall unless that is nil.
+func runStalled(t *testing.T, db, line, stdin string, stall func()) string {
+	t.Helper()
+	out, errs := &stallingReader{stall: stall}, new(strings.Builder)
+	args := append([]string{db, "--timeout", "5m"}, strings.Fields(line)...)
+	streams := terminal.Streams{In: strings.NewReader(stdin), Out: out, Err: errs, LookupEnv: noVariables}
+	if code := cmd.Run(t.Context(), args, streams); code != exit.Yes {
+		t.Fatalf("%q = %d: %s", line, code, errs)
+	}
+	return string(out.text)
+}
+
+// A follower that lags prints no value that forget has erased meanwhile, and every other value once.
+func TestFollowerAfterForget(t *testing.T) {
+	const n = 200
+	var sets strings.Builder
+	for i := range n {
+		fmt.Fprintf(&sets, `set k%d {"f":"kept%01000d"}`+"\n", i, i)
+	}
+	sets.WriteString(`set token {"f":"hunter2"}; set z {"f":"kept"}` + "\n")
+	for last, script := range map[int]string{n + 2: sets.String(), 1: "begin\n" + sets.String() + "commit\n"} {
+		log := fmt.Sprint("log -f 1..", last)
+		for _, line := range []string{log, log + " -F f", log + " -m pretty", fmt.Sprint("watch --after 0 -n ", n+1)} {
+			db := filepath.Join(t.TempDir(), "t.kv")
+			runStalled(t, db, "", script, nil)
+			out := runStalled(t, db, line, "", func() { runStalled(t, db, "forget -y token", "", nil) })
+			kept, erased := strings.Count(out, "kept"), strings.Count(out, "hunter2")
+			if kept != n+1 || erased != 0 || !strings.Contains(out[len(out)-30:], "kept") {
+				t.Errorf("%q of %d commits prints %d kept and %d erased values, want %d and 0", line, last, kept, erased, n+1)
+			}
+		}
+	}
+}
+
+// A follower prints what log prints, across segments and at a constant cost per transaction. It does not use the prefilter of a
+// search, so it also checks that filter.
+func TestFollowerAgreesWithLog(t *testing.T) {
+	const n = 900
+	db := filepath.Join(t.TempDir(), "t.kv")
+	var script strings.Builder
+	for i := range n / 3 {
+		fmt.Fprintf(&script, `mset -M note%d a:%d {"f":%d} empty "" pad %02000d; `, i, i%7, i%11, i)
+		fmt.Fprintf(&script, "set --cf other --ttl 1h a:3 %d; del pad\n", i)
+	}
+	runStalled(t, db, "", script.String(), nil)
+	lines := func(line string) []string { return slices.Sorted(strings.Lines(runStalled(t, db, line, "", nil))) }
+	for _, flags := range []string{
+		"--raw", "-m pretty", "--key a:3", "--key a:3 --cf other", "--prefix a:", "--suffix :5 -F f",
+		"--grep note7", "--grep empty", "--grep :10", "--grep a:2 -w f>4",
+	} {
+		line := fmt.Sprintf("log 1..%d %s", n, flags)
+		if got, want := lines(line+" -f"), lines(line); len(want) == 0 || !slices.Equal(got, want) {
+			t.Errorf("%q prints %d lines with -f, want the same %d as without", line, len(got), len(want))
+		}
+	}
+	if allocs := testing.AllocsPerRun(1, func() { lines(fmt.Sprint("log --raw -f 1..", n)) }); allocs > 80*n {
+		t.Errorf("log -f allocates %.0f times per transaction, want at most 80", allocs/n)
+	}
+}

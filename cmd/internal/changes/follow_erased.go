@@ -1,0 +1,135 @@
+package changes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"kvsh/cmd/internal/remote"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
+)
+
+// An erasureGuard keeps a follower that lags from printing values that it read before forget erased them.
+//
+// In a directory, forget replaces the database. The guard then returns engine.ErrReplaced, so that follow reads the transaction
+// again from the new files. A server rewrites its log in place and lists the erased values, which the guard leaves out.
+type erasureGuard struct {
+	path string // of the database
+
+	lag     time.Duration // since the store was last asked, without the time spent waiting for a server
+	counted time.Time     // lag includes the time up to here
+
+	erasures map[keyName][]engine.Erasure // on a server
+
+	// The last write that was passed on. The writes of a transaction in a directory are sorted, so it can resume after this one.
+	lastRev engine.Rev
+	lastKey keyName
+}
+
+type keyName struct{ family, key string }
+
+func (a keyName) compare(b keyName) int {
+	return cmp.Or(cmp.Compare(a.family, b.family), cmp.Compare(a.key, b.key))
+}
+
+// Asking the store costs more than printing a change, so the guard asks only after this much lag.
+const (
+	directoryLag = 50 * time.Microsecond  // less than forget needs to remove the old files and return
+	serverLag    = 100 * time.Millisecond // long enough that a follower that keeps up seldom pays for round trips
+)
+
+// handle guards the values of c, and calls use.
+func (g *erasureGuard) handle(ctx context.Context, store engine.Store, c *remote.Commit, use func() error) error {
+	isOnServer := c.Replaced != nil
+	if isOnServer {
+		g.counted = time.Now()
+		c.Replaced = g.guardReplaced(c.Replaced)
+	}
+	if err := g.check(ctx, store); err != nil {
+		return err
+	}
+	c.Writes = g.guardWrites(ctx, store, c.Rev, c.Writes)
+	defer g.countLag()
+	return use()
+}
+
+func (g *erasureGuard) countLag() {
+	now := time.Now()
+	g.lag += min(now.Sub(g.counted), serverLag)
+	g.counted = now
+}
+
+// check asks the store about a forget, if the follower has lagged.
+func (g *erasureGuard) check(ctx context.Context, store engine.Store) error {
+	g.countLag()
+	db, isLocal := store.(*local.DB)
+	switch {
+	case isLocal && g.lag >= directoryLag:
+		if db.Replaced() {
+			return fmt.Errorf("%s: %w", g.path, engine.ErrReplaced)
+		}
+		g.lag = 0
+	case !isLocal && g.lag >= serverLag:
+		// If the server is down, the follower prints what it has, and its next read reports the outage.
+		_ = store.View(ctx, g.readErasures)
+		g.lag, g.counted = 0, time.Now()
+	}
+	return nil
+}
+
+func (g *erasureGuard) readErasures(tx engine.Tx) error {
+	erasures, err := history.Erasures(tx)
+	if err != nil {
+		return err
+	}
+	g.erasures = make(map[keyName][]engine.Erasure)
+	for _, e := range erasures {
+		name := keyName{e.Family, e.Key}
+		g.erasures[name] = append(g.erasures[name], e)
+	}
+	return nil
+}
+
+func (g *erasureGuard) isErased(name keyName, rev engine.Rev) bool {
+	return slices.ContainsFunc(g.erasures[name], func(e engine.Erasure) bool { return e.Hides(rev) })
+}
+
+func (g *erasureGuard) guardReplaced(replaced func(family, key string) engine.Entry) func(family, key string) engine.Entry {
+	return func(family, key string) engine.Entry {
+		old := replaced(family, key)
+		if g.isErased(keyName{family, key}, old.Rev) {
+			return engine.Entry{Key: key, Deleted: true}
+		}
+		return old
+	}
+}
+
+func (g *erasureGuard) guardWrites(
+	ctx context.Context, store engine.Store, rev engine.Rev, writes iter.Seq2[engine.Write, error],
+) iter.Seq2[engine.Write, error] {
+	_, isLocal := store.(*local.DB)
+	isResumed := isLocal && rev == g.lastRev
+	return func(yield func(engine.Write, error) bool) {
+		for w, err := range writes {
+			if err := cmp.Or(g.check(ctx, store), err); err != nil {
+				yield(engine.Write{}, err)
+				return
+			}
+			name := keyName{w.Family, w.Key}
+			isRepeated := isResumed && name.compare(g.lastKey) <= 0
+			isErased := !w.Delete && g.isErased(name, rev)
+			if isRepeated || isErased {
+				continue
+			}
+			if !yield(w, nil) {
+				return
+			}
+			g.lastRev, g.lastKey = rev, name
+		}
+	}
+}
