@@ -108,10 +108,11 @@ func (tx *guardedTx) checkCommitted(key string) error {
 	if verdict, ok := tx.verdicts[key]; ok {
 		return verdict
 	}
-	keys := []string{key}
-	if slices.Contains(tx.announced, key) {
-		keys = tx.announced
+	if !slices.Contains(tx.announced, key) {
+		tx.announced = nil
+		return tx.s.ViewCommitted(tx.ctx, func(committed engine.Tx) error { return refuseSecret(committed.In(tx.family), key) })
 	}
+	keys := tx.announced
 	tx.announced, tx.verdicts = nil, make(map[string]error, len(keys))
 	return tx.s.ViewCommitted(tx.ctx, func(committed engine.Tx) error {
 		committed = committed.In(tx.family)
