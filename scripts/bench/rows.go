@@ -46,6 +46,8 @@ var extraRows = []namedRow{
 	{"sync-changed", (*bench).syncChanged},
 	{"send-nothing", (*bench).sendNothing},
 	{"log-key", (*bench).logOfKey},
+	{"lived", (*bench).lived},
+	{"script-atomic", (*bench).atomicScript},
 	{"greeting", (*bench).greeting},
 	{"growth-tree", (*bench).growingTree},
 	{"growth-conflicts", (*bench).growingConflicts},
