@@ -225,7 +225,7 @@ func TestLogShowsSampleOfLargeTransaction(t *testing.T) {
 	for line, want := range map[string]string{
 		"log -n 1":                 "… 99 more: log 2 shows all",
 		"log":                      "… 90 more: log 1 shows all",
-		"log -n 1 --grep k0":       "… 90 more: log 2 shows all",
+		"log -n 1 --grep k0":       "… 90 more: log --grep k0 2 shows all",
 		"log -n 1 -m pretty | cat": "… 91 more: log 2 shows all",
 		"log 2":                    "101",
 	} {

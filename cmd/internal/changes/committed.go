@@ -85,7 +85,7 @@ func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write
 	written := e.Entry()
 	lines := ChangeLines(&narrow, e.Family, history.Difference{Key: e.Key, Old: old, New: &written})
 	if more := len(lines) - maxLinesPerKey; more > 1 && !showsAll {
-		lines = append(lines[:maxLinesPerKey], fmt.Sprintf("    … %d more lines: log %d shows all", more, r.Rev))
+		lines = append(lines[:maxLinesPerKey], fmt.Sprintf("    … %d more lines%s", more, w.showAllHint(r.Rev)))
 	}
 	text := strings.TrimPrefix(strings.Join(lines, "\n"+indent), diffLead)
 	return "  " + terminal.Paint(&w.output, terminal.Green, "set") + " " + text
