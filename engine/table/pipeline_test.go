@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -260,5 +261,22 @@ func TestPipelineIsBoundedInBytes(t *testing.T) {
 	})
 	if err != nil || writing != most-1 || reading != most-1 {
 		t.Errorf("at most %d blocks wait to be written and %d to be read (%v), want %d", writing, reading, err, most-1)
+	}
+}
+
+func TestPipelineFollowsTheMemoryLimit(t *testing.T) {
+	const limit, compressorSize = 32 << 20, 1 << 20
+	useProcessors(t, 32)
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit))
+	for _, size := range []int{4 << 10, 2 << 20} {
+		p, used := newPipeline[error](true), 0
+		for !p.isFull() {
+			p.add(size, func() error { return nil })
+			used += size + compressorSize
+		}
+		p.stop()
+		if used == 0 || used > limit/4 {
+			t.Errorf("jobs of %d bytes fill a pipeline with %d bytes, want 1 to %d", size, used, limit/4)
+		}
 	}
 }
