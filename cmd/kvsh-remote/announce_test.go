@@ -49,6 +49,24 @@ func TestCommandsAnnounceTheirKeys(t *testing.T) {
 	wantCost(t, relay, cost{30, 100}, "undo -y", url)
 }
 
+// The search for an old name does not read every key that the transaction has deleted.
+func TestUndoOfOneKeyReadsFewOthers(t *testing.T) {
+	relay := startCountedRedis(t)
+	for i, c := range []struct {
+		change, key string
+		trips       int
+	}{
+		{"del -y --prefix k", "k7", 18},
+		{"mv --prefix k new", "new7", 22},
+		{"del -y --prefix k; set other w", "other", 28},
+	} {
+		url := fmt.Sprintf("redis://%s/db%d", relay.Addr, i)
+		mustRunKvsh(t, "mset"+numberedText(" k%d v", 200), url)
+		mustRunKvsh(t, c.change, url, "--atomic")
+		wantCost(t, relay, cost{c.trips, 200}, "", url, "undo", c.key)
+	}
+}
+
 func TestSyncReadsInBatches(t *testing.T) {
 	relay := startCountedRedis(t)
 	url, laptop := "redis://"+relay.Addr+"/app", filepath.Join(t.TempDir(), "laptop.kv")
