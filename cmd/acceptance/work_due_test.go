@@ -2,6 +2,7 @@ package acceptance
 
 import (
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -63,7 +64,7 @@ func TestWorkersRunJobsWhenDue(t *testing.T) {
 	}
 }
 
-// A bare now comes after every date, so each job runs early. The worker says so while it runs.
+// A bare now comes after every date, so each job would run early. The worker says so while it runs.
 func TestFollowerWarnsOfBareNow(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.kv")
 	invoke(t, "", path, "set", "job:1", `{"due":"asap"}`)
@@ -79,6 +80,57 @@ func TestFollowerWarnsOfBareNow(t *testing.T) {
 	}
 	if err := w.Process.Signal(syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
+	}
+	w.wantSuccess(t)
+}
+
+// A worker tests the jobs that arrive after its start. It leaves those whose time would be compared as text, warns once, and goes on.
+func TestWorkerChecksLaterJobs(t *testing.T) {
+	const far, skips = `{"due":"2100-01-01"}`, "compared as text"
+	for _, c := range []struct {
+		mode, where   string
+		jobs          []string
+		left, warning string
+	}{
+		{"--follow", "due<now", []string{far, far}, "0 1", skips},
+		{"--drain", "due<now", []string{far, far}, "0 1", skips},
+		{"--follow", "due<=today", []string{`{"due":"asap"}`, `{"due":"asap"}`, far}, "2", skips},
+		{"--follow", "due<=today", []string{`{"due":4102444800}`, `{"due":["2100-01-01"]}`}, "0 1", skips},
+		{"--follow", "due>=today", []string{far}, "0", skips},
+		{"--follow", "due between 2000-01 and today", []string{far}, "0", skips},
+		{"--follow", "due<'12/31/2026'", []string{`{"due":"01/01/2100"}`}, "0", skips},
+		{"--follow", "due<today", []string{`{"due":"2100-01-01","go":1}`}, "", ""},
+		{"--follow", "due!=never", []string{`{"due":"never"}`, far}, "0", ""},
+		{"--follow", "due<M", []string{`{"due":"300"}`, `{"due":"A"}`, `{"due":"B"}`, `{"due":"4102444800"}`}, "", ""},
+		{"--follow", `due<"M"`, []string{`{"due":"A"}`, far}, "", ""},
+	} {
+		path := filepath.Join(t.TempDir(), "t.kv")
+		invoke(t, "", path, "set", "job:first", `{"go":1,"due":null}`)
+		gate, open := testPipe(t)
+		limit := fmt.Sprint(len(c.jobs) - len(strings.Fields(c.left)) + 2)
+		w := startWorker(t, path, gate, `[ $KVSH_KEY != job:first ] || { echo started; read line <&3; }`,
+			c.mode, "-n", limit, "-w", "(go=1 or "+c.where+")")
+		w.wantLine(t, "started")
+		line := []string{path, "mset", "job:last", `{"go":1}`}
+		for i, job := range c.jobs {
+			line = append(line, fmt.Sprint("job:", i), job)
+		}
+		invoke(t, "", line...)
+		fmt.Fprintln(open)
+		w.wantOnlyWarning(t, c.warning)
+		_, keys, _ := invoke(t, "", path, "list")
+		if left := strings.Join(strings.Fields(strings.ReplaceAll(keys, "job:", "")), " "); left != c.left {
+			t.Errorf("%s -w %q leaves the jobs %q of %s, want %q", c.mode, c.where, left, c.jobs, c.left)
+		}
+	}
+}
+
+// wantOnlyWarning waits for the worker to succeed. It must have printed the warning once, or nothing at all if that is empty.
+func (w *testWorker) wantOnlyWarning(t *testing.T, warning string) {
+	t.Helper()
+	said, _ := io.ReadAll(w.out)
+	if strings.Count(string(said), warning) != 1 { // Only an empty text contains "" once.
+		t.Errorf("%q said %q, want %q once", w.Args, said, warning)
 	}
 	w.wantSuccess(t)
 }

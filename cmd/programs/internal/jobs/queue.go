@@ -118,6 +118,9 @@ func (q *Queue) Load(ctx context.Context) (err error) {
 	return err
 }
 
+// SelectWith replaces the test of --where from now on. Each job must pass it just before it runs.
+func (q *Queue) SelectWith(test func(key string, value []byte) bool) { q.selectsValue = test }
+
 // wasRestored reports whether the database was restored since Load. Restored jobs keep their old revisions, so neither the
 // watch nor catchUp finds them.
 func (q *Queue) wasRestored() bool { return q.db.LastRestore().IsNewSince(q.restore) }
