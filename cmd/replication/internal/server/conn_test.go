@@ -296,9 +296,10 @@ func TestFlushMany(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := connect(t, start(t, &Server{Store: db}))
+	delAll := func(family string) string { return "kvsh -d /a.kv del --all --cf " + family }
+	c := connect(t, start(t, &Server{Store: db, DelAllCommand: delAll}))
 	got := c.do([]string{"FLUSHALL"}, []string{"DBSIZE"}, []string{"DEL", "one more"}, []string{"FLUSHALL"}, []string{"SELECT", "1"}, []string{"DBSIZE"})
-	want := "[-ERR FLUSHALL deletes at most 100000 keys: use kvsh del --all --cf db1\r\n :1\r\n :1\r\n +OK\r\n +OK\r\n :0\r\n]"
+	want := "[-ERR FLUSHALL deletes at most 100000 keys: on the server, run kvsh -d /a.kv del --all --cf db1\r\n :1\r\n :1\r\n +OK\r\n +OK\r\n :0\r\n]"
 	if fmt.Sprint(got) != want {
 		t.Errorf("answers %q, want %q", got, want)
 	}

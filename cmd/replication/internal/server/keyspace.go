@@ -209,11 +209,7 @@ func (c *conn) flush(r *request) error {
 			return err
 		}
 		if left -= n; left < 0 {
-			del := "kvsh del --all"
-			if name := c.familyName(db); name != "" {
-				del += " --cf " + name
-			}
-			return redis.Error(fmt.Sprintf("ERR %s deletes at most %d keys: use %s", r.name, maxFlush, del))
+			return c.tooManyToFlush(r, db)
 		}
 		families = append(families, tx)
 	}
@@ -229,6 +225,18 @@ func (c *conn) flush(r *request) error {
 	}
 	c.out.Status("OK")
 	return nil
+}
+
+// tooManyToFlush returns the error of a flush that has reached maxFlush in database db.
+func (c *conn) tooManyToFlush(r *request, db int) error {
+	text := fmt.Sprintf("ERR %s deletes at most %d keys", r.name, maxFlush)
+	if c.DelAllCommand == nil {
+		return redis.Error(text)
+	}
+	if del := c.DelAllCommand(c.familyName(db)); del != "" {
+		text += ": on the server, run " + del
+	}
+	return redis.Error(text)
 }
 
 // rename is RENAME key newkey and RENAMENX key newkey.
