@@ -1,10 +1,10 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
-	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format/field"
@@ -80,9 +80,9 @@ func (m *Monitor) warnOfSkip(c *condition, key string) {
 	m.hasWarnedOfSkip = true
 	var skipped field.Tally
 	skipped.Add(key, c.outcome.value)
-	p := c.describe(c.outcome.caveat, skipped)
-	p.text = notice.WarningPrefix + quote.Bare(c.text) + ": skipping jobs whose time would be compared as text" + Example(skipped)
-	p.tell(m.s, true)
+	hint := cmp.Or(ConversionHint(skipped), "compare with a time like 2026-11-03 or -7d; for the present, write now()")
+	m.s.Warn(quote.Bare(c.text) + ": skipping jobs whose time would be compared as text" + Example(skipped))
+	m.s.Alert("hint: " + hint)
 }
 
 // Warn reports mistyped fields and misread times as soon as the values show them, each once. It may read the database.
