@@ -19,6 +19,7 @@ func TestEditIndentsWideJSON(t *testing.T) {
   "w": "OLD"` + "\n}\n"
 	spaced := strings.ReplaceAll(wide, ",", ", ")
 	const rename = `sed s/OLD/NEW/ seen >"$1"`
+	const narrow, addComma = `{"n":1}`, `printf '{"n":1,}' >"$1"`
 	renamed := strings.NewReplacer("OLD", "NEW").Replace
 
 	for name, c := range map[string]struct {
@@ -38,6 +39,16 @@ func TestEditIndentsWideJSON(t *testing.T) {
 			old: wide, editor: `sed 's/"OLD"/&,/' seen >"$1"`, seen: indented, stored: wide,
 			kept: strings.Replace(indented, `"OLD"`, `"OLD",`, 1), says: "no longer JSON, so nothing was written: line 9:",
 		},
+		"narrow with a stray comma": {
+			old: narrow, editor: addComma, seen: narrow, stored: narrow, kept: `{"n":1,}`, says: "nothing was written: line 1:",
+		},
+		"indented with a stray comma": {
+			old: indented, editor: addComma, seen: indented, stored: indented, kept: `{"n":1,}`, says: "nothing was written",
+		},
+		"forced comma":    {old: narrow, line: "edit -f r", editor: addComma, seen: narrow, stored: `{"n":1,}`, says: "OK rev 2"},
+		"comma in script": {old: narrow, line: ".read script", editor: addComma, seen: narrow, stored: `{"n":1,}`, says: "OK rev 2"},
+		"plain text":      {old: narrow, editor: `echo '{{name}}' >"$1"`, seen: narrow, stored: "{{name}}", says: "OK rev 2"},
+		"JSON lines":      {old: narrow, editor: `printf '\n{}' >>"$1"`, seen: narrow, stored: narrow + "\n{}", says: "OK rev 2"},
 		"not UTF-8": {
 			old: wide, editor: `printf '["\351"]' >"$1"`, seen: indented, stored: wide, kept: "[\"\xe9\"]", says: "invalid UTF-8",
 		},
