@@ -38,6 +38,10 @@ type Shell struct {
 	// Syntax reports text that cannot be split.
 	Syntax func(source string, err *words.SyntaxError)
 
+	// Accept sees all commands of a text before the first one runs. If it returns false, it has reported why, and none of them
+	// runs. It may be nil.
+	Accept func(source string, commands []words.Command) bool
+
 	// Private reports whether a text must stay out of the history. It may be nil.
 	Private func(source string) bool
 
@@ -110,6 +114,9 @@ func (s *Shell) runSource(source string) Outcome {
 	}
 	if syntax != nil {
 		s.Syntax(source, syntax)
+		return Rejected
+	}
+	if s.Accept != nil && !s.Accept(source, commands) {
 		return Rejected
 	}
 	for i, c := range commands {

@@ -37,6 +37,9 @@ type ScriptCommand struct {
 // Position is the place where the command begins.
 func (c ScriptCommand) Position() Position { return c.source.position(c.Words[0].Start) }
 
+// Source returns the text that the offsets of the command's words refer to.
+func (c ScriptCommand) Source() string { return c.source.text }
+
 // source is the lines that one or more commands were split from.
 type source struct {
 	name string
