@@ -12,6 +12,7 @@ func TestSemicolonInsideValueRunsNothing(t *testing.T) {
 		"set a 1; set dsn Server=db;User Id=hunter2;",
 		"SET pw abc;;hunter2",
 		"set columns id;count;hunter2",
+		"set cookie id=1; token=hunter2",
 		"set point 1;-2",
 	} {
 		got := strings.Replace(atPrompt(t, "mem:", typed, "count"), typed, "", 1)
