@@ -2,7 +2,6 @@ package files
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,10 +18,12 @@ func (m *Importer) noFieldError(names []string, want string, suggestions []Sugge
 	if m.hasRecords { // earlier records had the field
 		return m.lineError("this record has no field "+format.QuoteStart([]byte(want)), suggestions...)
 	}
+	e := m.lineError("no field "+format.QuoteStart([]byte(want)), suggestions...)
+	e.missingField = want
 	// In a table without a header, the names are values, so an import of secrets must not show them.
 	if m.Secret {
-		suggestions = slices.DeleteFunc(suggestions, func(s Suggestion) bool { return s.isColumn })
-		return m.lineError("no field "+format.QuoteStart([]byte(want)), suggestions...)
+		e.Suggestions = slices.DeleteFunc(e.Suggestions, func(s Suggestion) bool { return s.isColumn })
+		return e
 	}
 	shown := make([]string, min(len(names), maxNamesShown))
 	for i := range shown {
@@ -35,9 +36,11 @@ func (m *Importer) noFieldError(names []string, want string, suggestions []Sugge
 		shown = append(shown, "…")
 	}
 	if len(names) == 0 {
-		return m.lineError(fmt.Sprintf("no field %s; the record is empty", format.QuoteStart([]byte(want))), suggestions...)
+		e.Reason += "; the record is empty"
+	} else {
+		e.Reason += "; the fields are " + strings.Join(shown, ", ")
 	}
-	return m.lineError(fmt.Sprintf("no field %s; the fields are %s", format.QuoteStart([]byte(want)), strings.Join(shown, ", ")), suggestions...)
+	return e
 }
 
 // keySuggestions suggests the fields that may be the key, most likely first, and --number. A key field is not stored in the

@@ -35,6 +35,8 @@ type InputError struct {
 
 	Suggestions []Suggestion  // how the file could still be imported
 	Others      []*InputError // other problems, which the first suggestion also solves or which block every suggestion
+
+	missingField string // the field that the first record lacks, if that is the problem
 }
 
 func (e *InputError) Error() string {
