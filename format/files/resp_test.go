@@ -105,3 +105,23 @@ func TestRESPMemory(t *testing.T) {
 	}
 	mustImport(t, RESP, []byte(file+resp("SET old 5\nINCR old\nDEL older")))
 }
+
+// Only the current values count towards the limit of the cache.
+func TestRESPBusyKeys(t *testing.T) {
+	key := strings.Repeat("k", 60_000)
+	for _, commands := range []string{"INCR " + key, "SET " + key + " 1\nDEL " + key} {
+		file := resp("SET n 1") + strings.Repeat(resp(commands), maxCacheSize/len(key)+1) + resp("INCR n")
+		records := mustImport(t, RESP, []byte(file))
+		if got := show(records[len(records)-1:]); got != "n=2" {
+			t.Errorf("the last record after many of %.4s is %.20s, want n=2", commands, got)
+		}
+	}
+}
+
+func TestRESPAppendsAreBounded(t *testing.T) {
+	file := resp("SET log "+strings.Repeat("x", 100_000)) + strings.Repeat(resp("APPEND log x"), 1000)
+	_, err := imported(t, strings.NewReader(file), ImportOptions{})
+	if err == nil || !strings.Contains(err.Error(), "too often") {
+		t.Errorf("import = %v, want a refusal of the repeated changes", err)
+	}
+}
