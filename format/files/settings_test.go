@@ -174,3 +174,45 @@ for section in p.sections():
 	}
 	checkAgainst(t, INI, file.String(), run(t, file.Bytes(), "python3", "-c", program))
 }
+
+func TestEnvFromBash(t *testing.T) {
+	needPrograms(t, "the output of export -p is read back", "bash")
+	r := search.Rand(t)
+	script := "for name in $(compgen -e); do unset $name; done; export A; declare -irx N=7\n"
+	want := map[string]string{"N": "7"}
+	for i := range 300 {
+		name := fmt.Sprint("V", i)
+		want[name] = pickText(r, 6, "n", "1", " #", "'", `"`, `\`, "$", "`", "\n", "\t", "\r", "\x1b", "\x02", "é", "\xff", ",")
+		script += "export " + name + "='" + strings.ReplaceAll(want[name], "'", `'\''`) + "'\n"
+	}
+	records, said := importSaying(t, string(run(t, []byte(script+"export -p"), "bash")), ImportOptions{})
+	for _, r := range records {
+		if want[string(r.Key)] == string(r.Value) {
+			delete(want, string(r.Key))
+		}
+	}
+	if len(want) > 0 || strings.Contains(said, "doubtful") || strings.Contains(said, "\n") {
+		t.Errorf("the import says %q, and lacks %q", said, want)
+	}
+}
+
+func TestEnvDollarQuotesAndComments(t *testing.T) {
+	const cut = ": 1 value ended by a # comment (first in line 1)"
+	const stripped = ": 1 value with a $ not expanded\n" +
+		"quotes or backslashes were removed from the value of A, as in sh; dotenv libraries keep them"
+	for _, test := range []struct{ file, want, said string }{
+		{`export A=$'a\nb #\'\x41\1011\u00e9\cA' # note`, "A=a\nb #'AA1é\x01", ""},
+		{`export A="$'a'"`, `A=$'a'`, ": 1 value with a $ not expanded"},
+		{`A=$'a\nb'`, `A=$a\nb`, stripped},
+		{`export A=$'\C-A'`, `A=$\C-A`, stripped},
+		{"A=bug #12", "A=bug", cut},
+		{"A= #12", "A=", cut},
+		{"A=a bug #12", "A=a bug", cut + ", 1 setting taken literally, unlike sh (first in line 1) (doubtful)"},
+		{"A='bug #12' # note\nB=#fff", "A=bug #12 B=#fff", ""},
+	} {
+		records, said := importSaying(t, test.file+"\n", ImportOptions{})
+		if show(records) != test.want || said != "read as .env"+test.said {
+			t.Errorf("import of %q = %q, %q, want %q, %q", test.file, show(records), said, test.want, test.said)
+		}
+	}
+}
