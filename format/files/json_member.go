@@ -62,6 +62,9 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 			at = max(int(bad.Offset)-1, 0)
 		}
 		e := m.errorAt(at, "bad JSON: "+err.Error())
+		if m.whyStrict != "" && isCommentOrTrailingComma(object, at) {
+			e.Reason += "; " + m.whyStrict
+		}
 		isFromPython := bytes.HasPrefix(object[at:], []byte("NaN")) || bytes.HasPrefix(object[at:], []byte("Infinity"))
 		if isFromPython {
 			e.suggest(Suggestion{Text: "to store NaN and Infinity, which are not JSON, as null", Convert: m.constantsToNull()})

@@ -52,3 +52,48 @@ func TestObjectsInOneLine(t *testing.T) {
 		r.consume(n)
 	}
 }
+
+// checkImport imports a file. want is either the records as show writes them, or "error: " and a part of the error.
+func checkImport(t *testing.T, o ImportOptions, file, want string) {
+	t.Helper()
+	records, err := imported(t, strings.NewReader(file), o)
+	isRight := err == nil && show(records) == want
+	if part, ok := strings.CutPrefix(want, "error: "); ok {
+		isRight = err != nil && strings.Contains(err.Error(), part)
+	}
+	if !isRight {
+		t.Errorf("import of %.200q = %.200q, %v, want %.200q", file, show(records), err, want)
+	}
+}
+
+func TestJSONMap(t *testing.T) {
+	for file, want := range map[string]string{
+		`{"key":"a","value":1.10,"id":1234567890123456789}`: "key=a value=1.10 id=1234567890123456789",
+		`{"kvsh":"end","a":null,"b":[{"c":null},],}`:        `kvsh=end a= b=[{"c":null}]`,
+		`{"a":1} {"a":2}`: "error: a single object",
+		`"a"`:             "error: a single object",
+		`[]`:              "error: a single object",
+	} {
+		checkImport(t, ImportOptions{Format: JSONMap}, file, want)
+	}
+	checkImport(t, ImportOptions{}, `{"data":null,"error":"x"}`, `error: "data" is null`)
+
+	records, said := importSaying(t, `{"key":"a","value":"1","host":"db"}`, ImportOptions{})
+	if show(records) != "a=1" || !strings.Contains(said, "--format jsonmap") {
+		t.Errorf("import of a record that may be a map = %s, %q, want a=1 and a mention of jsonmap", show(records), said)
+	}
+}
+
+func TestJSONComments(t *testing.T) {
+	atLimit := `{"a":1,` + strings.Repeat("\n", maxCommentedSize-len(`{"a":1,}`)) + "}"
+	for file, want := range map[string]string{
+		"// \"one\n{\"u\":\"http://x/*y*/,}\\\\\", /* } */ \"l\":[1, // two\n],}\n// end": `u=http://x/*y*/,}\ l=[1]`,
+		"//srv/a,1\n//srv/b,2\n":                                   "//srv/a=1 //srv/b=2",
+		"{\n/* a\nb */ \"a\": x}":                                  "error: data:3: bad JSON",
+		"{\"key\":1,\"value\":1}\n/* x\n{\"key\":2,\"value\":1}\n": "error: a /* without a */",
+		atLimit:        "a=1",
+		atLimit + "\n": "error: up to 2 MiB",
+	} {
+		checkImport(t, ImportOptions{}, file, want)
+	}
+}

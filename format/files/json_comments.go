@@ -1,0 +1,55 @@
+package files
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/tidwall/pretty"
+)
+
+// Files such as tsconfig.json have comments and trailing commas. Those are replaced by spaces before the file is read, so the
+// positions in errors stay right.
+
+// maxCommentedSize is the size limit of such a file, in bytes. A larger file is streamed, and must be strict JSON.
+const maxCommentedSize = 2 << 20
+
+// readWithComments is like read, but accepts comments and trailing commas.
+func (m *jsonReader) readWithComments() error {
+	firstLine, _, _ := bytes.Cut(m.window(), lineFeed)
+	if json.Valid(firstLine) && !m.eof { // JSON lines may come from a slow pipe, so do not wait for more of them.
+		return m.read()
+	}
+	if err := m.ensure(maxCommentedSize + 1); err != nil {
+		return err
+	}
+	if len(m.window()) > maxCommentedSize {
+		m.whyStrict = "only a file of up to 2 MiB may have comments and trailing commas"
+		return m.read()
+	}
+	strict := pretty.Spec(m.window())
+	switch {
+	case len(strict) != len(m.window()): // Spec blanks an open comment too, but drops its last byte.
+		m.whyStrict = "the file has a /* without a */"
+	case !bytes.Equal(strict, m.window()):
+		copy(m.window(), strict)
+		m.assume("comments and trailing commas ignored")
+		return withoutConversions(m.read())
+	}
+	return m.read()
+}
+
+// jsonStart matches the start of an object with a field, or of an array of such objects.
+var jsonStart = lazyRegexp(`^\s*(?:\[\s*)?\{\s*"[^"]*"\s*:`)
+
+// isCommentedJSON reports whether text, which may be only the start of a file, has JSON after its first comments.
+func isCommentedJSON(text []byte) bool {
+	strict := pretty.Spec(text)
+	return jsonStart().Match(strict) || json.Valid(strict)
+}
+
+// isCommentOrTrailingComma reports whether one of those has caused the syntax error at text[at].
+func isCommentOrTrailingComma(text []byte, at int) bool {
+	followsComma := bytes.HasSuffix(bytes.TrimSpace(text[:at]), []byte{','})
+	isClosing := text[at] == '}' || text[at] == ']'
+	return text[at] == '/' || (followsComma && isClosing)
+}
