@@ -110,3 +110,14 @@ func startsINIEntry(text []byte) bool {
 	isSetting := bytes.Contains(text, []byte("=")) || bytes.Contains(text, []byte(": "))
 	return text[0] == '[' || (isSetting && text[0] != '-')
 }
+
+// sectionLine matches a line that may be the header of a section, anywhere in a text.
+var sectionLine = lazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
+
+// suggestINI adds --format ini to e if a section follows. Detection recognizes only a file that begins with a section.
+func (m *Importer) suggestINI(e *InputError) *InputError {
+	if sectionLine().Match(m.window()) {
+		e.suggest(Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
+	}
+	return e
+}

@@ -33,3 +33,15 @@ func (m *Importer) looksLikeNUL() bool {
 	key, _, found := bytes.Cut(m.window(), []byte{0})
 	return found && len(key) > 0 && utf8.Valid(key) && (!m.eof || bytes.HasSuffix(m.window(), []byte{0}))
 }
+
+// looksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0 prints them. The format NUL would
+// make one variable the value of another.
+func looksLikeEnviron(text []byte) bool {
+	complete := text[:max(bytes.LastIndexByte(text, 0), 0)]
+	for variable := range bytes.SplitSeq(complete, []byte{0}) {
+		if bytes.IndexByte(variable, '=') < 1 {
+			return false
+		}
+	}
+	return true
+}
