@@ -54,6 +54,9 @@ func isSeedCommand(word string) bool {
 func (m *Importer) explainRefusal(err error) error {
 	bad, ok := errors.AsType[*InputError](err)
 	isAboutContent := ok && bad.Err == nil
+	if isAboutContent && m.detected.mayBeYAML {
+		bad.Suggestions = slices.Insert(bad.Suggestions, 0, Suggestion{Text: "if it is YAML", Flags: []string{"--format", "yaml"}})
+	}
 	isRedisCLI := m.detected.mayBeRedisCLI && m.Format != Kvsh
 	if !isAboutContent || !isRedisCLI {
 		return m.withTestedSuggestions(err)

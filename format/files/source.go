@@ -197,6 +197,11 @@ func (s *source) lineError(reason string, suggestions ...Suggestion) *InputError
 	return e.suggest(suggestions...)
 }
 
+// fileError returns an error about the file as a whole.
+func (s *source) fileError(reason string) *InputError {
+	return &InputError{Name: s.name, Reason: reason}
+}
+
 // suggest adds suggestions to e and returns e.
 func (e *InputError) suggest(suggestions ...Suggestion) *InputError {
 	e.Suggestions = append(e.Suggestions, suggestions...)

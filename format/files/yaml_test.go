@@ -1,0 +1,189 @@
+package files
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"kvsh/scripts/search"
+
+	"go.yaml.in/yaml/v3"
+)
+
+var yamlExamples = []struct{ file, want string }{
+	{"a: no\nb: 010\nc: 1.10\nd: 2024-01-02\ne: True\n010: 1e3\n", "a=no b=010 c=1.10 d=2024-01-02 e=True 010=1e3"},
+	{"a: [no, 010, 1.10, True, true, ~, '1', .5, +1, 1.]\n", `a=["no","010",1.10,"True",true,null,"1",".5","+1","1."]`},
+	{"a: [123456789012345678901234567890]\n", "a=[123456789012345678901234567890]"},
+	{"a: |\r\n  x\r\n  y\r\nb: >-\r\n  x\r\n  y\r\n", "a=x\ny\n b=x y"},
+	{"a: !secret pw\nb: !abc\nc: !!abc\nd: !!binary AA==\ne: [!!str 1]\n", `a=!secret pw b=!abc c=!!abc d=!!binary AA== e=["1"]`},
+	{"a: &a {x: 1, y: 1}\nb: {<<: [*a, {y: 2, z: 2}], x: 3}\n", `a={"x":1,"y":1} b={"x":3,"y":1,"z":2}`},
+	{"a: &a x\n*a : *a\n'<<': <<\n", "a=x x=x <<=<<"},
+	{"kvsh: end\nkey: k\nid: 1\nrows:\n- n: 1\n", `kvsh=end key=k id=1 rows=[{"n":1}]`},
+	{"%YAML 1.2\n---\na: 1\n---\n", "a=1"},
+	{"- key: a\n  value: 010\n", "a=010"},
+	{"- key: a\n  value: 1\n\n- value: 2\n", "error: data:4: this record has no field"},
+	{"a: 1\n---\na: 2\n", `error: no field "key"`},
+	{"a:\n  b: 1\n  b: 2\n", `error: data:3: two fields are named "b"`},
+	{"a: 1\nb: M\xfcller\n", "error: data:2: text that is not UTF-8"},
+	{"a: {{ name }}\n", "error: needs quotes"},
+	{"{{- if .a }}\na: 1\n", "error: render it first"},
+	{"a: &a [*a]\n", "error: contains itself"},
+	{"a: &a {<<: *a}\n", "error: contains itself"},
+	{"<<: 1\n", "error: only mappings"},
+	{"Not Found\n", "error: NAME: VALUE"},
+	{"<html>Error: busy</html>\n", "error: HTML"},
+	{"# nothing\n---\n", "error: empty"},
+}
+
+func TestYAML(t *testing.T) {
+	for _, test := range yamlExamples {
+		checkImport(t, ImportOptions{Format: YAML}, test.file, test.want)
+	}
+	const documents = "id: 010\nn: 1\n---\nid: b\n"
+	checkImport(t, ImportOptions{Format: YAML, Key: "id"}, documents, `010={"n":1} b={}`)
+	checkImport(t, ImportOptions{Format: YAML, Number: true}, documents, `000000001={"id":"010","n":1} 000000002={"id":"b"}`)
+	checkImport(t, ImportOptions{Format: YAML, Key: "id"}, "users:\n- id: a\n  n:\n", `a={"n":null}`)
+	for file, want := range map[string]string{
+		documents:        "--key id | --number",
+		"- a\n- b\n":     "--number",
+		"a: M\xfcller\n": "--encoding windows-1252",
+	} {
+		if _, err := imported(t, strings.NewReader(file), ImportOptions{Name: "a.yml"}); ways(err) != want {
+			t.Errorf("import of %q = %v with %s, want %s", file, err, ways(err), want)
+		}
+	}
+}
+
+func TestUnnamedYAMLWithCommas(t *testing.T) {
+	_, err := imported(t, strings.NewReader("a: x, y\nb: [1, 2]\n"), ImportOptions{})
+	if !strings.HasPrefix(ways(err), "--format yaml") {
+		t.Errorf("import = %v with %s, want --format yaml first", err, ways(err))
+	}
+}
+
+func TestYAMLEmptyValues(t *testing.T) {
+	for file, isDoubtful := range map[string]bool{
+		"pw: #abc\n":                   true,
+		"pw:\n":                        true,
+		"pw: null\n":                   true,
+		"<<:\n  pw:\n":                 true,
+		"db:\n  pw: #abc\n":            true,
+		"db:\n  pw: #abc\n  n: 1\n":    true,
+		"db:\n  pw: #abc\nn: 1\n":      true,
+		"db:\n  pw: &abc\n":            true,
+		"pw: {abc}\n":                  true,
+		"colors:\n- #abc\n":            true,
+		"pw: \"\" #abc\n":              false,
+		"db:\n  pw: null #abc\n":       false,
+		"volumes:\n  data: # a note\n": false,
+	} {
+		_, said := importSaying(t, file, ImportOptions{Format: YAML})
+		if strings.Contains(said, "\n1 empty value") != isDoubtful || strings.Contains(said, "abc") {
+			t.Errorf("import of %q says %q, want a warning: %v", file, said, isDoubtful)
+		}
+		for _, o := range []ImportOptions{{Format: YAML, Secret: true}, {Format: YAML, IsFeed: true}} {
+			if _, err := imported(t, strings.NewReader(file), o); (err != nil) != isDoubtful {
+				t.Errorf("import of %q with %+v = %v, want a refusal: %v", file, o, err, isDoubtful)
+			}
+		}
+	}
+}
+
+func TestYAMLFeedNeedsFinalNewline(t *testing.T) {
+	checkImport(t, ImportOptions{Format: YAML, IsFeed: true}, "404: Not Found", "error: final newline")
+	checkImport(t, ImportOptions{Format: YAML}, "404: Not Found", "404=Not Found")
+}
+
+func TestYAMLErrorsShowNoValue(t *testing.T) {
+	r := search.Rand(t)
+	marks := strings.Split("*&!%@`|>[]{},:?-#'\"\\ ", "")
+	for range 2000 {
+		file := "pw: " + pickText(r, 2, marks...) + "Tr0ub" + pickText(r, 2, marks...) + "\n"
+		_, err := imported(t, strings.NewReader(file), ImportOptions{Format: YAML, Secret: true})
+		if err != nil && strings.Contains(err.Error(), "Tr0ub") {
+			t.Fatalf("import of %q = %v", file, err)
+		}
+	}
+}
+
+func TestYAMLLimits(t *testing.T) {
+	lists, merges := "a0: &a0 [xxxxxxxxxxxxxxxx]\n", "a0: &a0 {xxxxxxxxxxxxxxxx: 1}\n"
+	for i := range 19 {
+		lists += fmt.Sprintf("a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
+		merges += fmt.Sprintf("a%d: &a%[1]d {<<: [*a%d, *a%[2]d]}\n", i+1, i)
+	}
+	long := strings.Repeat("x", maxYAMLSize-len("a: "))
+	deep := strings.Repeat("[", maxYAMLDepth-1) + strings.Repeat("]", maxYAMLDepth-1)
+	for _, test := range []struct{ file, want string }{
+		{"a: " + long, "a=" + long},
+		{"a: x" + long, "error: 2 MiB"},
+		{"a: " + deep, "a=" + deep},
+		{"a: [" + deep + "]", "error: 10,000 deep"},
+		{lists, "error: 8 MiB"},
+		{merges, "error: 8 MiB"},
+		{"a: {" + strings.Repeat("a,", 600_000) + "}", "error: too many items"},
+		{strings.Repeat("- 1 #\n", 300_000), "error: too many items"},
+		{"%TAG ! " + long[:200_000] + "\n---\n" + strings.Repeat("- !a\n", 1000), "error: too many items"},
+	} {
+		checkImport(t, ImportOptions{Format: YAML}, test.file, test.want)
+	}
+}
+
+func TestExportWithYAMLName(t *testing.T) {
+	records := []Record{{Key: []byte("A"), Value: bytes.Repeat([]byte("x: y"), maxYAMLSize/4)}}
+	for _, f := range []Format{JSONL, JSON, CSV, Env} {
+		checkImport(t, ImportOptions{Name: "x.yaml"}, string(exported(t, f, records)), show(records))
+	}
+}
+
+// FuzzYAML: a conversion yields valid JSON, with the structure and the strings that the library's own decoder finds.
+func FuzzYAML(f *testing.F) {
+	for _, test := range yamlExamples {
+		f.Add([]byte(test.file))
+	}
+	f.Fuzz(func(t *testing.T, file []byte) {
+		m := newImporter(nil, ImportOptions{})
+		text, _, err := m.convertYAML(file)
+		if err != nil {
+			return
+		}
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber()
+		var got, want any
+		err = decoder.Decode(&got)
+		for err == nil {
+			err = decoder.Decode(new(json.RawMessage))
+		}
+		if err != io.EOF || !utf8.Valid(text) {
+			t.Fatalf("conversion of %q = %q: %v", file, text, err)
+		}
+		hasTags := bytes.Contains(file, []byte("!"))
+		if !hasTags && yaml.Unmarshal(file, &want) == nil && !hasSameStrings(got, want) {
+			t.Fatalf("conversion of %q = %s, want %#v", file, text, want)
+		}
+	})
+}
+
+// hasSameStrings reports whether got has the lists, fields and strings of want. The library respells other scalars.
+func hasSameStrings(got, want any) bool {
+	switch want := want.(type) {
+	case string:
+		return got == want
+	case []any:
+		list, ok := got.([]any)
+		return ok && slices.EqualFunc(list, want, hasSameStrings)
+	case map[string]any:
+		object, ok := got.(map[string]any)
+		for name, value := range want {
+			field, found := object[name]
+			ok = ok && found && hasSameStrings(field, value)
+		}
+		return ok
+	}
+	return true
+}
