@@ -19,7 +19,7 @@ var encryptedMutants = []mutant{
 	},
 	{
 		name: "encrypted: a file without a label may be the newest", promise: "P8 restore never falls back to an older state", file: "cmd/internal/backups/choose.go",
-		old: "&& !b.MayBeNewerThan(v.newest)", new: "&& true",
+		old: "&& !b.MayBeNewerThan(newest)", new: "&& true",
 		tests: "^TestScripts$/^snapshot_age_program",
 	},
 }

@@ -32,5 +32,17 @@
 // Do not add to these rules. Different histories leave identical files: a rolling update looks like a staging copy, and a laptop
 // on its first trip looks like a clone. So a rule that spares one user a question restores the wrong data for another. Do not
 // remove a rule either, because nearly each one keeps some user's file or prevents a wrong restore. A user who knows that
-// the directory serves one deployment says so with --latest, which infers nothing (latest.go).
+// the directory serves one deployment says so with --latest, which infers nothing.
+//
+// # How restore chooses
+//
+//   - source.go gathers the facts: it lists the directory, and opens the database.
+//   - choose.go decides, with the rules of series.go and site.go. The result is a snapshot, or a doubt with a reason.
+//   - choose_messages.go puts the result into words.
+//
+// To learn why restore asked, find its message in choose_messages.go, and then its reason in choose.go. TestChoose has a story for
+// every reason.
+//
+// Some facts are looked up only when a rule needs them: the time, whether the database's log has a snapshot's state, the last-run
+// file (lastrun.go), and the date and the plain original of a file that another program has encrypted.
 package backups

@@ -54,12 +54,12 @@ func TestSeriesAcrossHosts(t *testing.T) {
 		for _, b := range d.unwanted(d.Own(all), KeepRules{{1, keepPeriods['y']}}) {
 			pruned = append(pruned, b.Path)
 		}
-		newest, err := new(Request).choose(all, "backups")
-		if err != nil {
+		newest, why := new(Request).choose(facts{all: all})
+		if why != nil {
 			newest = Backup{}
 		}
 		if got := strings.Join(pruned, " "); newest.Path != c.restores || got != c.prunes {
-			t.Errorf("%s: restores %q (%v) and prunes %q, want %q and %q", c.name, newest.Path, err, got, c.restores, c.prunes)
+			t.Errorf("%s: restores %q (%v) and prunes %q, want %q and %q", c.name, newest.Path, why, got, c.restores, c.prunes)
 		}
 	}
 }

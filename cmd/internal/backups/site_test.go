@@ -81,8 +81,8 @@ func (w *world) wantDoubt(lost Database, want bool) {
 	w.t.Helper()
 	lost.Source, lost.Place = "", manifest.Place{}
 	var o Request
-	if err := o.checkSite(lost, lost.Own(w.files), w.files, timelineOf(w.files, lost)); (err != nil) != want {
-		w.t.Errorf("checkSite() = %v, want an error: %v", err, want)
+	if why := o.checkSite(lost, lost.Own(w.files), w.files, timelineOf(w.files, lost)); (why != nil) != want {
+		w.t.Errorf("checkSite() = %v, want a doubt: %v", why, want)
 	}
 }
 
@@ -115,8 +115,8 @@ func TestAbandonedTwinIsDisregarded(t *testing.T) {
 			w.nights(c.nights, 3, original)
 			w.wantDoubt(original, c.isAmbiguous)
 			var o Request
-			if _, err := o.choose(w.files, w.dir); (err != nil) != c.isAmbiguous {
-				w.t.Errorf("%+v: choose() = %v for an unnamed database", c, err)
+			if _, why := o.choose(facts{all: w.files}); (why != nil) != c.isAmbiguous {
+				w.t.Errorf("%+v: choose() = %v for an unnamed database", c, why)
 			}
 		})
 	}
