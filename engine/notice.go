@@ -13,4 +13,5 @@ const (
 	NoticeCreated     NoticeKind = iota + 1 // the database was created
 	NoticeQuarantined                       // recovery moved uncommitted data from the log to quarantine/
 	NoticeWarning                           // something needs attention, such as lost data, so even a quiet program should show it
+	NoticeNetwork                           // the database is on a network file system, which is not supported
 )

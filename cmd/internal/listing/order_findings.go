@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
@@ -119,7 +120,7 @@ func (o *orderFindings) warn(s *session.Session) {
 			s.AlertIf(isAlert, fmt.Sprintf("dates, times, amounts and versions in this form are sorted as text, where 10 comes before 9; that affects %s of %s%s",
 				format.HumanPlural(f.misordered.N, "value"), quote.Word(f.name), query.Example(f.misordered)))
 			if hint := query.ConversionHint(f.misordered); hint != "" {
-				s.AlertIf(isAlert, "hint: "+hint)
+				s.Tell(notice.AlertIf(isAlert, hint).As(notice.KindHint))
 			}
 		}
 		class := f.mix.Commonest()

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 )
@@ -19,6 +20,8 @@ func TestNoticesAreShownByKind(t *testing.T) {
 	}{
 		{"own.kv", 0, false, "text\n"},
 		{"own.kv", engine.NoticeCreated, true, ""},
+		{"own.kv", engine.NoticeNetwork, false, "text\n"},
+		{"own.kv", engine.NoticeNetwork, true, ""},
 		{"own.kv", engine.NoticeWarning, true, "warning: text\n"},
 		{"own.kv", engine.NoticeQuarantined, true, ""},
 		{"own.kv", engine.NoticeQuarantined, false, cutOff + "kvsh own.kv log --uncommitted\n"},
@@ -32,5 +35,20 @@ func TestNoticesAreShownByKind(t *testing.T) {
 		if got := stderr.String(); got != c.want {
 			t.Errorf("a notice of kind %d about %s, quiet %v, prints %q, want %q", c.kind, c.path, c.quiet, got, c.want)
 		}
+	}
+}
+
+// A note may begin with a user's word, such as a file called "warning". Only its kind gives it a color.
+func TestNoticesAreColoredByKind(t *testing.T) {
+	var stdout, stderr strings.Builder
+	xterm := func(name string) (string, bool) { return map[string]string{"TERM": "xterm"}[name], name == "TERM" }
+	s := NewSession(terminal.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr, ErrTerminal: true, LookupEnv: xterm})
+	s.Origin = FromShell
+	s.Tell(notice.Note("warning: a"), notice.Note("hint: b"))
+	s.Tell(notice.Note("c").As(notice.KindWarning), notice.Alert("d").As(notice.KindHint))
+	s.NoticesOf("own.kv")(engine.Notice{Kind: engine.NoticeNetwork, Text: "e"})
+	const want = "warning: a\nhint: b\n\x1b[35mwarning: c\x1b[0m\n\x1b[1mhint:\x1b[0m d\n\x1b[35me\x1b[0m\n"
+	if got := stderr.String(); got != want {
+		t.Errorf("the notices are %q, want %q", got, want)
 	}
 }
