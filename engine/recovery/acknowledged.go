@@ -19,7 +19,7 @@ const (
 // TornAnswer returns whether the first transaction of the torn tail had been acknowledged.
 func (e *LogEnd) TornAnswer() Answer {
 	switch {
-	case e.Torn.Reason == LeftoverReason:
+	case e.isLeftover:
 		return MaybeAcknowledged
 	case e.Lost > e.End.Rev:
 		return Acknowledged
@@ -28,9 +28,6 @@ func (e *LogEnd) TornAnswer() Answer {
 	}
 	return MaybeAcknowledged
 }
-
-// tornNote returns what repair.log says about the torn tail.
-func (e *LogEnd) tornNote() string { return e.Torn.Reason + "; " + string(e.TornAnswer()) }
 
 // ParseNote splits a note of repair.log into the reason and the answer. Older versions did not write the answer.
 func ParseNote(note string) (reason string, answer Answer) {
