@@ -7,7 +7,8 @@
 //
 //   - clean: the log ends where MARK says. There is nothing to do.
 //   - ahead: the machine has restarted, and there are complete records after the end in MARK. MARK may
-//     be older than the last acknowledged record. Recovery makes the records durable and keeps them.
+//     be older than the last acknowledged record. Recovery makes the records durable and keeps them. It
+//     does the same if MARK is damaged, or if a later record shows that MARK was replaced with an older one.
 //   - torn: the bytes after the last good record are no record, and nothing proves that
 //     they were ever acknowledged. Recovery moves them to quarantine/. If MARK is exact, that
 //     holds for everything after its end: no reader has seen it, so nobody may see it later.
