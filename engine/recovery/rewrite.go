@@ -25,7 +25,8 @@ func MakeDurable(dir *vfs.Dir, after engine.Rev, end log.Position) error {
 	}
 	begin := end.Rev + 1 // the first segment to copy
 	if after < end.Rev {
-		_, err = log.Scan(log.SegmentsIn(dir, log.Dir), firsts, log.Position{Rev: after, NoSum: true}, &end, func(_ *log.Record, at log.Position) error {
+		from := log.Position{Rev: after, NoSum: true}
+		_, err = log.Scan(log.SegmentsIn(dir, log.Dir), firsts, from, &end, func(_ *log.Record, at log.Position) error {
 			begin = min(begin, at.Segment)
 			return nil
 		})
