@@ -20,8 +20,8 @@ func TestSearch(t *testing.T) {
 	for phrase, want := range map[string]string{
 		"cron":            "backup#cron",
 		"Crash":           "recovery#after-a-crash",
-		"family":          "tutorial#column-families",
-		"column-families": "tutorial#column-families",
+		"family":          "reference#column-families",
+		"column-families": "reference#column-families",
 		"vi":              "shell#vi-mode",
 		"rate limit":      "scripting#rate-limits",
 		"backups":         "backup#",
