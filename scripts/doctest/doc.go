@@ -18,6 +18,7 @@
 // Comments, which readers do not see, control the test:
 //
 //	<!-- setup: COMMANDS -->    run commands that must succeed, and ignore their output
+//	<!-- file: NAME -->         save the next block as a file, as the page tells its reader to
 //	<!-- exit: 1 4 -->          allow these exit statuses in the next block
 //	<!-- not run: REASON -->    skip the next block; required if it has a kvsh command without "$ "
 //	<!-- stdout: pipe -->       from here on, output is not a terminal; "stdout: terminal" switches back
