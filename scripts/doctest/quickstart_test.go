@@ -45,12 +45,12 @@ func TestOneCronLine(t *testing.T) {
 	}
 }
 
-// The systemd unit saves with the flags of the README's job, and all installed examples use one directory on another disk.
+// The installed examples save with the flags of the README's job, and all use one directory on another disk.
 func TestExampleJobsMatchCronLine(t *testing.T) {
 	const dir = "/mnt/disk/notes/backups"
 	save := regexp.MustCompile(`snapshot save .* `).FindString(backupJob.FindString(readPage(t, "README.md").source))
 	for file, lineEnds := range map[string][]string{
-		"crontab":                   {"BACKUPS=" + dir},
+		"crontab":                   {save + `"$BACKUPS"`, "BACKUPS=" + dir},
 		"kvsh-backup.service":       {save + dir, "ReadWritePaths=" + dir},
 		"kvsh-backup-check.service": {"snapshot verify " + dir + " --max-age 26h"},
 	} {
