@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/format/field"
@@ -82,7 +83,7 @@ func (m *Monitor) warnOfSkip(c *condition, key string) {
 	skipped.Add(key, c.outcome.value)
 	hint := cmp.Or(ConversionHint(skipped), "compare with a time like 2026-11-03 or -7d; for the present, write now()")
 	m.s.Warn(quote.Bare(c.text) + ": skipping jobs whose time would be compared as text" + Example(skipped))
-	m.s.Alert("hint: " + hint)
+	m.s.Tell(notice.Alert(hint).As(notice.KindHint))
 }
 
 // Warn reports mistyped fields and misread times as soon as the values show them, each once. It may read the database.
