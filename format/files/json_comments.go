@@ -15,8 +15,8 @@ const maxCommentedSize = 2 << 20
 
 // readWithComments is like read, but accepts comments and trailing commas.
 func (m *jsonReader) readWithComments() error {
-	firstLine, _, _ := bytes.Cut(m.window(), lineFeed)
-	if json.Valid(firstLine) && !m.eof { // JSON lines may come from a slow pipe, so do not wait for more of them.
+	isFirstValid := json.NewDecoder(bytes.NewReader(m.window())).Decode(new(json.RawMessage)) == nil
+	if isFirstValid && !m.eof { // A series of values may come from a slow pipe, so do not wait for more of them.
 		return m.read()
 	}
 	if err := m.ensure(maxCommentedSize + 1); err != nil {

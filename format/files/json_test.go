@@ -78,6 +78,8 @@ func TestJSONMap(t *testing.T) {
 	}
 	checkImport(t, ImportOptions{}, `{"data":null,"error":"x"}`, `error: "data" is null`)
 
+	checkImport(t, ImportOptions{Format: JSONMap, Key: "id"}, `{"id":1}`, "error: takes no --key")
+
 	records, said := importSaying(t, `{"key":"a","value":"1","host":"db"}`, ImportOptions{})
 	if show(records) != "a=1" || !strings.Contains(said, "--format jsonmap") {
 		t.Errorf("import of a record that may be a map = %s, %q, want a=1 and a mention of jsonmap", show(records), said)

@@ -119,6 +119,7 @@ func TestRESPBusyKeys(t *testing.T) {
 }
 
 func TestRESPAppendsAreBounded(t *testing.T) {
+	mustImport(t, RESP, []byte(resp("SET log "+strings.Repeat("x", 100_000))+strings.Repeat(resp("SETNX log x"), 1000)))
 	file := resp("SET log "+strings.Repeat("x", 100_000)) + strings.Repeat(resp("APPEND log x"), 1000)
 	_, err := imported(t, strings.NewReader(file), ImportOptions{})
 	if err == nil || !strings.Contains(err.Error(), "too often") {

@@ -68,19 +68,18 @@ func TestUnnamedYAMLWithCommas(t *testing.T) {
 
 func TestYAMLEmptyValues(t *testing.T) {
 	for file, isDoubtful := range map[string]bool{
-		"pw: #abc\n":                   true,
-		"pw:\n":                        true,
-		"pw: null\n":                   true,
-		"<<:\n  pw:\n":                 true,
-		"db:\n  pw: #abc\n":            true,
-		"db:\n  pw: #abc\n  n: 1\n":    true,
-		"db:\n  pw: #abc\nn: 1\n":      true,
-		"db:\n  pw: &abc\n":            true,
-		"pw: {abc}\n":                  true,
-		"colors:\n- #abc\n":            true,
-		"pw: \"\" #abc\n":              false,
-		"db:\n  pw: null #abc\n":       false,
-		"volumes:\n  data: # a note\n": false,
+		"pw: #abc\n":                true,
+		"pw:\n":                     true,
+		"pw: null\n":                true,
+		"<<:\n  pw:\n":              true,
+		"db:\n  pw: #abc\n":         true,
+		"db:\n  pw: #abc\n  n: 1\n": true,
+		"db:\n  pw: #abc\nn: 1\n":   true,
+		"db:\n  pw: &abc\n":         true,
+		"pw: {abc}\n":               true,
+		"colors:\n- #abc\n":         true,
+		"pw: \"\" #abc\n":           false,
+		"db:\n  pw: null #abc\n":    false,
 	} {
 		_, said := importSaying(t, file, ImportOptions{Format: YAML})
 		if strings.Contains(said, "\n1 empty value") != isDoubtful || strings.Contains(said, "abc") {
@@ -92,6 +91,15 @@ func TestYAMLEmptyValues(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestYAMLNestedBlank(t *testing.T) {
+	const file = "volumes:\n  data: # a note\n"
+	if _, said := importSaying(t, file, ImportOptions{Format: YAML}); strings.Contains(said, "empty") {
+		t.Errorf("import of %q says %q, want no warning", file, said)
+	}
+	checkImport(t, ImportOptions{Format: YAML, IsFeed: true}, file, "error: --delete refuses an empty value")
+	checkImport(t, ImportOptions{Format: YAML, Secret: true}, file, "error: --secret refuses an empty value")
 }
 
 func TestYAMLFeedNeedsFinalNewline(t *testing.T) {
@@ -136,7 +144,7 @@ func TestYAMLLimits(t *testing.T) {
 
 func TestExportWithYAMLName(t *testing.T) {
 	records := []Record{{Key: []byte("A"), Value: bytes.Repeat([]byte("x: y"), maxYAMLSize/4)}}
-	for _, f := range []Format{JSONL, JSON, CSV, Env} {
+	for _, f := range []Format{JSONL, JSON, CSV, TSV, Sheet, Kvsh, SQL, Dump, Env} {
 		checkImport(t, ImportOptions{Name: "x.yaml"}, string(exported(t, f, records)), show(records))
 	}
 }
