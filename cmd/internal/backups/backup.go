@@ -77,8 +77,8 @@ func (b *Backup) wasSnapshot() bool {
 	return err == nil && info.Mode().IsRegular() && HasSuffix(b.Path) && (b.Name != "" || info.Size() == 0 || HasChecksum(b.Path))
 }
 
-// IsOpaque reports whether repair can do nothing with a damaged snapshot, because it is unrecognizable or came from a pipe.
-func IsOpaque(path string) bool {
+// isOpaque reports whether repair can do nothing with a damaged snapshot, because it is unrecognizable or came from a pipe.
+func isOpaque(path string) bool {
 	if EncodingOf(path) != Plain {
 		return false
 	}
