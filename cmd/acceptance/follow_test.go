@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/exit"
@@ -57,6 +58,31 @@ func TestFollowerAfterForget(t *testing.T) {
 				t.Errorf("%q of %d commits prints %d kept and %d erased values, want %d and 0", line, last, kept, erased, n+1)
 			}
 		}
+	}
+}
+
+// forget interrupts the first commit of a follower whose starting revision has left the history.
+func TestFollowerResumesItsFirstCommit(t *testing.T) {
+	db := filepath.Join(t.TempDir(), "t.kv")
+	large := strings.Repeat("x", 200_000)
+	runStalled(t, db, "", "set token 1; compact -y --keep 0s; mset a "+large+" b "+large+" c last", nil)
+	out := runStalled(t, db, "watch --after 1 -n 3", "", func() { runStalled(t, db, "forget -y token", "", nil) })
+	if !strings.Contains(out, "last") {
+		t.Error("watch has not printed the rest of the transaction")
+	}
+}
+
+func TestLaggingLogStopsAfterCompact(t *testing.T) {
+	db := filepath.Join(t.TempDir(), "t.kv")
+	runStalled(t, db, "", "set a 1; set token hunter2; del token", nil)
+	out := &stallingReader{stall: func() {
+		runStalled(t, db, "compact -y --keep 0s", "", nil)
+		time.Sleep(time.Millisecond) // the least lag that the follower notices
+	}}
+	streams := terminal.Streams{In: strings.NewReader(""), Out: out, Err: new(strings.Builder), LookupEnv: noVariables}
+	code := cmd.Run(t.Context(), []string{db, "log", "-f", "1..3"}, streams)
+	if code != exit.No || strings.Contains(string(out.text), "hunter2") {
+		t.Errorf("log -f = %d, %q, want 1 and no erased value", code, out.text)
 	}
 }
 

@@ -35,16 +35,17 @@ func follow(
 	ctx context.Context, s *session.Session, store engine.Store, after engine.Rev, f func(engine.Store, *remote.Commit) error,
 ) error {
 	isWaitAnnounced := false
-	stamp := stampOf(ctx, store, after)
+	seen, stamp := after, stampOf(ctx, store, after) // a replacement must have this commit
 	watch := func() error {
 		for change, err := range commitsAfter(ctx, store, after) {
 			if err == nil {
+				seen, stamp = change.Rev, change.Stamp
 				err = f(store, &change)
 			}
 			if err != nil {
 				return err
 			}
-			after, stamp = change.Rev, change.Stamp
+			after = change.Rev
 			isWaitAnnounced = false
 		}
 		return nil
@@ -56,7 +57,7 @@ func follow(
 		}
 		if s.RefreshIfReplaced(err) {
 			db, openErr := s.Files()
-			if openErr != nil || db.Follows(ctx, after, stamp) != nil {
+			if openErr != nil || db.Follows(ctx, seen, stamp) != nil {
 				return err
 			}
 			store = db

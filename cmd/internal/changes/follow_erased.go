@@ -25,6 +25,7 @@ type erasureGuard struct {
 	counted time.Time     // lag includes the time up to here
 
 	erasures map[keyName][]engine.Erasure // on a server
+	retryAt  time.Time                    // when to ask a server again that has not answered
 
 	// The last write that was passed on. The writes of a transaction in a directory are sorted, so it can resume after this one.
 	lastRev engine.Rev
@@ -42,6 +43,9 @@ const (
 	directoryLag = 50 * time.Microsecond  // less than forget needs to remove the old files and return
 	serverLag    = 100 * time.Millisecond // long enough that a follower that keeps up seldom pays for round trips
 )
+
+// serverPatience is how long a server that hangs can delay the changes that have already arrived.
+const serverPatience = 2 * time.Second
 
 // handle guards the values of c, and calls use.
 func (g *erasureGuard) handle(ctx context.Context, store engine.Store, c *remote.Commit, use func() error) error {
@@ -74,9 +78,13 @@ func (g *erasureGuard) check(ctx context.Context, store engine.Store) error {
 			return fmt.Errorf("%s: %w", g.path, engine.ErrReplaced)
 		}
 		g.lag = 0
-	case !isLocal && g.lag >= serverLag:
+	case !isLocal && g.lag >= serverLag && g.counted.After(g.retryAt):
 		// If the server is down, the follower prints what it has, and its next read reports the outage.
-		_ = store.View(ctx, g.readErasures)
+		ctx, cancel := context.WithTimeout(ctx, serverPatience)
+		defer cancel()
+		if store.View(ctx, g.readErasures) != nil {
+			g.retryAt = time.Now().Add(5 * serverPatience)
+		}
 		g.lag, g.counted = 0, time.Now()
 	}
 	return nil
