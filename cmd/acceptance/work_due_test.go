@@ -93,6 +93,7 @@ func TestWorkerChecksLaterJobs(t *testing.T) {
 		left, warning string
 	}{
 		{"--follow", "due<now", []string{far, far}, "0 1", skips},
+		{"--follow", "due<now", []string{`{"due":21000101}`, `{"due":"01/02/2100"}`}, "0 1", "write now()"},
 		{"--drain", "due<now", []string{far, far}, "0 1", skips},
 		{"--follow", "due<=today", []string{`{"due":"asap"}`, `{"due":"asap"}`, far}, "2", skips},
 		{"--follow", "due<=today", []string{`{"due":4102444800}`, `{"due":["2100-01-01"]}`}, "0 1", skips},

@@ -19,6 +19,8 @@ type Monitor struct {
 	s    *session.Session
 	test func(key string, value []byte) bool
 
+	hasSelected     bool
+	hasNotedField   bool
 	hasWarnedOfSkip bool
 	isPlausible     map[*condition]bool // no value has had the field so far, but nothing suggests a typo
 }
@@ -41,12 +43,13 @@ func (m *Monitor) Selects(key string, value []byte) bool {
 			delete(m.isPlausible, c)
 		}
 	}
-	isSound := func(c *condition) bool { return c.outcome.isTrue && !c.hasOrderedTimeAsText() }
+	isSound := func(c *condition) bool { return c.outcome.isTrue && !c.hasOrderedTimeAsText(value) }
 	if isSelected && w.formula.holds(w.all, isSound) {
+		m.hasSelected = true
 		return true
 	}
 	w.formula.eachDecisive(w.all, func(c *condition) {
-		if c.hasOrderedTimeAsText() {
+		if c.hasOrderedTimeAsText(value) {
 			m.warnOfSkip(c, key)
 		}
 	})
@@ -55,9 +58,14 @@ func (m *Monitor) Selects(key string, value []byte) bool {
 
 // hasOrderedTimeAsText reports whether the outcome of c rests on the alphabetical order of a time, in which 2100-01-01 comes before
 // the word "today".
-func (c *condition) hasOrderedTimeAsText() bool {
+func (c *condition) hasOrderedTimeAsText(value []byte) bool {
 	if !c.orders() {
 		return false
+	}
+	if c.ordersByWord("now") || c.ordersByWord("today") {
+		if text := field.GetOne(value, c.name).Text(); field.IsNumber(text) || looksLikeDate(text) {
+			return true
+		}
 	}
 	switch v := c.outcome.value; c.outcome.caveat {
 	case field.TextOrder:
@@ -79,10 +87,15 @@ func (m *Monitor) warnOfSkip(c *condition, key string) {
 		return
 	}
 	m.hasWarnedOfSkip = true
-	var skipped field.Tally
-	skipped.Add(key, c.outcome.value)
-	hint := cmp.Or(ConversionHint(skipped), "compare with a time like 2026-11-03 or -7d; for the present, write now()")
-	m.s.Warn(quote.Bare(c.text) + ": skipping jobs whose time would be compared as text" + Example(skipped))
+	hint := "compare with a time like 2026-11-03, -7d or now(); if text is meant, put it in double quotes"
+	if c.outcome.caveat == field.TextOrder {
+		var skipped field.Tally
+		skipped.Add(key, c.outcome.value)
+		hint = cmp.Or(ConversionHint(skipped), hint)
+	} else if c.hasBareNow() {
+		hint = bareNowHint
+	}
+	m.s.Warn(quote.Bare(c.text) + ": skipping jobs whose time would be compared as text, such as " + quote.Word(key))
 	m.s.Tell(notice.Alert(hint).As(notice.KindHint))
 }
 
@@ -111,6 +124,10 @@ func (m *Monitor) warnIfMistyped(ctx context.Context, c *condition) {
 	p := m.sel.Where.unseenFieldProblem(c)
 	if p.mayBeMeant && m.sel.findMistake(ctx, m.s, c.name) == (nameMistake{}) {
 		m.isPlausible[c] = true
+		if !m.hasSelected && !c.outcome.isTrue && !m.hasNotedField { // The field may be why nothing runs. -q hides this note.
+			m.hasNotedField = true
+			p.tell(m.s, false)
+		}
 		return
 	}
 	c.isReported = true
