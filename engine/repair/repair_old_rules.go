@@ -1,9 +1,39 @@
 package repair
 
-// isLossAccepted reports whether Options.AcceptLoss names the loss in the plan. The caller holds the write lock.
-//
-// Earlier releases may have asked for another number, and scripts may still pass it. A plan under their rules finds that number, so
-// that no other one is accepted. Releases up to 1.2.0 also never assumed that a replica is a state.
+// A release is a version of kvsh with its own way of counting a loss. Scripts may still pass the number that it asked for.
+type release int
+
+// The releases, newest first.
+const (
+	thisRelease release = iota
+	release130          // 1.3.0
+	release120          // 1.2.0
+)
+
+// The rules that no longer apply, each with the last release that had it. They serve only to find an old number, never to build a
+// database. If you change how a loss is counted, add the former rule here.
+const (
+	distrustsReplicas      = release120 // Only proof makes a replica a state.
+	trustsStaleManifest    = release130 // Segments in history/ after the last flush in MANIFEST are always leftovers.
+	endsManifestLossAtLog  = release130 // The loss of MANIFEST ends at the last record, even if a table is newer.
+	ignoresMovedVersions   = release130 // An imported table supplies no version that a merge has moved out of it.
+	ignoresInferredDeletes = release130 // The log counts as complete where an earlier repair has inferred deletes.
+	trustsCompleteLog      = release130 // A complete log makes up for a loss, however few versions it supplies.
+	provesEachSourceAlone  = release130 // A proven source does not vouch for another source.
+	prefersNewestBackup    = release130 // A newer backup of another copy displaces a backup of this copy.
+	usesSupersededSources  = release130 // An unproven source is used even if a proven state is at least as new.
+	trustsLossySources     = release130 // A source that has lost data can be a state.
+	countsRegainedWrites   = release130 // A version that an earlier repair may have lost counts as found.
+	countsExpiredVersions  = release130 // An expired version counts as found, although compaction may have dropped it.
+	trustsFallbacks        = release130 // Enough found versions make up for a loss, even if a deleted key may be back.
+	skipsDigest            = release130 // The result is not compared with the digest.
+)
+
+// had reports whether a release had one of the rules above.
+func (r release) had(rule release) bool { return r >= rule }
+
+// isLossAccepted reports whether Options.AcceptLoss names the loss in the plan, or in the plan that an earlier release would have
+// made. The caller holds the write lock.
 func (g *gatherer) isLossAccepted() (bool, error) {
 	accepted := g.options.AcceptLoss
 	if accepted == g.plan.LossN {
@@ -12,9 +42,9 @@ func (g *gatherer) isLossAccepted() (bool, error) {
 	if accepted == 0 {
 		return false, nil
 	}
-	for _, distrustsReplicas := range []bool{false, true} {
+	for _, r := range []release{release130, release120} {
 		old := gathererFor(g.ctx, g.fsys, g.plan.Path, g.options, g.report)
-		old.db.hasOldRules, old.distrustsReplicas = true, distrustsReplicas
+		old.db.release = r
 		if err := old.rehearse(); err != nil {
 			return false, err
 		}
