@@ -108,7 +108,7 @@ func (set *sourceSet) add(path string) error {
 	default:
 		return set.addDirectory(path)
 	}
-	file, err := snapshotOfSource(set.c, set.s, &set.given, path, &request)
+	file, err := set.snapshotOf(path, &request)
 	if errors.Is(err, backup.ErrNoSnapshot) {
 		const hint = "repair without it; if it is an export, then add the keys that are missing with import --on-conflict keep"
 		return set.skip(path, &exit.Error{Err: err, Hint: notice.Hint(hint, "repair")})
@@ -204,16 +204,16 @@ func (set *sourceSet) drop(path string, cause error) {
 	set.usable = slices.DeleteFunc(set.usable, func(source repairSource) bool { return source.path == path })
 }
 
-// snapshotOfSource returns a plain snapshot of the file or database at path. The snapshot of a database includes its history, unless
+// snapshotOf returns a plain snapshot of the file or database at path. The snapshot of a database includes its history, unless
 // only the state can be copied.
-func snapshotOfSource(c *cobra.Command, s *session.Session, given *backups.RepairSources, path string, request *backups.Request) (string, error) {
-	found, err := findSource(c, s, path, request, "")
+func (set *sourceSet) snapshotOf(path string, request *backups.Request) (string, error) {
+	found, err := findSource(set.c, set.s, path, request, "")
 	if err != nil {
 		return "", err
 	}
 	defer found.Close()
 	if found.DB == nil {
-		return given.FileOf(c.Context(), found)
+		return set.given.FileOf(set.c.Context(), found)
 	}
 	copyOnlyState := found.Copy
 	found.Copy = func(ctx context.Context, dir string) (*vfs.Unlinked, error) {
@@ -223,9 +223,9 @@ func snapshotOfSource(c *cobra.Command, s *session.Session, given *backups.Repai
 		}
 		file, err := copyOnlyState(ctx, dir)
 		if err == nil {
-			s.Warn(unusedHistoryText(path, "it cannot be copied: "+exit.Message(historyErr)))
+			set.s.Warn(unusedHistoryText(path, "it cannot be copied: "+exit.Message(historyErr)))
 		}
 		return file, err
 	}
-	return given.FileOf(c.Context(), found)
+	return set.given.FileOf(set.c.Context(), found)
 }

@@ -40,7 +40,8 @@ func (c *checker) pinTables() error {
 			return err
 		}
 		f := &c.Faults[len(c.Faults)-1]
-		f.Affected, f.KeysFrom, f.KeysTo = line.Ref.Entries, string(table.UserKey([]byte(line.First))), string(table.UserKey([]byte(line.Last)))
+		f.Affected = line.Ref.Entries
+		f.KeysFrom, f.KeysTo = string(table.UserKey([]byte(line.First))), string(table.UserKey([]byte(line.Last)))
 		f.AtMost = f.Affected > 1 && line.MinRev != line.MaxRev
 		c.addKeys(f.Affected, !f.AtMost)
 		line.Ref.ID = 0 // reported; removed from c.live below
@@ -56,7 +57,8 @@ func (c *checker) checkTables() error {
 		line := &c.live[i]
 		t, err := c.cache.Open(line.Ref, line.As)
 		if errors.Is(err, fs.ErrNotExist) {
-			err = &engine.CorruptError{File: table.FileName(line.Ref.ID), Rev: line.As.Rev, Reason: "missing, though the log makes it part of the database"}
+			reason := "missing, though the log makes it part of the database"
+			err = &engine.CorruptError{File: table.FileName(line.Ref.ID), Rev: line.As.Rev, Reason: reason}
 		}
 		if err := c.addIfDamage(err, AcknowledgedYes); err != nil {
 			return err

@@ -94,7 +94,8 @@ func tornTail(_ context.Context, dir *vfs.Dir) (found []Remnant, err error) {
 		if first < e.End.Segment {
 			continue
 		}
-		r := Remnant{Kind: TornTail, File: log.Dir + "/" + log.SegmentName(first), Reason: e.Torn.Reason, Acknowledged: acknowledgement(e.TornAnswer()), dir: dir}
+		file := log.Dir + "/" + log.SegmentName(first)
+		r := Remnant{Kind: TornTail, File: file, Reason: e.Torn.Reason, Acknowledged: acknowledgement(e.TornAnswer()), dir: dir}
 		if first == e.End.Segment {
 			r.Offset = e.End.Offset
 		}
@@ -123,7 +124,8 @@ func quarantined(_ context.Context, dir *vfs.Dir) (found []Remnant, err error) {
 	files, err := manifest.ListQuarantine(dir)
 	for _, f := range slices.Backward(files) {
 		reason, answer := recovery.ParseNote(f.Note)
-		found = append(found, Remnant{Kind: Quarantined, File: f.Name, Time: f.Time, Reason: reason, Acknowledged: acknowledgement(answer), dir: dir})
+		ack := acknowledgement(answer)
+		found = append(found, Remnant{Kind: Quarantined, File: f.Name, Time: f.Time, Reason: reason, Acknowledged: ack, dir: dir})
 	}
 	return found, err
 }

@@ -42,7 +42,8 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 		man.HistoryFrom, man.HistoryStamp, man.HistoryBytes = l.end.Rev+1, l.end.Stamp, 0
 		return nil
 	}
-	w := logWriter{builder: b, out: log.HistoryWriter{Dir: b.tables.dir}, taken: l.taken, readers: make(map[*givenSnapshot]*unpack.RecordReader)}
+	w := logWriter{builder: b, out: log.HistoryWriter{Dir: b.tables.dir}, taken: l.taken}
+	w.readers = make(map[*givenSnapshot]*unpack.RecordReader)
 	if err := w.collectStamps(); err != nil {
 		return err
 	}

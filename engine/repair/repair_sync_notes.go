@@ -79,7 +79,8 @@ func (b *builder) resetSyncWatermark() error {
 	if !isLost || !isSynced {
 		return nil
 	}
-	b.plan.Lost = slices.DeleteFunc(b.plan.Lost, func(k LostKey) bool { return k.Family == history.SyncFamily && k.Key == history.NotedKey })
+	isWatermark := func(k LostKey) bool { return k.Family == history.SyncFamily && k.Key == history.NotedKey }
+	b.plan.Lost = slices.DeleteFunc(b.plan.Lost, isWatermark)
 	value := make([]byte, 24) // the other fields are 0: syncer looks at all keys
 	binary.BigEndian.PutUint64(value, uint64(min(lastLost, end.Rev)))
 	noted = table.Version{Key: key, Rev: end.Rev, Stamp: end.Stamp, Value: value, Size: len(value)}
