@@ -226,15 +226,13 @@ func isCommitted(f *log.Fragment, committed map[engine.Rev]log.Position) bool {
 
 // Transactions decodes the transactions of a remnant, the oldest first. It leaves out those that the database has too.
 func (r *Remnant) Transactions(ctx context.Context) (all []Uncommitted, err error) {
-	data := r.tail
-	if r.Kind != TornTail {
-		data, err = readRemnant(r.dir, r.File)
-	}
-	if err != nil {
-		return nil, err
-	}
-	fragments := log.Salvage(data)
-	if r.Kind != TornTail { // which is itself in the log
+	fragments := log.Salvage(r.tail)
+	if r.Kind != TornTail { // A torn tail is itself in the log.
+		data, err := readRemnant(r.dir, r.File)
+		if err != nil {
+			return nil, err
+		}
+		fragments = log.Salvage(data)
 		committed, err := committedAround(ctx, r.dir, fragments)
 		if err != nil {
 			return nil, err
@@ -255,8 +253,12 @@ func (r *Remnant) decode(f *log.Fragment) Uncommitted {
 		},
 		Changes: int64(f.Count), Readable: r.Offset + f.Readable,
 	}
-	for i := range f.Ops {
-		u.add(&f.Ops[i])
+	for _, o := range f.Ops {
+		if o.Op == log.OpIngest {
+			u.Imported += o.Table.Entries
+		} else {
+			u.Writes = append(u.Writes, writeOf(&o))
+		}
 	}
 	if f.Partial != nil {
 		partial := writeOf(f.Partial)
