@@ -24,7 +24,7 @@ type tableSet struct {
 
 	intact  []manifest.TableLine // tables that the repaired database takes over unchanged
 	written []manifest.TableLine // new tables
-	staged  []manifest.TableLine // new tables with versions from the states of snapshots, see staged.go
+	staged  []manifest.TableLine // new tables with versions from the states of snapshots, see adoptStaged
 
 	sourceCache table.Cache // open tables of the damaged database
 	targetCache table.Cache // open tables in dir
