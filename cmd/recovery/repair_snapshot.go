@@ -87,6 +87,7 @@ func snapshotLossError(ctx context.Context, s *session.Session, to string, p *re
 		return e.WithHint("another snapshot may be intact")
 	}
 	s.Warn("any history is lost, and so are settings such as history.keep; set them again with config")
+	s.Note(to + " counts as a different database, so it needs its own backup directory and replicas")
 	e.Hint = notice.Hint("a sync may prefer a peer's values even if they are older, so compare first, with its path in place of PEER",
 		"-d", to, "diff", "PEER")
 	return e
