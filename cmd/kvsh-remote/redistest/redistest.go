@@ -19,7 +19,7 @@ import (
 // A Server is a redis-server of a test.
 type Server struct{ *storetest.Process }
 
-// Start starts a server whose data survives kill -9. Under -short or without redis-server, it skips the test.
+// Start starts a server whose data survives kill -9. In the quick suite or without redis-server, it skips the test.
 func Start(t testing.TB, options ...string) *Server {
 	t.Helper()
 	return start(t, append([]string{"--save", "", "--appendonly", "yes", "--appendfsync", "always"}, options...)...)

@@ -1,0 +1,23 @@
+package testenv
+
+import (
+	"flag"
+	"os"
+	"testing"
+)
+
+// Quick reports whether this is the quick suite, which is what make test and a plain go test run. Tests run in full if -run
+// selects them or KVSH_TEST_ALL is set, unless -short is given too.
+func Quick() bool {
+	isSelected := flag.Lookup("test.run").Value.String() != ""
+	wantsAll := isSelected || os.Getenv("KVSH_TEST_ALL") != ""
+	return testing.Short() || !wantsAll
+}
+
+// Slow skips the test in the quick suite.
+func Slow(t testing.TB) {
+	t.Helper()
+	if Quick() {
+		t.Skip("left to make test-all")
+	}
+}
