@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"kvsh/engine"
@@ -23,7 +24,7 @@ import (
 // that cannot exchange names, both may have other names. No complete database is lost, and the next
 // restore succeeds.
 func TestRestoreInPlaceStopped(t *testing.T) {
-	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
+	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" {
 		t.Skip("this system cannot exchange names")
 	}
 	o := local.Options{}
@@ -150,7 +151,7 @@ func (f killedExchangeFS) Exchange(a, b string) error {
 // A reader notices at once that its database was replaced, even if the restore was killed right
 // after that.
 func TestReaderOfReplacedDatabase(t *testing.T) {
-	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
+	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" {
 		t.Skip("this system cannot exchange names")
 	}
 	path := filepath.Join(fixture.Dir(t), "a.kv")
@@ -224,7 +225,7 @@ func (f meanwhileFS) Exchange(a, b string) error { return vfs.OS.(vfs.Exchanger)
 // Only one process can replace a database at a time. Otherwise a second one would remove or rename
 // what the first has built.
 func TestReplacedByTwo(t *testing.T) {
-	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
+	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" {
 		t.Skip("this system cannot exchange names")
 	}
 	path := filepath.Join(fixture.Dir(t), "a.kv")

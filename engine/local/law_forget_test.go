@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"kvsh/engine"
@@ -124,7 +125,7 @@ func TestLawForget(t *testing.T) {
 // If Forget stops at any call, the old or the new database is at the path, and the next Forget
 // succeeds.
 func TestForgetStopped(t *testing.T) {
-	if _, ok := vfs.OS.(vfs.Exchanger); !ok {
+	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" {
 		t.Skip("this system cannot exchange names")
 	}
 	origin := openTest(t, filepath.Join(fixture.Dir(t), "a.kv"), Options{})

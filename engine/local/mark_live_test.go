@@ -11,7 +11,6 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
-	"kvsh/engine/vfs"
 )
 
 // A DB that has mapped MARK sees every commit of others. If MARK is truncated or overwritten, the
@@ -48,7 +47,7 @@ func TestLiveMark(t *testing.T) {
 	for range 3 {
 		want("0")
 	}
-	if db.boot == (vfs.BootID{}) {
+	if _, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err != nil {
 		t.Skip("this system does not tell when it started, so no MARK is exact")
 	}
 	if !db.mappedMark.Equals(db.lastFingerprint) {

@@ -4,18 +4,35 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
 	"kvsh/scripts/testenv"
+
+	"golang.org/x/sys/unix"
 )
 
 // The holder is found even while other locks come and go, which moves its line in /proc/locks.
 func TestLockHolderBesideOtherLocks(t *testing.T) {
-	testenv.Slow(t)
 	t.Run("one page", func(t *testing.T) { findHolderAmong(t, 30) })
 	t.Run("several pages", func(t *testing.T) { findHolderAmong(t, 120) })
+}
+
+// needListedLock skips the test unless the kernel lists the lock of f under the device and inode that stat reports.
+// Btrfs, for example, does not.
+func needListedLock(t *testing.T, f *os.File) {
+	t.Helper()
+	var st unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+		t.Fatal(err)
+	}
+	listing, _ := os.ReadFile(fmt.Sprint("/proc/self/fdinfo/", f.Fd()))
+	lock := fmt.Sprintf(" %d %02x:%02x:%d ", os.Getpid(), unix.Major(st.Dev), unix.Minor(st.Dev), st.Ino)
+	if !strings.Contains(string(listing), lock) {
+		t.Skip("/proc does not name the holders of locks in TMPDIR")
+	}
 }
 
 func findHolderAmong(t *testing.T, locks int) {
@@ -37,9 +54,7 @@ func findHolderAmong(t *testing.T, locks int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pid, _ := LockHolder(info); pid == 0 {
-		t.Skip("/proc/locks does not name the holders of locks in TMPDIR")
-	}
+	needListedLock(t, held)
 	var churn sync.WaitGroup
 	t.Cleanup(churn.Wait)
 	churn.Go(func() {
@@ -51,7 +66,7 @@ func findHolderAmong(t *testing.T, locks int) {
 			}
 		}
 	})
-	for range 100 {
+	for range testenv.Size(3, 100) {
 		if pid, _ := LockHolder(info); pid != os.Getpid() {
 			t.Fatalf("LockHolder() = %d, want %d", pid, os.Getpid())
 		}

@@ -4,9 +4,11 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
@@ -54,20 +56,44 @@ func (b *bench) logOfKey() error {
 func (b *bench) greeting() error {
 	return b.againstTenth("the shell's greeting", func(k *binary, _, path string) job {
 		return func(int) (sample, error) {
-			cmd := exec.Command(k.path, path)
-			cmd.Env = []string{"TERM=dumb", "HOME=" + b.scratch}
 			start := time.Now()
-			screen, err := pty.Start(cmd)
-			if err != nil {
-				return sample{}, err
-			}
-			_, err = bufio.NewReader(screen).ReadString('>')
-			s := sample{value: millisSince(start)}
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait()
-			return s, errors.Join(err, screen.Close())
+			return b.atPrompt(k, path, "dumb", func(*os.File) (sample, error) { return sample{value: millisSince(start)}, nil })
 		}
 	})
+}
+
+// tabAtPrompt measures the time until the first Tab of a session has completed a key. It should stay below 50 ms.
+func (b *bench) tabAtPrompt() error {
+	return b.againstTenth("Tab at the prompt", func(k *binary, _, path string) job {
+		return func(int) (sample, error) {
+			return b.atPrompt(k, path, "xterm", func(screen *os.File) (sample, error) {
+				start := time.Now()
+				if _, err := screen.WriteString("get \t"); err != nil {
+					return sample{}, err
+				}
+				_, err := bufio.NewReader(screen).ReadString(':') // the end of orderPrefix
+				return sample{value: millisSince(start)}, err
+			})
+		}
+	})
+}
+
+// atPrompt starts the shell at a terminal of the given type, and calls measure as soon as the prompt appears.
+func (b *bench) atPrompt(k *binary, path, term string, measure func(screen *os.File) (sample, error)) (s sample, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, k.path, path)
+	cmd.Env = []string{"TERM=" + term, "HOME=" + b.scratch}
+	screen, err := pty.Start(cmd)
+	if err != nil {
+		return sample{}, err
+	}
+	if _, err = bufio.NewReader(screen).ReadString('>'); err == nil {
+		s, err = measure(screen)
+	}
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait()
+	return s, errors.Join(err, screen.Close())
 }
 
 // setWithHistory writes to a database with many segments in history/. It works in place, since a copy would take long and

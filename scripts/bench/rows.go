@@ -49,6 +49,7 @@ var extraRows = []namedRow{
 	{"lived", (*bench).lived},
 	{"script-atomic", (*bench).atomicScript},
 	{"greeting", (*bench).greeting},
+	{"tab", (*bench).tabAtPrompt},
 	{"growth-tree", (*bench).growingTree},
 	{"growth-conflicts", (*bench).growingConflicts},
 	{"growth-atomic", func(b *bench) error { return b.growingTransaction(1) }},

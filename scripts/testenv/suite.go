@@ -21,3 +21,11 @@ func Slow(t testing.TB) {
 		t.Skip("left to make test-all")
 	}
 }
+
+// Size returns how much work a test should do: quick in the quick suite, and full otherwise.
+func Size(quick, full int) int {
+	if Quick() {
+		return quick
+	}
+	return full
+}
