@@ -1,4 +1,4 @@
-package manifest_test
+package local_test
 
 import (
 	"errors"
