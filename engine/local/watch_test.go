@@ -83,6 +83,7 @@ func TestWatchEndsWithItsDatabase(t *testing.T) {
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
+			t.Parallel()
 			dir := filepath.Join(t.TempDir(), "t.kv")
 			fixture.Update(t, openTest(t, dir, Options{}), fixture.SetKey("a"))
 			_, lines := watching(t, openTest(t, dir, Options{MustExist: true}), 0)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"kvsh/scripts/testenv"
 )
 
 // numberedRows returns n rows from a format with one %d.
@@ -52,7 +54,7 @@ func TestLateQuotingIsAGuess(t *testing.T) {
 
 // The first suggestion for a late row that is not UTF-8 garbles neither that row nor the others.
 func TestFirstEncodingSuggestion(t *testing.T) {
-	for _, test := range []struct{ name, key, header, row, last, wantKey string }{
+	for i, test := range []struct{ name, key, header, row, last, wantKey string }{
 		{"old export", "", "key,value,expires\n", "k%d,Bern,\n", "\xe9,v,\n", "\xe9"},
 		{"old sheet", "", byteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
 		{"old table", "id", "id,city\n", "k%d,Zürich\n", "\xe9,v\n", "\xe9"},
@@ -62,7 +64,7 @@ func TestFirstEncodingSuggestion(t *testing.T) {
 		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
 		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
 	} {
-		for _, rows := range []int{sampleRows, readSize / 8} {
+		for _, rows := range testenv.Sample([]int{sampleRows, readSize / 8}, i) {
 			file := test.header + numberedRows(test.row, rows) + test.last
 			o := ImportOptions{Key: test.key}
 			_, err := imported(t, strings.NewReader(file), o)

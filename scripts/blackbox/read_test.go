@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"kvsh/scripts/testenv"
 )
 
 // reading is commands that read the database of newReadable, one for each way into the
@@ -62,7 +64,8 @@ func TestReaderBesideWriters(t *testing.T) {
 	// Calls that name the database, or a descriptor opened below it (-y).
 	forbidden := regexp.MustCompile(`O_WRONLY|O_RDWR|O_CREAT|O_TRUNC|^\d+ +(flock|ftruncate|rename\w*|unlink\w*|mkdir\w*|creat|pwrite64|fsync|fdatasync)\(|F_(OFD_)?SETLKW?\b`)
 	checked := 0
-	for i, args := range reading {
+	commands := testenv.Sample(reading, 0)
+	for i, args := range commands {
 		if _, err := w.ask(fmt.Sprintf("mset --rev a %d b %d\n", i, i)); err != nil {
 			t.Fatalf("writer: %v", err)
 		}
@@ -79,7 +82,7 @@ func TestReaderBesideWriters(t *testing.T) {
 	if checked == 0 {
 		t.Errorf("strace saw no call on %s", d)
 	}
-	t.Logf("%d reading commands beside a writer, %d system calls on the database", len(reading), checked)
+	t.Logf("%d reading commands beside a writer, %d system calls on the database", len(commands), checked)
 }
 
 // checkTrace fails the test for each call in a trace that names the database

@@ -8,7 +8,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 )
 
 // try builds the tests with the mutant and runs them until one fails.
@@ -115,19 +117,10 @@ func (m *mutant) testNames() []string {
 
 func (m *mutant) testDirBelow(root, top string) (dir string, err error) {
 	names := m.testNames()
-	err = filepath.WalkDir(filepath.Join(root, top), func(path string, _ os.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		b, err := os.ReadFile(path)
-		for _, name := range names {
-			if strings.Contains(string(b), "\nfunc "+name+"(t *testing.T)") {
-				dir = filepath.Dir(path)
-				return filepath.SkipAll
-			}
-		}
-		return err
-	})
+	tests, err := testsBelow(filepath.Join(root, top))
+	if i := slices.IndexFunc(tests, func(t testFunction) bool { return slices.Contains(names, t.name) }); i >= 0 {
+		dir = tests[i].dir
+	}
 	if err == nil && dir == "" {
 		err = fmt.Errorf("no such tests: %s", m.tests)
 	}
@@ -135,6 +128,34 @@ func (m *mutant) testDirBelow(root, top string) (dir string, err error) {
 		return "", err
 	}
 	return filepath.Rel(root, dir)
+}
+
+type testFunction struct{ name, dir string }
+
+var testDeclaration = regexp.MustCompile(`\nfunc (Test\w+)\(t \*testing\.T\)`)
+
+// knownTests caches the results of testsBelow, which every mutant asks for.
+var knownTests sync.Map
+
+// testsBelow returns the tests in a directory tree, in the order of their paths.
+func testsBelow(top string) (tests []testFunction, err error) {
+	if known, ok := knownTests.Load(top); ok {
+		return known.([]testFunction), nil
+	}
+	err = filepath.WalkDir(top, func(path string, _ os.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		for _, match := range testDeclaration.FindAllSubmatch(source, -1) {
+			tests = append(tests, testFunction{string(match[1]), filepath.Dir(path)})
+		}
+		return err
+	})
+	if err == nil {
+		knownTests.Store(top, tests)
+	}
+	return tests, err
 }
 
 // overlay writes the file with the mutant and the list that go build takes.

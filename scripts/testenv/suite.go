@@ -29,3 +29,19 @@ func Size(quick, full int) int {
 	}
 	return full
 }
+
+// Sample returns all cases, or every fourth one in the quick suite. A test of a matrix passes the index of its row, so that
+// any four rows in succession cover all cases. Other tests pass 0.
+func Sample[T any](cases []T, row int) []T {
+	if !Quick() {
+		return cases
+	}
+	step := min(4, len(cases))
+	var sample []T
+	for i, c := range cases {
+		if i%step == row%step {
+			sample = append(sample, c)
+		}
+	}
+	return sample
+}

@@ -3,6 +3,7 @@ package testenv
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -24,6 +25,23 @@ func TestSlowTestsAreOptIn(t *testing.T) {
 		out, err := child.CombinedOutput()
 		if err != nil || !strings.Contains(string(out), c.want+": "+t.Name()) {
 			t.Errorf("with flags %q and KVSH_TEST_ALL=%s: %v, want %s:\n%s", c.flags, c.all, err, c.want, out)
+		}
+	}
+}
+
+func TestSampleCoversEveryRowAndCase(t *testing.T) {
+	for _, cases := range [][]int{{1}, {1, 2, 3}, {1, 2, 3, 4, 5, 6, 7, 8, 9}} {
+		var seen []int
+		for row := range 4 {
+			sample := Sample(cases, row)
+			if len(sample) < Size(1, len(cases)) {
+				t.Errorf("Sample(%v, %d) = %v, want more cases", cases, row, sample)
+			}
+			seen = append(seen, sample...)
+		}
+		slices.Sort(seen)
+		if seen = slices.Compact(seen); !slices.Equal(seen, cases) {
+			t.Errorf("four samples of %v cover only %v", cases, seen)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package lawtest
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/format"
+	"kvsh/scripts/testenv"
 )
 
 // A law is something that a user assumes of every step.
@@ -283,7 +285,8 @@ func patchApplies(e *event) string {
 
 // An export that is imported, and a snapshot that is restored, have the same data as the database.
 func copiesAreExact(e *event) string {
-	dir := e.t.TempDir()
+	dir := testenv.MemoryDir(e.t)
+	defer os.RemoveAll(dir)
 	path, copied := e.path(e.step.db), filepath.Join(dir, "copy.kv")
 	way := words("jsonl", "json", "kvsh", "snapshot")[e.r.IntN(4)]
 	if way == "snapshot" {

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"kvsh/scripts/testenv"
 )
 
 // A play runs steps in one world, and remembers what the laws need to know about the past.
@@ -39,7 +41,10 @@ type pastState struct {
 var plays atomic.Int64
 
 func newPlay(t *testing.T, program Program, server string) *play {
-	p := &play{world: &world{t: t, program: program, dir: t.TempDir(), home: t.TempDir(), plain: map[string]string{}, transcript: new([]string)}}
+	p := &play{world: &world{
+		t: t, program: program, dir: testenv.MemoryDir(t), home: t.TempDir(),
+		plain: map[string]string{}, transcript: new([]string),
+	}}
 	if server != "" {
 		p.server = fmt.Sprintf("%s/laws%d", server, plays.Add(1))
 	}

@@ -16,6 +16,7 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/format/secret"
+	"kvsh/scripts/testenv"
 )
 
 // A world is a directory with two databases, their snapshots and replicas, and the input files of the steps.
@@ -146,7 +147,7 @@ func (w *world) execute(s *step, f form, in invocation, flags ...string) (r resu
 // clone returns a copy of the world to try things on. The caller must remove it.
 func (w *world) clone() *world {
 	other := *w
-	other.dir = w.t.TempDir()
+	other.dir = testenv.MemoryDir(w.t)
 	if err := os.CopyFS(other.dir, os.DirFS(w.dir)); err != nil {
 		w.t.Fatal(err)
 	}
