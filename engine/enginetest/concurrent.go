@@ -3,6 +3,7 @@ package enginetest
 import (
 	"context"
 	"errors"
+	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -118,6 +119,7 @@ func wholeTransactions(e *env) {
 					}
 					last = tx.Rev()
 					left, err1 := e.number(tx, "left")
+					runtime.Gosched() // Let the writer commit between the two reads.
 					right, err2 := e.number(tx, "right")
 					if err := errors.Join(err1, err2); err != nil {
 						return err
