@@ -14,6 +14,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
+	"kvsh/scripts/testenv"
 )
 
 // smallTable are options for tables whose blocks and pages have few versions.
@@ -217,7 +218,7 @@ func TestTableRoundTrip(t *testing.T) {
 				other := append(bytes.Clone(v.Key), "\x00\xffb"[r.IntN(3)])
 				checkGet(t, tab, other, Newest, wantGet(byKey, other, Newest))
 			}
-			for range 150 {
+			for range testenv.Size(38, 150) {
 				checkSelection(t, r, tab, vs)
 			}
 		})
