@@ -98,7 +98,7 @@ func (set *sourceSet) add(path string) error {
 	var request backups.Request
 	info, err := os.Stat(path)
 	switch {
-	case err != nil || !info.IsDir():
+	case err != nil || !info.IsDir(): // It is a file, or else snapshotOf reports the error.
 	case dbpath.IsDatabase(path):
 		// The copy may have later writes of its own, which do not belong to this database.
 		damaged, _ := local.InfoOf(nil, set.s.Path())
