@@ -1,18 +1,22 @@
 package testenv
 
 import (
+	"cmp"
 	"flag"
 	"os"
 	"testing"
 )
 
 // Quick reports whether this is the quick suite, which is what make test and a plain go test run. Tests run in full if -run
-// selects them or KVSH_TEST_ALL is set, unless -short is given too.
+// selects them or the environment asks for it, unless -short is given too.
 func Quick() bool {
 	isSelected := flag.Lookup("test.run").Value.String() != ""
-	wantsAll := isSelected || os.Getenv("KVSH_TEST_ALL") != ""
+	wantsAll := isSelected || environmentWantsAll
 	return testing.Short() || !wantsAll
 }
+
+// A seed or a search needs every step of a test.
+var environmentWantsAll = cmp.Or(os.Getenv("KVSH_TEST_ALL"), os.Getenv("KVSH_SEED"), os.Getenv("KVSH_SEARCH")) != ""
 
 // Slow skips the test in the quick suite.
 func Slow(t testing.TB) {

@@ -21,7 +21,7 @@ func TestSlowTestsAreOptIn(t *testing.T) {
 		{"-test.short -test.run=OptIn", "1", "SKIP"},
 	} {
 		child := exec.CommandContext(t.Context(), os.Args[0], strings.Fields("-test.v "+c.flags)...)
-		child.Env = append(os.Environ(), "IS_CHILD=1", "KVSH_TEST_ALL="+c.all)
+		child.Env = append(os.Environ(), "IS_CHILD=1", "KVSH_SEED=", "KVSH_SEARCH=", "KVSH_TEST_ALL="+c.all)
 		out, err := child.CombinedOutput()
 		if err != nil || !strings.Contains(string(out), c.want+": "+t.Name()) {
 			t.Errorf("with flags %q and KVSH_TEST_ALL=%s: %v, want %s:\n%s", c.flags, c.all, err, c.want, out)
