@@ -20,6 +20,7 @@ import (
 	"kvsh/engine/repair"
 	"kvsh/engine/syncer"
 	"kvsh/scripts/search"
+	"kvsh/scripts/testenv"
 )
 
 // After any life, a backup with history, more writes, and damage to what the backup covers, a repair gives the same log and the same
@@ -59,6 +60,7 @@ func TestLawRepairRestoresHistory(t *testing.T) {
 // earlier state and no later sync wrong, and brings back no value that was forgotten or trimmed. The yardstick is a repair from the same
 // sources without their history, which is what release 1.1.0 did.
 func TestLawHistoryDoesNoHarm(t *testing.T) {
+	testenv.Extended(t)
 	search.Rounds(t, 24, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t, r)
 		defer l.close()

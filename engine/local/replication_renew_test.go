@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/scripts/testenv"
 )
 
 // Like a restore or a repair, Forget rewrites the source, so the replica from before it is not merely behind.
@@ -43,6 +44,7 @@ func TestReplicaFromBeforeARewriteStays(t *testing.T) {
 }
 
 func TestOldReplicaGoesOnlyIfNothingIsLost(t *testing.T) {
+	testenv.Extended(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"kvsh/scripts/search"
+	"kvsh/scripts/testenv"
 )
 
 // Each number is in the range that its group is named after.
@@ -90,6 +91,7 @@ func TestFigures(t *testing.T) {
 }
 
 func TestBudgetBoundsManySummaries(t *testing.T) {
+	testenv.Extended(t)
 	var b Budget
 	const values = 3000
 	for range 400 {

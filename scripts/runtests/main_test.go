@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"kvsh/scripts/testenv"
 )
 
 // module writes a module with the given files, and returns its directory.
@@ -51,6 +53,7 @@ func TestFail(t *testing.T) { t.Error("shown") }
 }
 
 func TestHangPrintsGoroutines(t *testing.T) {
+	testenv.Extended(t)
 	dir := module(t, map[string]string{"a_test.go": `package a
 import ("testing"; "time")
 func TestHang(t *testing.T) { time.Sleep(time.Hour) }

@@ -9,11 +9,10 @@ import (
 
 // Quick reports whether this is the quick suite, which is what make test and a plain go test run. Tests run in full if -run
 // selects them or the environment asks for it, unless -short is given too.
-func Quick() bool {
-	isSelected := flag.Lookup("test.run").Value.String() != ""
-	wantsAll := isSelected || environmentWantsAll
-	return testing.Short() || !wantsAll
-}
+func Quick() bool { return testing.Short() || !IsExtended() }
+
+// IsExtended reports whether -run or the environment asks for more than the quick suite.
+func IsExtended() bool { return flag.Lookup("test.run").Value.String() != "" || environmentWantsAll }
 
 // A seed or a search needs every step of a test.
 var environmentWantsAll = cmp.Or(os.Getenv("KVSH_TEST_ALL"), os.Getenv("KVSH_SEED"), os.Getenv("KVSH_SEARCH")) != ""
@@ -22,6 +21,15 @@ var environmentWantsAll = cmp.Or(os.Getenv("KVSH_TEST_ALL"), os.Getenv("KVSH_SEE
 func Slow(t testing.TB) {
 	t.Helper()
 	if Quick() {
+		t.Skip("left to make test-all")
+	}
+}
+
+// Extended leaves a test out of make test and a plain go test. Unlike a slow test, it stays in the short runs that repeat the suite
+// on a bare machine, as on a Mac, under stress and with the race detector.
+func Extended(t testing.TB) {
+	t.Helper()
+	if !IsExtended() {
 		t.Skip("left to make test-all")
 	}
 }

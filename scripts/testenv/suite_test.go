@@ -20,12 +20,29 @@ func TestSlowTestsAreOptIn(t *testing.T) {
 		{"", "1", "PASS"},
 		{"-test.short -test.run=OptIn", "1", "SKIP"},
 	} {
-		child := exec.CommandContext(t.Context(), os.Args[0], strings.Fields("-test.v "+c.flags)...)
-		child.Env = append(os.Environ(), "IS_CHILD=1", "KVSH_SEED=", "KVSH_SEARCH=", "KVSH_TEST_ALL="+c.all)
-		out, err := child.CombinedOutput()
-		if err != nil || !strings.Contains(string(out), c.want+": "+t.Name()) {
-			t.Errorf("with flags %q and KVSH_TEST_ALL=%s: %v, want %s:\n%s", c.flags, c.all, err, c.want, out)
-		}
+		checkOutcome(t, c.flags, c.all, c.want)
+	}
+}
+
+func TestExtendedTestsStayInShortRuns(t *testing.T) {
+	if os.Getenv("IS_CHILD") != "" {
+		Extended(t)
+		return
+	}
+	checkOutcome(t, "", "", "SKIP")
+	checkOutcome(t, "-test.short", "", "SKIP")
+	checkOutcome(t, "-test.short", "1", "PASS")
+	checkOutcome(t, "-test.short -test.run=Extended", "", "PASS")
+}
+
+// checkOutcome runs the tests in a child process, and checks how the calling test ends there.
+func checkOutcome(t *testing.T, flags, all, want string) {
+	t.Helper()
+	child := exec.CommandContext(t.Context(), os.Args[0], strings.Fields("-test.v "+flags)...)
+	child.Env = append(os.Environ(), "IS_CHILD=1", "KVSH_SEED=", "KVSH_SEARCH=", "KVSH_TEST_ALL="+all)
+	out, err := child.CombinedOutput()
+	if err != nil || !strings.Contains(string(out), want+": "+t.Name()) {
+		t.Errorf("with flags %q and KVSH_TEST_ALL=%s: %v, want %s:\n%s", flags, all, err, want, out)
 	}
 }
 
