@@ -97,7 +97,7 @@ func wantRefused(t *testing.T, f Format, file, want string) {
 // TestRESPMemory: a value of long ago is not guessed at.
 func TestRESPMemory(t *testing.T) {
 	testenv.Slow(t)
-	file := resp("SET old 1\nSET big "+strings.Repeat("x", maxCacheSize/2)) + resp("SET big "+strings.Repeat("y", maxCacheSize/2))
+	file := resp("SET old 1\nSET big "+strings.Repeat("x", maxCacheSize/2)) + resp("SET other "+strings.Repeat("y", maxCacheSize/2))
 	for _, command := range []string{"INCR old", "SET old 1 NX", "FLUSHALL"} {
 		if _, err := imported(t, strings.NewReader(file+resp(command)), ImportOptions{Format: RESP}); err == nil || !strings.Contains(err.Error(), "BGREWRITEAOF") {
 			t.Errorf("%s = %v, want an error of what is forgotten", command, err)
