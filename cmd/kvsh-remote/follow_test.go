@@ -15,8 +15,10 @@ func TestServerFollowerAfterForget(t *testing.T) {
 	onEachServer(t, func(t *testing.T, server string) {
 		const n = 30
 		var script strings.Builder
-		for i := range n {
-			fmt.Fprintf(&script, "set k%d kept%010000d\n", i, i)
+		// The first value does not fit into the pipe. So the follower stops within it, and lags for as long as the test waits.
+		fmt.Fprintf(&script, "set a kept%0300000d\n", 0)
+		for i := range n - 1 {
+			fmt.Fprintf(&script, "set k%d kept\n", i)
 		}
 		script.WriteString("set token hunter2; set z kept\n")
 		for i, line := range []string{"log -f 1..1", fmt.Sprint("watch --after 0 -n ", n+1)} {
