@@ -22,6 +22,7 @@ var yamlExamples = []struct{ file, want string }{
 	{"a: |\r\n  x\r\n  y\r\nb: >-\r\n  x\r\n  y\r\n", "a=x\ny\n b=x y"},
 	{"a: !secret pw\nb: !abc\nc: !!abc\nd: !!binary AA==\ne: [!!str 1]\n", `a=!secret pw b=!abc c=!!abc d=!!binary AA== e=["1"]`},
 	{"a: &a {x: 1, y: 1}\nb: {<<: [*a, {y: 2, z: 2}], x: 3}\n", `a={"x":1,"y":1} b={"x":3,"y":1,"z":2}`},
+	{"a: &a {x: 1, y: 1}\nb: {<<: *a, <<: [{y: 2}, {y: 3}]}\n", `a={"x":1,"y":1} b={"y":2,"x":1}`},
 	{"a: &a x\n*a : *a\n'<<': <<\n", "a=x x=x <<=<<"},
 	{"kvsh: end\nkey: k\nid: 1\nrows:\n- n: 1\n", `kvsh=end key=k id=1 rows=[{"n":1}]`},
 	{"%YAML 1.2\n---\na: 1\n---\n", "a=1"},
