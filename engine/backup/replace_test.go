@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -273,5 +274,28 @@ func TestReplacedBeforeSync(t *testing.T) {
 		if err := db.Close(); err != nil {
 			t.Errorf("Close after %s = %v", way, err)
 		}
+	}
+}
+
+// Forget removes the old database file by file. A DB that syncs it in the meantime must not report that as damage.
+func TestRemovedDuringSync(t *testing.T) {
+	ctx, path := t.Context(), filepath.Join(fixture.Dir(t), "a.kv")
+	db, other := localtest.Open(t, path, local.Options{}), localtest.Open(t, path, local.Options{})
+	must(t, errors.Join(fixture.Set(ctx, db, "a"), db.SetSetting(ctx, setting.Fsync, setting.Interval)))
+	must(t, errors.Join(fixture.Set(ctx, other, "b"), fixture.Set(ctx, db, "c")))
+	// Forget runs on a copy, so that the test decides how much of the original is removed.
+	unlock, err := manifest.LockWriters(ctx, vfs.At(vfs.OS, path), time.Minute) // A sync may fall due.
+	must(t, err)
+	fixture.CopyTree(t, path+".copy", path)
+	must(t, local.Forget(ctx, path+".copy", "", []string{"a"}, local.Options{}))
+	must(t, errors.Join(os.Rename(path, path+".old"), os.Rename(path+".copy", path)))
+	segments, err := filepath.Glob(path + ".old/log/*")
+	must(t, err)
+	for _, segment := range segments {
+		must(t, os.Remove(segment))
+	}
+	unlock()
+	if err := errors.Join(db.Close(), other.Close()); err != nil {
+		t.Errorf("Close = %v", err)
 	}
 }

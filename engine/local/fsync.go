@@ -47,11 +47,12 @@ func (db *DB) syncNow() error {
 		return err
 	}
 	// The commits are in the directory that is open, whatever its name is now. Forget has synced them in
-	// the new database before it removed this one.
+	// the new database before it removes this one, which looks damaged until it is gone.
 	db.turn.Lock()
 	defer db.turn.Unlock()
 	err = db.syncReplacedLog(err)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	isRemoved := errors.Is(err, fs.ErrNotExist) || (errors.Is(err, engine.ErrDamaged) && db.hasSuccessor())
+	if err != nil && !isRemoved {
 		return err
 	}
 	db.writer.syncTimer = nil
@@ -87,10 +88,10 @@ func (db *DB) syncReplacedLog(replaced error) error {
 	return recovery.MakeDurable(db.dir, max(found.Mark.Durable, found.Man.Flushed.Rev), found.End)
 }
 
-// hasSuccessor reports whether db.dir holds a database that forget, repair or restore has put in the place of this one
+// hasSuccessor reports whether db.path holds a database that forget, repair or restore has put in the place of this one
 // after its last commit. The new database was synced before it got its name, so no commit is left to sync.
 func (db *DB) hasSuccessor() bool {
-	man, err := manifest.Read(db.dir)
+	man, err := manifest.Read(vfs.At(db.opts.FS, db.path))
 	if err != nil {
 		return false
 	}
