@@ -109,3 +109,35 @@ func TestLawDeadRange(t *testing.T) {
 		}
 	}
 }
+
+// The dead range in MANIFEST hides nothing from an earlier revision. The clock stands still, so only the revision tells them apart.
+func TestDeadRangeSparesThePast(t *testing.T) {
+	const keys = 2000
+	ctx, db := t.Context(), openTest(t, fixture.Dir(t), Options{Now: fixture.NewClock().Now})
+	for _, cell := range []*fixture.Cell{{Value: "1"}, nil} {
+		writes := map[string]*fixture.Cell{}
+		for i := range keys {
+			writes[fixture.UserKey(fmt.Sprintf("job:%04d", i))] = cell
+		}
+		fixture.MustUpdate(t, db, writes)
+		if err := db.maintain(ctx, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	found := 0
+	err := db.ViewAt(ctx, 1, func(tx engine.Tx) error {
+		for _, err := range tx.Scan(engine.Range{From: "job:0000"}) {
+			if err != nil {
+				return err
+			}
+			found++
+		}
+		return nil
+	})
+	if dead := db.base.Man.DeadRange(); !dead.Has(fixture.UserKey("job:0000")) {
+		t.Fatalf("the dead range is %+v, want one with the deleted keys", dead)
+	}
+	if found != keys || err != nil {
+		t.Errorf("revision 1 has %d keys, %v, want %d", found, err, keys)
+	}
+}
