@@ -1,3 +1,38 @@
 // Package session holds the state that the commands of one process share: the settings, the open store and the current
 // transaction. Commands write results to Session.Data and everything else to Session.Notes.
+//
+// # Context values
+//
+// These values travel in the context.Context, so they change a commit without appearing in its
+// arguments:
+//
+//   - engine.WithMessage gives the commit a message.
+//   - engine.WithStampAfter makes its stamp later than the given one, and so the stamps of all
+//     later commits too.
+//   - local.WithCommitTime backdates it, as for import --time. The commit fails if the time is
+//     before the newest revision or older than history.keep.
+//   - engine.WithReplaceCheck makes a bulk load call a function for each value that it would
+//     replace. The load writes nothing if the function fails.
+//   - GuardLoads sets a replace check that refuses to replace a secret with plain text.
+//   - Unguarded lets both transactions and bulk loads replace a secret with plain text.
+//   - WithoutPreview keeps a dry run from printing its changes.
+//   - syncer.WithEquivalence keeps sync from recording a conflict between values that can stand in
+//     for each other, such as two encryptions of one text.
+//
+// Three more apply only on a server:
+//
+//   - remote.WithOverwrite says that the transaction need not run again if a key expires, or if
+//     someone changes a key that it overwrites anyway.
+//   - store.asRestore lets it pass the check that refuses a database with an unfinished restore.
+//   - store.Store.deliver records whether it was sent again, and so may have been executed without
+//     an answer.
+//
+// The other context values change nothing that is written:
+//
+//   - progress.With and progress.Begin report progress.
+//   - engine.OnDoubtfulTime reports ambiguous times.
+//   - table.WithVisitor receives the versions that a verification reads.
+//   - store.WithAnswerLimit limits a speculative read.
+//   - query.WithBatchWeight sets the batch size of a scan in tests.
+//   - view.WithObserver tells log -f where each record is in the files.
 package session

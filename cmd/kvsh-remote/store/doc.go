@@ -1,0 +1,55 @@
+// # What a read costs
+//
+// The store reads up to 64 KB extra to save one round trip.
+//
+// A command that reads many keys by name announces them, and the store fetches about 8 MiB ahead.
+// etcd returns 60 keys a call, so its calls run in parallel, for about 64 KB at a time.
+//
+// To read keys at an earlier revision, the store follows each version to the log entry with the
+// previous one. All fetched keys go back together (rewind.go). Each read of the log takes four
+// times as much as the last, as long as the unwanted entries between two versions cost less than a
+// round trip (window.go). The store declines an answer that is much larger than expected.
+//
+// The commands log and history take old values, authors and messages from the log entries that were
+// read anyway. log --key reads the whole log, because a write that repairs a damaged value does not
+// lead to the earlier versions.
+//
+// For count, the server counts its newest state without the expired keys, and the client takes back
+// the commits after its snapshot. A diff of two revisions compares only two kinds of key: those
+// that the log has after the older revision, and those that have expired between the two states.
+//
+// Both count and diff first scan a few keys, which reveals an eviction and shows what a whole scan
+// would cost. They fall back on that scan if it is cheaper, if they would have to look at over
+// 20,000 deleted or expired keys, or if Redis has evicted the index of expiries. count also scans
+// for --where or a pattern, inside a transaction, and if the range has at most 100 small keys.
+//
+// etcd limits an answer in keys, not in bytes. So the size of one page sets the number of keys in
+// the next. If large values follow small ones and a page exceeds 8 MiB, the store drops it and asks
+// for a tenth as many keys.
+//
+// A write of more than 64 KB does not share its connection with reads, so the other clients of
+// serve do not wait behind it.
+//
+// # Backups of a server
+//
+// A backup scans the keys page by page, and takes the keys that changed meanwhile from the log. Its
+// series follows an ID that is stored on the server.
+//
+// A restore takes many steps. The first writes a marker key and the last deletes it, and no
+// transaction can begin while it exists. Each step names the previous one, so a restore fails if a
+// failover has lost a step.
+//
+// In a new database, the steps write the versions and the log as they are. If the changes that led
+// to the oldest state are unknown or too large, the log begins with a record that has only a
+// revision and a stamp. Earlier transactions that have written only sync metadata are then left
+// out.
+//
+// A first sync writes the notes of all keys in one transaction. So a restore puts only 64 KiB of a
+// transaction's new notes in the log, and the others arrive only as versions. No peer looks for
+// them in the log, because the restored database has a new ID. If a sync has replaced a note, that
+// change stays in the log, because earlier states need the old note.
+//
+// A server does not store which copy made a write. So a restore into a new database adds the sync
+// notes of the writes that were not synced yet, and these writes keep their versions. In a database
+// whose keys were all deleted, the restored keys count as new writes instead.
+package store
