@@ -6,4 +6,10 @@
 //	job.go       one job from its lock to the commit of its result
 //	server.go    the same steps for several jobs at once, to save round trips
 //	template.go  the command line of a job
+//
+// If a daemon from a timed-out attempt still holds the job's lock after 10 seconds, the job fails
+// without further tries.
+//
+// To bound its memory use, work --follow remembers only the earliest thousand or so due times, and
+// reads the queue again when these have passed.
 package jobs
