@@ -1,5 +1,5 @@
-// Package doctest tests the documentation. In every Markdown file of the repository, links and source paths must
-// resolve, and examples must print what the page shows. To test one page:
+// Package doctest tests the documentation. In each of the project's own Markdown files, links and
+// source paths must resolve, and examples must print what the page shows. To test one page:
 //
 //	go test ./scripts/doctest -run Pages/backup.md
 //

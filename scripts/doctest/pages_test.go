@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	_ "kvsh/cmd" // the examples run this code, so a change to it must invalidate cached test results
 	"kvsh/docs"
@@ -33,25 +34,53 @@ func readPage(t *testing.T, path string) page {
 	return newPage(path, string(source))
 }
 
-// repositoryFiles returns the paths of the files with the given suffix, except test data and build output.
+// ownPaths are the pages and folders of the project. A packager's tree has more, such as vendor,
+// and the commands in other projects' pages must never run.
+var ownPaths = []string{
+	"CHANGELOG.md", "CONTRIBUTING.md", "README.md",
+	"cmd", "completions", "docs", "engine", "format", "man", "repl", "scripts",
+}
+
+// repositoryFiles returns the paths of the project's files with the given suffix, except test data.
 func repositoryFiles(t *testing.T, suffix string) []string {
 	t.Helper()
+	return ownFiles(t, os.DirFS(root), suffix)
+}
+
+func ownFiles(t *testing.T, tree fs.FS, suffix string) []string {
+	t.Helper()
 	var paths []string
-	err := fs.WalkDir(os.DirFS(root), ".", func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && slices.Contains([]string{".git", "dist", "testdata"}, entry.Name()):
-			return fs.SkipDir
-		case strings.HasSuffix(path, suffix):
-			paths = append(paths, path)
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
+	for _, top := range ownPaths {
+		must(t, fs.WalkDir(tree, top, func(path string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case entry.IsDir() && entry.Name() == "testdata":
+				return fs.SkipDir
+			case strings.HasSuffix(path, suffix):
+				paths = append(paths, path)
+			}
+			return nil
+		}))
 	}
 	return paths
+}
+
+func TestOtherProjectsPagesAreLeftOut(t *testing.T) {
+	tree := fstest.MapFS{}
+	for _, name := range slices.Concat(ownPaths, []string{
+		"docs/shell.md", "cmd/testdata/a.md", "PACKAGING.md", "debian/README.md",
+		"vendor/example.org/lib/README.md", ".gopath/pkg/mod/example.org/lib/README.md",
+	}) {
+		tree[name] = &fstest.MapFile{}
+		if path.Ext(name) == "" {
+			tree[name].Mode = fs.ModeDir
+		}
+	}
+	want := []string{"CHANGELOG.md", "CONTRIBUTING.md", "README.md", "docs/shell.md"}
+	if got := ownFiles(t, tree, ".md"); !slices.Equal(got, want) {
+		t.Errorf("the pages are %q, want %q", got, want)
+	}
 }
 
 func TestPages(t *testing.T) {
