@@ -25,6 +25,7 @@ func TestServerFollowerAfterForget(t *testing.T) {
 			db := fmt.Sprint(server, "/follow", i)
 			mustRunKvsh(t, script.String(), db, "--atomic")
 			follower := exec.CommandContext(t.Context(), "kvsh", append([]string{db}, strings.Fields(line)...)...)
+			follower.Env = append(follower.Environ(), patientVariable+"=1")
 			pipe, err := follower.StdoutPipe()
 			must(t, err)
 			must(t, follower.Start())

@@ -6,8 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"kvsh/cmd"
+	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/cmd/kvsh-remote/storetest"
@@ -15,7 +17,13 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
+// patientVariable makes the programs that a test starts wait for a server that stalls.
+const patientVariable = "KVSH_TEST_PATIENT"
+
 func TestMain(m *testing.M) {
+	if os.Getenv(patientVariable) != "" {
+		changes.ServerPatience = time.Hour
+	}
 	testscript.Main(m, map[string]func(){
 		"kvsh":        func() { os.Exit(cmd.Main(os.Args[1:])) },
 		"kvsh-remote": main,

@@ -44,8 +44,9 @@ const (
 	serverLag    = 100 * time.Millisecond // long enough that a follower that keeps up seldom pays for round trips
 )
 
-// serverPatience is how long a server that hangs can delay the changes that have already arrived.
-const serverPatience = 2 * time.Second
+// ServerPatience is how long a server that hangs can delay the changes that have already arrived.
+// Tests raise it for machines that stall.
+var ServerPatience = 2 * time.Second
 
 // handle guards the values of c, and calls use.
 func (g *erasureGuard) handle(ctx context.Context, store engine.Store, c *remote.Commit, use func() error) error {
@@ -80,10 +81,10 @@ func (g *erasureGuard) check(ctx context.Context, store engine.Store) error {
 		g.lag = 0
 	case !isLocal && g.lag >= serverLag && g.counted.After(g.retryAt):
 		// If the server is down, the follower prints what it has, and its next read reports the outage.
-		ctx, cancel := context.WithTimeout(ctx, serverPatience)
+		ctx, cancel := context.WithTimeout(ctx, ServerPatience)
 		defer cancel()
 		if store.View(ctx, g.readErasures) != nil {
-			g.retryAt = time.Now().Add(5 * serverPatience)
+			g.retryAt = time.Now().Add(5 * ServerPatience)
 		}
 		g.lag, g.counted = 0, time.Now()
 	}
