@@ -1,6 +1,8 @@
 package shell
 
 import (
+	"fmt"
+	"iter"
 	"strings"
 	"testing"
 	"time"
@@ -73,5 +75,70 @@ func TestLevelsLaw(t *testing.T) {
 		if err := store.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// A readCounter is a transaction that can only scan and count. It adds up the keys that both visit.
+type readCounter struct {
+	engine.Tx // nil
+	source    engine.Tx
+	keys      int64
+}
+
+func (c *readCounter) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
+	return func(yield func(engine.Entry, error) bool) {
+		for e, err := range c.source.Scan(r) {
+			c.keys++
+			if !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+func (c *readCounter) Count(r engine.Range) (int64, error) {
+	n, err := c.source.Count(r)
+	c.keys += n
+	return n, err
+}
+
+// Tab reads no more keys if a large level grows, or if there are more levels than it shows.
+func TestLevelsReadFewKeys(t *testing.T) {
+	keysRead := func(levelCount, firstLevelSize int) int64 {
+		store := local.Memory(local.Options{})
+		defer store.Close()
+		var keys []string
+		for i := range firstLevelSize {
+			keys = append(keys, fmt.Sprint("first:", i))
+		}
+		for i := range 2 * levelCount {
+			keys = append(keys, fmt.Sprintf("level%04d:%d", i/2, i%2))
+		}
+		var counter readCounter
+		err := store.Update(t.Context(), func(tx engine.Tx) error {
+			for _, key := range keys {
+				if err := tx.Set(key, nil); err != nil {
+					return err
+				}
+			}
+			counter = readCounter{source: tx}
+			deadline := time.Now().Add(time.Hour)
+			found, err := levels(&counter, "", deadline)
+			describeKeys(&counter, found.Candidates, true, deadline)
+			greatest := keys[len(keys)-1]
+			if len(found.Candidates) != completionLimit || found.Greatest != greatest {
+				t.Errorf("levels() = %d candidates up to %q, want %d up to %q",
+					len(found.Candidates), found.Greatest, completionLimit, greatest)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return counter.keys
+	}
+	small, large := keysRead(completionLimit+1, countLimit+1), keysRead(2*completionLimit, 3*countLimit)
+	if large != small {
+		t.Errorf("Tab reads %d keys of the large database, want %d as of the small one", large, small)
 	}
 }
