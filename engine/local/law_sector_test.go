@@ -29,13 +29,14 @@ import (
 // is written to other sectors and can be read.
 type badSectorFS struct {
 	vfs.FS
-	file os.FileInfo
-	page int64
+	file     os.FileInfo
+	page     int64
+	pageSize int64 // a multiple of the size of the machine's pages, which Mprotect needs
 }
 
 type badSectorFile struct {
 	vfs.File
-	from int64 // the offset of the page
+	from, to int64 // the offsets of the page and of the next one
 }
 
 func (s badSectorFS) Open(name string) (vfs.File, error) { return s.OpenFile(name, os.O_RDONLY, 0) }
@@ -46,14 +47,14 @@ func (s badSectorFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File
 		return nil, err
 	}
 	if info, err := f.Stat(); err == nil && os.SameFile(info, s.file) {
-		return badSectorFile{f, s.page * vfs.PageSize}, nil
+		return badSectorFile{f, s.page * s.pageSize, (s.page + 1) * s.pageSize}, nil
 	}
 	return f, nil
 }
 
 // ReadAt returns the bytes before the page and an error, as the system does.
 func (f badSectorFile) ReadAt(p []byte, off int64) (int, error) {
-	if off+int64(len(p)) <= f.from || off >= f.from+vfs.PageSize {
+	if off+int64(len(p)) <= f.from || off >= f.to {
 		return f.File.ReadAt(p, off)
 	}
 	n, err := f.File.ReadAt(p[:max(f.from-off, 0)], off)
@@ -64,7 +65,7 @@ func (f badSectorFile) ReadAt(p []byte, off int64) (int, error) {
 func (f badSectorFile) Map(size int, whole bool) ([]byte, func() error, error) {
 	data, unmap, err := f.File.Map(size, whole)
 	if err == nil && f.from < int64(size) {
-		err = unix.Mprotect(data[f.from:min(f.from+vfs.PageSize, int64(size))], unix.PROT_NONE)
+		err = unix.Mprotect(data[f.from:min(f.to, int64(size))], unix.PROT_NONE)
 	}
 	return data, unmap, err
 }
@@ -114,8 +115,10 @@ func TestLawBadSector(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		bad := badSectorFS{vfs.OS, info, r.Int64N((info.Size() + vfs.PageSize - 1) / vfs.PageSize)}
-		place := fmt.Sprintf("%s with page %d unreadable", name, bad.page)
+		// Machines with arm64 have pages of 4, 16 or 64 KiB.
+		pageSize := max(int64(os.Getpagesize()), []int64{4 << 10, 4 << 10, 16 << 10, 64 << 10}[r.IntN(4)])
+		bad := badSectorFS{vfs.OS, info, r.Int64N((info.Size() + pageSize - 1) / pageSize), pageSize}
+		place := fmt.Sprintf("%s with page %d of %d bytes unreadable", name, bad.page, pageSize)
 		o.FS = bad
 
 		// damaged reports whether err is an error. It must be about the damaged file.
