@@ -25,6 +25,9 @@ import (
 
 // After any life, a backup with history, more writes, and damage to what the backup covers, a repair gives the same log and the same
 // states. The life goes on in the repaired database, which can be written to, saved and checked.
+//
+// The exception is a key with a TTL at a revision whose record an earlier repair has lost. The time
+// of that revision is unknown, so it may show a key that had expired.
 func TestLawRepairRestoresHistory(t *testing.T) {
 	search.Rounds(t, 16, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t, r)
@@ -39,12 +42,12 @@ func TestLawRepairRestoresHistory(t *testing.T) {
 			}
 			must(t, l.db.Close())
 			l.open(l.path)
-			want := dumpHistory(t, l.db)
+			want := withoutMadeUpExpiries(dumpHistory(t, l.db))
 			must(t, l.db.Close())
 			l.damage(covered)
 			plan := l.repair(l.path, repair.Options{From: []string{saved.Path}})
 			l.open(l.path)
-			got := dumpHistory(t, l.db)
+			got := withoutMadeUpExpiries(dumpHistory(t, l.db))
 			if plan.LossN > 0 { // The damage has destroyed the proof, so the database records a doubt.
 				got, want = withoutDoubt(got), withoutDoubt(want)
 			}
