@@ -78,7 +78,9 @@ func (r *release) pack(stage, goarch, format, to string) error {
 	if to, err = filepath.Abs(to); err != nil {
 		return err
 	}
-	c := exec.Command("go", "tool", "-modfile=scripts/tools.mod", "nfpm", "package", "-f", configFile, "-p", format, "-t", to)
+	// go tool would look for nfpm in the vendor folder, if there is one, and has no flag -mod.
+	c := exec.Command("go", "run", "-mod=readonly", "-modfile=scripts/tools.mod", "github.com/goreleaser/nfpm/v2/cmd/nfpm",
+		"package", "-f", configFile, "-p", format, "-t", to)
 	c.Dir = r.root
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("nfpm: %w\n%s", err, out)

@@ -23,7 +23,9 @@ func (o overlay) addPortableCode(root string) error {
 			return err
 		}
 		name := filepath.ToSlash(strings.TrimPrefix(path, root+string(filepath.Separator)))
-		if strings.HasPrefix(name, "scripts/") || strings.Contains(name, "/testdata/") || needsBSDKernel(path) {
+		top, _, _ := strings.Cut(name, "/")
+		isProduct := top != "scripts" && top != "vendor" && !strings.Contains(name, "/testdata/")
+		if !isProduct || needsBSDKernel(path) {
 			return nil
 		}
 		source, err := os.ReadFile(path)
