@@ -61,7 +61,6 @@ func (d dialect) separatorName() string {
 }
 
 const (
-	faultOpenQuote  = "a quote is still open at the end of the file"
 	faultAfterQuote = "text after a closing quote (a quote inside quotes is written twice)"
 	faultBackslash  = `invalid escape sequence (a backslash is written \\)`
 
@@ -152,12 +151,6 @@ func (r *row) find(text []byte, from int, c byte) int {
 		return len(text)
 	}
 	return from + i
-}
-
-// isEscaped reports whether text ends in a backslash that is not itself escaped.
-func isEscaped(text []byte) bool {
-	n := len(text) - len(bytes.TrimRight(text, `\`))
-	return n%2 == 1
 }
 
 // readQuoted parses the quoted field at the start of text, and returns its length including the quotes.

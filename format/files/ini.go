@@ -121,3 +121,6 @@ func (m *Importer) suggestINI(e *InputError) *InputError {
 	}
 	return e
 }
+
+// iniSection matches a section header such as [main], or [*.go] in an .editorconfig file.
+var iniSection = lazyRegexp(`^\[(?:[A-Za-z][\w .:/-]*( "[^"]*")?|\*\S*)\]$`)

@@ -104,14 +104,6 @@ func namesOf(members []member) []string {
 	return names
 }
 
-// appendName appends a field name and a colon to the unfinished JSON object in dst.
-func appendName(dst []byte, name string) []byte {
-	if dst[len(dst)-1] != '{' {
-		dst = append(dst, ',')
-	}
-	return append(format.AppendJSON(dst, []byte(name)), ':')
-}
-
 // isDuplicate reports whether the current object already has a member with this name. It switches to a map for large
 // objects, so that parsing stays linear.
 func (m *jsonReader) isDuplicate(name []byte) bool {
@@ -203,42 +195,8 @@ func valueEnd(text []byte) int {
 	return 0
 }
 
-// The records of a file nearly always have the same field names in the same order. The types in this file remember the
-// names of the previous record by position, so that they are not decoded, checked and encoded again for each record.
-
-// maxCachedNames is how many names of a record are remembered. It limits the memory for a file that is one huge object.
-const maxCachedNames = 1024
-
 // A knownName is a member name that has been decoded, and that differs from all names before it in its object.
 type knownName struct {
 	quoted string // as written in the file
 	name   string
-}
-
-// A nameEncoder writes the field names of JSON objects.
-type nameEncoder struct {
-	cache []cachedName // by position in the record
-}
-
-type cachedName struct {
-	name string
-	text []byte // the quoted name and a colon; nil if the entry is unused
-}
-
-// append is like appendName for the field at position i of a record.
-func (e *nameEncoder) append(dst []byte, i int, name string) []byte {
-	if i >= maxCachedNames {
-		return appendName(dst, name)
-	}
-	for len(e.cache) <= i {
-		e.cache = append(e.cache, cachedName{})
-	}
-	c := &e.cache[i]
-	if c.text == nil || c.name != name {
-		c.name, c.text = name, append(format.AppendJSON(c.text[:0], []byte(name)), ':')
-	}
-	if dst[len(dst)-1] != '{' {
-		dst = append(dst, ',')
-	}
-	return append(dst, c.text...)
 }

@@ -1,10 +1,7 @@
 package files
 
 import (
-	"bytes"
-	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"kvsh/format"
@@ -87,44 +84,6 @@ func (m *Importer) keySuggestions(names []string, want string) (suggestions []Su
 		suggest(names[0])
 	}
 	return suggestions
-}
-
-// valueName matches the name of a field such as Value or ParameterValue, and captures its stem.
-var valueName = lazyRegexp(`(?i)^(\w*)value$`)
-
-// pairFields returns two of the names that stand for a key and its value, such as Name and Value, or OutputKey and OutputValue.
-// It returns empty strings if there are none, or if they are the fields of an export, which need no flags.
-func pairFields(names []string) (key, value string) {
-	byLowerCase := map[string]string{}
-	for _, name := range names {
-		byLowerCase[strings.ToLower(name)] = name
-	}
-	for _, value := range names {
-		match := valueName().FindStringSubmatch(value)
-		if match == nil {
-			continue
-		}
-		stem := strings.ToLower(match[1])
-		key := cmp.Or(byLowerCase[stem+"key"], byLowerCase[stem+"name"])
-		isExport := key == "key" && value == "value"
-		if key != "" && !isExport {
-			return key, value
-		}
-	}
-	return "", ""
-}
-
-// isMeasurement reports whether a cell of the named column is a figure such as 1,200, -3.5e2, $5 or 12%, rather than a
-// label. Whole numbers in a column without a name are row numbers, as R and pandas write them.
-// A column of measurements is a poor key to suggest, even if its cells happen to be unique.
-func isMeasurement(name string, cell []byte) bool {
-	isRowNumber := name == numberedColumn(0) && len(bytes.Trim(cell, "0123456789")) == 0
-	if isRowNumber || isIDName(name) || field.NamesID(name) {
-		return false
-	}
-	digits := strings.ReplaceAll(strings.Trim(string(cell), " $€£¥%"), ",", "")
-	_, err := strconv.ParseFloat(digits, 64)
-	return err == nil
 }
 
 // isSimilarName reports whether want could be a typo for name, meaning that they share a prefix of more than half of

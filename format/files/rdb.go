@@ -431,3 +431,6 @@ func (m *redisReader) skipModule() error {
 		}
 	}
 }
+
+// startsText reports whether text begins with a printable ASCII character. No RDB opcode is printable.
+func startsText(text []byte) bool { return len(text) > 0 && text[0] >= ' ' && text[0] < 0x7f }

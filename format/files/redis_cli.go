@@ -2,7 +2,6 @@ package files
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"strings"
 
@@ -47,21 +46,4 @@ func isSeedCommand(word string) bool {
 		return c.Writes
 	}
 	return slices.Contains(strings.Fields(otherSeedCommands), name)
-}
-
-// explainRefusal completes the error of an import. A file of Redis commands gets no suggestions, because they would store the
-// commands themselves. Commas in its values may have made it look like a table.
-func (m *Importer) explainRefusal(err error) error {
-	bad, ok := errors.AsType[*InputError](err)
-	isAboutContent := ok && bad.Err == nil
-	if isAboutContent && m.detected.mayBeYAML {
-		bad.Suggestions = slices.Insert(bad.Suggestions, 0, Suggestion{Text: "if it is YAML", Flags: []string{"--format", "yaml"}})
-	}
-	isRedisCLI := m.detected.mayBeRedisCLI && m.Format != Kvsh
-	if !isAboutContent || !isRedisCLI {
-		return m.withTestedSuggestions(err)
-	}
-	bad.Reason = "these are Redis commands for redis-cli: run them on a Redis server, and import its dump.rdb"
-	bad.Suggestions = nil
-	return bad
 }

@@ -5,10 +5,7 @@ import (
 	"compress/flate"
 	"compress/gzip"
 	"errors"
-	"fmt"
 	"io"
-
-	"kvsh/format"
 )
 
 const (
@@ -23,53 +20,6 @@ const (
 	// Untouched pages cost nothing, whereas each doubling would keep both the old and the new buffer in memory.
 	largeWindow = 16 << 20
 )
-
-// An InputError describes invalid data in an imported file. None of the file's records should be applied.
-type InputError struct {
-	Name   string // file name; empty for standard input
-	Line   int64  // 1-based; 0 if the format has no lines
-	Column int    // 1-based byte offset in the line; 0 for the whole line
-	Offset int64  // 0-based byte offset in the uncompressed file
-	Reason string // what is wrong there, for example "open quote"
-	Err    error  // the underlying read error, or nil if the data is at fault
-
-	Suggestions []Suggestion  // how the file could still be imported
-	Others      []*InputError // other problems, which the first suggestion also solves or which block every suggestion
-
-	missingField string // the field that the first record lacks, if that is the problem
-}
-
-func (e *InputError) Error() string {
-	text := e.firstProblem()
-	for _, other := range e.Others {
-		text += "; also "
-		if other.Line > 0 && other.Line != e.Line {
-			text += fmt.Sprintf("in line %d, ", other.Line)
-		}
-		text += other.Reason
-	}
-	return text
-}
-
-// firstProblem formats the position and reason of the error, without Others.
-func (e *InputError) firstProblem() string {
-	name := format.Safe(e.Name)
-	if name == "" {
-		name = "stdin"
-	}
-	switch {
-	case e.Line == 0 && e.Offset == 0:
-		return name + ": " + e.Reason
-	case e.Line == 0:
-		return fmt.Sprintf("%s: byte %d: %s", name, e.Offset, e.Reason)
-	case e.Column == 0:
-		return fmt.Sprintf("%s:%d: %s", name, e.Line, e.Reason)
-	}
-	return fmt.Sprintf("%s:%d: %s (column %d)", name, e.Line, e.Reason, e.Column)
-}
-
-// Unwrap returns the underlying read error, so that callers can tell a failing disk from bad data.
-func (e *InputError) Unwrap() error { return e.Err }
 
 // A source buffers an input file. It exposes a window of unconsumed bytes, which grows until it holds a whole record,
 // and tracks the window's position in the file. Each format's reader parses the window and then consumes the bytes that
@@ -109,8 +59,6 @@ func (s *source) lineNumber() int64 {
 	s.countedUpTo = s.start
 	return s.line
 }
-
-var lineFeed = []byte{'\n'}
 
 // fill reads more input. It doubles the window, so that a parser that restarts from the beginning of the window still
 // takes linear time. At the end of the file it sets eof.
@@ -202,12 +150,6 @@ func (s *source) fileError(reason string) *InputError {
 	return &InputError{Name: s.name, Reason: reason}
 }
 
-// suggest adds suggestions to e and returns e.
-func (e *InputError) suggest(suggestions ...Suggestion) *InputError {
-	e.Suggestions = append(e.Suggestions, suggestions...)
-	return e
-}
-
 // readError converts a read error to an InputError positioned at the end of the data read so far.
 func (s *source) readError(err error) *InputError {
 	e := s.errorAt(s.end-s.start, err.Error())
@@ -227,3 +169,18 @@ func (s *source) readError(err error) *InputError {
 	}
 	return e
 }
+
+// encodingError returns the error for text that is not UTF-8. A legacy encoding cannot be detected reliably, so the
+// user must name it.
+func (m *Importer) encodingError() *InputError {
+	return m.lineError("text that is not UTF-8",
+		Suggestion{Text: "if Windows saved it in Western Europe or America (iconv converts other encodings)", Flags: []string{"--encoding", "windows-1252"}},
+		Suggestion{Text: "to keep the bytes as they are", Flags: []string{"--encoding", "bytes"}})
+}
+
+// errSampleEnd ends a trial on a sample that is only the start of the input.
+var errSampleEnd = errors.New("end of the sample")
+
+type failingReader struct{ err error }
+
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }

@@ -2,13 +2,12 @@ package files
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"strings"
 )
 
-// A feed is imported again and again, and each version replaces the one before. So a feed may be empty, its keys must
-// identify the same record in every version, and a server may send an error page in its place.
+// A feed is imported again and again, and each version replaces the one before. So a feed may be empty, and an empty
+// response must be told from an error response.
 
 // isEmptyWrapper reports whether the current object is plainly a response without records, such as {"items":[],"total":0}.
 // Error responses often have an empty array too, so any member that is not known to be harmless rules the object out.
@@ -134,27 +133,3 @@ func (m *jsonReader) suggestEmptyList(e *InputError) *InputError {
 }
 
 func isEmptyArray(value []byte) bool { return value[0] == '[' && bytes.TrimSpace(value[1:])[0] == ']' }
-
-// markupStart matches the start of an HTML or XML document.
-var markupStart = lazyRegexp(`(?i)^\x{feff}?\s*<(?:!doctype|!--|\?xml|html|head|body|title|h1|div)`)
-
-// errorPage returns an error to report instead of err if a feed has turned out to be a web page, and otherwise nil.
-func (m *Importer) errorPage(err error) error {
-	e, ok := errors.AsType[*InputError](err)
-	if !ok || e.Err != nil || !m.IsFeed || m.input == nil || len(m.input.chunks) == 0 {
-		return nil
-	}
-	if !markupStart().Match(m.input.chunks[0]) {
-		return nil
-	}
-	return &InputError{Name: m.Name, Reason: "this is HTML or XML, perhaps the error page of a server"}
-}
-
-// withoutRowNumbers removes the suggestions of --number for a feed or a merge, where one inserted row would change every later key.
-func (o *ImportOptions) withoutRowNumbers(suggestions []Suggestion) []Suggestion {
-	needsStableKeys := o.IsFeed || o.IsMerged
-	if !needsStableKeys || o.Number {
-		return suggestions
-	}
-	return slices.DeleteFunc(slices.Clone(suggestions), Suggestion.numbersRecords)
-}

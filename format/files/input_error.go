@@ -1,0 +1,87 @@
+package files
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"kvsh/format"
+)
+
+// An InputError describes invalid data in an imported file. None of the file's records should be applied.
+type InputError struct {
+	Name   string // file name; empty for standard input
+	Line   int64  // 1-based; 0 if the format has no lines
+	Column int    // 1-based byte offset in the line; 0 for the whole line
+	Offset int64  // 0-based byte offset in the uncompressed file
+	Reason string // what is wrong there, for example "open quote"
+	Err    error  // the underlying read error, or nil if the data is at fault
+
+	Suggestions []Suggestion  // how the file could still be imported
+	Others      []*InputError // other problems, which the first suggestion also solves or which block every suggestion
+
+	missingField string // the field that the first record lacks, if that is the problem
+}
+
+func (e *InputError) Error() string {
+	text := e.firstProblem()
+	for _, other := range e.Others {
+		text += "; also "
+		if other.Line > 0 && other.Line != e.Line {
+			text += fmt.Sprintf("in line %d, ", other.Line)
+		}
+		text += other.Reason
+	}
+	return text
+}
+
+// firstProblem formats the position and reason of the error, without Others.
+func (e *InputError) firstProblem() string {
+	name := format.Safe(e.Name)
+	if name == "" {
+		name = "stdin"
+	}
+	switch {
+	case e.Line == 0 && e.Offset == 0:
+		return name + ": " + e.Reason
+	case e.Line == 0:
+		return fmt.Sprintf("%s: byte %d: %s", name, e.Offset, e.Reason)
+	case e.Column == 0:
+		return fmt.Sprintf("%s:%d: %s", name, e.Line, e.Reason)
+	}
+	return fmt.Sprintf("%s:%d: %s (column %d)", name, e.Line, e.Reason, e.Column)
+}
+
+// Unwrap returns the underlying read error, so that callers can tell a failing disk from bad data.
+func (e *InputError) Unwrap() error { return e.Err }
+
+// suggest adds suggestions to e and returns e.
+func (e *InputError) suggest(suggestions ...Suggestion) *InputError {
+	e.Suggestions = append(e.Suggestions, suggestions...)
+	return e
+}
+
+// A Suggestion tells the user how to import a rejected file: by adding flags to the import command, by converting the
+// file first, or by importing a different file.
+type Suggestion struct {
+	Text    string   // when the suggestion applies, or what it does
+	Flags   []string // flags to add; --key or --number replaces any earlier --key and --number
+	Convert string   // a shell command that converts the file, with %s for the file name
+	File    string   // the file to import instead, if any
+
+	isColumn bool // Flags selects a key column; only the first such suggestion that works is listed
+
+	edit func(text []byte) []byte // does what Convert does, so that the conversion can be tested; nil for most conversions
+}
+
+func (s Suggestion) numbersRecords() bool { return slices.Contains(s.Flags, "--number") }
+
+func (s Suggestion) selectsKey() bool { return slices.Contains(s.Flags, "--key") }
+
+// withoutConversions removes the conversions from an error of the JSON reader, for a file that jq and Python could not parse.
+func withoutConversions(err error) error {
+	if e, ok := errors.AsType[*InputError](err); ok {
+		e.Suggestions = slices.DeleteFunc(e.Suggestions, func(s Suggestion) bool { return s.Convert != "" })
+	}
+	return err
+}

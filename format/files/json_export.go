@@ -1,0 +1,58 @@
+package files
+
+import (
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"kvsh/format"
+)
+
+// JSONL has one object per line. An export starts with a header that says where the records came from, and ends with a
+// trailer that counts them:
+//
+//	{"kvsh":"export","version":1,"database":"notes.kv","rev":913,"time":"2026-11-21T08:00:00.000Z"}
+//	{"key":"a","value":"1","rev":912,"time":"2026-11-20T17:30:00.000Z"}
+//	{"key":"b","value_b64":"/w==","expires":"2026-12-01T00:00:00.000Z","cf":"pictures","rev":913,"time":…}
+//	{"kvsh":"end","count":2,"checksum":"9ae0daaf"}
+//
+// A key or value that is not UTF-8 is base64-encoded in key_b64 or value_b64 instead. The checksum is the CRC-32 (IEEE)
+// of the lines between the header and the trailer. A file with a header must have a trailer, so a truncated export is
+// always rejected. Files from other programs have neither.
+type jsonlEncoder struct {
+	*rowsEncoder
+	w   io.Writer
+	sum interface{ Sum32() uint32 }
+}
+
+const (
+	jsonlVersion = 1
+	jsonlHeader  = "export"
+	jsonlEnd     = "end"
+)
+
+func newJSONL(w io.Writer, o ExportOptions) *jsonlEncoder {
+	writeObject(w, []format.Column{
+		{Name: "kvsh", Kind: format.Text},
+		{Name: "version", Kind: format.Int},
+		{Name: "database"},
+		{Name: "rev", Kind: format.Int},
+		{Name: "time", Kind: format.Time},
+	}, jsonlHeader, jsonlVersion, o.Database, o.Rev, o.Time)
+	sum := crc32.NewIEEE()
+	return &jsonlEncoder{rowsEncoder: newRows(io.MultiWriter(w, sum), format.JSONL, o, false), w: w, sum: sum}
+}
+
+func (e *jsonlEncoder) end() error {
+	if err := e.rowsEncoder.end(); err != nil {
+		return err
+	}
+	return writeObject(e.w, []format.Column{
+		{Name: "kvsh", Kind: format.Text}, {Name: "count", Kind: format.Int}, {Name: "checksum", Kind: format.Text},
+	}, jsonlEnd, e.count, fmt.Sprintf("%08x", e.sum.Sum32()))
+}
+
+// writeObject writes one JSON object and a line feed.
+func writeObject(w io.Writer, columns []format.Column, cells ...any) error {
+	return format.WriteRow(w, format.Options{Mode: format.JSONL}, columns, cells...)
+}
