@@ -2,21 +2,22 @@ package files
 
 import (
 	"bytes"
+	"slices"
 
 	"kvsh/format"
 )
 
 // looksLikeListing reports whether the input is exactly what list -v could print: lines of an escaped key, a tab and an
 // escaped value, in the order of the keys. Such an input has no header, whatever its keys and values look like.
-func (m *Importer) looksLikeListing() bool {
-	if m.selectsFields() || (m.Header != "" && m.Header != "no") || (m.Separator != "" && m.Separator != "\t") {
+func looksLikeListing(m *job) bool {
+	if m.opt.selectsFields() || (m.opt.Header != "" && m.opt.Header != "no") || (m.opt.Separator != "" && m.opt.Separator != "\t") {
 		return false
 	}
 	r := row{dialect: dialect{separator: '\t', backslashes: true}}
 	var previous, reencoded []byte
-	for line := range bytes.Lines(m.window()) {
+	for line := range bytes.Lines(m.in.window()) {
 		_, ended, fault := r.split(line)
-		if !ended && !m.eof {
+		if !ended && !m.in.eof {
 			break
 		}
 		if fault != "" || len(r.fields) != 2 || bytes.Compare(previous, r.fields[0]) >= 0 {
@@ -32,21 +33,22 @@ func (m *Importer) looksLikeListing() bool {
 	return previous != nil
 }
 
-// detectTable returns CSV or TSV if the content or the options indicate a table, and Unknown otherwise.
-func (m *Importer) detectTable(text []byte, found traits) Format {
+// detectTable reports whether the content or the options indicate a table, and whether tabs separate its fields.
+func detectTable(j *job, text []byte) (isTable, hasTabs bool) {
 	if tableBorder().Match(text) {
-		return CSV
+		return true, false
 	}
-	t := &csvReader{Importer: m, traits: found}
+	t := newCSVReader(j, origin{})
 	isAmbiguous := t.chooseSeparator() != nil // it is a table all the same, and its reader reports the error
-	hasTableOptions := m.Separator != "" || m.selectsFields()
+	hasTableOptions := j.opt.Separator != "" || j.opt.selectsFields()
 	hasColumns := func(quotes bool) bool { return t.sampleWith(dialect{separator: t.separator, quotes: quotes}).width > 1 }
-	isTable := isAmbiguous || hasTableOptions || hasColumns(false) || hasColumns(true)
-	switch {
-	case !isTable:
-		return Unknown
-	case t.separator == '\t':
-		return TSV
-	}
-	return CSV
+	return isAmbiguous || hasTableOptions || hasColumns(false) || hasColumns(true), t.separator == '\t'
+}
+
+// declaresSeparator reports whether line is the line "sep=;" of a spreadsheet.
+func declaresSeparator(line []byte) bool { return separatorLine(line) != 0 }
+
+// isQuoting reports whether name is a value of --quotes.
+func isQuoting(name string) bool {
+	return slices.ContainsFunc(quotingStyles, func(q quotingStyle) bool { return q.name == name })
 }

@@ -27,14 +27,14 @@ func (t *csvReader) suggestTab(e *InputError, hasOneColumn bool) *InputError {
 
 // overlooksTab reports whether the input is a TSV file, but detection has not chosen the tab as its separator.
 func (t *csvReader) overlooksTab() bool {
-	return t.Format == TSV && t.Separator == "" && t.separator != '\t'
+	return t.kind == kindTSV && t.opt.Separator == "" && t.separator != '\t'
 }
 
 // isHeaderOneShort reports whether the window starts with a header, and every other row of the sample has one more cell.
 // R's read.table takes the first column of such a table for row names. A single long row is more likely to have a stray separator.
 func (t *csvReader) isHeaderOneShort() bool {
 	header := row{dialect: t.dialect}
-	header.split(t.window())
+	header.split(t.in.window())
 	s := t.sampleWith(t.dialect)
 	return s.width == len(header.fields)+1 && s.regularRows == s.rows-1 && s.regularRows > 1
 }

@@ -15,19 +15,19 @@ func (t *csvReader) markedColumn(header [][]byte) int {
 	if len(header) == 0 {
 		return -1
 	}
-	if t.IsMerged {
+	if t.opt.IsMerged {
 		var c columns
 		for _, name := range header {
 			c.names = append(c.names, string(name))
 		}
-		for _, key := range append(strings.Split(t.Key, ","), t.Key) {
+		for _, key := range append(strings.Split(t.opt.Key, ","), t.opt.Key) {
 			marked := c.column(string(format.SheetMark) + key)
 			if marked >= 0 && c.column(key) < 0 {
 				return marked
 			}
 		}
 	}
-	if t.Format != TSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
+	if t.kind != kindTSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
 		return 0
 	}
 	return -1
@@ -35,13 +35,13 @@ func (t *csvReader) markedColumn(header [][]byte) int {
 
 // isMergedSheet reports whether the table is a sheet that is merged. It may be called before the header has been read.
 func (t *csvReader) isMergedSheet() bool {
-	if !t.IsMerged {
+	if !t.opt.IsMerged {
 		return false
 	}
 	if t.names != nil {
 		return t.isSheet
 	}
 	header := row{dialect: t.withQuoting("double")}
-	header.split(t.window())
+	header.split(t.in.window())
 	return t.markedColumn(header.fields) >= 0
 }

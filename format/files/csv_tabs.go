@@ -3,7 +3,6 @@ package files
 import (
 	"bytes"
 	"errors"
-	"io"
 )
 
 // Some banks write a tab after each cell, even after its closing quote, so that Excel leaves the cell alone. Such tabs are skipped
@@ -34,21 +33,19 @@ func (t *csvReader) detectPadding() {
 
 // hasPaddedRow reports whether the next row is invalid because of a tab after a closing quote.
 func (t *csvReader) hasPaddedRow() bool {
-	at, _, fault := t.split(t.window())
-	return t.maySkipTabs() && fault == faultAfterQuote && t.window()[at] == '\t'
+	at, _, fault := t.split(t.in.window())
+	return t.maySkipTabs() && fault == faultAfterQuote && t.in.window()[at] == '\t'
 }
 
 func (t *csvReader) maySkipTabs() bool { return !t.keepsTabs && !t.skipsTabs && t.separator != '\t' }
 
 // isRefusedWithTabs reports whether the window fails to import unless tabs are skipped.
 func (t *csvReader) isRefusedWithTabs() bool {
-	var r io.Reader = bytes.NewReader(t.window())
-	if !t.eof {
-		r = io.MultiReader(r, failingReader{errSampleEnd})
-	}
-	trial := &csvReader{Importer: newImporter(r, t.ImportOptions), keepsTabs: true}
-	trial.line, trial.separator, trial.formatGiven = t.lineNumber(), t.separator, t.formatGiven
-	trial.yield = func(Record, error) bool { return true }
+	j := newJob(sampleReader(bytes.NewReader(t.in.window()), t.in.eof), t.opt)
+	j.in.countLines(t.in.lineNumber())
+	j.out.yield = func(Record, error) bool { return true }
+	trial := newCSVReader(j, origin{kind: t.kind, formatGiven: t.formatGiven, hasFormatName: t.hasFormatName, isNamedTable: t.isNamedTable})
+	trial.separator, trial.keepsTabs = t.separator, true
 	err := trial.read()
 	return err != nil && !errors.Is(err, errSampleEnd)
 }

@@ -90,11 +90,14 @@ func (e *dumpEncoder) end() error {
 }
 
 type dumpReader struct {
-	*Importer
+	*job
 	isPrint          bool // format=print, else bytevalue
 	family           string
 	key, value, last []byte // last is the previous key
 }
+
+// readDump reads a dump of Berkeley DB or LMDB.
+func readDump(j *job) error { return (&dumpReader{job: j}).read() }
 
 func (m *dumpReader) read() error {
 	for hasAny := false; ; hasAny = true {
@@ -105,9 +108,9 @@ func (m *dumpReader) read() error {
 		case line == nil && hasAny:
 			return nil
 		case string(line) != dumpVersion:
-			return m.errorAt(0, "expected "+dumpVersion+" at the start of the dump")
+			return m.in.errorAt(0, "expected "+dumpVersion+" at the start of the dump")
 		}
-		m.consume(len(line) + 1)
+		m.in.consume(len(line) + 1)
 		if err := m.header(); err != nil {
 			return err
 		}
@@ -119,14 +122,14 @@ func (m *dumpReader) read() error {
 
 // next returns the next line without its LF, or nil at the end of the file. It does not consume the line.
 func (m *dumpReader) next() ([]byte, error) {
-	line, ended, err := m.nextLine()
+	line, ended, err := m.in.nextLine()
 	switch {
 	case err != nil:
 		return nil, err
 	case ended:
 		return line, nil
 	case len(line) > 0:
-		return nil, m.errorAt(len(line), "cut off: no line feed at the end")
+		return nil, m.in.errorAt(len(line), "cut off: no line feed at the end")
 	}
 	return nil, nil
 }
@@ -141,16 +144,16 @@ func (m *dumpReader) header() error {
 			return err
 		}
 		if lines > maxHeaderLines {
-			return m.errorAt(0, "the header has too many lines")
+			return m.in.errorAt(0, "the header has too many lines")
 		}
 		name, text, hasText := bytes.Cut(line, []byte{'='})
 		fault := ""
 		switch string(name) {
 		case "HEADER":
 			if m.isPrint && isLMDB {
-				return m.errorAt(0, "mdb_dump -p output is ambiguous in some versions: dump without -p")
+				return m.in.errorAt(0, "mdb_dump -p output is ambiguous in some versions: dump without -p")
 			}
-			m.consume(len(line) + 1)
+			m.in.consume(len(line) + 1)
 			return nil
 		case "format":
 			m.isPrint = string(text) == "print"
@@ -174,9 +177,9 @@ func (m *dumpReader) header() error {
 			fault = "the header is cut off: no " + dumpHeaderEnd
 		}
 		if fault != "" {
-			return m.errorAt(0, fault)
+			return m.in.errorAt(0, fault)
 		}
-		m.consume(len(line) + 1)
+		m.in.consume(len(line) + 1)
 	}
 }
 
@@ -188,11 +191,11 @@ func (m *dumpReader) data() error {
 			return err
 		}
 		if string(line) == dumpDataEnd && !isValue {
-			m.consume(len(line) + 1)
+			m.in.consume(len(line) + 1)
 			return nil
 		}
 		if len(line) == 0 || line[0] != ' ' {
-			return m.errorAt(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
+			return m.in.errorAt(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
 		}
 		to := &m.key
 		if isValue {
@@ -201,17 +204,17 @@ func (m *dumpReader) data() error {
 		ok := false
 		*to, ok = m.decode((*to)[:0], line[1:])
 		if !ok {
-			return m.errorAt(1, "expected hexadecimal digits")
+			return m.in.errorAt(1, "expected hexadecimal digits")
 		}
 		if isValue {
-			if err := m.emit(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
+			if err := m.out.emit(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
 				return err
 			}
 			m.last, m.key = m.key, m.last
 		} else if m.last != nil && bytes.Equal(m.key, m.last) {
-			return m.errorAt(1, "the key "+format.QuoteStart(m.key)+" has several values here")
+			return m.in.errorAt(1, "the key "+format.QuoteStart(m.key)+" has several values here")
 		}
-		m.consume(len(line) + 1)
+		m.in.consume(len(line) + 1)
 	}
 }
 

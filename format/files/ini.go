@@ -21,7 +21,7 @@ import (
 // and a ; or # after a value, are part of the value. So is a backslash at the end of a line. systemd and Git would continue
 // the value in the next line, but a Windows directory also ends that way, so that only earns a warning. There is none
 // if the value looks like such a directory and the next line like a new setting or section.
-func (m *Importer) readINI() error {
+func readINI(m *job) error {
 	var (
 		prefix     []byte
 		pending    Record // the latest setting, whose value may continue on the next line
@@ -42,15 +42,15 @@ func (m *Importer) readINI() error {
 		if bytes.HasPrefix(r.Value, []byte{'"'}) || bytes.Contains(r.Value, []byte(" ;")) || bytes.Contains(r.Value, []byte(" #")) {
 			ambiguous++
 		}
-		return m.emit(0, r)
+		return m.out.emit(0, r)
 	}
 	for {
-		line, ended, err := m.nextLine()
+		line, ended, err := m.in.nextLine()
 		if err != nil {
 			return err
 		}
-		if !utf8.Valid(line) && m.Encoding != "bytes" {
-			return m.encodingError()
+		if !utf8.Valid(line) && m.opt.Encoding != "bytes" {
+			return m.in.encodingError()
 		}
 		text := bytes.TrimSpace(line)
 		depth := len(line) - len(bytes.TrimLeft(line, " \t"))
@@ -60,17 +60,17 @@ func (m *Importer) readINI() error {
 		case text[0] == '#' || text[0] == ';':
 		case pending.Value != nil && depth > indent && len(pending.Value) <= MaxValueSize:
 			joined++
-			firstJoined = cmp.Or(firstJoined, m.lineNumber())
+			firstJoined = cmp.Or(firstJoined, m.in.lineNumber())
 			// Git reads such a line as a setting of its own. Python's lists start with an empty first line.
 			name, _ := cutSetting(text)
 			startsList := len(pending.Value) == 0 || pending.Value[0] == '\n'
-			m.isUncertain = m.isUncertain || (name != nil && !startsList)
+			m.report.isUncertain = m.report.isUncertain || (name != nil && !startsList)
 			pending.Value = append(append(pending.Value, bytes.Repeat(lineFeed, blankLines+1)...), text...)
 			blankLines, endsInBackslash = 0, isEscaped(text)
 		default:
 			if endsInBackslash && blankLines == 0 && !(windowsDirectory().Match(pending.Value) && startsINIEntry(text)) {
 				cut++
-				firstCut = cmp.Or(firstCut, m.lineNumber())
+				firstCut = cmp.Or(firstCut, m.in.lineNumber())
 			}
 			if err := flush(); err != nil {
 				return err
@@ -87,18 +87,18 @@ func (m *Importer) readINI() error {
 				name, pending.Value = bytes.TrimSpace(text[:i]), append([]byte{}, bytes.TrimSpace(text[i+1:])...)
 			}
 			if len(name) == 0 || text[0] == '[' {
-				return m.lineError("want [SECTION] or NAME = VALUE")
+				return m.in.lineError("want [SECTION] or NAME = VALUE")
 			}
 			pending.Key = append(bytes.Clone(prefix), name...)
 		}
 		if !ended {
 			err := flush()
-			m.assumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
-			m.guessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
-			m.assumeCounted(ambiguous, "value", "stored with quotes or a comment")
+			m.report.assumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
+			m.report.guessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
+			m.report.assumeCounted(ambiguous, "value", "stored with quotes or a comment")
 			return err
 		}
-		m.consume(len(line) + 1)
+		m.in.consume(len(line) + 1)
 	}
 }
 
@@ -114,9 +114,9 @@ func startsINIEntry(text []byte) bool {
 // sectionLine matches a line that may be the header of a section, anywhere in a text.
 var sectionLine = lazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
 
-// suggestINI adds --format ini to e if a section follows. Detection recognizes only a file that begins with a section.
-func (m *Importer) suggestINI(e *InputError) *InputError {
-	if sectionLine().Match(m.window()) {
+// suggestINI adds --format ini to e if text has a section. Detection recognizes only a file that begins with a section.
+func suggestINI(text []byte, e *InputError) *InputError {
+	if sectionLine().Match(text) {
 		e.suggest(Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
 	}
 	return e

@@ -15,24 +15,24 @@ const maxCommentedSize = 2 << 20
 
 // readWithComments is like read, but accepts comments and trailing commas.
 func (m *jsonReader) readWithComments() error {
-	isFirstValid := json.NewDecoder(bytes.NewReader(m.window())).Decode(new(json.RawMessage)) == nil
-	if isFirstValid && !m.eof { // A series of values may come from a slow pipe, so do not wait for more of them.
+	isFirstValid := json.NewDecoder(bytes.NewReader(m.in.window())).Decode(new(json.RawMessage)) == nil
+	if isFirstValid && !m.in.eof { // A series of values may come from a slow pipe, so do not wait for more of them.
 		return m.read()
 	}
-	if err := m.ensure(maxCommentedSize + 1); err != nil {
+	if err := m.in.ensure(maxCommentedSize + 1); err != nil {
 		return err
 	}
-	if len(m.window()) > maxCommentedSize {
+	if len(m.in.window()) > maxCommentedSize {
 		m.whyStrict = "only a file of up to 2 MiB may have comments and trailing commas"
 		return m.read()
 	}
-	strict := pretty.Spec(m.window())
+	strict := pretty.Spec(m.in.window())
 	switch {
-	case len(strict) != len(m.window()): // Spec blanks an open comment too, but drops its last byte.
+	case len(strict) != len(m.in.window()): // Spec blanks an open comment too, but drops its last byte.
 		m.whyStrict = "the file has a /* without a */"
-	case !bytes.Equal(strict, m.window()):
-		copy(m.window(), strict)
-		m.assume("comments and trailing commas ignored")
+	case !bytes.Equal(strict, m.in.window()):
+		copy(m.in.window(), strict)
+		m.report.assume("comments and trailing commas ignored")
 		return withoutConversions(m.read())
 	}
 	return m.read()

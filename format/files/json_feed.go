@@ -112,8 +112,8 @@ var emptyArray = lazyRegexp(`:\s*(?:\[\s*\]|null)`)
 // object would replace the records with their wrapper. The first of several objects counts as a record.
 func (m *jsonReader) mayWrapEmptyList(isOnly bool) bool {
 	isTopLevel := !m.isNested && !m.isArray
-	mayBePage := isOnly || (isTopLevel && m.hasRecords)
-	return m.IsFeed && mayBePage && emptyArray().Match(m.object)
+	mayBePage := isOnly || (isTopLevel && m.out.hasRecords)
+	return m.opt.IsFeed && mayBePage && emptyArray().Match(m.object)
 }
 
 // simplePath matches a path that neither jq nor the shell needs quoted.

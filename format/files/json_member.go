@@ -38,7 +38,7 @@ func (m *jsonReader) addMember(quoted, value []byte) {
 	m.knownNames = m.knownNames[:min(i, len(m.knownNames))] // the later names were only checked against the name that was here
 	name, err := m.unquote(quoted)
 	if err == nil && m.isDuplicate(name) {
-		err = m.errorAt(0, "two fields are named "+format.QuoteStart(name))
+		err = m.in.errorAt(0, "two fields are named "+format.QuoteStart(name))
 	}
 	m.nameError = err
 	if err != nil {
@@ -61,7 +61,7 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		if errors.As(err, &bad) {
 			at = max(int(bad.Offset)-1, 0)
 		}
-		e := m.errorAt(at, "bad JSON: "+err.Error())
+		e := m.in.errorAt(at, "bad JSON: "+err.Error())
 		if m.whyStrict != "" && isCommentOrTrailingComma(object, at) {
 			e.Reason += "; " + m.whyStrict
 		}
@@ -72,10 +72,10 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		return e
 	}
 	if !utf8.Valid(object) {
-		return m.encodingError()
+		return m.in.encodingError()
 	}
 	if !isObject {
-		e := m.errorAt(0, "expected an object")
+		e := m.in.errorAt(0, "expected an object")
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
 			e.suggest(Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
@@ -87,7 +87,7 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 // constantsToNull returns a shell command that replaces NaN and Infinity by null. Python keeps long integers exact, unlike jq.
 func (m *jsonReader) constantsToNull() string {
 	documents := "[sys.stdin.read()]"
-	line, _, _ := bytes.Cut(m.window(), lineFeed)
+	line, _, _ := bytes.Cut(m.in.window(), lineFeed)
 	isOnePerLine := !m.isArray && valueEnd(line) > 0
 	if isOnePerLine {
 		documents = "filter(str.strip, sys.stdin)"
@@ -148,13 +148,13 @@ func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	}
 	var text string
 	if err := json.Unmarshal(quoted, &text); err != nil {
-		return nil, m.errorAt(0, "bad JSON: "+err.Error())
+		return nil, m.in.errorAt(0, "bad JSON: "+err.Error())
 	}
 	// Package json silently replaces an unpaired surrogate with U+FFFD, which would change the user's data.
 	const replacement = "\ufffd"
 	n := strings.Count(text, replacement)
 	if n > 0 && n > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`)) {
-		return nil, m.errorAt(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
+		return nil, m.in.errorAt(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
 	}
 	return []byte(text), nil
 }

@@ -42,14 +42,14 @@ func TestObjectsInOneLine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &jsonReader{Importer: m}
+	r := &jsonReader{job: m.job}
 	for i, want := range []bool{false, false, false, true} {
 		r.peek()
 		n, isWholeLine, err := r.nextValue()
 		if n != 2 || isWholeLine != want || err != nil {
 			t.Fatalf("nextValue() for object %d = %d, %v, %v, want 2, %v, nil", i, n, isWholeLine, err, want)
 		}
-		r.consume(n)
+		r.in.consume(n)
 	}
 }
 

@@ -12,14 +12,14 @@ import (
 const maxNamesShown = 20
 
 // noFieldError returns the error for a file or record that lacks the key or value field.
-func (m *Importer) noFieldError(names []string, want string, suggestions []Suggestion) *InputError {
-	if m.hasRecords { // earlier records had the field
-		return m.lineError("this record has no field "+format.QuoteStart([]byte(want)), suggestions...)
+func (j *job) noFieldError(names []string, want string, suggestions []Suggestion) *InputError {
+	if j.out.hasRecords { // earlier records had the field
+		return j.in.lineError("this record has no field "+format.QuoteStart([]byte(want)), suggestions...)
 	}
-	e := m.lineError("no field "+format.QuoteStart([]byte(want)), suggestions...)
+	e := j.in.lineError("no field "+format.QuoteStart([]byte(want)), suggestions...)
 	e.missingField = want
 	// In a table without a header, the names are values, so an import of secrets must not show them.
-	if m.Secret {
+	if j.opt.Secret {
 		e.Suggestions = slices.DeleteFunc(e.Suggestions, func(s Suggestion) bool { return s.isColumn })
 		return e
 	}
@@ -45,8 +45,8 @@ func (m *Importer) noFieldError(names []string, want string, suggestions []Sugge
 // value, so only a correction of the option and fields with the name of an ID come before --number, and only the first field
 // comes after it. want is the field that is missing or empty. It suggests --value only to correct a mistyped --value, because
 // that flag drops all other fields.
-func (m *Importer) keySuggestions(names []string, want string) (suggestions []Suggestion) {
-	if want == m.Value {
+func (o *options) keySuggestions(names []string, want string) (suggestions []Suggestion) {
+	if want == o.Value {
 		for _, name := range names {
 			if isSimilarName(name, want) {
 				suggestions = append(suggestions, Suggestion{Text: "name the field that is the value", Flags: []string{"--value", name}})
@@ -57,7 +57,7 @@ func (m *Importer) keySuggestions(names []string, want string) (suggestions []Su
 	const unsuitable = 3
 	rank := func(name string) int {
 		switch {
-		case m.Key != "" && isSimilarName(name, want), strings.EqualFold(name, "key"):
+		case o.Key != "" && isSimilarName(name, want), strings.EqualFold(name, "key"):
 			return 0
 		case isIDName(name):
 			return 1
@@ -70,7 +70,7 @@ func (m *Importer) keySuggestions(names []string, want string) (suggestions []Su
 	slices.SortStableFunc(ranked, func(a, b string) int { return rank(a) - rank(b) })
 	suggest := func(name string) {
 		// A name that must be escaped for the terminal could not be pasted back.
-		if name == "" || name == "value" || name == m.Key || name == m.Value || format.Safe(name) != name {
+		if name == "" || name == "value" || name == o.Key || name == o.Value || format.Safe(name) != name {
 			return
 		}
 		suggestions = append(suggestions, Suggestion{Text: "name the field that is the key", Flags: []string{"--key", name}, isColumn: true})
@@ -79,7 +79,7 @@ func (m *Importer) keySuggestions(names []string, want string) (suggestions []Su
 		suggest(name)
 	}
 	suggestions = append(suggestions, Suggestion{Text: "number the records", Flags: []string{"--number"}})
-	mayBeErrorText := m.IsFeed && m.Key != "" // the feed has lost its key, so its first line may not be a header at all
+	mayBeErrorText := o.IsFeed && o.Key != "" // the feed has lost its key, so its first line may not be a header at all
 	if len(names) > 0 && rank(names[0]) == unsuitable && !mayBeErrorText {
 		suggest(names[0])
 	}

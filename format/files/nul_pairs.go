@@ -7,20 +7,20 @@ import (
 
 // NUL is the format that list -v -0 prints: alternating keys and values, each terminated by a NUL byte. Truncation
 // between two records cannot be detected.
-func (m *Importer) readNUL() error {
-	for len(m.window()) > 0 || !m.eof {
-		key, rest, _ := bytes.Cut(m.window(), []byte{0})
+func readNUL(m *job) error {
+	for len(m.in.window()) > 0 || !m.in.eof {
+		key, rest, _ := bytes.Cut(m.in.window(), []byte{0})
 		value, _, isComplete := bytes.Cut(rest, []byte{0})
 		switch {
 		case isComplete:
-			if err := m.emit(0, Record{Key: key, Value: value}); err != nil {
+			if err := m.out.emit(0, Record{Key: key, Value: value}); err != nil {
 				return err
 			}
-			m.consume(len(key) + len(value) + 2)
-		case m.eof:
-			return m.errorAt(0, "cut off: a key and its value must each end in a NUL byte")
+			m.in.consume(len(key) + len(value) + 2)
+		case m.in.eof:
+			return m.in.errorAt(0, "cut off: a key and its value must each end in a NUL byte")
 		default:
-			if err := m.fill(); err != nil {
+			if err := m.in.fill(); err != nil {
 				return err
 			}
 		}
@@ -29,9 +29,9 @@ func (m *Importer) readNUL() error {
 }
 
 // looksLikeNUL reports whether the input starts with NUL-terminated text, as a file in that format does.
-func (m *Importer) looksLikeNUL() bool {
-	key, _, found := bytes.Cut(m.window(), []byte{0})
-	return found && len(key) > 0 && utf8.Valid(key) && (!m.eof || bytes.HasSuffix(m.window(), []byte{0}))
+func looksLikeNUL(in *source) bool {
+	key, _, found := bytes.Cut(in.window(), []byte{0})
+	return found && len(key) > 0 && utf8.Valid(key) && (!in.eof || bytes.HasSuffix(in.window(), []byte{0}))
 }
 
 // looksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0 prints them. The format NUL would

@@ -21,11 +21,11 @@ const propertyBlanks = " \t\f"
 //	       pear
 //
 // A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
-func (m *Importer) readProperties() error {
+func readProperties(m *job) error {
 	var setting []byte // the current setting, with its continuation lines joined
 	var latin1, windowsPathLine int64
 	for {
-		line, n, err := m.propertyLine()
+		line, n, err := propertyLine(m)
 		if err != nil {
 			return err
 		}
@@ -37,52 +37,52 @@ func (m *Importer) readProperties() error {
 			setting = append(setting, line[:len(line)-1]...)
 		case len(setting)+len(line) > 0:
 			setting = append(setting, line...)
-			if !utf8.Valid(setting) && m.Encoding != "bytes" {
+			if !utf8.Valid(setting) && m.opt.Encoding != "bytes" {
 				setting = fromLatin1(setting)
 				latin1++
 			}
 			if windowsPathLine == 0 && hasWindowsPath(setting, false) {
-				windowsPathLine = m.lineNumber()
+				windowsPathLine = m.in.lineNumber()
 			}
-			if err := m.emitProperty(setting); err != nil {
+			if err := emitProperty(m, setting); err != nil {
 				return err
 			}
 			setting = setting[:0]
 		}
 		if len(setting) > maxRecordText {
-			return m.lineError("a record of more than 128 MiB")
+			return m.in.lineError("a record of more than 128 MiB")
 		}
 		if n == 0 {
-			m.guessCounted(latin1, "setting", "decoded from ISO 8859-1")
+			m.report.guessCounted(latin1, "setting", "decoded from ISO 8859-1")
 			if windowsPathLine > 0 {
-				m.guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
+				m.report.guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
 			}
 			return nil
 		}
-		m.consume(n)
+		m.in.consume(n)
 	}
 }
 
 // propertyLine returns the first line of the window, and its length including the LF, CR or CRLF that ends it.
-func (m *Importer) propertyLine() (line []byte, n int, err error) {
+func propertyLine(m *job) (line []byte, n int, err error) {
 	for {
-		text := m.window()
+		text := m.in.window()
 		i := bytes.IndexAny(text, "\r\n")
 		switch {
 		case i >= 0 && bytes.HasPrefix(text[i:], []byte("\r\n")):
 			return text[:i], i + 2, nil
-		case i >= 0 && (i+1 < len(text) || m.eof):
+		case i >= 0 && (i+1 < len(text) || m.in.eof):
 			return text[:i], i + 1, nil
-		case m.eof:
+		case m.in.eof:
 			return text, len(text), nil
 		}
-		if err := m.fill(); err != nil {
+		if err := m.in.fill(); err != nil {
 			return nil, 0, err
 		}
 	}
 }
 
-func (m *Importer) emitProperty(setting []byte) error {
+func emitProperty(m *job, setting []byte) error {
 	end := 0
 	for end < len(setting) && strings.IndexByte("=:"+propertyBlanks, setting[end]) < 0 {
 		if setting[end] == '\\' {
@@ -98,9 +98,9 @@ func (m *Importer) emitProperty(setting []byte) error {
 	key, isKey := unescapeProperty(setting[:end])
 	value, isValue := unescapeProperty(rest)
 	if !isKey || !isValue {
-		return m.lineError(`\u must be followed by the four hexadecimal digits of a character`)
+		return m.in.lineError(`\u must be followed by the four hexadecimal digits of a character`)
 	}
-	return m.emit(0, Record{Key: key, Value: value})
+	return m.out.emit(0, Record{Key: key, Value: value})
 }
 
 // unescapeProperty decodes the escapes in a key or value. It returns false for an invalid \u escape.

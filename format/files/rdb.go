@@ -42,8 +42,8 @@ const (
 // crcTable returns the table for the Jones polynomial, in the reversed form that package crc64 expects.
 var crcTable = sync.OnceValue(func() *crc64.Table { return crc64.MakeTable(0x95ac9329ac4bc9b5) })
 
-// readRDB reads the RDB dump at the start of the file.
-func (m *redisReader) readRDB() error {
+// readDump reads the RDB dump at the start of the file.
+func (m *redisReader) readDump() error {
 	head, err := m.readBytes(rdbHeader)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (m *redisReader) readRDB() error {
 	m.isValkey = isValkey
 	version, err := strconv.Atoi(string(bytes.TrimPrefix(number, []byte(rdbMagic))))
 	if err != nil || version < 1 {
-		return m.errorAt(0, "invalid RDB version: "+format.QuoteStart(head))
+		return m.in.errorAt(0, "invalid RDB version: "+format.QuoteStart(head))
 	}
 	var expires int64 // expiry of the next value, as in redis.Value
 	for {
@@ -88,7 +88,7 @@ func (m *redisReader) readRDB() error {
 			}
 			got := binary.LittleEndian.Uint64(b)
 			if got != 0 && got != sum {
-				return m.errorAt(0, "checksum mismatch: the dump is damaged")
+				return m.in.errorAt(0, "checksum mismatch: the dump is damaged")
 			}
 			return nil
 		default:
@@ -107,11 +107,11 @@ func (m *redisReader) readRDB() error {
 // from a file, but cannot remove them from a pipe.
 func (m *redisReader) skipEndMark() error {
 	const length = 40
-	if err := m.ensure(length + 1); err != nil {
+	if err := m.in.ensure(length + 1); err != nil {
 		return err
 	}
-	if len(m.window()) == length && len(bytes.Trim(m.window(), "0123456789abcdef")) == 0 {
-		m.consume(length)
+	if len(m.in.window()) == length && len(bytes.Trim(m.in.window(), "0123456789abcdef")) == 0 {
+		m.in.consume(length)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 			return m.skipLayout(parts[1])
 		}
 		encoding, isCollection := collectionEncodingOf(code, m.isValkey)
-		if ok && isCollection && !m.SkipUnsupported {
+		if ok && isCollection && !m.opt.SkipUnsupported {
 			return m.importCollection(parts[0], encoding, expires)
 		}
 		if ok {
@@ -151,7 +151,7 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 	}
 	switch {
 	case !ok:
-		return m.errorAt(0, fmt.Sprintf("unknown type %d in the dump", code))
+		return m.in.errorAt(0, fmt.Sprintf("unknown type %d in the dump", code))
 	case code == arrayType:
 		return m.skipArray()
 	}
@@ -167,13 +167,13 @@ func isKeyOfStore(key []byte) bool {
 
 // skipTooLarge marks the current value as too large to be stored. It returns an error unless an option allows skipping it.
 func (m *redisReader) skipTooLarge() error {
-	if !m.SkipStreams && !m.SkipUnsupported {
-		return m.errorAt(0, fmt.Sprintf("key %s has more than %d bytes, the limit for a value", format.QuoteStart(m.key), MaxValueSize)).
+	if !m.opt.SkipStreams && !m.opt.SkipUnsupported {
+		return m.in.errorAt(0, fmt.Sprintf("key %s has more than %d bytes, the limit for a value", format.QuoteStart(m.key), MaxValueSize)).
 			suggest(Suggestion{Text: "to leave out the keys that cannot be stored", Flags: []string{"--skip-streams"}})
 	}
 	if !m.isTooLarge {
 		const reason = "too large"
-		m.askedSkips[reason] = true
+		m.report.askedSkips[reason] = true
 		m.leaveOut(reason, m.key)
 	}
 	m.isTooLarge = true
@@ -182,14 +182,14 @@ func (m *redisReader) skipTooLarge() error {
 
 // readBytes consumes the next n bytes and adds them to the checksum. The result is valid until the next call.
 func (m *redisReader) readBytes(n int) ([]byte, error) {
-	if err := m.ensure(n); err != nil {
+	if err := m.in.ensure(n); err != nil {
 		return nil, err
 	}
-	b := m.window()
+	b := m.in.window()
 	if len(b) < n {
-		return nil, m.errorAt(len(b), "cut off inside the dump")
+		return nil, m.in.errorAt(len(b), "cut off inside the dump")
 	}
-	m.consume(n)
+	m.in.consume(n)
 	// Package crc64 inverts the checksum before and after an update, and Redis does not.
 	m.crc = ^crc64.Update(^m.crc, crcTable(), b[:n])
 	return b[:n], nil
@@ -233,7 +233,7 @@ func (m *redisReader) readLength() (n uint64, isEncoded bool, err error) {
 	case first >= 0xc0 && first <= 0xc3:
 		return uint64(first & 3), true, nil
 	default:
-		return 0, false, m.errorAt(0, fmt.Sprintf("byte %#02x where a length was expected", first))
+		return 0, false, m.in.errorAt(0, fmt.Sprintf("byte %#02x where a length was expected", first))
 	}
 	b, err = m.readBytes(more)
 	for _, c := range b {
@@ -276,7 +276,7 @@ func (m *redisReader) readString(dst []byte, limit uint64) ([]byte, error) {
 		return dst, m.discard(size)
 	}
 	if max(n, size) > limit {
-		return dst, m.errorAt(0, fmt.Sprintf("a string of %d bytes, the limit is %d", n, limit))
+		return dst, m.in.errorAt(0, fmt.Sprintf("a string of %d bytes, the limit is %d", n, limit))
 	}
 	b, err := m.readBytes(int(size))
 	if err != nil || !isEncoded {
@@ -284,7 +284,7 @@ func (m *redisReader) readString(dst []byte, limit uint64) ([]byte, error) {
 	}
 	dst, ok := appendLZF(dst, b, int(n))
 	if !ok {
-		return dst, m.errorAt(0, "bad compressed data")
+		return dst, m.in.errorAt(0, "bad compressed data")
 	}
 	return dst, nil
 }
@@ -424,7 +424,7 @@ func (m *redisReader) skipModule() error {
 			return err
 		}
 		if code > 5 {
-			return m.errorAt(0, fmt.Sprintf("unknown module data: %d", code))
+			return m.in.errorAt(0, fmt.Sprintf("unknown module data: %d", code))
 		}
 		if err := m.skipLayout([]string{"n", "n", "4", "8", "s"}[code-1]); err != nil {
 			return err

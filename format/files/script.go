@@ -1,7 +1,6 @@
 package files
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"strings"
@@ -21,9 +20,9 @@ const EmptyPatch = "# kvsh: no changes\n"
 //
 // The reader accepts these commands and flags in any syntax that is valid in a script. Truncation between two commands
 // cannot be detected.
-func (m *Importer) readScript() error {
-	script := words.NewScript("", io.MultiReader(bytes.NewReader(m.window()), m.r))
-	m.consume(len(m.window()))
+func readScript(m *job) error {
+	script := words.NewScript("", m.in.rest())
+	m.in.consume(len(m.in.window()))
 	for {
 		c, err := script.Next()
 		var bad *words.PositionError
@@ -31,31 +30,27 @@ func (m *Importer) readScript() error {
 		case err == io.EOF:
 			return nil
 		case errors.As(err, &bad):
-			m.setPosition(bad.Position)
-			return m.errorAt(0, bad.Err.Error())
+			m.in.setPosition(bad.Position.Line, bad.Position.Column)
+			return m.in.errorAt(0, bad.Err.Error())
 		case err != nil:
-			return m.readError(errors.Unwrap(err))
+			return m.in.readError(errors.Unwrap(err))
 		}
-		m.setPosition(c.Position())
-		if err := m.scriptCommand(c.Words); err != nil {
+		at := c.Position()
+		m.in.setPosition(at.Line, at.Column)
+		if err := scriptCommand(m, c.Words); err != nil {
 			return err
 		}
 	}
 }
 
-// setPosition sets the position in the script that the next error reports.
-func (m *Importer) setPosition(at words.Position) {
-	m.line, m.lineStart, m.offset, m.countedUpTo = int64(at.Line), 0, int64(at.Column-1), m.start
-}
-
 // scriptCommand imports one set or del command.
-func (m *Importer) scriptCommand(c []words.Word) error {
+func scriptCommand(m *job, c []words.Word) error {
 	usage, operands := "expected set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
 	r := Record{Delete: c[0].Text == "del"}
 	if r.Delete {
 		usage, operands = "expected del [--cf NAME] KEY", 1
 	} else if c[0].Text != "set" {
-		return m.errorAt(0, "only set and del commands can be imported")
+		return m.in.errorAt(0, "only set and del commands can be imported")
 	}
 	c = c[1:]
 	for len(c) > 0 && strings.HasPrefix(c[0].Text, "-") {
@@ -66,7 +61,7 @@ func (m *Importer) scriptCommand(c []words.Word) error {
 		}
 		if !hasText {
 			if len(c) == 0 {
-				return m.errorAt(0, usage)
+				return m.in.errorAt(0, usage)
 			}
 			text, c = c[0].Text, c[1:]
 		}
@@ -80,15 +75,15 @@ func (m *Importer) scriptCommand(c []words.Word) error {
 			fault = usage
 		}
 		if fault != "" {
-			return m.errorAt(0, fault)
+			return m.in.errorAt(0, fault)
 		}
 	}
 	if len(c) != operands {
-		return m.errorAt(0, usage)
+		return m.in.errorAt(0, usage)
 	}
 	r.Key = []byte(c[0].Text)
 	if !r.Delete {
 		r.Value = []byte(c[1].Text)
 	}
-	return m.emit(0, r)
+	return m.out.emit(0, r)
 }

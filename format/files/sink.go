@@ -9,41 +9,42 @@ import (
 	"kvsh/format"
 )
 
-// An output holds the consumer of the records, and what an Importer remembers about the records that it has emitted.
-type output struct {
+// A sink holds the consumer of the records, and what it remembers about the records that it has passed on.
+type sink struct {
 	yield         func(Record, error) bool
-	hasRecords    bool               // a record was yielded
-	hasOwnRecords bool               // a record has the revision and time that kvsh exports
-	family        string             // the most recent column family name, already validated
-	namesFamilies bool               // the input has a cf column, or a record outside the default column family
-	keyBuffer     []byte             // holds a key that is not in the window
-	lastNumber    int64              // records that were given a number
-	revisions     map[keyHash]uint64 // the latest revision seen for each key, if the input is a log
+	hasRecords    bool // a record was yielded
+	namesFamilies bool // the input has a cf column, or a record outside the default column family
+
+	in         *source            // for the positions of errors
+	family     string             // the most recent column family name, already validated
+	keyBuffer  []byte             // holds the key of a numbered record
+	lastNumber int64              // records that were given a number
+	revisions  map[keyHash]uint64 // the latest revision seen for each key, if the input is a log
 }
 
 // errStopped tells a reader that the caller has stopped iterating.
 var errStopped = errors.New("stopped")
 
 // emit validates a record and yields it to the caller. at is the record's offset in the window, for errors.
-func (m *Importer) emit(at int, r Record) error {
+func (s *sink) emit(at int, r Record) error {
 	switch {
 	case len(r.Key) == 0:
-		return m.errorAt(at, "empty key")
+		return s.in.errorAt(at, "empty key")
 	case len(r.Key) > MaxKeySize:
-		return m.errorAt(at, fmt.Sprintf("key of %d bytes, the limit is %d", len(r.Key), MaxKeySize))
+		return s.in.errorAt(at, fmt.Sprintf("key of %d bytes, the limit is %d", len(r.Key), MaxKeySize))
 	case len(r.Value) > MaxValueSize:
-		return m.errorAt(at, fmt.Sprintf("value of %d bytes, the limit is %d", len(r.Value), MaxValueSize))
+		return s.in.errorAt(at, fmt.Sprintf("value of %d bytes, the limit is %d", len(r.Value), MaxValueSize))
 	}
-	if r.Family != m.family {
+	if r.Family != s.family {
 		const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 		if len(r.Family) > 64 || strings.Trim(r.Family, letters) != "" {
-			return m.errorAt(at, "column family "+format.QuoteStart([]byte(r.Family))+": a name has up to 64 letters, digits, _ - and .").
+			return s.in.errorAt(at, "column family "+format.QuoteStart([]byte(r.Family))+": a name has up to 64 letters, digits, _ - and .").
 				suggest(keepAsDataSuggestion())
 		}
-		m.family, m.namesFamilies = r.Family, true
+		s.family, s.namesFamilies = r.Family, true
 	}
-	m.hasRecords = true
-	if !m.yield(r, nil) {
+	s.hasRecords = true
+	if !s.yield(r, nil) {
 		return errStopped
 	}
 	return nil
@@ -51,23 +52,26 @@ func (m *Importer) emit(at int, r Record) error {
 
 // emitChange emits a change from a database log, unless a later revision of its key has already been emitted. The
 // result is therefore independent of the order of the revisions in the input.
-func (m *Importer) emitChange(at int, r Record, rev uint64) error {
-	if m.revisions == nil {
-		m.revisions = map[keyHash]uint64{}
+func (s *sink) emitChange(at int, r Record, rev uint64) error {
+	if s.revisions == nil {
+		s.revisions = map[keyHash]uint64{}
 	}
 	key := hashKey(r.Family, r.Key)
-	if m.revisions[key] > rev {
+	if s.revisions[key] > rev {
 		return nil
 	}
-	m.revisions[key] = rev
-	return m.emit(at, r)
+	s.revisions[key] = rev
+	return s.emit(at, r)
 }
+
+// hasChanges reports whether emitChange has been called.
+func (s *sink) hasChanges() bool { return s.revisions != nil }
 
 // internFamily converts a column family name to a string. It does not allocate if the family is the same as in the
 // previous record.
-func (m *Importer) internFamily(text []byte) string {
-	if string(text) == m.family {
-		return m.family
+func (s *sink) internFamily(text []byte) string {
+	if string(text) == s.family {
+		return s.family
 	}
 	return string(text)
 }
@@ -76,12 +80,12 @@ func (m *Importer) internFamily(text []byte) string {
 const maxRecordNumber = 999_999_999
 
 // nextNumber returns the key of the next numbered record.
-func (m *Importer) nextNumber() ([]byte, error) {
-	if m.lastNumber == maxRecordNumber {
-		return nil, m.lineError(fmt.Sprintf("--number supports at most %d records", maxRecordNumber))
+func (s *sink) nextNumber() ([]byte, error) {
+	if s.lastNumber == maxRecordNumber {
+		return nil, s.in.lineError(fmt.Sprintf("--number supports at most %d records", maxRecordNumber))
 	}
-	m.lastNumber++
+	s.lastNumber++
 	// A leading 1, which is then cut off, pads the number with zeros. That is much faster than package fmt.
-	m.keyBuffer = strconv.AppendInt(m.keyBuffer[:0], maxRecordNumber+1+m.lastNumber, 10)
-	return m.keyBuffer[1:], nil
+	s.keyBuffer = strconv.AppendInt(s.keyBuffer[:0], maxRecordNumber+1+s.lastNumber, 10)
+	return s.keyBuffer[1:], nil
 }

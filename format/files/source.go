@@ -38,6 +38,28 @@ type source struct {
 	countedUpTo int   // lines are counted up to here in buf; see lineNumber
 }
 
+// newSource returns a source that reads r. It counts no lines until countLines is called.
+func newSource(r io.Reader, name string) source { return source{r: r, name: name} }
+
+// replace makes text the whole input, and starts again in line 1.
+func (s *source) replace(text []byte) {
+	*s = source{name: s.name, buf: text, end: len(text), eof: true, line: 1}
+}
+
+// rest returns a reader of the window and of all that follows it.
+func (s *source) rest() io.Reader { return io.MultiReader(bytes.NewReader(s.window()), s.r) }
+
+// countLines says that the window is at the start of the given line.
+func (s *source) countLines(line int64) { s.line, s.lineStart = line, s.offset }
+
+// setPosition sets the position that the next error reports, for a reader that has taken the rest of the input.
+func (s *source) setPosition(line, column int) {
+	s.line, s.lineStart, s.offset, s.countedUpTo = int64(line), 0, int64(column-1), s.start
+}
+
+// buffered returns the window, and the consumed bytes before it that are still in memory.
+func (s *source) buffered() []byte { return s.buf[:s.end] }
+
 // window returns the bytes that have been read but not consumed. The slice is valid until the next call to fill.
 func (s *source) window() []byte { return s.buf[s.start:s.end] }
 
@@ -172,14 +194,22 @@ func (s *source) readError(err error) *InputError {
 
 // encodingError returns the error for text that is not UTF-8. A legacy encoding cannot be detected reliably, so the
 // user must name it.
-func (m *Importer) encodingError() *InputError {
-	return m.lineError("text that is not UTF-8",
+func (s *source) encodingError() *InputError {
+	return s.lineError("text that is not UTF-8",
 		Suggestion{Text: "if Windows saved it in Western Europe or America (iconv converts other encodings)", Flags: []string{"--encoding", "windows-1252"}},
 		Suggestion{Text: "to keep the bytes as they are", Flags: []string{"--encoding", "bytes"}})
 }
 
 // errSampleEnd ends a trial on a sample that is only the start of the input.
 var errSampleEnd = errors.New("end of the sample")
+
+// sampleReader returns a reader of text. Unless text is a whole input, it ends with errSampleEnd.
+func sampleReader(text io.Reader, isWhole bool) io.Reader {
+	if isWhole {
+		return text
+	}
+	return io.MultiReader(text, failingReader{errSampleEnd})
+}
 
 type failingReader struct{ err error }
 

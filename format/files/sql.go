@@ -78,36 +78,36 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 	return append(format.AppendTime(append(dst, '\''), t), '\'')
 }
 
-func (m *Importer) readSQL() error {
-	if !bytes.HasPrefix(m.window(), []byte(sqlHeader)) {
-		return m.errorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
+func readSQL(m *job) error {
+	if !bytes.HasPrefix(m.in.window(), []byte(sqlHeader)) {
+		return m.in.errorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
 	}
-	m.consume(len(sqlHeader))
+	m.in.consume(len(sqlHeader))
 	for {
-		if err := m.ensure(len(sqlInsert)); err != nil {
+		if err := m.in.ensure(len(sqlInsert)); err != nil {
 			return err
 		}
-		if m.eof && string(m.window()) == sqlEnd {
+		if m.in.eof && string(m.in.window()) == sqlEnd {
 			return nil
 		}
-		cells, n := splitInsert(m.window())
-		for n == 0 && !m.eof && bytes.HasPrefix(m.window(), []byte(sqlInsert)) {
-			if err := m.fill(); err != nil {
+		cells, n := splitInsert(m.in.window())
+		for n == 0 && !m.in.eof && bytes.HasPrefix(m.in.window(), []byte(sqlInsert)) {
+			if err := m.in.fill(); err != nil {
 				return err
 			}
-			cells, n = splitInsert(m.window())
+			cells, n = splitInsert(m.in.window())
 		}
 		if len(cells) != 6 {
-			return m.lineError("cut off, or not a statement that export writes")
+			return m.in.lineError("cut off, or not a statement that export writes")
 		}
 		expires, fault := parseExpiry("expires", cells[2])
 		if fault != "" {
-			return m.lineError(fault)
+			return m.in.lineError(fault)
 		}
-		if err := m.emit(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.internFamily(cells[3])}); err != nil {
+		if err := m.out.emit(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.out.internFamily(cells[3])}); err != nil {
 			return err
 		}
-		m.consume(n)
+		m.in.consume(n)
 	}
 }
 

@@ -156,8 +156,7 @@ func FuzzYAML(f *testing.F) {
 		f.Add([]byte(test.file))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		m := newImporter(nil, ImportOptions{})
-		text, _, err := m.convertYAML(file)
+		text, _, err := convertYAML(newJob(nil, options{}), file)
 		if err != nil {
 			return
 		}
