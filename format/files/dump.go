@@ -49,6 +49,16 @@ type dumpEncoder struct {
 	isLMDB, hasNames bool
 }
 
+// newDump returns an encoder for db_load.
+func newDump(w *bufio.Writer, o ExportOptions) encoder {
+	return &dumpEncoder{w: w, hasNames: o.Families}
+}
+
+// newLMDB returns an encoder for mdb_load.
+func newLMDB(w *bufio.Writer, o ExportOptions) encoder {
+	return &dumpEncoder{w: w, isLMDB: true, hasNames: o.Families}
+}
+
 func (e *dumpEncoder) write(r *Record) error {
 	if e.isLMDB && len(r.Key) > lmdbMaxKey {
 		return fmt.Errorf("key %s has %d bytes, but LMDB allows only %d", format.QuoteStart(r.Key), len(r.Key), lmdbMaxKey)
@@ -95,6 +105,9 @@ type dumpReader struct {
 	family           string
 	key, value, last []byte // last is the previous key
 }
+
+// startsDump reports whether text begins as a dump does.
+func startsDump(text []byte, _ *job) bool { return bytes.HasPrefix(text, []byte(dumpVersion)) }
 
 // readDump reads a dump of Berkeley DB or LMDB.
 func readDump(j *job) error { return (&dumpReader{job: j}).read() }

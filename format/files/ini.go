@@ -124,3 +124,6 @@ func suggestINI(text []byte, e *InputError) *InputError {
 
 // iniSection matches a section header such as [main], or [*.go] in an .editorconfig file.
 var iniSection = lazyRegexp(`^\[(?:[A-Za-z][\w .:/-]*( "[^"]*")?|\*\S*)\]$`)
+
+// startsINI reports whether text begins with a section.
+func startsINI(text []byte, _ *job) bool { return iniSection().Match(firstContentLine(text, "#;")) }

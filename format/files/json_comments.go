@@ -38,6 +38,12 @@ func (m *jsonReader) readWithComments() error {
 	return m.read()
 }
 
+// startsJSON reports whether text, which must not be blank, begins as JSON does.
+func startsJSON(text []byte) bool {
+	first := bytes.TrimLeft(text, " \t\r\n")[0]
+	return first == '{' || first == '[' || (first == '/' && isCommentedJSON(text))
+}
+
 // jsonStart matches the start of an object with a field, or of an array of such objects.
 var jsonStart = lazyRegexp(`^\s*(?:\[\s*)?\{\s*"[^"]*"\s*:`)
 

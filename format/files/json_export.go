@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bufio"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -31,7 +32,11 @@ const (
 	jsonlEnd     = "end"
 )
 
-func newJSONL(w io.Writer, o ExportOptions) *jsonlEncoder {
+// newJSON returns an encoder of an array of objects.
+func newJSON(w *bufio.Writer, o ExportOptions) encoder { return newRows(w, format.JSON, o, false) }
+
+// newJSONL returns an encoder of JSON lines, and writes their header.
+func newJSONL(w *bufio.Writer, o ExportOptions) encoder {
 	writeObject(w, []format.Column{
 		{Name: "kvsh", Kind: format.Text},
 		{Name: "version", Kind: format.Int},

@@ -432,5 +432,8 @@ func (m *redisReader) skipModule() error {
 	}
 }
 
+// startsRDB reports whether raw begins with an RDB header, and is not a text that happens to do so.
+func startsRDB(raw []byte) bool { return isRDB(raw) && !startsText(raw[min(rdbHeader, len(raw)):]) }
+
 // startsText reports whether text begins with a printable ASCII character. No RDB opcode is printable.
 func startsText(text []byte) bool { return len(text) > 0 && text[0] >= ' ' && text[0] < 0x7f }

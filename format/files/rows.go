@@ -2,6 +2,7 @@ package files
 
 import (
 	"io"
+	"time"
 
 	"kvsh/format"
 )
@@ -56,4 +57,38 @@ func (e *rowsEncoder) cellsOf(r *Record) []any {
 	return e.cells
 }
 
+// These serve the methods of files.Exporter, and are documented there.
+
+func (e *rowsEncoder) needsLookahead() bool { return e.rows.NeedsLookahead() }
+
+func (e *rowsEncoder) expect(r *Record) { e.rows.Expect(e.cellsOf(r)...) }
+
+func (e *rowsEncoder) fork() func(dst []byte, r *Record) []byte {
+	own, encoder := rowsEncoder{isJSON: e.isJSON, families: e.families}, e.rows.Encoder()
+	return func(dst []byte, r *Record) []byte { return encoder.Append(dst, own.cellsOf(r)...) }
+}
+
+func (e *rowsEncoder) writeEncoded(record []byte) error {
+	e.count++
+	return e.rows.WriteEncoded(record)
+}
+
+func (e *rowsEncoder) flush() error { return e.rows.Flush() }
+
 func (e *rowsEncoder) end() error { return e.rows.Close() }
+
+// ExportOptions control the metadata and layout of an exported file.
+type ExportOptions struct {
+	Database  string    // where the records come from: a path or an id; may be empty
+	Rev       uint64    // the revision they were read at
+	Time      time.Time // when they were read; zero to omit
+	Families  bool      // records name their column family
+	EnvPrefix string    // prefix that Env strips from variable names
+	Terminal  bool      // the file is for a terminal: control bytes are shown as escapes
+}
+
+// An encoder writes the records of one format.
+type encoder interface {
+	write(r *Record) error
+	end() error
+}

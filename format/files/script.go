@@ -1,10 +1,13 @@
 package files
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"strings"
 
+	"kvsh/format"
 	"kvsh/repl/words"
 )
 
@@ -87,3 +90,13 @@ func scriptCommand(m *job, c []words.Word) error {
 	}
 	return m.out.emit(0, r)
 }
+
+// startsScript reports whether text is an EmptyPatch, or begins with a command and the options do not suggest a table.
+func startsScript(text []byte, j *job) bool {
+	line := firstContentLine(text, "#")
+	isCommand := bytes.HasPrefix(line, []byte("set ")) || bytes.HasPrefix(line, []byte("del "))
+	return (len(line) == 0 && bytes.HasPrefix(text, []byte(EmptyPatch))) || (isCommand && !j.opt.selectsFields())
+}
+
+// newScript returns an encoder of set and del commands.
+func newScript(w *bufio.Writer, o ExportOptions) encoder { return newRows(w, format.Kvsh, o, false) }

@@ -39,6 +39,12 @@ const (
 	sqlEnd    = "COMMIT;\n"
 )
 
+// newSQL returns an encoder of statements, and writes their header.
+func newSQL(w *bufio.Writer, _ ExportOptions) encoder {
+	w.WriteString(sqlHeader)
+	return sqlEncoder{w}
+}
+
 func (e sqlEncoder) write(r *Record) error {
 	b := append(e.w.AvailableBuffer(), sqlInsert...)
 	b = append(appendSQL(b, r.Key), ',')
@@ -78,6 +84,10 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 	return append(format.AppendTime(append(dst, '\''), t), '\'')
 }
 
+// startsSQL reports whether text begins as the encoder's output does.
+func startsSQL(text []byte, _ *job) bool { return bytes.HasPrefix(text, []byte(sqlHeader)) }
+
+// readSQL reads the encoder's output.
 func readSQL(m *job) error {
 	if !bytes.HasPrefix(m.in.window(), []byte(sqlHeader)) {
 		return m.in.errorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
