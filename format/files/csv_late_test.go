@@ -1,10 +1,13 @@
-package files
+package files_test
 
 import (
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 
 	"kvsh/scripts/testenv"
 )
@@ -20,29 +23,29 @@ func numberedRows(format string, n int) string {
 
 // An early row that says nothing about escapes or quoted fields does not hide that a later one is decoded by a guess.
 func TestLateQuotingIsAGuess(t *testing.T) {
-	table := ImportOptions{Key: "id", Value: "item"}
+	table := files.ImportOptions{Key: "id", Value: "item"}
 	for _, test := range []struct {
-		o                 ImportOptions
+		o                 files.ImportOptions
 		early, late, want string
 		isGuess           bool
 	}{
 		{table, `24" monitor`, `CORP\tom`, "CORP\tom", true},
-		{ImportOptions{}, `24" monitor`, `CORP\tom`, "CORP\tom", true},
+		{files.ImportOptions{}, `24" monitor`, `CORP\tom`, "CORP\tom", true},
 		{table, `CORP\ada`, `"Heroes"`, "Heroes", true},
 		{table, `24" monitor`, `27" monitor`, `27" monitor`, false},
 		{table, `24" monitor`, `CORP\\tom`, `CORP\tom`, false},
 		{table, `CORP\\ada`, `a\tb`, "a\tb", false},
 		{table, `CORP\ada`, `"27"" monitor"`, `27" monitor`, false},
 		{table, `CORP\ada`, "\"a\nb\"", "a\nb", false},
-		{ImportOptions{Key: "id", Value: "item", Format: TSV}, `24" monitor`, `a\tb`, "a\tb", false},
-		{ImportOptions{Key: "id", Value: "item", Quotes: "backslash"}, `24" monitor`, `a\tb`, "a\tb", false},
+		{files.ImportOptions{Key: "id", Value: "item", Format: files.TSV}, `24" monitor`, `a\tb`, "a\tb", false},
+		{files.ImportOptions{Key: "id", Value: "item", Quotes: "backslash"}, `24" monitor`, `a\tb`, "a\tb", false},
 	} {
-		for _, between := range []int{sampleRows, readSize / 8} {
+		for _, between := range []int{files.SampleRows, files.ReadSize / 8} {
 			file := "early\t" + test.early + "\n" + numberedRows("k%d\tmouse\n", between) + "late\t" + test.late + "\n"
 			if test.o.Key != "" {
 				file = "id\titem\n" + file
 			}
-			records, said := importSaying(t, file, test.o)
+			records, said := filetest.ImportSaying(t, file, test.o)
 			got := string(records[len(records)-1].Value)
 			isGuess := strings.Contains(said, "which is a guess (see --quotes)")
 			if got != test.want || isGuess != test.isGuess {
@@ -56,7 +59,7 @@ func TestLateQuotingIsAGuess(t *testing.T) {
 func TestFirstEncodingSuggestion(t *testing.T) {
 	for i, test := range []struct{ name, key, header, row, last, wantKey string }{
 		{"old export", "", "key,value,expires\n", "k%d,Bern,\n", "\xe9,v,\n", "\xe9"},
-		{"old sheet", "", byteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
+		{"old sheet", "", files.ByteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
 		{"old table", "id", "id,city\n", "k%d,Zürich\n", "\xe9,v\n", "\xe9"},
 		{"old table with early text", "id", "id,Straße\n", "k%d,Bern\n", "\xe9,v\n", "\xe9"},
 		{"old table with text beside the key", "id", "id,city\n", "k%d,Bern\n", "\xe9,Zürich\n", "\xe9"},
@@ -64,16 +67,16 @@ func TestFirstEncodingSuggestion(t *testing.T) {
 		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
 		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
 	} {
-		for _, rows := range testenv.Sample([]int{sampleRows, readSize / 8}, i) {
+		for _, rows := range testenv.Sample([]int{files.SampleRows, files.ReadSize / 8}, i) {
 			file := test.header + numberedRows(test.row, rows) + test.last
-			o := ImportOptions{Key: test.key}
-			_, err := imported(t, strings.NewReader(file), o)
-			refusal, ok := errors.AsType[*InputError](err)
+			o := files.ImportOptions{Key: test.key}
+			_, err := filetest.Imported(t, strings.NewReader(file), o)
+			refusal, ok := errors.AsType[*files.InputError](err)
 			if !ok || len(refusal.Suggestions) == 0 {
 				t.Fatalf("%s: import = %v, want a refusal with suggestions", test.name, err)
 			}
 			flags := refusal.Suggestions[0].Flags
-			records, _ := importSaying(t, file, o.with(flags))
+			records, _ := filetest.ImportSaying(t, file, o.With(flags))
 			if got := string(records[rows].Key); got != test.wantKey {
 				t.Errorf("%s of %d rows with %q: last key = %q, want %q", test.name, rows, flags, got, test.wantKey)
 			}

@@ -1,8 +1,10 @@
-package files
+package files_test
 
 import (
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
 )
 
 func TestTabsAfterClosingQuote(t *testing.T) {
@@ -17,7 +19,7 @@ func TestTabsAfterClosingQuote(t *testing.T) {
 		"\"id\"\t\"a\"\t\"b\"\n\"1\"\t\t\"x\"\n": `{"a":"","b":"x"}`,
 		"id,a,b\n1,\"x\"\t,\\N\n":                `{"a":"\"x\"\t","b":null}`,
 	} {
-		m, err := NewImporter(strings.NewReader(input), ImportOptions{Name: "t.csv", Key: "id"})
+		m, err := files.NewImporter(strings.NewReader(input), files.ImportOptions{Name: "t.csv", Key: "id"})
 		if err != nil {
 			t.Fatal(err)
 		}

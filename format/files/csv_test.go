@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"bytes"
@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 
 	"kvsh/scripts/testenv"
 )
@@ -21,9 +24,9 @@ func TestTableForms(t *testing.T) {
 		{"clean", "key,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n", ""},
 		{"CR CR LF", "key,value\r\r\ncolor,red\r\r\nplace,\"London, UK\"\r\r\nsize,12\r\r\n", ""},
 		{"CR", "key,value\rcolor,red\rplace,\"London, UK\"\rsize,12\r", ""},
-		{"UTF-16", "\xff\xfe" + wide("key;value\r\ncolor;red\r\nplace;London, UK\r\nsize;12\r\n"), ""},
-		{"UTF-16 without a mark", wide("key,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n"), ""},
-		{"UTF-16 without a mark, beyond ASCII", "A\x01" + wide("ukasz,\n,\nkey,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n"), "left out: lines above the header (1) (doubtful)"},
+		{"UTF-16", "\xff\xfe" + filetest.Wide("key;value\r\ncolor;red\r\nplace;London, UK\r\nsize;12\r\n"), ""},
+		{"UTF-16 without a mark", filetest.Wide("key,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n"), ""},
+		{"UTF-16 without a mark, beyond ASCII", "A\x01" + filetest.Wide("ukasz,\n,\nkey,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n"), "left out: lines above the header (1) (doubtful)"},
 		{"other case and order", "Value|KEY\nred|color\nLondon, UK|place\n12|size", ""},
 		{"blanks after separators", "key, value\ncolor, red\nplace, \"London, UK\"\nsize,  12\n", ""},
 		{"title", "My things,\n,\nkey,value\ncolor,red\nplace,\"London, UK\"\nsize,12\n", "left out: lines above the header (1) (doubtful)"},
@@ -37,8 +40,8 @@ func TestTableForms(t *testing.T) {
 		{"psql", "key\tvalue\ncolor\tred\nplace\tLondon, UK\nsize\t12\n", ""},
 		{"no header", "color\tred\nplace\tLondon, UK\nsize\t12\n", "no header, Excel quotes"},
 	} {
-		got, said := importSaying(t, test.file, ImportOptions{})
-		if s := show(got); s != want || !strings.HasSuffix(said, cmp.Or(test.note, "Excel quotes")) {
+		got, said := filetest.ImportSaying(t, test.file, files.ImportOptions{})
+		if s := filetest.Show(got); s != want || !strings.HasSuffix(said, cmp.Or(test.note, "Excel quotes")) {
 			t.Errorf("%s: import = %q with %q\nwant %q with %q", test.form, s, said, want, test.note)
 		}
 	}
@@ -46,7 +49,7 @@ func TestTableForms(t *testing.T) {
 
 // White space is a valid key and a valid value, even if no cell of the table has anything else.
 func TestTableOfSpaces(t *testing.T) {
-	m, err := NewImporter(strings.NewReader(" \t  \n"), ImportOptions{Format: TSV})
+	m, err := files.NewImporter(strings.NewReader(" \t  \n"), files.ImportOptions{Format: files.TSV})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +67,7 @@ func TestTableOfSpaces(t *testing.T) {
 
 // A row that may be a total is stored like any other, and the user is told.
 func TestTotalIsARecord(t *testing.T) {
-	got, said := importSaying(t, "key,value\na,1\nGrand total,1\n", ImportOptions{})
+	got, said := filetest.ImportSaying(t, "key,value\na,1\nGrand total,1\n", files.ImportOptions{})
 	if len(got) != 2 || !strings.Contains(said, "last row (Grand total) stored although it may be a total") {
 		t.Errorf("import = %d records with %q, want 2 and a remark on the total", len(got), said)
 	}
@@ -73,27 +76,22 @@ func TestTotalIsARecord(t *testing.T) {
 // TestBackslashes: in TSV, a backslash is an escape if the file can only be meant so, and a letter if it is none.
 func TestBackslashes(t *testing.T) {
 	for text, want := range map[string]string{`C:\\new`: `C:\new`, `yes,\nno`: "yes,\nno", `a\r\nb`: "a\r\nb", `\d+`: `\d+`} {
-		got, err := imported(t, strings.NewReader("a\t"+text+"\n"), ImportOptions{})
+		got, err := filetest.Imported(t, strings.NewReader("a\t"+text+"\n"), files.ImportOptions{})
 		if err != nil || string(got[0].Value) != want {
-			t.Errorf("import of %s = %s, %v, want %q", text, show(got), err, want)
+			t.Errorf("import of %s = %s, %v, want %q", text, filetest.Show(got), err, want)
 		}
 	}
-}
-
-// wide returns ASCII as UTF-16.
-func wide(text string) string {
-	return strings.Join(strings.Split(text, ""), "\x00") + "\x00"
 }
 
 // TestNumber: a field of a table is a number if people write one so, and only then.
 func TestNumber(t *testing.T) {
 	for text, want := range map[string]float64{"0": 0, "-1.5": -1.5, "1,5": 1.5, "+3": 3, "12.": 12, ".5": 0.5, "-,25": -0.25, "123456789012345678": 123456789012345678} {
-		if n, ok := parseDecimal([]byte(text)); !ok || n != want {
+		if n, ok := files.ParseDecimal([]byte(text)); !ok || n != want {
 			t.Errorf("number(%q) = %v, %v, want %v", text, n, ok, want)
 		}
 	}
 	for _, text := range []string{"", "-", ".", "1.2.3", "1,234.5", "1e5", " 5", "5 ", "5-", "--5", "a", "0x1", "1234567890123456789"} {
-		if n, ok := parseDecimal([]byte(text)); ok {
+		if n, ok := files.ParseDecimal([]byte(text)); ok {
 			t.Errorf("number(%q) = %v, want no number", text, n)
 		}
 	}
@@ -102,13 +100,13 @@ func TestNumber(t *testing.T) {
 // UTF-16 without a byte order mark is decoded, or refused with the flag that decodes it, whatever its script.
 func TestUTF16WithoutMark(t *testing.T) {
 	tests := []struct {
-		options ImportOptions
+		options files.ImportOptions
 		text    string // W stands for a word
 	}{
-		{ImportOptions{Name: "a.tsv", Header: "no"}, "W1\tW2\nW\tW\n"},
-		{ImportOptions{Name: "a.json"}, `{"W1":"WWWWWWWWWWWWWWWWWWWW","W":"W"}`},
-		{ImportOptions{Key: "W"}, `[{"W":"W1"},{"W":"W"}]`},
-		{ImportOptions{}, "\r\n " + `{"WWWWWWWWWWWWWWWWWWWW":"W","W":"W"}`},
+		{files.ImportOptions{Name: "a.tsv", Header: "no"}, "W1\tW2\nW\tW\n"},
+		{files.ImportOptions{Name: "a.json"}, `{"W1":"WWWWWWWWWWWWWWWWWWWW","W":"W"}`},
+		{files.ImportOptions{Key: "W"}, `[{"W":"W1"},{"W":"W"}]`},
+		{files.ImportOptions{}, "\r\n " + `{"WWWWWWWWWWWWWWWWWWWW":"W","W":"W"}`},
 	}
 	for _, word := range []string{"Москва", "नमस्ते", "กรุงเทพมหานคร", "東京都庁"} {
 		for name, order := range map[string]binary.AppendByteOrder{"utf-16le": binary.LittleEndian, "utf-16be": binary.BigEndian} {
@@ -120,13 +118,13 @@ func TestUTF16WithoutMark(t *testing.T) {
 				}
 				o := test.options
 				o.Key = strings.ReplaceAll(o.Key, "W", word)
-				got, err := imported(t, bytes.NewReader(file), o)
-				if strings.HasPrefix(ways(err), "--encoding "+name) {
+				got, err := filetest.Imported(t, bytes.NewReader(file), o)
+				if strings.HasPrefix(filetest.Ways(err), "--encoding "+name) {
 					o.Encoding = name
-					got, err = imported(t, bytes.NewReader(file), o)
+					got, err = filetest.Imported(t, bytes.NewReader(file), o)
 				}
 				if err != nil || len(got) != 2 || string(got[1].Key) != word {
-					t.Errorf("import of %q in %s = %q, %v with %s", text, name, show(got), err, ways(err))
+					t.Errorf("import of %q in %s = %q, %v with %s", text, name, filetest.Show(got), err, filetest.Ways(err))
 				}
 			}
 		}
@@ -139,8 +137,8 @@ func TestUTF16IsNotReadAsText(t *testing.T) {
 	for _, unit := range utf16.Encode([]rune("ชื่อสกุล,ค่าเฉลี่ย\nกรุงเทพมหานคร,ประเทศไทย")) {
 		file = binary.LittleEndian.AppendUint16(file, unit)
 	}
-	if got, err := imported(t, bytes.NewReader(file), ImportOptions{Name: "a.csv", Number: true}); err == nil {
-		t.Errorf("import of Thai UTF-16 = %q, want an error", show(got))
+	if got, err := filetest.Imported(t, bytes.NewReader(file), files.ImportOptions{Name: "a.csv", Number: true}); err == nil {
+		t.Errorf("import of Thai UTF-16 = %q, want an error", filetest.Show(got))
 	}
 }
 
@@ -148,9 +146,9 @@ func TestUTF16IsNotReadAsText(t *testing.T) {
 func TestInvalidUTF16(t *testing.T) {
 	for _, value := range []string{"\x00\xd8y\x00\n\x00", "\x00\xdcy\x00\n\x00", "\x00\xd8", "y"} {
 		file := "\xff\xfea\x00\t\x00x\x00" + value
-		got, err := imported(t, strings.NewReader(file), ImportOptions{Name: "a.tsv", Header: "no"})
+		got, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: "a.tsv", Header: "no"})
 		if err == nil || !strings.Contains(err.Error(), "a.tsv:1: invalid UTF-16") {
-			t.Errorf("import of %q = %q, %v, want invalid UTF-16", file, show(got), err)
+			t.Errorf("import of %q = %q, %v, want invalid UTF-16", file, filetest.Show(got), err)
 		}
 	}
 }
@@ -168,14 +166,14 @@ func TestLateQuotes(t *testing.T) {
 		{"listing, quoted key", "", "\"z\"\tX\n", `"z"`, "X"},
 	}
 	for _, test := range tests {
-		for _, rows := range []int{1, sampleRows/2 - 2, sampleRows/2 - 1, sampleRows - 2, sampleRows - 1, sampleRows, sampleSize / 4} {
-			for _, padding := range []string{"x", strings.Repeat("x", sampleSize), strings.Repeat("x", 2*readSize)} {
+		for _, rows := range []int{1, files.SampleRows/2 - 2, files.SampleRows/2 - 1, files.SampleRows - 2, files.SampleRows - 1, files.SampleRows, files.SampleSize / 4} {
+			for _, padding := range []string{"x", strings.Repeat("x", files.SampleSize), strings.Repeat("x", 2*files.ReadSize)} {
 				file := []byte(test.header)
 				for i := range rows {
 					file = fmt.Appendf(file, "!%06d\tv\n", i)
 				}
 				file = append(file, strings.ReplaceAll(test.row, "X", padding)...)
-				got, err := imported(t, bytes.NewReader(file), ImportOptions{})
+				got, err := filetest.Imported(t, bytes.NewReader(file), files.ImportOptions{})
 				want := strings.ReplaceAll(test.value, "X", padding)
 				if err != nil || len(got) != rows+1 || string(got[rows].Key) != test.key || string(got[rows].Value) != want {
 					t.Errorf("%s, after %d rows and with %d bytes of padding: wrong result, %d records, %v", test.name, rows, len(padding), len(got), err)
@@ -187,7 +185,7 @@ func TestLateQuotes(t *testing.T) {
 
 // The problems of a trial in another format are not reported as problems of the file.
 func TestFailedFormatTrialIsSilent(t *testing.T) {
-	_, err := imported(t, strings.NewReader("a\x001\x00a\x002\x00"), ImportOptions{})
+	_, err := filetest.Imported(t, strings.NewReader("a\x001\x00a\x002\x00"), files.ImportOptions{})
 	if want := "this is a binary file in an unsupported format"; err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("import = %v, want only %q", err, want)
 	}

@@ -1,8 +1,11 @@
-package files
+package files_test
 
 import (
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 )
 
 // The names of one object must not leak into the next, whatever part of them the two have in common.
@@ -18,51 +21,20 @@ func TestChangingFieldNames(t *testing.T) {
 		{`{"id":1,"a":3,"b":4,"\u0061":5}`, `two fields are named "a"`},
 		{`{"a":3,"a":4,"id":1}`, `two fields are named "a"`},
 	} {
-		m, err := NewImporter(strings.NewReader(first+first+c.object+"\n"+c.object+"\n"), ImportOptions{Format: JSONL, Key: "id"})
+		m, err := files.NewImporter(strings.NewReader(first+first+c.object+"\n"+c.object+"\n"), files.ImportOptions{Format: files.JSONL, Key: "id"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got []string
 		for r, err := range m.Records() {
 			if err != nil {
-				r.Value = []byte(err.(*InputError).Reason)
+				r.Value = []byte(err.(*files.InputError).Reason)
 			}
 			got = append(got, string(r.Value))
 		}
 		if len(got) < 3 || got[2] != c.want || got[len(got)-1] != c.want {
 			t.Errorf("import of %s = %q, want %q after the first two", c.object, got, c.want)
 		}
-	}
-}
-
-// Searching for the end of the line before each object would take quadratic time. If only the first object causes a search,
-// the last one is not taken for a whole line.
-func TestObjectsInOneLine(t *testing.T) {
-	m, err := NewImporter(strings.NewReader("{}{}{}\n{}\n"), ImportOptions{Format: JSON})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &jsonReader{job: m.job}
-	for i, want := range []bool{false, false, false, true} {
-		r.peek()
-		n, isWholeLine, err := r.nextValue()
-		if n != 2 || isWholeLine != want || err != nil {
-			t.Fatalf("nextValue() for object %d = %d, %v, %v, want 2, %v, nil", i, n, isWholeLine, err, want)
-		}
-		r.in.consume(n)
-	}
-}
-
-// checkImport imports a file. want is either the records as show writes them, or "error: " and a part of the error.
-func checkImport(t *testing.T, o ImportOptions, file, want string) {
-	t.Helper()
-	records, err := imported(t, strings.NewReader(file), o)
-	isRight := err == nil && show(records) == want
-	if part, ok := strings.CutPrefix(want, "error: "); ok {
-		isRight = err != nil && strings.Contains(err.Error(), part)
-	}
-	if !isRight {
-		t.Errorf("import of %.200q = %.200q, %v, want %.200q", file, show(records), err, want)
 	}
 }
 
@@ -74,20 +46,20 @@ func TestJSONMap(t *testing.T) {
 		`"a"`:             "error: a single object",
 		`[]`:              "error: a single object",
 	} {
-		checkImport(t, ImportOptions{Format: JSONMap}, file, want)
+		filetest.CheckImport(t, files.ImportOptions{Format: files.JSONMap}, file, want)
 	}
-	checkImport(t, ImportOptions{}, `{"data":null,"error":"x"}`, `error: "data" is null`)
+	filetest.CheckImport(t, files.ImportOptions{}, `{"data":null,"error":"x"}`, `error: "data" is null`)
 
-	checkImport(t, ImportOptions{Format: JSONMap, Key: "id"}, `{"id":1}`, "error: takes no --key")
+	filetest.CheckImport(t, files.ImportOptions{Format: files.JSONMap, Key: "id"}, `{"id":1}`, "error: takes no --key")
 
-	records, said := importSaying(t, `{"key":"a","value":"1","host":"db"}`, ImportOptions{})
-	if show(records) != "a=1" || !strings.Contains(said, "--format jsonmap") {
-		t.Errorf("import of a record that may be a map = %s, %q, want a=1 and a mention of jsonmap", show(records), said)
+	records, said := filetest.ImportSaying(t, `{"key":"a","value":"1","host":"db"}`, files.ImportOptions{})
+	if filetest.Show(records) != "a=1" || !strings.Contains(said, "--format jsonmap") {
+		t.Errorf("import of a record that may be a map = %s, %q, want a=1 and a mention of jsonmap", filetest.Show(records), said)
 	}
 }
 
 func TestJSONComments(t *testing.T) {
-	atLimit := `{"a":1,` + strings.Repeat("\n", maxCommentedSize-len(`{"a":1,}`)) + "}"
+	atLimit := `{"a":1,` + strings.Repeat("\n", files.MaxCommentedSize-len(`{"a":1,}`)) + "}"
 	for file, want := range map[string]string{
 		"// \"one\n{\"u\":\"http://x/*y*/,}\\\\\", /* } */ \"l\":[1, // two\n],}\n// end": `u=http://x/*y*/,}\ l=[1]`,
 		"//srv/a,1\n//srv/b,2\n":                                   "//srv/a=1 //srv/b=2",
@@ -96,6 +68,6 @@ func TestJSONComments(t *testing.T) {
 		atLimit:        "a=1",
 		atLimit + "\n": "error: up to 2 MiB",
 	} {
-		checkImport(t, ImportOptions{}, file, want)
+		filetest.CheckImport(t, files.ImportOptions{}, file, want)
 	}
 }

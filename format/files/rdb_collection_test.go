@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"bytes"
@@ -10,6 +10,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 )
 
 // itemsOf returns the strings and numbers of a JSON array or object in their order, with the names among them.
@@ -30,7 +33,7 @@ func itemsOf(t *testing.T, value []byte) (items []string) {
 // checkCollections compares the import of a dump with what the server returns for each key.
 func (s *redisServer) checkCollections(dump []byte) {
 	s.t.Helper()
-	records := mustImport(s.t, RDB, dump)
+	records := filetest.MustImport(s.t, files.RDB, dump)
 	if want := strings.TrimSpace(s.cli("DBSIZE")); strconv.Itoa(len(records)) != want {
 		s.t.Errorf("%d records, want %s", len(records), want)
 	}
@@ -134,7 +137,7 @@ func TestOldRedisCollections(t *testing.T) {
 	needRedis(t, "old dumps are read as Redis reads them")
 	items := ziplist("\x01a", rdbString(strings.Repeat("b", 300)), "\x80\x00\x00\x00\x01c", "\xf1", "\xfd", "\xfe\x80", "\xc0\x00\x80",
 		"\xf0\x01\x00\x80", "\xd0\x02\x00\x00\x80", "\xe0\x03\x00\x00\x00\x00\x00\x00\x80")
-	dump := rdbFile(9, "\x01\x01a\x02\x01x\x01y"+"\x03\x01b\x02\x01x\x032.5\x01y\xff"+"\x0a\x01c"+items+
+	dump := filetest.RDBFile(9, "\x01\x01a\x02\x01x\x01y"+"\x03\x01b\x02\x01x\x032.5\x01y\xff"+"\x0a\x01c"+items+
 		"\x0c\x01d"+ziplist("\x01x", "\xf2", "\x01y", "\x031.5")+"\x0d\x01e"+items+"\x0e\x01f\x02"+items+items)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), dump, 0o600); err != nil {
@@ -152,8 +155,8 @@ func TestCollectionsAsJSON(t *testing.T) {
 		{"\x18\x01h" + past + "\x01\x01\x01a\x011", "", ""},
 		{"\x18\x01h" + future + "\x01\x01\x01a\x011", `h={"a":"1"}`, "left out: TTLs of hash fields (1) (doubtful)"},
 	} {
-		records, said := importSaying(t, string(rdbFile(12, test.body)), ImportOptions{Format: RDB})
-		if got := show(records); got != test.want || !strings.Contains(said, test.said) {
+		records, said := filetest.ImportSaying(t, string(filetest.RDBFile(12, test.body)), files.ImportOptions{Format: files.RDB})
+		if got := filetest.Show(records); got != test.want || !strings.Contains(said, test.said) {
 			t.Errorf("import of %q = %s with %q, want %s with %q", test.body, got, said, test.want, test.said)
 		}
 	}
@@ -162,9 +165,9 @@ func TestCollectionsAsJSON(t *testing.T) {
 // A packed string that is cut anywhere is refused.
 func TestCutPacks(t *testing.T) {
 	for packed, unpack := range map[string]func([]byte) ([][]byte, bool){
-		"......\x81a\x02\xf1\x01\x02\x03\xe0\x01b\x03\xff": unpackListpack,
-		ziplist("\x01a", "\xc0\x01\x02")[2:]:               unpackZiplist,
-		"\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\x02\x00": unpackIntset,
+		"......\x81a\x02\xf1\x01\x02\x03\xe0\x01b\x03\xff": files.UnpackListpack,
+		ziplist("\x01a", "\xc0\x01\x02")[2:]:               files.UnpackZiplist,
+		"\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\x02\x00": files.UnpackIntset,
 	} {
 		for n := range len(packed) + 1 {
 			if _, ok := unpack([]byte(packed[:n])); ok != (n == len(packed)) {

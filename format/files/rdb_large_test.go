@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"bytes"
@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 
 	"kvsh/scripts/testenv"
 )
@@ -15,11 +18,11 @@ func TestRDBLeavesOutLargeValues(t *testing.T) {
 	long := func(n int) string {
 		return string(binary.BigEndian.AppendUint32([]byte{0x80}, uint32(n))) + strings.Repeat("x", n)
 	}
-	half := long(MaxValueSize / 2)
+	half := long(files.MaxValueSize / 2)
 	list := "\x01" + rdbString("list") + "\x03" + half + half + rdbString("last")
-	text := "\x00" + rdbString("text") + long(MaxValueSize+1)
+	text := "\x00" + rdbString("text") + long(files.MaxValueSize+1)
 	hash := "\x04" + rdbString("hash") + "\x01" + rdbString("a") + rdbString("b")
-	m, err := NewImporter(bytes.NewReader(rdbFile(11, list+text+hash)), ImportOptions{SkipStreams: true})
+	m, err := files.NewImporter(bytes.NewReader(filetest.RDBFile(11, list+text+hash)), files.ImportOptions{SkipStreams: true})
 	if err != nil {
 		t.Fatal(err)
 	}

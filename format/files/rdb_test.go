@@ -1,71 +1,54 @@
-package files
+package files_test
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"hash/crc64"
 	"math/rand/v2"
 	"strings"
 	"testing"
 
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
+
 	"kvsh/scripts/search"
 )
 
-// rdbFile is a dump with its checksum.
-func rdbFile(version int, body string) []byte {
-	file := fmt.Appendf(nil, "REDIS%04d%s\xff", version, body)
-	sum := ^crc64.Update(^uint64(0), crcTable(), file)
-	return binary.LittleEndian.AppendUint64(file, sum)
-}
-
-// rdbBody holds strings in every encoding, expiries, other databases, and all
-// that is passed over.
-const rdbBody = "\xfa\x09redis-ver\x057.2.4\xfa\x0aredis-bits\xc0\x40" + // aux
-	"\xf5\x03lib" + "\xfe\x00\xfb\x02\x01" + // function, select, resize
-	"\x00\x01a\xc0\xff" + // -1 in a byte
-	"\xf9\x05\x00\x01b\xc1\x00\x80" + // frequency, -32768 in two
-	"\xf8\x40\xff\x00\x01c\xc2\xff\xff\xff\x7f" + // idle, 2147483647 in four
-	"\xfc\x7b\x8c\x1e\xfd\xa1\x01\x00\x00\x00\x01d\x40\x01x" + // expiry in ms, length in 14 bits
-	"\xfd\x80\x4f\x01\x6b\x00\x01e\x80\x00\x00\x00\x01y" + // in seconds, length in 32 bits
-	"\x00\x01f\xc3\x05\x0a\x00z\xe0\x00\x00" + // LZF: z and nine more
-	"\xf7\x81\x00\x00\x00\x00\x00\x00\x00\x01\x02\x00\x05\x01q\x00" + // data of a module
-	"\xfe\x03\x00\x01g\x01h" // database 3
+// database 3
 
 // Ensure that a dump is read for what it means.
 func TestRDBStrings(t *testing.T) {
-	got := show(mustImport(t, RDB, rdbFile(11, rdbBody)))
+	got := filetest.Show(filetest.MustImport(t, files.RDB, filetest.RDBFile(11, filetest.RDBBody)))
 	const want = "a=-1 b=-32768 c=2147483647 d=x@2026-11-21T08:00:00.123Z e=y@2026-11-21T08:00:00.000Z f=zzzzzzzzzz db3/g=h"
 	if got != want {
 		t.Errorf("import = %q\nwant %q", got, want)
 	}
-	if got := show(mustImport(t, RESP, append(rdbFile(11, rdbBody), resp("INCR a\nSELECT 3\nAPPEND g i")...))); !strings.HasSuffix(got, "db3/g=h a=0 db3/g=hi") {
+	if got := filetest.Show(filetest.MustImport(t, files.RESP, append(filetest.RDBFile(11, filetest.RDBBody), filetest.RESP("INCR a\nSELECT 3\nAPPEND g i")...))); !strings.HasSuffix(got, "db3/g=h a=0 db3/g=hi") {
 		t.Errorf("import with commands after the dump = %q", got)
 	}
-	if got := show(mustImport(t, RDB, append(rdbFile(11, rdbBody), strings.Repeat("0f", 20)...))); got != want {
+	if got := filetest.Show(filetest.MustImport(t, files.RDB, append(filetest.RDBFile(11, filetest.RDBBody), strings.Repeat("0f", 20)...))); got != want {
 		t.Errorf("import with the end mark of a stream = %q", got)
 	}
-	unsummed := append(fmt.Appendf(nil, "REDIS0011%s\xff", rdbBody), make([]byte, 8)...)
-	if got := show(mustImport(t, RDB, unsummed)); got != want {
+	unsummed := append(fmt.Appendf(nil, "REDIS0011%s\xff", filetest.RDBBody), make([]byte, 8)...)
+	if got := filetest.Show(filetest.MustImport(t, files.RDB, unsummed)); got != want {
 		t.Errorf("import without a checksum = %q", got)
 	}
-	if got := show(mustImport(t, RDB, []byte("REDIS0003\x00\x01a\x01b\xff"))); got != "a=b" {
+	if got := filetest.Show(filetest.MustImport(t, files.RDB, []byte("REDIS0003\x00\x01a\x01b\xff"))); got != "a=b" {
 		t.Errorf("import of version 3 = %q", got)
 	}
 }
 
 // Ensure that a dump that was cut, or in which any bit is another, is refused.
 func TestRDBDamage(t *testing.T) {
-	file := rdbFile(11, rdbBody)
+	file := filetest.RDBFile(11, filetest.RDBBody)
 	search.Rounds(t, 1000, func(t *testing.T, r *rand.Rand) {
 		i, bit := r.IntN(len(file)), r.IntN(8)
-		if got, err := imported(t, bytes.NewReader(file[:i]), ImportOptions{Format: RDB}); err == nil {
-			t.Errorf("a dump cut after %d of %d bytes was accepted: %q", i, len(file), show(got))
+		if got, err := filetest.Imported(t, bytes.NewReader(file[:i]), files.ImportOptions{Format: files.RDB}); err == nil {
+			t.Errorf("a dump cut after %d of %d bytes was accepted: %q", i, len(file), filetest.Show(got))
 		}
 		bad := bytes.Clone(file)
 		bad[i] ^= 1 << bit
-		if got, err := imported(t, bytes.NewReader(bad), ImportOptions{Format: RDB}); err == nil {
-			t.Errorf("a dump with bit %d of byte %d changed was accepted: %q", bit, i, show(got))
+		if got, err := filetest.Imported(t, bytes.NewReader(bad), files.ImportOptions{Format: files.RDB}); err == nil {
+			t.Errorf("a dump with bit %d of byte %d changed was accepted: %q", bit, i, filetest.Show(got))
 		}
 	})
 }
@@ -77,18 +60,18 @@ func TestRDBErrors(t *testing.T) {
 		{"REDIS0013", `data: byte 9: cut off inside the dump`},
 		{"REDISabcd", `data: byte 9: invalid RDB version: "REDISabcd"`},
 		{"REDIS0011\xff12345678", "data: byte 18: checksum mismatch"},
-		{string(rdbFile(11, "\x08\x01a")), `data: byte 12: unknown type 8`},
-		{string(rdbFile(11, "\xf6")), `data: byte 10: unknown type 246`},
-		{string(rdbFile(11, "\x00\x00\x01b")), `data: byte 13: empty key`},
-		{string(rdbFile(11, "\x00\x80\x00\x01\x00\x00")), `data: byte 15: a string of 65536 bytes, the limit is 65535`},
-		{string(rdbFile(11, "\x00\x01a\x81\x00\x00\x00\x00\x02\x00\x00\x01")), `data: byte 21: key "a" has more than 33554432 bytes`},
-		{string(rdbFile(11, "\x00\x01a\xc4")), `data: byte 13: byte 0xc4 where a length was expected`},
-		{string(rdbFile(11, "\x00\x01a\xc3\x02\x0a\x00z")), `data: byte 17: bad compressed data`},
-		{string(rdbFile(11, "\x0f\x01s")), `data: byte 12: stream of key "s": only strings, hashes, lists, sets and sorted sets`},
-		{string(rdbFile(11, "\x10\x01h\x01x")), `data: byte 14: the value of key "h" is damaged`},
-		{string(rdbFile(11, "")) + "x", `data: byte 18: not a Redis protocol command`},
+		{string(filetest.RDBFile(11, "\x08\x01a")), `data: byte 12: unknown type 8`},
+		{string(filetest.RDBFile(11, "\xf6")), `data: byte 10: unknown type 246`},
+		{string(filetest.RDBFile(11, "\x00\x00\x01b")), `data: byte 13: empty key`},
+		{string(filetest.RDBFile(11, "\x00\x80\x00\x01\x00\x00")), `data: byte 15: a string of 65536 bytes, the limit is 65535`},
+		{string(filetest.RDBFile(11, "\x00\x01a\x81\x00\x00\x00\x00\x02\x00\x00\x01")), `data: byte 21: key "a" has more than 33554432 bytes`},
+		{string(filetest.RDBFile(11, "\x00\x01a\xc4")), `data: byte 13: byte 0xc4 where a length was expected`},
+		{string(filetest.RDBFile(11, "\x00\x01a\xc3\x02\x0a\x00z")), `data: byte 17: bad compressed data`},
+		{string(filetest.RDBFile(11, "\x0f\x01s")), `data: byte 12: stream of key "s": only strings, hashes, lists, sets and sorted sets`},
+		{string(filetest.RDBFile(11, "\x10\x01h\x01x")), `data: byte 14: the value of key "h" is damaged`},
+		{string(filetest.RDBFile(11, "")) + "x", `data: byte 18: not a Redis protocol command`},
 	} {
-		wantRefused(t, RDB, test.file, test.want)
+		filetest.WantRefused(t, files.RDB, test.file, test.want)
 	}
 }
 
@@ -112,7 +95,7 @@ func TestLZF(t *testing.T) {
 		{"\x00a\xe0", 9, "", false},
 		{"\x00a\x20\x00", 3, "", false},
 	} {
-		got, ok := appendLZF([]byte("x"), []byte(test.data), test.n)
+		got, ok := files.AppendLZF([]byte("x"), []byte(test.data), test.n)
 		if ok != test.ok || (ok && string(got) != "x"+test.want) {
 			t.Errorf("appendLZF(%q, %d) = %q, %v, want %q, %v", test.data, test.n, got, ok, "x"+test.want, test.ok)
 		}

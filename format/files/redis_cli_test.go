@@ -1,9 +1,12 @@
-package files
+package files_test
 
 import (
 	"errors"
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 )
 
 func TestRedisCLIFileIsNamed(t *testing.T) {
@@ -16,13 +19,13 @@ func TestRedisCLIFileIsNamed(t *testing.T) {
 		"GET /index.html\nGET /about.html\n":                        false,
 		"HELLO WORLD\nZIP CODE\nSET MENU\n":                         false,
 	} {
-		m, err := NewImporter(strings.NewReader(file), ImportOptions{Name: "seed.txt"})
+		m, err := files.NewImporter(strings.NewReader(file), files.ImportOptions{Name: "seed.txt"})
 		if err == nil {
 			for _, recordErr := range m.Records() {
 				err = recordErr
 			}
 		}
-		bad, ok := errors.AsType[*InputError](err)
+		bad, ok := errors.AsType[*files.InputError](err)
 		if !ok {
 			t.Fatalf("import of %q = %v, want a refusal", file, err)
 		}
@@ -33,7 +36,7 @@ func TestRedisCLIFileIsNamed(t *testing.T) {
 }
 
 func TestRedisCLIFileThatPassesForTable(t *testing.T) {
-	_, said := importSaying(t, "SET a \"x,y\"\nSET b \"z,w\"\n", ImportOptions{})
+	_, said := filetest.ImportSaying(t, "SET a \"x,y\"\nSET b \"z,w\"\n", files.ImportOptions{})
 	if !strings.Contains(said, "Redis commands") || !strings.Contains(said, "(doubtful)") {
 		t.Errorf("the import says %q, want a doubt that names Redis commands", said)
 	}

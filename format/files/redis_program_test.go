@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"bytes"
@@ -13,6 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 
 	"kvsh/scripts/testenv"
 )
@@ -29,8 +32,8 @@ type redisServer struct {
 func needRedis(t *testing.T, shows string) {
 	t.Helper()
 	testenv.Slow(t)
-	needPrograms(t, shows, "redis-server", "redis-cli")
-	version := run(t, nil, "redis-server", "--version") // Redis server v=7.0.15 sha=…
+	filetest.NeedPrograms(t, shows, "redis-server", "redis-cli")
+	version := filetest.Run(t, nil, "redis-server", "--version") // Redis server v=7.0.15 sha=…
 	_, after, _ := bytes.Cut(version, []byte("v="))
 	major, _, _ := strings.Cut(string(after), ".")
 	if n, err := strconv.Atoi(major); err != nil || n < 7 {
@@ -89,13 +92,13 @@ func (s *redisServer) stop() {
 // cli runs a command and returns the answer.
 func (s *redisServer) cli(args ...string) string {
 	s.t.Helper()
-	return string(run(s.t, nil, "redis-cli", append([]string{"-s", s.socket}, args...)...))
+	return string(filetest.Run(s.t, nil, "redis-cli", append([]string{"-s", s.socket}, args...)...))
 }
 
 // pipe sends commands and checks that all went well.
 func (s *redisServer) pipe(commands []byte) {
 	s.t.Helper()
-	if out := run(s.t, commands, "redis-cli", "-s", s.socket, "--pipe"); !bytes.Contains(out, []byte("errors: 0,")) {
+	if out := filetest.Run(s.t, commands, "redis-cli", "-s", s.socket, "--pipe"); !bytes.Contains(out, []byte("errors: 0,")) {
 		s.t.Fatalf("redis-cli --pipe: %s, want errors: 0", out)
 	}
 }
@@ -122,23 +125,23 @@ func (s *redisServer) appendOnlyFile() []byte {
 }
 
 // redisRecords are records with every encoding of strings, and expiries.
-func redisRecords(rnd *rand.Rand) []Record {
-	records := distinctRecords(rnd, 300, 100)
+func redisRecords(rnd *rand.Rand) []files.Record {
+	records := filetest.DistinctRecords(rnd, 300, 100)
 	for i, n := range []int64{0, -1, 127, -128, 128, 32767, -32769, 1 << 31, -1 << 31, 1<<31 - 1, 1 << 40} {
 		text := []byte(strconv.FormatInt(n, 10))
-		records = append(records, Record{Key: []byte(fmt.Sprint("number ", i)), Value: text}, Record{Key: text, Value: []byte("n")})
+		records = append(records, files.Record{Key: []byte(fmt.Sprint("number ", i)), Value: text}, files.Record{Key: text, Value: []byte("n")})
 	}
 	for i, size := range []int{0, 1, 63, 64, 16383, 16384, 1 << 20} {
 		records = append(records,
-			Record{Key: []byte(fmt.Sprint("same ", i)), Value: bytes.Repeat([]byte("x"), size)},
-			Record{Key: []byte(fmt.Sprint("text ", i)), Value: bytes.Repeat([]byte("some words, "), size/12)})
+			files.Record{Key: []byte(fmt.Sprint("same ", i)), Value: bytes.Repeat([]byte("x"), size)},
+			files.Record{Key: []byte(fmt.Sprint("text ", i)), Value: bytes.Repeat([]byte("some words, "), size/12)})
 	}
 	for i := range records {
 		if rnd.IntN(3) == 0 {
 			records[i].Expires = time.UnixMilli(4e12 + rnd.Int64N(1e12)).UTC()
 		}
 	}
-	records = lastRecords(records)
+	records = filetest.LastRecords(records)
 	return records
 }
 
@@ -148,15 +151,15 @@ func TestRedisRoundTrip(t *testing.T) {
 	needRedis(t, "Redis takes an export and gives it back")
 	rnd := rand.New(rand.NewPCG(1, 0))
 	want := redisRecords(rnd)
-	file := exported(t, RESP, want)
-	if d := differ(mustImport(t, RESP, file), want); d != "" {
+	file := filetest.Exported(t, files.RESP, want)
+	if d := filetest.Differ(filetest.MustImport(t, files.RESP, file), want); d != "" {
 		t.Fatalf("own file: %s", d)
 	}
 	for _, preamble := range []string{"no", "yes"} {
 		s := newRedis(t, t.TempDir(), "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", preamble,
 			"--aof-timestamp-enabled", "yes")
 		s.pipe(file)
-		if d := differ(lastRecords(mustImport(t, RESP, s.appendOnlyFile())), want); d != "" {
+		if d := filetest.Differ(filetest.LastRecords(filetest.MustImport(t, files.RESP, s.appendOnlyFile())), want); d != "" {
 			t.Errorf("AOF: %s", d)
 		}
 		s.cli("SAVE")
@@ -164,7 +167,7 @@ func TestRedisRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d := differ(lastRecords(mustImport(t, RDB, dump)), want); d != "" {
+		if d := filetest.Differ(filetest.LastRecords(filetest.MustImport(t, files.RDB, dump)), want); d != "" {
 			t.Errorf("RDB: %s", d)
 		}
 		s.stop()
@@ -184,7 +187,7 @@ func TestRedisRoundTrip(t *testing.T) {
 		s.cli("-n", "2", "GETDEL", "c")
 		s.cli("-n", "3", "SET", "gone", "1")
 		s.cli("-n", "3", "FLUSHDB")
-		got := lastRecords(mustImport(t, RESP, s.appendOnlyFile()))
+		got := filetest.LastRecords(filetest.MustImport(t, files.RESP, s.appendOnlyFile()))
 		s.checkAgainst(got)
 		if n := len(got) - len(want); n != 4 {
 			t.Errorf("%d more records, want 4 (gap, other, b, d)", n)
@@ -194,14 +197,14 @@ func TestRedisRoundTrip(t *testing.T) {
 }
 
 // checkAgainst compares records with a dump of the server.
-func (s *redisServer) checkAgainst(got []Record) {
+func (s *redisServer) checkAgainst(got []files.Record) {
 	s.t.Helper()
 	s.cli("SAVE")
 	dump, err := os.ReadFile(filepath.Join(s.dir, "dump.rdb"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if d := differ(got, lastRecords(mustImport(s.t, RDB, dump))); d != "" {
+	if d := filetest.Differ(got, filetest.LastRecords(filetest.MustImport(s.t, files.RDB, dump))); d != "" {
 		s.t.Errorf("AOF against RDB: %s", d)
 	}
 }
@@ -220,8 +223,8 @@ func TestRedisCommands(t *testing.T) {
 	}
 	s := newRedis(t, t.TempDir(), "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", "no")
 	// Some are errors, such as INCR of a text; what counts is the file.
-	run(t, commands, "sh", "-c", `redis-cli -s "$1" --pipe >/dev/null 2>&1; :`, "sh", s.socket)
-	s.checkAgainst(lastRecords(mustImport(t, RESP, s.appendOnlyFile())))
+	filetest.Run(t, commands, "sh", "-c", `redis-cli -s "$1" --pipe >/dev/null 2>&1; :`, "sh", s.socket)
+	s.checkAgainst(filetest.LastRecords(filetest.MustImport(t, files.RESP, s.appendOnlyFile())))
 }
 
 // randomCommand is a command on one of few keys.
@@ -295,31 +298,31 @@ func TestRedisOtherTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		records, said := importSaying(t, string(dump), ImportOptions{SkipStreams: true})
+		records, said := filetest.ImportSaying(t, string(dump), files.ImportOptions{SkipStreams: true})
 		if len(records) != 7 || !strings.Contains(said, "left out: stream (1)") {
 			t.Errorf("import without streams = %d records with %q, want 7", len(records), said)
 		}
-		for f, file := range map[Format][]byte{RDB: dump, RESP: s.appendOnlyFile()} {
-			_, err := imported(t, bytes.NewReader(file), ImportOptions{Format: f})
-			if want := map[Format]string{RDB: "--skip-streams", RESP: "--skip-unsupported"}[f]; ways(err) != want {
-				t.Errorf("%s: import = %v with %s, want an error with %s", f, err, ways(err), want)
+		for f, file := range map[files.Format][]byte{files.RDB: dump, files.RESP: s.appendOnlyFile()} {
+			_, err := filetest.Imported(t, bytes.NewReader(file), files.ImportOptions{Format: f})
+			if want := map[files.Format]string{files.RDB: "--skip-streams", files.RESP: "--skip-unsupported"}[f]; filetest.Ways(err) != want {
+				t.Errorf("%s: import = %v with %s, want an error with %s", f, err, filetest.Ways(err), want)
 			}
-			m, err := NewImporter(bytes.NewReader(file), ImportOptions{Format: f, SkipUnsupported: true})
+			m, err := files.NewImporter(bytes.NewReader(file), files.ImportOptions{Format: f, SkipUnsupported: true})
 			if err != nil {
 				t.Fatal(err)
 			}
-			var got []Record
+			var got []files.Record
 			for r, err := range m.Records() {
 				if err != nil {
 					t.Fatalf("%s: import that skips = %v", f, err)
 				}
-				got = append(got, Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
+				got = append(got, files.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 			}
-			sortRecords(got)
-			if text := show(got); text != "before=1 zz after=2" {
+			filetest.SortRecords(got)
+			if text := filetest.Show(got); text != "before=1 zz after=2" {
 				t.Errorf("%s: import that skips = %q", f, text)
 			}
-			if text, want := formatCounts(m.Skipped), "hash (1), list (1), set (2), stream (1), zset (1)"; f == RDB && text != want {
+			if text, want := fmt.Sprint(m.Skipped), "map[hash:1 list:1 set:2 stream:1 zset:1]"; f == files.RDB && text != want {
 				t.Errorf("skipped %s, want %s", text, want)
 			}
 		}
@@ -339,8 +342,8 @@ func TestRedisDumpWithOwnDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	records, said := importSaying(t, string(dump), ImportOptions{})
-	if got := show(records); !strings.HasPrefix(got, "kvsh:{app}:mine=") || len(records) != 1 || !strings.Contains(said, "kvsh:{app}:log") {
+	records, said := filetest.ImportSaying(t, string(dump), files.ImportOptions{})
+	if got := filetest.Show(records); !strings.HasPrefix(got, "kvsh:{app}:mine=") || len(records) != 1 || !strings.Contains(said, "kvsh:{app}:log") {
 		t.Errorf("import = %s with %q, want one record and the names of the others", got, said)
 	}
 }
@@ -355,7 +358,7 @@ func TestNewServers(t *testing.T) {
 			if program == "" {
 				t.Skipf("SKIP %s names no server: not shown that its files are read", name)
 			}
-			needPrograms(t, "files of "+program+" are read", "redis-cli")
+			filetest.NeedPrograms(t, "files of "+program+" are read", "redis-cli")
 			s := newServer(t, program, t.TempDir(), "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", "no")
 			for _, line := range []string{
 				"SET a 1", "SET b 2 EX 100000", "MSETEX 2 a 5 c 6 EX 100000", "COPY a d", "RENAME b e", "SET n 5",
@@ -370,20 +373,20 @@ func TestNewServers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			commands, err := RedisFiles(filepath.Join(s.dir, "appendonlydir"))
+			commands, err := files.RedisFiles(filepath.Join(s.dir, "appendonlydir"))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer commands.Close()
-			read := func(r io.Reader) []Record {
-				records, err := imported(t, r, ImportOptions{SkipUnsupported: true})
+			read := func(r io.Reader) []files.Record {
+				records, err := filetest.Imported(t, r, files.ImportOptions{SkipUnsupported: true})
 				if err != nil {
 					t.Fatal(err)
 				}
-				return lastRecords(records)
+				return filetest.LastRecords(records)
 			}
 			want := read(bytes.NewReader(dump))
-			if d := differ(read(commands), want); d != "" || len(want) != 5 {
+			if d := filetest.Differ(read(commands), want); d != "" || len(want) != 5 {
 				t.Errorf("append-only files against the dump of %d strings, want 5: %s", len(want), d)
 			}
 		})

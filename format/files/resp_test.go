@@ -1,26 +1,15 @@
-package files
+package files_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
+
 	"kvsh/scripts/testenv"
 )
-
-// resp is commands, one in each line of text, whose words are split by blanks.
-func resp(text string) string {
-	var b []byte
-	for _, line := range strings.Split(text, "\n") {
-		words := strings.Fields(line)
-		b = fmt.Appendf(b, "*%d\r\n", len(words))
-		for _, w := range words {
-			b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(w), w)
-		}
-	}
-	return string(b)
-}
 
 // TestRESPCommands: commands come to what Redis would make of them.
 func TestRESPCommands(t *testing.T) {
@@ -42,31 +31,31 @@ func TestRESPCommands(t *testing.T) {
 		{"SET a 1\nMSETEX 2 a 5 b 6 PXAT 1795248000123 NX\nMSETEX 1 a 7 KEEPTTL", "a=7@2026-11-21T08:00:00.123Z b=6@2026-11-21T08:00:00.123Z"},
 		{"GETSET a 1\nGETSET a 2\nSET b 1\nGETDEL b", "a=2"},
 	} {
-		if got := show(lastRecords(mustImport(t, RESP, []byte(resp(test.commands))))); got != test.want {
+		if got := filetest.Show(filetest.LastRecords(filetest.MustImport(t, files.RESP, []byte(filetest.RESP(test.commands))))); got != test.want {
 			t.Errorf("import of %q = %q, want %q", test.commands, got, test.want)
 		}
 	}
-	got := mustImport(t, RESP, []byte("#TS:1000000000\r\n"+resp("SETEX a 100 1")))
+	got := filetest.MustImport(t, files.RESP, []byte("#TS:1000000000\r\n"+filetest.RESP("SETEX a 100 1")))
 	if left := time.Until(got[0].Expires); len(got) != 1 || left <= 0 || left > 100*time.Second {
-		t.Errorf("SETEX a 100 1 = %q, which expires in %v", show(got), left)
+		t.Errorf("SETEX a 100 1 = %q, which expires in %v", filetest.Show(got), left)
 	}
 }
 
 // TestRESPErrors: what is no file of commands, or cannot be carried out, is refused.
 func TestRESPErrors(t *testing.T) {
 	for _, test := range []struct{ file, want string }{
-		{resp("SET a"), "data: SET: wrong number of arguments"},
-		{resp("SET b 1\nSET a 1 EX"), "data: byte 27: SET: syntax error"},
-		{resp("SET a 1 EX x"), "data: SET: value is not an integer"},
-		{resp("SET a 1 EX 253402300799"), "data: a key that expires after the year 9999"},
-		{resp("SET a 1 SOON 5"), "data: SET: syntax error"},
-		{resp("EXPIRE k 5"), "data: EXPIRE of key \"k\": only strings"},
-		{resp("SET a x\nINCR a"), "data: byte 27: INCR: value is not an integer"},
-		{resp("SET a 9223372036854775807\nINCR a"), "data: byte 46: INCR: increment or decrement would overflow"},
-		{resp("SETRANGE a 99999999 x"), "data: SETRANGE: string exceeds"},
-		{resp("SELECT x"), "data: SELECT with"},
-		{resp("MULTI\nSET a 1"), "data: byte 42: cut off: MULTI without EXEC"},
-		{resp("HSET h f v"), "data: HSET of key \"h\": only commands on strings can be replayed"},
+		{filetest.RESP("SET a"), "data: SET: wrong number of arguments"},
+		{filetest.RESP("SET b 1\nSET a 1 EX"), "data: byte 27: SET: syntax error"},
+		{filetest.RESP("SET a 1 EX x"), "data: SET: value is not an integer"},
+		{filetest.RESP("SET a 1 EX 253402300799"), "data: a key that expires after the year 9999"},
+		{filetest.RESP("SET a 1 SOON 5"), "data: SET: syntax error"},
+		{filetest.RESP("EXPIRE k 5"), "data: EXPIRE of key \"k\": only strings"},
+		{filetest.RESP("SET a x\nINCR a"), "data: byte 27: INCR: value is not an integer"},
+		{filetest.RESP("SET a 9223372036854775807\nINCR a"), "data: byte 46: INCR: increment or decrement would overflow"},
+		{filetest.RESP("SETRANGE a 99999999 x"), "data: SETRANGE: string exceeds"},
+		{filetest.RESP("SELECT x"), "data: SELECT with"},
+		{filetest.RESP("MULTI\nSET a 1"), "data: byte 42: cut off: MULTI without EXEC"},
+		{filetest.RESP("HSET h f v"), "data: HSET of key \"h\": only commands on strings can be replayed"},
 		{"SET a b\r\n", "data: not a Redis protocol command"},
 		{"*0\r\n", "data: not a Redis protocol command"},
 		{"*9999999\r\n", "data: not a Redis protocol command"},
@@ -76,52 +65,44 @@ func TestRESPErrors(t *testing.T) {
 		{"*3\r\n$3\r\nSET\r\n$0\r\n\r\n$0\r\n\r\n", "data: empty key"},
 		{"*1\r\n", "data: byte 4: cut off inside a command"},
 	} {
-		wantRefused(t, RESP, test.file, test.want)
+		filetest.WantRefused(t, files.RESP, test.file, test.want)
 	}
 	// Leaving these out would leave a wrong string.
 	for _, command := range []string{"SUNIONSTORE a b", "SETBIT a 1 1", "SOMETHING a"} {
-		if _, err := imported(t, strings.NewReader(resp("SET a 1\n"+command)), ImportOptions{Format: RESP, SkipUnsupported: true}); err == nil {
+		if _, err := filetest.Imported(t, strings.NewReader(filetest.RESP("SET a 1\n"+command)), files.ImportOptions{Format: files.RESP, SkipUnsupported: true}); err == nil {
 			t.Errorf("%s was left out", command)
 		}
-	}
-}
-
-// wantRefused checks that a file is refused with an error that begins with want.
-func wantRefused(t *testing.T, f Format, file, want string) {
-	t.Helper()
-	if _, err := imported(t, strings.NewReader(file), ImportOptions{Format: f}); err == nil || !strings.HasPrefix(err.Error(), want) {
-		t.Errorf("%s: import of %.100q: %v\nwant %s", f, file, err, want)
 	}
 }
 
 // TestRESPMemory: a value of long ago is not guessed at.
 func TestRESPMemory(t *testing.T) {
 	testenv.Slow(t)
-	file := resp("SET old 1\nSET big "+strings.Repeat("x", maxCacheSize/2)) + resp("SET other "+strings.Repeat("y", maxCacheSize/2))
+	file := filetest.RESP("SET old 1\nSET big "+strings.Repeat("x", files.MaxCacheSize/2)) + filetest.RESP("SET other "+strings.Repeat("y", files.MaxCacheSize/2))
 	for _, command := range []string{"INCR old", "SET old 1 NX", "FLUSHALL"} {
-		if _, err := imported(t, strings.NewReader(file+resp(command)), ImportOptions{Format: RESP}); err == nil || !strings.Contains(err.Error(), "BGREWRITEAOF") {
+		if _, err := filetest.Imported(t, strings.NewReader(file+filetest.RESP(command)), files.ImportOptions{Format: files.RESP}); err == nil || !strings.Contains(err.Error(), "BGREWRITEAOF") {
 			t.Errorf("%s = %v, want an error of what is forgotten", command, err)
 		}
 	}
-	mustImport(t, RESP, []byte(file+resp("SET old 5\nINCR old\nDEL older")))
+	filetest.MustImport(t, files.RESP, []byte(file+filetest.RESP("SET old 5\nINCR old\nDEL older")))
 }
 
 // Only the current values count towards the limit of the cache.
 func TestRESPBusyKeys(t *testing.T) {
 	key := strings.Repeat("k", 60_000)
 	for _, commands := range []string{"INCR " + key, "SET " + key + " 1\nDEL " + key} {
-		file := resp("SET n 1") + strings.Repeat(resp(commands), maxCacheSize/len(key)+1) + resp("INCR n")
-		records := mustImport(t, RESP, []byte(file))
-		if got := show(records[len(records)-1:]); got != "n=2" {
+		file := filetest.RESP("SET n 1") + strings.Repeat(filetest.RESP(commands), files.MaxCacheSize/len(key)+1) + filetest.RESP("INCR n")
+		records := filetest.MustImport(t, files.RESP, []byte(file))
+		if got := filetest.Show(records[len(records)-1:]); got != "n=2" {
 			t.Errorf("the last record after many of %.4s is %.20s, want n=2", commands, got)
 		}
 	}
 }
 
 func TestRESPAppendsAreBounded(t *testing.T) {
-	mustImport(t, RESP, []byte(resp("SET log "+strings.Repeat("x", 100_000))+strings.Repeat(resp("SETNX log x"), 1000)))
-	file := resp("SET log "+strings.Repeat("x", 100_000)) + strings.Repeat(resp("APPEND log x"), 1000)
-	_, err := imported(t, strings.NewReader(file), ImportOptions{})
+	filetest.MustImport(t, files.RESP, []byte(filetest.RESP("SET log "+strings.Repeat("x", 100_000))+strings.Repeat(filetest.RESP("SETNX log x"), 1000)))
+	file := filetest.RESP("SET log "+strings.Repeat("x", 100_000)) + strings.Repeat(filetest.RESP("APPEND log x"), 1000)
+	_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
 	if err == nil || !strings.Contains(err.Error(), "too often") {
 		t.Errorf("import = %v, want a refusal of the repeated changes", err)
 	}

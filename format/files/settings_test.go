@@ -1,34 +1,27 @@
-package files
+package files_test
 
 import (
 	"bytes"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
+
 	"kvsh/scripts/search"
 	"kvsh/scripts/testenv"
 )
 
-// pickText returns up to n of the parts, joined.
-func pickText(r *rand.Rand, n int, parts ...string) string {
-	var b strings.Builder
-	for range r.IntN(n + 1) {
-		b.WriteString(parts[r.IntN(len(parts))])
-	}
-	return b.String()
-}
-
 // checkAgainst compares the import of a file with what another program has printed as keys and values that end in NUL.
-func checkAgainst(t *testing.T, f Format, file string, printed []byte) {
+func checkAgainst(t *testing.T, f files.Format, file string, printed []byte) {
 	t.Helper()
-	got, want := lastRecords(mustImport(t, f, []byte(file))), lastRecords(mustImport(t, NUL, printed))
-	if d := differ(got, want); d != "" || len(want) == 0 {
+	got, want := filetest.LastRecords(filetest.MustImport(t, f, []byte(file))), filetest.LastRecords(filetest.MustImport(t, files.NUL, printed))
+	if d := filetest.Differ(got, want); d != "" || len(want) == 0 {
 		for i := range min(len(got), len(want)) {
-			if differ(got[i:i+1], want[i:i+1]) != "" {
+			if filetest.Differ(got[i:i+1], want[i:i+1]) != "" {
 				t.Fatalf("%s: read %q = %q, want %q = %q, in\n%s", f, got[i].Key, got[i].Value, want[i].Key, want[i].Value, file)
 			}
 		}
@@ -38,7 +31,7 @@ func checkAgainst(t *testing.T, f Format, file string, printed []byte) {
 
 // Quotes and comments of a .env file mean what they mean to sh.
 func TestEnvAsSh(t *testing.T) {
-	needPrograms(t, "settings are read as sh reads them", "sh")
+	filetest.NeedPrograms(t, "settings are read as sh reads them", "sh")
 	r := search.Rand(t)
 	var file, print strings.Builder
 	for i := range 500 {
@@ -50,25 +43,25 @@ func TestEnvAsSh(t *testing.T) {
 			}
 			switch r.IntN(3) {
 			case 0:
-				value += pickText(r, 3, "a", "#", "=", "é", `\ `, `\'`, `\"`, `\\`, `\#`, `\$`)
+				value += filetest.PickText(r, 3, "a", "#", "=", "é", `\ `, `\'`, `\"`, `\\`, `\#`, `\$`)
 			case 1:
-				value += "'" + pickText(r, 3, "a", " #", `"`, `\`, "$x", "\t", "`", lineFeed) + "'"
+				value += "'" + filetest.PickText(r, 3, "a", " #", `"`, `\`, "$x", "\t", "`", lineFeed) + "'"
 			case 2:
-				value += `"` + pickText(r, 3, "a", " #", "'", `\"`, `\\`, `\$`, "\\`", `\a`, lineFeed) + `"`
+				value += `"` + filetest.PickText(r, 3, "a", " #", "'", `\"`, `\\`, `\$`, "\\`", `\a`, lineFeed) + `"`
 			}
 		}
-		fmt.Fprintf(&file, "%sV%d=%s%s\n", pickText(r, 1, "export ", "  ", "# it's\n", "\n"), i, value, pickText(r, 1, " ", " # it's", "\t# \"", "  #"))
+		fmt.Fprintf(&file, "%sV%d=%s%s\n", filetest.PickText(r, 1, "export ", "  ", "# it's\n", "\n"), i, value, filetest.PickText(r, 1, " ", " # it's", "\t# \"", "  #"))
 		fmt.Fprintf(&print, "printf 'V%d\\0%%s\\0' \"$V%d\"\n", i, i)
 	}
-	checkAgainst(t, Env, file.String(), run(t, []byte(file.String()+print.String()), "sh"))
+	checkAgainst(t, files.Env, file.String(), filetest.Run(t, []byte(file.String()+print.String()), "sh"))
 }
 
 // Values that sh would garble, or not read as one word, are kept as they are.
 func TestEnvBeyondSh(t *testing.T) {
 	for _, value := range []string{"two words", "it's", `{"a":"b"}`, `C:\Users\ada`, `say "hi" twice`, "$(rm x)", "a;b&c"} {
-		got := mustImport(t, Env, []byte("A="+value+" # note\nB=it's\n"))
-		if want := "A=" + value + " B=it's"; show(got) != want {
-			t.Errorf("import = %s, want %s", show(got), want)
+		got := filetest.MustImport(t, files.Env, []byte("A="+value+" # note\nB=it's\n"))
+		if want := "A=" + value + " B=it's"; filetest.Show(got) != want {
+			t.Errorf("import = %s, want %s", filetest.Show(got), want)
 		}
 	}
 }
@@ -80,7 +73,7 @@ func TestEnvWarnsUnlikeSh(t *testing.T) {
 		"A = 1": true, `A= "1"`: true, "A-B=x": true, `A={"a":"b"}`: true, `A=C:\temp`: true, "A=it's": true,
 		"A=1": false, "A=": false, "A= # note": false, "A=a~b # a;b": false, "A='~ ;`'": false, `A="a;b"`: false, `A=a\;b`: false,
 	} {
-		m, err := NewImporter(strings.NewReader("FIRST=1\n"+line+"\n"), ImportOptions{Format: Env})
+		m, err := files.NewImporter(strings.NewReader("FIRST=1\n"+line+"\n"), files.ImportOptions{Format: files.Env})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +96,7 @@ func TestEnvWarnsUnlikeDotenv(t *testing.T) {
 		`k9`: false, `'k9 x2' # it's`: false, `"k9'x2'Lm"`: false, `k9'x2`: false, `'k9'\''x2'`: false, `'k9'"'"'x2'`: false,
 		`{"k9":"x2"}`: false, `k9 "x2"s`: false, `""`: false, "'k9'\r": false,
 	} {
-		m, err := NewImporter(strings.NewReader("FIRST=1\nPW="+value+"\n"), ImportOptions{Format: Env})
+		m, err := files.NewImporter(strings.NewReader("FIRST=1\nPW="+value+"\n"), files.ImportOptions{Format: files.Env})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +115,7 @@ func TestEnvWarnsUnlikeDotenv(t *testing.T) {
 // The error of an ambiguous escape names the one that the value has.
 func TestEnvNamesTheEscape(t *testing.T) {
 	for _, escape := range []string{`\n`, `\r`, `\t`} {
-		_, err := imported(t, strings.NewReader(`A="a`+escape+`b"`), ImportOptions{Format: Env})
+		_, err := filetest.Imported(t, strings.NewReader(`A="a`+escape+`b"`), files.ImportOptions{Format: files.Env})
 		if err == nil || !strings.Contains(err.Error(), escape+" in this value") {
 			t.Errorf("import of a value with %s = %v", escape, err)
 		}
@@ -131,7 +124,7 @@ func TestEnvNamesTheEscape(t *testing.T) {
 
 func TestPropertiesAsJava(t *testing.T) {
 	testenv.Slow(t)
-	needPrograms(t, "properties are read as Java reads them", "java", "javac")
+	filetest.NeedPrograms(t, "properties are read as Java reads them", "java", "javac")
 	const program = `public class Print { public static void main(String[] args) throws Exception {
 		var p = new java.util.Properties();
 		p.load(new java.io.InputStreamReader(System.in, "UTF-8"));
@@ -145,16 +138,16 @@ func TestPropertiesAsJava(t *testing.T) {
 	r := search.Rand(t)
 	var file strings.Builder
 	for i := range 500 {
-		fmt.Fprintf(&file, "%sk%d%s%s", pickText(r, 2, " ", "\t", "\n", "# note\\\n", "! note\n"), i,
-			pickText(r, 8, "a", " ", "=", ":", "#", "!", "é", `"`, "\f", `\ `, `\=`, `\:`, `\\`, `\n`, `\t`, `\q`, `\u00fc`, `\ud83d\ude00`, "\\\n  x", "\\\r\n#"),
+		fmt.Fprintf(&file, "%sk%d%s%s", filetest.PickText(r, 2, " ", "\t", "\n", "# note\\\n", "! note\n"), i,
+			filetest.PickText(r, 8, "a", " ", "=", ":", "#", "!", "é", `"`, "\f", `\ `, `\=`, `\:`, `\\`, `\n`, `\t`, `\q`, `\u00fc`, `\ud83d\ude00`, "\\\n  x", "\\\r\n#"),
 			[]string{"\n", "\r\n", "\r"}[r.IntN(3)])
 	}
 	text := "first=1\n" + file.String() + "last=a\\"
-	checkAgainst(t, Properties, text, run(t, []byte(text), "java", source))
+	checkAgainst(t, files.Properties, text, filetest.Run(t, []byte(text), "java", source))
 }
 
 func TestINIAsPython(t *testing.T) {
-	needPrograms(t, "INI files are read as Python reads them", "python3")
+	filetest.NeedPrograms(t, "INI files are read as Python reads them", "python3")
 	const program = `
 import configparser, sys
 p = configparser.ConfigParser(interpolation=None)
@@ -170,22 +163,22 @@ for section in p.sections():
 			fmt.Fprintf(&file, "[section %d]\n", i)
 		}
 		fmt.Fprintf(&file, "Name%d%s%s\n%s", i%5, []string{"=", " = ", ": "}[r.IntN(3)],
-			pickText(r, 4, "a", " ", "=", ":", " ; b", `"`, "é", "[c]"), pickText(r, 3, "\n", "; note\n", "# note\n", "  more\n", "  a = b\n"))
+			filetest.PickText(r, 4, "a", " ", "=", ":", " ; b", `"`, "é", "[c]"), filetest.PickText(r, 3, "\n", "; note\n", "# note\n", "  more\n", "  a = b\n"))
 	}
-	checkAgainst(t, INI, file.String(), run(t, file.Bytes(), "python3", "-c", program))
+	checkAgainst(t, files.INI, file.String(), filetest.Run(t, file.Bytes(), "python3", "-c", program))
 }
 
 func TestEnvFromBash(t *testing.T) {
-	needPrograms(t, "the output of export -p is read back", "bash")
+	filetest.NeedPrograms(t, "the output of export -p is read back", "bash")
 	r := search.Rand(t)
 	script := "for name in $(compgen -e); do unset $name; done; export A; declare -irx N=7\n"
 	want := map[string]string{"N": "7"}
 	for i := range 300 {
 		name := fmt.Sprint("V", i)
-		want[name] = pickText(r, 6, "n", "1", " #", "'", `"`, `\`, "$", "`", "\n", "\t", "\r", "\x1b", "\x02", "é", "\xff", ",")
+		want[name] = filetest.PickText(r, 6, "n", "1", " #", "'", `"`, `\`, "$", "`", "\n", "\t", "\r", "\x1b", "\x02", "é", "\xff", ",")
 		script += "export " + name + "='" + strings.ReplaceAll(want[name], "'", `'\''`) + "'\n"
 	}
-	records, said := importSaying(t, string(run(t, []byte(script+"export -p"), "bash")), ImportOptions{})
+	records, said := filetest.ImportSaying(t, string(filetest.Run(t, []byte(script+"export -p"), "bash")), files.ImportOptions{})
 	for _, r := range records {
 		if want[string(r.Key)] == string(r.Value) {
 			delete(want, string(r.Key))
@@ -210,9 +203,9 @@ func TestEnvDollarQuotesAndComments(t *testing.T) {
 		{"A=a bug #12", "A=a bug", cut + ", 1 setting taken literally, unlike sh (first in line 1) (doubtful)"},
 		{"A='bug #12' # note\nB=#fff", "A=bug #12 B=#fff", ""},
 	} {
-		records, said := importSaying(t, test.file+"\n", ImportOptions{})
-		if show(records) != test.want || said != "read as .env"+test.said {
-			t.Errorf("import of %q = %q, %q, want %q, %q", test.file, show(records), said, test.want, test.said)
+		records, said := filetest.ImportSaying(t, test.file+"\n", files.ImportOptions{})
+		if filetest.Show(records) != test.want || said != "read as .env"+test.said {
+			t.Errorf("import of %q = %q, %q, want %q, %q", test.file, filetest.Show(records), said, test.want, test.said)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package files
+package files_test
 
 import (
 	"bytes"
@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 
 	"kvsh/scripts/search"
 
@@ -43,27 +46,27 @@ var yamlExamples = []struct{ file, want string }{
 
 func TestYAML(t *testing.T) {
 	for _, test := range yamlExamples {
-		checkImport(t, ImportOptions{Format: YAML}, test.file, test.want)
+		filetest.CheckImport(t, files.ImportOptions{Format: files.YAML}, test.file, test.want)
 	}
 	const documents = "id: 010\nn: 1\n---\nid: b\n"
-	checkImport(t, ImportOptions{Format: YAML, Key: "id"}, documents, `010={"n":1} b={}`)
-	checkImport(t, ImportOptions{Format: YAML, Number: true}, documents, `000000001={"id":"010","n":1} 000000002={"id":"b"}`)
-	checkImport(t, ImportOptions{Format: YAML, Key: "id"}, "users:\n- id: a\n  n:\n", `a={"n":null}`)
+	filetest.CheckImport(t, files.ImportOptions{Format: files.YAML, Key: "id"}, documents, `010={"n":1} b={}`)
+	filetest.CheckImport(t, files.ImportOptions{Format: files.YAML, Number: true}, documents, `000000001={"id":"010","n":1} 000000002={"id":"b"}`)
+	filetest.CheckImport(t, files.ImportOptions{Format: files.YAML, Key: "id"}, "users:\n- id: a\n  n:\n", `a={"n":null}`)
 	for file, want := range map[string]string{
 		documents:        "--key id | --number",
 		"- a\n- b\n":     "--number",
 		"a: M\xfcller\n": "--encoding windows-1252",
 	} {
-		if _, err := imported(t, strings.NewReader(file), ImportOptions{Name: "a.yml"}); ways(err) != want {
-			t.Errorf("import of %q = %v with %s, want %s", file, err, ways(err), want)
+		if _, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: "a.yml"}); filetest.Ways(err) != want {
+			t.Errorf("import of %q = %v with %s, want %s", file, err, filetest.Ways(err), want)
 		}
 	}
 }
 
 func TestUnnamedYAMLWithCommas(t *testing.T) {
-	_, err := imported(t, strings.NewReader("a: x, y\nb: [1, 2]\n"), ImportOptions{})
-	if !strings.HasPrefix(ways(err), "--format yaml") {
-		t.Errorf("import = %v with %s, want --format yaml first", err, ways(err))
+	_, err := filetest.Imported(t, strings.NewReader("a: x, y\nb: [1, 2]\n"), files.ImportOptions{})
+	if !strings.HasPrefix(filetest.Ways(err), "--format yaml") {
+		t.Errorf("import = %v with %s, want --format yaml first", err, filetest.Ways(err))
 	}
 }
 
@@ -82,12 +85,12 @@ func TestYAMLEmptyValues(t *testing.T) {
 		"pw: \"\" #abc\n":           false,
 		"db:\n  pw: null #abc\n":    false,
 	} {
-		_, said := importSaying(t, file, ImportOptions{Format: YAML})
+		_, said := filetest.ImportSaying(t, file, files.ImportOptions{Format: files.YAML})
 		if strings.Contains(said, "\n1 empty value") != isDoubtful || strings.Contains(said, "abc") {
 			t.Errorf("import of %q says %q, want a warning: %v", file, said, isDoubtful)
 		}
-		for _, o := range []ImportOptions{{Format: YAML, Secret: true}, {Format: YAML, IsFeed: true}} {
-			if _, err := imported(t, strings.NewReader(file), o); (err != nil) != isDoubtful {
+		for _, o := range []files.ImportOptions{{Format: files.YAML, Secret: true}, {Format: files.YAML, IsFeed: true}} {
+			if _, err := filetest.Imported(t, strings.NewReader(file), o); (err != nil) != isDoubtful {
 				t.Errorf("import of %q with %+v = %v, want a refusal: %v", file, o, err, isDoubtful)
 			}
 		}
@@ -96,24 +99,24 @@ func TestYAMLEmptyValues(t *testing.T) {
 
 func TestYAMLNestedBlank(t *testing.T) {
 	const file = "volumes:\n  data: # a note\n"
-	if _, said := importSaying(t, file, ImportOptions{Format: YAML}); strings.Contains(said, "empty") {
+	if _, said := filetest.ImportSaying(t, file, files.ImportOptions{Format: files.YAML}); strings.Contains(said, "empty") {
 		t.Errorf("import of %q says %q, want no warning", file, said)
 	}
-	checkImport(t, ImportOptions{Format: YAML, IsFeed: true}, file, "error: --delete refuses an empty value")
-	checkImport(t, ImportOptions{Format: YAML, Secret: true}, file, "error: --secret refuses an empty value")
+	filetest.CheckImport(t, files.ImportOptions{Format: files.YAML, IsFeed: true}, file, "error: --delete refuses an empty value")
+	filetest.CheckImport(t, files.ImportOptions{Format: files.YAML, Secret: true}, file, "error: --secret refuses an empty value")
 }
 
 func TestYAMLFeedNeedsFinalNewline(t *testing.T) {
-	checkImport(t, ImportOptions{Format: YAML, IsFeed: true}, "404: Not Found", "error: final newline")
-	checkImport(t, ImportOptions{Format: YAML}, "404: Not Found", "404=Not Found")
+	filetest.CheckImport(t, files.ImportOptions{Format: files.YAML, IsFeed: true}, "404: Not Found", "error: final newline")
+	filetest.CheckImport(t, files.ImportOptions{Format: files.YAML}, "404: Not Found", "404=Not Found")
 }
 
 func TestYAMLErrorsShowNoValue(t *testing.T) {
 	r := search.Rand(t)
 	marks := strings.Split("*&!%@`|>[]{},:?-#'\"\\ ", "")
 	for range 2000 {
-		file := "pw: " + pickText(r, 2, marks...) + "Tr0ub" + pickText(r, 2, marks...) + "\n"
-		_, err := imported(t, strings.NewReader(file), ImportOptions{Format: YAML, Secret: true})
+		file := "pw: " + filetest.PickText(r, 2, marks...) + "Tr0ub" + filetest.PickText(r, 2, marks...) + "\n"
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Format: files.YAML, Secret: true})
 		if err != nil && strings.Contains(err.Error(), "Tr0ub") {
 			t.Fatalf("import of %q = %v", file, err)
 		}
@@ -126,8 +129,8 @@ func TestYAMLLimits(t *testing.T) {
 		lists += fmt.Sprintf("a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
 		merges += fmt.Sprintf("a%d: &a%[1]d {<<: [*a%d, *a%[2]d]}\n", i+1, i)
 	}
-	long := strings.Repeat("x", maxYAMLSize-len("a: "))
-	deep := strings.Repeat("[", maxYAMLDepth-1) + strings.Repeat("]", maxYAMLDepth-1)
+	long := strings.Repeat("x", files.MaxYAMLSize-len("a: "))
+	deep := strings.Repeat("[", files.MaxYAMLDepth-1) + strings.Repeat("]", files.MaxYAMLDepth-1)
 	for _, test := range []struct{ file, want string }{
 		{"a: " + long, "a=" + long},
 		{"a: x" + long, "error: 2 MiB"},
@@ -139,14 +142,14 @@ func TestYAMLLimits(t *testing.T) {
 		{strings.Repeat("- 1 #\n", 300_000), "error: too many items"},
 		{"%TAG ! " + long[:200_000] + "\n---\n" + strings.Repeat("- !a\n", 1000), "error: too many items"},
 	} {
-		checkImport(t, ImportOptions{Format: YAML}, test.file, test.want)
+		filetest.CheckImport(t, files.ImportOptions{Format: files.YAML}, test.file, test.want)
 	}
 }
 
 func TestExportWithYAMLName(t *testing.T) {
-	records := []Record{{Key: []byte("A"), Value: bytes.Repeat([]byte("x: y"), maxYAMLSize/4)}}
-	for _, f := range []Format{JSONL, JSON, CSV, TSV, Sheet, Kvsh, SQL, Dump, Env} {
-		checkImport(t, ImportOptions{Name: "x.yaml"}, string(exported(t, f, records)), show(records))
+	records := []files.Record{{Key: []byte("A"), Value: bytes.Repeat([]byte("x: y"), files.MaxYAMLSize/4)}}
+	for _, f := range []files.Format{files.JSONL, files.JSON, files.CSV, files.TSV, files.Sheet, files.Kvsh, files.SQL, files.Dump, files.Env} {
+		filetest.CheckImport(t, files.ImportOptions{Name: "x.yaml"}, string(filetest.Exported(t, f, records)), filetest.Show(records))
 	}
 }
 
@@ -156,7 +159,7 @@ func FuzzYAML(f *testing.F) {
 		f.Add([]byte(test.file))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		text, _, err := convertYAML(newJob(nil, options{}), file)
+		text, _, err := files.ConvertText(file)
 		if err != nil {
 			return
 		}

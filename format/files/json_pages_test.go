@@ -1,9 +1,11 @@
-package files
+package files_test
 
 import (
 	"slices"
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
 )
 
 func TestIncompleteResponse(t *testing.T) {
@@ -92,10 +94,10 @@ func alertsOf(t *testing.T, input string, isFeed bool) []string {
 }
 
 // readResponse reads all of a response, in which R stands for two records.
-func readResponse(t *testing.T, input string, isFeed bool) *Importer {
+func readResponse(t *testing.T, input string, isFeed bool) *files.Importer {
 	t.Helper()
 	text := strings.ReplaceAll(input, "R", `"items":[{"id":1},{"id":2}]`)
-	m, err := NewImporter(strings.NewReader(text), ImportOptions{Format: JSON, Key: "id", IsFeed: isFeed})
+	m, err := files.NewImporter(strings.NewReader(text), files.ImportOptions{Format: files.JSON, Key: "id", IsFeed: isFeed})
 	if err != nil {
 		t.Fatal(err)
 	}

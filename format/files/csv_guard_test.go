@@ -1,78 +1,80 @@
-package files
+package files_test
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
 )
 
 func TestTableGuard(t *testing.T) {
 	const (
 		tsvFlags = "--separator tab --quotes backslash --header 1"
-		sheet    = byteOrderMark + "'"
+		sheet    = files.ByteOrderMark + "'"
 	)
 	// Each of these is longer than the head.
 	pairs, words := strings.Repeat("a\tplain text\n", 30_000), strings.Repeat("plain text\n", 30_000)
 	bars, notes := strings.Repeat("red|green\n", 30_000), strings.Repeat("\"two\n|lines\"\n", 30_000)
 	for _, c := range []struct {
 		name        string
-		format      Format
+		format      files.Format
 		input, want string // want is empty if the table must not change
 		misreading  string
 	}{
-		{name: "ordinary quotes", format: TSV, input: "n\ttext\na\t\"Heroes\"\nb\t12\" single\nc\t[\"\"]\n"},
-		{name: "ditto marks need only a hint", format: TSV, input: "n\ttext\na\t\"\nb\t\"\nc\tC:\\\\temp\n"},
-		{name: "quotes that join nothing", format: TSV, input: "n\ttext\na\t\"open\nb\t12\"\" long\n"},
-		{name: "a bar in a name", format: CSV, input: "n,a|b\n1,x\n2,y\n"},
-		{name: "commas need only a hint", format: TSV, input: "size\n1,200\n3,400\n"},
-		{name: "no rows", format: CSV, input: "a|b,c\n"},
+		{name: "ordinary quotes", format: files.TSV, input: "n\ttext\na\t\"Heroes\"\nb\t12\" single\nc\t[\"\"]\n"},
+		{name: "ditto marks need only a hint", format: files.TSV, input: "n\ttext\na\t\"\nb\t\"\nc\tC:\\\\temp\n"},
+		{name: "quotes that join nothing", format: files.TSV, input: "n\ttext\na\t\"open\nb\t12\"\" long\n"},
+		{name: "a bar in a name", format: files.CSV, input: "n,a|b\n1,x\n2,y\n"},
+		{name: "commas need only a hint", format: files.TSV, input: "size\n1,200\n3,400\n"},
+		{name: "no rows", format: files.CSV, input: "a|b,c\n"},
 
 		{
-			name: "a join", format: TSV,
+			name: "a join", format: files.TSV,
 			input: "n\ttext\na\t\"open\nb\t12\"\" long\nc\tend\"\n",
 			want:  "n\ttext\na\t\\x22open\nb\t12\"\" long\nc\tend\"\n",
 		},
 		{
-			name: "a join that begins in the head", format: TSV,
+			name: "a join that begins in the head", format: files.TSV,
 			input: "n\ttext\na\t\"open\n" + pairs + "b\t1\"\"\nc\tend\"\n",
 			want:  "n\ttext\na\t\"open\n" + pairs + "b\t1\"\\x22\nc\tend\"\n",
 		},
 		{
-			name: "a join after the head", format: TSV,
+			name: "a join after the head", format: files.TSV,
 			input: "n\ttext\n" + pairs + "a\t\"open\n" + pairs + "b\t\"\"\nc\tend\"\n",
 			want:  "n\ttext\n" + pairs + "a\t\"open\n" + pairs + "b\t\"\\x22\nc\tend\"\n",
 		},
 		{
-			name: "a stray quote makes the comma win", format: TSV,
+			name: "a stray quote makes the comma win", format: files.TSV,
 			input: "n\ta,b\nk\t\"x,y\n",
 			want:  "n\ta,b\nk\t\\x22x,y\n",
 		},
 		{
-			name: "bars in one column", format: CSV,
+			name: "bars in one column", format: files.CSV,
 			input: "tags\n" + bars + notes + bars,
 			want:  strings.ReplaceAll("tags\n"+bars+notes+bars, "red|green", `"red|green"`),
 		},
-		{name: "bars in a sheet", format: Sheet, input: sheet + "tags\na|b\nc|d\n", want: sheet + "tags\n\"a|b\"\n\"c|d\"\n"},
+		{name: "bars in a sheet", format: files.Sheet, input: sheet + "tags\na|b\nc|d\n", want: sheet + "tags\n\"a|b\"\n\"c|d\"\n"},
 		{
-			name: "a late record that equals the header", format: CSV,
+			name: "a late record that equals the header", format: files.CSV,
 			input: "a|b\n" + bars + "\"a|b\"\n",
 			want:  "\"a|b\"\n" + strings.ReplaceAll(bars, "red|green", `"red|green"`) + "a|b\n",
 		},
 
-		{name: "an escape in one column", format: TSV, input: "path\nC:\\\\temp\n", misreading: "aloud " + tsvFlags},
-		{name: "a late escape in one column", format: TSV, input: "path\n" + words + "C:\\\\temp\n", misreading: "aloud " + tsvFlags},
-		{name: "quotes in one column", format: TSV, input: "song\n\"Heroes\"\n", misreading: "silently " + tsvFlags},
-		{name: "late quotes in one column", format: TSV, input: "song\n" + words + "\"Heroes\"\n", misreading: "silently " + tsvFlags},
-		{name: "the mark of a sheet", format: CSV, input: "'90s,n\nLow,1\n", misreading: "silently "},
-		{name: "an empty row", format: CSV, input: "a,b\nx,y\n,\n", misreading: "aloud "},
+		{name: "an escape in one column", format: files.TSV, input: "path\nC:\\\\temp\n", misreading: "aloud " + tsvFlags},
+		{name: "a late escape in one column", format: files.TSV, input: "path\n" + words + "C:\\\\temp\n", misreading: "aloud " + tsvFlags},
+		{name: "quotes in one column", format: files.TSV, input: "song\n\"Heroes\"\n", misreading: "silently " + tsvFlags},
+		{name: "late quotes in one column", format: files.TSV, input: "song\n" + words + "\"Heroes\"\n", misreading: "silently " + tsvFlags},
+		{name: "the mark of a sheet", format: files.CSV, input: "'90s,n\nLow,1\n", misreading: "silently "},
+		{name: "an empty row", format: files.CSV, input: "a,b\nx,y\n,\n", misreading: "aloud "},
 	} {
 		if c.want == "" {
 			c.want = c.input
 		}
 		for _, size := range []int{4093, 1 << 20} {
 			var out strings.Builder
-			g := NewTableGuard(&out, c.format, "")
+			g := files.NewTableGuard(&out, c.format, "")
 			for part := range slices.Chunk([]byte(c.input), size) {
 				if n, err := g.Write(part); n != len(part) || err != nil {
 					t.Fatalf("%s: Write = %d, %v", c.name, n, err)
@@ -88,7 +90,7 @@ func TestTableGuard(t *testing.T) {
 	}
 }
 
-func showMisreading(m *Misreading) string {
+func showMisreading(m *files.Misreading) string {
 	if m == nil {
 		return ""
 	}

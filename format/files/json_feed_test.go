@@ -1,8 +1,11 @@
-package files
+package files_test
 
 import (
 	"strings"
 	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
 )
 
 // An empty feed deletes every key, so an error response must never pass for one.
@@ -40,7 +43,7 @@ func TestEmptyFeedIsNoError(t *testing.T) {
 		`{"errors":[]}`:                                  false,
 	} {
 		input = strings.Replace(input, "GEO", `"type":"FeatureCollection","features":[]`, 1)
-		m, err := NewImporter(strings.NewReader(input), ImportOptions{Format: JSON, Key: "id", IsFeed: true})
+		m, err := files.NewImporter(strings.NewReader(input), files.ImportOptions{Format: files.JSON, Key: "id", IsFeed: true})
 		if err == nil {
 			for _, err = range m.Records() {
 				if err == nil {
@@ -67,8 +70,8 @@ func TestNoKeyFromEmptyWrapper(t *testing.T) {
 		{"id", `{"order_id":1,"tags":[]} {"order_id":2,"tags":["a"]}`, "--key order_id"},
 		{"", `{"id":1,"tags":[]} {"id":2,"tags":[]}`, "--key id"},
 	} {
-		_, err := imported(t, strings.NewReader(test.file), ImportOptions{Key: test.key, IsFeed: true})
-		if got := ways(err); err == nil || got != test.want {
+		_, err := filetest.Imported(t, strings.NewReader(test.file), files.ImportOptions{Key: test.key, IsFeed: true})
+		if got := filetest.Ways(err); err == nil || got != test.want {
 			t.Errorf("import of %s = %v with %q, want %q", test.file, err, got, test.want)
 		}
 	}
