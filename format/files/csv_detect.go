@@ -5,19 +5,20 @@ import (
 	"slices"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // looksLikeListing reports whether the input is exactly what list -v could print: lines of an escaped key, a tab and an
 // escaped value, in the order of the keys. Such an input has no header, whatever its keys and values look like.
-func looksLikeListing(m *job) bool {
-	if m.opt.selectsFields() || (m.opt.Header != "" && m.opt.Header != "no") || (m.opt.Separator != "" && m.opt.Separator != "\t") {
+func looksLikeListing(m *codec.Job) bool {
+	if m.Opt.SelectsFields() || (m.Opt.Header != "" && m.Opt.Header != "no") || (m.Opt.Separator != "" && m.Opt.Separator != "\t") {
 		return false
 	}
 	r := row{dialect: dialect{separator: '\t', backslashes: true}}
 	var previous, reencoded []byte
-	for line := range bytes.Lines(m.in.window()) {
+	for line := range bytes.Lines(m.In.Window()) {
 		_, ended, fault := r.split(line)
-		if !ended && !m.in.eof {
+		if !ended && !m.In.EOF {
 			break
 		}
 		if fault != "" || len(r.fields) != 2 || bytes.Compare(previous, r.fields[0]) >= 0 {
@@ -34,13 +35,13 @@ func looksLikeListing(m *job) bool {
 }
 
 // detectTable reports whether the content or the options indicate a table, and whether tabs separate its fields.
-func detectTable(j *job, text []byte) (isTable, hasTabs bool) {
+func detectTable(j *codec.Job, text []byte) (isTable, hasTabs bool) {
 	if tableBorder().Match(text) {
 		return true, false
 	}
 	t := newCSVReader(j, origin{})
 	isAmbiguous := t.chooseSeparator() != nil // it is a table all the same, and its reader reports the error
-	hasTableOptions := j.opt.Separator != "" || j.opt.selectsFields()
+	hasTableOptions := j.Opt.Separator != "" || j.Opt.SelectsFields()
 	hasColumns := func(quotes bool) bool { return t.sampleWith(dialect{separator: t.separator, quotes: quotes}).width > 1 }
 	return isAmbiguous || hasTableOptions || hasColumns(false) || hasColumns(true), t.separator == '\t'
 }

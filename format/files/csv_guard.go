@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // Nothing in a table that export --key writes names its dialect, and the same bytes can be two different tables: kvsh's TSV
@@ -36,7 +37,7 @@ type Misreading struct {
 }
 
 // headSize is the number of bytes that are read back, rounded up to whole rows. Import detects the dialect in its first read.
-const headSize = readSize
+const headSize = codec.ReadSize
 
 // NewTableGuard returns a guard for a table in the format f, which is CSV, Sheet or TSV. key is the option Key for importing the
 // table, or empty for the option Number. The caller must close the guard.
@@ -122,9 +123,9 @@ func (g *TableGuard) respell(rows []byte, isLast bool) []byte {
 
 // checkHead reads back the header and the first rows, and returns them in the spelling that it chooses for the table.
 func (g *TableGuard) checkHead(head []byte, isWhole bool) []byte {
-	n, _, _ := g.row.split(bytes.TrimPrefix(head, []byte(byteOrderMark)))
+	n, _, _ := g.row.split(bytes.TrimPrefix(head, []byte(codec.ByteOrderMark)))
 	if g.options.Format == Sheet {
-		n += len(byteOrderMark)
+		n += len(codec.ByteOrderMark)
 	}
 	g.header = bytes.Clone(head[:n])
 	text, want := head, g.cellsOf(head)
@@ -174,7 +175,7 @@ func (g *TableGuard) judge(text []byte, want [][]string, result outcome) {
 func (g *TableGuard) cellsOf(text []byte) (table [][]string) {
 	isSheet := g.options.Format == Sheet
 	if isSheet {
-		text = bytes.TrimPrefix(text, []byte(byteOrderMark))
+		text = bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))
 	}
 	for len(text) > 0 {
 		n, _, fault := g.row.split(text)
@@ -239,7 +240,7 @@ var (
 func (g *TableGuard) spellExplicitly(rows []byte) []byte {
 	out := make([]byte, 0, len(rows)+len(rows)/8)
 	if g.explicitHeader == nil && g.options.Format == Sheet {
-		out, rows = append(out, byteOrderMark...), rows[len(byteOrderMark):]
+		out, rows = append(out, codec.ByteOrderMark...), rows[len(codec.ByteOrderMark):]
 	}
 	for len(rows) > 0 {
 		n, _, fault := g.row.split(rows)

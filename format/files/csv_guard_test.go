@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"kvsh/format/files"
+	"kvsh/format/files/internal/codec"
 )
 
 func TestTableGuard(t *testing.T) {
 	const (
 		tsvFlags = "--separator tab --quotes backslash --header 1"
-		sheet    = files.ByteOrderMark + "'"
+		sheet    = codec.ByteOrderMark + "'"
 	)
 	// Each of these is longer than the head.
 	pairs, words := strings.Repeat("a\tplain text\n", 30_000), strings.Repeat("plain text\n", 30_000)

@@ -22,19 +22,19 @@ func (t *csvReader) suggestTab(e *InputError, hasOneColumn bool) *InputError {
 		e.Suggestions = slices.Insert(e.Suggestions, 0, tab)
 		return e
 	}
-	return e.suggest(tab)
+	return e.Suggest(tab)
 }
 
 // overlooksTab reports whether the input is a TSV file, but detection has not chosen the tab as its separator.
 func (t *csvReader) overlooksTab() bool {
-	return t.kind == kindTSV && t.opt.Separator == "" && t.separator != '\t'
+	return t.kind == kindTSV && t.Opt.Separator == "" && t.separator != '\t'
 }
 
 // isHeaderOneShort reports whether the window starts with a header, and every other row of the sample has one more cell.
 // R's read.table takes the first column of such a table for row names. A single long row is more likely to have a stray separator.
 func (t *csvReader) isHeaderOneShort() bool {
 	header := row{dialect: t.dialect}
-	header.split(t.in.window())
+	header.split(t.In.Window())
 	s := t.sampleWith(t.dialect)
 	return s.width == len(header.fields)+1 && s.regularRows == s.rows-1 && s.regularRows > 1
 }
@@ -58,6 +58,6 @@ func (t *csvReader) rowNamesSuggestion() Suggestion {
 		Text:    "if the first column has no name, as in R's tables (if it is the last, use --ragged)",
 		Convert: fmt.Sprintf("awk 'NR == %d { $0 = %s $0 } 1' %%s", headerLine, literal),
 		Flags:   t.explicitHeaderFlags(),
-		edit:    edit,
+		Edit:    edit,
 	}
 }

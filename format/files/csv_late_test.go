@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"kvsh/format/files"
+	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/filetest"
 
 	"kvsh/scripts/testenv"
@@ -40,7 +41,7 @@ func TestLateQuotingIsAGuess(t *testing.T) {
 		{files.ImportOptions{Key: "id", Value: "item", Format: files.TSV}, `24" monitor`, `a\tb`, "a\tb", false},
 		{files.ImportOptions{Key: "id", Value: "item", Quotes: "backslash"}, `24" monitor`, `a\tb`, "a\tb", false},
 	} {
-		for _, between := range []int{files.SampleRows, files.ReadSize / 8} {
+		for _, between := range []int{files.SampleRows, codec.ReadSize / 8} {
 			file := "early\t" + test.early + "\n" + numberedRows("k%d\tmouse\n", between) + "late\t" + test.late + "\n"
 			if test.o.Key != "" {
 				file = "id\titem\n" + file
@@ -59,7 +60,7 @@ func TestLateQuotingIsAGuess(t *testing.T) {
 func TestFirstEncodingSuggestion(t *testing.T) {
 	for i, test := range []struct{ name, key, header, row, last, wantKey string }{
 		{"old export", "", "key,value,expires\n", "k%d,Bern,\n", "\xe9,v,\n", "\xe9"},
-		{"old sheet", "", files.ByteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
+		{"old sheet", "", codec.ByteOrderMark + "'key,value,expires\n", "'k%d,Bern,\n", "'\xe9,v,\n", "\xe9"},
 		{"old table", "id", "id,city\n", "k%d,Zürich\n", "\xe9,v\n", "\xe9"},
 		{"old table with early text", "id", "id,Straße\n", "k%d,Bern\n", "\xe9,v\n", "\xe9"},
 		{"old table with text beside the key", "id", "id,city\n", "k%d,Bern\n", "\xe9,Zürich\n", "\xe9"},
@@ -67,7 +68,7 @@ func TestFirstEncodingSuggestion(t *testing.T) {
 		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
 		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
 	} {
-		for _, rows := range testenv.Sample([]int{files.SampleRows, files.ReadSize / 8}, i) {
+		for _, rows := range testenv.Sample([]int{files.SampleRows, codec.ReadSize / 8}, i) {
 			file := test.header + numberedRows(test.row, rows) + test.last
 			o := files.ImportOptions{Key: test.key}
 			_, err := filetest.Imported(t, strings.NewReader(file), o)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // A dialect describes how the fields of a table are separated, quoted and escaped.
@@ -93,7 +94,7 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 		if r.quotes && n < len(text) && text[n] == '"' {
 			size, fault := r.readQuoted(text[n:])
 			if fault != "" {
-				return n, fault != faultOpenQuote, fault
+				return n, fault != codec.FaultOpenQuote, fault
 			}
 			n += size
 			if n > end { // the field has line feeds
@@ -144,7 +145,7 @@ func (r *row) rawField(text []byte, i int) []byte {
 // escaped c, which is how MySQL writes a separator inside a field.
 func (r *row) find(text []byte, from int, c byte) int {
 	i := bytes.IndexByte(text[from:], c)
-	for ; i >= 0 && r.backslashes && isEscaped(text[:from+i]); i = bytes.IndexByte(text[from:], c) {
+	for ; i >= 0 && r.backslashes && codec.IsEscaped(text[:from+i]); i = bytes.IndexByte(text[from:], c) {
 		from += i + 1
 	}
 	if i < 0 {
@@ -159,7 +160,7 @@ func (r *row) readQuoted(text []byte) (n int, fault string) {
 	for n = 1; ; n++ {
 		i := r.find(text, n, '"')
 		if i == len(text) {
-			return 0, faultOpenQuote
+			return 0, codec.FaultOpenQuote
 		}
 		part := text[n:i]
 		n = i + 1

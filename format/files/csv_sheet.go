@@ -15,12 +15,12 @@ func (t *csvReader) markedColumn(header [][]byte) int {
 	if len(header) == 0 {
 		return -1
 	}
-	if t.opt.IsMerged {
+	if t.Opt.IsMerged {
 		var c columns
 		for _, name := range header {
 			c.names = append(c.names, string(name))
 		}
-		for _, key := range append(strings.Split(t.opt.Key, ","), t.opt.Key) {
+		for _, key := range append(strings.Split(t.Opt.Key, ","), t.Opt.Key) {
 			marked := c.column(string(format.SheetMark) + key)
 			if marked >= 0 && c.column(key) < 0 {
 				return marked
@@ -35,13 +35,13 @@ func (t *csvReader) markedColumn(header [][]byte) int {
 
 // isMergedSheet reports whether the table is a sheet that is merged. It may be called before the header has been read.
 func (t *csvReader) isMergedSheet() bool {
-	if !t.opt.IsMerged {
+	if !t.Opt.IsMerged {
 		return false
 	}
 	if t.names != nil {
 		return t.isSheet
 	}
 	header := row{dialect: t.withQuoting("double")}
-	header.split(t.in.window())
+	header.split(t.In.Window())
 	return t.markedColumn(header.fields) >= 0
 }

@@ -3,6 +3,8 @@ package files
 import (
 	"bytes"
 	"errors"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // Some banks write a tab after each cell, even after its closing quote, so that Excel leaves the cell alone. Such tabs are skipped
@@ -33,19 +35,19 @@ func (t *csvReader) detectPadding() {
 
 // hasPaddedRow reports whether the next row is invalid because of a tab after a closing quote.
 func (t *csvReader) hasPaddedRow() bool {
-	at, _, fault := t.split(t.in.window())
-	return t.maySkipTabs() && fault == faultAfterQuote && t.in.window()[at] == '\t'
+	at, _, fault := t.split(t.In.Window())
+	return t.maySkipTabs() && fault == faultAfterQuote && t.In.Window()[at] == '\t'
 }
 
 func (t *csvReader) maySkipTabs() bool { return !t.keepsTabs && !t.skipsTabs && t.separator != '\t' }
 
 // isRefusedWithTabs reports whether the window fails to import unless tabs are skipped.
 func (t *csvReader) isRefusedWithTabs() bool {
-	j := newJob(sampleReader(bytes.NewReader(t.in.window()), t.in.eof), t.opt)
-	j.in.countLines(t.in.lineNumber())
-	j.out.yield = func(Record, error) bool { return true }
+	j := codec.NewJob(codec.SampleReader(bytes.NewReader(t.In.Window()), t.In.EOF), t.Opt)
+	j.In.CountLines(t.In.LineNumber())
+	j.Out.Yield = func(Record, error) bool { return true }
 	trial := newCSVReader(j, origin{kind: t.kind, formatGiven: t.formatGiven, hasFormatName: t.hasFormatName, isNamedTable: t.isNamedTable})
 	trial.separator, trial.keepsTabs = t.separator, true
 	err := trial.read()
-	return err != nil && !errors.Is(err, errSampleEnd)
+	return err != nil && !errors.Is(err, codec.ErrSampleEnd)
 }

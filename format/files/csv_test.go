@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 
 	"kvsh/format/files"
+	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/filetest"
 
 	"kvsh/scripts/testenv"
@@ -167,7 +168,7 @@ func TestLateQuotes(t *testing.T) {
 	}
 	for _, test := range tests {
 		for _, rows := range []int{1, files.SampleRows/2 - 2, files.SampleRows/2 - 1, files.SampleRows - 2, files.SampleRows - 1, files.SampleRows, files.SampleSize / 4} {
-			for _, padding := range []string{"x", strings.Repeat("x", files.SampleSize), strings.Repeat("x", 2*files.ReadSize)} {
+			for _, padding := range []string{"x", strings.Repeat("x", files.SampleSize), strings.Repeat("x", 2*codec.ReadSize)} {
 				file := []byte(test.header)
 				for i := range rows {
 					file = fmt.Appendf(file, "!%06d\tv\n", i)

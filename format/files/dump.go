@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // Dump is the text format written by Berkeley DB's db_dump and LMDB's mdb_dump, and read by db_load and mdb_load. A
@@ -50,16 +51,16 @@ type dumpEncoder struct {
 }
 
 // newDump returns an encoder for db_load.
-func newDump(w *bufio.Writer, o ExportOptions) encoder {
+func newDump(w *bufio.Writer, o ExportOptions) codec.Encoder {
 	return &dumpEncoder{w: w, hasNames: o.Families}
 }
 
 // newLMDB returns an encoder for mdb_load.
-func newLMDB(w *bufio.Writer, o ExportOptions) encoder {
+func newLMDB(w *bufio.Writer, o ExportOptions) codec.Encoder {
 	return &dumpEncoder{w: w, isLMDB: true, hasNames: o.Families}
 }
 
-func (e *dumpEncoder) write(r *Record) error {
+func (e *dumpEncoder) Write(r *Record) error {
 	if e.isLMDB && len(r.Key) > lmdbMaxKey {
 		return fmt.Errorf("key %s has %d bytes, but LMDB allows only %d", format.QuoteStart(r.Key), len(r.Key), lmdbMaxKey)
 	}
@@ -91,7 +92,7 @@ func (e *dumpEncoder) begin(family string) {
 	e.w.WriteString("type=btree\n" + dumpHeaderEnd + "\n")
 }
 
-func (e *dumpEncoder) end() error {
+func (e *dumpEncoder) End() error {
 	if !e.isOpen {
 		e.begin("") // without records, write an empty database rather than an empty file
 	}
@@ -100,17 +101,17 @@ func (e *dumpEncoder) end() error {
 }
 
 type dumpReader struct {
-	*job
+	*codec.Job
 	isPrint          bool // format=print, else bytevalue
 	family           string
 	key, value, last []byte // last is the previous key
 }
 
 // startsDump reports whether text begins as a dump does.
-func startsDump(text []byte, _ *job) bool { return bytes.HasPrefix(text, []byte(dumpVersion)) }
+func startsDump(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(dumpVersion)) }
 
 // readDump reads a dump of Berkeley DB or LMDB.
-func readDump(j *job) error { return (&dumpReader{job: j}).read() }
+func readDump(j *codec.Job) error { return (&dumpReader{Job: j}).read() }
 
 func (m *dumpReader) read() error {
 	for hasAny := false; ; hasAny = true {
@@ -121,9 +122,9 @@ func (m *dumpReader) read() error {
 		case line == nil && hasAny:
 			return nil
 		case string(line) != dumpVersion:
-			return m.in.errorAt(0, "expected "+dumpVersion+" at the start of the dump")
+			return m.In.ErrorAt(0, "expected "+dumpVersion+" at the start of the dump")
 		}
-		m.in.consume(len(line) + 1)
+		m.In.Consume(len(line) + 1)
 		if err := m.header(); err != nil {
 			return err
 		}
@@ -135,14 +136,14 @@ func (m *dumpReader) read() error {
 
 // next returns the next line without its LF, or nil at the end of the file. It does not consume the line.
 func (m *dumpReader) next() ([]byte, error) {
-	line, ended, err := m.in.nextLine()
+	line, ended, err := m.In.NextLine()
 	switch {
 	case err != nil:
 		return nil, err
 	case ended:
 		return line, nil
 	case len(line) > 0:
-		return nil, m.in.errorAt(len(line), "cut off: no line feed at the end")
+		return nil, m.In.ErrorAt(len(line), "cut off: no line feed at the end")
 	}
 	return nil, nil
 }
@@ -157,16 +158,16 @@ func (m *dumpReader) header() error {
 			return err
 		}
 		if lines > maxHeaderLines {
-			return m.in.errorAt(0, "the header has too many lines")
+			return m.In.ErrorAt(0, "the header has too many lines")
 		}
 		name, text, hasText := bytes.Cut(line, []byte{'='})
 		fault := ""
 		switch string(name) {
 		case "HEADER":
 			if m.isPrint && isLMDB {
-				return m.in.errorAt(0, "mdb_dump -p output is ambiguous in some versions: dump without -p")
+				return m.In.ErrorAt(0, "mdb_dump -p output is ambiguous in some versions: dump without -p")
 			}
-			m.in.consume(len(line) + 1)
+			m.In.Consume(len(line) + 1)
 			return nil
 		case "format":
 			m.isPrint = string(text) == "print"
@@ -190,9 +191,9 @@ func (m *dumpReader) header() error {
 			fault = "the header is cut off: no " + dumpHeaderEnd
 		}
 		if fault != "" {
-			return m.in.errorAt(0, fault)
+			return m.In.ErrorAt(0, fault)
 		}
-		m.in.consume(len(line) + 1)
+		m.In.Consume(len(line) + 1)
 	}
 }
 
@@ -204,11 +205,11 @@ func (m *dumpReader) data() error {
 			return err
 		}
 		if string(line) == dumpDataEnd && !isValue {
-			m.in.consume(len(line) + 1)
+			m.In.Consume(len(line) + 1)
 			return nil
 		}
 		if len(line) == 0 || line[0] != ' ' {
-			return m.in.errorAt(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
+			return m.In.ErrorAt(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
 		}
 		to := &m.key
 		if isValue {
@@ -217,17 +218,17 @@ func (m *dumpReader) data() error {
 		ok := false
 		*to, ok = m.decode((*to)[:0], line[1:])
 		if !ok {
-			return m.in.errorAt(1, "expected hexadecimal digits")
+			return m.In.ErrorAt(1, "expected hexadecimal digits")
 		}
 		if isValue {
-			if err := m.out.emit(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
+			if err := m.Out.Emit(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
 				return err
 			}
 			m.last, m.key = m.key, m.last
 		} else if m.last != nil && bytes.Equal(m.key, m.last) {
-			return m.in.errorAt(1, "the key "+format.QuoteStart(m.key)+" has several values here")
+			return m.In.ErrorAt(1, "the key "+format.QuoteStart(m.key)+" has several values here")
 		}
-		m.in.consume(len(line) + 1)
+		m.In.Consume(len(line) + 1)
 	}
 }
 

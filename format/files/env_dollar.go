@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // decodeDollarQuotes decodes the $'…' at the start of text as bash does, and returns its length in text. The length is 0 if text
@@ -32,7 +34,7 @@ func decodeDollarQuotes(text []byte) (decoded []byte, length int) {
 }
 
 // dollarEscape matches what may follow a backslash in $'…'.
-var dollarEscape = lazyRegexp(
+var dollarEscape = codec.LazyRegexp(
 	`^(?:[abeEfnrtv\\'"?]|[0-7]{1,3}|x[[:xdigit:]]{1,2}|u[[:xdigit:]]{1,4}|U[[:xdigit:]]{1,8}|c[A-Za-z])`)
 
 // appendDollarEscape appends the character that a match of dollarEscape stands for.

@@ -1,13 +1,13 @@
 package files
 
+import "kvsh/format/files/internal/codec"
+
 const (
 	AboveHeader      = aboveHeader
-	ByteOrderMark    = byteOrderMark
 	MaxCacheSize     = maxCacheSize
 	MaxCommentedSize = maxCommentedSize
 	MaxYAMLDepth     = maxYAMLDepth
 	MaxYAMLSize      = maxYAMLSize
-	ReadSize         = readSize
 	RepeatedHeader   = repeatedHeader
 	SampleRows       = sampleRows
 	SampleSize       = sampleSize
@@ -17,7 +17,6 @@ const (
 var (
 	AppendLZF      = appendLZF
 	ParseDecimal   = parseDecimal
-	ParseExpiry    = parseExpiry
 	UnpackIntset   = unpackIntset
 	UnpackListpack = unpackListpack
 	UnpackZiplist  = unpackZiplist
@@ -25,6 +24,6 @@ var (
 
 func (o ImportOptions) With(flags []string) ImportOptions { return o.with(flags) }
 
-func EditOf(s Suggestion) func([]byte) []byte { return s.edit }
-
-func ConvertText(text []byte) ([]byte, bool, error) { return convertYAML(newJob(nil, options{}), text) }
+func ConvertText(text []byte) ([]byte, bool, error) {
+	return convertYAML(codec.NewJob(nil, codec.Options{}), text)
+}

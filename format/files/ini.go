@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"unicode/utf8"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // INI is the format of settings grouped into sections, as read by Python's configparser. The key is section.name, with
@@ -21,7 +23,7 @@ import (
 // and a ; or # after a value, are part of the value. So is a backslash at the end of a line. systemd and Git would continue
 // the value in the next line, but a Windows directory also ends that way, so that only earns a warning. There is none
 // if the value looks like such a directory and the next line like a new setting or section.
-func readINI(m *job) error {
+func readINI(m *codec.Job) error {
 	var (
 		prefix     []byte
 		pending    Record // the latest setting, whose value may continue on the next line
@@ -42,15 +44,15 @@ func readINI(m *job) error {
 		if bytes.HasPrefix(r.Value, []byte{'"'}) || bytes.Contains(r.Value, []byte(" ;")) || bytes.Contains(r.Value, []byte(" #")) {
 			ambiguous++
 		}
-		return m.out.emit(0, r)
+		return m.Out.Emit(0, r)
 	}
 	for {
-		line, ended, err := m.in.nextLine()
+		line, ended, err := m.In.NextLine()
 		if err != nil {
 			return err
 		}
-		if !utf8.Valid(line) && m.opt.Encoding != "bytes" {
-			return m.in.encodingError()
+		if !utf8.Valid(line) && m.Opt.Encoding != "bytes" {
+			return m.In.EncodingError()
 		}
 		text := bytes.TrimSpace(line)
 		depth := len(line) - len(bytes.TrimLeft(line, " \t"))
@@ -60,22 +62,22 @@ func readINI(m *job) error {
 		case text[0] == '#' || text[0] == ';':
 		case pending.Value != nil && depth > indent && len(pending.Value) <= MaxValueSize:
 			joined++
-			firstJoined = cmp.Or(firstJoined, m.in.lineNumber())
+			firstJoined = cmp.Or(firstJoined, m.In.LineNumber())
 			// Git reads such a line as a setting of its own. Python's lists start with an empty first line.
 			name, _ := cutSetting(text)
 			startsList := len(pending.Value) == 0 || pending.Value[0] == '\n'
-			m.report.isUncertain = m.report.isUncertain || (name != nil && !startsList)
-			pending.Value = append(append(pending.Value, bytes.Repeat(lineFeed, blankLines+1)...), text...)
-			blankLines, endsInBackslash = 0, isEscaped(text)
+			m.Report.IsUncertain = m.Report.IsUncertain || (name != nil && !startsList)
+			pending.Value = append(append(pending.Value, bytes.Repeat(codec.LineFeed, blankLines+1)...), text...)
+			blankLines, endsInBackslash = 0, codec.IsEscaped(text)
 		default:
 			if endsInBackslash && blankLines == 0 && !(windowsDirectory().Match(pending.Value) && startsINIEntry(text)) {
 				cut++
-				firstCut = cmp.Or(firstCut, m.in.lineNumber())
+				firstCut = cmp.Or(firstCut, m.In.LineNumber())
 			}
 			if err := flush(); err != nil {
 				return err
 			}
-			indent, blankLines, endsInBackslash = depth, 0, isEscaped(text)
+			indent, blankLines, endsInBackslash = depth, 0, codec.IsEscaped(text)
 			end := bytes.LastIndexByte(text, ']')
 			if text[0] == '[' && end > 1 {
 				prefix = append(bytes.Clone(text[1:end]), '.')
@@ -87,23 +89,23 @@ func readINI(m *job) error {
 				name, pending.Value = bytes.TrimSpace(text[:i]), append([]byte{}, bytes.TrimSpace(text[i+1:])...)
 			}
 			if len(name) == 0 || text[0] == '[' {
-				return m.in.lineError("want [SECTION] or NAME = VALUE")
+				return m.In.LineError("want [SECTION] or NAME = VALUE")
 			}
 			pending.Key = append(bytes.Clone(prefix), name...)
 		}
 		if !ended {
 			err := flush()
-			m.report.assumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
-			m.report.guessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
-			m.report.assumeCounted(ambiguous, "value", "stored with quotes or a comment")
+			m.Report.AssumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
+			m.Report.GuessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
+			m.Report.AssumeCounted(ambiguous, "value", "stored with quotes or a comment")
 			return err
 		}
-		m.in.consume(len(line) + 1)
+		m.In.Consume(len(line) + 1)
 	}
 }
 
 // windowsDirectory matches a value that ends in a directory such as C:\temp\, \\server\team\, %APPDATA%\ or .\logs\.
-var windowsDirectory = lazyRegexp(`(?:\b[A-Za-z]:|^\\\\[\w.-]+|%\w+%|^\.\.?)(?:\\.*\S)?\\$`)
+var windowsDirectory = codec.LazyRegexp(`(?:\b[A-Za-z]:|^\\\\[\w.-]+|%\w+%|^\.\.?)(?:\\.*\S)?\\$`)
 
 // startsINIEntry reports whether a line is plainly a section or a setting, and not the rest of a command or a list.
 func startsINIEntry(text []byte) bool {
@@ -112,18 +114,20 @@ func startsINIEntry(text []byte) bool {
 }
 
 // sectionLine matches a line that may be the header of a section, anywhere in a text.
-var sectionLine = lazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
+var sectionLine = codec.LazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
 
 // suggestINI adds --format ini to e if text has a section. Detection recognizes only a file that begins with a section.
 func suggestINI(text []byte, e *InputError) *InputError {
 	if sectionLine().Match(text) {
-		e.suggest(Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
+		e.Suggest(Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
 	}
 	return e
 }
 
 // iniSection matches a section header such as [main], or [*.go] in an .editorconfig file.
-var iniSection = lazyRegexp(`^\[(?:[A-Za-z][\w .:/-]*( "[^"]*")?|\*\S*)\]$`)
+var iniSection = codec.LazyRegexp(`^\[(?:[A-Za-z][\w .:/-]*( "[^"]*")?|\*\S*)\]$`)
 
 // startsINI reports whether text begins with a section.
-func startsINI(text []byte, _ *job) bool { return iniSection().Match(firstContentLine(text, "#;")) }
+func startsINI(text []byte, _ *codec.Job) bool {
+	return iniSection().Match(codec.FirstContentLine(text, "#;"))
+}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 
+	"kvsh/format/files/internal/codec"
+
 	"github.com/tidwall/pretty"
 )
 
@@ -15,25 +17,25 @@ const maxCommentedSize = 2 << 20
 
 // readWithComments is like read, but accepts comments and trailing commas.
 func (m *jsonReader) readWithComments() error {
-	isFirstValid := json.NewDecoder(bytes.NewReader(m.in.window())).Decode(new(json.RawMessage)) == nil
-	if isFirstValid && !m.in.eof { // A series of values may come from a slow pipe, so do not wait for more of them.
+	isFirstValid := json.NewDecoder(bytes.NewReader(m.In.Window())).Decode(new(json.RawMessage)) == nil
+	if isFirstValid && !m.In.EOF { // A series of values may come from a slow pipe, so do not wait for more of them.
 		return m.read()
 	}
-	if err := m.in.ensure(maxCommentedSize + 1); err != nil {
+	if err := m.In.Ensure(maxCommentedSize + 1); err != nil {
 		return err
 	}
-	if len(m.in.window()) > maxCommentedSize {
+	if len(m.In.Window()) > maxCommentedSize {
 		m.whyStrict = "only a file of up to 2 MiB may have comments and trailing commas"
 		return m.read()
 	}
-	strict := pretty.Spec(m.in.window())
+	strict := pretty.Spec(m.In.Window())
 	switch {
-	case len(strict) != len(m.in.window()): // Spec blanks an open comment too, but drops its last byte.
+	case len(strict) != len(m.In.Window()): // Spec blanks an open comment too, but drops its last byte.
 		m.whyStrict = "the file has a /* without a */"
-	case !bytes.Equal(strict, m.in.window()):
-		copy(m.in.window(), strict)
-		m.report.assume("comments and trailing commas ignored")
-		return withoutConversions(m.read())
+	case !bytes.Equal(strict, m.In.Window()):
+		copy(m.In.Window(), strict)
+		m.Report.Assume("comments and trailing commas ignored")
+		return codec.WithoutConversions(m.read())
 	}
 	return m.read()
 }
@@ -45,7 +47,7 @@ func startsJSON(text []byte) bool {
 }
 
 // jsonStart matches the start of an object with a field, or of an array of such objects.
-var jsonStart = lazyRegexp(`^\s*(?:\[\s*)?\{\s*"[^"]*"\s*:`)
+var jsonStart = codec.LazyRegexp(`^\s*(?:\[\s*)?\{\s*"[^"]*"\s*:`)
 
 // isCommentedJSON reports whether text, which may be only the start of a file, has JSON after its first comments.
 func isCommentedJSON(text []byte) bool {

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // JSONL has one object per line. An export starts with a header that says where the records came from, and ends with a
@@ -21,7 +22,7 @@ import (
 // of the lines between the header and the trailer. A file with a header must have a trailer, so a truncated export is
 // always rejected. Files from other programs have neither.
 type jsonlEncoder struct {
-	*rowsEncoder
+	*codec.RowsEncoder
 	w   io.Writer
 	sum interface{ Sum32() uint32 }
 }
@@ -33,10 +34,12 @@ const (
 )
 
 // newJSON returns an encoder of an array of objects.
-func newJSON(w *bufio.Writer, o ExportOptions) encoder { return newRows(w, format.JSON, o, false) }
+func newJSON(w *bufio.Writer, o ExportOptions) codec.Encoder {
+	return codec.NewRows(w, format.JSON, o, false)
+}
 
 // newJSONL returns an encoder of JSON lines, and writes their header.
-func newJSONL(w *bufio.Writer, o ExportOptions) encoder {
+func newJSONL(w *bufio.Writer, o ExportOptions) codec.Encoder {
 	writeObject(w, []format.Column{
 		{Name: "kvsh", Kind: format.Text},
 		{Name: "version", Kind: format.Int},
@@ -45,16 +48,16 @@ func newJSONL(w *bufio.Writer, o ExportOptions) encoder {
 		{Name: "time", Kind: format.Time},
 	}, jsonlHeader, jsonlVersion, o.Database, o.Rev, o.Time)
 	sum := crc32.NewIEEE()
-	return &jsonlEncoder{rowsEncoder: newRows(io.MultiWriter(w, sum), format.JSONL, o, false), w: w, sum: sum}
+	return &jsonlEncoder{RowsEncoder: codec.NewRows(io.MultiWriter(w, sum), format.JSONL, o, false), w: w, sum: sum}
 }
 
-func (e *jsonlEncoder) end() error {
-	if err := e.rowsEncoder.end(); err != nil {
+func (e *jsonlEncoder) End() error {
+	if err := e.RowsEncoder.End(); err != nil {
 		return err
 	}
 	return writeObject(e.w, []format.Column{
 		{Name: "kvsh", Kind: format.Text}, {Name: "count", Kind: format.Int}, {Name: "checksum", Kind: format.Text},
-	}, jsonlEnd, e.count, fmt.Sprintf("%08x", e.sum.Sum32()))
+	}, jsonlEnd, e.Count, fmt.Sprintf("%08x", e.sum.Sum32()))
 }
 
 // writeObject writes one JSON object and a line feed.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // A feed is imported again and again, and each version replaces the one before. So a feed may be empty, and an empty
@@ -106,18 +108,18 @@ func (m *jsonReader) emptyLists(members []member, path []string) (paths [][]stri
 }
 
 // emptyArray matches an empty array under any name and at any depth. Programs in Go often write it as null.
-var emptyArray = lazyRegexp(`:\s*(?:\[\s*\]|null)`)
+var emptyArray = codec.LazyRegexp(`:\s*(?:\[\s*\]|null)`)
 
 // mayWrapEmptyList reports whether the current object may be a page of a feed that has no records. A key taken from such an
 // object would replace the records with their wrapper. The first of several objects counts as a record.
 func (m *jsonReader) mayWrapEmptyList(isOnly bool) bool {
 	isTopLevel := !m.isNested && !m.isArray
-	mayBePage := isOnly || (isTopLevel && m.out.hasRecords)
-	return m.opt.IsFeed && mayBePage && emptyArray().Match(m.object)
+	mayBePage := isOnly || (isTopLevel && m.Out.HasRecords)
+	return m.Opt.IsFeed && mayBePage && emptyArray().Match(m.object)
 }
 
 // simplePath matches a path that neither jq nor the shell needs quoted.
-var simplePath = lazyRegexp(`^(?:\.[A-Za-z_]\w*)+$`)
+var simplePath = codec.LazyRegexp(`^(?:\.[A-Za-z_]\w*)+$`)
 
 // suggestEmptyList adds a way to import an object that may be an empty list, but that isEmptyWrapper does not accept.
 func (m *jsonReader) suggestEmptyList(e *InputError) *InputError {
@@ -129,7 +131,7 @@ func (m *jsonReader) suggestEmptyList(e *InputError) *InputError {
 	if !simplePath().MatchString(path) {
 		return e
 	}
-	return e.suggest(Suggestion{Text: "if this is an empty list and not an error, extract it", Convert: "jq " + path + " %s"})
+	return e.Suggest(Suggestion{Text: "if this is an empty list and not an error, extract it", Convert: "jq " + path + " %s"})
 }
 
 func isEmptyArray(value []byte) bool { return value[0] == '[' && bytes.TrimSpace(value[1:])[0] == ']' }

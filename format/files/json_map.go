@@ -18,11 +18,11 @@ func (m *jsonReader) handleIncomplete(r Record, isOnly bool) error {
 	case !isOnly, r.Value != nil, len(m.members) == 0, m.hasID():
 		return m.suggestMap(m.missingField("key", isOnly))
 	case m.hasOneRecordList():
-		return m.missingField("key", isOnly).suggest(m.mapSuggestion())
+		return m.missingField("key", isOnly).Suggest(m.mapSuggestion())
 	}
 	// An error response such as {"data":null,"error":"busy"} must not empty a good value.
 	if i := slices.IndexFunc(m.members, member.isNull); i >= 0 {
-		return m.in.lineError("the field "+format.QuoteStart([]byte(m.members[i].name))+" is null", m.mapSuggestion())
+		return m.In.LineError("the field "+format.QuoteStart([]byte(m.members[i].name))+" is null", m.mapSuggestion())
 	}
 	return m.emitMap()
 }
@@ -37,17 +37,17 @@ func (m *jsonReader) hasOneRecordList() bool {
 
 // emitMap imports each field of the current object as a key.
 func (m *jsonReader) emitMap() error {
-	m.report.assume("one object, key = field name")
+	m.Report.Assume("one object, key = field name")
 	for _, f := range m.members {
 		if f.isNull() {
-			m.report.assume("null as an empty value")
+			m.Report.Assume("null as an empty value")
 			f.value = []byte(`""`)
 		}
 		value, err := m.textOf(f.value)
 		if err != nil {
 			return err
 		}
-		if err := m.out.emit(0, Record{Key: []byte(f.name), Value: value}); err != nil {
+		if err := m.Out.Emit(0, Record{Key: []byte(f.name), Value: value}); err != nil {
 			return err
 		}
 	}
@@ -65,7 +65,7 @@ func (m *jsonReader) mapSuggestion() Suggestion {
 // suggestMap adds --format jsonmap to an error from reading the current object as a record, if the object may be a map.
 func (m *jsonReader) suggestMap(err error) error {
 	e, ok := errors.AsType[*InputError](err)
-	if !ok || !m.report.mayBeMap || m.mayWrapEmptyList(true) {
+	if !ok || !m.Report.MayBeMap || m.mayWrapEmptyList(true) {
 		return err
 	}
 	// In settings, a field named key often holds a password, which the other suggestions would turn into the name of a record.
@@ -73,5 +73,5 @@ func (m *jsonReader) suggestMap(err error) error {
 		e.Suggestions = slices.Insert(e.Suggestions, 0, m.mapSuggestion())
 		return e
 	}
-	return e.suggest(m.mapSuggestion())
+	return e.Suggest(m.mapSuggestion())
 }

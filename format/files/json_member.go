@@ -9,6 +9,7 @@ import (
 
 	"kvsh/format"
 	"kvsh/format/field"
+	"kvsh/format/files/internal/codec"
 )
 
 // A member is one name and value of a JSON object. The value is raw JSON text.
@@ -38,14 +39,14 @@ func (m *jsonReader) addMember(quoted, value []byte) {
 	m.knownNames = m.knownNames[:min(i, len(m.knownNames))] // the later names were only checked against the name that was here
 	name, err := m.unquote(quoted)
 	if err == nil && m.isDuplicate(name) {
-		err = m.in.errorAt(0, "two fields are named "+format.QuoteStart(name))
+		err = m.In.ErrorAt(0, "two fields are named "+format.QuoteStart(name))
 	}
 	m.nameError = err
 	if err != nil {
 		return
 	}
 	m.members = append(m.members, member{internName(name), value})
-	if i < maxCachedNames {
+	if i < codec.MaxCachedNames {
 		m.knownNames = append(m.knownNames, knownName{string(quoted), m.members[i].name})
 	}
 }
@@ -61,25 +62,25 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		if errors.As(err, &bad) {
 			at = max(int(bad.Offset)-1, 0)
 		}
-		e := m.in.errorAt(at, "bad JSON: "+err.Error())
+		e := m.In.ErrorAt(at, "bad JSON: "+err.Error())
 		if m.whyStrict != "" && isCommentOrTrailingComma(object, at) {
 			e.Reason += "; " + m.whyStrict
 		}
 		isFromPython := bytes.HasPrefix(object[at:], []byte("NaN")) || bytes.HasPrefix(object[at:], []byte("Infinity"))
 		if isFromPython {
-			e.suggest(Suggestion{Text: "to store NaN and Infinity, which are not JSON, as null", Convert: m.constantsToNull()})
+			e.Suggest(Suggestion{Text: "to store NaN and Infinity, which are not JSON, as null", Convert: m.constantsToNull()})
 		}
 		return e
 	}
 	if !utf8.Valid(object) {
-		return m.in.encodingError()
+		return m.In.EncodingError()
 	}
 	if !isObject {
-		e := m.in.errorAt(0, "expected an object")
+		e := m.In.ErrorAt(0, "expected an object")
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
-			e.suggest(Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
+			e.Suggest(Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
-		return e.suggest(Suggestion{Text: "number the elements", Flags: []string{"--number"}})
+		return e.Suggest(Suggestion{Text: "number the elements", Flags: []string{"--number"}})
 	}
 	return m.nameError
 }
@@ -87,7 +88,7 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 // constantsToNull returns a shell command that replaces NaN and Infinity by null. Python keeps long integers exact, unlike jq.
 func (m *jsonReader) constantsToNull() string {
 	documents := "[sys.stdin.read()]"
-	line, _, _ := bytes.Cut(m.in.window(), lineFeed)
+	line, _, _ := bytes.Cut(m.In.Window(), codec.LineFeed)
 	isOnePerLine := !m.isArray && valueEnd(line) > 0
 	if isOnePerLine {
 		documents = "filter(str.strip, sys.stdin)"
@@ -123,7 +124,7 @@ func (m *jsonReader) isDuplicate(name []byte) bool {
 
 // internName converts a field name to a string. It does not allocate for the field names of an export.
 func internName(name []byte) string {
-	for _, ours := range exportFields {
+	for _, ours := range codec.ExportFields {
 		if string(name) == ours {
 			return ours
 		}
@@ -148,13 +149,13 @@ func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	}
 	var text string
 	if err := json.Unmarshal(quoted, &text); err != nil {
-		return nil, m.in.errorAt(0, "bad JSON: "+err.Error())
+		return nil, m.In.ErrorAt(0, "bad JSON: "+err.Error())
 	}
 	// Package json silently replaces an unpaired surrogate with U+FFFD, which would change the user's data.
 	const replacement = "\ufffd"
 	n := strings.Count(text, replacement)
 	if n > 0 && n > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`)) {
-		return nil, m.in.errorAt(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
+		return nil, m.In.ErrorAt(0, `an unpaired surrogate (\ud800 to \udfff) is not a valid character`)
 	}
 	return []byte(text), nil
 }

@@ -102,8 +102,8 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 
 // reportPages adds to the report what the wrappers have said.
 func (m *jsonReader) reportPages() {
-	m.report.incomplete = Warning{Kind: IncompleteResponse, Text: m.pages.warning(), IsAmbiguous: !m.pages.isClearlyIncomplete()}
-	m.report.hasFailure = m.pages.failure != ""
+	m.Report.Incomplete = Warning{Kind: IncompleteResponse, Text: m.pages.warning(), IsAmbiguous: !m.pages.isClearlyIncomplete()}
+	m.Report.HasFailure = m.pages.failure != ""
 }
 
 // warning returns a warning if the input seems to be incomplete, and otherwise "".

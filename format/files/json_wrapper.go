@@ -3,6 +3,8 @@ package files
 import (
 	"regexp"
 	"strings"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // An API wraps its records in an object whose other members describe the response. No standard names those members, so kvsh knows
@@ -34,23 +36,23 @@ type meaning struct {
 
 // meanings matches names in lower case and without punctuation. The first match wins.
 var meanings = []meaning{
-	{role: failureRole, isDiagnostic: true, objectCounts: true, pattern: lazyRegexp(`error`)},
-	{role: failureRole, isDiagnostic: true, pattern: lazyRegexp(`exception|failure`)},
-	{role: failureRole, pattern: lazyRegexp(`fail|timedout|incomplete|partial`)},
-	{isDiagnostic: true, pattern: lazyRegexp(`warning|trace|stack|debug|^(?:meta|metadata|links|messages?|details?|notices|causes|reasons|violations)$`)},
-	{role: successRole, pattern: lazyRegexp(`^(?:ok|success|status)$`)},
-	{role: codeRole, pattern: lazyRegexp(`^(?:(?:http|response)?(?:status)?code|httpstatus)$`)},
-	{role: neutralRole, pattern: lazyRegexp(`^(?:date|time|timestamp|(?:last)?(?:updated|modified|generated|created)(?:at)?)$`)},
-	{role: neutralRole, pattern: lazyRegexp(`^next.*(?:update|refresh|run|poll|sync|time|date)`)},
-	{role: neutralRole, pattern: lazyRegexp(`^(?:page|(?:current|per)pages?|pagesize|limit|offset|start|prev|previous)$`)},
-	{role: nextRole, objectCounts: true, pattern: lazyRegexp(`^(?:has)?(?:more|next)(?:page)?(?:token|cursor|url)?$`)},
-	{role: nextRole, pattern: lazyRegexp(`^(?:odata\.|has|is)?(?:more|next|continu|truncated|exceeded|after$|lastevaluatedkey)`)},
-	{role: cursorRole, pattern: lazyRegexp(`^cursor$`)},
-	{role: totalRole, isAmbiguous: true, pattern: lazyRegexp(`^itemcount$`)},
-	{role: totalRole, pattern: lazyRegexp(`^(?:odata\.)?(?:total|count|numfound|numbermatched)$`)},
-	{role: totalRole, pattern: lazyRegexp(`^(?:total|result|item)(?:count|results|items|records|size|elements|features)$`)},
-	{role: pageCountRole, isAmbiguous: true, pattern: lazyRegexp(`^(?:pages|pagecount|numpages?)$`)},
-	{role: pageCountRole, pattern: lazyRegexp(`^(?:total|last)pages?$`)},
+	{role: failureRole, isDiagnostic: true, objectCounts: true, pattern: codec.LazyRegexp(`error`)},
+	{role: failureRole, isDiagnostic: true, pattern: codec.LazyRegexp(`exception|failure`)},
+	{role: failureRole, pattern: codec.LazyRegexp(`fail|timedout|incomplete|partial`)},
+	{isDiagnostic: true, pattern: codec.LazyRegexp(`warning|trace|stack|debug|^(?:meta|metadata|links|messages?|details?|notices|causes|reasons|violations)$`)},
+	{role: successRole, pattern: codec.LazyRegexp(`^(?:ok|success|status)$`)},
+	{role: codeRole, pattern: codec.LazyRegexp(`^(?:(?:http|response)?(?:status)?code|httpstatus)$`)},
+	{role: neutralRole, pattern: codec.LazyRegexp(`^(?:date|time|timestamp|(?:last)?(?:updated|modified|generated|created)(?:at)?)$`)},
+	{role: neutralRole, pattern: codec.LazyRegexp(`^next.*(?:update|refresh|run|poll|sync|time|date)`)},
+	{role: neutralRole, pattern: codec.LazyRegexp(`^(?:page|(?:current|per)pages?|pagesize|limit|offset|start|prev|previous)$`)},
+	{role: nextRole, objectCounts: true, pattern: codec.LazyRegexp(`^(?:has)?(?:more|next)(?:page)?(?:token|cursor|url)?$`)},
+	{role: nextRole, pattern: codec.LazyRegexp(`^(?:odata\.|has|is)?(?:more|next|continu|truncated|exceeded|after$|lastevaluatedkey)`)},
+	{role: cursorRole, pattern: codec.LazyRegexp(`^cursor$`)},
+	{role: totalRole, isAmbiguous: true, pattern: codec.LazyRegexp(`^itemcount$`)},
+	{role: totalRole, pattern: codec.LazyRegexp(`^(?:odata\.)?(?:total|count|numfound|numbermatched)$`)},
+	{role: totalRole, pattern: codec.LazyRegexp(`^(?:total|result|item)(?:count|results|items|records|size|elements|features)$`)},
+	{role: pageCountRole, isAmbiguous: true, pattern: codec.LazyRegexp(`^(?:pages|pagecount|numpages?)$`)},
+	{role: pageCountRole, pattern: codec.LazyRegexp(`^(?:total|last)pages?$`)},
 }
 
 var punctuation = strings.NewReplacer("_", "", "-", "", "@", "")

@@ -3,24 +3,26 @@ package files
 import (
 	"bytes"
 	"unicode/utf8"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // NUL is the format that list -v -0 prints: alternating keys and values, each terminated by a NUL byte. Truncation
 // between two records cannot be detected.
-func readNUL(m *job) error {
-	for len(m.in.window()) > 0 || !m.in.eof {
-		key, rest, _ := bytes.Cut(m.in.window(), []byte{0})
+func readNUL(m *codec.Job) error {
+	for len(m.In.Window()) > 0 || !m.In.EOF {
+		key, rest, _ := bytes.Cut(m.In.Window(), []byte{0})
 		value, _, isComplete := bytes.Cut(rest, []byte{0})
 		switch {
 		case isComplete:
-			if err := m.out.emit(0, Record{Key: key, Value: value}); err != nil {
+			if err := m.Out.Emit(0, Record{Key: key, Value: value}); err != nil {
 				return err
 			}
-			m.in.consume(len(key) + len(value) + 2)
-		case m.in.eof:
-			return m.in.errorAt(0, "cut off: a key and its value must each end in a NUL byte")
+			m.In.Consume(len(key) + len(value) + 2)
+		case m.In.EOF:
+			return m.In.ErrorAt(0, "cut off: a key and its value must each end in a NUL byte")
 		default:
-			if err := m.in.fill(); err != nil {
+			if err := m.In.Fill(); err != nil {
 				return err
 			}
 		}
@@ -29,9 +31,9 @@ func readNUL(m *job) error {
 }
 
 // looksLikeNUL reports whether the input starts with NUL-terminated text, as a file in that format does.
-func looksLikeNUL(in *source) bool {
-	key, _, found := bytes.Cut(in.window(), []byte{0})
-	return found && len(key) > 0 && utf8.Valid(key) && (!in.eof || bytes.HasSuffix(in.window(), []byte{0}))
+func looksLikeNUL(in *codec.Source) bool {
+	key, _, found := bytes.Cut(in.Window(), []byte{0})
+	return found && len(key) > 0 && utf8.Valid(key) && (!in.EOF || bytes.HasSuffix(in.Window(), []byte{0}))
 }
 
 // looksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0 prints them. The format NUL would

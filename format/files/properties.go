@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // propertyBlanks are the characters that java.util.Properties treats as white space.
@@ -21,7 +23,7 @@ const propertyBlanks = " \t\f"
 //	       pear
 //
 // A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
-func readProperties(m *job) error {
+func readProperties(m *codec.Job) error {
 	var setting []byte // the current setting, with its continuation lines joined
 	var latin1, windowsPathLine int64
 	for {
@@ -33,56 +35,56 @@ func readProperties(m *job) error {
 		isComment := len(setting) == 0 && len(line) > 0 && (line[0] == '#' || line[0] == '!')
 		switch {
 		case isComment:
-		case isEscaped(line):
+		case codec.IsEscaped(line):
 			setting = append(setting, line[:len(line)-1]...)
 		case len(setting)+len(line) > 0:
 			setting = append(setting, line...)
-			if !utf8.Valid(setting) && m.opt.Encoding != "bytes" {
+			if !utf8.Valid(setting) && m.Opt.Encoding != "bytes" {
 				setting = fromLatin1(setting)
 				latin1++
 			}
-			if windowsPathLine == 0 && hasWindowsPath(setting, false) {
-				windowsPathLine = m.in.lineNumber()
+			if windowsPathLine == 0 && codec.HasWindowsPath(setting, false) {
+				windowsPathLine = m.In.LineNumber()
 			}
 			if err := emitProperty(m, setting); err != nil {
 				return err
 			}
 			setting = setting[:0]
 		}
-		if len(setting) > maxRecordText {
-			return m.in.lineError("a record of more than 128 MiB")
+		if len(setting) > codec.MaxRecordText {
+			return m.In.LineError("a record of more than 128 MiB")
 		}
 		if n == 0 {
-			m.report.guessCounted(latin1, "setting", "decoded from ISO 8859-1")
+			m.Report.GuessCounted(latin1, "setting", "decoded from ISO 8859-1")
 			if windowsPathLine > 0 {
-				m.report.guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
+				m.Report.Guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
 			}
 			return nil
 		}
-		m.in.consume(n)
+		m.In.Consume(n)
 	}
 }
 
 // propertyLine returns the first line of the window, and its length including the LF, CR or CRLF that ends it.
-func propertyLine(m *job) (line []byte, n int, err error) {
+func propertyLine(m *codec.Job) (line []byte, n int, err error) {
 	for {
-		text := m.in.window()
+		text := m.In.Window()
 		i := bytes.IndexAny(text, "\r\n")
 		switch {
 		case i >= 0 && bytes.HasPrefix(text[i:], []byte("\r\n")):
 			return text[:i], i + 2, nil
-		case i >= 0 && (i+1 < len(text) || m.in.eof):
+		case i >= 0 && (i+1 < len(text) || m.In.EOF):
 			return text[:i], i + 1, nil
-		case m.in.eof:
+		case m.In.EOF:
 			return text, len(text), nil
 		}
-		if err := m.in.fill(); err != nil {
+		if err := m.In.Fill(); err != nil {
 			return nil, 0, err
 		}
 	}
 }
 
-func emitProperty(m *job, setting []byte) error {
+func emitProperty(m *codec.Job, setting []byte) error {
 	end := 0
 	for end < len(setting) && strings.IndexByte("=:"+propertyBlanks, setting[end]) < 0 {
 		if setting[end] == '\\' {
@@ -98,9 +100,9 @@ func emitProperty(m *job, setting []byte) error {
 	key, isKey := unescapeProperty(setting[:end])
 	value, isValue := unescapeProperty(rest)
 	if !isKey || !isValue {
-		return m.in.lineError(`\u must be followed by the four hexadecimal digits of a character`)
+		return m.In.LineError(`\u must be followed by the four hexadecimal digits of a character`)
 	}
-	return m.out.emit(0, Record{Key: key, Value: value})
+	return m.Out.Emit(0, Record{Key: key, Value: value})
 }
 
 // unescapeProperty decodes the escapes in a key or value. It returns false for an invalid \u escape.

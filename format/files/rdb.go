@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 	"kvsh/format/redis"
 )
 
@@ -52,7 +53,7 @@ func (m *redisReader) readDump() error {
 	m.isValkey = isValkey
 	version, err := strconv.Atoi(string(bytes.TrimPrefix(number, []byte(rdbMagic))))
 	if err != nil || version < 1 {
-		return m.in.errorAt(0, "invalid RDB version: "+format.QuoteStart(head))
+		return m.In.ErrorAt(0, "invalid RDB version: "+format.QuoteStart(head))
 	}
 	var expires int64 // expiry of the next value, as in redis.Value
 	for {
@@ -88,7 +89,7 @@ func (m *redisReader) readDump() error {
 			}
 			got := binary.LittleEndian.Uint64(b)
 			if got != 0 && got != sum {
-				return m.in.errorAt(0, "checksum mismatch: the dump is damaged")
+				return m.In.ErrorAt(0, "checksum mismatch: the dump is damaged")
 			}
 			return nil
 		default:
@@ -107,11 +108,11 @@ func (m *redisReader) readDump() error {
 // from a file, but cannot remove them from a pipe.
 func (m *redisReader) skipEndMark() error {
 	const length = 40
-	if err := m.in.ensure(length + 1); err != nil {
+	if err := m.In.Ensure(length + 1); err != nil {
 		return err
 	}
-	if len(m.in.window()) == length && len(bytes.Trim(m.in.window(), "0123456789abcdef")) == 0 {
-		m.in.consume(length)
+	if len(m.In.Window()) == length && len(bytes.Trim(m.In.Window(), "0123456789abcdef")) == 0 {
+		m.In.Consume(length)
 	}
 	return nil
 }
@@ -140,7 +141,7 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 			return m.skipLayout(parts[1])
 		}
 		encoding, isCollection := collectionEncodingOf(code, m.isValkey)
-		if ok && isCollection && !m.opt.SkipUnsupported {
+		if ok && isCollection && !m.Opt.SkipUnsupported {
 			return m.importCollection(parts[0], encoding, expires)
 		}
 		if ok {
@@ -151,7 +152,7 @@ func (m *redisReader) readItem(code byte, expires int64) (err error) {
 	}
 	switch {
 	case !ok:
-		return m.in.errorAt(0, fmt.Sprintf("unknown type %d in the dump", code))
+		return m.In.ErrorAt(0, fmt.Sprintf("unknown type %d in the dump", code))
 	case code == arrayType:
 		return m.skipArray()
 	}
@@ -167,13 +168,13 @@ func isKeyOfStore(key []byte) bool {
 
 // skipTooLarge marks the current value as too large to be stored. It returns an error unless an option allows skipping it.
 func (m *redisReader) skipTooLarge() error {
-	if !m.opt.SkipStreams && !m.opt.SkipUnsupported {
-		return m.in.errorAt(0, fmt.Sprintf("key %s has more than %d bytes, the limit for a value", format.QuoteStart(m.key), MaxValueSize)).
-			suggest(Suggestion{Text: "to leave out the keys that cannot be stored", Flags: []string{"--skip-streams"}})
+	if !m.Opt.SkipStreams && !m.Opt.SkipUnsupported {
+		return m.In.ErrorAt(0, fmt.Sprintf("key %s has more than %d bytes, the limit for a value", format.QuoteStart(m.key), MaxValueSize)).
+			Suggest(Suggestion{Text: "to leave out the keys that cannot be stored", Flags: []string{"--skip-streams"}})
 	}
 	if !m.isTooLarge {
 		const reason = "too large"
-		m.report.askedSkips[reason] = true
+		m.Report.AskedSkips[reason] = true
 		m.leaveOut(reason, m.key)
 	}
 	m.isTooLarge = true
@@ -182,14 +183,14 @@ func (m *redisReader) skipTooLarge() error {
 
 // readBytes consumes the next n bytes and adds them to the checksum. The result is valid until the next call.
 func (m *redisReader) readBytes(n int) ([]byte, error) {
-	if err := m.in.ensure(n); err != nil {
+	if err := m.In.Ensure(n); err != nil {
 		return nil, err
 	}
-	b := m.in.window()
+	b := m.In.Window()
 	if len(b) < n {
-		return nil, m.in.errorAt(len(b), "cut off inside the dump")
+		return nil, m.In.ErrorAt(len(b), "cut off inside the dump")
 	}
-	m.in.consume(n)
+	m.In.Consume(n)
 	// Package crc64 inverts the checksum before and after an update, and Redis does not.
 	m.crc = ^crc64.Update(^m.crc, crcTable(), b[:n])
 	return b[:n], nil
@@ -204,7 +205,7 @@ func (m *redisReader) readUint64() (uint64, error) {
 // discard skips the next n bytes without holding them all in memory.
 func (m *redisReader) discard(n uint64) error {
 	for n > 0 {
-		b, err := m.readBytes(int(min(n, readSize)))
+		b, err := m.readBytes(int(min(n, codec.ReadSize)))
 		if err != nil {
 			return err
 		}
@@ -233,7 +234,7 @@ func (m *redisReader) readLength() (n uint64, isEncoded bool, err error) {
 	case first >= 0xc0 && first <= 0xc3:
 		return uint64(first & 3), true, nil
 	default:
-		return 0, false, m.in.errorAt(0, fmt.Sprintf("byte %#02x where a length was expected", first))
+		return 0, false, m.In.ErrorAt(0, fmt.Sprintf("byte %#02x where a length was expected", first))
 	}
 	b, err = m.readBytes(more)
 	for _, c := range b {
@@ -276,7 +277,7 @@ func (m *redisReader) readString(dst []byte, limit uint64) ([]byte, error) {
 		return dst, m.discard(size)
 	}
 	if max(n, size) > limit {
-		return dst, m.in.errorAt(0, fmt.Sprintf("a string of %d bytes, the limit is %d", n, limit))
+		return dst, m.In.ErrorAt(0, fmt.Sprintf("a string of %d bytes, the limit is %d", n, limit))
 	}
 	b, err := m.readBytes(int(size))
 	if err != nil || !isEncoded {
@@ -284,7 +285,7 @@ func (m *redisReader) readString(dst []byte, limit uint64) ([]byte, error) {
 	}
 	dst, ok := appendLZF(dst, b, int(n))
 	if !ok {
-		return dst, m.in.errorAt(0, "bad compressed data")
+		return dst, m.In.ErrorAt(0, "bad compressed data")
 	}
 	return dst, nil
 }
@@ -424,7 +425,7 @@ func (m *redisReader) skipModule() error {
 			return err
 		}
 		if code > 5 {
-			return m.in.errorAt(0, fmt.Sprintf("unknown module data: %d", code))
+			return m.In.ErrorAt(0, fmt.Sprintf("unknown module data: %d", code))
 		}
 		if err := m.skipLayout([]string{"n", "n", "4", "8", "s"}[code-1]); err != nil {
 			return err

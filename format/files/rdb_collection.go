@@ -120,7 +120,7 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 	c.elements = slices.DeleteFunc(c.elements, func(e element) bool { return e.expires > 0 && e.expires <= now })
 	for _, e := range c.elements {
 		if e.expires > 0 {
-			m.report.Skipped["TTLs of hash fields"]++
+			m.Report.Skipped["TTLs of hash fields"]++
 		}
 	}
 	if len(c.elements) == 0 {
@@ -130,7 +130,7 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 	if len(m.value) > MaxValueSize {
 		return m.skipTooLarge()
 	}
-	m.report.assume(collectionsClause)
+	m.Report.Assume(collectionsClause)
 	return m.Set(m.key, redis.Value{Bytes: m.value, Expires: expires})
 }
 
@@ -265,7 +265,7 @@ func (m *redisReader) addElement(c *collection, e element) error {
 }
 
 func (m *redisReader) damagedCollection() error {
-	return m.in.errorAt(0, "the value of key "+format.QuoteStart(m.key)+" is damaged")
+	return m.In.ErrorAt(0, "the value of key "+format.QuoteStart(m.key)+" is damaged")
 }
 
 // appendCollection appends the JSON form of a collection to dst.
@@ -302,8 +302,8 @@ func (m *redisReader) appendRedisString(dst, text []byte) []byte {
 	if utf8.Valid(text) {
 		return format.AppendJSON(dst, text)
 	}
-	m.report.assume(collectionsClause)
-	m.report.assume(`binary elements as {"base64":…}`)
+	m.Report.Assume(collectionsClause)
+	m.Report.Assume(`binary elements as {"base64":…}`)
 	dst = append(dst, `{"base64":"`...)
 	dst = base64.StdEncoding.AppendEncode(dst, text)
 	return append(dst, `"}`...)

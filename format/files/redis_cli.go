@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/format/files/internal/codec"
 	"kvsh/format/redis"
 )
 
@@ -19,7 +20,7 @@ const otherSeedCommands = `HSET HMSET HSETNX HINCRBY HDEL LPUSH RPUSH SADD ZADD 
 func looksLikeRedisCLI(text []byte) bool {
 	const maxLines = 20
 	lines, commands, hasValues := 0, 0, false
-	for line := range bytes.Lines(bytes.TrimPrefix(text, []byte(byteOrderMark))) {
+	for line := range bytes.Lines(bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))) {
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 || line[0] == '#' {
 			continue

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 	"kvsh/repl/words"
 )
 
@@ -23,9 +24,9 @@ const EmptyPatch = "# kvsh: no changes\n"
 //
 // The reader accepts these commands and flags in any syntax that is valid in a script. Truncation between two commands
 // cannot be detected.
-func readScript(m *job) error {
-	script := words.NewScript("", m.in.rest())
-	m.in.consume(len(m.in.window()))
+func readScript(m *codec.Job) error {
+	script := words.NewScript("", m.In.Rest())
+	m.In.Consume(len(m.In.Window()))
 	for {
 		c, err := script.Next()
 		var bad *words.PositionError
@@ -33,13 +34,13 @@ func readScript(m *job) error {
 		case err == io.EOF:
 			return nil
 		case errors.As(err, &bad):
-			m.in.setPosition(bad.Position.Line, bad.Position.Column)
-			return m.in.errorAt(0, bad.Err.Error())
+			m.In.SetPosition(bad.Position.Line, bad.Position.Column)
+			return m.In.ErrorAt(0, bad.Err.Error())
 		case err != nil:
-			return m.in.readError(errors.Unwrap(err))
+			return m.In.ReadError(errors.Unwrap(err))
 		}
 		at := c.Position()
-		m.in.setPosition(at.Line, at.Column)
+		m.In.SetPosition(at.Line, at.Column)
 		if err := scriptCommand(m, c.Words); err != nil {
 			return err
 		}
@@ -47,13 +48,13 @@ func readScript(m *job) error {
 }
 
 // scriptCommand imports one set or del command.
-func scriptCommand(m *job, c []words.Word) error {
+func scriptCommand(m *codec.Job, c []words.Word) error {
 	usage, operands := "expected set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
 	r := Record{Delete: c[0].Text == "del"}
 	if r.Delete {
 		usage, operands = "expected del [--cf NAME] KEY", 1
 	} else if c[0].Text != "set" {
-		return m.in.errorAt(0, "only set and del commands can be imported")
+		return m.In.ErrorAt(0, "only set and del commands can be imported")
 	}
 	c = c[1:]
 	for len(c) > 0 && strings.HasPrefix(c[0].Text, "-") {
@@ -64,7 +65,7 @@ func scriptCommand(m *job, c []words.Word) error {
 		}
 		if !hasText {
 			if len(c) == 0 {
-				return m.in.errorAt(0, usage)
+				return m.In.ErrorAt(0, usage)
 			}
 			text, c = c[0].Text, c[1:]
 		}
@@ -73,30 +74,32 @@ func scriptCommand(m *job, c []words.Word) error {
 		case name == "--cf":
 			r.Family = text
 		case name == "--expires-at" && !r.Delete:
-			r.Expires, fault = parseExpiry("expires", []byte(text))
+			r.Expires, fault = codec.ParseExpiry("expires", []byte(text))
 		default:
 			fault = usage
 		}
 		if fault != "" {
-			return m.in.errorAt(0, fault)
+			return m.In.ErrorAt(0, fault)
 		}
 	}
 	if len(c) != operands {
-		return m.in.errorAt(0, usage)
+		return m.In.ErrorAt(0, usage)
 	}
 	r.Key = []byte(c[0].Text)
 	if !r.Delete {
 		r.Value = []byte(c[1].Text)
 	}
-	return m.out.emit(0, r)
+	return m.Out.Emit(0, r)
 }
 
 // startsScript reports whether text is an EmptyPatch, or begins with a command and the options do not suggest a table.
-func startsScript(text []byte, j *job) bool {
-	line := firstContentLine(text, "#")
+func startsScript(text []byte, j *codec.Job) bool {
+	line := codec.FirstContentLine(text, "#")
 	isCommand := bytes.HasPrefix(line, []byte("set ")) || bytes.HasPrefix(line, []byte("del "))
-	return (len(line) == 0 && bytes.HasPrefix(text, []byte(EmptyPatch))) || (isCommand && !j.opt.selectsFields())
+	return (len(line) == 0 && bytes.HasPrefix(text, []byte(EmptyPatch))) || (isCommand && !j.Opt.SelectsFields())
 }
 
 // newScript returns an encoder of set and del commands.
-func newScript(w *bufio.Writer, o ExportOptions) encoder { return newRows(w, format.Kvsh, o, false) }
+func newScript(w *bufio.Writer, o ExportOptions) codec.Encoder {
+	return codec.NewRows(w, format.Kvsh, o, false)
+}

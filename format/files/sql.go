@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // SQL is a single transaction of statements for sqlite3. The reader accepts only the encoder's own output.
@@ -40,12 +41,12 @@ const (
 )
 
 // newSQL returns an encoder of statements, and writes their header.
-func newSQL(w *bufio.Writer, _ ExportOptions) encoder {
+func newSQL(w *bufio.Writer, _ ExportOptions) codec.Encoder {
 	w.WriteString(sqlHeader)
 	return sqlEncoder{w}
 }
 
-func (e sqlEncoder) write(r *Record) error {
+func (e sqlEncoder) Write(r *Record) error {
 	b := append(e.w.AvailableBuffer(), sqlInsert...)
 	b = append(appendSQL(b, r.Key), ',')
 	b = append(appendSQL(b, r.Value), ',')
@@ -57,7 +58,7 @@ func (e sqlEncoder) write(r *Record) error {
 	return err
 }
 
-func (e sqlEncoder) end() error {
+func (e sqlEncoder) End() error {
 	_, err := e.w.WriteString(sqlEnd)
 	return err
 }
@@ -85,39 +86,39 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 }
 
 // startsSQL reports whether text begins as the encoder's output does.
-func startsSQL(text []byte, _ *job) bool { return bytes.HasPrefix(text, []byte(sqlHeader)) }
+func startsSQL(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(sqlHeader)) }
 
 // readSQL reads the encoder's output.
-func readSQL(m *job) error {
-	if !bytes.HasPrefix(m.in.window(), []byte(sqlHeader)) {
-		return m.in.errorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
+func readSQL(m *codec.Job) error {
+	if !bytes.HasPrefix(m.In.Window(), []byte(sqlHeader)) {
+		return m.In.ErrorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
 	}
-	m.in.consume(len(sqlHeader))
+	m.In.Consume(len(sqlHeader))
 	for {
-		if err := m.in.ensure(len(sqlInsert)); err != nil {
+		if err := m.In.Ensure(len(sqlInsert)); err != nil {
 			return err
 		}
-		if m.in.eof && string(m.in.window()) == sqlEnd {
+		if m.In.EOF && string(m.In.Window()) == sqlEnd {
 			return nil
 		}
-		cells, n := splitInsert(m.in.window())
-		for n == 0 && !m.in.eof && bytes.HasPrefix(m.in.window(), []byte(sqlInsert)) {
-			if err := m.in.fill(); err != nil {
+		cells, n := splitInsert(m.In.Window())
+		for n == 0 && !m.In.EOF && bytes.HasPrefix(m.In.Window(), []byte(sqlInsert)) {
+			if err := m.In.Fill(); err != nil {
 				return err
 			}
-			cells, n = splitInsert(m.in.window())
+			cells, n = splitInsert(m.In.Window())
 		}
 		if len(cells) != 6 {
-			return m.in.lineError("cut off, or not a statement that export writes")
+			return m.In.LineError("cut off, or not a statement that export writes")
 		}
-		expires, fault := parseExpiry("expires", cells[2])
+		expires, fault := codec.ParseExpiry("expires", cells[2])
 		if fault != "" {
-			return m.in.lineError(fault)
+			return m.In.LineError(fault)
 		}
-		if err := m.out.emit(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.out.internFamily(cells[3])}); err != nil {
+		if err := m.Out.Emit(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.Out.InternFamily(cells[3])}); err != nil {
 			return err
 		}
-		m.in.consume(n)
+		m.In.Consume(n)
 	}
 }
 

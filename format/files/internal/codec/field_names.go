@@ -1,23 +1,23 @@
-package files
+package codec
 
 import "kvsh/format"
 
 // The records of a file nearly always have the same field names in the same order. Readers remember the names of the
 // previous record by position, so that they are not decoded, checked and encoded again for each record.
 
-// maxCachedNames is how many names of a record are remembered. It limits the memory for a file that is one huge object.
-const maxCachedNames = 1024
+// MaxCachedNames is how many names of a record are remembered. It limits the memory for a file that is one huge object.
+const MaxCachedNames = 1024
 
-// appendName appends a field name and a colon to the unfinished JSON object in dst.
-func appendName(dst []byte, name string) []byte {
+// AppendName appends a field name and a colon to the unfinished JSON object in dst.
+func AppendName(dst []byte, name string) []byte {
 	if dst[len(dst)-1] != '{' {
 		dst = append(dst, ',')
 	}
 	return append(format.AppendJSON(dst, []byte(name)), ':')
 }
 
-// A nameEncoder writes the field names of JSON objects.
-type nameEncoder struct {
+// A NameEncoder writes the field names of JSON objects.
+type NameEncoder struct {
 	cache []cachedName // by position in the record
 }
 
@@ -26,10 +26,10 @@ type cachedName struct {
 	text []byte // the quoted name and a colon; nil if the entry is unused
 }
 
-// append is like appendName for the field at position i of a record.
-func (e *nameEncoder) append(dst []byte, i int, name string) []byte {
-	if i >= maxCachedNames {
-		return appendName(dst, name)
+// Append is like appendName for the field at position i of a record.
+func (e *NameEncoder) Append(dst []byte, i int, name string) []byte {
+	if i >= MaxCachedNames {
+		return AppendName(dst, name)
 	}
 	for len(e.cache) <= i {
 		e.cache = append(e.cache, cachedName{})

@@ -1,4 +1,4 @@
-package files
+package codec
 
 import (
 	"hash/maphash"

@@ -1,0 +1,33 @@
+package files
+
+import "kvsh/format/files/internal/codec"
+
+// These names are defined and documented in the packages below this one.
+
+// What all formats share.
+type (
+	Record        = codec.Record
+	KeySet        = codec.KeySet
+	ExportOptions = codec.ExportOptions
+	InputError    = codec.InputError
+	Suggestion    = codec.Suggestion
+	Warning       = codec.Warning
+	WarningKind   = codec.WarningKind
+)
+
+// The size limits of a record, and the kinds of warning.
+const (
+	MaxKeySize   = codec.MaxKeySize
+	MaxValueSize = codec.MaxValueSize
+
+	OtherWarning       = codec.OtherWarning
+	FieldsLeftOut      = codec.FieldsLeftOut
+	KeysLeftOut        = codec.KeysLeftOut
+	IncompleteResponse = codec.IncompleteResponse
+)
+
+// JoinKey appends to dst a composite key that consists of the cells.
+func JoinKey(dst []byte, cells [][]byte) []byte { return codec.JoinKey(dst, cells) }
+
+// SplitKey is the inverse of JoinKey. It returns nil if JoinKey cannot produce key.
+func SplitKey(key []byte) [][]byte { return codec.SplitKey(key) }

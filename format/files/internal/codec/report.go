@@ -1,0 +1,106 @@
+package codec
+
+import (
+	"slices"
+
+	"kvsh/format"
+)
+
+// A Report collects what a reader has found, assumed and left out. Its clauses make the line of files.Importer.Reading.
+type Report struct {
+	Clauses     []string
+	IsUncertain bool // a guess has changed bytes or skipped lines
+	Warnings    []Warning
+
+	// These become the fields of files.Importer, and are documented there.
+	Skipped                                                              map[string]int64
+	Columns, KeyFields                                                   []string
+	IsCutOff, MayBeEmpty, HasEmptyArray, IsHeaderUnproven, MayEndInTotal bool
+
+	SuggestKeys   func() []Suggestion // suggests other keys for the current record; nil if the format has no fields
+	ExpiryNames   []string            // the fields that have supplied an expiry
+	DroppedFields map[string]int64    // for each dropped field, the number of records in which it had a value
+	IsOwnExport   bool                // the input has the header of an export
+
+	// Only for JSON.
+	HasOwnRecords bool                // a record has the revision and time that kvsh exports
+	MayBeMap      bool                // the input is a single object, which was read as a record
+	WrapperFields map[string]int64    // the part of droppedFields that is outside the records
+	ParentKeys    map[string][]string // the paths of the key fields that an object around the records has itself, by the path of that object
+	Incomplete    Warning             // about further pages or a failure; it has no Text if the input seems complete
+	HasFailure    bool                // a response reports a failure
+
+	// Only for Redis.
+	LeftOutKeys []string        // the first keys that cannot be stored, quoted
+	AskedSkips  map[string]bool // the reasons in Skipped that SkipUnsupported or SkipStreams has asked for
+}
+
+func newReport() Report {
+	return Report{
+		Skipped: map[string]int64{}, AskedSkips: map[string]bool{},
+		DroppedFields: map[string]int64{}, WrapperFields: map[string]int64{}, ParentKeys: map[string][]string{},
+	}
+}
+
+// Assume adds a clause to the line, unless it is there already.
+func (r *Report) Assume(clause string) {
+	if !slices.Contains(r.Clauses, clause) {
+		r.Clauses = append(r.Clauses, clause)
+	}
+}
+
+// Guess is like assume, for an assumption that changes the user's bytes or skips lines, and that may be wrong.
+func (r *Report) Guess(clause string) {
+	r.Assume(clause)
+	r.IsUncertain = true
+}
+
+// AssumeCounted adds a clause such as "2 short rows padded", unless n is 0.
+func (r *Report) AssumeCounted(n int64, noun, treatment string) {
+	if n > 0 {
+		r.Assume(format.Plural(n, noun) + " " + treatment)
+	}
+}
+
+// GuessCounted is like assumeCounted, for a guess.
+func (r *Report) GuessCounted(n int64, noun, treatment string) {
+	r.AssumeCounted(n, noun, treatment)
+	r.IsUncertain = r.IsUncertain || n > 0
+}
+
+// UseAsExpiry records that a field has supplied the expiry of a record.
+func (r *Report) UseAsExpiry(name string) {
+	if !slices.Contains(r.ExpiryNames, name) {
+		r.ExpiryNames = append(r.ExpiryNames, name)
+	}
+}
+
+// AssumeLog records that the records are replayed as a log. That is a guess unless they have the times that log prints.
+func (r *Report) AssumeLog(hasOwnTime bool) {
+	r.Assume("replayed as a log (--key key stores the records instead)")
+	r.IsUncertain = r.IsUncertain || !hasOwnTime
+}
+
+// A Warning is about data that an import has left out or changed, or may have. To add one, call warn where the reader notices it.
+type Warning struct {
+	Kind        WarningKind
+	Text        string
+	IsAmbiguous bool // it rests only on fields that complete responses have too, such as item_count
+}
+
+// A WarningKind says what a Warning is about. A warning needs a kind of its own only if Expects or a caller treats it specially.
+type WarningKind int
+
+const (
+	OtherWarning       WarningKind = iota
+	FieldsLeftOut                  // lists DroppedFields
+	KeysLeftOut                    // lists the Redis keys that cannot be stored
+	IncompleteResponse             // the response of an API has further pages, or reports a failure
+)
+
+// Warn adds a warning, unless it is there already.
+func (r *Report) Warn(w Warning) {
+	if !slices.Contains(r.Warnings, w) {
+		r.Warnings = append(r.Warnings, w)
+	}
+}
