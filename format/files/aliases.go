@@ -1,6 +1,11 @@
 package files
 
-import "kvsh/format/files/internal/codec"
+import (
+	"io"
+
+	"kvsh/format/files/internal/codec"
+	"kvsh/format/files/internal/redisfile"
+)
 
 // These names are defined and documented in the packages below this one.
 
@@ -31,3 +36,12 @@ func JoinKey(dst []byte, cells [][]byte) []byte { return codec.JoinKey(dst, cell
 
 // SplitKey is the inverse of JoinKey. It returns nil if JoinKey cannot produce key.
 func SplitKey(key []byte) [][]byte { return codec.SplitKey(key) }
+
+// RedisFiles opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream.
+func RedisFiles(dir string) (io.ReadCloser, error) { return redisfile.RedisFiles(dir) }
+
+// HasRedisFiles reports whether RedisFiles can open a directory.
+func HasRedisFiles(dir string) bool { return redisfile.HasRedisFiles(dir) }
+
+// IsRedisPart reports whether name is one part of a multi-part append-only file, which must not be imported alone.
+func IsRedisPart(name string) bool { return redisfile.IsRedisPart(name) }

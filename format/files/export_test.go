@@ -4,7 +4,6 @@ import "kvsh/format/files/internal/codec"
 
 const (
 	AboveHeader      = aboveHeader
-	MaxCacheSize     = maxCacheSize
 	MaxCommentedSize = maxCommentedSize
 	MaxYAMLDepth     = maxYAMLDepth
 	MaxYAMLSize      = maxYAMLSize
@@ -14,13 +13,7 @@ const (
 	TrialSize        = trialSize
 )
 
-var (
-	AppendLZF      = appendLZF
-	ParseDecimal   = parseDecimal
-	UnpackIntset   = unpackIntset
-	UnpackListpack = unpackListpack
-	UnpackZiplist  = unpackZiplist
-)
+var ParseDecimal = parseDecimal
 
 func (o ImportOptions) With(flags []string) ImportOptions { return o.with(flags) }
 

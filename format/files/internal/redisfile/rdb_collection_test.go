@@ -1,4 +1,4 @@
-package files_test
+package redisfile_test
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 
 	"kvsh/format/files"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/format/files/internal/redisfile"
 )
 
 // itemsOf returns the strings and numbers of a JSON array or object in their order, with the names among them.
@@ -165,9 +166,9 @@ func TestCollectionsAsJSON(t *testing.T) {
 // A packed string that is cut anywhere is refused.
 func TestCutPacks(t *testing.T) {
 	for packed, unpack := range map[string]func([]byte) ([][]byte, bool){
-		"......\x81a\x02\xf1\x01\x02\x03\xe0\x01b\x03\xff": files.UnpackListpack,
-		ziplist("\x01a", "\xc0\x01\x02")[2:]:               files.UnpackZiplist,
-		"\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\x02\x00": files.UnpackIntset,
+		"......\x81a\x02\xf1\x01\x02\x03\xe0\x01b\x03\xff": redisfile.UnpackListpack,
+		ziplist("\x01a", "\xc0\x01\x02")[2:]:               redisfile.UnpackZiplist,
+		"\x02\x00\x00\x00\x02\x00\x00\x00\x01\x00\x02\x00": redisfile.UnpackIntset,
 	} {
 		for n := range len(packed) + 1 {
 			if _, ok := unpack([]byte(packed[:n])); ok != (n == len(packed)) {

@@ -1,4 +1,4 @@
-package files
+package redisfile
 
 import (
 	"math/bits"

@@ -1,4 +1,4 @@
-package files
+package redisfile
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 	"kvsh/format/redis"
 )
 
@@ -127,7 +128,7 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 		return nil // Redis deletes a hash whose fields have all expired
 	}
 	m.value = m.appendCollection(m.value[:0], typeName, c.elements)
-	if len(m.value) > MaxValueSize {
+	if len(m.value) > codec.MaxValueSize {
 		return m.skipTooLarge()
 	}
 	m.Report.Assume(collectionsClause)
@@ -166,9 +167,9 @@ func (m *redisReader) readElement(c *collection) (err error) {
 		var n uint64
 		switch part {
 		case 'n':
-			e.name, err = m.readString(nil, MaxValueSize)
+			e.name, err = m.readString(nil, codec.MaxValueSize)
 		case 'v':
-			e.value, err = m.readString(nil, MaxValueSize)
+			e.value, err = m.readString(nil, codec.MaxValueSize)
 		case 't':
 			e.score, err = m.readTextScore()
 		case 'd':
@@ -223,7 +224,7 @@ func (m *redisReader) readNode(c *collection) error {
 			return m.readElement(c)
 		}
 	}
-	packed, err := m.readString(nil, MaxValueSize)
+	packed, err := m.readString(nil, codec.MaxValueSize)
 	if err != nil || m.isTooLarge {
 		return err
 	}
@@ -257,7 +258,7 @@ func (m *redisReader) readNode(c *collection) error {
 
 func (m *redisReader) addElement(c *collection, e element) error {
 	c.size += len(`"",`) + len(e.name) + len(e.value)
-	if c.size > MaxValueSize {
+	if c.size > codec.MaxValueSize {
 		return m.skipTooLarge()
 	}
 	c.elements = append(c.elements, e)

@@ -1,4 +1,4 @@
-package files_test
+package redisfile_test
 
 import (
 	"strings"
@@ -7,6 +7,7 @@ import (
 
 	"kvsh/format/files"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/format/files/internal/redisfile"
 
 	"kvsh/scripts/testenv"
 )
@@ -78,7 +79,7 @@ func TestRESPErrors(t *testing.T) {
 // TestRESPMemory: a value of long ago is not guessed at.
 func TestRESPMemory(t *testing.T) {
 	testenv.Slow(t)
-	file := filetest.RESP("SET old 1\nSET big "+strings.Repeat("x", files.MaxCacheSize/2)) + filetest.RESP("SET other "+strings.Repeat("y", files.MaxCacheSize/2))
+	file := filetest.RESP("SET old 1\nSET big "+strings.Repeat("x", redisfile.MaxCacheSize/2)) + filetest.RESP("SET other "+strings.Repeat("y", redisfile.MaxCacheSize/2))
 	for _, command := range []string{"INCR old", "SET old 1 NX", "FLUSHALL"} {
 		if _, err := filetest.Imported(t, strings.NewReader(file+filetest.RESP(command)), files.ImportOptions{Format: files.RESP}); err == nil || !strings.Contains(err.Error(), "BGREWRITEAOF") {
 			t.Errorf("%s = %v, want an error of what is forgotten", command, err)
@@ -91,7 +92,7 @@ func TestRESPMemory(t *testing.T) {
 func TestRESPBusyKeys(t *testing.T) {
 	key := strings.Repeat("k", 60_000)
 	for _, commands := range []string{"INCR " + key, "SET " + key + " 1\nDEL " + key} {
-		file := filetest.RESP("SET n 1") + strings.Repeat(filetest.RESP(commands), files.MaxCacheSize/len(key)+1) + filetest.RESP("INCR n")
+		file := filetest.RESP("SET n 1") + strings.Repeat(filetest.RESP(commands), redisfile.MaxCacheSize/len(key)+1) + filetest.RESP("INCR n")
 		records := filetest.MustImport(t, files.RESP, []byte(file))
 		if got := filetest.Show(records[len(records)-1:]); got != "n=2" {
 			t.Errorf("the last record after many of %.4s is %.20s, want n=2", commands, got)

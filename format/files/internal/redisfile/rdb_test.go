@@ -1,4 +1,4 @@
-package files_test
+package redisfile_test
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 
 	"kvsh/format/files"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/format/files/internal/redisfile"
 
 	"kvsh/scripts/search"
 )
@@ -95,7 +96,7 @@ func TestLZF(t *testing.T) {
 		{"\x00a\xe0", 9, "", false},
 		{"\x00a\x20\x00", 3, "", false},
 	} {
-		got, ok := files.AppendLZF([]byte("x"), []byte(test.data), test.n)
+		got, ok := redisfile.AppendLZF([]byte("x"), []byte(test.data), test.n)
 		if ok != test.ok || (ok && string(got) != "x"+test.want) {
 			t.Errorf("appendLZF(%q, %d) = %q, %v, want %q, %v", test.data, test.n, got, ok, "x"+test.want, test.ok)
 		}

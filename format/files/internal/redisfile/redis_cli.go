@@ -1,4 +1,4 @@
-package files
+package redisfile
 
 import (
 	"bytes"
@@ -16,8 +16,8 @@ import (
 const otherSeedCommands = `HSET HMSET HSETNX HINCRBY HDEL LPUSH RPUSH SADD ZADD ZINCRBY XADD GEOADD PFADD SETBIT
 	SELECT FLUSHDB FLUSHALL MULTI EXEC JSON.SET FT.CREATE FT.SUGADD TS.CREATE TS.ADD BF.ADD`
 
-// looksLikeRedisCLI reports whether most of the first lines of text are Redis commands that write.
-func looksLikeRedisCLI(text []byte) bool {
+// LooksLikeCLI reports whether most of the first lines of text are Redis commands that write.
+func LooksLikeCLI(text []byte) bool {
 	const maxLines = 20
 	lines, commands, hasValues := 0, 0, false
 	for line := range bytes.Lines(bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))) {

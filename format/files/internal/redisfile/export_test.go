@@ -1,0 +1,12 @@
+package redisfile
+
+const (
+	MaxCacheSize = maxCacheSize
+)
+
+var (
+	AppendLZF      = appendLZF
+	UnpackIntset   = unpackIntset
+	UnpackListpack = unpackListpack
+	UnpackZiplist  = unpackZiplist
+)
