@@ -1,4 +1,4 @@
-package files
+package settings
 
 import (
 	"bytes"
@@ -23,13 +23,13 @@ import (
 // and a ; or # after a value, are part of the value. So is a backslash at the end of a line. systemd and Git would continue
 // the value in the next line, but a Windows directory also ends that way, so that only earns a warning. There is none
 // if the value looks like such a directory and the next line like a new setting or section.
-func readINI(m *codec.Job) error {
+func ReadINI(m *codec.Job) error {
 	var (
 		prefix     []byte
-		pending    Record // the latest setting, whose value may continue on the next line
-		indent     int    // indentation of its first line
-		blankLines int    // blank lines since its last line
-		ambiguous  int64  // values that other programs would read differently
+		pending    codec.Record // the latest setting, whose value may continue on the next line
+		indent     int          // indentation of its first line
+		blankLines int          // blank lines since its last line
+		ambiguous  int64        // values that other programs would read differently
 
 		joined, firstJoined int64 // the number of continuation lines, and the line number of the first
 		cut, firstCut       int64 // the same for lines that follow a final backslash, but are not indented
@@ -37,7 +37,7 @@ func readINI(m *codec.Job) error {
 	)
 	flush := func() error {
 		r := pending
-		pending = Record{}
+		pending = codec.Record{}
 		if r.Key == nil {
 			return nil
 		}
@@ -60,7 +60,7 @@ func readINI(m *codec.Job) error {
 		case len(text) == 0:
 			blankLines++
 		case text[0] == '#' || text[0] == ';':
-		case pending.Value != nil && depth > indent && len(pending.Value) <= MaxValueSize:
+		case pending.Value != nil && depth > indent && len(pending.Value) <= codec.MaxValueSize:
 			joined++
 			firstJoined = cmp.Or(firstJoined, m.In.LineNumber())
 			// Git reads such a line as a setting of its own. Python's lists start with an empty first line.
@@ -116,10 +116,10 @@ func startsINIEntry(text []byte) bool {
 // sectionLine matches a line that may be the header of a section, anywhere in a text.
 var sectionLine = codec.LazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
 
-// suggestINI adds --format ini to e if text has a section. Detection recognizes only a file that begins with a section.
-func suggestINI(text []byte, e *InputError) *InputError {
+// SuggestINI adds --format ini to e if text has a section. Detection recognizes only a file that begins with a section.
+func SuggestINI(text []byte, e *codec.InputError) *codec.InputError {
 	if sectionLine().Match(text) {
-		e.Suggest(Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
+		e.Suggest(codec.Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
 	}
 	return e
 }
@@ -127,7 +127,7 @@ func suggestINI(text []byte, e *InputError) *InputError {
 // iniSection matches a section header such as [main], or [*.go] in an .editorconfig file.
 var iniSection = codec.LazyRegexp(`^\[(?:[A-Za-z][\w .:/-]*( "[^"]*")?|\*\S*)\]$`)
 
-// startsINI reports whether text begins with a section.
-func startsINI(text []byte, _ *codec.Job) bool {
+// StartsINI reports whether text begins with a section.
+func StartsINI(text []byte, _ *codec.Job) bool {
 	return iniSection().Match(codec.FirstContentLine(text, "#;"))
 }

@@ -1,4 +1,4 @@
-package files
+package settings
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ const propertyBlanks = " \t\f"
 //	       pear
 //
 // A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
-func readProperties(m *codec.Job) error {
+func ReadProperties(m *codec.Job) error {
 	var setting []byte // the current setting, with its continuation lines joined
 	var latin1, windowsPathLine int64
 	for {
@@ -102,7 +102,7 @@ func emitProperty(m *codec.Job, setting []byte) error {
 	if !isKey || !isValue {
 		return m.In.LineError(`\u must be followed by the four hexadecimal digits of a character`)
 	}
-	return m.Out.Emit(0, Record{Key: key, Value: value})
+	return m.Out.Emit(0, codec.Record{Key: key, Value: value})
 }
 
 // unescapeProperty decodes the escapes in a key or value. It returns false for an invalid \u escape.

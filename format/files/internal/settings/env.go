@@ -1,4 +1,4 @@
-package files
+package settings
 
 import (
 	"bufio"
@@ -80,8 +80,8 @@ func cutSetting(line []byte) (name []byte, value int) {
 	return name, value
 }
 
-// readEnv reads a .env file.
-func readEnv(j *codec.Job) error { return (&envReader{Job: j}).read() }
+// ReadEnv reads a .env file.
+func ReadEnv(j *codec.Job) error { return (&envReader{Job: j}).read() }
 
 func (m *envReader) read() error {
 	for {
@@ -122,7 +122,7 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 		return len(line), nil
 	}
 	if key == nil {
-		return 0, suggestINI(m.In.Window(), m.In.ErrorAt(0, "want NAME=VALUE"))
+		return 0, SuggestINI(m.In.Window(), m.In.ErrorAt(0, "want NAME=VALUE"))
 	}
 	s := newEnvSetting(line, key, start)
 	if err := m.readWord(&s); err != nil {
@@ -130,14 +130,14 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	}
 	if m.isLiteral(&s) {
 		m.countLiteral(&s)
-		return len(line), m.Out.Emit(0, Record{Key: s.key, Value: s.plain})
+		return len(line), m.Out.Emit(0, codec.Record{Key: s.key, Value: s.plain})
 	}
 	value, err := m.unquotedValue(&s)
 	if err != nil {
 		return 0, err
 	}
 	m.countUnquoted(&s, value)
-	return s.end, m.Out.Emit(0, Record{Key: s.key, Value: value})
+	return s.end, m.Out.Emit(0, codec.Record{Key: s.key, Value: value})
 }
 
 // An envSetting is a NAME=VALUE setting with both readings of its value. It owns its bytes, because the window may move.
@@ -222,8 +222,8 @@ func (m *envReader) unquotedValue(s *envSetting) ([]byte, error) {
 		return w.dotenv, nil
 	}
 	return nil, m.In.ErrorAt(s.start+1, w.escape+" in this value is ambiguous").Suggest(
-		Suggestion{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
-		Suggestion{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
+		codec.Suggestion{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
+		codec.Suggestion{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
 }
 
 // countLiteral records how sh would differ on a value that was taken literally.
@@ -283,7 +283,7 @@ func (m *envReader) warnOfStripped() {
 	if more := m.stripped - int64(len(m.examples)); more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	m.Report.Warn(Warning{Text: "quotes or backslashes were removed from the value of " + names + ", as in sh; dotenv libraries keep them"})
+	m.Report.Warn(codec.Warning{Text: "quotes or backslashes were removed from the value of " + names + ", as in sh; dotenv libraries keep them"})
 }
 
 // A shellWord is the value of an assignment after quote removal.
@@ -402,9 +402,9 @@ func (w *shellWord) addEscaped(c, quote byte) {
 // logfmtLine matches a log line such as time=10:00 level=info.
 var logfmtLine = codec.LazyRegexp(`^\w+=[^\s']+ [a-z]\w*=`)
 
-// startsWithAssignment reports whether the first line after any comments is NAME=VALUE or declares a variable. A log line
+// StartsWithAssignment reports whether the first line after any comments is NAME=VALUE or declares a variable. A log line
 // does not count.
-func startsWithAssignment(text []byte) bool {
+func StartsWithAssignment(text []byte) bool {
 	line := codec.FirstContentLine(text, "#")
 	if isUnsetVariable(line) {
 		return true
@@ -413,7 +413,7 @@ func startsWithAssignment(text []byte) bool {
 	return name != nil && !logfmtLine().Match(line)
 }
 
-// newEnv returns an encoder of a .env file.
-func newEnv(w *bufio.Writer, o ExportOptions) codec.Encoder {
+// NewEnv returns an encoder of a .env file.
+func NewEnv(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 	return codec.NewRows(w, format.Env, o, false)
 }
