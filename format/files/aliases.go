@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"kvsh/format/files/internal/codec"
+	"kvsh/format/files/internal/dumps"
 	"kvsh/format/files/internal/redisfile"
 )
 
@@ -45,3 +46,28 @@ func HasRedisFiles(dir string) bool { return redisfile.HasRedisFiles(dir) }
 
 // IsRedisPart reports whether name is one part of a multi-part append-only file, which must not be imported alone.
 func IsRedisPart(name string) bool { return redisfile.IsRedisPart(name) }
+
+// EmptyPatch is a script without changes.
+const EmptyPatch = dumps.EmptyPatch
+
+// A typed table for sqlite3.
+type (
+	SQLTable  = dumps.SQLTable
+	SQLColumn = dumps.SQLColumn
+	SQLType   = dumps.SQLType
+)
+
+// The types of its columns, and the limit of their number.
+const (
+	SQLText       = dumps.SQLText
+	SQLInteger    = dumps.SQLInteger
+	SQLReal       = dumps.SQLReal
+	SQLNumeric    = dumps.SQLNumeric
+	MaxSQLColumns = dumps.MaxSQLColumns
+)
+
+// NewSQLTable returns the encoder of a table with 1 to MaxSQLColumns columns. It is safe for concurrent use.
+func NewSQLTable(name string, columns []SQLColumn) *SQLTable { return dumps.NewSQLTable(name, columns) }
+
+// SQLColumnNames returns names that SQLite accepts in one table.
+func SQLColumnNames(names []string) []string { return dumps.SQLColumnNames(names) }

@@ -1,4 +1,4 @@
-package files_test
+package dumps_test
 
 import (
 	"bytes"

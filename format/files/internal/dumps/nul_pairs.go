@@ -1,4 +1,4 @@
-package files
+package dumps
 
 import (
 	"bytes"
@@ -9,13 +9,13 @@ import (
 
 // NUL is the format that list -v -0 prints: alternating keys and values, each terminated by a NUL byte. Truncation
 // between two records cannot be detected.
-func readNUL(m *codec.Job) error {
+func ReadNUL(m *codec.Job) error {
 	for len(m.In.Window()) > 0 || !m.In.EOF {
 		key, rest, _ := bytes.Cut(m.In.Window(), []byte{0})
 		value, _, isComplete := bytes.Cut(rest, []byte{0})
 		switch {
 		case isComplete:
-			if err := m.Out.Emit(0, Record{Key: key, Value: value}); err != nil {
+			if err := m.Out.Emit(0, codec.Record{Key: key, Value: value}); err != nil {
 				return err
 			}
 			m.In.Consume(len(key) + len(value) + 2)
@@ -30,15 +30,15 @@ func readNUL(m *codec.Job) error {
 	return nil
 }
 
-// looksLikeNUL reports whether the input starts with NUL-terminated text, as a file in that format does.
-func looksLikeNUL(in *codec.Source) bool {
+// LooksLikeNUL reports whether the input starts with NUL-terminated text, as a file in that format does.
+func LooksLikeNUL(in *codec.Source) bool {
 	key, _, found := bytes.Cut(in.Window(), []byte{0})
 	return found && len(key) > 0 && utf8.Valid(key) && (!in.EOF || bytes.HasSuffix(in.Window(), []byte{0}))
 }
 
-// looksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0 prints them. The format NUL would
+// LooksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0 prints them. The format NUL would
 // make one variable the value of another.
-func looksLikeEnviron(text []byte) bool {
+func LooksLikeEnviron(text []byte) bool {
 	complete := text[:max(bytes.LastIndexByte(text, 0), 0)]
 	for variable := range bytes.SplitSeq(complete, []byte{0}) {
 		if bytes.IndexByte(variable, '=') < 1 {

@@ -1,4 +1,4 @@
-package files
+package dumps
 
 import (
 	"bufio"
@@ -50,17 +50,17 @@ type dumpEncoder struct {
 	isLMDB, hasNames bool
 }
 
-// newDump returns an encoder for db_load.
-func newDump(w *bufio.Writer, o ExportOptions) codec.Encoder {
+// NewDump returns an encoder for db_load.
+func NewDump(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 	return &dumpEncoder{w: w, hasNames: o.Families}
 }
 
-// newLMDB returns an encoder for mdb_load.
-func newLMDB(w *bufio.Writer, o ExportOptions) codec.Encoder {
+// NewLMDB returns an encoder for mdb_load.
+func NewLMDB(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 	return &dumpEncoder{w: w, isLMDB: true, hasNames: o.Families}
 }
 
-func (e *dumpEncoder) Write(r *Record) error {
+func (e *dumpEncoder) Write(r *codec.Record) error {
 	if e.isLMDB && len(r.Key) > lmdbMaxKey {
 		return fmt.Errorf("key %s has %d bytes, but LMDB allows only %d", format.QuoteStart(r.Key), len(r.Key), lmdbMaxKey)
 	}
@@ -107,11 +107,11 @@ type dumpReader struct {
 	key, value, last []byte // last is the previous key
 }
 
-// startsDump reports whether text begins as a dump does.
-func startsDump(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(dumpVersion)) }
+// StartsDump reports whether text begins as a dump does.
+func StartsDump(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(dumpVersion)) }
 
-// readDump reads a dump of Berkeley DB or LMDB.
-func readDump(j *codec.Job) error { return (&dumpReader{Job: j}).read() }
+// ReadDump reads a dump of Berkeley DB or LMDB.
+func ReadDump(j *codec.Job) error { return (&dumpReader{Job: j}).read() }
 
 func (m *dumpReader) read() error {
 	for hasAny := false; ; hasAny = true {
@@ -221,7 +221,7 @@ func (m *dumpReader) data() error {
 			return m.In.ErrorAt(1, "expected hexadecimal digits")
 		}
 		if isValue {
-			if err := m.Out.Emit(1, Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
+			if err := m.Out.Emit(1, codec.Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
 				return err
 			}
 			m.last, m.key = m.key, m.last

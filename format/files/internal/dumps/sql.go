@@ -1,4 +1,4 @@
-package files
+package dumps
 
 import (
 	"bufio"
@@ -40,13 +40,13 @@ const (
 	sqlEnd    = "COMMIT;\n"
 )
 
-// newSQL returns an encoder of statements, and writes their header.
-func newSQL(w *bufio.Writer, _ ExportOptions) codec.Encoder {
+// NewSQL returns an encoder of statements, and writes their header.
+func NewSQL(w *bufio.Writer, _ codec.ExportOptions) codec.Encoder {
 	w.WriteString(sqlHeader)
 	return sqlEncoder{w}
 }
 
-func (e sqlEncoder) Write(r *Record) error {
+func (e sqlEncoder) Write(r *codec.Record) error {
 	b := append(e.w.AvailableBuffer(), sqlInsert...)
 	b = append(appendSQL(b, r.Key), ',')
 	b = append(appendSQL(b, r.Value), ',')
@@ -85,11 +85,11 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 	return append(format.AppendTime(append(dst, '\''), t), '\'')
 }
 
-// startsSQL reports whether text begins as the encoder's output does.
-func startsSQL(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(sqlHeader)) }
+// StartsSQL reports whether text begins as the encoder's output does.
+func StartsSQL(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(sqlHeader)) }
 
-// readSQL reads the encoder's output.
-func readSQL(m *codec.Job) error {
+// ReadSQL reads the encoder's output.
+func ReadSQL(m *codec.Job) error {
 	if !bytes.HasPrefix(m.In.Window(), []byte(sqlHeader)) {
 		return m.In.ErrorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
 	}
@@ -115,7 +115,7 @@ func readSQL(m *codec.Job) error {
 		if fault != "" {
 			return m.In.LineError(fault)
 		}
-		if err := m.Out.Emit(0, Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.Out.InternFamily(cells[3])}); err != nil {
+		if err := m.Out.Emit(0, codec.Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.Out.InternFamily(cells[3])}); err != nil {
 			return err
 		}
 		m.In.Consume(n)

@@ -1,4 +1,4 @@
-package files
+package dumps
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ type SQLTable struct {
 	columns    []SQLColumn
 }
 
-const sqlTableHeader = ".bail on\n-- A typed table from kvsh, for sqlite3.\n"
+const SQLTableHeader = ".bail on\n-- A typed table from kvsh, for sqlite3.\n"
 
 // MaxSQLColumns is the default of SQLITE_MAX_COLUMN.
 const MaxSQLColumns = 2000
@@ -65,7 +65,7 @@ func (t *SQLTable) Header() string {
 	for _, c := range t.columns {
 		definitions = append(definitions, "  "+quoteSQLName(c.Name)+" "+string(c.Type))
 	}
-	return sqlTableHeader + "BEGIN;\nCREATE TABLE " + t.quotedName + " (\n" + strings.Join(definitions, ",\n") + "\n);\n"
+	return SQLTableHeader + "BEGIN;\nCREATE TABLE " + t.quotedName + " (\n" + strings.Join(definitions, ",\n") + "\n);\n"
 }
 
 // Trailer returns the part of the script after the rows.

@@ -1,4 +1,4 @@
-package files
+package dumps
 
 import (
 	"bufio"
@@ -24,7 +24,7 @@ const EmptyPatch = "# kvsh: no changes\n"
 //
 // The reader accepts these commands and flags in any syntax that is valid in a script. Truncation between two commands
 // cannot be detected.
-func readScript(m *codec.Job) error {
+func ReadScript(m *codec.Job) error {
 	script := words.NewScript("", m.In.Rest())
 	m.In.Consume(len(m.In.Window()))
 	for {
@@ -50,7 +50,7 @@ func readScript(m *codec.Job) error {
 // scriptCommand imports one set or del command.
 func scriptCommand(m *codec.Job, c []words.Word) error {
 	usage, operands := "expected set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
-	r := Record{Delete: c[0].Text == "del"}
+	r := codec.Record{Delete: c[0].Text == "del"}
 	if r.Delete {
 		usage, operands = "expected del [--cf NAME] KEY", 1
 	} else if c[0].Text != "set" {
@@ -92,14 +92,14 @@ func scriptCommand(m *codec.Job, c []words.Word) error {
 	return m.Out.Emit(0, r)
 }
 
-// startsScript reports whether text is an EmptyPatch, or begins with a command and the options do not suggest a table.
-func startsScript(text []byte, j *codec.Job) bool {
+// StartsScript reports whether text is an EmptyPatch, or begins with a command and the options do not suggest a table.
+func StartsScript(text []byte, j *codec.Job) bool {
 	line := codec.FirstContentLine(text, "#")
 	isCommand := bytes.HasPrefix(line, []byte("set ")) || bytes.HasPrefix(line, []byte("del "))
 	return (len(line) == 0 && bytes.HasPrefix(text, []byte(EmptyPatch))) || (isCommand && !j.Opt.SelectsFields())
 }
 
-// newScript returns an encoder of set and del commands.
-func newScript(w *bufio.Writer, o ExportOptions) codec.Encoder {
+// NewScript returns an encoder of set and del commands.
+func NewScript(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 	return codec.NewRows(w, format.Kvsh, o, false)
 }
