@@ -3,14 +3,13 @@ package files
 import "kvsh/format/files/internal/codec"
 
 const (
-	AboveHeader      = aboveHeader
-	MaxCommentedSize = maxCommentedSize
-	MaxYAMLDepth     = maxYAMLDepth
-	MaxYAMLSize      = maxYAMLSize
-	RepeatedHeader   = repeatedHeader
-	SampleRows       = sampleRows
-	SampleSize       = sampleSize
-	TrialSize        = trialSize
+	AboveHeader    = aboveHeader
+	MaxYAMLDepth   = maxYAMLDepth
+	MaxYAMLSize    = maxYAMLSize
+	RepeatedHeader = repeatedHeader
+	SampleRows     = sampleRows
+	SampleSize     = sampleSize
+	TrialSize      = trialSize
 )
 
 var ParseDecimal = parseDecimal

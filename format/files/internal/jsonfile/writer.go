@@ -1,4 +1,4 @@
-package files
+package jsonfile
 
 import (
 	"bufio"
@@ -33,13 +33,13 @@ const (
 	jsonlEnd     = "end"
 )
 
-// newJSON returns an encoder of an array of objects.
-func newJSON(w *bufio.Writer, o ExportOptions) codec.Encoder {
+// NewJSON returns an encoder of an array of objects.
+func NewJSON(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 	return codec.NewRows(w, format.JSON, o, false)
 }
 
-// newJSONL returns an encoder of JSON lines, and writes their header.
-func newJSONL(w *bufio.Writer, o ExportOptions) codec.Encoder {
+// NewJSONL returns an encoder of JSON lines, and writes their header.
+func NewJSONL(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 	writeObject(w, []format.Column{
 		{Name: "kvsh", Kind: format.Text},
 		{Name: "version", Kind: format.Int},

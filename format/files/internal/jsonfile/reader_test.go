@@ -1,4 +1,4 @@
-package files_test
+package jsonfile_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"kvsh/format/files"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/format/files/internal/jsonfile"
 )
 
 // The names of one object must not leak into the next, whatever part of them the two have in common.
@@ -59,7 +60,7 @@ func TestJSONMap(t *testing.T) {
 }
 
 func TestJSONComments(t *testing.T) {
-	atLimit := `{"a":1,` + strings.Repeat("\n", files.MaxCommentedSize-len(`{"a":1,}`)) + "}"
+	atLimit := `{"a":1,` + strings.Repeat("\n", jsonfile.MaxCommentedSize-len(`{"a":1,}`)) + "}"
 	for file, want := range map[string]string{
 		"// \"one\n{\"u\":\"http://x/*y*/,}\\\\\", /* } */ \"l\":[1, // two\n],}\n// end": `u=http://x/*y*/,}\ l=[1]`,
 		"//srv/a,1\n//srv/b,2\n":                                   "//srv/a=1 //srv/b=2",

@@ -1,4 +1,4 @@
-package files
+package jsonfile
 
 import (
 	"bytes"
@@ -40,8 +40,8 @@ func (m *jsonReader) readWithComments() error {
 	return m.read()
 }
 
-// startsJSON reports whether text, which must not be blank, begins as JSON does.
-func startsJSON(text []byte) bool {
+// StartsJSON reports whether text, which must not be blank, begins as JSON does.
+func StartsJSON(text []byte) bool {
 	first := bytes.TrimLeft(text, " \t\r\n")[0]
 	return first == '{' || first == '[' || (first == '/' && isCommentedJSON(text))
 }

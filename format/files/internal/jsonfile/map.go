@@ -1,17 +1,18 @@
-package files
+package jsonfile
 
 import (
 	"errors"
 	"slices"
 
 	"kvsh/format"
+	"kvsh/format/files/internal/codec"
 )
 
 // A file with a single JSON object may be a record, a wrapper around records, the error response of an API, or a map from keys to
 // values. The format JSONMap says that it is a map. The format JSON reads it as a map only if it resembles none of the others.
 
 // handleIncomplete handles an object that lacks a key or a value.
-func (m *jsonReader) handleIncomplete(r Record, isOnly bool) error {
+func (m *jsonReader) handleIncomplete(r codec.Record, isOnly bool) error {
 	switch {
 	case r.Key != nil:
 		return m.suggestMap(m.missingField("value", isOnly))
@@ -47,24 +48,24 @@ func (m *jsonReader) emitMap() error {
 		if err != nil {
 			return err
 		}
-		if err := m.Out.Emit(0, Record{Key: []byte(f.name), Value: value}); err != nil {
+		if err := m.Out.Emit(0, codec.Record{Key: []byte(f.name), Value: value}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (m *jsonReader) mapSuggestion() Suggestion {
+func (m *jsonReader) mapSuggestion() codec.Suggestion {
 	text := "if each field is a key"
 	if slices.ContainsFunc(m.members, member.isNull) {
 		text += ", and null is an empty value"
 	}
-	return Suggestion{Text: text, Flags: []string{"--format", "jsonmap"}}
+	return codec.Suggestion{Text: text, Flags: []string{"--format", "jsonmap"}}
 }
 
 // suggestMap adds --format jsonmap to an error from reading the current object as a record, if the object may be a map.
 func (m *jsonReader) suggestMap(err error) error {
-	e, ok := errors.AsType[*InputError](err)
+	e, ok := errors.AsType[*codec.InputError](err)
 	if !ok || !m.Report.MayBeMap || m.mayWrapEmptyList(true) {
 		return err
 	}

@@ -1,4 +1,4 @@
-package files
+package jsonfile
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 
 	"kvsh/format"
 	"kvsh/format/field"
+	"kvsh/format/files/internal/codec"
 )
 
 // pages collects the signs that the wrappers of an API response do not hold all its records. Any page can report a failure.
@@ -102,7 +103,7 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 
 // reportPages adds to the report what the wrappers have said.
 func (m *jsonReader) reportPages() {
-	m.Report.Incomplete = Warning{Kind: IncompleteResponse, Text: m.pages.warning(), IsAmbiguous: !m.pages.isClearlyIncomplete()}
+	m.Report.Incomplete = codec.Warning{Kind: codec.IncompleteResponse, Text: m.pages.warning(), IsAmbiguous: !m.pages.isClearlyIncomplete()}
 	m.Report.HasFailure = m.pages.failure != ""
 }
 

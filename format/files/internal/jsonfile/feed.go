@@ -1,4 +1,4 @@
-package files
+package jsonfile
 
 import (
 	"bytes"
@@ -122,7 +122,7 @@ func (m *jsonReader) mayWrapEmptyList(isOnly bool) bool {
 var simplePath = codec.LazyRegexp(`^(?:\.[A-Za-z_]\w*)+$`)
 
 // suggestEmptyList adds a way to import an object that may be an empty list, but that isEmptyWrapper does not accept.
-func (m *jsonReader) suggestEmptyList(e *InputError) *InputError {
+func (m *jsonReader) suggestEmptyList(e *codec.InputError) *codec.InputError {
 	lists := m.emptyLists(m.members, nil)
 	if len(lists) == 0 || len(m.recordLists(m.members, nil)) > 0 {
 		return e
@@ -131,7 +131,7 @@ func (m *jsonReader) suggestEmptyList(e *InputError) *InputError {
 	if !simplePath().MatchString(path) {
 		return e
 	}
-	return e.Suggest(Suggestion{Text: "if this is an empty list and not an error, extract it", Convert: "jq " + path + " %s"})
+	return e.Suggest(codec.Suggestion{Text: "if this is an empty list and not an error, extract it", Convert: "jq " + path + " %s"})
 }
 
 func isEmptyArray(value []byte) bool { return value[0] == '[' && bytes.TrimSpace(value[1:])[0] == ']' }

@@ -1,0 +1,5 @@
+package jsonfile
+
+const (
+	MaxCommentedSize = maxCommentedSize
+)
