@@ -1,11 +1,7 @@
 package files
 
-import "kvsh/format/files/internal/codec"
-
 const (
 	AboveHeader    = aboveHeader
-	MaxYAMLDepth   = maxYAMLDepth
-	MaxYAMLSize    = maxYAMLSize
 	RepeatedHeader = repeatedHeader
 	SampleRows     = sampleRows
 	SampleSize     = sampleSize
@@ -15,7 +11,3 @@ const (
 var ParseDecimal = parseDecimal
 
 func (o ImportOptions) With(flags []string) ImportOptions { return o.with(flags) }
-
-func ConvertText(text []byte) ([]byte, bool, error) {
-	return convertYAML(codec.NewJob(nil, codec.Options{}), text)
-}
