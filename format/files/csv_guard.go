@@ -17,10 +17,11 @@ import (
 // which the dialect is detected, to import's own reader. If the cells come back, at once or by a hint, no byte changes.
 // Otherwise the guard writes the same cells with more quoting. If that does not help either, Misreading says so.
 type TableGuard struct {
-	w       io.Writer
-	options ImportOptions // for reading the table back
-	row     row           // splits rows in the dialect of the export
-	held    []byte        // text that has not been written yet
+	w              io.Writer
+	isTSV, isSheet bool
+	importOnce     importFunc
+	row            row    // splits rows in the dialect of the export
+	held           []byte // text that has not been written yet
 
 	header         []byte // the first row as the exporter wrote it; nil until the head has been checked
 	explicitHeader []byte // the header as spellExplicitly writes it; nil unless that spelling is in use
@@ -39,12 +40,15 @@ type Misreading struct {
 // headSize is the number of bytes that are read back, rounded up to whole rows. Import detects the dialect in its first read.
 const headSize = codec.ReadSize
 
-// NewTableGuard returns a guard for a table in the format f, which is CSV, Sheet or TSV. key is the option Key for importing the
-// table, or empty for the option Number. The caller must close the guard.
-func NewTableGuard(w io.Writer, f Format, key string) *TableGuard {
-	g := &TableGuard{w: w, options: ImportOptions{Format: f, Key: key, Number: key == ""}}
+// An importFunc imports text with the given flags, and compares the names and cells that the reader finds with want. It also returns
+// the hints of a refusal. The format is given as an option or, with byName, by the name of the file.
+type importFunc func(text []byte, byName bool, flags []string, want [][]string) (outcome, []Suggestion)
+
+// newGuard returns a guard for a table of CSV or TSV.
+func newGuard(w io.Writer, k kind, isSheet bool, importOnce importFunc) *TableGuard {
+	g := &TableGuard{w: w, isTSV: k == kindTSV, isSheet: isSheet, importOnce: importOnce}
 	g.row.dialect = dialect{separator: ',', quotes: true}
-	if f == TSV {
+	if g.isTSV {
 		g.row.dialect = dialect{separator: '\t', backslashes: true}
 	}
 	return g
@@ -109,7 +113,7 @@ func (g *TableGuard) respell(rows []byte, isLast bool) []byte {
 		return g.checkHead(rows, isLast)
 	case g.explicitHeader != nil:
 		return g.spellExplicitly(rows)
-	case g.options.Format != TSV:
+	case !g.isTSV:
 		return rows
 	}
 	text := g.runs.breakJoin(rows)
@@ -124,7 +128,7 @@ func (g *TableGuard) respell(rows []byte, isLast bool) []byte {
 // checkHead reads back the header and the first rows, and returns them in the spelling that it chooses for the table.
 func (g *TableGuard) checkHead(head []byte, isWhole bool) []byte {
 	n, _, _ := g.row.split(bytes.TrimPrefix(head, []byte(codec.ByteOrderMark)))
-	if g.options.Format == Sheet {
+	if g.isSheet {
 		n += len(codec.ByteOrderMark)
 	}
 	g.header = bytes.Clone(head[:n])
@@ -132,7 +136,7 @@ func (g *TableGuard) checkHead(head []byte, isWhole bool) []byte {
 	if len(want) < 2 { // no record to read back
 		return head
 	}
-	if g.options.Format == TSV && !isWhole { // The head alone cannot show whether a later quote completes a join.
+	if g.isTSV && !isWhole { // The head alone cannot show whether a later quote completes a join.
 		text = g.runs.breakJoin(head)
 	}
 	result := g.readBack(text, want)
@@ -162,19 +166,18 @@ func (g *TableGuard) judge(text []byte, want [][]string, result outcome) {
 	}
 	g.misreading = &Misreading{IsSilent: result == misreadSilently}
 	separator := ","
-	if g.options.Format == TSV {
+	if g.isTSV {
 		separator = "tab"
 	}
 	flags := []string{"--separator", separator, "--quotes", g.row.style().name, "--header", "1"}
-	if result, _ := importOnce(text, g.options.with(flags), want); result == returnsAtOnce && !g.hasEmptyRow {
+	if result, _ := g.importOnce(text, false, flags, want); result == returnsAtOnce && !g.hasEmptyRow {
 		g.misreading.Flags = flags
 	}
 }
 
 // cellsOf returns the names and the cells of the table in text, without its empty rows.
 func (g *TableGuard) cellsOf(text []byte) (table [][]string) {
-	isSheet := g.options.Format == Sheet
-	if isSheet {
+	if g.isSheet {
 		text = bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))
 	}
 	for len(text) > 0 {
@@ -185,7 +188,7 @@ func (g *TableGuard) cellsOf(text []byte) (table [][]string) {
 		text = text[n:]
 		cells := make([]string, len(g.row.fields))
 		for i, field := range g.row.fields {
-			if isSheet {
+			if g.isSheet {
 				field = bytes.TrimPrefix(field, []byte{format.SheetMark})
 			}
 			cells[i] = string(field)
@@ -211,15 +214,10 @@ const (
 
 // readBack imports text, whose format may be known from an option or from the name of the file. It returns the worse outcome.
 func (g *TableGuard) readBack(text []byte, want [][]string) (worst outcome) {
-	named := g.options
-	named.Format, named.Name = Unknown, "table.csv"
-	if g.options.Format == TSV {
-		named.Name = "table.tsv"
-	}
-	for _, o := range []ImportOptions{g.options, named} {
-		result, hints := importOnce(text, o, want)
+	for _, byName := range []bool{false, true} {
+		result, hints := g.importOnce(text, byName, nil, want)
 		works := func(hint Suggestion) bool {
-			result, _ := importOnce(text, o.with(hint.Flags), want)
+			result, _ := g.importOnce(text, byName, hint.Flags, want)
 			return hint.Convert == "" && result == returnsAtOnce
 		}
 		if slices.ContainsFunc(hints, works) {
@@ -239,7 +237,7 @@ var (
 // In CSV, it quotes the cells that have another separator, or could be a code fence.
 func (g *TableGuard) spellExplicitly(rows []byte) []byte {
 	out := make([]byte, 0, len(rows)+len(rows)/8)
-	if g.explicitHeader == nil && g.options.Format == Sheet {
+	if g.explicitHeader == nil && g.isSheet {
 		out, rows = append(out, codec.ByteOrderMark...), rows[len(codec.ByteOrderMark):]
 	}
 	for len(rows) > 0 {
@@ -307,3 +305,11 @@ func (q *quotedRuns) breakJoin(lines []byte) []byte {
 	}
 	return lines
 }
+
+// hasRow reports whether the current row has the given cells.
+func (t *csvReader) hasRow(cells []string) bool {
+	return slices.EqualFunc(t.fields, cells, func(field []byte, cell string) bool { return string(field) == cell })
+}
+
+// hasHeader reports whether the header has the given cells.
+func (t *csvReader) hasHeader(cells []string) bool { return slices.Equal(t.headerNames, cells) }
