@@ -6,6 +6,7 @@ import (
 	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/dumps"
 	"kvsh/format/files/internal/redisfile"
+	"kvsh/format/files/internal/tables"
 )
 
 // These names are defined and documented in the packages below this one.
@@ -71,3 +72,9 @@ func NewSQLTable(name string, columns []SQLColumn) *SQLTable { return dumps.NewS
 
 // SQLColumnNames returns names that SQLite accepts in one table.
 func SQLColumnNames(names []string) []string { return dumps.SQLColumnNames(names) }
+
+// The check of an exported table, see NewTableGuard.
+type (
+	TableGuard = tables.TableGuard
+	Misreading = tables.Misreading
+)

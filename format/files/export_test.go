@@ -1,13 +1,5 @@
 package files
 
-const (
-	AboveHeader    = aboveHeader
-	RepeatedHeader = repeatedHeader
-	SampleRows     = sampleRows
-	SampleSize     = sampleSize
-	TrialSize      = trialSize
-)
-
-var ParseDecimal = parseDecimal
+const TrialSize = trialSize
 
 func (o ImportOptions) With(flags []string) ImportOptions { return o.with(flags) }

@@ -6,6 +6,7 @@ import (
 
 	"kvsh/format/files"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/format/files/internal/tables"
 )
 
 func TestReading(t *testing.T) {
@@ -147,16 +148,16 @@ func TestReading(t *testing.T) {
 
 // An ambiguous field far into a TSV file is read with backslash escapes, and the user is told.
 func TestLateAmbiguousField(t *testing.T) {
-	file := "id\tpath\n" + strings.Repeat("1\tplain\n", files.SampleRows) + "2\ta\\tb\n"
+	file := "id\tpath\n" + strings.Repeat("1\tplain\n", tables.SampleRows) + "2\ta\\tb\n"
 	records, said := filetest.ImportSaying(t, file, files.ImportOptions{Key: "id", Value: "path"})
-	if got := filetest.Show(records[files.SampleRows:]); got != "2=a\tb" || !strings.HasSuffix(said, "(doubtful)") {
+	if got := filetest.Show(records[tables.SampleRows:]); got != "2=a\tb" || !strings.HasSuffix(said, "(doubtful)") {
 		t.Errorf("import = %q with %q, want a tab and a doubt", got, said)
 	}
 }
 
 // Decoding the backslashes of a Windows path is doubtful, however far into the file it is and whatever else is escaped.
 func TestWindowsPathIsDoubtful(t *testing.T) {
-	table := "id\tpath\n1\ta\\\\b\n" + strings.Repeat("1\tplain\n", 2*files.SampleRows) + "2\t"
+	table := "id\tpath\n1\ta\\\\b\n" + strings.Repeat("1\tplain\n", 2*tables.SampleRows) + "2\t"
 	for path, isUnescaped := range map[string]bool{
 		`D:\temp\new`: true, `see c:\reports`: true, `\\server\team`: true, `C:\new`: true, `run C:\nginx\temp`: true,
 		`Q:\nWhat is it`: false, `Plan B:\nretry`: false,

@@ -1,4 +1,4 @@
-package files_test
+package tables_test
 
 import (
 	"fmt"

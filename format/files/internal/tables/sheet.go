@@ -1,4 +1,4 @@
-package files
+package tables
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 // merged back, the user may have moved that column, or saved the sheet with tabs.
 
 // markedColumn returns the index of the column whose mark shows that a header belongs to a sheet, or -1.
-func (t *csvReader) markedColumn(header [][]byte) int {
+func (t *Reader) markedColumn(header [][]byte) int {
 	if len(header) == 0 {
 		return -1
 	}
@@ -27,14 +27,14 @@ func (t *csvReader) markedColumn(header [][]byte) int {
 			}
 		}
 	}
-	if t.kind != kindTSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
+	if t.Kind != TSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
 		return 0
 	}
 	return -1
 }
 
 // isMergedSheet reports whether the table is a sheet that is merged. It may be called before the header has been read.
-func (t *csvReader) isMergedSheet() bool {
+func (t *Reader) isMergedSheet() bool {
 	if !t.Opt.IsMerged {
 		return false
 	}

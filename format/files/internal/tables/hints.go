@@ -1,4 +1,4 @@
-package files
+package tables
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"kvsh/format/files/internal/codec"
 )
 
 // Two kinds of table have rows that seem wider than their header: a TSV file of one column with commas in its cells, and a
@@ -13,11 +15,11 @@ import (
 
 // suggestTab adds --separator tab to an error about a TSV file in which detection has not settled on the tab. A table of one
 // column has no tab to detect. The suggestion comes first if the header seems to have one column.
-func (t *csvReader) suggestTab(e *InputError, hasOneColumn bool) *InputError {
+func (t *Reader) suggestTab(e *codec.InputError, hasOneColumn bool) *codec.InputError {
 	if !t.overlooksTab() {
 		return e
 	}
-	tab := Suggestion{Text: "if only tabs separate the fields", Flags: []string{"--separator", "tab"}}
+	tab := codec.Suggestion{Text: "if only tabs separate the fields", Flags: []string{"--separator", "tab"}}
 	if hasOneColumn {
 		e.Suggestions = slices.Insert(e.Suggestions, 0, tab)
 		return e
@@ -26,13 +28,13 @@ func (t *csvReader) suggestTab(e *InputError, hasOneColumn bool) *InputError {
 }
 
 // overlooksTab reports whether the input is a TSV file, but detection has not chosen the tab as its separator.
-func (t *csvReader) overlooksTab() bool {
-	return t.kind == kindTSV && t.Opt.Separator == "" && t.separator != '\t'
+func (t *Reader) overlooksTab() bool {
+	return t.Kind == TSV && t.Opt.Separator == "" && t.separator != '\t'
 }
 
 // isHeaderOneShort reports whether the window starts with a header, and every other row of the sample has one more cell.
 // R's read.table takes the first column of such a table for row names. A single long row is more likely to have a stray separator.
-func (t *csvReader) isHeaderOneShort() bool {
+func (t *Reader) isHeaderOneShort() bool {
 	header := row{dialect: t.dialect}
 	header.split(t.In.Window())
 	s := t.sampleWith(t.dialect)
@@ -40,7 +42,7 @@ func (t *csvReader) isHeaderOneShort() bool {
 }
 
 // rowNamesSuggestion returns a conversion that gives the header an empty first cell, as R's write.csv does.
-func (t *csvReader) rowNamesSuggestion() Suggestion {
+func (t *Reader) rowNamesSuggestion() codec.Suggestion {
 	cell, headerLine := string(t.separator), t.headerLine
 	if bytes.HasPrefix(t.header, quoteMark) { // A quoted first name is what shows that a TSV file has Excel quotes.
 		cell = `""` + cell
@@ -54,7 +56,7 @@ func (t *csvReader) rowNamesSuggestion() Suggestion {
 	}
 	// Octal escapes protect the separator from the shell, and from the formatting of Convert.
 	literal := strings.NewReplacer("'", `\047`, "%", `\045`).Replace(strconv.Quote(cell))
-	return Suggestion{
+	return codec.Suggestion{
 		Text:    "if the first column has no name, as in R's tables (if it is the last, use --ragged)",
 		Convert: fmt.Sprintf("awk 'NR == %d { $0 = %s $0 } 1' %%s", headerLine, literal),
 		Flags:   t.explicitHeaderFlags(),

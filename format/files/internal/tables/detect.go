@@ -1,4 +1,4 @@
-package files
+package tables
 
 import (
 	"bytes"
@@ -8,9 +8,9 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// looksLikeListing reports whether the input is exactly what list -v could print: lines of an escaped key, a tab and an
+// LooksLikeListing reports whether the input is exactly what list -v could print: lines of an escaped key, a tab and an
 // escaped value, in the order of the keys. Such an input has no header, whatever its keys and values look like.
-func looksLikeListing(m *codec.Job) bool {
+func LooksLikeListing(m *codec.Job) bool {
 	if m.Opt.SelectsFields() || (m.Opt.Header != "" && m.Opt.Header != "no") || (m.Opt.Separator != "" && m.Opt.Separator != "\t") {
 		return false
 	}
@@ -34,22 +34,22 @@ func looksLikeListing(m *codec.Job) bool {
 	return previous != nil
 }
 
-// detectTable reports whether the content or the options indicate a table, and whether tabs separate its fields.
-func detectTable(j *codec.Job, text []byte) (isTable, hasTabs bool) {
+// Detect reports whether the content or the options indicate a table, and whether tabs separate its fields.
+func Detect(j *codec.Job, text []byte) (isTable, hasTabs bool) {
 	if tableBorder().Match(text) {
 		return true, false
 	}
-	t := newCSVReader(j, origin{})
+	t := NewReader(j, Origin{})
 	isAmbiguous := t.chooseSeparator() != nil // it is a table all the same, and its reader reports the error
 	hasTableOptions := j.Opt.Separator != "" || j.Opt.SelectsFields()
 	hasColumns := func(quotes bool) bool { return t.sampleWith(dialect{separator: t.separator, quotes: quotes}).width > 1 }
 	return isAmbiguous || hasTableOptions || hasColumns(false) || hasColumns(true), t.separator == '\t'
 }
 
-// declaresSeparator reports whether line is the line "sep=;" of a spreadsheet.
-func declaresSeparator(line []byte) bool { return separatorLine(line) != 0 }
+// DeclaresSeparator reports whether line is the line "sep=;" of a spreadsheet.
+func DeclaresSeparator(line []byte) bool { return separatorLine(line) != 0 }
 
-// isQuoting reports whether name is a value of --quotes.
-func isQuoting(name string) bool {
+// IsQuoting reports whether name is a value of --quotes.
+func IsQuoting(name string) bool {
 	return slices.ContainsFunc(quotingStyles, func(q quotingStyle) bool { return q.name == name })
 }

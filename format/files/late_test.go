@@ -9,6 +9,7 @@ import (
 	"kvsh/format/files"
 	"kvsh/format/files/internal/codec"
 	"kvsh/format/files/internal/filetest"
+	"kvsh/format/files/internal/tables"
 
 	"kvsh/scripts/testenv"
 )
@@ -41,7 +42,7 @@ func TestLateQuotingIsAGuess(t *testing.T) {
 		{files.ImportOptions{Key: "id", Value: "item", Format: files.TSV}, `24" monitor`, `a\tb`, "a\tb", false},
 		{files.ImportOptions{Key: "id", Value: "item", Quotes: "backslash"}, `24" monitor`, `a\tb`, "a\tb", false},
 	} {
-		for _, between := range []int{files.SampleRows, codec.ReadSize / 8} {
+		for _, between := range []int{tables.SampleRows, codec.ReadSize / 8} {
 			file := "early\t" + test.early + "\n" + numberedRows("k%d\tmouse\n", between) + "late\t" + test.late + "\n"
 			if test.o.Key != "" {
 				file = "id\titem\n" + file
@@ -68,7 +69,7 @@ func TestFirstEncodingSuggestion(t *testing.T) {
 		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
 		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
 	} {
-		for _, rows := range testenv.Sample([]int{files.SampleRows, codec.ReadSize / 8}, i) {
+		for _, rows := range testenv.Sample([]int{tables.SampleRows, codec.ReadSize / 8}, i) {
 			file := test.header + numberedRows(test.row, rows) + test.last
 			o := files.ImportOptions{Key: test.key}
 			_, err := filetest.Imported(t, strings.NewReader(file), o)

@@ -1,4 +1,4 @@
-package files
+package tables
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 
 // detectPadding sets the separator and skipsTabs if the sample has tabs after closing quotes. Left to itself, chooseSeparator may
 // take those tabs for separators.
-func (t *csvReader) detectPadding() {
+func (t *Reader) detectPadding() {
 	if !t.maySkipTabs() || !bytes.Contains(t.sampleText(), []byte("\"\t")) {
 		return
 	}
@@ -34,20 +34,20 @@ func (t *csvReader) detectPadding() {
 }
 
 // hasPaddedRow reports whether the next row is invalid because of a tab after a closing quote.
-func (t *csvReader) hasPaddedRow() bool {
+func (t *Reader) hasPaddedRow() bool {
 	at, _, fault := t.split(t.In.Window())
 	return t.maySkipTabs() && fault == faultAfterQuote && t.In.Window()[at] == '\t'
 }
 
-func (t *csvReader) maySkipTabs() bool { return !t.keepsTabs && !t.skipsTabs && t.separator != '\t' }
+func (t *Reader) maySkipTabs() bool { return !t.keepsTabs && !t.skipsTabs && t.separator != '\t' }
 
 // isRefusedWithTabs reports whether the window fails to import unless tabs are skipped.
-func (t *csvReader) isRefusedWithTabs() bool {
+func (t *Reader) isRefusedWithTabs() bool {
 	j := codec.NewJob(codec.SampleReader(bytes.NewReader(t.In.Window()), t.In.EOF), t.Opt)
 	j.In.CountLines(t.In.LineNumber())
-	j.Out.Yield = func(Record, error) bool { return true }
-	trial := newCSVReader(j, origin{kind: t.kind, formatGiven: t.formatGiven, hasFormatName: t.hasFormatName, isNamedTable: t.isNamedTable})
+	j.Out.Yield = func(codec.Record, error) bool { return true }
+	trial := NewReader(j, Origin{Kind: t.Kind, FormatGiven: t.FormatGiven, HasFormatName: t.HasFormatName, IsNamedTable: t.IsNamedTable})
 	trial.separator, trial.keepsTabs = t.separator, true
-	err := trial.read()
+	err := trial.Read()
 	return err != nil && !errors.Is(err, codec.ErrSampleEnd)
 }

@@ -1,4 +1,4 @@
-package files
+package tables
 
 import (
 	"bytes"
@@ -48,8 +48,8 @@ func (d dialect) style() quotingStyle {
 }
 
 // suggestion returns the Suggestion that selects the quoting style of d.
-func (d dialect) suggestion() Suggestion {
-	return Suggestion{Text: d.style().when, Flags: []string{"--quotes", d.style().name}}
+func (d dialect) suggestion() codec.Suggestion {
+	return codec.Suggestion{Text: d.style().when, Flags: []string{"--quotes", d.style().name}}
 }
 
 // separatorName returns the separator as a word.
@@ -183,8 +183,8 @@ func (r *row) readQuoted(text []byte) (n int, fault string) {
 			return n, ""
 		}
 		r.unescaped = append(r.unescaped, '"')
-		if len(r.unescaped)-start > MaxValueSize+1 { // allow one byte for format.SheetMark
-			return 0, fmt.Sprintf("a field of more than %d bytes", MaxValueSize)
+		if len(r.unescaped)-start > codec.MaxValueSize+1 { // allow one byte for format.SheetMark
+			return 0, fmt.Sprintf("a field of more than %d bytes", codec.MaxValueSize)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package files
+package tables
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 type TableGuard struct {
 	w              io.Writer
 	isTSV, isSheet bool
-	importOnce     importFunc
+	importOnce     ImportFunc
 	row            row    // splits rows in the dialect of the export
 	held           []byte // text that has not been written yet
 
@@ -40,13 +40,13 @@ type Misreading struct {
 // headSize is the number of bytes that are read back, rounded up to whole rows. Import detects the dialect in its first read.
 const headSize = codec.ReadSize
 
-// An importFunc imports text with the given flags, and compares the names and cells that the reader finds with want. It also returns
+// An ImportFunc imports text with the given flags, and compares the names and cells that the reader finds with want. It also returns
 // the hints of a refusal. The format is given as an option or, with byName, by the name of the file.
-type importFunc func(text []byte, byName bool, flags []string, want [][]string) (outcome, []Suggestion)
+type ImportFunc func(text []byte, byName bool, flags []string, want [][]string) (Outcome, []codec.Suggestion)
 
-// newGuard returns a guard for a table of CSV or TSV.
-func newGuard(w io.Writer, k kind, isSheet bool, importOnce importFunc) *TableGuard {
-	g := &TableGuard{w: w, isTSV: k == kindTSV, isSheet: isSheet, importOnce: importOnce}
+// NewGuard returns a guard for a table of CSV or TSV.
+func NewGuard(w io.Writer, k Kind, isSheet bool, importOnce ImportFunc) *TableGuard {
+	g := &TableGuard{w: w, isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
 	g.row.dialect = dialect{separator: ',', quotes: true}
 	if g.isTSV {
 		g.row.dialect = dialect{separator: '\t', backslashes: true}
@@ -149,7 +149,7 @@ func (g *TableGuard) checkHead(head []byte, isWhole bool) []byte {
 			g.explicitHeader = nil
 		}
 	}
-	g.awaitsQuoting = result == returnsAtOnce && len(want[0]) == 1 && !hasQuoting(head)
+	g.awaitsQuoting = result == ReturnsAtOnce && len(want[0]) == 1 && !hasQuoting(head)
 	g.judge(text, want, result)
 	return text
 }
@@ -160,17 +160,17 @@ func hasQuoting(lines []byte) bool {
 }
 
 // judge sets g.misreading, given the result of reading back text, which has the cells in want.
-func (g *TableGuard) judge(text []byte, want [][]string, result outcome) {
+func (g *TableGuard) judge(text []byte, want [][]string, result Outcome) {
 	if result <= returnsByHint {
 		return
 	}
-	g.misreading = &Misreading{IsSilent: result == misreadSilently}
+	g.misreading = &Misreading{IsSilent: result == MisreadSilently}
 	separator := ","
 	if g.isTSV {
 		separator = "tab"
 	}
 	flags := []string{"--separator", separator, "--quotes", g.row.style().name, "--header", "1"}
-	if result, _ := g.importOnce(text, false, flags, want); result == returnsAtOnce && !g.hasEmptyRow {
+	if result, _ := g.importOnce(text, false, flags, want); result == ReturnsAtOnce && !g.hasEmptyRow {
 		g.misreading.Flags = flags
 	}
 }
@@ -202,23 +202,23 @@ func (g *TableGuard) cellsOf(text []byte) (table [][]string) {
 	return table
 }
 
-// An outcome says how a table fares in an import. A greater outcome is worse.
-type outcome int
+// An Outcome says how a table fares in an import. A greater outcome is worse.
+type Outcome int
 
 const (
-	returnsAtOnce outcome = iota
+	ReturnsAtOnce Outcome = iota
 	returnsByHint
-	misreadAloud // import warns, or refuses the table and has no hint that works
-	misreadSilently
+	MisreadAloud // import warns, or refuses the table and has no hint that works
+	MisreadSilently
 )
 
 // readBack imports text, whose format may be known from an option or from the name of the file. It returns the worse outcome.
-func (g *TableGuard) readBack(text []byte, want [][]string) (worst outcome) {
+func (g *TableGuard) readBack(text []byte, want [][]string) (worst Outcome) {
 	for _, byName := range []bool{false, true} {
 		result, hints := g.importOnce(text, byName, nil, want)
-		works := func(hint Suggestion) bool {
+		works := func(hint codec.Suggestion) bool {
 			result, _ := g.importOnce(text, byName, hint.Flags, want)
-			return hint.Convert == "" && result == returnsAtOnce
+			return hint.Convert == "" && result == ReturnsAtOnce
 		}
 		if slices.ContainsFunc(hints, works) {
 			result = returnsByHint
@@ -306,10 +306,10 @@ func (q *quotedRuns) breakJoin(lines []byte) []byte {
 	return lines
 }
 
-// hasRow reports whether the current row has the given cells.
-func (t *csvReader) hasRow(cells []string) bool {
+// HasRow reports whether the current row has the given cells.
+func (t *Reader) HasRow(cells []string) bool {
 	return slices.EqualFunc(t.fields, cells, func(field []byte, cell string) bool { return string(field) == cell })
 }
 
-// hasHeader reports whether the header has the given cells.
-func (t *csvReader) hasHeader(cells []string) bool { return slices.Equal(t.headerNames, cells) }
+// HasHeader reports whether the header has the given cells.
+func (t *Reader) HasHeader(cells []string) bool { return slices.Equal(t.headerNames, cells) }

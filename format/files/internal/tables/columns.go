@@ -1,4 +1,4 @@
-package files
+package tables
 
 import (
 	"bytes"
@@ -40,7 +40,7 @@ func (c *columns) column(name string) int {
 
 // cellNames returns the cells of the current row as column names. The row starts at offset at in the window. Spaces
 // around a name are trimmed unless they are quoted or escaped.
-func (t *csvReader) cellNames(at int) []string {
+func (t *Reader) cellNames(at int) []string {
 	names := make([]string, len(t.fields))
 	marked := t.markedColumn(t.fields)
 	isSheet := marked >= 0
@@ -64,10 +64,10 @@ func (t *csvReader) cellNames(at int) []string {
 }
 
 // hasWantedNames reports whether the current row, at offset at in the window, names the required columns.
-func (t *csvReader) hasWantedNames(at int) bool {
+func (t *Reader) hasWantedNames(at int) bool {
 	t.columns = columns{names: t.cellNames(at)}
 	for i, name := range t.names {
-		t.names[i] = cmp.Or(name, numberedColumn(i))
+		t.names[i] = cmp.Or(name, NumberedColumn(i))
 	}
 	t.assignColumns()
 	hasNames := t.hasNames()
@@ -76,7 +76,7 @@ func (t *csvReader) hasWantedNames(at int) bool {
 }
 
 // setNames sets the column names. A column with an empty name is named after its position.
-func (t *csvReader) setNames(names []string) error {
+func (t *Reader) setNames(names []string) error {
 	t.columns = columns{known: map[string]bool{}}
 	for i, name := range names {
 		if !utf8.ValidString(name) && (t.Opt.Encoding != "bytes" || t.Opt.MakesObjects()) { // JSON cannot hold such a name
@@ -89,7 +89,7 @@ func (t *csvReader) setNames(names []string) error {
 		isWanted := (strings.EqualFold(name, t.Opt.KeyName()) && !t.Opt.Number) || strings.EqualFold(name, t.Opt.Value) ||
 			(!t.Opt.SelectsFields() && slices.Contains(codec.ExportFields, strings.ToLower(name)))
 		if t.known[name] && isWanted {
-			return t.In.LineError("two columns are named "+format.QuoteStart([]byte(name)), Suggestion{Text: "number the records", Flags: []string{"--number"}})
+			return t.In.LineError("two columns are named "+format.QuoteStart([]byte(name)), codec.Suggestion{Text: "number the records", Flags: []string{"--number"}})
 		}
 		if t.known[name] {
 			name = t.unusedName(name, i)
@@ -102,20 +102,20 @@ func (t *csvReader) setNames(names []string) error {
 	return nil
 }
 
-// numberedColumn returns the default name of the column with zero-based index i.
-func numberedColumn(i int) string { return "column" + strconv.Itoa(i+1) }
+// NumberedColumn returns the default name of the column with zero-based index i.
+func NumberedColumn(i int) string { return "column" + strconv.Itoa(i+1) }
 
 // addUnnamed adds a column that is named after its number.
-func (t *csvReader) addUnnamed() {
+func (t *Reader) addUnnamed() {
 	i := len(t.names)
-	name := t.unusedName(numberedColumn(i), i)
+	name := t.unusedName(NumberedColumn(i), i)
 	t.known[name] = true
 	t.names, t.unnamed = append(t.names, name), append(t.unnamed, true)
 	t.extra = append(t.extra, i)
 }
 
 // unusedName appends the number of column i to a name until no other column has that name.
-func (t *csvReader) unusedName(name string, i int) string {
+func (t *Reader) unusedName(name string, i int) string {
 	for t.known[name] {
 		name += "_" + strconv.Itoa(i+1)
 	}
@@ -123,7 +123,7 @@ func (t *csvReader) unusedName(name string, i int) string {
 }
 
 // assignColumns finds the columns that the options ask for.
-func (t *csvReader) assignColumns() {
+func (t *Reader) assignColumns() {
 	t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.op, t.rev, t.time = -1, -1, -1, -1, -1, -1, -1, -1
 	if !t.Opt.Number {
 		t.key, t.keyBase64 = t.column(t.Opt.KeyName()), t.column(t.Opt.KeyName()+"_b64")
@@ -152,7 +152,7 @@ func (t *csvReader) assignColumns() {
 
 // assignExportColumns finds the columns of a kvsh export. It returns the names of any metadata columns added by get or
 // log.
-func (t *csvReader) assignExportColumns() []string {
+func (t *Reader) assignExportColumns() []string {
 	t.value, t.valueBase64, t.cf = t.column("value"), t.column("value_b64"), t.column("cf")
 	t.expiries = nil
 	for _, name := range codec.ExpiryFields {
@@ -173,7 +173,7 @@ func (t *csvReader) assignExportColumns() []string {
 }
 
 // listColumns sets Columns and KeyFields, once the last row has been read.
-func (t *csvReader) listColumns() {
+func (t *Reader) listColumns() {
 	for i, name := range t.names {
 		if i != t.key && i != t.keyBase64 {
 			t.Report.Columns = append(t.Report.Columns, name)
@@ -184,18 +184,18 @@ func (t *csvReader) listColumns() {
 	}
 }
 
-func (t *csvReader) hasKey() bool {
+func (t *Reader) hasKey() bool {
 	return t.Opt.Number || max(t.key, t.keyBase64) >= 0 || (t.keys != nil && !slices.Contains(t.keys, -1))
 }
 
 // hasNames reports whether the table has the required key and value columns.
-func (t *csvReader) hasNames() bool {
+func (t *Reader) hasNames() bool {
 	return t.hasKey() && (t.Opt.MakesObjects() || max(t.value, t.valueBase64) >= 0)
 }
 
 // missingColumn returns the error for a table that lacks a required column. Every suggestion starts with the given
 // flags.
-func (t *csvReader) missingColumn(flags []string) *InputError {
+func (t *Reader) missingColumn(flags []string) *codec.InputError {
 	want := t.Opt.KeyName()
 	missing := slices.Index(t.keys, -1)
 	if t.hasKey() {

@@ -1,0 +1,7 @@
+package tables
+
+const (
+	SampleSize = sampleSize
+)
+
+var ParseDecimal = parseDecimal
