@@ -26,7 +26,7 @@ type cachedName struct {
 	text []byte // the quoted name and a colon; nil if the entry is unused
 }
 
-// Append is like appendName for the field at position i of a record.
+// Append is like AppendName for the field at position i of a record.
 func (e *NameEncoder) Append(dst []byte, i int, name string) []byte {
 	if i >= MaxCachedNames {
 		return AppendName(dst, name)

@@ -25,7 +25,7 @@ type Report struct {
 	// Only for JSON.
 	HasOwnRecords bool                // a record has the revision and time that kvsh exports
 	MayBeMap      bool                // the input is a single object, which was read as a record
-	WrapperFields map[string]int64    // the part of droppedFields that is outside the records
+	WrapperFields map[string]int64    // the part of DroppedFields that is outside the records
 	ParentKeys    map[string][]string // the paths of the key fields that an object around the records has itself, by the path of that object
 	Incomplete    Warning             // about further pages or a failure; it has no Text if the input seems complete
 	HasFailure    bool                // a response reports a failure
@@ -49,7 +49,7 @@ func (r *Report) Assume(clause string) {
 	}
 }
 
-// Guess is like assume, for an assumption that changes the user's bytes or skips lines, and that may be wrong.
+// Guess is like Assume, for an assumption that changes the user's bytes or skips lines, and that may be wrong.
 func (r *Report) Guess(clause string) {
 	r.Assume(clause)
 	r.IsUncertain = true
@@ -62,7 +62,7 @@ func (r *Report) AssumeCounted(n int64, noun, treatment string) {
 	}
 }
 
-// GuessCounted is like assumeCounted, for a guess.
+// GuessCounted is like AssumeCounted, for a guess.
 func (r *Report) GuessCounted(n int64, noun, treatment string) {
 	r.AssumeCounted(n, noun, treatment)
 	r.IsUncertain = r.IsUncertain || n > 0
@@ -81,7 +81,7 @@ func (r *Report) AssumeLog(hasOwnTime bool) {
 	r.IsUncertain = r.IsUncertain || !hasOwnTime
 }
 
-// A Warning is about data that an import has left out or changed, or may have. To add one, call warn where the reader notices it.
+// A Warning is about data that an import has left out or changed, or may have. To add one, call Warn where the reader notices it.
 type Warning struct {
 	Kind        WarningKind
 	Text        string

@@ -64,7 +64,7 @@ func (s *Sink) EmitChange(at int, r Record, rev uint64) error {
 	return s.Emit(at, r)
 }
 
-// HasChanges reports whether emitChange has been called.
+// HasChanges reports whether EmitChange has been called.
 func (s *Sink) HasChanges() bool { return s.revisions != nil }
 
 // InternFamily converts a column family name to a string. It does not allocate if the family is the same as in the

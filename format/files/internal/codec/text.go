@@ -14,6 +14,7 @@ const (
 	FaultOpenQuote = "a quote is still open at the end of the file"
 )
 
+// LineFeed is LF, for the functions of package bytes.
 var LineFeed = []byte{'\n'}
 
 // LazyRegexp returns a regular expression that is compiled on first use, so that it does not slow down startup.

@@ -7,7 +7,7 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// NUL is the format that list -v -0 prints: alternating keys and values, each terminated by a NUL byte. Truncation
+// ReadNUL reads the format that list -v -0 prints: alternating keys and values, each terminated by a NUL byte. Truncation
 // between two records cannot be detected.
 func ReadNUL(m *codec.Job) error {
 	for len(m.In.Window()) > 0 || !m.In.EOF {

@@ -16,7 +16,7 @@ import (
 // has failed.
 const EmptyPatch = "# kvsh: no changes\n"
 
-// Kvsh is a script of set and del commands, which kvsh can also run directly. An export has one command per line:
+// ReadScript reads a script of set and del commands, which kvsh can also run directly. An export has one command per line:
 //
 //	set "a" "1"
 //	set --cf pictures --expires-at 2026-12-01T00:00:00.000Z "b" "\xff"

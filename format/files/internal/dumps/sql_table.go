@@ -29,6 +29,7 @@ type SQLTable struct {
 	columns    []SQLColumn
 }
 
+// SQLTableHeader is the start of the script of an SQLTable.
 const SQLTableHeader = ".bail on\n-- A typed table from kvsh, for sqlite3.\n"
 
 // MaxSQLColumns is the default of SQLITE_MAX_COLUMN.

@@ -9,7 +9,7 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// INI is the format of settings grouped into sections, as read by Python's configparser. The key is section.name, with
+// ReadINI reads the format of settings grouped into sections, as read by Python's configparser. The key is section.name, with
 // its case preserved:
 //
 //	; a comment, as is a line that begins with #

@@ -14,7 +14,7 @@ import (
 // propertyBlanks are the characters that java.util.Properties treats as white space.
 const propertyBlanks = " \t\f"
 
-// Properties is the format that java.util.Properties reads:
+// ReadProperties reads the format that java.util.Properties reads:
 //
 //	# a comment, as is a line that begins with !
 //	url = https\://example.org
