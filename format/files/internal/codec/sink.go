@@ -38,8 +38,8 @@ func (s *Sink) Emit(at int, r Record) error {
 	if r.Family != s.family {
 		const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 		if len(r.Family) > 64 || strings.Trim(r.Family, letters) != "" {
-			return s.in.ErrorAt(at, "column family "+format.QuoteStart([]byte(r.Family))+": a name has up to 64 letters, digits, _ - and .").
-				Suggest(KeepAsDataSuggestion())
+			return s.in.ErrorAt(at, "column family "+format.QuoteStart([]byte(r.Family))+": a name has up to 64 letters, digits, _ - and .",
+				KeepAsDataSuggestion())
 		}
 		s.family, s.NamesFamilies = r.Family, true
 	}

@@ -35,7 +35,7 @@ func (m *jsonReader) readWithComments() error {
 	case !bytes.Equal(strict, m.In.Window()):
 		copy(m.In.Window(), strict)
 		m.Report.Assume("comments and trailing commas ignored")
-		return codec.WithoutConversions(m.read())
+		return withoutConversions(m.read())
 	}
 	return m.read()
 }

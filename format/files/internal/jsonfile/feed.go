@@ -131,7 +131,7 @@ func (m *jsonReader) suggestEmptyList(e *codec.InputError) *codec.InputError {
 	if !simplePath().MatchString(path) {
 		return e
 	}
-	return e.Suggest(codec.Suggestion{Text: "if this is an empty list and not an error, extract it", Convert: "jq " + path + " %s"})
+	return codec.Suggest(e, codec.Suggestion{Text: "if this is an empty list and not an error, extract it", Convert: "jq " + path + " %s"})
 }
 
 func isEmptyArray(value []byte) bool { return value[0] == '[' && bytes.TrimSpace(value[1:])[0] == ']' }

@@ -19,7 +19,7 @@ func (m *jsonReader) handleIncomplete(r codec.Record, isOnly bool) error {
 	case !isOnly, r.Value != nil, len(m.members) == 0, m.hasID():
 		return m.suggestMap(m.missingField("key", isOnly))
 	case m.hasOneRecordList():
-		return m.missingField("key", isOnly).Suggest(m.mapSuggestion())
+		return codec.Suggest(m.missingField("key", isOnly), m.mapSuggestion())
 	}
 	// An error response such as {"data":null,"error":"busy"} must not empty a good value.
 	if i := slices.IndexFunc(m.members, member.isNull); i >= 0 {
@@ -74,5 +74,5 @@ func (m *jsonReader) suggestMap(err error) error {
 		e.Suggestions = slices.Insert(e.Suggestions, 0, m.mapSuggestion())
 		return e
 	}
-	return e.Suggest(m.mapSuggestion())
+	return codec.Suggest(e, m.mapSuggestion())
 }

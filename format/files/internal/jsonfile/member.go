@@ -68,7 +68,7 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		}
 		isFromPython := bytes.HasPrefix(object[at:], []byte("NaN")) || bytes.HasPrefix(object[at:], []byte("Infinity"))
 		if isFromPython {
-			e.Suggest(codec.Suggestion{Text: "to store NaN and Infinity, which are not JSON, as null", Convert: m.constantsToNull()})
+			codec.Suggest(e, codec.Suggestion{Text: "to store NaN and Infinity, which are not JSON, as null", Convert: m.constantsToNull()})
 		}
 		return e
 	}
@@ -78,9 +78,9 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	if !isObject {
 		e := m.In.ErrorAt(0, "expected an object")
 		if bytes.TrimSpace(object)[0] == '"' && m.isArray {
-			e.Suggest(codec.Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
+			codec.Suggest(e, codec.Suggestion{Text: "if each string is a key", Convert: `jq '.[] | {key: ., value: ""}' %s`})
 		}
-		return e.Suggest(codec.Suggestion{Text: "number the elements", Flags: []string{"--number"}})
+		return codec.Suggest(e, codec.Suggestion{Text: "number the elements", Flags: []string{"--number"}})
 	}
 	return m.nameError
 }

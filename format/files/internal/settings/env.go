@@ -221,7 +221,7 @@ func (m *envReader) unquotedValue(s *envSetting) ([]byte, error) {
 	case m.Opt.Quotes != "":
 		return w.dotenv, nil
 	}
-	return nil, m.In.ErrorAt(s.start+1, w.escape+" in this value is ambiguous").Suggest(
+	return nil, m.In.ErrorAt(s.start+1, w.escape+" in this value is ambiguous",
 		codec.Suggestion{Text: "if " + w.escape + " is " + w.meaning + ", as dotenv libraries read it", Flags: []string{"--quotes", "backslash"}},
 		codec.Suggestion{Text: "if it is a backslash and a letter, as sh reads it", Flags: []string{"--quotes", "none"}})
 }

@@ -119,7 +119,7 @@ var sectionLine = codec.LazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
 // SuggestINI adds --format ini to e if text has a section. Detection recognizes only a file that begins with a section.
 func SuggestINI(text []byte, e *codec.InputError) *codec.InputError {
 	if sectionLine().Match(text) {
-		e.Suggest(codec.Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
+		codec.Suggest(e, codec.Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
 	}
 	return e
 }

@@ -24,7 +24,7 @@ func (t *Reader) suggestTab(e *codec.InputError, hasOneColumn bool) *codec.Input
 		e.Suggestions = slices.Insert(e.Suggestions, 0, tab)
 		return e
 	}
-	return e.Suggest(tab)
+	return codec.Suggest(e, tab)
 }
 
 // overlooksTab reports whether the input is a TSV file, but detection has not chosen the tab as its separator.
@@ -56,10 +56,9 @@ func (t *Reader) rowNamesSuggestion() codec.Suggestion {
 	}
 	// Octal escapes protect the separator from the shell, and from the formatting of Convert.
 	literal := strings.NewReplacer("'", `\047`, "%", `\045`).Replace(strconv.Quote(cell))
-	return codec.Suggestion{
+	return codec.WithEdit(codec.Suggestion{
 		Text:    "if the first column has no name, as in R's tables (if it is the last, use --ragged)",
 		Convert: fmt.Sprintf("awk 'NR == %d { $0 = %s $0 } 1' %%s", headerLine, literal),
 		Flags:   t.explicitHeaderFlags(),
-		Edit:    edit,
-	}
+	}, edit)
 }
