@@ -14,7 +14,6 @@ import (
 // What all formats share.
 type (
 	Record        = codec.Record
-	KeySet        = codec.KeySet
 	ExportOptions = codec.ExportOptions
 	InputError    = codec.InputError
 	Suggestion    = codec.Suggestion
@@ -32,12 +31,6 @@ const (
 	KeysLeftOut        = codec.KeysLeftOut
 	IncompleteResponse = codec.IncompleteResponse
 )
-
-// JoinKey appends to dst a composite key that consists of the cells.
-func JoinKey(dst []byte, cells [][]byte) []byte { return codec.JoinKey(dst, cells) }
-
-// SplitKey is the inverse of JoinKey. It returns nil if JoinKey cannot produce key.
-func SplitKey(key []byte) [][]byte { return codec.SplitKey(key) }
 
 // RedisFiles opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream.
 func RedisFiles(dir string) (io.ReadCloser, error) { return redisfile.RedisFiles(dir) }

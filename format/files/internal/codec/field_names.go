@@ -5,8 +5,8 @@ import "kvsh/format"
 // The records of a file nearly always have the same field names in the same order. Readers remember the names of the
 // previous record by position, so that they are not decoded, checked and encoded again for each record.
 
-// MaxCachedNames is how many names of a record are remembered. It limits the memory for a file that is one huge object.
-const MaxCachedNames = 1024
+// maxCachedNames is how many names of a record are remembered. It limits the memory for a file that is one huge object.
+const maxCachedNames = 1024
 
 // AppendName appends a field name and a colon to the unfinished JSON object in dst.
 func AppendName(dst []byte, name string) []byte {
@@ -28,7 +28,7 @@ type cachedName struct {
 
 // Append is like AppendName for the field at position i of a record.
 func (e *NameEncoder) Append(dst []byte, i int, name string) []byte {
-	if i >= MaxCachedNames {
+	if i >= maxCachedNames {
 		return AppendName(dst, name)
 	}
 	for len(e.cache) <= i {

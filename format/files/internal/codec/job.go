@@ -15,7 +15,8 @@ type Job struct {
 
 // NewJob returns a job that reads r.
 func NewJob(r io.Reader, o Options) *Job {
-	j := &Job{In: NewSource(r, o.Name), Opt: o, Report: newReport()}
+	j := &Job{In: NewSource(r, o.Name), Opt: o}
+	j.Report = Report{Skipped: map[string]int64{}, DroppedFields: map[string]int64{}}
 	j.Out.in = &j.In
 	return j
 }

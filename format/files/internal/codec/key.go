@@ -1,7 +1,8 @@
 package codec
 
 import (
-	"bytes"
+	"hash/maphash"
+	"sync"
 )
 
 // JoinKey appends to dst a composite key that consists of the cells separated by colons. Colons and backslashes within
@@ -21,21 +22,16 @@ func JoinKey(dst []byte, cells [][]byte) []byte {
 	return dst
 }
 
-// SplitKey is the inverse of JoinKey. It returns nil if JoinKey cannot produce key.
-func SplitKey(key []byte) [][]byte {
-	cells := [][]byte{{}}
-	for i := 0; i < len(key); i++ {
-		if key[i] == ':' {
-			cells = append(cells, []byte{})
-			continue
-		}
-		if key[i] == '\\' && i+1 < len(key) {
-			i++
-		}
-		cells[len(cells)-1] = append(cells[len(cells)-1], key[i])
+// A KeyHash is a fixed-size hash of a key and its column family. At 128 bits, collisions do not occur in practice.
+type KeyHash [2]uint64
+
+var hashSeeds = sync.OnceValue(func() [2]maphash.Seed { return [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()} })
+
+// HashKey returns the hash of a key, which is valid only in this process.
+func HashKey(family string, key []byte) (h KeyHash) {
+	for i, seed := range hashSeeds() {
+		// Without the factor, key a in family b would have the same hash as key b in family a.
+		h[i] = maphash.Bytes(seed, key) + 3*maphash.String(seed, family)
 	}
-	if !bytes.Equal(JoinKey(nil, cells), key) {
-		return nil
-	}
-	return cells
+	return h
 }

@@ -12,34 +12,26 @@ type Report struct {
 	IsUncertain bool // a guess has changed bytes or skipped lines
 	Warnings    []Warning
 
-	// These become the fields of files.Importer, and are documented there.
-	Skipped                                                              map[string]int64
-	Columns, KeyFields                                                   []string
-	IsCutOff, MayBeEmpty, HasEmptyArray, IsHeaderUnproven, MayEndInTotal bool
+	Skipped       map[string]int64 // how many rows were left out for each reason
+	DroppedFields map[string]int64 // for each dropped field, the number of records in which it had a value
+	KeyFields     []string         // the fields of a composite key
+	ExpiryNames   []string         // the fields that have supplied an expiry
+	MayBeEmpty    bool             // the input is complete even if it has no records
+	IsOwnExport   bool             // the input has the header of an export
 
-	SuggestKeys   func() []Suggestion // suggests other keys for the current record; nil if the format has no fields
-	ExpiryNames   []string            // the fields that have supplied an expiry
-	DroppedFields map[string]int64    // for each dropped field, the number of records in which it had a value
-	IsOwnExport   bool                // the input has the header of an export
+	// SuggestKeys suggests other keys for the current record. It is nil if the format has no fields.
+	SuggestKeys func() []Suggestion
 
-	// Only for JSON.
-	HasOwnRecords bool                // a record has the revision and time that kvsh exports
-	MayBeMap      bool                // the input is a single object, which was read as a record
-	WrapperFields map[string]int64    // the part of DroppedFields that is outside the records
-	ParentKeys    map[string][]string // the paths of the key fields that an object around the records has itself, by the path of that object
-	Incomplete    Warning             // about further pages or a failure; it has no Text if the input seems complete
-	HasFailure    bool                // a response reports a failure
-
-	// Only for Redis.
-	LeftOutKeys []string        // the first keys that cannot be stored, quoted
-	AskedSkips  map[string]bool // the reasons in Skipped that SkipUnsupported or SkipStreams has asked for
+	// Findings points to the facts that only one family of formats knows, in a type of that family.
+	Findings any
 }
 
-func newReport() Report {
-	return Report{
-		Skipped: map[string]int64{}, AskedSkips: map[string]bool{},
-		DroppedFields: map[string]int64{}, WrapperFields: map[string]int64{}, ParentKeys: map[string][]string{},
+// FindingsOf returns the findings in r if they have the type T, and otherwise empty findings.
+func FindingsOf[T any](r *Report) *T {
+	if found, ok := r.Findings.(*T); ok {
+		return found
 	}
+	return new(T)
 }
 
 // Assume adds a clause to the line, unless it is there already.

@@ -13,7 +13,6 @@ type RowsEncoder struct {
 	isJSON   bool
 	families bool
 	cells    []any
-	Count    int64 // of the records so far
 }
 
 // NewRows returns an encoder for a mode of output. isSheet protects the cells of CSV from spreadsheets.
@@ -32,7 +31,6 @@ func NewRows(w io.Writer, mode format.Mode, o ExportOptions, isSheet bool) *Rows
 }
 
 func (e *RowsEncoder) Write(r *Record) error {
-	e.Count++
 	return e.rows.Row(e.cellsOf(r)...)
 }
 
@@ -57,22 +55,23 @@ func (e *RowsEncoder) cellsOf(r *Record) []any {
 	return e.cells
 }
 
-// These serve the methods of files.Exporter, and are documented there.
-
+// NeedsLookahead reports whether each record that is not UTF-8 must first be passed to Expect.
 func (e *RowsEncoder) NeedsLookahead() bool { return e.rows.NeedsLookahead() }
 
+// Expect announces a later record, so that a CSV header has the columns for it.
 func (e *RowsEncoder) Expect(r *Record) { e.rows.Expect(e.cellsOf(r)...) }
 
+// Fork returns a function that encodes records for WriteEncoded on another goroutine.
 func (e *RowsEncoder) Fork() func(dst []byte, r *Record) []byte {
 	own, encoder := RowsEncoder{isJSON: e.isJSON, families: e.families}, e.rows.Encoder()
 	return func(dst []byte, r *Record) []byte { return encoder.Append(dst, own.cellsOf(r)...) }
 }
 
-func (e *RowsEncoder) WriteEncoded(record []byte) error {
-	e.Count++
-	return e.rows.WriteEncoded(record)
-}
+// WriteEncoded writes a record that a function of Fork has encoded.
+func (e *RowsEncoder) WriteEncoded(record []byte) error { return e.rows.WriteEncoded(record) }
 
+// Flush writes the buffered records, but not the end of the file.
 func (e *RowsEncoder) Flush() error { return e.rows.Flush() }
 
+// End writes the end of the file.
 func (e *RowsEncoder) End() error { return e.rows.Close() }

@@ -19,7 +19,7 @@ type Sink struct {
 	family     string             // the most recent column family name, already validated
 	keyBuffer  []byte             // holds the key of a numbered record
 	lastNumber int64              // records that were given a number
-	revisions  map[keyHash]uint64 // the latest revision seen for each key, if the input is a log
+	revisions  map[KeyHash]uint64 // the latest revision seen for each key, if the input is a log
 }
 
 // ErrStopped tells a reader that the caller has stopped iterating.
@@ -54,9 +54,9 @@ func (s *Sink) Emit(at int, r Record) error {
 // result is therefore independent of the order of the revisions in the input.
 func (s *Sink) EmitChange(at int, r Record, rev uint64) error {
 	if s.revisions == nil {
-		s.revisions = map[keyHash]uint64{}
+		s.revisions = map[KeyHash]uint64{}
 	}
-	key := hashKey(r.Family, r.Key)
+	key := HashKey(r.Family, r.Key)
 	if s.revisions[key] > rev {
 		return nil
 	}

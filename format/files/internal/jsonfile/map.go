@@ -66,7 +66,7 @@ func (m *jsonReader) mapSuggestion() codec.Suggestion {
 // suggestMap adds --format jsonmap to an error from reading the current object as a record, if the object may be a map.
 func (m *jsonReader) suggestMap(err error) error {
 	e, ok := errors.AsType[*codec.InputError](err)
-	if !ok || !m.Report.MayBeMap || m.mayWrapEmptyList(true) {
+	if !ok || !m.found.MayBeMap || m.mayWrapEmptyList(true) {
 		return err
 	}
 	// In settings, a field named key often holds a password, which the other suggestions would turn into the name of a record.

@@ -46,7 +46,7 @@ func (m *jsonReader) addMember(quoted, value []byte) {
 		return
 	}
 	m.members = append(m.members, member{internName(name), value})
-	if i < codec.MaxCachedNames {
+	if i < maxKnownNames {
 		m.knownNames = append(m.knownNames, knownName{string(quoted), m.members[i].name})
 	}
 }
@@ -195,6 +195,10 @@ func valueEnd(text []byte) int {
 	}
 	return 0
 }
+
+// maxKnownNames is how many names of an object are remembered. It limits the memory for a file that
+// is one huge object.
+const maxKnownNames = 1024
 
 // A knownName is a member name that has been decoded, and that differs from all names before it in its object.
 type knownName struct {

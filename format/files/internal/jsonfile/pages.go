@@ -8,7 +8,6 @@ import (
 
 	"kvsh/format"
 	"kvsh/format/field"
-	"kvsh/format/files/internal/codec"
 )
 
 // pages collects the signs that the wrappers of an API response do not hold all its records. Any page can report a failure.
@@ -53,10 +52,10 @@ func countIn(value []byte) int64 {
 
 // addPage inspects the current object, which is a wrapper around list.
 func (m *jsonReader) addPage(list recordList) {
-	m.pages.count++
-	m.pages.latest = page{}
+	m.found.pages.count++
+	m.found.pages.latest = page{}
 	for range (field.Value{Kind: field.List, Raw: list.array}).Elements() {
-		m.pages.records++
+		m.found.pages.records++
 	}
 	// The records may themselves be a list named errors. But if the wrapper also has a member named data, as in GraphQL and
 	// JSON:API, that list reports a failure.
@@ -69,7 +68,7 @@ func (m *jsonReader) addPage(list recordList) {
 
 // inspectPage looks at the members of the object at path, apart from the member at recordsPath.
 func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
-	latest := &m.pages.latest
+	latest := &m.found.pages.latest
 	for _, f := range members {
 		role, inner := meaningOf(f).role, append(slices.Clone(path), f.name)
 		name := strings.Join(inner, ".")
@@ -77,12 +76,12 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 		case slices.Equal(inner, recordsPath):
 		case role == successRole && string(f.value) == "false":
 			if len(path) <= len(recordsPath) { // A deeper status is about something else, such as meta.cache.
-				m.pages.failure = name
+				m.found.pages.failure = name
 			}
 		case isUnset(f.value):
 			latest.saysIsLast = latest.saysIsLast || role == nextRole
 		case role == failureRole:
-			m.pages.failure = name
+			m.found.pages.failure = name
 		case role == nextRole:
 			latest.next = name
 		case f.value[0] == '{' && len(path) < maxWrapperDepth:
@@ -92,19 +91,13 @@ func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
 		case role == totalRole:
 			latest.total.add(name, f)
 			isOfAllPages := strings.HasPrefix(plainName(f), "total") // A count may cover only this page.
-			if isOfAllPages && countIn(f.value) == m.pages.records {
+			if isOfAllPages && countIn(f.value) == m.found.pages.records {
 				latest.reachesTotal = true
 			}
 		case role == pageCountRole:
 			latest.pageCount.add(name, f)
 		}
 	}
-}
-
-// reportPages adds to the report what the wrappers have said.
-func (m *jsonReader) reportPages() {
-	m.Report.Incomplete = codec.Warning{Kind: codec.IncompleteResponse, Text: m.pages.warning(), IsAmbiguous: !m.pages.isClearlyIncomplete()}
-	m.Report.HasFailure = m.pages.failure != ""
 }
 
 // warning returns a warning if the input seems to be incomplete, and otherwise "".

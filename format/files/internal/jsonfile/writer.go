@@ -23,8 +23,9 @@ import (
 // always rejected. Files from other programs have neither.
 type jsonlEncoder struct {
 	*codec.RowsEncoder
-	w   io.Writer
-	sum interface{ Sum32() uint32 }
+	w     io.Writer
+	sum   interface{ Sum32() uint32 }
+	count int64
 }
 
 const (
@@ -51,13 +52,23 @@ func NewJSONL(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 	return &jsonlEncoder{RowsEncoder: codec.NewRows(io.MultiWriter(w, sum), format.JSONL, o, false), w: w, sum: sum}
 }
 
+func (e *jsonlEncoder) Write(r *codec.Record) error {
+	e.count++
+	return e.RowsEncoder.Write(r)
+}
+
+func (e *jsonlEncoder) WriteEncoded(record []byte) error {
+	e.count++
+	return e.RowsEncoder.WriteEncoded(record)
+}
+
 func (e *jsonlEncoder) End() error {
 	if err := e.RowsEncoder.End(); err != nil {
 		return err
 	}
 	return writeObject(e.w, []format.Column{
 		{Name: "kvsh", Kind: format.Text}, {Name: "count", Kind: format.Int}, {Name: "checksum", Kind: format.Text},
-	}, jsonlEnd, e.Count, fmt.Sprintf("%08x", e.sum.Sum32()))
+	}, jsonlEnd, e.count, fmt.Sprintf("%08x", e.sum.Sum32()))
 }
 
 // writeObject writes one JSON object and a line feed.

@@ -176,7 +176,7 @@ func (t *Reader) assignExportColumns() []string {
 func (t *Reader) listColumns() {
 	for i, name := range t.names {
 		if i != t.key && i != t.keyBase64 {
-			t.Report.Columns = append(t.Report.Columns, name)
+			t.found.Columns = append(t.found.Columns, name)
 		}
 		if slices.Contains(t.keys, i) {
 			t.Report.KeyFields = append(t.Report.KeyFields, name)
