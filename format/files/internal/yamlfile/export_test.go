@@ -8,5 +8,5 @@ const (
 )
 
 func ConvertText(text []byte) ([]byte, bool, error) {
-	return convertYAML(codec.NewJob(nil, codec.Options{}), text)
+	return convertYAML(codec.NewJob(nil, &codec.Options{}), text)
 }
