@@ -10,8 +10,9 @@
 // the input first. Each format is documented beside its encoder or reader, including whether a truncated file is
 // detected.
 //
-// This package detects the format, calls its reader or writer, and tries suggestions; formats.go has the table of all formats.
-// Each family of formats is a package below internal. The families share package codec, and none imports another.
+// This package detects the format, calls its reader or writer, and tries suggestions. The table of
+// all formats is in formats.go. Each family of formats is a package below internal. The families
+// share package codec, and none imports another.
 //
 // Other programs should not use this package.
 package files

@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// RedisFiles opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream: the base file
+// OpenParts opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream: the base file
 // followed by the incremental files, in manifest order. Each line of the manifest names a file and its type: b for the
 // base, i for an increment, and h for a history file that is no longer needed.
 //
 //	file appendonly.aof.2.base.rdb seq 2 type b
 //	file appendonly.aof.5.incr.aof seq 5 type i
-func RedisFiles(dir string) (io.ReadCloser, error) {
+func OpenParts(dir string) (io.ReadCloser, error) {
 	manifest, err := os.ReadFile(redisManifest(dir))
 	if err != nil {
 		return nil, err
@@ -51,16 +51,16 @@ func (m *multiFile) Close() (err error) {
 	return err
 }
 
-// IsRedisPart reports whether name is one part of a multi-part append-only file, which would give wrong data if it were
+// IsPart reports whether name is one part of a multi-part append-only file, which would give wrong data if it were
 // imported alone. An incremental file is always such a part. A base file is one if its manifest is in the same
 // directory.
-func IsRedisPart(name string) bool {
+func IsPart(name string) bool {
 	base := filepath.Base(name)
-	return strings.Contains(base, ".incr.aof") || (strings.Contains(base, ".base.") && HasRedisFiles(filepath.Dir(name)))
+	return strings.Contains(base, ".incr.aof") || (strings.Contains(base, ".base.") && HasParts(filepath.Dir(name)))
 }
 
-// HasRedisFiles reports whether RedisFiles can open a directory.
-func HasRedisFiles(dir string) bool { return redisManifest(dir) != "" }
+// HasParts reports whether OpenParts can open a directory.
+func HasParts(dir string) bool { return redisManifest(dir) != "" }
 
 // redisManifest returns the path of the manifest in dir, or "" if there is none.
 func redisManifest(dir string) string {

@@ -1,8 +1,6 @@
 package redisfile
 
-const (
-	MaxCacheSize = maxCacheSize
-)
+const MaxCacheSize = maxCacheSize
 
 var (
 	AppendLZF      = appendLZF

@@ -13,10 +13,10 @@ import (
 // with a stray quote is also Python's TSV with a cell of several lines. No reader can be right about both, so the writer has to
 // avoid such bytes.
 
-// A TableGuard passes on an exported table, and makes sure that import can read it back. It gives the head of the table, from
+// A Guard passes on an exported table, and makes sure that import can read it back. It gives the head of the table, from
 // which the dialect is detected, to import's own reader. If the cells come back, at once or by a hint, no byte changes.
 // Otherwise the guard writes the same cells with more quoting. If that does not help either, Misreading says so.
-type TableGuard struct {
+type Guard struct {
 	w              io.Writer
 	isTSV, isSheet bool
 	importOnce     ImportFunc
@@ -45,8 +45,8 @@ const headSize = codec.ReadSize
 type ImportFunc func(text []byte, byName bool, flags []string, want [][]string) (Outcome, []codec.Suggestion)
 
 // NewGuard returns a guard for a table of CSV or TSV.
-func NewGuard(w io.Writer, k Kind, isSheet bool, importOnce ImportFunc) *TableGuard {
-	g := &TableGuard{w: w, isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
+func NewGuard(w io.Writer, k Kind, isSheet bool, importOnce ImportFunc) *Guard {
+	g := &Guard{w: w, isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
 	g.row.dialect = dialect{separator: ',', quotes: true}
 	if g.isTSV {
 		g.row.dialect = dialect{separator: '\t', backslashes: true}
@@ -55,7 +55,7 @@ func NewGuard(w io.Writer, k Kind, isSheet bool, importOnce ImportFunc) *TableGu
 }
 
 // Misreading returns nil if the table comes back. It is final after Close.
-func (g *TableGuard) Misreading() *Misreading {
+func (g *Guard) Misreading() *Misreading {
 	if g.misreading == nil && g.hasEmptyRow {
 		return &Misreading{}
 	}
@@ -63,7 +63,7 @@ func (g *TableGuard) Misreading() *Misreading {
 }
 
 // Write takes the next part of the table, which may end anywhere.
-func (g *TableGuard) Write(p []byte) (int, error) {
+func (g *Guard) Write(p []byte) (int, error) {
 	g.held = append(g.held, p...)
 	if len(g.held) < headSize {
 		return len(p), nil
@@ -78,7 +78,7 @@ func (g *TableGuard) Write(p []byte) (int, error) {
 }
 
 // Close writes the rest of the table. It does not close the underlying writer.
-func (g *TableGuard) Close() error {
+func (g *Guard) Close() error {
 	if len(g.held) == 0 {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (g *TableGuard) Close() error {
 }
 
 // endOfRows returns the length of the complete rows at the start of text.
-func (g *TableGuard) endOfRows(text []byte) int {
+func (g *Guard) endOfRows(text []byte) int {
 	end := bytes.LastIndexByte(text, '\n') + 1
 	if !g.row.quotes {
 		return end
@@ -105,7 +105,7 @@ func (g *TableGuard) endOfRows(text []byte) int {
 }
 
 // respell returns the text to write for the next complete rows. isLast says that no rows follow them.
-func (g *TableGuard) respell(rows []byte, isLast bool) []byte {
+func (g *Guard) respell(rows []byte, isLast bool) []byte {
 	switch {
 	case len(rows) == 0:
 		return nil
@@ -126,7 +126,7 @@ func (g *TableGuard) respell(rows []byte, isLast bool) []byte {
 }
 
 // checkHead reads back the header and the first rows, and returns them in the spelling that it chooses for the table.
-func (g *TableGuard) checkHead(head []byte, isWhole bool) []byte {
+func (g *Guard) checkHead(head []byte, isWhole bool) []byte {
 	n, _, _ := g.row.split(bytes.TrimPrefix(head, []byte(codec.ByteOrderMark)))
 	if g.isSheet {
 		n += len(codec.ByteOrderMark)
@@ -160,7 +160,7 @@ func hasQuoting(lines []byte) bool {
 }
 
 // judge sets g.misreading, given the result of reading back text, which has the cells in want.
-func (g *TableGuard) judge(text []byte, want [][]string, result Outcome) {
+func (g *Guard) judge(text []byte, want [][]string, result Outcome) {
 	if result <= returnsByHint {
 		return
 	}
@@ -176,7 +176,7 @@ func (g *TableGuard) judge(text []byte, want [][]string, result Outcome) {
 }
 
 // cellsOf returns the names and the cells of the table in text, without its empty rows.
-func (g *TableGuard) cellsOf(text []byte) (table [][]string) {
+func (g *Guard) cellsOf(text []byte) (table [][]string) {
 	if g.isSheet {
 		text = bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))
 	}
@@ -213,7 +213,7 @@ const (
 )
 
 // readBack imports text, whose format may be known from an option or from the name of the file. It returns the worse outcome.
-func (g *TableGuard) readBack(text []byte, want [][]string) (worst Outcome) {
+func (g *Guard) readBack(text []byte, want [][]string) (worst Outcome) {
 	for _, byName := range []bool{false, true} {
 		result, hints := g.importOnce(text, byName, nil, want)
 		works := func(hint codec.Suggestion) bool {
@@ -235,7 +235,7 @@ var (
 
 // spellExplicitly rewrites complete rows so that they suggest no other dialect. In TSV, it escapes a quote at the start of a cell.
 // In CSV, it quotes the cells that have another separator, or could be a code fence.
-func (g *TableGuard) spellExplicitly(rows []byte) []byte {
+func (g *Guard) spellExplicitly(rows []byte) []byte {
 	out := make([]byte, 0, len(rows)+len(rows)/8)
 	if g.explicitHeader == nil && g.isSheet {
 		out, rows = append(out, codec.ByteOrderMark...), rows[len(codec.ByteOrderMark):]
@@ -264,7 +264,7 @@ func (g *TableGuard) spellExplicitly(rows []byte) []byte {
 }
 
 // appendExplicit appends one field, which is given as the exporter wrote it.
-func (g *TableGuard) appendExplicit(dst, field []byte) []byte {
+func (g *Guard) appendExplicit(dst, field []byte) []byte {
 	startsWithQuote := bytes.HasPrefix(field, quoteMark)
 	switch {
 	case g.row.backslashes && startsWithQuote:
