@@ -9,20 +9,20 @@ import (
 
 // ReadNUL reads the format that list -v -0 prints: alternating keys and values, each terminated by a NUL byte. Truncation
 // between two records cannot be detected.
-func ReadNUL(m *codec.Job) error {
-	for len(m.In.Window()) > 0 || !m.In.EOF {
-		key, rest, _ := bytes.Cut(m.In.Window(), []byte{0})
+func ReadNUL(j *codec.Job) error {
+	for len(j.In.Window()) > 0 || !j.In.EOF {
+		key, rest, _ := bytes.Cut(j.In.Window(), []byte{0})
 		value, _, isComplete := bytes.Cut(rest, []byte{0})
 		switch {
 		case isComplete:
-			if err := m.Out.Emit(0, codec.Record{Key: key, Value: value}); err != nil {
+			if err := j.Out.Emit(0, codec.Record{Key: key, Value: value}); err != nil {
 				return err
 			}
-			m.In.Consume(len(key) + len(value) + 2)
-		case m.In.EOF:
-			return m.In.ErrorAt(0, "cut off: a key and its value must each end in a NUL byte")
+			j.In.Consume(len(key) + len(value) + 2)
+		case j.In.EOF:
+			return j.In.ErrorAt(0, "cut off: a key and its value must each end in a NUL byte")
 		default:
-			if err := m.In.Fill(); err != nil {
+			if err := j.In.Fill(); err != nil {
 				return err
 			}
 		}

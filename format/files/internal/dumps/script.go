@@ -24,9 +24,9 @@ const EmptyPatch = "# kvsh: no changes\n"
 //
 // The reader accepts these commands and flags in any syntax that is valid in a script. Truncation between two commands
 // cannot be detected.
-func ReadScript(m *codec.Job) error {
-	script := words.NewScript("", m.In.Rest())
-	m.In.Consume(len(m.In.Window()))
+func ReadScript(j *codec.Job) error {
+	script := words.NewScript("", j.In.Rest())
+	j.In.Consume(len(j.In.Window()))
 	for {
 		c, err := script.Next()
 		var bad *words.PositionError
@@ -34,27 +34,27 @@ func ReadScript(m *codec.Job) error {
 		case err == io.EOF:
 			return nil
 		case errors.As(err, &bad):
-			m.In.SetPosition(bad.Position.Line, bad.Position.Column)
-			return m.In.ErrorAt(0, bad.Err.Error())
+			j.In.SetPosition(bad.Position.Line, bad.Position.Column)
+			return j.In.ErrorAt(0, bad.Err.Error())
 		case err != nil:
-			return m.In.ReadError(errors.Unwrap(err))
+			return j.In.ReadError(errors.Unwrap(err))
 		}
 		at := c.Position()
-		m.In.SetPosition(at.Line, at.Column)
-		if err := scriptCommand(m, c.Words); err != nil {
+		j.In.SetPosition(at.Line, at.Column)
+		if err := scriptCommand(j, c.Words); err != nil {
 			return err
 		}
 	}
 }
 
 // scriptCommand imports one set or del command.
-func scriptCommand(m *codec.Job, c []words.Word) error {
+func scriptCommand(j *codec.Job, c []words.Word) error {
 	usage, operands := "expected set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
 	r := codec.Record{Delete: c[0].Text == "del"}
 	if r.Delete {
 		usage, operands = "expected del [--cf NAME] KEY", 1
 	} else if c[0].Text != "set" {
-		return m.In.ErrorAt(0, "only set and del commands can be imported")
+		return j.In.ErrorAt(0, "only set and del commands can be imported")
 	}
 	c = c[1:]
 	for len(c) > 0 && strings.HasPrefix(c[0].Text, "-") {
@@ -65,7 +65,7 @@ func scriptCommand(m *codec.Job, c []words.Word) error {
 		}
 		if !hasText {
 			if len(c) == 0 {
-				return m.In.ErrorAt(0, usage)
+				return j.In.ErrorAt(0, usage)
 			}
 			text, c = c[0].Text, c[1:]
 		}
@@ -79,17 +79,17 @@ func scriptCommand(m *codec.Job, c []words.Word) error {
 			fault = usage
 		}
 		if fault != "" {
-			return m.In.ErrorAt(0, fault)
+			return j.In.ErrorAt(0, fault)
 		}
 	}
 	if len(c) != operands {
-		return m.In.ErrorAt(0, usage)
+		return j.In.ErrorAt(0, usage)
 	}
 	r.Key = []byte(c[0].Text)
 	if !r.Delete {
 		r.Value = []byte(c[1].Text)
 	}
-	return m.Out.Emit(0, r)
+	return j.Out.Emit(0, r)
 }
 
 // StartsScript reports whether text is an EmptyPatch, or begins with a command and the options do not suggest a table.

@@ -89,36 +89,36 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 func StartsSQL(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(sqlHeader)) }
 
 // ReadSQL reads the encoder's output.
-func ReadSQL(m *codec.Job) error {
-	if !bytes.HasPrefix(m.In.Window(), []byte(sqlHeader)) {
-		return m.In.ErrorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
+func ReadSQL(j *codec.Job) error {
+	if !bytes.HasPrefix(j.In.Window(), []byte(sqlHeader)) {
+		return j.In.ErrorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
 	}
-	m.In.Consume(len(sqlHeader))
+	j.In.Consume(len(sqlHeader))
 	for {
-		if err := m.In.Ensure(len(sqlInsert)); err != nil {
+		if err := j.In.Ensure(len(sqlInsert)); err != nil {
 			return err
 		}
-		if m.In.EOF && string(m.In.Window()) == sqlEnd {
+		if j.In.EOF && string(j.In.Window()) == sqlEnd {
 			return nil
 		}
-		cells, n := splitInsert(m.In.Window())
-		for n == 0 && !m.In.EOF && bytes.HasPrefix(m.In.Window(), []byte(sqlInsert)) {
-			if err := m.In.Fill(); err != nil {
+		cells, n := splitInsert(j.In.Window())
+		for n == 0 && !j.In.EOF && bytes.HasPrefix(j.In.Window(), []byte(sqlInsert)) {
+			if err := j.In.Fill(); err != nil {
 				return err
 			}
-			cells, n = splitInsert(m.In.Window())
+			cells, n = splitInsert(j.In.Window())
 		}
 		if len(cells) != 6 {
-			return m.In.LineError("cut off, or not a statement that export writes")
+			return j.In.LineError("cut off, or not a statement that export writes")
 		}
 		expires, fault := codec.ParseExpiry("expires", cells[2])
 		if fault != "" {
-			return m.In.LineError(fault)
+			return j.In.LineError(fault)
 		}
-		if err := m.Out.Emit(0, codec.Record{Key: cells[0], Value: cells[1], Expires: expires, Family: m.Out.InternFamily(cells[3])}); err != nil {
+		if err := j.Out.Emit(0, codec.Record{Key: cells[0], Value: cells[1], Expires: expires, Family: j.Out.InternFamily(cells[3])}); err != nil {
 			return err
 		}
-		m.In.Consume(n)
+		j.In.Consume(n)
 	}
 }
 

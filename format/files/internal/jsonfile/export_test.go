@@ -1,5 +1,3 @@
 package jsonfile
 
-const (
-	MaxCommentedSize = maxCommentedSize
-)
+const MaxCommentedSize = maxCommentedSize

@@ -23,7 +23,7 @@ import (
 // and a ; or # after a value, are part of the value. So is a backslash at the end of a line. systemd and Git would continue
 // the value in the next line, but a Windows directory also ends that way, so that only earns a warning. There is none
 // if the value looks like such a directory and the next line like a new setting or section.
-func ReadINI(m *codec.Job) error {
+func ReadINI(j *codec.Job) error {
 	var (
 		prefix     []byte
 		pending    codec.Record // the latest setting, whose value may continue on the next line
@@ -44,15 +44,15 @@ func ReadINI(m *codec.Job) error {
 		if bytes.HasPrefix(r.Value, []byte{'"'}) || bytes.Contains(r.Value, []byte(" ;")) || bytes.Contains(r.Value, []byte(" #")) {
 			ambiguous++
 		}
-		return m.Out.Emit(0, r)
+		return j.Out.Emit(0, r)
 	}
 	for {
-		line, ended, err := m.In.NextLine()
+		line, ended, err := j.In.NextLine()
 		if err != nil {
 			return err
 		}
-		if !utf8.Valid(line) && m.Opt.Encoding != "bytes" {
-			return m.In.EncodingError()
+		if !utf8.Valid(line) && j.Opt.Encoding != "bytes" {
+			return j.In.EncodingError()
 		}
 		text := bytes.TrimSpace(line)
 		depth := len(line) - len(bytes.TrimLeft(line, " \t"))
@@ -62,17 +62,17 @@ func ReadINI(m *codec.Job) error {
 		case text[0] == '#' || text[0] == ';':
 		case pending.Value != nil && depth > indent && len(pending.Value) <= codec.MaxValueSize:
 			joined++
-			firstJoined = cmp.Or(firstJoined, m.In.LineNumber())
+			firstJoined = cmp.Or(firstJoined, j.In.LineNumber())
 			// Git reads such a line as a setting of its own. Python's lists start with an empty first line.
 			name, _ := cutSetting(text)
 			startsList := len(pending.Value) == 0 || pending.Value[0] == '\n'
-			m.Report.IsUncertain = m.Report.IsUncertain || (name != nil && !startsList)
+			j.Report.IsUncertain = j.Report.IsUncertain || (name != nil && !startsList)
 			pending.Value = append(append(pending.Value, bytes.Repeat(codec.LineFeed, blankLines+1)...), text...)
 			blankLines, endsInBackslash = 0, codec.IsEscaped(text)
 		default:
 			if endsInBackslash && blankLines == 0 && !(windowsDirectory().Match(pending.Value) && startsINIEntry(text)) {
 				cut++
-				firstCut = cmp.Or(firstCut, m.In.LineNumber())
+				firstCut = cmp.Or(firstCut, j.In.LineNumber())
 			}
 			if err := flush(); err != nil {
 				return err
@@ -89,18 +89,18 @@ func ReadINI(m *codec.Job) error {
 				name, pending.Value = bytes.TrimSpace(text[:i]), append([]byte{}, bytes.TrimSpace(text[i+1:])...)
 			}
 			if len(name) == 0 || text[0] == '[' {
-				return m.In.LineError("want [SECTION] or NAME = VALUE")
+				return j.In.LineError("want [SECTION] or NAME = VALUE")
 			}
 			pending.Key = append(bytes.Clone(prefix), name...)
 		}
 		if !ended {
 			err := flush()
-			m.Report.AssumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
-			m.Report.GuessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
-			m.Report.AssumeCounted(ambiguous, "value", "stored with quotes or a comment")
+			j.Report.AssumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
+			j.Report.GuessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
+			j.Report.AssumeCounted(ambiguous, "value", "stored with quotes or a comment")
 			return err
 		}
-		m.In.Consume(len(line) + 1)
+		j.In.Consume(len(line) + 1)
 	}
 }
 

@@ -23,11 +23,11 @@ const propertyBlanks = " \t\f"
 //	       pear
 //
 // A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
-func ReadProperties(m *codec.Job) error {
+func ReadProperties(j *codec.Job) error {
 	var setting []byte // the current setting, with its continuation lines joined
 	var latin1, windowsPathLine int64
 	for {
-		line, n, err := propertyLine(m)
+		line, n, err := propertyLine(j)
 		if err != nil {
 			return err
 		}
@@ -39,52 +39,52 @@ func ReadProperties(m *codec.Job) error {
 			setting = append(setting, line[:len(line)-1]...)
 		case len(setting)+len(line) > 0:
 			setting = append(setting, line...)
-			if !utf8.Valid(setting) && m.Opt.Encoding != "bytes" {
+			if !utf8.Valid(setting) && j.Opt.Encoding != "bytes" {
 				setting = fromLatin1(setting)
 				latin1++
 			}
 			if windowsPathLine == 0 && codec.HasWindowsPath(setting, false) {
-				windowsPathLine = m.In.LineNumber()
+				windowsPathLine = j.In.LineNumber()
 			}
-			if err := emitProperty(m, setting); err != nil {
+			if err := emitProperty(j, setting); err != nil {
 				return err
 			}
 			setting = setting[:0]
 		}
 		if len(setting) > codec.MaxRecordText {
-			return m.In.LineError("a record of more than 128 MiB")
+			return j.In.LineError("a record of more than 128 MiB")
 		}
 		if n == 0 {
-			m.Report.GuessCounted(latin1, "setting", "decoded from ISO 8859-1")
+			j.Report.GuessCounted(latin1, "setting", "decoded from ISO 8859-1")
 			if windowsPathLine > 0 {
-				m.Report.Guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
+				j.Report.Guess(fmt.Sprintf("backslash escapes changed what may be a Windows path in line %d", windowsPathLine))
 			}
 			return nil
 		}
-		m.In.Consume(n)
+		j.In.Consume(n)
 	}
 }
 
 // propertyLine returns the first line of the window, and its length including the LF, CR or CRLF that ends it.
-func propertyLine(m *codec.Job) (line []byte, n int, err error) {
+func propertyLine(j *codec.Job) (line []byte, n int, err error) {
 	for {
-		text := m.In.Window()
+		text := j.In.Window()
 		i := bytes.IndexAny(text, "\r\n")
 		switch {
 		case i >= 0 && bytes.HasPrefix(text[i:], []byte("\r\n")):
 			return text[:i], i + 2, nil
-		case i >= 0 && (i+1 < len(text) || m.In.EOF):
+		case i >= 0 && (i+1 < len(text) || j.In.EOF):
 			return text[:i], i + 1, nil
-		case m.In.EOF:
+		case j.In.EOF:
 			return text, len(text), nil
 		}
-		if err := m.In.Fill(); err != nil {
+		if err := j.In.Fill(); err != nil {
 			return nil, 0, err
 		}
 	}
 }
 
-func emitProperty(m *codec.Job, setting []byte) error {
+func emitProperty(j *codec.Job, setting []byte) error {
 	end := 0
 	for end < len(setting) && strings.IndexByte("=:"+propertyBlanks, setting[end]) < 0 {
 		if setting[end] == '\\' {
@@ -100,9 +100,9 @@ func emitProperty(m *codec.Job, setting []byte) error {
 	key, isKey := unescapeProperty(setting[:end])
 	value, isValue := unescapeProperty(rest)
 	if !isKey || !isValue {
-		return m.In.LineError(`\u must be followed by the four hexadecimal digits of a character`)
+		return j.In.LineError(`\u must be followed by the four hexadecimal digits of a character`)
 	}
-	return m.Out.Emit(0, codec.Record{Key: key, Value: value})
+	return j.Out.Emit(0, codec.Record{Key: key, Value: value})
 }
 
 // unescapeProperty decodes the escapes in a key or value. It returns false for an invalid \u escape.

@@ -10,15 +10,15 @@ import (
 
 // LooksLikeListing reports whether the input is exactly what list -v could print: lines of an escaped key, a tab and an
 // escaped value, in the order of the keys. Such an input has no header, whatever its keys and values look like.
-func LooksLikeListing(m *codec.Job) bool {
-	if m.Opt.SelectsFields() || (m.Opt.Header != "" && m.Opt.Header != "no") || (m.Opt.Separator != "" && m.Opt.Separator != "\t") {
+func LooksLikeListing(j *codec.Job) bool {
+	if j.Opt.SelectsFields() || (j.Opt.Header != "" && j.Opt.Header != "no") || (j.Opt.Separator != "" && j.Opt.Separator != "\t") {
 		return false
 	}
 	r := row{dialect: dialect{separator: '\t', backslashes: true}}
 	var previous, reencoded []byte
-	for line := range bytes.Lines(m.In.Window()) {
+	for line := range bytes.Lines(j.In.Window()) {
 		_, ended, fault := r.split(line)
-		if !ended && !m.In.EOF {
+		if !ended && !j.In.EOF {
 			break
 		}
 		if fault != "" || len(r.fields) != 2 || bytes.Compare(previous, r.fields[0]) >= 0 {

@@ -1,7 +1,5 @@
 package tables
 
-const (
-	SampleSize = sampleSize
-)
+const SampleSize = sampleSize
 
 var ParseDecimal = parseDecimal
