@@ -2,4 +2,4 @@ package files
 
 const TrialSize = trialSize
 
-func (o ImportOptions) With(flags []string) ImportOptions { return o.with(flags) }
+var WithFlags = ImportOptions.with

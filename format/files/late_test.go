@@ -78,7 +78,7 @@ func TestFirstEncodingSuggestion(t *testing.T) {
 				t.Fatalf("%s: import = %v, want a refusal with suggestions", test.name, err)
 			}
 			flags := refusal.Suggestions[0].Flags
-			records, _ := filetest.ImportSaying(t, file, o.With(flags))
+			records, _ := filetest.ImportSaying(t, file, files.WithFlags(o, flags))
 			if got := string(records[rows].Key); got != test.wantKey {
 				t.Errorf("%s of %d rows with %q: last key = %q, want %q", test.name, rows, flags, got, test.wantKey)
 			}
