@@ -2,7 +2,7 @@
 // nothing about databases or commands.
 //
 // An Exporter writes records and an Importer reads them. Both stream, so their memory use depends on the largest record
-// and not on the size of the file. Only YAML and JSON with comments are read whole, and so have size limits.
+// and not on the size of the file. Only YAML, TOML and JSON with comments are read whole, and so have size limits.
 //
 // Every format that can be both exported and imported preserves keys and values byte for
 // byte. An Importer accounts for every row as a record, the header or a skipped row. It rejects ambiguous input

@@ -1,0 +1,226 @@
+package tomlfile
+
+import (
+	"bytes"
+
+	"kvsh/format"
+	"kvsh/format/field"
+	"kvsh/format/files/internal/codec"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/pelletier/go-toml/v2/unstable"
+)
+
+// The library's parser checks the syntax, and its decoder checks each date and time. The decoder is
+// not given the whole file, because it compares each name with all earlier ones, which takes
+// quadratic time. So the tree finds the names that are defined twice. TestAgreesWithDecoder holds it
+// to the decoder's verdict.
+
+// maxDepth is the depth to which JSON may be nested.
+const maxDepth = 10_000
+
+// A node is a table, an array or a scalar.
+type node struct {
+	kind     kind
+	depth    int32   // the number of tables and arrays around it
+	name     string  // empty for an element of an array
+	json     string  // the text of a scalar
+	children []*node // in the order of the file
+}
+
+// A kind says how a node was defined, which decides what may be added to it later.
+type kind uint8
+
+const (
+	undefined     kind = iota // it has just been added
+	scalar                    // a = 1
+	array                     // a = []
+	inlineTable               // a = {}
+	dottedTable               // a in a.b = 1
+	implicitTable             // a in [a.b]
+	headerTable               // [a], or an element of a tableArray
+	tableArray                // [[a]]
+)
+
+// A builder turns the expressions of a file into a tree.
+type builder struct {
+	parser unstable.Parser
+	fields map[fieldName]*node // of all tables, because a map for each would take much more memory
+}
+
+type fieldName struct {
+	table *node
+	name  string
+}
+
+// parse returns the root table of a file. Its error is an *unstable.ParserError.
+func parse(text []byte) (*node, error) {
+	b := builder{fields: map[fieldName]*node{}}
+	b.parser.Reset(text)
+	root := &node{kind: headerTable}
+	table := root
+	for b.parser.NextExpression() {
+		var err error
+		expression := b.parser.Expression()
+		if expression.Kind == unstable.KeyValue {
+			err = b.assign(table, expression)
+		} else {
+			table, err = b.open(root, expression)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return root, b.parser.Error()
+}
+
+// open returns the table that the header [a.b] or [[a.b]] starts.
+func (b *builder) open(root *node, header *unstable.Node) (*node, error) {
+	n, key, err := b.walk(root, header)
+	if err != nil {
+		return nil, err
+	}
+	isElement := header.Kind == unstable.ArrayTable
+	switch {
+	case isElement && (n.kind == undefined || n.kind == tableArray):
+		n.kind = tableArray
+		n = n.add("")
+	case isElement, n.kind != undefined && n.kind != implicitTable:
+		return nil, b.redefinedError(key)
+	}
+	n.kind = headerTable
+	return n, b.checkDepth(n, key)
+}
+
+// assign adds the pair a.b = value to a table.
+func (b *builder) assign(table *node, pair *unstable.Node) error {
+	n, key, err := b.walk(table, pair)
+	if err != nil {
+		return err
+	}
+	if n.kind != undefined {
+		return b.redefinedError(key)
+	}
+	return b.define(n, key, pair.Value())
+}
+
+// walk follows the dotted key of a header or a pair, starting at a table, and adds the nodes that
+// are missing. It returns the last node, and the part of the key that names it.
+func (b *builder) walk(table *node, expression *unstable.Node) (n *node, key *unstable.Node, err error) {
+	isHeader := expression.Kind != unstable.KeyValue
+	n = table
+	for parts := expression.Key(); parts.Next(); {
+		key = parts.Node()
+		n = b.field(n, string(key.Data))
+		if parts.IsLast() {
+			break
+		}
+		n = n.enter(isHeader)
+		if n == nil {
+			return nil, nil, b.redefinedError(key)
+		}
+		if err := b.checkDepth(n, key); err != nil {
+			return nil, nil, err
+		}
+	}
+	return n, key, nil
+}
+
+// enter returns the table that n stands for before a dot, or nil if TOML does not allow n there.
+func (n *node) enter(isHeader bool) *node {
+	switch {
+	case n.kind == undefined && isHeader:
+		n.kind = implicitTable
+		return n
+	case n.kind == undefined, n.kind == dottedTable:
+		n.kind = dottedTable
+		return n
+	case isHeader && (n.kind == implicitTable || n.kind == headerTable):
+		return n
+	case isHeader && n.kind == tableArray:
+		return n.children[len(n.children)-1]
+	}
+	return nil
+}
+
+// field returns the named field of a table, and adds it if it is missing.
+func (b *builder) field(table *node, name string) *node {
+	n := b.fields[fieldName{table, name}]
+	if n == nil {
+		n = table.add(name)
+		b.fields[fieldName{table, name}] = n
+	}
+	return n
+}
+
+func (n *node) add(name string) *node {
+	child := &node{name: name, depth: n.depth + 1}
+	n.children = append(n.children, child)
+	return child
+}
+
+// define gives n a value. key is the nearest name, for errors.
+func (b *builder) define(n *node, key, value *unstable.Node) (err error) {
+	switch value.Kind {
+	case unstable.InlineTable:
+		n.kind, err = inlineTable, b.checkDepth(n, key)
+		for pairs := value.Children(); err == nil && pairs.Next(); {
+			err = b.assign(n, pairs.Node())
+		}
+	case unstable.Array:
+		n.kind, err = array, b.checkDepth(n, key)
+		for elements := value.Children(); err == nil && elements.Next(); {
+			err = b.define(n.add(""), key, elements.Node())
+		}
+	default:
+		n.kind = scalar
+		n.json, err = b.scalarJSON(value)
+	}
+	return err
+}
+
+// scalarJSON returns a scalar as JSON. A number is not converted, so it may have any number of digits.
+func (b *builder) scalarJSON(value *unstable.Node) (string, error) {
+	switch value.Kind {
+	case unstable.Bool, unstable.Integer, unstable.Float:
+		if value.Kind == unstable.Bool || field.IsNumber(value.Data) {
+			return string(value.Data), nil
+		}
+	case unstable.DateTime, unstable.LocalDateTime, unstable.LocalDate, unstable.LocalTime:
+		var decoded any
+		if toml.Unmarshal(append([]byte("a="), value.Data...), &decoded) != nil {
+			return "", unstable.NewParserError(b.parser.Raw(value.Raw), "invalid date or time")
+		}
+	}
+	return string(format.AppendJSON(nil, value.Data)), nil
+}
+
+// checkDepth returns an error if the table or array n is nested too deeply. key is the nearest name.
+func (b *builder) checkDepth(n *node, key *unstable.Node) error {
+	if n.depth >= maxDepth {
+		return unstable.NewParserError(b.parser.Raw(key.Raw), "values are nested more than 10,000 deep")
+	}
+	return nil
+}
+
+func (b *builder) redefinedError(key *unstable.Node) error {
+	return unstable.NewParserError(b.parser.Raw(key.Raw), "%s is already defined", format.QuoteStart(key.Data))
+}
+
+func (n *node) appendJSON(dst []byte) []byte {
+	switch n.kind {
+	case scalar:
+		return append(dst, n.json...)
+	case array, tableArray:
+		dst = append(dst, '[')
+		for _, element := range n.children {
+			dst = append(element.appendJSON(dst), ',')
+		}
+		return append(bytes.TrimSuffix(dst, []byte{','}), ']')
+	}
+	dst = append(dst, '{')
+	for _, child := range n.children {
+		dst = child.appendJSON(codec.AppendName(dst, child.name))
+	}
+	return append(dst, '}')
+}
