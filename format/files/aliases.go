@@ -83,8 +83,8 @@ const (
 	IncompleteResponse WarningKind = codec.IncompleteResponse // the response of an API has further pages, or reports a failure
 )
 
-// RedisFiles opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream:
-// the base file followed by the incremental files, in manifest order.
+// RedisFiles opens the multi-part append-only file in dir (Redis's appendonlydir) as a single
+// stream: the base file followed by the incremental files, in manifest order.
 func RedisFiles(dir string) (io.ReadCloser, error) { return redisfile.OpenParts(dir) }
 
 // HasRedisFiles reports whether RedisFiles can open a directory.
@@ -94,8 +94,8 @@ func HasRedisFiles(dir string) bool { return redisfile.HasParts(dir) }
 // wrong data if it were imported alone.
 func IsRedisPart(name string) bool { return redisfile.IsPart(name) }
 
-// EmptyPatch is a script without changes. It is not empty, so that import can tell it from the output
-// of a program that has failed.
+// EmptyPatch is a script without changes. It is not empty, so that import can tell it from the
+// output of a program that has failed.
 const EmptyPatch = dumps.EmptyPatch
 
 // An SQLTable encodes a script for sqlite3 that creates one table with typed columns. The script
@@ -132,13 +132,13 @@ const MaxSQLColumns = dumps.MaxSQLColumns
 // concurrent use.
 func NewSQLTable(name string, columns []SQLColumn) *SQLTable { return dumps.NewSQLTable(name, columns) }
 
-// SQLColumnNames returns names that SQLite accepts in one table. A name that differs from an earlier
-// one only in case gets a suffix, as in name and Name_2.
+// SQLColumnNames returns names that SQLite accepts in one table. A name that differs from an
+// earlier one only in case gets a suffix, as in name and Name_2.
 func SQLColumnNames(names []string) []string { return dumps.SQLColumnNames(names) }
 
 // A TableGuard passes on an exported table, and makes sure that import can read it back. If import
-// would read other cells, the guard writes the table with more quoting. If that does not help either,
-// Misreading says so.
+// would read other cells, the guard writes the table with more quoting. If that does not help
+// either, Misreading says so.
 //
 //	Write(p []byte) (int, error) // takes the next part of the table, which may end anywhere
 //	Close() error                // writes the rest of the table, and leaves the underlying writer open

@@ -55,7 +55,8 @@ func TestCommentsListMembers(t *testing.T) {
 	}
 }
 
-// exportedMembers returns the names of the exported fields and methods that a pointer gives access to.
+// exportedMembers returns the names of the exported fields and methods that a pointer gives access
+// to.
 func exportedMembers(pointer reflect.Type) (names []string) {
 	for method := range pointer.Methods() {
 		names = append(names, method.Name)

@@ -30,8 +30,8 @@ func (o *Options) MakesObjects() bool { return o.SelectsFields() && o.Value == "
 // KeyName returns the name of the key field.
 func (o *Options) KeyName() string { return cmp.Or(o.Key, "key") }
 
-// A Format is an index into the table of formats in package files. It is declared here because it is
-// a field of Options.
+// A Format is an index into the table of formats in package files. It is declared here because it
+// is a field of Options.
 type Format uint8
 
 // DescribeFormat looks a format up in that table. Package files sets it when it is initialized, as

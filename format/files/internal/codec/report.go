@@ -6,7 +6,8 @@ import (
 	"kvsh/format"
 )
 
-// A Report collects what a reader has found, assumed and left out. Its clauses make the line of files.Importer.Reading.
+// A Report collects what a reader has found, assumed and left out. Its clauses make the line of
+// files.Importer.Reading.
 type Report struct {
 	Clauses     []string
 	IsUncertain bool // a guess has changed bytes or skipped lines
@@ -41,7 +42,8 @@ func (r *Report) Assume(clause string) {
 	}
 }
 
-// Guess is like Assume, for an assumption that changes the user's bytes or skips lines, and that may be wrong.
+// Guess is like Assume, for an assumption that changes the user's bytes or skips lines, and that
+// may be wrong.
 func (r *Report) Guess(clause string) {
 	r.Assume(clause)
 	r.IsUncertain = true
@@ -67,13 +69,15 @@ func (r *Report) UseAsExpiry(name string) {
 	}
 }
 
-// AssumeLog records that the records are replayed as a log. That is a guess unless they have the times that log prints.
+// AssumeLog records that the records are replayed as a log. That is a guess unless they have the
+// times that log prints.
 func (r *Report) AssumeLog(hasOwnTime bool) {
 	r.Assume("replayed as a log (--key key stores the records instead)")
 	r.IsUncertain = r.IsUncertain || !hasOwnTime
 }
 
-// A Warning is about data that an import has left out or changed, or may have. To add one, call Warn where the reader notices it.
+// A Warning is about data that an import has left out or changed, or may have. To add one, call
+// Warn where the reader notices it.
 type Warning struct {
 	Kind        WarningKind
 	Text        string

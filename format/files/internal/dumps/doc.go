@@ -1,3 +1,3 @@
-// Package dumps reads and writes the formats that list keys and values without any dialect to detect: the dumps of
-// Berkeley DB and LMDB, SQL, scripts of kvsh, and NUL-terminated pairs.
+// Package dumps reads and writes the formats that list keys and values without any dialect to
+// detect: the dumps of Berkeley DB and LMDB, SQL, scripts of kvsh, and NUL-terminated pairs.
 package dumps

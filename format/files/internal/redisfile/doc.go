@@ -1,2 +1,3 @@
-// Package redisfile reads the dumps and append-only files of Redis and Valkey, and writes Redis commands.
+// Package redisfile reads the dumps and append-only files of Redis and Valkey, and writes Redis
+// commands.
 package redisfile

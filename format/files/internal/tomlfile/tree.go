@@ -13,8 +13,8 @@ import (
 
 // The library's parser checks the syntax, and its decoder checks each date and time. The decoder is
 // not given the whole file, because it compares each name with all earlier ones, which takes
-// quadratic time. So the tree finds the names that are defined twice. TestAgreesWithDecoder holds it
-// to the decoder's verdict.
+// quadratic time. So the tree finds the names that are defined twice. TestAgreesWithDecoder holds
+// it to the decoder's verdict.
 
 // maxDepth is the depth to which JSON may be nested.
 const maxDepth = 10_000
@@ -179,7 +179,8 @@ func (b *builder) define(n *node, key, value *unstable.Node) (err error) {
 	return err
 }
 
-// scalarJSON returns a scalar as JSON. A number is not converted, so it may have any number of digits.
+// scalarJSON returns a scalar as JSON. A number is not converted, so it may have any number of
+// digits.
 func (b *builder) scalarJSON(value *unstable.Node) (string, error) {
 	switch value.Kind {
 	case unstable.Bool, unstable.Integer, unstable.Float:
@@ -195,7 +196,8 @@ func (b *builder) scalarJSON(value *unstable.Node) (string, error) {
 	return string(format.AppendJSON(nil, value.Data)), nil
 }
 
-// checkDepth returns an error if the table or array n is nested too deeply. key is the nearest name.
+// checkDepth returns an error if the table or array n is nested too deeply. key is the nearest
+// name.
 func (b *builder) checkDepth(n *node, key *unstable.Node) error {
 	if n.depth >= maxDepth {
 		return unstable.NewParserError(b.parser.Raw(key.Raw), "values are nested more than 10,000 deep")
