@@ -194,3 +194,17 @@ func TestWindowsPathInListing(t *testing.T) {
 		}
 	}
 }
+
+// A caller can make an Importer from its exported fields, for example in a test of its own.
+func TestImporterLiteral(t *testing.T) {
+	m := files.Importer{ImportOptions: files.ImportOptions{Format: files.CSV, Number: true}}
+	if line, _ := m.Reading(); line != "read as CSV: key = row number" {
+		t.Errorf("Reading() = %q", line)
+	}
+	if !m.HasCells() || m.HasRows() || m.IsOwnExport() || m.ImpliedFamily() != "" {
+		t.Error("wrong facts about a table that was not read")
+	}
+	if text := m.DroppedFieldsWarning(); text != "fields left out: " {
+		t.Errorf("DroppedFieldsWarning() = %q", text)
+	}
+}

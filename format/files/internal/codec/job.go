@@ -12,8 +12,14 @@ type Job struct {
 
 // NewJob returns a job that reads r.
 func NewJob(r io.Reader, o *Options) *Job {
-	j := &Job{In: NewSource(r, o.Name), Opt: o}
+	j := new(Job)
+	j.Init(r, o)
+	return j
+}
+
+// Init makes j a job that reads r. It must not be copied afterward.
+func (j *Job) Init(r io.Reader, o *Options) {
+	*j = Job{In: NewSource(r, o.Name), Opt: o}
 	j.Report = Report{Skipped: map[string]int64{}, DroppedFields: map[string]int64{}}
 	j.Out.in = &j.In
-	return j
 }
