@@ -117,9 +117,12 @@ func startsINIEntry(text []byte) bool {
 var sectionLine = codec.LazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
 
 // SuggestINI adds --format ini to e if text has a section. Detection recognizes only a file that begins with a section.
+// TOML comes first, because most TOML also passes for INI, but would keep its quotes.
 func SuggestINI(text []byte, e *codec.InputError) *codec.InputError {
 	if sectionLine().Match(text) {
-		codec.Suggest(e, codec.Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
+		codec.Suggest(e,
+			codec.Suggestion{Text: "if it is TOML", Flags: []string{"--format", "toml"}},
+			codec.Suggestion{Text: "if these are settings with sections", Flags: []string{"--format", "ini"}})
 	}
 	return e
 }
