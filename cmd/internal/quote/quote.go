@@ -9,9 +9,13 @@ import (
 	"kvsh/format"
 )
 
+// maxWord is the length in bytes up to which a word is never truncated.
+const maxWord = 64
+
 // Word quotes a word for a message, truncating it if it is long. A path loses directories instead, and keeps the file's name.
 func Word(word string) string {
-	const maxDir, maxName = 64, 255 // in bytes
+	const maxDir, maxName = maxWord, 255 // in bytes
+	word = beforeCut(word)
 	dir, name := filepath.Split(strings.TrimRight(word, "/"))
 	looksLikePath := dir != "" || filepath.Ext(name) != ""
 	looksLikeValue := len(name) > maxName || strings.ContainsAny(name, "\"\n") // such as JSON that contains a URL
@@ -31,7 +35,7 @@ func Word(word string) string {
 
 // Bare is like Word for text that is not a path, but omits the quotes.
 func Bare(word string) string {
-	text, _ := format.Brief(format.Column{Kind: format.Text}, []byte(word), 64)
+	text, _ := format.Brief(format.Column{Kind: format.Text}, []byte(beforeCut(word)), maxWord)
 	return text
 }
 
