@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/scripts/testenv"
 )
 
 // runKvsh runs kvsh with an input, and returns all that it prints.
@@ -195,5 +197,64 @@ func TestUnchangedWriteAwaitsReplicas(t *testing.T) {
 	}
 	if rev := replica.Ask("hget", "kvsh:{shop}:head", "rev"); rev != "1" {
 		t.Errorf("the replica is at revision %q, want 1", rev)
+	}
+}
+
+// Each server gets its own password, also from a program that kvsh runs.
+func TestPasswordsOfTwoServers(t *testing.T) {
+	start := func(password string) string {
+		server := redistest.Start(t, "--appendonly", "no")
+		server.Ask("CONFIG", "SET", "requirepass", password)
+		return server.Addr()
+	}
+	own, standby, other := start("first"), start("first"), start("second")
+	t.Setenv("KVSH_DB", "redis://:first@"+own+"/app")
+	for password, host := range map[string]string{"": standby, "first": standby, "second": other} {
+		t.Setenv("KVSH_PASSWORD", password)
+		mustRunKvsh(t, "", "redis://"+host+"/app", "set", "a", "1")
+		script := `kvsh set a 1 && kvsh redis://$1/more set a 1 && kvsh redis://$2/app set b 2 && printf "<%s>" "$KVSH_PASSWORD"`
+		out := mustRunKvsh(t, "", "lock", "job", "--", "sh", "-c", script, "sh", own, host)
+		if want := "<" + cmp.Or(password, "first") + ">"; !strings.HasSuffix(out, want) {
+			t.Errorf("with KVSH_PASSWORD=%s, the program prints %q, want %s", password, out, want)
+		}
+	}
+}
+
+// A warning comes before history has filled etcd, no history is lost, and the advice ends the warnings.
+func TestNearlyFullEtcd(t *testing.T) {
+	etcdctl := testenv.Need(t, "etcdctl")
+	host := etcdtest.Start(t, 1, "--unsafe-no-fsync", "--quota-backend-bytes", fmt.Sprint(16<<20)).Hosts()
+	url := "etcd://" + host + "/app"
+	write := func() (said string) {
+		var lines strings.Builder
+		for i := range 100 {
+			fmt.Fprintf(&lines, "set k %03d%s\n", i, strings.Repeat("x", 3000))
+		}
+		return mustRunKvsh(t, lines.String(), "-q", url)
+	}
+	said := ""
+	for said == "" { // a full etcd ends the test
+		said = write()
+	}
+	if !regexp.MustCompile(`^warning: etcd is [7-9]\d% full.*history.keep.*\n$`).MatchString(said) {
+		t.Fatalf("the writes print %q, want one warning", said)
+	}
+	if first := mustRunKvsh(t, "", url, "get", "--at", "1", "k"); !strings.HasPrefix(first, "000") {
+		t.Errorf("the first value begins with %.3q, want 000", first)
+	}
+
+	mustRunKvsh(t, "", "-y", url, "compact", "--keep", "1ms")
+	ask := func(args ...string) []byte {
+		out, err := exec.Command(etcdctl, append([]string{"--endpoints", host, "--command-timeout", "5m"}, args...)...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("etcdctl %q: %v: %s", args, err, out)
+		}
+		return out
+	}
+	revision := regexp.MustCompile(`"revision":(\d+)`).FindSubmatch(ask("endpoint", "status", "-w", "json"))[1]
+	ask("compact", "--physical", string(revision))
+	ask("defrag")
+	if said := write(); said != "" {
+		t.Errorf("after the compaction, the writes print %q", said)
 	}
 }
