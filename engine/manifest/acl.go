@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"io/fs"
 	"slices"
@@ -46,4 +47,19 @@ func (a acl) withoutGroup() acl {
 		}
 		return perm
 	})
+}
+
+// withEntriesOf returns the ACL with the entries of other for the users and groups that it lacks.
+func (a acl) withEntriesOf(other acl) acl {
+	if len(a) < aclHeaderSize || len(other) < aclHeaderSize {
+		return a
+	}
+	compare := func(x, y []byte) int { // by tag and ID, as Linux requires
+		le := binary.LittleEndian
+		return cmp.Or(cmp.Compare(le.Uint16(x), le.Uint16(y)), cmp.Compare(le.Uint32(x[4:]), le.Uint32(y[4:])))
+	}
+	both := slices.Concat(a[aclHeaderSize:], other[aclHeaderSize:])
+	entries := slices.SortedStableFunc(slices.Chunk([]byte(both), aclEntrySize), compare)
+	entries = slices.CompactFunc(entries, func(x, y []byte) bool { return compare(x, y) == 0 })
+	return slices.Concat(a[:aclHeaderSize], slices.Concat(entries...))
 }

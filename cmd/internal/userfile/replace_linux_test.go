@@ -1,0 +1,66 @@
+package userfile
+
+import (
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"kvsh/scripts/testenv"
+)
+
+func replaceWithNothing(t *testing.T, name string) {
+	t.Helper()
+	if err := Replace(name, func(io.Writer) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestReplaceKeepsGroup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	replaceWithNothing(t, "out")
+	groups, _ := os.Getgroups()
+	groups = append(groups, 1) // root can choose any group
+	i := slices.IndexFunc(groups, func(g int) bool { return g != os.Getegid() && os.Chown("out", -1, g) == nil })
+	if i < 0 {
+		t.Skip("needs a second group")
+	}
+	if err := os.Chmod("out", 0o640); err != nil {
+		t.Fatal(err)
+	}
+	replaceWithNothing(t, "out")
+	info, err := os.Stat("out")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if group := int(info.Sys().(*syscall.Stat_t).Gid); group != groups[i] || info.Mode() != 0o640 {
+		t.Errorf("the file has group %d and mode %o, want %d and 640", group, info.Mode(), groups[i])
+	}
+}
+
+func TestReplaceKeepsACL(t *testing.T) {
+	setfacl, getfacl := testenv.Need(t, "setfacl"), testenv.Need(t, "getfacl")
+	for _, c := range []struct{ ofFile, ofDir, want string }{
+		{"u:2:r,g::-", "", "user::rw- user:2:r-- group::--- mask::r-- other::---"},
+		{"g::r", "u:1:r,g::r", "user::rw- user:1:r-- group::r-- mask::r-- other::---"},
+		{"u:2:-,u:300:r", "u:1:r,u:2:r,g:5:r", "user::rw- user:1:r-- user:2:--- user:300:r-- group::--- group:5:r-- mask::r-- other::---"},
+	} {
+		t.Chdir(t.TempDir())
+		replaceWithNothing(t, "out")
+		out, err := exec.Command(setfacl, "-m", c.ofFile, "out").CombinedOutput()
+		if err == nil && c.ofDir != "" {
+			out, err = exec.Command(setfacl, "-d", "-m", c.ofDir, ".").CombinedOutput()
+		}
+		if err != nil {
+			t.Skipf("no ACLs on this file system: %s", out)
+		}
+		replaceWithNothing(t, "out")
+		out, err = exec.Command(getfacl, "-cn", "out").Output()
+		if got := strings.Join(strings.Fields(string(out)), " "); got != c.want || err != nil {
+			t.Errorf("with %q on the file and %q on its directory, the ACL is %q, %v, want %q", c.ofFile, c.ofDir, got, err, c.want)
+		}
+	}
+}
