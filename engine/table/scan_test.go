@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"testing"
 
@@ -91,6 +92,40 @@ func TestTableKeepsNoFile(t *testing.T) {
 		checkSource(t, fmt.Sprintf("scan, file gone: %t", gone), tab.Iter(o), selectVersions(vs, o))
 		if n := open.Load(); n != 0 {
 			t.Errorf("after a scan %d files are open, want none", n)
+		}
+	}
+}
+
+// A panic in Match reaches the goroutine that scans, also if workers search the table.
+func TestScanPassesOnPanic(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	versions := randomVersions(search.Rand(t), 800)
+	path, _ := writeTable(t, smallTable, versions)
+	tab, err := Open(vfs.OS, path, "tables/t.kvt", Assigned{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tab.Release()
+	for _, at := range []int{0, len(versions) / 2, len(versions) - 1} {
+		q := Query{Match: func(key []byte) bool {
+			if bytes.Equal(key, UserKey(versions[at].Key)) {
+				panic(at)
+			}
+			return true
+		}}
+		if tab.newMatchFeed(q) == nil {
+			t.Fatal("the table is too small for workers")
+		}
+		scan := func() (recovered any) {
+			defer func() { recovered = recover() }()
+			it := tab.Iter(q)
+			defer it.Close()
+			for it.Next() {
+			}
+			return nil
+		}
+		if got := scan(); got != at {
+			t.Errorf("recover() = %v, want %d", got, at)
 		}
 	}
 }
