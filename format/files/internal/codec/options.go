@@ -17,6 +17,8 @@ type Options struct {
 
 	IsFeed, IsMerged, MayNumber, Secret bool
 
+	KeepsNull bool
+
 	FallbackFamily string
 }
 

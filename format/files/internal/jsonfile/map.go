@@ -40,7 +40,10 @@ func (m *jsonReader) hasOneRecordList() bool {
 func (m *jsonReader) emitMap() error {
 	m.Report.Assume("one object, key = field name")
 	for _, f := range m.members {
-		if f.isNull() {
+		switch {
+		case f.isNull() && m.Opt.KeepsNull:
+			f.value = []byte(`"null"`)
+		case f.isNull():
 			m.Report.Assume("null as an empty value")
 			f.value = []byte(`""`)
 		}
