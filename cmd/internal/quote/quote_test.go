@@ -64,7 +64,7 @@ func TestTruncationShowsNoPartOfAPassword(t *testing.T) {
 	for n := 1; n < 60; n++ {
 		for _, rest := range []string{"", "/app", "/" + strings.Repeat("x", 300)} {
 			url := "valkey://jo:" + strings.Repeat("SECRET", n) + "@host" + rest
-			if got := HidePasswords(Word(url) + " " + Bare(url)); strings.Contains(got, "SEC") {
+			if got := HidePasswords(Word(url)) + HidePasswords(Bare(url)); strings.Contains(got, "SEC") {
 				t.Fatalf("%q is shown as %s", url, got)
 			}
 		}
