@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"fmt"
@@ -216,6 +217,36 @@ func TestPasswordsOfTwoServers(t *testing.T) {
 		out := mustRunKvsh(t, "", "lock", "job", "--", "sh", "-c", script, "sh", own, host)
 		if want := "<" + cmp.Or(password, "first") + ">"; !strings.HasSuffix(out, want) {
 			t.Errorf("with KVSH_PASSWORD=%s, the program prints %q, want %s", password, out, want)
+		}
+	}
+}
+
+// Clients of serve log in with the password in KVSH_DB, and a child program can set another password.
+func TestPasswordInURLWins(t *testing.T) {
+	server := redistest.Start(t, "--appendonly", "no")
+	server.Ask("ACL", "SETUSER", "admin", "on", ">third", "~*", "&*", "+@all")
+	server.Ask("CONFIG", "SET", "requirepass", "first")
+	t.Setenv("KVSH_DB", "redis://:first@"+server.Addr()+"/app")
+	t.Setenv("KVSH_PASSWORD", "second")
+	mustRunKvsh(t, "", "lock", "job", "--", "env", "KVSH_PASSWORD=third", "kvsh", "redis://admin@"+server.Addr()+"/app", "set", "a", "1")
+
+	serve := exec.CommandContext(t.Context(), "kvsh", "serve", "--listen", "127.0.0.1:0")
+	said, err := serve.StderrPipe()
+	if err := cmp.Or(err, serve.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = serve.Wait() })
+	address, isReady := "", false
+	for lines := bufio.NewScanner(said); !isReady && lines.Scan(); {
+		address, isReady = strings.CutPrefix(lines.Text(), "ready: redis-cli ")
+	}
+	if !isReady {
+		t.Fatalf("serve ends with %q", address)
+	}
+	for password, want := range map[string]bool{"first": true, "second": false} {
+		out, _ := exec.Command("redis-cli", append(strings.Fields(address), "-a", password, "get", "a")...).Output()
+		if isLoggedIn := string(out) == "1\n"; isLoggedIn != want {
+			t.Errorf("with the password %s, a client gets %q", password, out)
 		}
 	}
 }
