@@ -1,43 +1,59 @@
 package userfile
 
 import (
+	"bufio"
+	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
+	"strings"
 )
 
-// HasOtherFormat reports whether name is a regular file that seems to be what its extension
-// promises, in a format that export does not write. It is false for an empty file and for JSON lines.
-func HasOtherFormat(name string) bool {
-	info, err := os.Stat(name)
-	if err != nil || !PromisesOtherFormat(name) {
-		return false
-	}
-	if !info.Mode().IsRegular() || info.Size() == 0 {
-		return false
-	}
-	const exportStart = `{"`
-	start, err := readStart(name, len(exportStart))
-	return err != nil || (start != "" && start != exportStart)
-}
+// exportStart matches the start of an export as json, csv, sheet, tsv, sql, dump or resp, or an
+// empty file.
+const exportStart = `^(\[\n\{"key|(\x{feff}')?key[,\t]value|BEGIN;\n|VERSION=3\nformat=|\*\d\r\n|$)`
 
-// readStart returns at most n bytes from the start of a file, decompressed if its name ends in .gz.
-func readStart(name string, n int) (string, error) {
+// HasOtherFormat reports whether name is a regular file that seems to be what its extension
+// promises, in a format that export does not write. It is false for an empty file and for an export.
+//
+// A table with one row looks like a user's JSON. It counts as an export only if a table is to
+// replace it, and it has the key column of that table, which is "" for numbered rows.
+func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
+	info, err := os.Stat(name)
+	if err != nil || !PromisesOtherFormat(name) || !info.Mode().IsRegular() || info.Size() == 0 {
+		return false
+	}
 	f, err := os.Open(name)
 	if err != nil {
-		return "", err
+		return true
 	}
 	defer f.Close()
-	var r io.Reader = f
+	var content io.Reader = f
 	if IsCompressed(name) {
-		if r, err = gzip.NewReader(f); err != nil {
-			return "", err
+		if content, err = gzip.NewReader(f); err != nil {
+			return true
 		}
 	}
-	start, err := io.ReadAll(io.LimitReader(r, int64(n)))
-	return string(start), err
+	r := bufio.NewReader(content)
+	if start, _ := r.Peek(32); !bytes.HasPrefix(start, []byte("{")) {
+		return !regexp.MustCompile(exportStart).Match(start)
+	}
+	line, err := r.ReadBytes('\n')
+	var compact bytes.Buffer
+	if err != nil || json.Compact(&compact, line) != nil {
+		return true
+	}
+	if next, err := r.ReadByte(); err == nil {
+		return next != '{' // JSON lines are neither YAML, INI nor TOML
+	}
+	firstColumn, _, _ := strings.Cut(keyColumn, ",")
+	hasKey := keyColumn == "" || regexp.MustCompile(`"`+regexp.QuoteMeta(firstColumn)+`(":|,|_b64":)`).Match(line)
+	isRow := writesTable && hasKey && compact.Len() == len(line)-1
+	return !isRow
 }
 
 // keepOriginal gives a second name to a file that is about to be replaced, and returns that name. A
