@@ -50,6 +50,13 @@ func TestHidePasswords(t *testing.T) {
 		`http://host:80: written by jo@a`:   "",
 		`{"url":"http://a:80","to":"jo@a"}`: "",
 		`jo@host:/srv/notes.kv`:             "",
+
+		`{"url":"https://a.org","name":"Jo Li","to":"jo@a"}`: "",
+		`"{\"url\":\"http://a:80\",\"to\":\"jo@a\"}"`:        "",
+		`https://a.org,10:30,jo@a`:                           "",
+		`https://a.org?at=10:30&to=jo@a`:                     "",
+		`visits:/login:jo@example.org`:                       "",
+		`host:/backup-10:30.kv@5`:                            "",
 	} {
 		if want == "" {
 			want = text
