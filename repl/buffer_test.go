@@ -211,8 +211,8 @@ func TestBufferKeys(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s on %q = %q, want %q", c.name, c.text, got, c.want)
 		}
-		if c.wantedKill != "" && b.killed != c.wantedKill {
-			t.Errorf("%s on %q cut %q, want %q", c.name, c.text, b.killed, c.wantedKill)
+		if c.wantedKill != "" && b.kills.current() != c.wantedKill {
+			t.Errorf("%s on %q cut %q, want %q", c.name, c.text, b.kills.current(), c.wantedKill)
 		}
 	}
 }
