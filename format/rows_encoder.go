@@ -7,7 +7,9 @@ type RowEncoder struct {
 }
 
 // Encoder returns a new RowEncoder for r.
-func (r *Rows) Encoder() *RowEncoder { return &RowEncoder{rows: r} }
+func (r *Rows) Encoder() *RowEncoder {
+	return &RowEncoder{rows: r, row: row{resolvesEscapes: r.row.resolvesEscapes}}
+}
 
 // Ready reports whether Append can encode rows. It cannot while the first rows still decide the layout, and never in
 // the modes that align their columns.

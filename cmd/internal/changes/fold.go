@@ -104,7 +104,7 @@ func (w *foldingWriter) describeChanges(d history.Difference) (changes []string,
 	}
 	view := change.View{Width: w.o.Width}
 	cells = map[string]string{}
-	for _, p := range view.Parts(d.Old.Value, d.New.Value) {
+	for _, p := range view.Parts(w.o.Shown(d.Old.Value), w.o.Shown(d.New.Value)) {
 		if p.Name == "" { // the values were compared as a whole
 			return nil, nil
 		}
