@@ -27,11 +27,13 @@ func newCompletion(s *session.Session) *cobra.Command {
 		Long: `The script completes commands, flags, files, keys, fields and revisions. To load
 it, add the line for your shell to its startup file:
 
-  eval "$(kvsh completion bash)"    # ~/.bashrc
-  source <(kvsh completion zsh)     # ~/.zshrc, after compinit
-  kvsh completion fish | source     # ~/.config/fish/config.fish
+  eval "$(kvsh completion bash)"       # ~/.bashrc
+  autoload -Uz compinit && compinit    # ~/.zshrc, unless it has this line
+  source <(kvsh completion zsh)        # ~/.zshrc
+  kvsh completion fish | source        # ~/.config/fish/config.fish
 
-"make install" installs the scripts where these shells load them automatically.
+"make install" installs the scripts, and prints a line to add if your shell
+needs one.
 Completion stops searching after 100 ms. Set KVSH_TAB_TIME to change that.`,
 		Example: `kvsh completion bash > kvsh.bash
 kvsh completion fish > kvsh.fish`,
