@@ -118,6 +118,8 @@ func TestInputrcBindings(t *testing.T) {
 		{"set keymap vi-insert\n" + `"\e[1;5D": kill-line`, "a SPC b ESC [1;5D", "a |b"},
 		{`"\C-f": reverse-search-history`, "C-f t C-f C-e", "set a 'x|\ny'"},
 		{"TAB: menu-complete", "a TAB TAB", "apricot|"},
+		{`"\e[6~": end-of-history`, "a TAB ESC [6~", "apple|"},
+		{`"\e[5~": beginning-of-history`, "a TAB ESC [5~", "apple|"},
 		{`"\e[Z": menu-complete-backward`, "a ESC [Z", "apricot|"},
 		{"TAB: menu-complete\nset skip-completed-text on", "apple C-b C-b C-b TAB", "apple|"},
 		{"TAB: menu-complete", "apple C-b C-b C-b TAB", "apple|ple"},
