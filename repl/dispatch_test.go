@@ -104,6 +104,7 @@ func TestInputrcBindings(t *testing.T) {
 		{vi + jk, pasteBegin + "dijkstra" + pasteEnd, "dijkstra|"},
 		{vi + jk, "C-r jk C-g a", "a|"},
 		{vi + "set keymap vi-command\nC-b: yank-pop", "abc ESC 0 x C-y yy C-b", "a|bc"},
+		{vi + "set keymap vi-command\nk: history-search-backward", "li ESC k", "|list"},
 		{`"\C-b": "text"`, "ab C-b", "a|b"},
 		{`"\C-b": no-such-command`, "ab C-b", "a|b"},
 		{`"\C-c": backward-char`, "ab C-c c", "c|"},
