@@ -212,7 +212,11 @@ func parseTrace(trace string, n *namer) (list callList) {
 		case "ftruncate", "fallocate":
 			list.add("truncate", file)
 		case "rename", "renameat", "renameat2":
-			list.add("rename", paths[0], paths[1])
+			what := "rename"
+			if strings.Contains(args, "RENAME_NOREPLACE") {
+				what = "rename-exclusive"
+			}
+			list.add(what, paths[0], paths[1])
 		case "unlink", "unlinkat":
 			list.add("remove", paths[0])
 		case "mkdir", "mkdirat":
@@ -278,6 +282,11 @@ func (s *seam) Mkdir(name string, perm fs.FileMode) error {
 func (s *seam) Rename(from, to string) error {
 	return s.done(s.FS.Rename(from, to), "rename", from, to)
 }
+
+func (s *seam) RenameExclusive(from, to string) error {
+	return s.done(vfs.At(s.FS, "/").RenameExclusive(from, to), "rename-exclusive", from, to)
+}
+
 func (s *seam) Remove(name string) error  { return s.done(s.FS.Remove(name), "remove", name) }
 func (s *seam) SyncDir(name string) error { return s.done(s.FS.SyncDir(name), "sync", name) }
 

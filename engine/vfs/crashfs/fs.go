@@ -258,6 +258,21 @@ func (s *FS) Mkdir(path string, perm fs.FileMode) error {
 func (s *FS) Rename(from, to string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.rename(from, to)
+}
+
+// RenameExclusive implements vfs.ExclusiveRenamer.
+func (s *FS) RenameExclusive(from, to string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, err := s.mem.Stat(to); err == nil {
+		return &fs.PathError{Op: "rename", Path: to, Err: fs.ErrExist}
+	}
+	return s.rename(from, to)
+}
+
+// rename renames a file and records that. The caller holds mu.
+func (s *FS) rename(from, to string) error {
 	was := s.name(from)
 	return s.done(s.mem.Rename(from, to), func() Op {
 		return Op{Kind: OpRename, Ino: s.ino(to), At: s.name(to), From: was}
