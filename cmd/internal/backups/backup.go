@@ -25,6 +25,8 @@ type Backup struct {
 
 	Recipients string // a digest of the age recipients; empty unless "snapshot save" encrypted the file
 	Locked     error  // why Unlock or Verify could not decrypt it
+
+	isStopgap bool // see stopgap.go
 }
 
 func (b Backup) String() string {
@@ -48,7 +50,10 @@ func ReadUnlocked(ctx context.Context, path string, keys *Keys) Backup {
 
 // Read reads a backup's metadata and verifies both ends of the file. A compressed backup must be read in full.
 // For an encrypted backup, it uses no key and trusts the label; see Unlock.
-func Read(path string) Backup {
+func Read(path string) Backup { return readBackups([]string{path})[0] }
+
+// readFile is like Read, but leaves out what only the last-run file knows.
+func readFile(path string) Backup {
 	b := Backup{Info: backup.Info{Path: path}, Encoding: EncodingOf(path), Name: savedName(path)}
 	var (
 		info backup.Info

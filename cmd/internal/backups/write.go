@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -69,22 +68,18 @@ func Save(ctx context.Context, db DB, database, target string, to Recipients) (s
 	default:
 		return db.Snapshot(ctx, target)
 	}
-	if err != nil {
-		return saved, err
-	}
-	file, err := os.Stat(target)
-	if err != nil {
-		return saved, err
-	}
-	saved.Path, saved.Size = target, file.Size()
-	return saved, nil
+	saved.Path = target
+	return saved, err
 }
 
 func saveCompressed(ctx context.Context, db DB, database, target string) (saved backup.Info, err error) {
 	err = backup.SaveStream(target, database, func(out io.Writer) (err error) {
-		z := gzip.NewWriter(out)
+		counted := &countingWriter{Writer: out}
+		z := gzip.NewWriter(counted)
 		saved, err = db.WriteSnapshot(ctx, z, engine.Newest)
-		return cmp.Or(err, z.Close())
+		err = cmp.Or(err, z.Close())
+		saved.Size = counted.n
+		return err
 	}, func(temp string) error {
 		_, err := Verify(ctx, temp, nil)
 		return err
