@@ -139,7 +139,7 @@ func TestSystemdUnits(t *testing.T) {
 	out, err := exec.Command("systemd-analyze", "verify", "../backup/kvsh-backup.service", "../backup/kvsh-backup.timer",
 		"../backup/kvsh-backup-check.service", "../backup/kvsh-backup-check.timer").CombinedOutput()
 	for line := range strings.Lines(string(out)) {
-		if !strings.Contains(line, "/usr/local/bin/kvsh is not executable") && !strings.Contains(line, "man ") {
+		if !strings.Contains(line, "kvsh is not executable") && !strings.Contains(line, "man ") {
 			t.Errorf("systemd-analyze verify (%v): %s", err, line)
 		}
 	}

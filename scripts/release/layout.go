@@ -47,6 +47,8 @@ func (r *release) packageFiles(stage, format string) (map[string][]byte, error) 
 	}
 	delete(files, docDir+"FILES") // install.sh must not remove what a package has installed
 	files[manDir+"man1/kvsh-remote.1.gz"] = compress([]byte(".so man1/kvsh.1\n"))
+	crontab := docDir + "examples/crontab"
+	files[crontab] = bytes.ReplaceAll(files[crontab], []byte("/usr/local/share/"), []byte("/usr/share/"))
 	if format != "deb" {
 		return files, nil
 	}
