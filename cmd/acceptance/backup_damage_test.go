@@ -136,8 +136,6 @@ func TestMonthWithDamagedHistory(t *testing.T) {
 				time.Sleep(24 * time.Hour)
 				l.writeRandomly(want, 20)
 			}
-			passDay()
-			l.run("-q config history.keep 1y")
 			for range 10 {
 				passDay()
 				l.run("-q compact")
