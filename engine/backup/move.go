@@ -42,6 +42,7 @@ func renameUnderLock(dir *vfs.Dir, from, to string) error {
 		defer dir.Remove(lockName)
 		defer lock.Close()
 		_, _ = lock.Lock(true)
+		_, _ = lock.Write([]byte{'\n'}) // rclone would upload an unwritten file after its removal
 	}
 	if err := checkFree(dir, to); err != nil {
 		return err
