@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"testing"
 
@@ -18,8 +19,8 @@ type valuesTx struct {
 
 func (t valuesTx) Scan(engine.Range) iter.Seq2[engine.Entry, error] {
 	return func(yield func(engine.Entry, error) bool) {
-		for _, v := range t.values {
-			if !yield(engine.Entry{Key: "k", Value: []byte(v)}, nil) {
+		for i, v := range t.values {
+			if !yield(engine.Entry{Key: fmt.Sprint("k", i), Value: []byte(v)}, nil) {
 				return
 			}
 		}
