@@ -2,27 +2,30 @@ package main
 
 // mergeMutants each drop one observation of a worker that tests --where.
 var mergeMutants = []mutant{
-	unmerged("seen", "f.seen || later.seen", "f.seen"),
-	unmerged("operandSeen", " || later.operandSeen", ""),
-	unmerged("furtherSeen", " || later.furtherSeen", ""),
-	unmerged("argumentSeen", " || later.argumentSeen", ""),
-	unmerged("widthsDiffer", " || later.widthsDiffer", ""),
-	unmerged("rejectedNull", " || later.rejectedNull", ""),
-	unmerged("filled", "+= later.filled", "+= 0"),
-	unmerged("numbers", "+= later.numbers", "+= 0"),
-	unmerged("raised", "+= later.raised[caveat]", "+= 0"),
-	unmerged("flagged", "f.flagged[caveat].Merge(later.flagged[caveat])", ""),
-	unmerged("selected", "f.selected[caveat].Merge(later.selected[caveat])", ""),
-	unmerged("selectedEmpty", "+= later.selectedEmpty", "+= 0"),
-	unmerged("matched", " || fork.matched", ""),
-	unmerged("bracketsMatched", " || fork.bracketsMatched", ""),
-	unmerged("textMatched", " || fork.textMatched", ""),
-	unmerged("otherMatch", ", fork.otherMatch", ""),
+	unmerged("FieldSeen", " || later.FieldSeen", ""),
+	unmerged("OperandSeen", " || later.OperandSeen", ""),
+	unmerged("FurtherSeen", " || later.FurtherSeen", ""),
+	unmerged("ArgumentSeen", " || later.ArgumentSeen", ""),
+	unmerged("WidthsDiffer", " || later.WidthsDiffer", ""),
+	unmerged("RejectedNull", " || later.RejectedNull", ""),
+	unmerged("Filled", "+= later.Filled", "+= 0"),
+	unmerged("Numbers", "+= later.Numbers", "+= 0"),
+	unmerged("Raised", "+= later.Raised[caveat]", "+= 0"),
+	unmerged("Flagged", "seen.Flagged[caveat].Merge(later.Flagged[caveat])", ""),
+	unmerged("Selected", "seen.Selected[caveat].Merge(later.Selected[caveat])", ""),
+	unmerged("SelectedEmpty", "+= later.SelectedEmpty", "+= 0"),
+	unmerged("Matched", " || from.Matched", ""),
+	unmerged("BracketsMatched", " || from.BracketsMatched", ""),
+	unmerged("TextMatched", " || from.TextMatched", ""),
+	unmerged("OtherMatch", ", from.OtherMatch", ""),
+	unmerged("SkippedSecrets", " || later.SkippedSecrets", ""),
+	unmerged("HasObject", " || later.Shapes.HasObject", ""),
+	unmerged("ArrayKey", ", later.Shapes.ArrayKey", ""),
 }
 
 func unmerged(observation, old, replacement string) mutant {
 	return mutant{
-		name: "where: merges " + observation, promise: "warnings and refusals do not depend on the cores", file: "cmd/internal/query/fork.go",
+		name: "where: merges " + observation, promise: "warnings and refusals do not depend on the cores", file: "cmd/internal/query/observations.go",
 		old: old, new: replacement,
 		tests: "^TestAdviceCoversLateBatches$",
 	}

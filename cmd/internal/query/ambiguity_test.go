@@ -51,7 +51,7 @@ func TestFormulaOrText(t *testing.T) {
 		"a=1 or " + nested(100_000):             refused,
 		strings.Repeat("a=1 or ", 9999) + "a=1": 10_000,
 	} {
-		_, tests, err := parseWhere(arg, 0, time.Now())
+		_, tests, err := parseWhere(arg, time.Now())
 		if err != nil {
 			tests = nil
 		}

@@ -1,102 +1,62 @@
 package query
 
 import (
-	"cmp"
 	"context"
-	"slices"
 
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
-	"kvsh/format/field"
 	"kvsh/format/secret"
 )
 
 // A Monitor applies --where for a worker that takes jobs as they arrive. Such a worker cannot check all values before it changes
 // the first key, nor leave its warnings for the end, and one odd job must not stop it. Use a Monitor from one goroutine.
 type Monitor struct {
-	sel  *Selector
-	s    *session.Session
-	test func(key string, value []byte) bool
+	sel *Selector
+	s   *session.Session
+	ctx context.Context
 
 	hasSelected     bool
 	hasNotedField   bool
 	hasWarnedOfSkip bool
-	isPlausible     map[*condition]bool // no value has had the field so far, but nothing suggests a typo
+	isPlausible     map[*Test]bool // no value has had the field so far, but nothing suggests a typo
 }
 
 // NewMonitor returns a monitor for the conditions of sel, which must have some.
 func (sel *Selector) NewMonitor(ctx context.Context, s *session.Session) *Monitor {
-	return &Monitor{sel: sel, s: s, test: sel.Where.Tester(ctx), isPlausible: map[*condition]bool{}}
+	sel.Where.isReported = map[*Test]bool{}
+	return &Monitor{sel: sel, s: s, ctx: ctx, isPlausible: map[*Test]bool{}}
 }
 
 // Selects reports whether a job meets the conditions without any time being ordered as text. It warns of the first job that it
 // skips for that reason.
 func (m *Monitor) Selects(key string, value []byte) bool {
-	w := m.sel.Where
-	isSelected := m.test(key, value)
-	if secret.Is(value) { // The conditions have no outcome.
+	w, machine := m.sel.Where, m.sel.Where.machine()
+	isSelected := machine.Selects(m.ctx, key, value)
+	if secret.Is(value) { // The tests have no outcomes.
 		return false
 	}
-	for c := range m.isPlausible {
-		if c.findings.seen || SimilarField(value, c.name) != "" {
-			delete(m.isPlausible, c)
+	for test := range m.isPlausible {
+		if machine.Seen.Tests[test.ID].FieldSeen || SimilarField(value, test.Field) != "" {
+			delete(m.isPlausible, test)
 		}
 	}
-	isSound := func(c *condition) bool { return c.outcome.isTrue && !c.hasOrderedTimeAsText(value) }
-	if isSelected && w.formula.holds(w.all, isSound) {
+	isMisordered := func(test *Test) bool {
+		return OrdersTimeAsText(test, &machine.Seen.Tests[test.ID], machine.Outcomes[test.ID], value)
+	}
+	isSound := func(test *Test) bool { return machine.Outcomes[test.ID].IsTrue && !isMisordered(test) }
+	if isSelected && w.tree.Formula.Holds(isSound) {
 		m.hasSelected = true
 		return true
 	}
-	w.formula.eachDecisive(w.all, func(c *condition) {
-		if c.hasOrderedTimeAsText(value) {
-			m.warnOfSkip(c, key)
+	machine.EachDecisive(func(test *Test) {
+		if !isMisordered(test) {
+			return
 		}
+		if !m.hasWarnedOfSkip {
+			warnOf(m.s, SkippedJob(test, machine.Outcomes[test.ID], key))
+		}
+		w.isReported[test], m.hasWarnedOfSkip = true, true
 	})
 	return false
-}
-
-// hasOrderedTimeAsText reports whether the outcome of c rests on the alphabetical order of a time, in which 2100-01-01 comes before
-// the word "today".
-func (c *condition) hasOrderedTimeAsText(value []byte) bool {
-	if !c.orders() {
-		return false
-	}
-	if c.ordersByWord("now") || c.ordersByWord("today") {
-		if text := field.GetOne(value, c.name).Text(); field.IsNumber(text) || looksLikeDate(text) {
-			return true
-		}
-	}
-	switch v := c.outcome.value; c.outcome.caveat {
-	case field.TextOrder:
-		return looksLikeDate(v.Text())
-	case field.AsText:
-		_, isTime := field.TimeOf(v)
-		if c.hasBareNow() || c.matters(field.AsText) {
-			return isTime
-		}
-		// Most values are words. So a number is more likely an ID than a Unix time, and double quotes say that text is meant.
-		return isTime && !field.IsNumber(v.Text()) && c.terms[0].quoting != field.DoubleQuoted
-	}
-	return false
-}
-
-func (m *Monitor) warnOfSkip(c *condition, key string) {
-	c.isReported = true
-	if m.hasWarnedOfSkip {
-		return
-	}
-	m.hasWarnedOfSkip = true
-	hint := "compare with a time like 2026-11-03, -7d or now(); if text is meant, put it in double quotes"
-	if c.outcome.caveat == field.TextOrder {
-		var skipped field.Tally
-		skipped.Add(key, c.outcome.value)
-		hint = cmp.Or(ConversionHint(skipped), hint)
-	} else if c.hasBareNow() {
-		hint = bareNowHint
-	}
-	m.s.Warn(quote.Bare(c.text) + ": skipping jobs whose time would be compared as text, such as " + quote.Word(key))
-	m.s.Tell(notice.Alert(hint).As(notice.KindHint))
 }
 
 // Warn reports mistyped fields and misread times as soon as the values show them, each once. It may read the database.
@@ -105,39 +65,37 @@ func (m *Monitor) Warn(ctx context.Context) {
 	if !w.hasTestedValues() {
 		return
 	}
-	for _, c := range w.all {
-		if !c.isReported && !w.hasKnownField(c) {
-			m.warnIfMistyped(ctx, c)
+	hasMisreadTime := false
+	for i, test := range w.tree.Tests {
+		if !w.isReported[test] && w.lacksField(test) {
+			m.warnIfMistyped(ctx, test)
+		}
+		if !w.isReported[test] && HasMisreadTime(test, &w.observed().Tests[i]) {
+			hasMisreadTime = true
 		}
 	}
-	if slices.ContainsFunc(w.all, func(c *condition) bool { return !c.isReported && c.hasMisreadTime() }) {
+	if hasMisreadTime {
 		m.sel.Warn(ctx, m.s)
 	}
 }
 
 // warnIfMistyped examines a field that no value has had. If it may be optional, it is not examined again until a job has a field
 // with a similar name.
-func (m *Monitor) warnIfMistyped(ctx context.Context, c *condition) {
-	if m.isPlausible[c] {
+func (m *Monitor) warnIfMistyped(ctx context.Context, test *Test) {
+	if m.isPlausible[test] {
 		return
 	}
-	p := m.sel.Where.unseenFieldProblem(c)
-	if p.mayBeMeant && m.sel.findMistake(ctx, m.s, c.name) == (nameMistake{}) {
-		m.isPlausible[c] = true
-		if !m.hasSelected && !c.outcome.isTrue && !m.hasNotedField { // The field may be why nothing runs. -q hides this note.
+	w := m.sel.Where
+	p := UnseenField(w.observed(), test)
+	if p.MayBeMeant && m.sel.findMistake(ctx, m.s, test.Field) == (nameMistake{}) {
+		m.isPlausible[test] = true
+		mayBlockAllJobs := !m.hasSelected && !w.machine().Outcomes[test.ID].IsTrue
+		if mayBlockAllJobs && !m.hasNotedField { // -q hides this note.
 			m.hasNotedField = true
-			p.tell(m.s, false)
+			tell(m.s, p, false)
 		}
 		return
 	}
-	c.isReported = true
+	w.isReported[test] = true
 	m.sel.tellProblem(ctx, m.s, p)
-}
-
-// hasMisreadTime reports whether a date could not be read, or was compared with the word now.
-func (c *condition) hasMisreadTime() bool {
-	if c.hasBareNow() {
-		return c.findings.flagged[field.AsText].N > 0 && c.matters(field.AsText)
-	}
-	return c.findings.flagged[field.Incomparable].IsFigure && c.ordersTimes()
 }

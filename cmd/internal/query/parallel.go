@@ -58,9 +58,9 @@ func WithBatchWeight(ctx context.Context, weight int) context.Context {
 // A pipeline runs a job on the entries of one scan.
 type pipeline[T any] struct {
 	job    Job[T]
-	where  *Conditions // nil: all entries are selected
-	limit  int         // of selected entries; 0: none
-	serial bool        // never read ahead or start workers
+	where  *Where // nil: all entries are selected
+	limit  int    // of selected entries; 0: none
+	serial bool   // never read ahead or start workers
 
 	skippedSecrets *bool // if not nil, secrets are skipped, and this is set when one has its turn
 
@@ -82,9 +82,9 @@ type pipeline[T any] struct {
 
 // A batch is a run of consecutive entries, and the worker that handles them.
 type batch[T any] struct {
-	where  *Conditions // collects the findings of this batch
-	isTrue func(key string, value []byte) bool
-	worker Worker[T]
+	ctx     context.Context
+	machine *Machine // tests --where, and collects the observations of this batch; or nil
+	worker  Worker[T]
 
 	entries  []engine.Entry
 	weight   int
@@ -94,8 +94,8 @@ type batch[T any] struct {
 	done     chan struct{}   // receives when the worker has finished
 }
 
-func (p *pipeline[T]) newBatch(ctx context.Context, where *Conditions) *batch[T] {
-	b := &batch[T]{where: where, isTrue: where.Tester(ctx), done: make(chan struct{}, 1)}
+func (p *pipeline[T]) newBatch(ctx context.Context) *batch[T] {
+	b := &batch[T]{ctx: ctx, done: make(chan struct{}, 1)}
 	if p.job.NewWorker != nil {
 		b.worker = p.job.NewWorker(ctx)
 	}
@@ -106,7 +106,7 @@ func (p *pipeline[T]) newBatch(ctx context.Context, where *Conditions) *batch[T]
 func (b *batch[T]) prepare() {
 	b.selected = b.selected[:0]
 	for i := range b.entries {
-		if e := &b.entries[i]; b.isTrue(e.Key, e.Value) {
+		if e := &b.entries[i]; b.machine == nil || b.machine.Selects(b.ctx, e.Key, e.Value) {
 			b.selected = append(b.selected, e)
 		}
 	}
@@ -124,7 +124,10 @@ func (p *pipeline[T]) run(ctx context.Context, entries iter.Seq2[engine.Entry, e
 		p.batchWeight = weight
 	}
 	p.serial = p.serial || cores == 1 || (p.where == nil && p.job.NewWorker == nil)
-	p.direct = p.newBatch(ctx, p.where)
+	p.direct = p.newBatch(ctx)
+	if p.where != nil {
+		p.direct.machine = p.where.machine()
+	}
 	defer p.stop()
 
 	var err, readErr error
@@ -217,7 +220,11 @@ func (p *pipeline[T]) emptyBatch() *batch[T] {
 	if p.workerCtx == nil {
 		p.workerCtx, p.stopWorkers = context.WithCancel(p.ctx)
 	}
-	return p.newBatch(p.workerCtx, p.where.fork())
+	b := p.newBatch(p.workerCtx)
+	if p.where != nil {
+		b.machine = NewMachine(p.where.tree)
+	}
+	return b
 }
 
 // submit starts a worker for the batch that is being filled.
@@ -252,7 +259,9 @@ func (p *pipeline[T]) useOldest() error {
 			return err
 		}
 	}
-	p.where.absorb(b.where)
+	if p.where != nil {
+		p.where.observed().Merge(&b.machine.Seen)
+	}
 	clear(b.entries) // let go of values that are not in a mapped file
 	clear(b.results)
 	b.entries, b.weight = b.entries[:0], 0
@@ -260,12 +269,13 @@ func (p *pipeline[T]) useOldest() error {
 	return nil
 }
 
-// testUpTo tests the entries of a batch again, up to the last one that was used. The findings of the worker cannot
-// serve, because warnings must not count the entries after that one.
+// testUpTo tests the entries of a batch again, up to the last one that was used. The observations
+// of the worker cannot serve, because warnings must not count the entries after that one.
 func (p *pipeline[T]) testUpTo(b *batch[T], last *engine.Entry) {
+	isSelected := p.where.Tester(p.ctx)
 	for i := range b.entries {
 		e := &b.entries[i]
-		p.direct.isTrue(e.Key, e.Value)
+		isSelected(e.Key, e.Value)
 		if e == last {
 			return
 		}

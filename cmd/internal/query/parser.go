@@ -11,6 +11,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/quote"
+	"kvsh/format/field"
 )
 
 // This file parses formulas. Keywords have any case.
@@ -26,26 +27,25 @@ import (
 //	list        = "(" operand { "," operand } ")" | operand "," operand { "," operand }
 //
 // A name or an operand is one word, or is quoted. An operand may also be now(). The parser only finds where each begins and
-// ends. The functions in syntax.go interpret them, so a test means the same in a formula as it does alone.
+// ends. The functions in text.go interpret them, so a test means the same in a formula as it does alone.
 
 // maxDepth limits the nesting of parentheses.
 const maxDepth = 100
 
 // A parser reads a formula by recursive descent. After a syntax error, it consumes no more text.
 type parser struct {
-	rest       string // the unread text, which never begins with white space
-	now        time.Time
-	firstIndex int // the index that the first test will have in Conditions.all
-	depth      int
+	rest  string // the unread text, which never begins with white space
+	now   time.Time
+	depth int
 
-	tests        []*condition
+	tests        []*Test
 	firstOperand string // of the first test, with its quotes; "" if that test is "is null"
 	lastFactor   string // the text from the start of the latest factor
 	failed       bool   // the text is not a complete formula
 	err          error  // the first error in a well-formed test, or too deep a nesting
 }
 
-func (p *parser) parse(text string) formula {
+func (p *parser) parse(text string) Formula {
 	p.rest = strings.TrimLeftFunc(text, unicode.IsSpace)
 	f := p.formula()
 	p.require(p.rest == "")
@@ -62,22 +62,22 @@ func LastTest(text string) string {
 	return p.lastFactor
 }
 
-func (p *parser) formula() formula     { return p.series("or", p.conjunction) }
-func (p *parser) conjunction() formula { return p.series("and", p.factor) }
+func (p *parser) formula() Formula     { return p.series("or", p.conjunction) }
+func (p *parser) conjunction() Formula { return p.series("and", p.factor) }
 
 // series reads one or more parts with a keyword between them.
-func (p *parser) series(keyword string, part func() formula) formula {
-	parts := []formula{part()}
+func (p *parser) series(keyword string, part func() Formula) Formula {
+	parts := []Formula{part()}
 	for p.keyword(keyword) {
 		parts = append(parts, part())
 	}
 	if len(parts) == 1 {
 		return parts[0]
 	}
-	return formula{parts: parts, isOr: keyword == "or"}
+	return Formula{Parts: parts, IsOr: keyword == "or"}
 }
 
-func (p *parser) factor() formula {
+func (p *parser) factor() Formula {
 	p.lastFactor = p.rest
 	if !p.symbol("(") {
 		return p.test()
@@ -85,7 +85,7 @@ func (p *parser) factor() formula {
 	p.depth++
 	if p.isTooDeep() {
 		p.failed, p.err = true, exit.Usagef("parentheses are nested more than %d levels deep", maxDepth)
-		return formula{}
+		return Formula{}
 	}
 	f := p.formula()
 	if p.require(p.symbol(")")) {
@@ -96,18 +96,18 @@ func (p *parser) factor() formula {
 
 func (p *parser) isTooDeep() bool { return p.depth > maxDepth }
 
-func (p *parser) test() formula {
+func (p *parser) test() Formula {
 	start := p.rest
 	name := p.token(nameLength(p.rest))
-	c, err := p.predicate(start, name)
+	test, err := p.predicate(start, name)
 	if !p.failed {
-		p.tests, p.err = append(p.tests, c), cmp.Or(p.err, err)
+		p.tests, p.err = append(p.tests, test), cmp.Or(p.err, err)
 	}
-	return formula{test: p.firstIndex + len(p.tests) - 1}
+	return Formula{Test: test}
 }
 
 // predicate reads the part of a test that follows the name. start is the text from the name on.
-func (p *parser) predicate(start, name string) (*condition, error) {
+func (p *parser) predicate(start, name string) (*Test, error) {
 	if i := slices.IndexFunc(operators, p.symbol); i >= 0 {
 		operand := p.operand()
 		return parseComparison(p.since(start), name, operators[i], operand, p.now)
@@ -121,24 +121,24 @@ func (p *parser) predicate(start, name string) (*condition, error) {
 		return parseComparison(p.since(start), name, operator, "", p.now)
 	}
 	isNegated := p.keyword("not")
-	c := &condition{name: name, negated: isNegated, isSQLNegation: isNegated}
+	test := &Test{Field: name, IsNegated: isNegated, IsSQLNegation: isNegated}
 	switch {
 	case p.keyword("in"):
 		list := p.list()
-		c.text = p.since(start)
-		return c, c.setList(list, p.now)
+		test.Text = p.since(start)
+		return test, test.setList(list, p.now)
 	case p.keyword("between"):
 		low := p.operand()
 		p.require(p.keyword("and"))
 		high := p.operand()
-		c.text = p.since(start)
-		return c, c.setBounds(low, high, p.now)
+		test.Text = p.since(start)
+		return test, test.setBounds(low, high, p.now)
 	}
 	ignoresCase := p.keyword("ilike")
 	p.require(ignoresCase || p.keyword("like"))
 	pattern := p.operand()
-	c.text = p.since(start)
-	return c, c.setLike(pattern, ignoresCase)
+	test.Text = p.since(start)
+	return test, test.setLike(pattern, ignoresCase)
 }
 
 // list reads the list after "in". One operand needs parentheses, or "Death in Venice" would be a test.
@@ -244,4 +244,30 @@ func wordLength(text, delimiters string) int {
 		return len(text)
 	}
 	return n
+}
+
+// InFormula returns the name and the text of a negation as a formula needs them. A test that stands alone may have spaces without
+// quotes, as in "home town<>New York".
+func (test *Test) InFormula() (name, text string) {
+	var p parser
+	p.parse(test.Text)
+	if !p.failed && len(p.tests) == 1 {
+		return test.Field, strings.TrimSpace(test.Text)
+	}
+	name = test.Field
+	if nameLength(name) < len(name) {
+		name = `"` + strings.ReplaceAll(name, ".", `"."`) + `"`
+	}
+	var operands []string
+	for _, term := range test.Terms {
+		switch {
+		case term.Quoting == field.DoubleQuoted:
+			operands = append(operands, `"`+term.Text+`"`)
+		case term.Quoting == field.Bare && IsWord(term.Text):
+			operands = append(operands, term.Text)
+		default:
+			operands = append(operands, "'"+strings.ReplaceAll(term.Text, "'", "''")+"'")
+		}
+	}
+	return name, name + " not in (" + strings.Join(operands, ",") + ")"
 }

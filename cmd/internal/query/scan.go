@@ -33,7 +33,7 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 	job.Use = func(e *engine.Entry, result *T) error {
 		sel.found = true
 		if sel.summary != nil {
-			sel.summary.shapes.add(e.Key, e.Value, sel.summary.fields)
+			sel.summary.shapes.Add(e.Key, e.Value, sel.summary.fields)
 		}
 		return use(e, result)
 	}
@@ -54,8 +54,8 @@ func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine
 	// inside. Filter adds only one of the two. The limit counts entries that pass, so it moves to the pipeline as well.
 	// A filter that may refuse stays in place, because its own Scan is what reports the refusal.
 	if filtered, ok := tx.(*filteredTx); ok && !filtered.mayRefuse {
-		if !filtered.keepsFindings {
-			filtered.where.restart()
+		if !filtered.keepsObservations {
+			filtered.where.observed().Reset()
 		}
 		tx, p.where, p.limit = filtered.Tx, filtered.where, r.Limit
 		r.Limit, r.KeysOnly = 0, false // the conditions need the values

@@ -10,10 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const (
-	skippedSecretsNote = "secrets were skipped"
-	secretsHint        = "--where never matches a secret; select secrets by name, with a pattern or --prefix"
-)
+const skippedSecretsNote = "secrets were skipped"
 
 // SkipSecrets makes Scan and Filter leave out secrets, as --where does, and makes the command say so. It is for commands that
 // analyze values.

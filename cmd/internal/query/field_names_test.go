@@ -18,8 +18,8 @@ func TestIsTypoOf(t *testing.T) {
 		{"phone2", "phone"}:              false,
 		{"state", "status"}:              false,
 	} {
-		if got := isTypoOf(names[0], names[1]); got != want {
-			t.Errorf("isTypoOf(%q, %q) = %v, want %v", names[0], names[1], got, want)
+		if got := IsTypoOf(names[0], names[1]); got != want {
+			t.Errorf("IsTypoOf(%q, %q) = %v, want %v", names[0], names[1], got, want)
 		}
 	}
 }
@@ -31,8 +31,8 @@ func TestIsFormula(t *testing.T) {
 		false: {"error", "user-agent", "km/h", "2026-01", "notes", `"Refund (EUR)"`},
 	} {
 		for _, name := range names {
-			if got := isFormula(name, known); got != want {
-				t.Errorf("isFormula(%q) = %v, want %v", name, got, want)
+			if got := IsFormula(name, known); got != want {
+				t.Errorf("IsFormula(%q) = %v, want %v", name, got, want)
 			}
 		}
 	}

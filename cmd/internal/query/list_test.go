@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"kvsh/format/field"
 	"kvsh/scripts/search"
@@ -19,24 +18,9 @@ var lookalikes = strings.Split(`0,-0,0E8,3,03,+3,-3,3.0,30,3.1,3.10,31,200,2e2,2
 	`2026-03-05T11:00:00+01:00,2026-03-05T10:00:00.000Z,2026-03-05T10:00:00.0005Z,-7d,null,NULL,None,true,True,false,`+
 	`ada,bob,ada bob,ada|3,bob;,a*,*b,a?a,a%,%o%,[ab]da,[ab]*,[ab]x,a\da,b* or 31,N/A`, ",")
 
-func listOf(t *testing.T, items []string) *condition {
+func listOf(t *testing.T, keyword string, items []string) *Parsed {
 	t.Helper()
-	c := &condition{}
-	if err := c.setList("("+strings.Join(items, ",")+")", time.Unix(1772704800, 0).Add(7*24*time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-// matchesOf returns what the terms have noted for later warnings.
-func matchesOf(terms ...*term) (matches []bool) {
-	for _, t := range terms {
-		if t != nil {
-			matches = append(matches, t.matched, t.bracketsMatched)
-			matches = append(append(matches, matchesOf(t.parts...)...), matchesOf(t.like)...)
-		}
-	}
-	return matches
+	return parse(t, "a "+keyword+" ("+strings.Join(items, ",")+")")
 }
 
 func TestLawIndexedListTestsLikeEveryItem(t *testing.T) {
@@ -51,34 +35,30 @@ func TestLawIndexedListTestsLikeEveryItem(t *testing.T) {
 		for range 30 {
 			// Neighbors are of the same kind, so a narrow choice leaves most items to be found by the index.
 			first, width := r.IntN(len(lookalikes)), 1+r.IntN(len(lookalikes))
-			items := make([]string, minIndexedTerms+r.IntN(4))
+			items := make([]string, 8+r.IntN(4))
 			for i := range items {
 				quote := []string{"", "", "", "", `'`, `"`}[r.IntN(6)]
 				items[i] = quote + lookalikes[(first+r.IntN(width))%len(lookalikes)] + quote
 			}
-			list := listOf(t, items)
-			list.negated = r.IntN(2) == 0
-			list.index = newListIndex(list.terms) // so that the forks share it
-			fresh := list.terms
+			tree := listOf(t, []string{"in", "not in"}[r.IntN(2)], items)
+			list, unindexed := tree.Tests[0], *tree.Tests[0]
+			unindexed.Index = nil
+			if list.Index == nil {
+				t.Fatalf("%q has no index", list.Text)
+			}
 			for _, v := range values {
-				var got, want outcome
-				list.terms = forkTerms(fresh)
-				where := &Conditions{all: []*condition{list}}
-				fork := where.fork()
-				fork.all[0].testElement(t.Context(), v, &got)
-				where.absorb(fork)
-				each := forkTerms(fresh)
-				for i := range each {
-					single := condition{operator: "=", negated: list.negated, terms: each[i : i+1]}
-					single.testElement(t.Context(), v, &want)
-				}
-				if want.caveat == field.NoDoubt { // only a doubt can be risky
+				var got, want Outcome
+				worker, merged, each := NewMachine(tree), newObservations(tree), NewMachine(tree)
+				worker.compare(t.Context(), list, &v, &got)
+				merged.Merge(&worker.Seen)
+				each.compare(t.Context(), &unindexed, &v, &want)
+				if want.Caveat == field.NoDoubt { // only a doubt can be risky
 					want.isRisky = got.isRisky
 				}
 				if !reflect.DeepEqual(got, want) {
 					t.Fatalf("%s in %q = %+v, want %+v", v.Raw, items, got, want)
 				}
-				if got, want := matchesOf(list.terms...), matchesOf(each...); !reflect.DeepEqual(got, want) {
+				if got, want := merged.Tests[0].Terms, each.Seen.Tests[0].Terms; !reflect.DeepEqual(got, want) {
 					t.Fatalf("%s in %q matched %v, want %v", v.Raw, items, got, want)
 				}
 			}
@@ -97,10 +77,10 @@ func TestLongListComparesFewItems(t *testing.T) {
 			}
 			items = append(items, item)
 		}
-		list := listOf(t, items)
+		list := listOf(t, "in", items).Tests[0]
 		for _, valueLayout := range layouts {
 			v := field.Value{Kind: field.Text, Raw: fmt.Appendf(nil, valueLayout, 2345)}
-			if n := len(list.shortlistFor(v)); n > 8 {
+			if n := len(new(Shortlist).Of(list, v)); n > 8 {
 				t.Errorf("%s is compared with %d items like %s, want at most 8", v.Raw, n, items[0])
 			}
 		}
