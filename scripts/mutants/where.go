@@ -25,7 +25,7 @@ var mergeMutants = []mutant{
 
 func unmerged(observation, old, replacement string) mutant {
 	return mutant{
-		name: "where: merges " + observation, promise: "warnings and refusals do not depend on the cores", file: "cmd/internal/query/observations.go",
+		name: "where: merges " + observation, promise: "warnings and refusals do not depend on the cores", file: "cmd/internal/query/eval/observations.go",
 		old: old, new: replacement,
 		tests: "^TestAdviceCoversLateBatches$",
 	}

@@ -6,6 +6,7 @@ import (
 
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/query/advice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -114,12 +115,12 @@ func (o *orderFindings) warn(s *session.Session) {
 	query.NoteUnreadable(s, o.unreadable)
 	for _, f := range o.fields {
 		isMostlyMisordered := 2*f.misordered.N > f.mix[field.TextClass].N
-		hasEarlyHours := f.misordered.N > 0 && query.IsTimeOfDay(f.misordered) // most of the day has two digits
+		hasEarlyHours := f.misordered.N > 0 && advice.IsTimeOfDay(f.misordered) // most of the day has two digits
 		if isMostlyMisordered || hasEarlyHours {
 			isAlert := o.isProbablyWrong(&f)
 			s.AlertIf(isAlert, fmt.Sprintf("dates, times, amounts and versions in this form are sorted as text, where 10 comes before 9; that affects %s of %s%s",
-				format.HumanPlural(f.misordered.N, "value"), quote.Word(f.name), query.Example(f.misordered)))
-			if hint := query.ConversionHint(f.misordered); hint != "" {
+				format.HumanPlural(f.misordered.N, "value"), quote.Word(f.name), advice.Example(f.misordered)))
+			if hint := advice.ConversionHint(f.misordered); hint != "" {
 				s.Tell(notice.AlertIf(isAlert, hint).As(notice.KindHint))
 			}
 		}
@@ -132,7 +133,7 @@ func (o *orderFindings) warn(s *session.Session) {
 			}
 			misplacesFigures := class != field.TextClass && others.IsFigure && !f.hasTextsPastLimit
 			s.AlertIf(o.isLimited && misplacesFigures, fmt.Sprintf("%s is mostly of type %s, apart from %s%s; %s",
-				quote.Word(f.name), class, format.HumanPlural(others.N, "value"), query.Example(others), rule))
+				quote.Word(f.name), class, format.HumanPlural(others.N, "value"), advice.Example(others), rule))
 		}
 	}
 }
@@ -143,11 +144,11 @@ func (o *orderFindings) isProbablyWrong(f *fieldFindings) bool {
 	if f.hasTextsPastLimit || (hasOnlyTexts && f.evidence.provesOrder()) {
 		return false
 	}
-	if query.IsUnsortableTime(f.misordered) {
+	if advice.IsUnsortableTime(f.misordered) {
 		return true
 	}
 	// A complete list of versions or addresses is useful in any order.
-	orderMatters := o.isLimited || query.ConversionHint(f.misordered) != ""
+	orderMatters := o.isLimited || advice.ConversionHint(f.misordered) != ""
 	hasPlainNumbers := f.mix[field.NumberClass].N > 0 // 900 sorts apart from 1,200
 	return orderMatters && (f.widths.Differ || hasPlainNumbers || f.evidence.hasSignsOrMixedUnits())
 }

@@ -3,6 +3,8 @@ package query
 import (
 	"context"
 
+	"kvsh/cmd/internal/query/advice"
+	"kvsh/cmd/internal/query/syntax"
 	"kvsh/cmd/internal/session"
 	"kvsh/format/secret"
 )
@@ -17,13 +19,13 @@ type Monitor struct {
 	hasSelected     bool
 	hasNotedField   bool
 	hasWarnedOfSkip bool
-	isPlausible     map[*Test]bool // no value has had the field so far, but nothing suggests a typo
+	isPlausible     map[*syntax.Test]bool // no value has had the field so far, but nothing suggests a typo
 }
 
 // NewMonitor returns a monitor for the conditions of sel, which must have some.
 func (sel *Selector) NewMonitor(ctx context.Context, s *session.Session) *Monitor {
-	sel.Where.isReported = map[*Test]bool{}
-	return &Monitor{sel: sel, s: s, ctx: ctx, isPlausible: map[*Test]bool{}}
+	sel.Where.isReported = map[*syntax.Test]bool{}
+	return &Monitor{sel: sel, s: s, ctx: ctx, isPlausible: map[*syntax.Test]bool{}}
 }
 
 // Selects reports whether a job meets the conditions without any time being ordered as text. It warns of the first job that it
@@ -35,24 +37,24 @@ func (m *Monitor) Selects(key string, value []byte) bool {
 		return false
 	}
 	for test := range m.isPlausible {
-		if machine.Seen.Tests[test.ID].FieldSeen || SimilarField(value, test.Field) != "" {
+		if machine.Seen.Tests[test.ID].FieldSeen || advice.SimilarField(value, test.Field) != "" {
 			delete(m.isPlausible, test)
 		}
 	}
-	isMisordered := func(test *Test) bool {
-		return OrdersTimeAsText(test, &machine.Seen.Tests[test.ID], machine.Outcomes[test.ID], value)
+	isMisordered := func(test *syntax.Test) bool {
+		return advice.OrdersTimeAsText(test, &machine.Seen.Tests[test.ID], machine.Outcomes[test.ID], value)
 	}
-	isSound := func(test *Test) bool { return machine.Outcomes[test.ID].IsTrue && !isMisordered(test) }
+	isSound := func(test *syntax.Test) bool { return machine.Outcomes[test.ID].IsTrue && !isMisordered(test) }
 	if isSelected && w.tree.Formula.Holds(isSound) {
 		m.hasSelected = true
 		return true
 	}
-	machine.EachDecisive(func(test *Test) {
+	machine.EachDecisive(func(test *syntax.Test) {
 		if !isMisordered(test) {
 			return
 		}
 		if !m.hasWarnedOfSkip {
-			warnOf(m.s, SkippedJob(test, machine.Outcomes[test.ID], key))
+			warnOf(m.s, advice.SkippedJob(test, machine.Outcomes[test.ID], key))
 		}
 		w.isReported[test], m.hasWarnedOfSkip = true, true
 	})
@@ -70,7 +72,7 @@ func (m *Monitor) Warn(ctx context.Context) {
 		if !w.isReported[test] && w.lacksField(test) {
 			m.warnIfMistyped(ctx, test)
 		}
-		if !w.isReported[test] && HasMisreadTime(test, &w.observed().Tests[i]) {
+		if !w.isReported[test] && advice.HasMisreadTime(test, &w.observed().Tests[i]) {
 			hasMisreadTime = true
 		}
 	}
@@ -81,12 +83,12 @@ func (m *Monitor) Warn(ctx context.Context) {
 
 // warnIfMistyped examines a field that no value has had. If it may be optional, it is not examined again until a job has a field
 // with a similar name.
-func (m *Monitor) warnIfMistyped(ctx context.Context, test *Test) {
+func (m *Monitor) warnIfMistyped(ctx context.Context, test *syntax.Test) {
 	if m.isPlausible[test] {
 		return
 	}
 	w := m.sel.Where
-	p := UnseenField(w.observed(), test)
+	p := advice.UnseenField(w.observed(), test)
 	if p.MayBeMeant && m.sel.findMistake(ctx, m.s, test.Field) == (nameMistake{}) {
 		m.isPlausible[test] = true
 		mayBlockAllJobs := !m.hasSelected && !w.machine().Outcomes[test.ID].IsTrue

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"slices"
 
+	"kvsh/cmd/internal/query/eval"
 	"kvsh/engine"
 	"kvsh/format/secret"
 )
@@ -83,7 +84,7 @@ type pipeline[T any] struct {
 // A batch is a run of consecutive entries, and the worker that handles them.
 type batch[T any] struct {
 	ctx     context.Context
-	machine *Machine // tests --where, and collects the observations of this batch; or nil
+	machine *eval.Machine // tests --where, and collects the observations of this batch; or nil
 	worker  Worker[T]
 
 	entries  []engine.Entry
@@ -222,7 +223,7 @@ func (p *pipeline[T]) emptyBatch() *batch[T] {
 	}
 	b := p.newBatch(p.workerCtx)
 	if p.where != nil {
-		b.machine = NewMachine(p.where.tree)
+		b.machine = eval.NewMachine(p.where.tree)
 	}
 	return b
 }

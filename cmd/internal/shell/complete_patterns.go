@@ -7,6 +7,7 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/query/glob"
 	"kvsh/cmd/internal/session"
 	"kvsh/repl"
 
@@ -23,9 +24,9 @@ func completePattern(s *session.Session, l *cmdline.Line, word string) lookup {
 	}
 	escape := func(key string) string {
 		if strings.HasPrefix(key, "-") && !l.Ended { // it would be read as a flag
-			return `\` + query.EscapeGlob(key)
+			return `\` + glob.Escape(key)
 		}
-		return query.EscapeGlob(key)
+		return glob.Escape(key)
 	}
 	return func(ctx context.Context) repl.Completion {
 		found := find(ctx)
@@ -65,7 +66,7 @@ func completePatternOrField(s *session.Session, l *cmdline.Line, word string) lo
 	patterns := func(ctx context.Context) repl.Completion {
 		found := keys(ctx)
 		found.Candidates = slices.DeleteFunc(found.Candidates, func(c repl.Candidate) bool {
-			return !c.Partial && !query.MayBeGlob(c.Text)
+			return !c.Partial && !glob.HasWildcard(c.Text)
 		})
 		return found
 	}

@@ -14,7 +14,7 @@ func literal(pattern []byte) string {
 }
 
 // match reports whether a text matches a glob of Redis, as Redis does: a "?" is one byte, [!a] has a "!", and [z-a] is [a-z].
-// query.MatchGlob follows the rules of a shell instead. After a mismatch, match goes back to the last star only. So it takes at
+// glob.Match follows the rules of a shell instead. After a mismatch, match goes back to the last star only. So it takes at
 // most the product of both lengths. It returns true if the context ends before, as engine.Range wants it.
 func match(ctx context.Context, pattern, text []byte) bool {
 	p, star, from := 0, -1, 0 // from is the place in text where the last star ends

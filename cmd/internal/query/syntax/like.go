@@ -1,0 +1,60 @@
+package syntax
+
+import (
+	"strings"
+	"unicode"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/query/glob"
+	"kvsh/cmd/internal/quote"
+	"kvsh/format/field"
+)
+
+// setLike completes a test with like or ilike. As in PostgreSQL, % matches any text, _ matches one
+// character, and a backslash escapes the next character.
+func (test *Test) setLike(operand string, ignoresCase bool) error {
+	pattern, quoting := unquote(operand)
+	backslashes := len(pattern) - len(strings.TrimRight(pattern, `\`))
+	if backslashes%2 == 1 {
+		return exit.Usagef("%s: the pattern ends with a backslash", quote.Word(test.Text)).WithHint(`write \\ for the backslash itself`)
+	}
+	term := &Term{Text: pattern, Quoting: quoting, Operand: field.NewOperand(pattern, field.DoubleQuoted)}
+	term.CaselessGlob = likeGlob(pattern, true)
+	if !ignoresCase {
+		term.Glob = likeGlob(pattern, false)
+	}
+	if meant := strings.ReplaceAll(strings.Trim(pattern, curlyQuotes), "*", "%"); meant != pattern && !strings.Contains(pattern, `\`) {
+		term.Wildcards = &Term{Text: meant, Glob: likeGlob(meant, ignoresCase)}
+	}
+	test.Operator, test.Terms = "like", []*Term{term}
+	if quoting == field.Bare && pattern != test.Field && !strings.Contains(pattern, "%") {
+		test.OperandField = pattern
+	}
+	return nil
+}
+
+// likeGlob translates a pattern of like into a glob.
+func likeGlob(pattern string, ignoresCase bool) []byte {
+	translated := []byte{}
+	for rest := []byte(pattern); len(rest) > 0; {
+		r, size := glob.Unescape(rest)
+		switch {
+		case rest[0] == '%':
+			translated = append(translated, '*')
+		case rest[0] == '_':
+			translated = append(translated, '?')
+		case ignoresCase && unicode.SimpleFold(r) != r:
+			set := "[" + string(r)
+			for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
+				set += string(other)
+			}
+			translated = append(translated, set+"]"...)
+		case strings.ContainsRune("*?[", rune(rest[0])):
+			translated = append(translated, '\\', rest[0])
+		default: // globs have the same escapes
+			translated = append(translated, rest[:size]...)
+		}
+		rest = rest[size:]
+	}
+	return translated
+}
