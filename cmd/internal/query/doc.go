@@ -1,3 +1,41 @@
-// Package query selects keys by glob pattern, prefix, regular expression, --where condition, revision or column family.
-// It also groups keys into namespaces, such as user: in user:1.
+// Package query selects keys by glob pattern, prefix, regular expression, --where condition,
+// revision or column family, and runs a command's job on them. A [Selector] holds the flags, and
+// [Run] scans.
+//
+// The packages below it know nothing about a session or a database:
+//
+//	syntax   parses --where into a tree
+//	eval     tests entries against that tree, and records observations
+//	advice   turns the tree and the observations into problems
+//	glob     matches wildcard patterns
+//	search   runs regular expressions, with a prefilter
+//	keytree  groups keys into namespaces, for the tree command
+//
+// # From a condition to a warning
+//
+// As in package regexp, the parsed form is immutable and shared, and each goroutine has its own
+// machine. This is the path of count -w "name like 'A%' or age is null":
+//
+//  1. The flag calls Tree.And in syntax/tree.go. syntax/ambiguity.go decides whether the argument is
+//     a formula, which syntax/parser.go reads, or a single test whose operand may contain spaces.
+//     Here it is an "or" of two tests. The pattern of like becomes a glob (syntax/like.go), and
+//     "is null" becomes = with an empty operand.
+//  2. The scan calls Machine.Selects in eval/machine.go for each entry. That file alone decides what
+//     is selected. It leaves the comparison of one value with one operand to field.Operand.
+//  3. On the way, eval/observer.go records what may surprise the user, such as the name "ada", which
+//     fails only because of its case. The records are the Observations in eval/observations.go.
+//  4. A large scan gives each worker a machine, and merges their observations in the order of the
+//     keys (parallel.go). The result is the same as on one core.
+//  5. Problems in advice/problems.go turns the tree and the observations into a list. Here,
+//     advice/caveats.go adds "like is case-sensitive".
+//  6. warn.go prints the problems after the answer. If one is unsafe, del, edit and work refuse
+//     instead. Before it reports a field that no value has, unseen_fields.go searches the database
+//     for a similar name.
+//
+// # How to add a warning
+//
+// Write a function in package advice that returns a Problem, and call it from Problems. Set IsUnsafe
+// only if a command must refuse. If the warning needs a new fact about the values, add a field to
+// eval.TestObservations, set it in observeField, and merge it beside the other fields. A test fails
+// until it is merged. Finally, add an example to warningExamples in warn_test.go.
 package query
