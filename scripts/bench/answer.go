@@ -56,6 +56,18 @@ func sameKeys(lines iter.Seq[[]byte]) string {
 	})
 }
 
+// sameRevisions compares the first field of JSON objects, one on each line, and their order.
+func sameRevisions(lines iter.Seq[[]byte]) string {
+	return sameLines(func(yield func([]byte) bool) {
+		for line := range lines {
+			first, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte("[")), []byte(","))
+			if !yield(first) {
+				return
+			}
+		}
+	})
+}
+
 // sameLinesInAnyOrder compares lines, but not their order.
 func sameLinesInAnyOrder(lines iter.Seq[[]byte]) string {
 	var n, sum uint64

@@ -18,12 +18,21 @@ type binary struct {
 	name   string // of its column
 	path   string
 	source string // the program that was installed; empty for a build of the source tree
-	hash   string // of its contents; a binary reuses only the databases that it has made itself
+	hash   string // of its contents; names the databases that it has made
 }
 
 // command returns a kvsh command on a database.
 func (k *binary) command(database string, words ...string) command {
 	return command{args: append([]string{k.path, database}, words...)}
+}
+
+// maker returns the binary that makes the cached databases for k. Two databases with the same
+// contents can differ by half in the time of a read, so -same-data compares builds on one.
+func (b *bench) maker(k *binary) *binary {
+	if b.sameData {
+		return b.binaries[0]
+	}
+	return k
 }
 
 // installAll installs the binaries named by arguments of the form [NAME=]PATH, or a build of the source tree.

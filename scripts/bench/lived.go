@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 )
 
@@ -36,6 +37,7 @@ func (b *bench) livedWrite(i int) (key, value, flags string) {
 }
 
 func (b *bench) livedIn(k *binary) string {
+	k = b.maker(k)
 	return b.cached(k.hash+"-lived.kv", func(path string) {
 		script := b.file("lived.kvsh", "", b.livedCommits(), func(w io.Writer, i int) {
 			key, value, flags := b.livedWrite(i)
@@ -92,6 +94,7 @@ func (b *bench) lived() error {
 		answer answerFunc
 	}{
 		{"`log`", []string{"log"}, newestFirst("true"), sameKeys},
+		{"`log --json`", []string{"log", "--json"}, newestFirst("true"), sameRevisions},
 		{"`log --key`, a rare key", []string{"log", "--key", "config:theme"}, newestFirst("key = 'config:theme'"), sameKeys},
 		{"`log --suffix`", []string{"log", "--suffix", ":theme"}, newestFirst("key glob '*:theme'"), sameKeys},
 		{
@@ -104,7 +107,11 @@ func (b *bench) lived() error {
 		{"`check --deep`", []string{"check", "--deep"}, "pragma integrity_check", nil},
 	} {
 		r := row{title: c.title, kvsh: func(k *binary) job { return k.command(b.livedIn(k), c.words...).answering(c.answer).job() }}
-		err := b.besideAudit(r, func(path string) job { return sqlite(path, scanPragmas, c.sql).answering(c.answer).job() })
+		mode := ".mode tabs"
+		if slices.Contains(c.words, "--json") {
+			mode = ".mode json"
+		}
+		err := b.besideAudit(r, func(path string) job { return sqlite(path, scanPragmas, mode, c.sql).answering(c.answer).job() })
 		if err != nil {
 			return err
 		}

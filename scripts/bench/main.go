@@ -29,6 +29,7 @@ type bench struct {
 	values   int           // in each database
 	budget   time.Duration // how long each program of a row is repeated
 	noPeers  bool
+	sameData bool   // all binaries read the databases of the first one
 	prepare  bool   // create the data, but measure nothing
 	dir      string // data that later runs can reuse
 	scratch  string // data of the current row
@@ -44,6 +45,7 @@ func main() {
 	flag.IntVar(&b.values, "values", 1_000_000, "put `N` values in each database")
 	flag.DurationVar(&b.budget, "time", 1500*time.Millisecond, "repeat each program of a row for this `DURATION`; it runs at least once")
 	flag.BoolVar(&b.noPeers, "no-peers", false, "measure only kvsh")
+	flag.BoolVar(&b.sameData, "same-data", false, "let all binaries read the databases that the first one has made")
 	flag.BoolVar(&b.prepare, "prepare", false, "only create the data in -dir")
 	flag.StringVar(&b.dir, "dir", "", "keep the data in `DIR` for later runs; it must be on a disk")
 	quick := flag.Bool("quick", false, "short for -values 20000 -time 100ms")

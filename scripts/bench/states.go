@@ -15,6 +15,7 @@ import (
 
 // fresh returns a database right after an import.
 func (b *bench) fresh(k *binary) string {
+	k = b.maker(k)
 	return b.cached(k.hash+"-fresh.kv", func(path string) {
 		b.do(k.command(path, "import", "--key", "id", b.ordersJSON()))
 	})
@@ -26,6 +27,7 @@ const scriptSets = 48_000
 
 // scripted returns a database after a long script.
 func (b *bench) scripted(k *binary) string {
+	k = b.maker(k)
 	return b.cached(k.hash+"-scripted.kv", func(path string) {
 		script := b.file("jobs.kvsh", "", scriptSets, func(w io.Writer, i int) { fmt.Fprintf(w, "set job:%05d done\n", i) })
 		b.copyTo(path, b.fresh(k))
@@ -40,11 +42,13 @@ func (b *bench) runScript(k *binary, path, script string) {
 
 // snapshot returns a snapshot of the fresh database.
 func (b *bench) snapshot(k *binary) string {
+	k = b.maker(k)
 	return b.cached(k.hash+"-orders.kvs", func(path string) { b.do(k.command(b.fresh(k), "snapshot", "save", path)) })
 }
 
 // restored returns a database right after a restore.
 func (b *bench) restored(k *binary) string {
+	k = b.maker(k)
 	return b.cached(k.hash+"-restored.kv", func(path string) { b.do(k.command(path, "restore", b.snapshot(k))) })
 }
 
