@@ -10,11 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/pipeline"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
 )
@@ -215,26 +215,26 @@ func TestNoJobOutlivesItsReader(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	err := parts.each(ctx, func(*Part) error {
-		if parts.reading.isEmpty() {
+		if parts.reading.IsEmpty() {
 			t.Error("no part is read ahead")
 		}
 		cancel()
 		return nil
 	})
-	if !errors.Is(err, context.Canceled) || !parts.reading.isEmpty() {
-		t.Errorf("each() = %v and leaves %d jobs, want %v and none", err, len(parts.reading.jobs), context.Canceled)
+	if !errors.Is(err, context.Canceled) || !parts.reading.IsEmpty() {
+		t.Errorf("each() = %v and leaves %d jobs, want %v and none", err, parts.reading.Len(), context.Canceled)
 	}
 	src := tab.Prefetch().(*partSource)
 	src.Next()
 	src.Close()
-	if jobs := len(src.parts.reading.jobs); jobs != 0 {
+	if jobs := src.parts.reading.Len(); jobs != 0 {
 		t.Errorf("Close leaves %d jobs, want none", jobs)
 	}
 }
 
-// However many processors there are, the blocks in a pipeline have at most pipelineBytes.
+// However many processors there are, the blocks in a pipeline have at most pipeline.MaxBytes.
 func TestPipelineIsBoundedInBytes(t *testing.T) {
-	const valueSize, most = pipelineBytes / 4, 4
+	const valueSize, most = pipeline.MaxBytes / 4, 4
 	useProcessors(t, 32)
 	w, err := NewWriter(vfs.OS, filepath.Join(t.TempDir(), "t.kvs"), smallSnapshot())
 	if err != nil {
@@ -244,7 +244,7 @@ func TestPipelineIsBoundedInBytes(t *testing.T) {
 	writing, reading := 0, 0
 	for _, v := range largeVersions(search.Rand(t), 2*most, valueSize) {
 		_ = w.Add(&v) // Complete returns any error
-		writing = max(writing, len(w.out.encoding.jobs))
+		writing = max(writing, w.out.encoding.Len())
 	}
 	if _, err := w.Complete(); err != nil {
 		t.Fatal(err)
@@ -256,27 +256,10 @@ func TestPipelineIsBoundedInBytes(t *testing.T) {
 	defer tab.Release()
 	parts := tab.readParts()
 	err = parts.each(t.Context(), func(*Part) error {
-		reading = max(reading, len(parts.reading.jobs))
+		reading = max(reading, parts.reading.Len())
 		return nil
 	})
 	if err != nil || writing != most-1 || reading != most-1 {
 		t.Errorf("at most %d blocks wait to be written and %d to be read (%v), want %d", writing, reading, err, most-1)
-	}
-}
-
-func TestPipelineFollowsTheMemoryLimit(t *testing.T) {
-	const limit, compressorSize = 32 << 20, 1 << 20
-	useProcessors(t, 32)
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(limit))
-	for _, size := range []int{4 << 10, 2 << 20} {
-		p, used := newPipeline[error](true), 0
-		for !p.isFull() {
-			p.add(size, func() error { return nil })
-			used += size + compressorSize
-		}
-		p.stop()
-		if used == 0 || used > limit/4 {
-			t.Errorf("jobs of %d bytes fill a pipeline with %d bytes, want 1 to %d", size, used, limit/4)
-		}
 	}
 }

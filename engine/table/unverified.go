@@ -2,7 +2,6 @@ package table
 
 import (
 	"bytes"
-	"compress/flate"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -278,8 +277,8 @@ func (r *blockFollower) inflate(off, limit int) (followedRun, error) {
 		return followedRun{}, errNotCompressed
 	}
 	stored := r.data[off:min(off+limit, len(r.data))]
-	in := bytes.NewReader(stored) // flate does not read ahead in an io.ByteReader
-	raw, err := io.ReadAll(io.LimitReader(flate.NewReader(in), int64(limit)+1))
+	in := bytes.NewReader(stored) // the inflater consumes no byte of it after the stream
+	raw, err := io.ReadAll(io.LimitReader(newInflater(in), int64(limit)+1))
 	used := len(stored) - in.Len()
 	isCorrupt := err != nil && err != io.ErrUnexpectedEOF
 	if isCorrupt || len(raw) > limit || used == limit { // A run is compressed only if that makes it shorter.
