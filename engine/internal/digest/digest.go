@@ -4,6 +4,7 @@
 package digest
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 
@@ -69,14 +70,29 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
+// A Builder computes the digest of revision Rev from versions in the order of a table.Source.
+type Builder struct {
+	Digest
+	key []byte // of the last version that was added
+}
+
+// Visit adds a version if it is the one that its key has at the revision. It does not keep v.
+func (b *Builder) Visit(v *table.Version) {
+	if v.Rev > b.Rev || bytes.Equal(v.Key, b.key) {
+		return
+	}
+	b.key = append(b.key[:0], v.Key...)
+	b.Add(v)
+}
+
 // Of computes the digest of a revision from all versions in src, which it closes. They need no values.
 func Of(ctx context.Context, src table.Source, at engine.Rev) (Digest, error) {
-	d := Digest{Rev: at}
-	err := table.Each(ctx, table.Latest(src, at), func(v *table.Version) error {
-		d.Add(v)
+	b := Builder{Digest: Digest{Rev: at}}
+	err := table.Each(ctx, src, func(v *table.Version) error {
+		b.Visit(v)
 		return nil
 	})
-	return d, err
+	return b.Digest, err
 }
 
 // OfTables computes the digest of a revision from the tables of a base.

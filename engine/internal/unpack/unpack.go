@@ -6,13 +6,18 @@ import (
 	"context"
 	"time"
 
+	"kvsh/engine/internal/pipeline"
 	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
 
-// State durably writes the state in a verified snapshot to tables/ of a new database, and reads the tables back.
+// State durably writes the state in a snapshot to tables/ of a new database, and reads the tables
+// back. A visitor from table.WithVisitor gets the versions as they are read back, in order.
+//
+// The caller must have called VerifyChecksums. State makes the other checks of VerifyAll while it
+// copies, so it may leave tables behind when it refuses the snapshot.
 //
 // A snapshot is itself a table and could be copied as it is. But it is compressed, so every lookup in the restored
 // database would have to inflate a block, which takes about fifty times as long as the lookup itself.
@@ -26,8 +31,12 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 		src.Close()
 		return nil, err
 	}
-	w := &manifest.RunWriter{Dir: dir, Database: snapshot.Database, Kind: table.KindMerge, Created: now, Run: 1}
-	defer w.Close()
+	w := &tableCopier{
+		blank:     manifest.RunWriter{Dir: dir, Database: snapshot.Database, Kind: table.KindMerge, Created: now, Run: 1},
+		finishing: pipeline.New[finishedTable](true),
+	}
+	w.current = new(w.blank)
+	defer w.close()
 	work := progress.Progress{Doing: "copy"}
 	if !snapshot.HasHistory() { // the file does not say how many versions its history has
 		work.Total = int64(snapshot.Entries)
@@ -39,16 +48,67 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 		if copied%table.CheckEvery == 0 {
 			progress.Add(step, table.CheckEvery)
 		}
-		return w.Add(v)
+		return w.add(ctx, v)
 	})
 	if err != nil {
 		return nil, err
 	}
 	progress.Add(step, copied%table.CheckEvery)
-	if err := w.Rename(); err != nil {
+	if err := w.wait(); err != nil {
 		return nil, err
 	}
-	return w.Tables, readBack(ctx, dir, w.Tables)
+	last := finish(ctx, w.current)
+	return append(w.tables, last.tables...), last.err
+}
+
+// A tableCopier writes a run of tables. It syncs each one and reads it back while it fills the next.
+type tableCopier struct {
+	blank     manifest.RunWriter               // copied for each table
+	current   *manifest.RunWriter              // of the table that is being filled
+	finishing pipeline.Pipeline[finishedTable] // has at most one job, so a visitor gets the versions in order
+	tables    []manifest.TableLine             // the ones that have been read back
+}
+
+type finishedTable struct {
+	tables []manifest.TableLine // one, or none if there are no versions
+	err    error
+}
+
+func (c *tableCopier) add(ctx context.Context, v *table.Version) error {
+	if c.current.IsFull(v) {
+		if err := c.wait(); err != nil {
+			return err
+		}
+		full := c.current
+		c.current = new(c.blank)
+		quiet := progress.With(ctx, func(progress.Progress) {}) // The current step is still the copy.
+		c.finishing.Add(0, func() finishedTable { return finish(quiet, full) })
+	}
+	return c.current.Add(v)
+}
+
+// wait waits until the previous table has been read back.
+func (c *tableCopier) wait() error {
+	if c.finishing.IsEmpty() {
+		return nil
+	}
+	previous := c.finishing.Take()
+	c.tables = append(c.tables, previous.tables...)
+	return previous.err
+}
+
+func (c *tableCopier) close() {
+	c.finishing.Stop()
+	c.current.Close()
+}
+
+// finish makes the table of w durable under its final name, reads it back, and closes w.
+func finish(ctx context.Context, w *manifest.RunWriter) finishedTable {
+	defer w.Close()
+	if err := w.Rename(); err != nil {
+		return finishedTable{err: err}
+	}
+	return finishedTable{w.Tables, readBack(ctx, w.Dir, w.Tables)}
 }
 
 // readBack verifies every byte of newly written tables.
