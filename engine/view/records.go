@@ -91,14 +91,8 @@ func (r *RecordReader) scan(ctx context.Context, firsts []engine.Rev, to engine.
 	}()
 	for {
 		rec, err := l.Next()
-		bad, isBad := errors.AsType[*log.BadPlace](err)
-		switch {
-		case isBad && !bad.Missing:
-			return bad.Corrupt(in.Folder), nil
-		case isBad, errors.Is(err, fs.ErrNotExist):
-			return r.missing(), nil
-		case rec == nil:
-			return err, nil
+		if rec == nil {
+			return r.whyUnread(err, in.Folder), nil
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -111,6 +105,18 @@ func (r *RecordReader) scan(ctx context.Context, firsts []engine.Rev, to engine.
 		}
 		r.At = l.Position()
 	}
+}
+
+// whyUnread returns the error to report for an error of a scanner that was reading in folder.
+func (r *RecordReader) whyUnread(err error, folder string) error {
+	bad, isBad := errors.AsType[*log.BadPlace](err)
+	switch {
+	case isBad && !bad.Missing:
+		return bad.Corrupt(folder)
+	case isBad, errors.Is(err, fs.ErrNotExist):
+		return r.missing()
+	}
+	return err
 }
 
 // missing returns the error for the next record if its segment is missing: engine.ErrHistoryGone if MANIFEST says that
