@@ -199,7 +199,7 @@ func (f countedSegment) Close() error {
 	return f.File.Close()
 }
 
-// A caller that stops in its nth segment has paid for 2n-1, and all are closed when Backward returns.
+// A caller that stops in its nth segment has paid for 2n-1, and Backward closes them all.
 func TestBackwardReadsLittleAhead(t *testing.T) {
 	useProcessors(t, 32)
 	path := livedIn(t, search.Rand(t))

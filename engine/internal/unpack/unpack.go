@@ -31,11 +31,7 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 		src.Close()
 		return nil, err
 	}
-	w := &tableCopier{
-		blank:     manifest.RunWriter{Dir: dir, Database: snapshot.Database, Kind: table.KindMerge, Created: now, Run: 1},
-		finishing: pipeline.New[finishedTable](true),
-	}
-	w.current = new(w.blank)
+	w := newTableCopier(manifest.RunWriter{Dir: dir, Database: snapshot.Database, Kind: table.KindMerge, Created: now, Run: 1})
 	defer w.close()
 	work := progress.Progress{Doing: "copy"}
 	if !snapshot.HasHistory() { // the file does not say how many versions its history has
@@ -54,61 +50,62 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 		return nil, err
 	}
 	progress.Add(step, copied%table.CheckEvery)
-	if err := w.wait(); err != nil {
+	if err := w.endTable(); err != nil {
 		return nil, err
 	}
-	last := finish(ctx, w.current)
-	return append(w.tables, last.tables...), last.err
+	return w.tables, install(ctx, w.current)
 }
 
-// A tableCopier writes a run of tables. It syncs each one and reads it back while it fills the next.
+// A tableCopier writes a run of tables. It reads each one back while it fills the next.
 type tableCopier struct {
-	blank     manifest.RunWriter               // copied for each table
-	current   *manifest.RunWriter              // of the table that is being filled
-	finishing pipeline.Pipeline[finishedTable] // has at most one job, so a visitor gets the versions in order
-	tables    []manifest.TableLine             // the ones that have been read back
+	blank      manifest.RunWriter       // copied for each table
+	current    *manifest.RunWriter      // of the table that is being filled
+	tables     []manifest.TableLine     // the complete ones
+	installing pipeline.Pipeline[error] // has at most one job, so a visitor gets the versions in order
 }
 
-type finishedTable struct {
-	tables []manifest.TableLine // one, or none if there are no versions
-	err    error
+func newTableCopier(blank manifest.RunWriter) *tableCopier {
+	return &tableCopier{blank: blank, current: new(blank), installing: pipeline.New[error](true)}
 }
 
 func (c *tableCopier) add(ctx context.Context, v *table.Version) error {
 	if c.current.IsFull(v) {
-		if err := c.wait(); err != nil {
+		if err := c.endTable(); err != nil {
 			return err
 		}
 		full := c.current
 		c.current = new(c.blank)
 		quiet := progress.With(ctx, func(progress.Progress) {}) // The current step is still the copy.
-		c.finishing.Add(0, func() finishedTable { return finish(quiet, full) })
+		c.installing.Add(0, func() error { return install(quiet, full) })
 	}
 	return c.current.Add(v)
 }
 
-// wait waits until the previous table has been read back.
-func (c *tableCopier) wait() error {
-	if c.finishing.IsEmpty() {
+// endTable completes and syncs the current table, and waits until the previous one is installed.
+// Only one table grows at a time, because a scratch.FS would otherwise have to move them.
+func (c *tableCopier) endTable() error {
+	if err := c.current.Finish(); err != nil {
+		return err
+	}
+	c.tables = append(c.tables, c.current.Tables...)
+	if c.installing.IsEmpty() {
 		return nil
 	}
-	previous := c.finishing.Take()
-	c.tables = append(c.tables, previous.tables...)
-	return previous.err
+	return c.installing.Take()
 }
 
 func (c *tableCopier) close() {
-	c.finishing.Stop()
+	c.installing.Stop()
 	c.current.Close()
 }
 
-// finish makes the table of w durable under its final name, reads it back, and closes w.
-func finish(ctx context.Context, w *manifest.RunWriter) finishedTable {
+// install gives the complete table of w its final name, reads it back, and closes w.
+func install(ctx context.Context, w *manifest.RunWriter) error {
 	defer w.Close()
 	if err := w.Rename(); err != nil {
-		return finishedTable{err: err}
+		return err
 	}
-	return finishedTable{w.Tables, readBack(ctx, w.Dir, w.Tables)}
+	return readBack(ctx, w.Dir, w.Tables)
 }
 
 // readBack verifies every byte of newly written tables.
