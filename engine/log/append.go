@@ -7,11 +7,13 @@ package log
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"reflect"
+	"syscall"
 
 	"kvsh/engine"
 	"kvsh/engine/vfs"
@@ -41,6 +43,14 @@ type Appender interface {
 // OpenAppender opens the log in dir. Every byte of the last segment must belong to a record. If
 // sync is true, each Append syncs.
 func OpenAppender(dir string, sync bool, segmentSize int64) (Appender, error) {
+	if !filepath.IsAbs(dir) {
+		// The library would use $PWD, whose symbolic links change the meaning of "..".
+		workDir, err := syscall.Getwd()
+		if err != nil {
+			return nil, fmt.Errorf("open the log: %w", err)
+		}
+		dir = filepath.Join(workDir, dir)
+	}
 	// Use new options for each call, because wal.Open keeps and changes them.
 	l, err := wal.Open(dir, &wal.Options{
 		NoSync:      !sync,
