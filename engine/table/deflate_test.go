@@ -56,8 +56,8 @@ func inflateWith(newReader func(io.Reader) io.ReadCloser, stream []byte) inflati
 	return inflation{content, "complete", in.Len()}
 }
 
-// agreesWith reports whether a result is that of the standard library, which may give up a few
-// codes earlier in a stream that is cut off.
+// agreesWith reports whether a result matches the standard library's result. The standard library
+// may give up a few codes earlier in a stream that is cut off.
 func (got inflation) agreesWith(standard inflation) bool {
 	if got.outcome != standard.outcome || got.unread != standard.unread {
 		return false
