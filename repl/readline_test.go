@@ -86,6 +86,7 @@ func TestEditsAgreeWithReadline(t *testing.T) {
 		M-2 C-b, M-1 2 C-f, M-2 M-b, M-3 M-f, M-2 M-d, M-- M-f, M-- M-d, M-- C-k, M-3 x C-b C-f, Qz C-b C-f`, ",")
 	r := seeds.Rand(t)
 	compare("cut\x15start") // so that there is something to yank
+	compare(bytesOf("five SPC six C-a M-2 C-] e @"))
 	for range seeds.Steps(t, 200) {
 		keys := lines[r.IntN(len(lines))]
 		for range 2 + r.IntN(7) {
