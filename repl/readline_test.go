@@ -87,6 +87,7 @@ func TestEditsAgreeWithReadline(t *testing.T) {
 	r := seeds.Rand(t)
 	compare("cut\x15start") // so that there is something to yank
 	compare(bytesOf("five SPC six C-a M-2 C-] e @"))
+	compare(bytesOf("a SPC b M-DEL C-] e M-DEL C-y @"))
 	for range seeds.Steps(t, 200) {
 		keys := lines[r.IntN(len(lines))]
 		for range 2 + r.IntN(7) {
