@@ -87,7 +87,11 @@ func TestEditsAgreeWithReadline(t *testing.T) {
 	r := seeds.Rand(t)
 	compare("cut\x15start") // so that there is something to yank
 	compare(bytesOf("five SPC six C-a M-2 C-] e @"))
-	compare(bytesOf("a SPC b M-DEL C-] e M-DEL C-y @"))
+	for _, idle := range []string{"C-] e", "DOWN", "M-q", "C-x q", "M-2 M-q", "M-y"} {
+		compare(bytesOf("a SPC b SPC c M-DEL " + idle + " M-DEL C-y @"))
+		compare(bytesOf("one SPC two C-w C-b C-f C-w C-y " + idle + " M-y @"))
+	}
+	compare(bytesOf("one C-] z two C-_ @"))
 	for range seeds.Steps(t, 200) {
 		keys := lines[r.IntN(len(lines))]
 		for range 2 + r.IntN(7) {
