@@ -189,7 +189,7 @@ func scopeFile(historyFile, scope string) string {
 	return filepath.Join(historyFile+scopesSuffix, hex.EncodeToString(sum[:8]))
 }
 
-// countErasures returns a number that changes when EraseHistory removes commands.
+// countErasures returns a number that changes with each call of ReloadHistory.
 func countErasures(historyFile string) int64 {
 	info, err := os.Stat(historyFile + erasedSuffix)
 	if historyFile == "" || err != nil {
@@ -234,12 +234,18 @@ func EraseHistory(historyFile string, unwanted func(command string) bool) (int, 
 	if total == 0 {
 		return 0, err
 	}
-	f, openErr := os.OpenFile(historyFile+erasedSuffix, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if openErr != nil {
-		return erased, errors.Join(err, openErr)
+	return erased, errors.Join(err, ReloadHistory(historyFile))
+}
+
+// ReloadHistory makes running editors read a history file again before their next line. They thereby drop the commands
+// that they have not saved.
+func ReloadHistory(historyFile string) error {
+	f, err := os.OpenFile(historyFile+erasedSuffix, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
 	}
-	_, writeErr := f.WriteString("\n")
-	return erased, errors.Join(err, writeErr, f.Close())
+	_, err = f.WriteString("\n")
+	return errors.Join(err, f.Close())
 }
 
 // eraseFrom is EraseHistory for one file, which need not exist. It rewrites the file in place, because other editors
