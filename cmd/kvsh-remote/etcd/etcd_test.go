@@ -108,7 +108,7 @@ func TestKeep(t *testing.T) {
 }
 
 func TestCompact(t *testing.T) {
-	t.Parallel()
+	testenv.Widen(t, &answerTime) // A commit that is sent twice has an unknown outcome once the log is trimmed.
 	c := etcdtest.Start(t, 1, "--unsafe-no-fsync")
 	storetest.Compact(t, func(now func() time.Time) *store.Store { return open(t, c.Hosts(), "compact", store.Options{Now: now}) })
 }
