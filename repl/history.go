@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -215,6 +216,19 @@ func (e *lineEditor) refreshHistory() {
 		e.scope = scope
 		e.suggestions, _ = openHistory(scopeFile(e.HistoryFile, scope))
 	}
+}
+
+// DropCommands removes the commands for which unwanted returns true from the editor's memory. That
+// includes the unsaved commands, which EraseHistory cannot see.
+func (e *lineEditor) DropCommands(unwanted func(command string) bool) {
+	beforeNext := e.history.entries[:min(e.nextEntry, len(e.history.entries))]
+	for _, entry := range beforeNext {
+		if unwanted(entry) {
+			e.nextEntry--
+		}
+	}
+	e.history.entries = slices.DeleteFunc(e.history.entries, unwanted)
+	e.suggestions.entries = slices.DeleteFunc(e.suggestions.entries, unwanted)
 }
 
 // EraseHistory removes the commands for which unwanted returns true from a history file and from all its scopes. It

@@ -29,6 +29,7 @@ type Terminal struct {
 	StdinIsScript bool                                           // stdin holds the script, so commands must not read it
 	Running       context.Context                                // the process's context, including --timeout; cancels reads of In
 	AskUser       func(prompt string) (answer string, err error) // nil if nobody can be asked
+	DropCommands  func(unwanted func(command string) bool)       // removes lines from the prompt's memory; nil if it keeps none
 }
 
 // New returns a Terminal for the streams.
