@@ -231,6 +231,9 @@ func (e *lineEditor) DropCommands(unwanted func(command string) bool) {
 	e.suggestions.entries = slices.DeleteFunc(e.suggestions.entries, unwanted)
 }
 
+// SkipReload exempts the editor from one call of ReloadHistory. Any further call still reaches it.
+func (e *lineEditor) SkipReload() { e.erasureCount++ }
+
 // EraseHistory removes the commands for which unwanted returns true from a history file and from all its scopes. It
 // returns how many it removed from the file itself. Running editors drop them before they read their next line.
 func EraseHistory(historyFile string, unwanted func(command string) bool) (int, error) {

@@ -29,7 +29,14 @@ type Terminal struct {
 	StdinIsScript bool                                           // stdin holds the script, so commands must not read it
 	Running       context.Context                                // the process's context, including --timeout; cancels reads of In
 	AskUser       func(prompt string) (answer string, err error) // nil if nobody can be asked
-	DropCommands  func(unwanted func(command string) bool)       // removes lines from the prompt's memory; nil if it keeps none
+	Recall        Recall                                         // nil without a prompt that recalls commands
+}
+
+// A Recall is the command history in the memory of this process's prompt. The editor of
+// repl.NewEditor implements it, and documents the methods.
+type Recall interface {
+	DropCommands(unwanted func(command string) bool)
+	SkipReload()
 }
 
 // New returns a Terminal for the streams.
