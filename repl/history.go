@@ -25,15 +25,16 @@ const (
 // Its file has a line per command, oldest first; in it a newline is \n and a backslash is \\. A blank at the end means
 // that the command failed. Shells write to it one at a time, under a flock of the file.
 type history struct {
-	file    string // empty: the history is kept in memory
-	entries []string
-	failed  map[string]bool // the commands that failed when they were last run
+	file     string // empty: the history is kept in memory
+	entries  []string
+	failed   map[string]bool // the commands that failed when they were last run, or were withheld
+	rejected map[string]bool // the commands that were not understood when they were last run
 }
 
 // openHistory reads the history from a file, and creates the directory of the file. After an error, the history is kept
 // in memory.
 func openHistory(file string) (*history, error) {
-	h := &history{file: file, failed: map[string]bool{}}
+	h := &history{file: file, failed: map[string]bool{}, rejected: map[string]bool{}}
 	if file == "" {
 		return h, nil
 	}
@@ -81,15 +82,18 @@ func openLocked(name string, flag int) (*os.File, error) {
 	return f, nil
 }
 
-// add adds a command that has been run, unless it equals the last one. A rejected command is not written to the file. An error is
-// only about the file: the command is in the history anyway.
+// add adds a command that has been run, unless it equals the last one. A rejected or withheld
+// command is not written to the file. An error is only about the file: the command is in the
+// history anyway.
 func (h *history) add(entry string, outcome Outcome) error {
 	entry = strings.TrimRight(entry, " ")
 	if strings.TrimSpace(entry) == "" {
 		return nil
 	}
 	failedBefore := h.failed[entry]
-	h.failed[entry] = outcome == Failed || outcome == Rejected
+	isUnsaved := outcome == Rejected || outcome == Withheld
+	h.failed[entry] = outcome == Failed || isUnsaved
+	h.rejected[entry] = outcome == Rejected
 	isRepeat := len(h.entries) > 0 && h.entries[len(h.entries)-1] == entry
 	if isRepeat && h.failed[entry] == failedBefore {
 		return nil
@@ -97,7 +101,7 @@ func (h *history) add(entry string, outcome Outcome) error {
 	if !isRepeat {
 		h.entries = append(h.entries, entry)
 	}
-	if h.file == "" || len(entry) > maxHistoryEntry || outcome == Rejected {
+	if h.file == "" || len(entry) > maxHistoryEntry || isUnsaved {
 		return nil
 	}
 	line := encodeEntry(entry)
@@ -232,7 +236,11 @@ func (e *lineEditor) DropCommands(unwanted func(command string) bool) {
 }
 
 // SkipReload exempts the editor from one call of ReloadHistory. Any further call still reaches it.
-func (e *lineEditor) SkipReload() { e.erasureCount++ }
+// The withheld commands stay, but the rejected ones go, because they may hold a misspelled secret.
+func (e *lineEditor) SkipReload() {
+	e.erasureCount++
+	e.DropCommands(func(command string) bool { return e.history.rejected[command] })
+}
 
 // EraseHistory removes the commands for which unwanted returns true from a history file and from all its scopes. It
 // returns how many it removed from the file itself. Running editors drop them before they read their next line.

@@ -19,6 +19,7 @@ const (
 	Failed              // the history keeps it, but does not suggest it
 	Rejected            // it was not understood, so it may be a pasted password; the history keeps it only in memory
 	Quit                // it ends the loop
+	Withheld            // it was understood, but has a password; the history neither saves nor suggests it
 )
 
 // A Shell is the loop of the interactive shell.
