@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -123,7 +124,7 @@ func (r *modelRun) session(path string, create bool) {
 	r.t.Helper()
 	r.s = session.NewSession(terminal.Streams{In: strings.NewReader(""), Out: &r.out, Err: &r.errs, LookupEnv: noVariables})
 	r.s.Settings.DB, r.s.Origin = path, session.FromScript
-	var store session.Store
+	var store dbconn.Store
 	var err error
 	if strings.HasSuffix(path, ".kvs") {
 		return
@@ -133,8 +134,7 @@ func (r *modelRun) session(path string, create bool) {
 		r.t.Fatal(err)
 	}
 	// The session takes a store that is open already, and so the clock of this one.
-	r.s.Store = store
-	r.s.OpenedAs = session.OpenKey{Path: r.s.Path(), Wait: r.s.Settings.EngineWait(), Author: r.s.Author()}
+	r.s.DB.Adopt(store, dbconn.OpenKey{Path: r.s.Path(), Wait: r.s.Settings.EngineWait(), Author: r.s.Author()})
 	if !fast(r.s, r.t) {
 		r.t.Fatal("the setting fsync was not made")
 	}
@@ -142,7 +142,7 @@ func (r *modelRun) session(path string, create bool) {
 
 // fast lets the session not wait for the disk: no power is lost here.
 func fast(s *session.Session, t *testing.T) bool {
-	db, ok := s.Store.(*local.DB)
+	db, ok := s.DB.Store().(*local.DB)
 	return ok && (db.SetSetting(t.Context(), "fsync", "never") == nil)
 }
 
@@ -211,12 +211,12 @@ func (r *modelRun) compare() error {
 		return err
 	}
 	var err error
-	if r.s.Tx != nil {
+	if r.s.DB.InTx() {
 		// A look at all keys would make any change of others a conflict; there
 		// are no others here.
-		err = read(r.s.Tx)
+		err = read(r.s.DB.Tx().WithContext(r.t.Context()))
 	} else {
-		err = r.s.Store.View(r.t.Context(), read)
+		err = r.s.DB.Store().View(r.t.Context(), read)
 	}
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func readState(t *testing.T, tx engine.Tx) (modelState, error) {
 // snapshot, and that what is exported in each format is imported the same.
 func (r *modelRun) end() error {
 	r.m.open = nil
-	r.s.EndTx()
+	r.s.DB.EndTx()
 	r.m.family = ""
 	r.revs = r.m.newest()
 	for rev := 1; rev <= r.m.newest(); rev++ {
@@ -316,7 +316,7 @@ func (r *modelRun) end() error {
 
 // past compares the state of a revision.
 func (r *modelRun) past(rev int) error {
-	return r.s.Store.ViewAt(r.t.Context(), engine.Rev(rev), func(tx engine.Tx) error {
+	return r.s.DB.Store().ViewAt(r.t.Context(), engine.Rev(rev), func(tx engine.Tx) error {
 		got, err := readState(r.t, tx)
 		if err != nil {
 			return err

@@ -56,7 +56,7 @@ func modeSession(t *testing.T, isTerminal bool, environment, pairs map[string]st
 // setPairs writes pairs as one transaction.
 func setPairs(t *testing.T, s *session.Session, pairs map[string]string) error {
 	t.Helper()
-	_, err := s.Update(t.Context(), func(tx engine.Tx) error {
+	_, err := s.DB.Update(t.Context(), func(tx engine.Tx) error {
 		for key, value := range pairs {
 			if err := tx.Set(key, []byte(value)); err != nil {
 				return err

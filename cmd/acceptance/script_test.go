@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvsh/cmd"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
@@ -33,7 +34,7 @@ func TestFlagsEndWithTheLine(t *testing.T) {
 // A command that fails halfway leaves nothing in the open transaction.
 func TestFailedCommandLeavesNothingQueued(t *testing.T) {
 	s, _, _ := testSession(t)
-	if err := s.Begin(t.Context()); err != nil {
+	if err := s.DB.Begin(t.Context(), dbconn.UntilCommit); err != nil {
 		t.Fatal(err)
 	}
 	for _, line := range [][]string{
@@ -45,7 +46,7 @@ func TestFailedCommandLeavesNothingQueued(t *testing.T) {
 		if err := runLine(t.Context(), s, line); err == nil {
 			t.Errorf("%.40q has no error", line)
 		}
-		if n := s.Tx.Writes(); n != 0 {
+		if n := s.DB.Tx().Writes(); n != 0 {
 			t.Errorf("after %.40q the transaction holds %d writes, want 0", line, n)
 		}
 	}
@@ -78,7 +79,7 @@ func TestConflictShowsInTheExitCode(t *testing.T) {
 	s, _, errs := testSession(t)
 	// The script asks for its second line when its first one is done.
 	overtake := readFunc(func([]byte) (int, error) {
-		err := engine.Set(t.Context(), s.Store, "text", []byte("theirs"))
+		err := engine.Set(t.Context(), s.DB.Store(), "text", []byte("theirs"))
 		if err != nil {
 			t.Error(err)
 		}

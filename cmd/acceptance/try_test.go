@@ -18,7 +18,7 @@ func TestTryWarnsOfARestoreDuringItsQuestion(t *testing.T) {
 	}
 	run("snapshot", "save", snapshot)
 	s, _, errs := testSession(t)
-	if err := s.CloseStore(); err != nil {
+	if err := s.DB.CloseStore(); err != nil {
 		t.Fatal(err)
 	}
 	s.Settings.DB = path

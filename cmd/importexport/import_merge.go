@@ -3,6 +3,7 @@ package importexport
 import (
 	"context"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/importer"
 	"kvsh/cmd/internal/notice"
@@ -61,14 +62,14 @@ func (l *lossWatcher) watch(ctx context.Context) context.Context {
 }
 
 // tell gives a tip if something was lost.
-func (l *lossWatcher) tell(s *session.Session, w session.WriteResult) {
+func (l *lossWatcher) tell(s *session.Session, w dbconn.WriteResult) {
 	if !l.hasLoss {
 		return
 	}
 	advice := "import with --on-conflict merge"
 	switch {
 	case w.Dry:
-	case s.Tx != nil:
+	case s.DB.InTx():
 		advice = "roll back, and " + advice
 	default:
 		advice = "undo, and " + advice

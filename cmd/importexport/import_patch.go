@@ -42,7 +42,7 @@ func (plain plainKeys) record(writes iter.Seq2[engine.Write, error]) iter.Seq2[e
 // withDeleteHint adds to the refusal of a patch the commands that delete the secrets in its way.
 func (plain plainKeys) withDeleteHint(ctx context.Context, s *session.Session, refusal error) error {
 	var commands []notice.Command
-	err := s.ViewCommitted(ctx, func(tx engine.Tx) error {
+	err := s.DB.ViewCommitted(ctx, func(tx engine.Tx) error {
 		for _, family := range slices.Sorted(maps.Keys(plain)) {
 			var secrets []string
 			familyTx := tx.In(family)

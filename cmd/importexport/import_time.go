@@ -23,7 +23,7 @@ func parseImportTime(s *session.Session, text string) (time.Time, error) {
 		return t, exit.Usagef("--time is in the future")
 	case t.UTC().Year() < 1971: // the engine would take it for a clock that was never set
 		return t, exit.Usagef("--time is before 1971 (UTC)")
-	case s.Tx != nil || s.TriedCopy() != "":
+	case s.DB.InTx() || s.TriedCopy() != "":
 		return t, exit.Usagef("--time cannot be used inside a transaction or try")
 	case dbpath.IsURL(s.Path()) || dbpath.IsMemory(s.Path()):
 		return t, exit.Refusedf("--time needs a database in a directory, and not in memory or on a server")

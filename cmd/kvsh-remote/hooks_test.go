@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"kvsh/cmd"
-	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/cmd/kvsh-remote/etcd"
 	"kvsh/cmd/kvsh-remote/redis"
@@ -34,8 +34,8 @@ func (h *serverHooks) call(hook func()) {
 // run runs a command in this process, with the hooks on all its servers, and returns its output.
 func (h *serverHooks) run(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
-	session.OpenURL = h.open
-	defer func() { session.OpenURL = nil }()
+	dbconn.OpenURL = h.open
+	defer func() { dbconn.OpenURL = nil }()
 	var out, errs strings.Builder
 	home := t.TempDir()
 	lookupEnv := func(name string) (string, bool) {
@@ -49,7 +49,7 @@ func (h *serverHooks) run(t *testing.T, stdin string, args ...string) string {
 	return out.String()
 }
 
-func (h *serverHooks) open(key session.OpenKey, missing error, notify func(engine.Notice)) (engine.Store, error) {
+func (h *serverHooks) open(key dbconn.OpenKey, missing error, notify func(engine.Notice)) (engine.Store, error) {
 	connect := redis.Open
 	if strings.HasPrefix(key.Path, "etcd") {
 		connect = etcd.Open

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"kvsh/cmd"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/lawtest"
-	"kvsh/cmd/internal/session"
 	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/cmd/kvsh-remote/redistest"
 )
@@ -19,8 +19,8 @@ func TestLawsOnEtcd(t *testing.T) {
 }
 
 func checkLaws(t *testing.T, server string) {
-	session.OpenURL = open
-	defer func() { session.OpenURL = nil }()
+	dbconn.OpenURL = open
+	defer func() { dbconn.OpenURL = nil }()
 	lawtest.Check(t, lawtest.Options{Program: cmd.Run, Sessions: 2, Server: server})
 	t.Run("merge", func(t *testing.T) {
 		lawtest.CheckMerge(t, lawtest.Options{Program: cmd.Run, Sessions: 1, Server: server}, 10)

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/remote"
-	"kvsh/cmd/internal/session"
 	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
 	"kvsh/scripts/search"
@@ -64,7 +64,7 @@ func TestOverwriteIgnoresWhatCannotChangeIt(t *testing.T) {
 		}
 
 		now, attempts := time.Now(), 0
-		db, err := (&serverHooks{now: func() time.Time { return now }}).open(session.OpenKey{Path: server + "/app0", Wait: time.Minute}, nil, nil)
+		db, err := (&serverHooks{now: func() time.Time { return now }}).open(dbconn.OpenKey{Path: server + "/app0", Wait: time.Minute}, nil, nil)
 		must(t, err)
 		defer db.Close()
 		must(t, db.Update(remote.WithOverwrite(t.Context(), remote.Overwrite{}), func(tx engine.Tx) error {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/kvsh-remote/redistest"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -72,7 +72,7 @@ func TestImportsDuringARound(t *testing.T) {
 		}
 		load(0)
 		hooks := new(serverHooks)
-		source, err := hooks.open(session.OpenKey{Path: url, Wait: time.Minute}, nil, nil)
+		source, err := hooks.open(dbconn.OpenKey{Path: url, Wait: time.Minute}, nil, nil)
 		must(t, err)
 		defer source.Close()
 		laptop := syncToNewCopy(t, source, func() {

@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/families"
@@ -19,6 +18,8 @@ import (
 	"kvsh/engine/local"
 	"kvsh/engine/setting"
 	"kvsh/format"
+
+	"github.com/spf13/cobra"
 )
 
 var CompactSpec = cmdline.Spec{
@@ -74,7 +75,7 @@ no longer reach the removed history. Snapshots and copies are not affected.`,
 
 // compactServer is compact for a server, which does not tell how many bytes a database takes.
 func compactServer(ctx context.Context, s *session.Session, o local.CompactOptions, keep retention) error {
-	store, err := s.Open(session.ToRead)
+	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/times"
@@ -59,7 +60,7 @@ func (r retention) announce(ctx context.Context, s *session.Session, store histo
 // announceSetting is announce for a new value of history.keep, which takes effect with later writes. Scripts hear of it
 // only if the value is ambiguous.
 func (r retention) announceSetting(ctx context.Context, s *session.Session) error {
-	store, err := s.Open(session.ToRead)
+	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil || r.span == setting.Forever {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"kvsh/cmd/internal/child"
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/locks"
@@ -102,7 +103,7 @@ func (m *memo) write(ctx context.Context) error {
 
 // old returns the output of an earlier run, or engine.ErrNotFound.
 func (m *memo) old(ctx context.Context) (output []byte, err error) {
-	err = m.s.View(ctx, func(tx engine.Tx) error {
+	err = m.s.DB.View(ctx, func(tx engine.Tx) error {
 		e, err := tx.Get(m.key)
 		if err := secret.Refuse(e.Value); err != nil {
 			return fmt.Errorf("key %s: %w", quote.Word(m.key), err)
@@ -118,7 +119,7 @@ func (m *memo) old(ctx context.Context) (output []byte, err error) {
 
 // run runs the program and keeps its output. If another process is running it, run waits and returns that output.
 func (m *memo) run(ctx context.Context) (old []byte, err error) {
-	if _, err := m.s.Open(session.ToWrite); err != nil {
+	if _, err := m.s.DB.Open(dbconn.ToWrite); err != nil {
 		return nil, err
 	}
 	unreadable, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0) // a program that reads stdin fails: no output is kept that would need it
@@ -156,7 +157,7 @@ func (m *memo) run(ctx context.Context) (old []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = m.s.Update(ctx, func(tx engine.Tx) error {
+	_, err = m.s.DB.Update(ctx, func(tx engine.Tx) error {
 		w := engine.Write{Key: m.key, Value: m.output}
 		if m.ttl > 0 {
 			w.Expires = tx.Now().Add(m.ttl)

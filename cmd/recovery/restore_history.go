@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/dbconn/past"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
@@ -154,7 +155,7 @@ func exactRevInDatabase(ctx context.Context, path string, found backups.Source, 
 		return 0
 	}
 	defer db.Close()
-	rev, err := session.RevOf(ctx, db, o.At)
+	rev, err := past.RevOf(ctx, db, o.At)
 	if err != nil || db.ViewAt(ctx, rev, func(engine.Tx) error { return nil }) != nil {
 		return 0
 	}
@@ -168,7 +169,7 @@ func exactRevInNextFile(ctx context.Context, s *session.Session, found backups.S
 		return 0
 	}
 	defer db.Close()
-	rev, err := session.RevOf(ctx, db, o.At)
+	rev, err := past.RevOf(ctx, db, o.At)
 	if err != nil || !continues(ctx, db, found.Backup) {
 		return 0
 	}

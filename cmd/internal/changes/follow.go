@@ -55,7 +55,7 @@ func follow(
 		if errors.Is(err, query.ErrEnough) {
 			return nil
 		}
-		if s.RefreshIfReplaced(err) {
+		if s.DB.RefreshIfReplaced(err) {
 			db, openErr := s.Files()
 			if openErr != nil || db.Follows(ctx, seen, stamp) != nil {
 				return err

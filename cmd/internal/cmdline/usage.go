@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/session"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // runParent is RunE for a command that only has other commands, such as snapshot.
@@ -69,9 +69,9 @@ func AddChecks(c *cobra.Command) *cobra.Command {
 	}
 	c.RunE = func(c *cobra.Command, words []string) error {
 		if SpecOf(c).ReplacesSecrets {
-			c.SetContext(session.Unguarded(c.Context()))
+			c.SetContext(dbconn.Unguarded(c.Context()))
 		} else {
-			c.SetContext(session.GuardLoads(c.Context()))
+			c.SetContext(dbconn.GuardLoads(c.Context()))
 		}
 		if err := run(c, words); err != nil {
 			return exit.WithCommand(exit.CommandName(c), err)

@@ -36,7 +36,7 @@ func AffectsOthers(c *cobra.Command, s *session.Session) (found bool) {
 	if !dbpath.IsURL(s.Path()) {
 		return HasOthers(c.Context(), s.Path(), s.Settings.Family)
 	}
-	err := s.View(c.Context(), func(tx engine.Tx) error {
+	err := s.DB.View(c.Context(), func(tx engine.Tx) error {
 		found = hasKeysOutside(tx, s.Settings.Family)
 		return nil
 	})

@@ -39,7 +39,7 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 	}
 	p := s.StartProgress(command)
 	defer p.End()
-	return s.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
+	return s.DB.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
 		return Each(ctx, s, sel.Filter(ctx, p.Scanning(tx)), r, job)
 	})
 }
@@ -48,7 +48,7 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 // test --where. tx must be from a View or ViewAt of s.
 func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range, job Job[T]) error {
 	// An open transaction remembers what it has read, so reading ahead could make its commit fail with a conflict.
-	p := pipeline[T]{job: job, serial: s.Tx != nil}
+	p := pipeline[T]{job: job, serial: s.DB.InTx()}
 
 	// The wrappers that Filter adds would filter on one core, so the pipeline takes over their work and scans the transaction
 	// inside. Filter adds only one of the two. The limit counts entries that pass, so it moves to the pipeline as well.

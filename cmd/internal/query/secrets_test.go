@@ -6,6 +6,7 @@ import (
 	"iter"
 	"testing"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/secret"
@@ -45,7 +46,7 @@ func TestScanReportsSkippedSecretsInOrder(t *testing.T) {
 			{used: before + 2, skipped: true},
 		} {
 			ctx, sel, used := WithBatchWeight(t.Context(), weight), Selector{skipSecrets: true}, 0
-			err := Each(ctx, &session.Session{}, sel.Filter(ctx, tx), engine.Range{Limit: tt.limit}, Job[int]{
+			err := Each(ctx, &session.Session{DB: new(dbconn.Conn)}, sel.Filter(ctx, tx), engine.Range{Limit: tt.limit}, Job[int]{
 				NewWorker: func(context.Context) Worker[int] { return func([]*engine.Entry, []int) {} },
 				Use: func(e *engine.Entry, _ *int) error {
 					used++

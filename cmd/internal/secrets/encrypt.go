@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
@@ -35,12 +36,12 @@ type Encrypter struct {
 	recipient  age.Recipient
 	hasWarned  bool // the user has been told about a secret for another identity
 
-	stored map[session.QueuedKey][]byte // the values that ReadAhead has fetched
+	stored map[dbconn.QueuedKey][]byte // the values that ReadAhead has fetched
 }
 
 // NewEncrypter returns an Encrypter. It creates the identity file if it does not exist.
 func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
-	if err := s.CheckWritable(); err != nil {
+	if err := s.DB.CheckWritable(); err != nil {
 		return nil, err
 	}
 	identities, err := EnsureIdentities(ctx, s)
@@ -77,13 +78,13 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 
 // storedValue returns the committed value of a key, or nil. The write that follows reports any error that concerns it.
 func (e *Encrypter) storedValue(ctx context.Context, family, key string) (value []byte) {
-	if value, ok := e.stored[session.QueuedKey{Family: family, Key: key}]; ok {
+	if value, ok := e.stored[dbconn.QueuedKey{Family: family, Key: key}]; ok {
 		return value
 	}
-	if e.session.Store == nil { // NewEncrypter has opened the database if it exists
+	if e.session.DB.Store() == nil { // NewEncrypter has opened the database if it exists
 		return nil
 	}
-	_ = e.session.Store.View(ctx, func(tx engine.Tx) error {
+	_ = e.session.DB.Store().View(ctx, func(tx engine.Tx) error {
 		stored, err := tx.In(family).Get(key)
 		value = stored.Value
 		return err
@@ -161,7 +162,7 @@ func (e *Encrypter) warnOfOtherIdentity(key string, stored []byte) {
 // findSecret returns a committed secret of any column family, or the zero Entry. It reads at most limit keys of each family,
 // or all keys if limit is 0.
 func findSecret(ctx context.Context, s *session.Session, limit int) (found engine.Entry, err error) {
-	err = s.ViewCommitted(ctx, func(tx engine.Tx) error {
+	err = s.DB.ViewCommitted(ctx, func(tx engine.Tx) error {
 		for w, err := range All(tx, limit) {
 			found = engine.Entry{Key: strings.Clone(w.Key), Value: bytes.Clone(w.Value)}
 			return err

@@ -7,9 +7,9 @@ import (
 	"iter"
 	"strings"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/remote"
-	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/format/secret"
 )
@@ -48,7 +48,7 @@ func (e *Encrypter) ReadAhead(ctx context.Context, writes iter.Seq2[engine.Write
 
 // passGroup yields some writes while e.stored has their stored values. It reports whether the caller wants more.
 func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield func(engine.Write, error) bool) bool {
-	if server, ok := e.session.Store.(remote.Store); ok && len(group) > 1 {
+	if server, ok := e.session.DB.Store().(remote.Store); ok && len(group) > 1 {
 		e.stored = storedSecrets(ctx, server, group)
 		defer clear(e.stored)
 	}
@@ -61,14 +61,14 @@ func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield f
 }
 
 // storedSecrets returns the secret that the key of each write holds, or nil if it holds none. After an error, keys are missing.
-func storedSecrets(ctx context.Context, server remote.Store, writes []engine.Write) map[session.QueuedKey][]byte {
-	keys := make([]session.QueuedKey, len(writes))
+func storedSecrets(ctx context.Context, server remote.Store, writes []engine.Write) map[dbconn.QueuedKey][]byte {
+	keys := make([]dbconn.QueuedKey, len(writes))
 	for i, w := range writes {
-		keys[i] = session.QueuedKey{Family: w.Family, Key: w.Key}
+		keys[i] = dbconn.QueuedKey{Family: w.Family, Key: w.Key}
 	}
-	stored := make(map[session.QueuedKey][]byte, len(keys))
+	stored := make(map[dbconn.QueuedKey][]byte, len(keys))
 	_ = server.ViewLazily(ctx, func(tx engine.Tx) error {
-		for _, k := range session.Prefetched(keys, tx) {
+		for _, k := range dbconn.Prefetched(keys, tx) {
 			entry, err := tx.In(k.Family).Get(k.Key)
 			if err != nil && !errors.Is(err, engine.ErrNotFound) {
 				return err

@@ -1,5 +1,6 @@
-// Package session holds the state that the commands of one process share: the settings, the open store and the current
-// transaction. Commands write results to Session.Data and everything else to Session.Notes.
+// Package session holds the state that the commands of one process share: the settings, the
+// terminal and the connection to the database. Commands read and write through Session.DB. They
+// write results to Session.Data and everything else to Session.Notes.
 //
 // # Context values
 //
@@ -13,8 +14,8 @@
 //     before the newest revision or older than history.keep.
 //   - engine.WithReplaceCheck makes a bulk load call a function for each value that it would
 //     replace. The load writes nothing if the function fails.
-//   - GuardLoads sets a replace check that refuses to replace a secret with plain text.
-//   - Unguarded lets both transactions and bulk loads replace a secret with plain text.
+//   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.
+//   - dbconn.Unguarded lets both transactions and bulk loads replace a secret with plain text.
 //   - WithoutPreview keeps a dry run from printing its changes.
 //   - syncer.WithEquivalence keeps sync from recording a conflict between values that can stand in
 //     for each other, such as two encryptions of one text.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/format"
@@ -33,13 +34,13 @@ func JoinFirst(names []string, total int64) string {
 
 // WarnOfErased warns of the selected keys whose values in the state that tx reads were erased by forget, and returns these keys.
 // outcome says what the command does about them. If isSelected is nil, all keys are selected.
-func (s *Session) WarnOfErased(tx engine.Tx, isSelected func(family, key string) bool, outcome string) map[QueuedKey]bool {
+func (s *Session) WarnOfErased(tx engine.Tx, isSelected func(family, key string) bool, outcome string) map[dbconn.QueuedKey]bool {
 	erasures, _ := history.Erasures(tx) // the caller's own read reports the error
-	erased := make(map[QueuedKey]bool)
+	erased := make(map[dbconn.QueuedKey]bool)
 	var names []string
 	for _, e := range erasures {
 		if e.Hides(tx.Rev()) && (isSelected == nil || isSelected(e.Family, e.Key)) {
-			erased[QueuedKey{e.Family, e.Key}] = true
+			erased[dbconn.QueuedKey{Family: e.Family, Key: e.Key}] = true
 			names = append(names, KeyName(e.Family, e.Key))
 		}
 	}

@@ -2,53 +2,22 @@ package session
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/remote"
-	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/format"
 	"kvsh/format/secret"
 )
 
-// ViewCommitted is View on the newest state, even if a transaction is open. If there is no database, it does nothing.
-func (s *Session) ViewCommitted(ctx context.Context, fn func(engine.Tx) error) (err error) {
-	if s.Tx == nil {
-		err = s.View(ctx, fn)
-	} else {
-		err = s.Store.View(ctx, func(tx engine.Tx) error { return fn(s.Family(tx)) })
-	}
-	if errors.Is(err, engine.ErrNoDatabase) {
-		return nil
-	}
-	return err
-}
-
-// HasSecret reports whether one of the keys is known to hold a secret.
-func (s *Session) HasSecret(ctx context.Context, keys []string) (found bool) {
-	_ = s.ViewCommitted(ctx, func(tx engine.Tx) error {
-		for _, key := range prefetch.All(tx, keys) {
-			view := tx
-			if s.queued[QueuedKey{s.Settings.Family, key}] {
-				view = s.Family(s.Tx.WithContext(ctx))
-			}
-			e, _ := view.Get(key)
-			found = found || secret.Is(e.Value)
-		}
-		return nil
-	})
-	return found
-}
-
 // NotePlainVersions tells the user which of the keys, which have just become secrets, still have plain text in their history.
-func (s *Session) NotePlainVersions(ctx context.Context, keys []QueuedKey) {
+func (s *Session) NotePlainVersions(ctx context.Context, keys []dbconn.QueuedKey) {
 	s.NoteExposedVersions(ctx, notice.LevelAlert, keys, "in plain text", func(value []byte) bool { return !secret.Is(value) })
 }
 
@@ -57,11 +26,11 @@ const maxNamedKeys = 1000
 
 // NoteExposedVersions prints the commands that erase the earlier values of those keys that have an exposed one. how says in
 // what way they are exposed.
-func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, keys []QueuedKey, how string, isExposed func(value []byte) bool) {
-	if s.Store == nil || len(keys) == 0 {
+func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, keys []dbconn.QueuedKey, how string, isExposed func(value []byte) bool) {
+	if s.DB.Store() == nil || len(keys) == 0 {
 		return
 	}
-	exposed := keysWithVersion(ctx, s.Store, keys, isExposed)
+	exposed := keysWithVersion(ctx, s.DB.Store(), keys, isExposed)
 	if len(exposed) == 0 {
 		return
 	}
@@ -90,7 +59,7 @@ func (s *Session) ForgetEarlierCommand(family string, keys []string) notice.Comm
 }
 
 // keysWithVersion returns the keys that have a matching value in their history.
-func keysWithVersion(ctx context.Context, store Store, keys []QueuedKey, matches func(value []byte) bool) (found []QueuedKey) {
+func keysWithVersion(ctx context.Context, store dbconn.Store, keys []dbconn.QueuedKey, matches func(value []byte) bool) (found []dbconn.QueuedKey) {
 	isFound := func(i int) bool { return hasVersion(ctx, store, keys[i], matches) }
 	if server, ok := store.(remote.Store); ok {
 		names := make([][2]string, len(keys))
@@ -110,7 +79,7 @@ func keysWithVersion(ctx context.Context, store Store, keys []QueuedKey, matches
 	return found
 }
 
-func hasVersion(ctx context.Context, store Store, k QueuedKey, matches func(value []byte) bool) bool {
+func hasVersion(ctx context.Context, store dbconn.Store, k dbconn.QueuedKey, matches func(value []byte) bool) bool {
 	versions := store.Versions
 	if db, ok := store.(*local.DB); ok {
 		versions = db.StoredVersions // includes those that are older than the history, but not yet erased

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
@@ -137,7 +138,7 @@ func SettingsStore(s *Session) (setting.Store, error) {
 	if dbpath.IsMemory(s.Path()) {
 		return nil, dbpath.ErrInMemory
 	}
-	return s.Open(ToRead) // ToRead does not create a database
+	return s.DB.Open(dbconn.ToRead) // ToRead does not create a database
 }
 
 // WriteSettings writes settings as rows of names and values.

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/engine"
 	"kvsh/engine/local"
@@ -43,4 +44,4 @@ func (s *Session) WarnOfUnknownEnd(ctx context.Context, path string) error {
 }
 
 // EndUnknownAdvice says what follows from the loss of MARK, for a log that ends at rev, and what to do about it.
-func EndUnknownAdvice(rev engine.Rev) string { return EndUnknownText(rev) + CompareHint }
+func EndUnknownAdvice(rev engine.Rev) string { return dbconn.EndUnknownText(rev) + dbconn.CompareHint }

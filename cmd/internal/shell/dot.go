@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
@@ -131,24 +132,24 @@ func openDatabase(ctx context.Context, s *session.Session, args []string) error 
 	switch {
 	case args[0] == "":
 		return &exit.Error{Code: exit.Usage, Msg: `.open: not a path: ""`, Word: args[0]}
-	case s.Tx != nil:
+	case s.DB.InTx():
 		return exit.Refusedf(".open: a transaction is open").WithHint("run commit or rollback first")
 	}
-	key := session.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.Damaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
-	store, err := s.OpenStore(key, session.ToRead)
+	key := dbconn.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.Damaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	store, err := s.OpenStore(key, dbconn.ToRead)
 	if errors.Is(err, engine.ErrNoDatabase) {
 		store, err = nil, nil // the first write creates it
 	}
 	if err != nil {
 		return fmt.Errorf(".open %s: %w", quote.Word(args[0]), err)
 	}
-	if err := s.CloseStore(); err != nil {
+	if err := s.DB.CloseStore(); err != nil {
 		if store != nil {
 			err = errors.Join(err, store.Close())
 		}
 		return err
 	}
-	s.Store, s.OpenedAs = store, key
+	s.DB.Adopt(store, key)
 	s.Settings.DB, s.Settings.ReadOnly, s.Settings.Family, s.Damaged = args[0], key.ReadOnly, "", false
 	Greet(ctx, s)
 	return nil
@@ -168,7 +169,7 @@ var GreetingTimeLimit = 100 * time.Millisecond
 func Greet(ctx context.Context, s *session.Session) {
 	keys, counted := int64(0), false
 	var families []string
-	err := s.View(ctx, func(tx engine.Tx) error {
+	err := s.DB.View(ctx, func(tx engine.Tx) error {
 		if _, err := tx.Get("\x00"); !errors.Is(err, engine.ErrNotFound) { // any key: the end of the log is read for it
 			return err
 		}

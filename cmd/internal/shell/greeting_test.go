@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
@@ -29,7 +30,7 @@ func promptSession(t *testing.T) (*session.Session, *bytes.Buffer) {
 }
 
 // A slowStore is a store in which counting always runs out of time, after 255 keys.
-type slowStore struct{ session.Store }
+type slowStore struct{ dbconn.Store }
 
 func (s slowStore) View(ctx context.Context, fn func(engine.Tx) error) error {
 	return s.Store.View(ctx, func(tx engine.Tx) error { return fn(slowTx{tx}) })
@@ -43,11 +44,11 @@ func (slowTx) Count(engine.Range) (int64, error) { return 255, context.DeadlineE
 
 func TestGreetingHasNoPartialCount(t *testing.T) {
 	s, errs := promptSession(t)
-	store, err := s.Open(session.ToWrite)
+	store, err := s.DB.Open(dbconn.ToWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Store = slowStore{store}
+	s.DB.Adopt(slowStore{store}, s.DB.OpenedAs())
 	Greet(t.Context(), s)
 	if got := errs.String(); strings.Contains(got, "255") || !strings.Contains(got, `"count"`) {
 		t.Errorf("the greeting is %q, want a pointer to count and no number", got)
@@ -55,7 +56,7 @@ func TestGreetingHasNoPartialCount(t *testing.T) {
 }
 
 // An untimedStore is a store in which counting never runs out of time.
-type untimedStore struct{ session.Store }
+type untimedStore struct{ dbconn.Store }
 
 func (s untimedStore) View(ctx context.Context, fn func(engine.Tx) error) error {
 	return s.Store.View(ctx, func(tx engine.Tx) error { return fn(untimedTx{tx}) })
@@ -67,7 +68,7 @@ func (t untimedTx) WithContext(context.Context) engine.Tx { return t }
 
 func TestGreetingStopsCounting(t *testing.T) {
 	s, errs := promptSession(t)
-	store, err := s.Open(session.ToWrite)
+	store, err := s.DB.Open(dbconn.ToWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +79,7 @@ func TestGreetingStopsCounting(t *testing.T) {
 	if _, err := store.Load(t.Context(), keys, engine.Replace); err != nil {
 		t.Fatal(err)
 	}
-	s.Store = untimedStore{store}
+	s.DB.Adopt(untimedStore{store}, s.DB.OpenedAs())
 	Greet(t.Context(), s)
 	if got, want := errs.String(), "more than 100000 keys"; !strings.Contains(got, want) {
 		t.Errorf("the greeting is %q, want %q", got, want)
@@ -87,14 +88,14 @@ func TestGreetingStopsCounting(t *testing.T) {
 
 func TestGreetingNamesFamilies(t *testing.T) {
 	s, errs := promptSession(t)
-	store, err := s.Open(session.ToWrite)
+	store, err := s.DB.Open(dbconn.ToWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := store.Update(t.Context(), func(tx engine.Tx) error { return tx.In("invoices").Set("1", nil) }); err != nil {
 		t.Fatal(err)
 	}
-	s.Store = untimedStore{store}
+	s.DB.Adopt(untimedStore{store}, s.DB.OpenedAs())
 	Greet(t.Context(), s)
 	if got, want := errs.String(), "column families: invoices;"; !strings.Contains(got, want) {
 		t.Errorf("the greeting is %q, want %q", got, want)

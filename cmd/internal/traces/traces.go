@@ -15,12 +15,12 @@ import (
 
 // NoteConflicts tells the user about the unresolved conflicts of a key, after show or history.
 func NoteConflicts(ctx context.Context, s *session.Session, key string) {
-	if s.Store == nil {
+	if s.DB.Store() == nil {
 		return
 	}
 	var conflicts []syncer.Conflict
 	// The note is an extra: if it cannot be read, the result of the command still stands.
-	_ = s.View(ctx, func(tx engine.Tx) (err error) {
+	_ = s.DB.View(ctx, func(tx engine.Tx) (err error) {
 		conflicts, err = syncer.ConflictsOf(tx, s.Settings.Family, key)
 		return err
 	})

@@ -1,4 +1,6 @@
-package session
+// Package past reads the earlier states of any store, and warns if a repair or a wrong clock may
+// have affected them.
+package past
 
 import (
 	"context"
@@ -10,26 +12,15 @@ import (
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/history"
-	"kvsh/engine/local"
 )
 
-// ViewAt runs fn on the state at the given moment. For the zero Moment, it is the same as View.
-func (s *Session) ViewAt(ctx context.Context, at times.Moment, fn func(engine.Tx) error) error {
-	if at.IsNow() {
-		return s.View(ctx, fn)
-	}
-	if s.Tx != nil {
-		return exit.Usagef("--at cannot be used inside a transaction")
-	}
-	store, err := s.Open(ToRead)
-	if err != nil {
-		return err
-	}
-	return s.ViewMoment(ctx, store, at, func(tx engine.Tx) error { return fn(s.Family(tx)) })
+// A Warner shows a warning to the user.
+type Warner interface {
+	Warn(text string)
 }
 
-// ViewMoment runs fn on the state that a store had at a moment.
-func ViewMoment(ctx context.Context, store history.Store, at times.Moment, fn func(engine.Tx) error) error {
+// View runs fn on the state that a store had at a moment.
+func View(ctx context.Context, store history.Store, at times.Moment, fn func(engine.Tx) error) error {
 	switch {
 	case at.IsNow():
 		return store.View(ctx, fn)
@@ -39,6 +30,19 @@ func ViewMoment(ctx context.Context, store history.Store, at times.Moment, fn fu
 	return store.ViewTime(ctx, at.Time, fn)
 }
 
+// ViewAndWarn is like View, but warns if a repair or a wrong clock may have affected a past state.
+func ViewAndWarn(ctx context.Context, user Warner, store history.Store, at times.Moment, fn func(engine.Tx) error) error {
+	var ambiguity *engine.AmbiguousTimeError
+	searching := engine.OnDoubtfulTime(ctx, func(e *engine.AmbiguousTimeError) { ambiguity = e })
+	return View(searching, store, at, func(tx engine.Tx) error {
+		if !at.IsNow() {
+			WarnOfLoss(ctx, user, store, tx.Rev())
+			warnOfClock(user, tx, ambiguity)
+		}
+		return fn(tx)
+	})
+}
+
 // RevOf resolves a moment to a revision, for a command that goes back to it. It returns 0 for the zero Moment. Like
 // CertainRevAt, it refuses some times near a correction of the clock.
 func RevOf(ctx context.Context, store history.Store, at times.Moment) (engine.Rev, error) {
@@ -46,22 +50,11 @@ func RevOf(ctx context.Context, store history.Store, at times.Moment) (engine.Re
 	return rev, withCandidates(err)
 }
 
-// RevOf is like the function RevOf, but warns if the clock has also shown the time at an earlier revision.
-func (s *Session) RevOf(ctx context.Context, store history.Store, at times.Moment) (engine.Rev, error) {
+// RevAndWarn is like RevOf, but warns if the clock has also shown the time at an earlier revision.
+func RevAndWarn(ctx context.Context, user Warner, store history.Store, at times.Moment) (engine.Rev, error) {
 	rev, ambiguity, err := resolveMoment(ctx, store, at)
-	s.warnOfAmbiguousTime(rev, ambiguity)
+	warnOfAmbiguousTime(user, rev, ambiguity)
 	return rev, withCandidates(err)
-}
-
-// ViewOrEmpty is like ViewAt, but runs fn on an empty database if none exists yet, as on the first run of a script. In
-// that case it prints a note, because the path may be mistyped.
-func (s *Session) ViewOrEmpty(ctx context.Context, at times.Moment, fn func(engine.Tx) error) error {
-	err := s.ViewAt(ctx, at, fn)
-	if !at.IsNow() || !errors.Is(err, engine.ErrNoDatabase) {
-		return err
-	}
-	s.Note(exit.Message(err))
-	return local.Memory(local.Options{}).View(ctx, fn)
 }
 
 // CertainRevAt is like store.RevAt, but returns an *engine.AmbiguousTimeError if some of the revisions after the result may
@@ -97,7 +90,7 @@ func withCandidates(err error) error {
 }
 
 // warnOfAmbiguousTime names the other revision that a time may mean, if ambiguity is not nil.
-func (s *Session) warnOfAmbiguousTime(used engine.Rev, ambiguity *engine.AmbiguousTimeError) {
+func warnOfAmbiguousTime(user Warner, used engine.Rev, ambiguity *engine.AmbiguousTimeError) {
 	if ambiguity == nil {
 		return
 	}
@@ -105,15 +98,15 @@ func (s *Session) warnOfAmbiguousTime(used engine.Rev, ambiguity *engine.Ambiguo
 	if other == used {
 		other = ambiguity.First
 	}
-	s.Warn(fmt.Sprintf("the clock was set back near %s; using revision %d, but that time could also mean revision %d",
+	user.Warn(fmt.Sprintf("the clock was set back near %s; using revision %d, but that time could also mean revision %d",
 		ambiguity.At.Local().Format(time.DateTime), used, other))
 }
 
 // warnOfClock warns if a wrong clock may have affected the past state that tx reads. ambiguity may be nil.
-func (s *Session) warnOfClock(tx engine.Tx, ambiguity *engine.AmbiguousTimeError) {
-	s.warnOfAmbiguousTime(tx.Rev(), ambiguity)
+func warnOfClock(user Warner, tx engine.Tx, ambiguity *engine.AmbiguousTimeError) {
+	warnOfAmbiguousTime(user, tx.Rev(), ambiguity)
 	if time.Until(tx.Now()) >= time.Minute {
-		s.Warn(fmt.Sprintf("revision %d is dated %s, which is in the future; keys that expire before then are left out",
+		user.Warn(fmt.Sprintf("revision %d is dated %s, which is in the future; keys that expire before then are left out",
 			tx.Rev(), tx.Now().Local().Format(time.DateTime)))
 	}
 }

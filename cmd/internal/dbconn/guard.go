@@ -1,4 +1,4 @@
-package session
+package dbconn
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 )
 
 // Plain text never replaces a secret unless a command opts out. Update checks each write of a transaction, and the engine
-// checks a bulk load. Only serve has its own guard, because its clients do not write through a Session.
+// checks a bulk load. Only serve has its own guard, because its clients do not write through a Conn.
 
 type unguardedKey struct{}
 
@@ -34,17 +34,17 @@ func (e *OverwriteError) Error() string { return secret.ErrPlainOverSecret.Error
 func (e *OverwriteError) Unwrap() error { return secret.ErrPlainOverSecret }
 
 // guard returns the transaction that Update passes to a command. tx is in the current column family.
-func (s *Session) guard(ctx context.Context, tx engine.Tx) engine.Tx {
+func (c *Conn) guard(ctx context.Context, tx engine.Tx) engine.Tx {
 	if ctx.Value(unguardedKey{}) != nil {
 		return tx
 	}
-	return &guardedTx{Tx: tx, s: s, ctx: ctx, family: s.Settings.Family}
+	return &guardedTx{Tx: tx, conn: c, ctx: ctx, family: c.options.Family}
 }
 
 // A guardedTx refuses to replace a secret with plain text.
 type guardedTx struct {
 	engine.Tx
-	s      *Session
+	conn   *Conn
 	ctx    context.Context
 	family string
 
@@ -56,11 +56,11 @@ type guardedTx struct {
 }
 
 func (tx *guardedTx) In(family string) engine.Tx {
-	return &guardedTx{Tx: tx.Tx.In(family), s: tx.s, ctx: tx.ctx, family: family}
+	return &guardedTx{Tx: tx.Tx.In(family), conn: tx.conn, ctx: tx.ctx, family: family}
 }
 
 func (tx *guardedTx) WithContext(ctx context.Context) engine.Tx {
-	return &guardedTx{Tx: tx.Tx.WithContext(ctx), s: tx.s, ctx: ctx, family: tx.family}
+	return &guardedTx{Tx: tx.Tx.WithContext(ctx), conn: tx.conn, ctx: ctx, family: tx.family}
 }
 
 func (tx *guardedTx) Prefetch(keys []string) {
@@ -96,7 +96,7 @@ func (tx *guardedTx) check(key string, value []byte) error {
 	if isKnownPlain || secret.Is(value) {
 		return nil
 	}
-	if tx.s.Tx == nil || tx.s.queued[QueuedKey{tx.family, key}] {
+	if tx.conn.tx == nil || tx.conn.tx.queued[QueuedKey{tx.family, key}] {
 		return refuseSecret(tx.Tx, key)
 	}
 	return tx.checkCommitted(key)
@@ -110,11 +110,11 @@ func (tx *guardedTx) checkCommitted(key string) error {
 	}
 	if !slices.Contains(tx.announced, key) {
 		tx.announced = nil
-		return tx.s.ViewCommitted(tx.ctx, func(committed engine.Tx) error { return refuseSecret(committed.In(tx.family), key) })
+		return tx.conn.ViewCommitted(tx.ctx, func(committed engine.Tx) error { return refuseSecret(committed.In(tx.family), key) })
 	}
 	keys := tx.announced
 	tx.announced, tx.verdicts = nil, make(map[string]error, len(keys))
-	return tx.s.ViewCommitted(tx.ctx, func(committed engine.Tx) error {
+	return tx.conn.ViewCommitted(tx.ctx, func(committed engine.Tx) error {
 		committed = committed.In(tx.family)
 		for _, k := range prefetch.All(committed, keys) {
 			err := refuseSecret(committed, k)
@@ -136,4 +136,20 @@ func refuseSecret(tx engine.Tx, key string) error {
 		return nil
 	}
 	return err
+}
+
+// HasSecret reports whether one of the keys is known to hold a secret.
+func (c *Conn) HasSecret(ctx context.Context, keys []string) (found bool) {
+	_ = c.ViewCommitted(ctx, func(tx engine.Tx) error {
+		for _, key := range prefetch.All(tx, keys) {
+			view := tx
+			if c.tx != nil && c.tx.queued[QueuedKey{c.options.Family, key}] {
+				view = c.Family(c.tx.WithContext(ctx))
+			}
+			e, _ := view.Get(key)
+			found = found || secret.Is(e.Value)
+		}
+		return nil
+	})
+	return found
 }

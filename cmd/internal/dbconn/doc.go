@@ -1,0 +1,16 @@
+// Package dbconn connects the commands of a session to their database. A [Conn] owns the open store
+// and the open transaction, and decides what becomes of each read and write. It knows no terminal,
+// flag or output mode: what it needs from above is in [Options] and [Host].
+//
+// A write takes the first of these routes that applies:
+//
+//	when                   what happens                                      file
+//	--readonly             it is refused                                     write.go
+//	a transaction is open  it is staged, and queued if the command succeeds  tx.go
+//	--dry-run              it runs, is previewed, and is rolled back         dryrun.go
+//	a script has a group   it is committed with its neighbors, in one fsync  group.go
+//	otherwise              it is committed alone                             write.go
+//
+// On each route, guard.go keeps plain text from replacing a secret. If a restore has replaced the
+// database, replaced.go opens the new one. Reads are in read.go.
+package dbconn

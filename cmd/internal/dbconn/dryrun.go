@@ -1,0 +1,105 @@
+package dbconn
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/prefetch"
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// Changes calls f with each change that a write would make, sorted by family and key.
+type Changes func(f func(family string, d history.Difference) error) error
+
+// updateDry runs fn as Update does, shows the preview, and then discards the writes. It does not create a database.
+func (c *Conn) updateDry(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
+	var store Store
+	tx, err := c.begin(ctx, func() (_ Store, err error) {
+		store, err = c.OpenOrEmpty()
+		return store, err
+	})
+	if err != nil {
+		return WriteResult{}, err
+	}
+	defer tx.Rollback()
+	w := WriteResult{Rev: tx.Rev(), Dry: true}
+	show := c.host.Previewer(ctx)
+	if show == nil {
+		return w, fn(c.guard(ctx, c.Family(tx)))
+	}
+	recorded := recordingTx{Tx: tx, written: map[QueuedKey]bool{}}
+	if err := fn(c.guard(ctx, c.Family(recorded))); err != nil {
+		return w, err
+	}
+	return w, show(changesOf(ctx, store, tx, sortedKeys(recorded.written)))
+}
+
+// PreviewTx shows what the commit of the open transaction would change, if a person is watching.
+func (c *Conn) PreviewTx(ctx context.Context) error {
+	show := c.host.Previewer(ctx)
+	if show == nil || c.tx.Writes() == 0 {
+		return nil
+	}
+	return show(changesOf(ctx, c.store, c.tx.open, c.tx.Keys()))
+}
+
+func changesOf(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey) Changes {
+	return func(f func(string, history.Difference) error) error { return CompareKeys(ctx, store, tx, keys, f) }
+}
+
+// CompareKeys calls f for each of the keys that differs between the newest state of the store and tx.
+func CompareKeys(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey, f func(family string, d history.Difference) error) error {
+	return store.View(ctx, func(newest engine.Tx) error {
+		for _, k := range Prefetched(keys, newest, tx.WithContext(ctx)) {
+			old, oldErr := EntryOrNil(newest.In(k.Family), k.Key)
+			written, err := EntryOrNil(tx.WithContext(ctx).In(k.Family), k.Key)
+			if err := errors.Join(oldErr, err); err != nil {
+				return err
+			}
+			if SameEntry(old, written) {
+				continue
+			}
+			if err := f(k.Family, history.Difference{Key: k.Key, Old: old, New: written}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// A recordingTx remembers which keys are written through it.
+type recordingTx struct {
+	engine.Tx
+	family  string
+	written map[QueuedKey]bool
+}
+
+func (tx recordingTx) In(family string) engine.Tx {
+	return recordingTx{tx.Tx.In(family), family, tx.written}
+}
+
+func (tx recordingTx) WithContext(ctx context.Context) engine.Tx {
+	return recordingTx{tx.Tx.WithContext(ctx), tx.family, tx.written}
+}
+
+func (tx recordingTx) Prefetch(keys []string) { prefetch.Keys(tx.Tx, keys) }
+
+func (tx recordingTx) Set(key string, value []byte) error {
+	tx.record(key)
+	return tx.Tx.Set(key, value)
+}
+
+func (tx recordingTx) SetExpiring(key string, value []byte, at time.Time) error {
+	tx.record(key)
+	return tx.Tx.SetExpiring(key, value, at)
+}
+
+func (tx recordingTx) Delete(key string) error {
+	tx.record(key)
+	return tx.Tx.Delete(key)
+}
+
+func (tx recordingTx) record(key string) { tx.written[QueuedKey{tx.family, strings.Clone(key)}] = true }

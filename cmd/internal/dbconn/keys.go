@@ -1,0 +1,70 @@
+package dbconn
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+
+	"kvsh/cmd/internal/prefetch"
+	"kvsh/engine"
+)
+
+// A QueuedKey is a key that the open transaction sets or deletes.
+type QueuedKey struct{ Family, Key string }
+
+func sortedKeys(keys map[QueuedKey]bool) []QueuedKey {
+	return slices.SortedFunc(maps.Keys(keys), func(a, b QueuedKey) int {
+		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key))
+	})
+}
+
+// Prefetched is prefetch.All for keys of several column families, which will be read in each of the transactions. The keys of
+// one family should be adjacent.
+func Prefetched(keys []QueuedKey, txs ...engine.Tx) iter.Seq2[int, QueuedKey] {
+	return func(yield func(int, QueuedKey) bool) {
+		announced := 0
+		for i, k := range keys {
+			if i == announced {
+				batch := firstBatch(keys[i:])
+				for _, tx := range txs {
+					prefetch.Keys(tx.In(k.Family), batch)
+				}
+				announced += len(batch)
+			}
+			if !yield(i, k) {
+				return
+			}
+		}
+	}
+}
+
+// firstBatch returns as many of the first keys as can be announced together.
+func firstBatch(keys []QueuedKey) (batch []string) {
+	for _, k := range keys {
+		if k.Family != keys[0].Family || len(batch) == prefetch.BatchSize {
+			break
+		}
+		batch = append(batch, k.Key)
+	}
+	return batch
+}
+
+// EntryOrNil returns the entry of a key, or nil if the key does not exist.
+func EntryOrNil(tx engine.Tx, key string) (*engine.Entry, error) {
+	e, err := tx.Get(key)
+	if errors.Is(err, engine.ErrNotFound) {
+		return nil, nil
+	}
+	return &e, err
+}
+
+// SameEntry reports whether two results of EntryOrNil have the same value and expiry.
+func SameEntry(a, b *engine.Entry) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return bytes.Equal(a.Value, b.Value) && a.Expires.Equal(b.Expires)
+}

@@ -1,0 +1,103 @@
+package past
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
+)
+
+// gapsOf returns the gaps that repairs have left in a store's history. It ignores errors, because the caller's own read
+// will report them.
+func gapsOf(ctx context.Context, store history.Store) []engine.Gap {
+	db, ok := store.(*local.DB)
+	if !ok {
+		return nil
+	}
+	gaps, _ := db.Gaps(ctx)
+	return gaps
+}
+
+// WarnOfLoss warns if the state at any of the revisions depends on data that a repair lost.
+func WarnOfLoss(ctx context.Context, user Warner, store history.Store, revs ...engine.Rev) {
+	warning := ""
+	for _, gap := range gapsOf(ctx, store) {
+		switch i := slices.IndexFunc(revs, gap.Has); {
+		case i < 0:
+		case gap.OpenEnd:
+			warning = "this state may be out of date: " + describeLoss(gap)
+		case gap.Inexact:
+			user.Warn(fmt.Sprintf("the state at revision %d may be wrong: %s", revs[i], describeLoss(gap)))
+			return
+		case warning == "":
+			warning = fmt.Sprintf("a repair lost the time of revision %d, so it is not certain which keys had expired by then", revs[i])
+		}
+	}
+	if warning != "" {
+		user.Warn(warning)
+	}
+}
+
+// WarnOfLostVersions warns if a repair may have lost versions of any key.
+func WarnOfLostVersions(ctx context.Context, user Warner, store history.Store) {
+	for _, gap := range gapsOf(ctx, store) {
+		if gap.Inexact || historyStartsIn(ctx, store, gap) {
+			user.Warn("versions may be missing: " + describeLoss(gap))
+		}
+	}
+}
+
+// WarnOfLostRecords warns if a repair may have lost transactions between revisions from and to. If listed is true, the
+// caller shows the placeholder records for lost transactions, so only gaps without placeholders need a warning.
+func WarnOfLostRecords(ctx context.Context, user Warner, store history.Store, from, to engine.Rev, listed bool) {
+	for _, gap := range gapsOf(ctx, store) {
+		isHidden := !gap.Inexact && from <= gap.Last && (!listed || historyStartsIn(ctx, store, gap))
+		if gap.First <= to && (isHidden || (gap.Unproven && from <= gap.Last) || (gap.OpenEnd && from <= gap.Last+1)) {
+			user.Warn("changes may be missing: " + describeLoss(gap))
+		}
+	}
+}
+
+// WarnOfLostImports warns if a repair may have lost changes from the imports with the given revisions. That can happen
+// even if their log records are intact, because a large import stores its changes in a table.
+func WarnOfLostImports(ctx context.Context, user Warner, store history.Store, revs []engine.Rev) {
+	if len(revs) == 0 {
+		return
+	}
+	for _, gap := range gapsOf(ctx, store) {
+		if gap.Inexact && slices.ContainsFunc(revs, gap.Has) {
+			user.Warn("changes may be missing: " + describeLoss(gap))
+		}
+	}
+}
+
+// historyStartsIn reports whether the store's history starts inside gap, as it does when a repair has lost the oldest
+// log segments.
+func historyStartsIn(ctx context.Context, store history.Store, gap engine.Gap) bool {
+	first, _, err := store.Beginning(ctx)
+	return err == nil && first > 1 && gap.Has(first)
+}
+
+// DescribeGaps returns one sentence for each gap that repairs have left in the history of a store.
+func DescribeGaps(ctx context.Context, store history.Store) (texts []string) {
+	for _, gap := range gapsOf(ctx, store) {
+		texts = append(texts, describeLoss(gap))
+	}
+	return texts
+}
+
+// describeLoss describes the data that was lost in gap.
+func describeLoss(gap engine.Gap) string {
+	switch {
+	case gap.OpenEnd:
+		return fmt.Sprintf("a repair may have lost transactions after %s", gap)
+	case gap.Unproven:
+		return fmt.Sprintf("a repair rebuilt %s from a snapshot that may be from another history", gap)
+	case gap.Inexact:
+		return fmt.Sprintf("a repair may have lost changes of %s", gap)
+	}
+	return fmt.Sprintf("a repair lost the log of %s", gap)
+}

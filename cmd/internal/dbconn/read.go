@@ -1,0 +1,86 @@
+package dbconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"kvsh/cmd/internal/dbconn/past"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/times"
+	"kvsh/engine"
+	"kvsh/engine/local"
+)
+
+// View runs fn on the open transaction, or on the newest state.
+func (c *Conn) View(ctx context.Context, fn func(engine.Tx) error) error {
+	read := func(tx engine.Tx) error { return fn(c.Family(tx)) }
+	switch {
+	case c.tx != nil:
+		return read(c.tx.WithContext(ctx))
+	case c.updater != nil:
+		_, err := c.updater.Update(ctx, read) // sees the uncommitted writes of the group
+		return err
+	}
+	return c.transact(ctx, ToRead, read)
+}
+
+// ViewAt runs fn on the state at the given moment. For the zero Moment, it is the same as View.
+func (c *Conn) ViewAt(ctx context.Context, at times.Moment, fn func(engine.Tx) error) error {
+	if at.IsNow() {
+		return c.View(ctx, fn)
+	}
+	if c.tx != nil {
+		return exit.Usagef("--at cannot be used inside a transaction")
+	}
+	store, err := c.Open(ToRead)
+	if err != nil {
+		return err
+	}
+	return past.ViewAndWarn(ctx, c.host, store, at, func(tx engine.Tx) error { return fn(c.Family(tx)) })
+}
+
+// ViewCommitted is View on the newest state, even if a transaction is open. If there is no database, it does nothing.
+func (c *Conn) ViewCommitted(ctx context.Context, fn func(engine.Tx) error) (err error) {
+	if c.tx == nil {
+		err = c.View(ctx, fn)
+	} else {
+		err = c.store.View(ctx, func(tx engine.Tx) error { return fn(c.Family(tx)) })
+	}
+	if errors.Is(err, engine.ErrNoDatabase) {
+		return nil
+	}
+	return err
+}
+
+// Family returns a view of tx in the current column family.
+func (c *Conn) Family(tx engine.Tx) engine.Tx {
+	if c.options.Family == "" {
+		return tx
+	}
+	return tx.In(c.options.Family)
+}
+
+// WarnIfEndUnknown warns if the open database has lost MARK, so that its newest state may be out of date. It checks only
+// once for each store.
+func (c *Conn) WarnIfEndUnknown(ctx context.Context) {
+	db, ok := c.store.(*local.DB)
+	if !ok || c.store == c.endChecked {
+		return
+	}
+	c.endChecked = db
+	if !db.EndUnknown() {
+		return
+	}
+	if rev, _, err := db.Newest(ctx); err == nil { // otherwise the read reports the damage
+		c.host.Warn(EndUnknownText(rev) + CompareHint)
+	}
+}
+
+// EndUnknownText says what follows from the loss of MARK, for a log that ends at rev.
+func EndUnknownText(rev engine.Rev) string {
+	return fmt.Sprintf("MARK cannot be read, so a loss of transactions after revision %d cannot be ruled out", rev)
+}
+
+// CompareHint follows EndUnknownText unless the user has already passed a backup.
+const CompareHint = "; repair --from compares the database with a backup"

@@ -1,0 +1,113 @@
+package dbconn
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"kvsh/cmd/internal/remote"
+	"kvsh/engine"
+)
+
+// Commands such as forget and restore --replace put a new database at the path of the old one, and a store that is still
+// open then returns engine.ErrReplaced. A Conn reopens the path itself instead of using local.Options.Reopen,
+// because the database may also have been removed. In that case a read must report that there is no database, and a
+// write must create one. A server that is back with older data counts as replaced too.
+
+// isReplaced reports whether the open store is known to have been replaced.
+func (c *Conn) isReplaced() bool {
+	return c.store != nil && c.store.Replaced()
+}
+
+// Refresh makes the next Open reopen the database if it has been replaced. A group has checked that when it took the lock.
+func (c *Conn) Refresh() {
+	if c.updater == nil && c.isReplaced() {
+		c.openedAs = OpenKey{}
+	}
+}
+
+// RefreshIfReplaced reports whether err means that the database was replaced. If so, it calls Refresh, so that the
+// caller can open the store again and continue.
+func (c *Conn) RefreshIfReplaced(err error) bool {
+	if !errors.Is(err, engine.ErrReplaced) {
+		return false
+	}
+	c.Refresh()
+	return true
+}
+
+// Reopen is like Open(ToRead), but closes and reopens a store that is already open.
+func (c *Conn) Reopen() (Store, error) {
+	c.openedAs = OpenKey{}
+	return c.Open(ToRead)
+}
+
+// OpenCurrent is like Open(ToRead), but first finds out whether a store that is already open has been replaced.
+func (c *Conn) OpenCurrent(ctx context.Context) (Store, error) {
+	if err := c.View(ctx, func(engine.Tx) error { return nil }); err != nil {
+		return nil, err
+	}
+	return c.Open(ToRead)
+}
+
+// HasLost reports whether url is the last database on a server that was found to have lost data.
+func (c *Conn) HasLost(url string) bool { return url != "" && url == c.lostURL }
+
+// transact opens the store and runs fn in a read-only or read-write transaction. If the database was replaced before
+// fn started, transact tries again on the new database. It does not retry once fn has started, because fn may already
+// have printed results from the old database.
+func (c *Conn) transact(ctx context.Context, want Access, fn func(engine.Tx) error) error {
+	for retries := 0; ; retries++ {
+		store, err := c.Open(want)
+		if err != nil {
+			return err
+		}
+		run := store.Update
+		if want == ToRead {
+			c.WarnIfEndUnknown(ctx)
+			run = store.View
+		}
+		started := false
+		err = run(ctx, func(tx engine.Tx) error {
+			started = true
+			return fn(tx)
+		})
+		// A server begins a write only at its first operation, so fn may have started without seeing any data.
+		if err != nil && errors.As(err, new(remote.BeginError)) {
+			started = false
+		}
+		if started || !c.RefreshIfReplaced(err) {
+			return err
+		}
+		if err := backOff(ctx, retries); err != nil {
+			return err
+		}
+	}
+}
+
+// begin starts a transaction on the store that open returns.
+func (c *Conn) begin(ctx context.Context, open func() (Store, error)) (engine.OpenTx, error) {
+	for retries := 0; ; retries++ {
+		store, err := open()
+		if err != nil {
+			return nil, err
+		}
+		tx, err := store.Begin(ctx)
+		if !c.RefreshIfReplaced(err) {
+			return tx, err
+		}
+		if err := backOff(ctx, retries); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// backOff waits before a database that was replaced is opened again. The first retry does not wait.
+func backOff(ctx context.Context, retries int) error {
+	const step, longest = 50 * time.Millisecond, time.Second
+	select {
+	case <-time.After(min(time.Duration(retries)*step, longest)):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

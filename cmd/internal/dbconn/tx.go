@@ -1,0 +1,216 @@
+package dbconn
+
+import (
+	"context"
+	"time"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/prefetch"
+	"kvsh/cmd/internal/remote"
+	"kvsh/engine"
+	"kvsh/engine/memlimit"
+)
+
+// A Scope says how long a transaction stays open.
+type Scope uint8
+
+const (
+	NoTx        Scope = iota
+	UntilCommit       // begin has opened it, and commit or rollback ends it
+	WholeScript       // --atomic has opened it, so no command may end it
+	DryScript         // like WholeScript, but the script is a dry run
+)
+
+// A Tx is a transaction that spans several commands. They add to it with Conn.Update.
+type Tx struct {
+	open   engine.OpenTx
+	scope  Scope
+	queued map[QueuedKey]bool // the keys that commands have written
+}
+
+// Tx returns the open transaction, or nil.
+func (c *Conn) Tx() *Tx { return c.tx }
+
+// InTx reports whether a transaction is open.
+func (c *Conn) InTx() bool { return c.tx != nil }
+
+// Scope returns the scope of t, which may be nil.
+func (t *Tx) Scope() Scope {
+	if t == nil {
+		return NoTx
+	}
+	return t.scope
+}
+
+// SpansScript reports whether t ends only when the script does. t may be nil.
+func (t *Tx) SpansScript() bool { return t.Scope() == WholeScript || t.Scope() == DryScript }
+
+// IsLocked reports whether WithLockedTx has opened t, which may be nil.
+func (t *Tx) IsLocked() bool {
+	if t == nil {
+		return false
+	}
+	_, ok := t.open.(*lockedTx)
+	return ok
+}
+
+// Keys returns the keys that t writes, sorted by family and key. t may be nil.
+func (t *Tx) Keys() []QueuedKey {
+	if t == nil {
+		return nil
+	}
+	return sortedKeys(t.queued)
+}
+
+// Writes returns the number of keys that a commit would write.
+func (t *Tx) Writes() int { return t.open.Writes() }
+
+// WithContext returns the transaction in the default column family, for reading.
+func (t *Tx) WithContext(ctx context.Context) engine.Tx { return t.open.WithContext(ctx) }
+
+// Begin starts a transaction for the commands that follow. If the database does not exist, it is not created until the
+// commit.
+func (c *Conn) Begin(ctx context.Context, scope Scope) error {
+	open, err := c.begin(ctx, func() (Store, error) { return c.Open(Access(!c.options.ReadOnly)) })
+	if err != nil {
+		return err
+	}
+	c.tx = &Tx{open: open, scope: scope, queued: map[QueuedKey]bool{}}
+	memlimit.Relax(true)
+	return nil
+}
+
+// WithLockedTx calls run with an open transaction that cannot conflict, and commits it unless run returns an error. In a
+// directory, run holds the write lock, so it must not wait or print. A server has no such lock, and calls run again until the
+// commit succeeds or run fails.
+func (c *Conn) WithLockedTx(ctx context.Context, run func() error) (w WriteResult, err error) {
+	err = c.transact(ctx, ToWrite, func(tx engine.Tx) error {
+		c.recordCommit(tx, &w)
+		queued := map[QueuedKey]bool{}
+		c.tx = &Tx{open: &lockedTx{Tx: tx, queued: queued}, scope: WholeScript, queued: queued}
+		memlimit.Relax(true)
+		defer c.EndTx()
+		return run()
+	})
+	return w, err
+}
+
+// Commit commits the open transaction. A dry run shows its preview instead. Call EndTx afterwards.
+func (c *Conn) Commit(ctx context.Context) (w WriteResult, err error) {
+	if c.options.ReadOnly && c.tx.Writes() > 0 {
+		return w, engine.ErrReadOnly
+	}
+	if c.options.DryRun {
+		return WriteResult{Rev: c.tx.open.Rev(), Dry: true}, c.PreviewTx(ctx)
+	}
+	c.recordCommit(c.tx.open, &w)
+	err = c.tx.open.Commit(ctx)
+	return w, err
+}
+
+// EndTx ends the open transaction, if any, and discards its uncommitted writes.
+func (c *Conn) EndTx() {
+	if c.tx != nil {
+		c.tx.open.Rollback()
+	}
+	c.tx = nil
+	memlimit.Relax(false)
+}
+
+// updateInTx adds the writes of fn to the open transaction.
+func (c *Conn) updateInTx(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
+	if c.options.DryRun && c.tx.scope == UntilCommit {
+		return WriteResult{}, exit.Usagef("--dry-run cannot be used inside a transaction; use rollback to discard the changes")
+	}
+	staged := &stagedTx{Tx: c.Family(c.tx.WithContext(ctx)), family: c.options.Family}
+	if err := fn(c.guard(ctx, staged)); err != nil {
+		return WriteResult{}, c.host.RejectedWrite(err)
+	}
+	if c.options.DryRun && c.tx.scope == WholeScript { // only this line of the script is a dry run
+		return WriteResult{Dry: true}, nil
+	}
+	return WriteResult{Queued: true}, c.tx.queue(staged)
+}
+
+// queue adds the writes of a command to the transaction.
+func (t *Tx) queue(staged *stagedTx) error {
+	// A server waits for its replicas even if a write changes nothing, but not if the transaction only reads.
+	if tx, ok := t.open.(remote.OpenTx); ok {
+		tx.MeanToWrite()
+	}
+	for _, w := range staged.writes {
+		if err := w.Apply(w.tx); err != nil {
+			return err
+		}
+		t.queued[QueuedKey{w.Family, w.Key}] = true
+	}
+	return nil
+}
+
+// A stagedTx buffers one command's writes until the command succeeds, so that a command that fails halfway leaves the
+// open transaction unchanged. Reads do not see the buffered writes, so commands must read before they write.
+type stagedTx struct {
+	engine.Tx
+	family string
+	root   *stagedTx // the stagedTx that holds the writes, if this one was returned by In
+	writes []stagedWrite
+}
+
+type stagedWrite struct {
+	tx engine.Tx // the transaction in the write's column family
+	engine.Write
+}
+
+func (t *stagedTx) In(family string) engine.Tx {
+	root := t
+	if t.root != nil {
+		root = t.root
+	}
+	return &stagedTx{Tx: t.Tx.In(family), family: family, root: root}
+}
+
+// Every wrapper of a transaction passes announcements on.
+var _ = []prefetch.Tx{(*stagedTx)(nil), (*guardedTx)(nil), (*lockedTx)(nil), recordingTx{}}
+
+func (t *stagedTx) Prefetch(keys []string) { prefetch.Keys(t.Tx, keys) }
+
+func (t *stagedTx) add(write engine.Write) error {
+	write.Family = t.family
+	w := stagedWrite{t.Tx, write}
+	if t.root != nil {
+		t = t.root
+	}
+	if err := engine.CheckKey(w.Key); err != nil {
+		return err
+	}
+	if err := engine.CheckValue(w.Value); err != nil {
+		return err
+	}
+	t.writes = append(t.writes, w)
+	return nil
+}
+
+// Set implements engine.Tx. The value must not change until the write is queued.
+func (t *stagedTx) Set(key string, value []byte) error {
+	return t.add(engine.Write{Key: key, Value: value})
+}
+
+// SetExpiring implements engine.Tx. The value must not change until the write is queued.
+func (t *stagedTx) SetExpiring(key string, value []byte, at time.Time) error {
+	return t.add(engine.Write{Key: key, Value: value, Expires: at})
+}
+
+func (t *stagedTx) Delete(key string) error {
+	return t.add(engine.Write{Key: key, Delete: true})
+}
+
+// A lockedTx presents the transaction of Store.Update as an open one. Only Update can end it.
+type lockedTx struct {
+	engine.Tx
+	queued map[QueuedKey]bool
+}
+
+func (t *lockedTx) Prefetch(keys []string)       { prefetch.Keys(t.Tx, keys) }
+func (t *lockedTx) Writes() int                  { return len(t.queued) }
+func (t *lockedTx) Commit(context.Context) error { return engine.ErrUnsupported }
+func (t *lockedTx) Rollback()                    {}

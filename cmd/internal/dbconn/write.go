@@ -1,0 +1,81 @@
+package dbconn
+
+import (
+	"context"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/quote"
+	"kvsh/engine"
+)
+
+// Past either limit, mv and cp write to a database in a directory with a bulk load, which needs only bounded memory.
+const (
+	BulkWrites = 100_000
+	BulkBytes  = engine.MaxTxSize / 2
+)
+
+// A WriteResult describes the outcome of a successful write.
+type WriteResult struct {
+	Rev    engine.Rev // the committed revision, or the current revision if nothing was written
+	Queued bool       // the write was added to the open transaction
+	Dry    bool       // it was a dry run
+}
+
+// Update runs fn in the open transaction, or in a new transaction if none is open. If fn returns an error, none of its
+// writes are applied. fn may be retried, so it must have no side effects outside the transaction. A write that
+// would replace a secret with plain text fails with an *OverwriteError, unless ctx is Unguarded.
+func (c *Conn) Update(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
+	if err := c.CheckWritable(); err != nil {
+		return WriteResult{}, err
+	}
+	switch {
+	case c.tx != nil:
+		return c.updateInTx(ctx, fn)
+	case c.options.DryRun:
+		return c.updateDry(ctx, fn)
+	}
+	return c.updateNow(ctx, fn)
+}
+
+// updateNow commits the writes of fn, alone or with the group.
+func (c *Conn) updateNow(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
+	var w WriteResult
+	write := func(tx engine.Tx) error {
+		c.recordCommit(tx, &w)
+		err := fn(c.guard(ctx, c.Family(tx)))
+		if err == nil {
+			c.host.HoldSignals()
+		}
+		return err
+	}
+	if c.updater != nil {
+		rev, err := c.updater.Update(ctx, write)
+		return WriteResult{Rev: rev}, err
+	}
+	err := c.transact(ctx, ToWrite, write)
+	return w, err
+}
+
+// CheckWritable returns an error if the options forbid writes.
+func (c *Conn) CheckWritable() error {
+	switch {
+	case c.options.ReadOnly:
+		return c.host.ReadOnlyError()
+	case engine.IsReserved(c.options.Family):
+		return exit.Refusedf("column family %s is internal to the database", quote.Word(c.options.Family)).
+			WithHint("you can read it, but names that begin with a dot are reserved")
+	}
+	return nil
+}
+
+// recordCommit makes the commit of tx store its revision in w.
+func (c *Conn) recordCommit(tx engine.Tx, w *WriteResult) {
+	tx.OnCommit(func(rev engine.Rev) { w.Rev, c.hasCommitted = rev, true })
+}
+
+// HasCommitted reports whether a write has been committed. If the process fails after that, it must
+// tell the user not to repeat the command.
+func (c *Conn) HasCommitted() bool { return c.hasCommitted }
+
+// MarkCommitted records a commit that was made directly on the store.
+func (c *Conn) MarkCommitted() { c.hasCommitted = true }
