@@ -12,5 +12,6 @@
 //	otherwise              it is committed alone                             write.go
 //
 // On each route, guard.go keeps plain text from replacing a secret. If a restore has replaced the
-// database, replaced.go opens the new one. Reads are in read.go.
+// database, replaced.go opens the new one. Reads are in read.go, and writes that may not fit in
+// memory are in bulk.go.
 package dbconn

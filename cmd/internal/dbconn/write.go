@@ -8,12 +8,6 @@ import (
 	"kvsh/engine"
 )
 
-// Past either limit, mv and cp write to a database in a directory with a bulk load, which needs only bounded memory.
-const (
-	BulkWrites = 100_000
-	BulkBytes  = engine.MaxTxSize / 2
-)
-
 // A WriteResult describes the outcome of a successful write.
 type WriteResult struct {
 	Rev    engine.Rev // the committed revision, or the current revision if nothing was written

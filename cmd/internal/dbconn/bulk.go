@@ -1,0 +1,121 @@
+package dbconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/remote"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
+)
+
+// These writes may be too large for Update, which keeps a transaction in memory. They take the same
+// routes, but cannot join a group, and a dry run only counts the changes. The context must come
+// from GuardLoads or Unguarded.
+
+// Past either limit, mv and cp write to a database in a directory with a bulk load, which needs only bounded memory.
+const (
+	BulkWrites = 100_000
+	BulkBytes  = engine.MaxTxSize / 2
+)
+
+// Writes is a sequence of writes, each of which names its column family.
+type Writes = iter.Seq2[engine.Write, error]
+
+// CanStream reports whether a bulk write needs only bounded memory. The store must be open.
+func (c *Conn) CanStream() bool {
+	_, isLocal := c.store.(*local.DB)
+	return isLocal && c.tx == nil
+}
+
+// Load is like Update, for any number of writes that do not depend on the database.
+func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (engine.LoadResult, WriteResult, error) {
+	switch {
+	case c.tx != nil:
+		return c.loadInTx(ctx, writes, on)
+	case c.options.DryRun: // unlike Update, it has always been allowed with --readonly
+		return c.loadDry(ctx, writes, on)
+	}
+	store, err := c.Open(ToWrite)
+	if err != nil {
+		return engine.LoadResult{}, WriteResult{}, err
+	}
+	return c.loadNow(func() (engine.LoadResult, error) { return store.Load(ctx, writes, on) })
+}
+
+// UpdateLarge is like Load with engine.Replace, for writes that depend on the database. read is the
+// transaction of a running View. local.DB.UpdateLarge describes the other arguments.
+func (c *Conn) UpdateLarge(
+	ctx context.Context, read engine.Tx,
+	compute func(engine.Tx) Writes, isInvolved func(family, key string) bool,
+) (engine.LoadResult, WriteResult, error) {
+	if c.tx != nil || c.options.DryRun {
+		return c.Load(ctx, compute(read), engine.Replace)
+	}
+	return c.loadNow(func() (engine.LoadResult, error) {
+		if server, ok := c.store.(remote.Store); ok {
+			return server.LoadComputed(ctx, compute)
+		}
+		return c.store.(*local.DB).UpdateLarge(ctx, read, compute, isInvolved)
+	})
+}
+
+// LoadUpTo is like Load with engine.Replace, but spares the keys that were written after a revision.
+// It requires CanStream, and has no dry run.
+func (c *Conn) LoadUpTo(ctx context.Context, writes Writes, upTo engine.Rev) (engine.LoadResult, WriteResult, error) {
+	if !c.CanStream() || c.options.DryRun {
+		return engine.LoadResult{}, WriteResult{}, engine.ErrUnsupported
+	}
+	db := c.store.(*local.DB)
+	return c.loadNow(func() (engine.LoadResult, error) { return db.LoadUpTo(ctx, writes, upTo) })
+}
+
+// Undo is history.Undo on the open store, with the column family and the dry run of the options. It
+// cannot be part of a transaction.
+func (c *Conn) Undo(ctx context.Context, o history.UndoOptions) (history.UndoResult, WriteResult, error) {
+	if c.tx != nil {
+		return history.UndoResult{}, WriteResult{}, engine.ErrUnsupported
+	}
+	o.Family, o.DryRun = c.options.Family, c.options.DryRun
+	result, err := history.Undo(ctx, c.store, o)
+	hasWritten := result.Keys > 0 && !o.DryRun
+	if err == nil && hasWritten {
+		c.hasCommitted = true
+	}
+	return result, WriteResult{Rev: result.Rev, Dry: o.DryRun}, err
+}
+
+// loadNow calls load, which commits, and records the commit.
+func (c *Conn) loadNow(load func() (engine.LoadResult, error)) (engine.LoadResult, WriteResult, error) {
+	if err := c.CheckWritable(); err != nil {
+		return engine.LoadResult{}, WriteResult{}, err
+	}
+	counts, err := load()
+	if err == nil && counts.Added+counts.Changed+counts.Deleted > 0 {
+		c.hasCommitted = true
+	}
+	return counts, WriteResult{Rev: counts.Rev}, err
+}
+
+func (c *Conn) loadInTx(ctx context.Context, writes Writes, on engine.OnConflict) (counts engine.LoadResult, w WriteResult, err error) {
+	w, err = c.Update(ctx, func(tx engine.Tx) (err error) {
+		counts, err = engine.LoadTx(tx.In(""), writes, on)
+		return err
+	})
+	if refused, ok := errors.AsType[*OverwriteError](err); ok {
+		err = fmt.Errorf("key %s: %w", quote.Word(refused.Key), err)
+	}
+	return counts, w, err
+}
+
+func (c *Conn) loadDry(ctx context.Context, writes Writes, on engine.OnConflict) (counts engine.LoadResult, w WriteResult, err error) {
+	store, err := c.OpenOrEmpty()
+	if err == nil {
+		counts, err = store.DryLoad(ctx, writes, on)
+	}
+	return counts, WriteResult{Dry: true}, err
+}

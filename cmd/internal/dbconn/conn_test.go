@@ -1,0 +1,259 @@
+package dbconn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/local"
+	"kvsh/format/secret"
+)
+
+// A testConn is a Conn that is its own host.
+type testConn struct {
+	*Conn
+	Options
+	t         *testing.T
+	ctx       context.Context
+	path      string
+	previewed []string
+}
+
+type testHost struct{ c *testConn }
+
+func (h testHost) Key() (OpenKey, bool) { return OpenKey{Path: h.c.path, ReadOnly: h.c.ReadOnly}, true }
+
+func (testHost) Open(key OpenKey, want Access) (Store, error) { return OpenStore(key, want, nil) }
+func (testHost) ReadOnlyError() error                         { return engine.ErrReadOnly }
+func (testHost) RejectedWrite(err error) error                { return err }
+func (testHost) HoldSignals()                                 {}
+func (h testHost) Warn(text string)                           { h.c.t.Errorf("warning: %s", text) }
+
+func (h testHost) Previewer(context.Context) func(Changes) error {
+	return func(each Changes) error {
+		return each(func(_ string, d history.Difference) error {
+			h.c.previewed = append(h.c.previewed, d.Key)
+			return nil
+		})
+	}
+}
+
+// connect returns a connection to a new database, in which the key k has had the given values.
+func connect(t *testing.T, values ...string) *testConn {
+	c := &testConn{t: t, ctx: GuardLoads(t.Context()), path: filepath.Join(t.TempDir(), "a.kv")}
+	c.Conn = New(testHost{c}, &c.Options)
+	t.Cleanup(func() {
+		c.EndTx()
+		c.must(c.CloseStore())
+	})
+	db, err := local.Open(c.path, local.Options{})
+	c.must(err)
+	defer db.Close()
+	for _, value := range values {
+		c.must(engine.Set(c.ctx, db, "k", []byte(value)))
+	}
+	return c
+}
+
+func (c *testConn) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// read returns the value of k that view sees, or "".
+func (c *testConn) read(view func(context.Context, func(engine.Tx) error) error) (value string) {
+	c.t.Helper()
+	c.must(view(c.ctx, func(tx engine.Tx) error {
+		e, err := EntryOrNil(tx, "k")
+		if e != nil {
+			value = string(e.Value)
+		}
+		return err
+	}))
+	return value
+}
+
+// onDisk returns the value of k that another process would see.
+func (c *testConn) onDisk() string {
+	c.t.Helper()
+	db, err := local.Open(c.path, local.Options{})
+	c.must(err)
+	defer db.Close()
+	return c.read(db.View)
+}
+
+func setNew(tx engine.Tx) error { return tx.Set("k", []byte("new")) }
+
+func yieldNew(yield func(engine.Write, error) bool) {
+	yield(engine.Write{Key: "k", Value: []byte("new")}, nil)
+}
+
+// writers are all the ways to write. Each gives k the value "new", if that was its previous value.
+var writers = map[string]func(c *testConn) error{
+	"Update": func(c *testConn) error {
+		_, err := c.Update(c.ctx, setNew)
+		return err
+	},
+	"Load": func(c *testConn) error {
+		_, _, err := c.Load(c.ctx, yieldNew, engine.Replace)
+		return err
+	},
+	"UpdateLarge": func(c *testConn) error {
+		compute := func(engine.Tx) Writes { return yieldNew }
+		return c.View(c.ctx, func(tx engine.Tx) error {
+			_, _, err := c.UpdateLarge(c.ctx, tx, compute, func(_, _ string) bool { return true })
+			return err
+		})
+	},
+	"LoadUpTo": func(c *testConn) error {
+		c.read(c.View)
+		_, _, err := c.LoadUpTo(c.ctx, yieldNew, engine.Newest)
+		return err
+	},
+	"Undo": func(c *testConn) error {
+		c.read(c.View)
+		_, _, err := c.Undo(c.ctx, history.UndoOptions{})
+		return err
+	},
+}
+
+// A route is a state in which a command may find its Conn.
+type route struct {
+	options    Options
+	scope      Scope
+	isLocked   bool
+	rollsBack  bool
+	wantCommit bool
+	wantErr    error
+}
+
+var routes = map[string]route{
+	"alone":      {wantCommit: true},
+	"readonly":   {options: Options{ReadOnly: true}, wantErr: engine.ErrReadOnly},
+	"dry run":    {options: Options{DryRun: true}},
+	"commit":     {scope: UntilCommit, wantCommit: true},
+	"rollback":   {scope: UntilCommit, rollsBack: true},
+	"atomic":     {scope: WholeScript, wantCommit: true},
+	"locked":     {isLocked: true, wantCommit: true},
+	"dry line":   {scope: WholeScript, options: Options{DryRun: true}},
+	"dry script": {scope: DryScript, options: Options{DryRun: true}},
+}
+
+// run calls write in the state of r, and ends the transaction.
+func (r route) run(c *testConn, write func(*testConn) error) error {
+	c.Options = r.options
+	if r.isLocked {
+		_, err := c.WithLockedTx(c.ctx, func() error { return write(c) })
+		return err
+	}
+	if r.scope == NoTx {
+		return write(c)
+	}
+	c.must(c.Begin(c.ctx, r.scope))
+	defer c.EndTx()
+	if err := write(c); err != nil || r.rollsBack || c.Tx().Writes() == 0 {
+		return err
+	}
+	c.DryRun = r.scope == DryScript
+	_, err := c.Commit(c.ctx)
+	return err
+}
+
+// supports reports whether a writer works on the route.
+func (r route) supports(writer string) bool {
+	inTx := r.scope != NoTx || r.isLocked
+	switch writer {
+	case "Undo":
+		return !inTx
+	case "LoadUpTo":
+		return !inTx && !r.options.DryRun
+	}
+	return true
+}
+
+// The route alone decides whether a write reaches the disk, and HasCommitted knows the outcome.
+func TestEveryWriterFollowsEveryRoute(t *testing.T) {
+	for writer, write := range writers {
+		for name, r := range routes {
+			if !r.supports(writer) {
+				r.wantCommit, r.wantErr = false, engine.ErrUnsupported
+			}
+			c := connect(t, "new", "old")
+			if err := r.run(c, write); !errors.Is(err, r.wantErr) {
+				t.Errorf("%s, %s: error = %v, want %v", writer, name, err, r.wantErr)
+			}
+			isWritten := c.onDisk() == "new"
+			if isWritten != r.wantCommit || c.HasCommitted() != r.wantCommit {
+				t.Errorf("%s, %s: written = %t, HasCommitted() = %t, want %t", writer, name, isWritten, c.HasCommitted(), r.wantCommit)
+			}
+		}
+	}
+}
+
+func TestNoRouteReplacesASecret(t *testing.T) {
+	for writer, write := range writers {
+		for name, r := range routes {
+			if writer == "Undo" || !r.supports(writer) { // undo may bring plain text back
+				continue
+			}
+			c := connect(t, secret.Marker+"x")
+			want := cmp.Or(r.wantErr, secret.ErrPlainOverSecret)
+			if err := r.run(c, write); !errors.Is(err, want) || c.onDisk() == "new" {
+				t.Errorf("%s, %s: error = %v, k = %q, want %v", writer, name, err, c.onDisk(), want)
+			}
+		}
+	}
+}
+
+func TestDryRunIsPreviewedAndCreatesNothing(t *testing.T) {
+	for _, name := range []string{"dry run", "dry script"} {
+		c := connect(t)
+		c.must(routes[name].run(c, writers["Update"]))
+		if !slices.Equal(c.previewed, []string{"k"}) || dbpath.IsDatabase(c.path) {
+			t.Errorf("%s: previewed %q, created = %t, want k and false", name, c.previewed, dbpath.IsDatabase(c.path))
+		}
+	}
+}
+
+func TestFailedCommandLeavesTheTransactionUnchanged(t *testing.T) {
+	c := connect(t, "old")
+	c.must(c.Begin(c.ctx, UntilCommit))
+	_, err := c.Update(c.ctx, func(tx engine.Tx) error { return cmp.Or(setNew(tx), io.EOF) })
+	if got := c.read(c.View); err != io.EOF || got != "old" {
+		t.Errorf("Update() = %v, k = %q, want EOF and old", err, got)
+	}
+}
+
+func TestGroupReadsItsOwnWrites(t *testing.T) {
+	c := connect(t, "old")
+	c.read(c.View)
+	c.must(c.Store().(*local.DB).UpdateGroup(c.ctx, func(g *local.Group) {
+		c.WithUpdater(g, func() {
+			c.must(writers["Update"](c))
+			if own, others := c.read(c.View), c.onDisk(); own != "new" || others != "old" {
+				t.Errorf("k = %q in the group and %q outside, want new and old", own, others)
+			}
+		})
+	}))
+}
+
+func TestWriteFollowsAReplacedDatabase(t *testing.T) {
+	c := connect(t, "old")
+	c.read(c.View)
+	c.must(os.Rename(c.path, c.path+".old"))
+	c.must(os.Rename(connect(t, "restored").path, c.path))
+	c.must(writers["Update"](c))
+	if got := c.onDisk(); got != "new" {
+		t.Errorf("k = %q, want new", got)
+	}
+}
