@@ -15,8 +15,10 @@ type Conn struct {
 	host    Host
 	options *Options
 
-	store    Store   // nil until it is needed
-	openedAs OpenKey // zero if store has to be opened again
+	store      Store   // nil until it is needed
+	openedAs   OpenKey // zero if store has to be opened again
+	isInMemory bool    // store is the database mem:
+	memory     Store   // the database mem:, while a command visits another one
 
 	// At most one of these two is set. They decide where a read or a write goes.
 	tx      *Tx
@@ -78,8 +80,12 @@ func (c *Conn) Open(want Access) (Store, error) {
 	}
 	if c.store != nil {
 		isInUse := c.tx != nil || c.updater != nil
-		if isInUse || c.openedAs == key || dbpath.IsMemory(key.Path) {
+		isWanted := c.openedAs == key || (c.isInMemory && dbpath.IsMemory(key.Path))
+		if isInUse || isWanted {
 			return c.store, nil
+		}
+		if c.isInMemory { // closing it would discard its data
+			c.memory, c.store = c.store, nil
 		}
 		// Either this command's settings differ from the previous command's, or the database has been replaced.
 		if _, isLocal := c.store.(*local.DB); !isLocal && c.isReplaced() {
@@ -89,6 +95,10 @@ func (c *Conn) Open(want Access) (Store, error) {
 		if err := c.CloseStore(); err != nil {
 			return nil, err
 		}
+	}
+	if c.memory != nil && dbpath.IsMemory(key.Path) {
+		c.Adopt(c.memory, key)
+		return c.store, nil
 	}
 	store, err := c.host.Open(key, want)
 	if err != nil {
@@ -109,7 +119,12 @@ func (c *Conn) OpenOrEmpty() (Store, error) {
 }
 
 // Adopt makes a store that the caller has opened the current one. It does not close the previous one.
-func (c *Conn) Adopt(store Store, key OpenKey) { c.store, c.openedAs = store, key }
+func (c *Conn) Adopt(store Store, key OpenKey) {
+	c.store, c.openedAs, c.isInMemory = store, key, dbpath.IsMemory(key.Path)
+	if c.isInMemory {
+		c.memory = nil
+	}
+}
 
 // Store returns the open store, or nil.
 func (c *Conn) Store() Store { return c.store }

@@ -257,3 +257,17 @@ func TestWriteFollowsAReplacedDatabase(t *testing.T) {
 		t.Errorf("k = %q, want new", got)
 	}
 }
+
+func TestMemoryAndDirectoryStayApart(t *testing.T) {
+	c := connect(t, "old")
+	dir := c.path
+	c.read(c.View)
+	c.path = "mem:"
+	c.must(writers["Update"](c))
+	for _, visit := range []struct{ path, want string }{{dir, "old"}, {"mem:", "new"}} {
+		c.path = visit.path
+		if got := c.read(c.View); got != visit.want {
+			t.Errorf("k in %s = %q, want %q", c.path, got, visit.want)
+		}
+	}
+}
