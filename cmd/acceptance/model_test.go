@@ -134,15 +134,39 @@ func (r *modelRun) session(path string, create bool) {
 		r.t.Fatal(err)
 	}
 	// The session takes a store that is open already, and so the clock of this one.
-	r.s.DB.Adopt(store, dbconn.OpenKey{Path: r.s.Path(), Wait: r.s.Settings.EngineWait(), Author: r.s.Author()})
+	useStore(r.t, r.s, store)
 	if !fast(r.s, r.t) {
 		r.t.Fatal("the setting fsync was not made")
 	}
 }
 
+// A presetHost hands out a store that is already open, once.
+type presetHost struct {
+	session.Host
+	store dbconn.Store
+}
+
+func (h *presetHost) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error) {
+	if h.store == nil {
+		return h.Host.Open(key, want)
+	}
+	store := h.store
+	h.store = nil
+	return store, nil
+}
+
+// useStore connects a session to a store that the test has opened.
+func useStore(t *testing.T, s *session.Session, store dbconn.Store) {
+	t.Helper()
+	s.DB = dbconn.New(&presetHost{session.Host{Session: s}, store}, &s.Settings.Options)
+	if _, err := s.DB.Open(dbconn.ToRead); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // fast lets the session not wait for the disk: no power is lost here.
 func fast(s *session.Session, t *testing.T) bool {
-	db, ok := s.DB.Store().(*local.DB)
+	db, ok := s.DB.Reader().(*local.DB)
 	return ok && (db.SetSetting(t.Context(), "fsync", "never") == nil)
 }
 
@@ -216,7 +240,7 @@ func (r *modelRun) compare() error {
 		// are no others here.
 		err = read(r.s.DB.Tx().WithContext(r.t.Context()))
 	} else {
-		err = r.s.DB.Store().View(r.t.Context(), read)
+		err = r.s.DB.Reader().View(r.t.Context(), read)
 	}
 	if err != nil {
 		return err
@@ -316,7 +340,7 @@ func (r *modelRun) end() error {
 
 // past compares the state of a revision.
 func (r *modelRun) past(rev int) error {
-	return r.s.DB.Store().ViewAt(r.t.Context(), engine.Rev(rev), func(tx engine.Tx) error {
+	return r.s.DB.Reader().ViewAt(r.t.Context(), engine.Rev(rev), func(tx engine.Tx) error {
 		got, err := readState(r.t, tx)
 		if err != nil {
 			return err

@@ -79,7 +79,7 @@ func TestConflictShowsInTheExitCode(t *testing.T) {
 	s, _, errs := testSession(t)
 	// The script asks for its second line when its first one is done.
 	overtake := readFunc(func([]byte) (int, error) {
-		err := engine.Set(t.Context(), s.DB.Store(), "text", []byte("theirs"))
+		err := engine.Set(t.Context(), s.DB.Reader().(engine.Store), "text", []byte("theirs"))
 		if err != nil {
 			t.Error(err)
 		}

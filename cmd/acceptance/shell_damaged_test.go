@@ -30,7 +30,7 @@ func TestWriteInADamagedShell(t *testing.T) {
 	if want := "kvsh: set \"c\": read-only, since the database is damaged\nhint: see what a repair would do:\n      repair\n"; remarks != want {
 		t.Errorf("a write says %q, want %q", remarks, want)
 	}
-	s.Damaged = false
+	s.DB.IsDamaged = false
 	if _, remarks = prompted(t, s, out, errs, "set c 3"); remarks != "kvsh: set \"c\": read-only\n" {
 		t.Errorf("in a shell that is read-only by choice a write says %q", remarks)
 	}

@@ -69,7 +69,7 @@ func TestLockFirst(t *testing.T) {
 		url := server + "/queue"
 		fill(t, url, "", locks.MaxCandidates)
 		mustRunKvsh(t, "", url, "del", "1")
-		set := locks.Set{Path: url, Store: openStore(t, url)}
+		set := locks.Set{Path: url, Server: openStore(t, url)}
 		var candidates []locks.Candidate
 		for i := range locks.MaxCandidates {
 			candidates = append(candidates, locks.Candidate{Name: fmt.Sprint(i), Key: fmt.Sprint("\x00", i)})

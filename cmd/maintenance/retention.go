@@ -41,7 +41,7 @@ func (r retention) isAmbiguous() bool {
 }
 
 // announce tells the user how much history is about to be removed. It returns an error if the user declines.
-func (r retention) announce(ctx context.Context, s *session.Session, store history.Store) error {
+func (r retention) announce(ctx context.Context, s *session.Session, store dbconn.Reader) error {
 	if r.span == setting.Forever {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (r retention) confirm(s *session.Session, action string) error {
 
 // describeOld describes the history that the retention does not keep: "history older than 6 minutes (41 revisions)".
 // It leaves out the number if it cannot be determined, which must not prevent the command that frees space.
-func (r retention) describeOld(ctx context.Context, store history.Store) string {
+func (r retention) describeOld(ctx context.Context, store dbconn.Reader) string {
 	text := "history older than " + format.SpelledDuration(r.span)
 	if r.span == 0 {
 		text = "all history"
@@ -104,8 +104,8 @@ func (r retention) describeOld(ctx context.Context, store history.Store) string 
 }
 
 // countOld returns the number of revisions in the history that are older than the retention.
-func (r retention) countOld(ctx context.Context, store history.Store) (int64, error) {
-	last, err := engine.NewestRev(ctx, store)
+func (r retention) countOld(ctx context.Context, store dbconn.Reader) (int64, error) {
+	last, err := dbconn.NewestRev(ctx, store)
 	if err == nil && r.span > 0 {
 		last, err = store.RevAt(ctx, time.Now().Add(-r.span))
 	}

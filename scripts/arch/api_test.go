@@ -82,18 +82,7 @@ func TestExportedAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	promised := strings.Split(strings.TrimSpace(string(text)), "\n")
-	list := exec.Command("go", append([]string{"list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, public...)...)
-	list.Stderr = os.Stderr
-	out, err := list.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		files[path] = file
-	}
-	compiled := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
+	compiled := compile(t, public...)
 	var now []string
 	targets := map[string]string{} // of aliases: a type may move to another package and keep its old name too
 	for _, path := range public {
@@ -124,4 +113,21 @@ func TestExportedAPI(t *testing.T) {
 			t.Errorf("unexport this name or move it under internal; if other programs need it, add this line to api.txt:\n%s", line)
 		}
 	}
+}
+
+// compile returns an importer for some packages and their dependencies.
+func compile(t *testing.T, packages ...string) types.Importer {
+	t.Helper()
+	list := exec.Command("go", append([]string{"list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, packages...)...)
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		files[path] = file
+	}
+	return importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
 }

@@ -7,13 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/history"
 )
 
 // EachCommitted calls f with each change of a revision. Unlike a diff of two revisions, it omits the keys that have only expired.
-func EachCommitted(ctx context.Context, store engine.Store, rev engine.Rev, f func(family string, d history.Difference) error) error {
+func EachCommitted(ctx context.Context, store dbconn.Reader, rev engine.Rev, f func(family string, d history.Difference) error) error {
 	return store.View(ctx, func(tx engine.Tx) error {
 		past, ok := tx.(history.Tx)
 		if !ok {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
@@ -49,7 +50,7 @@ const (
 var ServerPatience = 2 * time.Second
 
 // handle guards the values of c, and calls use.
-func (g *erasureGuard) handle(ctx context.Context, store engine.Store, c *remote.Commit, use func() error) error {
+func (g *erasureGuard) handle(ctx context.Context, store dbconn.Reader, c *remote.Commit, use func() error) error {
 	isOnServer := c.Replaced != nil
 	if isOnServer {
 		g.counted = time.Now()
@@ -70,7 +71,7 @@ func (g *erasureGuard) countLag() {
 }
 
 // check asks the store about a forget, if the follower has lagged.
-func (g *erasureGuard) check(ctx context.Context, store engine.Store) error {
+func (g *erasureGuard) check(ctx context.Context, store dbconn.Reader) error {
 	g.countLag()
 	db, isLocal := store.(*local.DB)
 	switch {
@@ -119,7 +120,7 @@ func (g *erasureGuard) guardReplaced(replaced func(family, key string) engine.En
 }
 
 func (g *erasureGuard) guardWrites(
-	ctx context.Context, store engine.Store, rev engine.Rev, writes iter.Seq2[engine.Write, error],
+	ctx context.Context, store dbconn.Reader, rev engine.Rev, writes iter.Seq2[engine.Write, error],
 ) iter.Seq2[engine.Write, error] {
 	_, isLocal := store.(*local.DB)
 	isResumed := isLocal && rev == g.lastRev

@@ -4,15 +4,15 @@ import (
 	"context"
 	"iter"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
-	"kvsh/engine/history"
 )
 
 // A VersionReader reads the versions of a key, and the commits that wrote them. A server finds each version in the commit of the
 // next newer version, so the reader keeps that commit instead of downloading it again.
 type VersionReader struct {
-	Store  history.Store
+	Store  dbconn.Reader
 	passed engine.Commit
 }
 

@@ -1,6 +1,7 @@
 package dbconn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,10 +38,10 @@ func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (e
 	switch {
 	case c.tx != nil:
 		return c.loadInTx(ctx, writes, on)
-	case c.options.DryRun: // unlike Update, it has always been allowed with --readonly
+	case c.options.DryRun: // Unlike a dry Update, this is allowed with --readonly.
 		return c.loadDry(ctx, writes, on)
 	}
-	store, err := c.Open(ToWrite)
+	store, err := c.OpenDirect(ToWrite)
 	if err != nil {
 		return engine.LoadResult{}, WriteResult{}, err
 	}
@@ -75,28 +76,31 @@ func (c *Conn) LoadUpTo(ctx context.Context, writes Writes, upTo engine.Rev) (en
 }
 
 // Undo is history.Undo on the open store, with the column family and the dry run of the options. It
-// cannot be part of a transaction.
+// cannot be part of a transaction or a group.
 func (c *Conn) Undo(ctx context.Context, o history.UndoOptions) (history.UndoResult, WriteResult, error) {
-	if c.tx != nil {
+	switch {
+	case c.options.ReadOnly:
+		return history.UndoResult{}, WriteResult{}, engine.ErrReadOnly
+	case c.tx != nil, c.group != nil:
 		return history.UndoResult{}, WriteResult{}, engine.ErrUnsupported
 	}
 	o.Family, o.DryRun = c.options.Family, c.options.DryRun
 	result, err := history.Undo(ctx, c.store, o)
 	hasWritten := result.Keys > 0 && !o.DryRun
 	if err == nil && hasWritten {
-		c.hasCommitted = true
+		c.commits.Add(1)
 	}
 	return result, WriteResult{Rev: result.Rev, Dry: o.DryRun}, err
 }
 
 // loadNow calls load, which commits, and records the commit.
 func (c *Conn) loadNow(load func() (engine.LoadResult, error)) (engine.LoadResult, WriteResult, error) {
-	if err := c.CheckWritable(); err != nil {
+	if err := cmp.Or(c.CheckWritable(), c.LeaveGroup()); err != nil {
 		return engine.LoadResult{}, WriteResult{}, err
 	}
 	counts, err := load()
 	if err == nil && counts.Added+counts.Changed+counts.Deleted > 0 {
-		c.hasCommitted = true
+		c.commits.Add(1)
 	}
 	return counts, WriteResult{Rev: counts.Rev}, err
 }

@@ -3,6 +3,7 @@ package dbconn
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/engine"
@@ -12,21 +13,22 @@ import (
 // A Conn is a connection to one database at a time. It opens the store when a command first needs
 // it, and keeps it for the commands that follow. It is not safe for concurrent use.
 type Conn struct {
+	IsDamaged bool // Options.ReadOnly is set because the shell has found the database damaged
+
 	host    Host
 	options *Options
 
-	store      Store   // nil until it is needed
-	openedAs   OpenKey // zero if store has to be opened again
-	isInMemory bool    // store is the database mem:
-	memory     Store   // the database mem:, while a command visits another one
+	store    Store   // nil until it is needed
+	openedAs OpenKey // zero if store has to be opened again
+	memory   Store   // the database mem:, which keeps its data while a command visits another one
 
 	// At most one of these two is set. They decide where a read or a write goes.
-	tx      *Tx
-	updater Updater
+	tx    *Tx
+	group func(context.Context, func(engine.Tx) error) (engine.Rev, error) // see local.Group.Update
 
-	hasCommitted bool
-	lostURL      string // see HasLost
-	endChecked   Store  // the last store that WarnIfEndUnknown has checked
+	commits    atomic.Int64
+	lostURL    string // see HasLost
+	endChecked Store  // the last store that WarnIfEndUnknown has checked
 }
 
 // Options are the flags that change what a read or a write does. The owner of a Conn may change them
@@ -35,6 +37,8 @@ type Options struct {
 	Family   string // column family; empty for the default family
 	ReadOnly bool   // refuse writes
 	DryRun   bool   // do everything except commit
+	Atomic   bool   // run a script as one transaction
+	InScript bool   // the command is a line of a script, so nobody can react to its outcome
 }
 
 // A Host is all that a Conn needs from the program around it.
@@ -45,12 +49,6 @@ type Host interface {
 
 	// Open is like OpenStore, but may know more kinds of files.
 	Open(key OpenKey, want Access) (Store, error)
-
-	// ReadOnlyError returns the error for a write under Options.ReadOnly.
-	ReadOnlyError() error
-
-	// RejectedWrite adapts the error of a write that was not added to the open transaction.
-	RejectedWrite(err error) error
 
 	// Previewer returns a function that shows the changes of a dry run, or nil if nobody watches.
 	Previewer(ctx context.Context) func(Changes) error
@@ -64,8 +62,13 @@ type Host interface {
 // New returns a Conn that has opened nothing yet.
 func New(host Host, options *Options) *Conn { return &Conn{host: host, options: options} }
 
-// Open returns the store. It opens the store if it is not open, or if the host wants another one.
-func (c *Conn) Open(want Access) (Store, error) {
+// Open returns the store for reading. It opens the store if it is not open, or if the host wants
+// another one.
+func (c *Conn) Open(want Access) (Reader, error) { return c.OpenDirect(want) }
+
+// OpenDirect is like Open, for the few commands that write past the routes of a Conn. They must
+// honor the options themselves.
+func (c *Conn) OpenDirect(want Access) (Store, error) {
 	if want == ToWrite {
 		if err := c.CheckWritable(); err != nil {
 			return nil, err
@@ -79,13 +82,9 @@ func (c *Conn) Open(want Access) (Store, error) {
 		c.openedAs.Table = key.Table
 	}
 	if c.store != nil {
-		isInUse := c.tx != nil || c.updater != nil
-		isWanted := c.openedAs == key || (c.isInMemory && dbpath.IsMemory(key.Path))
-		if isInUse || isWanted {
+		isInUse := c.tx != nil || c.group != nil
+		if isInUse || c.openedAs == key {
 			return c.store, nil
-		}
-		if c.isInMemory { // closing it would discard its data
-			c.memory, c.store = c.store, nil
 		}
 		// Either this command's settings differ from the previous command's, or the database has been replaced.
 		if _, isLocal := c.store.(*local.DB); !isLocal && c.isReplaced() {
@@ -97,47 +96,67 @@ func (c *Conn) Open(want Access) (Store, error) {
 		}
 	}
 	if c.memory != nil && dbpath.IsMemory(key.Path) {
-		c.Adopt(c.memory, key)
+		c.use(c.memory, key)
 		return c.store, nil
 	}
 	store, err := c.host.Open(key, want)
 	if err != nil {
 		return nil, err
 	}
-	c.Adopt(store, key)
+	c.use(store, key)
 	return store, nil
 }
 
-// OpenOrEmpty opens the store for reading. If the database does not exist, it returns an empty in-memory store, which
-// need not be closed.
+// OpenOrEmpty is like OpenDirect(ToRead), for a dry run. If the database does not exist, it returns
+// an empty in-memory store, which need not be closed.
 func (c *Conn) OpenOrEmpty() (Store, error) {
-	store, err := c.Open(ToRead)
+	store, err := c.OpenDirect(ToRead)
 	if errors.Is(err, engine.ErrNoDatabase) {
 		return local.Memory(local.Options{}), nil
 	}
 	return store, err
 }
 
-// Adopt makes a store that the caller has opened the current one. It does not close the previous one.
-func (c *Conn) Adopt(store Store, key OpenKey) {
-	c.store, c.openedAs, c.isInMemory = store, key, dbpath.IsMemory(key.Path)
-	if c.isInMemory {
-		c.memory = nil
+// Switch leaves the current database for another one, which need not exist yet, and discards mem:.
+// If the other database cannot be opened, nothing changes. No transaction may be open.
+func (c *Conn) Switch(key OpenKey) error {
+	store, err := c.host.Open(key, ToRead)
+	if errors.Is(err, engine.ErrNoDatabase) {
+		store, err = nil, nil // the first write creates it
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.CloseStore(); err != nil {
+		if store != nil {
+			err = errors.Join(err, store.Close())
+		}
+		return err
+	}
+	c.memory, c.IsDamaged = nil, false
+	c.use(store, key)
+	return nil
+}
+
+func (c *Conn) use(store Store, key OpenKey) {
+	c.store, c.openedAs = store, key
+	if dbpath.IsMemory(key.Path) {
+		c.memory = store
 	}
 }
 
-// Store returns the open store, or nil.
-func (c *Conn) Store() Store { return c.store }
+// Reader returns the store that was opened last, or nil.
+func (c *Conn) Reader() Reader { return c.store }
 
 // OpenedAs returns the key of the open store.
 func (c *Conn) OpenedAs() OpenKey { return c.openedAs }
 
 // CloseStore closes the store, if it is open. The next command that needs it opens it again.
 func (c *Conn) CloseStore() error {
-	if c.store == nil {
+	store := c.store
+	c.store = nil
+	if store == nil || store == c.memory {
 		return nil
 	}
-	err := c.store.Close()
-	c.store = nil
-	return err
+	return store.Close()
 }

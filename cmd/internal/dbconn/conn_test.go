@@ -9,12 +9,16 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
 	"kvsh/format/secret"
+	"kvsh/scripts/testenv"
 )
 
 // A testConn is a Conn that is its own host.
@@ -32,8 +36,6 @@ type testHost struct{ c *testConn }
 func (h testHost) Key() (OpenKey, bool) { return OpenKey{Path: h.c.path, ReadOnly: h.c.ReadOnly}, true }
 
 func (testHost) Open(key OpenKey, want Access) (Store, error) { return OpenStore(key, want, nil) }
-func (testHost) ReadOnlyError() error                         { return engine.ErrReadOnly }
-func (testHost) RejectedWrite(err error) error                { return err }
 func (testHost) HoldSignals()                                 {}
 func (h testHost) Warn(text string)                           { h.c.t.Errorf("warning: %s", text) }
 
@@ -48,7 +50,7 @@ func (h testHost) Previewer(context.Context) func(Changes) error {
 
 // connect returns a connection to a new database, in which the key k has had the given values.
 func connect(t *testing.T, values ...string) *testConn {
-	c := &testConn{t: t, ctx: GuardLoads(t.Context()), path: filepath.Join(t.TempDir(), "a.kv")}
+	c := &testConn{t: t, ctx: GuardLoads(t.Context()), path: filepath.Join(testenv.MemoryDir(t), "a.kv")}
 	c.Conn = New(testHost{c}, &c.Options)
 	t.Cleanup(func() {
 		c.EndTx()
@@ -132,21 +134,24 @@ type route struct {
 	options    Options
 	scope      Scope
 	isLocked   bool
+	isGrouped  bool
 	rollsBack  bool
 	wantCommit bool
 	wantErr    error
 }
 
 var routes = map[string]route{
-	"alone":      {wantCommit: true},
-	"readonly":   {options: Options{ReadOnly: true}, wantErr: engine.ErrReadOnly},
-	"dry run":    {options: Options{DryRun: true}},
-	"commit":     {scope: UntilCommit, wantCommit: true},
-	"rollback":   {scope: UntilCommit, rollsBack: true},
-	"atomic":     {scope: WholeScript, wantCommit: true},
-	"locked":     {isLocked: true, wantCommit: true},
-	"dry line":   {scope: WholeScript, options: Options{DryRun: true}},
-	"dry script": {scope: DryScript, options: Options{DryRun: true}},
+	"alone":                {wantCommit: true},
+	"readonly":             {options: Options{ReadOnly: true}, wantErr: engine.ErrReadOnly},
+	"group":                {isGrouped: true, wantCommit: true},
+	"readonly transaction": {scope: UntilCommit, options: Options{ReadOnly: true}, wantErr: engine.ErrReadOnly},
+	"dry run":              {options: Options{DryRun: true}},
+	"commit":               {scope: UntilCommit, wantCommit: true},
+	"rollback":             {scope: UntilCommit, rollsBack: true},
+	"atomic":               {scope: WholeScript, wantCommit: true},
+	"locked":               {isLocked: true, wantCommit: true},
+	"dry line":             {scope: WholeScript, options: Options{DryRun: true}},
+	"dry script":           {scope: DryScript, options: Options{DryRun: true}},
 }
 
 // run calls write in the state of r, and ends the transaction.
@@ -154,6 +159,11 @@ func (r route) run(c *testConn, write func(*testConn) error) error {
 	c.Options = r.options
 	if r.isLocked {
 		_, err := c.WithLockedTx(c.ctx, func() error { return write(c) })
+		return err
+	}
+	if r.isGrouped {
+		var err error
+		c.must(c.WithGroup(c.ctx, func(func() bool) { err = write(c) }))
 		return err
 	}
 	if r.scope == NoTx {
@@ -172,6 +182,9 @@ func (r route) run(c *testConn, write func(*testConn) error) error {
 // supports reports whether a writer works on the route.
 func (r route) supports(writer string) bool {
 	inTx := r.scope != NoTx || r.isLocked
+	if r.isGrouped {
+		return writer == "Update"
+	}
 	switch writer {
 	case "Undo":
 		return !inTx
@@ -181,22 +194,60 @@ func (r route) supports(writer string) bool {
 	return true
 }
 
-// The route alone decides whether a write reaches the disk, and HasCommitted knows the outcome.
+// The route alone decides whether a write reaches the disk, and Commits knows the outcome.
 func TestEveryWriterFollowsEveryRoute(t *testing.T) {
 	for writer, write := range writers {
 		for name, r := range routes {
-			if !r.supports(writer) {
-				r.wantCommit, r.wantErr = false, engine.ErrUnsupported
-			}
 			c := connect(t, "new", "old")
-			if err := r.run(c, write); !errors.Is(err, r.wantErr) {
+			err := r.run(c, write)
+			if !r.supports(writer) {
+				r.wantCommit, r.wantErr = false, cmp.Or(err, errors.New("a refusal"))
+			}
+			if !errors.Is(err, r.wantErr) {
 				t.Errorf("%s, %s: error = %v, want %v", writer, name, err, r.wantErr)
 			}
-			isWritten := c.onDisk() == "new"
-			if isWritten != r.wantCommit || c.HasCommitted() != r.wantCommit {
-				t.Errorf("%s, %s: written = %t, HasCommitted() = %t, want %t", writer, name, isWritten, c.HasCommitted(), r.wantCommit)
+			isWritten, isCounted := c.onDisk() == "new", c.Commits() > 0
+			if isWritten != r.wantCommit || isCounted != r.wantCommit {
+				t.Errorf("%s, %s: written = %t, counted = %t, want %t", writer, name, isWritten, isCounted, r.wantCommit)
 			}
 		}
+	}
+}
+
+// A serverLike store has the one method of a server that ConcurrentUpdate calls.
+type serverLike struct {
+	*local.DB
+	otherServerMethods
+}
+
+type otherServerMethods struct{ remote.Store }
+
+func (s serverLike) UpdateConcurrently(ctx context.Context, fn func(engine.Tx) error) error {
+	return s.Update(ctx, fn)
+}
+
+// Compact hides the method of local.DB, which has another signature.
+func (serverLike) Compact(context.Context, *time.Duration) error { return nil }
+
+func TestConcurrentUpdateOnlyCommitsAlone(t *testing.T) {
+	for name, r := range routes {
+		if r.isGrouped { // A server has no groups.
+			continue
+		}
+		c := connect(t, "old")
+		c.Options = r.options
+		c.read(c.View)
+		c.store = serverLike{DB: c.store.(*local.DB)}
+		c.must(r.run(c, func(c *testConn) error {
+			if update := c.ConcurrentUpdate(); update != nil {
+				c.must(update(c.ctx, setNew))
+			}
+			isWritten, isCounted, want := c.onDisk() == "new", c.Commits() > 0, name == "alone"
+			if isWritten != want || isCounted != want {
+				t.Errorf("%s: written = %t, counted = %t, want %t", name, isWritten, isCounted, want)
+			}
+			return nil
+		}))
 	}
 }
 
@@ -236,14 +287,11 @@ func TestFailedCommandLeavesTheTransactionUnchanged(t *testing.T) {
 
 func TestGroupReadsItsOwnWrites(t *testing.T) {
 	c := connect(t, "old")
-	c.read(c.View)
-	c.must(c.Store().(*local.DB).UpdateGroup(c.ctx, func(g *local.Group) {
-		c.WithUpdater(g, func() {
-			c.must(writers["Update"](c))
-			if own, others := c.read(c.View), c.onDisk(); own != "new" || others != "old" {
-				t.Errorf("k = %q in the group and %q outside, want new and old", own, others)
-			}
-		})
+	c.must(c.WithGroup(c.ctx, func(func() bool) {
+		c.must(writers["Update"](c))
+		if own, others := c.read(c.View), c.onDisk(); own != "new" || others != "old" {
+			t.Errorf("k = %q in the group and %q outside, want new and old", own, others)
+		}
 	}))
 }
 
@@ -265,9 +313,51 @@ func TestMemoryAndDirectoryStayApart(t *testing.T) {
 	c.path = "mem:"
 	c.must(writers["Update"](c))
 	for _, visit := range []struct{ path, want string }{{dir, "old"}, {"mem:", "new"}} {
+		c.must(c.CloseStore())
 		c.path = visit.path
 		if got := c.read(c.View); got != visit.want {
 			t.Errorf("k in %s = %q, want %q", c.path, got, visit.want)
 		}
+	}
+}
+
+func TestSwitch(t *testing.T) {
+	c := connect(t, "old")
+	dir := c.path
+	c.path = "mem:"
+	c.must(writers["Update"](c))
+	err := c.Switch(OpenKey{Path: filepath.Join(dir, "MANIFEST")})
+	if got := c.read(c.View); err == nil || got != "new" {
+		t.Errorf("Switch(a file) = %v, k = %q, want an error and new", err, got)
+	}
+	for _, next := range []struct{ path, want string }{{dir, "old"}, {dir + ".missing", ""}, {"mem:", ""}} {
+		c.must(c.Switch(OpenKey{Path: next.path}))
+		c.path = next.path
+		if got := c.read(c.ViewCommitted); got != next.want {
+			t.Errorf("k in %s = %q, want %q", c.path, got, next.want)
+		}
+	}
+}
+
+func TestOnlyAScriptDiscardsItsTransactionAfterANo(t *testing.T) {
+	for _, inScript := range []bool{false, true} {
+		c := connect(t, "old")
+		c.InScript = inScript
+		c.must(c.Begin(c.ctx, UntilCommit))
+		_, err := c.Update(c.ctx, func(engine.Tx) error { return engine.ErrNotFound })
+		if got := exit.DiscardsTx(err); got != inScript {
+			t.Errorf("DiscardsTx(%v) = %t, want %t", err, got, inScript)
+		}
+	}
+}
+
+func TestDryUndoWritesNothing(t *testing.T) {
+	c := connect(t, "new", "old")
+	r, err := c.OpenCurrent(c.ctx)
+	c.must(err)
+	result, err := DryUndo(c.ctx, r, history.UndoOptions{})
+	c.must(err)
+	if got := c.onDisk(); result.Keys != 1 || got != "old" {
+		t.Errorf("DryUndo() = %d keys, k = %q, want 1 and old", result.Keys, got)
 	}
 }

@@ -14,4 +14,7 @@
 // On each route, guard.go keeps plain text from replacing a secret. If a restore has replaced the
 // database, replaced.go opens the new one. Reads are in read.go, and writes that may not fit in
 // memory are in bulk.go.
+//
+// Commands see the store as a [Reader]. The few that must write to it directly, such as sync and
+// serve, are listed in scripts/arch/writers_test.go.
 package dbconn

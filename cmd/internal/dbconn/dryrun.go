@@ -46,12 +46,12 @@ func (c *Conn) PreviewTx(ctx context.Context) error {
 	return show(changesOf(ctx, c.store, c.tx.open, c.tx.Keys()))
 }
 
-func changesOf(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey) Changes {
+func changesOf(ctx context.Context, store Reader, tx engine.Tx, keys []QueuedKey) Changes {
 	return func(f func(string, history.Difference) error) error { return CompareKeys(ctx, store, tx, keys, f) }
 }
 
 // CompareKeys calls f for each of the keys that differs between the newest state of the store and tx.
-func CompareKeys(ctx context.Context, store Store, tx engine.Tx, keys []QueuedKey, f func(family string, d history.Difference) error) error {
+func CompareKeys(ctx context.Context, store Reader, tx engine.Tx, keys []QueuedKey, f func(family string, d history.Difference) error) error {
 	return store.View(ctx, func(newest engine.Tx) error {
 		for _, k := range Prefetched(keys, newest, tx.WithContext(ctx)) {
 			old, oldErr := EntryOrNil(newest.In(k.Family), k.Key)

@@ -9,8 +9,35 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
+	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/engine/syncer"
 )
+
+// A Reader is a Store without the methods that write.
+type Reader = past.Reader
+
+// NewestRev is engine.NewestRev for a Reader. Like the next three functions, it hands the store to
+// a function of the engine that asks for more than it uses.
+func NewestRev(ctx context.Context, r Reader) (engine.Rev, error) {
+	return engine.NewestRev(ctx, r.(engine.Store))
+}
+
+// IsSynced is syncer.IsSynced for a Reader.
+func IsSynced(ctx context.Context, r Reader) (bool, error) {
+	return syncer.IsSynced(ctx, r.(engine.Store))
+}
+
+// IsUndo is history.IsUndo for a Reader.
+func IsUndo(ctx context.Context, r Reader, rev engine.Rev) (bool, error) {
+	return history.IsUndo(ctx, r.(engine.Store), rev)
+}
+
+// DryUndo reports what history.Undo would do.
+func DryUndo(ctx context.Context, r Reader, o history.UndoOptions) (history.UndoResult, error) {
+	o.DryRun = true
+	return history.Undo(ctx, r.(engine.Store), o)
+}
 
 // View runs fn on the open transaction, or on the newest state.
 func (c *Conn) View(ctx context.Context, fn func(engine.Tx) error) error {
@@ -18,8 +45,8 @@ func (c *Conn) View(ctx context.Context, fn func(engine.Tx) error) error {
 	switch {
 	case c.tx != nil:
 		return read(c.tx.WithContext(ctx))
-	case c.updater != nil:
-		_, err := c.updater.Update(ctx, read) // sees the uncommitted writes of the group
+	case c.group != nil:
+		_, err := c.group(ctx, read) // sees the uncommitted writes of the group
 		return err
 	}
 	return c.transact(ctx, ToRead, read)

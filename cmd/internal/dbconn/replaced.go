@@ -21,7 +21,7 @@ func (c *Conn) isReplaced() bool {
 
 // Refresh makes the next Open reopen the database if it has been replaced. A group has checked that when it took the lock.
 func (c *Conn) Refresh() {
-	if c.updater == nil && c.isReplaced() {
+	if c.group == nil && c.isReplaced() {
 		c.openedAs = OpenKey{}
 	}
 }
@@ -36,14 +36,14 @@ func (c *Conn) RefreshIfReplaced(err error) bool {
 	return true
 }
 
-// Reopen is like Open(ToRead), but closes and reopens a store that is already open.
+// Reopen is like OpenDirect(ToRead), but closes and reopens a store that is already open.
 func (c *Conn) Reopen() (Store, error) {
 	c.openedAs = OpenKey{}
-	return c.Open(ToRead)
+	return c.OpenDirect(ToRead)
 }
 
 // OpenCurrent is like Open(ToRead), but first finds out whether a store that is already open has been replaced.
-func (c *Conn) OpenCurrent(ctx context.Context) (Store, error) {
+func (c *Conn) OpenCurrent(ctx context.Context) (Reader, error) {
 	if err := c.View(ctx, func(engine.Tx) error { return nil }); err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (c *Conn) HasLost(url string) bool { return url != "" && url == c.lostURL }
 // have printed results from the old database.
 func (c *Conn) transact(ctx context.Context, want Access, fn func(engine.Tx) error) error {
 	for retries := 0; ; retries++ {
-		store, err := c.Open(want)
+		store, err := c.OpenDirect(want)
 		if err != nil {
 			return err
 		}

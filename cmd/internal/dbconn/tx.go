@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
@@ -71,7 +72,7 @@ func (t *Tx) WithContext(ctx context.Context) engine.Tx { return t.open.WithCont
 // Begin starts a transaction for the commands that follow. If the database does not exist, it is not created until the
 // commit.
 func (c *Conn) Begin(ctx context.Context, scope Scope) error {
-	open, err := c.begin(ctx, func() (Store, error) { return c.Open(Access(!c.options.ReadOnly)) })
+	open, err := c.begin(ctx, func() (Store, error) { return c.OpenDirect(Access(!c.options.ReadOnly)) })
 	if err != nil {
 		return err
 	}
@@ -124,12 +125,32 @@ func (c *Conn) updateInTx(ctx context.Context, fn func(engine.Tx) error) (WriteR
 	}
 	staged := &stagedTx{Tx: c.Family(c.tx.WithContext(ctx)), family: c.options.Family}
 	if err := fn(c.guard(ctx, staged)); err != nil {
-		return WriteResult{}, c.host.RejectedWrite(err)
+		return WriteResult{}, c.RejectedWrite(err)
 	}
 	if c.options.DryRun && c.tx.scope == WholeScript { // only this line of the script is a dry run
 		return WriteResult{Dry: true}, nil
 	}
 	return WriteResult{Queued: true}, c.tx.queue(staged)
+}
+
+// RejectedWrite adapts the error from a write. If a write inside a transaction gets a negative answer, as a conditional
+// set can, the transaction lacks that write. An interactive user can decide whether to commit the rest. A script
+// cannot, so there the error discards the transaction.
+func (c *Conn) RejectedWrite(err error) error {
+	if !c.InRealTx() || !exit.IsAnswer(err) || exit.DiscardsTx(err) {
+		return err
+	}
+	e := &exit.Error{Err: err, Hint: notice.Hint("the transaction continues without this write; rollback discards the others too")}
+	if c.options.InScript {
+		e.DiscardsTx, e.Hint.Text = true, "the transaction was discarded, and the script ends here"
+	}
+	return e
+}
+
+// InRealTx reports whether a transaction is open that would be open without --dry-run too.
+func (c *Conn) InRealTx() bool {
+	isOnlyForDryRun := c.tx.Scope() == DryScript && !c.options.Atomic
+	return c.tx != nil && !isOnlyForDryRun
 }
 
 // queue adds the writes of a command to the transaction.

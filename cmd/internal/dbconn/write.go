@@ -5,6 +5,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
 )
 
@@ -42,19 +43,39 @@ func (c *Conn) updateNow(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 		}
 		return err
 	}
-	if c.updater != nil {
-		rev, err := c.updater.Update(ctx, write)
+	if c.group != nil {
+		rev, err := c.group(ctx, write)
 		return WriteResult{Rev: rev}, err
 	}
 	err := c.transact(ctx, ToWrite, write)
 	return w, err
 }
 
+// ConcurrentUpdate returns a function that commits as Update does, but that any goroutine may call.
+// It neither protects secrets nor reopens the store. The result is nil unless the open store is on
+// a server, and a write would be committed at once.
+func (c *Conn) ConcurrentUpdate() func(context.Context, func(engine.Tx) error) error {
+	server, isServer := c.store.(remote.Store)
+	if !isServer || !c.CanGroup() {
+		return nil
+	}
+	family := c.options.Family
+	return func(ctx context.Context, fn func(engine.Tx) error) error {
+		err := server.UpdateConcurrently(ctx, func(tx engine.Tx) error { return fn(tx.In(family)) })
+		if err == nil {
+			c.commits.Add(1)
+		}
+		return err
+	}
+}
+
 // CheckWritable returns an error if the options forbid writes.
 func (c *Conn) CheckWritable() error {
 	switch {
+	case c.options.ReadOnly && c.IsDamaged:
+		return exit.Refusedf("read-only, since the database is damaged").WithHint("see what a repair would do", "repair")
 	case c.options.ReadOnly:
-		return c.host.ReadOnlyError()
+		return engine.ErrReadOnly
 	case engine.IsReserved(c.options.Family):
 		return exit.Refusedf("column family %s is internal to the database", quote.Word(c.options.Family)).
 			WithHint("you can read it, but names that begin with a dot are reserved")
@@ -64,12 +85,11 @@ func (c *Conn) CheckWritable() error {
 
 // recordCommit makes the commit of tx store its revision in w.
 func (c *Conn) recordCommit(tx engine.Tx, w *WriteResult) {
-	tx.OnCommit(func(rev engine.Rev) { w.Rev, c.hasCommitted = rev, true })
+	tx.OnCommit(func(rev engine.Rev) {
+		w.Rev = rev
+		c.commits.Add(1)
+	})
 }
 
-// HasCommitted reports whether a write has been committed. If the process fails after that, it must
-// tell the user not to repeat the command.
-func (c *Conn) HasCommitted() bool { return c.hasCommitted }
-
-// MarkCommitted records a commit that was made directly on the store.
-func (c *Conn) MarkCommitted() { c.hasCommitted = true }
+// Commits returns the number of writes that have been committed.
+func (c *Conn) Commits() int64 { return c.commits.Load() }

@@ -25,9 +25,8 @@ type Attempt struct {
 // an attempt for each candidate up to the last one that it took, or for all of them if it took none. As with Hold, the locks
 // outlive ctx.
 func (s Set) HoldFirst(ctx context.Context, candidates []Candidate, n int) ([]Attempt, error) {
-	server, ok := s.Store.(Server)
-	if !ok {
+	if s.Server == nil {
 		return nil, engine.ErrUnsupported
 	}
-	return server.LockFirst(ctx, candidates, min(n, len(candidates)))
+	return s.Server.LockFirst(ctx, candidates, min(n, len(candidates)))
 }

@@ -81,10 +81,10 @@ func (e *Encrypter) storedValue(ctx context.Context, family, key string) (value 
 	if value, ok := e.stored[dbconn.QueuedKey{Family: family, Key: key}]; ok {
 		return value
 	}
-	if e.session.DB.Store() == nil { // NewEncrypter has opened the database if it exists
+	if e.session.DB.Reader() == nil { // NewEncrypter has opened the database if it exists
 		return nil
 	}
-	_ = e.session.DB.Store().View(ctx, func(tx engine.Tx) error {
+	_ = e.session.DB.Reader().View(ctx, func(tx engine.Tx) error {
 		stored, err := tx.In(family).Get(key)
 		value = stored.Value
 		return err

@@ -48,7 +48,7 @@ func (e *Encrypter) ReadAhead(ctx context.Context, writes iter.Seq2[engine.Write
 
 // passGroup yields some writes while e.stored has their stored values. It reports whether the caller wants more.
 func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield func(engine.Write, error) bool) bool {
-	if server, ok := e.session.DB.Store().(remote.Store); ok && len(group) > 1 {
+	if server, ok := e.session.DB.Reader().(remote.Store); ok && len(group) > 1 {
 		e.stored = storedSecrets(ctx, server, group)
 		defer clear(e.stored)
 	}

@@ -6,14 +6,12 @@ import (
 
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbconn"
-	"kvsh/cmd/internal/exit"
-	"kvsh/engine"
 )
 
-// A host gives a dbconn.Conn what it needs from the session.
-type host struct{ *Session }
+// A Host gives a dbconn.Conn what it needs from the session.
+type Host struct{ *Session }
 
-func (h host) Key() (key dbconn.OpenKey, anyTable bool) {
+func (h Host) Key() (key dbconn.OpenKey, anyTable bool) {
 	set := &h.Settings
 	return dbconn.OpenKey{
 		Path:       h.Path(),
@@ -26,7 +24,7 @@ func (h host) Key() (key dbconn.OpenKey, anyTable bool) {
 	}, !h.dependsOnQuery
 }
 
-func (h host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error) {
+func (h Host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error) {
 	if want == dbconn.ToWrite {
 		if err := h.MakeParents(); err != nil {
 			return nil, err
@@ -35,14 +33,7 @@ func (h host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error)
 	return h.OpenStore(key, want)
 }
 
-func (h host) ReadOnlyError() error {
-	if h.Damaged {
-		return exit.Refusedf("read-only, since the database is damaged").WithHint("see what a repair would do", "repair")
-	}
-	return engine.ErrReadOnly
-}
-
-func (h host) Previewer(ctx context.Context) func(dbconn.Changes) error {
+func (h Host) Previewer(ctx context.Context) func(dbconn.Changes) error {
 	p := h.previewIfWatched()
 	if p == nil || ctx.Value(noPreviewKey{}) != nil {
 		return nil
@@ -50,7 +41,7 @@ func (h host) Previewer(ctx context.Context) func(dbconn.Changes) error {
 	return func(each dbconn.Changes) error { return p.showChanges(ctx, each) }
 }
 
-func (h host) HoldSignals() {
+func (h Host) HoldSignals() {
 	if h.Signals != nil {
 		h.Signals.Hold()
 	}

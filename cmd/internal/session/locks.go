@@ -4,7 +4,8 @@ import "kvsh/cmd/internal/locks"
 
 // Locks returns the named locks of the database. Open the store first, because the locks of a server are taken through it.
 func (s *Session) Locks() locks.Set {
-	return locks.Set{Path: s.Path(), Store: s.DB.Store(), Note: s.warnOfNetwork}
+	server, _ := s.DB.Reader().(locks.Server)
+	return locks.Set{Path: s.Path(), Server: server, Note: s.warnOfNetwork}
 }
 
 // RealLocks is like Locks, but under try it returns the locks of the real database, because a program's actions are real there too.

@@ -27,10 +27,10 @@ const maxNamedKeys = 1000
 // NoteExposedVersions prints the commands that erase the earlier values of those keys that have an exposed one. how says in
 // what way they are exposed.
 func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, keys []dbconn.QueuedKey, how string, isExposed func(value []byte) bool) {
-	if s.DB.Store() == nil || len(keys) == 0 {
+	if s.DB.Reader() == nil || len(keys) == 0 {
 		return
 	}
-	exposed := keysWithVersion(ctx, s.DB.Store(), keys, isExposed)
+	exposed := keysWithVersion(ctx, s.DB.Reader(), keys, isExposed)
 	if len(exposed) == 0 {
 		return
 	}
@@ -59,7 +59,7 @@ func (s *Session) ForgetEarlierCommand(family string, keys []string) notice.Comm
 }
 
 // keysWithVersion returns the keys that have a matching value in their history.
-func keysWithVersion(ctx context.Context, store dbconn.Store, keys []dbconn.QueuedKey, matches func(value []byte) bool) (found []dbconn.QueuedKey) {
+func keysWithVersion(ctx context.Context, store dbconn.Reader, keys []dbconn.QueuedKey, matches func(value []byte) bool) (found []dbconn.QueuedKey) {
 	isFound := func(i int) bool { return hasVersion(ctx, store, keys[i], matches) }
 	if server, ok := store.(remote.Store); ok {
 		names := make([][2]string, len(keys))
@@ -79,7 +79,7 @@ func keysWithVersion(ctx context.Context, store dbconn.Store, keys []dbconn.Queu
 	return found
 }
 
-func hasVersion(ctx context.Context, store dbconn.Store, k dbconn.QueuedKey, matches func(value []byte) bool) bool {
+func hasVersion(ctx context.Context, store dbconn.Reader, k dbconn.QueuedKey, matches func(value []byte) bool) bool {
 	versions := store.Versions
 	if db, ok := store.(*local.DB); ok {
 		versions = db.StoredVersions // includes those that are older than the history, but not yet erased

@@ -138,7 +138,7 @@ func SettingsStore(s *Session) (setting.Store, error) {
 	if dbpath.IsMemory(s.Path()) {
 		return nil, dbpath.ErrInMemory
 	}
-	return s.DB.Open(dbconn.ToRead) // ToRead does not create a database
+	return s.DB.OpenDirect(dbconn.ToRead) // ToRead does not create a database
 }
 
 // WriteSettings writes settings as rows of names and values.

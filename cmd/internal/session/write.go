@@ -11,26 +11,6 @@ import (
 	"kvsh/engine"
 )
 
-// RejectedWrite adapts the error from a write. If a write inside a transaction gets a negative answer, as a conditional
-// set can, the transaction lacks that write. An interactive user can decide whether to commit the rest. A script
-// cannot, so there the error discards the transaction.
-func (s *Session) RejectedWrite(err error) error {
-	if !s.inRealTx() || !exit.IsAnswer(err) || exit.DiscardsTx(err) {
-		return err
-	}
-	e := &exit.Error{Err: err, Hint: notice.Hint("the transaction continues without this write; rollback discards the others too")}
-	if s.Origin == FromScript || s.FilesRead > 0 {
-		e.DiscardsTx, e.Hint.Text = true, "the transaction was discarded, and the script ends here"
-	}
-	return e
-}
-
-// inRealTx reports whether a transaction is open that would be open without --dry-run too.
-func (s *Session) inRealTx() bool {
-	isOnlyForDryRun := s.DB.Tx().Scope() == dbconn.DryScript && !s.Settings.Atomic
-	return s.DB.InTx() && !isOnlyForDryRun
-}
-
 // Change calls DB.Update and then Acknowledge.
 func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 	w, err := s.DB.Update(ctx, fn)
@@ -59,11 +39,17 @@ func (s *Session) Acknowledge(w dbconn.WriteResult) error {
 	return nil
 }
 
+// DoNotRepeat adds a hint to the error of a command that has failed after its commit. A second
+// incr would count twice, and a second undo would cancel the first.
+func DoNotRepeat(err error) error {
+	return &exit.Error{Err: err, Hint: notice.Hint("the change is in the database: do not repeat it")}
+}
+
 // ConditionError adapts the error from a conditional write, or about an empty selection. With -q, a negative answer is
 // reported only through the exit status. Other errors are still printed. So is such an answer inside a transaction, because
 // it determines what happens to the other writes.
 func (s *Session) ConditionError(err error) error {
-	if s.Settings.Quiet && !s.inRealTx() && exit.IsAnswer(err) && !errors.Is(err, engine.ErrConflict) {
+	if s.Settings.Quiet && !s.DB.InRealTx() && exit.IsAnswer(err) && !errors.Is(err, engine.ErrConflict) {
 		return exit.Reported(err)
 	}
 	return err

@@ -135,22 +135,11 @@ func openDatabase(ctx context.Context, s *session.Session, args []string) error 
 	case s.DB.InTx():
 		return exit.Refusedf(".open: a transaction is open").WithHint("run commit or rollback first")
 	}
-	key := dbconn.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.Damaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
-	store, err := s.OpenStore(key, dbconn.ToRead)
-	if errors.Is(err, engine.ErrNoDatabase) {
-		store, err = nil, nil // the first write creates it
-	}
-	if err != nil {
+	key := dbconn.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.DB.IsDamaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	if err := s.DB.Switch(key); err != nil {
 		return fmt.Errorf(".open %s: %w", quote.Word(args[0]), err)
 	}
-	if err := s.DB.CloseStore(); err != nil {
-		if store != nil {
-			err = errors.Join(err, store.Close())
-		}
-		return err
-	}
-	s.DB.Adopt(store, key)
-	s.Settings.DB, s.Settings.ReadOnly, s.Settings.Family, s.Damaged = args[0], key.ReadOnly, "", false
+	s.Settings.DB, s.Settings.ReadOnly, s.Settings.Family = args[0], key.ReadOnly, ""
 	Greet(ctx, s)
 	return nil
 }
@@ -190,7 +179,7 @@ func Greet(ctx context.Context, s *session.Session) {
 	case errors.Is(err, engine.ErrNoDatabase):
 		s.Note(s.Path() + " does not exist yet; the first write creates it")
 	case errors.Is(err, engine.ErrDamaged) && !s.Settings.ReadOnly:
-		s.Damaged, s.Settings.ReadOnly = true, true
+		s.DB.IsDamaged, s.Settings.ReadOnly = true, true
 		s.Alert("damaged: " + exit.Message(err) + "; opened read-only; \"check\" shows what is affected and what to do")
 	case errors.Is(err, engine.ErrUnavailable): // a server that does not answer
 		s.Report(err)

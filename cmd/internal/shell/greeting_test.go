@@ -29,6 +29,18 @@ func promptSession(t *testing.T) (*session.Session, *bytes.Buffer) {
 	return s, errs
 }
 
+// A fixedHost always opens the same store.
+type fixedHost struct {
+	session.Host
+	store dbconn.Store
+}
+
+func (h fixedHost) Open(dbconn.OpenKey, dbconn.Access) (dbconn.Store, error) { return h.store, nil }
+
+func useStore(s *session.Session, store dbconn.Store) {
+	s.DB = dbconn.New(fixedHost{session.Host{Session: s}, store}, &s.Settings.Options)
+}
+
 // A slowStore is a store in which counting always runs out of time, after 255 keys.
 type slowStore struct{ dbconn.Store }
 
@@ -44,11 +56,11 @@ func (slowTx) Count(engine.Range) (int64, error) { return 255, context.DeadlineE
 
 func TestGreetingHasNoPartialCount(t *testing.T) {
 	s, errs := promptSession(t)
-	store, err := s.DB.Open(dbconn.ToWrite)
+	store, err := s.DB.OpenDirect(dbconn.ToWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.DB.Adopt(slowStore{store}, s.DB.OpenedAs())
+	useStore(s, slowStore{store})
 	Greet(t.Context(), s)
 	if got := errs.String(); strings.Contains(got, "255") || !strings.Contains(got, `"count"`) {
 		t.Errorf("the greeting is %q, want a pointer to count and no number", got)
@@ -68,7 +80,7 @@ func (t untimedTx) WithContext(context.Context) engine.Tx { return t }
 
 func TestGreetingStopsCounting(t *testing.T) {
 	s, errs := promptSession(t)
-	store, err := s.DB.Open(dbconn.ToWrite)
+	store, err := s.DB.OpenDirect(dbconn.ToWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +91,7 @@ func TestGreetingStopsCounting(t *testing.T) {
 	if _, err := store.Load(t.Context(), keys, engine.Replace); err != nil {
 		t.Fatal(err)
 	}
-	s.DB.Adopt(untimedStore{store}, s.DB.OpenedAs())
+	useStore(s, untimedStore{store})
 	Greet(t.Context(), s)
 	if got, want := errs.String(), "more than 100000 keys"; !strings.Contains(got, want) {
 		t.Errorf("the greeting is %q, want %q", got, want)
@@ -88,14 +100,14 @@ func TestGreetingStopsCounting(t *testing.T) {
 
 func TestGreetingNamesFamilies(t *testing.T) {
 	s, errs := promptSession(t)
-	store, err := s.DB.Open(dbconn.ToWrite)
+	store, err := s.DB.OpenDirect(dbconn.ToWrite)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := store.Update(t.Context(), func(tx engine.Tx) error { return tx.In("invoices").Set("1", nil) }); err != nil {
 		t.Fatal(err)
 	}
-	s.DB.Adopt(untimedStore{store}, s.DB.OpenedAs())
+	useStore(s, untimedStore{store})
 	Greet(t.Context(), s)
 	if got, want := errs.String(), "column families: invoices;"; !strings.Contains(got, want) {
 		t.Errorf("the greeting is %q, want %q", got, want)

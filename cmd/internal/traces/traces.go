@@ -15,7 +15,7 @@ import (
 
 // NoteConflicts tells the user about the unresolved conflicts of a key, after show or history.
 func NoteConflicts(ctx context.Context, s *session.Session, key string) {
-	if s.DB.Store() == nil {
+	if s.DB.Reader() == nil {
 		return
 	}
 	var conflicts []syncer.Conflict

@@ -6,13 +6,12 @@ import (
 	"slices"
 
 	"kvsh/engine"
-	"kvsh/engine/history"
 	"kvsh/engine/local"
 )
 
 // gapsOf returns the gaps that repairs have left in a store's history. It ignores errors, because the caller's own read
 // will report them.
-func gapsOf(ctx context.Context, store history.Store) []engine.Gap {
+func gapsOf(ctx context.Context, store Reader) []engine.Gap {
 	db, ok := store.(*local.DB)
 	if !ok {
 		return nil
@@ -22,7 +21,7 @@ func gapsOf(ctx context.Context, store history.Store) []engine.Gap {
 }
 
 // WarnOfLoss warns if the state at any of the revisions depends on data that a repair lost.
-func WarnOfLoss(ctx context.Context, user Warner, store history.Store, revs ...engine.Rev) {
+func WarnOfLoss(ctx context.Context, user Warner, store Reader, revs ...engine.Rev) {
 	warning := ""
 	for _, gap := range gapsOf(ctx, store) {
 		switch i := slices.IndexFunc(revs, gap.Has); {
@@ -42,7 +41,7 @@ func WarnOfLoss(ctx context.Context, user Warner, store history.Store, revs ...e
 }
 
 // WarnOfLostVersions warns if a repair may have lost versions of any key.
-func WarnOfLostVersions(ctx context.Context, user Warner, store history.Store) {
+func WarnOfLostVersions(ctx context.Context, user Warner, store Reader) {
 	for _, gap := range gapsOf(ctx, store) {
 		if gap.Inexact || historyStartsIn(ctx, store, gap) {
 			user.Warn("versions may be missing: " + describeLoss(gap))
@@ -52,7 +51,7 @@ func WarnOfLostVersions(ctx context.Context, user Warner, store history.Store) {
 
 // WarnOfLostRecords warns if a repair may have lost transactions between revisions from and to. If listed is true, the
 // caller shows the placeholder records for lost transactions, so only gaps without placeholders need a warning.
-func WarnOfLostRecords(ctx context.Context, user Warner, store history.Store, from, to engine.Rev, listed bool) {
+func WarnOfLostRecords(ctx context.Context, user Warner, store Reader, from, to engine.Rev, listed bool) {
 	for _, gap := range gapsOf(ctx, store) {
 		isHidden := !gap.Inexact && from <= gap.Last && (!listed || historyStartsIn(ctx, store, gap))
 		if gap.First <= to && (isHidden || (gap.Unproven && from <= gap.Last) || (gap.OpenEnd && from <= gap.Last+1)) {
@@ -63,7 +62,7 @@ func WarnOfLostRecords(ctx context.Context, user Warner, store history.Store, fr
 
 // WarnOfLostImports warns if a repair may have lost changes from the imports with the given revisions. That can happen
 // even if their log records are intact, because a large import stores its changes in a table.
-func WarnOfLostImports(ctx context.Context, user Warner, store history.Store, revs []engine.Rev) {
+func WarnOfLostImports(ctx context.Context, user Warner, store Reader, revs []engine.Rev) {
 	if len(revs) == 0 {
 		return
 	}
@@ -76,13 +75,13 @@ func WarnOfLostImports(ctx context.Context, user Warner, store history.Store, re
 
 // historyStartsIn reports whether the store's history starts inside gap, as it does when a repair has lost the oldest
 // log segments.
-func historyStartsIn(ctx context.Context, store history.Store, gap engine.Gap) bool {
+func historyStartsIn(ctx context.Context, store Reader, gap engine.Gap) bool {
 	first, _, err := store.Beginning(ctx)
 	return err == nil && first > 1 && gap.Has(first)
 }
 
 // DescribeGaps returns one sentence for each gap that repairs have left in the history of a store.
-func DescribeGaps(ctx context.Context, store history.Store) (texts []string) {
+func DescribeGaps(ctx context.Context, store Reader) (texts []string) {
 	for _, gap := range gapsOf(ctx, store) {
 		texts = append(texts, describeLoss(gap))
 	}

@@ -6,13 +6,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/times"
 	"kvsh/engine"
-	"kvsh/engine/history"
+	"kvsh/engine/setting"
 )
+
+// A Reader is the part of history.Store and setting.Store that cannot write.
+type Reader interface {
+	View(ctx context.Context, fn func(engine.Tx) error) error
+	ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) error) error
+	ViewTime(ctx context.Context, t time.Time, fn func(engine.Tx) error) error
+	Watch(ctx context.Context, after engine.Rev) iter.Seq2[engine.Commit, error]
+	Beginning(ctx context.Context) (engine.Rev, engine.Stamp, error)
+	RevAt(ctx context.Context, t time.Time) (engine.Rev, error)
+	Versions(ctx context.Context, family, key string) iter.Seq2[engine.Entry, error]
+	Commit(ctx context.Context, rev engine.Rev) (engine.Commit, error)
+	Settings(ctx context.Context) ([]setting.Setting, error)
+}
 
 // A Warner shows a warning to the user.
 type Warner interface {
@@ -20,7 +34,7 @@ type Warner interface {
 }
 
 // View runs fn on the state that a store had at a moment.
-func View(ctx context.Context, store history.Store, at times.Moment, fn func(engine.Tx) error) error {
+func View(ctx context.Context, store Reader, at times.Moment, fn func(engine.Tx) error) error {
 	switch {
 	case at.IsNow():
 		return store.View(ctx, fn)
@@ -31,7 +45,7 @@ func View(ctx context.Context, store history.Store, at times.Moment, fn func(eng
 }
 
 // ViewAndWarn is like View, but warns if a repair or a wrong clock may have affected a past state.
-func ViewAndWarn(ctx context.Context, user Warner, store history.Store, at times.Moment, fn func(engine.Tx) error) error {
+func ViewAndWarn(ctx context.Context, user Warner, store Reader, at times.Moment, fn func(engine.Tx) error) error {
 	var ambiguity *engine.AmbiguousTimeError
 	searching := engine.OnDoubtfulTime(ctx, func(e *engine.AmbiguousTimeError) { ambiguity = e })
 	return View(searching, store, at, func(tx engine.Tx) error {
@@ -45,13 +59,13 @@ func ViewAndWarn(ctx context.Context, user Warner, store history.Store, at times
 
 // RevOf resolves a moment to a revision, for a command that goes back to it. It returns 0 for the zero Moment. Like
 // CertainRevAt, it refuses some times near a correction of the clock.
-func RevOf(ctx context.Context, store history.Store, at times.Moment) (engine.Rev, error) {
+func RevOf(ctx context.Context, store Reader, at times.Moment) (engine.Rev, error) {
 	rev, _, err := resolveMoment(ctx, store, at)
 	return rev, withCandidates(err)
 }
 
 // RevAndWarn is like RevOf, but warns if the clock has also shown the time at an earlier revision.
-func RevAndWarn(ctx context.Context, user Warner, store history.Store, at times.Moment) (engine.Rev, error) {
+func RevAndWarn(ctx context.Context, user Warner, store Reader, at times.Moment) (engine.Rev, error) {
 	rev, ambiguity, err := resolveMoment(ctx, store, at)
 	warnOfAmbiguousTime(user, rev, ambiguity)
 	return rev, withCandidates(err)
@@ -59,13 +73,13 @@ func RevAndWarn(ctx context.Context, user Warner, store history.Store, at times.
 
 // CertainRevAt is like store.RevAt, but returns an *engine.AmbiguousTimeError if some of the revisions after the result may
 // have been committed before t.
-func CertainRevAt(ctx context.Context, store history.Store, t time.Time) (engine.Rev, error) {
+func CertainRevAt(ctx context.Context, store Reader, t time.Time) (engine.Rev, error) {
 	rev, _, err := resolveMoment(ctx, store, times.Moment{Time: t})
 	return rev, err
 }
 
 // resolveMoment implements CertainRevAt. ambiguity is not nil if the time may also mean an earlier revision.
-func resolveMoment(ctx context.Context, store history.Store, at times.Moment) (rev engine.Rev, ambiguity *engine.AmbiguousTimeError, err error) {
+func resolveMoment(ctx context.Context, store Reader, at times.Moment) (rev engine.Rev, ambiguity *engine.AmbiguousTimeError, err error) {
 	if at.Time.IsZero() {
 		return at.Rev, nil, nil
 	}

@@ -304,11 +304,11 @@ func (c *claim) outcome() string {
 // commit deletes a job that has succeeded or moves one that has failed, and releases the claim. On a server, the other slots do
 // not wait for that.
 func (w *Worker) commit(ctx context.Context, c *claim) error {
-	s := w.queue.server()
-	if s == nil || w.Slots == 1 {
+	update := w.queue.db.ConcurrentUpdate()
+	if update == nil || w.Slots == 1 {
 		return w.commitNow(ctx, c)
 	}
-	w.commitInBackground(ctx, s, c)
+	w.commitInBackground(ctx, update, c)
 	return nil
 }
 

@@ -17,11 +17,17 @@ import (
 // FailedPrefix is put before the key of a job whose last try has failed.
 const FailedPrefix = "failed:"
 
+// An UpdateFunc runs fn in a transaction, and commits it.
+type UpdateFunc func(ctx context.Context, fn func(engine.Tx) error) error
+
 // A Database holds the jobs. It may open its store again between two calls.
 type Database interface {
 	// View and Update run fn in a transaction, in the column family of the queue.
 	View(ctx context.Context, fn func(engine.Tx) error) error
 	Update(ctx context.Context, fn func(engine.Tx) error) error
+
+	// ConcurrentUpdate returns an Update for other goroutines, or nil if the store has none.
+	ConcurrentUpdate() UpdateFunc
 
 	// Watch is engine.Store.Watch. It is called only after a View.
 	Watch(ctx context.Context, after engine.Rev) iter.Seq2[engine.Commit, error]

@@ -19,8 +19,10 @@ type testDatabase struct {
 	path string
 }
 
-func (db testDatabase) Refresh()         {}
-func (db testDatabase) Path() string     { return db.path }
+func (db testDatabase) Refresh()                  {}
+func (db testDatabase) Path() string              { return db.path }
+func (testDatabase) ConcurrentUpdate() UpdateFunc { return nil }
+
 func (db testDatabase) Locks() locks.Set { return locks.Set{Path: db.path, Note: func(string) {}} }
 
 func (db testDatabase) LastRestore() manifest.Restore { return manifest.Restore{} }

@@ -14,12 +14,12 @@ import (
 // On a server, round trips decide how fast a queue drains. So one call locks the jobs for all free slots, a second call reads them,
 // and their results are committed in the background. Each job still has its own lock and its own revision.
 //
-// These shortcuts use the store directly. If one fails, the worker repeats the step through its Database, which can open the store
+// These shortcuts keep to the open store. If one fails, the worker repeats the step through its Database, which can open the store
 // again.
 
 // server returns the store that is open now, or nil if it is not on a server.
 func (q *Queue) server() remote.Store {
-	s, _ := q.db.Locks().Store.(remote.Store)
+	s, _ := q.db.Locks().Server.(remote.Store)
 	return s
 }
 
@@ -136,14 +136,14 @@ type recording struct {
 }
 
 // commitInBackground begins to commit the result of a job, which keeps its slot and its lock until that has succeeded.
-func (w *Worker) commitInBackground(ctx context.Context, s remote.Store, c *claim) {
+func (w *Worker) commitInBackground(ctx context.Context, update UpdateFunc, c *claim) {
 	w.running++
 	ctx, stop := w.recordingContext(ctx, c)
 	go func() {
 		defer stop()
 		w.recorders <- struct{}{}
-		err := s.UpdateConcurrently(ctx, func(tx engine.Tx) (err error) {
-			c.note, err = c.settle(tx.In(w.queue.family), wholeMove)
+		err := update(ctx, func(tx engine.Tx) (err error) {
+			c.note, err = c.settle(tx, wholeMove)
 			return err
 		})
 		if err == nil {

@@ -335,9 +335,6 @@ type CommitReader interface {
 	Commit(context.Context, engine.Rev) (engine.Commit, error)
 }
 
-// HasRecorded reports whether the worker has committed the result of any job.
-func (w *Worker) HasRecorded() bool { return w.done+w.failed > 0 }
-
 // IsFinishing reports whether SIGUSR1 has told the worker to start no more jobs.
 func (w *Worker) IsFinishing() bool { return w.isFinishing }
 

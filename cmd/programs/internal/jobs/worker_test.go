@@ -98,7 +98,7 @@ type leasingDatabase struct {
 	loseLease    context.CancelFunc
 }
 
-func (db *leasingDatabase) Locks() locks.Set { return locks.Set{Path: db.path, Store: db} }
+func (db *leasingDatabase) Locks() locks.Set { return locks.Set{Path: db.path, Server: db} }
 
 func (db *leasingDatabase) LockHolder(context.Context, string) (string, error) { return "", nil }
 
