@@ -28,6 +28,39 @@
 // checkpoint is only an optimization. A sync may be interrupted anywhere, and a copy may be rolled back to any earlier
 // state. If the checkpoint no longer matches, the exchange compares all notes.
 //
+// # The cut
+//
+// Each round begins with the call news, which picks the cut: a revision whose writes all have
+// durable notes. The round reads its values from that revision, and goes back through the history
+// for keys that have changed since. cut.go picks the cut, and rewind.go lists the keys that are
+// exempt. These keys are sent as their newest write if they change during the round, and the rest
+// of that write's transaction arrives with the next round:
+//
+//   - a key that loses a conflict;
+//   - a key for which the other end offers the same outdated write twice, as old clients do until
+//     they get a newer one;
+//   - a key whose TTL was renewed, if its old TTL has run out or will within a minute;
+//   - a key whose old value forget has erased.
+//
+// A round continues with the newest values if the history of its revision is trimmed meanwhile, or
+// if going back to that revision takes more than 64 MiB of a server's log. It does the same if
+// others write faster than it can pick a revision. That is the case if they write more than 40,000
+// keys during that step, or repeatedly more than fits in a transaction of etcd.
+//
+// # Conflicts
+//
+// A writer is identified by its copy ID together with the inode and birth time of its directory, so
+// copies made with cp -r count as separate writers. A lineage is capped at 32 entries; dropping an
+// entry can only cause a false conflict.
+//
+// The lineage never affects which write wins. It only feeds collide in collision.go, which decides
+// whether anything was lost. Equal values do not conflict, with two exceptions: an integer that
+// both sides changed, which may be a lost increment, and a value that expires on only one side.
+//
+// Each conflict is stored in the reserved family .conflicts, with the losing value and the author
+// and time of both writes. Both sides of the sync record it, and so does any copy in which the
+// losing write is replaced later. The records themselves are not synced.
+//
 // # Keys in the family .sync
 //
 //	=FAMILY\x00KEY  the note of a key
@@ -36,4 +69,7 @@
 //	@ID             the checkpoint of the sync with the store ID
 //	@ID/FAMILY      the checkpoint of a sync that is limited to one family
 //	<IDS            a position of release 0.1.0, which is ignored
+//
+// A note holds the version, the deleted flag, the expiry, the local revision and the version seen,
+// in 41 bytes. The lineage follows.
 package syncer

@@ -14,7 +14,7 @@ import (
 func TestColumnsAndFields(t *testing.T) {
 	t.Parallel()
 	s := &recipe{sandbox: newSandbox(t)}
-	s.do("export KVSH_DB=a.kv", "kvsh set k v", "mkdir backups", "kvsh snapshot save backups")
+	s.do("export KVSH_DB=a.kv", "kvsh set k old", "kvsh set k v", "mkdir backups", "kvsh snapshot save backups")
 	header := func(command string) []string {
 		line := s.do("kvsh -m csv " + command + " 2>/dev/null | sed -n 1p")
 		return strings.Split(strings.TrimSpace(line), ",")
@@ -23,6 +23,13 @@ func TestColumnsAndFields(t *testing.T) {
 	// Many fields of info and check appear only in rare states, so they are taken from the declarations.
 	infoSource := concatenate(t, []string{"cmd/maintenance/info.go", "cmd/maintenance/reclaimable.go"})
 	for row, want := range map[string][]string{
+		"`list -l`":        header("list -l"),
+		"`list -v`":        header("list -v"),
+		"`show`":           header("show k"),
+		"`watch`":          header("watch --after 1 -n 1"),
+		"`grep`":           header("grep v"),
+		"`tree`":           header("tree"),
+		"`stats`":          header("stats"),
 		"`log`":            header("log"),
 		"`history`":        header("history k"),
 		"`diff`":           header("diff"),

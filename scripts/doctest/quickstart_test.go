@@ -45,6 +45,19 @@ func TestOneCronLine(t *testing.T) {
 	}
 }
 
+// Neither cron nor systemd searches ~/.local/bin, where the README installs kvsh.
+func TestJobsNameTheInstalledProgram(t *testing.T) {
+	job := regexp.MustCompile(`(?m)^ *(?:(?:[\d*/]+ +){5}|ExecStart=).*kvsh .*`)
+	installed := regexp.MustCompile(`(?: \$HOME|=%h)/\.local/bin/kvsh `)
+	for _, path := range repositoryFiles(t, ".md") {
+		for _, line := range job.FindAllString(readPage(t, path).source, -1) {
+			if !installed.MatchString(line) {
+				t.Errorf("%s has the job %q, want it to run kvsh from ~/.local/bin", path, line)
+			}
+		}
+	}
+}
+
 // The installed examples save with the flags of the README's job, and all use one directory on another disk.
 func TestExampleJobsMatchCronLine(t *testing.T) {
 	const dir = "/mnt/disk/notes/backups"

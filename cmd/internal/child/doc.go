@@ -21,4 +21,19 @@
 //	mask*.go    finds out which signals a process ignores
 //	streams.go  pipes for the input and output of one program
 //	shared.go   the output of programs that run concurrently
+//
+// # The order of signals
+//
+// At a timeout, kvsh suspends all processes, sends them SIGTERM and resumes them. A logger is a
+// process that reads the script's own output, such as tee in exec > >(tee log). The reader of a
+// pipe after 2>&1 can count as one too. A logger gets the signal last, or the program that writes
+// to it would die of SIGPIPE.
+//
+// On Linux, a process that reads data from a pipe is stopped before its producer, so that it does
+// not commit partial input. Other systems do not show pipes, so younger processes are stopped first
+// there, and filters such as sed count as loggers. There, a consumer other than kvsh can still
+// commit partial input if a script around it traps SIGTERM.
+//
+// On macOS, on FreeBSD and with cgo, Go lacks AllThreadsSyscall, so a program's exit can overtake a
+// signal to its process group. Rarely, work then deletes a stopped job that exited with 0.
 package child

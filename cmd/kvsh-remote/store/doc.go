@@ -7,6 +7,34 @@
 //
 // Other programs should not use this package.
 //
+// # A commit
+//
+// Commits are optimistic. A transaction takes no lock, and the server refuses it if what it has
+// read has changed.
+//
+//  1. The first read fetches the newest revision, which becomes the transaction's snapshot. TTLs
+//     count from the arrival of that answer.
+//  2. The client keeps the writes in memory, and records the keys and ranges that it reads.
+//  3. The client sends the writes, with a random transaction ID and the revision of the snapshot.
+//  4. The commits since that revision are checked against the reads. On Redis, a Lua script does
+//     that. It blocks the server, so it checks only 100 commits and about 4 MiB, or more for a
+//     large transaction, and otherwise refuses. On etcd, a Txn refuses after any other commit, and
+//     returns the commits that were missed.
+//  5. If the check passes, the server writes the versions, the log entry and the new revision
+//     atomically. With acks=N, the client then waits for the replicas of Redis.
+//  6. After a refusal, the client checks the missed commits itself. If they are unrelated, it
+//     returns to step 3 with the newer revision. After a conflict, the command runs again from
+//     step 1. A transaction that was opened with begin fails instead.
+//  7. A client that keeps losing asks for a turn, during which the other writers wait. It asks
+//     after three lost tries and 200 ms if the database has had no turn for a second, and in any
+//     case after three seconds. Without that gap, a few far clients would pause the others most of
+//     the time. On Redis, a client also asks after a refusal that turned out to be no conflict.
+//  8. The next commit ends the turn. If the client dies, the turn expires.
+//  9. If the answer to step 3 is lost, the client sends the same transaction again. If the first
+//     try has committed, its ID is among the missed commits, so it is not applied twice. If no
+//     clear answer arrives, or that part of the log has been trimmed, kvsh reports that the outcome
+//     is unknown.
+//
 // # What a read costs
 //
 // The store reads up to 64 KB extra to save one round trip.
