@@ -173,6 +173,19 @@ func TestInterruptedCommandTellsOfItsCommit(t *testing.T) {
 	}
 }
 
+func TestInterruptedWorkMayBeRepeated(t *testing.T) {
+	db := filepath.Join(testenv.MemoryDir(t), "a.kv")
+	invoke(t, "", db, "mset", "job:1", "true", "job:2", "echo; exec sleep 600")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var errs sharedOutput
+	streams := terminal.Streams{In: strings.NewReader(""), Out: cancelingOutput{cancel}, Err: &errs, LookupEnv: os.LookupEnv}
+	cmd.Run(ctx, []string{db, "work", "-y", "job:*", "--", "sh"}, streams)
+	if got := errs.String(); !strings.Contains(got, "1 of 2 done") || strings.Contains(got, "repeat") {
+		t.Errorf("work says %q, want one job done and no warning against another run", got)
+	}
+}
+
 type outputOnFullDisk struct{}
 
 func (outputOnFullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
