@@ -39,6 +39,13 @@ func TestFormulaOrText(t *testing.T) {
 		"a in (x,y) and b>5":                2,
 		"a like x% and b=y":                 2,
 		"(a=x) or (b>8)":                    2,
+		"a in [12] and b is null":           2,
+		"(a=1 or b not in [-1.5])":          2,
+		"a=[12] and b is null":              1,
+		// An error in the first test.
+		"email > '' and phone is null": refused,
+		`a <= "" or b like 'x'`:        refused,
+		"a=[x and b like y]":           1,
 		// Incomplete formulas.
 		"a=1 and Death in Venice": 1,
 		"a=1 and not b":           1,

@@ -25,6 +25,7 @@ import (
 //	            | name [ "not" ] "between" operand "and" operand
 //	            | name "is" [ "not" ] "null"
 //	list        = "(" operand { "," operand } ")" | operand "," operand { "," operand }
+//	            | "[" number "]"
 //
 // A name or an operand is one word, or is quoted. An operand may also be now(). The parser only finds where each begins and
 // ends. The functions in text.go interpret them, so a test means the same in a formula as it does alone.
@@ -145,7 +146,7 @@ func (p *parser) predicate(start, name string) (*Test, error) {
 func (p *parser) list() string {
 	start := p.rest
 	isEnclosed := p.symbol("(")
-	p.operand()
+	first := p.operand()
 	hasComma := false
 	for p.symbol(",") {
 		p.operand()
@@ -154,7 +155,12 @@ func (p *parser) list() string {
 	if isEnclosed {
 		p.require(p.symbol(")"))
 	}
-	p.require(isEnclosed || hasComma)
+	if !isEnclosed && !hasComma {
+		p.require(isNumberInBrackets(first))
+		if len(p.tests) == 0 {
+			p.firstOperand = strings.Trim(first, "[]")
+		}
+	}
 	return p.since(start)
 }
 
