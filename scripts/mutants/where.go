@@ -19,8 +19,28 @@ var mergeMutants = []mutant{
 	unmerged("TextMatched", " || from.TextMatched", ""),
 	unmerged("OtherMatch", ", from.OtherMatch", ""),
 	unmerged("SkippedSecrets", " || later.SkippedSecrets", ""),
+	unmerged("Whole", "o.Whole.merge(later.Whole)", ""),
 	unmerged("HasObject", " || later.Shapes.HasObject", ""),
 	unmerged("ArrayKey", ", later.Shapes.ArrayKey", ""),
+}
+
+// refusalMutants weaken the checks that stop del from selecting more than was meant.
+var refusalMutants = []mutant{
+	{
+		name: "where: objects are not empty values", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/whole.go",
+		old: `seen.TakenForEmpty && !seen.MemberSeen`, new: `false`,
+		tests: "^TestObjectsAreNotEmptyValues$",
+	},
+	{
+		name: "where: a limit does not hide a member", promise: "a correct condition is not refused", file: "cmd/internal/query/where.go",
+		old: `limit > 0 && n == limit`, new: `false`,
+		tests: "^TestObjectsAreNotEmptyValues$",
+	},
+	{
+		name: "where: brackets do not hide a word", promise: "del deletes only what was meant", file: "cmd/internal/query/syntax/readings.go",
+		old: `()[];`, new: `();`,
+		tests: "^TestAdviceCoversLateBatches$",
+	},
 }
 
 func unmerged(observation, old, replacement string) mutant {

@@ -32,6 +32,8 @@ var warningExamples = []warningExample{
 	{where: "a=1", usual: `{"a":1}`, odd: `[{"a":1}]`, text: "refusal: the selected values include both"},
 	{where: "a=1", usual: `[{"a":1}]`, odd: `{"a":1}`, text: "refusal: the selected values include both"},
 	{where: "a.x=1 and a.y=1", usual: `{"a":[{"x":1,"y":1}]}`, odd: `{"a":[{"x":1},{"y":1}]}`, text: "also taken from elements"},
+	{where: "value=''", usual: `x`, odd: `{"a":1}`, text: "refusal: JSON objects are selected"},
+	{where: "value=*x*", usual: `y`, odd: `{"a":"x"}`, text: "not the whole text"},
 
 	// Operands in the syntax of another language.
 	{where: "a=b", usual: `{"a":"x"}`, odd: `{"b":1}`, text: "is the name of a field"},
@@ -43,6 +45,12 @@ var warningExamples = []warningExample{
 	{where: "a=x%", usual: `{"a":"y"}`, odd: `{"a":"xy"}`, text: "% is not a wildcard"},
 	{where: "a like 'x*'", usual: `{"a":"y"}`, odd: `{"a":"xy"}`, text: "but some are like"},
 	{where: "a!=x,y", usual: `{"a":"z"}`, odd: `{"a":"y"}`, text: `but some are "y"`},
+	{where: `a!=["admin"]`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
+	{where: `a!=[\"admin\"]`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
+	{where: `a!=\"admin\"`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
+	{where: `a!=[\"admin\",\"dev\"]`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
+	{where: `a!=[ "site admin" ]`, usual: `{"a":["user"]}`, odd: `{"a":["site admin"]}`, text: "refusal: a"},
+	{where: `a not in [admin]`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
 	{where: "a not in b,c,d,e,f,g,h,x|y", usual: `{"a":"z"}`, odd: `{"a":"y"}`, text: `but some are "y"`},
 
 	// Caveats about values.
