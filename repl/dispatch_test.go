@@ -4,11 +4,13 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"kvsh/repl/screentest"
 	"kvsh/scripts/testenv"
 )
 
@@ -80,6 +82,47 @@ func TestStaleSuggestion(t *testing.T) {
 	}
 }
 
+func TestEscapeAtSuggestion(t *testing.T) {
+	testenv.Widen(t, &dismissTimeout)
+	for _, c := range []struct{ before, after, want string }{
+		{"del job:1", "2", "del job:12"},
+		{"del job:1", "-a", "del job:1-a"},
+		{"del job:1", "bx", "del job:x1"},
+		{"del j", "f", "del job"},
+		{"del x", "2y", "del xyy"}, // Without a suggestion, the digit is a count.
+	} {
+		d := sit(t, 40, 10, EditorOptions{Colors: true})
+		d.Finish("del job:10\r")
+		d.want("del job:10")
+		d.Type(c.before + escape)
+		in, suggests := d.editor.(*lineEditor).input, strings.HasPrefix("del job:10", c.before)
+		for start := time.Now(); !in.isHolding.Load() || in.isSuggesting.Load() != suggests; runtime.Gosched() {
+			if time.Since(start) > screentest.Patience {
+				t.Fatalf("after %q, Escape does not wait for the next key", c.before)
+			}
+		}
+		d.Finish(c.after + "\r")
+		d.want(c.want)
+	}
+}
+
+func TestEscapeDismissesSuggestion(t *testing.T) {
+	old := dismissTimeout
+	t.Cleanup(func() { dismissTimeout = old })
+	dismissTimeout = 2 * escapeTimeout
+	d := sit(t, 40, 10, EditorOptions{Colors: true})
+	d.Finish("get abc\r")
+	d.want("get abc")
+	d.Type("get a")
+	d.WaitLine("> get a|bc")
+	d.Type(escape)
+	d.WaitLine("> get a|")
+	d.Type(bytesOf("RIGHT b")) // The arrow accepts nothing, and more text brings suggestions back.
+	d.WaitLine("> get ab|c")
+	d.Type(bytesOf("DEL"))
+	d.WaitLine("> get a|bc")
+}
+
 // typistWith returns a typist whose editor has read an inputrc.
 func typistWith(t *testing.T, inputrc string) *typist {
 	t.Helper()
@@ -95,6 +138,7 @@ func typistWith(t *testing.T, inputrc string) *typist {
 // The cases in which Readline is no reference, or differs on purpose.
 func TestInputrcBindings(t *testing.T) {
 	testenv.Widen(t, &chordTimeout)
+	const prefixFirst = "set menu-complete-display-prefix on\n"
 	const jk, vi = `"jk": vi-movement-mode`, "set editing-mode vi\n"
 	for _, c := range []struct{ inputrc, keys, want string }{
 		{"", "C-p C-p C-p C-s li C-e", "list|"},
@@ -120,6 +164,10 @@ func TestInputrcBindings(t *testing.T) {
 		{"set keymap vi-insert\n" + `"\e[1;5D": kill-line`, "a SPC b ESC [1;5D", "a |b"},
 		{`"\C-f": reverse-search-history`, "C-f t C-f C-e", "set a 'x|\ny'"},
 		{"TAB: menu-complete", "a TAB TAB", "apricot|"},
+		{prefixFirst + "TAB: menu-complete", "a TAB ricot", "apricot|"},
+		{prefixFirst + "TAB: menu-complete", "ap TAB ricot", "apricot|"},
+		{prefixFirst + "TAB: menu-complete", "a TAB TAB", "apple|"},
+		{prefixFirst + `"\e[Z": menu-complete-backward`, "a ESC [Z", "ap|"},
 		{`"\e[6~": end-of-history`, "a TAB ESC [6~", "apple|"},
 		{`"\e[5~": beginning-of-history`, "a TAB ESC [5~", "apple|"},
 		{`"\e[Z": menu-complete-backward`, "a ESC [Z", "apricot|"},
