@@ -1,0 +1,177 @@
+package shell
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/session"
+	"kvsh/repl/words"
+
+	"github.com/spf13/cobra"
+)
+
+// checkDryRunPipe returns an error if this shell is a dry run, and the text after a | starts a kvsh
+// that may really write to its database. It cannot see into scripts or other programs.
+func (r *Runner) checkDryRunPipe(s *session.Session, text string) error {
+	if !s.Settings.DryRun || dbpath.IsMemory(s.Path()) {
+		return nil
+	}
+	search := writeSearch{s: s, root: r.Tree(s, nil, new(session.Settings).BindTopLevel)}
+	if !search.inSh(text, s.Path()) {
+		return nil
+	}
+	return exit.Usagef("kvsh after | would ignore this shell's --dry-run; nothing was done").
+		WithHint("add --dry-run after kvsh")
+}
+
+// A writeSearch looks for a kvsh that may write to the database of the shell. In its methods, db is
+// the database that kvsh uses if its arguments name none.
+type writeSearch struct {
+	s    *session.Session
+	root *cobra.Command // has all commands, and the flags of the process
+}
+
+// textTools take the word kvsh as data. Any other program may run its arguments, as xargs does.
+var textTools = []string{"echo", "printf", "grep", "egrep", "fgrep", "rg", "sed", "awk", "jq", "tee", "cat", "less"}
+
+// inSh searches a line of sh.
+func (w writeSearch) inSh(text, db string) bool {
+	return slices.ContainsFunc(shPrograms(text), func(program []string) bool { return w.inProgram(program, db) })
+}
+
+// inProgram searches a program and its arguments.
+func (w writeSearch) inProgram(program []string, db string) bool {
+	for i, word := range program {
+		name := filepath.Base(word)
+		isScript := i > 0 && strings.ContainsAny(word, " \t\n") // as after sh -c
+		switch {
+		case strings.HasPrefix(word, "KVSH_DB="):
+			db = strings.TrimPrefix(word, "KVSH_DB=")
+		case name == "kvsh", name == "kvsh-remote":
+			return w.inArguments(program[i+1:], db)
+		case isScript && w.inSh(word, db):
+			return true
+		case slices.Contains(textTools, name):
+			return false
+		}
+	}
+	return false
+}
+
+// inArguments searches the arguments of kvsh, or a line of its script.
+func (w writeSearch) inArguments(args []string, db string) bool {
+	var named session.Settings
+	args = cmdline.FlagsFirst(w.root, cmdline.TakeDatabase(&named, w.root, args))
+	line := cmdline.Parse(w.root, args)
+	db = cmp.Or(named.DB, line.Values["db"], db)
+	spec := line.Spec()
+
+	isRestrained, runsProgram := false, spec.Program != cmdline.NoProgram && line.Ended
+	for _, flag := range []string{"dry-run", "readonly", "help", "version"} {
+		if isSwitchedOn(&line, args, flag) {
+			isIgnored := slices.ContainsFunc(spec.Ignores, func(ignored cmdline.Ignored) bool { return ignored.Flag == flag })
+			isRestrained, runsProgram = true, runsProgram && isIgnored
+		}
+	}
+	switch {
+	case runsProgram && w.inProgram(args[slices.Index(args, "--")+1:], db):
+		return true
+	case isRestrained, cmdline.CommandWord(w.root, args) == "help":
+		return false
+	case line.Command == w.root:
+		return w.inScripts(args, db)
+	}
+	return slices.ContainsFunc(writtenDatabases(&line, db), w.mayBeOwn)
+}
+
+// inScripts searches arguments that name no command. Only the commands of -c are known in advance.
+func (w writeSearch) inScripts(args []string, db string) bool {
+	var given session.Settings
+	process := &cobra.Command{}
+	given.Bind(process)
+	given.BindTopLevel(process)
+	if err := process.ParseFlags(args); err != nil || len(given.Scripts) == 0 {
+		return w.mayBeOwn(db)
+	}
+	return slices.ContainsFunc(given.Scripts, func(script session.Script) bool {
+		commands, err := words.Split(nil, script.Text, words.ScriptGrammar)
+		if script.File || err != nil {
+			return w.mayBeOwn(db)
+		}
+		return slices.ContainsFunc(commands, func(c words.Command) bool { return w.inArguments(c.Texts(nil), db) })
+	})
+}
+
+// writtenDatabases returns the databases that a line can change if it runs on db.
+func writtenDatabases(line *cmdline.Line, db string) (all []string) {
+	spec := line.Spec()
+	if to := line.Values["to"]; to != "" && spec.Flag(cmdline.FindFlag(line.Command, "--to")).Kind == cmdline.Path {
+		db = to // restore and repair write there instead.
+	}
+	if spec.Writes {
+		all = append(all, db)
+	}
+	hasPeer := spec.Operand(0).Kind == cmdline.Path && spec.Program != cmdline.NoProgram // sync and send
+	if hasPeer && !line.Ended {
+		all = append(all, line.Operands...)
+	}
+	return all
+}
+
+// isSwitchedOn reports whether a line turns a boolean flag on. args must come from FlagsFirst.
+func isSwitchedOn(line *cmdline.Line, args []string, name string) (isOn bool) {
+	for i, word := range args {
+		if line.Roles[i] == cmdline.AsOperand && line.Spec().Literals != cmdline.NoLiterals {
+			break // The rest is data, as in set KEY --dry-run.
+		}
+		if line.Roles[i] != cmdline.AsFlag {
+			continue
+		}
+		if flag := cmdline.FindFlag(line.Command, word); flag != nil && flag.Name == name {
+			_, value, _ := strings.Cut(word, "=")
+			isOn, _ = strconv.ParseBool(cmp.Or(value, "true"))
+		}
+	}
+	return isOn
+}
+
+// mayBeOwn reports whether a word of sh may name the database of the shell.
+func (w writeSearch) mayBeOwn(word string) bool {
+	own := w.s.Path()
+	path := os.Expand(withHome(w.s, word), func(name string) string {
+		if name == "KVSH_DB" {
+			return own
+		}
+		return cmp.Or(w.s.Getenv(name), "$"+name)
+	})
+	isComputed := strings.ContainsAny(path, "$`{") // sh or xargs fills it in
+	switch {
+	case word == own, isComputed:
+		return true
+	case dbpath.IsURL(own) && dbpath.IsURL(path): // One server can have many addresses.
+		_, ownName := dbpath.SplitURL(own)
+		_, name := dbpath.SplitURL(path)
+		return name == ownName
+	}
+	matches, _ := filepath.Glob(path) // As in sh, a malformed pattern is only a name.
+	return slices.ContainsFunc(append(matches, path), func(path string) bool { return isSamePath(w.s.Database(path), own) })
+}
+
+// isSamePath reports whether two paths lead to the same file, or would once it is created.
+func isSamePath(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errA == nil && errB == nil {
+		return os.SameFile(infoA, infoB)
+	}
+	a, _ = filepath.Abs(a)
+	b, _ = filepath.Abs(b)
+	return a == b
+}

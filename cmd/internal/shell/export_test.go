@@ -1,0 +1,3 @@
+package shell
+
+var CheckDryRunPipe = (*Runner).checkDryRunPipe
