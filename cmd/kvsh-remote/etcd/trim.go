@@ -97,7 +97,7 @@ func (b *backend) removeEnded(ctx context.Context, first engine.Rev, expiredMill
 
 // date returns the time of the machine, from the header of an answer without gRPC.
 func (c *client) date() (time.Time, error) {
-	plain := http.Client{Transport: &http.Transport{TLSClientConfig: c.secure, DisableKeepAlives: true}, Timeout: answerTime}
+	plain := http.Client{Transport: &http.Transport{TLSClientConfig: c.secure.Clone(), DisableKeepAlives: true}, Timeout: answerTime}
 	answer, err := plain.Get(c.scheme + "://" + c.host() + "/version")
 	if err != nil {
 		return time.Time{}, err
