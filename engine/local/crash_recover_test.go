@@ -12,6 +12,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
+	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
 	"kvsh/engine/vfs"
 	"kvsh/engine/vfs/crashfs"
@@ -57,6 +58,9 @@ type crashLook struct {
 	hurt   bool                                   // the database may be damaged
 	before func(mem *crashfs.FS, o Options) error // called first; may be nil
 	deep   bool                                   // also read all revisions, and verify every byte
+
+	// restore repeats the restore that may have left its marker. It is nil if only a first write can have.
+	restore func(mem *crashfs.FS, o Options) error
 }
 
 // A crashTrace records what a crashLook has done to the disk.
@@ -107,6 +111,11 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 		}
 		_ = db.Close()
 	}
+	if s.none && l.restore != nil {
+		if err := l.finishRestore(mem, dir, o); err != nil {
+			return s, err
+		}
+	}
 	if l.before != nil {
 		if err := l.before(mem, o); err != nil {
 			return s, err
@@ -147,6 +156,29 @@ func (l *crashLook) look(mem *crashfs.FS, tr *crashTrace) (s crashSight, err err
 		err = broken("recovered a second time: %s", strings.Join(notices, "; "))
 	}
 	return s, err
+}
+
+// finishRestore checks that a write is refused if a restore has left its marker, and then repeats
+// the restore.
+func (l *crashLook) finishRestore(mem *crashfs.FS, dir string, o Options) error {
+	if _, err := mem.Stat(filepath.Join(dir, manifest.UnfinishedFile)); err != nil {
+		return nil
+	}
+	db, err := Open(dir, o)
+	if err != nil {
+		return broken("Open after an interrupted restore = %v", err)
+	}
+	defer db.Close()
+	if _, err := fixture.UpdateAll(db, l.write); !errors.Is(err, engine.ErrRestoring) {
+		return broken("Update after an interrupted restore = %v, want ErrRestoring", err)
+	}
+	if manifest.Exists(vfs.At(mem, dir)) {
+		return broken("the refused write has created a database")
+	}
+	if err := l.restore(mem, o); err != nil || !manifest.Exists(vfs.At(mem, dir)) {
+		return broken("the repeated restore = %v, want a database", err)
+	}
+	return nil
 }
 
 // read reads the newest revision completely and compares it with the model.

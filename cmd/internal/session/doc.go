@@ -16,6 +16,7 @@
 //     replace. The load writes nothing if the function fails.
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.
 //   - dbconn.Unguarded lets both transactions and bulk loads replace a secret with plain text.
+//   - manifest.WithRestoreOverride lets it create a database where a restore was interrupted.
 //   - WithoutPreview keeps a dry run from printing its changes.
 //   - syncer.WithEquivalence keeps sync from recording a conflict between values that can stand in
 //     for each other, such as two encryptions of one text.
