@@ -9,6 +9,7 @@ import (
 	"kvsh/cmd/internal/prefetch"
 	"kvsh/cmd/internal/remote"
 	"kvsh/engine"
+	"kvsh/engine/manifest"
 	"kvsh/engine/memlimit"
 )
 
@@ -27,6 +28,8 @@ type Tx struct {
 	open   engine.OpenTx
 	scope  Scope
 	queued map[QueuedKey]bool // the keys that commands have written
+
+	overridesRestore bool // a command had manifest.WithRestoreOverride, so the commit needs it
 }
 
 // Tx returns the open transaction, or nil.
@@ -104,6 +107,9 @@ func (c *Conn) Commit(ctx context.Context) (w WriteResult, err error) {
 	if c.options.DryRun {
 		return WriteResult{Rev: c.tx.open.Rev(), Dry: true}, c.PreviewTx(ctx)
 	}
+	if c.tx.overridesRestore {
+		ctx = manifest.WithRestoreOverride(ctx)
+	}
 	c.recordCommit(c.tx.open, &w)
 	err = c.tx.open.Commit(ctx)
 	return w, err
@@ -129,6 +135,9 @@ func (c *Conn) updateInTx(ctx context.Context, fn func(engine.Tx) error) (WriteR
 	}
 	if c.options.DryRun && c.tx.scope == WholeScript { // only this line of the script is a dry run
 		return WriteResult{Dry: true}, nil
+	}
+	if manifest.OverridesRestore(ctx) {
+		c.tx.overridesRestore = true
 	}
 	return WriteResult{Queued: true}, c.tx.queue(staged)
 }
