@@ -33,7 +33,9 @@ it, add the line for your shell to its startup file:
   kvsh completion fish | source        # ~/.config/fish/config.fish
 
 "make install" installs the scripts, and prints a line to add if your shell
-needs one.
+needs one. For nushell, source share/doc/kvsh/examples/kvsh.nu in config.nu.
+Other tools can ask "kvsh __complete", as with any program that uses cobra.
+
 Completion stops searching after 100 ms. Set KVSH_TAB_TIME to change that.`,
 		Example: `kvsh completion bash > kvsh.bash
 kvsh completion fish > kvsh.fish`,

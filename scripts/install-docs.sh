@@ -31,7 +31,7 @@ place completions/kvsh.fish share/fish/vendor_completions.d/kvsh.fish
 for page in man/*.[15]; do
 	place "$page" "share/man/man${page##*.}/${page#man/}"
 done
-for file in scripts/backup/* scripts/restore-drill.sh scripts/backfill.sh; do
+for file in scripts/backup/* scripts/restore-drill.sh scripts/backfill.sh completions/kvsh.nu; do
 	place "$file" "$docs/examples/${file##*/}"
 done
 # The pages that the README names lie where its links lead.
