@@ -1,0 +1,108 @@
+package datafile
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"slices"
+	"unicode"
+
+	"kvsh/cmd/internal/importer"
+	"kvsh/engine/vfs"
+	"kvsh/format/files"
+)
+
+// convertInput reads o.Input, which has no name that tells its format. The content cannot tell the
+// formats of settings apart, so it first tries the format of the file that it is compared with.
+func convertInput(ctx context.Context, read files.ImportOptions, o Options) (*importer.Snapshot, error) {
+	likely := settingsFormat(o.ComparedWith)
+	if o.Key != "" && likely != files.TOML { // Only TOML is strict enough to refuse a table.
+		return importer.Convert(ctx, o.Input, read)
+	}
+	// A pipe can be read only once, and may not fit in memory.
+	var size int64
+	copied, err := vfs.WriteUnlinked(os.TempDir(), "input", func(out io.Writer) (err error) {
+		size, err = io.Copy(out, o.Input)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer copied.Close()
+	convert := func(ctx context.Context, read files.ImportOptions) (*importer.Snapshot, error) {
+		return importer.Convert(ctx, io.NewSectionReader(copied, 0, size), read)
+	}
+	formats, err := formatsToTry(io.NewSectionReader(copied, 0, size), likely, o)
+	if err != nil {
+		return nil, err
+	}
+	var firstRefusal error
+	for _, f := range formats {
+		read.Format = f
+		snapshot, err := convert(ctx, read)
+		if err == nil {
+			return snapshot, nil
+		}
+		if f == files.JSON {
+			if asMap := convertAsMap(ctx, convert, read.Name, o, err); asMap != nil {
+				return asMap, nil
+			}
+		}
+		if o.Key == "" && suggestsNumbers(err) {
+			return nil, needsKey(err)
+		}
+		firstRefusal = cmp.Or(firstRefusal, err)
+	}
+	return nil, firstRefusal
+}
+
+// formatsToTry returns the formats in which to read a text, until one succeeds.
+// files.Unknown stands for detection from the content.
+func formatsToTry(text io.Reader, likely files.Format, o Options) ([]files.Format, error) {
+	first, err := firstCharacter(text)
+	switch {
+	case err == io.EOF:
+		// The program before the pipe may have failed. Detection refuses a blank text, unlike INI.
+		return []files.Format{files.Unknown}, nil
+	case err != nil:
+		return nil, err
+	case first == '{' && o.Key == "":
+		return []files.Format{files.JSON}, nil
+	case first == '{', likely == files.Unknown:
+		return []files.Format{files.Unknown}, nil
+	}
+	return []files.Format{likely, files.Unknown}, nil
+}
+
+// firstCharacter returns the character after any white space and byte order mark, or io.EOF.
+func firstCharacter(in io.Reader) (rune, error) {
+	text := bufio.NewReader(in)
+	for {
+		r, _, err := text.ReadRune()
+		isBlank := unicode.IsSpace(r) || r == '\ufeff'
+		if !isBlank {
+			return r, err
+		}
+	}
+}
+
+// settingsFormat returns the format in which a settings file is read, or files.Unknown if path is
+// anything else. It ignores errors, because they are reported when that file is converted.
+func settingsFormat(path string) files.Format {
+	if !Is(path) {
+		return files.Unknown
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		return files.Unknown
+	}
+	defer in.Close()
+	records, err := files.NewImporter(in, files.ImportOptions{Name: path})
+	settings := []files.Format{files.JSON, files.YAML, files.TOML, files.INI, files.Env, files.Properties}
+	if err != nil || !slices.Contains(settings, records.Format) {
+		return files.Unknown
+	}
+	return records.Format
+}
