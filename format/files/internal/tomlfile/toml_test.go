@@ -59,10 +59,10 @@ func TestTOMLErrorsShowNoValue(t *testing.T) {
 }
 
 func TestTOMLLimits(t *testing.T) {
-	const size, depth = 1 << 20, 10_000
+	const size, depth = 8 << 20, 10_000
 	padded := "a = 1\n#" + strings.Repeat("x", size-len("a = 1\n#"))
 	filetest.CheckImport(t, named, padded, "a=1")
-	filetest.CheckImport(t, named, padded+"x", "error: larger than 1 MiB")
+	filetest.CheckImport(t, named, padded+"x", "error: larger than 8 MiB")
 
 	// Each of these files has n levels below its root table.
 	for _, nested := range []func(n int) string{

@@ -2,6 +2,7 @@ package tomlfile
 
 import (
 	"bytes"
+	"time"
 
 	"kvsh/format"
 	"kvsh/format/field"
@@ -44,8 +45,9 @@ const (
 
 // A builder turns the expressions of a file into a tree.
 type builder struct {
-	parser unstable.Parser
-	fields map[fieldName]*node // of all tables, because a map for each would take much more memory
+	parser  unstable.Parser
+	fields  map[fieldName]*node // of all tables, because a map for each would take much more memory
+	scratch []byte              // reused for each scalar
 }
 
 type fieldName struct {
@@ -59,10 +61,15 @@ func parse(text []byte) (*node, error) {
 	b.parser.Reset(text)
 	root := &node{kind: headerTable}
 	table := root
+	longest := 0 // The parser keeps the buffer of its longest expression until the end.
+	defer func() { freeGarbage(longest) }()
 	for b.parser.NextExpression() {
 		var err error
 		expression := b.parser.Expression()
 		if expression.Kind == unstable.KeyValue {
+			size := int(expression.Raw.Length)
+			longest = max(longest, size)
+			freeGarbage(size) // The parser has outgrown many buffers.
 			err = b.assign(table, expression)
 		} else {
 			table, err = b.open(root, expression)
@@ -188,12 +195,27 @@ func (b *builder) scalarJSON(value *unstable.Node) (string, error) {
 			return string(value.Data), nil
 		}
 	case unstable.DateTime, unstable.LocalDateTime, unstable.LocalDate, unstable.LocalTime:
-		var decoded any
-		if toml.Unmarshal(append([]byte("a="), value.Data...), &decoded) != nil {
+		if b.checkTime(value) != nil {
 			return "", unstable.NewParserError(b.parser.Raw(value.Raw), "invalid date or time")
 		}
 	}
-	return string(format.AppendJSON(nil, value.Data)), nil
+	b.scratch = format.AppendJSON(b.scratch[:0], value.Data)
+	return string(b.scratch), nil
+}
+
+// checkTime returns an error if a date or time does not exist. Only a time with an offset needs the
+// decoder, which is much slower.
+func (b *builder) checkTime(value *unstable.Node) error {
+	switch value.Kind {
+	case unstable.LocalDate:
+		return new(toml.LocalDate).UnmarshalText(value.Data)
+	case unstable.LocalTime:
+		return new(toml.LocalTime).UnmarshalText(value.Data)
+	case unstable.LocalDateTime:
+		return new(toml.LocalDateTime).UnmarshalText(value.Data)
+	}
+	b.scratch = append(append(b.scratch[:0], "A="...), value.Data...)
+	return toml.Unmarshal(b.scratch, new(struct{ A time.Time }))
 }
 
 // checkDepth returns an error if the table or array n is nested too deeply. key is the nearest
