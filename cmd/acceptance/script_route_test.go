@@ -153,6 +153,14 @@ func TestWritesLandWhereTheirLinesSay(t *testing.T) {
 	})
 }
 
+func TestPromptNamesTheDatabaseOfTheTransaction(t *testing.T) {
+	term := shellIn(t, t.TempDir(), "t.kv")
+	term.Finish("begin -d other.kv\r")
+	term.WaitLine("other.kv(tx:0)> |")
+	term.Finish("rollback\r")
+	term.WaitLine("t.kv> |")
+}
+
 // A cancelingOutput stands for a signal that arrives while a command prints.
 type cancelingOutput struct{ cancel func() }
 
