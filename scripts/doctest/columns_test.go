@@ -31,6 +31,7 @@ func TestColumnsAndFields(t *testing.T) {
 		"`tree`":           header("tree"),
 		"`stats`":          header("stats"),
 		"`log`":            header("log"),
+		"`log --oneline`":  header("log --oneline"),
 		"`history`":        header("history k"),
 		"`diff`":           header("diff"),
 		"`snapshot ls`":    header("snapshot ls backups"),
