@@ -91,3 +91,10 @@ func TestListOfOneNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestEscapedBracketIsNoWrapping(t *testing.T) {
+	got, err := strictCount(t, `g!=\[*`, 0, `{"g":"*"}`, `{"g":"A"}`)
+	if got != 2 || err != nil {
+		t.Errorf("the glob selects %d, %v, want 2", got, err)
+	}
+}
