@@ -11,6 +11,7 @@ import (
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/session"
 	"kvsh/repl/words"
 
@@ -23,8 +24,8 @@ func (r *Runner) checkDryRunPipe(s *session.Session, text string) error {
 	if !s.Settings.DryRun || dbpath.IsMemory(s.Path()) {
 		return nil
 	}
-	search := writeSearch{s: s, root: r.Tree(s, nil, new(session.Settings).BindTopLevel)}
-	if !search.inSh(text, s.Path()) {
+	writes := writeSearch{s: s, root: r.Tree(s, nil, new(session.Settings).BindTopLevel)}
+	if !writes.inSh(text, s.Path()) {
 		return nil
 	}
 	return exit.Usagef("kvsh after | would ignore this shell's --dry-run; nothing was done").
@@ -39,7 +40,7 @@ type writeSearch struct {
 }
 
 // textTools take the word kvsh as data. Any other program may run its arguments, as xargs does.
-var textTools = []string{"echo", "printf", "grep", "egrep", "fgrep", "rg", "sed", "awk", "jq", "tee", "cat", "less"}
+var textTools = []string{"echo", "printf", "grep", "egrep", "fgrep", "rg", "sed", "awk", "jq", "tee", "cat", "sort", "less"}
 
 // inSh searches a line of sh.
 func (w writeSearch) inSh(text, db string) bool {
@@ -142,6 +143,9 @@ func isSwitchedOn(line *cmdline.Line, args []string, name string) (isOn bool) {
 	return isOn
 }
 
+// computedPart matches a part of a word that sh or xargs fills in.
+var computedPart = search.Lazy(`\$[^.]*|\{[^}]*\}?|\x60.*`)
+
 // mayBeOwn reports whether a word of sh may name the database of the shell.
 func (w writeSearch) mayBeOwn(word string) bool {
 	own := w.s.Path()
@@ -151,10 +155,12 @@ func (w writeSearch) mayBeOwn(word string) bool {
 		}
 		return cmp.Or(w.s.Getenv(name), "$"+name)
 	})
-	isComputed := strings.ContainsAny(path, "$`{") // sh or xargs fills it in
 	switch {
-	case word == own, isComputed:
+	case word == own:
 		return true
+	case computedPart().MatchString(path):
+		mayMatch, err := filepath.Match(computedPart().ReplaceAllString(filepath.Base(path), "*"), filepath.Base(own))
+		return mayMatch || err != nil
 	case dbpath.IsURL(own) && dbpath.IsURL(path): // One server can have many addresses.
 		_, ownName := dbpath.SplitURL(own)
 		_, name := dbpath.SplitURL(path)
