@@ -90,30 +90,31 @@ func canRestoreAllKeys(ctx context.Context, s *session.Session, saved []string) 
 }
 
 // savedFamilies returns the column families with keys in the state that a restore would take.
-// Unlike findSource, it does not explain its choice.
+// Unlike findSource, it does not explain its choice. A hint is no reason to ask for a password or
+// to wait for a server, so it returns no families if it would have to.
 func savedFamilies(ctx context.Context, s *session.Session, from string, o *backups.Request) (_ []string, err error) {
+	var keys *backups.Keys
+	if s.Keys.IsAtHand() {
+		keys = s.Keys.ForSnapshots(ctx)
+	}
 	isInPast := !o.At.IsNow()
 	if info, err := os.Stat(from); err == nil && info.IsDir() {
 		if isSameFile(s.Path(), info) && !isInPast {
 			return nil, ownStateError(from)
 		}
 		if !dbpath.IsDatabase(from) {
-			chosen, _, err := backups.Choose(ctx, from, o, s.Keys.ForSnapshots(ctx))
+			chosen, _, err := backups.Choose(ctx, from, o, keys)
 			if err != nil {
 				return nil, err
 			}
 			from, isInPast = chosen.Path, chosen.IsInHistory
 		}
 	}
-	var source interface {
-		past.Reader
-		Close() error
+	isLocked := keys == nil && backups.EncodingOf(from) == backups.Encrypted
+	if isLocked || dbpath.IsURL(from) {
+		return nil, nil
 	}
-	if dbpath.IsURL(from) {
-		source, err = openServer(ctx, s, from)
-	} else {
-		source, err = openSource(ctx, s, from)
-	}
+	source, err := openSource(ctx, s, from)
 	if err != nil {
 		return nil, err
 	}
