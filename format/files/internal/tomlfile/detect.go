@@ -22,11 +22,13 @@ func definesName(text []byte) bool {
 }
 
 // StartsTableArray reports whether text begins with a header such as [[source]]. A line that is
-// also JSON, such as [[1]], does not count.
+// also JSON, such as [[1]], does not count. Nor does a text without an assignment, such as
+// Python's [[NaN]].
 func StartsTableArray(text []byte, _ *codec.Job) bool {
 	line := codec.FirstContentLine(text, "#")
 	mayBeHeader := bytes.HasPrefix(line, []byte("[[")) && len(line) <= smallSize
-	return mayBeHeader && definesName(line) && !json.Valid(line)
+	isHeader := mayBeHeader && definesName(line) && !json.Valid(line)
+	return isHeader && bytes.IndexByte(text, '=') >= 0
 }
 
 // Inspect reports whether an input is valid TOML and, if so, whether any value is in quotes or has

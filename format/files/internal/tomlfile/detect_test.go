@@ -19,6 +19,7 @@ func TestTableArrayStartsTOML(t *testing.T) {
 	for _, start := range []string{"[[p]]", "\ufeff# a, b\r\n\r\n[[p]]\r", "[[ p ]] # first", "[['p']]"} {
 		filetest.CheckImport(t, files.ImportOptions{}, start+"\nn = 'x'\n[q]\n", `p=[{"n":"x"}] q={}`)
 	}
+	filetest.CheckImport(t, files.ImportOptions{Number: true}, "[[NaN]]\n", "error: JSON")
 	for _, inner := range []string{"[1]", "[true]", `["p"]`} {
 		filetest.CheckImport(t, files.ImportOptions{Number: true}, "["+inner+"]\n", "000000001="+inner)
 	}
