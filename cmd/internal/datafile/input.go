@@ -2,7 +2,6 @@ package datafile
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"io"
 	"os"
@@ -38,7 +37,7 @@ func convertInput(ctx context.Context, read files.ImportOptions, o Options) (*im
 	if err != nil {
 		return nil, err
 	}
-	var firstRefusal error
+	var refusal error
 	for _, f := range formats {
 		read.Format = f
 		snapshot, err := convert(ctx, read)
@@ -53,9 +52,11 @@ func convertInput(ctx context.Context, read files.ImportOptions, o Options) (*im
 		if o.Key == "" && suggestsNumbers(err) {
 			return nil, needsKey(err)
 		}
-		firstRefusal = cmp.Or(firstRefusal, err)
+		if refusal == nil || o.Key != "" { // With a key, the input is more likely a faulty table.
+			refusal = err
+		}
 	}
-	return nil, firstRefusal
+	return nil, refusal
 }
 
 // formatsToTry returns the formats in which to read a text, until one succeeds.
