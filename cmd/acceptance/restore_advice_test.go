@@ -144,8 +144,10 @@ func TestRestoreAdviceAddsNothingUnasked(t *testing.T) {
 func TestRestoreAdviceAsksForNoPassword(t *testing.T) {
 	f := enterBackupFolder(t)
 	f.run("a.kv", "-c", "set color teal; snapshot save backups --encrypt-to self")
-	_, errs := atTerminal(t, 80, map[string]string{"KVSH_IDENTITY_COMMAND": "touch asked"}, "a.kv", "restore", "backups")
-	if _, err := os.Stat("asked"); err == nil || !strings.Contains(errs, "backups --replace") {
+	restore := exec.Command("kvsh", "a.kv", "restore", "backups")
+	restore.Env = append(os.Environ(), "KVSH_IDENTITY=", "KVSH_IDENTITY_COMMAND=touch asked")
+	errs, _ := restore.CombinedOutput()
+	if _, err := os.Stat("asked"); err == nil || !strings.Contains(string(errs), "backups --replace") {
 		t.Errorf("restore says %q; ran the identity command: %t", errs, err == nil)
 	}
 }
