@@ -52,7 +52,8 @@ func convertInput(ctx context.Context, read files.ImportOptions, o Options) (*im
 		if o.Key == "" && suggestsNumbers(err) {
 			return nil, needsKey(err)
 		}
-		if refusal == nil || o.Key != "" { // With a key, the input is more likely a faulty table.
+		expectsFormat := likely != files.Unknown && o.Key == "" // With a key, it may well be a table.
+		if refusal == nil || (f == files.Unknown && !expectsFormat) {
 			refusal = err
 		}
 	}
@@ -71,6 +72,8 @@ func formatsToTry(text io.Reader, likely files.Format, o Options) ([]files.Forma
 		return nil, err
 	case first == '{' && o.Key == "":
 		return []files.Format{files.JSON}, nil
+	case o.ComparedWith == "-": // Detection would take TOML for INI, and never chooses YAML.
+		return []files.Format{files.TOML, files.Unknown, files.YAML}, nil
 	case first == '{', likely == files.Unknown:
 		return []files.Format{files.Unknown}, nil
 	}
