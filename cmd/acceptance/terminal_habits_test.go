@@ -36,6 +36,14 @@ func TestOnelineFitsTheScreen(t *testing.T) {
 	}
 }
 
+func TestOnelineShortensALongAuthor(t *testing.T) {
+	db := filepath.Join(t.TempDir(), "t.kv")
+	atTerminal(t, 80, map[string]string{"KVSH_AUTHOR": "jo@" + strings.Repeat("host.", 10)}, db, "set", "-M", "new prices", "k", "v")
+	if out, _ := atTerminal(t, 80, nil, db, "log", "--oneline"); !strings.Contains(out, "new prices") {
+		t.Errorf("log --oneline = %q, want the message", out)
+	}
+}
+
 func TestFieldsShowTheKeyOnce(t *testing.T) {
 	db := filepath.Join(t.TempDir(), "t.kv")
 	kvshOutput(t, db, "-q", "set", "pet:1", `{"name":"Rex"}`)
