@@ -53,7 +53,7 @@ func waysToRestore(ctx context.Context, s *session.Session, from string, o *back
 		offer("to return to the backup (deletes newer keys; undo reverts it)", "--all", "--delete")
 	}
 	if s.Settings.Family == "" {
-		offer("to replace the database, and keep the old one under another name", "--replace")
+		offer("to replace the database, and set the old one aside with its history", "--replace")
 		offer("to create a separate database", "--to", unusedNameBeside(s.Path()))
 	}
 	return ways
