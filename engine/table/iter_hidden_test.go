@@ -83,3 +83,15 @@ func TestDamageInLongHistory(t *testing.T) {
 		t.Error("VerifyAll() = nil, want damage")
 	}
 }
+
+func TestScanSkipsShortHistories(t *testing.T) {
+	const keys = 100
+	var vs []Version
+	for i := range keys {
+		vs = append(vs, versionsOfKey(fmt.Sprintf("k%03d", i), 5)...)
+	}
+	// A history that continues in the next block yields one more version.
+	if n := len(collectVersions(t, makeTable(t, smallTable, vs).Iter(Query{At: Newest}))); n > 3*keys {
+		t.Errorf("Iter yields %d versions of %d keys, want at most %d", n, keys, 3*keys)
+	}
+}
