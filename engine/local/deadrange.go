@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"runtime/debug"
-	"sort"
 
 	"kvsh/engine/manifest"
 	"kvsh/engine/table"
@@ -35,9 +34,9 @@ func (db *DB) deadRangeAfterFlush(base *view.Base, tail *logTail) manifest.DeadR
 
 // A deadRangeFinder finds the dead range of the tables after a flush. See manifest.DeadRange.
 type deadRangeFinder struct {
-	base    *view.Base      // the tables before the flush
-	flushed []table.Version // sorted: what the flush adds
-	now     int64           // Unix milliseconds
+	base    *view.Base   // the tables before the flush
+	flushed *table.Batch // what the flush adds
+	now     int64        // Unix milliseconds
 }
 
 // find extends the dead range that the tables had before. If the flush deletes many keys elsewhere, it returns the dead range
@@ -67,14 +66,17 @@ func (f *deadRangeFinder) find() (dead manifest.DeadRange, err error) {
 // middleOfDeletes returns a key in the middle of the longest list of neighbours that the flush deletes, or "" if that is short.
 func (f *deadRangeFinder) middleOfDeletes() string {
 	first, longest, middle := 0, minDeadRange-1, ""
-	for i := range f.flushed {
-		isNewestOfKey := i == 0 || !bytes.Equal(f.flushed[i].Key, f.flushed[i-1].Key)
-		if isNewestOfKey && !f.flushed[i].Deleted {
+	var v table.Version
+	for i := range f.flushed.Len() {
+		previous := v.Key
+		f.flushed.Load(i, &v)
+		isNewestOfKey := !bytes.Equal(v.Key, previous)
+		if isNewestOfKey && !v.Deleted {
 			first = i + 1
 		}
 		n := i - first
 		if n > longest {
-			longest, middle = n, string(f.flushed[first+n/2].Key)
+			longest, middle = n, string(f.flushed.Key(first+n/2))
 		}
 	}
 	return middle
@@ -98,16 +100,7 @@ func (f *deadRangeFinder) afterLastLiveKey(hi string) (string, error) {
 // seekLive returns the first key of a range that readers find after the flush, or "". If that is too far away, it returns a key on
 // the way there.
 func (f *deadRangeFinder) seekLive(query *table.Query) (string, error) {
-	at := query.Lo
-	if query.Reverse {
-		at = query.Hi
-	}
-	i := sort.Search(len(f.flushed), func(i int) bool { return bytes.Compare(f.flushed[i].Key, at) >= 0 })
-	flushed := f.flushed[i:]
-	if query.Reverse {
-		flushed = f.flushed[:i]
-	}
-	sources := append([]table.Source{table.FromSlice(flushed, query.Reverse)}, f.base.LiveInTables(query, f.base.Man.Flushed.Rev, f.now)...)
+	sources := append([]table.Source{f.flushed.Source(query, table.Newest)}, f.base.LiveInTables(query, f.base.Man.Flushed.Rev, f.now)...)
 	all := &limitedSource{Source: table.Merge(sources, query.Reverse), left: maxDeadRangeReads}
 	src := table.Visible(all, table.Newest, f.now, query.Reverse)
 	defer src.Close()

@@ -132,11 +132,15 @@ func (r *RecordReader) missing() error {
 
 // VersionOf returns the version that an operation writes. Its value points into the record.
 func VersionOf(r *log.Record, o *log.Operation) table.Version {
-	v := table.Version{Rev: r.Rev, Stamp: r.Stamp, Origin: r.Origin, Expires: o.Expires, Deleted: o.Op == log.OpDelete}
+	return versionWithKey(r, o, table.AppendKey(make([]byte, 0, len(o.Family)+1+len(o.Key)), o.Family, o.Key))
+}
+
+// versionWithKey is VersionOf for a caller that has the internal key.
+func versionWithKey(r *log.Record, o *log.Operation, ikey []byte) table.Version {
+	v := table.Version{Key: ikey, Rev: r.Rev, Stamp: r.Stamp, Origin: r.Origin, Expires: o.Expires, Deleted: o.Op == log.OpDelete}
 	if !v.Deleted {
 		v.Value, v.Size = o.Value, len(o.Value)
 	}
-	v.Key = table.AppendKey(make([]byte, 0, len(o.Family)+1+len(o.Key)), o.Family, o.Key)
 	return v
 }
 

@@ -1,0 +1,49 @@
+package local
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"kvsh/engine/internal/fixture"
+	"kvsh/engine/log"
+	"kvsh/engine/vfs"
+)
+
+// A segmentCounter counts how often a segment is opened.
+type segmentCounter struct {
+	vfs.FS
+	opened int
+}
+
+func (c *segmentCounter) Open(name string) (vfs.File, error) { return c.OpenFile(name, os.O_RDONLY, 0) }
+
+func (c *segmentCounter) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if _, ok := log.ParseSegmentName(filepath.Base(name)); ok {
+		c.opened++
+	}
+	return c.FS.OpenFile(name, flag, perm)
+}
+
+func TestEstimateOfPurgeReadsNoHistory(t *testing.T) {
+	const commits = 6
+	fsys := &segmentCounter{FS: vfs.OS}
+	db := openTest(t, filepath.Join(t.TempDir(), "t.kv"), Options{FS: fsys})
+	for i := range commits {
+		fixture.MustUpdate(t, db, set(0, 1, log.SegmentSize+i))
+	}
+	if err := db.Flush(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	fsys.opened = 0
+	freed, err := db.Reclaimable(t.Context(), CompactOptions{Keep: new(time.Duration)})
+	const values = 2*commits - 1 // Each is in the log and in a table, and one stays.
+	if err != nil || freed/log.SegmentSize != values {
+		t.Errorf("Reclaimable() = %d, %v, want %d values of %d bytes", freed, err, values, log.SegmentSize)
+	}
+	if fsys.opened > 1 { // On some systems, a reader has to find the end of the log.
+		t.Errorf("Reclaimable opens %d segments, want at most 1", fsys.opened)
+	}
+}
