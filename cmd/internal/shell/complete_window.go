@@ -1,0 +1,73 @@
+package shell
+
+import (
+	"iter"
+
+	"kvsh/engine"
+)
+
+// windowKeys is how many keys a keyWindow reads at a time.
+const windowKeys = 32
+
+// A keyWindow is a transaction for the hundreds of tiny scans and counts of one Tab, which move
+// forward through the keys with a prefix. Starting a scan costs as much as reading dozens of keys,
+// so it reads ahead and answers from memory where it can.
+type keyWindow struct {
+	engine.Tx
+	page     keyPage // all keys from the key from up to, but not including, the key to
+	from, to string  // to is empty if the page has no upper bound
+	isFilled bool
+}
+
+func newKeyWindow(tx engine.Tx, prefix string) *keyWindow {
+	return &keyWindow{Tx: tx, page: keyPage{prefix: prefix, entries: make([]engine.Entry, 0, windowKeys)}}
+}
+
+func (w *keyWindow) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
+	if r.KeysOnly && w.moveTo(r) {
+		return w.page.Scan(r)
+	}
+	return w.Tx.Scan(r)
+}
+
+func (w *keyWindow) Count(r engine.Range) (int64, error) {
+	if w.moveTo(r) {
+		return w.page.Count(r)
+	}
+	return w.Tx.Count(r)
+}
+
+// moveTo moves the window to a range if necessary, and reports whether it then covers the range.
+// The range must lie within the prefix.
+func (w *keyWindow) moveTo(r engine.Range) bool {
+	if r.Reverse || r.Match != nil {
+		return false
+	}
+	if w.covers(r) {
+		return true
+	}
+	first, _ := r.Bounds()
+	ahead := engine.Range{Prefix: w.page.prefix, From: first, KeysOnly: true, Limit: windowKeys}
+	w.page.entries, w.isFilled = w.page.entries[:0], false
+	for e, err := range w.Tx.Scan(ahead) {
+		if err != nil {
+			return false // The range itself may end before the damage.
+		}
+		w.page.entries = append(w.page.entries, e)
+	}
+	w.from, w.to, w.isFilled = first, "", true
+	if len(w.page.entries) == windowKeys {
+		w.to = w.page.entries[windowKeys-1].Key + "\x00"
+	}
+	return w.covers(r)
+}
+
+// covers reports whether the window has every key that a forward scan of r yields.
+func (w *keyWindow) covers(r engine.Range) bool {
+	first, end := r.Bounds()
+	if !w.isFilled || first < w.from {
+		return false
+	}
+	endsWithin := w.to == "" || (end != "" && end <= w.to)
+	return endsWithin || (r.Limit > 0 && len(w.page.within(r)) == r.Limit)
+}
