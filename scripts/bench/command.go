@@ -45,10 +45,15 @@ const (
 	memoryInterval = 25 * time.Millisecond
 )
 
+// environment returns the environment of every command. Tab gets the time for a complete answer.
+func environment() []string {
+	return append(os.Environ(), "LC_ALL=C", "KVSH_AUTHOR=user@host", "KVSH_TAB_TIME=1m")
+}
+
 // run runs the command. The value of the sample is the time from fork to exit, in milliseconds.
 func (c command) run() (sample, error) {
 	cmd := exec.Command(c.args[0], c.args[1:]...)
-	cmd.Env = append(os.Environ(), "LC_ALL=C", "KVSH_AUTHOR=user@host")
+	cmd.Env = environment()
 	if c.stdin != "" {
 		f, err := os.Open(c.stdin)
 		if err != nil {

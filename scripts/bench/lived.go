@@ -82,30 +82,35 @@ func (b *bench) besideAudit(r row, on func(path string) job) error {
 }
 
 // lived measures the commands that read the log. The programs must list the same revisions in the same order.
-func (b *bench) lived() error {
+// withExtras adds the variants that the manual leaves out.
+func (b *bench) lived(withExtras bool) error {
 	newestFirst := func(where string) string { return "select * from audit where " + where + " order by rev desc" }
 	last := b.livedCommits()
 	behind := min(1000, last)
 	first := last - behind + 1
 	for _, c := range []struct {
-		title  string
-		words  []string
-		sql    string
-		answer answerFunc
+		title   string
+		words   []string
+		sql     string
+		answer  answerFunc
+		isExtra bool
 	}{
-		{"`log`", []string{"log"}, newestFirst("true"), sameKeys},
-		{"`log --json`", []string{"log", "--json"}, newestFirst("true"), sameRevisions},
-		{"`log --key`, a rare key", []string{"log", "--key", "config:theme"}, newestFirst("key = 'config:theme'"), sameKeys},
-		{"`log --suffix`", []string{"log", "--suffix", ":theme"}, newestFirst("key glob '*:theme'"), sameKeys},
+		{"`log`", []string{"log"}, newestFirst("true"), sameKeys, false},
+		{"`log --json`", []string{"log", "--json"}, newestFirst("true"), sameRevisions, true},
+		{"`log --key`, a rare key", []string{"log", "--key", "config:theme"}, newestFirst("key = 'config:theme'"), sameKeys, false},
+		{"`log --suffix`", []string{"log", "--suffix", ":theme"}, newestFirst("key glob '*:theme'"), sameKeys, true},
 		{
 			"`log -f`, " + withCommas(behind) + " commits behind",
 			[]string{"log", "-f", fmt.Sprint(first, "..", last)},
-			fmt.Sprint("select * from audit where rev >= ", first), sameKeys,
+			fmt.Sprint("select * from audit where rev >= ", first), sameKeys, false,
 		},
-		{"`history`, a rare key", []string{"history", "config:theme"}, newestFirst("key = 'config:theme'"), sameKeys},
-		{"`history`, a hot key", []string{"history", "hits"}, newestFirst("key = 'hits'"), sameKeys},
-		{"`check --deep`", []string{"check", "--deep"}, "pragma integrity_check", nil},
+		{"`history`, a rare key", []string{"history", "config:theme"}, newestFirst("key = 'config:theme'"), sameKeys, false},
+		{"`history`, a hot key", []string{"history", "hits"}, newestFirst("key = 'hits'"), sameKeys, false},
+		{"`check --deep`", []string{"check", "--deep"}, "pragma integrity_check", nil, false},
 	} {
+		if c.isExtra && !withExtras {
+			continue
+		}
 		r := row{title: c.title, kvsh: func(k *binary) job { return k.command(b.livedIn(k), c.words...).answering(c.answer).job() }}
 		mode := ".mode tabs"
 		if slices.Contains(c.words, "--json") {

@@ -38,6 +38,7 @@ type bench struct {
 
 	err     error // the first failure while preparing the current row
 	results []result
+	grid    grid
 }
 
 func main() {
@@ -144,6 +145,9 @@ func (b *bench) run(rows []namedRow, binaries []string) error {
 		}
 		fmt.Printf("%s values; %s.\n\n", withCommas(b.values), b.versions())
 		writeTable(os.Stdout, columns, b.results)
+	}
+	for i, k := range b.binaries {
+		b.grid.write(os.Stdout, i, k.name)
 	}
 	return errors.Join(failures...)
 }

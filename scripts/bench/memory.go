@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -21,11 +22,13 @@ const maxPrivateMiB = 256
 // maxSecrets keeps rekey short. Each secret takes several public-key operations.
 const maxSecrets = 20_000
 
-func (b *bench) memoryOfSmallValues() error { return b.memory("small", b.values, newOrder) }
+func (b *bench) memoryOfSmallValues(steps []bulkStep) error {
+	return b.memory("small", steps, b.values, newOrder)
+}
 
-func (b *bench) memoryOfLargeValues() error {
+func (b *bench) memoryOfLargeValues(steps []bulkStep) error {
 	count, orderAt := b.largeOrders()
-	return b.memory("large", count, orderAt)
+	return b.memory("large", steps, count, orderAt)
 }
 
 // largeOrders returns orders with notes of up to 1 MB. With the default of -values, they add up to 1 GB.
@@ -78,13 +81,14 @@ type bulkStep struct {
 	status  int    // the expected exit status
 	removes string // files that are no longer needed before this step, as a glob
 	damages string // a database that gets a damaged table before this step
+	isMain  bool   // it runs by default, so it may depend only on other such steps
 }
 
 var bulkSteps = []bulkStep{
-	{line: "a.kv import --key id all.jsonl"},
+	{line: "a.kv import --key id all.jsonl", isMain: true},
 	{line: "a.kv list -v"},
 	{line: "a.kv list -v --sort total"},
-	{line: "a.kv count -w total>5"},
+	{line: "a.kv count -w total>5", isMain: true},
 	{line: "a.kv grep -i gift"},
 	{line: "a.kv stats"},
 	{line: "a.kv stats --by customer total"},
@@ -103,11 +107,11 @@ var bulkSteps = []bulkStep{
 	{line: "x.kv restore a.kvs"},
 	{line: "x.kv edit --limit ONE% -- sed s/items/count/g"},
 	{line: "x.kv repair --from a.kvs --to x.repaired.kv", damages: "x.kv"},
-	{line: "a.kv sync --once --create x.kv", removes: "x.*"},
-	{line: "a.kv import -y --key id --delete --diff changed.csv"},
+	{line: "a.kv sync --once --create x.kv", isMain: true, removes: "x.*"},
+	{line: "a.kv import -y --key id --delete --diff changed.csv", isMain: true},
 	{line: "a.kv diff a.kvs", status: 1},
 	{line: "a.kv log"},
-	{line: "a.kv --dry-run sync --once x.kv"},
+	{line: "a.kv --dry-run sync --once x.kv", isMain: true},
 	{line: "a.kv sync --once -- KVSH x.kv sync --stdio"},
 	{line: "x.kv restore -y --replace a.kvs"},
 	{line: "a.kv restore -y --all a.kvs", removes: "x*"},
@@ -117,12 +121,17 @@ var bulkSteps = []bulkStep{
 	{line: "a.kv del -y --prefix old:"},
 	{line: "a.kv compact -y --keep 0s"},
 	{line: "a.kv forget -y new:00000001"},
-	{line: "x.kv import --secret --key id secrets.jsonl", removes: "a.kv*"},
+	{line: "x.kv import --secret --key id secrets.jsonl", isMain: true, removes: "[ax].kv*"},
 	{line: "x.kv rekey --new-key"},
 }
 
-// memory measures bulkSteps on count orders.
-func (b *bench) memory(name string, count int, orderAt func(i int) order) error {
+// mainBulkSteps returns the steps that run by default.
+func mainBulkSteps() []bulkStep {
+	return slices.DeleteFunc(slices.Clone(bulkSteps), func(step bulkStep) bool { return !step.isMain })
+}
+
+// memory measures steps on count orders.
+func (b *bench) memory(name string, steps []bulkStep, count int, orderAt func(i int) order) error {
 	jsonLine := jsonLines(count, orderAt)
 	changedRow := func(w io.Writer, i int) {
 		o := orderAt(i)
@@ -142,7 +151,7 @@ func (b *bench) memory(name string, count int, orderAt func(i int) order) error 
 			b.must(os.Link(input, filepath.Join(dir, link)))
 		}
 	}
-	for _, step := range bulkSteps {
+	for _, step := range steps {
 		err := b.measure(row{
 			title: fmt.Sprintf("%s values: `%s`", name, step.line), once: true, maxPrivateMiB: maxPrivateMiB,
 			kvsh: func(k *binary) job {

@@ -49,6 +49,9 @@ type row struct {
 	maxPrivateMiB int64 // limit for the peak anonymous memory; 0: none
 	once          bool  // the job cannot be repeated
 
+	// gridLine, if not empty, makes the row one cell of that line in the grid, in the column title.
+	gridLine string
+
 	// beside, if not nil, starts a load that runs during the measurement. The binaries are then measured one after the
 	// other, each for duration, so that one's load does not disturb another.
 	beside   func(*binary) (stop func() error)
@@ -57,6 +60,23 @@ type row struct {
 
 // maxRounds is how often a program runs at most, unless its row has a duration.
 const maxRounds = 301
+
+// The grid has many cells, so each gets only a part of the time, but enough rounds for a median.
+const (
+	cellsPerBudget = 6
+	minCellRounds  = 5
+)
+
+// wantsMore reports whether a program of the row should run again.
+func (r *row) wantsMore(c *contender, budget time.Duration) bool {
+	if r.once || len(c.samples) >= maxRounds {
+		return false
+	}
+	if r.gridLine != "" {
+		return len(c.samples) < minCellRounds || c.spent < budget/cellsPerBudget
+	}
+	return c.spent < budget
+}
 
 // A contender is a job with its samples.
 type contender struct {
@@ -89,7 +109,7 @@ func (b *bench) measure(r row) error {
 	answers := make(map[int]answer)
 	if r.beside == nil {
 		err := takeTurns(append(slices.Concat(groups...), peers...), answers, func(c *contender) bool {
-			return !r.once && c.spent < b.budget && len(c.samples) < maxRounds
+			return r.wantsMore(c, b.budget)
 		})
 		if err != nil {
 			return err
@@ -110,7 +130,11 @@ func (b *bench) measure(r row) error {
 	for _, group := range groups {
 		res.binaries = append(res.binaries, column{summarize(group[0]), summarizeAll(group[1:])})
 	}
-	b.results = append(b.results, res)
+	if r.gridLine != "" {
+		b.grid.add(r.gridLine, res)
+	} else {
+		b.results = append(b.results, res)
+	}
 	return nil
 }
 

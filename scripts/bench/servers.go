@@ -95,7 +95,7 @@ func (b *bench) startEtcd() server {
 }
 
 // onServer measures the jobs whose time depends on the distance to a server, and then stops the server.
-func (b *bench) onServer(s server) error {
+func (b *bench) onServer(s server, rows func(*route) []row) error {
 	for _, k := range b.binaries {
 		b.installRemote(k)
 	}
@@ -103,7 +103,7 @@ func (b *bench) onServer(s server) error {
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond} {
 		relay, stop := b.relay(s.addr, delay)
 		r := &route{b: b, server: s, relay: relay, delay: delay}
-		for _, row := range r.rows() {
+		for _, row := range rows(r) {
 			row.title = fmt.Sprintf("%s at %d ms: %s", s.scheme, delay.Milliseconds(), row.title)
 			if err == nil {
 				err = b.measure(row)
@@ -135,11 +135,12 @@ func (r *route) fill(k *binary, database string, n int) command {
 	return k.command(database, "--atomic").reading(r.b.numbered("sets", "set key:%d "+serverValue, n))
 }
 
-func (r *route) rows() []row {
-	return []row{
-		r.script(), r.many("get"), r.many("mset"), r.many("del"), r.past(), r.sync(), r.tab(), r.move(),
-		r.work(1, 1), r.work(4, 1), r.work(16, 1), r.work(1, 16),
-	}
+func (r *route) mainRows() []row {
+	return []row{r.script(), r.many("get"), r.many("mset"), r.sync()}
+}
+
+func (r *route) extraRows() []row {
+	return []row{r.many("del"), r.past(), r.tab(), r.move(), r.work(1, 1), r.work(4, 1), r.work(16, 1), r.work(1, 16)}
 }
 
 func (r *route) script() row {
@@ -218,7 +219,7 @@ func (r *route) tab() row {
 	return row{title: "Tab among 40 names", kvsh: func(k *binary) job {
 		near, far := r.newDatabase()
 		r.b.do(r.fill(k, near, 40))
-		args := []string{"env", "KVSH_TAB_TIME=1m", k.path, "__tab", "fish", "kvsh " + far + " get key:"}
+		args := []string{k.path, "__tab", "fish", "kvsh " + far + " get key:"}
 		return command{args: args}.answering(sameKeys).job()
 	}}
 }

@@ -145,6 +145,50 @@ func writeTable(w io.Writer, binaries []string, results []result) {
 	}
 }
 
+// A grid is a compact table with one result in each cell. All lines have the same columns.
+type grid []gridLine
+
+type gridLine struct {
+	title string
+	cells []result
+}
+
+// add appends a cell to the last line, or to a new one if the title differs.
+func (g *grid) add(title string, cell result) {
+	if len(*g) == 0 || (*g)[len(*g)-1].title != title {
+		*g = append(*g, gridLine{title: title})
+	}
+	last := &(*g)[len(*g)-1]
+	last.cells = append(last.cells, cell)
+}
+
+// write writes two Markdown tables for the binary with an index: its ratios and its times.
+func (g grid) write(w io.Writer, index int, name string) {
+	if len(g) == 0 {
+		return
+	}
+	if peers := g[0].cells[0].peers; len(peers) > 0 {
+		g.writeCells(w, name+" divided by "+peers[0].name, func(r *result) string { return r.ratio(r.binaries[index], r.limits[0]) })
+	}
+	g.writeCells(w, name+" in milliseconds", func(r *result) string { return figure(r.binaries[index].median) })
+}
+
+func (g grid) writeCells(w io.Writer, caption string, text func(*result) string) {
+	writeLine := func(title string, cells []result, text func(*result) string) {
+		fmt.Fprintf(w, "| %s |", title)
+		for i := range cells {
+			fmt.Fprintf(w, " %s |", text(&cells[i]))
+		}
+		fmt.Fprintln(w)
+	}
+	fmt.Fprintf(w, "\n%s:\n\n", caption)
+	writeLine("keys", g[0].cells, func(r *result) string { return r.title })
+	fmt.Fprintf(w, "%s|\n", strings.Repeat("|---", 1+len(g[0].cells)))
+	for _, line := range g {
+		writeLine(line.title, line.cells, text)
+	}
+}
+
 // figure formats a number with three significant digits, or with all digits before the decimal point.
 func figure(x float64) string {
 	switch {

@@ -77,3 +77,19 @@ func TestAnswers(t *testing.T) {
 		}
 	}
 }
+
+func TestGrid(t *testing.T) {
+	var g grid
+	for i, millis := range []float64{2, 4, 6, 8} {
+		g.add([]string{"small", "large"}[i/2], result{
+			title: []string{"get", "set"}[i%2], limits: []limit{{3, "peer"}},
+			binaries: []column{{program: program{median: millis}}}, peers: []program{{name: "peer", median: 2}},
+		})
+	}
+	var got strings.Builder
+	g.write(&got, 0, "kvsh")
+	const want = "| keys | get | set |\n|---|---|---|\n| small | 1.00 | 2.00 |\n| large | 3.00 | **4.00** |\n"
+	if !strings.Contains(got.String(), want) {
+		t.Errorf("the grid is\n%swant\n%s", &got, want)
+	}
+}
