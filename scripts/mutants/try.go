@@ -158,18 +158,27 @@ func testsBelow(top string) (tests []testFunction, err error) {
 	return tests, err
 }
 
-// overlay writes the file with the mutant and the list that go build takes.
-func (m *mutant) overlay(root, temp string) (string, error) {
-	path := filepath.Join(root, filepath.FromSlash(m.file))
-	b, err := os.ReadFile(path)
+// source returns the text of the mutant's file, with the replacement made.
+func (m *mutant) source(root string) (string, error) {
+	b, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(m.file)))
 	if err != nil {
 		return "", err
 	}
 	if n := strings.Count(string(b), m.old); n != 1 {
 		return "", fmt.Errorf("%s has the text %d times, want once: %q", m.file, n, m.old)
 	}
+	return strings.Replace(string(b), m.old, m.new, 1), nil
+}
+
+// overlay writes the file with the mutant and the list that go build takes.
+func (m *mutant) overlay(root, temp string) (string, error) {
+	source, err := m.source(root)
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(root, filepath.FromSlash(m.file))
 	changed := filepath.Join(temp, filepath.Base(path))
-	if err := os.WriteFile(changed, []byte(strings.Replace(string(b), m.old, m.new, 1)), 0o600); err != nil {
+	if err := os.WriteFile(changed, []byte(source), 0o600); err != nil {
 		return "", err
 	}
 	list, err := json.Marshal(map[string]map[string]string{"Replace": {path: changed}})
