@@ -121,7 +121,7 @@ func startPiped(t *testing.T, p *exec.Cmd) *testWorker {
 
 // However often a server has been told to reload, the first SIGTERM reaches it as SIGTERM.
 func TestLockPassesReloadsOn(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	t.Parallel()
 	const script = `trap 'echo reloaded' HUP; trap 'kill -9 $!; exit 9' TERM; sleep 600 & echo begun; until wait; do :; done`
 	w := startPiped(t, kvshProcess(t, testDirectory(t), "lock", "a", "--", "sh", "-c", script))

@@ -63,7 +63,7 @@ func TestLawRepairRestoresHistory(t *testing.T) {
 // earlier state and no later sync wrong, and brings back no value that was forgotten or trimmed. The yardstick is a repair from the same
 // sources without their history, which is what release 1.1.0 did.
 func TestLawHistoryDoesNoHarm(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	search.Rounds(t, 24, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t, r)
 		defer l.close()

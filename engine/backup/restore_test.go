@@ -158,7 +158,7 @@ func (f *firstTableFS) Rename(from, to string) error {
 
 // All tables but the last are read back in another goroutine, whose faults reach the caller.
 func TestRestoreOfSeveralTables(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4))
 	const keys = 25
 	dir := testenv.MemoryDir(t)

@@ -44,7 +44,7 @@ func TestReplicaFromBeforeARewriteStays(t *testing.T) {
 }
 
 func TestOldReplicaGoesOnlyIfNothingIsLost(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -115,7 +115,7 @@ func (w *world) checkState(db *local.DB, rev engine.Rev) {
 // The lives have no promotion, and no forget, restore or earlier repair, because a replica supplies no history from before those.
 // Nor can a replica supply records that it never got, so the database keeps its history until compact trims it.
 func TestLawReplicaRepairsLikeBackup(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	search.Rounds(t, 12, func(t *testing.T, r *rand.Rand) {
 		w := newWorld(t)
 		defer os.RemoveAll(w.root)

@@ -91,7 +91,7 @@ func TestFigures(t *testing.T) {
 }
 
 func TestBudgetBoundsManySummaries(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	var b Budget
 	const values = 3000
 	for range 400 {

@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,13 +26,15 @@ func TestMakeTestIsPlainGoTest(t *testing.T) {
 
 // Only package testenv may look at -short, which a plain go test does not pass. A script that ends early must say so.
 func TestTestsAreLeftOutInOneWay(t *testing.T) {
+	const skipSlowScript = "[!slow] skip '" + testenv.LeftOut + "'"
 	rules := []struct {
 		files     string
 		forbidden *regexp.Regexp
 		instead   string
 	}{
 		{"*.go", regexp.MustCompile(`testing\.Short\(\)`), "testenv.Quick or testenv.Slow"},
-		{"testdata/script/*.txtar", regexp.MustCompile(`\[!?short\]`), "[quick]"},
+		{"testdata/script/*.txtar", regexp.MustCompile(`\[!?short\]`), "[!slow]"},
+		{"testdata/script/*.txtar", regexp.MustCompile(`\[!?slow\]`), skipSlowScript + ", so that the gate runs the script again"},
 		{"testdata/script/*.txtar", regexp.MustCompile(`\] stop\b`), "skip, because stop counts as a pass"},
 	}
 	for _, p := range list(t) {
@@ -45,6 +48,7 @@ func TestTestsAreLeftOutInOneWay(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+				text = bytes.ReplaceAll(text, []byte(skipSlowScript), nil)
 				if found := rule.forbidden.Find(text); found != nil {
 					t.Errorf("%s has %q; use %s", path, found, rule.instead)
 				}

@@ -14,7 +14,7 @@ import (
 
 // The script imports each version with its date, skips invalid ones, stops at other failures, and continues where it stopped.
 func TestBackfillScript(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	need(t, "git", "awk", "mktemp")
 	d, repo := newDB(t), t.TempDir()
 	file := filepath.Join(repo, "my prices.csv")

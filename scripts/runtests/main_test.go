@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
@@ -52,8 +53,35 @@ func TestFail(t *testing.T) { t.Error("shown") }
 	}
 }
 
+func TestRestSelectsWhatWasLeftOut(t *testing.T) {
+	testenv.Slow(t)
+	dir := module(t, map[string]string{"a_test.go": `package a
+import "testing"
+func whole(t *testing.T) { if !testing.Short() { t.Skip("ran " + t.Name()) } }
+func part(t *testing.T) { t.Parallel(); whole(t); t.Log("` + testenv.LeftOut + `") }
+func TestSlow(t *testing.T) { part(t); t.SkipNow() }
+func TestSlowest(t *testing.T) { whole(t) }
+func TestSteps(t *testing.T) { t.Run("first", whole); t.Run("second", part) }
+func TestScripts(t *testing.T) { t.Run("a+b", part); t.Run("a+bc", whole); t.Run("d", part) }
+`})
+	file := filepath.Join(t.TempDir(), "rest")
+	var out strings.Builder
+	if err := run(&out, dir, options{stall: time.Hour, restFile: file}, []string{"-short"}); err != nil {
+		t.Fatalf("run = %v:\n%s", err, &out)
+	}
+	args, err := os.ReadFile(file)
+	if err != nil || !strings.HasSuffix(string(args), "\nsample\n") {
+		t.Fatalf("the rest = %q, %v, want it to end with the package", args, err)
+	}
+	err = run(&out, dir, options{stall: time.Hour}, strings.Fields(string(args)))
+	got := strings.Join(regexp.MustCompile(`Test\S+`).FindAllString(out.String(), -1), " ")
+	if want := "TestScripts/a+b TestScripts/d TestSlow TestSteps/first TestSteps/second"; err != nil || got != want {
+		t.Errorf("%q ran %s, %v, want %s", args, got, err, want)
+	}
+}
+
 func TestHangPrintsGoroutines(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	dir := module(t, map[string]string{"a_test.go": `package a
 import ("testing"; "time")
 func TestHang(t *testing.T) { time.Sleep(time.Hour) }

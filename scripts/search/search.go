@@ -2,8 +2,8 @@
 //
 // By default a random test is repeatable: it runs a fixed number of rounds from
 // fixed seeds, and one more for each of its seeds in seeds.txt. That is what
-// make test-all and .ci/run do. In the quick suite, it runs only the
-// first quarter of its fixed rounds. Two environment variables change it:
+// make ci does. In make test, it runs only the first quarter of its fixed
+// rounds. Two environment variables change it:
 //
 //	KVSH_SEARCH=1m   draw new seeds, and keep each test going for a minute
 //	KVSH_SEARCH=off  skip all random tests
@@ -127,12 +127,12 @@ func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 	}
 }
 
-// Steps counts from 0 to n-1, or a quarter as far in the quick suite. A search goes on
+// Steps counts from 0 to n-1, or a quarter as far in a quick run. A search goes on
 // counting until its budget is spent. At the end, Steps logs how far it got.
 func Steps(t testing.TB, n int) iter.Seq[int] {
 	t.Helper()
 	budget := Budget(t)
-	if testenv.Quick() {
+	if testenv.Quick(t) {
 		n = (n + 3) / 4
 	}
 	return func(yield func(int) bool) {

@@ -7,45 +7,59 @@ import (
 	"testing"
 )
 
-// Quick reports whether this is the quick suite, which is what make test and a plain go test run. Tests run in full if -run
-// selects them or the environment asks for it, unless -short is given too.
-func Quick() bool { return testing.Short() || !IsExtended() }
-
-// IsExtended reports whether -run or the environment asks for more than the quick suite.
-func IsExtended() bool { return flag.Lookup("test.run").Value.String() != "" || environmentWantsAll }
+// LeftOut is what a test logs if it skips work to save time. The gate runs such a test again, in
+// full; see scripts/runtests.
+const LeftOut = "left to make ci"
 
 // A seed or a search needs every step of a test.
 var environmentWantsAll = cmp.Or(os.Getenv("KVSH_TEST_ALL"), os.Getenv("KVSH_SEED"), os.Getenv("KVSH_SEARCH")) != ""
 
-// Slow skips the test in the quick suite.
+// WantsSlow reports whether -run or the environment asks for the slow tests.
+func WantsSlow() bool { return flag.Lookup("test.run").Value.String() != "" || environmentWantsAll }
+
+// Slow leaves a test out of make test and a plain go test.
 func Slow(t testing.TB) {
 	t.Helper()
-	if Quick() {
-		t.Skip("left to make test-all")
+	if !WantsSlow() {
+		t.Skip(LeftOut)
 	}
 }
 
-// Extended leaves a test out of make test and a plain go test. Unlike a slow test, it stays in the short runs that repeat the suite
-// on a bare machine, as on a Mac, under stress and with the race detector.
-func Extended(t testing.TB) {
+// Quick reports whether the test should do only a part of its work, as it does in make test, in a
+// plain go test and with -short. If so, it logs LeftOut.
+func Quick(t testing.TB) bool {
 	t.Helper()
-	if !IsExtended() {
-		t.Skip("left to make test-all")
+	if WantsSlow() && !testing.Short() {
+		return false
 	}
+	t.Log(LeftOut)
+	return true
 }
 
-// Size returns how much work a test should do: quick in the quick suite, and full otherwise.
-func Size(quick, full int) int {
-	if Quick() {
+// NeedServer is like Need, for Redis or etcd. It also skips the test in a quick run, which starts
+// no servers.
+func NeedServer(t testing.TB, program string) string {
+	t.Helper()
+	if Quick(t) {
+		t.SkipNow()
+	}
+	return Need(t, program)
+}
+
+// Size returns how much work a test should do: quick in a quick run, and full otherwise.
+func Size(t testing.TB, quick, full int) int {
+	t.Helper()
+	if Quick(t) {
 		return quick
 	}
 	return full
 }
 
-// Sample returns all cases, or every fourth one in the quick suite. A test of a matrix passes the index of its row, so that
-// any four rows in succession cover all cases. Other tests pass 0.
-func Sample[T any](cases []T, row int) []T {
-	if !Quick() {
+// Sample returns all cases, or every fourth one in a quick run. A test of a matrix passes the index
+// of its row, so that any four rows in succession cover all cases. Other tests pass 0.
+func Sample[T any](t testing.TB, cases []T, row int) []T {
+	t.Helper()
+	if !Quick(t) {
 		return cases
 	}
 	step := min(4, len(cases))

@@ -18,21 +18,23 @@ func TestSlowTestsAreOptIn(t *testing.T) {
 		{"-test.skip=Other", "", "SKIP"},
 		{"-test.run=OptIn", "", "PASS"},
 		{"", "1", "PASS"},
-		{"-test.short -test.run=OptIn", "1", "SKIP"},
+		{"-test.short", "", "SKIP"},
+		{"-test.short", "1", "PASS"},
+		{"-test.short -test.run=OptIn", "", "PASS"},
 	} {
 		checkOutcome(t, c.flags, c.all, c.want)
 	}
 }
 
-func TestExtendedTestsStayInShortRuns(t *testing.T) {
+func TestQuickRunsStartNoServer(t *testing.T) {
 	if os.Getenv("IS_CHILD") != "" {
-		Extended(t)
+		NeedServer(t, "sh")
 		return
 	}
 	checkOutcome(t, "", "", "SKIP")
-	checkOutcome(t, "-test.short", "", "SKIP")
-	checkOutcome(t, "-test.short", "1", "PASS")
-	checkOutcome(t, "-test.short -test.run=Extended", "", "PASS")
+	checkOutcome(t, "-test.short -test.run=NoServer", "1", "SKIP")
+	checkOutcome(t, "", "1", "PASS")
+	checkOutcome(t, "-test.run=NoServer", "", "PASS")
 }
 
 // checkOutcome runs the tests in a child process, and checks how the calling test ends there.
@@ -44,14 +46,19 @@ func checkOutcome(t *testing.T, flags, all, want string) {
 	if err != nil || !strings.Contains(string(out), want+": "+t.Name()) {
 		t.Errorf("with flags %q and KVSH_TEST_ALL=%s: %v, want %s:\n%s", flags, all, err, want, out)
 	}
+	_, own, _ := strings.Cut(string(out), t.Name())
+	own, _, _ = strings.Cut(own, t.Name())
+	if strings.Contains(own, LeftOut) != (want == "SKIP") {
+		t.Errorf("with flags %q and KVSH_TEST_ALL=%s, the test logged %q, want %q only if it skips", flags, all, own, LeftOut)
+	}
 }
 
 func TestSampleCoversEveryRowAndCase(t *testing.T) {
 	for _, cases := range [][]int{{1}, {1, 2, 3}, {1, 2, 3, 4, 5, 6, 7, 8, 9}} {
 		var seen []int
 		for row := range 4 {
-			sample := Sample(cases, row)
-			if len(sample) < Size(1, len(cases)) {
+			sample := Sample(t, cases, row)
+			if len(sample) < Size(t, 1, len(cases)) {
 				t.Errorf("Sample(%v, %d) = %v, want more cases", cases, row, sample)
 			}
 			seen = append(seen, sample...)

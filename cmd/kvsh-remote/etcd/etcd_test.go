@@ -238,7 +238,7 @@ func TestFarAway(t *testing.T) {
 
 // An address that is not that of etcd is soon an error.
 func TestWrongServer(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	defer func(d time.Duration) { store.Patience = d }(store.Patience)
 	store.Patience = 1800 * time.Millisecond
 	plain, secure := httptest.NewServer(http.NotFoundHandler()), httptest.NewUnstartedServer(http.NotFoundHandler())

@@ -32,8 +32,7 @@ func StartSecure(t testing.TB, cert, key string) string {
 
 func start(t testing.TB, machines int, scheme string, options ...string) *Cluster {
 	t.Helper()
-	testenv.Slow(t)
-	etcd := testenv.Need(t, "etcd")
+	etcd := testenv.NeedServer(t, "etcd")
 	c, all := &Cluster{}, []string(nil)
 	for i := range machines {
 		m, peer := storetest.NewProcess(t), fmt.Sprintf("http://127.0.0.1:%d", storetest.FreePort(t))

@@ -19,7 +19,7 @@ import (
 // A Server is a redis-server of a test.
 type Server struct{ *storetest.Process }
 
-// Start starts a server whose data survives kill -9. In the quick suite or without redis-server, it skips the test.
+// Start starts a server whose data survives kill -9. In a quick run or without redis-server, it skips the test.
 func Start(t testing.TB, options ...string) *Server {
 	t.Helper()
 	return start(t, append([]string{"--save", "", "--appendonly", "yes", "--appendfsync", "always"}, options...)...)
@@ -40,8 +40,7 @@ func start(t testing.TB, args ...string) *Server {
 
 func (s *Server) run(args ...string) *Server {
 	s.T.Helper()
-	testenv.Slow(s.T)
-	testenv.Need(s.T, "redis-server")
+	testenv.NeedServer(s.T, "redis-server")
 	s.Args = append([]string{"redis-server"}, args...)
 	s.Args = append(s.Args, "--bind", "127.0.0.1", "--dir", s.Data)
 	s.Restart()

@@ -286,7 +286,7 @@ func TestQueueMemory(t *testing.T) {
 
 // TestFlushMany: FLUSHALL deletes all keys, or none if there are too many, and then says which command does it.
 func TestFlushMany(t *testing.T) {
-	testenv.Extended(t)
+	testenv.Slow(t)
 	db := memory(t)
 	err := db.Update(t.Context(), func(tx engine.Tx) (err error) {
 		for i := range maxFlush {

@@ -31,7 +31,7 @@ type redisServer struct {
 // several parts.
 func needRedis(t *testing.T, shows string) {
 	t.Helper()
-	testenv.Slow(t)
+	testenv.NeedServer(t, "redis-server")
 	filetest.NeedPrograms(t, shows, "redis-server", "redis-cli")
 	version := filetest.Run(t, nil, "redis-server", "--version") // Redis server v=7.0.15 sha=…
 	_, after, _ := bytes.Cut(version, []byte("v="))
