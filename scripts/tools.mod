@@ -1,4 +1,4 @@
-// The tools of `make check`, apart from go.mod so that what they need does not
+// The tools of `make ci`, apart from go.mod so that what they need does not
 // raise the versions that ship in kvsh. Run one with
 //
 //	go tool -modfile=scripts/tools.mod gofumpt

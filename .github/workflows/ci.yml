@@ -11,7 +11,7 @@ permissions:
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 60
     # .ci/run installs packages only as root, and expects the Redis and etcd of Debian 12.
     container:
       image: golang:1.26-bookworm

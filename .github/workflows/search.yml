@@ -12,6 +12,10 @@ jobs:
   search:
     runs-on: ubuntu-latest
     timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        arguments: ["10s", "mutants:all"]
     # The setup is the same as for the Linux job in ci.yml, which explains it.
     container:
       image: golang:1.26-bookworm
@@ -21,7 +25,7 @@ jobs:
         with:
           fetch-depth: 0
       - run: chown -R root .
-      - run: .ci/search
+      - run: .ci/search ${{ matrix.arguments }}
       - name: Show the inputs that fuzz tests have saved
         if: failure()
         run: git ls-files -z --others '*/testdata/fuzz/*' | xargs -0r tail -v -n +1
