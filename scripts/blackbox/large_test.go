@@ -156,6 +156,7 @@ func (d db) killAfter(t *testing.T, delay time.Duration, args []string) result {
 
 // P3 and P8: no scan passes over damage, however far into the data it is. Repair then combines a backup with the later writes.
 func TestLargeDamageIsReportedAndRepaired(t *testing.T) {
+	t.Parallel()
 	original, want := newLargeDB(t, search.Rand(t))
 	backups := t.TempDir()
 	original.must(t, "", "snapshot", "save", "--history", backups)
@@ -211,6 +212,7 @@ func (d db) fileContents(t *testing.T) map[string]string {
 
 // P5: scans and the dry runs of bulk writes change no file, and finish while another process holds the write lock.
 func TestLargeReadsAreHarmless(t *testing.T) {
+	t.Parallel()
 	r := search.Rand(t)
 	d, _ := newLargeDB(t, r)
 	dir, err := os.Open(string(d))
@@ -240,6 +242,7 @@ func TestLargeReadsAreHarmless(t *testing.T) {
 // P6: another process sees a bulk write at one instant, and loses none of its own writes to it. The revision before the write
 // stays readable, even after a compaction.
 func TestLargeWriteBesideAnotherWriter(t *testing.T) {
+	t.Parallel()
 	r := search.Rand(t)
 	original, _ := newLargeDB(t, r)
 	before := original.must(t, "", "hash")
@@ -267,6 +270,7 @@ func TestLargeWriteBesideAnotherWriter(t *testing.T) {
 
 // Undoing one author's bulk write keeps everyone else's work.
 func TestLargeUndoKeepsOtherAuthors(t *testing.T) {
+	t.Parallel()
 	d, want := newLargeDB(t, search.Rand(t))
 	c := d.command(t.Context(), "mv", "--prefix", "r:", "s:")
 	c.Env = append(c.Env, "KVSH_AUTHOR=agent")
@@ -285,6 +289,7 @@ func TestLargeUndoKeepsOtherAuthors(t *testing.T) {
 
 // P7: an export comes back byte for byte, whether its only binary record is the first or the last.
 func TestLargeExportComesBack(t *testing.T) {
+	t.Parallel()
 	testenv.Slow(t)
 	plain := jsonl(t, plainRecords(search.Rand(t), beyondSamples))
 	const object, picture = `{"city":"Bern","total":"1"}`, "\x89PNG\r\n\x00"

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"kvsh/scripts/testenv"
 )
 
 // A round of sync between this program and a recent release ends, whichever is the client, and at whichever call both sides write.
@@ -37,7 +39,7 @@ func TestReleasesSyncBesideWriters(t *testing.T) {
 // syncBesideWriters writes to both copies before a round, and again before one call of that round. It reports whether the round
 // had that call.
 func syncBesideWriters(t *testing.T, clientProgram, serverProgram string, call int) (hasWritten bool) {
-	dir := t.TempDir()
+	dir := testenv.MemoryDir(t)
 	client, server := replica{t, clientProgram, dir, "client.kv"}, replica{t, serverProgram, dir, "server.kv"}
 
 	// Each letter of a key is one step of the test, which sets the key, deletes it or leaves it alone. Step 0 comes before the
