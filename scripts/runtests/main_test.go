@@ -56,8 +56,8 @@ func TestFail(t *testing.T) { t.Error("shown") }
 func TestRestSelectsWhatWasLeftOut(t *testing.T) {
 	testenv.Slow(t)
 	dir := module(t, map[string]string{"a_test.go": `package a
-import "testing"
-func whole(t *testing.T) { if !testing.Short() { t.Skip("ran " + t.Name()) } }
+import ("flag"; "testing")
+func whole(t *testing.T) { if flag.Lookup("test.run").Value.String() != "" { t.Skip("ran " + t.Name()) } }
 func part(t *testing.T) { t.Parallel(); whole(t); t.Log("` + testenv.LeftOut + `") }
 func TestSlow(t *testing.T) { part(t); t.SkipNow() }
 func TestSlowest(t *testing.T) { whole(t) }

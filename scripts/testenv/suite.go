@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"os"
+	"sync"
 	"testing"
 )
 
@@ -32,16 +33,21 @@ func Quick(t testing.TB) bool {
 	if WantsSlow() && !testing.Short() {
 		return false
 	}
-	t.Log(LeftOut)
+	if _, hasLogged := shortened.LoadOrStore(t, true); !hasLogged {
+		t.Log(LeftOut)
+	}
 	return true
 }
+
+// shortened holds the tests for which Quick has logged, so that a loop does not fill their output.
+var shortened sync.Map
 
 // NeedServer is like Need, for Redis or etcd. It also skips the test in a quick run, which starts
 // no servers.
 func NeedServer(t testing.TB, program string) string {
 	t.Helper()
 	if Quick(t) {
-		t.SkipNow()
+		t.Skip(LeftOut)
 	}
 	return Need(t, program)
 }
