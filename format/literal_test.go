@@ -114,7 +114,7 @@ func TestSafe(t *testing.T) {
 // Any bytes, quoted, are one line that is safe and reads back equal.
 func TestQuoteAnyBytes(t *testing.T) {
 	rnd := search.Rand(t)
-	for range testenv.Size(t, 5000, 20000) {
+	for range testenv.SizeFor(t, 5000, 20000) {
 		checkQuote(t, randomBytes(rnd, 40))
 	}
 }

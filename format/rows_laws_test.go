@@ -66,7 +66,7 @@ func randomPairs(rnd *rand.Rand) [][2][]byte {
 // escape sequence and no rune that reorders text, and keeps to the width.
 func TestTerminalSafety(t *testing.T) {
 	rnd := search.Rand(t)
-	for range testenv.Size(t, 100, 400) {
+	for range testenv.SizeFor(t, 100, 400) {
 		pairs := randomPairs(rnd)
 		for _, mode := range []Mode{Pretty} {
 			for _, width := range []int{0, 48, 80} {
@@ -114,7 +114,7 @@ func checkRowsSafe(t *testing.T, mode Mode, out string, pairs [][2][]byte) {
 // Any bytes can be restored from the modes for programs.
 func TestRowsLossless(t *testing.T) {
 	rnd := search.Rand(t)
-	for range testenv.Size(t, 250, 1000) {
+	for range testenv.SizeFor(t, 250, 1000) {
 		pairs := randomPairs(rnd)
 		for _, c := range []struct {
 			mode Mode
@@ -350,7 +350,7 @@ func BenchmarkRows(b *testing.B) {
 // and columns are left out. A name that people copy is never shortened.
 func TestRowFitsOnOneLine(t *testing.T) {
 	rnd := search.Rand(t)
-	for range testenv.Size(t, 15, 60) {
+	for range testenv.SizeFor(t, 15, 60) {
 		width := 16 + rnd.IntN(120)
 		cols := []Column{{Name: "key", Kind: Bytes}}
 		for i := range rnd.IntN(8) {

@@ -81,7 +81,7 @@ func (l *backupLife) damageOneFile() (path, harm string) {
 // there is such a file.
 func TestLawDamagedSaveIsTrue(t *testing.T) {
 	t.Parallel()
-	search.Rounds(t, testenv.Size(t, 1, 8), func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, testenv.SizeFor(t, 1, 8), func(t *testing.T, r *rand.Rand) {
 		l, want := newBackupLife(t, r), make(map[string]string)
 		for range 3 {
 			l.writeRandomly(want, 150)
@@ -96,7 +96,7 @@ func TestLawDamagedSaveIsTrue(t *testing.T) {
 		intact := l.home + "/intact.kv"
 		l.must(os.Rename(l.db(), intact))
 		outcomes := make(map[string]int)
-		for range testenv.Size(t, 10, 50) {
+		for range testenv.SizeFor(t, 10, 50) {
 			l.must(os.CopyFS(l.db(), os.DirFS(intact)))
 			path, harm := l.damageOneFile()
 			_, stderr, status := l.try("", "-q snapshot save --history $BACKUPS")

@@ -154,7 +154,7 @@ func importedPairs(name string) func(t *testing.T, out string) map[string]string
 // no escape sequence.
 func TestModesLoseNothing(t *testing.T) {
 	r := search.Rand(t)
-	for i := range testenv.Size(t, 10, 40) {
+	for i := range testenv.SizeFor(t, 10, 40) {
 		for name, parse := range losslessModes {
 			pairs := randomPairs(r, name != "nul")
 			run := modeSession(t, i%2 == 1 && name != "nul", nil, pairs)
@@ -177,7 +177,7 @@ func TestModesLoseNothing(t *testing.T) {
 // which refuses some data, is in TestNoEscapesAtTerminal), for keys and values of any bytes, by any command that shows them.
 func TestTerminalGetsNoControlBytes(t *testing.T) {
 	r := search.Rand(t)
-	for range testenv.Size(t, 4, 15) {
+	for range testenv.SizeFor(t, 4, 15) {
 		pairs := randomPairs(r, true)
 		run := modeSession(t, true, map[string]string{"NO_COLOR": "1"}, pairs)
 		for _, mode := range []string{"auto", "pretty", "jsonl", "json", "tsv", "csv", "kvsh", "raw"} {

@@ -15,7 +15,7 @@ import (
 // Tab finds what there is among many keys. The row "tab" of scripts/bench measures how long it takes.
 func TestShellTabAmongManyKeys(t *testing.T) {
 	p := shellProcess(t)
-	importTabKeys(t, p.Args[1], testenv.Size(t, 20_000, 200_000))
+	importTabKeys(t, p.Args[1], testenv.SizeFor(t, 20_000, 200_000))
 	term := screentest.Start(t, 60, 24, p)
 	term.WaitLine("t.kv> |")
 	for _, c := range []struct {

@@ -152,7 +152,7 @@ func TestMarkIsBelowAWord(t *testing.T) {
 		"log", "show", "snapshot", "s", ".set", "mode", "loud", "incr", "text", "--mode", "-m", "--json", "help", "ttl", ".bogus", "--",
 	}
 	marks := 0
-	for range testenv.Size(t, 150, 600) {
+	for range testenv.SizeFor(t, 150, 600) {
 		line := strings.Repeat(" ", random.IntN(3)) + "  "
 		for range 1 + random.IntN(4) {
 			line += words[random.IntN(len(words))] + strings.Repeat(" ", 1+random.IntN(2))

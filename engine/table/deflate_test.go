@@ -72,7 +72,7 @@ func (got inflation) agreesWith(standard inflation) bool {
 // a salvage must find the same ends of runs, and no less of a run that is cut off.
 func TestDecodersAgree(t *testing.T) {
 	levels := []int{flate.BestSpeed, flate.BestSpeed, flate.DefaultCompression, flate.HuffmanOnly, flate.NoCompression}
-	search.Rounds(t, testenv.Size(t, 40, 400), func(t *testing.T, r *rand.Rand) {
+	search.Rounds(t, testenv.SizeFor(t, 40, 400), func(t *testing.T, r *rand.Rand) {
 		content := mixedContent(r, 1<<r.IntN(18))
 		var compressed bytes.Buffer
 		w, _ := flate.NewWriter(&compressed, levels[r.IntN(len(levels))])

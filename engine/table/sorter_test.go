@@ -91,7 +91,7 @@ func sorterRecords(r *rand.Rand, n, keys int) []Version {
 
 func TestSorter(t *testing.T) {
 	r := search.Rand(t)
-	for range testenv.Size(t, 15, 60) {
+	for range testenv.SizeFor(t, 15, 60) {
 		n := r.IntN(3000)
 		budget := []int64{1, 3000, 20_000, 1 << 20, 64 << 20}[r.IntN(5)]
 		if budget == 1 { // each record is a run, so merging is slow

@@ -218,7 +218,7 @@ func TestTableRoundTrip(t *testing.T) {
 				other := append(bytes.Clone(v.Key), "\x00\xffb"[r.IntN(3)])
 				checkGet(t, tab, other, Newest, wantGet(byKey, other, Newest))
 			}
-			for range testenv.Size(t, 38, 150) {
+			for range testenv.SizeFor(t, 38, 150) {
 				checkSelection(t, r, tab, vs)
 			}
 		})

@@ -66,7 +66,7 @@ func findHolderAmong(t *testing.T, locks int) {
 			}
 		}
 	})
-	for range testenv.Size(t, 3, 100) {
+	for range testenv.SizeFor(t, 3, 100) {
 		if pid, _ := LockHolder(info); pid != os.Getpid() {
 			t.Fatalf("LockHolder() = %d, want %d", pid, os.Getpid())
 		}

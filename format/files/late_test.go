@@ -69,7 +69,7 @@ func TestFirstEncodingSuggestion(t *testing.T) {
 		{"export saved by Excel", "", "key,value,expires\r\n", "k%d,Bern,\r\n", "\xe9,v,\r\n", "é"},
 		{"Latin-1 table", "id", "id,city\n", "k%d,Bern\n", "\xe9,v\n", "é"},
 	} {
-		for _, rows := range testenv.Sample(t, []int{tables.SampleRows, codec.ReadSize / 8}, i) {
+		for _, rows := range testenv.SampleFor(t, []int{tables.SampleRows, codec.ReadSize / 8}, i) {
 			file := test.header + numberedRows(test.row, rows) + test.last
 			o := files.ImportOptions{Key: test.key}
 			_, err := filetest.Imported(t, strings.NewReader(file), o)

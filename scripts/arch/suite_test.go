@@ -32,7 +32,7 @@ func TestTestsAreLeftOutInOneWay(t *testing.T) {
 		forbidden *regexp.Regexp
 		instead   string
 	}{
-		{"*.go", regexp.MustCompile(`testing\.Short\(\)`), "testenv.Quick or testenv.Slow"},
+		{"*.go", regexp.MustCompile(`testing\.Short\(\)`), "testenv.IsQuick or testenv.Slow"},
 		{"testdata/script/*.txtar", regexp.MustCompile(`\[!?short\]`), "[!slow]"},
 		{"testdata/script/*.txtar", regexp.MustCompile(`\[!?slow\]`), skipSlowScript + ", so that the gate runs the script again"},
 		{"testdata/script/*.txtar", regexp.MustCompile(`\] stop\b`), "skip, because stop counts as a pass"},

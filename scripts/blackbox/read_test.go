@@ -64,7 +64,7 @@ func TestReaderBesideWriters(t *testing.T) {
 	// Calls that name the database, or a descriptor opened below it (-y).
 	forbidden := regexp.MustCompile(`O_WRONLY|O_RDWR|O_CREAT|O_TRUNC|^\d+ +(flock|ftruncate|rename\w*|unlink\w*|mkdir\w*|creat|pwrite64|fsync|fdatasync)\(|F_(OFD_)?SETLKW?\b`)
 	checked := 0
-	commands := testenv.Sample(t, reading, 0)
+	commands := testenv.SampleFor(t, reading, 0)
 	for i, args := range commands {
 		if _, err := w.ask(fmt.Sprintf("mset --rev a %d b %d\n", i, i)); err != nil {
 			t.Fatalf("writer: %v", err)

@@ -132,7 +132,7 @@ func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 func Steps(t testing.TB, n int) iter.Seq[int] {
 	t.Helper()
 	budget := Budget(t)
-	if testenv.Quick(t) {
+	if testenv.IsQuick(t) {
 		n = (n + 3) / 4
 	}
 	return func(yield func(int) bool) {

@@ -26,11 +26,11 @@ func Slow(t testing.TB) {
 	}
 }
 
-// Quick reports whether the test should do only a part of its work, as it does in make test, in a
+// IsQuick reports whether the test should do only a part of its work, as it does in make test, in a
 // plain go test and with -short. If so, it logs LeftOut.
-func Quick(t testing.TB) bool {
+func IsQuick(t testing.TB) bool {
 	t.Helper()
-	if WantsSlow() && !testing.Short() {
+	if !isQuickRun() {
 		return false
 	}
 	if _, hasLogged := shortened.LoadOrStore(t, true); !hasLogged {
@@ -39,35 +39,41 @@ func Quick(t testing.TB) bool {
 	return true
 }
 
-// shortened holds the tests for which Quick has logged, so that a loop does not fill their output.
+func isQuickRun() bool { return testing.Short() || !WantsSlow() }
+
+// shortened holds the tests for which IsQuick has logged, so that a loop does not fill their output.
 var shortened sync.Map
 
 // NeedServer is like Need, for Redis or etcd. It also skips the test in a quick run, which starts
 // no servers.
 func NeedServer(t testing.TB, program string) string {
 	t.Helper()
-	if Quick(t) {
+	if IsQuick(t) {
 		t.Skip(LeftOut)
 	}
 	return Need(t, program)
 }
 
-// Size returns how much work a test should do: quick in a quick run, and full otherwise.
-func Size(t testing.TB, quick, full int) int {
+// SizeFor returns how much work a test should do: quick in a quick run, and full otherwise.
+func SizeFor(t testing.TB, quick, full int) int {
 	t.Helper()
-	if Quick(t) {
+	if IsQuick(t) {
 		return quick
 	}
 	return full
 }
 
-// Sample returns all cases, or every fourth one in a quick run. A test of a matrix passes the index
+// SampleFor returns all cases, or every fourth one in a quick run. A test of a matrix passes the index
 // of its row, so that any four rows in succession cover all cases. Other tests pass 0.
-func Sample[T any](t testing.TB, cases []T, row int) []T {
+func SampleFor[T any](t testing.TB, cases []T, row int) []T {
 	t.Helper()
-	if !Quick(t) {
+	if !IsQuick(t) {
 		return cases
 	}
+	return everyFourth(cases, row)
+}
+
+func everyFourth[T any](cases []T, row int) []T {
 	step := min(4, len(cases))
 	var sample []T
 	for i, c := range cases {

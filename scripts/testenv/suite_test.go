@@ -57,9 +57,9 @@ func TestSampleCoversEveryRowAndCase(t *testing.T) {
 	for _, cases := range [][]int{{1}, {1, 2, 3}, {1, 2, 3, 4, 5, 6, 7, 8, 9}} {
 		var seen []int
 		for row := range 4 {
-			sample := Sample(t, cases, row)
-			if len(sample) < Size(t, 1, len(cases)) {
-				t.Errorf("Sample(%v, %d) = %v, want more cases", cases, row, sample)
+			sample := SampleFor(t, cases, row)
+			if len(sample) < SizeFor(t, 1, len(cases)) {
+				t.Errorf("SampleFor(%v, %d) = %v, want more cases", cases, row, sample)
 			}
 			seen = append(seen, sample...)
 		}
