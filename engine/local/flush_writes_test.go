@@ -68,6 +68,13 @@ func TestNoEarlyFlushOnNearlyFullDisk(t *testing.T) {
 	}
 }
 
+func TestNoEarlyFlushWithoutHistory(t *testing.T) {
+	o := Options{Settings: []Setting{{Name: "history.keep", Value: "0s"}}}
+	if got := runCommand(t, filepath.Join(t.TempDir(), "t.kv"), o, longTailWrites+1, 1); got != 0 {
+		t.Errorf("flushed up to revision %d, which a replica may still need, want 0", got)
+	}
+}
+
 func TestSmallRunsMergeAmongThemselves(t *testing.T) {
 	man := &manifest.Manifest{Tables: []manifest.TableLine{{Run: 1, First: "a", Last: "z", Ref: table.Ref{Size: 4 << 20}}}}
 	var small []uint64
