@@ -46,7 +46,7 @@ func main() {
 
 func run(out io.Writer, goVersion, platform string) error {
 	if version.Lang(goVersion) != limitsGo || platform != limitsPlatform {
-		fmt.Fprintf(out, "startup: skipped: the limits are for %s on %s, and this is %s on %s\n", limitsGo, limitsPlatform, goVersion, platform)
+		fmt.Fprintf(out, "skipped: the limits on startup are for %s on %s, and this is %s on %s\n", limitsGo, limitsPlatform, goVersion, platform)
 		return nil
 	}
 	dir, err := os.MkdirTemp("", "kvsh-startup")
