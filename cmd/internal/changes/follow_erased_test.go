@@ -6,12 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/engine"
 )
 
 // A hungServer answers no read.
 type hungServer struct {
-	engine.Store
+	dbconn.Reader
 	reads int
 }
 
