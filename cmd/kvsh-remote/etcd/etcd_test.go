@@ -47,6 +47,7 @@ func TestStore(t *testing.T) {
 // A thousand keys of any kind are accepted in one transaction, and a value of 500,000 bytes. A transaction that is too large
 // is an error, and nothing is written.
 func TestLimits(t *testing.T) {
+	testenv.Widen(t, &answerTime) // A commit that is refused on its second try has an unknown outcome.
 	db := open(t, etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts(), "limits", store.Options{})
 	update := func(keys int, write func(tx engine.Tx, key string) error) error {
 		return db.Update(t.Context(), func(tx engine.Tx) (err error) {
