@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 )
@@ -13,7 +14,8 @@ import (
 const LeftOut = "left to make ci"
 
 // A seed or a search needs every step of a test.
-var environmentWantsAll = cmp.Or(os.Getenv("KVSH_TEST_ALL"), os.Getenv("KVSH_SEED"), os.Getenv("KVSH_SEARCH")) != ""
+var environmentWantsAll = cmp.Or(os.Getenv("KVSH_TEST_ALL"), os.Getenv("KVSH_SEED")) != "" ||
+	!slices.Contains([]string{"", "off"}, os.Getenv("KVSH_SEARCH"))
 
 // WantsSlow reports whether -run or the environment asks for the slow tests.
 func WantsSlow() bool { return flag.Lookup("test.run").Value.String() != "" || environmentWantsAll }
