@@ -23,7 +23,7 @@
 //	moved, new disk and path        leaves the old files                         the newest; asks at the old path
 //	restored, same host and path    continues after two days                     the newest
 //	restored elsewhere              leaves the old files                         the newest; may ask at the old place
-//	replica, begun anew             spares the files that are ahead of it        the newest; warns of those files
+//	replica, recreated              spares the files that are ahead of it        the newest; warns of those files
 //	cloned                          each prunes its own                          each its own; asks on a third host
 //	container with a fixed name     continues                                    the newest; asks after any overlap
 //	container with a changing name  without a volume, warns that files pile up   the newest
