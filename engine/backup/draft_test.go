@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -109,6 +110,11 @@ func TestAmendFails(t *testing.T) {
 // Wherever a restore stops, the old database is in place, or the new one with the writes of Amend. The next restore clears an
 // unfinished one, and does not keep it as an old database.
 func TestAmendStopped(t *testing.T) {
+	// A restore repeats an Amend that was slow. With a fake clock, every run has the same steps.
+	synctest.Test(t, testAmendStopped)
+}
+
+func testAmendStopped(t *testing.T) {
 	_, origin, snapshot := amendable(t)
 	for step := 0; ; step++ {
 		path := filepath.Join(fixture.Dir(t), "a.kv")
