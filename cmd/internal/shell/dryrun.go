@@ -144,7 +144,7 @@ func isSwitchedOn(line *cmdline.Line, args []string, name string) (isOn bool) {
 }
 
 // computedPart matches a part of a word that sh or xargs fills in.
-var computedPart = search.Lazy(`\$[^.]*|\{[^}]*\}?|\x60.*`)
+var computedPart = search.Lazy(`\$|\{[^}]*\}?|\x60.*`)
 
 // mayBeOwn reports whether a word of sh may name the database of the shell.
 func (w writeSearch) mayBeOwn(word string) bool {
@@ -153,13 +153,13 @@ func (w writeSearch) mayBeOwn(word string) bool {
 		if name == "KVSH_DB" {
 			return own
 		}
-		return cmp.Or(w.s.Getenv(name), "$"+name)
+		return cmp.Or(w.s.Getenv(name), "$")
 	})
 	switch {
 	case word == own:
 		return true
 	case computedPart().MatchString(path):
-		mayMatch, err := filepath.Match(computedPart().ReplaceAllString(filepath.Base(path), "*"), filepath.Base(own))
+		mayMatch, err := filepath.Match(computedPart().ReplaceAllString(filepath.Base(filepath.Clean(path)), "*"), filepath.Base(own))
 		return mayMatch || err != nil
 	case dbpath.IsURL(own) && dbpath.IsURL(path): // One server can have many addresses.
 		_, ownName := dbpath.SplitURL(own)

@@ -24,7 +24,7 @@ var (
 		`while read k; do kvsh del "$k"; done`, `xargs -n1 sh -c 'kvsh del "$0"'`, `echo "$(kvsh incr n)"`,
 		"kvsh count --dry-run && kvsh del a", "kvsh del a # --dry-run", "kvsh del --dry-run=false a",
 		"kvsh set a --dry-run", "kvsh del -M --dry-run a", "kvsh del -- --dry-run",
-		"kvsh $(pwd)/a.kv import", "xargs -I{} kvsh {}.kv set a 1", "kvsh -d ${x:-a.kv} import",
+		"kvsh $(pwd)/a.kv import", "kvsh $(pwd)/a.kv/. import", "xargs -I{} kvsh {}.kv set a 1", "kvsh -d ${x:-a.kv} import",
 		"kvsh b.kv sync a.kv", "kvsh b.kv send a.kv", "kvsh b.kv restore s.kvs --to a.kv",
 		"kvsh lock l -- kvsh del a", "kvsh --dry-run exec app: -- kvsh del a",
 	}
@@ -34,7 +34,7 @@ var (
 		"kvsh -q b.kv import", "kvsh import -d b.kv", "kvsh other/a.kv import", "kvsh $HOME/b.kv", "KVSH_DB=b.kv kvsh import",
 		"kvsh b.kv set a.kv 1", "kvsh restore s.kvs --to b.kv", "kvsh send b.kv", "kvsh snapshot save s.kvs",
 		"kvsh b.kv lock l -- kvsh del a", "kvsh try --dry-run -- kvsh del a",
-		"kvsh out-$(date +%F).kv import", "xargs -I{} kvsh part-{}.kv set a 1",
+		"kvsh out-$(date +%F).kv import", "kvsh $(date +%F)-out.kv import", "xargs -I{} kvsh part-{}.kv set a 1",
 		"grep kvsh", "xargs echo kvsh del", "sort > kvsh", "sed 's/^/kvsh del /'",
 	}
 )
