@@ -62,7 +62,7 @@ func convertInput(ctx context.Context, read files.ImportOptions, o Options) (*im
 
 // formatsToTry returns the formats in which to read a text, until one succeeds.
 // files.Unknown stands for detection from the content.
-func formatsToTry(text io.Reader, likely files.Format, o Options) ([]files.Format, error) {
+func formatsToTry(text *io.SectionReader, likely files.Format, o Options) ([]files.Format, error) {
 	first, err := firstCharacter(text)
 	switch {
 	case err == io.EOF:
@@ -72,12 +72,22 @@ func formatsToTry(text io.Reader, likely files.Format, o Options) ([]files.Forma
 		return nil, err
 	case first == '{' && o.Key == "":
 		return []files.Format{files.JSON}, nil
-	case o.ComparedWith == "-": // Detection would take TOML for INI, and never chooses YAML.
-		return []files.Format{files.TOML, files.Unknown, files.YAML}, nil
-	case first == '{', likely == files.Unknown:
+	case first == '{':
 		return []files.Format{files.Unknown}, nil
+	case likely != files.Unknown:
+		return []files.Format{likely, files.Unknown}, nil
 	}
-	return []files.Format{likely, files.Unknown}, nil
+	detected, err := files.NewImporter(io.NewSectionReader(text, 0, text.Size()), files.ImportOptions{})
+	isINI := err == nil && detected.Format == files.INI
+	switch {
+	case isINI && detected.MayHaveMisreadTOML():
+		return []files.Format{files.TOML}, nil
+	case isINI:
+		return []files.Format{files.Unknown, files.TOML}, nil
+	case o.ComparedWith == "-": // Detection never chooses YAML, or TOML without tables.
+		return []files.Format{files.TOML, files.Unknown, files.YAML}, nil
+	}
+	return []files.Format{files.Unknown}, nil
 }
 
 // firstCharacter returns the character after any white space and byte order mark, or io.EOF.
