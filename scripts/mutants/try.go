@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,24 +13,20 @@ import (
 )
 
 // try builds the tests with the mutant and runs them until one fails.
-func (m *mutant) try(root, temp string, o *options) (v verdict) {
+func (m *mutant) try(root, temp string, b build, o *options) (v verdict) {
 	if v.err = os.Mkdir(temp, 0o700); v.err != nil {
 		return v
 	}
 	defer os.RemoveAll(temp)
-	overlay, err := m.overlay(root, temp)
-	dir := ""
-	if err == nil {
-		dir, err = m.testDir(root)
-	}
+	dir, err := m.testDir(root)
 	if err != nil {
 		v.err = err
 		return v
 	}
 	binary := filepath.Join(temp, "test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, "./"+dir)
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
+	compile := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w "+b.ldflags, "-overlay", b.overlay, "-o", binary, "./"+dir)
+	compile.Dir = root
+	if out, err := compile.CombinedOutput(); err != nil {
 		v.err = fmt.Errorf("does not compile: %s", strings.ReplaceAll(strings.TrimSpace(string(out)), "\n", " / "))
 		return v
 	}
@@ -168,25 +163,6 @@ func (m *mutant) source(root string) (string, error) {
 		return "", fmt.Errorf("%s has the text %d times, want once: %q", m.file, n, m.old)
 	}
 	return strings.Replace(string(b), m.old, m.new, 1), nil
-}
-
-// overlay writes the file with the mutant and the list that go build takes.
-func (m *mutant) overlay(root, temp string) (string, error) {
-	source, err := m.source(root)
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(root, filepath.FromSlash(m.file))
-	changed := filepath.Join(temp, filepath.Base(path))
-	if err := os.WriteFile(changed, []byte(source), 0o600); err != nil {
-		return "", err
-	}
-	list, err := json.Marshal(map[string]map[string]string{"Replace": {path: changed}})
-	if err != nil {
-		return "", err
-	}
-	overlay := filepath.Join(temp, "overlay.json")
-	return overlay, os.WriteFile(overlay, list, 0o600)
 }
 
 // failed is the line of a test that failed, or of an example.
