@@ -144,7 +144,7 @@ func isSwitchedOn(line *cmdline.Line, args []string, name string) (isOn bool) {
 }
 
 // computedPart matches a part of a word that sh or xargs fills in.
-var computedPart = search.Lazy(`\$|\{[^}]*\}?|\x60.*`)
+var computedPart = search.Lazy(`\$\}*|\{[^}]*\}?|\x60.*`)
 
 // mayBeOwn reports whether a word of sh may name the database of the shell.
 func (w writeSearch) mayBeOwn(word string) bool {

@@ -25,6 +25,7 @@ var (
 		"kvsh count --dry-run && kvsh del a", "kvsh del a # --dry-run", "kvsh del --dry-run=false a",
 		"kvsh set a --dry-run", "kvsh del -M --dry-run a", "kvsh del -- --dry-run",
 		"kvsh $(pwd)/a.kv import", "kvsh $(pwd)/a.kv/. import", "xargs -I{} kvsh {}.kv set a 1", "kvsh -d ${x:-a.kv} import",
+		"kvsh -d ${y:-${x}}.kv import",
 		"kvsh b.kv sync a.kv", "kvsh b.kv send a.kv", "kvsh b.kv restore s.kvs --to a.kv",
 		"kvsh lock l -- kvsh del a", "kvsh --dry-run exec app: -- kvsh del a",
 	}
