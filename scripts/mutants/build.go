@@ -21,8 +21,9 @@ import (
 // A build holds the flags of go test that switch one mutant on.
 type build struct{ overlay, ldflags string }
 
-// prepareBuilds writes overlays below temp, and returns the build of each mutant.
-func prepareBuilds(root, temp string, all []mutant) ([]build, error) {
+// prepareBuilds writes overlays below temp, and returns the build of each mutant. A shared build
+// inlines less, so it does not suit tests that count allocations.
+func prepareBuilds(root, temp string, all []mutant, mayShare bool) ([]build, error) {
 	builds := make([]build, len(all))
 	sharedOverlay := filepath.Join(temp, "shared.json")
 	files := map[string]*sharedFile{}
@@ -38,7 +39,7 @@ func prepareBuilds(root, temp string, all []mutant) ([]build, error) {
 			}
 		}
 		name := fmt.Sprint("mutant", i)
-		if files[file].add(name, mutated) {
+		if mayShare && files[file].add(name, mutated) {
 			builds[i] = build{sharedOverlay, fmt.Sprintf("-X kvsh/%s.%sSwitch=on", path.Dir(m.file), name)}
 			continue
 		}
@@ -102,6 +103,9 @@ func (f *sharedFile) add(name, mutated string) bool {
 		call, canForward := forward(fn, name)
 		if !isSameBefore || !isSameAfter || !canForward {
 			continue
+		}
+		if strings.Contains(body, "recover()") { // It has no effect one call deeper.
+			return false
 		}
 		beforeName := f.original[f.offset(fn.Pos()):f.offset(fn.Name.Pos())]
 		afterName := f.original[f.offset(fn.Name.End()):bodyStart]

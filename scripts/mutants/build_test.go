@@ -46,6 +46,7 @@ func TestEachBuildHasOnlyItsMutant(t *testing.T) {
 		{"limit = 1", "limit = 9", "92345", false},
 		{"len(steps)", "len(steps) + 7", "19345", true},
 		{"return 3", "return 9", "12945", false},
+		{"c.n +=", "recover(); c.n = 7 +", "19345", false},
 		{"4, 5", "9, 5", "12395", true},
 		{"4, 5\n}", "4, 9\n}", "12349", true},
 	}
@@ -53,7 +54,7 @@ func TestEachBuildHasOnlyItsMutant(t *testing.T) {
 	for _, test := range tests {
 		all = append(all, mutant{file: "sample/a.go", old: test.old, new: test.new})
 	}
-	builds, err := prepareBuilds(root, t.TempDir(), all)
+	builds, err := prepareBuilds(root, t.TempDir(), all, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +79,7 @@ func TestMutantsCompile(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := mutants()
-	builds, err := prepareBuilds(root, t.TempDir(), all)
+	builds, err := prepareBuilds(root, t.TempDir(), all, true)
 	if err != nil {
 		t.Fatal(err)
 	}
