@@ -192,9 +192,10 @@ func gateway(t *testing.T, c *etcdtest.Cluster, reply func(w http.ResponseWriter
 func TestSlowNetwork(t *testing.T) {
 	defer func(d time.Duration) { answerTime = d }(answerTime)
 	answerTime = 200 * time.Millisecond
+	pause := answerTime / 5
 	slow := gateway(t, etcdtest.Start(t, 1, "--unsafe-no-fsync"), func(w http.ResponseWriter, answer []byte) {
 		for part := range slices.Chunk(answer, len(answer)/8+1) {
-			time.Sleep(answerTime / 5)
+			time.Sleep(pause)
 			_, _ = w.Write(part)
 			w.(http.Flusher).Flush()
 		}
