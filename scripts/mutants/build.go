@@ -124,7 +124,7 @@ func (f *sharedFile) source() string {
 	return source
 }
 
-// forward returns the statements with which fn leaves its work to a function of the same signature.
+// forward returns statements that pass the arguments of fn to the named function, and then return.
 // There are none if fn is generic, or has a parameter or a receiver without a name.
 func forward(fn *ast.FuncDecl, name string) (statements string, ok bool) {
 	receiver, arguments := namesIn(fn.Recv), namesIn(fn.Type.Params)
