@@ -1,11 +1,11 @@
 // Package search is the source of all random numbers in tests.
 //
 // By default a random test is repeatable: it runs a fixed number of rounds from
-// fixed seeds, and one more for each of its seeds in seeds.txt. That is what
-// make ci does. In make test, it runs only the first quarter of its fixed
-// rounds. Two environment variables change it:
+// fixed seeds, and one more for each of its seeds in seeds.txt. In make test,
+// it runs only the first quarter of its fixed rounds, and make ci does not
+// repeat it just for the others. Two environment variables change that:
 //
-//	KVSH_SEARCH=1m   draw new seeds, and keep each test going for a minute
+//	KVSH_SEARCH=1m   run all fixed rounds, and then new seeds for a minute
 //	KVSH_SEARCH=off  skip all random tests
 //	KVSH_SEED=17     run one round, from this seed
 //
@@ -66,7 +66,10 @@ func UnloggedSeed(t testing.TB) uint64 {
 		return seed
 	}
 	replayRegressions(t)
-	return source(t).Uint64()
+	if Budget(t) > 0 {
+		return rand.Uint64()
+	}
+	return fixedSeeds(t).Uint64()
 }
 
 // OnFailure calls report at the end of a test that has failed or panicked.
@@ -94,10 +97,11 @@ func Run(t *testing.T, round func(t *testing.T, r *rand.Rand)) {
 	Rounds(t, defaultRounds, round)
 }
 
-// Rounds calls round once for each seed of the test in seeds.txt, and then n
-// more times, or until the budget of a search is spent. Each call gets a
-// generator with a seed of its own. Rounds stops at the first failure. A panic
-// fails only this test, so that the other tests of the package still run.
+// Rounds calls round once for each seed of the test in seeds.txt, and then for n
+// fixed seeds, or a quarter of them in a quick run. A search goes on with at
+// least as many new seeds, until its budget is spent. Rounds stops at the first
+// failure. A panic fails only this test, so that the other tests of the package
+// still run.
 func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 	t.Helper()
 	passes := func(seed uint64) bool {
@@ -114,27 +118,39 @@ func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 		passes(seed)
 		return
 	}
-	seeds := source(t)
+	budget := Budget(t)
 	for _, seed := range regressions(t) {
 		if !passes(seed) {
 			return
 		}
 	}
-	for range Steps(t, n) {
-		if !passes(seeds.Uint64()) {
+	n = testenv.FixedRounds(n)
+	fixed := fixedSeeds(t)
+	for range count(t, n, 0) {
+		if !passes(fixed.Uint64()) {
+			return
+		}
+	}
+	if budget == 0 {
+		return
+	}
+	for range count(t, n, budget) {
+		if !passes(rand.Uint64()) {
 			return
 		}
 	}
 }
 
-// Steps counts from 0 to n-1, or a quarter as far in a quick run. A search goes on
-// counting until its budget is spent. At the end, Steps logs how far it got.
+// Steps counts from 0 to n-1, or a quarter as far in a quick run. The gate then
+// repeats the test with all steps. A search goes on counting until its budget is spent.
 func Steps(t testing.TB, n int) iter.Seq[int] {
 	t.Helper()
 	budget := Budget(t)
-	if testenv.IsQuick(t) {
-		n = (n + 3) / 4
-	}
+	return count(t, testenv.SizeFor(t, (n+3)/4, n), budget)
+}
+
+// count counts from 0 to n-1, and further until the budget is spent. At the end, it logs how far it got.
+func count(t testing.TB, n int, budget time.Duration) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		start := time.Now()
 		done := 0
@@ -148,13 +164,8 @@ func Steps(t testing.TB, n int) iter.Seq[int] {
 	}
 }
 
-// source returns the generator of a test's seeds. Outside a search it depends
-// only on the name of the test.
-func source(t testing.TB) *rand.Rand {
-	t.Helper()
-	if Budget(t) > 0 {
-		return generator(rand.Uint64())
-	}
+// fixedSeeds returns a generator of seeds that depends only on the name of the test.
+func fixedSeeds(t testing.TB) *rand.Rand {
 	name := fnv.New64a()
 	name.Write([]byte(t.Name()))
 	return generator(name.Sum64())

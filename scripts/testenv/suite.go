@@ -65,6 +65,15 @@ func SizeFor(t testing.TB, quick, full int) int {
 	return full
 }
 
+// FixedRounds returns how many of its n fixed rounds a random test should run: a quarter in a quick run, and
+// all otherwise. Unlike SizeFor, it does not log LeftOut, so the other rounds are left to make search.
+func FixedRounds(n int) int {
+	if isQuickRun() {
+		return (n + 3) / 4
+	}
+	return n
+}
+
 // SampleFor returns all cases, or every fourth one in a quick run. A test of a matrix passes the index
 // of its row, so that any four rows in succession cover all cases. Other tests pass 0.
 func SampleFor[T any](t testing.TB, cases []T, row int) []T {
