@@ -160,6 +160,7 @@ func TestKillEightWriters(t *testing.T) {
 	var newest [writers]string // value of the cells of each writer; "" before its first
 	var acked, inFlight, visible, reads int
 	lastRev, number := 0, -1
+	search.NeedAllRounds(t) // Odd and even rounds differ.
 	search.Rounds(t, 3, func(t *testing.T, r *rand.Rand) {
 		number++
 		if number%roundsPerDB == 0 {

@@ -5,7 +5,7 @@
 // it runs only the first quarter of its fixed rounds, and make ci does not
 // repeat it just for the others. Two environment variables change that:
 //
-//	KVSH_SEARCH=1m   run all fixed rounds, and then new seeds for a minute
+//	KVSH_SEARCH=1m   after the fixed rounds, go on with new seeds for a minute
 //	KVSH_SEARCH=off  skip all random tests
 //	KVSH_SEED=17     run one round, from this seed
 //
@@ -139,6 +139,13 @@ func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 			return
 		}
 	}
+}
+
+// NeedAllRounds makes the gate run all fixed rounds of a test. It is for a test that
+// chooses its case by the number of the round, or that checks a total of all rounds.
+func NeedAllRounds(t testing.TB) {
+	t.Helper()
+	testenv.IsQuick(t) // logs that the gate has to repeat the test
 }
 
 // Steps counts from 0 to n-1, or a quarter as far in a quick run. The gate then

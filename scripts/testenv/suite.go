@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// LeftOut is what a test logs if it skips work to save time. The gate runs such a test again, in
+// LeftOut is what a test logs if it leaves work to the gate, which runs such a test again, in
 // full; see scripts/runtests.
 const LeftOut = "left to make ci"
 
