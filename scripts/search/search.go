@@ -119,8 +119,8 @@ func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 		return
 	}
 	budget := Budget(t)
-	for _, seed := range regressions(t) {
-		if !passes(seed) {
+	for _, r := range regressions(t) {
+		if !passes(r.seed) {
 			return
 		}
 	}
