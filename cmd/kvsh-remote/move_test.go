@@ -208,6 +208,7 @@ func completeRestore(t *testing.T, file, url string) {
 }
 
 func TestKilledRestore(t *testing.T) {
+	t.Parallel()
 	onEachServer(t, func(t *testing.T, server string) {
 		scheme, host, _ := strings.Cut(server, "://")
 		file, relay := longHistory(t), storetest.NewRelay(t, host)

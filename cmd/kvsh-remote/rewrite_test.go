@@ -80,6 +80,7 @@ func TestOverwriteIgnoresWhatCannotChangeIt(t *testing.T) {
 
 // restore --prefix can write more to a server than fits in an ordinary transaction.
 func TestRestoreOfLargeValues(t *testing.T) {
+	t.Parallel()
 	const keys = engine.MaxTxSize>>20 + 1
 	url, path := "redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/app", filepath.Join(t.TempDir(), "saved.kv")
 	saved := openAny(t, path)

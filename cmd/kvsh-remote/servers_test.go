@@ -253,6 +253,7 @@ func TestPasswordInURLWins(t *testing.T) {
 
 // A warning comes before history has filled etcd, no history is lost, and the advice ends the warnings.
 func TestNearlyFullEtcd(t *testing.T) {
+	t.Parallel()
 	etcdctl := testenv.Need(t, "etcdctl")
 	host := etcdtest.Start(t, 1, "--unsafe-no-fsync", "--quota-backend-bytes", fmt.Sprint(16<<20)).Hosts()
 	url := "etcd://" + host + "/app"

@@ -111,6 +111,7 @@ func TestLockFirst(t *testing.T) {
 
 // A failed job that etcd cannot move in one commit is never lost, and does not keep later jobs from running.
 func TestLargeFailedJobOnEtcd(t *testing.T) {
+	t.Parallel()
 	server := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
 	for _, test := range []struct {
 		name    string
