@@ -50,7 +50,8 @@ func Budget(t testing.TB) time.Duration {
 }
 
 // Seed returns the seed of a test that has no rounds. If seeds.txt lists seeds
-// for the test, Seed first runs the test with each of them in a child process.
+// for the test, Seed first runs the test or the listed subtest with each of
+// them in a child process.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := UnloggedSeed(t)
@@ -142,7 +143,7 @@ func Rounds(t *testing.T, n int, round func(t *testing.T, r *rand.Rand)) {
 }
 
 // NeedAllRounds makes the gate run all fixed rounds of a test. It is for a test that
-// chooses its case by the number of the round, or that checks a total of all rounds.
+// chooses its case by the number of the round, or that skips a check after few rounds.
 func NeedAllRounds(t testing.TB) {
 	t.Helper()
 	testenv.IsQuick(t) // logs that the gate has to repeat the test
