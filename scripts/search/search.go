@@ -2,8 +2,8 @@
 //
 // By default a random test is repeatable: it runs a fixed number of rounds from
 // fixed seeds, and one more for each of its seeds in seeds.txt. In make test,
-// it runs only the first quarter of its fixed rounds, and make ci does not
-// repeat it just for the others. Two environment variables change that:
+// it runs only the first quarter of its fixed rounds, and leaves the rest to
+// make search. Two environment variables change that:
 //
 //	KVSH_SEARCH=1m   after the fixed rounds, go on with new seeds for a minute
 //	KVSH_SEARCH=off  skip all random tests
@@ -154,7 +154,8 @@ func NeedAllRounds(t testing.TB) {
 func Steps(t testing.TB, n int) iter.Seq[int] {
 	t.Helper()
 	budget := Budget(t)
-	return count(t, testenv.SizeFor(t, (n+3)/4, n), budget)
+	NeedAllRounds(t)
+	return count(t, testenv.FixedRounds(n), budget)
 }
 
 // count counts from 0 to n-1, and further until the budget is spent. At the end, it logs how far it got.
