@@ -41,7 +41,7 @@ func TestCoverage(t *testing.T) {
 			t.Errorf("found %d %s, want at least %d", len(c.names), c.kind, c.atLeast)
 		}
 		missing := slices.DeleteFunc(slices.Clone(c.names), func(name string) bool {
-			return regexp.MustCompile(c.before + regexp.QuoteMeta(name) + `[^\w-]`).MatchString(c.text)
+			return regexp.MustCompile(c.before + regexp.QuoteMeta(name) + `[^\w-]`).MatchString(linesWith(c.text, name))
 		})
 		if len(missing) > 0 {
 			t.Errorf("missing %s: %s", c.kind, strings.Join(missing, ", "))
@@ -52,6 +52,12 @@ func TestCoverage(t *testing.T) {
 func topicText(name string) string {
 	topic, _ := docs.Lookup(name)
 	return topic.Text(80)
+}
+
+// linesWith returns the lines of text that contain word, each between newlines. It spares a regular expression most of the text.
+func linesWith(text, word string) string {
+	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return !strings.Contains(line, word) })
+	return "\n" + strings.Join(lines, "\n") + "\n"
 }
 
 // commandsAndFlags returns the commands and long flags in the man pages that kvsh generates.
