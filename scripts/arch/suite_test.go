@@ -19,7 +19,7 @@ func TestMakeTestIsPlainGoTest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := regexp.MustCompile(`^-- -short -count=1 (\./\S+ )*\./\.\.\.\n$`); !want.Match(out) {
+	if want := regexp.MustCompile(`^-- -short -toolexec=sh "[^"]+/cache-links\.sh" -count=1 (\./\S+ )*\./\.\.\.\n$`); !want.Match(out) {
 		t.Errorf("make test runs go test with %q, want a match for %s", out, want)
 	}
 }
