@@ -17,11 +17,12 @@ if [ "${1##*/}" = link ]; then
 		previous=$arg
 	done
 fi
-if [ -z "$key" ] || [ -z "$output" ]; then
+if [ -z "$key" ] || [ -z "$output" ] || [ -z "$GOCACHE" ]; then
 	exec "$@"
 fi
 
-dir=${GOCACHE:?}/kvsh-tests/${TOOLEXEC_IMPORTPATH:?}
+# go clean -cache removes only the directories 00 to ff.
+dir=$GOCACHE/00/kvsh-tests/${TOOLEXEC_IMPORTPATH:?}
 cached=$dir/${key%%/*}
 if [ -s "$cached" ] && cp "$cached" "$output" 2>/dev/null; then
 	exit 0

@@ -47,7 +47,7 @@ func TestWord(t *testing.T) { t.Log("word:", word) }
 		if got := strings.Contains(string(out), "build mode"); got != step.isLinked {
 			t.Errorf("%s: linked = %v, want %v:\n%s", step.name, got, step.isLinked, out)
 		}
-		if kept, err := os.ReadDir(filepath.Join(cache, "kvsh-tests", "sample.test")); len(kept) != 1 {
+		if kept, err := os.ReadDir(filepath.Join(cache, "00", "kvsh-tests", "sample.test")); len(kept) != 1 {
 			t.Errorf("%s: the cache has %v, %v, want one binary", step.name, kept, err)
 		}
 	}
