@@ -21,7 +21,7 @@ if [ -z "$key" ] || [ -z "$output" ] || [ -z "$GOCACHE" ]; then
 	exec "$@"
 fi
 
-# go clean -cache removes only the directories 00 to ff.
+# The binaries go under 00 so that go clean -cache removes them. It ignores directories other than 00 to ff.
 dir=$GOCACHE/00/kvsh-tests/${TOOLEXEC_IMPORTPATH:?}
 cached=$dir/${key%%/*}
 if [ -s "$cached" ] && cp "$cached" "$output" 2>/dev/null; then

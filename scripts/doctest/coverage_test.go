@@ -54,7 +54,8 @@ func topicText(name string) string {
 	return topic.Text(80)
 }
 
-// linesWith returns the lines of text that contain word, each between newlines. It spares a regular expression most of the text.
+// linesWith returns the lines of text that contain word, each between newlines. Matching a regular
+// expression against these is much faster than against the whole text.
 func linesWith(text, word string) string {
 	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return !strings.Contains(line, word) })
 	return "\n" + strings.Join(lines, "\n") + "\n"
