@@ -68,7 +68,8 @@ func TestSetInTransactionReadsNothing(t *testing.T) {
 	wantAnswer(t, term, "commit", "OK rev 3")
 }
 
-// Looking for removed fields does not keep set from replacing a value that cannot be read.
+// Looking for removed fields does not keep set from replacing a value that cannot be read. A set
+// that depends on the old value fails instead.
 func TestSetReplacesDamagedValueAtPrompt(t *testing.T) {
 	dir := fill(t, `set k {"a":"`+strings.Repeat("x", 10_000)+`"}; compact`)
 	db := filepath.Join(dir, "t.kv")
@@ -87,6 +88,11 @@ func TestSetReplacesDamagedValueAtPrompt(t *testing.T) {
 	}
 	if _, got := answer(term, "get k"); !strings.Contains(got, "checksum") {
 		t.Fatalf("get prints %q, want an error about damage", got)
+	}
+	for _, line := range []string{"set -F b k 1", "set --append k x", "set --if-absent k x"} {
+		if _, got := answer(term, line); !strings.Contains(got, "checksum") {
+			t.Fatalf("%s prints %q, want an error about damage", line, got)
+		}
 	}
 	wantAnswer(t, term, "set k {}", "OK rev 2")
 }
