@@ -22,10 +22,10 @@ type modelWrite struct {
 	restores      int // the index of the version that the undo has brought back
 }
 
-// undoInModel returns the index of the version that a key has after an author's writes since a revision are undone, and whether
+// undoInModel returns the index of the version that a key has after an author's writes in a range are undone, and whether
 // a write of that author is still beneath this version. Unlike the store, it knows what each undo has brought back.
-func undoInModel(writes []modelWrite, author string, since engine.Rev) (target int, remains bool) {
-	isByAuthor := func(i int) bool { return writes[i].author == author && writes[i].rev > since }
+func undoInModel(writes []modelWrite, author string, since, upTo engine.Rev) (target int, remains bool) {
+	isByAuthor := func(i int) bool { return writes[i].author == author && writes[i].rev > since && writes[i].rev <= upTo }
 	standing := func(i int) int {
 		for writes[i].isUndo && !isByAuthor(i) {
 			i = writes[i].restores
@@ -54,6 +54,24 @@ type authorModel struct {
 	newest engine.Rev
 
 	reverted, named int
+}
+
+func newAuthorModel(t *testing.T, r *rand.Rand, authors []string) *authorModel {
+	path := t.TempDir() + "/t.kv"
+	m := &authorModel{t: t, r: r, stores: make(map[string]*local.DB), writes: make(map[[2]string][]modelWrite)}
+	for _, author := range authors {
+		db, err := local.Open(path, local.Options{Author: author, Settings: []local.Setting{{Name: "fsync", Value: "never"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { db.Close() })
+		m.stores[author] = db
+	}
+	m.names = [][2]string{{"", "a"}, {"", "b"}, {"f", "a"}, {"f", "b"}}
+	for _, name := range m.names {
+		m.writes[name] = []modelWrite{{}}
+	}
+	return m
 }
 
 func (m *authorModel) current(name [2]string) string {
@@ -95,6 +113,11 @@ func (m *authorModel) write(author string) {
 	case kind == 3 && name == other:
 		writes[name] = modelWrite{}
 	}
+	m.commit(author, writes)
+}
+
+// commit makes ordinary writes in the database and in the model.
+func (m *authorModel) commit(author string, writes map[[2]string]modelWrite) {
 	err := m.stores[author].Update(m.t.Context(), func(tx engine.Tx) (err error) {
 		for name, w := range writes {
 			write := engine.Write{Key: name[1], Value: []byte(w.value), Delete: w.value == ""}
@@ -127,13 +150,7 @@ func (m *authorModel) undo(runner string, o history.UndoOptions, target func(nam
 // undoRecent goes back a few revisions. After an undo, that is a redo.
 func (m *authorModel) undoRecent(runner string) {
 	to := m.newest - min(m.newest, engine.Rev(1+m.r.IntN(2)))
-	m.undo(runner, history.UndoOptions{To: &to}, func(name [2]string) int {
-		i := len(m.writes[name]) - 1
-		for m.writes[name][i].rev > to {
-			i--
-		}
-		return i
-	})
+	m.undo(runner, history.UndoOptions{To: &to}, func(name [2]string) int { return m.versionAt(name, to) })
 }
 
 func (m *authorModel) undoAuthor(runner, author string) {
@@ -145,7 +162,7 @@ func (m *authorModel) undoAuthor(runner, author string) {
 	}
 	var want, got, wantDeleted, gotDeleted [][2]string
 	m.undo(runner, o, func(name [2]string) int {
-		target, remains := undoInModel(m.writes[name], author, since)
+		target, remains := undoInModel(m.writes[name], author, since, m.newest)
 		if remains && m.writes[name][target].value == "" && m.current(name) != "" {
 			wantDeleted = append(wantDeleted, name)
 		} else if remains {
@@ -173,21 +190,8 @@ func (m *authorModel) undoAuthor(runner, author string) {
 func TestUndoAuthorAgainstModel(t *testing.T) {
 	reverted, named := 0, 0
 	search.Rounds(t, 10, func(t *testing.T, r *rand.Rand) {
-		path := t.TempDir() + "/t.kv"
 		authors := []string{"ada", "bob", "cy"}
-		m := authorModel{t: t, r: r, stores: make(map[string]*local.DB), writes: make(map[[2]string][]modelWrite)}
-		for _, author := range append(authors, "owner") {
-			db, err := local.Open(path, local.Options{Author: author, Settings: []local.Setting{{Name: "fsync", Value: "never"}}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer db.Close()
-			m.stores[author] = db
-		}
-		m.names = [][2]string{{"", "a"}, {"", "b"}, {"f", "a"}, {"f", "b"}}
-		for _, name := range m.names {
-			m.writes[name] = []modelWrite{{}}
-		}
+		m := newAuthorModel(t, r, append(authors, "owner"))
 		// Either the owner undoes all authors, or all authors undo one. If both were mixed, Undo could not always tell an
 		// author's own undo from an older version with the same value, and would name a key too many.
 		runners, undone := []string{"owner"}, authors
