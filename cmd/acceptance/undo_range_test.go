@@ -1,0 +1,80 @@
+package acceptance
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/local"
+)
+
+// Where --at warns that the clock was set back, or refuses for that reason, a range refuses.
+func TestUndoRefusesAmbiguousTime(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "t.kv")
+	start := time.Now().Add(-24 * time.Hour).Truncate(time.Second)
+	now := start
+	db, err := local.Open(path, local.Options{Now: func() time.Time { return now }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, minute := range []time.Duration{0, 10, 20, 50, 30, 40, 60, 70} {
+		now = start.Add(minute * time.Minute)
+		if err := engine.Set(t.Context(), db, fmt.Sprint("k", i), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	warned, certain := 0, 0
+	for minute := 5 * time.Minute; minute < 70*time.Minute; minute += 10 * time.Minute {
+		at := start.Add(minute).Format(time.RFC3339)
+		code, _, said := invoke(t, "", path, "undo", "--dry-run", "--at", at)
+		isAmbiguous := strings.Contains(said, "clock")
+		if isAmbiguous && code == 0 {
+			warned++
+		} else if !isAmbiguous {
+			certain++
+		}
+		for _, span := range []string{at + "..", "1.." + at} {
+			if code, _, said := invoke(t, "", path, "undo", "--dry-run", "--rev", span); (code != 0) != isAmbiguous {
+				t.Errorf("undo --rev %s exits with %d and says %q; ambiguous = %t", span, code, said, isAmbiguous)
+			}
+		}
+	}
+	if warned == 0 || certain == 0 {
+		t.Errorf("--at warned of %d times and was sure of %d, want some of each", warned, certain)
+	}
+}
+
+// On a screen of 80 columns, a line of log --oneline loses names before it loses a count.
+func TestOnelineDropsNamesBeforeCounts(t *testing.T) {
+	db := filepath.Join(t.TempDir(), "t.kv")
+	long := strings.Repeat("x", 60)
+	var users []string
+	for i := range 200 {
+		users = append(users, fmt.Sprint("user:", 100+i))
+	}
+	for _, c := range []struct{ message, script, want string }{
+		{"", "mset " + strings.Join(users, " 1 ") + " 1", "set user:100 user:101 user:102 and 197 more"},
+		{"nightly", "del -y --prefix user:; set a 1", "del user:100 user:101 and 198 more, set a (nightly)"},
+		{long, "set user:1 1", "set user:1 (" + long[:39] + "…"},
+		{"", "set " + long + " 1", "set " + long[:47] + "…"},
+		{"", "del " + long + " user:1; set b 1", "del user:1 and 1 more, set b"},
+		{"why", "mset " + long + " 1 y 1", "set 2 keys (why)"},
+	} {
+		jo := map[string]string{"KVSH_AUTHOR": "jo", "NO_COLOR": "1"}
+		commit := "commit"
+		if c.message != "" {
+			commit += " -M " + c.message
+		}
+		atTerminal(t, 80, jo, db, "-c", "begin; "+c.script+"; "+commit)
+		line, _ := atTerminal(t, 80, jo, db, "log", "--oneline", "-n", "1")
+		if _, got, _ := strings.Cut(line, "  jo  "); got != c.want+"\n" {
+			t.Errorf("log --oneline after %.40q = %q, want %q", c.script, got, c.want)
+		}
+	}
+}

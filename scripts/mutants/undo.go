@@ -1,0 +1,90 @@
+package main
+
+// undoMutants let an undo of a range revert more than the user has named, or hide what it has kept.
+var undoMutants = []mutant{
+	{
+		name: "undo: a limit selects the keys", promise: "keys outside --prefix stay", file: "engine/history/undo.go",
+		old: "\tif !u.selects(family, key) {\n\t\treturn nil, nil", new: "\tif false {\n\t\treturn nil, nil",
+		tests: "^TestUndoOfRangesAgainstModel$",
+	},
+	{
+		name: "undo: a limit stays in its family", promise: "a key of the same name in another family stays", file: "engine/history/choose.go",
+		old: "(family == u.o.Family && u.o.Selects(key))", new: "u.o.Selects(key)",
+		tests: "^TestUndoOfRangesAgainstModel$",
+	},
+	{
+		name: "undo: --author ends with the range", promise: "the author's later writes stay", file: "engine/history/author.go",
+		old: "rev <= u.res.UpTo && u.authors", new: "u.authors",
+		tests: "^TestUndoOfRangesAgainstModel$",
+	},
+	{
+		name: "undo: --author refuses a range beyond the newest revision", promise: "a mistyped end reverts nothing", file: "engine/history/author.go",
+		old: "last := max(after, u.lastOfRange())", new: "last := after",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: an equal value is a change", promise: "an ordinary write is never taken for an undo", file: "engine/history/undo.go",
+		old: "return n.rev == newest.Rev, err", new: "return true || n.rev == 0, err",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: only the value that the range left is put back", promise: "an undo that restored a later write is a change", file: "engine/history/undo.go",
+		old: "isSame := sameAt(p.Now(), newest, then)", new: "isSame := true",
+		tests: "^TestUndoOfRangesAgainstModel$",
+	},
+	{
+		name: "undo: keep names the keys", promise: "no key is kept in silence", file: "engine/history/undo.go",
+		old: "u.report.Kept = append(u.report.Kept, ChangedKey{family, key, rev})", new: "_ = rev",
+		tests: "^TestLawUndoOfRanges$",
+	},
+	{
+		name: "undo: a limited undo is noted as partial", promise: "--again skips no revision that is partly in effect", file: "engine/history/choose.go",
+		old: "case u.o.Selects != nil || mayKeepKeys:", new: "case mayKeepKeys:",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: keep is noted as partial", promise: "--again skips no revision that is partly in effect", file: "engine/history/choose.go",
+		old: "case u.o.Selects != nil || mayKeepKeys:", new: "case u.o.Selects != nil || (mayKeepKeys && false):",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: a partial undo is not one author's", promise: "an undone write stays undone", file: "engine/history/choose.go",
+		old: "after = u.res.UpTo + 1", new: "after = u.res.UpTo",
+		tests: "^TestUndoOfRangesAgainstModel$",
+	},
+	{
+		name: "undo: the note of an author ends with the range", promise: "a second merge still finds the author's later writes", file: "engine/history/lineage.go",
+		old: "return rev <= n.upTo && u.authors", new: "return u.authors",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: a range needs a start", promise: "an unset variable does not revert the whole history", file: "cmd/history/undo_flags.go",
+		old: `case text == "" || strings.HasPrefix(text, ".."):`, new: `case false && strings.HasPrefix(text, ".."):`,
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: --prefix needs revisions", promise: "--prefix alone reverts nothing", file: "cmd/history/undo_flags.go",
+		old: `case !canBeLimited && countGiven("prefix", "suffix") > 0:`, new: "case false:",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: a range with --cf stays in the family", promise: "only what log shows is reverted", file: "cmd/history/undo_flags.go",
+		old: `isInOneFamily := r.span != "" && s.Settings.Family != ""`, new: "isInOneFamily := false",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: a range refuses an ambiguous time", promise: "a wrong clock does not widen an undo", file: "cmd/internal/dbconn/past/past.go",
+		old: "\t\treturn 0, withCandidates(ambiguity)", new: "\t\treturn rev, nil",
+		tests: "^TestUndoRefusesAmbiguousTime$",
+	},
+	{
+		name: "undo: a hint repeats the limits", promise: "a printed command reverts no other keys", file: "cmd/history/undo_flags.go",
+		old: "words = append(words, r.keyFlags()...)", new: "_ = words",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
+		name: "undo: a hint repeats the family", promise: "a printed command reverts no other keys", file: "cmd/history/undo_flags.go",
+		old: "words = s.InFamily(words...)", new: "_ = words",
+		tests: "^TestScripts$/^undo_range$",
+	},
+}
