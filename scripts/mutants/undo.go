@@ -63,6 +63,11 @@ var undoMutants = []mutant{
 		tests: "^TestScripts$/^undo_range$",
 	},
 	{
+		name: "undo: a time needs a range", promise: "the time of a mistake does not select all later writes", file: "cmd/history/undo_flags.go",
+		old: "begin != end; !isDay {", new: "begin != end; !isDay && false {",
+		tests: "^TestScripts$/^undo_range$",
+	},
+	{
 		name: "undo: --prefix needs revisions", promise: "--prefix alone reverts nothing", file: "cmd/history/undo_flags.go",
 		old: `case !canBeLimited && countGiven("prefix", "suffix") > 0:`, new: "case false:",
 		tests: "^TestScripts$/^undo_range$",
