@@ -91,3 +91,36 @@ func TestEditIndentsWideJSON(t *testing.T) {
 		})
 	}
 }
+
+// At the prompt, a name that ends in a star selects keys, unless it is the name of a key.
+func TestEditTakesGlobOnlyAtPrompt(t *testing.T) {
+	const others = "lit*\told\nlit:1\told\n"
+	const unchanged = "acl:a\told\nacl:b\told\n" + others
+	for line, want := range map[string]string{
+		"edit acl:*":              "acl:a\tnew\nacl:b\tnew\n" + others,
+		"edit lit*":               strings.Replace(unchanged, "lit*\told", "lit*\tnew", 1),
+		"edit none:*":             unchanged,
+		"edit acl:* --suffix a":   unchanged,
+		"edit acl:* lit:*":        unchanged,
+		"edit acl:?":              "acl:?\tfresh\n" + unchanged,
+		"edit acl:* -- echo text": "acl:*\ttext\n" + unchanged,
+		".read script":            "acl:*\tfresh\n" + unchanged,
+		"!kvsh edit 'acl:*'":      "acl:*\tfresh\n" + unchanged,
+	} {
+		t.Run(line, func(t *testing.T) {
+			dir := t.TempDir()
+			db := filepath.Join(dir, "t.kv")
+			kvshOutput(t, db, "-q", "mset", "acl:a", "old", "acl:b", "old", "lit*", "old", "lit:1", "old")
+			const editor = `text=$(sed s/old/new/ "$1"); printf %s "${text:-fresh}" >"$1"`
+			for file, text := range map[string]string{"script": "edit acl:*", "editor": editor} {
+				if err := os.WriteFile(filepath.Join(dir, file), []byte(text+"\n"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			_, said := answer(shellIn(t, dir, "t.kv", "EDITOR=sh editor"), line)
+			if _, got, _ := invoke(t, "", db, "list", "-v"); got != want {
+				t.Errorf("the database has %q, want %q; edit prints\n%s", got, want, said)
+			}
+		})
+	}
+}
