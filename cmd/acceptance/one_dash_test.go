@@ -20,7 +20,8 @@ func TestLongFlagWithOneDash(t *testing.T) {
 	walk(cmd.NewRoot(s, nil, s.Settings.BindTopLevel), func(c *cobra.Command) {
 		command := strings.Fields(c.CommandPath())[1:]
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if f.Name == "db" {
+			isOnlyShort := f.Name == "-"+f.Shorthand
+			if f.Name == "db" || isOnlyShort {
 				return
 			}
 			line := slices.Concat(command, []string{"-" + f.Name, "a", "b"})
