@@ -98,3 +98,34 @@ func TestEscapedBracketIsNoWrapping(t *testing.T) {
 		t.Errorf("the glob selects %d, %v, want 2", got, err)
 	}
 }
+
+func TestArrayEqualsItsText(t *testing.T) {
+	const refused = -1
+	values := []string{
+		`{"a":["admin"]}`, `{"a":[ "dev", "Jos\u00e9" ]}`, `{"a":["guest"]}`, `{"a":[2,5]}`, `{"a":[["x"],["y"]]}`, `{"a":[]}`,
+	}
+	for where, want := range map[string]int64{
+		`a = '["admin"]'`:                        1,
+		`a != '["admin"]'`:                       5,
+		`a!=["admin"]`:                           5,
+		`a != '["dev","José"]'`:                  5,
+		`a in '["admin"]','["guest"]'`:           2,
+		`a not in b,c,d,e,f,g,h,'[ "admin" ]'`:   5,
+		`(a = '[2,5]' or a = '[["x"], ["y"]]')`:  2,
+		`a = '["y"]'`:                            1,
+		`a="[]"`:                                 1,
+		`a=[12]`:                                 1, // still a glob
+		`a like '["admin"]'`:                     0,
+		`a != '["dev"]'`:                         refused,
+		`a != '["José","dev"]'`:                  refused,
+		`a not in '["admin"]','["guest","dev"]'`: refused,
+	} {
+		got, err := strictCount(t, where, 0, values...)
+		if err != nil {
+			got = refused
+		}
+		if got != want {
+			t.Errorf("%s selects %d, %v, want %d", where, got, err, want)
+		}
+	}
+}
