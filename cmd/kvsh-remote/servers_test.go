@@ -53,6 +53,27 @@ func TestValueTooLargeForEtcd(t *testing.T) {
 	mustRunKvsh(t, "", url, "exists", "photo")
 }
 
+// The suggested --batch works for new keys, and again when it replaces their values.
+func TestSuggestedBatchFitsEtcd(t *testing.T) {
+	url := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts() + "/notes"
+	table := func(letter string) string {
+		var rows strings.Builder
+		rows.WriteString("key,value\n")
+		for i := range 600 {
+			fmt.Fprintf(&rows, "doc:%d,%s\n", i, strings.Repeat(letter, 2000))
+		}
+		return rows.String()
+	}
+	out, _ := runKvsh(table("a"), url, "import")
+	batch := regexp.MustCompile(`--batch (\d{3}) `).FindStringSubmatch(out)
+	if batch == nil {
+		t.Fatalf("import says %q, want a hint with a --batch of at least 100", out)
+	}
+	for _, letter := range []string{"a", "b"} {
+		mustRunKvsh(t, table(letter), url, "import", "--batch", batch[1])
+	}
+}
+
 // An undo after a sync does not look up the notes of all keys.
 func TestUndoAfterSync(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")
