@@ -19,12 +19,20 @@ type lockServer struct {
 	until  map[string]time.Time
 	down   bool
 	fails  time.Duration // how long a call takes while the server is down
+
+	refusals []error // the results of the next calls; nil lets a call proceed
 }
 
 func (s *lockServer) Lock(ctx context.Context, name, holder string, d time.Duration) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.down {
+	if len(s.refusals) > 0 {
+		refusal := s.refusals[0]
+		s.refusals = s.refusals[1:]
+		if refusal != nil {
+			return "", refusal
+		}
+	} else if s.down {
 		select {
 		case <-time.After(s.fails):
 		case <-ctx.Done():
@@ -108,4 +116,33 @@ func testLostLock(t *testing.T, fails time.Duration) {
 			t.Errorf("without the server, release() takes %v", took)
 		}
 	})
+}
+
+// A lock is renewed every five seconds, and the fourth try in a row has no time left.
+func TestLostLockNamesTheLastRefusal(t *testing.T) {
+	diskFull, readOnly := &Error{"disk full", engine.ErrUnavailable}, &Error{"read-only", engine.ErrUnavailable}
+	timeout := Explain("the server", context.DeadlineExceeded)
+	for _, c := range []struct {
+		refusals []error
+		want     error
+	}{
+		{[]error{readOnly, diskFull}, diskFull},
+		{[]error{diskFull, diskFull, diskFull, timeout}, diskFull},
+		{[]error{diskFull, nil}, errLost},
+	} {
+		testLocks(t, func(t *testing.T, server *lockServer, lock func(time.Duration) (context.Context, func(), error)) {
+			held, release, err := lock(0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer release()
+			server.mu.Lock()
+			server.refusals, server.down = c.refusals, true
+			server.mu.Unlock()
+			<-held.Done()
+			if got := context.Cause(held); !errors.Is(got, c.want) {
+				t.Errorf("after %v, the lock ends with %q, want %q", c.refusals, got, c.want)
+			}
+		})
+	}
 }
