@@ -27,3 +27,10 @@ func TestNetworkOfFUSEMount(t *testing.T) {
 		}
 	}
 }
+
+// virtiofs prefers writes of 1 MiB, but counts blocks of 4 KiB.
+func TestFreeSpaceCountsFragments(t *testing.T) {
+	if got := freeBytes(&unix.Statfs_t{Bavail: 10, Bsize: 1 << 20, Frsize: 4096}); got != 40960 {
+		t.Errorf("freeBytes() = %d, want 40960", got)
+	}
+}
