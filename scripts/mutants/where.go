@@ -41,6 +41,16 @@ var refusalMutants = []mutant{
 		old: `()[];`, new: `();`,
 		tests: "^TestAdviceCoversLateBatches$",
 	},
+	{
+		name: "where: an array equals its text", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/machine.go",
+		old: `if test.Arrays != nil {`, new: `if false {`,
+		tests: "^TestArrayEqualsItsText$",
+	},
+	{
+		name: "where: quotes do not hide an array", promise: "del deletes only what was meant", file: "cmd/internal/query/syntax/readings.go",
+		old: `term.Quoting == field.SingleQuoted && term.isArray()`, new: `false`,
+		tests: "^TestArrayEqualsItsText$",
+	},
 }
 
 func unmerged(observation, old, replacement string) mutant {
