@@ -19,7 +19,7 @@ func (o *diffOptions) chooseFormats(sides []changes.Side) error {
 	if o.format == "" {
 		return detectFormats(unnamed, o.key)
 	}
-	if len(unnamed) == 0 {
+	if len(unnamed) == 0 && !o.patch { // --patch explains why it does not read a pipe
 		return exit.Usagef("--format names the format of a pipe, but none is compared").
 			WithHint("-m MODE chooses the output format, as in -m json")
 	}
@@ -36,6 +36,9 @@ func detectFormats(unnamed []*changes.Side, key string) (err error) {
 		texts[i], side.Input, err = datafile.Peek(side.Input)
 		if err != nil {
 			return err
+		}
+		if texts[i] == nil {
+			break // One program may fill both pipes, and cannot begin the next until this one is read.
 		}
 	}
 	for i, f := range datafile.ChooseFormats(texts, key) {

@@ -43,12 +43,17 @@ var refusalMutants = []mutant{
 	},
 	{
 		name: "where: an array equals its text", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/machine.go",
-		old: `if test.Arrays != nil {`, new: `if false {`,
+		old: `o.IsTrue = test.Arrays != nil &&`, new: `o.IsTrue = false &&`,
 		tests: "^TestArrayEqualsItsText$",
 	},
 	{
+		name: "where: one equal array does not lift the refusal", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/machine.go",
+		old: "		if !test.IsNegated {\n			m.Seen", new: "		if true {\n			m.Seen",
+		tests: "^TestAdviceCoversLateBatches$",
+	},
+	{
 		name: "where: quotes do not hide an array", promise: "del deletes only what was meant", file: "cmd/internal/query/syntax/readings.go",
-		old: `term.Quoting == field.SingleQuoted && term.isArray()`, new: `false`,
+		old: `term.Quoting == field.SingleQuoted && term.IsInBrackets()`, new: `false`,
 		tests: "^TestArrayEqualsItsText$",
 	},
 }

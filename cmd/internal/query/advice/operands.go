@@ -79,6 +79,10 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 	case isBare && looksLikeRegexp && test.Operator == "=":
 		p.Text = "no value is " + operand + ", and ~ does not start a regular expression"
 		p.Hint = "use a glob like 'name=*ada*', or grep; if you mean the text, put it in double quotes"
+	case part >= 0 && term.IsInBrackets():
+		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", quote.Word(term.Parts[part].Text), operand)
+		p.Hint = `to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; a whole array is exact as JSON in double quotes, as in "[\"a\"]"`
+		p.MayBeMeant = !listSeparator().MatchString(term.Text)
 	case part >= 0:
 		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, quote.Word(term.Parts[part].Text))
 		p.Hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
