@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -38,5 +39,29 @@ func TestNoCache(t *testing.T) {
 	}
 	if got := c.say("GET", "a"); strings.HasPrefix(got, "-") {
 		t.Errorf("GET = %q, want an answer", got)
+	}
+}
+
+// TestHelloLikeRedis: the fields of HELLO have the order of Redis, for libraries that read them by
+// position.
+func TestHelloLikeRedis(t *testing.T) {
+	redis, kvsh := connect(t, startRedis(t)), connect(t, start(t, &Server{}))
+	varying := regexp.MustCompile(`(version\r\n)\S+\r\n\S+|(id\r\n)\S+`)
+	for _, protocol := range []string{"2", "3"} {
+		got := varying.ReplaceAllString(kvsh.say("HELLO", protocol), "$1$2")
+		want := varying.ReplaceAllString(redis.say("HELLO", protocol), "$1$2")
+		if got != want {
+			t.Errorf("HELLO %s = %q, want %q", protocol, got, want)
+		}
+	}
+}
+
+// TestUnknownSubcommand: the error does not advise HELP, which is unknown too.
+func TestUnknownSubcommand(t *testing.T) {
+	c := connect(t, start(t, &Server{Store: memory(t)}))
+	for _, name := range []string{"CLIENT", "CONFIG", "OBJECT"} {
+		if got, want := c.say(name, "HELP"), "-ERR unknown subcommand 'HELP'.\r\n"; got != want {
+			t.Errorf("%s HELP = %q, want %q", name, got, want)
+		}
 	}
 }
