@@ -24,7 +24,7 @@ func TestScale(t *testing.T) {
 // headroom if the data are full of pointers or far larger than the standard limit.
 func TestLimitFor(t *testing.T) {
 	for live := int64(0); live < 1<<30; live += 1 << 20 {
-		buffers, pointers := limitFor(live, 0), limitFor(live, live)
+		buffers, pointers := limitFor(standard, live, 0), limitFor(standard, live, live)
 		check := func(ok bool, want string) {
 			t.Helper()
 			if !ok {
@@ -66,6 +66,12 @@ func TestApply(t *testing.T) {
 	waitForLimit(t, "the relaxed limit", func(limit int64) bool { return limit == relaxed })
 	Relax(false)
 	waitForLimit(t, "the standard after that", func(limit int64) bool { return limit == standard })
+	release := Reserve(standard)
+	buffers := make([]byte, standard*3/2)
+	waitForLimit(t, "the standard plus the reserve", func(limit int64) bool { return limit == 2*standard })
+	runtime.KeepAlive(buffers)
+	release()
+	waitForLimit(t, "the standard without the reserve", func(limit int64) bool { return limit == standard })
 }
 
 func waitForLimit(t *testing.T, want string, isWanted func(int64) bool) {
