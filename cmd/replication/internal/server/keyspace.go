@@ -24,7 +24,10 @@ func (c *conn) scanKeys(db int, r engine.Range) iter.Seq2[string, error] {
 			return
 		}
 		r.KeysOnly = true
+		size := 0
 		for e, err := range tx.Scan(r) {
+			size += len(e.Key) + wordSize
+			c.beforeAnswer(size)
 			if !yield(e.Key, err) || err != nil {
 				return
 			}
