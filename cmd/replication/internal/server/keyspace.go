@@ -24,10 +24,7 @@ func (c *conn) scanKeys(db int, r engine.Range) iter.Seq2[string, error] {
 			return
 		}
 		r.KeysOnly = true
-		size := 0
 		for e, err := range tx.Scan(r) {
-			size += len(e.Key) + wordSize
-			c.beforeAnswer(size)
 			if !yield(e.Key, err) || err != nil {
 				return
 			}
@@ -58,6 +55,7 @@ func (c *conn) keys(r *request) error {
 		if err != nil {
 			return err
 		}
+		c.beforeAnswer(size)
 		found = append(found, key)
 	}
 	c.texts(found)
@@ -109,12 +107,14 @@ func (c *conn) scan(r *request) error {
 	ctx, cancel := context.WithTimeout(c.work, maxSearch)
 	defer cancel()
 	var found []string
-	last, n := "", int64(0)
+	last, n, size := "", int64(0), 0
 	for key, err := range c.scanKeys(c.db, engine.Range{From: from, Prefix: literal(pattern), Limit: int(count)}) {
 		if err != nil {
 			return err
 		}
 		if n, last = n+1, key; kind == "string" && match(ctx, pattern, []byte(key)) {
+			size += len(key) + wordSize
+			c.beforeAnswer(size)
 			found = append(found, key)
 		}
 		if ctx.Err() != nil {
