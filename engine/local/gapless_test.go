@@ -107,6 +107,17 @@ func (d *rebuiltDB) dropSetting(name string) {
 	}
 }
 
+// damageRecord flips a bit in a record of the first segment.
+func (d *rebuiltDB) damageRecord(rev engine.Rev) {
+	d.t.Helper()
+	segment := filepath.Join(d.path, log.HistoryDir, log.SegmentName(1))
+	content, err := os.ReadFile(segment)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	fixture.Flip(d.t, segment, int64(strings.Index(string(content), valueOfRev(rev))), 0)
+}
+
 // loseUnlisted loses a record of the first segment, in a repair that lists no gap, as in 0.1.0.
 func (d *rebuiltDB) loseUnlisted(rev engine.Rev) {
 	d.t.Helper()
@@ -179,12 +190,7 @@ func TestGaplessEndsAtDamage(t *testing.T) {
 	d := newRebuiltDB(t)
 	d.forget()
 	d.dropSetting("gapless")
-	segment := filepath.Join(d.path, log.HistoryDir, log.SegmentName(1))
-	content, err := os.ReadFile(segment)
-	if err != nil {
-		t.Fatal(err)
-	}
-	fixture.Flip(t, segment, int64(strings.Index(string(content), valueOfRev(damaged))), 0)
+	d.damageRecord(damaged)
 	d.commitAndFlush(1)
 	if got := d.manifest().Gapless(); got != damaged-1 {
 		t.Errorf("Gapless = %d, want %d", got, damaged-1)
@@ -201,9 +207,15 @@ func TestUnlistedGapIsNeverSkipped(t *testing.T) {
 	d.wantGapAt(lost, "after a flush")
 	d.forget()
 	d.wantGapAt(lost, "after forget")
+}
+
+func TestRestoreDoesNotVouchForPlaceholder(t *testing.T) {
+	const lost = 5
+	d := newRebuiltDB(t)
+	d.loseUnlisted(lost)
 	d.restore()
 	d.dropSetting("repair.gaps")
-	d.wantGapAt(lost, "after a restore")
+	d.wantGapAt(lost, "after the restore")
 }
 
 // A snapshot describes the data, and not how far one copy has searched it.
