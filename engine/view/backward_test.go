@@ -63,14 +63,22 @@ func TestBackwardReusesBuffersForLargeValues(t *testing.T) {
 
 func TestBackwardDecodesLittleForNewest(t *testing.T) {
 	const records = 3000
-	dir := logOf(t, framesOf(records, 10), records)
-	allocated := bytesAllocatedBy(func() {
-		if err := view.Backward(t.Context(), dir, 0, records, wantAll, func(*view.Transaction) error { return io.EOF }); err != io.EOF {
-			t.Fatalf("Backward() = %v, want the error of its function", err)
+	stopAtTenth := func(tx *view.Transaction) error {
+		if tx.Rev == records-9 {
+			return io.EOF
 		}
-	})
-	if allocated > log.SegmentSize {
-		t.Errorf("Backward allocates %d bytes for one transaction, want at most %d", allocated, log.SegmentSize)
+		return nil
+	}
+	for _, perSegment := range []int{records, records - 1, records/2 - 1} {
+		dir := logOf(t, framesOf(records, 10), perSegment)
+		allocated := bytesAllocatedBy(func() {
+			if err := view.Backward(t.Context(), dir, 0, records, wantAll, stopAtTenth); err != io.EOF {
+				t.Fatalf("Backward() = %v, want the error of its function", err)
+			}
+		})
+		if allocated > log.SegmentSize {
+			t.Errorf("segments of %d: Backward allocates %d bytes for ten transactions, want at most %d", perSegment, allocated, log.SegmentSize)
+		}
 	}
 }
 
@@ -85,18 +93,20 @@ func TestBackwardPreviewChangesNothing(t *testing.T) {
 	} {
 		frames := framesOf(records, 1)
 		change(frames)
-		dir := logOf(t, frames, records/2)
-		list := func(from, to engine.Rev, mayWant view.Filter) (found []string) {
-			must(t, view.Backward(t.Context(), dir, from, to, mayWant, func(tx *view.Transaction) error {
-				found = append(found, fmt.Sprint(tx.Rev, tx.Offset, len(tx.Writes), tx.Bad))
-				return nil
-			}))
-			return found
-		}
-		for _, span := range [][2]engine.Rev{{0, records}, {450, records}, {0, records + 30}, {0, engine.Newest}} {
-			want := list(span[0], 0, nil)
-			if got := list(span[0], span[1], wantAll); !slices.Equal(got, want) {
-				t.Errorf("%s: Backward(%v) = %q, want %q", name, span, got, want)
+		for _, perSegment := range []int{records / 2, records/2 - 2} { // The last segment is long or short.
+			dir := logOf(t, frames, perSegment)
+			list := func(from, to engine.Rev, mayWant view.Filter) (found []string) {
+				must(t, view.Backward(t.Context(), dir, from, to, mayWant, func(tx *view.Transaction) error {
+					found = append(found, fmt.Sprint(tx.Rev, tx.Offset, len(tx.Writes), tx.Bad))
+					return nil
+				}))
+				return found
+			}
+			for _, span := range [][2]engine.Rev{{0, records}, {450, records}, {0, records + 30}, {0, engine.Newest}} {
+				want := list(span[0], 0, nil)
+				if got := list(span[0], span[1], wantAll); !slices.Equal(got, want) {
+					t.Errorf("%s, segments of %d: Backward(%v) = %q, want %q", name, perSegment, span, got, want)
+				}
 			}
 		}
 	}
