@@ -47,3 +47,22 @@ func TestEstimateOfPurgeReadsNoHistory(t *testing.T) {
 		t.Errorf("Reclaimable opens %d segments, want at most 1", fsys.opened)
 	}
 }
+
+// The two estimates of info share one search of the tail.
+func TestEstimatesSortTailOnce(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "t.kv")
+	openScript(t, dir, 10, false)
+	counter := &readCounter{FS: vfs.OS}
+	db := openTest(t, dir, Options{FS: counter})
+	readsOfEstimate := func() int {
+		before := counter.reads
+		if _, err := db.Reclaimable(t.Context(), CompactOptions{Keep: new(time.Duration)}); err != nil {
+			t.Fatal(err)
+		}
+		return counter.reads - before
+	}
+	flushedRev(t, db) // The first read of a DB may search the log for its end.
+	if first, second := readsOfEstimate(), readsOfEstimate(); second >= first {
+		t.Errorf("the second estimate reads the log %d times, want less than the %d of the first", second, first)
+	}
+}

@@ -5,8 +5,7 @@ package table
 type Sizer struct {
 	block  blockBuilder // has no values
 	values int          // bytes of the values that belong to block
-	keyRun []byte
-	size   int64 // of the earlier blocks
+	size   int64        // of the earlier blocks
 }
 
 // Add adds a version. The versions must come in the order of a Source.
@@ -25,9 +24,8 @@ func (s *Sizer) endBlock() {
 	if s.block.len() == 0 {
 		return
 	}
-	s.keyRun = s.block.appendKeyRun(s.keyRun[:0])
 	bound := len(s.block.keys) / s.block.len()
-	s.size += int64(len(s.keyRun) + s.values + blockEntrySize + bound)
+	s.size += int64(s.block.keyRunSize() + s.values + blockEntrySize + bound)
 	s.block.reset()
 	s.values = 0
 }

@@ -33,10 +33,10 @@ func (b *Base) KeysInLog(ctx context.Context, dir *vfs.Dir, o *table.Query, w Wi
 		if r.Origin != b.Man.Ident.Copy || size > maxLoggedBytes {
 			return log.ErrStop
 		}
+		if r.Ingests() {
+			return log.ErrStop // Its keys are only in the tables.
+		}
 		return r.Each(func(op *log.Operation) error {
-			if op.Op == log.OpIngest {
-				return log.ErrStop // Its keys are only in the tables.
-			}
 			collector.Add(r, op)
 			return nil
 		})
