@@ -80,33 +80,47 @@ func (b *bench) everydayDatabase(k *binary, s everydayState) string {
 
 // runAndKill runs a script that prints nothing, and kills kvsh while it waits for another line.
 func runAndKill(script command) error {
+	kill, err := feed(script)
+	if err == nil {
+		kill()
+	}
+	return err
+}
+
+// feed pipes a script that prints nothing into kvsh, and leaves the pipe open. It returns once all
+// lines are committed.
+func feed(script command) (kill func(), err error) {
 	lines, err := os.ReadFile(script.stdin)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	cmd := exec.Command(script.args[0], script.args[1:]...)
 	cmd.Env = environment()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
-		return err
+		return nil, err
 	}
-	defer func() {
+	kill = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // It reports the signal.
-	}()
-	// The answer to count shows that all earlier lines are committed.
-	if _, err := stdin.Write(append(lines, "count\n"...)); err != nil {
-		return err
 	}
-	_, err = bufio.NewReader(stdout).ReadString('\n')
-	return err
+	// The answer to count shows that all earlier lines are committed.
+	_, err = stdin.Write(append(lines, "count\n"...))
+	if err == nil {
+		_, err = bufio.NewReader(stdout).ReadString('\n')
+	}
+	if err != nil {
+		kill()
+		return nil, err
+	}
+	return kill, nil
 }
 
 // everydaySQLite returns a database with the same values, and an audit table of the writes. It was
@@ -120,6 +134,8 @@ func (b *bench) everydaySQLite(s everydayState) string {
 			"insert into kv select key, value from (select key, value, max(rev) from audit group by key)"))
 	})
 }
+
+const lastTenSQL = "select * from audit where rev > (select max(rev) from audit) - 10 order by rev desc"
 
 // An everydayJob is a command with its closest equivalent in SQL.
 type everydayJob struct {
@@ -141,7 +157,6 @@ func (s everydayState) jobs() []everydayJob {
 		return command{args: []string{k.path, "__tab", "bash", "kvsh " + path + " get item:", "", "9", "80"}}
 	}
 	key, prefix, suffix := itemKey(s.keys/20), s.prefix(), fmt.Sprint(s.keys/20, ":name")
-	const lastTen = "select * from audit where rev > (select max(rev) from audit) - 10 order by rev desc"
 	return []everydayJob{
 		{title: "`get`", kvsh: run("get", key), sql: "select value from kv where key='" + key + "'", answer: sameLines},
 		{title: "`set`", kvsh: run("set", key, setValue), sql: upsert(key), writes: true},
@@ -151,7 +166,7 @@ func (s everydayState) jobs() []everydayJob {
 		{title: "`count`", kvsh: run("count"), sql: "select count(*) from kv", answer: sameLines},
 		{title: "`del --prefix`", kvsh: run("del", "-y", "--prefix", prefix), sql: "delete from kv where key glob '" + prefix + "*'", writes: true},
 		{title: "`info`", kvsh: run("info"), sql: "select count(*) from kv; pragma page_count; pragma freelist_count"},
-		{title: "`log -n 10`", kvsh: run("log", "-n", "10"), sql: lastTen, answer: sameKeys},
+		{title: "`log -n 10`", kvsh: run("log", "-n", "10"), sql: lastTenSQL, answer: sameKeys},
 		{title: "Tab", kvsh: tab, sql: "select substr(key, 6) from kv where key glob 'item:*' limit 200", answer: sameCandidates},
 	}
 }

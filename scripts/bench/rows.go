@@ -29,6 +29,9 @@ var mainRows = []namedRow{
 	{"check", func(b *bench) error { return b.check("check") }},
 	{"check-deep", func(b *bench) error { return b.check("check", "--deep") }},
 	{"lived", func(b *bench) error { return b.lived(false) }},
+	{"past-log", (*bench).logAfterRebuild},
+	{"past-pipe", (*bench).besideIdlePipe},
+	{"past-undo", (*bench).undoOldCommit},
 	{"memory-small", func(b *bench) error { return b.memoryOfSmallValues(mainBulkSteps()) }},
 	{"memory-large", func(b *bench) error { return b.memoryOfLargeValues(mainBulkSteps()) }},
 }
