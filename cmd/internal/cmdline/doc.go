@@ -5,8 +5,8 @@
 // # The use of cobra
 //
 // Cobra holds the command tree, finds the command for a line, and parses its flags with
-// spf13/pflag. It provides none of the shell completion, which is in completions and
-// cmd/internal/shell. Help and usage messages are our own too.
+// spf13/pflag. Completion is our own, in completions and cmd/internal/shell, but it also answers
+// in cobra's protocol, for clients such as nushell. Help and usage messages are our own too.
 //
 // Building a command takes much longer than a set in a script, so a session builds each command
 // that reads or writes keys only once. Cobra would leak flag values from one line into the next.
