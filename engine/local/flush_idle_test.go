@@ -9,7 +9,6 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
-	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 )
@@ -20,8 +19,8 @@ const longScript = longTailRecords + 1
 // wantIdleFlush lets db be idle, and checks up to which revision the log is flushed afterwards.
 func wantIdleFlush(t *testing.T, db *DB, want engine.Rev, when string) {
 	t.Helper()
-	if err := db.Flush(manifest.WithIdleFlush(t.Context())); err != nil {
-		t.Errorf("%s: Flush = %v", when, err)
+	if err := db.Idle(t.Context()); err != nil {
+		t.Errorf("%s: Idle = %v", when, err)
 	}
 	if got := flushedRev(t, db); got != want {
 		t.Errorf("%s: flushed up to revision %d, want %d", when, got, want)
@@ -89,11 +88,11 @@ func TestIdleFlushStopsWaitingForTurn(t *testing.T) {
 		defer db.turn.Unlock()
 		ctx, interrupt := context.WithCancel(t.Context())
 		result := make(chan error)
-		go func() { result <- db.Flush(manifest.WithIdleFlush(ctx)) }()
+		go func() { result <- db.Idle(ctx) }()
 		synctest.Wait()
 		interrupt()
 		if err := <-result; !errors.Is(err, context.Canceled) {
-			t.Errorf("Flush = %v, want %v", err, context.Canceled)
+			t.Errorf("Idle = %v, want %v", err, context.Canceled)
 		}
 	})
 }
