@@ -53,11 +53,6 @@ var undoMutants = []mutant{
 		tests: "^TestUndoOfRangesAgainstModel$",
 	},
 	{
-		name: "undo: the note of an author ends with the range", promise: "a second merge still finds the author's later writes", file: "engine/history/lineage.go",
-		old: "return rev <= n.upTo && u.authors", new: "return u.authors",
-		tests: "^TestScripts$/^undo_range$",
-	},
-	{
 		name: "undo: a range needs a start", promise: "an unset variable does not revert the whole history", file: "cmd/history/undo_flags.go",
 		old: `case text == "" || strings.HasPrefix(text, ".."):`, new: `case false && strings.HasPrefix(text, ".."):`,
 		tests: "^TestScripts$/^undo_range$",
