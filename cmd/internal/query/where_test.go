@@ -99,6 +99,16 @@ func TestEscapedBracketIsNoWrapping(t *testing.T) {
 	}
 }
 
+// Without arrays, brackets in single quotes are an ordinary text or glob.
+func TestQuotedBracketsWithoutArrays(t *testing.T) {
+	values := []string{`{"a":"deleted"}`, `{"a":"no"}`, `{"a":"ok"}`}
+	for _, where := range []string{`a != '[deleted]'`, `a != '[no subject]'`, `a not in '[xy]* ok *[yz]','[no]'`} {
+		if got, err := strictCount(t, where, 0, values...); got != 3 || err != nil {
+			t.Errorf("%s selects %d, %v, want 3", where, got, err)
+		}
+	}
+}
+
 func TestArrayEqualsItsText(t *testing.T) {
 	const refused = -1
 	values := []string{

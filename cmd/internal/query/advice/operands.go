@@ -79,11 +79,11 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 	case isBare && looksLikeRegexp && test.Operator == "=":
 		p.Text = "no value is " + operand + ", and ~ does not start a regular expression"
 		p.Hint = "use a glob like 'name=*ada*', or grep; if you mean the text, put it in double quotes"
-	case part >= 0 && term.IsInBrackets():
+	case part >= 0 && term.IsInBrackets() && seen.ArraySeen:
 		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", quote.Word(term.Parts[part].Text), operand)
-		p.Hint = `to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; a whole array is exact as JSON in double quotes, as in "[\"a\"]"`
+		p.Hint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; if you mean the whole array, take the keys from list"
 		p.MayBeMeant = !listSeparator().MatchString(term.Text)
-	case part >= 0:
+	case part >= 0 && (isBare || term.IsArray()): // without arrays, a quoted '[deleted]' is meant as it stands
 		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, quote.Word(term.Parts[part].Text))
 		p.Hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
 		p.MayBeMeant = !listSeparator().MatchString(term.Text) // as in "status=not paid"
