@@ -68,7 +68,8 @@ func playSession(t *testing.T, o Options, steps []step) error {
 		if err := local.step(s); err != nil {
 			return err
 		}
-		if remote == nil {
+		// On a server, compact --keep 0s commits an empty transaction, which undo 2 counts.
+		if remote == nil || local.isUndoPastTrim {
 			continue
 		}
 		if err := remote.step(s); err != nil {
