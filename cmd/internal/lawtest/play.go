@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/scripts/testenv"
 )
 
@@ -20,7 +21,7 @@ type play struct {
 	databases   [2]database
 	isReference bool // the play only provides the data that another one must match, so no laws are checked
 
-	isUndoPastTrim bool // the last step was an undo 2 that failed after the history had been trimmed
+	isUndoPastTrim bool // the last step was an undo 2 that found too little in a trimmed history
 }
 
 // A database is what a play knows about one of its databases.
@@ -189,7 +190,7 @@ func (e *event) checkLaws() error {
 }
 
 func (e *event) remember() {
-	e.isUndoPastTrim = e.is("undo") && slices.Index(e.words, "2") == 1 && e.result.status != 0 && e.db.trimmedTo > 0
+	e.isUndoPastTrim = e.is("undo") && slices.Index(e.words, "2") == 1 && e.result.status == exit.No && e.db.trimmedTo > 0
 	if e.has("--replace") && e.result.status == 0 {
 		e.db.past, e.db.trimmedTo = nil, e.after.rev
 	}
