@@ -81,7 +81,8 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 		p.Hint = "use a glob like 'name=*ada*', or grep; if you mean the text, put it in double quotes"
 	case part >= 0 && term.IsInBrackets() && seen.ArraySeen:
 		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", quote.Word(term.Parts[part].Text), operand)
-		p.Hint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; if you mean the whole array, take the keys from list"
+		p.Hint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; " +
+			"an element that has brackets needs double quotes; for a whole array, take the keys from list"
 		p.MayBeMeant = !listSeparator().MatchString(term.Text)
 	case part >= 0 && (isBare || term.IsArray()): // without arrays, a quoted '[deleted]' is meant as it stands
 		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, quote.Word(term.Parts[part].Text))
