@@ -92,6 +92,28 @@ func TestLawManifestIsDurable(t *testing.T) {
 	wantBefore(t, calls, "syncdir a.kv", "append")
 }
 
+// The name of a database that has replaced another is durable before its first transaction is
+// acknowledged. The process that exchanged the two may have been killed before it synced the parent.
+func TestLawExchangeIsDurable(t *testing.T) {
+	parent := fixture.Dir(t)
+	dir, snap := filepath.Join(parent, "a.kv"), filepath.Join(parent, "s.kvs")
+	write := func(o Options) *DB {
+		db := mustOpen(t, dir, o)
+		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
+		return db
+	}
+	old := write(Options{})
+	_, err := old.Snapshot(t.Context(), snap)
+	if err := errors.Join(err, old.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := backup.RestoreInPlace(t.Context(), snap, dir, backup.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	calls := callsOf(t, func(o Options) { write(o).Close() })
+	wantBefore(t, calls, "syncdir "+filepath.Base(parent), "append")
+}
+
 // If commits do not sync the log, a flush syncs it before MANIFEST says up to where it is flushed.
 // Otherwise a power failure would look like damage.
 func TestLawFlushedIsDurable(t *testing.T) {
