@@ -97,12 +97,12 @@ func TestLawManifestIsDurable(t *testing.T) {
 func TestLawExchangeIsDurable(t *testing.T) {
 	parent := fixture.Dir(t)
 	dir, snap := filepath.Join(parent, "a.kv"), filepath.Join(parent, "s.kvs")
-	write := func(o Options) *DB {
-		db := mustOpen(t, dir, o)
+	write := func(path string, o Options) *DB {
+		db := mustOpen(t, path, o)
 		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("k"): {Value: "v"}})
 		return db
 	}
-	old := write(Options{})
+	old := write(dir, Options{})
 	_, err := old.Snapshot(t.Context(), snap)
 	if err := errors.Join(err, old.Close()); err != nil {
 		t.Fatal(err)
@@ -110,7 +110,21 @@ func TestLawExchangeIsDurable(t *testing.T) {
 	if _, _, err := backup.RestoreInPlace(t.Context(), snap, dir, backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	calls := callsOf(t, func(o Options) { write(o).Close() })
+	calls := callsOf(t, func(o Options) { write(dir, o).Close() })
+	wantBefore(t, calls, "syncdir "+filepath.Base(parent), "append")
+
+	// A received copy differs in that its log has records before the exchange.
+	in, err := os.Open(snap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+	accept := func(*manifest.Manifest) error { return nil }
+	fill := func(path string) error { return write(path, Options{}).Close() }
+	if _, err := backup.Receive(t.Context(), in, dir, true, accept, fill, backup.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	calls = callsOf(t, func(o Options) { write(dir, o).Close() })
 	wantBefore(t, calls, "syncdir "+filepath.Base(parent), "append")
 }
 
