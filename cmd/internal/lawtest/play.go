@@ -21,7 +21,7 @@ type play struct {
 	databases   [2]database
 	isReference bool // the play only provides the data that another one must match, so no laws are checked
 
-	isUndoPastTrim bool // the last step was an undo 2 that found too little in a trimmed history
+	isUndoPastTrim bool // the last step was an undo 2 that exited with 1 after the history was trimmed
 }
 
 // A database is what a play knows about one of its databases.

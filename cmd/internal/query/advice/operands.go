@@ -84,7 +84,7 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 		p.Hint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; " +
 			"an element that has brackets needs double quotes; for a whole array, take the keys from list"
 		p.MayBeMeant = !listSeparator().MatchString(term.Text)
-	case part >= 0 && (isBare || term.IsArray()): // without arrays, a quoted '[deleted]' is meant as it stands
+	case part >= 0 && (isBare || term.IsArray()): // '[deleted]' is no list if the field has no arrays
 		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, quote.Word(term.Parts[part].Text))
 		p.Hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
 		p.MayBeMeant = !listSeparator().MatchString(term.Text) // as in "status=not paid"
