@@ -7,9 +7,10 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"kvsh/engine/ospath"
 
 	"golang.org/x/sys/unix"
 )
@@ -38,7 +39,7 @@ func openHistory(file string) (*history, error) {
 	if file == "" {
 		return h, nil
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+	if err := os.MkdirAll(ospath.Dir(file), 0o700); err != nil {
 		h.file = ""
 		return h, err
 	}
@@ -191,7 +192,7 @@ func scopeFile(historyFile, scope string) string {
 		return ""
 	}
 	sum := sha256.Sum256([]byte(scope))
-	return filepath.Join(historyFile+scopesSuffix, hex.EncodeToString(sum[:8]))
+	return ospath.Join(historyFile+scopesSuffix, hex.EncodeToString(sum[:8]))
 }
 
 // countErasures returns a number that changes with each call of ReloadHistory.
@@ -252,7 +253,7 @@ func EraseHistory(historyFile string, unwanted func(command string) bool) (int, 
 		err = errors.Join(err, dirErr)
 	}
 	for _, scope := range scopes {
-		n, scopeErr := eraseFrom(filepath.Join(historyFile+scopesSuffix, scope.Name()), unwanted)
+		n, scopeErr := eraseFrom(ospath.Join(historyFile+scopesSuffix, scope.Name()), unwanted)
 		total += n
 		err = errors.Join(err, scopeErr)
 	}

@@ -3,12 +3,12 @@ package backup
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/internal/unpack"
 	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -100,7 +100,7 @@ func (d *draft) close() (err error) {
 func (d *draft) moveTables(from, to string) error {
 	for _, line := range d.man.Tables {
 		name := table.FileName(line.Ref.ID)
-		if err := d.fresh.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+		if err := d.fresh.Rename(ospath.Join(from, name), ospath.Join(to, name)); err != nil {
 			return err
 		}
 	}

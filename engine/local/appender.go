@@ -3,10 +3,10 @@ package local
 import (
 	"errors"
 	"os"
-	"path/filepath"
 
 	"kvsh/engine"
 	"kvsh/engine/log"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )
 
@@ -59,7 +59,7 @@ func (a *fileAppender) Append(_ engine.Rev, records [][]byte) error {
 }
 
 func (a *fileAppender) write(at log.Position, b []byte) error {
-	f, err := a.fsys.OpenFile(filepath.Join(a.dir, log.SegmentName(at.Segment)), os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := a.fsys.OpenFile(ospath.Join(a.dir, log.SegmentName(at.Segment)), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}

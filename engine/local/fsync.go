@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
 	"kvsh/engine/recovery"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
@@ -154,7 +154,7 @@ func (db *DB) syncSegments() error {
 		return err
 	}
 	for _, first := range firsts {
-		if err := vfs.SyncFile(db.dir, filepath.Join(log.Dir, log.SegmentName(first))); err != nil {
+		if err := vfs.SyncFile(db.dir, ospath.Join(log.Dir, log.SegmentName(first))); err != nil {
 			return err
 		}
 	}

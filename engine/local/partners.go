@@ -13,6 +13,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )
 
@@ -46,7 +47,7 @@ func (db *DB) RecordSync(ctx context.Context, partner string) error {
 		return err
 	}
 	sum := sha256.Sum256([]byte(partner))
-	return vfs.Replace(db.dir, filepath.Join(manifest.LocksDir, partnerPrefix+hex.EncodeToString(sum[:8])+partnerExt), content)
+	return vfs.Replace(db.dir, ospath.Join(manifest.LocksDir, partnerPrefix+hex.EncodeToString(sum[:8])+partnerExt), content)
 }
 
 // Partners implements history.PartnerLog. It skips files that it cannot read: the next sync replaces them.
@@ -70,7 +71,7 @@ func (db *DB) Partners(ctx context.Context) ([]history.Partner, error) {
 			continue
 		}
 		var p history.Partner
-		content, err := vfs.ReadFrom(db.dir, filepath.Join(manifest.LocksDir, e.Name()), 0)
+		content, err := vfs.ReadFrom(db.dir, ospath.Join(manifest.LocksDir, e.Name()), 0)
 		if err == nil && json.Unmarshal(content, &p) == nil {
 			partners = append(partners, p)
 		}

@@ -13,6 +13,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
 	"kvsh/engine/setting"
 	"kvsh/engine/vfs"
 )
@@ -45,10 +46,10 @@ func (r *receiver) removeOlderReplica(ctx context.Context, kept string) {
 	if state == "" {
 		return
 	}
-	fsys, parent, name := vfs.OrOS(r.opts.FS), filepath.Dir(kept), filepath.Base(backup.ResolveLinks(r.path))
+	fsys, parent, name := vfs.OrOS(r.opts.FS), ospath.Dir(kept), filepath.Base(backup.ResolveLinks(r.path))
 	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
 	for _, e := range entries {
-		path := filepath.Join(parent, e.Name())
+		path := ospath.Join(parent, e.Name())
 		if !e.IsDir() || !isKeptName(name, e.Name()) {
 			continue
 		}

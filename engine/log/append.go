@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"kvsh/engine"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 
 	"github.com/tidwall/wal"
@@ -49,7 +50,7 @@ func OpenAppender(dir string, sync bool, segmentSize int64) (Appender, error) {
 		if err != nil {
 			return nil, fmt.Errorf("open the log: %w", err)
 		}
-		dir = filepath.Join(workDir, dir)
+		dir = ospath.Join(workDir, dir)
 	}
 	// Use new options for each call, because wal.Open keeps and changes them.
 	l, err := wal.Open(dir, &wal.Options{
@@ -137,7 +138,7 @@ func RollBack(dir *vfs.Dir, at Position) error {
 		return err
 	}
 	for i := len(firsts) - 1; i >= 0 && firsts[i] > at.Segment; i-- {
-		if err := dir.Remove(filepath.Join(Dir, SegmentName(firsts[i]))); err != nil {
+		if err := dir.Remove(ospath.Join(Dir, SegmentName(firsts[i]))); err != nil {
 			return err
 		}
 	}
@@ -149,7 +150,7 @@ func RollBack(dir *vfs.Dir, at Position) error {
 
 // Truncate truncates one segment to at and syncs it. It leaves later segments as they are.
 func Truncate(fsys vfs.FS, dir string, at Position) error {
-	f, err := fsys.OpenFile(filepath.Join(dir, SegmentName(at.Segment)), os.O_RDWR|vfs.NoFollow, 0)
+	f, err := fsys.OpenFile(ospath.Join(dir, SegmentName(at.Segment)), os.O_RDWR|vfs.NoFollow, 0)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,8 @@
 package log
 
 import (
-	"path/filepath"
-
 	"kvsh/engine"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )
 
@@ -40,7 +39,7 @@ func (w *HistoryWriter) EndSegment() error {
 	if len(w.segment) == 0 {
 		return nil
 	}
-	err := vfs.WriteNew(w.Dir, filepath.Join(HistoryDir, SegmentName(w.first)), w.segment)
+	err := vfs.WriteNew(w.Dir, ospath.Join(HistoryDir, SegmentName(w.first)), w.segment)
 	w.segment = w.segment[:0]
 	return err
 }

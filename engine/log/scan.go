@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 
 	"kvsh/engine"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )
 
@@ -39,7 +39,7 @@ func NewScanner(open func(engine.Rev) (vfs.File, error), firsts []engine.Rev, fr
 
 // SegmentsIn returns a function that opens the segments of one folder, for NewScanner.
 func SegmentsIn(fsys vfs.FS, folder string) func(engine.Rev) (vfs.File, error) {
-	return func(first engine.Rev) (vfs.File, error) { return fsys.Open(filepath.Join(folder, SegmentName(first))) }
+	return func(first engine.Rev) (vfs.File, error) { return fsys.Open(ospath.Join(folder, SegmentName(first))) }
 }
 
 // A Finder opens segments for a reader, who takes no lock. A flush may move a segment from log/ to history/ at any time,
@@ -54,9 +54,9 @@ type Finder struct {
 func (s *Finder) Open(first engine.Rev) (vfs.File, error) {
 	s.Folder = Dir
 	name := SegmentName(first)
-	if there, err := s.Dir.Stat(filepath.Join(HistoryDir, name)); err == nil {
+	if there, err := s.Dir.Stat(ospath.Join(HistoryDir, name)); err == nil {
 		// If it is in log/ too, the longer one is complete: somebody has copied the database over an older copy of itself.
-		if here, err := s.Dir.Stat(filepath.Join(Dir, name)); err != nil || here.Size() < there.Size() {
+		if here, err := s.Dir.Stat(ospath.Join(Dir, name)); err != nil || here.Size() < there.Size() {
 			s.Folder = HistoryDir
 		}
 	}
@@ -65,7 +65,7 @@ func (s *Finder) Open(first engine.Rev) (vfs.File, error) {
 
 // open opens a segment that was in s.Folder a moment ago.
 func (s *Finder) open(first engine.Rev) (vfs.File, error) {
-	f, err := s.Dir.Open(filepath.Join(s.Folder, SegmentName(first)))
+	f, err := s.Dir.Open(ospath.Join(s.Folder, SegmentName(first)))
 	if errors.Is(err, fs.ErrNotExist) && s.Folder == Dir {
 		s.Folder = HistoryDir
 		return s.open(first)

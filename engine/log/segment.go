@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"kvsh/engine"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )
 
@@ -312,7 +313,7 @@ const maxSegmentSize = 2 * engine.MaxTxSize
 func ReadSegmentFrom(fsys vfs.FS, path string, offset int64) ([]byte, error) {
 	if info, err := fsys.Stat(path); err == nil && info.Size() > maxSegmentSize {
 		return nil, &engine.CorruptError{
-			File:   filepath.Base(filepath.Dir(path)) + "/" + filepath.Base(path),
+			File:   filepath.Base(ospath.Dir(path)) + "/" + filepath.Base(path),
 			Offset: maxSegmentSize,
 			Reason: fmt.Sprintf("%d bytes, longer than a segment can be", info.Size()),
 		}

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 
 	"kvsh/engine"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )
 
@@ -90,7 +90,7 @@ func RemoveTree(fsys Tree, dir string) (err error) {
 			return nil
 		}
 		for _, e := range entries {
-			path := filepath.Join(dir, e.Name())
+			path := ospath.Join(dir, e.Name())
 			if e.IsDir() {
 				err = errors.Join(err, RemoveTree(fsys, path))
 			} else if removeErr := fsys.Remove(path); !errors.Is(removeErr, fs.ErrNotExist) {

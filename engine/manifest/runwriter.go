@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"kvsh/engine/ospath"
 	"kvsh/engine/table"
 	"kvsh/engine/vfs"
 )
@@ -50,7 +51,7 @@ func (r *RunWriter) Add(v *table.Version) (err error) {
 		if r.id++; r.id == 1 {
 			r.id = rand.Uint64() >> 1
 		}
-		temp := filepath.Join(table.Dir, fmt.Sprintf("%016x.tmp", r.id))
+		temp := ospath.Join(table.Dir, fmt.Sprintf("%016x.tmp", r.id))
 		o := table.Options{ID: r.id, Database: r.Database, Kind: r.Kind, Created: r.Created.UnixMilli()}
 		if r.w, err = table.NewWriter(r.Dir, temp, o); err != nil {
 			return err

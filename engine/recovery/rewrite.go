@@ -3,11 +3,11 @@ package recovery
 import (
 	"errors"
 	"io/fs"
-	"path/filepath"
 
 	"kvsh/engine"
 	"kvsh/engine/log"
 	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
 )
 
@@ -36,7 +36,7 @@ func MakeDurable(dir *vfs.Dir, after engine.Rev, end log.Position) error {
 	}
 	for _, first := range firsts {
 		if err == nil && first >= begin && first <= end.Rev {
-			err = replaceWithCopy(dir, filepath.Join(log.Dir, log.SegmentName(first)))
+			err = replaceWithCopy(dir, ospath.Join(log.Dir, log.SegmentName(first)))
 		}
 	}
 	if err != nil {
@@ -59,7 +59,7 @@ func UnshareFiles(dir *vfs.Dir) error {
 	}
 	names := []string{log.MarkFile}
 	for _, first := range firsts {
-		names = append(names, filepath.Join(log.Dir, log.SegmentName(first)))
+		names = append(names, ospath.Join(log.Dir, log.SegmentName(first)))
 	}
 	for _, name := range names {
 		info, err := dir.Stat(name)
@@ -91,5 +91,5 @@ func replaceWithCopy(dir *vfs.Dir, name string) error {
 	if err := vfs.WriteNew(dir, temp, content); err != nil {
 		return err
 	}
-	return errors.Join(dir.Rename(temp, name), dir.SyncDir(filepath.Dir(name)))
+	return errors.Join(dir.Rename(temp, name), dir.SyncDir(ospath.Dir(name)))
 }

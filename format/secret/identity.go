@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"kvsh/engine/ospath"
+
 	"filippo.io/age"
 )
 
@@ -50,7 +52,7 @@ func Locate(getenv func(string) string, configDir string) (Source, error) {
 	case file != "":
 		return Source{File: expandTilde(file, getenv("HOME"))}, nil
 	case configDir != "":
-		return Source{File: filepath.Join(configDir, "kvsh", "identity")}, nil
+		return Source{File: ospath.Lexical(configDir + "/kvsh/identity")}, nil
 	}
 	return Source{}, fmt.Errorf("cannot find the identity: there is no home directory, and %s is not set", FileVariable)
 }
@@ -72,7 +74,7 @@ func expandTilde(file, home string) string {
 	if _, err := os.Stat(file); err == nil {
 		return file
 	}
-	return filepath.Join(home, rest)
+	return ospath.Lexical(home + "/" + rest)
 }
 
 // String names the source in a message. It does not quote the command, which may contain a password.
@@ -192,7 +194,7 @@ func (s Source) prependKey() error {
 		return err
 	}
 	// Without a lock, one of two concurrent calls could drop the other's key after secrets were encrypted to it.
-	dir, err := os.Open(filepath.Dir(name))
+	dir, err := os.Open(ospath.Dir(name))
 	if err != nil {
 		return err
 	}
@@ -244,7 +246,7 @@ func generateLike(model age.Identity) (string, error) {
 
 // createFile links a complete temporary file to name, so that neither a crash nor a concurrent reader sees a partial file.
 func createFile(name, text string) error {
-	dir := filepath.Dir(name)
+	dir := ospath.Dir(name)
 	if err := createDirectory(dir); err != nil {
 		return err
 	}
@@ -279,7 +281,7 @@ func createDirectory(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	parent := filepath.Dir(dir)
+	parent := ospath.Dir(dir)
 	if parent != dir {
 		if err := createDirectory(parent); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"time"
 
 	"kvsh/cmd/internal/backups"
@@ -16,6 +15,7 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/ospath"
 	"kvsh/engine/setting"
 	"kvsh/engine/syncer"
 	"kvsh/format"
@@ -116,7 +116,7 @@ func openURL(key OpenKey, want Access, notify func(engine.Notice)) (Store, error
 // FindRemote returns the path of kvsh-remote, or "". It looks beside this program first, and then on the PATH.
 func FindRemote() string {
 	if own, err := os.Executable(); err == nil {
-		path := filepath.Join(filepath.Dir(own), remoteProgram)
+		path := ospath.Join(ospath.Dir(own), remoteProgram)
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"kvsh/engine/ospath"
 	"kvsh/repl"
 )
 
@@ -23,7 +24,7 @@ func completePrograms(path, word string) lookup {
 			entries, _ := os.ReadDir(dir) // PATH often names directories that do not exist
 			for _, e := range entries {
 				if strings.HasPrefix(e.Name(), word) {
-					files[e.Name()] = append(files[e.Name()], filepath.Join(dir, e.Name()))
+					files[e.Name()] = append(files[e.Name()], ospath.Join(dir, e.Name()))
 				}
 			}
 		}

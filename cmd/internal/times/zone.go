@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"kvsh/engine/ospath"
 )
 
 // SetLocalZone sets the local time zone from TZ as the C library does. Package time does not know rules, such as EST5EDT,
@@ -17,7 +19,7 @@ func SetLocalZone() {
 	}
 	path := zone
 	if !filepath.IsAbs(zone) {
-		path = filepath.Join(cmp.Or(dir, "/usr/share/zoneinfo"), zone)
+		path = ospath.Join(cmp.Or(dir, "/usr/share/zoneinfo"), zone)
 	}
 	data, err := os.ReadFile(path)
 	if err != nil {

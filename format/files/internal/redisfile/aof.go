@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"kvsh/engine/ospath"
 )
 
 // OpenParts opens the multi-part append-only file in dir (Redis's appendonlydir) as a single stream: the base file
@@ -28,7 +30,7 @@ func OpenParts(dir string) (io.ReadCloser, error) {
 		if !isFile || i < 0 || bytes.Contains(name[i:], []byte(" type h")) {
 			continue
 		}
-		file, err := os.Open(filepath.Join(dir, filepath.Base(strings.Trim(string(name[:i]), `"`))))
+		file, err := os.Open(ospath.Join(dir, filepath.Base(strings.Trim(string(name[:i]), `"`))))
 		if err != nil {
 			all.Close()
 			return nil, err
@@ -56,7 +58,7 @@ func (m *multiFile) Close() (err error) {
 // directory.
 func IsPart(name string) bool {
 	base := filepath.Base(name)
-	return strings.Contains(base, ".incr.aof") || (strings.Contains(base, ".base.") && HasParts(filepath.Dir(name)))
+	return strings.Contains(base, ".incr.aof") || (strings.Contains(base, ".base.") && HasParts(ospath.Dir(name)))
 }
 
 // HasParts reports whether OpenParts can open a directory.
@@ -67,7 +69,7 @@ func redisManifest(dir string) string {
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
 		if strings.HasSuffix(entry.Name(), ".aof.manifest") {
-			return filepath.Join(dir, entry.Name())
+			return ospath.Join(dir, entry.Name())
 		}
 	}
 	return ""
