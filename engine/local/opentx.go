@@ -47,11 +47,26 @@ func (t *openTx) Rollback() {
 }
 
 func (t *openTx) Commit(ctx context.Context) error {
-	err := t.commit(ctx)
-	if errors.Is(err, engine.ErrReplaced) && !errors.Is(err, engine.ErrUnknownOutcome) {
-		return &replacedError{err}
-	}
+	defer t.Rollback()
+	_, err := t.TryCommit(ctx)
 	return err
+}
+
+// TryCommit is like Commit, but the transaction stays open if it gives up waiting for the write
+// lock, or if ctx ends before the commit.
+func (t *openTx) TryCommit(ctx context.Context) (isOpen bool, err error) {
+	err = t.commit(ctx)
+	hasFailedCleanly := err != nil && !errors.Is(err, engine.ErrUnknownOutcome)
+	hasGivenUp := errors.Is(err, engine.ErrBusy) || errors.Is(err, ctx.Err())
+	if hasFailedCleanly && hasGivenUp {
+		return true, err
+	}
+
+	t.Rollback()
+	if hasFailedCleanly && errors.Is(err, engine.ErrReplaced) {
+		return false, &replacedError{err}
+	}
+	return false, err
 }
 
 // A replacedError is a conflict caused by the database being replaced. The caller retries on the new one.
@@ -64,7 +79,6 @@ func (t *openTx) commit(ctx context.Context) error {
 	if t.done {
 		return fmt.Errorf("transaction: %w", engine.ErrClosed)
 	}
-	defer t.release()
 	done, err := t.db.beginCall(ctx)
 	if err != nil {
 		return err
@@ -182,9 +196,6 @@ func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position
 		if match(v.Key) {
 			return v.Key, nil
 		}
-	}
-	if len(core.group.ingests) > 0 {
-		return nil, engine.Errorf(engine.ErrConflict, "an import has changed the database meanwhile")
 	}
 	if start.Rev == after.Rev {
 		return nil, nil

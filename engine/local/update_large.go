@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"math"
 
 	"kvsh/engine"
 	"kvsh/engine/manifest"
@@ -87,7 +86,7 @@ type largeUpdate struct {
 // prepare computes the writes from the state that core reads. They replace the writes of an earlier call.
 func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
 	u.discard()
-	u.load = loader{db: u.db, upTo: math.MaxUint64, replaceCheck: engine.ReplaceCheckOf(ctx)}
+	u.load = loader{db: u.db, replaceCheck: engine.ReplaceCheckOf(ctx)}
 	memory := u.db.opts.sizes.loadMemory / 2 // compute may have a sorter of its own
 	if err := u.load.openSorter(memory); err != nil {
 		return err
