@@ -28,7 +28,7 @@ terminal without a command does the same. See "kvsh help shell".`,
 			case s.Origin == session.FromScript || !s.InTerminal:
 				return exit.Usagef("shell: stdin is not a terminal")
 			}
-			return runner().Shell(c.Context(), s)
+			return runner().Shell(c.Context(), s, c.Flags())
 		},
 	}
 }

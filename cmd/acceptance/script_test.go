@@ -86,7 +86,7 @@ func TestConflictShowsInTheExitCode(t *testing.T) {
 		return 0, io.EOF
 	})
 	s.In = io.MultiReader(strings.NewReader("begin; get text; set text mine\n"), overtake, strings.NewReader("commit; get text\n"))
-	err := runner().Run(t.Context(), s)
+	err := runner().Run(t.Context(), s, nil)
 	if code := exit.Status(err); code != exit.No || !strings.Contains(errs.String(), "changed by another transaction") {
 		t.Errorf("script = %v with %q, want exit 1 and the conflict", err, errs)
 	}
@@ -136,7 +136,7 @@ func TestReadsSentLaterSeeNewerStates(t *testing.T) {
 func TestReadsSeeTheirOwnWrites(t *testing.T) {
 	s, out, errs := testSession(t)
 	s.Settings.Scripts = []session.Script{{Text: "get text; get text; set text new; get text; get text; exists text; exists none; get none; get text"}}
-	err := runner().Run(t.Context(), s)
+	err := runner().Run(t.Context(), s, nil)
 	s.Data.Flush()
 	if want := "abc\nabc\nnew\nnew\nnew\n"; err != nil || out.String() != want {
 		t.Errorf("script = %v with %q and %q, want %q", err, out, errs, want)

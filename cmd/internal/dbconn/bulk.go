@@ -65,14 +65,14 @@ func (c *Conn) UpdateLarge(
 	})
 }
 
-// LoadUpTo is like Load with engine.Replace, but spares the keys that were written after a revision.
-// It requires CanStream, and has no dry run.
-func (c *Conn) LoadUpTo(ctx context.Context, writes Writes, upTo engine.Rev) (engine.LoadResult, WriteResult, error) {
+// LoadSparing is like Load with engine.Replace, but leaves some keys alone, as local.DB.LoadSparing
+// describes. It requires CanStream, and has no dry run.
+func (c *Conn) LoadSparing(ctx context.Context, writes Writes, spares func(engine.Entry) bool) (engine.LoadResult, WriteResult, error) {
 	if !c.CanStream() || c.options.DryRun {
 		return engine.LoadResult{}, WriteResult{}, engine.ErrUnsupported
 	}
 	db := c.store.(*local.DB)
-	return c.loadNow(func() (engine.LoadResult, error) { return db.LoadUpTo(ctx, writes, upTo) })
+	return c.loadNow(func() (engine.LoadResult, error) { return db.LoadSparing(ctx, writes, spares) })
 }
 
 // Undo is history.Undo on the open store, with the column family and the dry run of the options. It
