@@ -1,0 +1,118 @@
+package acceptance
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/exit"
+	"kvsh/scripts/search"
+	"kvsh/scripts/testenv"
+)
+
+// A second writer changes some of the first fewJobs jobs, which watchedKeys matches under any name.
+const (
+	fewJobs     = 100
+	watchedKeys = `^[a-z]+:[0-9]{1,2}$`
+)
+
+// A small bulk command runs under the write lock, so every other write comes before it or after it.
+// A large one prepares its commit without the lock, and must still give the same result.
+func TestLawBulkCommandsBesideAWriter(t *testing.T) {
+	lines := []string{
+		"del -y -w status=done",
+		"del -y --prefix job:",
+		"mv --prefix job: old:",
+		"cp --prefix job: old:",
+		"import --key id open.csv",
+		"import --key id done.csv",
+		"import --key id --on-conflict keep open.csv",
+		"import --key id --on-conflict merge open.csv",
+		"import -y --key id --delete done.csv",
+		"restore -y open.kvs --prefix job:",
+		"undo -y --rev 2 --on-conflict keep",
+		"undo -y --to 1",
+	}
+	lines = lines[:testenv.SizeFor(t, 1, len(lines))]
+	small, large := jobsDirectory(t, fewJobs), jobsDirectory(t, dbconn.BulkWrites+2*fewJobs)
+
+	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
+		for _, line := range lines {
+			t.Chdir(large)
+			order, got := runBesideWriter(t, r, line)
+
+			t.Chdir(small)
+			db := copyOfDatabase(t, "a.kv")
+			for _, command := range order {
+				succeed(t, db, "-c", command)
+			}
+			if want := succeed(t, db, "list", "-v"); got != want {
+				t.Errorf("after\n%s\nthe large database has\n%s\nand the small one\n%s", strings.Join(order, "\n"), got, want)
+			}
+		}
+	})
+}
+
+// jobsDirectory returns a directory with a.kv, whose n jobs were open and are now done.
+func jobsDirectory(t *testing.T, n int) string {
+	dir := testenv.MemoryDir(t)
+	t.Chdir(dir)
+	writeJobs(t, "open.csv", n, "open")
+	writeJobs(t, "done.csv", n, "done")
+	succeed(t, "a.kv", "-c", "import --key id open.csv; snapshot save open.kvs; import --key id done.csv")
+	return dir
+}
+
+// runBesideWriter runs a line on a copy of a.kv, while a second writer commits at random steps. It
+// returns all commands in the order of their commits, and what is left of watchedKeys.
+func runBesideWriter(t *testing.T, r *rand.Rand, line string) (order []string, left string) {
+	rehearsal := copyOfDatabase(t, "a.kv")
+	defer os.RemoveAll(rehearsal)
+	steps := runStepping(t, rehearsal, line, func(int) {})
+
+	db := copyOfDatabase(t, "a.kv")
+	defer os.RemoveAll(db)
+	changes := []string{"set -F status job:%d reopened", "set -F seen job:%d yes", "del --ignore-missing job:%d"}
+	jobs := r.Perm(fewJobs)
+	var before, after []string
+	runStepping(t, db, line, func(int) {
+		const meanWrites = 40
+		if len(jobs) == 0 || r.IntN(steps) >= meanWrites {
+			return
+		}
+		change := fmt.Sprintf(changes[r.IntN(len(changes))], jobs[0])
+		code, rev, errs := invoke(t, "", db, "--wait", "0s", "-c", change+" --rev")
+		const preparedRevs = 2
+		switch {
+		case code == exit.Busy:
+			return
+		case code != exit.Yes:
+			t.Errorf("%s beside %s = %d, %s", change, line, code, errs)
+		case strings.HasSuffix("\n"+rev, fmt.Sprintf("\n%d\n", preparedRevs+len(before)+1)):
+			before = append(before, change)
+		default:
+			after = append(after, change)
+		}
+		jobs = jobs[1:]
+	})
+
+	if len(before) == 0 {
+		t.Errorf("the second writer has not committed before %s", line)
+	}
+	order = append(append(before, line), after...)
+	return order, succeed(t, db, "list", "-v", "--regex", watchedKeys)
+}
+
+// runStepping runs a line that must succeed, and returns the number of its steps.
+func runStepping(t *testing.T, db, line string, onStep func(int)) int {
+	s := silentPrompt(db)
+	defer s.Close()
+	ctx := &steppingContext{Context: t.Context(), onStep: onStep}
+	if err := runLine(ctx, s, strings.Fields(line)); err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return ctx.steps
+}
