@@ -82,8 +82,8 @@ func (c *conn) set(db int, key []byte, v redis.Value) error {
 
 // Delete implements redis.Space.
 func (c *conn) Delete(key []byte) (existed bool, err error) {
-	v, err := c.Get(key)
-	if !v.Exists || err != nil {
+	e, err := c.entry(c.db, key)
+	if e.Key == "" || err != nil {
 		return false, err
 	}
 	tx, err := c.family(c.db)

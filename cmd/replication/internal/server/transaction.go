@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"slices"
 
 	"kvsh/engine"
@@ -103,6 +104,7 @@ func (c *conn) exec(*request) error {
 		return redis.Error("ERR EXEC without MULTI")
 	}
 	aborted, queue, watched := c.aborted, c.queue, c.watched
+	writes := c.needs == toWrite
 	c.endMulti()
 	if aborted {
 		return redis.Error("EXECABORT Transaction discarded because of previous errors.")
@@ -120,9 +122,27 @@ func (c *conn) exec(*request) error {
 	c.out.Array(len(queue))
 	for _, words := range queue {
 		r := newRequest(words)
-		if err := c.answer(&r, r.run); err != nil {
+		run := r.run
+		if writes {
+			run = (*conn).runOrRollBack
+		}
+		if err := c.answer(&r, run); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// errLongExec rolls back the transaction, because it is not a redis.Error.
+var errLongExec = errors.New("the answer is too long")
+
+// runOrRollBack runs a command of an EXEC that writes. It fails the whole EXEC if the answers
+// cannot be sent, because the writes may destroy the values that the client has asked for.
+func (c *conn) runOrRollBack(r *request) error {
+	err := r.run(c, r)
+	wouldBeDisconnected := cap(c.out.Buf) > maxMemory
+	if errors.Is(err, errLong) || wouldBeDisconnected {
+		return errLongExec
+	}
+	return err
 }
