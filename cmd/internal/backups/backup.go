@@ -20,7 +20,7 @@ import (
 type Backup struct {
 	backup.Info
 	Encoding Encoding
-	Name     string // the database's name, if "snapshot save" chose the file name
+	Name     string // the NameOf the database, if "snapshot save" chose the file name
 	Err      error  // why the file cannot be read; if set, only Path and Name are valid
 
 	Recipients string // a digest of the age recipients; empty unless "snapshot save" encrypted the file
