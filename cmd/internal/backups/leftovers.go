@@ -1,0 +1,128 @@
+package backups
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"kvsh/engine/ospath"
+	"kvsh/engine/vfs"
+)
+
+// While a snapshot is being saved, it is NAME.XXXXXXXX.tmp, and NAME.XXXXXXXX.lock.tmp is locked.
+const (
+	temporarySuffix = ".tmp"
+	lockSuffix      = ".lock" + temporarySuffix
+)
+
+// removeLeftovers removes the files that killed saves have left. The directory must be locked.
+func (r *run) removeLeftovers() {
+	paths, err := findLeftovers(r.dir.SystemPath("."), r.database.Name)
+	for _, path := range paths {
+		if r.DryRun {
+			r.notices.notef("would remove %s", ospath.Join(r.Dir, filepath.Base(path)))
+			continue
+		}
+		err = errors.Join(err, os.Remove(path))
+		if strings.HasSuffix(path, temporarySuffix) && !strings.HasSuffix(path, lockSuffix) {
+			r.removed++
+		}
+	}
+	if err != nil {
+		r.notices.warnf("cannot remove the files of an interrupted backup: %v", r.dir.reword(err))
+	}
+}
+
+// findLeftovers returns the temporary files of killed saves in dir, and the checksum files that
+// have outlived a snapshot of the database called name. A file comes before the one that identifies
+// it.
+func findLeftovers(dir, name string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
+	var locks, checksummed []string
+	for _, e := range entries {
+		if !e.Type().IsRegular() || !strings.Contains(e.Name(), Suffix+".") {
+			continue
+		}
+		path := ospath.Join(dir, e.Name())
+		if target, ok := abandonedTarget(path); ok {
+			// Releases up to 1.5.0 reserve the final name with an empty file before they rename.
+			if isFileUpTo(target, 0) && !slices.Contains(paths, target) {
+				paths = append(paths, target)
+			}
+			paths = append(paths, path)
+		}
+		if isAbandonedLock(path) {
+			locks = append(locks, path)
+		}
+		if snapshot, ok := snapshotOfChecksum(path); ok && savedName(snapshot) == name {
+			checksummed = append(checksummed, snapshot)
+		}
+	}
+
+	isGone := func(path string) bool { return isMissing(path) || slices.Contains(paths, path) }
+	for _, snapshot := range checksummed {
+		if isGone(snapshot) {
+			files := []string{snapshot + ChecksumSuffix, infoFile(snapshot)}
+			paths = append(paths, slices.DeleteFunc(files, isGone)...)
+		}
+	}
+	return append(paths, locks...), err
+}
+
+// abandonedTarget reports whether a killed save was writing path, and returns its final name.
+func abandonedTarget(path string) (target string, ok bool) {
+	stem, isTemporary := strings.CutSuffix(path, temporarySuffix)
+	tag := filepath.Ext(stem)
+	if !isTemporary || !regexp.MustCompile(`^\.[0-9a-f]{8}$`).MatchString(tag) {
+		return "", false
+	}
+	target, lock := strings.TrimSuffix(stem, tag), stem+lockSuffix
+
+	// Eight digits may be a date that another program has chosen, so they need more evidence.
+	looksRandom := strings.ContainsAny(tag, "abcdef")
+	isOurs := looksRandom || !isMissing(lock) || savedName(target) != ""
+	isInUse := IsLocked(lock) || IsLocked(path) // Early releases lock the file itself.
+	return target, isOurs && !isInUse
+}
+
+// isAbandonedLock reports whether path is the lock file of a killed save, which holds at most a
+// newline.
+func isAbandonedLock(path string) bool {
+	return strings.HasSuffix(path, lockSuffix) && isFileUpTo(path, 1) && !IsLocked(path)
+}
+
+// snapshotOfChecksum reports whether path is a checksum file of kvsh, and returns its snapshot.
+func snapshotOfChecksum(path string) (snapshot string, ok bool) {
+	if snapshot, ok := strings.CutSuffix(path, ChecksumSuffix); ok {
+		return snapshot, HasChecksum(snapshot)
+	}
+	name := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), "."), ".info")
+	snapshot = ospath.Join(ospath.Dir(path), name)
+	return snapshot, infoFile(snapshot) == path
+}
+
+func isMissing(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// isFileUpTo reports whether path is a regular file of at most size bytes.
+func isFileUpTo(path string, size int64) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode().IsRegular() && info.Size() <= size
+}
+
+// IsLocked reports whether a file exists, and may be locked by a process.
+func IsLocked(path string) bool {
+	f, err := vfs.OS.Open(path)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	defer f.Close()
+	isFree, err := f.Lock(false)
+	return !isFree || err != nil
+}
