@@ -40,7 +40,6 @@ type repairSource struct {
 	path       string
 	file       string   // a plain snapshot of a file or a database
 	candidates []string // the plain snapshots of a directory
-	isUseless  bool     // no candidate looks like a snapshot of this database
 }
 
 // A sourceError is an error of package repair about one of its snapshots.
@@ -61,7 +60,9 @@ func withSources(
 			return err
 		}
 	}
-	set.dropUselessDirectories()
+	if err := set.dropUselessDirectories(); err != nil {
+		return err
+	}
 	set.given.FindNewest(c.Context(), s.Path())
 	for len(set.usable) > 0 || set.firstErr == nil {
 		for _, warning := range set.warnings {
@@ -123,7 +124,6 @@ func (set *sourceSet) add(path string) error {
 func (set *sourceSet) addDirectory(path string) error {
 	ctx, s := set.c.Context(), set.s
 	var found repair.Options
-	known := len(set.given.Backups)
 	notices, err := set.given.AddDirectory(ctx, s.Path(), path, s.Keys.ForSnapshots(ctx), &found)
 	s.Tell(notices...)
 	if err == nil && len(set.addTo(found).AnyOf) == 0 {
@@ -132,24 +132,47 @@ func (set *sourceSet) addDirectory(path string) error {
 	if err != nil {
 		return set.skip(path, err)
 	}
-	database := backups.Identify(s.Path())
-	id := database.DatabaseID()
-	hasOwn := slices.ContainsFunc(set.given.Backups[known:], func(b backups.Backup) bool { return id == "" || b.DatabaseID() == id })
-	set.usable = append(set.usable, repairSource{path: path, candidates: found.AnyOf, isUseless: !hasOwn})
+	set.usable = append(set.usable, repairSource{path: path, candidates: found.AnyOf})
 	return nil
 }
 
 // dropUselessDirectories drops the directories that the repair would pass over in silence, because another one has candidates.
-func (set *sourceSet) dropUselessDirectories() {
-	if !slices.ContainsFunc(set.usable, func(source repairSource) bool { return source.file == "" && !source.isUseless }) {
-		return
+// Like skip, it returns an error instead if the user accepts a loss.
+func (set *sourceSet) dropUselessDirectories() error {
+	directories := slices.DeleteFunc(slices.Clone(set.usable), func(source repairSource) bool { return source.file != "" })
+	if len(directories) < 2 {
+		return nil
 	}
-	for _, source := range slices.Clone(set.usable) {
-		if source.isUseless {
-			set.drop(source.path, repair.ErrNoSnapshot)
+	useless := slices.DeleteFunc(slices.Clone(directories), set.hasIntactCandidate)
+	if err := set.c.Context().Err(); err != nil {
+		return err
+	}
+	if len(useless) == len(directories) {
+		return nil // The repair itself rejects them.
+	}
+
+	for _, source := range useless {
+		if set.acceptsLoss() {
+			return backups.NoSnapshotIn(source.path)
 		}
+		set.drop(source.path, repair.ErrNoSnapshot)
 	}
+	return nil
 }
+
+// hasIntactCandidate reports whether a directory has an intact snapshot that may be of this
+// database.
+func (set *sourceSet) hasIntactCandidate(directory repairSource) bool {
+	database := backups.Identify(set.s.Path())
+	id := database.DatabaseID()
+	return slices.ContainsFunc(directory.candidates, func(file string) bool {
+		b := backups.Read(file)
+		mayBeOurs := id == "" || b.DatabaseID() == id
+		return mayBeOurs && b.Verify(set.c.Context(), nil) == nil
+	})
+}
+
+func (set *sourceSet) acceptsLoss() bool { return set.c.Flags().Changed("accept-loss") }
 
 // skipRejected skips the sources that have made a repair fail with err. It returns an error if the repair cannot be tried again.
 func (set *sourceSet) skipRejected(err error) error {
@@ -174,10 +197,10 @@ func (set *sourceSet) skipRejected(err error) error {
 func (set *sourceSet) skip(path string, cause error) error {
 	err := cause
 	if errors.Is(cause, repair.ErrNoSnapshot) {
-		err = set.given.NoSnapshot()
+		err = backups.NoSnapshotIn(path)
 	}
 	mayBeIntact := set.c.Context().Err() != nil || errors.Is(err, syscall.ENOSPC)
-	if mayBeIntact || set.c.Flags().Changed("accept-loss") {
+	if mayBeIntact || set.acceptsLoss() {
 		return err
 	}
 	set.firstErr = cmp.Or(set.firstErr, err)
