@@ -9,13 +9,16 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
+
+	"kvsh/engine/ospath"
 )
 
 // exportStart matches the start of an export as json, csv, sheet, tsv, sql, dump or resp, or an
 // empty file.
-const exportStart = `^(\[\n\{"key|(\x{feff}')?key[,\t]value|BEGIN;\n|VERSION=3\nformat=|\*\d\r\n|$)`
+const exportStart = `^(\[\n\{"key|\[\]\n$|(\x{feff}')?key[,\t]value|BEGIN;\n|VERSION=3\nformat=|\*\d\r\n|$)`
 
 // HasOtherFormat reports whether name is a regular file that seems to be what its extension
 // promises, in a format that export does not write. It is false for an empty file and for an export.
@@ -56,11 +59,39 @@ func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 	return !isRow
 }
 
+// IsBinary reports whether a regular file has a NUL byte near its start, which is how Git tells.
+// It looks inside a file that is compressed as its name says.
+func IsBinary(name string) bool {
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var content io.Reader = f
+	if IsCompressed(name) {
+		if content, err = gzip.NewReader(f); err != nil {
+			return false
+		}
+	}
+	start, _ := bufio.NewReader(content).Peek(4096)
+	return bytes.IndexByte(start, 0) >= 0
+}
+
+// KeptPath returns the path at which ReplaceAndKeep keeps the file called name.
+func KeptPath(name string) string {
+	if target, err := filepath.EvalSymlinks(name); err == nil {
+		name = target
+	}
+	return ospath.Join(ospath.Dir(name), keptName(filepath.Base(name)))
+}
+
+func keptName(base string) string { return "." + base + ".before-export" }
+
 // keepOriginal gives a second name to a file that is about to be replaced, and returns that name. A
 // link takes no space, and has the same readers. As with sed -i.bak, the name is always the same, so
 // a job cannot pile up copies. It is hidden, so that a program that loads conf.d/* does not find it.
 func keepOriginal(dir *os.Root, name string) (kept string, err error) {
-	kept = "." + name + ".before-export"
+	kept = keptName(name)
 	if err := dir.Remove(kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
