@@ -23,7 +23,7 @@ type draft struct {
 	db       *vfs.Dir           // at draftDir, or nil if the tables are in their final place
 }
 
-const draftDir = table.Dir + "/draft"
+const draftDir = manifest.DraftDir
 
 // unpack makes the state that of the snapshot.
 func (d *draft) unpack(ctx context.Context) error {

@@ -26,7 +26,7 @@ func TestOnlyAbandonedFilesAreRemoved(t *testing.T) {
 	}
 	writeAndCompact()
 
-	inUse, abandoned := filepath.Join(path, table.Dir, "in-use.tmp"), filepath.Join(path, table.Dir, "abandoned.tmp")
+	inUse, abandoned := filepath.Join(path, table.Dir, "0000000000000001.tmp"), filepath.Join(path, table.Dir, "0000000000000002.tmp")
 	w, err := table.NewWriter(vfs.OS, inUse, table.Options{Kind: table.KindFlush})
 	if err != nil {
 		t.Fatal(err)

@@ -89,6 +89,9 @@ func (r *receiver) isDisposable(fsys vfs.FS, path, state string) bool {
 	if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !manifest.IsOwn(e.Name()) }) {
 		return false
 	}
+	if files, err := manifest.UserFiles(vfs.At(fsys, path)); err != nil || len(files) > 0 {
+		return false
+	}
 	info, err := InfoOf(fsys, path)
 	return err == nil && replicaState(man, info.Rev) == state
 }

@@ -47,15 +47,16 @@ func IsHalfRestored(dir *vfs.Dir) bool {
 
 // RemoveUnfinishedData removes the data in a directory that has UnfinishedFile and no manifest.
 // log/ goes first, so that a directory that IsHalfRestored stays so after a crash.
+// The user's files stay, and so do their folders.
 func RemoveUnfinishedData(dir *vfs.Dir) error {
-	if err := RemoveTree(dir, log.Dir); err != nil {
+	if err := removeFolder(dir, log.Dir); err != nil {
 		return err
 	}
 	if err := dir.SyncDir("."); err != nil {
 		return err
 	}
 	for _, folder := range []string{table.Dir, log.HistoryDir} {
-		if err := RemoveTree(dir, folder); err != nil {
+		if err := removeFolder(dir, folder); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,131 @@
+package manifest
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"sync"
+
+	"kvsh/engine/log"
+	"kvsh/engine/ospath"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+)
+
+// A database may share its folders with other files, such as a service's log/app.log. Those must
+// survive every cleanup. A stray copy of a segment or table is not among them, because it has
+// values that the user may want to erase.
+
+// dataName matches the names of segments, tables and their temporary files. It allows for the
+// additions that Quarantine and copying programs make.
+var dataName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\d{20}$|^[._]*(0{6}\d{14}\b|[0-9a-f]{16}\.kvt\b)|^([0-9a-f]{16}|import-\d+-\d+|snapshot)\.tmp$`)
+})
+
+// IsUserFile reports whether an entry of log/, history/, tables/ or quarantine/ is neither a file
+// of the database nor a copy of one.
+func IsUserFile(dir *vfs.Dir, folder string, e fs.DirEntry) bool {
+	path := ospath.Join(folder, e.Name())
+	if e.IsDir() {
+		return path != DraftDir || Exists(dir)
+	}
+	if dataName().MatchString(e.Name()) || IsFinderFile(e.Name()) {
+		return false
+	}
+	return !e.Type().IsRegular() || !isStrayCopy(dir, path)
+}
+
+// A UserFile is an entry for which IsUserFile is true.
+type UserFile struct {
+	Path  string // below the database
+	IsDir bool
+}
+
+// UserFiles lists the user's files in the folders of a database. For its top level, see IsOwn.
+func UserFiles(dir *vfs.Dir) (files []UserFile, err error) {
+	for _, folder := range []string{log.Dir, log.HistoryDir, table.Dir, QuarantineDir} {
+		entries, err := dir.ReadDir(folder)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for _, e := range entries {
+			if IsUserFile(dir, folder, e) {
+				files = append(files, UserFile{ospath.Join(folder, e.Name()), e.IsDir()})
+			}
+		}
+	}
+	return files, nil
+}
+
+// DraftDir holds the state that a restore amends. It is gone before the new database has a
+// manifest.
+const DraftDir = table.Dir + "/draft"
+
+// removeFolder removes a folder of a database. If the user has files there, it removes the rest.
+func removeFolder(dir *vfs.Dir, folder string) error {
+	entries, _ := dir.ReadDir(folder) // RemoveTree reports the error.
+	own := slices.DeleteFunc(slices.Clone(entries), func(e fs.DirEntry) bool { return IsUserFile(dir, folder, e) })
+	if len(own) == len(entries) {
+		return RemoveTree(dir, folder)
+	}
+	for _, e := range own {
+		if err := dir.Remove(ospath.Join(folder, e.Name())); err != nil {
+			return err
+		}
+	}
+	return dir.SyncDir(folder)
+}
+
+// RemoveStrayCopies removes the copies of segments and tables in a folder and below it. It leaves a
+// whole database alone.
+func RemoveStrayCopies(dir *vfs.Dir, folder string) error {
+	if _, err := dir.Stat(ospath.Join(folder, File)); err == nil {
+		return nil
+	}
+	entries, err := dir.ReadDir(folder)
+	for _, e := range entries {
+		path := ospath.Join(folder, e.Name())
+		if e.IsDir() {
+			err = errors.Join(err, RemoveStrayCopies(dir, path))
+		} else if e.Type().IsRegular() && isStrayCopy(dir, path) {
+			err = errors.Join(err, dir.Remove(path), dir.SyncDir(folder))
+		}
+	}
+	return err
+}
+
+// isStrayCopy reports whether a file begins like a segment or a table, even if it is gzipped. A
+// snapshot is a backup, and not a stray copy.
+func isStrayCopy(dir *vfs.Dir, path string) bool {
+	head := readHead(dir, path)
+	const kindOffset = 48 // in the header of a table
+	if bytes.HasPrefix(head, []byte(table.Magic)) && len(head) > kindOffset {
+		return table.Kind(head[kindOffset]) != table.KindSnapshot
+	}
+
+	// The first record may be cut off, so no checksum helps. In text, its revision would be absurd.
+	const maxRev = 1 << 40
+	records := log.Salvage(head)
+	return len(records) > 0 && records[0].Rev > 0 && records[0].Rev < maxRev
+}
+
+// readHead returns as much of the start of a file as it can read, after gunzip if that applies.
+func readHead(dir *vfs.Dir, path string) []byte {
+	f, err := dir.OpenFile(path, os.O_RDONLY|vfs.NoFollow, 0)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	var content io.Reader = io.NewSectionReader(f, 0, math.MaxInt64)
+	if z, err := gzip.NewReader(io.NewSectionReader(f, 0, math.MaxInt64)); err == nil {
+		content = z
+	}
+	head, _ := io.ReadAll(io.LimitReader(content, 512))
+	return head
+}
