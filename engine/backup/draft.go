@@ -20,10 +20,8 @@ type draft struct {
 	snapshot *table.Table
 	fresh    *vfs.Dir
 	man      *manifest.Manifest // of the state; out of date while db is set
-	db       *vfs.Dir           // at draftDir, or nil if the tables are in their final place
+	db       *vfs.Dir           // at manifest.DraftDir, or nil if the tables are in their final place
 }
-
-const draftDir = manifest.DraftDir
 
 // unpack makes the state that of the snapshot.
 func (d *draft) unpack(ctx context.Context) error {
@@ -69,15 +67,15 @@ func (d *draft) open() (path string, err error) {
 	if d.db != nil {
 		return d.db.Path(), nil
 	}
-	d.db = vfs.At(d.FS, d.fresh.SystemPath(draftDir))
+	d.db = vfs.At(d.FS, d.fresh.SystemPath(manifest.DraftDir))
 	d.db.OnCreate = d.fresh.OnCreate
-	if err := manifest.MakeFolders(d.fresh, draftDir); err != nil {
+	if err := manifest.MakeFolders(d.fresh, manifest.DraftDir); err != nil {
 		return "", err
 	}
 	if err := manifest.Create(d.db, d.man, d.BootOf(d.db)); err != nil {
 		return "", err
 	}
-	return d.db.Path(), d.moveTables(".", draftDir)
+	return d.db.Path(), d.moveTables(".", manifest.DraftDir)
 }
 
 // close takes the tables back from the database of open, and removes the rest. So its commits become part of the state, and leave no
@@ -90,10 +88,10 @@ func (d *draft) close() (err error) {
 		return err
 	}
 	d.man.Flushed.NoSum, d.man.Flushed.Sum, d.man.HistoryBytes = true, 0, 0
-	if err := d.moveTables(draftDir, "."); err != nil {
+	if err := d.moveTables(manifest.DraftDir, "."); err != nil {
 		return err
 	}
-	return errors.Join(RemoveTree(d.fresh, draftDir), d.fresh.SyncDir(table.Dir))
+	return errors.Join(RemoveTree(d.fresh, manifest.DraftDir), d.fresh.SyncDir(table.Dir))
 }
 
 // moveTables moves the tables of the state between two directories in NAME.new.
