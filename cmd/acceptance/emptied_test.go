@@ -1,0 +1,50 @@
+package acceptance
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/engine/local"
+)
+
+// Up to 1.8.0, a path with LINK/.. could write the files of a new database over an existing one.
+// The commands in the changelog bring back its keys.
+func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps := regexp.MustCompile("cp -a db.kv c.kv[^`]*").Find(changelog)
+
+	for _, isWrittenSince := range []bool{false, true} {
+		t.Chdir(t.TempDir())
+		for _, key := range strings.Fields("a b c d e f g h i j k l m n o p") {
+			succeed(t, "db.kv", "set", key, strings.Repeat(key, 100_000))
+		}
+		want := succeed(t, "db.kv", "hash")
+		if err := local.Create(t.Context(), "empty.kv", local.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		if said, err := exec.Command("cp", "-R", "empty.kv/.", "db.kv").CombinedOutput(); err != nil {
+			t.Fatalf("cp: %v, %s", err, said)
+		}
+		if got := succeed(t, "db.kv", "count"); got != "0\n" {
+			t.Fatalf("count after the accident = %q, want 0", got)
+		}
+		if isWrittenSince {
+			succeed(t, "db.kv", "set", "later", "1")
+		}
+
+		sh := exec.Command("sh", "-ec", string(steps))
+		if said, err := sh.CombinedOutput(); sh.ProcessState.ExitCode() != exit.Damaged {
+			t.Fatalf("the steps end with %v, want status %d:\n%s", err, exit.Damaged, said)
+		}
+		if got := succeed(t, "saved.kv", "hash"); got != want {
+			t.Errorf("hash of saved.kv (written since: %v) = %s, want %s", isWrittenSince, got, want)
+		}
+	}
+}
