@@ -54,11 +54,27 @@ func TestIdleFlushYieldsToAWriter(t *testing.T) {
 	}
 
 	unlock()
+	c.idle.restUntil = time.Time{}
 	if c.flushes(true) {
 		t.Error("the files have changed without a commit")
 	}
 	c.must(writers["Update"](c))
 	if !c.flushes(true) {
 		t.Error("the log was not flushed after the next commit")
+	}
+}
+
+func TestIdleFlushesRest(t *testing.T) {
+	c := connectWithLongTail(t)
+	c.idle.addFlush(time.Now(), time.Minute)
+	if c.flushes(true) {
+		t.Error("the log was flushed right after a slow flush")
+	}
+
+	c.must(writers["Update"](c))
+	c.idle.restUntil = time.Time{}
+	c.idle.addFlush(time.Now(), maxSavedRest/restFactor)
+	if !c.flushes(true) {
+		t.Error("the log was not flushed after a single quick flush")
 	}
 }
