@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -115,4 +116,27 @@ func runStepping(t *testing.T, db, line string, onStep func(int)) int {
 		t.Fatalf("%s: %v", line, err)
 	}
 	return ctx.steps
+}
+
+func TestLargeDelRefusesAValueThatItCannotCompare(t *testing.T) {
+	testenv.Slow(t)
+	t.Chdir(testenv.MemoryDir(t))
+	writeJobs(t, "jobs.csv", dbconn.BulkWrites+1, "1")
+	succeed(t, "a.kv", "import", "--key", "id", "jobs.csv")
+	s := silentPrompt("a.kv")
+	defer s.Close()
+
+	// The search has ended once del writes its table.
+	isChanged := false
+	ctx := &steppingContext{Context: t.Context(), onStep: func(int) {
+		if tables, _ := filepath.Glob("a.kv/tables/*.tmp"); len(tables) > 0 && !isChanged {
+			code, _, _ := invoke(t, "", "a.kv", "set", "job:1", `{"status":" 5"}`)
+			isChanged = code == exit.Yes
+		}
+	}}
+	err := runLine(ctx, s, strings.Fields("del -y -w status!=5"))
+	if !isChanged || exit.Status(err) != exit.Usage {
+		t.Errorf("del = %v (the value was changed: %v), want a refusal", err, isChanged)
+	}
+	succeed(t, "a.kv", "exists", "job:1", "job:2")
 }

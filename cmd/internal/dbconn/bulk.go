@@ -67,7 +67,7 @@ func (c *Conn) UpdateLarge(
 
 // LoadSparing is like Load with engine.Replace, but leaves some keys alone, as local.DB.LoadSparing
 // describes. It requires CanStream, and has no dry run.
-func (c *Conn) LoadSparing(ctx context.Context, writes Writes, spares func(engine.Entry) bool) (engine.LoadResult, WriteResult, error) {
+func (c *Conn) LoadSparing(ctx context.Context, writes Writes, spares func(engine.Entry) (bool, error)) (engine.LoadResult, WriteResult, error) {
 	if !c.CanStream() || c.options.DryRun {
 		return engine.LoadResult{}, WriteResult{}, engine.ErrUnsupported
 	}
