@@ -63,10 +63,11 @@ func (m *jsonReader) admitRecord(keyFields []string) error {
 	return m.admitBesideRecord(m.firstKeyless)
 }
 
-// admitBesideRecord refuses an object that resembles the first record more than its own items do.
-// Otherwise the input may really mix pages and records, so it only reports the guess.
+// admitBesideRecord refuses an object that resembles the first record, unless its own items resemble
+// that record more. Then the input may really mix pages and records, so it only reports the guess.
 func (m *jsonReader) admitBesideRecord(object *keylessObject) error {
-	if m.firstKeyed.countShared(object.fields) > m.firstKeyed.countShared(object.itemFields) {
+	shared := m.firstKeyed.countShared(object.fields)
+	if shared > 0 && shared >= m.firstKeyed.countShared(object.itemFields) {
 		return object.missingKey
 	}
 	m.Report.Guess("objects without the key taken for pages of records")
