@@ -22,10 +22,18 @@ import (
 // survive every cleanup. A stray copy of a segment or table is not among them, because it has
 // values that the user may want to erase.
 
-// dataName matches the names of segments, tables and their temporary files. It allows for the
-// additions that Quarantine and copying programs make.
+// dataFolders are the folders of a database that hold values.
+var dataFolders = []string{log.Dir, log.HistoryDir, table.Dir, QuarantineDir}
+
+// dataName matches the names of segments, their quarantined parts, tables and temporary tables. It
+// allows for the usual suffixes of a copy. Under any other name, the content decides.
 var dataName = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^\d{20}$|^[._]*(0{6}\d{14}\b|[0-9a-f]{16}\.kvt\b)|^([0-9a-f]{16}|import-\d+-\d+|snapshot)\.tmp$`)
+	const (
+		segment   = `\d{20}(\.\d+)*`
+		finished  = `[0-9a-f]{16}\.kvt`
+		temporary = `([0-9a-f]{16}|import-\d+-\d+|snapshot)\.tmp`
+	)
+	return regexp.MustCompile(`^(` + segment + `|` + finished + `|` + temporary + `)(\.bak|\.old|\.orig|~)?$`)
 })
 
 // IsUserFile reports whether an entry of log/, history/, tables/ or quarantine/ is neither a file
@@ -49,7 +57,7 @@ type UserFile struct {
 
 // UserFiles lists the user's files in the folders of a database. For its top level, see IsOwn.
 func UserFiles(dir *vfs.Dir) (files []UserFile, err error) {
-	for _, folder := range []string{log.Dir, log.HistoryDir, table.Dir, QuarantineDir} {
+	for _, folder := range dataFolders {
 		entries, err := dir.ReadDir(folder)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -67,6 +75,14 @@ func UserFiles(dir *vfs.Dir) (files []UserFile, err error) {
 // manifest.
 const DraftDir = table.Dir + "/draft"
 
+// RemoveData removes the files with the values of a database, and leaves the user's files.
+func RemoveData(dir *vfs.Dir) (err error) {
+	for _, folder := range dataFolders {
+		err = errors.Join(err, removeFolder(dir, folder))
+	}
+	return err
+}
+
 // removeFolder removes a folder of a database. If the user has files there, it removes the rest.
 func removeFolder(dir *vfs.Dir, folder string) error {
 	entries, _ := dir.ReadDir(folder) // RemoveTree reports the error.
@@ -75,7 +91,14 @@ func removeFolder(dir *vfs.Dir, folder string) error {
 		return RemoveTree(dir, folder)
 	}
 	for _, e := range own {
-		if err := dir.Remove(ospath.Join(folder, e.Name())); err != nil {
+		var err error
+		path := ospath.Join(folder, e.Name())
+		if e.IsDir() {
+			err = RemoveTree(dir, path)
+		} else {
+			err = dir.Remove(path)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -85,15 +108,18 @@ func removeFolder(dir *vfs.Dir, folder string) error {
 // RemoveStrayCopies removes the copies of segments and tables in a folder and below it. It leaves a
 // whole database alone.
 func RemoveStrayCopies(dir *vfs.Dir, folder string) error {
-	if _, err := dir.Stat(ospath.Join(folder, File)); err == nil {
-		return nil
+	for _, name := range []string{File, CopyFile, log.MarkFile} {
+		if _, err := dir.Stat(ospath.Join(folder, name)); err == nil {
+			return nil
+		}
 	}
+
 	entries, err := dir.ReadDir(folder)
 	for _, e := range entries {
 		path := ospath.Join(folder, e.Name())
 		if e.IsDir() {
 			err = errors.Join(err, RemoveStrayCopies(dir, path))
-		} else if e.Type().IsRegular() && isStrayCopy(dir, path) {
+		} else if !IsUserFile(dir, folder, e) {
 			err = errors.Join(err, dir.Remove(path), dir.SyncDir(folder))
 		}
 	}

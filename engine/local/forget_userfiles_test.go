@@ -1,0 +1,33 @@
+package local
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"kvsh/engine"
+	"kvsh/engine/vfs"
+)
+
+func TestValuesGoIfAUserFileCannotMove(t *testing.T) {
+	old := filepath.Join(t.TempDir(), "old.kv")
+	if err := engine.Set(t.Context(), openTest(t, old, Options{}), "k", nil); err != nil {
+		t.Fatal(err)
+	}
+	mine := filepath.Join(old, "log", "app.log")
+	if err := os.WriteFile(mine, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	withoutLog := vfs.At(vfs.OS, t.TempDir())
+	err := moveUserFilesInFolders(vfs.OS, vfs.At(vfs.OS, old), withoutLog)
+	if !errors.Is(err, errUserFilesLeft) || !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("moveUserFilesInFolders = %v, want %v with its cause", err, errUserFilesLeft)
+	}
+	if left, _ := filepath.Glob(old + "/log/*"); !slices.Equal(left, []string{mine}) {
+		t.Errorf("log/ has %v, want only %s", left, mine)
+	}
+}
