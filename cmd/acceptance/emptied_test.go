@@ -18,7 +18,7 @@ func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps := regexp.MustCompile("cp -a db.kv c.kv[^`]*").Find(changelog)
+	steps := regexp.MustCompile("mkdir c.kv [^`]*").Find(changelog)
 
 	for _, isWrittenSince := range []bool{false, true} {
 		t.Chdir(t.TempDir())
