@@ -63,11 +63,25 @@ func (m *jsonReader) admitRecord(keyFields []string) error {
 	return m.admitBesideRecord(m.firstKeyless)
 }
 
-// admitBesideRecord refuses an object that resembles the first record, unless its own items resemble
-// that record more. Then the input may really mix pages and records, so it only reports the guess.
+// isLike reports whether an object seems to be a record of the same kind as r, and not a page.
+func (r *keyedObject) isLike(object *keylessObject) bool {
+	shared, sharedByItems := r.countShared(object.fields), r.countShared(object.itemFields)
+	if shared != sharedByItems {
+		return shared > sharedByItems
+	}
+
+	// The nodes of a tree look like their items. Only a field such as has_more then shows a page.
+	pagingRoles := []role{nextRole, cursorRole, totalRole, pageCountRole}
+	describesResponse := func(name string) bool {
+		return !r.hasField[name] && slices.Contains(pagingRoles, meaningOf(member{name: name}).role)
+	}
+	return shared > 0 && !slices.ContainsFunc(object.fields, describesResponse)
+}
+
+// admitBesideRecord refuses an object that is like the first record. Otherwise the input may really
+// mix pages and records, so it only reports the guess.
 func (m *jsonReader) admitBesideRecord(object *keylessObject) error {
-	shared := m.firstKeyed.countShared(object.fields)
-	if shared > 0 && shared >= m.firstKeyed.countShared(object.itemFields) {
+	if m.firstKeyed.isLike(object) {
 		return object.missingKey
 	}
 	m.Report.Guess("objects without the key taken for pages of records")
