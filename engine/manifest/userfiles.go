@@ -119,7 +119,7 @@ func RemoveStrayCopies(dir *vfs.Dir, folder string) error {
 		path := ospath.Join(folder, e.Name())
 		if e.IsDir() {
 			err = errors.Join(err, RemoveStrayCopies(dir, path))
-		} else if !IsUserFile(dir, folder, e) {
+		} else if e.Type().IsRegular() && isStrayCopy(dir, path) {
 			err = errors.Join(err, dir.Remove(path), dir.SyncDir(folder))
 		}
 	}
