@@ -36,6 +36,17 @@ var dataName = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(` + segment + `|` + finished + `|` + temporary + `)(\.bak|\.old|\.orig|~)?$`)
 })
 
+// hasDataFile reports whether a folder of dir has a file with the name of a segment or table.
+func hasDataFile(dir *vfs.Dir) bool {
+	for _, folder := range dataFolders {
+		entries, _ := dir.ReadDir(folder)
+		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return dataName().MatchString(e.Name()) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // IsUserFile reports whether an entry of log/, history/, tables/ or quarantine/ is neither a file
 // of the database nor a copy of one.
 func IsUserFile(dir *vfs.Dir, folder string, e fs.DirEntry) bool {

@@ -277,3 +277,26 @@ func TestSorterTableMemory(t *testing.T) {
 		}
 	}
 }
+
+// A leftoversFS is a file system in which a killed process with the same ID has left its
+// first million runs.
+type leftoversFS struct{ vfs.FS }
+
+func (p leftoversFS) OpenFile(name string, flag int, perm os.FileMode) (vfs.File, error) {
+	var pid, number uint64
+	if _, err := fmt.Sscanf(filepath.Base(name), "import-%d-%d.tmp", &pid, &number); err == nil && number <= 1e6 {
+		return nil, os.ErrExist
+	}
+	return p.FS.OpenFile(name, flag, perm)
+}
+
+func TestSorterBesideLeftovers(t *testing.T) {
+	s := NewSorter(leftoversFS{vfs.OS}, t.TempDir(), 16<<10)
+	defer s.Close()
+	for i := range 100 {
+		_ = s.Add(fmt.Appendf(nil, "\x00%d", i), make([]byte, 1000), 0, false) // Finish returns the error too.
+	}
+	if _, err := s.Finish(); err != nil || len(s.runs) == 0 {
+		t.Errorf("Finish() = %v with %d runs, want nil and some runs", err, len(s.runs))
+	}
+}
