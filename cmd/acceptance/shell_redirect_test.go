@@ -1,6 +1,7 @@
 package acceptance
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -23,5 +24,15 @@ func TestRedirectRemarksOnJSONName(t *testing.T) {
 		if got := typeAtPrompt(t, line); !strings.Contains(got, want+"\n") {
 			t.Errorf("%s says %q, want a line that ends in %s", line, got, want)
 		}
+	}
+}
+
+func TestRedirectReportsAFullDiskBesideAnAnswer(t *testing.T) {
+	if _, err := os.Stat("/dev/full"); err != nil {
+		t.Skip(err)
+	}
+	t.Chdir(t.TempDir())
+	if screen := typeAtPrompt(t, "set a 1", "set a 2", "diff 1 > /dev/full"); !strings.Contains(screen, "no space") {
+		t.Errorf("the prompt shows %q, want the full disk", screen)
 	}
 }

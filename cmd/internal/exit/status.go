@@ -123,6 +123,25 @@ func EndingSignal(err error) syscall.Signal {
 // after a negative answer.
 func IsAnswer(err error) bool { return Status(err) == No }
 
+// Outranks reports whether the error of a later step, such as flushing the output, replaces the
+// result of a command. A failure outranks a negative answer, but not an earlier failure. A closed
+// pipe leaves an answer alone, because the reader has seen enough: diff | head exits with 1.
+func Outranks(later, result error) bool {
+	if later == nil {
+		return false
+	}
+	isFailure := !IsAnswer(later) && Status(later) != ClosedPipe
+	return result == nil || (IsAnswer(result) && isFailure)
+}
+
+// Outcome returns the result of a command, or the error of a later step if that outranks it.
+func Outcome(result, later error) error {
+	if Outranks(later, result) {
+		return later
+	}
+	return result
+}
+
 // OfProgram returns the error for the wait status of a child process, or nil if it has succeeded.
 func OfProgram(status syscall.WaitStatus) error {
 	code := status.ExitStatus()
