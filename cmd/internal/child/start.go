@@ -31,6 +31,10 @@ type Command struct {
 	// all processes have closed it.
 	Stdout, Stderr io.Writer
 
+	// IsImplied says that kvsh has chosen the program, which is then not run from a relative entry
+	// of PATH. A program that the user names is run from there, as by env.
+	IsImplied bool
+
 	Policy    Policy
 	WillRetry bool          // if the program fails, it is run again, so what it leaves behind has to end
 	IsWrapper bool          // the program is a sh -c that kvsh has put around the user's command, and passes no signal on
@@ -71,9 +75,18 @@ func (l *Lock) Lost() error {
 // errNoKeeper means that a keeper has exited although kvsh still needed it.
 var errNoKeeper = errors.New("the process that supervises the program was killed")
 
+// IsProgram reports whether a word that the user has typed names a program that kvsh would run.
+func IsProgram(word string) bool {
+	_, err := exec.LookPath(word)
+	return err == nil || errors.Is(err, exec.ErrDot)
+}
+
 // resolve returns the path of the program and its whole environment.
 func (c *Command) resolve() (path string, env []string, err error) {
 	found := exec.Command(c.Words[0])
+	if errors.Is(found.Err, exec.ErrDot) && !c.IsImplied {
+		found.Err = nil
+	}
 	hasNUL := func(text string) bool { return strings.Contains(text, "\x00") }
 	if slices.ContainsFunc(c.Words, hasNUL) || slices.ContainsFunc(c.Env, hasNUL) {
 		found.Err = syscall.EINVAL

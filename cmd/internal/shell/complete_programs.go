@@ -1,15 +1,15 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"kvsh/engine/ospath"
+	"kvsh/cmd/internal/child"
 	"kvsh/repl"
 )
 
@@ -18,13 +18,11 @@ func completePrograms(path, word string) lookup {
 	return func(context.Context) (found repl.Completion) {
 		files := map[string][]string{} // by name
 		for _, dir := range filepath.SplitList(path) {
-			if !filepath.IsAbs(dir) { // kvsh does not run programs from there
-				continue
-			}
+			dir = cmp.Or(dir, ".")
 			entries, _ := os.ReadDir(dir) // PATH often names directories that do not exist
 			for _, e := range entries {
 				if strings.HasPrefix(e.Name(), word) {
-					files[e.Name()] = append(files[e.Name()], ospath.Join(dir, e.Name()))
+					files[e.Name()] = append(files[e.Name()], dir+"/"+e.Name())
 				}
 			}
 		}
@@ -34,15 +32,10 @@ func completePrograms(path, word string) lookup {
 				found.Greatest = names[len(names)-1]
 				break
 			}
-			if slices.ContainsFunc(files[name], isExecutable) {
+			if slices.ContainsFunc(files[name], child.IsProgram) {
 				found.Candidates = append(found.Candidates, repl.Candidate{Text: name})
 			}
 		}
 		return found
 	}
-}
-
-func isExecutable(file string) bool {
-	_, err := exec.LookPath(file)
-	return err == nil
 }

@@ -71,7 +71,7 @@ func (d Dialer) dial(ctx context.Context, words []string, explain func(error) er
 	defer stdout.Close()
 	// The program is not tied to ctx: a Ctrl-C that it ignores must not keep Close from ending it.
 	running, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))
-	program, err := d.Runner.StartProgram(running, child.Command{Words: words, Stdin: stdin, Stdout: stdout})
+	program, err := d.Runner.StartProgram(running, child.Command{Words: words, IsImplied: isImpliedSSH(words), Stdin: stdin, Stdout: stdout})
 	if err != nil {
 		giveUp(nil)
 		calls.Close()

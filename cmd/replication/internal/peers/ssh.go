@@ -50,12 +50,17 @@ func ParseSSHTarget(name string) (SSHTarget, error) {
 	return SSHTarget{Host: host, Path: path, operand: name}, nil
 }
 
+// sshPrefix begins the command that kvsh runs for HOST:PATH.
+var sshPrefix = []string{"ssh", "-T", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3", "--"}
+
+// isImpliedSSH reports whether a program comes from SSHTarget.Command, and not from the user.
+func isImpliedSSH(program []string) bool {
+	return len(program) > len(sshPrefix) && slices.Equal(program[:len(sshPrefix)], sshPrefix)
+}
+
 // Command returns the ssh command that runs kvsh with the given arguments on the remote database.
 func (r SSHTarget) Command(args ...string) []string {
-	return []string{
-		"ssh", "-T", "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=3", "--", r.Host,
-		"kvsh -d " + r.quotedPath() + " " + strings.Join(args, " "),
-	}
+	return append(slices.Clone(sshPrefix), r.Host, "kvsh -d "+r.quotedPath()+" "+strings.Join(args, " "))
 }
 
 // quotedPath returns the path as a word for the remote shell.
