@@ -54,3 +54,13 @@ func TestTryKeepsPatchAfterConflict(t *testing.T) {
 		t.Errorf("after the patch %q, import says %q and the database has %q", patch, errs, out)
 	}
 }
+
+func TestPromptRereadsAChangedFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "t.kv", "-c", "set a one; export -o a.csv; snapshot save a.kvs; set a other; export -o b.csv; snapshot save b.kvs")
+	for file, change := range map[string]string{"a.csv": "!cp b.csv a.csv", "a.kvs": "!mv -f b.kvs a.kvs"} {
+		if screen := atPrompt(t, file, "get a", change, "get a"); !strings.HasSuffix(screen, "one\nother\n") {
+			t.Errorf("get before and after %s shows %q, want one and other", change, screen)
+		}
+	}
+}

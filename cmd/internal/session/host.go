@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"io/fs"
+	"os"
 	"strings"
 
 	"kvsh/cmd/internal/datafile"
@@ -30,7 +32,35 @@ func (h Host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error)
 			return nil, err
 		}
 	}
-	return h.OpenStore(key, want)
+
+	// Look at the file before it is read, so that a change during the read is noticed too.
+	var file fs.FileInfo
+	if h.Origin == FromShell {
+		file, _ = os.Stat(key.Path)
+	}
+	store, err := h.OpenStore(key, want)
+	if err == nil {
+		h.openedFile = file
+	}
+	return store, err
+}
+
+// RereadChangedFile makes the next command open the database again if it is a data file or a
+// snapshot that has changed. A transaction keeps the state in which it began.
+func (s *Session) RereadChangedFile() {
+	opened := s.openedFile
+	if opened == nil || !opened.Mode().IsRegular() || s.DB.InTx() {
+		return
+	}
+	current, err := os.Stat(s.DB.OpenedAs().Path)
+	if err != nil {
+		return // A file that was deleted stays readable, as in any other program.
+	}
+
+	isModified := current.Size() != opened.Size() || !current.ModTime().Equal(opened.ModTime())
+	if isModified || !os.SameFile(current, opened) {
+		_ = s.DB.CloseStore() // It is read-only.
+	}
 }
 
 func (h Host) Previewer(ctx context.Context) func(dbconn.Changes) error {
