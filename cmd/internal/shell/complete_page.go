@@ -68,6 +68,7 @@ func (p *keyPage) complete(live engine.Tx, showsValues bool) (repl.Completion, e
 	}
 	noDeadline := time.Now().Add(time.Hour) // the rest happens in memory
 	found, err := levels(p, p.prefix, noDeadline)
+	extendSoleLevel(p, &found, noDeadline)
 	describeKeys(p, found.Candidates, showsValues, noDeadline)
 	return found, err
 }
