@@ -142,6 +142,17 @@ func FrontFlagError(root *cobra.Command, words []string, err error) error {
 	return e
 }
 
+// mayBeKey reports whether a group of unknown short flags is more likely a key, such as the ID
+// -wXa3TqLm0E. A lower-case word is more likely a long flag that lacks a dash.
+func mayBeKey(c *cobra.Command, group string) bool {
+	const minLength = 8
+	kind := SpecOf(c).Operand(c.Flags().NArg()).Kind
+	expectsKey := kind == Key || kind == KeyOrGlob
+	isWord := group == strings.ToLower(group) && !strings.ContainsAny(group, "0123456789")
+	looksLikeFlag := len(group) < minLength || isWord || strings.Contains(group, "=")
+	return expectsKey && !looksLikeFlag
+}
+
 // FlagError rewrites an error of the library about a flag.
 func FlagError(c *cobra.Command, err error) error {
 	var (
@@ -156,6 +167,9 @@ func FlagError(c *cobra.Command, err error) error {
 		e.Word = dashes + name
 		if hint := UnknownFlagHint(c, dashes, name); hint != "" {
 			e.Hint.Text = hint
+		}
+		if mayBeKey(c, missing.GetSpecifiedShortnames()) {
+			return e.WithHint("put -- before a key that starts with a dash")
 		}
 		_, notNumber := strconv.Atoi(missing.GetSpecifiedShortnames())
 		if notNumber == nil && c.Flags().Lookup("limit") != nil { // as in git log -2
