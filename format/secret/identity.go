@@ -219,6 +219,7 @@ func (s Source) prependKey() error {
 		return err
 	}
 	defer os.Remove(f.Name())
+	keepOwner(f, name)
 	if err := writeAndClose(f, key+replacedText(identities)+"\n"+string(old)); err != nil {
 		return err
 	}
@@ -226,6 +227,15 @@ func (s Source) prependKey() error {
 		return err
 	}
 	return syncDirectory(dir.Name())
+}
+
+// keepOwner gives f to the owner of the file that it will replace, who could not read a file of
+// root. It does nothing where that is not allowed.
+func keepOwner(f *os.File, replaced string) {
+	var old syscall.Stat_t
+	if syscall.Stat(replaced, &old) == nil {
+		_ = f.Chown(int(old.Uid), int(old.Gid))
+	}
 }
 
 // generateLike returns the text of a new key of the same type as model.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"kvsh/scripts/search"
@@ -233,5 +234,27 @@ func TestLoadFromCommand(t *testing.T) {
 		case err != nil && (strings.Contains(err.Error(), key) || strings.Contains(err.Error(), "hunter2")):
 			t.Errorf("Load(%q) = %v, which reveals the output", command, err)
 		}
+	}
+}
+
+func TestAddKeyKeepsTheOwner(t *testing.T) {
+	const user, group = 4001, 4002
+	source := Source{File: filepath.Join(t.TempDir(), "identity")}
+	if _, err := source.Create(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(source.File, user, group); err != nil {
+		t.Skip("only root can give a file away")
+	}
+
+	if err := source.AddKey(); err != nil {
+		t.Fatal(err)
+	}
+	info, err := os.Stat(source.File)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if owner := info.Sys().(*syscall.Stat_t); owner.Uid != user || owner.Gid != group {
+		t.Errorf("the file belongs to %d:%d, want %d:%d", owner.Uid, owner.Gid, user, group)
 	}
 }
