@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"strings"
+	"time"
 )
 
 // A Group is the keys whose values in a field are equal, or fall into the same range or period. There can be a million
@@ -66,6 +67,14 @@ func (g *Group) Spelling() string {
 		return g.Name
 	}
 	return cmp.Or(g.firstSpelling, g.Name)
+}
+
+// nameAfterDate names the group after a day or month in it, unless it already has such a name. The
+// usual name of a time is in UTC, where a local date may begin on the day before.
+func (g *Group) nameAfterDate(date *scalar) {
+	if len(g.Name) > len(time.DateOnly) {
+		g.Name = strings.ReplaceAll(string(date.text), "/", "-")
+	}
 }
 
 // compare gives the natural order of groups.

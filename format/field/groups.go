@@ -118,6 +118,10 @@ func (g *Groups) Add(v Value) (group *Group, isNew bool, err error) {
 		g.byName[group.Name] = group
 		g.all = append(g.all, group)
 	}
+	groupsEachTime := g.class == TimeClass && g.appendBucket == nil
+	if groupsEachTime && s.isDate() {
+		group.nameAfterDate(s)
+	}
 	groupsEachNumber := g.class == NumberClass && g.appendBucket == nil
 	isNumberInString := s.class == NumberClass && v.Kind != Number
 	if groupsEachNumber && isNumberInString {

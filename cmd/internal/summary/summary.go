@@ -106,6 +106,8 @@ func (t *Table) Add(pattern, name string, f *field.Summary) {
 			text = dateText
 		} else if t.s.ForPeople() {
 			text = localTimeText
+		} else if f.HasOnlyDates() {
+			text = dateTimestamp
 		}
 		numbers = [...]string{text(f.Times.Min), text(f.Times.Quantile(0.5)), "", text(f.Times.Max), ""}
 	}
@@ -142,6 +144,15 @@ func numberCell(s *session.Session, text string) any {
 func textCell(text string) field.Value { return field.Value{Kind: field.Text, Raw: []byte(text)} }
 
 func timeText(ms float64) string { return string(format.AppendTime(nil, time.UnixMilli(int64(ms)))) }
+
+// dateTimestamp is timeText for a date. It uses the local offset if UTC would name another day.
+func dateTimestamp(ms float64) string {
+	t := time.UnixMilli(int64(ms))
+	if t.Day() == t.UTC().Day() {
+		return timeText(ms)
+	}
+	return t.Format("2006-01-02T15:04:05.000Z07:00")
+}
 
 func localTimeText(ms float64) string { return time.UnixMilli(int64(ms)).Format(time.DateTime) }
 
