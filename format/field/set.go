@@ -171,7 +171,7 @@ func (l *Learner) Each(value []byte, f func(number int, v Value)) {
 		if child == nil {
 			child = l.add(&l.root, Whole) // even beyond MaxFields, or these values would not show at all
 		}
-		f(child.index, Parse(value))
+		f(child.index, Parse(value).Line(Whole))
 		return
 	}
 	for _, m := range l.matches {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
@@ -108,6 +109,20 @@ func FieldJob(names []string, use func(e *engine.Entry, fields []field.Value) er
 		},
 		Use: func(e *engine.Entry, fields *[]field.Value) error { return use(e, *fields) },
 	}
+}
+
+// SummaryJob is a FieldJob for sums, statistics and groups. Like a condition, it ignores the final
+// newline of a plain value.
+func SummaryJob(names []string, use func(e *engine.Entry, fields []field.Value) error) Job[[]field.Value] {
+	if !slices.Contains(names, field.Whole) {
+		return FieldJob(names, use)
+	}
+	return FieldJob(names, func(e *engine.Entry, fields []field.Value) error {
+		for i, name := range names {
+			fields[i] = fields[i].Line(name)
+		}
+		return use(e, fields)
+	})
 }
 
 // An Encoder appends the output for an entry to dst. It may append nothing, to leave the entry to the job.

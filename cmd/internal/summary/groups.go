@@ -1,6 +1,7 @@
 package summary
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -27,36 +28,67 @@ type Grouping struct {
 	Seen    bool        // some value has the field Of
 	Skipped field.Tally // the values of Of that cannot be added
 
-	elementFields *field.Set // finds By and Of in an element of the array that both lead through, or nil
+	// These find By and Of in an element of an array that both lead through.
+	inSharedPaths []*field.Set // for each path that both begin with, the longest first
+	inWholeValue  *field.Set   // for a value that is itself an array; may be nil
 }
 
 // Job returns the job that puts keys into the groups. If By and Of are items.sku and items.price, each price belongs to
 // the sku beside it, and not to every sku of the same key.
 func (g *Grouping) Job() query.Job[[]field.Value] {
 	if g.Of == "" {
-		return query.FieldJob([]string{g.By}, g.add)
+		return query.SummaryJob([]string{g.By}, g.add)
 	}
-	arrayPathLength := 0
-	for i := 0; i < min(len(g.By), len(g.Of)) && g.By[i] == g.Of[i]; i++ {
-		if g.By[i] == '.' {
-			arrayPathLength = i
+
+	names := []string{g.By, g.Of}
+	by, of := "."+strings.TrimPrefix(g.By, "."), "."+strings.TrimPrefix(g.Of, ".")
+	for end := len(by) - 1; end > 0; end-- {
+		if fields := elementFields(by, of, by[:end]); fields != nil {
+			names = append(names, by[:end])
+			g.inSharedPaths = append(g.inSharedPaths, fields)
 		}
 	}
-	if arrayPathLength == 0 || startsWithIndex(g.By[arrayPathLength+1:]) || startsWithIndex(g.Of[arrayPathLength+1:]) {
-		return query.FieldJob([]string{g.By, g.Of}, g.add)
+
+	isPath := func(name string) bool { return name != field.Key && name != field.Whole }
+	arePaths := isPath(g.By) && isPath(g.Of)
+	if arePaths && g.By != g.Of {
+		g.inWholeValue = elementFields(by, of, "")
 	}
-	g.elementFields = field.NewSet(g.By[arrayPathLength:], g.Of[arrayPathLength:])
-	return query.FieldJob([]string{g.By, g.Of, g.By[:arrayPathLength]}, g.add)
+	return query.SummaryJob(names, g.add)
 }
 
-// startsWithIndex reports whether a path begins with an array index.
-func startsWithIndex(path string) bool {
-	first, _, _ := strings.Cut(path, ".")
-	return strings.Trim(first, "0123456789") == ""
+// elementFields returns the set that finds two fields in an element of the array at arrayPath, or
+// nil unless both paths lead through all its elements.
+func elementFields(by, of, arrayPath string) *field.Set {
+	by, hasBy := field.InElements(by, arrayPath)
+	of, hasOf := field.InElements(of, arrayPath)
+	if !hasBy || !hasOf {
+		return nil
+	}
+	return field.NewSet(by, of)
 }
 
-// add puts a key into the group of its value, or of each element of an array. found holds By, Of, and the array that
-// both may lead through.
+// sharedParent returns the innermost part of a value that holds both By and Of, and the set that
+// finds them in its elements if it is an array. The part is missing if there is nothing to pair.
+func (g *Grouping) sharedParent(value []byte, found []field.Value) (field.Value, *field.Set) {
+	by, shared := found[0], found[2:]
+	for i, parent := range shared {
+		if parent.Kind != field.Missing {
+			return parent, g.inSharedPaths[i]
+		}
+	}
+
+	mayHavePairs := g.inWholeValue != nil && by.Kind != field.Missing
+	if !mayHavePairs {
+		return field.Value{}, nil
+	}
+	// The value has a field, so it is valid JSON.
+	value = bytes.TrimSpace(bytes.TrimPrefix(value, []byte("\ufeff")))
+	return field.Value{Kind: field.KindOf(value[0]), Raw: value}, g.inWholeValue
+}
+
+// add puts a key into the group of its value, or of each element of an array. found holds By, Of,
+// and the paths that both begin with.
 func (g *Grouping) add(entry *engine.Entry, found []field.Value) error {
 	key := entry.Key
 	g.Groups.NextKey()
@@ -64,11 +96,13 @@ func (g *Grouping) add(entry *engine.Entry, found []field.Value) error {
 		return g.addPair(key, found[0], field.Value{})
 	}
 	g.Seen = g.Seen || found[1].Kind != field.Missing
-	if g.elementFields == nil || found[2].Kind != field.List {
+
+	parent, fields := g.sharedParent(entry.Value, found)
+	if parent.Kind != field.List {
 		return g.addPair(key, found[0], found[1])
 	}
-	for e := range found[2].Leaves() {
-		pair := g.elementFields.Find(key, e.Raw)
+	for e := range parent.Leaves() {
+		pair := fields.Find(key, e.Raw)
 		if err := g.addPair(key, pair[0], pair[1]); err != nil {
 			return err
 		}
