@@ -378,11 +378,7 @@ func checkGroups(t *testing.T, run queryRunner, rows []queryRow) {
 		name, count, _ := strings.Cut(lines[i], ",")
 		got := datum{text: name}
 		got.number, _ = new(big.Rat).SetString(name)
-		for _, layout := range []string{time.RFC3339Nano, time.DateOnly, "2006-01"} {
-			if parsed, err := time.ParseInLocation(layout, name, time.Local); err == nil {
-				got.time = parsed
-			}
-		}
+		got.time, _ = time.Parse(time.RFC3339Nano, name)
 		if !equal(got, want) || count != strconv.Itoa(keys) {
 			t.Errorf("stats --by v has the row %q, want %s with %d keys", lines[i], want.text, keys)
 		}

@@ -85,3 +85,11 @@ func TestQueriesOnATerminal(t *testing.T) {
 		t.Errorf("Tab after get -F offers %q", got)
 	}
 }
+
+func TestGroupsOfDatesAreShownAsDates(t *testing.T) {
+	db := t.TempDir() + "/t.kv"
+	succeed(t, db, "mset", "a", "2026-03-01", "b", "2026-07-15")
+	if screen := smallScreen(t, "", db, "stats", "--by", "value", "--each"); !strings.Contains(screen, "2026-03-01 ") {
+		t.Errorf("stats shows %q, want a date without a time", screen)
+	}
+}

@@ -26,7 +26,7 @@ type Group struct {
 	class       Class
 
 	hasOtherSpellings bool
-	firstSpelling     string // of the first value that is a number in a string
+	firstSpelling     string // of the first value that is a date or a number in a string
 }
 
 // maxNumberTexts is the longest that Group.numberTexts gets, in bytes.
@@ -69,12 +69,22 @@ func (g *Group) Spelling() string {
 	return cmp.Or(g.firstSpelling, g.Name)
 }
 
-// nameAfterDate names the group after a day or month in it, unless it already has such a name. The
-// usual name of a time is in UTC, where a local date may begin on the day before.
+// nameAfterDate names the group after the first day or month in it. People see the date as it is
+// stored. The name stays a timestamp, because scripts parse it.
 func (g *Group) nameAfterDate(date *scalar) {
-	if len(g.Name) > len(time.DateOnly) {
-		g.Name = strings.ReplaceAll(string(date.text), "/", "-")
+	if g.firstSpelling == "" {
+		g.firstSpelling = string(date.text)
+		g.Name = InZoneOfDate(date.time).Format(time.RFC3339)
 	}
+}
+
+// InZoneOfDate returns the start of a local date in the time zone in which it is printed. That is
+// UTC, as for any time, except east of Greenwich, where UTC would name the day before.
+func InZoneOfDate(start time.Time) time.Time {
+	if start.Day() != start.UTC().Day() {
+		return start
+	}
+	return start.UTC()
 }
 
 // compare gives the natural order of groups.

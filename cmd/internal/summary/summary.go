@@ -147,11 +147,7 @@ func timeText(ms float64) string { return string(format.AppendTime(nil, time.Uni
 
 // dateTimestamp is timeText for a date. It uses the local offset if UTC would name another day.
 func dateTimestamp(ms float64) string {
-	t := time.UnixMilli(int64(ms))
-	if t.Day() == t.UTC().Day() {
-		return timeText(ms)
-	}
-	return t.Format("2006-01-02T15:04:05.000Z07:00")
+	return field.InZoneOfDate(time.UnixMilli(int64(ms))).Format("2006-01-02T15:04:05.000Z07:00")
 }
 
 func localTimeText(ms float64) string { return time.UnixMilli(int64(ms)).Format(time.DateTime) }
