@@ -72,3 +72,17 @@ func TestJSONComments(t *testing.T) {
 		filetest.CheckImport(t, files.ImportOptions{}, file, want)
 	}
 }
+
+// kvsh 0.1.0 wrote this export. Unlike later releases, it escaped the joiner in an emoji.
+func TestChecksumWithOtherEscapes(t *testing.T) {
+	const file = `{"kvsh":"export","version":1,"database":"o.kv","rev":1,"time":"2027-01-02T01:57:29.433Z"}
+{"key":"bio","value":"coder 👩\u200d💻","rev":1,"time":"2027-01-02T01:57:29.409Z"}
+{"kvsh":"end","count":1,"checksum":"930dcbc5"}
+`
+	const want = "bio=coder 👩\u200d💻"
+	var o files.ImportOptions
+	filetest.CheckImport(t, o, file, want)
+	filetest.CheckImport(t, o, file+file, want+" "+want)
+	filetest.CheckImport(t, o, strings.ReplaceAll(file, "\n", "\r\n"), want)
+	filetest.CheckImport(t, o, strings.ReplaceAll(file, "coder", "cider"), "error: checksum mismatch")
+}
