@@ -142,6 +142,13 @@ func (m *jsonReader) member(name string) []byte {
 	return nil
 }
 
+// has reports whether the named member exists and is not null. jq and DuckDB write null for each
+// field that a record lacks.
+func (m *jsonReader) has(name string) bool {
+	value := m.member(name)
+	return value != nil && string(value) != "null"
+}
+
 // unquote decodes a JSON string.
 func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	if bytes.IndexByte(quoted, '\\') < 0 {

@@ -40,3 +40,41 @@ func TestWrappedKeyIsKept(t *testing.T) {
 		}
 	}
 }
+
+// jq and DuckDB write null for each field that a record lacks.
+func TestNullIsMissingField(t *testing.T) {
+	const commit = `{"rev":1,"time":"2026-11-21T08:00:00.000Z","author":"ann",`
+	for file, want := range map[string]string{
+		`{"key":"a","value":"1","cf":null}`:   "a=1",
+		`{"key":"a","value":"1","cf":"null"}`: "null/a=1",
+
+		`{"key":"a","key_b64":null,"value":"1","value_b64":null}`:       "a=1",
+		`{"key":null,"key_b64":"YQ==","value":null,"value_b64":"MQ=="}`: "a=1",
+
+		`{"key":"a","value_b64":null}`:              `error: "value_b64" is null`,
+		`{"key_b64":null,"value":"1"}`:              `error: "key_b64" is null`,
+		`{"key":"a","value":null,"value_b64":null}`: `error: "value" is null`,
+
+		`{"rev":1,"op":"del","key":"a","value":null}`: "a=",
+		commit + `"op":null,"key":null,"value":null}`: "",
+	} {
+		filetest.CheckImport(t, files.ImportOptions{}, file, want)
+	}
+
+	const table = `[{"id":"a","id_b64":null,"n":1},{"id":null,"id_b64":"Yg==","n":2}]`
+	filetest.CheckImport(t, files.ImportOptions{Key: "id", Value: "n"}, table, "a=1 b=2")
+}
+
+func TestRevAndAuthorAsData(t *testing.T) {
+	const change = `{"rev":2,"op":"set","key":"a","value":"1"}`
+	const ownTime = `"time":"2026-11-21T08:00:00.000Z"`
+	for _, c := range []struct{ file, want string }{
+		{`{"rev":1,"author":"ann","title":"x"}`, "rev=1 author=ann title=x"},
+		{`[{"rev":1,"author":"ann","title":"x"}]`, `error: no field "key"`},
+		{`{"rev":1,"author":"ann"}` + change, "a=1"},
+		{`{"rev":1,"author":"ann","host":"x",` + ownTime + `}` + change, "a=1"},
+		{change + `{"rev":1,"author":"ann","host":"x"}`, "a=1"},
+	} {
+		filetest.CheckImport(t, files.ImportOptions{}, c.file, c.want)
+	}
+}
