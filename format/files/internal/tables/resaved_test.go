@@ -33,7 +33,7 @@ func TestResavedExport(t *testing.T) {
 	} {
 		file := strings.ReplaceAll(exportHeader+"a\t1\t\nb\t"+c.cell+"\t\nc\t"+c.cell+"\t\n", "\n", c.lineEnd)
 		records, said := filetest.ImportSaying(t, file, files.ImportOptions{Quotes: c.quotes})
-		warns := strings.Count(said, "line 3 (use --quotes") == 1 && strings.Contains(said, "(doubtful)")
+		warns := strings.Count(said, "line 3 (import it with --quotes") == 1 && strings.Contains(said, "(doubtful)")
 		if got := string(records[1].Value); got != c.want || warns != c.isDoubtful {
 			t.Errorf("import of %q with quotes %q = %q, %s; want %q, doubtful: %v", file, c.quotes, got, said, c.want, c.isDoubtful)
 		}
