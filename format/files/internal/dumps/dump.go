@@ -107,8 +107,19 @@ type dumpReader struct {
 	key, value, last []byte // last is the previous key
 }
 
-// StartsDump reports whether text begins as a dump does.
-func StartsDump(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(dumpVersion)) }
+// StartsDump reports whether text begins as a dump does. The first line alone may be a
+// setting. A header that is cut off counts, so that it is not imported as settings.
+func StartsDump(text []byte, _ *codec.Job) bool {
+	first, rest, _ := bytes.Cut(text, codec.LineFeed)
+	if string(bytes.TrimSpace(first)) != dumpVersion {
+		return false
+	}
+
+	second, _, _ := bytes.Cut(rest, codec.LineFeed)
+	mayBeCutOff := bytes.HasPrefix([]byte("format=bytevalue"), rest) || bytes.HasPrefix([]byte("format=print"), rest)
+	namesFormat := string(second) == "format=bytevalue" || string(second) == "format=print"
+	return mayBeCutOff || namesFormat || bytes.Contains(text, []byte("\n"+dumpHeaderEnd))
+}
 
 // ReadDump reads a dump of Berkeley DB or LMDB.
 func ReadDump(j *codec.Job) error { return (&dumpReader{Job: j}).read() }

@@ -102,3 +102,17 @@ func TestLZF(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyKeyCanBeSkipped(t *testing.T) {
+	for _, file := range []string{
+		string(filetest.RDBFile(11, "\xfe\x00"+"\x00\x00\x01x"+"\x00\x01a\x011")),
+		"*3\r\n$3\r\nSET\r\n$0\r\n\r\n$1\r\nx\r\n" + filetest.RESP("FLUSHALL\nSET a 1"),
+	} {
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
+		if got := filetest.Ways(err); got != "--skip-streams" {
+			t.Errorf("import of %q suggests %q, want --skip-streams", file, got)
+		}
+		filetest.CheckImport(t, files.ImportOptions{SkipStreams: true}, file, "a=1")
+		filetest.CheckImport(t, files.ImportOptions{SkipUnsupported: true}, file, "a=1")
+	}
+}

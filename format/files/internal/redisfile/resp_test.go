@@ -48,7 +48,7 @@ func TestRESPErrors(t *testing.T) {
 		{filetest.RESP("SET a"), "data: SET: wrong number of arguments"},
 		{filetest.RESP("SET b 1\nSET a 1 EX"), "data: byte 27: SET: syntax error"},
 		{filetest.RESP("SET a 1 EX x"), "data: SET: value is not an integer"},
-		{filetest.RESP("SET a 1 EX 253402300799"), "data: a key that expires after the year 9999"},
+		{filetest.RESP("SET a 1 EX 9223372036854775807"), "data: SET: invalid expire time"},
 		{filetest.RESP("SET a 1 SOON 5"), "data: SET: syntax error"},
 		{filetest.RESP("EXPIRE k 5"), "data: EXPIRE of key \"k\": only strings"},
 		{filetest.RESP("SET a x\nINCR a"), "data: byte 27: INCR: value is not an integer"},

@@ -2,7 +2,9 @@ package tables
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"kvsh/format"
 	"kvsh/format/files/internal/codec"
@@ -26,12 +28,28 @@ func LooksLikeListing(j *codec.Job) bool {
 		}
 		reencoded = append(format.AppendTSV(reencoded[:0], r.fields[0]), '\t')
 		reencoded = append(format.AppendTSV(reencoded, r.fields[1]), '\n')
-		if !bytes.Equal(reencoded, line) {
+		if !bytes.Equal(reencoded, line) && !escapesMore(line, reencoded) {
 			return false
 		}
 		previous = append(previous[:0], r.fields[0]...)
 	}
 	return previous != nil
+}
+
+// escapesMore reports whether line differs from ours only by escaping more characters beyond ASCII,
+// as a release with older Unicode tables does.
+func escapesMore(line, ours []byte) bool {
+	for _, c := range ours {
+		rest, ok := bytes.CutPrefix(line, []byte{c})
+		if !ok && c >= utf8.RuneSelf {
+			rest, ok = bytes.CutPrefix(line, fmt.Appendf(nil, `\x%02x`, c))
+		}
+		if !ok {
+			return false
+		}
+		line = rest
+	}
+	return len(line) == 0
 }
 
 // Detect reports whether the content or the options indicate a table, and whether tabs separate its fields.
