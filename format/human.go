@@ -94,6 +94,9 @@ func HumanDuration(d time.Duration) string {
 func HumanAge(now, t time.Time) string {
 	d := now.Sub(t)
 	switch {
+	case d == math.MinInt64: // A Duration ends at 292 years, but an expiry does not.
+		const secondsPerYear = 365 * 24 * 60 * 60
+		return fmt.Sprintf("in %dy", (t.Unix()-now.Unix())/secondsPerYear)
 	case d <= -time.Second:
 		return "in " + oneUnit(-d)
 	case d < time.Second:

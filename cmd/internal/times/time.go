@@ -8,6 +8,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
+	"kvsh/format"
 	"kvsh/format/field"
 )
 
@@ -23,6 +24,14 @@ func ParseTime(text string) (time.Time, error) {
 			WithHint("use a time such as 2030-01-31T08:00:00Z, '2030-01-31 08:00' or 2030-01-31")
 	}
 	return t, nil
+}
+
+// ParseExpiry is like ParseTime, but also accepts an expiry after the year 9999 as kvsh prints it.
+func ParseExpiry(text string) (time.Time, error) {
+	if t, ok := format.ParseFarTime(text); ok {
+		return t, nil
+	}
+	return ParseTime(text)
 }
 
 // ErrLocalTime is returned for a local time that does not identify exactly one instant.
