@@ -20,6 +20,9 @@ type Report struct {
 	MayBeEmpty    bool             // the input is complete even if it has no records
 	IsOwnExport   bool             // the input has the header of an export
 
+	// PossibleColumns is the result of files.Importer.PossibleColumns.
+	PossibleColumns []string
+
 	// SuggestKeys suggests other keys for the current record. It is nil if the format has no fields.
 	SuggestKeys func() []Suggestion
 

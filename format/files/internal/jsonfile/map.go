@@ -23,7 +23,14 @@ func (m *jsonReader) handleIncomplete(r codec.Record, isOnly bool) error {
 	}
 	// An error response such as {"data":null,"error":"busy"} must not empty a good value.
 	if i := slices.IndexFunc(m.members, member.isNull); i >= 0 {
+		if m.isLines && m.Opt.MayNumber { // A query can still read the line as a record.
+			return m.missingField("key", isOnly)
+		}
 		return m.In.LineError("the field "+format.QuoteStart([]byte(m.members[i].name))+" is null", m.mapSuggestion())
+	}
+
+	if m.isLines {
+		m.Report.PossibleColumns = namesOf(m.members)
 	}
 	return m.emitMap()
 }
