@@ -41,10 +41,10 @@ func EachCommitted(ctx context.Context, store dbconn.Reader, rev engine.Rev, f f
 // not exist.
 func replacedEntry(past history.Tx, family, key string, rev engine.Rev, committed time.Time) (*engine.Entry, error) {
 	old, err := past.VersionAt(family, key, rev-1)
-	if err != nil || !old.Live(committed) {
+	if err != nil {
 		return nil, err
 	}
-	return &old, nil
+	return Replaced(&old, committed), nil
 }
 
 // Unless people ask for one transaction alone, the log limits what it spends on a key.
@@ -61,10 +61,8 @@ func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write
 	switch {
 	case e.Delete || !isCompared(e.Value):
 	case r.onServer != nil:
-		replaced := r.onServer.Replaced(e.Family, e.Key)
-		if replaced.Live(r.Stamp.Time()) {
-			old = &replaced
-		}
+		previous := r.onServer.Replaced(e.Family, e.Key)
+		old = Replaced(&previous, r.Stamp.Time())
 	case w.store != nil:
 		// Without the earlier value, which the history may have lost, the log can still show the new one.
 		_ = w.store.View(ctx, func(tx engine.Tx) (err error) {
