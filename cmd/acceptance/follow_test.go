@@ -1,7 +1,9 @@
 package acceptance
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -109,5 +111,29 @@ func TestFollowerAgreesWithLog(t *testing.T) {
 	}
 	if allocs := testing.AllocsPerRun(1, func() { lines(fmt.Sprint("log --raw -f 1..", n)) }); allocs > 80*n {
 		t.Errorf("log -f allocates %.0f times per transaction, want at most 80", allocs/n)
+	}
+}
+
+// A follower begins with the last transactions that log shows with the same filter.
+func TestFollowerCountsWhatItShows(t *testing.T) {
+	script := `set -M first status {"f":1}` + "\n" + `set status {"f":2}` + "\n" + `set status {"f":2,"g":1}` + "\n" +
+		"--cf x set a 1\nset pw 1\nforget -y pw\n" + strings.Repeat("incr other\n", 12)
+	db := filepath.Join(t.TempDir(), "t.kv")
+	runStalled(t, db, "", script, nil)
+	for _, flags := range []string{
+		"status", "-n 1 status", "-n 2 --prefix st", "-n 1 -F f", "-n 1 -w f=1", "-n 1 --grep first", "-n 1 --cf x",
+		"-n 2 --oneline status", "-n 14", "-n 14 --oneline",
+	} {
+		shown := slices.Collect(strings.Lines(runStalled(t, db, "log "+flags, "", nil)))
+		oldest := shown[len(shown)-1]
+
+		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+		out := &stallingReader{stall: stop}
+		streams := terminal.Streams{In: strings.NewReader(""), Out: out, Err: io.Discard, LookupEnv: noVariables}
+		cmd.Run(ctx, append([]string{db, "log", "-f"}, strings.Fields(flags)...), streams)
+		stop()
+		if !strings.HasPrefix(string(out.text), oldest) {
+			t.Fatalf("log -f %s = %q, want %q first", flags, out.text, oldest)
+		}
 	}
 }
