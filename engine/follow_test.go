@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kvsh/scripts/search"
@@ -49,4 +51,29 @@ func TestFollowerForgetsRenewals(t *testing.T) {
 			t.Fatalf("gone() = %q, want %q", got, want)
 		}
 	}
+}
+
+// A pollCounter is a Store that counts the calls of View.
+type pollCounter struct {
+	Store
+	polls int
+}
+
+func (s *pollCounter) View(context.Context, func(Tx) error) error {
+	s.polls++
+	return nil
+}
+
+// A follower sleeps even if the time until the next expiry does not fit into a time.Duration.
+func TestFollowerWaitsForDistantExpiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &pollCounter{}
+		f := follower{store: store, until: make(map[string]time.Time), ahead: -time.Millisecond}
+		f.note([]Write{{Key: "a", Expires: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}})
+		ctx, stop := context.WithTimeout(t.Context(), time.Hour)
+		defer stop()
+		if _, err := f.next(ctx, nil); err == nil || store.polls > 0 {
+			t.Errorf("next() = %v after %d polls, want a timeout after none", err, store.polls)
+		}
+	})
 }
