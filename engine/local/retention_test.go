@@ -44,6 +44,27 @@ func TestOldValueLeavesByAge(t *testing.T) {
 	}
 }
 
+// Old values also leave a database that forget replaces more often than once a day.
+func TestOldValueLeavesDespiteForget(t *testing.T) {
+	l := newLife(t)
+	l.set("token", l.value(10, 0))
+	l.set("token", l.value(10, 0))
+	replaced := l.now
+	for range 24 {
+		l.tick(oneDay / 2)
+		if err := l.db.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if err := Forget(t.Context(), "a.kv", "", []string{"other"}, l.options()); err != nil {
+			t.Fatal(err)
+		}
+		l.db = mustOpen(t, "a.kv", l.options())
+	}
+	if oldest := l.oldestDead(); !oldest.After(replaced) {
+		t.Errorf("the value that was replaced at %v is still on the disk", oldest)
+	}
+}
+
 // The first commit after a pause does not keep older records on the disk.
 func TestOldValueLeavesAfterPause(t *testing.T) {
 	l := newLife(t)
