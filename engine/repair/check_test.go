@@ -364,3 +364,27 @@ func TestCheckWhileSegmentsBegin(t *testing.T) {
 		}
 	}
 }
+
+// A check finds no fault if forget replaces the database at any point.
+func TestCheckBesideForget(t *testing.T) {
+	for looks := 1; ; looks++ {
+		dir := filepath.Join(t.TempDir(), "a.kv")
+		db := localtest.Open(t, dir, local.Options{})
+		for _, key := range []string{"a", "b", "c"} {
+			fixture.Update(t, db, fixture.SetKey(key))
+		}
+		forget := func() {
+			if err := local.Forget(t.Context(), dir, "", []string{"b"}, local.Options{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		f := &beforeLook{FS: vfs.OS, looks: looks, write: forget}
+		if r, err := repair.Check(t.Context(), f, dir, true); err != nil || r.Verdict != repair.VerdictClean {
+			t.Errorf("Check with a forget before look %d = %v, %v, %v, want clean", looks, r.Verdict, r.Faults, err)
+		}
+		if f.looks > 0 {
+			return
+		}
+	}
+}
