@@ -14,7 +14,7 @@ import (
 
 // The expiry of a key is no conflict, but a delete is one even after the TTL would have run out.
 func TestApplyAfterExpiry(t *testing.T) {
-	now := time.Now()
+	now := time.Now().Truncate(time.Second)
 	db, err := local.Open(filepath.Join(t.TempDir(), "a.kv"), local.Options{Now: func() time.Time { return now }})
 	if err != nil {
 		t.Fatal(err)
