@@ -3,6 +3,7 @@ package acceptance
 import (
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,8 @@ func TestExpiryIsNoChange(t *testing.T) {
 	commit(engine.Write{Value: value}, "renewed")
 	now = now.Add(2 * time.Minute)
 	commit(engine.Write{Value: value}, "back", "renewed")
+	snapshot := path + "s"
+	runStalled(t, path, "", "snapshot save --history "+strconv.Quote(snapshot), nil)
 
 	for line, want := range map[string]string{
 		"diff -m tsv":                 `\+\t\tback\t\t.*\n`,
@@ -51,9 +54,11 @@ func TestExpiryIsNoChange(t *testing.T) {
 		"history -F f renewed":        `1\t.*\n`,
 		"history -m pretty -n 1 back": `rev 4 .*\n\+ back .*\n`,
 	} {
-		_, out, errs := invoke(t, "", append([]string{path, "-q"}, strings.Fields(line)...)...)
-		if !regexp.MustCompile(`^`+want+`$`).MatchString(out) || errs != "" {
-			t.Errorf("%s = %q, %q, want %s", line, out, errs, want)
+		for _, source := range []string{path, snapshot} {
+			_, out, errs := invoke(t, "", append([]string{source, "-q"}, strings.Fields(line)...)...)
+			if !regexp.MustCompile(`^`+want+`$`).MatchString(out) || errs != "" {
+				t.Errorf("%s %s = %q, %q, want %s", filepath.Base(source), line, out, errs, want)
+			}
 		}
 	}
 }

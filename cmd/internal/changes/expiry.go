@@ -1,9 +1,15 @@
 package changes
 
 import (
+	"context"
 	"errors"
+	"iter"
 	"time"
 
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/remote"
+	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/history"
 )
@@ -18,44 +24,103 @@ func Replaced(previous *engine.Entry, committed time.Time) *engine.Entry {
 	return previous
 }
 
-// WithoutExpiry reduces a difference between two states of a database to what the transactions
-// between them did. It drops the old entry if that expired before any of them wrote the key. If
-// the key has only expired, the result has neither entry.
-func WithoutExpiry(from, to engine.Tx, family string, d history.Difference) (history.Difference, error) {
-	past, hasHistory := to.(history.Tx)
-	if !hasHistory || d.Old == nil || d.Old.Live(to.Now()) {
+// An Interval is the transactions between two states of one database.
+type Interval struct {
+	From, To engine.Tx
+
+	// If log is set, the first writes are read from it when the first one is needed.
+	log         iter.Seq2[remote.Commit, error]
+	firstWrites map[dbconn.QueuedKey]engine.Stamp
+}
+
+// IntervalOf returns the interval between two states of the session's database. It reads the log
+// where To cannot look up earlier versions: a server would need several round trips for each key,
+// and the newest state of a snapshot has no earlier versions.
+func IntervalOf(ctx context.Context, s *session.Session, from, to engine.Tx) *Interval {
+	in, store := &Interval{From: from, To: to}, s.DB.Reader()
+	if server, ok := store.(remote.Store); ok {
+		in.log = server.Log(ctx, from.Rev()+1, to.Rev())
+	} else if dbpath.IsSnapshot(s.Path()) {
+		in.log = commitsAfter(ctx, store, from.Rev())
+	}
+	return in
+}
+
+// WithoutExpiry reduces a difference between the two states to what the transactions did. It drops
+// the old entry if that expired before any of them wrote the key. If the key has only expired, the
+// result has neither entry.
+func (in *Interval) WithoutExpiry(family string, d history.Difference) (history.Difference, error) {
+	if d.Old == nil || d.Old.Live(in.To.Now()) {
 		return d, nil
 	}
 
-	first, err := firstWriteAfter(past, family, d.Key, from.Rev())
+	stamp, isWritten, err := in.firstWrite(dbconn.QueuedKey{Family: family, Key: d.Key})
 	switch {
-	case errors.Is(err, engine.ErrHistoryGone): // Only the two states are still known.
-		return d, nil
+	case errors.Is(err, engine.ErrHistoryGone), errors.Is(err, engine.ErrUnsupported):
+		// Only the two states are known, so the difference stays as it is.
 	case err != nil:
 		return d, err
-	case first == nil:
-		d.Old = nil
+	case isWritten:
+		d.Old = Replaced(d.Old, stamp.Time())
 	default:
-		d.Old = Replaced(d.Old, first.Stamp.Time())
+		d.Old = nil
 	}
 	return d, nil
 }
 
-// firstWriteAfter returns the oldest version of a key that is newer than a revision, or nil. It
-// bisects the revisions, because a key such as a heartbeat has very many versions.
-func firstWriteAfter(past history.Tx, family, key string, after engine.Rev) (*engine.Entry, error) {
-	var first *engine.Entry
-	low, high := after+1, past.Rev()
+// firstWrite returns the stamp of the first transaction of the interval that wrote a key.
+func (in *Interval) firstWrite(k dbconn.QueuedKey) (stamp engine.Stamp, isWritten bool, err error) {
+	if in.log != nil {
+		if in.firstWrites == nil {
+			in.firstWrites, err = in.readFirstWrites()
+		}
+		stamp, isWritten = in.firstWrites[k]
+		return stamp, isWritten, err
+	}
+	past, ok := in.To.(history.Tx)
+	if !ok {
+		return 0, false, engine.ErrUnsupported
+	}
+
+	// Bisect the revisions, because a key such as a heartbeat has very many versions.
+	low, high := in.From.Rev()+1, in.To.Rev()
 	for probe := high; low <= high; probe = low + (high-low)/2 {
-		v, err := past.VersionAt(family, key, probe)
+		v, err := past.VersionAt(k.Family, k.Key, probe)
+		if err != nil {
+			return 0, false, err
+		}
+		if v.Rev < low {
+			low = probe + 1
+			continue
+		}
+		stamp, isWritten = v.Stamp, true
+		high = v.Rev - 1
+	}
+	return stamp, isWritten, nil
+}
+
+// readFirstWrites finds the first write of every key in in.log, which may run in either direction.
+func (in *Interval) readFirstWrites() (map[dbconn.QueuedKey]engine.Stamp, error) {
+	stamps := make(map[dbconn.QueuedKey]engine.Stamp)
+	unread := in.To.Rev() - in.From.Rev()
+	for c, err := range in.log {
 		if err != nil {
 			return nil, err
 		}
-		if v.Rev > after {
-			first, high = &v, v.Rev-1
-		} else {
-			low = probe + 1
+		for w, err := range c.Writes {
+			if err != nil {
+				return nil, err
+			}
+			k := dbconn.QueuedKey{Family: w.Family, Key: w.Key}
+			if known, ok := stamps[k]; !ok || c.Stamp < known {
+				stamps[k] = c.Stamp
+			}
+		}
+
+		unread--
+		if unread == 0 {
+			break
 		}
 	}
-	return first, nil
+	return stamps, nil
 }
