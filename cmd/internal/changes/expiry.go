@@ -31,6 +31,7 @@ type Interval struct {
 	// If log is set, the first writes are read from it when the first one is needed.
 	log         iter.Seq2[remote.Commit, error]
 	firstWrites map[dbconn.QueuedKey]engine.Stamp
+	logErr      error
 }
 
 // IntervalOf returns the interval between two states of the session's database. It reads the log
@@ -71,11 +72,11 @@ func (in *Interval) WithoutExpiry(family string, d history.Difference) (history.
 // firstWrite returns the stamp of the first transaction of the interval that wrote a key.
 func (in *Interval) firstWrite(k dbconn.QueuedKey) (stamp engine.Stamp, isWritten bool, err error) {
 	if in.log != nil {
-		if in.firstWrites == nil {
-			in.firstWrites, err = in.readFirstWrites()
+		if in.firstWrites == nil && in.logErr == nil {
+			in.firstWrites, in.logErr = in.readFirstWrites()
 		}
 		stamp, isWritten = in.firstWrites[k]
-		return stamp, isWritten, err
+		return stamp, isWritten, in.logErr
 	}
 	past, ok := in.To.(history.Tx)
 	if !ok {
