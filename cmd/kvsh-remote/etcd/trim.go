@@ -83,11 +83,8 @@ func (b *backend) removeEnded(ctx context.Context, first engine.Rev, expiredMill
 			live, deleted := b.prefix+livePrefix+key, b.prefix+deletedPrefix+key
 			removals = append(removals, onlyIf(notRewritten, remove(p.key, ""), remove(live, ""), remove(deleted, "")))
 		}
-		if len(removals) > 0 {
-			always := unchanged(b.prefix, 0) // there is no such key; txn nests many operations only if it has a condition
-			if _, err := b.txn(ctx, always, removals...); err != nil {
-				return err
-			}
+		if err := b.doInBatches(ctx, removals); err != nil {
+			return err
 		}
 		if len(ended.pairs) < trimBatch {
 			return nil

@@ -12,7 +12,8 @@ import (
 
 // etcd cannot limit the size of a response, so each round of calls estimates it from the previous round.
 const (
-	// readKeys is how many keys one call reads: etcd permits 128 operations, and this takes two for each key.
+	// readKeys is how many keys one call reads at most: etcd permits 128 operations, and this
+	// takes two for each key.
 	readKeys = 60
 
 	// Up to parallelCalls are under way at once, for about parallelBytes in all. On a slow link, an answer that waited behind more
@@ -34,13 +35,14 @@ type reading struct {
 // last call run alone, so that their heads enclose all versions. The last call also does the read final.
 func (b *backend) versions(ctx context.Context, keys []string, need store.Need, final operation) (r reading, err error) {
 	calls, maxCalls, total := 1, parallelCalls, 0
+	perCall := b.keysPerCall(keys)
 	for {
 		rest := keys[len(r.texts):]
 		if need == store.NeedFirst {
 			affordable := (firstBytes - total) / max(int(b.versionBytes.Load()), 1)
 			rest = rest[:min(len(rest), max(affordable, 2))]
 		}
-		if len(rest) <= readKeys {
+		if len(rest) <= perCall {
 			texts, err := b.readVersions(ctx, rest, b.readHead(&r.after), final)
 			if err != nil {
 				return r, err
@@ -48,8 +50,8 @@ func (b *backend) versions(ctx context.Context, keys []string, need store.Need, 
 			b.extend(&r, texts, r.after, need)
 			return r, nil
 		}
-		round := rest[:min(calls, (len(rest)-1)/readKeys)*readKeys]
-		texts, h, err := b.readInParallel(ctx, round)
+		round := rest[:min(calls, (len(rest)-1)/perCall)*perCall]
+		texts, h, err := b.readInParallel(ctx, round, perCall)
 		if err != nil {
 			return r, err
 		}
@@ -59,8 +61,18 @@ func (b *backend) versions(ctx context.Context, keys []string, need store.Need, 
 		}
 		size := totalLength(texts) + totalLength(round[:len(texts)]) + len(texts)*len(b.prefix)
 		total += size
-		calls = min(max(parallelBytes/(size/len(texts)*readKeys), 1), maxCalls)
+		calls = min(max(parallelBytes/(size/len(texts)*perCall), 1), maxCalls)
 	}
+}
+
+// keysPerCall returns how many of some keys one request can name. It names each key twice.
+func (b *backend) keysPerCall(keys []string) int {
+	longest := 0
+	for _, key := range keys {
+		longest = max(longest, len(key))
+	}
+	fitting := batchBytes / (2 * (len(b.prefix) + longest))
+	return min(max(fitting, 1), readKeys)
 }
 
 // extend adds the versions of a round to a reading. h is the head of that round.
@@ -81,10 +93,10 @@ func totalLength(texts []string) (n int) {
 	return n
 }
 
-// readInParallel reads a multiple of readKeys keys, and returns the head that its first call has read. If the answer to a later call
+// readInParallel reads a multiple of perCall keys, and returns the head that its first call has read. If the answer to a later call
 // is much longer than expected, it is not downloaded, and the result ends before its keys.
-func (b *backend) readInParallel(ctx context.Context, keys []string) (texts []string, h head, err error) {
-	parts := slices.Collect(slices.Chunk(keys, readKeys))
+func (b *backend) readInParallel(ctx context.Context, keys []string, perCall int) (texts []string, h head, err error) {
+	parts := slices.Collect(slices.Chunk(keys, perCall))
 	answers, errs := make([][]string, len(parts)), make([]error, len(parts))
 	limited := store.WithAnswerLimit(ctx, parallelBytes)
 	var calls sync.WaitGroup
