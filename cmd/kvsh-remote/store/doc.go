@@ -35,6 +35,9 @@
 //     clear answer arrives, or that part of the log has been trimmed, kvsh reports that the outcome
 //     is unknown.
 //
+// A key may also expire between steps 2 and 3. As in a directory, that is a conflict only for a
+// transaction that was opened with begin. expiry.go has the rules.
+//
 // # What a read costs
 //
 // The store reads up to 64 KB extra to save one round trip.
