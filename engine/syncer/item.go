@@ -157,6 +157,11 @@ func decodeNote(e *engine.Entry) keyNote {
 // other has just dropped.
 const retentionMargin = 30 * 24 * time.Hour
 
+// lastDate is the end of the year 9999, in Unix milliseconds. A Redis client can set a later
+// expiry, and the key keeps it. But the record of a conflict cannot hold such a time in JSON, and
+// adding the retention to it may overflow.
+const lastDate = 253402300799999
+
 // retentionOf returns how long a store with the setting history.keep remembers tombstones and conflicts.
 func retentionOf(keep time.Duration) time.Duration {
 	return min(max(keep, history.KeepEnds), setting.Forever-retentionMargin)
@@ -168,7 +173,7 @@ func retentionOf(keep time.Duration) time.Duration {
 func (n *keyNote) asWrite(now time.Time, keep time.Duration) engine.Write {
 	w := engine.Write{Family: syncFamily, Key: n.id, Value: n.encode()}
 	if n.deleted || n.expires != 0 {
-		start := max(now.UnixMilli(), n.expires, n.stamp.Time().UnixMilli())
+		start := max(now.UnixMilli(), min(n.expires, lastDate), n.stamp.Time().UnixMilli())
 		w.Expires = time.UnixMilli(start).Add(retentionOf(keep) + retentionMargin)
 	}
 	return w
