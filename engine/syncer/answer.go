@@ -77,7 +77,7 @@ func (s *storeEnd) itemOf(tx engine.Tx, k *keyState) item {
 func (s *storeEnd) storeNotes(ctx context.Context, a answer) ([]item, error) {
 	refs := convertAll(a.unnoted, func(i *int) keyRef { return a.items[*i].keyRef })
 	notedSize := 0
-	err := s.inBatches(len(refs), s.noteBatchSize(), func(from, to int) error {
+	err := s.inBatches(convertAll(refs, (*keyRef).cost), s.noteBatchSize(), func(from, to int) error {
 		if notedSize >= maxBytes { // The values have grown, and firstAnswer drops the remaining items.
 			return nil
 		}

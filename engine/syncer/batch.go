@@ -1,0 +1,82 @@
+package syncer
+
+import (
+	"cmp"
+	"errors"
+
+	"kvsh/engine"
+)
+
+// The cost of a key estimates how many bytes it adds to a transaction on etcd, the store with the
+// lowest limit. Only the proportions matter, because inBatches learns the limit from refusals.
+const (
+	// baseCost covers the note of a key. It also stands for etcd's limit on operations.
+	baseCost = 512
+
+	// A key and its note are each named in their version, in the log, and often in an index.
+	nameCopies = 6
+
+	// A new value is in its version and in the log. A replaced value is only in the log.
+	valueCopies = 2
+)
+
+// plausibleBatchLimit is a cost that a store should accept. A lower limit is probably due to bytes
+// that the costs leave out, such as the losing values that a merge deletes, so it does not last.
+const plausibleBatchLimit = 128 << 10
+
+// cost returns the cost of a key without its values.
+func (r keyRef) cost() int { return baseCost + nameCopies*(len(r.id)+len(r.name)) }
+
+// costToReplace returns the cost of writing the item over a value.
+func (x *item) costToReplace(old []byte) int { return x.cost() + valueCopies*len(x.value) + len(old) }
+
+// inBatches splits some keys, given by their costs, into batches of at most maxLen keys. It calls
+// commit with the bounds of each, and commit may correct the costs within them. If the store
+// refuses a batch as too large, the later batches of the round may cost half as much.
+func (s *storeEnd) inBatches(costs []int, maxLen int, commit func(from, to int) error) error {
+	for from := 0; from < len(costs); {
+		end := min(len(costs), from+min(maxLen, maxKeys))
+		to := from + s.batchLen(costs[from:end])
+		err := commit(from, to)
+		if errors.Is(err, engine.ErrTooLarge) && to-from > 1 {
+			s.batchLimit = totalCost(costs[from:to]) / 2
+			continue
+		}
+		if err != nil {
+			return err
+		}
+
+		if s.batchLimit < plausibleBatchLimit {
+			s.batchLimit *= 2
+		}
+		from = to
+	}
+	return nil
+}
+
+// batchLen returns how many of the first keys form the next batch. That is at least one. A full
+// batch ends after its last large value, so that the small keys behind it can stay together.
+func (s *storeEnd) batchLen(costs []int) int {
+	if s.batchLimit == 0 {
+		return len(costs)
+	}
+	total, afterLarge := 0, 0
+	for i, cost := range costs {
+		total += cost
+		if total > s.batchLimit {
+			return cmp.Or(afterLarge, i, 1)
+		}
+		isLarge := cost > s.batchLimit/8
+		if isLarge {
+			afterLarge = i + 1
+		}
+	}
+	return len(costs)
+}
+
+func totalCost(costs []int) (total int) {
+	for _, cost := range costs {
+		total += cost
+	}
+	return total
+}
