@@ -106,12 +106,11 @@ func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
 }
 
 // addTo adds the prepared writes to the transaction that commits them.
-func (u *largeUpdate) addTo(core *txCore) (err error) {
+func (u *largeUpdate) addTo(core *txCore) error {
 	if u.tables == nil {
 		return u.load.writeChanged(core, u.items)
 	}
-	core.ingests, err = ingest(u.tables)
-	return err
+	return core.addTables(u.tables)
 }
 
 // discard frees the memory and the temporary files of the prepared writes.
