@@ -12,8 +12,7 @@ import (
 	"kvsh/engine"
 )
 
-// An Update does not start again because a key expires, unless it would renew a key that another
-// writer may have found missing.
+// An Update does not start again because a key expires, unless it would bring that key back.
 func TestUpdateBesideAnExpiry(t *testing.T) {
 	reads := map[string]func(engine.Tx) (engine.Entry, error){
 		"Get": func(tx engine.Tx) (engine.Entry, error) { return tx.Get("session") },
@@ -33,7 +32,7 @@ func TestUpdateBesideAnExpiry(t *testing.T) {
 	}{
 		{"edit", 0, false, 1, engine.ErrNotFound},
 		{"edit beside a writer", 0, true, 1, engine.ErrNotFound},
-		{"renewal", time.Hour, false, 1, nil},
+		{"renewal", time.Hour, false, 2, engine.ErrNotFound},
 		{"renewal beside a writer", time.Hour, true, 2, engine.ErrNotFound},
 	}
 	onEachServer(t, func(t *testing.T, server string) {
@@ -70,6 +69,34 @@ func TestUpdateBesideAnExpiry(t *testing.T) {
 					t.Errorf("%s: %s = %v after %d attempts, want %v after %d", test.name, method, err, attempts, test.wantErr, test.wantAttempts)
 				}
 			}
+		}
+	})
+}
+
+// An Update that renews many keys commits, although one of them expires during each attempt.
+func TestBulkRenewalEnds(t *testing.T) {
+	const keys = 10
+	onEachServer(t, func(t *testing.T, server string) {
+		now := time.Now()
+		db := openWithClock(t, server+"/app", &now)
+		for i := range keys {
+			expires := now.Add(time.Duration(i+1) * time.Minute)
+			must(t, db.Update(t.Context(), func(tx engine.Tx) error { return tx.SetExpiring(fmt.Sprint(i), nil, expires) }))
+		}
+
+		attempts := 0
+		must(t, db.Update(t.Context(), func(tx engine.Tx) error {
+			attempts++
+			for i := range keys {
+				if _, err := tx.Get(fmt.Sprint(i)); err == nil {
+					must(t, tx.Set(fmt.Sprint(i), nil))
+				}
+			}
+			now = now.Add(time.Minute)
+			return nil
+		}))
+		if attempts != 3 {
+			t.Errorf("Update takes %d attempts, want 3", attempts)
 		}
 	})
 }

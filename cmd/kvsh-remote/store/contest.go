@@ -27,8 +27,9 @@ type Contest struct {
 	Begin time.Time // of the first try
 	Turn  *Turn     // the latest turn that the backend has granted, or nil
 
-	losses int                 // tries that another commit has overtaken
-	notice func(engine.Notice) // nil once the user has been told
+	losses       int                 // tries that another commit has overtaken
+	lateRenewals int                 // tries that would have brought an expired key back
+	notice       func(engine.Notice) // nil once the user has been told
 }
 
 // A Turn is the right to make the next commit. It may have expired.

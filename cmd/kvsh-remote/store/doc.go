@@ -35,8 +35,8 @@
 //     clear answer arrives, or that part of the log has been trimmed, kvsh reports that the outcome
 //     is unknown.
 //
-// A key may also expire between steps 2 and 3. As in a directory, that is a conflict only for a
-// transaction that was opened with begin. expiry.go has the rules.
+// A key may also expire between steps 2 and 3. As in a directory, that fails only a transaction
+// that was opened with begin. Any other starts again at most twice; expiry.go has the rules.
 //
 // # What a read costs
 //

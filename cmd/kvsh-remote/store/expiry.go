@@ -11,11 +11,10 @@ import (
 type expiryRule int
 
 const (
-	// expiryAsIfLocked is the rule of Update. In a directory, an Update holds the write lock, and
-	// takes effect at the time of its reads. So it may renew a key that expires while it runs,
-	// but no other writer can have found that key missing. A server has no such lock, so a late
-	// renewal conflicts with every other write instead. Other expiries are no conflict.
-	expiryAsIfLocked expiryRule = iota
+	// renewalConflicts is the rule of Update. An expiry is a conflict only if the transaction would
+	// bring the key back, because a del may have found it missing meanwhile, and committed nothing.
+	// In a directory, that del would have waited for the write lock.
+	renewalConflicts expiryRule = iota
 
 	// expiryConflicts is the rule of Begin, whose transaction may stay open for any time.
 	expiryConflicts
@@ -25,17 +24,28 @@ const (
 	expiryIgnored
 )
 
+// maxLateRenewals is how often an Update starts again because of renewalConflicts. That suffices
+// for a few keys. A bulk write would meet another expiry in every try, so it then takes effect as
+// of its reads.
+const maxLateRenewals = 2
+
 // IgnoreExpiries declares that the values which the transaction writes come from outside the
 // database. Package syncer calls it too.
 func (t *tx) IgnoreExpiries() { t.onExpiry = expiryIgnored }
 
-// applyExpiryRule returns engine.ErrConflict, or extends the reads of c, if t.onExpiry requires it.
-func (t *tx) applyExpiryRule(c *Transaction) error {
-	switch {
-	case t.onExpiry == expiryConflicts && t.reads.hasExpired(c.Now):
-		return engine.Errorf(engine.ErrConflict, "a key that the transaction read has expired")
-	case t.onExpiry == expiryAsIfLocked && t.renewsExpiredKey(c.Now):
-		c.reads.add(allKeys, nil)
+// checkExpiries returns engine.ErrConflict if t.onExpiry forbids a commit now. It counts a late
+// renewal in contest.
+func (t *tx) checkExpiries(now time.Time, contest *Contest) error {
+	switch t.onExpiry {
+	case expiryConflicts:
+		if t.reads.hasExpired(now) {
+			return engine.Errorf(engine.ErrConflict, "a key that the transaction read has expired")
+		}
+	case renewalConflicts:
+		if contest.lateRenewals < maxLateRenewals && t.renewsExpiredKey(now) {
+			contest.lateRenewals++
+			return engine.Errorf(engine.ErrConflict, "a key that the transaction renews has expired")
+		}
 	}
 	return nil
 }
