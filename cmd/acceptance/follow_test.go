@@ -121,7 +121,7 @@ func TestFollowerCountsWhatItShows(t *testing.T) {
 	db := filepath.Join(t.TempDir(), "t.kv")
 	runStalled(t, db, "", script, nil)
 	for _, flags := range []string{
-		"status", "-n 1 status", "-n 2 --prefix st", "-n 1 -F f", "-n 1 -w f=1", "-n 1 --grep first", "-n 1 --cf x",
+		"-n 10 status", "-n 1 status", "-n 2 --prefix st", "-n 1 -F f", "-n 1 -w f=1", "-n 1 --grep first", "-n 1 --cf x",
 		"-n 2 --oneline status", "-n 14", "-n 14 --oneline",
 	} {
 		shown := slices.Collect(strings.Lines(runStalled(t, db, "log "+flags, "", nil)))

@@ -1,0 +1,148 @@
+package changes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/remote"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/engine/log"
+	"kvsh/engine/view"
+)
+
+const (
+	// defaultBacklog is how many past transactions a follower looks at without a limit, as in tail -f.
+	defaultBacklog = 10
+
+	// maxBacklogGap is how many unselected transactions a follower reads instead of skipping them,
+	// because each new start costs a seek or several round trips.
+	maxBacklogGap = 100
+)
+
+// FollowFrom writes the selected transactions from a revision on, as they are committed, up to the
+// end of the requested span.
+func (w *CommitWriter) FollowFrom(ctx context.Context, store dbconn.Reader, from engine.Rev) error {
+	return w.followRanges(ctx, store, []revRange{{from, w.request.To}})
+}
+
+// FollowLast is like FollowFrom, but begins with the last transactions up to newest.
+func (w *CommitWriter) FollowLast(ctx context.Context, store dbconn.Reader, newest engine.Rev) error {
+	ranges, err := w.backlog(ctx, newest)
+	if err != nil {
+		return err
+	}
+	return w.followRanges(ctx, store, ranges)
+}
+
+// backlog returns the ranges that a follower reads, the oldest first. The last range extends into
+// the future. A limit counts selected transactions, however old they are. Without a limit, the
+// follower does not search the history, so that it starts at once.
+//
+// Damage among the latest transactions is left for the follower to report. Older damage only ends
+// the search, because it would otherwise end the follower before that has seen a new commit.
+func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRange, error) {
+	ranges := []revRange{{newest + 1, w.request.To}}
+	include := func(rev engine.Rev) {
+		oldest := &ranges[len(ranges)-1]
+		if rev+maxBacklogGap < oldest.from {
+			ranges = append(ranges, revRange{rev, rev})
+		} else {
+			oldest.from = min(oldest.from, rev)
+		}
+	}
+
+	limit, searchFrom := w.request.Limit, engine.Rev(0)
+	if limit < 0 {
+		limit, searchFrom = defaultBacklog, newest+1-min(defaultBacklog, newest)
+	}
+	if limit == 0 || newest == 0 {
+		return ranges, nil
+	}
+
+	shown := 0
+	err := eachRecord(ctx, w.s, searchFrom, newest, w.prefilter(ctx), func(r record) error {
+		isAmongLatest := r.Rev+engine.Rev(limit) > newest
+		if isAmongLatest {
+			include(r.Rev)
+		}
+		switch {
+		case r.Bad != "" && isAmongLatest:
+			return nil
+		case r.Bad != "":
+			w.s.Warn(fmt.Sprintf("rev %d cannot be read, so earlier transactions are left out", r.Rev))
+			return query.ErrEnough
+		}
+
+		isShown, err := w.wouldShow(ctx, r)
+		if !isShown {
+			return err
+		}
+		include(r.Rev)
+		shown++
+		if shown == limit {
+			return query.ErrEnough
+		}
+		return nil
+	})
+	slices.Reverse(ranges)
+	return ranges, err
+}
+
+// followRanges follows each range in turn, and finishes the output.
+func (w *CommitWriter) followRanges(ctx context.Context, store dbconn.Reader, ranges []revRange) error {
+	w.Left = -1
+	w.WarnOfGaps(ctx, store, ranges[0].from, cmp.Or(w.request.To, engine.Newest))
+	for _, span := range ranges {
+		if err := w.followRange(ctx, store, span); err != nil {
+			return w.End(err)
+		}
+		store = w.s.DB.Reader() // The database may have been replaced and reopened.
+	}
+	return w.End(nil)
+}
+
+// followRange writes the selected transactions of a range as they are committed. A range that ends
+// at 0 has no end.
+func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, span revRange) error {
+	guard := erasureGuard{path: w.s.Path()}
+	var (
+		decoder  view.Decoder
+		inFiles  view.Transaction // the current commit, unless it is from a server
+		lookedUp time.Time        // when the history was last found to have the current commit
+	)
+	observed := view.WithObserver(ctx, func(p *log.Piece) {
+		decoder.Reset()
+		decoder.Decode(&inFiles, p)
+	})
+	return follow(observed, w.s, store, span.from-1, func(store dbconn.Reader, c *remote.Commit) (err error) {
+		w.store = store
+		r := record{Transaction: &inFiles}
+		if c.Replaced != nil {
+			if r, err = serverRecord(c); err != nil {
+				return err
+			}
+		}
+		// The open segment of a follower that lags outlives compact --keep 0s, which takes longer than this interval.
+		if db, isLocal := store.(*local.DB); isLocal && time.Since(lookedUp) > time.Millisecond {
+			if _, err := db.Commit(ctx, c.Rev); errors.Is(err, engine.ErrHistoryGone) {
+				return err
+			}
+			lookedUp = time.Now()
+		}
+		err = guard.handle(ctx, store, c, func() error {
+			r.unerased = c.Writes
+			return cmp.Or(w.writeRecord(ctx, r), w.Flush())
+		})
+		if err == nil && c.Rev == span.to {
+			return query.ErrEnough
+		}
+		return err
+	})
+}
