@@ -9,6 +9,7 @@ import (
 func TestOnlyTextLosesItsFinalNewline(t *testing.T) {
 	for _, c := range []struct{ old, output, want string }{
 		{"a", "b\n", "b"},
+		{"a\x00b", "a\x00b\n", "a\x00b"},
 		{"a\n", "b\n", "b\n"},
 		{"a", "\x1b[1mb\n", "\x1b[1mb"},
 		{"caf\xe9", "th\xe9\n", "th\xe9"},
