@@ -71,6 +71,7 @@ func TestRevAndAuthorAsData(t *testing.T) {
 	for _, c := range []struct{ file, want string }{
 		{`{"rev":1,"author":"ann","title":"x"}`, "rev=1 author=ann title=x"},
 		{`[{"rev":1,"author":"ann","title":"x"}]`, `error: no field "key"`},
+		{change + `{"rev":3,"author":"ann","key":null,"value":"x"}`, `error: "key" is null`},
 		{`{"rev":1,"author":"ann"}` + change, "a=1"},
 		{`{"rev":1,"author":"ann","host":"x",` + ownTime + `}` + change, "a=1"},
 		{change + `{"rev":1,"author":"ann","host":"x"}`, "a=1"},
