@@ -45,16 +45,15 @@ func (w *CommitWriter) FollowLast(ctx context.Context, store dbconn.Reader, newe
 // the future. A limit counts selected transactions, however old they are. Without a limit, the
 // follower does not search the history, so that it starts at once.
 //
-// Damage among the latest transactions is left for the follower to report. Older damage only ends
-// the search, because it would otherwise end the follower before that has seen a new commit.
+// Only the latest transactions are in the last range, so older damage cannot end the follower.
 func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRange, error) {
 	ranges := []revRange{{newest + 1, w.request.To}}
-	include := func(rev engine.Rev) {
+	includeOlder := func(rev engine.Rev) {
 		oldest := &ranges[len(ranges)-1]
-		if rev+maxBacklogGap < oldest.from {
+		if len(ranges) > 1 && rev+maxBacklogGap >= oldest.from {
+			oldest.from = rev
+		} else if rev < oldest.from {
 			ranges = append(ranges, revRange{rev, rev})
-		} else {
-			oldest.from = min(oldest.from, rev)
 		}
 	}
 
@@ -70,7 +69,7 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 	err := eachRecord(ctx, w.s, searchFrom, newest, w.prefilter(ctx), func(r record) error {
 		isAmongLatest := r.Rev+engine.Rev(limit) > newest
 		if isAmongLatest {
-			include(r.Rev)
+			ranges[0].from = min(ranges[0].from, r.Rev)
 		}
 		switch {
 		case r.Bad != "" && isAmongLatest:
@@ -81,10 +80,14 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 		}
 
 		isShown, err := w.wouldShow(ctx, r)
+		if errors.Is(err, engine.ErrDamaged) {
+			includeOlder(r.Rev) // writeRecord reports the damage.
+			return nil
+		}
 		if !isShown {
 			return err
 		}
-		include(r.Rev)
+		includeOlder(r.Rev)
 		shown++
 		if shown == limit {
 			return query.ErrEnough
@@ -99,8 +102,12 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 func (w *CommitWriter) followRanges(ctx context.Context, store dbconn.Reader, ranges []revRange) error {
 	w.Left = -1
 	w.WarnOfGaps(ctx, store, ranges[0].from, cmp.Or(w.request.To, engine.Newest))
-	for _, span := range ranges {
-		if err := w.followRange(ctx, store, span); err != nil {
+	for i, span := range ranges {
+		err := w.followRange(ctx, store, span)
+		isOld := i < len(ranges)-1
+		if isOld && errors.Is(err, engine.ErrDamaged) {
+			w.reportDamage(err)
+		} else if err != nil {
 			return w.End(err)
 		}
 		store = w.s.DB.Reader() // The database may have been replaced and reopened.
