@@ -279,7 +279,7 @@ func TestTabCandidates(t *testing.T) {
 				{"get us\tX", "get user:X"},
 				{"get us\t1\tX", "get user:1:X"},
 				{"get us\t1\tna\t", "get user:1:name"},
-				{"get lo\t\t11\t", "get log/2026/11"},
+				{"get lo\t11\t", "get log/2026/11"},
 				{"snapshot ver\tback\t", "snapshot verify backup.kvs"},
 				{"get --defa\tv z", "get --default v z"},
 				{"get -m pre\tz", "get -m pretty z"},
