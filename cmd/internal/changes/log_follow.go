@@ -47,10 +47,13 @@ func (w *CommitWriter) FollowLast(ctx context.Context, store dbconn.Reader, newe
 //
 // Only the latest transactions are in the last range, so older damage cannot end the follower.
 func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRange, error) {
+	// The search runs backwards, so ranges[0] is the open range until the slice is reversed.
 	ranges := []revRange{{newest + 1, w.request.To}}
 	includeOlder := func(rev engine.Rev) {
 		oldest := &ranges[len(ranges)-1]
-		if len(ranges) > 1 && rev+maxBacklogGap >= oldest.from {
+		isOpenRange := len(ranges) == 1
+		isNear := rev+maxBacklogGap >= oldest.from
+		if isNear && !isOpenRange {
 			oldest.from = rev
 		} else if rev < oldest.from {
 			ranges = append(ranges, revRange{rev, rev})

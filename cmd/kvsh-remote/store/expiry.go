@@ -33,9 +33,9 @@ const maxLateRenewals = 2
 // database. Package syncer calls it too.
 func (t *tx) IgnoreExpiries() { t.onExpiry = expiryIgnored }
 
-// checkExpiries returns engine.ErrConflict if t.onExpiry forbids a commit now. It counts a late
+// applyExpiryRule returns engine.ErrConflict if t.onExpiry forbids a commit now. It counts a late
 // renewal in contest.
-func (t *tx) checkExpiries(now time.Time, contest *Contest) error {
+func (t *tx) applyExpiryRule(now time.Time, contest *Contest) error {
 	switch t.onExpiry {
 	case expiryConflicts:
 		if t.reads.hasExpired(now) {
