@@ -25,4 +25,7 @@ func checkLaws(t *testing.T, server string) {
 	t.Run("merge", func(t *testing.T) {
 		lawtest.CheckMerge(t, lawtest.Options{Program: cmd.Run, Sessions: 1, Server: server}, 10)
 	})
+	t.Run("merged ranges", func(t *testing.T) {
+		lawtest.CheckRanges(t, lawtest.Options{Program: cmd.Run, Sessions: 1, Server: server}, 10)
+	})
 }

@@ -19,8 +19,7 @@ import (
 // comes back after it was undone cannot go unnoticed. Each session has the given number of records.
 func CheckStacks(t *testing.T, o Options, records int) {
 	search.Rounds(t, o.Sessions, func(t *testing.T, r *rand.Rand) {
-		m := stackModel{world: newPlay(t, o.Program, o.Server).world, r: r}
-		m.states = [][]stackedRecord{make([]stackedRecord, records)}
+		m := newStackModel(t, o, r, records)
 		m.write("first", func(any) any { return object{"a": 0, "b": 0, "n": object{"x": 0}} })
 		for step := range 14 {
 			author := []string{"ann", "bob", "cy"}[r.IntN(3)]
@@ -47,6 +46,22 @@ type stackModel struct {
 	r      *rand.Rand
 	states [][]stackedRecord // the records after each step
 	serial int               // makes values unique
+	revs   []int             // the newest revision after each step
+
+	commands [][]string // the arguments of each step
+
+	// isExact is set if no object is deleted or replaced, so that a merge has no reason to stop short.
+	isExact bool
+}
+
+func newStackModel(t *testing.T, o Options, r *rand.Rand, records int) *stackModel {
+	return &stackModel{
+		world:    newPlay(t, o.Program, o.Server).world,
+		r:        r,
+		states:   [][]stackedRecord{make([]stackedRecord, records)},
+		revs:     []int{0},
+		commands: [][]string{nil},
+	}
 }
 
 type object = map[string]any
@@ -86,8 +101,8 @@ func oneOf(stacks ...*stack) *stack {
 	return &stack{value: stacks[0].value, step: stacks[0].step, choices: stacks}
 }
 
-// pop takes the writes of an author off the top. It returns the stacks that it passes, and the stacks that can be left in the end.
-func (s *stack) pop(author string) (passed, left []*stack) {
+// pop takes the selected writes off the top. It returns the stacks that it passes, and the stacks that can be left in the end.
+func (s *stack) pop(isSelected func(*stack) bool) (passed, left []*stack) {
 	seen := map[[2]*stack]bool{}
 	var visit func(top, shown *stack) // top shows the write shown, possibly through undos
 	visit = func(top, shown *stack) {
@@ -105,7 +120,7 @@ func (s *stack) pop(author string) (passed, left []*stack) {
 					visit(top, choice)
 				}
 			}
-		case shown.author == author:
+		case isSelected(shown):
 			visit(shown.below, shown.below)
 		case shown.restores != nil:
 			visit(top, shown.restores)
@@ -155,11 +170,13 @@ func (m *stackModel) do(author, stdin string, args ...string) (result, []stacked
 	if r.status > exit.No {
 		m.t.Fatal(m.violation("a command runs", r.errs))
 	}
-	stored := m.read(m.path(0)).data
+	stored := m.read(m.path(0))
+	m.revs = append(m.revs, stored.rev)
+	m.commands = append(m.commands, args)
 	records := make([]stackedRecord, len(m.current()))
 	for i := range records {
 		records[i].stacks = map[string]*stack{}
-		if e, ok := stored[name{key: fmt.Sprint("r", i)}]; ok {
+		if e, ok := stored.data[name{key: fmt.Sprint("r", i)}]; ok {
 			if err := json.Unmarshal([]byte(e.value), &records[i].value); err != nil {
 				m.t.Fatalf("r%d: %v", i, err)
 			}
@@ -203,16 +220,27 @@ func (m *stackModel) change(author string, value any) any {
 	return record
 }
 
-// write changes most records in one transaction, and pushes a write onto each path that has changed (rule 1).
+// write changes most records in one transaction.
 func (m *stackModel) write(author string, change func(value any) any) {
+	m.writeEach(author, func(value any) any {
+		if m.r.IntN(3) == 0 {
+			return value
+		}
+		return change(value)
+	})
+}
+
+// writeEach changes the records in one transaction, and pushes a write onto each path that has
+// changed (rule 1).
+func (m *stackModel) writeEach(author string, change func(value any) any) {
 	var script strings.Builder
 	for i, old := range m.current() {
-		if m.r.IntN(3) == 0 {
-			continue
-		}
-		if value := change(old.value); value == nil {
+		value := change(old.value)
+		switch {
+		case jsonText(value) == jsonText(old.value):
+		case value == nil:
 			fmt.Fprintf(&script, "del r%d\n", i)
-		} else if jsonText(value) != jsonText(old.value) {
+		default:
 			fmt.Fprintf(&script, "set r%d '%s'\n", i, jsonText(value))
 		}
 	}
@@ -261,11 +289,17 @@ func (m *stackModel) undoAuthor(runner, author string, isMerge bool) bool {
 	if isMerge {
 		args = append(args, "--merge")
 	}
+	return m.undo(runner, args, func(_ int, s *stack) bool { return s.author == author })
+}
+
+// undo runs a command that reverts the selected writes, and reports whether it has written anything.
+func (m *stackModel) undo(runner string, args []string, isSelected func(record int, s *stack) bool) bool {
 	r, records := m.do(runner, "", args...)
 	warnings := strings.Join(regexp.MustCompile(`(?m)^warning: .*`).FindAllString(r.errs, -1), "\n")
 	named := regexp.MustCompile(`\br\d+\b`).FindAllString(warnings, -1)
 	for i, old := range m.current() {
-		earlier := m.popRecord(i, author, flatten(records[i].value), slices.Contains(named, fmt.Sprint("r", i)))
+		mayStopShort := !m.isExact && slices.Contains(named, fmt.Sprint("r", i))
+		earlier := m.popRecord(i, func(s *stack) bool { return isSelected(i, s) }, flatten(records[i].value), mayStopShort)
 		for path, s := range earlier {
 			records[i].stacks[path] = m.goBack(runner, old.top(path), s)
 		}
@@ -274,9 +308,9 @@ func (m *stackModel) undoAuthor(runner, author string, isMerge bool) bool {
 	return r.status == exit.Yes
 }
 
-// popRecord returns the stacks to which the undo of an author has returned in record i. Each path must have lost the writes of
-// that author (rule 2). It may stop short of that only if a warning names the record (rules 3 and 5).
-func (m *stackModel) popRecord(i int, author string, values map[string]string, isNamed bool) map[string]*stack {
+// popRecord returns the stacks to which an undo has returned in record i. Each path must have lost
+// the selected writes (rule 2), unless mayStopShort is set because of a warning (rules 3 and 5).
+func (m *stackModel) popRecord(i int, isSelected func(*stack) bool, values map[string]string, mayStopShort bool) map[string]*stack {
 	old := m.current()[i]
 	stacks := map[string]*stack{}
 	removed := map[string]stackedRecord{} // for each path in an object that the undo removes, the record before that object
@@ -284,7 +318,7 @@ func (m *stackModel) popRecord(i int, author string, values map[string]string, i
 		top := old.top(path)
 		parent := path[:max(strings.LastIndex(path, "."), 0)]
 		hasPlace := path == "" || values[parent] == anyObject
-		passed, left := top.pop(author)
+		passed, left := top.pop(isSelected)
 		isOfAnother := slices.Equal(left, []*stack{top}) && top.value != "" && top.value != anyObject && top.restores == nil
 		differs := func(s *stack) bool { return s.value != values[path] }
 		complete := slices.DeleteFunc(slices.Clone(left), differs)
@@ -295,7 +329,7 @@ func (m *stackModel) popRecord(i int, author string, values map[string]string, i
 			stacks[path] = before.top(path)
 		case len(complete) > 0:
 			stacks[path] = oneOf(complete...)
-		case len(partial) > 0 && (isNamed || !hasPlace):
+		case len(partial) > 0 && (mayStopShort || !hasPlace):
 			stacks[path] = oneOf(partial...)
 		default:
 			m.fail(i, path, values[path], left[0].value)
@@ -312,5 +346,5 @@ func (m *stackModel) popRecord(i int, author string, values map[string]string, i
 func (m *stackModel) fail(i int, path, got, want string) {
 	record := fmt.Sprint("r", i)
 	log := m.invoke(invocation{args: words(m.path(0), "history", record)}).out
-	m.t.Fatalf("%s%s = %q, want %q; its history:\n%s", record, path, got, want, log)
+	m.t.Fatalf("%s%s = %q, want %q after %q; its history:\n%s", record, path, got, want, m.commands[len(m.commands)-1], log)
 }
