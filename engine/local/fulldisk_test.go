@@ -81,7 +81,8 @@ func TestCompactFullDisk(t *testing.T) {
 			fill(l)
 			l.now = l.now.Add(time.Second)
 			l.disk.capacity = l.disk.used()
-			if err := l.tryWrite(l.values("new", 1, 1500)); !manifest.IsDiskFull(err) {
+			// This is not a load, which would make room by removing the unfinished table.
+			if err := fixture.Set(t.Context(), l.db, strings.Repeat("k", 1500)); !manifest.IsDiskFull(err) {
 				t.Fatalf("a write to the full disk = %v, want no space", err)
 			}
 			l.compact(new(time.Duration))
