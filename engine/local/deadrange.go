@@ -3,6 +3,7 @@ package local
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"runtime/debug"
 
 	"kvsh/engine/manifest"
@@ -16,51 +17,137 @@ const (
 
 	// maxDeadRangeReads is how many versions a flush reads to find an end of the dead range. The next flush continues there.
 	maxDeadRangeReads = 1 << 20
+
+	// readsPerIngested is how many more versions a flush may read for each write of a large commit,
+	// so that one flush can cover a large delete of keys that have several versions.
+	readsPerIngested = 8
 )
 
-// deadRangeAfterFlush returns the dead range that the tables have once tail is flushed to them. If it cannot find one, the
-// result is empty, which only makes scans slower.
-func (db *DB) deadRangeAfterFlush(base *view.Base, tail *logTail) manifest.DeadRange {
-	finder := deadRangeFinder{base: base, flushed: tail.versions, now: db.opts.now().UnixMilli()}
-	if len(tail.ingests) > 0 {
-		return manifest.DeadRange{}
+// deadRangeAfterFlush returns the dead range that the tables have once tail is flushed to them. If it
+// cannot find one, the result is empty, which only makes scans slower. It fails only if ctx ends.
+func (db *DB) deadRangeAfterFlush(ctx context.Context, base *view.Base, tail *logTail) (manifest.DeadRange, error) {
+	ingested := db.ingestedTables(base, tail)
+	defer ingested.Release()
+	finder := deadRangeFinder{
+		ctx:      ctx,
+		base:     base,
+		flushed:  tail.versions,
+		ingested: ingested.SelectAll(),
+		now:      db.opts.now().UnixMilli(),
+		maxReads: maxDeadRangeReads + readsPerIngested*tail.ingestedVersions(),
 	}
 	dead, err := finder.find()
 	if err != nil {
-		return manifest.DeadRange{}
+		return manifest.DeadRange{}, ctx.Err()
 	}
-	return dead
+	return dead, nil
 }
 
 // A deadRangeFinder finds the dead range of the tables after a flush. See manifest.DeadRange.
 type deadRangeFinder struct {
-	base    *view.Base   // the tables before the flush
-	flushed *table.Batch // what the flush adds
-	now     int64        // Unix milliseconds
+	ctx      context.Context
+	base     *view.Base      // the tables before the flush
+	flushed  *table.Batch    // the versions that the flush adds from the log
+	ingested *view.Selection // the tables that the flush adds
+	now      int64           // Unix milliseconds
+	maxReads int64           // versions, for each end of the range
 }
 
 // find extends the dead range that the tables had before. If the flush deletes many keys elsewhere, it returns the dead range
 // around those keys instead.
 func (f *deadRangeFinder) find() (dead manifest.DeadRange, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
-	deleted := f.middleOfDeletes()
-	dead = f.base.Man.DeadRange()
-	if dead.Lo < dead.Hi && dead.Now <= f.now {
-		dead.Now = f.now
-		dead.Hi, err = f.firstLiveKey(dead.Lo)
-		if err != nil || deleted == "" || dead.Has(deleted) {
-			return dead, err
+	dead, err = f.updatePrevious()
+	if err != nil {
+		return dead, err
+	}
+
+	deleted, err := f.middleOfLargeDelete()
+	if err != nil {
+		return dead, err
+	}
+	if deleted != "" && !dead.Has(deleted) {
+		large, err := f.aroundLargeDelete(deleted)
+		if err != nil || large.Lo < large.Hi {
+			return large, err
 		}
 	}
-	if deleted == "" {
+
+	deleted = f.middleOfDeletes()
+	if deleted == "" || dead.Has(deleted) {
+		return dead, nil
+	}
+	return f.around(deleted)
+}
+
+// updatePrevious returns the dead range from before the flush, with the end that it has afterwards.
+func (f *deadRangeFinder) updatePrevious() (manifest.DeadRange, error) {
+	previous := f.base.Man.DeadRange()
+	if previous.Lo >= previous.Hi || previous.Now > f.now {
 		return manifest.DeadRange{}, nil
 	}
-	dead.Now = f.now
-	dead.Lo, err = f.afterLastLiveKey(deleted)
-	if err == nil {
-		dead.Hi, err = f.firstLiveKey(deleted)
+	hi, err := f.firstLiveKey(previous.Lo)
+	return manifest.DeadRange{Lo: previous.Lo, Hi: hi, Now: f.now}, err
+}
+
+// around returns the range between the live keys on either side of a deleted key.
+func (f *deadRangeFinder) around(deleted string) (manifest.DeadRange, error) {
+	lo, err := f.afterLastLiveKey(deleted)
+	if err != nil {
+		return manifest.DeadRange{}, err
 	}
-	return dead, err
+	hi, err := f.firstLiveKey(deleted)
+	return manifest.DeadRange{Lo: lo, Hi: hi, Now: f.now}, err
+}
+
+// aroundLargeDelete is like around, but leaves out the first minDeadRange versions. A dead range ends
+// at its first live key, so a new key just before the deleted ones would otherwise end all of it.
+// If the deletes are scattered among live keys, the result is empty.
+func (f *deadRangeFinder) aroundLargeDelete(deleted string) (manifest.DeadRange, error) {
+	dead, err := f.around(deleted)
+	if err != nil {
+		return dead, err
+	}
+	query := table.Query{Lo: []byte(dead.Lo), Hi: []byte(dead.Hi), KeysOnly: true}
+	src := table.Merge([]table.Source{f.ingested.Source(query), f.base.SelectAll().Source(query)}, false)
+	defer src.Close()
+	for range minDeadRange {
+		if !src.Next() {
+			return manifest.DeadRange{}, src.Err()
+		}
+	}
+	dead.Lo = string(src.Cur().Key)
+	return dead, nil
+}
+
+// middleOfLargeDelete returns the median of the keys that the ingested tables delete, or "" if
+// those are few.
+func (f *deadRangeFinder) middleOfLargeDelete() (string, error) {
+	var deletes uint64
+	for _, run := range f.ingested.Runs {
+		for _, lazy := range run.Tables {
+			t, err := lazy.Open()
+			if err != nil {
+				return "", err
+			}
+			deletes += t.Info.Deletes
+		}
+	}
+	if deletes < minDeadRange {
+		return "", nil
+	}
+
+	src := f.limited(f.ingested.Source(table.Query{KeysOnly: true, OnlyDeletes: true}))
+	defer src.Close()
+	for left := deletes / 2; src.Next(); {
+		if src.Cur().Deleted {
+			left--
+		}
+		if left == 0 {
+			return string(src.Cur().Key), nil
+		}
+	}
+	return "", src.Err()
 }
 
 // middleOfDeletes returns a key in the middle of the longest list of neighbours that the flush deletes, or "" if that is short.
@@ -100,8 +187,9 @@ func (f *deadRangeFinder) afterLastLiveKey(hi string) (string, error) {
 // seekLive returns the first key of a range that readers find after the flush, or "". If that is too far away, it returns a key on
 // the way there.
 func (f *deadRangeFinder) seekLive(query *table.Query) (string, error) {
-	sources := append([]table.Source{f.flushed.Source(query, table.Newest)}, f.base.LiveInTables(query, f.base.Man.Flushed.Rev, f.now)...)
-	all := &limitedSource{Source: table.Merge(sources, query.Reverse), left: maxDeadRangeReads}
+	sources := []table.Source{f.flushed.Source(query, table.Newest), f.ingested.Source(*query)}
+	sources = append(sources, f.base.LiveInTables(query, f.base.Man.Flushed.Rev, f.now)...)
+	all := f.limited(table.Merge(sources, query.Reverse))
 	src := table.Visible(all, table.Newest, f.now, query.Reverse)
 	defer src.Close()
 	if src.Next() {
@@ -110,10 +198,16 @@ func (f *deadRangeFinder) seekLive(query *table.Query) (string, error) {
 	return all.end, src.Err()
 }
 
-// A limitedSource ends after some versions. Then end is the key of the last one.
+func (f *deadRangeFinder) limited(src table.Source) *limitedSource {
+	return &limitedSource{Source: src, ctx: f.ctx, left: f.maxReads}
+}
+
+// A limitedSource ends after some versions. Then end is the key of the last one. It fails if its
+// context ends.
 type limitedSource struct {
 	table.Source
-	left int
+	ctx  context.Context
+	left int64
 	end  string
 }
 
@@ -122,6 +216,11 @@ func (s *limitedSource) Next() bool {
 		s.end = string(s.Cur().Key)
 		return false
 	}
+	if s.left%table.CheckEvery == 0 && s.ctx.Err() != nil {
+		return false
+	}
 	s.left--
 	return s.Source.Next()
 }
+
+func (s *limitedSource) Err() error { return cmp.Or(s.Source.Err(), s.ctx.Err()) }

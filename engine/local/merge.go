@@ -77,7 +77,7 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 // nextUnpack returns a merge of the run that has a compressed table, or nil. Older releases restored a snapshot by adopting
 // the file as it was. Everything else was written later, so only the table with the oldest revision has to be opened.
 func nextUnpack(base *view.Base) *manifest.Merge {
-	all := base.Select(func(*manifest.TableLine) bool { return true })
+	all := base.SelectAll()
 	tables := tablesOf(all, func(x, y *manifest.TableLine) int { return cmp.Compare(x.MinRev, y.MinRev) })
 	if len(tables) == 0 {
 		return nil

@@ -10,7 +10,6 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/progress"
 	"kvsh/engine/table"
 	"kvsh/engine/view"
@@ -83,7 +82,7 @@ func (c *txCore) eachVersionOutsideState(ctx context.Context, f func(*table.Vers
 		return err
 	}
 	// The tables may still have versions that retention has given up. Leave them out, as a merge of all tables would.
-	retention := c.base.Select(func(*manifest.TableLine) bool { return true }).Retention(c.db.opts.now())
+	retention := c.base.SelectAll().Retention(c.db.opts.now())
 	kept := table.Retained(table.Merge(sources, false), retention)
 
 	next, stop := iter.Pull2((&familyTx{txCore: c, ctx: ctx}).endedNotes)

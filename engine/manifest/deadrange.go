@@ -19,6 +19,12 @@ type DeadRange struct {
 // Has reports whether a key is in the dead range.
 func (dead *DeadRange) Has(ikey string) bool { return dead.Lo <= ikey && ikey < dead.Hi }
 
+// Overlaps reports whether the dead range has a key from lo up to, and without, hi. A nil hi is no
+// limit.
+func (dead *DeadRange) Overlaps(lo, hi []byte) bool {
+	return string(lo) < dead.Hi && (hi == nil || dead.Lo < string(hi))
+}
+
 // DeadRange returns the dead range of the tables. It is empty if none is known.
 func (m *Manifest) DeadRange() (dead DeadRange) {
 	text := m.Setting(settingDeadRange, "")

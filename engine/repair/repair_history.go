@@ -8,7 +8,6 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/internal/unpack"
 	"kvsh/engine/log"
-	"kvsh/engine/manifest"
 	"kvsh/engine/table"
 	"kvsh/engine/view"
 )
@@ -270,7 +269,7 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 
 // keptVersions returns the versions in the history, except those that a compaction of the database would drop.
 func (r *historyRefill) keptVersions() table.Source {
-	all := r.survived.Select(func(*manifest.TableLine) bool { return true })
+	all := r.survived.SelectAll()
 	retention := all.Retention(r.options.now())
 	// Keep each delete until a sync has noted it. Use the snapshot's watermark, because the database may have lost its own.
 	retention.Unnoted = func(v *table.Version) bool { return v.Rev > r.noted }
