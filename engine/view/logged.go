@@ -22,7 +22,7 @@ const (
 func (b *Base) KeysInLog(ctx context.Context, dir *vfs.Dir, o *table.Query, w Window) (*table.Batch, bool) {
 	last := min(w.UpTo, b.Man.Flushed.Rev)
 	isSmall := last > w.After && last-w.After <= maxLoggedRevs
-	if !o.KeysOnly || !isSmall {
+	if !o.KeysOnly || !isSmall || w.HasIngest {
 		return nil, false
 	}
 	collector, size := NewCollector(o), 0

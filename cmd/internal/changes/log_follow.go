@@ -127,7 +127,7 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 		inFiles  view.Transaction // the current commit, unless it is from a server
 		lookedUp time.Time        // when the history was last found to have the current commit
 	)
-	observed := view.WithObserver(ctx, func(p *log.Piece) {
+	observed := view.WithObserver(view.WithKeyFilter(ctx, w.keyFilter), func(p *log.Piece) {
 		decoder.Reset()
 		decoder.Decode(&inFiles, p)
 	})

@@ -37,4 +37,5 @@
 //   - store.WithAnswerLimit limits a speculative read.
 //   - query.WithBatchWeight sets the batch size of a scan in tests.
 //   - view.WithObserver tells log -f where each record is in the files.
+//   - view.WithKeyFilter lets log skip the other keys of a large commit.
 package session

@@ -1,0 +1,144 @@
+package local
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/internal/digest"
+	"kvsh/engine/log"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+var _ view.Summarizer = (*familyTx)(nil)
+
+// Summarize implements view.Summarizer.
+func (t *familyTx) Summarize(rev engine.Rev, filter *view.KeyFilter, maxNames int) (sum view.Summary, err error) {
+	if t.db.isSnapshot() {
+		return sum, engine.ErrUnsupported
+	}
+	err = view.Records(t.ctx, t.db.dir, rev, rev, func(r *log.Record) (err error) {
+		sum, err = largeCommit{t.db, r}.summarize(t.ctx, filter, int64(maxNames))
+		return err
+	})
+	return sum, err
+}
+
+// A largeCommit is a record that ingests tables.
+type largeCommit struct {
+	db     *DB
+	record *log.Record
+}
+
+func (c largeCommit) summarize(ctx context.Context, filter *view.KeyFilter, maxNames int64) (view.Summary, error) {
+	if filter != nil {
+		return c.scan(ctx, queryOfFilter(filter), maxNames)
+	}
+	all, err := c.countAll(ctx)
+	if err != nil {
+		return view.Summary{}, err
+	}
+	// The name of a reserved family begins with a dot.
+	reserved, err := c.scan(ctx, table.Query{Lo: []byte{'.'}, Hi: []byte{'.' + 1}, KeysOnly: true}, 0)
+	if err != nil {
+		return view.Summary{}, err
+	}
+
+	sum := view.Summary{Sets: all.Sets - reserved.Sets, Deletes: all.Deletes - reserved.Deletes}
+	sets, setsErr := c.firstWrites(ctx, false, min(sum.Sets, maxNames))
+	deletes, deletesErr := c.firstWrites(ctx, true, min(sum.Deletes, maxNames))
+	sum.First = append(sets, deletes...)
+	slices.SortFunc(sum.First, func(a, b engine.Write) int {
+		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key))
+	})
+	return sum, cmp.Or(setsErr, deletesErr)
+}
+
+// scan summarizes the writes that a query selects by reading each of them.
+func (c largeCommit) scan(ctx context.Context, query table.Query, maxNames int64) (sum view.Summary, err error) {
+	err = c.db.eachWriteOf(ctx, c.record, query, func(v *table.Version) error {
+		count := &sum.Sets
+		if v.Deleted {
+			count = &sum.Deletes
+		}
+		*count++
+		if *count <= maxNames {
+			sum.First = append(sum.First, writeWithoutValue(v))
+		}
+		return nil
+	})
+	return sum, err
+}
+
+// countAll counts the sets and the deletes, including those in reserved families. Each table knows
+// its own counts, so keys are read only if a merge has replaced a table.
+func (c largeCommit) countAll(ctx context.Context) (view.Summary, error) {
+	var writes, deletes int64
+	isMerged := false
+	err := c.record.Each(func(op *log.Operation) error {
+		if op.Op != log.OpIngest {
+			return engine.ErrUnsupported
+		}
+		writes += op.Table.Entries
+		t, err := c.db.openIngested(c.record, op.Table)
+		if errors.Is(err, fs.ErrNotExist) {
+			isMerged = true
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		defer t.Release()
+		deletes += int64(t.Info.Deletes)
+		return nil
+	})
+	if err != nil || !isMerged {
+		return view.Summary{Sets: writes - deletes, Deletes: deletes}, err
+	}
+
+	// A forget or a repair can remove writes that the record still counts. Each makes a new copy.
+	if c.record.Origin != c.db.identity.Copy {
+		return c.scan(ctx, table.Query{KeysOnly: true}, 0)
+	}
+	found, err := c.scan(ctx, table.Query{KeysOnly: true, OnlyDeletes: true}, 0)
+	return view.Summary{Sets: writes - found.Deletes, Deletes: found.Deletes}, err
+}
+
+// firstWrites returns the first n deletes, or the first n sets, outside the reserved families.
+func (c largeCommit) firstWrites(ctx context.Context, wantsDeletes bool, n int64) ([]engine.Write, error) {
+	if n == 0 {
+		return nil, nil
+	}
+	var first []engine.Write
+	err := c.db.eachWriteOf(ctx, c.record, table.Query{KeysOnly: true, OnlyDeletes: wantsDeletes}, func(v *table.Version) error {
+		if v.Deleted == wantsDeletes && !digest.IsReserved(v) {
+			first = append(first, writeWithoutValue(v))
+		}
+		if int64(len(first)) == n {
+			return log.ErrStop
+		}
+		return nil
+	})
+	if err == log.ErrStop {
+		return first, nil
+	}
+	return first, err
+}
+
+func writeWithoutValue(v *table.Version) engine.Write {
+	family, key := table.SplitKey(v.Key)
+	return engine.Write{Family: string(family), Key: string(key), Delete: v.Deleted}
+}
+
+// queryOfFilter returns the query for the keys of a filter, which may be nil.
+func queryOfFilter(filter *view.KeyFilter) table.Query {
+	if filter == nil {
+		return table.Query{}
+	}
+	query, _ := queryOf(filter.Family, &filter.Range) // eachWriteOf accepts an empty range.
+	return table.Query{Lo: query.Lo, Hi: query.Hi, Match: query.Match}
+}

@@ -1,0 +1,48 @@
+package view
+
+import (
+	"context"
+
+	"kvsh/engine"
+)
+
+// The record of a large commit, such as an import, only refers to its tables. This file has what
+// the log command needs to ask a local database about such a commit without reading all of it.
+
+// A KeyFilter selects keys of one column family.
+type KeyFilter struct {
+	Family string
+	Range  engine.Range // Only its bounds and its Match are used.
+}
+
+type keyFilterKey struct{}
+
+// WithKeyFilter returns a context with which the Watch of a local database reads only the selected
+// keys of a large commit. Other commits keep all their writes. A nil filter selects everything.
+func WithKeyFilter(ctx context.Context, filter *KeyFilter) context.Context {
+	return context.WithValue(ctx, keyFilterKey{}, filter)
+}
+
+// KeyFilterOf returns the filter that was given to WithKeyFilter, or nil.
+func KeyFilterOf(ctx context.Context) *KeyFilter {
+	filter, _ := ctx.Value(keyFilterKey{}).(*KeyFilter)
+	return filter
+}
+
+// A Summary describes writes of a large commit.
+type Summary struct {
+	Sets, Deletes int64
+
+	// First has the first few sets and the first few deletes, in key order and without values.
+	First []engine.Write
+}
+
+// A Summarizer is a transaction of a local database.
+type Summarizer interface {
+	// Summarize counts the selected writes of a large commit, and names up to maxNames of each kind.
+	// It returns an error if one of those writes is damaged.
+	//
+	// A nil filter selects all writes outside the reserved families. Summarize then reads as little
+	// as it can, so it may not notice damage.
+	Summarize(rev engine.Rev, filter *KeyFilter, maxNames int) (Summary, error)
+}
