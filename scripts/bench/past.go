@@ -128,10 +128,12 @@ func (b *bench) undoOldCommit() error {
 }
 
 // sameItems compares the keys and the values that the lines mention, in any layout.
-func sameItems(lines iter.Seq[[]byte]) string {
+func sameItems(lines iter.Seq[[]byte]) string { return matchesIn(lines, itemPattern) }
+
+func matchesIn(lines iter.Seq[[]byte], pattern *regexp.Regexp) string {
 	var items [][]byte
 	for line := range lines {
-		items = append(items, itemPattern.FindAll(line, -1)...)
+		items = append(items, pattern.FindAll(line, -1)...)
 	}
 	return string(bytes.Join(items, []byte(", ")))
 }

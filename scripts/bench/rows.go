@@ -32,6 +32,8 @@ var mainRows = []namedRow{
 	{"past-log", (*bench).logAfterRebuild},
 	{"past-pipe", (*bench).besideIdlePipe},
 	{"past-undo", (*bench).undoOldCommit},
+	{"past-imports", (*bench).logAfterImports},
+	{"past-delete", (*bench).listAfterLargeDelete},
 	{"memory-small", func(b *bench) error { return b.memoryOfSmallValues(mainBulkSteps()) }},
 	{"memory-large", func(b *bench) error { return b.memoryOfLargeValues(mainBulkSteps()) }},
 }
