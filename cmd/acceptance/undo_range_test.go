@@ -2,11 +2,14 @@ package acceptance
 
 import (
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"kvsh/cmd"
+	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
 )
@@ -76,5 +79,30 @@ func TestOnelineDropsNamesBeforeCounts(t *testing.T) {
 		if _, got, _ := strings.Cut(line, "  jo  "); got != c.want+"\n" {
 			t.Errorf("log --oneline after %.40q = %q, want %q", c.script, got, c.want)
 		}
+	}
+}
+
+// A terminal gets the first keys that a merge has kept, and a command that lists all of them.
+func TestMergeShortensKeptKeysOnTerminal(t *testing.T) {
+	db := filepath.Join(t.TempDir(), "t.kv")
+	for _, value := range []string{`{"a":1,"b":1}`, `{"a":2,"b":2}`, `{"a":3,"b":2}`} {
+		args := []string{db, "mset"}
+		for i := range 50 {
+			args = append(args, fmt.Sprint("user:", 100+i), value)
+		}
+		succeed(t, args...)
+	}
+
+	var screen strings.Builder
+	cmd.Run(t.Context(), []string{db, "undo", "--merge", "--rev", "2"}, terminal.Streams{
+		In: strings.NewReader(""), Out: io.Discard, Err: &screen, LookupEnv: variables(nil), ErrTerminal: true,
+	})
+	said := screen.String()
+	if strings.Contains(said, "user:149") || !strings.Contains(said, "undo --merge --rev 2 --dry-run") {
+		t.Errorf("the merge says %q, want a short list and a preview", said)
+	}
+	_, _, said = invoke(t, "", db, "undo", "--merge", "--rev", "2", "--dry-run")
+	if got := strings.Count(said, "(field a)"); got != 50 {
+		t.Errorf("the preview names %d fields, want 50: %s", got, said)
 	}
 }

@@ -150,3 +150,42 @@ func TestMergeRestoresOldestEqualVersion(t *testing.T) {
 	r.merge("bot", `{"port":81,"tls":false}`)
 	r.merge("ann", `{"port":80,"tls":false}`)
 }
+
+// A merge of a range repairs an object whose earlier TTL has run out, whether the mistake or a later
+// write has renewed it.
+func TestRangeMergeRepairsRenewedObject(t *testing.T) {
+	for _, renewer := range []string{"bot", "ann"} {
+		t.Run(renewer, func(t *testing.T) {
+			r := newSharedRecord(t)
+			short, long := r.now.Add(time.Minute), r.now.Add(24*time.Hour)
+			r.write("lead", engine.Write{Value: []byte(`{"plan":"pro"}`), Expires: short})
+			if renewer == "ann" {
+				r.write("bot", engine.Write{Value: []byte(`{"plan":"free"}`), Expires: short})
+			}
+			r.write(renewer, engine.Write{Value: []byte(`{"plan":"free"}`), Expires: long})
+
+			r.now = r.now.Add(time.Hour)
+			r.undo("lead", history.UndoOptions{Rev: 2, Merge: true}, `{"plan":"pro"}`)
+		})
+	}
+}
+
+// Releases up to 1.8.0 read the first four words of a note, and recognize a merge by its last word.
+// The first two numbers are equal, which keeps their undo --again from skipping the range.
+func TestNoteOfRangeMergeSuitsEarlierReleases(t *testing.T) {
+	r := newSharedRecord(t)
+	for _, value := range []string{`{"a":1}`, `{"a":2}`, `{"a":3}`, `{"a":3,"b":1}`} {
+		r.set("lead", value)
+	}
+	r.undo("lead", history.UndoOptions{Rev: 2, Through: 3, Merge: true}, `{"a":1,"b":1}`)
+
+	var note string
+	err := r.as("lead").View(t.Context(), func(tx engine.Tx) error {
+		e, err := history.LastVersion(tx, ".undo", "last")
+		note = string(e.Value)
+		return err
+	})
+	if want := "3 3 false 1 4 range merge"; note != want || err != nil {
+		t.Errorf("the note = %q, %v, want %q", note, err, want)
+	}
+}
