@@ -53,27 +53,20 @@ type deadRangeFinder struct {
 	maxReads int64           // versions, for each end of the range
 }
 
-// find extends the dead range that the tables had before. If the flush deletes many keys elsewhere, it returns the dead range
-// around those keys instead.
+// find returns the dead range around a large delete, if the flush has one. Otherwise it extends the
+// previous dead range, unless the flush deletes many neighbouring keys elsewhere.
 func (f *deadRangeFinder) find() (dead manifest.DeadRange, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+	dead, err = f.aroundLargeDelete()
+	if err != nil || dead.Lo < dead.Hi {
+		return dead, err
+	}
+
 	dead, err = f.updatePrevious()
 	if err != nil {
 		return dead, err
 	}
-
-	deleted, err := f.middleOfLargeDelete()
-	if err != nil {
-		return dead, err
-	}
-	if deleted != "" && !dead.Has(deleted) {
-		large, err := f.aroundLargeDelete(deleted)
-		if err != nil || large.Lo < large.Hi {
-			return large, err
-		}
-	}
-
-	deleted = f.middleOfDeletes()
+	deleted := f.middleOfDeletes()
 	if deleted == "" || dead.Has(deleted) {
 		return dead, nil
 	}
@@ -100,14 +93,20 @@ func (f *deadRangeFinder) around(deleted string) (manifest.DeadRange, error) {
 	return manifest.DeadRange{Lo: lo, Hi: hi, Now: f.now}, err
 }
 
-// aroundLargeDelete is like around, but leaves out the first minDeadRange versions. A dead range ends
-// at its first live key, so a new key just before the deleted ones would otherwise end all of it.
-// If the deletes are scattered among live keys, the result is empty.
-func (f *deadRangeFinder) aroundLargeDelete(deleted string) (manifest.DeadRange, error) {
+// aroundLargeDelete returns the range around the middle of the ingested deletes. It is empty if
+// those are few, or scattered among live keys.
+func (f *deadRangeFinder) aroundLargeDelete() (manifest.DeadRange, error) {
+	deleted, err := f.middleOfLargeDelete()
+	if err != nil || deleted == "" {
+		return manifest.DeadRange{}, err
+	}
 	dead, err := f.around(deleted)
 	if err != nil {
 		return dead, err
 	}
+
+	// Leave out the first versions. A dead range ends at its first live key, so a new key just before
+	// the deleted ones would otherwise end all of it.
 	query := table.Query{Lo: []byte(dead.Lo), Hi: []byte(dead.Hi), KeysOnly: true}
 	src := table.Merge([]table.Source{f.ingested.Source(query), f.base.SelectAll().Source(query)}, false)
 	defer src.Close()

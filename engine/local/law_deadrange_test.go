@@ -264,6 +264,7 @@ func checkScannedKeys(t *testing.T, db *DB, span engine.Range, live []string) {
 func TestLargeDeleteKeepsItsDeadRange(t *testing.T) {
 	db, value := openTest(t, fixture.Dir(t), Options{sizes: ingestSizes}), &fixture.Cell{Value: "1"}
 	mustLoad(t, db, jobWrites(1000, 9000, value))
+	mustLoad(t, db, jobWrites(3000, 3500, nil)) // The dead range of this delete must grow at both ends.
 	moved := jobWrites(1000, 8000, nil)
 	maps.Copy(moved, jobWrites(0, 100, value))
 	scattered := map[string]*fixture.Cell{}
@@ -309,6 +310,13 @@ func TestDeadRangeSearchIsInterrupted(t *testing.T) {
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
+	src := limitedSource{Source: base.SelectAll().Source(table.Query{}), ctx: ended, left: 3000}
+	defer src.Close()
+	for read := 0; src.Next(); read++ {
+		if read > table.CheckEvery {
+			t.Fatalf("the search has read %d versions after its context ended", read)
+		}
+	}
 	if dead, err := db.deadRangeAfterFlush(ended, base, tail); !errors.Is(err, context.Canceled) {
 		t.Errorf("deadRangeAfterFlush = %#v, %v, want %v", dead, err, context.Canceled)
 	}

@@ -32,9 +32,7 @@ func (t *familyTx) eachVisible(ctx context.Context, r *engine.Range, f func(*tab
 	if r.Limit > 0 {
 		left = r.Limit
 	}
-	if query.Match != nil {
-		query.Ctx = ctx
-	}
+	query.Ctx = ctx
 	all := query
 	return t.retryIfTableVanished(func() error {
 		last, err := t.eachVisibleOnce(ctx, &query, &left, f)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"kvsh/engine"
+	"kvsh/engine/internal/fixture"
 )
 
 // A scan that finds no match ends with its context, in the middle of a table.
@@ -43,5 +45,29 @@ func TestSearchEndsWithItsContext(t *testing.T) {
 		if cancel(); !errors.Is(err, context.Canceled) {
 			t.Errorf("Count, reverse %v, ended with %v, want %v", reverse, err, context.Canceled)
 		}
+	}
+}
+
+// A scan over many expired keys ends with its context, although it yields none of them.
+func TestScanOfDeadKeysEndsWithItsContext(t *testing.T) {
+	clock := fixture.NewClock()
+	db := openTest(t, fixture.Dir(t), Options{Now: clock.Now})
+	mustLoad(t, db, jobWrites(0, 5000, &fixture.Cell{Value: strings.Repeat("v", 1000), Expires: clock.Ms + 1}))
+	mustLoad(t, db, jobWrites(0, 1, &fixture.Cell{Value: "live"}))
+	clock.Ms++
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := db.View(t.Context(), func(tx engine.Tx) error {
+		for _, err := range tx.WithContext(ctx).Scan(engine.Range{}) {
+			if err != nil {
+				return err
+			}
+			cancel() // Only the first key is live.
+		}
+		return nil
+	})
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("Scan = %v, want %v", err, context.Canceled)
 	}
 }
