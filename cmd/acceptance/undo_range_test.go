@@ -106,3 +106,27 @@ func TestMergeShortensKeptKeysOnTerminal(t *testing.T) {
 		t.Errorf("the preview names %d fields, want 50: %s", got, said)
 	}
 }
+
+// A plain undo passes over versions that have expired. If the object was renewed, it offers the merge.
+func TestUndoOfRenewedObjectOffersMerge(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "t.kv")
+	yesterday := time.Now().Add(-24 * time.Hour)
+	db, err := local.Open(path, local.Options{Now: func() time.Time { return yesterday }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	for _, w := range []engine.Write{
+		{Key: "u", Value: []byte(`{"plan":"pro"}`), Expires: yesterday.Add(time.Hour)},
+		{Key: "u", Value: []byte(`{"plan":"free"}`), Expires: yesterday.Add(time.Hour)},
+		{Key: "u", Value: []byte(`{"plan":"free"}`)},
+	} {
+		if err := db.Update(t.Context(), w.Apply); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if code, _, said := invoke(t, "", path, "undo", "--rev", "2"); code != 1 || !strings.Contains(said, "undo --merge --rev 2") {
+		t.Errorf("undo --rev 2 exits with %d and says %q, want 1 and the merge", code, said)
+	}
+}

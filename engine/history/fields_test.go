@@ -170,6 +170,20 @@ func TestRangeMergeRepairsRenewedObject(t *testing.T) {
 	}
 }
 
+// A merge of the newest revision can pair an old value with the renewed TTL. The next merge must
+// still see through it.
+func TestRangeMergesInTurnKeepRenewedObject(t *testing.T) {
+	r := newSharedRecord(t)
+	short, long := r.now.Add(time.Minute), r.now.Add(24*time.Hour)
+	r.write("lead", engine.Write{Value: []byte(`{"a":1,"b":1}`), Expires: short})
+	r.write("ann", engine.Write{Value: []byte(`{"a":2,"b":1}`), Expires: short})
+	r.write("bot", engine.Write{Value: []byte(`{"a":2,"b":2}`), Expires: long})
+
+	r.now = r.now.Add(time.Hour)
+	r.undo("lead", history.UndoOptions{Rev: 3, Merge: true}, `{"a":2,"b":1}`)
+	r.undo("lead", history.UndoOptions{Rev: 2, Merge: true}, `{"a":1,"b":1}`)
+}
+
 // Releases up to 1.8.0 read the first four words of a note, and recognize a merge by its last word.
 // The first two numbers are equal, which keeps their undo --again from skipping the range.
 func TestNoteOfRangeMergeSuitsEarlierReleases(t *testing.T) {
