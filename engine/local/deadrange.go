@@ -58,7 +58,7 @@ type deadRangeFinder struct {
 func (f *deadRangeFinder) find() (dead manifest.DeadRange, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
 	dead, err = f.aroundLargeDelete()
-	if err != nil || dead.Lo < dead.Hi {
+	if err != nil || !dead.IsEmpty() {
 		return dead, err
 	}
 
@@ -76,7 +76,7 @@ func (f *deadRangeFinder) find() (dead manifest.DeadRange, err error) {
 // updatePrevious returns the dead range from before the flush, with the end that it has afterwards.
 func (f *deadRangeFinder) updatePrevious() (manifest.DeadRange, error) {
 	previous := f.base.Man.DeadRange()
-	if previous.Lo >= previous.Hi || previous.Now > f.now {
+	if previous.IsEmpty() || previous.Now > f.now {
 		return manifest.DeadRange{}, nil
 	}
 	hi, err := f.firstLiveKey(previous.Lo)
@@ -94,7 +94,7 @@ func (f *deadRangeFinder) around(deleted string) (manifest.DeadRange, error) {
 }
 
 // aroundLargeDelete returns the range around the middle of the ingested deletes. It is empty if
-// those are few, or scattered among live keys.
+// the deletes are few, or scattered among live keys.
 func (f *deadRangeFinder) aroundLargeDelete() (manifest.DeadRange, error) {
 	deleted, err := f.middleOfLargeDelete()
 	if err != nil || deleted == "" {
@@ -106,7 +106,7 @@ func (f *deadRangeFinder) aroundLargeDelete() (manifest.DeadRange, error) {
 	}
 
 	// Leave out the first versions. A dead range ends at its first live key, so a new key just before
-	// the deleted ones would otherwise end all of it.
+	// the deleted ones would otherwise leave the range empty.
 	query := table.Query{Lo: []byte(dead.Lo), Hi: []byte(dead.Hi), KeysOnly: true}
 	src := table.Merge([]table.Source{f.ingested.Source(query), f.base.SelectAll().Source(query)}, false)
 	defer src.Close()
@@ -120,7 +120,7 @@ func (f *deadRangeFinder) aroundLargeDelete() (manifest.DeadRange, error) {
 }
 
 // middleOfLargeDelete returns the median of the keys that the ingested tables delete, or "" if
-// those are few.
+// they delete only a few.
 func (f *deadRangeFinder) middleOfLargeDelete() (string, error) {
 	var deletes uint64
 	for _, run := range f.ingested.Runs {

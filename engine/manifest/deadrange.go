@@ -19,8 +19,11 @@ type DeadRange struct {
 // Has reports whether a key is in the dead range.
 func (dead *DeadRange) Has(ikey string) bool { return dead.Lo <= ikey && ikey < dead.Hi }
 
-// Overlaps reports whether the dead range has a key from lo up to, and without, hi. A nil hi is no
-// limit.
+// IsEmpty reports whether no key is in the dead range.
+func (dead *DeadRange) IsEmpty() bool { return dead.Lo >= dead.Hi }
+
+// Overlaps reports whether the dead range overlaps the keys from lo (inclusive) to hi (exclusive).
+// A nil hi means no upper bound.
 func (dead *DeadRange) Overlaps(lo, hi []byte) bool {
 	return string(lo) < dead.Hi && (hi == nil || dead.Lo < string(hi))
 }
@@ -41,7 +44,7 @@ func (m *Manifest) DeadRange() (dead DeadRange) {
 // SetDeadRange stores what DeadRange returns until the tables change.
 func (m *Manifest) SetDeadRange(dead DeadRange) {
 	const most = 1024 // bytes of keys, because each command reads MANIFEST
-	if dead.Lo >= dead.Hi || len(dead.Lo)+len(dead.Hi) > most {
+	if dead.IsEmpty() || len(dead.Lo)+len(dead.Hi) > most {
 		m.Set(settingDeadRange, "")
 		return
 	}
