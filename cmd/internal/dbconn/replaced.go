@@ -67,6 +67,7 @@ func (c *Conn) transact(ctx context.Context, want Access, fn func(engine.Tx) err
 			c.WarnIfEndUnknown(ctx)
 			run = store.View
 		}
+
 		started := false
 		err = run(ctx, func(tx engine.Tx) error {
 			started = true
@@ -76,6 +77,7 @@ func (c *Conn) transact(ctx context.Context, want Access, fn func(engine.Tx) err
 		if err != nil && errors.As(err, new(remote.BeginError)) {
 			started = false
 		}
+
 		if started || !c.RefreshIfReplaced(err) {
 			return err
 		}
