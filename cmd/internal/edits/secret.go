@@ -17,12 +17,14 @@ func SecretOperand(c *cobra.Command, s *session.Session, args []string, file str
 	if isImplicit && strings.Contains(args[0], "=") { // the secret would become the name of the key
 		return nil, exit.CommandUsagef(c, "KEY contains =").WithHint("a space separates KEY and VALUE; if = is part of the key, add -i")
 	}
+
 	if isImplicit || (len(args) > 1 && args[1] == "-" && file == "") {
 		args, file = args[:1], "-"
 	}
 	if len(args) == 1 && file == "-" && CanAskHidden(s) {
 		return askHidden(c.Context(), s, args[0], "a secret cannot be empty")
 	}
+
 	value, err := ValueOperand(c, s, args, file)
 	if err != nil {
 		return nil, err
@@ -34,6 +36,7 @@ func SecretOperand(c *cobra.Command, s *session.Session, args []string, file str
 		}
 		return nil, exit.Usagef("%s has no value; a secret cannot be empty", source)
 	}
+
 	if len(args) > 1 && s.Origin == session.FromArgs {
 		s.Tell(notice.Tip("your shell's history may now have the secret; without VALUE, kvsh prompts for it"))
 	}
