@@ -86,10 +86,12 @@ func Status(err error) int {
 	case errors.Is(err, context.DeadlineExceeded):
 		return Timeout
 	}
+
 	e := FindError(err, func(e *Error) bool { return e.Code != 0 })
 	if e != nil {
 		return e.Code
 	}
+
 	switch {
 	case errors.As(err, &syntax), errors.Is(err, files.ErrFormat):
 		return Usage
