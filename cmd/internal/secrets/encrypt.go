@@ -126,6 +126,7 @@ func createIdentity(ctx context.Context, s *session.Session, missing error) ([]a
 			return nil, err
 		}
 	}
+
 	source, err := s.Keys.Source()
 	if err != nil {
 		return nil, err
@@ -135,6 +136,7 @@ func createIdentity(ctx context.Context, s *session.Session, missing error) ([]a
 		identity, err := secret.NewIdentity()
 		return []age.Identity{identity}, err
 	}
+
 	created, err := source.Create()
 	if err != nil {
 		return nil, err
