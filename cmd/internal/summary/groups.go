@@ -181,6 +181,7 @@ func (g *Grouping) Write(s *session.Session) error {
 		weight = nil
 	}
 	groups := g.Groups.All(weight, g.Reverse)
+
 	hidden := 0
 	screenful := max(s.ScreenHeight()-8, 10)
 	if g.Limit > 0 {
@@ -189,6 +190,7 @@ func (g *Grouping) Write(s *session.Session) error {
 		hidden = len(groups) - screenful
 		groups = groups[:screenful]
 	}
+
 	fullBar := 0.0
 	for _, group := range groups {
 		if forPeople && group.Name != "" {
@@ -198,12 +200,14 @@ func (g *Grouping) Write(s *session.Session) error {
 	if g.Of != "" && s.Options().Width > 0 { // a bar has 20 columns: leave room for the numbers
 		fullBar *= 20 / float64(min(max(s.Options().Width-70, 6), 20))
 	}
+
 	columns := g.columns(forPeople)
 	// Only modes that name each cell get the bounds: in the others, new columns would break scripts that count them.
 	hasBounds := g.Groups.HasRanges() && s.Options().NamesCells()
 	if hasBounds {
 		columns = append(columns, format.Column{Name: "range_from", Kind: format.Field}, format.Column{Name: "range_to", Kind: format.Field})
 	}
+
 	rows := s.Rows(columns...)
 	hasEstimates := false
 	for _, group := range groups {
@@ -224,6 +228,7 @@ func (g *Grouping) Write(s *session.Session) error {
 	if err := rows.Close(); err != nil {
 		return err
 	}
+
 	if hidden > 0 {
 		noun := "smaller group"
 		if g.Reverse {

@@ -96,6 +96,7 @@ func (t *Table) Add(pattern, name string, f *field.Summary) {
 		_ = t.rows.Row(textCell("  "+name), textCell(f.Type()), textCell(share), textCell(formatDistinctCount(distinct, exact)), textCell(describeDistribution(f)))
 		return
 	}
+
 	var numbers [5]string // min, median, avg, max, sum
 	switch n := &f.Numbers; {
 	case n.N > 0 && n.N >= f.Times.N:
@@ -111,6 +112,7 @@ func (t *Table) Add(pattern, name string, f *field.Summary) {
 		}
 		numbers = [...]string{text(f.Times.Min), text(f.Times.Quantile(0.5)), "", text(f.Times.Max), ""}
 	}
+
 	cells := []any{textCell(name), textCell(f.Type()), t.numberCell(fmt.Sprint(f.Filled)), textCell(formatDistinctCount(distinct, exact))}
 	if !t.s.ForPeople() {
 		cells = append(cells[:3], t.numberCell(fmt.Sprint(distinct)), field.Value{Kind: field.Bool, Raw: strconv.AppendBool(nil, exact)})
@@ -180,6 +182,7 @@ func describeDistribution(f *field.Summary) string {
 		}
 		return low + " " + Bars(" ▁▂▃▄▅▆▇█", n.Spread(n.BulkEnd(), 10)) + " " + high
 	}
+
 	var parts []string
 	for _, top := range f.Top(5) {
 		part := format.Cut(format.Safe(top.Text), 30)
