@@ -30,6 +30,7 @@ func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 	if err != nil || !PromisesOtherFormat(name) || !info.Mode().IsRegular() || info.Size() == 0 {
 		return false
 	}
+
 	f, err := os.Open(name)
 	if err != nil {
 		return true
@@ -41,10 +42,12 @@ func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 			return true
 		}
 	}
+
 	r := bufio.NewReader(content)
 	if start, _ := r.Peek(32); !bytes.HasPrefix(start, []byte("{")) {
 		return !regexp.MustCompile(exportStart).Match(start)
 	}
+
 	line, err := r.ReadBytes('\n')
 	var compact bytes.Buffer
 	if err != nil || json.Compact(&compact, line) != nil {
@@ -53,6 +56,7 @@ func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 	if next, err := r.ReadByte(); err == nil {
 		return next != '{' // JSON lines are neither YAML, INI nor TOML
 	}
+
 	firstColumn, _, _ := strings.Cut(keyColumn, ",")
 	hasKey := keyColumn == "" || regexp.MustCompile(`"`+regexp.QuoteMeta(firstColumn)+`(":|,|_b64":)`).Match(line)
 	isRow := writesTable && hasKey && compact.Len() == len(line)-1
