@@ -86,6 +86,7 @@ func compactServer(ctx context.Context, s *session.Session, o local.CompactOptio
 	if s.Settings.ReadOnly {
 		return engine.ErrReadOnly
 	}
+
 	before, _, err := db.Beginning(ctx)
 	purgesUnfinished := errors.Is(err, engine.ErrRestoring) && o.Keep != nil && *o.Keep == 0
 	if err != nil && !purgesUnfinished {
@@ -100,6 +101,7 @@ func compactServer(ctx context.Context, s *session.Session, o local.CompactOptio
 		s.Note("dry run: nothing was changed")
 		return nil
 	}
+
 	if err := db.Compact(ctx, o.Keep); err != nil {
 		return err
 	}
@@ -107,6 +109,7 @@ func compactServer(ctx context.Context, s *session.Session, o local.CompactOptio
 		s.Note("removed the history and the keys of an unfinished restore; nobody can use the database until a restore has succeeded")
 		return nil
 	}
+
 	first, stamp, err := db.Beginning(ctx)
 	if err != nil {
 		return err
@@ -142,6 +145,7 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	if s.Settings.ReadOnly || dbpath.IsSnapshot(s.Path()) {
 		return engine.ErrReadOnly
 	}
+
 	before, err := local.InfoOf(nil, s.Path())
 	if err != nil {
 		return err
@@ -157,6 +161,7 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	if s.Settings.DryRun {
 		return previewCompact(ctx, s, db, o)
 	}
+
 	compacting, end := s.WithProgress(ctx, "compact")
 	s.Locks().RemoveAllFree(compacting) // on a full disk, this makes room for the merge
 	err = db.Compact(compacting, o)
@@ -170,6 +175,7 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	if o.Keep != nil {
 		s.WarnIfTried("the database keeps its history")
 	}
+
 	after, err := local.InfoOf(nil, s.Path())
 	if err != nil {
 		return err
@@ -233,6 +239,7 @@ func previewCompact(ctx context.Context, s *session.Session, db *local.DB, o loc
 		noteGrowth(s, "", bytes)
 		return nil
 	}
+
 	now, err := db.Reclaimable(ctx, o)
 	if err != nil {
 		return err
@@ -241,6 +248,7 @@ func previewCompact(ctx context.Context, s *session.Session, db *local.DB, o loc
 	if err != nil {
 		return err
 	}
+
 	if s.WritesRecords() {
 		return s.Row(previewColumns, max(now, 0), max(all, 0))
 	}
