@@ -154,6 +154,7 @@ func (s *splitter) backslash() {
 		s.line.slash = true
 		return
 	}
+
 	c := s.text[s.at]
 	literal := "" // what it may quote within these quotes; else it stands for itself
 	switch {
@@ -170,6 +171,7 @@ func (s *splitter) backslash() {
 	default:
 		literal = string(c)
 	}
+
 	if strings.IndexByte(literal, c) < 0 {
 		s.word = append(s.word, '\\')
 		return
@@ -189,6 +191,7 @@ func (s *splitter) escape(c byte) bool {
 		s.at++
 		return true
 	}
+
 	digits := map[byte]int{'x': 2, 'X': 2, 'u': 4, 'U': 8}[c]
 	n := 0
 	for n < digits && s.at+1+n < len(s.text) && strings.IndexByte("0123456789abcdefABCDEF", s.text[s.at+1+n]) >= 0 {
@@ -197,6 +200,7 @@ func (s *splitter) escape(c byte) bool {
 	if n == 0 {
 		return false
 	}
+
 	v, err := strconv.ParseUint(s.text[s.at+1:s.at+1+n], 16, 32)
 	if err != nil {
 		return false
