@@ -72,6 +72,7 @@ func parseBlock(lines []string) (Block, int) {
 		n := span(lines, isTableRow)
 		return Block{Kind: Table, Rows: tableRows(lines[:n])}, n
 	}
+
 	n := span(lines, continuesText)
 	text := strings.Join(strings.Fields(strings.Join(lines[:n], " ")), " ")
 	if marker := bullet(first); marker != "" {

@@ -142,6 +142,7 @@ func tableText(rows [][]string, width int) string {
 	for _, w := range widths[:last] {
 		room -= w + 2
 	}
+
 	var b strings.Builder
 	if room < min(widths[last], minLastColumn) {
 		for _, row := range rows[1:] {
@@ -152,6 +153,7 @@ func tableText(rows [][]string, width int) string {
 		}
 		return b.String()
 	}
+
 	for _, row := range rows {
 		prefix := "  "
 		for i, cell := range row[:last] {
