@@ -88,8 +88,10 @@ func (a *advance) finishNext(ctx context.Context) error {
 	if flushed := tablesAfter(a.base, a.Rev); len(flushed.Runs) > 0 { // A merge of one source costs nothing.
 		changed = append(changed, flushed.Source(keys))
 	}
+
 	before := stateCursor{tables: tablesAfter(a.base, 0), at: a.Rev}
 	defer before.close()
+
 	var seen, checkedLeaps int
 	var previous []byte
 	return table.Each(ctx, table.Merge(changed, false), func(v *table.Version) error {
@@ -97,6 +99,7 @@ func (a *advance) finishNext(ctx context.Context) error {
 			return nil
 		}
 		previous = v.Key
+
 		seen++
 		hasWorked := seen%minKeys == 0 || before.leaps > max(checkedLeaps, minLeaps)
 		checkedLeaps = before.leaps
@@ -104,6 +107,7 @@ func (a *advance) finishNext(ctx context.Context) error {
 			a.cursor = string(v.Key)
 			return errDeadline
 		}
+
 		if v.Rev <= a.Rev {
 			return nil
 		}
@@ -132,6 +136,7 @@ func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 	if c.at == 0 {
 		return nil, nil
 	}
+
 	if c.skip.Skipped >= maxSteps {
 		c.leaps++
 	}
@@ -143,6 +148,7 @@ func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 		c.isFound = false
 		c.step()
 	}
+
 	for steps := 0; c.current != nil; steps++ {
 		order := bytes.Compare(c.current.Key, ikey)
 		switch {
