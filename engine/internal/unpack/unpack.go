@@ -33,6 +33,7 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 	}
 	w := newTableCopier(manifest.RunWriter{Dir: dir, Database: snapshot.Database, Kind: table.KindMerge, Created: now, Run: 1})
 	defer w.close()
+
 	work := progress.Progress{Doing: "copy"}
 	if !snapshot.HasHistory() { // the file does not say how many versions its history has
 		work.Total = int64(snapshot.Entries)
@@ -50,6 +51,7 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 		return nil, err
 	}
 	progress.Add(step, copied%table.CheckEvery)
+
 	if err := w.endTable(); err != nil {
 		return nil, err
 	}
