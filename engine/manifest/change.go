@@ -72,6 +72,7 @@ func (m *Manifest) AdvanceMerge(seen *Manifest, state *Merge, step MergeStep) er
 	if m.Flushed.Rev < seen.Flushed.Rev || !sameMerge(m, seen) {
 		return ErrManifestReplaced
 	}
+
 	m.Merge = state
 	run, upTo := state.Out, step.UpTo
 	if step.Only != nil {
@@ -80,12 +81,14 @@ func (m *Manifest) AdvanceMerge(seen *Manifest, state *Merge, step MergeStep) er
 	isSource := func(t *TableLine) bool {
 		return state.Reads(t) && t.First <= upTo && (step.Only == nil || slices.Contains(step.Only, t.Ref.ID))
 	}
+
 	m.Tables = slices.DeleteFunc(m.Tables, func(t TableLine) bool { return isSource(&t) && t.Last <= upTo })
 	for i := range m.Tables {
 		if isSource(&m.Tables[i]) {
 			m.Tables[i].Lower = upTo
 		}
 	}
+
 	for _, t := range step.Tables {
 		t.Run, t.Lower = run, ""
 		m.Tables = append(m.Tables, t)

@@ -21,6 +21,7 @@ func WriteOnFullDisk(dir *vfs.Dir, m *Manifest) error {
 	if !IsDiskFull(fullErr) {
 		return fullErr
 	}
+
 	_, stale, err := ReadBoth(dir)
 	if err != nil {
 		return err
@@ -35,6 +36,7 @@ func WriteOnFullDisk(dir *vfs.Dir, m *Manifest) error {
 			return fullErr
 		}
 	}
+
 	if err := dir.SyncDir("."); err != nil { // the name of the valid file may not be durable yet
 		return err
 	}

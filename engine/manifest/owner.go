@@ -64,6 +64,7 @@ func createsAsOwner(path string, info fs.FileInfo) bool {
 	if last != nil && last.Dev == dir.Dev && last.Ino == dir.Ino && last.Uid == dir.Uid {
 		return true
 	}
+
 	root, err := os.OpenRoot(path)
 	if err != nil {
 		return false
@@ -72,6 +73,7 @@ func createsAsOwner(path string, info fs.FileInfo) bool {
 	if checkSame(root.Stat, path, info) != nil {
 		return false
 	}
+
 	f, err := createUnnamed(root)
 	if err != nil {
 		name := fmt.Sprintf("%s%08x", probePrefix, rand.Uint32())
@@ -81,6 +83,7 @@ func createsAsOwner(path string, info fs.FileInfo) bool {
 		defer root.Remove(name) // if it stays, everybody ignores it
 	}
 	defer f.Close()
+
 	created, err := f.Stat()
 	if err != nil || created.Sys().(*syscall.Stat_t).Uid != dir.Uid {
 		return false

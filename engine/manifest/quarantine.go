@@ -28,6 +28,7 @@ func Quarantine(dir *vfs.Dir, file string, offset int64, data []byte, reason str
 	if err := dir.Mkdir(QuarantineDir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+
 	base := fmt.Sprintf("%s/%s.%d", QuarantineDir, filepath.Base(file), offset)
 	name := base
 	f, err := dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -38,6 +39,7 @@ func Quarantine(dir *vfs.Dir, file string, offset int64, data []byte, reason str
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(data)
 	if err = vfs.Finish(f, err); err != nil {
 		return err
@@ -45,6 +47,7 @@ func Quarantine(dir *vfs.Dir, file string, offset int64, data []byte, reason str
 	if err := dir.SyncDir(QuarantineDir); err != nil {
 		return err
 	}
+
 	err = appendLine(dir, RepairLog, fmt.Sprintf("%s %s: %d bytes from byte %d of %s: %s",
 		now.UTC().Format(time.RFC3339), name, len(data), offset, file, strings.ReplaceAll(reason, "\n", " ")))
 	if err != nil {
@@ -66,6 +69,7 @@ func ListQuarantine(dir *vfs.Dir) (files []QuarantinedFile, err error) {
 	if err != nil || len(entries) == 0 {
 		return nil, err
 	}
+
 	text, _ := ReadFile(dir, RepairLog) // the files can be read without it
 	logged := make(map[string]QuarantinedFile)
 	for line := range strings.Lines(string(text)) {
@@ -77,6 +81,7 @@ func ListQuarantine(dir *vfs.Dir) (files []QuarantinedFile, err error) {
 		moved, _ := time.Parse(time.RFC3339, when)
 		logged[name] = QuarantinedFile{Time: moved, Note: parts[2]}
 	}
+
 	for _, e := range entries {
 		if !e.Type().IsRegular() || strings.HasPrefix(e.Name(), ".") {
 			continue
