@@ -25,6 +25,7 @@ func LockHolder(info fs.FileInfo) (pid int, program string) {
 	if err != nil {
 		return 0, ""
 	}
+
 	file := fmt.Sprintf("%02x:%02x:%d", unix.Major(st.Dev), unix.Minor(st.Dev), st.Ino)
 	for line := range strings.Lines(string(list)) {
 		// "1: FLOCK ADVISORY WRITE 1234 08:01:131090 0 EOF". For a process that waits,
@@ -41,6 +42,7 @@ func LockHolder(info fs.FileInfo) (pid int, program string) {
 		}
 		return heir(file) // it has ended, and a program that it has started has the file open
 	}
+
 	const maxLine = 128
 	if len(list) > os.Getpagesize()-maxLine { // It took several reads, so the line may have been skipped.
 		return heir(file)

@@ -21,6 +21,7 @@ func osOpen(path, name string, flag int, perm fs.FileMode) (File, error) {
 	if f := unlinkedAt(path); f != nil {
 		return reopen(f, name)
 	}
+
 	fd, err := unix.Open(path, flag|unix.O_NONBLOCK|unix.O_CLOEXEC, uint32(perm.Perm()))
 	for err == unix.EINTR {
 		fd, err = unix.Open(path, flag|unix.O_NONBLOCK|unix.O_CLOEXEC, uint32(perm.Perm()))
@@ -35,6 +36,7 @@ func osOpen(path, name string, flag int, perm fs.FileMode) (File, error) {
 		unix.Close(fd)
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
 	}
+
 	f := os.NewFile(uintptr(fd), name)
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() && !info.IsDir() {
