@@ -83,12 +83,14 @@ func (r *RecordReader) scan(ctx context.Context, firsts []engine.Rev, to engine.
 		}
 		return in.Open(first)
 	}
+
 	l := log.NewScanner(open, firsts, r.At, &log.Position{Rev: to, NoSum: true})
 	l.Buf = r.buf
 	defer func() {
 		l.Close()
 		r.buf = l.Buf
 	}()
+
 	for {
 		rec, err := l.Next()
 		if rec == nil {
