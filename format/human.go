@@ -69,6 +69,7 @@ func HumanDuration(d time.Duration) string {
 		}
 		return strconv.FormatInt(d.Milliseconds(), 10) + "ms"
 	}
+
 	const day = 24 * time.Hour
 	units := [...]struct {
 		size time.Duration

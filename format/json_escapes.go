@@ -52,6 +52,7 @@ func resolveEscapes(text []byte, onlyVisible bool) []byte {
 			at += len(`\\`)
 			continue
 		}
+
 		if resolved == nil {
 			resolved = make([]byte, 0, len(text))
 		}
@@ -64,6 +65,7 @@ func resolveEscapes(text []byte, onlyVisible bool) []byte {
 		}
 		at = copied
 	}
+
 	if resolved == nil {
 		return text
 	}

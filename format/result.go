@@ -33,6 +33,7 @@ func WriteReport(w io.Writer, o Options, report any, writeText func() error) err
 	if !o.HasColumns() {
 		return writeText()
 	}
+
 	object, err := json.Marshal(report)
 	if err != nil {
 		return err
@@ -41,6 +42,7 @@ func WriteReport(w io.Writer, o Options, report any, writeText func() error) err
 		_, err := w.Write(append(object, '\n'))
 		return err
 	}
+
 	var columns []Column
 	var cells []any
 	field.Members(object, func(quotedName, value []byte) {
@@ -48,6 +50,7 @@ func WriteReport(w io.Writer, o Options, report any, writeText func() error) err
 		columns = append(columns, Column{Name: string(name), Kind: Field})
 		cells = append(cells, field.Value{Kind: field.KindOf(value[0]), Raw: value})
 	})
+
 	if o.Mode == Vertical { // it already puts each field on a line
 		return WriteRow(w, o, columns, cells...)
 	}

@@ -43,6 +43,7 @@ func (t *tableRows) begin(dst []byte, rows [][]cell) []byte {
 	if len(rows) == 0 {
 		return dst
 	}
+
 	t.layout.fit(rows)
 	texts := t.texts(rows)
 	widths := make([]int, len(t.layout.kept))
@@ -58,11 +59,13 @@ func (t *tableRows) begin(dst []byte, rows [][]cell) []byte {
 			widths[column] = t.layout.widths[i]
 		}
 	}
+
 	continues := sameColumns && (t.markdown || slices.Equal(widths, t.widths))
 	t.shown, t.widths = t.layout.kept, widths
 	if !continues {
 		dst = t.layout.appendHiddenColumns(t.end(dst), len(rows))
 	}
+
 	drawn := t.draw(texts, !continues)
 	if !t.markdown {
 		lastLine := bytes.LastIndexByte(drawn[:len(drawn)-1], '\n') + 1
