@@ -31,6 +31,7 @@ func findHunks[T string | []byte](a, b []T) []hunk {
 		}
 		furthest = append(furthest, row)
 	}
+
 	h := hunk{oldStart: furthest[0][0], oldEnd: len(a), newStart: furthest[0][0], newEnd: len(b)}
 	for h.oldEnd > h.oldStart && h.newEnd > h.newStart && string(a[h.oldEnd-1]) == string(b[h.newEnd-1]) {
 		h.oldEnd--

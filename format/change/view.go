@@ -98,12 +98,14 @@ func (v *View) appendPart(lines []string, label string, p Part) []string {
 	if v.Width > 0 {
 		room = max(v.Width-used, 1)
 	}
+
 	switch {
 	case p.New == nil:
 		return append(lines, v.Removed("  - "+label+p.text(p.Old, room)))
 	case p.Old == nil:
 		return append(lines, v.Added("  + "+label+p.text(p.New, room)))
 	}
+
 	pieces := []Part{p}
 	isWordwise := !p.isTooLarge && hasWords(p.Old) && hasWords(p.New)
 	if _, fits := v.Inline(p, used); !fits && isWordwise {
