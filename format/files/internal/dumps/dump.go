@@ -171,6 +171,7 @@ func (m *dumpReader) header() error {
 		if lines > maxHeaderLines {
 			return m.In.ErrorAt(0, "the header has too many lines")
 		}
+
 		name, text, hasText := bytes.Cut(line, []byte{'='})
 		fault := ""
 		switch string(name) {
@@ -198,6 +199,7 @@ func (m *dumpReader) header() error {
 		case "mapsize":
 			isLMDB = true
 		}
+
 		if !hasText {
 			fault = "the header is cut off: no " + dumpHeaderEnd
 		}
@@ -222,6 +224,7 @@ func (m *dumpReader) data() error {
 		if len(line) == 0 || line[0] != ' ' {
 			return m.In.ErrorAt(0, "expected a key or value after a space, or "+dumpDataEnd+" after the last value")
 		}
+
 		to := &m.key
 		if isValue {
 			to = &m.value
@@ -231,6 +234,7 @@ func (m *dumpReader) data() error {
 		if !ok {
 			return m.In.ErrorAt(1, "expected hexadecimal digits")
 		}
+
 		if isValue {
 			if err := m.Out.Emit(1, codec.Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
 				return err

@@ -56,6 +56,7 @@ func scriptCommand(j *codec.Job, c []words.Word) error {
 	} else if c[0].Text != "set" {
 		return j.In.ErrorAt(0, "only set and del commands can be imported")
 	}
+
 	c = c[1:]
 	for len(c) > 0 && strings.HasPrefix(c[0].Text, "-") {
 		name, text, hasText := strings.Cut(c[0].Text, "=")
@@ -69,6 +70,7 @@ func scriptCommand(j *codec.Job, c []words.Word) error {
 			}
 			text, c = c[0].Text, c[1:]
 		}
+
 		fault := ""
 		switch {
 		case name == "--cf":
@@ -82,6 +84,7 @@ func scriptCommand(j *codec.Job, c []words.Word) error {
 			return j.In.ErrorAt(0, fault)
 		}
 	}
+
 	if len(c) != operands {
 		return j.In.ErrorAt(0, usage)
 	}

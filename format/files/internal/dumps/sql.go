@@ -94,6 +94,7 @@ func ReadSQL(j *codec.Job) error {
 		return j.In.ErrorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
 	}
 	j.In.Consume(len(sqlHeader))
+
 	for {
 		if err := j.In.Ensure(len(sqlInsert)); err != nil {
 			return err
@@ -101,6 +102,7 @@ func ReadSQL(j *codec.Job) error {
 		if j.In.EOF && string(j.In.Window()) == sqlEnd {
 			return nil
 		}
+
 		cells, n := splitInsert(j.In.Window())
 		for n == 0 && !j.In.EOF && bytes.HasPrefix(j.In.Window(), []byte(sqlInsert)) {
 			if err := j.In.Fill(); err != nil {
@@ -111,6 +113,7 @@ func ReadSQL(j *codec.Job) error {
 		if len(cells) != 6 {
 			return j.In.LineError("cut off, or not a statement that export writes")
 		}
+
 		expires, fault := codec.ParseExpiry("expires", cells[2])
 		if fault != "" {
 			return j.In.LineError(fault)
