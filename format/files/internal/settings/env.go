@@ -124,6 +124,7 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	if key == nil {
 		return 0, SuggestINI(m.In.Window(), m.In.ErrorAt(0, "want NAME=VALUE"))
 	}
+
 	s := newEnvSetting(line, key, start)
 	if err := m.readWord(&s); err != nil {
 		return 0, err
@@ -132,6 +133,7 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 		m.countLiteral(&s)
 		return len(line), m.Out.Emit(0, codec.Record{Key: s.key, Value: s.plain})
 	}
+
 	value, err := m.unquotedValue(&s)
 	if err != nil {
 		return 0, err

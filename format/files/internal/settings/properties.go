@@ -31,6 +31,7 @@ func ReadProperties(j *codec.Job) error {
 		if err != nil {
 			return err
 		}
+
 		line = bytes.TrimLeft(line, propertyBlanks)
 		isComment := len(setting) == 0 && len(line) > 0 && (line[0] == '#' || line[0] == '!')
 		switch {
@@ -51,6 +52,7 @@ func ReadProperties(j *codec.Job) error {
 			}
 			setting = setting[:0]
 		}
+
 		if len(setting) > codec.MaxRecordText {
 			return j.In.LineError("a record of more than 128 MiB")
 		}
@@ -113,6 +115,7 @@ func unescapeProperty(text []byte) (b []byte, ok bool) {
 		if len(after) == 0 {
 			return b, true
 		}
+
 		if after[0] != 'u' {
 			c := after[0]
 			i := strings.IndexByte("tnrf", c)
@@ -122,6 +125,7 @@ func unescapeProperty(text []byte) (b []byte, ok bool) {
 			b, text = append(b, c), after[1:]
 			continue
 		}
+
 		var r rune
 		r, text, ok = cutCodeUnit(text[len(before):])
 		if ok && utf16.IsSurrogate(r) {
