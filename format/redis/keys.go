@@ -45,6 +45,7 @@ func (c *Call) expire() {
 	case is["GT"] && is["LT"]:
 		c.fail(Error("ERR GT and LT options at the same time are not compatible"))
 	}
+
 	unit := strings.NewReplacer("PEXPIRE", "PX", "EXPIRE", "EX").Replace(c.name)
 	at, old := c.moment(unit, c.Words[2]), c.load(c.Words[1])
 	never := old.Expires == 0

@@ -44,6 +44,7 @@ func (p *Parser) Next(text []byte) (words [][]byte, length int, err error) {
 		}
 		p.left = max(n, 0)
 	}
+
 	for ; p.left > 0; p.left-- {
 		if !p.known {
 			n, ok, err := p.number(text, '$', 0, p.MaxWord)
@@ -55,6 +56,7 @@ func (p *Parser) Next(text []byte) (words [][]byte, length int, err error) {
 				return nil, 0, ProtocolError(fmt.Sprintf("a command may have %d bytes", p.MaxSize))
 			}
 		}
+
 		end := p.at + p.size
 		if len(text) < end+2 {
 			return nil, 0, nil
@@ -65,6 +67,7 @@ func (p *Parser) Next(text []byte) (words [][]byte, length int, err error) {
 		p.ends = append(p.ends, p.at, end)
 		p.at, p.known = end+2, false
 	}
+
 	words = make([][]byte, len(p.ends)/2)
 	for i := range words {
 		from, to := p.ends[2*i], p.ends[2*i+1]
