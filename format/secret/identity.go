@@ -193,6 +193,7 @@ func (s Source) prependKey() error {
 	if err != nil {
 		return err
 	}
+
 	// Without a lock, one of two concurrent calls could drop the other's key after secrets were encrypted to it.
 	dir, err := os.Open(ospath.Dir(name))
 	if err != nil {
@@ -202,6 +203,7 @@ func (s Source) prependKey() error {
 	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
 		return err
 	}
+
 	old, err := os.ReadFile(name)
 	if err != nil {
 		return err
@@ -214,6 +216,7 @@ func (s Source) prependKey() error {
 	if err != nil {
 		return err
 	}
+
 	f, err := os.CreateTemp(dir.Name(), ".identity-*")
 	if err != nil {
 		return err
@@ -223,6 +226,7 @@ func (s Source) prependKey() error {
 	if err := writeAndClose(f, key+replacedText(identities)+"\n"+string(old)); err != nil {
 		return err
 	}
+
 	if err := os.Rename(f.Name(), name); err != nil {
 		return err
 	}
