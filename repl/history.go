@@ -43,6 +43,7 @@ func openHistory(file string) (*history, error) {
 		h.file = ""
 		return h, err
 	}
+
 	var content []byte
 	f, err := openLocked(file, os.O_RDONLY)
 	if err == nil {
@@ -53,6 +54,7 @@ func openHistory(file string) (*history, error) {
 		h.file = ""
 		return h, err
 	}
+
 	decode := entryDecoder()
 	for line := range bytes.Lines(content) {
 		// Another shell is writing a line without a newline, or was killed while it did.
@@ -146,6 +148,7 @@ func appendHistory(name, line string, maxBytes int64) error {
 		return err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -163,6 +166,7 @@ func appendHistory(name, line string, maxBytes int64) error {
 			return err
 		}
 	}
+
 	if size > 0 {
 		var last [1]byte
 		if _, err := f.ReadAt(last[:], size-1); err != nil {
@@ -172,6 +176,7 @@ func appendHistory(name, line string, maxBytes int64) error {
 			line = "\n" + line // a crash has cut the last one
 		}
 	}
+
 	_, err = f.WriteAt([]byte(line), size)
 	return err
 }
@@ -289,6 +294,7 @@ func eraseFrom(name string, unwanted func(command string) bool) (erased int, err
 	if err != nil {
 		return 0, err
 	}
+
 	var kept []byte
 	decode := entryDecoder()
 	for line := range bytes.Lines(text) {
@@ -301,6 +307,7 @@ func eraseFrom(name string, unwanted func(command string) bool) (erased int, err
 	if erased == 0 {
 		return 0, nil
 	}
+
 	if _, err := f.WriteAt(kept, 0); err != nil {
 		return 0, err
 	}

@@ -34,6 +34,7 @@ func (e *plainEditor) ReadLine(ctx context.Context, prompt string) (string, erro
 	if err := ctx.Err(); err != nil {
 		return "", context.Cause(ctx)
 	}
+
 	interrupts := make(chan os.Signal, 1)
 	for _, s := range e.signals {
 		if !signal.Ignored(s) {
@@ -41,6 +42,7 @@ func (e *plainEditor) ReadLine(ctx context.Context, prompt string) (string, erro
 			defer signal.Stop(interrupts)
 		}
 	}
+
 	if _, err := io.WriteString(e.out, prompt); err != nil {
 		return "", err
 	}
@@ -51,6 +53,7 @@ func (e *plainEditor) ReadLine(ctx context.Context, prompt string) (string, erro
 			e.lines <- plainLine{text, err}
 		}()
 	}
+
 	select {
 	case <-ctx.Done():
 		return "", context.Cause(ctx)

@@ -103,6 +103,7 @@ func (s *screen) draw(f frame) error {
 		}
 		currentRow = to
 	}
+
 	switch {
 	case len(s.rows) > f.height: // the window has shrunk, so the first rows have scrolled away
 		b = append(b, eraseScreen...)
@@ -115,6 +116,7 @@ func (s *screen) draw(f frame) error {
 		s.rows = []row{{}}
 		b = append(b, '\r')
 	}
+
 	for i, r := range f.rows {
 		if i < len(s.rows) && s.rows[i] == r {
 			continue
@@ -131,6 +133,7 @@ func (s *screen) draw(f frame) error {
 		b = append(b, eraseBelow...)
 		s.rows = s.rows[:len(f.rows)]
 	}
+
 	if len(b) > 0 || currentRow != f.cursorRow || s.cursorColumn != f.cursorColumn {
 		b = append(appendRowMove(b, f.cursorRow-currentRow), '\r')
 		if f.cursorColumn > 0 {
