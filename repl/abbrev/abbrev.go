@@ -100,6 +100,7 @@ func fitSegments(segments []string, width int) string {
 	for i, segment := range segments {
 		widths[i] = displaywidth.String(segment)
 	}
+
 	areTooMany := func() bool {
 		sum := 0
 		for _, w := range widths {
@@ -111,6 +112,7 @@ func fitSegments(segments []string, width int) string {
 		segments[1], widths[1] = segments[0]+segments[1], widths[0]+widths[1]
 		segments, widths = segments[1:], widths[1:]
 	}
+
 	longest := make([]int, len(segments)) // indexes of the segments, by descending width
 	room := width                         // for the segments that are shortened
 	for i := range longest {
@@ -118,12 +120,14 @@ func fitSegments(segments []string, width int) string {
 		room -= widths[i]
 	}
 	slices.SortStableFunc(longest, func(a, b int) int { return widths[b] - widths[a] })
+
 	count, limit := 0, 0
 	for count < len(longest) && (limit < minSegment || widths[longest[count]] > limit+slack) {
 		room += widths[longest[count]]
 		count++
 		limit = room / count
 	}
+
 	for _, i := range longest[:count] {
 		segments[i] = cutMiddle(segments[i], widths[i], limit)
 	}
