@@ -34,14 +34,14 @@ const (
 // updates Read and Lost. It does nothing if the table still has its footer.
 func (t *Damaged) EachUnverified(ctx context.Context, f func(*Version) error) (err error) {
 	defer CatchFault(&err, debug.SetPanicOnFault(true))
-	if t.indexed || len(t.Data) <= tableHeaderSize || t.hasFooter() {
+	if t.hasTopIndex || len(t.Data) <= tableHeaderSize || t.hasFooter() {
 		return nil
 	}
-	start := int(t.Lost[len(t.Lost)-1].Offset) // search has reported all the rest as one span
+	start := int(t.Lost[len(t.Lost)-1].Offset) // Each has reported all the rest as one span
 	end, _ := t.readableEnd(start, len(t.Data))
 	r := blockFollower{
 		data: t.Data[:start+len(bytes.TrimRight(t.Data[start:end], "\x00"))], start: start, off: start,
-		as: t.as, last: Version{Key: t.last, Rev: t.lastRev}, mayBeCompressed: t.MayBeSnapshot(),
+		as: t.as, last: Version{Key: t.search.lastKey, Rev: t.search.lastRev}, mayBeCompressed: t.MayBeSnapshot(),
 	}
 	t.Lost = t.Lost[:len(t.Lost)-1]
 	for ctx.Err() == nil {
@@ -53,14 +53,14 @@ func (t *Damaged) EachUnverified(ctx context.Context, f func(*Version) error) (e
 			return err
 		}
 	}
-	t.Lost = append(t.Lost, Span{Lo: t.last, Offset: int64(r.off), Entries: -1})
+	t.Lost = append(t.Lost, t.openSpanAt(int64(r.off)))
 	return ctx.Err()
 }
 
 // unverifiedBlock calls f with the complete versions of a block, and adds those in a hole to t.Lost.
 func (t *Damaged) unverifiedBlock(b *followedBlock, f func(*Version) error) error {
 	values := &b.values
-	hole := Span{Lo: t.last, Offset: int64(values.off)}
+	hole := Span{Lo: t.search.lastKey, Offset: int64(values.off)}
 	hasHole := t.touchesZeroSector(values.off, values.end)
 	for i := range b.keys.N {
 		var v Version
@@ -68,10 +68,10 @@ func (t *Damaged) unverifiedBlock(b *followedBlock, f func(*Version) error) erro
 		if to > uint64(len(values.raw)) {
 			break
 		}
-		t.found(&v)
+		t.advanceSearch(&v)
 		mayBeInHole := hasHole && v.Size > 0
 		if mayBeInHole && (values.isCompressed || t.touchesZeroSector(values.off+int(from), values.off+int(to))) {
-			v.Key = t.last
+			v.Key = t.search.lastKey
 			hole.Versions = append(hole.Versions, v)
 			continue
 		}
