@@ -62,7 +62,7 @@ func (b *builder) resetSyncWatermark() error {
 			continue
 		}
 		lastLost = max(lastLost, l.Last)
-		if l.replacedAt == 0 && l.Last > noted.Rev && l.Has(key) {
+		if !l.isReplaced() && l.Last > noted.Rev && l.Has(key) {
 			isLost = true
 			isSynced = isSynced || bytes.HasPrefix(l.lo, first) || bytes.HasPrefix(l.hi, first)
 		}

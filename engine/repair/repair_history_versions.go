@@ -1,0 +1,160 @@
+package repair
+
+import (
+	"bytes"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/internal/unpack"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// A historyRefill copies lost versions from the history of one snapshot.
+type historyRefill struct {
+	*gatherer
+	history   *savedHistory
+	damage    []*Loss    // the losses that the history may help with
+	needed    []*Loss    // the losses that the log could not make up for
+	survived  *view.Base // the versions gathered so far, apart from the states of snapshots
+	watermark engine.Rev // the snapshot's sync watermark
+}
+
+// takeVersions copies the lost versions that a history has, and notes which states are exact again.
+func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
+	// Every table loss counts, even if the log has replaced it, because the log lacks the versions
+	// that an earlier repair has made up.
+	damage := g.lossesWhere(func(l *Loss) bool {
+		isCoveredLogLoss := l.inLog && l.First <= h.rev()
+		return l.isInTable() || isCoveredLogLoss
+	})
+	if len(damage) == 0 {
+		return nil
+	}
+
+	watermark, err := h.syncWatermark()
+	if err != nil {
+		return err
+	}
+	r := historyRefill{
+		gatherer: g, history: h, damage: damage, needed: lost,
+		survived: g.tables.unstagedBase(), watermark: watermark,
+	}
+	defer r.survived.Release()
+
+	wasTrimmed := g.db.man.FirstReadable() > 0
+	if h.isComplete() && wasTrimmed {
+		if err := g.tables.writeNewRun(r.addTrimmedTombstones); err != nil {
+			return err
+		}
+	}
+	var afterExcluded engine.Rev
+	err = g.tables.writeNewRun(func(add func(*table.Version) error) (err error) {
+		afterExcluded, err = r.copyVersions(add)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	// A loss that begins in the complete part of the history leaves no inexact state up to the
+	// revision of the snapshot.
+	h.completeFrom = max(h.completeFrom, afterExcluded)
+	for _, l := range g.losses {
+		if !l.Unproven && h.completeFrom <= l.firstInexact() {
+			l.exactBefore = max(l.exactBefore, h.rev()+1)
+		}
+	}
+	return nil
+}
+
+// keptVersions returns the versions in the history, except those that a compaction of the database
+// would drop.
+func (r *historyRefill) keptVersions() table.Source {
+	all := r.survived.SelectAll()
+	retention := all.Retention(r.options.now())
+	// Keep each delete until a sync has noted it. Use the snapshot's watermark, because the
+	// database may have lost its own.
+	retention.Unnoted = func(v *table.Version) bool { return v.Rev > r.watermark }
+	return table.Retained(unpack.Versions(r.ctx, r.history.Table), retention)
+}
+
+// copyVersions adds the versions of the history that the database has lost. It returns the revision
+// after the last needed version that it may not take, or wholeHistory if there is none.
+func (r *historyRefill) copyVersions(add func(*table.Version) error) (afterExcluded engine.Rev, err error) {
+	sources, err := r.survived.Sources(&table.Query{KeysOnly: true}, table.Newest)
+	if err != nil {
+		return 0, err
+	}
+	survivors := newCursor(table.Merge(sources, false))
+	defer survivors.Close()
+
+	err = table.Each(r.ctx, r.keptVersions(), func(v *table.Version) error {
+		survivor, err := survivors.seek(v.Key, v.Rev)
+		if err != nil {
+			return err
+		}
+		hasSurvived := survivor != nil && survivor.Rev == v.Rev
+		if hasSurvived || !r.isInDamagedRange(v.Key) {
+			return nil
+		}
+
+		if r.mayTake(r.history, v.Rev, v.Origin) {
+			return add(v)
+		}
+		if anyMayInclude(r.needed, v) {
+			afterExcluded = max(afterExcluded, v.Rev+1)
+		}
+		return nil
+	})
+	return afterExcluded, err
+}
+
+func (r *historyRefill) isInDamagedRange(key []byte) bool {
+	return slices.ContainsFunc(r.damage, func(l *Loss) bool { return l.Has(key) })
+}
+
+// addTrimmedTombstones deletes the keys that did not exist at the beginning of the kept history,
+// but have a surviving value from before it. The damage has then destroyed a tombstone that is too
+// old to be in the snapshot.
+func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) error {
+	historyStart := r.db.man.FirstReadable()
+	saved := newCursor(r.keptVersions())
+	defer saved.Close()
+
+	return scanState(r.ctx, r.survived, historyStart, func(survivor *table.Version) error {
+		mayHaveDeleted := func(l *Loss) bool { return l.First <= historyStart && l.mayHaveDeleted(survivor) }
+		if survivor.Rev == historyStart || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
+			return nil
+		}
+		inHistory, err := saved.seek(survivor.Key, historyStart)
+		if inHistory != nil || err != nil {
+			return err
+		}
+		return add(&table.Version{Key: survivor.Key, Rev: historyStart, Stamp: r.db.man.HistoryStamp, Deleted: true})
+	})
+}
+
+// A cursor looks up versions in a source, which it reads only once.
+type cursor struct {
+	table.Source
+	hasCurrent bool
+}
+
+func newCursor(src table.Source) *cursor { return &cursor{Source: src, hasCurrent: src.Next()} }
+
+// seek returns the newest version of a key up to a revision, or nil. The calls must be in the order
+// of a table.
+func (c *cursor) seek(key []byte, rev engine.Rev) (*table.Version, error) {
+	for ; c.hasCurrent; c.hasCurrent = c.Next() {
+		v := c.Cur()
+		order := bytes.Compare(v.Key, key)
+		switch {
+		case order > 0:
+			return nil, nil
+		case order == 0 && v.Rev <= rev:
+			return v, nil
+		}
+	}
+	return nil, c.Err()
+}

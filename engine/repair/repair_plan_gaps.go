@@ -1,0 +1,96 @@
+package repair
+
+import (
+	"cmp"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/view"
+)
+
+// A gap is a range of revisions whose history is incomplete after a repair. Either their records
+// are lost, or their states are inexact, which means that they may lack changes.
+
+// addInexact extends InexactFrom and InexactTo to cover the states that a loss affects.
+func (p *Plan) addInexact(l *Loss) {
+	from, to := l.firstInexact(), l.exactAgain(p.Rev)
+	if from >= to {
+		return
+	}
+	p.InexactFrom = min(cmp.Or(p.InexactFrom, from), from)
+	p.InexactTo = max(p.InexactTo, to)
+}
+
+// addLogGap notes that the records of some revisions are lost, even if their changes survive.
+func (g *gatherer) addLogGap(first, last engine.Rev) {
+	first = max(first, g.db.man.HistoryFrom)
+	if first <= last {
+		g.plan.LogGaps = append(g.plan.LogGaps, engine.Gap{First: first, Last: last})
+	}
+}
+
+// lostBefore computes Plan.LostBefore.
+func (g *gatherer) lostBefore() engine.Rev {
+	first := g.log.firstState()
+	isOldStartKnown := !g.db.lostManifest && !g.db.isSnapshot
+	beginsLater := first > max(g.db.man.FirstReadable(), 1)
+	if !isOldStartKnown || !beginsLater {
+		return 0
+	}
+	return first
+}
+
+// gaps returns the gaps in the history that this repair and earlier repairs have left.
+//
+// Only MANIFEST records them, so a snapshot without history has none. If both copies of MANIFEST
+// are lost, lost history cannot be told from expired history. A lost MARK leaves no gap if a write
+// has recreated it, or if there is nothing to repair.
+func (g *gatherer) gaps() []engine.Gap {
+	p := g.plan
+	gaps := slices.Concat(view.Gaps(g.ctx, g.db.dir, g.db.man), p.LogGaps, inexactStates(g.losses, p.Rev))
+	for _, l := range p.Losses {
+		if l.Unproven {
+			gaps = append(gaps, engine.Gap{First: l.First, Last: p.Rev, Inexact: true, Unproven: true})
+		}
+	}
+
+	// An open end says that transactions after the last revision may be lost.
+	end := engine.Gap{First: p.Rev, Last: p.Rev, Inexact: true, OpenEnd: true}
+	isOpen := p.EndUnknown || slices.ContainsFunc(p.Losses, func(l Loss) bool { return l.inLog && l.isLowerBound })
+	if isOpen && !slices.Contains(gaps, end) {
+		gaps = append(gaps, end)
+	}
+	return gaps
+}
+
+// inexactStates returns the sorted ranges of states that may lack changes, up to revision end. A
+// state that a snapshot has supplied separates two ranges. That is how a later backup can tell that
+// the earlier snapshots have no lost current data.
+func inexactStates(losses []*Loss, end engine.Rev) []engine.Gap {
+	var gaps []engine.Gap
+	for _, l := range losses {
+		if l.accepted || l.Unproven {
+			// Earlier losses and unproven snapshots have gaps of their own.
+			continue
+		}
+		gap := engine.Gap{First: max(l.firstInexact(), 1), Last: l.exactAgain(end) - 1, Inexact: true}
+		if gap.First <= gap.Last {
+			gaps = append(gaps, gap)
+		}
+	}
+	return mergeGaps(gaps)
+}
+
+// mergeGaps sorts gaps, and joins any that overlap or touch.
+func mergeGaps(gaps []engine.Gap) (merged []engine.Gap) {
+	slices.SortFunc(gaps, func(a, b engine.Gap) int { return cmp.Compare(a.First, b.First) })
+	for _, gap := range gaps {
+		last := len(merged) - 1
+		if last >= 0 && gap.First <= merged[last].Last+1 {
+			merged[last].Last = max(merged[last].Last, gap.Last)
+		} else {
+			merged = append(merged, gap)
+		}
+	}
+	return merged
+}

@@ -1,0 +1,160 @@
+package repair
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// The values of LostKey.Left say what a key falls back to if its newest version is lost.
+const (
+	LeftValue   = "value"   // an older value
+	LeftDeleted = "deleted" // no value: an older version deleted the key or has expired
+	LeftAbsent  = "absent"  // no value: no version is left
+)
+
+// A LostKey is a key whose newest version is lost, or may be lost.
+type LostKey struct {
+	Family string
+	Key    string
+	Left   string     // LeftValue, LeftDeleted or LeftAbsent
+	Value  []byte     // the older value, for LeftValue
+	Rev    engine.Rev // the revision that wrote the older version; 0 for LeftAbsent
+
+	// Unproven means that the outcome depends on an unproven snapshot, see Loss.Unproven.
+	Unproven bool
+}
+
+// maxLostKeys limits how many keys a plan names.
+const maxLostKeys = 10_000
+
+// A lostKeyFinder finds the keys that losses affect, and the version that each falls back to.
+type lostKeyFinder struct {
+	*gatherer
+	repaired *view.Base         // all versions of the repaired database
+	survived *view.Base         // only the readable versions of the damaged database's tables
+	keys     map[string]LostKey // by internal key
+}
+
+// newLostKeyFinder returns a finder, which the caller must release.
+func (g *gatherer) newLostKeyFinder() *lostKeyFinder {
+	return &lostKeyFinder{
+		gatherer: g,
+		repaired: g.tables.base(),
+		survived: g.tables.baseOf(g.tables.intact, g.salvaged),
+		keys:     make(map[string]LostKey),
+	}
+}
+
+func (f *lostKeyFinder) release() {
+	f.survived.Release()
+	f.repaired.Release()
+}
+
+// sorted returns the keys that were found, sorted by family and key.
+func (f *lostKeyFinder) sorted() (keys []LostKey) {
+	for _, internalKey := range slices.Sorted(maps.Keys(f.keys)) {
+		keys = append(keys, f.keys[internalKey])
+	}
+	return keys
+}
+
+// addKeysOf adds the keys that a loss affects. If a table has lost versions whose keys are
+// unreadable, any key in the damaged range may be out of date.
+func (f *lostKeyFinder) addKeysOf(l *Loss) error {
+	if err := f.addReadableKeys(l); err != nil {
+		return err
+	}
+	if l.isInTable() && !l.hasAllKeys {
+		return f.addKeysInRange(l)
+	}
+	return nil
+}
+
+// addReadableKeys adds the keys that a loss names, unless the repaired database has a version that
+// is at least as new as the lost version.
+func (f *lostKeyFinder) addReadableKeys(l *Loss) error {
+	for i := range l.versions {
+		lost := &l.versions[i]
+		isRevUnknown := lost.Rev == 0
+		newest, exists, err := f.repaired.Get(lost.Key, table.Newest)
+		switch {
+		case err != nil:
+			return err
+		case !exists:
+			f.add(l, lost.Key, nil)
+		case isRevUnknown || newest.Rev < lost.Rev:
+			f.add(l, lost.Key, &newest)
+		}
+	}
+	return nil
+}
+
+// addKeysInRange adds the keys in the range of a table's loss that are not certainly up to date.
+func (f *lostKeyFinder) addKeysInRange(l *Loss) error {
+	var previousKey []byte
+	return scan(f.ctx, f.repaired, l.query(), func(v *table.Version) error {
+		isOlderVersion := previousKey != nil && bytes.Equal(previousKey, v.Key)
+		if isOlderVersion {
+			return nil
+		}
+		previousKey = append(previousKey[:0], v.Key...)
+
+		isUpToDate, err := f.isUpToDate(v, l)
+		if !isUpToDate {
+			f.add(l, v.Key, v)
+		}
+		return err
+	})
+}
+
+// isUpToDate reports whether the newest version of a key in the repaired database was certainly its
+// newest version before a table's loss too.
+func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error) {
+	switch {
+	case f.db.lostManifest:
+		// The revisions of a table may be guessed.
+		return false, nil
+	case newest.Rev >= l.Last:
+		return true, nil
+	case l.mayHaveReplaced(newest):
+		return false, nil
+	}
+
+	// A version from a snapshot or a trimmed record may have been deleted since.
+	survivor, hasSurvivor, err := f.survived.Get(newest.Key, table.Newest)
+	return hasSurvivor && survivor.Rev == newest.Rev, err
+}
+
+// add adds a key that l affects. fallback is its newest remaining version, or nil. If there are too
+// many keys, add marks the plan as incomplete instead.
+func (f *lostKeyFinder) add(l *Loss, internalKey []byte, fallback *table.Version) {
+	wasWrittenAfterLoss := fallback != nil && fallback.Rev > l.Last
+	if wasWrittenAfterLoss {
+		return
+	}
+	if len(f.keys) >= maxLostKeys {
+		f.plan.Complete = false
+		return
+	}
+
+	family, name := table.SplitKey(internalKey)
+	key := LostKey{Family: string(family), Key: string(name)}
+	key.Unproven = l.Unproven || f.keys[string(internalKey)].Unproven
+	switch {
+	case fallback == nil:
+		key.Left = LeftAbsent
+	case fallback.Live(f.now):
+		key.Left = LeftValue
+		key.Rev = fallback.Rev
+		key.Value = bytes.Clone(fallback.Value)
+	default:
+		key.Left = LeftDeleted
+		key.Rev = fallback.Rev
+	}
+	f.keys[string(internalKey)] = key
+}

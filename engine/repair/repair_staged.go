@@ -1,0 +1,124 @@
+package repair
+
+import (
+	"slices"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// The versions from the states of snapshots are staged in tables of their own. All of them count
+// when the repair works out its losses. But some must stay out of the repaired database: values
+// that the command forget has erased, and stand-ins for versions that a history has supplied since.
+
+// isStandIn reports whether a repair has made up v, in place of a change that it could only infer.
+// A stand-in is a tombstone or a sync note.
+func isStandIn(v *table.Version) bool { return v.Origin == noOrigin }
+
+// adoptStaged moves the staged versions that belong in the repaired database to g.tables.written.
+func (g *gatherer) adoptStaged() error {
+	erasures := g.db.man.Erasures()
+	if len(erasures) == 0 && len(g.histories) == 0 {
+		g.tables.keepStaged()
+		return nil
+	}
+
+	staged := g.tables.stagedBase()
+	defer staged.Release()
+	unstaged := g.tables.unstagedBase()
+	defer unstaged.Release()
+	all := g.tables.base()
+	defer all.Release()
+	erased := indexErasures(erasures)
+
+	err := g.tables.writeNewRun(func(add func(*table.Version) error) error {
+		return scan(g.ctx, staged, table.Query{}, func(v *table.Version) error {
+			// A version with the current copy number is newer than every forget.
+			if v.Origin != g.db.man.Ident.Copy && erased.has(v) {
+				return nil
+			}
+			isRedundant, err := g.isRedundant(v, unstaged, all)
+			if isRedundant || err != nil {
+				return err
+			}
+			return add(v)
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return g.tables.removeStaged()
+}
+
+// isRedundant reports whether a history has supplied a staged version, or the real change for which
+// the version stands in. all has both the staged and the unstaged versions.
+func (g *gatherer) isRedundant(v *table.Version, unstaged, all *view.Base) (bool, error) {
+	other, hasOther, err := unstaged.Get(v.Key, v.Rev)
+	switch {
+	case err != nil:
+		return false, err
+	case hasOther && other.Rev == v.Rev:
+		return true, nil
+	case !isStandIn(v):
+		return false, nil
+	case v.Deleted:
+		return g.isRedundantTombstone(v, all)
+	}
+	return g.isRedundantNote(v), nil
+}
+
+// isRedundantTombstone reports whether the key of a stand-in tombstone is gone without it: its
+// previous version is a delete, or has expired and a history covers the revision of the tombstone.
+func (g *gatherer) isRedundantTombstone(tombstone *table.Version, all *view.Base) (bool, error) {
+	previous, hasPrevious, err := all.Get(tombstone.Key, tombstone.Rev-1)
+	if err != nil || !hasPrevious {
+		return false, err
+	}
+	if previous.Deleted {
+		return true, nil
+	}
+
+	deletedAt := g.db.man.ExpiryTime(tombstone.Rev, tombstone.Stamp.Time())
+	coversTombstone := func(h *savedHistory) bool { return tombstone.Rev <= h.rev() }
+	return previous.Expired(deletedAt.UnixMilli()) && slices.ContainsFunc(g.histories, coversTombstone), nil
+}
+
+// isRedundantNote reports whether a stand-in is a sync note for a delete that a history has
+// supplied. See addEndedNotes.
+func (g *gatherer) isRedundantNote(v *table.Version) bool {
+	family, _ := table.SplitKey(v.Key)
+	hasEveryDelete := func(h *savedHistory) bool { return v.Rev <= h.rev() && h.isComplete() }
+	return string(family) == history.SyncFamily && slices.ContainsFunc(g.histories, hasEveryDelete)
+}
+
+// An erasureIndex maps each forgotten key to the revision of its first remaining version. All
+// earlier values of the key were erased.
+type erasureIndex struct {
+	byKey  map[string]engine.Rev // by internal key
+	byHash map[string]engine.Rev // by history.ConflictHash
+}
+
+func indexErasures(erasures []engine.Erasure) erasureIndex {
+	index := erasureIndex{byKey: make(map[string]engine.Rev), byHash: make(map[string]engine.Rev)}
+	for _, e := range erasures {
+		key := string(table.AppendKey(nil, e.Family, e.Key))
+		index.byKey[key] = max(index.byKey[key], e.End)
+		index.byHash[history.ConflictHash(e.Family, e.Key)] = index.byKey[key]
+	}
+	return index
+}
+
+// has reports whether a version is an erased value, or a sync conflict that may hold one.
+func (index erasureIndex) has(v *table.Version) bool {
+	family, key := table.SplitKey(v.Key)
+	switch {
+	case v.Deleted:
+		return false
+	case string(family) == history.ConflictFamily:
+		// The commit that replaces a value also records its conflict.
+		return v.Rev <= index.byHash[history.ConflictHashIn(string(key))]
+	}
+	return v.Rev < index.byKey[string(v.Key)]
+}
