@@ -34,6 +34,7 @@ func (c *checker) probe() error {
 	if err := b.OpenAll(); err != nil {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
+
 	ingested := table.Cache{Dir: c.dir}
 	defer ingested.Keep(func(uint64) bool { return false })
 	err = view.Records(c.ctx, c.dir, b.Man.HistoryFrom, end.Rev, func(r *log.Record) error {
@@ -48,6 +49,7 @@ func (c *checker) probe() error {
 	if errors.Is(err, engine.ErrHistoryGone) {
 		err = nil // another process has removed old history meanwhile
 	}
+
 	if err == nil {
 		err = c.probeLive(b, end.Rev)
 	}
@@ -129,6 +131,7 @@ func (c *checker) checkResult(want, got *table.Version, ok bool, err error) erro
 	if err != nil {
 		return err
 	}
+
 	reason := ""
 	switch {
 	case !ok:
@@ -139,6 +142,7 @@ func (c *checker) checkResult(want, got *table.Version, ok bool, err error) erro
 		!bytes.Equal(got.Value, want.Value):
 		reason = "reads as something else than was written"
 	}
+
 	if reason != "" {
 		family, key := table.SplitKey(want.Key)
 		c.addFault(Fault{

@@ -21,6 +21,7 @@ func (c *checker) pinTables() error {
 	if c.man == nil {
 		return nil
 	}
+
 	c.live = slices.Clone(c.man.Tables)
 	for i := range c.live {
 		line := &c.live[i]
@@ -30,6 +31,7 @@ func (c *checker) pinTables() error {
 			c.pinned = append(c.pinned, t)
 			continue
 		}
+
 		if errors.Is(err, fs.ErrNotExist) {
 			if c.manifestReplaced() {
 				return errCheckAgain
@@ -39,6 +41,7 @@ func (c *checker) pinTables() error {
 		if err := c.addIfDamage(err, AcknowledgedYes); err != nil {
 			return err
 		}
+
 		f := &c.Faults[len(c.Faults)-1]
 		f.Affected = line.Ref.Entries
 		f.KeysFrom, f.KeysTo = string(table.UserKey([]byte(line.First))), string(table.UserKey([]byte(line.Last)))
@@ -46,6 +49,7 @@ func (c *checker) pinTables() error {
 		c.addKeys(f.Affected, !f.AtMost)
 		line.Ref.ID = 0 // reported; removed from c.live below
 	}
+
 	c.live = slices.DeleteFunc(c.live, func(l manifest.TableLine) bool { return l.Ref.ID == 0 })
 	return nil
 }
@@ -84,6 +88,7 @@ func (c *checker) verify(tables []*table.Table) {
 		total += t.Info.Size
 	}
 	ctx := progress.Begin(c.ctx, progress.Progress{Doing: "verify", Total: total, Bytes: true})
+
 	work := make(chan *table.Table)
 	var wg sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), max(len(tables), 1)) {
@@ -107,6 +112,7 @@ func (c *checker) verify(tables []*table.Table) {
 			}
 		})
 	}
+
 	for _, t := range tables {
 		work <- t
 	}

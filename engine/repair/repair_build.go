@@ -99,6 +99,7 @@ func (b *builder) verify() error {
 	if err != nil {
 		return err
 	}
+
 	man, err := manifest.Read(b.tables.dir)
 	if err != nil {
 		return err
@@ -108,6 +109,7 @@ func (b *builder) verify() error {
 		return err
 	}
 	defer base.Release()
+
 	for i := range b.plan.Lost {
 		l := &b.plan.Lost[i]
 		v, ok, err := base.Get(table.AppendKey(nil, l.Family, l.Key), end.Rev)

@@ -35,6 +35,7 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 	if err := manifest.MakeFolders(b.tables.dir, log.HistoryDir); err != nil {
 		return err
 	}
+
 	// A segment that begins after the last revision has no record to keep.
 	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *keptSegment) bool { return s.First > l.end.Rev })
 	if len(segments) == 0 || l.end.Stamp == 0 {
@@ -42,6 +43,7 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 		man.HistoryFrom, man.HistoryStamp, man.HistoryBytes = l.end.Rev+1, l.end.Stamp, 0
 		return nil
 	}
+
 	w := logWriter{builder: b, out: log.HistoryWriter{Dir: b.tables.dir}, taken: l.taken}
 	w.readers = make(map[*givenSnapshot]*unpack.RecordReader)
 	if err := w.collectStamps(); err != nil {
@@ -52,6 +54,7 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 		// The oldest segments are gone, so the history now begins later than it did.
 		man.HistoryFrom, man.HistoryStamp = segments[0].First, w.at.Stamp
 	}
+
 	for i, s := range segments {
 		// Each segment is filled up to the start of the next one, which also covers any segments lost between them.
 		end := l.end.Rev
@@ -62,6 +65,7 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 			return err
 		}
 	}
+
 	if len(l.taken) > 0 { // The next commit must continue the new chain of checksums.
 		man.Flushed.Sum, man.Flushed.NoSum = w.at.Sum, w.at.NoSum
 	}

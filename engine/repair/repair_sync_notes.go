@@ -55,6 +55,7 @@ func (b *builder) resetSyncWatermark() error {
 	if err != nil || noted.Rev == end.Rev {
 		return err
 	}
+
 	first, last := syncKeys()
 	isLost, isSynced, lastLost := false, false, engine.Rev(0)
 	for _, l := range b.losses {
@@ -67,6 +68,7 @@ func (b *builder) resetSyncWatermark() error {
 			isSynced = isSynced || bytes.HasPrefix(l.lo, first) || bytes.HasPrefix(l.hi, first)
 		}
 	}
+
 	if b.db.isRescue && noted.Rev == 0 { // Nothing may be left to show that the database was synced.
 		isLost, isSynced = true, true
 	}
@@ -79,6 +81,7 @@ func (b *builder) resetSyncWatermark() error {
 	if !isLost || !isSynced {
 		return nil
 	}
+
 	isWatermark := func(k LostKey) bool { return k.Family == history.SyncFamily && k.Key == history.NotedKey }
 	b.plan.Lost = slices.DeleteFunc(b.plan.Lost, isWatermark)
 	value := make([]byte, 24) // the other fields are 0: syncer looks at all keys

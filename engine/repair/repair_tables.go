@@ -40,6 +40,7 @@ func (d *damagedDB) salvage(dir *vfs.Dir, name string, line manifest.TableLine, 
 		return nil, err
 	}
 	defer t.Close()
+
 	err = into.writeRun(line.Run, func(add func(*table.Version) error) error {
 		return t.Each(d.ctx, func(v *table.Version) error {
 			if string(v.Key) <= line.Lower {
@@ -51,6 +52,7 @@ func (d *damagedDB) salvage(dir *vfs.Dir, name string, line manifest.TableLine, 
 	if err != nil {
 		return nil, err
 	}
+
 	left := line.Ref.Entries - t.Read // lost versions not yet attributed to a span
 	unknown := -1                     // the first span with an unknown number of versions
 	var parts []keyRange              // of all such spans
@@ -61,6 +63,7 @@ func (d *damagedDB) salvage(dir *vfs.Dir, name string, line manifest.TableLine, 
 			losses = d.appendTableLoss(losses, t, &line, s, nil)
 			continue
 		}
+
 		// Without an index, a span begins at the last key that was read, whose newest version is therefore not in the span.
 		part := keyRange{lo: bytes.Clone(s.Lo), hi: bytes.Clone(s.Hi), excludesLo: t.Reason != ""}
 		isPastEnd := part.excludesLo && line.Last != "" && string(s.Lo) == line.Last
@@ -73,6 +76,7 @@ func (d *damagedDB) salvage(dir *vfs.Dir, name string, line manifest.TableLine, 
 			t.Lost[unknown].Extend(s)
 		}
 	}
+
 	if unknown >= 0 && (left > 0 || line.Ref.Entries < 0) {
 		t.Lost[unknown].Entries = max(left, 1)
 		losses = d.appendTableLoss(losses, t, &line, &t.Lost[unknown], parts)
