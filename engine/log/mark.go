@@ -95,6 +95,7 @@ func DecodeMark(b []byte) (m Mark, reason string) {
 	case b[4] != markVersion || le.Uint32(b[68:])&^1 != 0:
 		return m, "unknown version"
 	}
+
 	m.Copy = le.Uint64(b[8:])
 	copy(m.Boot[:], b[16:])
 	m.Pos = Position{

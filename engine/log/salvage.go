@@ -76,6 +76,7 @@ func decodeUnverified(frame []byte, start int) (f Fragment) {
 	if len(data) < recordHeaderSize {
 		return f
 	}
+
 	f.Rev, f.Stamp, f.Origin = engine.Rev(le.Uint64(data[4:])), engine.Stamp(le.Uint64(data[12:])), le.Uint64(data[20:])
 	f.Prev = le.Uint32(data[28:])
 	body := operationsAt(data)
@@ -85,6 +86,7 @@ func decodeUnverified(frame []byte, start int) (f Fragment) {
 		f.Readable = int64(len(frame))
 		return f
 	}
+
 	f.Count = int(le.Uint32(data[body-4:]))
 	rest := data[body:]
 	for {
@@ -95,6 +97,7 @@ func decodeUnverified(frame []byte, start int) (f Fragment) {
 		}
 		f.Ops, rest = append(f.Ops, o), rest[n:]
 	}
+
 	f.Readable = int64(len(frame) - len(rest))
 	if len(f.Ops) < f.Count {
 		f.Partial, f.hasPartialKey = partialOperation(rest)

@@ -187,6 +187,7 @@ func (s *segmentScanner) Next() (bool, error) {
 		}
 		return false, nil
 	}
+
 	if err := s.fill(16); err != nil {
 		return false, err
 	}
@@ -206,6 +207,7 @@ func (s *segmentScanner) Next() (bool, error) {
 		}
 		return false, s.bad(fmt.Errorf("cut inside a record: want %d bytes, have %d", length, left-int64(n)))
 	}
+
 	if err := s.fill(n + length); err != nil {
 		return false, err
 	}
@@ -219,6 +221,7 @@ func (s *segmentScanner) Next() (bool, error) {
 	if rec.Prev != s.At.Sum && !s.At.NoSum {
 		return false, s.bad(fmt.Errorf("the previous record has the checksum %08x, this one expects %08x", s.At.Sum, rec.Prev))
 	}
+
 	s.data = s.data[n+length:]
 	// An empty record may replace a lost one. The next record then has the checksum of the lost
 	// one.
@@ -235,6 +238,7 @@ func (s *segmentScanner) fill(n int) error {
 	if len(s.data) >= n {
 		return nil
 	}
+
 	// The buffer may be small, because a reader that follows the log gets a few bytes at a time.
 	if need := max(n, int(min(unread, ScanBuffer)), 512); len(s.buf) < need {
 		grown := make([]byte, need)
@@ -244,6 +248,7 @@ func (s *segmentScanner) fill(n int) error {
 		copy(s.buf, s.data)
 		s.data = s.buf[:len(s.data)]
 	}
+
 	have := len(s.data)
 	want := int(min(int64(len(s.buf)), unread))
 	got, err := s.f.ReadAt(s.buf[have:want], s.At.Offset+int64(have))
