@@ -69,12 +69,14 @@ func (t *Damaged) unverifiedBlock(b *followedBlock, f func(*Version) error) erro
 			break
 		}
 		t.advanceSearch(&v)
+
 		mayBeInHole := hasHole && v.Size > 0
 		if mayBeInHole && (values.isCompressed || t.touchesZeroSector(values.off+int(from), values.off+int(to))) {
 			v.Key = t.search.lastKey
 			hole.Versions = append(hole.Versions, v)
 			continue
 		}
+
 		if !v.Deleted {
 			v.Value = values.raw[from:to:to]
 		}
@@ -83,6 +85,7 @@ func (t *Damaged) unverifiedBlock(b *followedBlock, f func(*Version) error) erro
 			return err
 		}
 	}
+
 	hole.Entries = int64(len(hole.Versions))
 	if hole.Entries > 0 {
 		t.Lost = append(t.Lost, hole)
