@@ -1,0 +1,130 @@
+package listing
+
+import (
+	"slices"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/format/field"
+	"kvsh/format/secret"
+)
+
+// A listWriter writes the rows of ListFields, and records why cells stay empty.
+type listWriter struct {
+	rows  *format.Rows
+	cells []any // a buffer for write
+
+	// names has the columns after the key. For each name, hasField says whether any value had it.
+	names    []string
+	hasField []bool
+
+	// findOthers finds the fields that AllFields or nameField stands for.
+	findOthers func(key string, value []byte) []field.Value
+
+	secretRows int64       // rows with an empty cell because the value is a secret
+	unreadable field.Tally // values that only look like JSON objects
+}
+
+// newListWriter returns a writer for the key and the named columns. discovered is the result of
+// findAllFields or findNameField.
+func newListWriter(s *session.Session, names, discovered []string) *listWriter {
+	isNamed := func(name string) bool { return slices.Contains(names, name) }
+	others := slices.DeleteFunc(slices.Clone(discovered), isNamed)
+
+	columns := []format.Column{{Name: "key", Kind: format.Bytes}}
+	for _, name := range names {
+		switch name {
+		case AllFields:
+			columns = append(columns, otherColumns(others, isNamed(wholeValue))...)
+		case nameField:
+			others = slices.DeleteFunc(others, func(name string) bool { return isNamed("." + name) })
+			if len(others) > 0 {
+				columns = append(columns, format.Column{Name: others[0], Kind: format.Field, Spare: true})
+			}
+		case wholeValue:
+			columns = append(columns, format.Column{Name: "value", Kind: format.Bytes})
+		case keySize:
+			columns = append(columns, format.Column{Name: "size", Kind: format.Size})
+		case keyExpiry:
+			columns = append(columns, format.Column{Name: "expires", Kind: format.Age})
+		case keyRev:
+			columns = append(columns, format.Column{Name: "rev", Kind: format.Int})
+		default:
+			columns = append(columns, format.Column{Name: name, Kind: format.Field})
+		}
+	}
+
+	return &listWriter{
+		rows:       format.NewRows(s.Data, s.ListingOptions(), columns...),
+		names:      names,
+		hasField:   make([]bool, len(names)),
+		findOthers: topLevelFinder(others),
+	}
+}
+
+// otherColumns returns the columns that AllFields stands for. A field with the name of a built-in
+// column gets a leading dot, which is also how a path names it.
+func otherColumns(names []string, hasValueColumn bool) []format.Column {
+	var columns []format.Column
+	for _, name := range names {
+		if name == "key" || (name == "value" && hasValueColumn) {
+			name = "." + name
+		}
+		columns = append(columns, format.Column{Name: name, Kind: format.Field, Optional: true})
+	}
+	return columns
+}
+
+// write writes the row of an entry. fields has an element for each of w.names.
+func (w *listWriter) write(e *engine.Entry, fields []field.Value) error {
+	w.cells = append(w.cells[:0], &e.Key)
+	isComplete := true
+	isUnreadable := false
+	for i := range fields {
+		var cell any
+		exists := true
+		switch w.names[i] {
+		case AllFields, nameField:
+			others := w.findOthers(e.Key, e.Value)
+			for j := range others {
+				w.cells = append(w.cells, &others[j])
+			}
+			w.hasField[i] = true
+			continue
+		case wholeValue:
+			cell = &e.Value
+		case keySize:
+			cell = e.Size
+		case keyExpiry:
+			cell = &e.Expires
+		case keyRev:
+			cell = session.RevCell(e.Rev)
+		default:
+			cell = &fields[i]
+			exists = fields[i].Kind != field.Missing
+			isUnreadable = isUnreadable || fields[i].IsUnreadable()
+		}
+		w.cells = append(w.cells, cell)
+		w.hasField[i] = w.hasField[i] || exists
+		isComplete = isComplete && exists
+	}
+
+	if !isComplete && secret.Is(e.Value) {
+		w.secretRows++
+	}
+	if isUnreadable {
+		w.unreadable.Add(e.Key, field.Value{Raw: e.Value})
+	}
+	return w.rows.Row(w.cells...)
+}
+
+// unseenFields returns the named fields that no value has had.
+func (w *listWriter) unseenFields() (names []string) {
+	for i, isSeen := range w.hasField {
+		if !isSeen {
+			names = append(names, w.names[i])
+		}
+	}
+	return names
+}
