@@ -3,7 +3,6 @@ package changes
 import (
 	"context"
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
@@ -55,7 +54,7 @@ const (
 
 // changeText returns a change of a transaction for people. If it has replaced a value, the text shows the difference as diff does.
 func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write) string {
-	showsAll := w.maxChanges == math.MaxInt
+	showsAll := w.showsAllChanges()
 	isCompared := func(value []byte) bool { return showsAll || len(value) <= maxComparedBytes }
 	var old *engine.Entry
 	switch {

@@ -69,15 +69,15 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 	}
 
 	shown := 0
-	err := eachRecord(ctx, w.s, searchFrom, newest, w.prefilter(ctx), func(r record) error {
+	err := eachRecord(ctx, w.s, searchFrom, newest, w.filter.prefilter(ctx), func(r record) error {
 		isAmongLatest := r.Rev+engine.Rev(limit) > newest
 		if isAmongLatest {
 			ranges[0].from = min(ranges[0].from, r.Rev)
 		}
 		switch {
-		case r.Bad != "" && isAmongLatest:
+		case r.isUnreadable() && isAmongLatest:
 			return nil
-		case r.Bad != "":
+		case r.isUnreadable():
 			w.s.Warn(fmt.Sprintf("rev %d cannot be read, so earlier transactions are left out", r.Rev))
 			return query.ErrEnough
 		}
@@ -103,7 +103,7 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 
 // followRanges follows each range in turn, and finishes the output.
 func (w *CommitWriter) followRanges(ctx context.Context, store dbconn.Reader, ranges []revRange) error {
-	w.Left = -1
+	w.remaining = NoLimit // As in tail -f, the limit applies only to the backlog.
 	w.WarnOfGaps(ctx, store, ranges[0].from, cmp.Or(w.request.To, engine.Newest))
 	for i, span := range ranges {
 		err := w.followRange(ctx, store, span)
@@ -127,7 +127,7 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 		inFiles  view.Transaction // the current commit, unless it is from a server
 		lookedUp time.Time        // when the history was last found to have the current commit
 	)
-	observed := view.WithObserver(view.WithKeyFilter(ctx, w.keyFilter), func(p *log.Piece) {
+	observed := view.WithObserver(view.WithKeyFilter(ctx, w.filter.keys), func(p *log.Piece) {
 		decoder.Reset()
 		decoder.Decode(&inFiles, p)
 	})

@@ -1,0 +1,122 @@
+package changes
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/terminal"
+	"kvsh/engine"
+	"kvsh/format"
+)
+
+// columnNames returns the columns of the output for programs.
+func (w *CommitWriter) columnNames() []string {
+	if w.request.Oneline {
+		columns := []string{"rev", "time", "author", "message", "changed", "keys"}
+
+		// Where cells have no names, programs count the columns, so none may be added.
+		if w.output.NamesCells() {
+			columns = append(columns, "deleted")
+		}
+		return columns
+	}
+
+	columns := []string{"rev", "time", "author", "message", "op", "cf", "key", "value", "expires"}
+	if w.request.Raw {
+		columns = append(columns, "file", "offset", "length", "checksum")
+	}
+	if w.request.Field != "" {
+		columns = append(columns, "old")
+	}
+	return columns
+}
+
+// A rowBuffer holds the cells of the current row. Cells point to time and op instead of copying
+// them, which saves allocations.
+type rowBuffer struct {
+	cells []any
+	time  time.Time
+	op    string
+}
+
+// cells returns the row of a change, or, if e is nil, of a transaction without changes. It is valid
+// until the next call.
+func (w *CommitWriter) cells(r record, e *engine.Write) []any {
+	w.row.time = r.Stamp.Time()
+	cells := append(w.row.cells[:0], (*uint64)(&r.Rev), &w.row.time, &r.Author, OrAbsent(r.Message))
+
+	if e == nil {
+		// The columns op, cf, key, value and expires are absent.
+		cells = append(cells, nil, nil, nil, nil, nil)
+	} else {
+		var value any
+		if !e.Delete {
+			value = &e.Value
+		}
+		w.row.op = OpName(e.Delete)
+		cells = append(cells, &w.row.op, OrAbsent(e.Family), &e.Key, value, &e.Expires)
+	}
+
+	if w.request.Raw {
+		cells = append(cells, r.File, r.Offset, r.Length, fmt.Sprintf("%08x", r.Checksum))
+	}
+	w.row.cells = cells
+	return cells
+}
+
+func (w *CommitWriter) writeHeading(r record) {
+	place := ""
+	if w.request.Raw {
+		place = fmt.Sprintf("  %s:%d+%d  %08x", r.File, r.Offset, r.Length, r.Checksum)
+	}
+	commit := &engine.Commit{Rev: r.Rev, Stamp: r.Stamp, Author: r.Author, Message: r.Message}
+	WriteHeading(w.s.Data, &w.output, commit, place)
+}
+
+// WriteHeading writes the first line of a transaction for people, with extra after the author. If
+// the message does not fit, it follows on lines of its own. Lines that are wider than the terminal
+// are wrapped.
+func WriteHeading(w io.Writer, o *format.Options, c *engine.Commit, extra string) {
+	rev := "rev " + strconv.FormatUint(uint64(c.Rev), 10)
+	rest := "  " + c.Stamp.Time().Local().Format(time.DateTime) + "  " + format.Safe(c.Author) + extra
+
+	message := strings.Split(strings.TrimSpace(c.Message), "\n")
+	first := "  " + format.Safe(message[0])
+	fitsLine := message[0] == "" || o.Width == 0 || format.Width(rev+rest+first) <= o.Width
+	if len(message) == 1 && fitsLine {
+		rest = strings.TrimRight(rest+first, " ")
+		message = nil
+	}
+
+	heading := strings.Join(format.Wrap(rev+rest, o.Width), "\n")
+	fmt.Fprintln(w, strings.Replace(heading, rev, terminal.Paint(o, terminal.Yellow, rev), 1))
+
+	const indent = "    "
+	for _, paragraph := range message {
+		for _, line := range format.Wrap(format.Safe(paragraph), max(o.Width-len(indent), 0)) {
+			fmt.Fprintln(w, strings.TrimRight(indent+line, " "))
+		}
+	}
+}
+
+// changeLine returns a change as people see it, without comparing it with the earlier value.
+func (w *CommitWriter) changeLine(e *engine.Write) string {
+	op := OpName(e.Delete)
+	layout := newKeyLines(w.output.Width, "  "+op+" ", e.Family, e.Key)
+	color := terminal.Red
+	if !e.Delete {
+		color = terminal.Green
+		expiry := ""
+		if !e.Expires.IsZero() {
+			expiry = "  (until " + e.Expires.Local().Format(time.DateTime) + ")"
+		}
+		layout.addValue(w.output.Shown(e.Value), expiry)
+	}
+
+	// The color comes last, so that its escape sequences do not count toward the width.
+	text := strings.Join(layout.lines, "\n")
+	return strings.Replace(text, op, terminal.Paint(&w.output, color, op), 1)
+}

@@ -1,0 +1,151 @@
+package changes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbconn/past"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/terminal"
+	"kvsh/engine"
+	"kvsh/engine/setting"
+	"kvsh/format"
+)
+
+// WarnOfGaps warns if a repair has lost transactions of a span, unless the output shows the loss.
+// It ignores the part of the span that is beyond the limit.
+func (w *CommitWriter) WarnOfGaps(ctx context.Context, store dbconn.Reader, from, to engine.Rev) {
+	if w.isAtLimit() {
+		from = w.oldest
+	}
+	showsEmptyTransactions := w.filter.selectsEverything() && !w.writesScript()
+	past.WarnOfLostRecords(ctx, w.s, store, from, to, showsEmptyTransactions)
+	past.WarnOfLostImports(ctx, w.s, store, w.imports)
+}
+
+// ReportTrimmed tells the user if the requested span starts with transactions that the history no
+// longer has. It returns an error if the user asked for revisions, and all are gone. A script to
+// replay is expected to start at revision 1.
+func (w *CommitWriter) ReportTrimmed(ctx context.Context, store dbconn.Reader) error {
+	if w.isAtLimit() {
+		return nil
+	}
+	if w.request.IsWholeHistory() && !w.writesScript() {
+		return NoteHistoryStart(ctx, w.s, notice.LevelNote)
+	}
+
+	firstState, _, err := store.Beginning(ctx)
+	if err != nil {
+		return err
+	}
+	isTrimmed := firstState > 1
+
+	// The first state of the history can outlast its transaction, which is gone unless it was read.
+	lastGone := min(w.oldest-1, firstState)
+	firstWanted := max(w.request.From, 1)
+	if !isTrimmed || lastGone < firstWanted {
+		return nil
+	}
+
+	gone := fmt.Errorf("the transactions up to revision %d are %w", lastGone, engine.ErrHistoryGone)
+	switch {
+	case w.request.ByTime:
+		// A span such as 7d often reaches beyond the history.
+		w.s.AlertIf(w.exceedsRetention(ctx, store), gone.Error())
+	case w.request.HasEnd() && w.request.To <= lastGone:
+		return gone
+	default:
+		w.s.Warn(gone.Error())
+	}
+	return nil
+}
+
+// exceedsRetention reports whether the span reaches further back than history.keep, so that every
+// run will lack its start. A shorter span lacks its start only for a while, as it does after a
+// restore.
+func (w *CommitWriter) exceedsRetention(ctx context.Context, store dbconn.Reader) bool {
+	settings, ok := store.(setting.Store)
+	if !ok {
+		return false
+	}
+	keep, err := setting.KeepOf(ctx, settings)
+	return err == nil && w.request.Age > keep
+}
+
+// NoteHistoryStart tells the user where history begins, if earlier revisions are gone.
+func NoteHistoryStart(ctx context.Context, s *session.Session, level notice.Level) error {
+	store, err := s.DB.Open(dbconn.ToRead)
+	if err != nil {
+		return err
+	}
+
+	first, stamp, err := store.Beginning(ctx)
+	if first > 1 {
+		text := fmt.Sprintf("history begins at revision %d (%s); earlier changes are no longer kept",
+			first, stamp.Time().Local().Format(time.DateTime))
+		if level == notice.LevelAlert {
+			s.Warn(text)
+		} else {
+			s.Tell(notice.Notice{Level: level, Text: text})
+		}
+	}
+	return err
+}
+
+// skipUnreadableChanges takes the result of eachWrite. If the log can continue with the next
+// transaction, it reports the error and returns nil.
+func (w *CommitWriter) skipUnreadableChanges(r record, err error) error {
+	if err == nil {
+		return nil
+	}
+
+	switch {
+	case r.unerased != nil && errors.Is(err, engine.ErrReplaced):
+		// log -f handles this error by continuing in the new database.
+		return err
+	case errors.Is(err, engine.ErrDamaged):
+		w.reportDamage(err)
+	case errors.Is(err, engine.ErrHistoryGone), errors.Is(err, engine.ErrUnavailable):
+		w.s.Alert(fmt.Sprintf("rev %d: the %s of an import cannot be read", r.Rev, format.Plural(r.Imported, "key")))
+	default:
+		return err
+	}
+	return nil
+}
+
+// reportUnreadable reports a damaged transaction, and the keys that it probably changed.
+func (w *CommitWriter) reportUnreadable(r record) {
+	w.reportDamage(&engine.CorruptError{File: r.File, Offset: r.Offset, Rev: r.Rev, Reason: r.Bad})
+	if w.writesRows() {
+		return
+	}
+
+	text := fmt.Sprintf("rev %d cannot be read: %s at byte %d: %s", r.Rev, r.File, r.Offset, r.Bad)
+	if w.request.Oneline {
+		fmt.Fprintln(w.s.Data, terminal.Paint(&w.output, terminal.Red, cutToWidth(text, w.output.Width)))
+		return
+	}
+	fmt.Fprintln(w.s.Data, terminal.Paint(&w.output, terminal.Red, text))
+	for i := range r.Writes {
+		fmt.Fprintln(w.s.Data, w.changeLine(&r.Writes[i])+"?")
+	}
+}
+
+// reportDamage keeps the first error about damage for End. Beside rows, it reports later errors as
+// notes. With -f, it reports every error at once, because the log may never end.
+func (w *CommitWriter) reportDamage(err error) {
+	switch {
+	case w.request.Follow:
+		w.firstDamage = cmp.Or(w.firstDamage, err)
+		w.s.Warn(err.Error())
+	case w.firstDamage == nil:
+		w.firstDamage = err
+	case w.writesRows():
+		w.s.Note(err.Error())
+	}
+}

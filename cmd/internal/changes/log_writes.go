@@ -1,0 +1,106 @@
+package changes
+
+import (
+	"context"
+	"iter"
+
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/query"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/view"
+)
+
+// eachWrite calls f with each change of a transaction. It may leave out unselected keys.
+func (w *CommitWriter) eachWrite(ctx context.Context, r record, f func(*engine.Write) error) error {
+	// With -f, the record supplies its own writes. Looking up one key of an import is faster,
+	// though.
+	isFollowed := r.unerased != nil
+	canLookUp := r.Imported > 0 && w.request.Key != ""
+	if isFollowed && !canLookUp {
+		return eachOf(r.unerased, f)
+	}
+
+	for i := range r.Writes {
+		if err := f(&r.Writes[i]); err != nil {
+			return err
+		}
+	}
+	if r.Imported == 0 {
+		return nil
+	}
+	return w.eachImportedWrite(ctx, r.Rev, f)
+}
+
+func eachOf(writes iter.Seq2[engine.Write, error], f func(*engine.Write) error) error {
+	for e, err := range writes {
+		if err != nil {
+			return err
+		}
+		if err := f(&e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachImportedWrite calls f with each change of an import. An import writes directly to tables, so
+// the log has only the number of its changes. Unselected keys may be left out.
+func (w *CommitWriter) eachImportedWrite(ctx context.Context, rev engine.Rev, f func(*engine.Write) error) error {
+	if w.store == nil {
+		return engine.ErrUnavailable
+	}
+
+	// Try to look up a single key. If that fails, the tables of the import may still be readable.
+	if w.request.Key != "" {
+		if version, err := w.versionOfKey(ctx, rev); err == nil {
+			if version.Rev != rev {
+				return nil // The import did not change the key.
+			}
+			return f(&engine.Write{
+				Family:  w.s.Settings.Family,
+				Key:     w.request.Key,
+				Value:   version.Value,
+				Expires: version.Expires,
+				Delete:  version.Deleted,
+			})
+		}
+	}
+
+	// The import is the first commit after rev-1.
+	return FollowCommits(view.WithKeyFilter(ctx, w.filter.keys), w.s, w.store, rev-1, func(c *engine.Commit) error {
+		if err := eachOf(c.Writes, f); err != nil {
+			return err
+		}
+		return query.ErrEnough
+	})
+}
+
+// versionOfKey returns the version of the --key at a revision. It returns engine.ErrHistoryGone
+// unless the history begins before that revision, because a merge may otherwise have dropped a
+// delete or an expired value.
+func (w *CommitWriter) versionOfKey(ctx context.Context, rev engine.Rev) (version engine.Entry, err error) {
+	at := engine.Newest
+	if dbpath.IsSnapshot(w.s.Path()) {
+		// The newest state of a snapshot has no earlier versions.
+		at = rev
+	}
+
+	err = w.store.ViewAt(ctx, at, func(tx engine.Tx) error {
+		versions, ok := tx.(history.Tx)
+		if !ok {
+			return engine.ErrUnsupported
+		}
+		version, err = versions.VersionAt(w.s.Settings.Family, w.request.Key, rev)
+		if err != nil {
+			return err
+		}
+
+		first, err := versions.Earliest()
+		if err == nil && first >= rev {
+			return engine.ErrHistoryGone
+		}
+		return err
+	})
+	return version, err
+}
