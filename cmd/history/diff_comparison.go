@@ -1,0 +1,223 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// A comparison finds the selected differences between two states, and writes them.
+type comparison struct {
+	s       *session.Session
+	options *diffOptions
+	sides   []changes.Side // one for each operand
+
+	// These select the differences.
+	keyRange     engine.Range
+	matchesWhere func(key string, value []byte) bool
+
+	// These produce the output.
+	write       diffVisitor
+	endOutput   func() error
+	endProgress func()
+
+	// The two states are valid only during compareStates.
+	from, to engine.Tx
+
+	// erasedInTarget has the keys whose values forget has erased from the second state. It is set
+	// only for a patch, which must not delete these keys.
+	erasedInTarget map[dbconn.QueuedKey]bool
+
+	// These describe the result so far.
+	hasDifferences bool
+	written        int
+	isFinished     bool
+}
+
+// diffSides writes the differences within keyRange, and reports whether there are any.
+func diffSides(
+	ctx context.Context, s *session.Session, sides []changes.Side, keyRange engine.Range, o *diffOptions,
+) (bool, error) {
+	c := &comparison{s: s, options: o, sides: sides, keyRange: keyRange}
+	if err := c.openOutput(); err != nil {
+		return false, err
+	}
+	c.matchesWhere = o.sel.Where.Tester(ctx)
+
+	ctx, c.endProgress = s.WithProgress(ctx, "diff")
+	defer c.endProgress()
+	err := c.run(ctx)
+	return c.hasDifferences, err
+}
+
+// openOutput prepares to write either a patch or the usual output.
+func (c *comparison) openOutput() (err error) {
+	folding := changes.Folding{ToSeeAll: "add --json", CountCommonRows: c.countCommonRows}
+	c.write, c.endOutput = changes.FoldedDiffRows(c.s, c.s.Options(), folding)
+	if c.options.patch {
+		c.write, c.endOutput, err = changes.DiffPatch(c.s.Data)
+	}
+	return err
+}
+
+func (c *comparison) countCommonRows(table changes.Table, limit int64) int64 {
+	return table.CountCommonRows(c.from, c.to, c.keyRange, limit)
+}
+
+// run writes the differences of the open transaction, the period or the sides.
+func (c *comparison) run(ctx context.Context) error {
+	if c.s.DB.InTx() {
+		err := changes.EachQueuedDiff(ctx, c.s, c.keyRange, c.add)
+		return c.finish(ctx, err)
+	}
+
+	err := c.viewStates(ctx, func(from, to engine.Tx) error { return c.compareStates(ctx, from, to) })
+	if !c.isFinished {
+		// The states could not be opened, or there are no commits to compare.
+		return c.finish(ctx, err)
+	}
+	return err
+}
+
+// viewStates calls fn with the two states to compare, if there are any.
+func (c *comparison) viewStates(ctx context.Context, fn func(from, to engine.Tx) error) error {
+	if c.options.period.isSet() {
+		return c.options.period.view(ctx, c.s, fn)
+	}
+	return changes.ViewSides(ctx, c.s, c.sides, fn)
+}
+
+// compareStates writes the differences of two states. It also finishes the output, because the
+// summary of shared changes reads the states again.
+func (c *comparison) compareStates(ctx context.Context, from, to engine.Tx) error {
+	c.from, c.to = from, to
+
+	const asAbsent = "they are compared as if they had not existed"
+	warnOfErased(c.s, c.keyRange, from, asAbsent)
+	if c.options.patch {
+		c.erasedInTarget = warnOfErased(c.s, c.keyRange, to, "the patch leaves them out")
+	} else {
+		warnOfErased(c.s, c.keyRange, to, asAbsent)
+	}
+
+	// Without operands, diff shows the effect of transactions, which does not include expiries.
+	hasOperands := len(c.sides) > 0
+	visit := c.add
+	if !hasOperands {
+		visit = withoutExpiries(changes.IntervalOf(ctx, c.s, from, to), c.add)
+	}
+	scanErr := changes.EachDiff(ctx, c.s.Settings.Family, from, to, c.keyRange, visit)
+	if err := c.finish(ctx, scanErr, from, to); err != nil {
+		return err
+	}
+
+	if c.options.mayMeanRevisions(c.sides) {
+		isSuspicious := !hasOperands && !c.hasDifferences
+		warnOfNumericBounds(c.s, isSuspicious, from, to)
+	}
+	return nil
+}
+
+// add writes a difference if it passes --where. It returns query.ErrEnough at the limit.
+func (c *comparison) add(family string, d history.Difference) error {
+	newest := d.New
+	if newest == nil {
+		newest = d.Old
+	}
+	if !c.matchesWhere(d.Key, newest.Value) {
+		return nil
+	}
+
+	c.hasDifferences = true
+	if c.erasedInTarget[dbconn.QueuedKey{Family: family, Key: d.Key}] {
+		return nil
+	}
+	if err := c.write(family, d); err != nil {
+		return err
+	}
+
+	c.written++
+	if c.written == c.options.sel.Limit {
+		return query.ErrEnough
+	}
+	return nil
+}
+
+// finish ends the progress display. Unless the scan has failed, it also ends the output, and
+// explains an empty result with the help of the given states.
+func (c *comparison) finish(ctx context.Context, scanErr error, states ...engine.Tx) error {
+	c.isFinished = true
+	c.endProgress()
+	if scanErr != nil && !errors.Is(scanErr, query.ErrEnough) {
+		return scanErr
+	}
+
+	if err := c.endOutput(); err != nil {
+		return err
+	}
+	if !c.hasDifferences {
+		c.options.sel.ExplainEmpty(ctx, c.s, states...)
+	}
+	return nil
+}
+
+// A diffVisitor is called with each difference and its column family.
+type diffVisitor = func(family string, d history.Difference) error
+
+// withoutExpiries returns a visitor that passes on only what the transactions of an interval did.
+func withoutExpiries(interval *changes.Interval, visit diffVisitor) diffVisitor {
+	return func(family string, d history.Difference) error {
+		d, err := interval.WithoutExpiry(family, d)
+		hasOnlyExpired := d.Old == nil && d.New == nil
+		if err != nil || hasOnlyExpired {
+			return err
+		}
+		return visit(family, d)
+	}
+}
+
+// mayMeanRevisions reports whether the user may have mistaken --from and --to for revisions: they
+// are plain numbers, and the command does not name both states in another way.
+func (o *diffOptions) mayMeanRevisions(sides []changes.Side) bool {
+	bounds := o.sel.From + o.sel.To
+	areNumbers := bounds != "" && strings.Trim(bounds, "0123456789") == ""
+	comparesWithPath := len(sides) == 1 && sides[0].Path != ""
+	namesStates := o.period.isSet() || len(sides) == 2 || comparesWithPath
+	return areNumbers && !namesStates
+}
+
+// warnOfNumericBounds warns that --from and --to take keys. If some key begins with a digit, the
+// user may well mean keys. It then warns only if the result is suspicious, and -q hides the
+// warning.
+func warnOfNumericBounds(s *session.Session, isSuspicious bool, states ...engine.Tx) {
+	firstNumericKey := engine.Range{From: "0", To: string(rune('9' + 1)), Limit: 1}
+	hasNumericKeys := slices.ContainsFunc(states, func(tx engine.Tx) bool {
+		n, err := tx.In(s.Settings.Family).Count(firstNumericKey)
+		return n > 0 || err != nil
+	})
+	if !hasNumericKeys || isSuspicious {
+		const text = "--from and --to select keys; to compare revisions, write diff A B"
+		s.Tell(notice.AlertIf(!hasNumericKeys, text).As(notice.KindWarning))
+	}
+}
+
+// warnOfErased warns of the compared keys that a state lacks only because forget has erased them,
+// and returns these keys.
+func warnOfErased(s *session.Session, r engine.Range, state engine.Tx, outcome string) map[dbconn.QueuedKey]bool {
+	first, end := r.Bounds()
+	isCompared := func(family, key string) bool {
+		inFamily := s.Settings.Family == "" || family == s.Settings.Family
+		inBounds := key >= first && (end == "" || key < end)
+		return inFamily && inBounds && (r.Match == nil || r.Match([]byte(key)))
+	}
+	return s.WarnOfErased(state, isCompared, outcome)
+}
