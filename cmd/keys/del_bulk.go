@@ -1,0 +1,275 @@
+package keys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/format"
+)
+
+// maxDeletesInMemory is the number of keys above which a deletion is streamed, if that is possible.
+const maxDeletesInMemory = 100_000
+
+// A deletePlan says which keys a bulk deletion covers.
+type deletePlan struct {
+	sel      *query.Selector
+	keyRange engine.Range
+	count    int64
+
+	// isPinned means that the user is asked about the state at pinnedRev. Keys that are written
+	// after that revision are spared.
+	isPinned  bool
+	pinnedRev engine.Rev
+}
+
+// spares reports whether a key that was last written at rev must be kept.
+func (p *deletePlan) spares(rev engine.Rev) bool { return p.isPinned && rev > p.pinnedRev }
+
+// A bulkDeletion is the result of a deletePlan.
+type bulkDeletion struct {
+	deleted int64
+	spared  int64 // the number of selected keys that were written after pinnedRev
+	write   dbconn.WriteResult
+}
+
+// deleteSelected asks for confirmation, deletes the selected keys, and prints how many there were.
+// Unless mayBeEmpty is set, it answers "no" if there were none.
+func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector, mayBeEmpty bool) error {
+	if err := s.DB.CheckWritable(); err != nil {
+		return err
+	}
+	plan, preview, err := planDeletion(ctx, s, &sel)
+	if err != nil {
+		return err
+	}
+
+	hasWarned := false
+	if plan.count > 0 {
+		preview.Show()
+		hasWarned = sel.Where.WarnOfDeletion(s)
+		sel.Warn(ctx, s)
+		if err := s.Confirm(sel.DescribeDeletion(plan.count, s.Settings.Family)); err != nil {
+			return err
+		}
+	}
+
+	result, err := plan.execute(ctx, s)
+	if err != nil {
+		return err
+	}
+
+	if result.spared > 0 {
+		s.Alert(format.Plural(result.spared, "key") + " changed after the confirmation prompt and were not deleted")
+	}
+	if err := s.Number("deleted", result.deleted); err != nil {
+		return err
+	}
+	if result.deleted == 0 {
+		sel.ExplainEmpty(ctx, s)
+		if mayBeEmpty {
+			return nil // The user only wants no such keys to be left.
+		}
+		return exit.ErrNo
+	}
+	if hasWarned {
+		offerUndoOfDeletion(s, result.write)
+	}
+	return s.Acknowledge(result.write)
+}
+
+// planDeletion counts the selected keys. It also returns a preview of them, or nil if the session
+// shows none.
+func planDeletion(ctx context.Context, s *session.Session, sel *query.Selector) (*deletePlan, *session.Preview, error) {
+	keyRange, err := sel.Resolve(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	keyRange.KeysOnly = true
+
+	plan := &deletePlan{sel: sel, keyRange: keyRange}
+	preview := s.NewPreview()
+	err = s.DB.View(ctx, func(tx engine.Tx) (err error) {
+		selected := sel.StrictFilter(ctx, tx)
+		plan.count, err = countDeletes(selected, plan.keyRange, preview, s.Settings.Family)
+		if err != nil || plan.count == 0 {
+			return err
+		}
+
+		// With -y nobody is asked, and inside a transaction nothing can change meanwhile.
+		if s.Settings.Yes || s.DB.InTx() {
+			return nil
+		}
+		return plan.pin(selected)
+	})
+	return plan, preview, err
+}
+
+// countDeletes counts the keys of a range, and adds them to p unless it is nil. It reads only as
+// many values as p can show.
+func countDeletes(tx engine.Tx, r engine.Range, p *session.Preview, family string) (n int64, err error) {
+	if p == nil {
+		return tx.Count(r)
+	}
+	p.ToSeeAll = "run list with the same selection"
+
+	shown := r
+	shown.KeysOnly = false
+	shown.Limit = min(cmp.Or(r.Limit, p.Room()), p.Room())
+	for e, err := range tx.Scan(shown) {
+		if err != nil {
+			p.Stop(err)
+			return tx.Count(r) // The keys may be readable even if a value is not.
+		}
+		p.Add(family, history.Difference{Key: e.Key, Old: &e})
+		n++
+	}
+
+	mayHaveMore := n == int64(shown.Limit)
+	if mayHaveMore {
+		n, err = tx.Count(r)
+		p.SetTotal(engine.LoadResult{Deleted: n})
+	}
+	return n, err
+}
+
+// pin restricts the plan to the state that tx sees. A limit could select other keys later, so pin
+// replaces it with the first and the last key that it selects now.
+func (p *deletePlan) pin(tx engine.Tx) error {
+	p.isPinned, p.pinnedRev = true, tx.Rev()
+	if p.keyRange.Limit == 0 {
+		return nil
+	}
+
+	first, last := "", ""
+	for e, err := range tx.Scan(p.keyRange) {
+		if err != nil {
+			return err
+		}
+		if first == "" {
+			first = e.Key
+		}
+		last = e.Key
+	}
+
+	// The scan may have run in reverse. To is exclusive, and a NUL byte makes the next possible
+	// key.
+	p.keyRange.Limit = 0
+	p.keyRange.From = min(first, last)
+	p.keyRange.To = max(first, last) + "\x00"
+	return nil
+}
+
+// execute deletes the keys. Outside a transaction, a dry run only returns their count.
+func (p *deletePlan) execute(ctx context.Context, s *session.Session) (bulkDeletion, error) {
+	onlyCounts := s.Settings.DryRun && !s.DB.InTx()
+	switch {
+	case p.count == 0 || onlyCounts:
+		return bulkDeletion{deleted: p.count, write: dbconn.WriteResult{Dry: s.Settings.DryRun}}, nil
+	case p.count > maxDeletesInMemory && s.DB.CanStream():
+		return p.deleteStreaming(ctx, s)
+	}
+	return p.deleteInMemory(ctx, s)
+}
+
+// deleteInMemory deletes the keys in an ordinary transaction.
+func (p *deletePlan) deleteInMemory(ctx context.Context, s *session.Session) (result bulkDeletion, err error) {
+	result.write, err = s.DB.Update(ctx, func(tx engine.Tx) error {
+		// Collect the keys first, because deleting them would disturb the scan.
+		var keys []string
+		var spared int64
+		for e, err := range p.sel.StrictFilter(ctx, tx).Scan(p.keyRange) {
+			if err != nil {
+				return err
+			}
+			if p.spares(e.Rev) {
+				spared++
+				continue
+			}
+			keys = append(keys, e.Key)
+		}
+
+		for _, key := range keys {
+			if err := tx.Delete(key); err != nil {
+				return err
+			}
+		}
+		result.deleted = int64(len(keys))
+		result.spared = spared
+		return nil
+	})
+	return result, err
+}
+
+// deleteStreaming deletes any number of keys in bounded memory.
+func (p *deletePlan) deleteStreaming(ctx context.Context, s *session.Session) (result bulkDeletion, err error) {
+	// Unlike s.DB.View, this view fails if the database was replaced after the user confirmed.
+	var loaded engine.LoadResult
+	err = s.DB.Reader().View(ctx, func(tx engine.Tx) (err error) {
+		mustKeep := func(e engine.Entry) (bool, error) { return p.spares(e.Rev), nil }
+		if !p.isPinned {
+			mustKeep = noLongerMatches(ctx, p.sel.Where, tx.Rev())
+		}
+		selected := p.sel.StrictFilter(ctx, s.DB.Family(tx))
+		loaded, result.write, err = s.DB.LoadSparing(ctx, deletions(selected, s.Settings.Family, p.keyRange), mustKeep)
+		return err
+	})
+
+	result.deleted = loaded.Deleted
+	if p.isPinned {
+		result.spared = loaded.Kept
+	}
+	return result, err
+}
+
+// noLongerMatches returns a function that reports whether a selected key has stopped matching.
+// Like PostgreSQL's DELETE, it evaluates the condition again only for a key that was written after
+// the search, so other writers need not wait for a second search. where may be nil.
+func noLongerMatches(ctx context.Context, where *query.Where, searched engine.Rev) func(engine.Entry) (bool, error) {
+	matches := where.Tester(ctx)
+	return func(e engine.Entry) (bool, error) {
+		if where == nil || e.Rev <= searched {
+			return false, nil
+		}
+		if !matches(e.Key, e.Value) {
+			return true, nil
+		}
+		// The search would have refused a value that the condition cannot compare.
+		return false, where.Refusal()
+	}
+}
+
+// deletions yields the writes that delete the keys of a range.
+func deletions(tx engine.Tx, family string, r engine.Range) iter.Seq2[engine.Write, error] {
+	r.Borrow = true
+	return func(yield func(engine.Write, error) bool) {
+		for e, err := range tx.Scan(r) {
+			if !yield(engine.Write{Family: family, Key: e.Key, Delete: true}, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// offerUndoOfDeletion says how to undo a deletion that may have removed more keys than the user
+// intended.
+func offerUndoOfDeletion(s *session.Session, w dbconn.WriteResult) {
+	if s.Settings.DryRun || s.TriedCopy() == session.TryDryCopy {
+		return
+	}
+
+	isInRealDatabase := w.Rev != 0 && s.TriedCopy() == ""
+	if isInRealDatabase {
+		s.Tell(notice.Alert("to bring the deleted keys back", notice.Run("undo", "--rev", fmt.Sprint(w.Rev))))
+	} else {
+		s.Alert("once this is committed, undo can bring the deleted keys back")
+	}
+}

@@ -1,0 +1,165 @@
+package keys
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/child"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/edits"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/format"
+	"kvsh/format/field"
+)
+
+// setFromProgram pipes the old values through the program, and sets the new Value of each entry.
+func (e *edit) setFromProgram(ctx context.Context, entries []edits.Entry) error {
+	name := e.program[0]
+	input, err := e.codec.Of(entries)
+	if err != nil {
+		return err
+	}
+	output, err := e.runProgram(ctx, input)
+	if err != nil {
+		e.suggestParse(entries)
+		return err
+	}
+
+	// Empty output must not create a mistyped key, or erase a value if CMD has a wrong file name.
+	if e.isSingleValue() && len(output) == 0 {
+		switch {
+		case !entries[0].Exists:
+			return exit.AnswerNo("key not found, and %s printed nothing: nothing was written", quote.Word(name))
+		case len(input) > 0:
+			return exit.AnswerNo("%s printed nothing: nothing was written", quote.Word(name))
+		}
+	}
+
+	// Take stores the new values in entries.
+	if err := e.codec.Take(output, entries); err != nil {
+		return &exit.Error{Code: exit.BadInput, Msg: fmt.Sprintf("output of %s: %v", quote.Word(name), err)}
+	}
+	if e.force {
+		return nil
+	}
+	return checkRounding(name, entries)
+}
+
+// runProgram runs the program on input, and returns its output.
+func (e *edit) runProgram(ctx context.Context, input []byte) ([]byte, error) {
+	output := limitedBuffer{limit: 2 * engine.MaxTxSize}
+	err := e.s.RunProgram(ctx, child.Command{Words: e.program, Stdin: bytes.NewReader(input), Stdout: &output})
+	if output.hasOverflowed {
+		return nil, engine.Errorf(engine.ErrTooLarge, "the output of %s is too large", quote.Word(e.program[0]))
+	}
+	return output.data, err
+}
+
+// A limitedBuffer collects up to limit bytes, and refuses a write that would exceed them.
+type limitedBuffer struct {
+	data          []byte
+	limit         int
+	hasOverflowed bool
+}
+
+func (b *limitedBuffer) Write(p []byte) (int, error) {
+	b.hasOverflowed = len(b.data)+len(p) > b.limit
+	if b.hasOverflowed {
+		return 0, engine.ErrTooLarge
+	}
+	b.data = append(b.data, p...)
+	return len(p), nil
+}
+
+// suggestParse mentions --parse if the program may have failed because it got JSON values as
+// strings.
+func (e *edit) suggestParse(entries []edits.Entry) {
+	passesStrings := !e.isSingleValue() && !e.codec.Parse
+	isJSON := func(entry edits.Entry) bool { return format.IsJSON(entry.Old.Value) }
+	if passesStrings && slices.ContainsFunc(entries, isJSON) {
+		e.s.Note("edit: JSON values are passed as strings; use --parse to get objects and arrays")
+	}
+}
+
+// checkRounding returns an error if a program has rounded an integer in the new values to a
+// float64.
+func checkRounding(program string, entries []edits.Entry) error {
+	before, after := make([][]byte, len(entries)), make([][]byte, len(entries))
+	for i, entry := range entries {
+		before[i], after[i] = entry.Old.Value, entry.Value
+	}
+
+	r, ok := field.FindRounding(before, after)
+	if !ok {
+		return nil
+	}
+	return &exit.Error{
+		Code: exit.BadInput,
+		Msg: fmt.Sprintf("%s seems to have rounded %s to %s in key %s; nothing was written",
+			quote.Word(program), quote.Bare(r.Old), quote.Bare(r.New), quote.Word(entries[r.Index].Old.Key)),
+		Hint: notice.Hint("set -F changes one field and keeps every other digit; edit --force writes the output as it is"),
+	}
+}
+
+// warnOfLostObjects warns if a write has replaced a JSON object with something else, as a jq filter
+// does that has + instead of +=.
+func warnOfLostObjects(s *session.Session, diffs []history.Difference, w dbconn.WriteResult) {
+	var lost []history.Difference
+	for _, d := range diffs {
+		if d.Old == nil || d.New == nil {
+			continue
+		}
+		if kindOfValue(d.Old.Value) == field.Object && kindOfValue(d.New.Value) != field.Object {
+			lost = append(lost, d)
+		}
+	}
+	if len(lost) == 0 {
+		return
+	}
+
+	newKind := kindOfValue(lost[0].New.Value)
+	text := fmt.Sprintf("CMD turned %s from a JSON object into %s", quote.Word(lost[0].Key), newKind.Describe())
+	if len(lost) > 1 {
+		text += ", and also replaced " + format.Plural(int64(len(lost)-1), "other object")
+	}
+	s.Tell(withUndoOfEdit(s, w, notice.Warning(text)))
+}
+
+// warnOfRespelledNumbers names the keys in which a program has changed how a number is written, as
+// jq 1.6 and Python do with the version 3.10. The change is stored, because it may be deliberate.
+func warnOfRespelledNumbers(s *session.Session, diffs []history.Difference, w dbconn.WriteResult) {
+	const maxNamed = 10
+	var named []string
+	var others int64
+	for _, d := range diffs {
+		if d.Old == nil || d.New == nil {
+			continue
+		}
+		old, current, ok := field.FindRespelling(d.Old.Value, d.New.Value)
+		if !ok {
+			continue
+		}
+		if len(named) < maxNamed {
+			named = append(named, fmt.Sprintf("%s (%s as %s)", quote.Word(d.Key), quote.Bare(old), quote.Bare(current)))
+		} else {
+			others++
+		}
+	}
+	if len(named) == 0 {
+		return
+	}
+
+	text := "CMD respelled numbers in " + strings.Join(named, ", ")
+	if others > 0 {
+		text += " and " + format.Plural(others, "other key")
+	}
+	s.Tell(withUndoOfEdit(s, w, notice.Warning(text+"; --force accepts such a change silently")))
+}
