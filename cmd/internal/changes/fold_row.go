@@ -91,14 +91,7 @@ func changeOfPart(p change.Part) rowChange {
 	uncolored := func(text string) string { return text }
 	view := change.View{Removed: uncolored, Added: uncolored}
 	oldAndNew, _ := view.Inline(p, 0) // Without a width, it always fits.
-	text := p.Name + "  " + oldAndNew
-	switch {
-	case strings.HasPrefix(text, "added field "):
-		return rowChange{kind: fieldAdded, text: text}
-	case strings.HasPrefix(text, "removed field "):
-		return rowChange{kind: fieldRemoved, text: text}
-	}
-	return rowChange{kind: valueChanged, text: text}
+	return rowChange{kind: valueChanged, text: p.Name + "  " + oldAndNew}
 }
 
 // A rename is the removal of one field and the addition of another with the same content.
