@@ -56,6 +56,7 @@ const (
 func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write) string {
 	showsAll := w.showsAllChanges()
 	isCompared := func(value []byte) bool { return showsAll || len(value) <= maxComparedBytes }
+
 	var old *engine.Entry
 	switch {
 	case e.Delete || !isCompared(e.Value):
@@ -74,12 +75,14 @@ func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write
 	if old == nil || !isCompared(old.Value) || string(old.Value) == string(e.Value) {
 		return w.changeLine(e)
 	}
+
 	const lead, diffLead = "  set ", "~ "
 	indent := strings.Repeat(" ", len(lead)-len(diffLead))
 	narrow := w.output
 	if narrow.Width > 0 {
 		narrow.Width = max(narrow.Width-len(indent), 1)
 	}
+
 	written := e.Entry()
 	lines := ChangeLines(&narrow, e.Family, history.Difference{Key: e.Key, Old: old, New: &written})
 	if more := len(lines) - maxLinesPerKey; more > 1 && !showsAll {

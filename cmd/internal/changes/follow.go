@@ -51,11 +51,13 @@ func follow(
 		}
 		return nil
 	}
+
 	for {
 		err := watch()
 		if errors.Is(err, query.ErrEnough) {
 			return nil
 		}
+
 		if s.DB.RefreshIfReplaced(err) {
 			db, openErr := s.Files()
 			if openErr != nil || db.Follows(ctx, seen, stamp) != nil {
@@ -64,6 +66,7 @@ func follow(
 			store = db
 			continue
 		}
+
 		if !errors.Is(err, engine.ErrUnavailable) {
 			return err
 		}

@@ -131,6 +131,7 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 		decoder.Reset()
 		decoder.Decode(&inFiles, p)
 	})
+
 	return follow(observed, w.s, store, span.from-1, func(store dbconn.Reader, c *remote.Commit) (err error) {
 		w.store = store
 		r := record{Transaction: &inFiles}
@@ -139,6 +140,7 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 				return err
 			}
 		}
+
 		// The open segment of a follower that lags outlives compact --keep 0s, which takes longer than this interval.
 		if db, isLocal := store.(*local.DB); isLocal && time.Since(lookedUp) > time.Millisecond {
 			if _, err := db.Commit(ctx, c.Rev); errors.Is(err, engine.ErrHistoryGone) {
@@ -146,6 +148,7 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 			}
 			lookedUp = time.Now()
 		}
+
 		err = guard.handle(ctx, store, c, func() error {
 			r.unerased = c.Writes
 			return cmp.Or(w.writeRecord(ctx, r), w.Flush())
