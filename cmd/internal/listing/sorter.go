@@ -160,6 +160,7 @@ func sortItems(items, spare []sortItem, columns []keyColumn, digit int) {
 	if len(columns) == 0 {
 		return
 	}
+
 	suitsRadix := len(items) >= minRadixItems && digit < maxDigits
 	if !suitsRadix || !setDigits(items, &columns[0], digit) {
 		slices.SortFunc(items, func(a, b sortItem) int {
@@ -172,6 +173,7 @@ func sortItems(items, spare []sortItem, columns []keyColumn, digit int) {
 		})
 		return
 	}
+
 	sortByDigit(items, spare)
 	for start, end := 0, 1; start < len(items); start, end = end, end+1 {
 		for end < len(items) && items[end].digit == items[start].digit {
@@ -213,11 +215,13 @@ func sortByDigit(items, spare []sortItem) {
 	for _, it := range items {
 		differs |= it.digit ^ items[0].digit
 	}
+
 	from, to := items, spare
 	for shift := 0; shift < 64; shift += 8 {
 		if byte(differs>>shift) == 0 {
 			continue
 		}
+
 		var next [256]int
 		for _, it := range from {
 			next[byte(it.digit>>shift)]++
@@ -226,6 +230,7 @@ func sortByDigit(items, spare []sortItem) {
 		for b, count := range next {
 			next[b], start = start, start+count
 		}
+
 		for _, it := range from {
 			b := byte(it.digit >> shift)
 			to[next[b]] = it
