@@ -43,6 +43,7 @@ func confirmCount(ctx context.Context, s *session.Session, store dbconn.Reader, 
 	if o.Last < 2 || !canAsk || !needsAnswer {
 		return nil
 	}
+
 	newest, err := dbconn.NewestRev(ctx, store)
 	if err != nil {
 		return err
@@ -57,10 +58,12 @@ func confirmCount(ctx context.Context, s *session.Session, store dbconn.Reader, 
 	case err != nil, preview.Keys == 0:
 		return err
 	}
+
 	s.Alert(fmt.Sprintf(`%[1]d counts transactions; "undo --rev %[1]d" reverts only revision %[1]d`, o.Last))
 	if err := s.Confirm(fmt.Sprintf("undo the last %d transactions and change %s", o.Last, format.HumanPlural(preview.Keys, "key"))); err != nil {
 		return err
 	}
+
 	current, err := dbconn.NewestRev(ctx, store)
 	if err == nil && current != newest {
 		return exit.Refusedf("rev %d was written in the meantime; nothing was undone", current).WithHint("see the last transactions", "log")
