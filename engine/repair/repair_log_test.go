@@ -47,3 +47,33 @@ func TestBadSectorAfterMarkIsLoss(t *testing.T) {
 		t.Errorf("PlanFor = %+v, %v, want 1 lost transaction", plan, err)
 	}
 }
+
+// The segments of a newer database remain if an older copy is put over it. Only an exact MARK proves
+// that this database never acknowledged their records.
+func TestLeftoversAreLossAfterRestart(t *testing.T) {
+	for hasRestarted, want := range map[bool]int64{false: 0, true: 2} {
+		w := newWorld(t)
+		w.write("a")
+		older := w.copyOf(w.path)
+		w.write("b")
+		w.compact(time.Hour)
+		w.write("c")
+		w.write("d")
+		leftover := filepath.Join(log.Dir, log.SegmentName(3))
+		w.store(older, leftover, w.load(w.path, leftover))
+		mark, _ := log.DecodeMark(w.load(older, log.MarkFile))
+		if mark.Boot == (vfs.BootID{}) {
+			t.Skip("MARK is never exact on this system")
+		}
+		if hasRestarted {
+			mark.Boot[0]++
+			encoded := mark.Encode()
+			w.store(older, log.MarkFile, encoded[:])
+		}
+
+		plan, err := repair.To(t.Context(), older, w.newPath("repaired"), repair.Options{})
+		if err != nil || plan.Transactions != want || plan.Rev != 1 {
+			t.Errorf("restarted %t: To = %+v, %v, want revision 1 and %d lost transactions", hasRestarted, plan, err, want)
+		}
+	}
+}
