@@ -24,8 +24,8 @@ type Format interface {
 	Put(object []byte, name string, value []byte) ([]byte, error)
 }
 
-// maxMergeBytes limits the total size of the versions that are read to merge one key. Beyond it, the
-// key is kept whole.
+// maxMergeBytes limits the total size of the versions that are read to merge one key. Beyond it,
+// the key is kept whole.
 const maxMergeBytes = 64 << 20
 
 // mergeFields refines a plan for a whole object by reverting the author's writes in each field.
@@ -136,8 +136,8 @@ func (f *fieldUndo) refinePlan(whole keyPlan, key string, merged []byte, entries
 		plan.keptPaths = f.keptPaths
 	}
 
-	// An expiry that the author set beneath someone else's write stays, and must be reported even if
-	// all fields were reverted.
+	// An expiry that the author set beneath someone else's write stays, and must be reported even
+	// if all fields were reverted.
 	hasAuthorsExpiry := !isDeleted && f.hasSetExpiry(entries, expires)
 	if hasAuthorsExpiry && !whole.keepsTTL {
 		plan.keepsTTL = true
@@ -146,8 +146,8 @@ func (f *fieldUndo) refinePlan(whole keyPlan, key string, merged []byte, entries
 	return plan
 }
 
-// lastRepeat returns the newest revision in which someone else wrote the key without changing it, or
-// 0. The history does not say which field that write was meant for, so it protects no field.
+// lastRepeat returns the newest revision in which someone else wrote the key without changing it,
+// or 0. The history does not say which field that write was meant for, so it protects no field.
 func (f *fieldUndo) lastRepeat(entries []engine.Entry) engine.Rev {
 	for i := len(entries) - 1; i > 0; i-- {
 		e, previous := entries[i], entries[i-1]
@@ -161,8 +161,8 @@ func (f *fieldUndo) lastRepeat(entries []engine.Entry) engine.Rev {
 	return 0
 }
 
-// hasSetExpiry reports whether the author has changed the expiry of a key to the given time. The zero
-// time means that the author has removed it.
+// hasSetExpiry reports whether the author has changed the expiry of a key to the given time. The
+// zero time means that the author has removed it.
 func (u *undo) hasSetExpiry(entries []engine.Entry, expires time.Time) bool {
 	previous := entries[0].Expires
 	for _, e := range entries[1:] {

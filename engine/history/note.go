@@ -30,8 +30,8 @@ const (
 	// mergeSuffix ends the note of a merge. Releases up to 0.5.0 ignore it.
 	mergeSuffix = " merge"
 
-	// rangeMark precedes mergeSuffix for a merge of a range. Releases up to 1.8.0 ignore it, and read
-	// the note as a merge of the author of upTo.
+	// rangeMark precedes mergeSuffix for a merge of a range. Releases up to 1.8.0 ignore it, and
+	// read the note as a merge of the author of upTo.
 	rangeMark = " range"
 )
 

@@ -27,18 +27,19 @@ type UndoOptions struct {
 	Again, Redo bool
 
 	// Author reverts all revisions that this author wrote here, as far back as To or the history
-	// reaches, or in the range of Rev. It cannot be combined with the other ways to choose revisions.
-	// What someone else has written to a key since stays, whatever Force says, unless it was undone.
-	// So do the author's own writes after the range. UndoReport.Kept names each key in which a write
-	// of the author may therefore remain.
+	// reaches, or in the range of Rev. It cannot be combined with the other ways to choose
+	// revisions. What someone else has written to a key since stays, whatever Force says, unless it
+	// was undone. So do the author's own writes after the range. UndoReport.Kept names each key in
+	// which a write of the author may therefore remain.
 	Author string
 
 	// Merge treats the fields of an object like keys: if the object was written again later, the
-	// fields that the later writes did not change are still reverted. It needs Format, and Author or
-	// Rev. With Author, it never makes an object expire earlier.
+	// fields that the later writes did not change are still reverted. It needs Format, and Author
+	// or Rev. With Author, it never makes an object expire earlier.
 	//
-	// Without Author, it works like KeepChanged, whatever Force says, except that it merges the objects
-	// that KeepChanged would leave, or would delete as expired. These objects keep their longer TTL.
+	// Without Author, it works like KeepChanged, whatever Force says, except that it merges the
+	// objects that KeepChanged would leave, or would delete as expired. These objects keep their
+	// longer TTL.
 	Merge bool
 
 	// Format says how to read the fields of a value. Author uses it even without Merge, to look
@@ -46,8 +47,8 @@ type UndoOptions struct {
 	Format Format
 
 	// Note records in the same transaction that the commit is an undo, as kvsh undo always does.
-	// Without it, later undos take the commit for an ordinary write: Again and Redo do not recognize
-	// it, and undoing a second Author leaves the keys that it wrote.
+	// Without it, later undos take the commit for an ordinary write: Again and Redo do not
+	// recognize it, and undoing a second Author leaves the keys that it wrote.
 	Note bool
 
 	// Key reverts the last change of this key in Family. The other options revert the changes in
@@ -70,7 +71,8 @@ type UndoOptions struct {
 
 	// Each, if not nil, is called for each key that Undo would write, in order, before anything is
 	// written. If others commit meanwhile, Undo may start again, and call Each again for all keys.
-	// Old is the present entry, and New is the entry that replaces it. Each must not call the store.
+	// Old is the present entry, and New is the entry that replaces it. Each must not call the
+	// store.
 	Each func(family string, d Difference)
 
 	// Report, if not nil, receives the details of the Undo, even if it fails.
@@ -103,29 +105,29 @@ type UndoReport struct {
 	// or 0 if there is none.
 	SkippedSync engine.Rev
 
-	// Kept has the keys that Author, Merge or KeepChanged leaves because of a later write, each with
-	// the newest such write.
+	// Kept has the keys that Author, Merge or KeepChanged leaves because of a later write, each
+	// with the newest such write.
 	Kept []ChangedKey
 
-	// Erased has the keys that were left alone because forget has erased their earlier values. Their
-	// Rev is 0.
+	// Erased has the keys that were left alone because forget has erased their earlier values.
+	// Their Rev is 0.
 	Erased []ChangedKey
 
-	// KeptFields has, for keys of Kept that were merged, the paths of the fields in which a change to
-	// revert may remain. The empty path is the whole value.
+	// KeptFields has, for keys of Kept that were merged, the paths of the fields in which a change
+	// to revert may remain. The empty path is the whole value.
 	KeptFields map[ChangedKey][][]string
 
-	// KeptTTL has the keys of Kept whose expiry is still as one of the writes to revert set it, with
-	// that expiry. It is zero if the write removed it. A key in which Merge has only kept a longer TTL
-	// is in Kept with Rev 0.
+	// KeptTTL has the keys of Kept whose expiry is still as one of the writes to revert set it,
+	// with that expiry. It is zero if the write removed it. A key in which Merge has only kept a
+	// longer TTL is in Kept with Rev 0.
 	KeptTTL map[ChangedKey]time.Time
 
-	// Deleted has the keys that would be in Kept, but that this Undo deletes: the version to which it
-	// returns has expired, or is a deletion.
+	// Deleted has the keys that would be in Kept, but that this Undo deletes: the version to which
+	// it returns has expired, or is a deletion.
 	Deleted []ChangedKey
 
-	// Repeated has the keys in which a merge reverts a value that someone else has since written again
-	// unchanged, each with that write.
+	// Repeated has the keys in which a merge reverts a value that someone else has since written
+	// again unchanged, each with that write.
 	Repeated []ChangedKey
 
 	// MergeMayHelp means that Merge is not set, and might revert more.
