@@ -41,7 +41,7 @@ func isMerelyBehind(old, snapshot *manifest.Manifest) bool {
 
 // removeOlderReplica removes the replica that the replaced one has recorded as merely behind. kept is the new path of the
 // replaced one. The new replica must be durable.
-func (r *receiver) removeOlderReplica(ctx context.Context, kept string) {
+func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 	state := r.replacedMan.Setting(settingBehind, "")
 	if state == "" {
 		return
@@ -77,7 +77,7 @@ func (r *receiver) removeOlderReplica(ctx context.Context, kept string) {
 
 // isDisposable reports whether the directory at path holds nothing but a replica in the given state, which keeps history for a
 // limited time, and no longer than the sender.
-func (r *receiver) isDisposable(fsys vfs.FS, path, state string) bool {
+func (r *renewal) isDisposable(fsys vfs.FS, path, state string) bool {
 	man, err := manifest.Read(vfs.At(fsys, path))
 	if err != nil || !isReplica(man) {
 		return false
@@ -97,7 +97,7 @@ func (r *receiver) isDisposable(fsys vfs.FS, path, state string) bool {
 }
 
 // isSuperseded reports whether the replica at the path newer accounts for every key of the one at older.
-func (r *receiver) isSuperseded(ctx context.Context, older, newer string) bool {
+func (r *renewal) isSuperseded(ctx context.Context, older, newer string) bool {
 	view := func(path string, fn func(engine.Tx) error) error {
 		db, err := Open(path, Options{ReadOnly: true, FS: r.opts.FS, Now: r.opts.Now})
 		if err != nil {

@@ -39,18 +39,18 @@ func (db *DB) digestAt(ctx context.Context, rev engine.Rev, notBefore time.Time)
 }
 
 // requestDigest asks for a digest, unless the copy was already compared with that sender.
-func (r *receiver) requestDigest(from uint64) error {
-	r.awaitsDigest = r.db.writer.man.Setting(settingCompared, "") != comparedPair(from, r.db)
-	if !r.awaitsDigest {
+func (a *applier) requestDigest(from uint64) error {
+	a.awaitsDigest = a.db.writer.man.Setting(settingCompared, "") != comparedPair(from, a.db)
+	if !a.awaitsDigest {
 		return nil
 	}
-	return r.writeAnswer(0)
+	return writeAnswer(a.answers, digestRequest)
 }
 
 // checkDigest compares the copy with a digest. If the copy no longer has that state, or other keys had expired then, that
 // must wait for the next time.
-func (r *receiver) checkDigest(ctx context.Context, content []byte) error {
-	r.awaitsDigest = false
+func (a *applier) checkDigest(ctx context.Context, content []byte) error {
+	a.awaitsDigest = false
 	if len(content) == 0 {
 		return nil
 	}
@@ -58,13 +58,13 @@ func (r *receiver) checkDigest(ctx context.Context, content []byte) error {
 		return ErrStream
 	}
 	le := binary.LittleEndian
-	pair := comparedPair(le.Uint64(content), r.db)
-	man := r.db.writer.man // nil until the first write of a new copy
+	pair := comparedPair(le.Uint64(content), a.db)
+	man := a.db.writer.man // nil until the first write of a new copy
 	if man != nil && man.Setting(settingCompared, "") == pair {
 		return nil
 	}
 	senderAt := int64(le.Uint64(content[16:]))
-	ownDigest, at, err := r.db.digestAt(ctx, engine.Rev(le.Uint64(content[8:])), time.Unix(0, senderAt))
+	ownDigest, at, err := a.db.digestAt(ctx, engine.Rev(le.Uint64(content[8:])), time.Unix(0, senderAt))
 	if errors.Is(err, engine.ErrHistoryGone) {
 		return nil
 	}
@@ -72,36 +72,36 @@ func (r *receiver) checkDigest(ctx context.Context, content []byte) error {
 		return err
 	}
 	if ownDigest != history.Digest(content[24:]) {
-		return fmt.Errorf("%s does not have the same keys and values, as after a repair with loss: %w", r.path, ErrNewCopy)
+		return fmt.Errorf("%s does not have the same keys and values, as after a repair with loss: %w", a.path, ErrNewCopy)
 	}
-	return r.db.changeManifest(ctx, func(next *manifest.Manifest) error {
+	return a.db.changeManifest(ctx, func(next *manifest.Manifest) error {
 		next.Set(settingCompared, pair)
 		return nil
 	})
 }
 
-// checkSameCommit returns an error if the copy has another commit with the revision of r.last.
-func (r *receiver) checkSameCommit() error {
-	if r.last.rev > r.newest {
+// checkSameCommit returns an error if the copy has another commit with the revision of a.stream.last.
+func (a *applier) checkSameCommit() error {
+	if a.stream.last.rev > a.newest {
 		return nil
 	}
-	base, _, err := r.db.pinNewest()
+	base, _, err := a.db.pinNewest()
 	if err != nil {
 		return err
 	}
 	defer base.Release()
-	own, err := r.db.commitID(base, r.last.rev)
+	own, err := a.db.commitID(base, a.stream.last.rev)
 	if errors.Is(err, engine.ErrHistoryGone) {
 		return nil
 	}
-	if err == nil && !own.matches(r.last) {
-		err = r.divergedError(r.last.rev)
+	if err == nil && !own.matches(a.stream.last) {
+		err = divergedError(a.path, a.stream.last.rev)
 	}
 	return err
 }
 
-func (r *receiver) divergedError(rev engine.Rev) error {
-	return fmt.Errorf("revision %d of %s is not in the source, because the source lost it or both were written to: %w", rev, r.path, ErrNewCopy)
+func divergedError(path string, rev engine.Rev) error {
+	return fmt.Errorf("revision %d of %s is not in the source, because the source lost it or both were written to: %w", rev, path, ErrNewCopy)
 }
 
 // commitID returns the ID of the commit with a revision.

@@ -35,7 +35,7 @@ func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, beg
 	const maxTries = 100
 	hasBegun := false
 	for range maxTries {
-		err = db.snapshot(ctx, "", at, stateAndHistory, func(o table.Options, fill func(*table.Writer) error) (err error) {
+		err = db.snapshot(ctx, noPath, at, stateAndHistory, func(o table.Options, fill func(*table.Writer) error) (err error) {
 			hasBegun = true
 			info, err = backup.WriteStream(o, begin, fill)
 			return err

@@ -1,0 +1,190 @@
+package local
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"runtime/debug"
+
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// This file finds the keys that changed between two states, without reading all keys.
+
+// ChangedKeys implements history.Tx.
+func (t *familyTx) ChangedKeys(after, upTo engine.Rev, f func(family, key string) (bool, error)) error {
+	window := view.Window{After: after, UpTo: upTo}
+	return t.eachChanged(t.ctx, &table.Query{KeysOnly: true}, window, func(v *table.Version) (bool, error) {
+		family, key := table.SplitKey(v.Key)
+		return f(string(family), string(key))
+	})
+}
+
+// A readPoint identifies a state: a revision, and the time that decides which keys have expired.
+type readPoint struct {
+	rev       engine.Rev
+	unixMilli int64
+}
+
+// windowBetween returns the window of the versions that were written or expired between two states.
+func windowBetween(a, b readPoint) view.Window {
+	return view.Window{
+		After:   min(a.rev, b.rev),
+		UpTo:    max(a.rev, b.rev),
+		Alive:   min(a.unixMilli, b.unixMilli),
+		Expired: max(a.unixMilli, b.unixMilli),
+	}
+}
+
+// Compare implements history.Comparer. It reads only the writes between the two revisions and, if
+// the times differ, the tables with keys that expire.
+func (t *familyTx) Compare(
+	ctx context.Context, from engine.Tx, r engine.Range, f func(key string, before, now *engine.Entry) bool,
+) error {
+	old, ok := from.(*familyTx)
+	isSameFamily := ok && old.db == t.db && old.family == t.family
+	if !isSameFamily || !old.isComparable() || !t.isComparable() {
+		return engine.ErrUnsupported
+	}
+
+	// Only the transaction with the later revision can read both states.
+	fromPoint := readPoint{old.Rev(), old.Now().UnixMilli()}
+	toPoint := readPoint{t.Rev(), t.Now().UnixMilli()}
+	newer := t
+	if fromPoint.rev > toPoint.rev {
+		newer = old
+	}
+
+	query, isEmpty := queryOf(t.family, &r)
+	if isEmpty {
+		return nil
+	}
+	query.KeysOnly = true
+	window := windowBetween(fromPoint, toPoint)
+	return newer.eachChanged(ctx, &query, window, func(changed *table.Version) (bool, error) {
+		key := string(table.UserKey(changed.Key))
+		before, err := newer.liveEntryAt(changed.Key, key, fromPoint)
+		if err != nil {
+			return false, err
+		}
+		now, err := newer.liveEntryAt(changed.Key, key, toPoint)
+		if err != nil {
+			return false, err
+		}
+		return f(key, before, now), nil
+	})
+}
+
+// liveEntryAt returns the entry of a key in a state, or nil if the key is missing or has expired.
+// ikey is the key with its family.
+func (c *txCore) liveEntryAt(ikey []byte, key string, at readPoint) (*engine.Entry, error) {
+	v, err := c.versionAt(ikey, at.rev)
+	if err != nil {
+		return nil, err
+	}
+	if !v.Live(at.unixMilli) {
+		return nil, nil
+	}
+	entry := entryOf(key, &v, false)
+	return &entry, nil
+}
+
+// isComparable reports whether the transaction reads a committed state, and need not remember what
+// it reads.
+func (t *familyTx) isComparable() bool {
+	isOpen := t.err == nil && !t.done
+	return isOpen && len(t.writes) == 0 && t.reads == nil
+}
+
+// A changeVisitor receives a version, which it must not keep, and reports whether it wants more.
+type changeVisitor func(*table.Version) (more bool, err error)
+
+// eachChanged visits, in key order, the newest version in the window of each key that the query
+// selects. It reads only the tables that may have such versions. It returns engine.ErrHistoryGone
+// if the window begins before the first revision that can be read.
+func (c *txCore) eachChanged(ctx context.Context, query *table.Query, window view.Window, visit changeVisitor) error {
+	// If a merge deletes a table meanwhile, the next try continues after the last visited key.
+	unvisited := *query
+	unvisited.Ctx = ctx
+	return c.retryIfTableVanished(func() error {
+		lastKey, err := c.eachChangedInBase(ctx, &unvisited, window, visit)
+		continueAfter(&unvisited, lastKey)
+		return err
+	})
+}
+
+// eachChangedInBase is one try of eachChanged, on the tables that the transaction knows of. It
+// returns the last key that it has visited, even with an error.
+func (c *txCore) eachChangedInBase(
+	ctx context.Context, query *table.Query, window view.Window, visit changeVisitor,
+) (lastKey []byte, err error) {
+	base, err := c.pinnedBase()
+	if err != nil {
+		return nil, err
+	}
+	first := base.Man.FirstReadable()
+	if window.After < first {
+		return nil, history.Gone(window.After, first, base.Man.HistoryStamp)
+	}
+
+	// The visitor may read keys, which can replace the base of the transaction.
+	base.Retain()
+	defer base.Release()
+	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+
+	sources, err := c.db.changedSources(ctx, base, query, window)
+	if err != nil {
+		return nil, err
+	}
+	if c.group != nil {
+		// The earlier transactions of the commit group are not in the base yet.
+		pending := c.group.memtable().Versions(query, math.MaxUint64)
+		sources = append(sources, table.FromSlice(pending, query.Reverse))
+	}
+	src := table.Merge(sources, query.Reverse)
+	defer src.Close()
+
+	for n := 1; src.Next(); n++ {
+		mayBeSlow := query.Match != nil || n%table.CheckEvery == 0
+		if mayBeSlow && ctx.Err() != nil {
+			return lastKey, ctx.Err()
+		}
+		v := src.Cur()
+		isOlderVersion := lastKey != nil && bytes.Equal(lastKey, v.Key)
+		if isOlderVersion || !window.Has(v) {
+			continue
+		}
+
+		lastKey = append(lastKey[:0], v.Key...)
+		more, err := visit(v)
+		if !more || err != nil {
+			return lastKey, err
+		}
+	}
+	return lastKey, src.Err()
+}
+
+// changedSources is view.Base.ChangedSources, but takes the keys of the flushed revisions from the
+// log if that saves a long scan. The tables are then searched only for keys that have expired.
+func (db *DB) changedSources(
+	ctx context.Context, base *view.Base, query *table.Query, window view.Window,
+) ([]table.Source, error) {
+	// An unpacked snapshot has the number of the copy that was saved, but has written nothing.
+	if db.isUnpacked || base.VersionsToScan(window) < db.opts.sizes.longScan {
+		return base.ChangedSources(query, window)
+	}
+	logged, ok := base.KeysInLog(ctx, db.dir, query, window)
+	if !ok {
+		return base.ChangedSources(query, window)
+	}
+
+	window.After = base.Man.Flushed.Rev
+	sources, err := base.ChangedSources(query, window)
+	if err != nil {
+		return nil, err
+	}
+	return append(sources, logged.Source(query, window.UpTo)), nil
+}

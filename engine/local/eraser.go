@@ -1,0 +1,230 @@
+package local
+
+import (
+	"bytes"
+	"context"
+	"runtime/debug"
+
+	"kvsh/engine"
+	"kvsh/engine/log"
+	"kvsh/engine/manifest"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+	"kvsh/engine/view"
+)
+
+// An eraser copies a database without the values of some keys. It copies the tables first, where it
+// sees all versions of a key together, and then makes the same changes to the records of the log.
+type eraser struct {
+	ctx      context.Context
+	dir      *vfs.Dir // the directory of the copy
+	opts     *Options
+	identity manifest.Identity
+
+	// The values that the erasable keys got up to revision upTo are erased. The scope says whether
+	// that includes the values that are current at upTo.
+	isErasable func(family, key string) bool
+	upTo       engine.Rev
+	scope      forgetScope
+
+	// copyTables makes these decisions, and copyRecords follows them. Both maps give the revision
+	// of a write by internal key.
+	keptValues    map[string]engine.Rev // the current values that forgetEarlier keeps
+	expiredWrites map[string]engine.Rev // the last writes that have expired, and become deletes
+
+	// These findings go into the manifest of the copy.
+	erasures       []engine.Erasure
+	hasPlaceholder bool // whether one of the copied records was made up by a repair
+}
+
+// copyDatabase copies tables and records, and returns the manifest of the copy.
+func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) {
+	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+	from := &DB{dir: old}
+	from.cache.Dir = old
+	defer from.cache.Keep(func(uint64) bool { return false })
+	base, end, err := view.Load(old, e.identity, e.opts.backupOptions().BootOf(old), nil, &from.cache)
+	if err != nil {
+		return nil, err
+	}
+	defer base.Release()
+
+	if err := manifest.MakeFolders(e.dir, table.Dir, log.HistoryDir); err != nil {
+		return nil, err
+	}
+	man = base.Man.Clone()
+	man.Merge = nil
+	man.Tables, err = e.copyTables(base, end.Rev)
+	if err != nil {
+		return nil, err
+	}
+	man.SetErasures(append(man.Erasures(), e.erasures...))
+
+	// As in a flush, the commits of the tail must confirm the time, or no history would ever age.
+	tail, err := from.readTail(e.ctx, man, end.Rev, nil)
+	if err != nil {
+		return nil, err
+	}
+	man.SetPassed(tail.passed)
+
+	man.Flushed = log.Position{Rev: end.Rev, Stamp: end.Stamp, NoSum: true}
+	if end.Rev >= man.HistoryFrom {
+		err = e.copyRecords(from, man)
+	}
+	return man, err
+}
+
+// erases reports whether the value that a key got at a revision must go.
+func (e *eraser) erases(ikey []byte, at engine.Rev) bool {
+	family, key := table.SplitKey(ikey)
+	isCovered := at <= e.upTo && e.isErasable(string(family), string(key))
+	return isCovered && at != e.keptValues[string(ikey)]
+}
+
+// copyTables writes all versions to one run of tables, except the values of the forgotten keys.
+func (e *eraser) copyTables(base *view.Base, at engine.Rev) ([]manifest.TableLine, error) {
+	sources, err := base.Sources(&table.Query{}, at)
+	if err != nil {
+		return nil, err
+	}
+	w := manifest.RunWriter{Dir: e.dir, Database: e.identity.ID, Kind: table.KindMerge, Created: e.opts.now(), Run: 1}
+	defer w.Close()
+
+	copier := versionCopier{eraser: e, out: &w}
+	if err := table.Each(e.ctx, table.Merge(sources, false), copier.add); err != nil {
+		return nil, err
+	}
+	if err := w.Rename(); err != nil {
+		return nil, err
+	}
+	return w.Tables, nil
+}
+
+// A versionCopier copies the versions that an eraser does not erase. They must arrive in key order,
+// and newest first within a key.
+type versionCopier struct {
+	*eraser
+	out *manifest.RunWriter
+
+	previousRev    engine.Rev // the revision of the version that arrived last
+	lastCopiedKey  []byte     // the key of the version that was written last
+	lastCurrentKey []byte     // the last key whose current version keepIfCurrent has seen
+}
+
+// add copies a version, drops it, or replaces it with a delete.
+func (c *versionCopier) add(v *table.Version) error {
+	newerRev := c.previousRev
+	c.previousRev = v.Rev
+	if c.scope == forgetEarlier {
+		c.keepIfCurrent(v)
+	}
+	if v.Deleted || !c.erases(v.Key, v.Rev) {
+		return c.write(v)
+	}
+
+	hasNewerVersion := bytes.Equal(v.Key, c.lastCopiedKey)
+	if hasNewerVersion {
+		c.recordErasure(v, newerRev)
+		return nil
+	}
+	if v.Expires == 0 {
+		// The caller has not deleted the key, so even its name is erased.
+		return nil
+	}
+
+	// Other copies may have an earlier value, so they must still learn that the key has ended. The
+	// delete takes the place of the write, because a new delete would beat their later writes.
+	c.expiredWrites[string(v.Key)] = v.Rev
+	return c.write(&table.Version{Key: v.Key, Rev: v.Rev, Stamp: v.Stamp, Origin: v.Origin, Deleted: true})
+}
+
+func (c *versionCopier) write(v *table.Version) error {
+	c.lastCopiedKey = append(c.lastCopiedKey[:0], v.Key...)
+	return c.out.Add(v)
+}
+
+// keepIfCurrent adds v to keptValues if it is the version of an erasable key at upTo, and is live.
+func (c *versionCopier) keepIfCurrent(v *table.Version) {
+	isOlder := bytes.Equal(v.Key, c.lastCurrentKey)
+	if isOlder || !c.erases(v.Key, v.Rev) {
+		return
+	}
+	c.lastCurrentKey = append(c.lastCurrentKey[:0], v.Key...)
+	if v.Live(c.opts.now().UnixMilli()) {
+		c.keptValues[string(v.Key)] = v.Rev
+	}
+}
+
+// maxErasures is how many erased values of a key are recorded one by one. The last entry also
+// covers all earlier values.
+const maxErasures = 8
+
+// recordErasure adds an erased version to e.erasures. end is the revision of the next newer
+// version.
+func (e *eraser) recordErasure(v *table.Version, end engine.Rev) {
+	family, key := table.SplitKey(v.Key)
+	erasure := engine.Erasure{Family: string(family), Key: string(key), First: v.Rev, Last: v.Rev, End: end}
+	if engine.IsReserved(erasure.Family) {
+		return
+	}
+
+	n := len(e.erasures)
+	isKeyAtLimit := n >= maxErasures && e.erasures[n-maxErasures].Key == erasure.Key
+	if isKeyAtLimit {
+		e.erasures[n-1].First = v.Rev
+	} else {
+		e.erasures = append(e.erasures, erasure)
+	}
+}
+
+// copyRecords copies the records of the history without the values of the forgotten keys, and
+// stores their size and last checksum in man. A record may become empty, but it stays, because
+// every revision needs one.
+func (e *eraser) copyRecords(from *DB, man *manifest.Manifest) error {
+	var (
+		encoded []byte
+		ops     []log.Operation
+		lastSum uint32 // The first record gets 0, which means that the previous checksum is unknown.
+	)
+	man.HistoryBytes = 0
+	w := log.HistoryWriter{Dir: e.dir}
+
+	err := view.Records(e.ctx, from.dir, man.HistoryFrom, man.Flushed.Rev, func(r *log.Record) (err error) {
+		e.hasPlaceholder = e.hasPlaceholder || r.IsPlaceholder()
+		ops, err = e.appendSurvivors(ops[:0], r)
+		if err != nil {
+			return err
+		}
+
+		copied := *r
+		copied.Prev = lastSum
+		encoded, lastSum = log.AppendRecord(encoded[:0], &copied, ops)
+		man.HistoryBytes += log.FrameSize(len(encoded))
+		for i := range ops {
+			man.HistoryBytes += ops[i].Table.Size
+		}
+		return w.Add(r.Rev, encoded)
+	})
+	if err != nil {
+		return err
+	}
+
+	man.Flushed.Sum, man.Flushed.NoSum = lastSum, false
+	return w.Finish()
+}
+
+// appendSurvivors appends the operations that the copy of a record has.
+func (e *eraser) appendSurvivors(ops []log.Operation, r *log.Record) ([]log.Operation, error) {
+	err := r.Each(func(op *log.Operation) error {
+		ikey := table.AppendKey(nil, op.Family, op.Key)
+		hasValue := op.Op != log.OpIngest && op.Op != log.OpDelete
+		switch {
+		case !hasValue || !e.erases(ikey, r.Rev):
+			ops = append(ops, *op)
+		case e.expiredWrites[string(ikey)] == r.Rev:
+			ops = append(ops, log.Operation{Op: log.OpDelete, Family: op.Family, Key: op.Key})
+		}
+		return nil
+	})
+	return ops, err
+}

@@ -1,0 +1,210 @@
+package local
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/log"
+	"kvsh/engine/table"
+)
+
+// A streamReader reads and verifies the stream of a sender. replication_stream.go describes the
+// format.
+type streamReader struct {
+	in  *bufio.Reader
+	sum uint32 // the checksum of the stream so far
+
+	// These fields come from the header.
+	databaseID   [16]byte
+	readsAnswers bool
+
+	// last is the newest commit that has arrived completely. At first, it is the start of the
+	// stream.
+	last commitID
+}
+
+// openStream reads the header of a stream.
+func openStream(in io.Reader) (*streamReader, error) {
+	const bufferSize = 256 << 10
+	buffered := bufio.NewReaderSize(in, bufferSize)
+
+	header := make([]byte, streamHeaderSize)
+	_, err := io.ReadFull(buffered, header)
+	if err != nil || !bytes.HasPrefix(header, []byte(streamMagic)) {
+		return nil, ErrStream
+	}
+	if header[headerVersionAt] != streamVersion {
+		return nil, fmt.Errorf("the input: %w", engine.ErrNewer)
+	}
+
+	return &streamReader{
+		in:           buffered,
+		sum:          crc32.ChecksumIEEE(header),
+		databaseID:   [16]byte(header[headerIDAt:]),
+		readsAnswers: header[headerAnswersAt] == 1,
+	}, nil
+}
+
+// readStart reads the first part. It sets r.last, and returns the sender's newest revision.
+func (r *streamReader) readStart() (senderNewest engine.Rev, err error) {
+	kind, content, err := r.readPart()
+	if err != nil {
+		return 0, err
+	}
+	if kind != partStart || len(content) != startSize {
+		return 0, ErrStream
+	}
+
+	le := binary.LittleEndian
+	r.last = commitID{
+		rev:    engine.Rev(le.Uint64(content)),
+		stamp:  engine.Stamp(le.Uint64(content[8:])),
+		origin: le.Uint64(content[16:]),
+	}
+	return engine.Rev(le.Uint64(content[24:])), nil
+}
+
+// parseRecord decodes a part that must belong to the next transaction. If the part completes that
+// transaction, it advances r.last.
+func (r *streamReader) parseRecord(kind byte, content []byte) (rec log.Record, err error) {
+	if kind != partMore && kind != partRecord {
+		return rec, ErrStream
+	}
+	if err := rec.Parse(content); err != nil || rec.Rev != r.last.rev+1 {
+		return rec, ErrStream
+	}
+	if kind == partRecord {
+		r.last = commitID{rec.Rev, rec.Stamp, rec.Origin}
+	}
+	return rec, nil
+}
+
+// mayBlock reports whether all input that has been buffered is used up.
+func (r *streamReader) mayBlock() bool { return r.in.Buffered() == 0 }
+
+// readPart reads the next part. If the input ends before it does, the error is io.ErrUnexpectedEOF.
+func (r *streamReader) readPart() (kind byte, content []byte, err error) {
+	head, err := r.readBytes(partHeadSize)
+	if err != nil {
+		return 0, nil, err
+	}
+	n := binary.LittleEndian.Uint32(head[1:])
+	if n > maxPartSize {
+		return 0, nil, ErrStream
+	}
+	content, err = r.readBytes(int(n) + partChecksumSize)
+	if err != nil {
+		return 0, nil, err
+	}
+
+	r.sum = crc32.Update(r.sum, crc32.IEEETable, head)
+	r.sum = crc32.Update(r.sum, crc32.IEEETable, content[:n])
+	if binary.LittleEndian.Uint32(content[n:]) != r.sum {
+		return 0, nil, ErrStream
+	}
+	return head[0], content[:n], nil
+}
+
+// readBytes reads n bytes. n may be damaged, so readBytes does not allocate much more memory than
+// has arrived.
+func (r *streamReader) readBytes(n int) ([]byte, error) {
+	b := make([]byte, 0, min(n, 2*sendSize))
+	for len(b) < n {
+		b = slices.Grow(b, 1)
+		more, err := io.ReadFull(r.in, b[len(b):min(n, cap(b))])
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+		if err != nil {
+			return nil, err
+		}
+		b = b[:len(b)+more]
+	}
+	return b, nil
+}
+
+// A snapshotReader reads the bytes of the snapshot in the stream.
+type snapshotReader struct {
+	stream *streamReader
+	rest   []byte // the unread bytes of the current part
+	done   bool   // whether the empty part that ends the snapshot has arrived
+}
+
+func (s *snapshotReader) Read(b []byte) (int, error) {
+	if len(s.rest) == 0 && !s.done {
+		kind, content, err := s.stream.readPart()
+		if err != nil {
+			return 0, err
+		}
+		if kind != partSnapshot {
+			return 0, ErrStream
+		}
+		s.rest = content
+		s.done = len(content) == 0
+	}
+	if s.done {
+		return 0, io.EOF
+	}
+
+	n := copy(b, s.rest)
+	s.rest = s.rest[n:]
+	return n, nil
+}
+
+// fileEnds keeps the beginning and the end of a skipped snapshot, which is where its settings are.
+type fileEnds struct {
+	head, tail []byte
+	size       int64
+}
+
+// endSize is the number of bytes that fileEnds keeps of each end.
+const endSize = 1 << 20
+
+func (f *fileEnds) Write(b []byte) (int, error) {
+	f.head = append(f.head, b[:min(len(b), endSize-len(f.head))]...)
+	if len(f.tail) > 2*endSize {
+		f.tail = append(f.tail[:0], f.tail[len(f.tail)-endSize:]...)
+	}
+	f.tail = append(f.tail, b...)
+	f.size += int64(len(b))
+	return len(b), nil
+}
+
+func (f *fileEnds) ReadAt(b []byte, offset int64) (int, error) {
+	tailOffset := f.size - int64(len(f.tail))
+	if offset >= tailOffset {
+		return bytes.NewReader(f.tail).ReadAt(b, offset-tailOffset)
+	}
+	return bytes.NewReader(f.head).ReadAt(b, offset)
+}
+
+// senderKeep returns the history.keep in the snapshot, or in the sender info that takes its place.
+// It returns 0 if there is none.
+func (f *fileEnds) senderKeep() time.Duration {
+	if f.size == senderInfoSize {
+		return time.Duration(binary.LittleEndian.Uint64(f.head[senderNumberSize:]))
+	}
+	t, err := table.OpenReader(io.NewSectionReader(f, 0, f.size), "snapshot")
+	if err != nil {
+		return 0
+	}
+	defer t.Release()
+	return keepIn(backup.ManifestOf(&t.Info))
+}
+
+// senderNumber returns the number that a sender writes in place of a snapshot if it knows of the
+// copy.
+func (f *fileEnds) senderNumber() (number uint64, ok bool) {
+	if len(f.head) < senderNumberSize {
+		return 0, false
+	}
+	return binary.LittleEndian.Uint64(f.head), true
+}

@@ -1,0 +1,222 @@
+package local
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/manifest"
+	"kvsh/engine/setting"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// This file decides at which revision a stream starts, and writes that start. If possible, the
+// stream continues at receiverRev, the newest revision of the receiver's copy. Otherwise it begins
+// with a snapshot. That is necessary if there is no copy, if the history no longer reaches back to
+// it, or if a gap is in the way: a range of revisions whose records or states a repair could not
+// recover.
+//
+// A sender that reads no answers knows nothing about the receiver, so its receiverRev is noCopy.
+
+// writeStart writes where the stream starts, and the snapshot if the receiver has no copy that the
+// history can continue. It returns that revision and the newest one.
+func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after, newest engine.Rev, err error) {
+	base, end, err := s.db.pinNewest()
+	if err != nil {
+		return 0, 0, err
+	}
+	defer base.Release()
+	newest = end.Rev
+
+	gaps := view.Gaps(ctx, s.db.dir, base.Man)
+	s.sources, err = s.repairSources(ctx, base, gaps, receiverRev)
+	if err != nil {
+		return 0, 0, err
+	}
+	after = s.earliestStart(ctx, base, receiverRev, newest)
+	after = s.startBeyondGaps(base, gaps, after, receiverRev, newest)
+
+	start, err := s.announceStart(ctx, base, after, newest)
+	if err != nil {
+		return 0, 0, err
+	}
+	if needsSnapshot(receiverRev, after) {
+		err = s.writeSnapshot(ctx, start)
+	} else {
+		err = s.writeSenderInfo(base)
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	s.lastRev = after
+
+	// An empty part ends the snapshot.
+	return after, newest, s.writePart(partSnapshot, nil)
+}
+
+// needsSnapshot reports whether a receiver lacks the state at which the stream starts.
+func needsSnapshot(receiverRev, start engine.Rev) bool {
+	return receiverRev == noCopy || receiverRev < start
+}
+
+// earliestStart returns the revision at which the stream would start if the history had no gaps.
+func (s *sender) earliestStart(ctx context.Context, base *view.Base, receiverRev, newest engine.Rev) engine.Rev {
+	first := base.Man.FirstReadable()
+	switch {
+	case !needsSnapshot(receiverRev, first):
+		return min(receiverRev, newest)
+	case first > 0:
+		return s.skipExpiring(ctx, base, newest)
+	}
+	return 0
+}
+
+// skipExpiring returns the revision at which a new copy begins. It leaves out history that
+// retention may remove within a week, so that the rest still exists when it is sent, even if the
+// snapshot takes hours. It never leaves out more than an eighth.
+func (s *sender) skipExpiring(ctx context.Context, base *view.Base, newest engine.Rev) engine.Rev {
+	const week = 7 * 24 * time.Hour
+	first := base.Man.FirstReadable()
+	keep := keepIn(base.Man)
+	if keep == setting.Forever {
+		return first
+	}
+
+	// Near the size limit, history is removed at any age.
+	eighth := first + (newest-first)/8
+	excess, err := s.db.excessHistory(base, base.Man.HistoryBytes/4)
+	if err == nil && excess > 0 {
+		return eighth
+	}
+
+	// Search only the oldest eighth: findHistory ends at the flushed revision.
+	oldest := base.Man.Clone()
+	oldest.Flushed.Rev = min(oldest.Flushed.Rev, eighth)
+	cut, err := s.db.findHistory(ctx, oldest, trimGoal{before: s.db.opts.now().Add(week - keep)})
+	if err != nil {
+		// These records are damaged or were just removed, so they cannot be sent.
+		return eighth
+	}
+	return cut.From - 1
+}
+
+// startBeyondGaps moves the start of the stream past the gaps of repairs, unless the receiver can
+// do without that.
+func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, receiverRev, newest engine.Rev) engine.Rev {
+	if !s.mustSkipGaps(gaps, after, receiverRev) {
+		return after
+	}
+	beyond := skipGaps(gaps, after)
+	if beyond == after {
+		return after
+	}
+
+	// In a one-way pipe the copy may exist already, and every run would warn.
+	if s.readsAnswers && after < newest {
+		s.db.opts.warn(fmt.Sprintf("a repair has left a gap, so the history of the copy begins at revision %d; "+
+			"snapshot save --history saves all of it", min(beyond, newest)))
+	}
+	if s.readsAnswers || beyond > newest {
+		return min(beyond, newest)
+	}
+
+	// If the first commit beyond the gaps came after the repair, the state before it is exact
+	// enough, and a copy that has that state can continue.
+	next, err := s.db.commitID(base, beyond)
+	if err == nil && next.origin == s.db.identity.Copy {
+		return beyond - 1
+	}
+	return beyond
+}
+
+// mustSkipGaps reports whether a stream that would start at after has to start beyond the gaps. A
+// repair puts an empty record in place of a lost one, so usually only a snapshot can take the
+// receiver across a gap in the log. That snapshot must be of an exact state.
+func (s *sender) mustSkipGaps(gaps []engine.Gap, after, receiverRev engine.Rev) bool {
+	// Without answers, the receiver may have a copy although receiverRev is noCopy.
+	if s.readsAnswers {
+		if needsSnapshot(receiverRev, after) {
+			return true
+		}
+		for _, source := range s.sources {
+			if source.Rev == receiverRev {
+				return !source.CanContinue
+			}
+		}
+	}
+
+	isCrossed := func(g engine.Gap) bool { return !g.Inexact && g.First > receiverRev && g.Last >= after }
+	return slices.ContainsFunc(gaps, isCrossed)
+}
+
+// skipGaps returns the first revision from after on that is later than every gap.
+func skipGaps(gaps []engine.Gap, after engine.Rev) engine.Rev {
+	for _, g := range gaps {
+		after = max(after, g.Last+1)
+	}
+	return after
+}
+
+// announceStart writes the part that identifies the commit at which the stream starts, and returns
+// that commit.
+func (s *sender) announceStart(ctx context.Context, base *view.Base, after, newest engine.Rev) (commitID, error) {
+	start, err := s.db.commitID(base, after)
+	if err == nil && start.origin == 0 {
+		// The origin is unknown, so a repair may have made up the record.
+		start.stamp, err = s.db.stampInCopies(ctx, start)
+	}
+	if err != nil {
+		return start, err
+	}
+	content := encodeUint64s(uint64(start.rev), uint64(start.stamp), start.origin, uint64(newest))
+	return start, s.writePart(partStart, content)
+}
+
+// stampInCopies returns the stamp that a commit has in a copy that was made from a snapshot of its
+// revision.
+func (db *DB) stampInCopies(ctx context.Context, commit commitID) (stamp engine.Stamp, err error) {
+	err = db.viewCore(ctx, func(core *txCore) (err error) {
+		core.rev = commit.rev
+		stamp, err = core.snapshotStamp(ctx, commit.stamp)
+		return err
+	})
+	return stamp, err
+}
+
+// writeSnapshot writes the state after a commit. It has the stamp that was announced, even if a
+// repair has made up the record. It lists the gaps and sources of repairs, so that a receiver can
+// tell whether its copy may have writes that a repair has lost.
+func (s *sender) writeSnapshot(ctx context.Context, start commitID) error {
+	toStream := func(backup.Info) (io.Writer, error) { return snapshotWriter{s}, nil }
+	save := func(o table.Options, fill func(*table.Writer) error) error {
+		settings, err := manifest.DecodeSettings(o.Settings)
+		if err != nil {
+			return err
+		}
+		man := manifest.Manifest{Settings: settings}
+		man.SetRepairSources(s.sources)
+
+		o.SnapshotStamp = start.stamp
+		o.Settings = string(manifest.AppendSettings(nil, man.Settings))
+		_, err = backup.WriteStream(o, toStream, fill)
+		return err
+	}
+	return s.db.snapshot(ctx, noPath, start.rev, stateInStream, save)
+}
+
+// A snapshotWriter writes the bytes of a snapshot to the stream.
+type snapshotWriter struct{ *sender }
+
+func (w snapshotWriter) Write(b []byte) (int, error) { return len(b), w.writePart(partSnapshot, b) }
+
+// writeSenderInfo writes the number of the sender and its history.keep, which an existing copy gets
+// in place of a snapshot.
+func (s *sender) writeSenderInfo(base *view.Base) error {
+	content := encodeUint64s(s.db.identity.Copy, uint64(keepIn(base.Man)))
+	return s.writePart(partSnapshot, content)
+}
