@@ -70,6 +70,8 @@ func TestChoose(t *testing.T) {
 	}
 	putBack := saves(app, 1, 3, 4)
 	putBack[2].Rev = 2
+	savedLate := saves(app, 2)
+	savedLate[0].Created = dateOf(4)
 
 	type outcome struct {
 		reason      reason // 0 if restore takes file
@@ -161,6 +163,15 @@ func TestChoose(t *testing.T) {
 		},
 		"has no key for the last backup": {
 			files: join(saves(app, 1), unreadableFile(2, ErrLocked)), db: app, want: doubts(mayBeUnreadable, 2, 0),
+		},
+		"says --latest for a revision before the first backup": {
+			files: saves(app, 3, 4), request: Request{Latest: true, For: latest.For, At: atRev2.At}, want: doubts(tooEarly, 3, 0),
+		},
+		"restored a copy, and the original saved its old state again": {
+			files: join(savedLate, saves(newMachine, 3)), want: doubts(restoredCopy, 3, 2),
+		},
+		"uses a server that never went back": {
+			files: saves(server, 1, 3), db: server, want: takes(3),
 		},
 		"says --latest for another database": {
 			files: saves(app, 1), request: Request{Latest: true, For: []string{"other.kv"}}, want: doubts(noNamesake, 0, 0),

@@ -38,10 +38,11 @@
 // # How restore chooses
 //
 //   - source.go gathers the facts: it lists the directory, and opens the database.
-//   - choose.go decides, with the rules of series.go and site.go. The result is a snapshot, or a doubt with a reason.
+//   - choose.go decides, with the rules of series.go, database.go and site.go. The result is a
+//     snapshot, or a doubt with a reason (doubt.go).
 //   - choose_messages.go puts the result into words.
 //
-// To learn why restore asked, find its message in choose_messages.go, and then its reason in choose.go. TestChoose has a story for
+// To learn why restore asked, find its message in choose_messages.go, and then its reason in doubt.go. TestChoose has a story for
 // every reason.
 //
 // Some facts are looked up only when a rule needs them: the time, whether the database's log has a snapshot's state, the last-run

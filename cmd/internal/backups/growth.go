@@ -56,7 +56,7 @@ func (d Database) leftBehind(all []Backup) (left Series, sites int) {
 		if b.Name == "" || b.isRepacked() || t.separates(left, &b) {
 			continue
 		}
-		if isSilent(t.spans[b.site()].last, waitForDirectory) && (!isFamiliar || (d.isAtLocationOf(b) && !own.has(&b))) {
+		if isSilent(t.spanOf(&b).end, waitForDirectory) && (!isFamiliar || (d.isAtLocationOf(b) && !own.has(&b))) {
 			left = append(left, b)
 			seen[b.site()] = true
 		}

@@ -7,23 +7,26 @@ import (
 	"slices"
 	"time"
 
+	"kvsh/engine"
 	"kvsh/engine/manifest"
 )
 
-// A site is one database directory at one host and path. A database that is moved, renamed or restored goes from one site to
-// the next. Two sites that were in use at the same time are concurrent: they hold two databases, however alike those look.
+// A site is one database directory at one host and path. A database that is moved, renamed or
+// restored goes from one site to the next. Two sites that were in use at the same time are
+// concurrent: they hold two databases, however alike they look.
 type site struct {
-	source   string
-	place    manifest.Place
-	location manifest.Location
+	source   string            // the copy of the database
+	place    manifest.Place    // the directory on its disk
+	location manifest.Location // the host and the path
 }
 
 func (b *Backup) site() site {
 	place := b.Place
-	if place.Path != 0 { // the inode number may change with every mount
+	if place.Path != 0 {
+		// On this file system, the inode number may change with every mount, so leave it out.
 		place = manifest.Place{Path: place.Path}
 	}
-	return site{b.Source, place, b.Provenance.Location}
+	return site{source: b.Source, place: place, location: b.Provenance.Location}
 }
 
 func (s site) String() string { return fmt.Sprintf("%s/%s/%s", s.source, s.place, s.location) }
@@ -31,46 +34,58 @@ func (s site) String() string { return fmt.Sprintf("%s/%s/%s", s.source, s.place
 // directory returns the site without its host and path.
 func (s site) directory() site { return site{source: s.source, place: s.place} }
 
-// A use is a state of a database, and the last time at which the database is known to have had it.
-type use struct {
+// An observation is a state of a database, and the last time at which the database is known to have
+// had it.
+type observation struct {
 	*Backup
 	until time.Time
 }
 
-// A span is the time in which a site was in use.
+// A span is the period in which a site was in use, from its first save to its last observation.
 type span struct {
-	first, last time.Time
-	uses        []use
+	start, end   time.Time
+	observations []observation
 }
 
-func (s *span) add(u use) {
-	s.uses = append(s.uses, u)
-	if u.until.After(s.last) {
-		s.last = u.until
+func (s *span) add(state *Backup, until time.Time) {
+	s.observations = append(s.observations, observation{Backup: state, until: until})
+	if until.After(s.end) {
+		s.end = until
 	}
 }
 
-// isBeside tells a copy that ran beside its original from a laptop that changes its host name, or a clock that was set back. In
-// all three cases the spans overlap, but only the first has two databases.
-func (s span) isBeside(other span) bool {
-	a, b := s.uses[0], other.uses[0]
+// areSeparateCopies reports whether two overlapping spans come from two copies of a database that
+// ran side by side. A single copy can cause an overlap too, if its host name or its clock changes.
+func areSeparateCopies(a, b span) bool {
+	firstA, firstB := a.observations[0], b.observations[0]
 	switch {
-	case a.DatabaseID() != b.DatabaseID():
+	case firstA.DatabaseID() != firstB.DatabaseID():
 		return false
-	case a.Source != b.Source:
+	case firstA.Source != firstB.Source:
 		return true
-	case a.site().directory() == b.site().directory(): // a laptop can alternate between two host names
-		return s.contradicts(other) || other.contradicts(s)
+	case firstA.site().directory() == firstB.site().directory():
+		// A laptop can alternate between two host names, but its states then form one history.
+		return a.contradicts(b) || b.contradicts(a)
 	}
-	// If the clock was set back, the overlap may be an illusion. Revisions and stamps still tell whether these copies have diverged.
-	return !slices.ContainsFunc(slices.Concat(s.uses, other.uses), func(u use) bool { return u.Stamp.SetBackSince(a.Stamp) })
+
+	// The directory was copied. If the clock was set back, the overlap may be an illusion.
+	// Revisions and stamps still reveal later whether the copies have diverged.
+	wasClockSetBack := a.sawClockSetBack(firstA.Stamp) || b.sawClockSetBack(firstA.Stamp)
+	return !wasClockSetBack
 }
 
-// contradicts reports whether the site had a state that does not continue what the other site had saved by then.
+// sawClockSetBack reports whether the clock may have been set back between the given commit and a
+// state of the site.
+func (s span) sawClockSetBack(since engine.Stamp) bool {
+	return slices.ContainsFunc(s.observations, func(o observation) bool { return o.Stamp.SetBackSince(since) })
+}
+
+// contradicts reports whether the site had a state that does not continue a snapshot that the other
+// site had saved by then.
 func (s span) contradicts(other span) bool {
-	for _, u := range s.uses {
-		for _, earlier := range other.uses {
-			if u.until.After(earlier.Created) && !u.Continues(*earlier.Backup) {
+	for _, ours := range s.observations {
+		for _, theirs := range other.observations {
+			if ours.until.After(theirs.Created) && !ours.Continues(*theirs.Backup) {
 				return true
 			}
 		}
@@ -78,49 +93,73 @@ func (s span) contradicts(other span) bool {
 	return false
 }
 
-// A timeline knows when each site was in use.
+// A timeline knows when each site was in use, and which sites were concurrent.
 type timeline struct {
 	spans      map[site]span
 	concurrent map[site][]site
 }
 
-// timelineOf returns the timeline of some backups, and of a database that may have been used since its last backup. d may be
-// the zero Database.
+// timelineOf returns the timeline of some backups, and of a database that may have been used since
+// its last backup. d may be the zero Database.
 func timelineOf(all []Backup, d Database) timeline {
 	t := timeline{spans: make(map[site]span), concurrent: make(map[site][]site)}
 	for _, b := range slices.Backward(latestSavedFirst(all)) {
-		until := b.LastRun()
-		if isFuture(until) || b.isBackdated() {
-			continue
-		}
-		s := t.spans[b.site()]
-		s.first = cmp.Or(s.first, b.Created)
-		s.add(use{&b, until})
-		t.spans[b.site()] = s
+		t.addBackup(&b)
 	}
-	if s, ok := t.spans[d.site()]; ok && !d.lastUse.IsZero() && !isFuture(d.lastUse) {
-		current := d.Backup
-		current.Created = d.lastUse
-		s.add(use{&current, d.lastUse})
-		t.spans[d.site()] = s
-	}
-	t.findOverlaps()
+	t.addLastUse(d)
+
+	// Pruning may have removed the snapshots that showed an overlap, so also take the pairs of
+	// concurrent sites that earlier saves have recorded.
+	t.markOverlaps()
 	for _, pair := range recordedPairs(all) {
 		t.setConcurrent(pair[0], pair[1])
 	}
 	return t
 }
 
-// findOverlaps finds the concurrent sites by their spans.
-func (t timeline) findOverlaps() {
-	sites := slices.SortedFunc(maps.Keys(t.spans), func(a, b site) int { return t.spans[a].first.Compare(t.spans[b].first) })
-	for i, a := range sites {
-		for _, b := range sites[i+1:] {
-			if !t.spans[a].last.After(t.spans[b].first) {
-				break
+// spanOf returns the span of the site that saved b. It is zero if no time of that site is credible.
+func (t timeline) spanOf(b *Backup) span { return t.spans[b.site()] }
+
+// addBackup extends the span of the site that saved b, unless its clock was wrong. Backups must be
+// added in the order of their creation.
+func (t timeline) addBackup(b *Backup) {
+	lastRun := b.LastRun()
+	if isFuture(lastRun) || b.isBackdated() {
+		return
+	}
+
+	s := t.spanOf(b)
+	s.start = cmp.Or(s.start, b.Created)
+	s.add(b, lastRun)
+	t.spans[b.site()] = s
+}
+
+// addLastUse extends the span of the database's site, if it has one, to the database's last use.
+func (t timeline) addLastUse(d Database) {
+	s, hasSpan := t.spans[d.site()]
+	isLastUseKnown := !d.lastUse.IsZero() && !isFuture(d.lastUse)
+	if !hasSpan || !isLastUseKnown {
+		return
+	}
+
+	current := d.Backup
+	current.Created = d.lastUse
+	s.add(&current, d.lastUse)
+	t.spans[d.site()] = s
+}
+
+// markOverlaps marks two sites as concurrent if they are separate copies whose spans overlap.
+func (t timeline) markOverlaps() {
+	byStart := func(a, b site) int { return t.spans[a].start.Compare(t.spans[b].start) }
+	sites := slices.SortedFunc(maps.Keys(t.spans), byStart)
+	for i, earlier := range sites {
+		for _, later := range sites[i+1:] {
+			overlaps := t.spans[earlier].end.After(t.spans[later].start)
+			if !overlaps {
+				break // The remaining sites start no earlier.
 			}
-			if t.spans[a].isBeside(t.spans[b]) {
-				t.setConcurrent(a, b)
+			if areSeparateCopies(t.spans[earlier], t.spans[later]) {
+				t.setConcurrent(earlier, later)
 			}
 		}
 	}
@@ -138,45 +177,71 @@ func (t timeline) areConcurrent(a, b site) bool { return slices.Contains(t.concu
 // separates reports whether b is from a site that is concurrent with a site of the series.
 func (t timeline) separates(s Series, b *Backup) bool {
 	others := t.concurrent[b.site()]
-	return len(others) > 0 && slices.ContainsFunc(s, func(member Backup) bool { return slices.Contains(others, member.site()) })
+	isConcurrent := func(member Backup) bool { return slices.Contains(others, member.site()) }
+	return len(others) > 0 && slices.ContainsFunc(s, isConcurrent)
 }
 
-// waitForConcurrentCopy is how long a concurrent copy must have been silent before restore disregards it.
+// waitForConcurrentCopy is how long a concurrent copy must have been silent, that is, without a
+// backup run, before restore disregards it.
 const waitForConcurrentCopy = 30 * day
 
-// isAbandonedTrial covers the user who tried a restore beside the original and gave it up. It reports whether b is of such a trial,
-// long before the backup last. A copy that existed for longer than it has been silent may be the original, whose job has stopped.
-func (t timeline) isAbandonedTrial(b, last *Backup) bool {
-	location := b.Provenance.Location
-	isAtSameLocation := location != manifest.Location{} && location == last.Provenance.Location
-	if !isAtSameLocation || !t.areConcurrent(b.site(), last.site()) {
+// isAbandonedTrial reports whether b comes from a trial restore that the user gave up long ago.
+// original is the last backup of the database that stayed in use.
+func (t timeline) isAbandonedTrial(b, original *Backup) bool {
+	ranBesideOriginal := sameLocation(b, original) && t.areConcurrent(b.site(), original.site())
+	trialEnd := t.spanOf(b).end
+	if !ranBesideOriginal || trialEnd.IsZero() {
 		return false
 	}
-	began := time.UnixMilli(max(time.Unix(0, b.Place.Born).UnixMilli(), b.Provenance.Restored.Stamp.Time().UnixMilli()))
-	ended := t.spans[b.site()].last
-	return !ended.IsZero() && t.spans[last.site()].last.Sub(ended) > max(waitForConcurrentCopy, ended.Sub(began))
+
+	// A copy that existed for longer than it has been silent may be the real database, whose backup
+	// job has stopped.
+	lifetime := trialEnd.Sub(b.earliestStartOfCopy())
+	silence := t.spanOf(original).end.Sub(trialEnd)
+	return silence > waitForConcurrentCopy && silence > lifetime
 }
 
-// isFreshCopy covers the user who saves a test copy once, as b, and loses the original soon after its backup last. The original
-// has hardly had the chance to save again, so its silence does not suggest a move.
-func (t timeline) isFreshCopy(b, last *Backup) bool {
-	if b.DatabaseID() != last.DatabaseID() || sameDirectory(b, last) || b.Provenance.Location == last.Provenance.Location {
+// earliestStartOfCopy returns a lower bound on when the copy that saved b came into being. It is no
+// older than its directory, nor than the state from which it was restored.
+func (b *Backup) earliestStartOfCopy() time.Time {
+	directoryCreated := time.Unix(0, b.Place.Born)
+	restoredState := b.Provenance.Restored.Stamp.Time()
+	return time.UnixMilli(max(directoryCreated.UnixMilli(), restoredState.UnixMilli()))
+}
+
+// isFreshCopy reports whether b seems to come from a test copy, and not from the database after a
+// move. original is the last backup from the old site.
+func (t timeline) isFreshCopy(b, original *Backup) bool {
+	isCopy := b.DatabaseID() == original.DatabaseID() && !sameDirectory(b, original)
+	isElsewhere := b.Provenance.Location != original.Provenance.Location
+	if !isCopy || !isElsewhere {
 		return false
 	}
-	copied := t.spans[b.site()]
-	delay := copied.last.Sub(t.spans[last.site()].last)
-	return copied.first.Equal(copied.last) && delay > 0 && delay < waitForDirectory && !b.isSettled()
+
+	// If the copy saved soon after the original, the original has hardly had the chance to save
+	// again. Its silence then does not suggest a move.
+	copySpan := t.spanOf(b)
+	delay := copySpan.end.Sub(t.spanOf(original).end)
+	savedSoonAfter := 0 < delay && delay < waitForDirectory
+
+	// A moved database keeps saving. Even if only one of its snapshots is left, its site is
+	// recorded as settled.
+	savedOnce := copySpan.start.Equal(copySpan.end)
+	return savedSoonAfter && savedOnce && !b.isSettled()
 }
 
-// mayBeRolledBack covers a disk that was reset to an older image, and came back under another host name or path. That looks like
-// a clone, but b, which was saved before the site of last was first used, may have the only copy of the lost writes.
-func (t timeline) mayBeRolledBack(b, last *Backup) bool {
-	isEarlier := t.spans[b.site()].last.Before(t.spans[last.site()].first)
-	return isEarlier && sameDirectory(last, b) && t.areConcurrent(b.site(), last.site())
+// mayBeRolledBack reports whether the disk may have been reset to an older image after it saved b,
+// and have come back under the host name and path of current. That looks like a clone, but b may
+// have the only copy of the lost writes.
+func (t timeline) mayBeRolledBack(b, current *Backup) bool {
+	looksLikeClone := sameDirectory(current, b) && t.areConcurrent(b.site(), current.site())
+	stoppedBeforeCurrent := t.spanOf(b).end.Before(t.spanOf(current).start)
+	return looksLikeClone && stoppedBeforeCurrent
 }
 
-// neighbors returns the sites that are known to hold another database than d, whose series is own. A database that is restored
-// beside a test server is no more related to that server than its predecessor was.
+// neighbors returns the sites that are known to hold another database than d, whose series is own.
+// They include the sites that were concurrent with any earlier site of the series. So a database
+// that is restored beside a test server stays separate from that server.
 func (d Database) neighbors(all []Backup, own Series) []site {
 	t := timelineOf(all, d)
 	var found []site

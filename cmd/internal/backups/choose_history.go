@@ -1,0 +1,77 @@
+package backups
+
+import (
+	"slices"
+
+	"kvsh/engine/backup"
+)
+
+// A snapshot that was saved with --history also holds the states before its own. This file finds
+// such snapshots on either side of the chosen snapshot.
+
+// olderWithHistory returns the path of the newest snapshot before chosen that has history. It
+// returns "" if there is none, or if chosen has history itself.
+func (o *Request) olderWithHistory(chosen Backup, all []Backup) string {
+	if HasHistory(chosen.Info) {
+		return ""
+	}
+	candidates := allSeries(all)
+	if o.Latest {
+		candidates = []Series{latestSavedFirst(o.namesakes(all))}
+	}
+
+	for _, series := range candidates {
+		i := series.index(&chosen)
+		if i < 0 {
+			continue
+		}
+		for _, older := range series[i+1:] {
+			if HasHistory(older.Info) {
+				return older.Path
+			}
+		}
+	}
+	return ""
+}
+
+// nextWithHistory returns the first snapshot after --at, if there is only one series and the
+// history of that snapshot reaches back to --at. Otherwise it returns the zero Backup. isFirst
+// means that no file can have an earlier state.
+func (o *Request) nextWithHistory(f facts) (next Backup, isFirst bool) {
+	if o.At.IsNow() {
+		return Backup{}, false
+	}
+	candidates, seriesDoubt := o.candidates(f)
+	if o.Latest {
+		candidates, seriesDoubt = o.namesakes(f.all), nil
+	}
+	series := allSeries(candidates)
+	if seriesDoubt != nil || len(series) != 1 {
+		return Backup{}, false
+	}
+
+	// Only the first snapshot after --at will do. A later one may follow a restore, and so have a
+	// different past.
+	tooNew := filter(latestSavedFirst(series[0]), o.isTooNew)
+	if len(tooNew) == 0 {
+		return Backup{}, false
+	}
+	next = tooNew[len(tooNew)-1]
+	if !o.isInHistoryOf(next) {
+		return Backup{}, false
+	}
+
+	mayBeEarlier := func(b Backup) bool {
+		if b.Err != nil {
+			return !next.isNamedBefore(b)
+		}
+		return !o.isTooNew(b)
+	}
+	return next, !slices.ContainsFunc(candidates, mayBeEarlier)
+}
+
+// isInHistoryOf reports whether b has history that reaches back to --at.
+func (o *Request) isInHistoryOf(b Backup) bool {
+	earliestState := Backup{Info: backup.Info{Rev: b.History.From - 1, Stamp: b.History.Stamp}}
+	return HasHistory(b.Info) && !o.isTooNew(earliestState)
+}

@@ -1,0 +1,243 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
+)
+
+// A Database is the owner of a series. series.go explains the fields that identify it.
+type Database struct {
+	// Backup describes the database like a snapshot that is saved now, so that the two can be
+	// compared. Created is when the directory was created.
+	Backup
+
+	// gaps are the holes that repairs have left in the history.
+	gaps []engine.Gap
+
+	// WithLog sets these, as well as Rev and Stamp. follows returns nil if the database descends
+	// from the state of a snapshot; see local.DB.Follows.
+	lastUse time.Time
+	follows func(*Backup) error
+}
+
+// isIdentified reports whether Source is known. It is not if the database is missing or too
+// damaged.
+func (d Database) isIdentified() bool { return d.Source != "" }
+
+// hasLog reports whether WithLog has succeeded, so that follows may be called.
+func (d Database) hasLog() bool { return d.follows != nil }
+
+// Identify describes the database at path, which need not exist. Of a database on a server, it
+// knows only the name and the location, and WithLog adds the rest.
+func Identify(path string) (d Database) {
+	d.Path, d.Name = path, NameOf(path)
+	if path == "" || dbpath.IsSnapshot(path) {
+		return d
+	}
+	if dbpath.IsURL(path) {
+		d.Provenance.Location = locationOfURL(path)
+		return d
+	}
+
+	dir := vfs.At(vfs.OS, path)
+	if man, err := manifest.Read(dir); err == nil {
+		d.Source = man.Ident.Source()
+		d.Place = man.PlaceOf(dir)
+		d.Created = man.Ident.Created
+		d.Provenance = manifest.ProvenanceIn(man.Settings)
+		d.History = man.History()
+		d.gaps = man.Gaps()
+	} else if dbpath.IsDatabase(path) {
+		// The manifest cannot be read, but the directory can still be recognized.
+		d.Place = new(manifest.Manifest).PlaceOf(dir)
+	}
+	d.Provenance.Location = manifest.LocationOf(path)
+	return d
+}
+
+// WithLog adds the facts that only the open database knows. The result is valid until db is closed.
+// If db cannot be read, WithLog returns the error, and d as it is.
+func (d Database) WithLog(ctx context.Context, db DB) (Database, error) {
+	rev, stamp, err := db.Newest(ctx)
+	if err != nil {
+		return d, err
+	}
+
+	if server, ok := db.(*Server); ok {
+		summary, err := server.historySummary(ctx, rev)
+		if err != nil {
+			return d, err
+		}
+		d.History = summary
+		d.Source = server.Source()
+		d.Created = server.identity.Created
+		d.Provenance = manifest.ProvenanceIn(server.settings)
+	}
+
+	d.Rev, d.Stamp = rev, stamp
+	d.lastUse = stamp.Time()
+	d.follows = func(b *Backup) error { return db.Follows(ctx, b.Rev, b.Stamp) }
+	return d, nil
+}
+
+// Own returns the series of the database among all, or nil. A database that is missing or cannot be
+// read owns the series that was last saved from its location.
+func (d Database) Own(all []Backup) Series {
+	saved := latestSavedFirst(all)
+	identity, ok := d.identityAmong(saved)
+	if !ok {
+		return nil
+	}
+
+	// A clone's snapshots would pass for the database's own, so tell the timeline to keep them out.
+	t := timelineOf(all, d)
+	for _, b := range saved {
+		if d.isClone(&b) {
+			t.setConcurrent(d.site(), b.site())
+		}
+	}
+
+	// Follow the database backward in time. The trail starts with its identity, which need not be a
+	// file, and so is not part of the result.
+	var own Series
+	trail := Series{identity}
+	for _, b := range saved {
+		if trail.leadsBackTo(&b, t) {
+			trail = append(trail, b)
+			own = append(own, b)
+		}
+	}
+	own.sort()
+	return own
+}
+
+// identityAmong returns the description by which the snapshots of the database are recognized. An
+// unidentified database borrows it from the latest snapshot of its site, or else of its host and
+// path. saved is sorted as by latestSavedFirst.
+func (d Database) identityAmong(saved []Backup) (Backup, bool) {
+	if d.isIdentified() {
+		return d.Backup, true
+	}
+	if i := slices.IndexFunc(saved, d.isAtSiteOf); i >= 0 {
+		return saved[i], true
+	}
+	if i := slices.IndexFunc(saved, d.isAtLocationOf); i >= 0 {
+		return saved[i], true
+	}
+	return Backup{}, false
+}
+
+// isClone reports whether b comes from a clone of the database's virtual machine or file system.
+// Such a snapshot seems to come from this directory before a move, so only a different history
+// gives it away.
+func (d Database) isClone(b *Backup) bool {
+	isElsewhere := b.hasLocation() && !d.isAtLocationOf(*b)
+	looksLikeMove := isElsewhere && sameDirectory(&d.Backup, b) && sameRestore(&d.Backup, b)
+	if !looksLikeMove || !d.hasLog() {
+		return false
+	}
+
+	// A snapshot that is merely ahead proves nothing, because the database may have lost writes.
+	hasDiverged := !d.Continues(*b) && !b.Continues(d.Backup)
+	return hasDiverged || errors.Is(d.follows(b), backup.ErrOtherHistory)
+}
+
+// isAtLocationOf reports whether b was saved from the host and path of the database.
+func (d Database) isAtLocationOf(b Backup) bool { return sameLocation(&b, &d.Backup) }
+
+// isAtSiteOf reports whether b was saved from the directory, host and path of the database, which
+// may be too damaged to read.
+func (d Database) isAtSiteOf(b Backup) bool {
+	here := d.site()
+	if !d.isIdentified() {
+		here.source = b.Source // Only the directory, host and path can be compared.
+	}
+	return here == b.site()
+}
+
+// hasPathOf reports whether b was saved from the path of the database, on any host. If that is not
+// known, the name decides.
+func (d Database) hasPathOf(b Backup) bool {
+	own, other := d.Provenance.Location.Path, b.Provenance.Location.Path
+	isPathUnknown := own == 0 || other == 0
+	if isPathUnknown {
+		return b.Name == d.Name
+	}
+	return own == other
+}
+
+// predecessor returns the newest backup of another database that used to be at this path. That
+// happens when a database is lost, and the next write creates an empty one in its place. own is the
+// result of Own.
+func (d Database) predecessor(all []Backup, own Series) (Backup, bool) {
+	current := d.Backup
+	if !d.isIdentified() && own != nil {
+		current = own[0]
+	}
+
+	// A database that somebody has restored is there on purpose.
+	wasRestored := current.Provenance.Restored != manifest.Restore{}
+	if wasRestored {
+		return Backup{}, false
+	}
+
+	for _, b := range latestSavedFirst(all) {
+		if b.DatabaseID() == current.DatabaseID() || !d.hasPathOf(b) {
+			continue
+		}
+		// A database on another host counts only if it stopped saving before this one was created.
+		if d.isAtLocationOf(b) || b.LastRun().Before(current.Created.Add(time.Second)) {
+			return b, true
+		}
+	}
+	return Backup{}, false
+}
+
+// An Origin says how a snapshot relates to a database.
+type Origin string
+
+// The origins, as snapshot ls prints them.
+const (
+	ThisDatabase  Origin = "this database"
+	OtherHistory  Origin = "other history"
+	OtherCopy     Origin = "other copy"
+	OtherDatabase Origin = "other database"
+)
+
+// Origin returns the origin of a snapshot. own is the result of Own, and db is nil if the database
+// cannot be opened.
+func (d Database) Origin(ctx context.Context, db DB, own Series, b *Backup) Origin {
+	switch {
+	case b.DatabaseID() != d.DatabaseID():
+		return OtherDatabase
+	case !own.has(b) && b.Stamp == d.Provenance.Restored.Stamp:
+		// The database was restored from this state.
+		return ThisDatabase
+	case !own.has(b):
+		return OtherCopy
+	case d.abandoned(own).has(b):
+		return OtherHistory
+	case db == nil:
+		return ThisDatabase
+	}
+
+	// Ask the log. Other errors than these two mean that the history is expired or damaged, which
+	// leaves nothing to compare.
+	err := db.Follows(ctx, b.Rev, b.Stamp)
+	if errors.Is(err, backup.ErrOtherHistory) {
+		return OtherHistory
+	}
+	isAheadOfLog := errors.Is(err, engine.ErrNotYet) && !db.EndUnknown()
+	if isAheadOfLog {
+		return OtherHistory
+	}
+	return ThisDatabase
+}

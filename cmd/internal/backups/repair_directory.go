@@ -1,0 +1,188 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+	"kvsh/engine/repair"
+)
+
+// SkippedFormat is the warning about a damaged backup that a repair cannot use.
+const SkippedFormat = "skipped %s: it is damaged"
+
+// AddDirectory adds the snapshots of a directory to o.AnyOf, from which the repair of database
+// chooses. It unpacks compressed and encrypted snapshots only if the repair may need them.
+func (r *RepairSources) AddDirectory(ctx context.Context, database, dir string, keys *Keys, o *repair.Options) (Notices, error) {
+	all, err := List(dir)
+	if err != nil {
+		return nil, err
+	}
+	UnlockAll(ctx, all, keys)
+	d := Identify(database)
+	if own := d.Own(all); own != nil {
+		all = withUnreadable(all, d.Name, own)
+	}
+
+	scan := directoryScan{sources: r, options: o, database: d, keys: keys, isIntact: cachedVerifier(ctx, keys)}
+	for _, b := range all {
+		if err := scan.addIfNeeded(ctx, b); err != nil {
+			return scan.notices, err
+		}
+	}
+	scan.warnOfNewerDamaged(all)
+	return append(scan.notices, NoteUnlisted(dir, scan.added)...), nil
+}
+
+// A directoryScan is the state of AddDirectory. It sees the snapshots newest first, followed by the
+// files whose metadata cannot be read.
+type directoryScan struct {
+	database Database
+	keys     *Keys
+	isIntact func(Backup) bool
+
+	// These collect the results.
+	sources *RepairSources
+	options *repair.Options
+	added   []Backup // the readable snapshots that the repair has been given
+	notices Notices
+}
+
+// addIfNeeded gives b to the repair, unless it is not worth unpacking or decrypting.
+func (s *directoryScan) addIfNeeded(ctx context.Context, b Backup) error {
+	switch {
+	case b.Encoding == Compressed && s.isOfOtherDatabase(b):
+		return nil
+	case strings.HasSuffix(b.Path, gzipSuffix) && s.isRedundant(b):
+		return nil // Unpacking every compressed snapshot could fill the disk.
+	case errors.Is(b.Err, os.ErrPermission):
+		return unreadable(b, b.Err)
+	case b.Encoding == Encrypted && s.isOfOtherDatabase(b):
+		return nil
+	case b.Encoding == Encrypted && s.isSuperseded(b):
+		if HasHistory(b.Info) && s.sources.Undecrypted == "" {
+			s.sources.Undecrypted = b.Path
+		}
+		return nil
+	}
+	return s.add(ctx, b)
+}
+
+// add gives b to the repair as a plain file.
+func (s *directoryScan) add(ctx context.Context, b Backup) error {
+	err := b.Unusable(ctx)
+	if errors.Is(err, ErrLocked) {
+		// Stop, because a repair from an older snapshot would lose data that b has.
+		return unreadable(b, err)
+	}
+	if err != nil && b.Encoding == Encrypted {
+		return s.skipOrFail(b, err)
+	}
+
+	// An unencrypted file is tried even if its metadata cannot be read.
+	file, err := s.sources.FileOf(ctx, inFile(b, s.keys))
+	if err != nil {
+		return s.skipOrFail(b, err)
+	}
+	s.options.AnyOf = append(s.options.AnyOf, file)
+	if b.Err == nil {
+		s.added = append(s.added, b)
+	}
+	return nil
+}
+
+// skipOrFail handles a snapshot that cannot be unpacked because of err. It returns err unless the
+// repair can go on without that snapshot.
+func (s *directoryScan) skipOrFail(b Backup, err error) error {
+	switch {
+	case b.Encoding == Encrypted && errors.Is(err, engine.ErrDamaged):
+		s.notices.warnf(SkippedFormat, b.Path)
+		return nil
+	case b.Err != nil:
+		// The file was already known to be unreadable. warnOfNewerDamaged decides on a warning.
+		return nil
+	}
+	return err
+}
+
+// warnOfNewerDamaged warns of the unencrypted files that are visibly damaged, and may be newer than
+// every added snapshot. Only the repair itself finds damage in the middle of a plain file; see
+// repair.Plan.Skipped.
+func (s *directoryScan) warnOfNewerDamaged(all []Backup) {
+	if len(s.added) == 0 {
+		return
+	}
+	for _, b := range all {
+		mayBeNewest := b.MayBeNewerThan(s.added[0])
+		isUnreported := b.isDamaged() && b.Encoding != Encrypted
+		if mayBeNewest && isUnreported {
+			s.notices.warnf(SkippedFormat, b.Path)
+		}
+	}
+}
+
+func (s *directoryScan) isOfOtherDatabase(b Backup) bool {
+	id := s.database.DatabaseID()
+	areIDsKnown := id != "" && b.Err == nil
+	return areIDsKnown && b.DatabaseID() != id
+}
+
+// isRedundant reports whether an added snapshot makes it unnecessary to decompress b.
+func (s *directoryScan) isRedundant(b Backup) bool {
+	return slices.ContainsFunc(s.added, func(newer Backup) bool { return newer.makesRedundant(b) && s.isIntact(newer) })
+}
+
+// makesRedundant reports whether b, if it is intact, is a later snapshot of the same job that gives
+// a repair as much as older does.
+func (b *Backup) makesRedundant(older Backup) bool {
+	isLaterRun := b.Name == older.Name && older.isNamedBefore(*b) && !b.isStopgap
+	if older.Err != nil {
+		return isLaterRun
+	}
+	lacksHistory := HasHistory(older.Info) && !HasHistory(b.Info)
+	return isLaterRun && b.Continues(older) && !lacksHistory
+}
+
+// cachedVerifier returns a function that reports whether a backup is intact. It reads each file
+// once.
+func cachedVerifier(ctx context.Context, keys *Keys) func(Backup) bool {
+	isIntact := make(map[string]bool)
+	return func(b Backup) bool {
+		if _, ok := isIntact[b.Path]; !ok {
+			isIntact[b.Path] = b.Verify(ctx, keys) == nil
+		}
+		return isIntact[b.Path]
+	}
+}
+
+// isSuperseded reports whether an added snapshot makes it unnecessary to decrypt b.
+func (s *directoryScan) isSuperseded(b Backup) bool {
+	return slices.ContainsFunc(s.added, func(newer Backup) bool { return s.database.supersedes(newer, b) })
+}
+
+// supersedes reports whether a repair that has the snapshot newer can do without an encrypted
+// snapshot.
+func (d Database) supersedes(newer, encrypted Backup) bool {
+	canDecrypt := encrypted.Locked == nil
+	switch {
+	case encrypted.Err != nil:
+		return !encrypted.MayBeNewerThan(newer)
+	case canDecrypt && newer.Encoding != Encrypted:
+		// A plain snapshot has not been verified yet, so the repair may need a fallback.
+		return false
+	case canDecrypt && d.hasBetterHistory(encrypted, newer):
+		return false
+	}
+	return sameSeries(&newer, &encrypted) && newer.Continues(encrypted)
+}
+
+// hasBetterHistory reports whether only b has history that a repair may take, and other has the
+// same revision or is a stopgap (a snapshot that was saved without its damaged history).
+func (d Database) hasBetterHistory(b, other Backup) bool {
+	isUsable := func(b Backup) bool { return HasHistory(b.Info) && b.History.Copy == d.History.Copy }
+	isRival := b.Rev == other.Rev || other.isStopgap
+	return isRival && isUsable(b) && !isUsable(other)
+}
