@@ -138,7 +138,7 @@ func TestWhichClientsAreLibraries(t *testing.T) {
 		_, server := net.Pipe()
 		c := newConn(t.Context(), &Server{}, server, 1)
 		c.end = copy(c.buf, input+"PING\r\n")
-		if _, err := c.received(); err != nil || c.isLibrary != want {
+		if _, err := c.parseCommands(); err != nil || c.isLibrary != want {
 			t.Errorf("after %q, isLibrary = %v (%v), want %v", input, c.isLibrary, err, want)
 		}
 	}

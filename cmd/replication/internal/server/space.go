@@ -21,7 +21,7 @@ func (s *Server) familyName(db int) string {
 // family returns the transaction in the column family of a database.
 func (c *conn) family(db int) (engine.Tx, error) {
 	if c.tx == nil {
-		return nil, c.failed
+		return nil, c.storeErr
 	}
 	if name := c.familyName(db); name != "" {
 		return c.tx.In(name), nil
