@@ -15,6 +15,7 @@ import (
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/times"
 	"kvsh/engine"
 	"kvsh/engine/backup"
 	"kvsh/engine/local"
@@ -24,22 +25,37 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A sourceSet turns the paths of --from into the snapshots of a repair, and skips the sources that turn out to be bad.
+// A sourceSet turns the paths of --from into the snapshots of a repair, and skips the sources that
+// turn out to be bad.
 type sourceSet struct {
-	c     *cobra.Command
-	s     *session.Session
-	given backups.RepairSources
+	c      *cobra.Command
+	s      *session.Session
+	given  backups.RepairSources
+	usable []repairSource
 
-	usable   []repairSource
-	firstErr error    // of a skipped source; it is the result if no source is left
-	warnings []string // about skipped sources, not shown yet
+	// firstErr is the error of the first skipped source. The repair fails with it if no source is
+	// left.
+	firstErr error
+
+	// warnings are about skipped sources. They are shown only if the repair goes on.
+	warnings []string
 }
 
-// A repairSource is one path of --from.
+// A repairSource is one path of --from. Only one of file and candidates is set.
 type repairSource struct {
 	path       string
 	file       string   // a plain snapshot of a file or a database
 	candidates []string // the plain snapshots of a directory
+}
+
+func (source repairSource) isDirectory() bool { return source.file == "" }
+
+// isRejectedBy reports whether the error of a repair blames this source.
+func (source repairSource) isRejectedBy(err error) bool {
+	if about, ok := errors.AsType[sourceError](err); ok {
+		return source.file == about.SourcePath()
+	}
+	return source.isDirectory() && errors.Is(err, repair.ErrNoSnapshot)
 }
 
 // A sourceError is an error of package repair about one of its snapshots.
@@ -48,42 +64,83 @@ type sourceError interface {
 	SourcePath() string
 }
 
-// withSources calls run with the snapshots at paths. Only the repair itself verifies a snapshot, and it changes nothing if it rejects
-// one. withSources then calls run again without that source.
-func withSources(
-	c *cobra.Command, s *session.Session, paths []string, o repair.Options, run func(repair.Options, *backups.RepairSources) error,
-) error {
+// A repairFunc plans or performs a repair from the given sources.
+type repairFunc func(repair.Options, *backups.RepairSources) error
+
+// withSources calls run with the snapshots at paths, except for the sources that have to be
+// skipped.
+func withSources(c *cobra.Command, s *session.Session, paths []string, o repair.Options, run repairFunc) error {
 	set := sourceSet{c: c, s: s, given: backups.RepairSources{Paths: paths}}
 	defer set.given.Remove()
+
 	for _, path := range paths {
-		if err := set.add(path); err != nil {
-			return err
+		source, err := set.load(path)
+		switch {
+		case err == nil:
+			set.usable = append(set.usable, source)
+		case set.maySkip(err):
+			set.skip(path, err)
+		default:
+			return explainSourceError(path, err)
 		}
 	}
 	if err := set.dropUselessDirectories(); err != nil {
 		return err
 	}
+
 	set.given.FindNewest(c.Context(), s.Path())
-	for len(set.usable) > 0 || set.firstErr == nil {
-		for _, warning := range set.warnings {
-			s.Warn(warning)
-		}
-		set.warnings = nil
+	return set.runUntilAccepted(o, run)
+}
+
+// runUntilAccepted calls run, and calls it again without any source that it rejects. Only the
+// repair itself verifies a snapshot, and it changes nothing if it rejects one. Each retry has fewer
+// sources, so the loop ends.
+func (set *sourceSet) runUntilAccepted(o repair.Options, run repairFunc) error {
+	for !set.hasSkippedAll() {
+		set.flushWarnings()
 		err := run(set.addTo(o), &set.given)
 		if err == nil {
 			return nil
 		}
-		if err := set.skipRejected(err); err != nil {
+
+		rejected := set.pathsRejectedBy(err)
+		if len(rejected) == 0 {
 			return err
+		}
+		if !set.maySkip(err) {
+			return explainSourceError(rejected[len(rejected)-1], err)
+		}
+		for _, path := range rejected {
+			set.skip(path, err)
 		}
 	}
 	return set.firstErr
 }
 
+// hasSkippedAll reports whether there were sources, and none is left.
+func (set *sourceSet) hasSkippedAll() bool { return len(set.usable) == 0 && set.firstErr != nil }
+
+func (set *sourceSet) flushWarnings() {
+	for _, warning := range set.warnings {
+		set.s.Warn(warning)
+	}
+	set.warnings = nil
+}
+
+// pathsRejectedBy returns the paths of the sources that have made a repair fail with err.
+func (set *sourceSet) pathsRejectedBy(err error) (paths []string) {
+	for _, source := range set.usable {
+		if source.isRejectedBy(err) {
+			paths = append(paths, source.path)
+		}
+	}
+	return paths
+}
+
 // addTo returns o with the usable snapshots.
 func (set *sourceSet) addTo(o repair.Options) repair.Options {
 	for _, source := range set.usable {
-		if source.file != "" {
+		if !source.isDirectory() {
 			o.From = append(o.From, source.file)
 		}
 		o.AnyOf = append(o.AnyOf, source.candidates...)
@@ -91,55 +148,76 @@ func (set *sourceSet) addTo(o repair.Options) repair.Options {
 	return o
 }
 
-// add adds a file, a database or a directory of snapshots, or skips it.
-func (set *sourceSet) add(path string) error {
+// load finds the plain snapshots of a file, a database or a directory of snapshots.
+func (set *sourceSet) load(path string) (repairSource, error) {
 	if err := dbpath.CheckOnDisk(path); err != nil {
-		return set.skip(path, err)
+		return repairSource{}, err
 	}
-	var request backups.Request
+
 	info, err := os.Stat(path)
 	switch {
-	case err != nil || !info.IsDir(): // It is a file, or else snapshotOf reports the error.
+	case err != nil || !info.IsDir():
+		// If the path cannot be read, loadState reports the error.
+		return set.loadState(path, times.Moment{})
 	case dbpath.IsDatabase(path):
-		// The copy may have later writes of its own, which do not belong to this database.
-		damaged, _ := local.InfoOf(nil, set.s.Path())
-		if copied, err := local.InfoOf(nil, path); err == nil && damaged.Rev < copied.Rev && damaged.Rev+1 >= copied.HistoryFrom {
-			request.At.Rev = damaged.Rev
-		}
-	default:
-		return set.addDirectory(path)
+		return set.loadState(path, set.momentToCopy(path))
 	}
-	file, err := set.snapshotOf(path, &request)
+	return set.loadDirectory(path)
+}
+
+// momentToCopy returns which state to take from the copy of the database at path. The copy may have
+// later writes of its own, which do not belong to the damaged database. The zero Moment stands for
+// the newest state.
+func (set *sourceSet) momentToCopy(path string) times.Moment {
+	damaged, _ := local.InfoOf(nil, set.s.Path())
+	copied, err := local.InfoOf(nil, path)
+	if err != nil {
+		return times.Moment{}
+	}
+
+	isAhead := copied.Rev > damaged.Rev
+	historyReachesBack := copied.HistoryFrom <= damaged.Rev+1
+	if isAhead && historyReachesBack {
+		return times.Moment{Rev: damaged.Rev}
+	}
+	return times.Moment{}
+}
+
+// loadState returns the source for one state of a snapshot file or a database.
+func (set *sourceSet) loadState(path string, at times.Moment) (repairSource, error) {
+	file, err := set.snapshotOf(path, &backups.Request{At: at})
 	if errors.Is(err, backup.ErrNoSnapshot) {
 		const hint = "repair without it; if it is an export, then add the keys that are missing with import --on-conflict keep"
-		return set.skip(path, &exit.Error{Err: err, Hint: notice.Hint(hint, "repair")})
+		return repairSource{}, &exit.Error{Err: err, Hint: notice.Hint(hint, "repair")}
 	}
 	if err != nil {
-		return set.skip(path, backups.WithPath(path, err))
+		return repairSource{}, backups.WithPath(path, err)
 	}
-	set.usable = append(set.usable, repairSource{path: path, file: file})
-	return nil
+	return repairSource{path: path, file: file}, nil
 }
 
-func (set *sourceSet) addDirectory(path string) error {
-	ctx, s := set.c.Context(), set.s
+// loadDirectory returns the source for a directory of snapshots.
+func (set *sourceSet) loadDirectory(path string) (repairSource, error) {
+	ctx := set.c.Context()
 	var found repair.Options
-	notices, err := set.given.AddDirectory(ctx, s.Path(), path, s.Keys.ForSnapshots(ctx), &found)
-	s.Tell(notices...)
-	if err == nil && len(set.addTo(found).AnyOf) == 0 {
-		err = repair.ErrNoSnapshot
-	}
+	notices, err := set.given.AddDirectory(ctx, set.s.Path(), path, set.s.Keys.ForSnapshots(ctx), &found)
+	set.s.Tell(notices...)
 	if err != nil {
-		return set.skip(path, err)
+		return repairSource{}, err
 	}
-	set.usable = append(set.usable, repairSource{path: path, candidates: found.AnyOf})
-	return nil
+
+	// If an earlier directory has candidates, an empty one is left to dropUselessDirectories.
+	candidatesSoFar := set.addTo(found).AnyOf
+	if len(candidatesSoFar) == 0 {
+		return repairSource{}, repair.ErrNoSnapshot
+	}
+	return repairSource{path: path, candidates: found.AnyOf}, nil
 }
 
-// dropUselessDirectories drops the directories that the repair would pass over in silence, because another one has candidates.
-// Like skip, it returns an error instead if the user accepts a loss.
+// dropUselessDirectories drops the directories that the repair would pass over in silence, because
+// another one has candidates. It returns an error instead if the user accepts a loss; see maySkip.
 func (set *sourceSet) dropUselessDirectories() error {
-	directories := slices.DeleteFunc(slices.Clone(set.usable), func(source repairSource) bool { return source.file != "" })
+	directories := slices.DeleteFunc(slices.Clone(set.usable), func(source repairSource) bool { return !source.isDirectory() })
 	if len(directories) < 2 {
 		return nil
 	}
@@ -174,61 +252,55 @@ func (set *sourceSet) hasIntactCandidate(directory repairSource) bool {
 
 func (set *sourceSet) acceptsLoss() bool { return set.c.Flags().Changed("accept-loss") }
 
-// skipRejected skips the sources that have made a repair fail with err. It returns an error if the repair cannot be tried again.
-func (set *sourceSet) skipRejected(err error) error {
-	about, isAboutFile := errors.AsType[sourceError](err)
-	result := err
-	for _, source := range slices.Clone(set.usable) {
-		isRejected := source.file == "" && errors.Is(err, repair.ErrNoSnapshot)
-		if isAboutFile {
-			isRejected = source.file == about.SourcePath()
-		}
-		if isRejected {
-			result = set.skip(source.path, err)
-		}
-	}
-	return result
+// maySkip reports whether the repair may go on without a source that has failed with cause.
+//
+// It may not with --accept-loss. The user may have seen a plan with this source, on a disk that is
+// now unmounted. Without the source, the accepted number can stand for a much larger loss.
+func (set *sourceSet) maySkip(cause error) bool {
+	// An interrupt or a full disk says nothing about the source.
+	mayBeIntact := set.c.Context().Err() != nil || errors.Is(cause, syscall.ENOSPC)
+	return !mayBeIntact && !set.acceptsLoss()
 }
 
-// skip drops a source that has failed, or returns the error that stops the repair instead.
-//
-// The user who accepts a loss may have seen a plan with this source, on a disk that is now unmounted. Without the source, the same
-// number can stand for a much larger loss.
-func (set *sourceSet) skip(path string, cause error) error {
-	err := cause
-	if errors.Is(cause, repair.ErrNoSnapshot) {
-		err = backups.NoSnapshotIn(path)
-	}
-	mayBeIntact := set.c.Context().Err() != nil || errors.Is(err, syscall.ENOSPC)
-	if mayBeIntact || set.acceptsLoss() {
-		return err
-	}
-	set.firstErr = cmp.Or(set.firstErr, err)
+// skip drops a source that has failed, and remembers the first such failure.
+func (set *sourceSet) skip(path string, cause error) {
+	set.firstErr = cmp.Or(set.firstErr, explainSourceError(path, cause))
 	set.drop(path, cause)
-	return nil
 }
 
 // drop removes a source, and prepares the warning about it.
 func (set *sourceSet) drop(path string, cause error) {
-	if about, ok := errors.AsType[sourceError](cause); ok {
-		cause = about
-	}
-	warning := fmt.Sprintf("skipped %s: %s", path, strings.TrimPrefix(exit.Message(cause), path+": "))
-	switch {
-	case errors.Is(cause, repair.ErrNoSnapshot):
-		warning = fmt.Sprintf("skipped %s: it holds %v", path, repair.ErrNoSnapshot)
-	case errors.Is(cause, engine.ErrNoDatabase):
-		warning = fmt.Sprintf("skipped %s: there is no backup or database at that path", path)
-	case errors.Is(cause, engine.ErrDamaged):
-		warning = fmt.Sprintf(backups.SkippedFormat, path)
-	}
-	set.warnings = append(set.warnings, warning)
+	set.warnings = append(set.warnings, skippedSourceText(path, cause))
 	set.given.Skipped = append(set.given.Skipped, path)
 	set.usable = slices.DeleteFunc(set.usable, func(source repairSource) bool { return source.path == path })
 }
 
-// snapshotOf returns a plain snapshot of the file or database at path. The snapshot of a database includes its history, unless
-// only the state can be copied.
+// explainSourceError returns the error for a repair that stops because the source at path has
+// failed.
+func explainSourceError(path string, cause error) error {
+	if errors.Is(cause, repair.ErrNoSnapshot) {
+		return backups.NoSnapshotIn(path)
+	}
+	return cause
+}
+
+func skippedSourceText(path string, cause error) string {
+	if about, ok := errors.AsType[sourceError](cause); ok {
+		cause = about
+	}
+	switch {
+	case errors.Is(cause, repair.ErrNoSnapshot):
+		return fmt.Sprintf("skipped %s: it holds %v", path, repair.ErrNoSnapshot)
+	case errors.Is(cause, engine.ErrNoDatabase):
+		return fmt.Sprintf("skipped %s: there is no backup or database at that path", path)
+	case errors.Is(cause, engine.ErrDamaged):
+		return fmt.Sprintf(backups.SkippedFormat, path)
+	}
+	return fmt.Sprintf("skipped %s: %s", path, strings.TrimPrefix(exit.Message(cause), path+": "))
+}
+
+// snapshotOf returns a plain snapshot of the file or database at path. The snapshot of a database
+// includes its history, unless only the state can be copied.
 func (set *sourceSet) snapshotOf(path string, request *backups.Request) (string, error) {
 	found, err := findSource(set.c, set.s, path, request, "")
 	if err != nil {
@@ -238,9 +310,11 @@ func (set *sourceSet) snapshotOf(path string, request *backups.Request) (string,
 	if found.DB == nil {
 		return set.given.FileOf(set.c.Context(), found)
 	}
+
+	rev := cmp.Or(request.At.Rev, engine.Newest)
 	copyOnlyState := found.Copy
 	found.Copy = func(ctx context.Context, dir string) (*vfs.Unlinked, error) {
-		file, historyErr := copyState(ctx, backups.WithHistory{DB: found.DB}, path, cmp.Or(request.At.Rev, engine.Newest), dir)
+		file, historyErr := copyState(ctx, backups.WithHistory{DB: found.DB}, path, rev, dir)
 		if historyErr == nil {
 			return file, nil
 		}

@@ -1,0 +1,124 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine/backup"
+	"kvsh/engine/ospath"
+	"kvsh/format"
+
+	"golang.org/x/sys/unix"
+)
+
+// An installJob creates or replaces a local database from a source that has passed all checks, and
+// reports the result.
+type installJob struct {
+	session *session.Session
+	request *backups.Request
+	source  backups.Source
+
+	// endProgress removes the progress display, which must happen before the report.
+	endProgress func()
+}
+
+// An installation describes a database that has been restored.
+type installation struct {
+	info    backup.Info
+	path    string // the path of the restored database
+	oldPath string // the new path of the replaced database, if there was one
+	marker  syncMarker
+}
+
+// run installs the source at target, as the user who must own the database.
+func (j installJob) run(ctx context.Context, target string) error {
+	install := func(snapshot, dir, name string, options backup.Options) error {
+		result, err := j.installSnapshot(ctx, snapshot, name, options)
+		if err != nil {
+			return withSourceName(err, snapshot, j.source.Path)
+		}
+		j.endProgress()
+		j.report(result, dir)
+		return nil
+	}
+
+	options := backup.Options{OnNotice: j.session.NoticesOf(target), Wait: j.session.Settings.EngineWait()}
+	if user, ok := ownerOfRestored(target, j.source.Backup); ok {
+		return restoreForUser(ctx, user, j.source, target, options, install)
+	}
+	return withSnapshot(ctx, j.source, unpackDirectory(target), func(snapshot string) error {
+		return install(snapshot, "", target, options)
+	})
+}
+
+// unpackDirectory returns where a restore to target keeps the unlinked plain copy of a snapshot.
+// That is beside the target, or inside it if it is a volume with a read-only parent.
+func unpackDirectory(target string) string {
+	isWritable := func(dir string) bool { return unix.Access(dir+"/.", unix.W_OK) == nil }
+	parent := ospath.Dir(target)
+	if !isWritable(parent) && isWritable(target) {
+		return target
+	}
+	return parent
+}
+
+// installSnapshot creates or replaces the database at target from a plain snapshot file.
+func (j installJob) installSnapshot(ctx context.Context, snapshot, target string, options backup.Options) (*installation, error) {
+	if !j.request.Replace {
+		info, err := backup.Restore(ctx, snapshot, target, options)
+		return &installation{info: info, path: target}, err
+	}
+
+	// The keys that --replace changes are marked as newly written, so that the next sync spreads
+	// the restore instead of undoing it.
+	marker := syncMarker{s: j.session, path: target}
+	options.Amend = func(draft func() (string, error)) error { return marker.amend(ctx, draft) }
+	info, oldPath, err := backup.RestoreInPlace(ctx, snapshot, target, options)
+	return &installation{info: info, path: target, oldPath: oldPath, marker: marker}, err
+}
+
+// report tells the user what was restored, and how to reverse a replacement. If the process has
+// left the user's working directory, the paths in result are relative to dir. Otherwise dir is
+// empty.
+func (j installJob) report(result *installation, dir string) {
+	s := j.session
+	path := ospath.Join(dir, result.path)
+	text := restoredText(path, result.info)
+	hasReplaced := result.oldPath != ""
+	if !hasReplaced {
+		if j.request.History || backups.HasHistory(result.info) {
+			text += historyPhrase(result.info)
+		}
+		s.Note(text)
+		result.marker.report()
+		return
+	}
+
+	// The old path is already absolute if the target is a link to an absolute path.
+	oldPath := result.oldPath
+	if !filepath.IsAbs(oldPath) {
+		oldPath = ospath.Join(dir, oldPath)
+	}
+	s.Note(text + "; the old database is " + oldPath)
+	result.marker.report()
+	if backups.HasHistory(result.info) {
+		s.Note(replaceLeavesHistory(j.source.Path, path))
+	}
+
+	isOldKnownReadable := result.marker.marked > 0 && !result.marker.isDamaged
+	if isOldKnownReadable {
+		s.Tell(notice.Tip("to see which keys have changed", notice.Run("diff", oldPath)))
+	}
+	goBack := notice.Run("restore", "--replace", oldPath)
+	s.Tell(notice.Tip("the history stays in the old database, so undo cannot reverse this; to go back", goBack))
+}
+
+func restoredText(target string, info backup.Info) string {
+	committed := info.Stamp.Time().Local().Format(time.DateTime)
+	return fmt.Sprintf("restored %s: revision %d of %s, %s", target, info.Rev, committed, format.Plural(info.Keys, "key"))
+}
