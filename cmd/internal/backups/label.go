@@ -106,6 +106,7 @@ func findLabel(stanzas []*age.Stanza) (*label, error) {
 	if len(args) != 7 {
 		return nil, errBadLabel
 	}
+
 	// An argument that does not parse is caught below, because it is not formatted the same way again.
 	l := &label{Info: backup.Info{Source: args[0], Keys: UnknownKeys}, recipients: args[5]}
 	_, _ = fmt.Sscanf(args[1], "%d.%d.%d", &l.Place.Inode, &l.Place.Born, &l.Place.Path)
@@ -116,9 +117,11 @@ func findLabel(stanzas []*age.Stanza) (*label, error) {
 	if !slices.Equal(l.stanza().Args, args) {
 		return nil, errBadLabel
 	}
+
 	if err := l.readHistory(stanzas); err != nil {
 		return nil, err
 	}
+
 	i = slices.IndexFunc(stanzas, func(s *age.Stanza) bool { return s.Type == provenanceType })
 	if i < 0 {
 		return l, nil
@@ -127,6 +130,7 @@ func findLabel(stanzas []*age.Stanza) (*label, error) {
 	if len(args) != 4 {
 		return nil, errBadLabel
 	}
+
 	l.Provenance.Location, l.Provenance.Restored = manifest.ParseLocation(args[0]), manifest.ParseRestore(args[1])
 	l.Provenance.Settings, _ = strconv.ParseUint(args[2], 16, 64)
 	if !slices.Equal(l.provenanceStanza().Args, args) {
@@ -147,6 +151,7 @@ func ReadLabel(path string) (info backup.Info, recipients string, err error) {
 	if err != nil {
 		return info, "", err
 	}
+
 	d := &decoder{name: filepath.Base(path)}
 	_, err = d.stream(bufio.NewReader(f)) // fails after the header, for lack of a key
 	sum, _ := readChecksum(path)          // the label is of use without it
@@ -161,6 +166,7 @@ func ReadLabel(path string) (info backup.Info, recipients string, err error) {
 	case sum.isCopy && d.label.Provenance == manifest.Provenance{}:
 		return info, "", d.classify(errBadLabel, 0)
 	}
+
 	info = d.label.Info
 	info.Path, info.Size = path, file.Size()
 	if sum.hasComment {

@@ -37,18 +37,21 @@ func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, u
 	if err != nil {
 		return info, err
 	}
+
 	return info, withPlainContent(snapshot, func(content *io.SectionReader) error {
 		t, err := table.OpenReader(content, filepath.Base(snapshot))
 		if err != nil {
 			return err
 		}
 		defer t.Release()
+
 		r := serverRestore{
 			server: server, path: snapshot, info: info, reader: transfer.NewReader(t, withHistory),
 			keep:     backup.ManifestOf(&t.Info).Setting(setting.Keep, setting.DefaultKeep),
 			identity: restoredIdentity(ctx, &t.Info, server, url),
 		}
 		defer r.reader.Close()
+
 		if isNew {
 			return r.create(ctx, withHistory)
 		}
