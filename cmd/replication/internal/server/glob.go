@@ -25,6 +25,7 @@ func match(ctx context.Context, pattern, text []byte) bool {
 			p++
 			continue
 		}
+
 		n, ok := matchByte(pattern[p:], text[t])
 		if steps += n + 1; steps > 1<<16 {
 			steps = 0
@@ -37,6 +38,7 @@ func match(ctx context.Context, pattern, text []byte) bool {
 			t++
 			continue
 		}
+
 		if star < 0 {
 			return false
 		}

@@ -75,6 +75,7 @@ func (c *conn) scan(r *request) error {
 	if err != nil {
 		return redis.Error("ERR invalid cursor")
 	}
+
 	count, pattern, kind := int64(10), []byte("*"), "string"
 	const most = 1 << 16
 	for i := 2; i < len(r.words); i += 2 {
@@ -99,6 +100,7 @@ func (c *conn) scan(r *request) error {
 			return redis.ErrSyntax
 		}
 	}
+
 	from, err := c.after(id)
 	if err != nil {
 		return err
@@ -106,6 +108,7 @@ func (c *conn) scan(r *request) error {
 	count = min(count, most)
 	ctx, cancel := context.WithTimeout(c.work, maxSearch)
 	defer cancel()
+
 	var found []string
 	last, n, size := "", int64(0), 0
 	for key, err := range c.scanKeys(c.db, engine.Range{From: from, Prefix: literal(pattern), Limit: int(count)}) {
@@ -121,6 +124,7 @@ func (c *conn) scan(r *request) error {
 			return errSearch
 		}
 	}
+
 	if n < count {
 		id = 0
 	} else {
@@ -168,6 +172,7 @@ func (c *conn) object(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	sub := strings.ToUpper(string(r.words[1]))
 	_, isNumber := redis.Integer(v.Bytes)
 	switch {
@@ -200,6 +205,7 @@ func (c *conn) flush(r *request) error {
 	if r.name == "FLUSHALL" {
 		first, last = 0, databases-1
 	}
+
 	left := int64(maxFlush)
 	var families []engine.Tx
 	for db := first; db <= last; db++ {
@@ -216,6 +222,7 @@ func (c *conn) flush(r *request) error {
 		}
 		families = append(families, tx)
 	}
+
 	for _, tx := range families {
 		for e, err := range tx.Scan(engine.Range{KeysOnly: true}) {
 			if err == nil {

@@ -109,6 +109,7 @@ func (c *conn) exec(*request) error {
 	if aborted {
 		return redis.Error("EXECABORT Transaction discarded because of previous errors.")
 	}
+
 	for _, w := range watched {
 		now, err := c.look(w.db, w.key)
 		if err != nil {
@@ -119,6 +120,7 @@ func (c *conn) exec(*request) error {
 			return nil
 		}
 	}
+
 	c.out.Array(len(queue))
 	for _, words := range queue {
 		r := newRequest(words)

@@ -90,6 +90,7 @@ func (q *writeQueue) lead(store groupStore, leader *queuedWrite) {
 		}
 	}
 	defer end(engine.ErrUnknownOutcome) // if the store panics
+
 	q.secrets.extend(leader.ctx, leader.store)
 	end(store.UpdateGroup(leader.ctx, func(g *local.Group) {
 		for w := q.next(leader.store); w != nil; w = q.next(leader.store) {
@@ -99,6 +100,7 @@ func (q *writeQueue) lead(store groupStore, leader *queuedWrite) {
 				break
 			}
 		}
+
 		// The others need not wait for the maintenance that follows the commit.
 		_, _ = g.Update(leader.ctx, func(tx engine.Tx) error {
 			tx.OnCommit(func(engine.Rev) { end(nil) })
