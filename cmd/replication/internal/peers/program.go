@@ -69,6 +69,7 @@ func (d Dialer) dial(ctx context.Context, words []string, explain func(error) er
 		return nil, errors.Join(err, calls.Close())
 	}
 	defer stdout.Close()
+
 	// The program is not tied to ctx: a Ctrl-C that it ignores must not keep Close from ending it.
 	running, giveUp := context.WithCancelCause(context.WithoutCancel(ctx))
 	program, err := d.Runner.StartProgram(running, child.Command{Words: words, IsImplied: isImpliedSSH(words), Stdin: stdin, Stdout: stdout})
@@ -80,10 +81,12 @@ func (d Dialer) dial(ctx context.Context, words []string, explain func(error) er
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- program.Wait() }()
+
 	return &programConn{answers, calls, sync.OnceValue(func() error {
 		calls.Close()
 		defer answers.Close()
 		defer giveUp(nil)
+
 		grace := closeGrace
 		if ctx.Err() != nil {
 			grace = time.Second
