@@ -55,6 +55,7 @@ func (db *DB) updateGroup(ctx context.Context, fn func(*Group)) error {
 		return err
 	}
 	defer done()
+
 	db.mu.Lock()
 	err = db.identify() // another process may have created it since Open
 	db.mu.Unlock()
@@ -64,6 +65,7 @@ func (db *DB) updateGroup(ctx context.Context, fn func(*Group)) error {
 	if db.isReadOnly() {
 		return engine.ErrReadOnly
 	}
+
 	g := &Group{db: db}
 	_, err = db.inCommitGroup(ctx, func(commit *commitGroup) (engine.Rev, error) {
 		g.commit, g.began = commit, time.Now()
@@ -74,6 +76,7 @@ func (db *DB) updateGroup(ctx context.Context, fn func(*Group)) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range g.members {
 		m.core.notifyCommitted(m.rev)
 	}

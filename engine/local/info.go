@@ -82,6 +82,7 @@ func (i *Info) read(dir *vfs.Dir) error {
 	default:
 		return err
 	}
+
 	mark, reason, err := log.MarkOf(dir, man.Ident.Copy)
 	if err != nil {
 		return err
@@ -93,6 +94,7 @@ func (i *Info) read(dir *vfs.Dir) error {
 	if reason == "" && mark.Pos.Stamp != 0 {
 		i.Rev, i.Time = mark.Pos.Rev, mark.Pos.Stamp.Time().UTC()
 	}
+
 	for _, folder := range []string{table.Dir, log.Dir, log.HistoryDir, manifest.QuarantineDir} {
 		entries, err := dir.ReadDir(folder)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

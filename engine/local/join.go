@@ -33,6 +33,7 @@ func (j *join) find(ikey []byte) (*table.Version, error) {
 				return nil, err
 			}
 		}
+
 		j.current = nil
 		if j.source.Next() {
 			j.current = j.source.Cur()
@@ -41,6 +42,7 @@ func (j *join) find(ikey []byte) (*table.Version, error) {
 		j.skip.To = ikey // The first step is often enough, and is faster without it.
 	}
 	j.steps += j.skip.Skipped
+
 	if j.current == nil {
 		return nil, j.source.Err()
 	}
@@ -81,6 +83,7 @@ func (c *txCore) lookupInSequence(ikey []byte, at engine.Rev, dst *table.Version
 	if at != c.rev {
 		return c.lookup(ikey, at, dst)
 	}
+
 	if c.sequences == nil {
 		c.sequences = new([2]keySequence)
 	}
@@ -88,6 +91,7 @@ func (c *txCore) lookupInSequence(ikey []byte, at engine.Rev, dst *table.Version
 	if family, _ := table.SplitKey(ikey); engine.IsReserved(string(family)) {
 		s = &c.sequences[1]
 	}
+
 	if bytes.Compare(ikey, s.last) < 0 {
 		s.restart()
 	}
@@ -96,6 +100,7 @@ func (c *txCore) lookupInSequence(ikey []byte, at engine.Rev, dst *table.Version
 	if s.length < minSequence || s.steps > maxStepsPerKey*s.length {
 		return c.lookup(ikey, at, dst)
 	}
+
 	s.core, s.ended = c, true
 	v, err := s.find(ikey)
 	if err != nil { // a merge may have removed a table, or the damage may affect only other keys

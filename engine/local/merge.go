@@ -49,11 +49,13 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 		return 0, err
 	}
 	defer base.Release()
+
 	step := func(state *manifest.Merge, isSweep bool) (int64, error) {
 		m := merger{db: db, base: base, state: state, maxBytes: size, isSweep: isSweep}
 		cost, err := m.step(ctx)
 		return max(cost, size/8, 1), err // replacing MANIFEST is work too
 	}
+
 	if base.Man.Merge != nil {
 		return step(base.Man.Merge, false)
 	}
@@ -63,6 +65,7 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 			return cost, err
 		}
 	}
+
 	// If a sweep cannot begin, small runs can perhaps be merged all the same.
 	if tier := nextTierMerge(base.Man, &db.opts.sizes); tier != nil {
 		return step(tier, false)
@@ -285,6 +288,7 @@ func (p *stepPlanner) Next() bool {
 		p.lastKey, p.isEnd = p.key, true
 		return false
 	}
+
 	v := p.Cur()
 	if !bytes.Equal(v.Key, p.key) {
 		if p.key != nil {
@@ -297,6 +301,7 @@ func (p *stepPlanner) Next() bool {
 			return false
 		}
 	}
+
 	if p.keyCost > 0 && p.keyCost+costOf(v) > p.merger.db.opts.sizes.mergeStep {
 		p.longKey = p.key
 		return false
@@ -304,6 +309,7 @@ func (p *stepPlanner) Next() bool {
 	if p.lastKey != nil && p.cost() >= p.merger.maxBytes {
 		return false
 	}
+
 	p.keyCost += costOf(v)
 	p.readCost += costOf(v)
 	return true
@@ -349,6 +355,7 @@ func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err err
 	if ok {
 		oldest = v.Rev
 	}
+
 	key := string(ikey)
 	query := table.Query{Lo: ikey, Hi: []byte(key + "\x00")}
 	step := manifest.MergeStep{UpTo: key}
@@ -365,12 +372,14 @@ func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err err
 		if isOverBudget || len(step.Only) == maxTablesPerStep {
 			break
 		}
+
 		cost += needed
 		step.Only = append(step.Only, lazy.Line.Ref.ID)
 		if needed > 0 {
 			copied = append(copied, lazy.Line.Ref.ID)
 		}
 	}
+
 	src := &newerSource{m.base.Select(hasID(copied...)).Source(query), oldest}
 	retention := m.base.Select(hasID(step.Only...)).Retention(m.db.opts.now())
 	return cost, m.write(ctx, table.Retained(src, retention), step)

@@ -84,12 +84,14 @@ func (t *openTx) commit(ctx context.Context) error {
 		return err
 	}
 	defer done()
+
 	if len(t.writes) == 0 {
 		// The transaction wrote nothing and read one consistent state, so there
 		// can be no conflict.
 		t.notifyCommitted(t.rev)
 		return nil
 	}
+
 	if err := t.db.checkWritable(); err != nil {
 		return err
 	}
@@ -192,6 +194,7 @@ func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position
 	if start.Rev < after.Rev || isOtherCommit {
 		return nil, errOtherState
 	}
+
 	for _, v := range core.group.pending {
 		if match(v.Key) {
 			return v.Key, nil
@@ -200,6 +203,7 @@ func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position
 	if start.Rev == after.Rev {
 		return nil, nil
 	}
+
 	err = db.eachWrite(ctx, after.Rev+1, start.Rev, func(r *log.Record, v *table.Version) error {
 		hasChecksums := r.Rev == after.Rev+1 && !after.NoSum && r.Prev != 0
 		if hasChecksums && r.Prev != after.Sum {

@@ -61,10 +61,12 @@ func (db *DB) Partners(ctx context.Context) ([]history.Partner, error) {
 	if db.isSnapshot() {
 		return nil, nil
 	}
+
 	entries, err := db.dir.ReadDir(manifest.LocksDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	var partners []history.Partner
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), partnerPrefix) || filepath.Ext(e.Name()) != partnerExt || !e.Type().IsRegular() {

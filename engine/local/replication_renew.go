@@ -46,6 +46,7 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 	if state == "" {
 		return
 	}
+
 	fsys, parent, name := vfs.OrOS(r.opts.FS), ospath.Dir(kept), filepath.Base(backup.ResolveLinks(r.path))
 	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
 	for _, e := range entries {
@@ -53,6 +54,7 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 		if !e.IsDir() || !isKeptName(name, e.Name()) {
 			continue
 		}
+
 		dir := vfs.At(fsys, path)
 		if dir.Hold() != nil {
 			continue
@@ -63,6 +65,7 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 		if !isDisposable {
 			continue
 		}
+
 		if !r.isSuperseded(ctx, path, kept) {
 			return
 		}

@@ -57,12 +57,14 @@ func (a *applier) checkDigest(ctx context.Context, content []byte) error {
 	if len(content) != 24+len(history.Digest{}) {
 		return ErrStream
 	}
+
 	le := binary.LittleEndian
 	pair := comparedPair(le.Uint64(content), a.db)
 	man := a.db.writer.man // nil until the first write of a new copy
 	if man != nil && man.Setting(settingCompared, "") == pair {
 		return nil
 	}
+
 	senderAt := int64(le.Uint64(content[16:]))
 	ownDigest, at, err := a.db.digestAt(ctx, engine.Rev(le.Uint64(content[8:])), time.Unix(0, senderAt))
 	if errors.Is(err, engine.ErrHistoryGone) {
@@ -74,6 +76,7 @@ func (a *applier) checkDigest(ctx context.Context, content []byte) error {
 	if ownDigest != history.Digest(content[24:]) {
 		return fmt.Errorf("%s does not have the same keys and values, as after a repair with loss: %w", a.path, ErrNewCopy)
 	}
+
 	return a.db.changeManifest(ctx, func(next *manifest.Manifest) error {
 		next.Set(settingCompared, pair)
 		return nil

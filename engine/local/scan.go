@@ -65,6 +65,7 @@ func (t *familyTx) eachVisibleOnce(ctx context.Context, query *table.Query, left
 	// A Get between two entries may replace t.base.
 	base.Retain()
 	defer base.Release()
+
 	src, err := t.openSource(query)
 	if err != nil {
 		return nil, err
@@ -77,6 +78,7 @@ func (t *familyTx) eachVisibleOnce(ctx context.Context, query *table.Query, left
 			last = nil
 		}
 	}()
+
 	for n := 1; *left > 0; n++ {
 		if !src.Next() {
 			if err := src.Err(); err != nil {
@@ -89,6 +91,7 @@ func (t *familyTx) eachVisibleOnce(ctx context.Context, query *table.Query, left
 				return nil, err
 			}
 		}
+
 		v := src.Cur()
 		if v.Rev == math.MaxUint64 {
 			own := *v
@@ -98,6 +101,7 @@ func (t *familyTx) eachVisibleOnce(ctx context.Context, query *table.Query, left
 		if t.reads != nil {
 			t.reads.addExpiry(v)
 		}
+
 		last = v.Key
 		*left--
 		if !f(v) {
@@ -132,6 +136,7 @@ func (t *familyTx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 				space := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
 				key, value = space[:len(key)], space[len(key):]
 			}
+
 			// Not by entryOf, because that would copy the entry once more.
 			e := engine.Entry{Key: borrowedString(key), Size: v.Size, Rev: v.Rev, Stamp: v.Stamp, Origin: v.Origin}
 			if v.Expires != 0 {
@@ -192,10 +197,12 @@ func (t *familyTx) Families() (names []string, err error) {
 		return nil, err
 	}
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+
 	lo := []byte{1} // after all keys of the default family
 	if t.reads != nil {
 		t.reads.addRange(&table.Query{Lo: lo}, nil)
 	}
+
 	for {
 		query := table.Query{Lo: lo, KeysOnly: true}
 		left := 1

@@ -22,6 +22,7 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	if t.After(core.now) || first == 0 {
 		return 0, history.NoStateAt(t, core.now, first, begin)
 	}
+
 	newest := log.Position{Rev: core.rev}
 	newest.Stamp, err = db.stampOf(core.base, core.rev)
 	if err != nil {
@@ -31,6 +32,7 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	if err := db.searchTime(ctx, finder, t, log.Position{Rev: first, Stamp: begin}, newest); err != nil {
 		return 0, err
 	}
+
 	found := finder.Find(ctx)
 	if found != 0 || first == 1 {
 		if err := core.checkTimeKnown(ctx, t, found); err != nil {
@@ -50,6 +52,7 @@ func (db *DB) searchTime(ctx context.Context, finder *engine.RevFinder, t time.T
 	if from.Rev == newest.Rev {
 		return nil
 	}
+
 	firsts, err := log.AllSegments(db.dir)
 	if err != nil {
 		return err
@@ -66,6 +69,7 @@ func (db *DB) searchTime(ctx context.Context, finder *engine.RevFinder, t time.T
 		}
 		firsts = firsts[max(later-1, 0):min(later+1, len(firsts))]
 	}
+
 	for _, rev := range append(firsts, newest.Rev) {
 		next := newest
 		if rev < newest.Rev {
@@ -78,6 +82,7 @@ func (db *DB) searchTime(ctx context.Context, finder *engine.RevFinder, t time.T
 				continue
 			}
 		}
+
 		if finder.Needs(next.Stamp) {
 			err := view.Records(ctx, db.dir, from.Rev+1, next.Rev, func(r *log.Record) error {
 				finder.Add(r.Rev, r.Stamp)

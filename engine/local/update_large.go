@@ -34,6 +34,7 @@ func (db *DB) UpdateLarge(
 	if err := db.checkWritable(); err != nil {
 		return engine.LoadResult{}, err
 	}
+
 	u := largeUpdate{db: db, compute: compute}
 	defer u.discard()
 	err = u.prepare(ctx, reader.txCore)
@@ -44,6 +45,7 @@ func (db *DB) UpdateLarge(
 	if err == nil && u.load.count == 0 {
 		return engine.LoadResult{Rev: reader.rev}, nil
 	}
+
 	if err := db.create(ctx); err != nil {
 		return engine.LoadResult{}, err
 	}
@@ -66,6 +68,7 @@ func (db *DB) UpdateLarge(
 	if err != nil {
 		return engine.LoadResult{}, err
 	}
+
 	if u.tables != nil {
 		db.flushAndMaintain(ctx) // adds the tables to MANIFEST
 	}
