@@ -12,9 +12,12 @@
 // unless a lock covers them. A process that starts a session of its own is a daemon, and is never signaled.
 //
 //	start.go    starts a program, in a new or reused keeper
-//	run.go      decides when to signal, wait and kill
+//	run.go      waits for a program, and decides about the processes that it leaves behind
+//	stop.go     stops a run after a signal, a deadline or a lost lease
+//	policy.go   the delays before SIGTERM and SIGKILL
 //	keeper.go   the keeper process
 //	orphans.go  the order in which a keeper terminates what a program has left behind
+//	pipes.go    tells the pipes that carry data from the pipes that carry messages
 //	guess.go    tells a step from a logger, on systems that do not show pipes
 //	message.go  the protocol between kvsh and a keeper
 //	tree*.go    finds the processes of a run

@@ -6,72 +6,18 @@ import (
 	"time"
 )
 
-// plumbing describes the pipes of a process. A string identifies a pipe, and "" stands for any other file.
-type plumbing struct {
-	stdin, stdout, stderr string
-	reads, writes         []string // on all descriptors
-}
+// The processes of a run are its members. Their pipes decide the order in which they get SIGTERM:
+//
+//   - A consumer reads data from a producer. It goes first, or it would take the end of its input
+//     for success and commit a part of the data.
+//   - A logger reads messages; see logPipes. It goes last, or the process that writes to it would
+//     die of SIGPIPE.
+//
+// A process has settleTime to act on the signal before the next in order gets it. On systems that
+// do not show pipes, seesPipes is false, and guess.go guesses these roles.
 
-// pipesFrom returns the pipes that lead from writer to p. A pipe whose both ends p has, such as make's jobserver, leads nowhere.
-func (p plumbing) pipesFrom(writer plumbing) []string {
-	return slices.DeleteFunc(slices.Clone(p.reads), func(pipe string) bool {
-		return !slices.Contains(writer.writes, pipe) || slices.Contains(p.writes, pipe)
-	})
-}
-
-// logPipes is the set of pipes that carry messages rather than data: the stdout of the program, as after exec > >(tee log),
-// the stderr of any process, and the stdout of a process that reads one of these.
-type logPipes map[string]bool
-
-func (logs logPipes) discover(members []process, program int) {
-	for known := -1; known != len(logs); {
-		known = len(logs)
-		for _, p := range members {
-			logs.add(p.stderr)
-			if p.pid == program || logs[p.stdin] {
-				logs.add(p.stdout)
-			}
-		}
-	}
-}
-
-// logsOfSurvivors returns the log pipes of the program and of the processes that may outlive SIGTERM. Nobody needs the reader of
-// any other pipe, and behind 2>&1 it may well be a consumer.
-func logsOfSurvivors(members []process, program int) logPipes {
-	members = slices.Clone(members)
-	for i, p := range members {
-		if p.diesOfTerm && p.pid != program {
-			members[i].stderr = ""
-		}
-	}
-	logs := logPipes{}
-	logs.discover(members, program)
-	return logs
-}
-
-// isLogger reports whether a timeout leaves p for last. needed is the result of logsOfSurvivors.
-func (p process) isLogger(needed logPipes, members []process, program int) bool {
-	switch {
-	case p.pid == program, p.isKvsh(): // an import would commit its partial input
-		return false
-	case needed[p.stdin]:
-		return true
-	}
-	// The program may also feed a logger through a FIFO, or through a pipe that it has set aside while it runs a redirected function.
-	feedsIt := func(m process) bool { return m.pid == program && slices.Contains(m.writes, p.stdin) }
-	return (p.name == "tee" || p.name == "logger") && (p.stdin == "" || slices.ContainsFunc(members, feedsIt))
-}
-
-func (logs logPipes) add(pipe string) {
-	if pipe != "" {
-		logs[pipe] = true
-	}
-}
-
-func (logs logPipes) isLog(pipe string) bool  { return logs[pipe] }
-func (logs logPipes) isData(pipe string) bool { return !logs[pipe] }
-
-// An orphan is a member of a run whose parent has exited. Its plumbing includes the pipes of its descendants.
+// An orphan is a member of a run whose parent has exited. Its plumbing includes the pipes of its
+// descendants.
 type orphan struct {
 	process
 	descendants []process
@@ -87,144 +33,119 @@ func orphansOf(members []process) (orphans []*orphan) {
 			orphans = append(orphans, o)
 		} else {
 			o.descendants = append(o.descendants, p)
-			o.reads, o.writes = slices.Concat(o.reads, p.reads), slices.Concat(o.writes, p.writes)
+			o.reads = slices.Concat(o.reads, p.reads)
+			o.writes = slices.Concat(o.writes, p.writes)
 		}
 		ancestor[p.pid] = o
 	}
 	return orphans
 }
 
-// pathsToKvsh returns the descendants of o that are kvsh or a script around it, parents first. It leaves out the children of
-// a kvsh process, which that process stops itself.
-func (o *orphan) pathsToKvsh() []process {
-	isKvsh := map[int]bool{o.pid: o.isKvsh()}
-	leadsToKvsh := map[int]bool{}
-	for _, p := range slices.Backward(o.descendants) {
-		isKvsh[p.pid] = p.isKvsh()
-		if p.isKvsh() || leadsToKvsh[p.pid] {
-			leadsToKvsh[p.pid], leadsToKvsh[p.parent] = true, true
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool { return !leadsToKvsh[p.pid] || isKvsh[p.parent] })
-}
-
-// terminateOrphans sends SIGTERM to the orphans whose turn has come. Their children may be the commands with which they clean
-// up, so they wait until they are orphans too.
-//
-// A consumer goes before its producer, or it would take the end of its input for success and commit a part of the data.
-// A logger goes last, or the process that writes to it would die of SIGPIPE.
+// terminateOrphans sends SIGTERM to the orphans whose turn has come. The keeper calls it in rounds,
+// until no member is left. The children of an orphan may be the commands with which it cleans up,
+// so they wait until they are orphans too.
 func (r *keptRun) terminateOrphans(members []process) {
 	r.logs.discover(members, r.program)
-	orphans, now := orphansOf(members), time.Now()
-	if now.Sub(r.exitedAt) >= r.patience {
-		r.rounds++
+	orphans := orphansOf(members)
+	now := time.Now()
+	r.trackLoggers(orphans, now)
+
+	mayEndByThemselves := now.Sub(r.exitedAt) < r.patience
+	if mayEndByThemselves {
+		return
 	}
-	var due, producers []*orphan
+	r.rounds++
+
+	var due, waitingProducers []*orphan
 	for _, o := range slices.Backward(orphans) {
-		if slices.ContainsFunc(orphans, func(w *orphan) bool { return slices.ContainsFunc(o.pipesFrom(w.plumbing), r.logs.isLog) }) {
-			r.lastFed[o.pid] = now
-		} else if r.logs[o.stdin] && r.lastFed[o.pid].IsZero() {
-			r.lastFed[o.pid] = r.exitedAt
+		if r.isActiveLogger(o, now) {
+			continue
 		}
-		mustGoFirst := func(c *orphan) bool {
-			hasHadItsTurn := !r.terminated[c.pid].IsZero() && now.Sub(r.terminated[c.pid]) >= settleTime
-			isLikelyConsumer := !seesPipes && r.mayWrapConsumer(c, o)
-			return !hasHadItsTurn && (isLikelyConsumer || r.consumes(c.process, o))
-		}
-		switch {
-		case now.Sub(r.exitedAt) < r.patience, now.Sub(r.lastFed[o.pid]) < settleTime:
-		case slices.ContainsFunc(orphans, mustGoFirst):
-			producers = append(producers, o)
-		default:
+		if r.waitsForConsumer(o, orphans, now) {
+			waitingProducers = append(waitingProducers, o)
+		} else {
 			due = append(due, o)
 		}
 	}
 	r.terminateDue(due, orphans)
-	// If no process is having its turn, the producers are waiting for each other, as coprocesses do.
-	if !slices.ContainsFunc(members, func(p process) bool { return now.Sub(r.terminated[p.pid]) < settleTime }) {
-		r.terminateDue(producers, orphans)
+
+	// If no process is having its turn, the producers are waiting for each other, as coprocesses
+	// do.
+	isAnySettling := slices.ContainsFunc(members, func(p process) bool { return r.isSettling(p, now) })
+	if !isAnySettling {
+		r.terminateDue(waitingProducers, orphans)
 	}
 }
 
-// terminateConsumers sends SIGTERM to the processes whose stdin carries data from a producer that is about to die, starting at
-// the far end of the pipeline. A program that does not handle the signal has no say about its children anyway.
-func (r *keptRun) terminateConsumers(producer process, members []process) {
-	others := slices.DeleteFunc(slices.Clone(members), func(p process) bool { return p.pid == producer.pid })
-	for _, p := range others {
-		if r.logs.isData(p.stdin) && slices.Contains(p.pipesFrom(producer.plumbing), p.stdin) {
-			r.terminateConsumers(p, others)
-			r.signal(p.pid, syscall.SIGTERM)
+// trackLoggers records when each logger among the orphans last had a writer. A logger that was
+// never seen with a writer is assumed to have lost it when the program exited.
+func (r *keptRun) trackLoggers(orphans []*orphan, now time.Time) {
+	for _, o := range orphans {
+		switch {
+		case r.logsForAny(o, orphans):
+			r.lastFed[o.pid] = now
+		case r.logs.isLog(o.stdin) && r.lastFed[o.pid].IsZero():
+			r.lastFed[o.pid] = r.exitedAt
 		}
 	}
 }
 
+// logsForAny reports whether o reads the messages of one of the writers.
+func (r *keptRun) logsForAny(o *orphan, writers []*orphan) bool {
+	for _, writer := range writers {
+		if slices.ContainsFunc(o.pipesFrom(writer.plumbing), r.logs.isLog) {
+			return true
+		}
+	}
+	return false
+}
+
+// isActiveLogger reports whether o is a logger that has had a writer within the last settleTime.
+func (r *keptRun) isActiveLogger(o *orphan, now time.Time) bool {
+	return now.Sub(r.lastFed[o.pid]) < settleTime
+}
+
+// waitsForConsumer reports whether one of the orphans must have its turn before producer.
+func (r *keptRun) waitsForConsumer(producer *orphan, orphans []*orphan, now time.Time) bool {
+	for _, o := range orphans {
+		hasHadItsTurn := r.wasSentTerm(o.process) && !r.isSettling(o.process, now)
+		if hasHadItsTurn {
+			continue
+		}
+		isLikelyConsumer := !seesPipes && r.mayWrapConsumer(o, producer)
+		if isLikelyConsumer || r.consumes(o.process, producer) {
+			return true
+		}
+	}
+	return false
+}
+
+// consumes reports whether p reads data from producer or from its descendants.
 func (r *keptRun) consumes(p process, producer *orphan) bool {
 	return slices.ContainsFunc(p.pipesFrom(producer.plumbing), r.logs.isData)
 }
 
-// terminateDue sends SIGTERM to those of the due orphans that have not had it. They get it together, because they may be connected
-// in ways that the system does not show.
+func (r *keptRun) wasSentTerm(p process) bool { return !r.terminated[p.pid].IsZero() }
+
+// isSettling reports whether p was sent SIGTERM within the last settleTime.
+func (r *keptRun) isSettling(p process, now time.Time) bool {
+	return now.Sub(r.terminated[p.pid]) < settleTime
+}
+
+// terminateDue sends SIGTERM to the due orphans that have not had it yet. They get it together,
+// because they may be connected in ways that the system does not show.
 func (r *keptRun) terminateDue(due, orphans []*orphan) {
 	var targets []process
 	for _, o := range due {
-		if r.terminated[o.pid].IsZero() {
+		if !r.wasSentTerm(o.process) {
 			targets = append(targets, r.targetsIn(o, orphans)...)
 		}
 	}
 	r.terminateTogether(targets)
 }
 
-// targetsIn returns the processes that get SIGTERM when it is the turn of o. They include the descendants that consume the output
-// of another orphan, because a shell with a trap would wait for them. The commands of that trap have not started yet.
-func (r *keptRun) targetsIn(o *orphan, orphans []*orphan) []process {
-	// In producer > >(consumer), the consumer is a child of the producer, which then waits for the next round.
-	consumers := slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool {
-		return p.stdin == "" || p.stdin != o.stdout || r.logs[p.stdin]
-	})
-	if len(consumers) > 0 && r.terminated[consumers[0].pid].IsZero() {
-		return append(r.withReaders(consumers, o), o.importers()...)
-	}
-	consumers = slices.DeleteFunc(slices.Clone(o.descendants), func(p process) bool {
-		return !slices.ContainsFunc(orphans, func(producer *orphan) bool { return producer != o && r.consumes(p, producer) })
-	})
-	if len(consumers) > 0 || !seesPipes {
-		consumers = append(r.withReaders(consumers, o), o.importers()...)
-	}
-	return append([]process{o.process}, consumers...)
-}
-
-// withReaders adds to targets the descendants of o whose data would end when the targets die, such as psql in jq | psql.
-func (r *keptRun) withReaders(targets []process, o *orphan) []process {
-	family := append([]process{o.process}, o.descendants...)
-	for i := 0; i < len(targets); i++ {
-		pipe := targets[i].stdout
-		keepsItOpen := func(p process) bool { return p.stdout == pipe && !p.diesOfTerm }
-		if pipe == "" || r.logs[pipe] || slices.ContainsFunc(family, keepsItOpen) {
-			continue
-		}
-		for _, p := range o.descendants {
-			if p.stdin == pipe && !slices.ContainsFunc(targets, func(t process) bool { return t.pid == p.pid }) {
-				targets = append(targets, p)
-			}
-		}
-	}
-	return targets
-}
-
-// importers returns the descendants of o that may be importing its data: kvsh behind a pipe within o, as in jq | kvsh import, and
-// the scripts around it. Where pipes are not visible, its arguments decide.
-func (o *orphan) importers() []process {
-	if seesPipes {
-		return slices.DeleteFunc(o.pathsToKvsh(), func(p process) bool { return !slices.Contains(o.writes, p.stdin) })
-	}
-	if slices.ContainsFunc(o.descendants, process.mayStoreInput) {
-		return o.pathsToKvsh()
-	}
-	return nil
-}
-
-// terminateTogether sends SIGTERM to processes that are listed parents first. They are suspended meanwhile, so that none acts on
-// the death of another.
+// terminateTogether sends SIGTERM to processes that are listed parents first. They are suspended
+// meanwhile, so that none acts on the death of another.
 func (r *keptRun) terminateTogether(processes []process) {
 	for _, p := range processes {
 		_ = syscall.Kill(p.pid, syscall.SIGSTOP)
@@ -233,4 +154,120 @@ func (r *keptRun) terminateTogether(processes []process) {
 		r.terminate(p.pid)
 	}
 	resume(processes)
+}
+
+// targetsIn returns the processes that get SIGTERM when it is the turn of o.
+func (r *keptRun) targetsIn(o *orphan, orphans []*orphan) []process {
+	// In producer > >(consumer), the consumer is a child of the producer, which then waits for the
+	// next round.
+	ownConsumers := r.readersOf(o.stdout, o)
+	if len(ownConsumers) > 0 && !r.wasSentTerm(ownConsumers[0]) {
+		return append(r.withReaders(ownConsumers, o), o.importers()...)
+	}
+
+	// Descendants that consume the output of another orphan go together with o, because a shell
+	// with a trap would wait for them. The commands of that trap have not started yet.
+	consumers := r.consumersOfOthers(o, orphans)
+	if len(consumers) > 0 || !seesPipes {
+		consumers = append(r.withReaders(consumers, o), o.importers()...)
+	}
+	return append([]process{o.process}, consumers...)
+}
+
+// readersOf returns the descendants of o that read data from pipe as their stdin.
+func (r *keptRun) readersOf(pipe string, o *orphan) []process {
+	if pipe == noPipe || r.logs.isLog(pipe) {
+		return nil
+	}
+	return selectProcesses(o.descendants, func(p process) bool { return p.stdin == pipe })
+}
+
+// consumersOfOthers returns the descendants of o that read data from another orphan.
+func (r *keptRun) consumersOfOthers(o *orphan, orphans []*orphan) []process {
+	return selectProcesses(o.descendants, func(p process) bool {
+		for _, producer := range orphans {
+			if producer != o && r.consumes(p, producer) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// withReaders adds to targets the descendants of o whose data would end when the targets die, such
+// as psql in jq | psql.
+func (r *keptRun) withReaders(targets []process, o *orphan) []process {
+	// The loop also visits the targets that it appends, and so follows a pipeline to its end.
+	for i := 0; i < len(targets); i++ {
+		pipe := targets[i].stdout
+		if o.mayKeepOpen(pipe) {
+			continue
+		}
+		for _, reader := range r.readersOf(pipe, o) {
+			isTarget := slices.ContainsFunc(targets, func(p process) bool { return p.pid == reader.pid })
+			if !isTarget {
+				targets = append(targets, reader)
+			}
+		}
+	}
+	return targets
+}
+
+// mayKeepOpen reports whether o or a descendant has pipe as its stdout and may survive SIGTERM.
+func (o *orphan) mayKeepOpen(pipe string) bool {
+	isSurvivingWriter := func(p process) bool { return p.stdout == pipe && !p.diesOfTerm }
+	return isSurvivingWriter(o.process) || slices.ContainsFunc(o.descendants, isSurvivingWriter)
+}
+
+// importers returns the descendants of o that may be importing its data: kvsh behind a pipe within
+// o, as in jq | kvsh import, and the scripts around it. Where pipes are not visible, the arguments
+// of kvsh decide.
+func (o *orphan) importers() []process {
+	if seesPipes {
+		readsInnerPipe := func(p process) bool { return slices.Contains(o.writes, p.stdin) }
+		return selectProcesses(o.pathsToKvsh(), readsInnerPipe)
+	}
+	if slices.ContainsFunc(o.descendants, process.mayStoreInput) {
+		return o.pathsToKvsh()
+	}
+	return nil
+}
+
+// pathsToKvsh returns the descendants of o that are kvsh or a script around it, parents first. It
+// leaves out the children of a kvsh process, which that process stops itself.
+func (o *orphan) pathsToKvsh() []process {
+	isKvsh := map[int]bool{o.pid: o.isKvsh()}
+	leadsToKvsh := map[int]bool{}
+	for _, p := range slices.Backward(o.descendants) {
+		isKvsh[p.pid] = p.isKvsh()
+		if p.isKvsh() || leadsToKvsh[p.pid] {
+			leadsToKvsh[p.pid] = true
+			leadsToKvsh[p.parent] = true
+		}
+	}
+	return selectProcesses(o.descendants, func(p process) bool { return leadsToKvsh[p.pid] && !isKvsh[p.parent] })
+}
+
+// terminateConsumers sends SIGTERM to the processes whose stdin carries data from a producer that
+// is about to die, starting at the far end of the pipeline. A program that does not handle the
+// signal has no say about its children anyway.
+func (r *keptRun) terminateConsumers(producer process, members []process) {
+	others := selectProcesses(members, func(p process) bool { return p.pid != producer.pid })
+	for _, p := range others {
+		if r.logs.isData(p.stdin) && slices.Contains(p.pipesFrom(producer.plumbing), p.stdin) {
+			r.terminateConsumers(p, others)
+			r.signal(p.pid, syscall.SIGTERM)
+		}
+	}
+}
+
+// selectProcesses returns a new slice with the processes that match, in their order.
+func selectProcesses(all []process, matches func(process) bool) []process {
+	var selected []process
+	for _, p := range all {
+		if matches(p) {
+			selected = append(selected, p)
+		}
+	}
+	return selected
 }

@@ -1,0 +1,70 @@
+package child
+
+import (
+	"syscall"
+	"time"
+)
+
+// A Policy says how a run is stopped. A signal to kvsh is passed on to the program. A second
+// SIGTERM kills all processes of the run, and a third one ends kvsh. At a deadline, all processes
+// get SIGTERM. The policies differ in when SIGKILL follows:
+//
+//	             after SIGINT  after SIGTERM or SIGHUP  after a deadline  after a lost lease
+//	Ordinary     never         grace                    grace             leaseGrace
+//	Patient      never         never                    grace             leaseGrace
+//	Job          grace         grace                    grace             leaseGrace
+//	Transparent  never         never                    grace
+//
+// If a signal has come first, the deadline takes effect one grace period late, so that a cleanup
+// that has just begun can finish.
+type Policy int
+
+const (
+	Ordinary    Policy = iota
+	Patient            // the program may take as long as it needs to clean up
+	Job                // the program is not interactive, so Ctrl-C always means stop
+	Transparent        // signals do not stop the run: every one is passed on, even a second SIGTERM
+)
+
+// grace is how long processes may take to exit after they have been told to. Tests change it.
+var grace = 10 * time.Second
+
+// leaseGrace is the grace if a lease is no longer renewed. A store gives up on a lease 10 seconds
+// before it expires. Tests raise it.
+var leaseGrace = 5 * time.Second
+
+const (
+	// settleTime is how long the processes that a stopped program leaves behind may take to end by
+	// themselves, before they get SIGTERM. After a mere failure nobody is in a hurry, so a logger
+	// or an alert gets the whole grace period.
+	settleTime = 2 * time.Second
+
+	// repeatDelay is how long after a signal another one counts as a second signal. timeout and a
+	// closing terminal send theirs twice: to kvsh and to its process group.
+	repeatDelay = 500 * time.Millisecond
+
+	// groupDelay is how long kvsh holds a signal back, in case its sender goes on to signal the
+	// whole process group, as timeout and systemd do. The processes would then get it twice. No
+	// lock or result depends on this delay.
+	groupDelay = 100 * time.Millisecond
+)
+
+// neverKill takes the place of the delay before SIGKILL if there is to be no SIGKILL.
+const neverKill time.Duration = 0
+
+// grace returns the delay between SIGTERM and SIGKILL, or neverKill.
+func (p Policy) grace() time.Duration {
+	if p == Patient || p == Transparent {
+		return neverKill
+	}
+	return grace
+}
+
+// signals returns the signals to kvsh that concern a run.
+func (p Policy) signals() []syscall.Signal {
+	signals := []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM}
+	if p == Transparent {
+		signals = append(signals, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGWINCH)
+	}
+	return signals
+}

@@ -1,0 +1,161 @@
+package child
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"kvsh/cmd/internal/proc"
+)
+
+// A run is stopped in one of two ways. interrupt passes on a signal that kvsh has received, and
+// terminate sends SIGTERM for any other reason. Policy says when SIGKILL follows.
+
+// onCancel stops the run because its context has ended.
+func (r *Run) onCancel(cause error) {
+	sig, isSignal := errors.AsType[proc.SignalError](cause)
+	switch {
+	case isSignal:
+		r.interrupt(cause, syscall.Signal(sig))
+	case errors.Is(cause, context.Canceled):
+		r.interrupt(cause, syscall.SIGINT)
+	case errors.Is(cause, context.DeadlineExceeded):
+		r.hasTimedOut = true
+		r.terminate(cause, orderTimeOut, grace)
+	default:
+		r.terminate(cause, orderStop, grace)
+	}
+}
+
+// onOverdue times the run out one grace period after its deadline, unless the context has done so.
+func (r *Run) onOverdue() {
+	if !r.hasTimedOut {
+		r.isOverdue = true
+		r.onCancel(context.DeadlineExceeded)
+	}
+}
+
+// onSignal handles a signal that kvsh has received. Repeated signals escalate as Policy describes.
+func (r *Run) onSignal(sig syscall.Signal) {
+	if r.command.Policy == Transparent {
+		r.keeper.send(orderForward, int(sig))
+		return
+	}
+
+	isFirst := len(r.received) == 0
+	previous, isRepeated := r.received[sig]
+	if isRepeated && time.Since(previous) < repeatDelay {
+		return
+	}
+	r.received[sig] = time.Now()
+	if isFirst {
+		// The first signal also ends the context, so onCancel acts on it.
+		return
+	}
+
+	escalates := isRepeated && r.killsIfRepeated(sig)
+	switch {
+	case !escalates:
+		r.interrupt(proc.CauseOf(sig), sig)
+	case !r.isKilled:
+		r.isKilled = true
+		r.keeper.send(orderKill, 0)
+	default:
+		// Some process cannot be killed, for example because sudo has started it.
+		proc.DieOf(sig)
+	}
+}
+
+// killsIfRepeated reports whether sig can only mean stop. A server may take SIGHUP as a request to
+// reload, and an interactive program has its own use for Ctrl-C.
+func (r *Run) killsIfRepeated(sig syscall.Signal) bool {
+	if sig == syscall.SIGINT {
+		return r.command.Policy == Job || r.hasExited
+	}
+	return sig == syscall.SIGTERM
+}
+
+// onKeeperSignal handles a signal that the keeper has received. Usually kvsh has received it too,
+// with the whole process group. But only the keeper can tell whether it came before the program
+// exited.
+func (r *Run) onKeeperSignal(sig syscall.Signal) {
+	if r.command.Policy == Transparent {
+		return
+	}
+	if r.stopCause == nil {
+		r.stopCause = proc.CauseOf(sig)
+	}
+	if r.terminal.Signals != nil {
+		r.terminal.Signals.Raise(sig)
+	}
+}
+
+// interrupt stops the run because kvsh has received sig.
+func (r *Run) interrupt(cause error, sig syscall.Signal) {
+	if r.sparesLeftovers {
+		r.cutWaitShort()
+		return
+	}
+
+	r.markStopped(cause)
+	r.heldBack = append(r.heldBack, sig)
+	r.timers.passOn = time.After(groupDelay)
+
+	policy := r.command.Policy
+	switch {
+	case sig == syscall.SIGHUP && policy == Patient:
+		// The program may reload and go on.
+		r.timers.reloaded = time.After(grace)
+	case sig != syscall.SIGINT || policy == Job:
+		r.expectEnd(policy.grace())
+	case !r.terminal.InTerminal:
+		// Only on a terminal may the program choose to go on after SIGINT.
+		r.expectEnd(neverKill)
+	}
+}
+
+// passOnSignals sends the program the signals that interrupt has held back.
+func (r *Run) passOnSignals() {
+	for _, sig := range r.heldBack {
+		r.keeper.send(orderStop, int(sig))
+	}
+	r.heldBack = nil
+}
+
+// onReloaded withdraws a stop by SIGHUP, which the program has outlived by the grace period.
+func (r *Run) onReloaded() {
+	if !r.isEnding && r.stopCause == proc.CauseOf(syscall.SIGHUP) {
+		r.stopCause = nil
+	}
+}
+
+// terminate stops the run for a reason other than a signal. The order says which processes get
+// SIGTERM.
+func (r *Run) terminate(cause error, order kind, killDelay time.Duration) {
+	if r.sparesLeftovers {
+		r.cutWaitShort()
+		return
+	}
+
+	r.markStopped(cause)
+	r.keeper.send(order, int(syscall.SIGTERM))
+	r.expectEnd(killDelay)
+}
+
+// markStopped records why the run is stopped. If the program has exited already, the stop applies
+// to its leftovers.
+func (r *Run) markStopped(cause error) {
+	r.stopCause = cause
+	if r.hasExited {
+		r.terminateLeftovers(orderCleanUp, settleTime)
+	}
+}
+
+// cutWaitShort takes the place of a stop if the program has ended by itself and its leftovers may
+// live on. It ends the wait for them, except for a job, which may be run again.
+func (r *Run) cutWaitShort() {
+	if r.command.Policy != Job {
+		r.timers.leave = time.After(0)
+	}
+}
