@@ -2,8 +2,10 @@
 // program runs, and is deleted or marked as failed afterwards, so it runs at least once.
 //
 //	queue.go     the jobs that a worker knows of, oldest first
-//	worker.go    the loop of a worker, and its totals
-//	job.go       one job from its lock to the commit of its result
+//	worker.go    the loop of a worker
+//	totals.go    its totals and its progress
+//	job.go       one job from its lock to the end of its last try
+//	result.go    the commit that deletes the job or marks it as failed
 //	server.go    the same steps for several jobs at once, to save round trips
 //	template.go  the command line of a job
 //

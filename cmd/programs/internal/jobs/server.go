@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"kvsh/cmd/internal/locks"
@@ -29,6 +30,18 @@ const (
 	maxRecorders      = 32        // results that are being committed at once
 )
 
+// serverState is the part of a Worker that is used only on a server.
+type serverState struct {
+	// hasRivals says that the server has passed over a job, so it needs more jobs to choose from.
+	hasRivals bool
+
+	// recorders is a semaphore for maxRecorders.
+	recorders chan struct{}
+
+	// lastRecorded is when commitInBackground last succeeded.
+	lastRecorded atomic.Pointer[time.Time]
+}
+
 // takeOldest is take for the oldest jobs that no other process has, as many as there is room for.
 func (w *Worker) takeOldest(ctx context.Context) error {
 	claims, err := w.lockOldest(ctx)
@@ -41,7 +54,7 @@ func (w *Worker) takeOldest(ctx context.Context) error {
 		switch {
 		case err != nil || w.isToldToStop():
 			w.giveUp(c)
-		case !w.isStillJob(c):
+		case !w.admit(c):
 			w.release(c)
 		case c.lock != nil:
 			w.queue.backoff = minLockPoll
@@ -66,7 +79,7 @@ func (w *Worker) takeOldest(ctx context.Context) error {
 }
 
 // isToldToStop reports whether a signal has arrived since the worker last looked at its events.
-func (w *Worker) isToldToStop() bool { return len(w.signals) > 0 || w.accepting.Err() != nil }
+func (w *Worker) isToldToStop() bool { return w.hasPendingSignal() || w.accepting.Err() != nil }
 
 // lockOldest removes the jobs that the server has locked from the queue, and returns their claims. The jobs that the server has
 // passed over are among them, without a lock.
@@ -116,9 +129,11 @@ func (w *Worker) readAll(ctx context.Context, claims []*claim) error {
 		tx = tx.In(w.queue.family)
 		prefetch.Keys(tx, keys)
 		for _, c := range claims {
-			if err := w.readIn(tx, c); err != nil {
+			state, err := w.readKey(tx, c.job)
+			if err != nil {
 				return err
 			}
+			c.seen = state
 		}
 		return nil
 	}
@@ -131,6 +146,7 @@ func (w *Worker) readAll(ctx context.Context, claims []*claim) error {
 // A recording is the outcome of an attempt to commit the result of a job in the background.
 type recording struct {
 	*claim
+	settled settlement
 	err     error
 	isFinal bool // it has succeeded or recordGrace is over, and the lock is released
 }
@@ -142,19 +158,20 @@ func (w *Worker) commitInBackground(ctx context.Context, update UpdateFunc, c *c
 	go func() {
 		defer stop()
 		w.recorders <- struct{}{}
+		var settled settlement
 		err := update(ctx, func(tx engine.Tx) (err error) {
-			c.note, err = c.settle(tx, wholeMove)
+			settled, err = c.settle(tx, wholeMove)
 			return err
 		})
 		if err == nil {
 			w.lastRecorded.Store(new(time.Now()))
 		}
-		r := recording{claim: c, err: err, isFinal: err == nil || ctx.Err() != nil}
+		r := recording{claim: c, settled: settled, err: err, isFinal: err == nil || ctx.Err() != nil}
 		if r.isFinal {
 			c.lock.Release()
 		}
 		<-w.recorders
-		w.recorded <- r
+		w.events.recorded <- r
 	}()
 }
 
@@ -179,7 +196,7 @@ func (w *Worker) awaitGrace(ctx context.Context) {
 func (w *Worker) finishRecording(ctx context.Context, r recording) error {
 	switch {
 	case r.err == nil:
-		w.count(r.claim)
+		w.count(r.claim, r.settled)
 		return nil
 	case r.isFinal:
 		w.putBack(r.claim)
@@ -190,6 +207,6 @@ func (w *Worker) finishRecording(ctx context.Context, r recording) error {
 
 // hasEventsToBatch reports whether an event is pending that lets the next call to the server lock more jobs.
 func (w *Worker) hasEventsToBatch() bool {
-	hasArrival := len(w.arrivals) > 0 && w.queue.ready() < locks.MaxCandidates
-	return hasArrival || len(w.ended)+len(w.recorded) > 0
+	hasArrival := len(w.events.arrivals) > 0 && w.queue.ready() < locks.MaxCandidates
+	return hasArrival || len(w.events.ended)+len(w.events.recorded) > 0
 }
