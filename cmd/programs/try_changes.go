@@ -1,0 +1,225 @@
+package programs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/edits"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/families"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/history"
+	"kvsh/engine/manifest"
+	"kvsh/format"
+	"kvsh/format/secret"
+)
+
+// A changeWalk calls a function for each change that CMD has made, with its column family.
+type changeWalk func(func(family string, d history.Difference) error) error
+
+// changesBetween returns the walk over the differences of two states. A key that has merely expired
+// is no change.
+func changesBetween(ctx context.Context, before, after engine.Tx) changeWalk {
+	return func(visit func(string, history.Difference) error) error {
+		visitUnlessExpired := func(family string, d history.Difference) error {
+			if d.New == nil && !d.Old.Live(after.Now()) {
+				return nil
+			}
+			return visit(family, d)
+		}
+		return changes.EachDiff(ctx, "", before, after, engine.Range{}, visitUnlessExpired)
+	}
+}
+
+// review shows how two states of the copy differ, and changes the real database in the same way if
+// the user agrees.
+func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
+	s := t.s
+	lastCommit, _ := t.copy.Commit(ctx, after.Rev()) // It is needed only for a note.
+	each := changesBetween(ctx, before, after)
+
+	shown, err := showChanges(s, each, changes.Interval{From: before, To: after})
+	if err != nil {
+		return err
+	}
+	if shown.count == 0 {
+		s.Note("nothing changed")
+		noteDirectWrites(ctx, s, before.Rev())
+		return nil
+	}
+
+	shown.outside.Warn(s, "CMD has changed")
+	if s.IsByAnother(lastCommit) && !s.Settings.DryRun {
+		s.Note("the changes will be logged as yours, not as " + lastCommit.Author + "'s; " +
+			"to name their author, set KVSH_AUTHOR for try itself")
+	}
+	restore := warnIfRestored(s, t.restore)
+	if err := s.Confirm("apply " + format.Plural(shown.count, "change")); err != nil {
+		return err
+	}
+
+	var conflicts map[dbconn.QueuedKey]bool
+	err = s.Change(session.WithoutPreview(ctx), func(tx engine.Tx) (err error) {
+		conflicts, err = applyAll(tx, each)
+		return err
+	})
+	// Check again, because the question may have been open for a long time.
+	warnIfRestored(s, restore)
+
+	isPartialConflict := errors.Is(err, edits.ErrChanged) && int64(len(conflicts)) != shown.count
+	if isPartialConflict && wantsPatch(s) {
+		return withSavedPatch(err, each, conflicts)
+	}
+	return err
+}
+
+// A changeSummary describes the changes that showChanges has listed.
+type changeSummary struct {
+	count   int64
+	outside families.OutsideKeys
+}
+
+// showChanges lists the changes of a run as notices, because stdout belongs to CMD. Unlike a
+// preview, it lists every change, since CMD may not make the same ones again.
+func showChanges(s *session.Session, each changeWalk, run changes.Interval) (changeSummary, error) {
+	options := s.Options()
+	summary := changeSummary{outside: families.OutsideKeys{}}
+	err := each(func(family string, d history.Difference) error {
+		d, err := run.WithoutExpiry(family, d)
+		if err != nil {
+			return err
+		}
+		summary.count++
+		summary.outside.Add(s, family, d.Key)
+
+		describe := changes.ChangeText
+		if d.New != nil && !secret.Is(d.New.Value) {
+			// The user has to approve this value, even if it replaces a secret.
+			describe = changes.UnhiddenChangeText
+		}
+		s.Tell(notice.Notice{Text: describe(&options, family, d), Styled: true})
+		return nil
+	})
+	return summary, err
+}
+
+// noteDirectWrites tells the user if the real database has changed since a revision, while the copy
+// has not.
+func noteDirectWrites(ctx context.Context, s *session.Session, since engine.Rev) {
+	_ = s.DB.View(ctx, func(now engine.Tx) error {
+		if now.Rev() != since {
+			s.Note("the real database has changed meanwhile; " +
+				"a program that loses " + session.TryVariable + " from its environment writes to it directly")
+		}
+		return nil
+	})
+}
+
+// warnIfRestored warns if there has been another restore since earlier. It returns the latest
+// restore.
+func warnIfRestored(s *session.Session, earlier manifest.Restore) manifest.Restore {
+	latest := s.LastRestore()
+	if latest.IsNewSince(earlier) {
+		s.Warn("the database was restored in the meantime; " +
+			"CMD computed these changes from the data before the restore")
+	}
+	return latest
+}
+
+// applyAll makes the changes in tx. If others have changed some of the keys, it returns those keys,
+// and an edits.ErrChanged that names all of them.
+func applyAll(tx engine.Tx, each changeWalk) (conflicts map[dbconn.QueuedKey]bool, err error) {
+	conflicts = map[dbconn.QueuedKey]bool{}
+	var names []string
+	err = each(func(family string, d history.Difference) error {
+		isExpired, err := hasOnlyExpired(tx, family, d)
+		if err != nil {
+			return fmt.Errorf("%s: %w", quote.Word(d.Key), err)
+		}
+		if isExpired {
+			d.Old = nil
+		}
+
+		err = edits.Apply(tx.In(family), d)
+		switch {
+		case errors.Is(err, edits.ErrChanged):
+			conflicts[dbconn.QueuedKey{Family: family, Key: d.Key}] = true
+			name := quote.Word(d.Key)
+			if family != "" {
+				name += " of " + family
+			}
+			names = append(names, name)
+		case err != nil:
+			return fmt.Errorf("%s: %w", quote.Word(d.Key), err)
+		}
+		return nil
+	})
+	if err != nil {
+		return conflicts, err
+	}
+
+	if len(names) > 0 {
+		return conflicts, fmt.Errorf("%s: %w", strings.Join(names, ", "), edits.ErrChanged)
+	}
+	return conflicts, nil
+}
+
+// hasOnlyExpired reports whether the old entry of d has expired, and nobody has written or deleted
+// the key since the copy was made.
+func hasOnlyExpired(tx engine.Tx, family string, d history.Difference) (bool, error) {
+	if d.Old == nil || d.Old.Live(tx.Now()) {
+		return false, nil
+	}
+	last, err := history.LastVersion(tx, family, d.Key)
+	return last.Rev == d.Old.Rev && last.Same(d.Old), err
+}
+
+// wantsPatch reports whether the other changes are to be saved after a conflict. A quiet script
+// gets no patch, because it would pile up files if it retries.
+func wantsPatch(s *session.Session) bool {
+	isInteractive := s.ErrTerminal || s.AskUser != nil
+	isQuietScript := s.Settings.Quiet && !isInteractive
+	return !s.Settings.DryRun && !isQuietScript
+}
+
+// withSavedPatch saves the changes that do not conflict, and returns conflictErr with the command
+// that imports them.
+func withSavedPatch(conflictErr error, each changeWalk, conflicts map[dbconn.QueuedKey]bool) error {
+	patch, err := savePatch(each, conflicts)
+	if err != nil {
+		return fmt.Errorf("%w; cannot save the changes: %v", conflictErr, err)
+	}
+	const text = "the other changes are saved as a patch; " +
+		"check that they make sense alone, and delete the file afterward; " +
+		"importing it overwrites any later changes to its keys"
+	return &exit.Error{Err: conflictErr, Hint: notice.Hint(text, "import", patch)}
+}
+
+// savePatch writes the changes that do not conflict to a temporary file and returns its path,
+// because CMD may be too costly to run again.
+func savePatch(each changeWalk, conflicts map[dbconn.QueuedKey]bool) (string, error) {
+	f, err := os.CreateTemp("", "kvsh-try-*.patch")
+	if err != nil {
+		return "", err
+	}
+	write, end, err := changes.DiffPatch(f)
+	if err != nil {
+		return f.Name(), errors.Join(err, f.Close())
+	}
+
+	err = each(func(family string, d history.Difference) error {
+		if conflicts[dbconn.QueuedKey{Family: family, Key: d.Key}] {
+			return nil
+		}
+		return write(family, d)
+	})
+	return f.Name(), errors.Join(err, end(), f.Close())
+}
