@@ -1,0 +1,111 @@
+package cmdline
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/datafile"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+
+	"github.com/spf13/cobra"
+)
+
+// mayBeDatabase reports whether the first word of a line can be a database. That is so only in the
+// arguments of the process, and only if they name no other.
+func mayBeDatabase(s *session.Session, word string) bool {
+	return s.Origin == session.FromArgs && s.Settings.DB == "" && word != "kvsh"
+}
+
+// databaseHint returns the hint for a line whose first word was probably meant as the database. A
+// word that resemblesCommand needs stronger evidence.
+func databaseHint(root *cobra.Command, line []string, resemblesCommand bool) (hint notice.Notice, ok bool) {
+	word, rest := line[0], line[1:]
+	if datafile.IsMissing(word) {
+		return notice.Hint("there is no file of that name either"), true
+	}
+
+	// Even beside backup.kv, "kvsh backup" is meant as a command, because no other command follows.
+	next := CommandWord(root, rest)
+	isMeantAsCommand := resemblesCommand && !IsCommand(next)
+	lacksSuffix := dbpath.IsDatabase(word+".kv") && !dbpath.IsDatabase(word)
+	if lacksSuffix && !isMeantAsCommand {
+		fixed := append([]string{word + ".kv"}, rest...)
+		return notice.Note("the database is called "+quote.Word(fixed[0]), notice.Fix(len(line), fixed...)), true
+	}
+
+	info, err := os.Stat(word)
+	isDir := err == nil && info.IsDir()
+	withFlag := notice.Fix(len(line), append([]string{"-d"}, line...)...)
+	switch {
+	case isDir && dbpath.IsDatabase(word):
+		return notice.Note("that is a database; select it with -d, or add a / after its name", withFlag), true
+	case resemblesCommand:
+		return notice.Notice{}, false
+	case isDir:
+		return notice.Note("that is a directory; to use it as a database, pass -d", withFlag), true
+	case mayBeNewDatabase(word, next):
+		return notice.Note("use -d for a database whose name does not end in .kv", withFlag), true
+	}
+	return notice.Notice{}, false
+}
+
+// mayBeNewDatabase reports whether a word that names no directory was probably meant as a database.
+// next is the word after it that is not a flag, or "". The word in "notes.db list" and "notes set"
+// was, but not in etcdctl's "member list".
+func mayBeNewDatabase(word, next string) bool {
+	spec := Lookup(next)
+	hasExtension := strings.Index(word, ".") > 0
+	if hasExtension {
+		return next == "" || spec != nil
+	}
+	wouldCreateIt := spec != nil && spec.Writes
+	return wouldCreateIt && !strings.ContainsAny(word, `.\`)
+}
+
+// NoteDatabaseOperand tells the user that an operand, which was taken for a key or pattern, is the
+// name of a database here. Many programs expect the database after the command. It says nothing if
+// the line names a database.
+func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err error) error {
+	spec := line.Spec()
+	isPath := func(o Operand) bool { return o.Kind.IsPath() }
+	takesPaths := spec.Program != NoProgram || slices.ContainsFunc(spec.Operands, isPath)
+	if s.Settings.DB != "" || spec == &undeclared || takesPaths {
+		return err
+	}
+	at := slices.IndexFunc(line.Operands, func(word string) bool {
+		return dbpath.IsDatabase(word) || (strings.HasSuffix(word, ".kvs") && dbpath.IsSnapshot(word))
+	})
+	if at < 0 {
+		return err
+	}
+
+	database := line.Operands[at]
+	fixed := []string{"kvsh", database}
+	if !session.NamesDatabase(database) {
+		fixed = []string{"kvsh", "-d", database}
+	}
+
+	// The hint moves the operand only if the command can do without it, unlike "set last_saved
+	// shop.kv".
+	others := slices.Delete(slices.Clone(line.Operands), at, at+1)
+	needed, _ := spec.OperandCount()
+	isSurplus := len(others) >= needed && line.Command.Args(line.Command, others) == nil
+	if isSurplus {
+		argAt := slices.Index(args, database)
+		fixed = slices.Concat(fixed, args[:argAt], args[argAt+1:])
+	}
+
+	// The error of the command comes before the note.
+	if err != nil {
+		s.Report(err)
+		err = exit.Reported(err)
+	}
+	text := quote.Word(database) + " is a database; put its name before the command"
+	s.Tell(notice.AlertIf(isSurplus, text, notice.Sh(fixed...)))
+	return err
+}

@@ -1,0 +1,100 @@
+package cmdline
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/datafile"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/times"
+	"kvsh/engine"
+)
+
+// maxComparedKeys limits how many keys SuggestSimilarKey reads.
+const maxComparedKeys = 10_000
+
+// SuggestSimilarKey adds a hint to err, the error about a missing key: the key that was probably
+// meant. It returns nil if there is none.
+func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err error) error {
+	if datafile.Is(s.Path()) && hasKey(tx, datafile.FirstRow) {
+		return &exit.Error{Err: err, Hint: rowNumberHint(s.Path(), typed[0])}
+	}
+	if !s.OutTerminal || s.Redirected {
+		return nil
+	}
+
+	key, ok := similarKey(tx, typed)
+	if !ok {
+		return nil
+	}
+	return &exit.Error{Err: err, Hint: notice.Hint(fmt.Sprintf("did you mean %s?", quote.Word(key)))}
+}
+
+// rowNumberHint explains how to look for a value in the data file at path, whose keys are row
+// numbers.
+func rowNumberHint(path, value string) notice.Notice {
+	text := "the key of a table is its row number, such as " + datafile.FirstRow + "; to find a row by a column"
+	ways := []notice.Command{notice.Run("list", "-v", "--where", "COLUMN="+value)}
+	if asMap, ok := datafile.MapImportCommand(path); ok {
+		ways = append(ways, asMap.WithLabel("to make each field of the object a key, import it"))
+	}
+	return notice.Note(text, ways...)
+}
+
+// similarKey looks for the typed words as one key, joined by spaces and without curly quotes. The
+// key may also have other capitals, or the leading zeros of import --number.
+func similarKey(tx engine.Tx, typed []string) (key string, ok bool) {
+	text := strings.Trim(strings.Join(typed, " "), curlyQuotes)
+
+	prefix := strings.TrimRight(text, "0123456789")
+	digits := text[len(prefix):]
+	zeros := strings.Repeat("0", max(len(datafile.FirstRow)-len(digits), 0))
+	numbered := prefix + zeros + digits
+	if hasKey(tx, numbered) {
+		return numbered, true
+	}
+
+	for e, err := range tx.Scan(engine.Range{KeysOnly: true, Limit: maxComparedKeys}) {
+		if err == nil && strings.EqualFold(e.Key, text) {
+			return e.Key, true
+		}
+	}
+	return "", false
+}
+
+func hasKey(tx engine.Tx, key string) bool {
+	_, err := tx.Get(key)
+	return err == nil
+}
+
+// SuggestDeletedKey adds a hint to err, the error about a missing key: the command that restores
+// the key. It returns nil if the key was never deleted.
+func SuggestDeletedKey(ctx context.Context, s *session.Session, key string, err error) error {
+	if !s.OutTerminal || s.Redirected {
+		return nil
+	}
+	if dbpath.IsSnapshot(s.Path()) {
+		// A snapshot has no undo, and a hint is not worth unpacking its history.
+		return nil
+	}
+	// The history has only committed versions.
+	if err := s.DB.LeaveGroup(); err != nil {
+		return err
+	}
+
+	// Only the newest version matters.
+	for v, versionErr := range s.DB.Reader().Versions(ctx, s.Settings.Family, key) {
+		if versionErr != nil || !v.Deleted {
+			break
+		}
+		text := fmt.Sprintf("it was deleted %s; to get it back", times.Ago(time.Now(), v.Stamp.Time()))
+		return &exit.Error{Err: err, Hint: notice.Hint(text, s.UndoKey(key)...)}
+	}
+	return nil
+}
