@@ -64,7 +64,7 @@ type containmentCheck struct {
 // script reports whether all lines of a script are self-contained. depth is the nesting of .read. A script with a syntax
 // error does not count, since it will not be committed.
 func (c *containmentCheck) script(sc session.Script, depth int) bool {
-	if depth > maxReading || (sc.File && !cmdline.CanReadAgain(sc.Name)) {
+	if depth > maxReadDepth || (sc.File && !cmdline.CanReadAgain(sc.Name)) {
 		return false
 	}
 	name, in, err := openScript(c.s, sc)

@@ -1,0 +1,90 @@
+package shell
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/session"
+	"kvsh/engine/ospath"
+	"kvsh/repl"
+	"kvsh/repl/words"
+)
+
+// completePath is completeFiles for a word that may begin with ~/ at the prompt. It writes out the
+// home directory, because a name may need quotes, in which ~ is an ordinary character.
+func completePath(s *session.Session, word string, suffixes ...string) lookup {
+	if s.Origin != session.FromShell || !startsAtHome(word) {
+		return completeFiles(word, suffixes...)
+	}
+
+	path := withHome(s, word)
+	find := completeFiles(path, suffixes...)
+	return func(ctx context.Context) repl.Completion {
+		found := find(ctx)
+		all := found.Candidates
+		if len(all) < 2 {
+			return found
+		}
+
+		// The editor inserts a common prefix only if it continues the typed word, so offer it as
+		// the one candidate.
+		common := words.Shared([]string{all[0].Text, cmp.Or(found.Greatest, all[len(all)-1].Text)})
+		if len(common) > len(path) {
+			return repl.Completion{Candidates: []repl.Candidate{{Text: common, Partial: true}}}
+		}
+		return found
+	}
+}
+
+// completeFiles completes the name of a file with one of the suffixes, one directory at a time. The
+// suffix "" matches all files.
+func completeFiles(word string, suffixes ...string) lookup {
+	typedDir, base := filepath.Split(word)
+	dir := cmp.Or(typedDir, ".")
+	return func(context.Context) (found repl.Completion) {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return found
+		}
+
+		for _, e := range entries {
+			isHidden := base == "" && strings.HasPrefix(e.Name(), ".")
+			if isHidden || !strings.HasPrefix(e.Name(), base) {
+				continue
+			}
+
+			c := repl.Candidate{Text: typedDir + e.Name()}
+			if leadsToDir(dir, e) {
+				c.Text += "/"
+				c.Partial = true
+			} else if !hasAnySuffix(e.Name(), suffixes) {
+				continue
+			}
+
+			if len(found.Candidates) < completionLimit {
+				found.Candidates = append(found.Candidates, c)
+			} else {
+				// The entries are sorted, so the last one that is left out is the greatest.
+				found.Greatest = c.Text
+			}
+		}
+		return found
+	}
+}
+
+// leadsToDir reports whether an entry of dir is a directory, or a symbolic link to one.
+func leadsToDir(dir string, e os.DirEntry) bool {
+	if e.Type()&os.ModeSymlink == 0 {
+		return e.IsDir()
+	}
+	info, err := os.Stat(ospath.Join(dir, e.Name()))
+	return err == nil && info.IsDir()
+}
+
+func hasAnySuffix(name string, suffixes []string) bool {
+	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
+}
