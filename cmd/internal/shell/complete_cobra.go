@@ -34,11 +34,13 @@ func answerCobra(ctx context.Context, s *session.Session, tree cmdline.Tree, arg
 	}
 	flag := attachedFlag(s, tree, before, word)
 	all, kind := candidatesOf(ctx, &s.Streams, tree, before, word)
+
 	directive := cobra.ShellCompDirectiveNoFileComp
 	needsExpansion := kind.IsPath() && startsAtHome(word[len(flag):])
 	if kind == cmdline.Path || needsExpansion {
 		directive = cobra.ShellCompDirectiveDefault // The client completes files by itself.
 	}
+
 	for _, c := range all {
 		if strings.ContainsAny(c.Text, "\t\n\r") || !utf8.ValidString(c.Text) {
 			continue

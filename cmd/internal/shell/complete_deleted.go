@@ -33,12 +33,14 @@ func (t withDeleted) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 	if r.Reverse {
 		return t.Tx.Scan(r)
 	}
+
 	start := t.family + "\x00" // of the internal keys of the family
 	from, to := r.Bounds()
 	from, to = start+from, start+to
 	if to == start {
 		to = t.family + "\x01"
 	}
+
 	return func(yield func(engine.Entry, error) bool) {
 		yielded := 0
 		var key []byte
@@ -50,6 +52,7 @@ func (t withDeleted) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 				yield(engine.Entry{}, err)
 				return
 			}
+
 			key = append(key[:0], strings.TrimPrefix(e.Key, start)...)
 			if r.Match != nil && !r.Match(key) {
 				continue

@@ -65,6 +65,7 @@ func HintAfter(root *cobra.Command, text string) string {
 			return "the quote is still open; Ctrl-C cancels"
 		}
 	}
+
 	typed, word, _, ok := words.At(text)
 	if !ok {
 		return ""
@@ -73,6 +74,7 @@ func HintAfter(root *cobra.Command, text string) string {
 		typed = append(typed, word)
 	}
 	typed = Translate(root, typed)
+
 	l := cmdline.Parse(root, typed)
 	switch {
 	case len(typed) == 1 && IsDotCommand(typed):

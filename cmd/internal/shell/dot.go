@@ -73,6 +73,7 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 	if d == nil {
 		return unknownDot(s, words)
 	}
+
 	operands := strings.Fields(d.Usage)[1:]
 	switch {
 	case len(args) < len(operands) && operands[len(args)][0] != '[':
@@ -83,9 +84,11 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 		e.Word = word
 		return e
 	}
+
 	if d.run != nil {
 		return d.run(ctx, s, args)
 	}
+
 	s.OutlastPager()
 	err := read(args[0])
 	switch {
@@ -169,6 +172,7 @@ func Greet(ctx context.Context, s *session.Session) {
 		keys, counted = n, err == nil
 		return nil
 	})
+
 	switch {
 	case err == nil && !counted: // counting took too long, so keys is only a part
 		s.Note(`run "count" for the number of keys, or "tree" for an overview`)
@@ -184,6 +188,7 @@ func Greet(ctx context.Context, s *session.Session) {
 	case errors.Is(err, engine.ErrUnavailable): // a server that does not answer
 		s.Report(err)
 	}
+
 	if len(families) > 0 {
 		s.Note("column families: " + session.JoinFirst(families, int64(len(families))) + `; ".set cf NAME" selects one`)
 	}
