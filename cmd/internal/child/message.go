@@ -159,6 +159,7 @@ func (l *link) receive() (message, error) {
 	if m.kind != orderStart {
 		return m, nil
 	}
+
 	controls, err := syscall.ParseSocketControlMessage(rights[:rightsSize])
 	if err != nil || len(controls) != 1 {
 		return message{}, syscall.EBADMSG
@@ -167,6 +168,7 @@ func (l *link) receive() (message, error) {
 	if err != nil {
 		return message{}, err
 	}
+
 	body := make([]byte, m.value)
 	if _, err := io.ReadFull(l.socket, body); err != nil {
 		return message{}, err

@@ -23,6 +23,7 @@ func SharedOutput(ctx context.Context, t *terminal.Terminal, wholeLines bool) (s
 	if err := t.FlushOutput(); err != nil {
 		return nil, nil, nil, err
 	}
+
 	line, data, notes := t.Progress, t.Data, t.Notes
 	var writing sync.Mutex // one for all streams, because they may lead to the same pipe
 	inTurn := func(write writerFunc) writerFunc {
@@ -32,6 +33,7 @@ func SharedOutput(ctx context.Context, t *terminal.Terminal, wholeLines bool) (s
 			return write(b)
 		}
 	}
+
 	var mergers []*merger
 	share := func(w io.Writer, isTerminal bool) io.Writer {
 		file, isFile := w.(*os.File)
@@ -45,6 +47,7 @@ func SharedOutput(ctx context.Context, t *terminal.Terminal, wholeLines bool) (s
 		mergers = append(mergers, m)
 		return m
 	}
+
 	t.Notes = inTurn(notes.Write)
 	stderr = share(t.Err, t.ErrTerminal)
 	switch {
@@ -59,6 +62,7 @@ func SharedOutput(ctx context.Context, t *terminal.Terminal, wholeLines bool) (s
 	default:
 		stdout = share(t.Out, t.OutTerminal)
 	}
+
 	return stdout, stderr, func() (err error) {
 		for _, m := range mergers {
 			err = cmp.Or(err, m.close(ctx))

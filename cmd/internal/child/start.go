@@ -116,14 +116,17 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if c.Stdout == nil && t.Redirected {
 		c.Stdout = t.Data
 	}
 	c.Stdout, c.Stderr = cmp.Or(c.Stdout, t.Out), cmp.Or(c.Stderr, t.Err)
 	c.Lock = cmp.Or(c.Lock, &Lock{ProgramOnly: true})
+
 	r := &Run{command: c, terminal: t, ctx: ctx, signals: make(chan os.Signal, 16), received: map[syscall.Signal]time.Time{}}
 	notify(r.signals, c.Policy.signals()...)
 	proc.SupervisedChildren.Add(1)
+
 	err = cmp.Or(ctx.Err(), r.streams.open(&c))
 	pid := 0
 	if err == nil {
@@ -135,6 +138,7 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 		_ = r.streams.finish(ctx) // nothing was written
 		return nil, cmp.Or(ctx.Err(), err)
 	}
+
 	if c.Started != nil {
 		c.Started(pid)
 	}
@@ -158,6 +162,7 @@ func (r *Run) start(l *launch) (pid int, err error) {
 	if c.Lock.Lease != nil {
 		l.killDelay = leaseGrace // only kvsh renews it
 	}
+
 	r.keeper, err = c.Pool.take()
 	if err != nil {
 		return 0, fmt.Errorf("start a process to supervise the program: %w", err)
@@ -166,6 +171,7 @@ func (r *Run) start(l *launch) (pid int, err error) {
 		r.keeper.close()
 		return 0, fmt.Errorf("pass the program to the process that supervises it: %v", err) // a wrapped EPIPE would mean stdout
 	}
+
 	m, keeperLives := <-r.keeper.messages
 	switch {
 	case !keeperLives:
@@ -239,6 +245,7 @@ func startKeeper() (*keeperProcess, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ours, theirs, err := socketPair()
 	if err != nil {
 		return nil, err
@@ -249,6 +256,7 @@ func startKeeper() (*keeperProcess, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	// The socket is stdin, because descriptor 3 and the following may be the user's, which the program inherits.
 	process := &exec.Cmd{Path: self, Args: []string{"keeper", keeperFlag}, Env: append(os.Environ(), "GOMAXPROCS=1"), Stdin: theirs}
 	if err := process.Start(); err != nil {

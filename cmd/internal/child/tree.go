@@ -37,6 +37,7 @@ func (t *tree) members(programLives bool) []process {
 	if len(table) == 0 && programLives {
 		return []process{{pid: t.program}}
 	}
+
 	keeper := os.Getpid()
 	children := map[int][]process{}
 	for _, p := range table {
@@ -45,6 +46,7 @@ func (t *tree) members(programLives bool) []process {
 		}
 		children[p.parent] = append(children[p.parent], p)
 	}
+
 	session, _ := unix.Getsid(0)
 	var members []process
 	byPid := map[int]process{}
@@ -58,6 +60,7 @@ func (t *tree) members(programLives bool) []process {
 			members, byPid[p.pid] = append(members, p), p
 		}
 	}
+
 	if !adoptsOrphans {
 		t.seen = byPid
 	}
