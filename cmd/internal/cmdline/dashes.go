@@ -28,11 +28,13 @@ func findOneDashFlag(root *cobra.Command, words []string) (found oneDashFlag) {
 	if !slices.ContainsFunc(words, mayBeOneDashFlag) {
 		return found
 	}
+
 	line := Parse(root, words)
 	c, isData := line.Command, false
 	if c.DisableFlagParsing { // The command is unknown, or is really the value of a flag, as in -mode json.
 		c = root
 	}
+
 	owner := root // of the flags at this place in the line
 	for i, role := range line.Roles {
 		isPastFlags := role == AsEnd || (c == root && (role == AsCommand || role == AsOperand))
@@ -47,6 +49,7 @@ func findOneDashFlag(root *cobra.Command, words []string) (found oneDashFlag) {
 		if role == AsValue || !spellsLongFlag(owner, name) {
 			continue
 		}
+
 		f := oneDashFlag{command: c, name: name, mayBeMeant: isData || words[i] == "-db"}
 		if !f.mayBeMeant {
 			return f
