@@ -134,6 +134,7 @@ func (q *Queue) scanDeadlines(ctx context.Context, onlyForgotten bool) (jobs []j
 		defer q.deadlines.SetNow(now)
 		return q.selectsValue(e.Key, e.Value)
 	}
+
 	var future agenda
 	err = q.db.View(ctx, func(tx engine.Tx) error {
 		jobs, rev, future = nil, tx.Rev(), agenda{}
@@ -156,6 +157,7 @@ func (q *Queue) scanDeadlines(ctx context.Context, onlyForgotten bool) (jobs []j
 	if err != nil {
 		return nil, 0, err
 	}
+
 	q.now, q.agenda = now, future
 	slices.SortFunc(jobs, compareJobs)
 	return jobs, rev, nil

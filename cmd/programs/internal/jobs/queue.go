@@ -233,6 +233,7 @@ func (q *Queue) watch(ctx context.Context) <-chan arrival {
 	}
 	arrivals := make(chan arrival, ahead)
 	commits := q.db.Watch(ctx, q.rev)
+
 	go func() {
 		for c, err := range commits {
 			a := arrival{rev: c.Rev, err: err}
@@ -242,6 +243,7 @@ func (q *Queue) watch(ctx context.Context) <-chan arrival {
 			if len(a.jobs) == 0 && a.err == nil {
 				continue
 			}
+
 			select {
 			case arrivals <- a:
 			case <-ctx.Done():

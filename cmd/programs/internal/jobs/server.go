@@ -49,6 +49,7 @@ func (w *Worker) takeOldest(ctx context.Context) error {
 		return err
 	}
 	err = w.readAll(ctx, claims)
+
 	var missed []job
 	for _, c := range claims {
 		switch {
@@ -66,6 +67,7 @@ func (w *Worker) takeOldest(ctx context.Context) error {
 			missed = append(missed, c.job)
 		}
 	}
+
 	// The server did not find these keys, but they exist. They were written just now, or Redis has evicted its index of keys.
 	for _, j := range missed {
 		mayTake := w.room() > 0 && !w.isToldToStop()
