@@ -122,12 +122,14 @@ func (m *memo) run(ctx context.Context) (old []byte, err error) {
 	if _, err := m.s.DB.Open(dbconn.ToWrite); err != nil {
 		return nil, err
 	}
+
 	unreadable, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0) // a program that reads stdin fails: no output is kept that would need it
 	if err != nil {
 		return nil, err
 	}
 	defer unreadable.Close()
 	command := child.Command{Words: m.program, Stdin: unreadable, Stdout: m}
+
 	if !m.s.Settings.DryRun {
 		if dbpath.CheckHasFiles(m.s.Path()) == nil {
 			err := local.Create(ctx, m.s.Path(), local.Options{OnNotice: m.s.NoticesOf(m.s.Path())})
@@ -135,6 +137,7 @@ func (m *memo) run(ctx context.Context) (old []byte, err error) {
 				return nil, err
 			}
 		}
+
 		lock, err := m.s.Locks().Hold(ctx, ".memo-"+locks.Digest(m.s.Settings.Family, m.key), m.wait)
 		if err != nil {
 			return nil, err
@@ -143,12 +146,14 @@ func (m *memo) run(ctx context.Context) (old []byte, err error) {
 		if lock.File != nil {
 			defer os.Remove(lock.File.Name()) // there may be as many files as keys
 		}
+
 		if old, err = m.old(ctx); !errors.Is(err, engine.ErrNotFound) {
 			return old, err
 		}
 		lock.ProgramOnly = true
 		command = lock.Cover(command)
 	}
+
 	restore := m.s.LastRestore()
 	err = m.s.RunProgram(ctx, command)
 	if info, statErr := m.s.StdinFile.Stat(); len(m.output) == 0 && statErr == nil && info.Mode()&os.ModeNamedPipe != 0 {
@@ -157,6 +162,7 @@ func (m *memo) run(ctx context.Context) (old []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	_, err = m.s.DB.Update(ctx, func(tx engine.Tx) error {
 		w := engine.Write{Key: m.key, Value: m.output}
 		if m.ttl > 0 {
