@@ -79,3 +79,17 @@ func TestRevAndAuthorAsData(t *testing.T) {
 		filetest.CheckImport(t, files.ImportOptions{}, c.file, c.want)
 	}
 }
+
+func TestUnusableSelection(t *testing.T) {
+	for file, want := range map[string]string{
+		`{"a":[{"id":1,"n":2}],"b":[{"n":3}]}`:  "1=2",
+		`{"a":[{"id":1}],"b":{"c":[{"id":2}]}}`: `error: "a" and "b.c" both have records; choose one with jq`,
+		`{"id":"","n":1}`:                       "error: empty key",
+		`{"id":1}`:                              `error: no field "n"`,
+	} {
+		filetest.CheckImport(t, files.ImportOptions{Key: "id", Value: "n"}, file, want)
+	}
+
+	const page = `{"items":[{"key":"a","value":"1"}]}` + "\n"
+	filetest.CheckImport(t, files.ImportOptions{}, page+page, `error: the records are in the field "items"`)
+}

@@ -86,3 +86,21 @@ func TestChecksumWithOtherEscapes(t *testing.T) {
 	filetest.CheckImport(t, o, strings.ReplaceAll(file, "\n", "\r\n"), want)
 	filetest.CheckImport(t, o, strings.ReplaceAll(file, "coder", "cider"), "error: checksum mismatch")
 }
+
+func TestFraming(t *testing.T) {
+	const (
+		header  = `{"kvsh":"export","version":1}` + "\n"
+		trailer = `{"kvsh":"end","count":0,"checksum":"00000000"}`
+		record  = `{"key":"a","value":"1"}` + "\n"
+	)
+	for _, c := range []struct{ file, want string }{
+		{"```json\n" + record + "```\n", "a=1"},
+		{"[" + record, "error: the array is cut off"},
+		{header + trailer, "error: no line feed after the end record"},
+		{header + trailer + "\n" + trailer + "\n", "error: an end record without a header"},
+		{header + trailer + "\n" + record, "error: an object after the end record"},
+		{header + header, "error: a header after the first line"},
+	} {
+		filetest.CheckImport(t, files.ImportOptions{Format: files.JSONL}, c.file, c.want)
+	}
+}

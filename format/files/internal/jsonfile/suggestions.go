@@ -1,0 +1,218 @@
+package jsonfile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kvsh/format"
+	"kvsh/format/field"
+	"kvsh/format/files/internal/codec"
+)
+
+// This file explains why an object cannot be imported, and suggests flags with which it can.
+
+// missingField returns the error for an object that lacks the required field want.
+func (m *jsonReader) missingField(want string, isOnly bool) *codec.InputError {
+	lists := m.recordLists(m.members, nil)
+	if len(lists) == 1 && m.mayBeFirstWrapper() {
+		return m.missingFieldOfWrapper(lists[0], want, isOnly)
+	}
+
+	names := namesOf(m.members)
+	if want != m.Opt.Value && m.mayWrapEmptyList(isOnly) {
+		return m.NoFieldError(names, want, nil)
+	}
+	return m.NoFieldError(names, want, m.fieldSuggestions(m.members, want))
+}
+
+// mayBeFirstWrapper reports whether the current object stands at the top level, before any record,
+// and has no ID that would make it a record itself.
+func (m *jsonReader) mayBeFirstWrapper() bool {
+	isTopLevel := !m.isNested && !m.isArray
+	return isTopLevel && !m.Out.HasRecords && !m.hasID()
+}
+
+// missingFieldOfWrapper is like missingField, but describes the records that the object wraps.
+func (m *jsonReader) missingFieldOfWrapper(list recordList, want string, isOnly bool) *codec.InputError {
+	wrapperFields, recordFields := namesOf(m.members), namesOf(list.first)
+
+	// A key field that the wrapper has too would make the wrapper the only record.
+	suggestions := slices.DeleteFunc(m.fieldSuggestions(list.first, want), func(s codec.Suggestion) bool {
+		return selectsKey(s) && slices.Contains(wrapperFields, suggestedKey(s))
+	})
+	e := m.NoFieldError(recordFields, want, suggestions)
+
+	where := "the records are in the field " + list.quotedPath()
+	if slices.Contains(recordFields, want) {
+		e.Reason = where
+	} else {
+		e.Reason = where + ": " + e.Reason
+	}
+
+	// In a file with several objects, --number would number the wrappers, not the records.
+	if !isOnly {
+		e.Suggestions = slices.DeleteFunc(e.Suggestions, func(s codec.Suggestion) bool { return !selectsKey(s) })
+		codec.Suggest(e, m.fieldSuggestions(m.members, want)...)
+	}
+	return e
+}
+
+// nullFieldError returns the error for a required field that is null.
+func (m *jsonReader) nullFieldError(name string) error {
+	suggestions := m.Report.SuggestKeys()
+	if name == "value" && !m.Opt.SelectsFields() {
+		for i := range suggestions {
+			suggestions[i].Text = "to store every value inside a JSON object, " + suggestions[i].Text
+		}
+	}
+	return m.In.LineError("the field "+format.QuoteStart([]byte(name))+" is null", suggestions...)
+}
+
+// ambiguousListsError returns the error for a wrapper in which two lists could hold the records.
+func (m *jsonReader) ambiguousListsError(a, b recordList) error {
+	tool := "jq"
+	if m.isConverted {
+		tool = "kvsh FILE get FIELD"
+	}
+	return m.In.LineError(fmt.Sprintf("the fields %s and %s both have records; choose one with %s",
+		a.quotedPath(), b.quotedPath(), tool))
+}
+
+func selectsKey(s codec.Suggestion) bool { return slices.Contains(s.Flags, "--key") }
+
+// suggestedKey returns FIELD, given a suggestion whose flags begin with --key FIELD.
+func suggestedKey(s codec.Suggestion) string { return s.Flags[1] }
+
+// isScalar reports whether a member holds neither an object nor a list.
+func (f member) isScalar() bool {
+	first := unwrapMongo(f.value)[0]
+	return first != '{' && first != '['
+}
+
+// wrappedPath returns the path to the scalar in a field such as DynamoDB's "id":{"S":"u1"}, which
+// is an object with no other member. It returns "" for any other field, and for a path that could
+// not be pasted as a key.
+func (m *jsonReader) wrappedPath(f member) string {
+	inner := m.membersOf(unwrapMongo(f.value))
+	if len(inner) != 1 || !inner[0].isScalar() {
+		return ""
+	}
+
+	path := f.name + "." + inner[0].name
+	needsQuotes := inner[0].name == "" || strings.ContainsAny(inner[0].name, `.,"`)
+	if needsQuotes || format.Safe(path) != path {
+		return ""
+	}
+	return path
+}
+
+// noteWrappedKey says how to take the named key fields out of their wrappers, if they have any.
+// Unwrapping them without being asked would rename the keys of earlier imports.
+func (m *jsonReader) noteWrappedKey(names []string) {
+	var paths []string
+	for _, name := range names {
+		paths = append(paths, cmp.Or(m.wrappedPath(member{name, m.fieldValue(name)}), name))
+	}
+	if !slices.Equal(paths, names) {
+		m.Report.Assume("keys stored as JSON objects (see --key " + format.Safe(strings.Join(paths, ",")) + ")")
+	}
+}
+
+// hasID reports whether the object has a scalar field with a name such as id.
+func (m *jsonReader) hasID() bool {
+	return slices.ContainsFunc(m.members, func(f member) bool { return codec.IsIDName(f.name) && f.isScalar() })
+}
+
+// fieldSuggestions is like Options.KeySuggestions, for the members of an object. It never suggests
+// an object or a list as the key, because that would turn it into a string. If an object only wraps
+// a scalar, it suggests the path to the scalar instead.
+func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Suggestion {
+	isComposite := map[string]bool{}
+	wrappedPaths := map[string]string{}
+	for _, f := range members {
+		isComposite[f.name] = !f.isScalar()
+		wrappedPaths[f.name] = m.wrappedPath(f)
+	}
+
+	var suggestions []codec.Suggestion
+	for _, s := range m.Opt.KeySuggestions(namesOf(members), want) {
+		if codec.IsKeyColumn(s) && isComposite[suggestedKey(s)] {
+			path := wrappedPaths[suggestedKey(s)]
+			if path == "" {
+				continue
+			}
+			s = codec.KeyColumnSuggestion(path)
+		}
+		suggestions = append(suggestions, s)
+	}
+
+	// A pair of fields comes last, because it drops the other fields.
+	key, value, isPair := pairFields(namesOf(members))
+	if isPair && !isComposite[key] && !m.Opt.SelectsFields() {
+		suggestions = append(suggestions, codec.Suggestion{
+			Text:  "to store only the field " + value + " as the value",
+			Flags: []string{"--key", key, "--value", value},
+		})
+	}
+
+	if want == m.Opt.Value || m.Opt.Secret {
+		return suggestions
+	}
+	beforeNumber := slices.IndexFunc(suggestions, codec.NumbersRecords)
+	return slices.Insert(suggestions, beforeNumber, m.nestedKeySuggestions(members)...)
+}
+
+// nestedKeySuggestions suggests the paths of nested fields that could be the key.
+func (m *jsonReader) nestedKeySuggestions(members []member) (suggestions []codec.Suggestion) {
+	for _, outer := range members {
+		for _, inner := range m.membersOf(outer.value) {
+			if !m.isLikelyKey(outer.name, inner.name) || !inner.isScalar() {
+				continue
+			}
+			path := outer.name + "." + inner.name
+			if path != m.Opt.Key && format.Safe(path) == path {
+				suggestions = append(suggestions, codec.KeyColumnSuggestion(path))
+			}
+		}
+	}
+	return suggestions
+}
+
+// isLikelyKey reports whether the field parent.name has the name that the user gave to --key, or is
+// a name or ID in the place where Kubernetes or GeoJSON keeps one.
+func (m *jsonReader) isLikelyKey(parent, name string) bool {
+	if m.Opt.Key != "" && name == m.Opt.Key {
+		return true
+	}
+	describesRecord := parent == "metadata" || parent == "properties"
+	identifies := strings.EqualFold(name, "name") || codec.IsIDName(name) || field.NamesID(name)
+	return describesRecord && identifies
+}
+
+// valueName matches the name of a field such as Value or ParameterValue, and captures its stem.
+var valueName = codec.LazyRegexp(`(?i)^(\w*)value$`)
+
+// pairFields looks for two names that stand for a key and its value, such as Name and Value, or
+// OutputKey and OutputValue. It ignores the fields of an export, which need no flags.
+func pairFields(names []string) (key, value string, ok bool) {
+	byLowerCase := map[string]string{}
+	for _, name := range names {
+		byLowerCase[strings.ToLower(name)] = name
+	}
+
+	for _, value := range names {
+		match := valueName().FindStringSubmatch(value)
+		if match == nil {
+			continue
+		}
+		stem := strings.ToLower(match[1])
+		key := cmp.Or(byLowerCase[stem+"key"], byLowerCase[stem+"name"])
+		isExport := key == "key" && value == "value"
+		if key != "" && !isExport {
+			return key, value, true
+		}
+	}
+	return "", "", false
+}
