@@ -149,7 +149,7 @@ func (m *redisReader) readCollection(c *collection) error {
 	if c.unpack != nil && !c.hasNodes {
 		return m.readNode(c)
 	}
-	count, _, err := m.readLength()
+	count, err := m.readLength()
 	for ; count > 0 && err == nil; count-- {
 		if c.hasNodes {
 			err = m.readNode(c)
@@ -167,9 +167,9 @@ func (m *redisReader) readElement(c *collection) (err error) {
 		var n uint64
 		switch part {
 		case 'n':
-			e.name, err = m.readString(nil, codec.MaxValueSize)
+			e.name, err = m.readValueString(nil)
 		case 'v':
-			e.value, err = m.readString(nil, codec.MaxValueSize)
+			e.value, err = m.readValueString(nil)
 		case 't':
 			e.score, err = m.readTextScore()
 		case 'd':
@@ -179,7 +179,7 @@ func (m *redisReader) readElement(c *collection) (err error) {
 			n, err = m.readUint64()
 			e.expires = int64(n)
 		case 'r':
-			n, _, err = m.readLength()
+			n, err = m.readLength()
 			if n > 0 {
 				e.expires = c.earliestExpiry + int64(n) - 1
 			}
@@ -197,9 +197,8 @@ func (m *redisReader) readTextScore() (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	const firstSpecial = 253
-	if length[0] >= firstSpecial {
-		return []float64{math.NaN(), math.Inf(1), math.Inf(-1)}[length[0]-firstSpecial], nil
+	if length[0] >= firstSpecialScore {
+		return []float64{math.NaN(), math.Inf(1), math.Inf(-1)}[length[0]-firstSpecialScore], nil
 	}
 	text, err := m.readBytes(int(length[0]))
 	if err != nil {
@@ -216,7 +215,7 @@ func (m *redisReader) readTextScore() (float64, error) {
 func (m *redisReader) readNode(c *collection) error {
 	if c.hasNodeTypes {
 		const plainNode = 1 // one large element
-		nodeType, _, err := m.readLength()
+		nodeType, err := m.readLength()
 		if err != nil {
 			return err
 		}
@@ -224,7 +223,7 @@ func (m *redisReader) readNode(c *collection) error {
 			return m.readElement(c)
 		}
 	}
-	packed, err := m.readString(nil, codec.MaxValueSize)
+	packed, err := m.readValueString(nil)
 	if err != nil || m.isTooLarge {
 		return err
 	}

@@ -1,0 +1,243 @@
+package redisfile
+
+import "fmt"
+
+// An rdbLayout describes the data of a value type or an opcode just well enough to skip it.
+type rdbLayout struct {
+	// typeName names a value type for the user. It is empty for an opcode.
+	typeName string
+
+	// parts has a character for each part of the data. Spaces mean nothing.
+	//
+	//	n       a length
+	//	s       a string
+	//	f       a number as text, with its length in one byte
+	//	1 4 8   that many bytes
+	//	m       the data of a module
+	//	(…)     a count, followed by that many repetitions of the enclosed parts
+	parts string
+}
+
+// rdbLayouts has the layouts of Redis by their codes. A type has one code for each of its encodings.
+var rdbLayouts = map[byte]rdbLayout{
+	1:  {"list", "(s)"},
+	10: {"list", "s"},
+	14: {"list", "(s)"},
+	18: {"list", "(ns)"},
+
+	2:  {"set", "(s)"},
+	11: {"set", "s"},
+	20: {"set", "s"},
+
+	3:  {"zset", "(sf)"},
+	5:  {"zset", "(s8)"},
+	12: {"zset", "s"},
+	17: {"zset", "s"},
+
+	4:  {"hash", "(ss)"},
+	9:  {"zipmap of Redis 2.4", "s"},
+	13: {"hash", "s"},
+	16: {"hash", "s"},
+	22: {"hash", "(nss)"},
+	23: {"hash", "s"},
+	24: {"hash", "8(nss)"},
+	25: {"hash", "8s"},
+
+	15: {"stream", "(ss)nnn(snn(88 8n)(s8(88)))"},
+	19: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s8(88)))"},
+	21: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s88(88)))"},
+	26: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s88(88)))nn(s(snn))nn"},
+	27: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s88(88))(88))nn(s(snn))nn"},
+
+	7: {"module", "nm"},
+
+	// The layout of an array depends on its contents. See skipArray.
+	arrayType: {typeName: "array"},
+
+	// These opcodes hold functions, metadata and eviction statistics.
+	243: {parts: "(4m)"},
+	244: {parts: "nnn"},
+	245: {parts: "s"},
+	247: {parts: "nnnm"},
+	248: {parts: "n"},
+	249: {parts: "1"},
+	250: {parts: "ss"},
+	251: {parts: "nn"},
+}
+
+// The codes in this range do not mean the same in Valkey as in Redis.
+const (
+	firstValkeyCode = 22
+	lastValkeyCode  = 243
+)
+
+// valkeyLayouts replaces rdbLayouts for the codes from firstValkeyCode to lastValkeyCode.
+var valkeyLayouts = map[byte]rdbLayout{22: {"hash", "(ss8)"}}
+
+// layoutOf returns the layout of a value type or an opcode in the current dump.
+func (m *redisReader) layoutOf(code byte) (rdbLayout, error) {
+	layouts := rdbLayouts
+	if m.isValkey && firstValkeyCode <= code && code <= lastValkeyCode {
+		layouts = valkeyLayouts
+	}
+
+	layout, ok := layouts[code]
+	if !ok {
+		return rdbLayout{}, m.In.ErrorAt(0, fmt.Sprintf("unknown type %d in the dump", code))
+	}
+	return layout, nil
+}
+
+// skipLayout skips data that is not imported, given the parts of its rdbLayout.
+func (m *redisReader) skipLayout(parts string) error {
+	for parts != "" {
+		part, rest := parts[0], parts[1:]
+
+		var err error
+		switch part {
+		case 'n':
+			_, err = m.readLength()
+		case 's':
+			err = m.skipString()
+		case '1', '4', '8':
+			err = m.discard(uint64(part - '0'))
+		case 'f':
+			err = m.skipTextScore()
+		case 'm':
+			err = m.skipModule()
+		case '(':
+			var repeated string
+			repeated, rest = cutGroup(parts)
+			err = m.skipRepeated(repeated)
+		}
+		if err != nil {
+			return err
+		}
+		parts = rest
+	}
+	return nil
+}
+
+// cutGroup splits parts, which begins with a parenthesis, at the matching parenthesis.
+func cutGroup(parts string) (inside, after string) {
+	depth := 0
+	for i := 0; ; i++ {
+		switch parts[i] {
+		case '(':
+			depth++
+		case ')':
+			depth--
+		}
+		if depth == 0 {
+			return parts[1:i], parts[i+1:]
+		}
+	}
+}
+
+// skipRepeated reads a count, and skips that many repetitions of parts.
+func (m *redisReader) skipRepeated(parts string) error {
+	count, err := m.readLength()
+	if err != nil {
+		return err
+	}
+	for range count {
+		if err := m.skipLayout(parts); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// In a score that is stored as text, the lengths from firstSpecialScore on stand for NaN and the
+// infinities. No text follows them.
+const firstSpecialScore = 253
+
+func (m *redisReader) skipTextScore() error {
+	length, err := m.readByte()
+	if err != nil || length >= firstSpecialScore {
+		return err
+	}
+	return m.discard(uint64(length))
+}
+
+// skipArray skips an array: a count, a flag that may announce one more number, and the elements.
+func (m *redisReader) skipArray() error {
+	count, err := m.readLength()
+	if err != nil {
+		return err
+	}
+	hasNext, err := m.readLength()
+	if err != nil {
+		return err
+	}
+	if hasNext == 1 {
+		if _, err := m.readLength(); err != nil {
+			return err
+		}
+	}
+
+	for range count {
+		if err := m.skipArrayElement(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skipArrayElement skips an index, a type, and either a number of 8 bytes or a string.
+func (m *redisReader) skipArrayElement() error {
+	const (
+		integerElement = 1
+		floatElement   = 2
+	)
+
+	if _, err := m.readLength(); err != nil {
+		return err
+	}
+	elementType, err := m.readLength()
+	if err != nil {
+		return err
+	}
+	if elementType == integerElement || elementType == floatElement {
+		return m.discard(8)
+	}
+	return m.skipString()
+}
+
+// Each item in the data of a Redis module begins with one of these tags.
+const (
+	moduleEnd = iota
+	moduleSigned
+	moduleUnsigned
+	moduleFloat
+	moduleDouble
+	moduleString
+)
+
+// skipModule skips the data of a Redis module.
+func (m *redisReader) skipModule() error {
+	for {
+		tag, err := m.readLength()
+		if err != nil {
+			return err
+		}
+
+		switch tag {
+		case moduleEnd:
+			return nil
+		case moduleSigned, moduleUnsigned:
+			_, err = m.readLength()
+		case moduleFloat:
+			err = m.discard(4)
+		case moduleDouble:
+			err = m.discard(8)
+		case moduleString:
+			err = m.skipString()
+		default:
+			return m.In.ErrorAt(0, fmt.Sprintf("unknown module data: %d", tag))
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
