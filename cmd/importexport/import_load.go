@@ -1,0 +1,249 @@
+package importexport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/importer"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/userfile"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/format/files"
+	"kvsh/format/secret"
+
+	"github.com/spf13/cobra"
+)
+
+// A loadedFile is the outcome of an import that has succeeded.
+type loadedFile struct {
+	start time.Time
+
+	// records parses the file, input turns its records into writes, and encrypt applies --secret.
+	records *files.Importer
+	input   *importer.Input
+	encrypt *importEncrypter
+
+	// These describe the effect on the database.
+	result  engine.LoadResult
+	written dbconn.WriteResult
+	losses  lossWatcher
+}
+
+func (f *loadedFile) hasChanges() bool { return f.result.Added+f.result.Changed+f.result.Deleted > 0 }
+
+// A fileLoader reads one file and writes its records. On the way, it fills in a loadedFile.
+type fileLoader struct {
+	loadedFile
+
+	c        *cobra.Command
+	s        *session.Session
+	o        *importOptions
+	name     string
+	progress *proc.StatusLine
+
+	// These watch the writes, so that explainError can give a precise hint.
+	plain plainKeys
+	sizer *batchSizer
+}
+
+// errPreviewFailed ends a dry run that may still work without its preview. The user has already
+// been told the cause.
+var errPreviewFailed = errors.New("the preview has failed")
+
+// loadFile reads the named file, or stdin for "-", and writes its records.
+func loadFile(c *cobra.Command, s *session.Session, name string, o importOptions) (*loadedFile, error) {
+	l := &fileLoader{c: c, s: s, o: &o, name: name}
+	l.start = time.Now()
+
+	in, file, err := userfile.OpenImport(c, s, name, &o.ImportOptions)
+	if err != nil {
+		return nil, explainOpenError(name, err)
+	}
+	defer in.Close()
+
+	l.encrypt, err = newImportEncrypter(c.Context(), s, o.Secret)
+	if err != nil {
+		return nil, err
+	}
+
+	l.progress = s.StartProgress("import")
+	defer l.progress.End()
+
+	if err := l.startReading(l.progress.Reading(in, file)); err != nil {
+		return nil, err
+	}
+	s.Settings.Archive = o.archive(l.records.Format)
+
+	if err := l.load(); err != nil {
+		return nil, l.explainError(err)
+	}
+	return &l.loadedFile, nil
+}
+
+// startReading detects the format of the file, and sets l.records and l.input.
+func (l *fileLoader) startReading(in io.Reader) (err error) {
+	l.records, err = files.NewImporter(in, l.o.ImportOptions)
+	if err != nil {
+		return userfile.WithHint(l.c, l.s, err)
+	}
+
+	linesBecomeKeys := l.records.Format == files.Lines && !l.o.Number
+	if l.o.Secret && linesBecomeKeys {
+		return exit.Usagef("--secret: each line would become a key, and keys are not encrypted").
+			WithHint("--number stores the lines as values; set --secret --file FILE KEY stores the whole file")
+	}
+
+	l.input = importer.NewInput(l.records, l.o.Options, l.start)
+	return nil
+}
+
+// load writes the input to the database, and sets l.result and l.written.
+func (l *fileLoader) load() (err error) {
+	writes := l.prepareWrites()
+	ctx := l.loadContext()
+
+	mustCompare := l.o.Delete || l.o.diff || l.o.IsMerged
+	comparesForPreview := !mustCompare && l.showsPreview()
+	if mustCompare || comparesForPreview {
+		compared := comparedImport{s: l.s, o: l.o, endProgress: l.progress.End}
+		l.result, l.written, err = compared.run(ctx, l.input, writes)
+	} else {
+		l.result, l.written, err = l.loadDirectly(ctx, writes)
+	}
+	l.progress.End()
+
+	if comparesForPreview && mayWorkWithoutPreview(l.name, err) {
+		preview := l.s.NewPreview()
+		preview.Stop(err)
+		preview.Show()
+		return errPreviewFailed
+	}
+	if err != nil {
+		return err
+	}
+	return l.checkDryRunTime(l.c.Context(), l.s, l.o.commitTime)
+}
+
+// prepareWrites returns the writes of the input, passed through each stage that this import needs.
+func (l *fileLoader) prepareWrites() dbconn.Writes {
+	ctx := l.c.Context()
+	writes := l.encrypt.writes(ctx, l.input.Writes(), l.o.batch)
+
+	l.plain = plainKeys{}
+	if l.records.Format == files.Kvsh {
+		writes = l.plain.record(writes)
+	}
+
+	if l.commitsBatches() && !l.o.Number {
+		writes = l.input.CountRepeats(ctx, writes, sortDirectory(l.s))
+	}
+
+	l.sizer = newBatchSizer(l.s.Path())
+	if l.o.IsOnServer {
+		writes = l.sizer.measure(writes)
+	}
+	return writes
+}
+
+// loadContext returns the context through which the engine reports its progress, learns of --time,
+// and shows l.losses the values that it replaces.
+func (l *fileLoader) loadContext() context.Context {
+	ctx := l.progress.Context(l.c.Context())
+	if !l.o.commitTime.IsZero() {
+		ctx = local.WithCommitTime(ctx, l.o.commitTime)
+	}
+
+	maySuggestMerge := l.s.OutTerminal && l.records.HasCells() && l.o.couldMerge(l.c)
+	if maySuggestMerge {
+		ctx = l.losses.watch(ctx)
+	}
+	return ctx
+}
+
+// showsPreview reports whether this is a dry run that shows its first changes to a person.
+func (l *fileLoader) showsPreview() bool {
+	return !l.o.noPreview && l.s.Settings.DryRun && l.s.NewPreview() != nil
+}
+
+// commitsBatches reports whether --batch takes effect. A dry run ignores it, because it would
+// compare each batch with a state that lacks the earlier batches.
+func (l *fileLoader) commitsBatches() bool { return l.o.batch > 0 && !l.s.Settings.DryRun }
+
+// loadDirectly hands the writes to the store, all at once or in batches. latest describes the last
+// batch.
+func (l *fileLoader) loadDirectly(ctx context.Context, writes dbconn.Writes) (
+	total engine.LoadResult, latest dbconn.WriteResult, err error,
+) {
+	if !l.commitsBatches() {
+		return l.s.DB.Load(ctx, writes, l.o.OnConflict)
+	}
+
+	loadBatch := func(batch dbconn.Writes) (result engine.LoadResult, err error) {
+		result, latest, err = l.s.DB.Load(ctx, batch, l.o.OnConflict)
+		return result, err
+	}
+	total, err = importer.LoadBatches(writes, l.o.batch, loadBatch)
+	return total, latest, err
+}
+
+// mayWorkWithoutPreview reports whether a dry run that failed with err should read its input again.
+// The comparison for a preview reads more of the database than a plain dry run does, and needs
+// temporary files sooner.
+func mayWorkWithoutPreview(name string, err error) bool {
+	status := exit.Status(err)
+	if status != exit.IO && status != exit.Damaged {
+		return false
+	}
+
+	// Only a regular file can be read twice.
+	if name == "-" {
+		return false
+	}
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular()
+}
+
+// explainOpenError adds a hint for a user who has named a Redis server in place of a file.
+func explainOpenError(name string, err error) error {
+	if !strings.HasPrefix(name, "redis") || !dbpath.IsURL(name) {
+		return err
+	}
+	const hint = "import reads files; save the keys of a Redis server with redis-cli --rdb dump.rdb, and import that"
+	return &exit.Error{Err: err, Hint: notice.Hint(hint)}
+}
+
+// explainError adds an exit status or a hint to the error of load.
+func (l *fileLoader) explainError(err error) error {
+	if errors.Is(err, errPreviewFailed) {
+		return err
+	}
+	if errors.Is(err, engine.ErrServerTxTooLarge) {
+		err = &exit.Error{Err: err, Hint: splitImportHint(l.c, l.s, l.o, l.result, l.sizer.batch)}
+	}
+	if early, ok := errors.AsType[*local.TooEarlyError](err); ok {
+		return refuseEarlyTime(early)
+	}
+	if errors.Is(err, engine.ErrTooLarge) {
+		// No other command would take such a record either, so the input is to blame.
+		err = &exit.Error{Code: exit.BadInput, Msg: fmt.Sprintf("%s: %v", l.name, err), Err: err}
+	}
+
+	switch {
+	case l.o.guardsNumbers && errors.Is(err, engine.ErrExists):
+		return userfile.NumbersTaken(l.c, l.s, err, l.o.Name, l.o.AddPrefix)
+	case errors.Is(err, secret.ErrPlainOverSecret):
+		return l.plain.withDeleteHint(l.c.Context(), l.s, err)
+	}
+	return userfile.WithHint(l.c, l.s, err)
+}

@@ -1,0 +1,138 @@
+package importexport
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/setting"
+	"kvsh/format"
+)
+
+// report tells the user how the input was read, gives the warnings, and sums up the changes.
+func (f *loadedFile) report(ctx context.Context, s *session.Session, o *importOptions) error {
+	isUnattendedDiff := o.diff && !s.ErrTerminal
+	if isUnattendedDiff && !f.written.Dry && !f.hasChanges() {
+		return f.reportUnchanged(s)
+	}
+
+	if o.Delete {
+		warnIfAllReplaced(s, f.result, f.written)
+		warnOfShortHistory(ctx, s, f.result, f.written)
+	}
+	f.encrypt.notePlainText(ctx, s, f.result)
+	f.reportReading(s, o)
+	f.losses.tell(s, f.written)
+
+	// For a job, the changes that --diff has printed are the whole result.
+	diffIsResult := isUnattendedDiff || (o.diff && s.WritesRecords())
+	if !diffIsResult {
+		if err := reportCounts(s, f.result, time.Since(f.start)); err != nil {
+			return err
+		}
+	}
+	return s.Acknowledge(f.written)
+}
+
+// reportUnchanged ends an unattended import with --diff that has changed nothing. It leaves out the
+// warnings, because cron would mail them after every run.
+func (f *loadedFile) reportUnchanged(s *session.Session) error {
+	// If a JSON input has another array, the records may have moved there.
+	reading, _ := f.records.Reading()
+	if f.records.HasEmptyArray {
+		s.Note(reading + "; -q hides this line when nothing has changed")
+	}
+	return s.Acknowledge(f.written)
+}
+
+// reportReading tells the user how the input was understood, and warns of problems in it.
+func (f *loadedFile) reportReading(s *session.Session, o *importOptions) {
+	// A job that reads the result from stdout expects nothing on stderr.
+	hasResultOnStdout := s.WritesRecords() || o.diff
+	showsNotes := s.ErrTerminal || !hasResultOnStdout
+
+	reading, isUncertain := f.records.Reading()
+	if isUncertain || f.records.MayHaveMisreadTOML() {
+		s.Tell(notice.Alert(reading))
+	} else if showsNotes {
+		s.Note(reading)
+	}
+
+	additions := f.input.Additions()
+	if showsNotes && additions != "" {
+		s.Note(additions)
+	}
+
+	for _, warning := range f.records.TypedWarnings {
+		mayBeFalseAlarm := warning.IsAmbiguous && f.result.Deleted == 0
+		s.AlertIf(!f.records.Expects(warning) && !mayBeFalseAlarm, warning.Text)
+	}
+	s.Tell(f.input.Notices(f.result)...)
+}
+
+// reportCounts prints how many keys were added, changed and so on. A person also gets the time that
+// the import took, if it was long enough to notice.
+func reportCounts(s *session.Session, r engine.LoadResult, took time.Duration) error {
+	if s.WritesRecords() {
+		columns := session.Columns("added", "changed", "same", "kept", "deleted")
+		return s.Row(columns, r.Added, r.Changed, r.Same, r.Kept, r.Deleted)
+	}
+
+	text := fmt.Sprintf("%d added, %d changed, %d same", r.Added, r.Changed, r.Same)
+	if r.Kept > 0 {
+		text += fmt.Sprintf(", %d kept", r.Kept)
+	}
+	if r.Deleted > 0 {
+		text += fmt.Sprintf(", %d deleted", r.Deleted)
+	}
+	if s.ErrTerminal && took >= proc.StatusDelay {
+		text += fmt.Sprintf(" in %.1fs", took.Seconds())
+	}
+	s.Note(text)
+	return nil
+}
+
+// warnIfAllReplaced warns if --delete has found none of the stored keys in the input. A job for
+// which that is normal passes -y.
+func warnIfAllReplaced(s *session.Session, r engine.LoadResult, w dbconn.WriteResult) {
+	hasReplacedAll := r.Deleted > 0 && remainingKeys(r) == 0
+	if s.Settings.Yes || !hasReplacedAll {
+		return
+	}
+
+	warning := notice.Warning("the input has none of the existing keys, so this may be the wrong database")
+	if w.Rev > 0 && !w.Dry {
+		warning.Text += "; to bring back " + format.HumanPlural(r.Deleted, "deleted key")
+		warning.Commands = []notice.Command{notice.Run("undo", "--rev", fmt.Sprint(w.Rev))}
+	}
+	s.Tell(warning)
+}
+
+// warnOfShortHistory warns a user who has created a database with one write, as lock suggests, and
+// now imports a feed: an input whose versions replace each other with --delete. The database lacks
+// the long history that the import would have given it. Only its second write can warn, so cron
+// mails the warning at most once.
+func warnOfShortHistory(ctx context.Context, s *session.Session, r engine.LoadResult, w dbconn.WriteResult) {
+	isSecondWrite := w.Rev == 2 && !w.Dry
+	isNewFeed := r.Deleted <= 1 && remainingKeys(r) == 0
+	if s.Settings.Archive != dbconn.FeedArchive || !isSecondWrite || !isNewFeed {
+		return
+	}
+
+	// Errors are ignored, because the import has succeeded either way.
+	store, err := s.DB.Open(dbconn.ToRead)
+	if err != nil {
+		return
+	}
+	settings, _ := store.Settings(ctx)
+	if slices.Contains(settings, setting.Setting{Name: setting.Keep, Value: setting.DefaultKeep}) {
+		text := "this database keeps its history for only " + setting.DefaultKeep + "; to keep it longer"
+		s.Tell(notice.Warning(text, notice.Run("config", setting.Keep, "10y")))
+	}
+}
