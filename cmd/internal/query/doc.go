@@ -20,10 +20,12 @@
 //     a formula, which syntax/parser.go reads, or a single test whose operand may contain spaces.
 //     Here it is an "or" of two tests. The pattern of like becomes a glob (syntax/like.go), and
 //     "is null" becomes = with an empty operand.
-//  2. The scan calls Machine.Selects in eval/machine.go for each entry. That file alone decides what
-//     is selected. It leaves the comparison of one value with one operand to field.Operand.
-//  3. On the way, eval/observer.go records what may surprise the user, such as the name "ada", which
-//     fails only because of its case. The records are the Observations in eval/observations.go.
+//  2. The scan calls Machine.Selects in eval/machine.go for each entry. That file and
+//     eval/outcome.go alone decide what is selected. They leave the comparison of one value with
+//     one operand to field.Operand.
+//  3. On the way, eval/observer.go and eval/caveats.go record what may surprise the user, such as
+//     the name "ada", which fails only because of its case. The records are the Observations in
+//     eval/observations.go.
 //  4. A large scan gives each worker a machine, and merges their observations in the order of the
 //     keys (parallel.go). The result is the same as on one core.
 //  5. Problems in advice/problems.go turns the tree and the observations into a list. Here,
