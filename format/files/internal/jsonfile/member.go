@@ -62,6 +62,7 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		if errors.As(err, &bad) {
 			at = max(int(bad.Offset)-1, 0)
 		}
+
 		e := m.In.ErrorAt(at, "bad JSON: "+err.Error())
 		if m.whyStrict != "" && isCommentOrTrailingComma(object, at) {
 			e.Reason += "; " + m.whyStrict
@@ -72,6 +73,7 @@ func (m *jsonReader) parse(object []byte, isSplit bool) error {
 		}
 		return e
 	}
+
 	if !utf8.Valid(object) {
 		return m.In.EncodingError()
 	}
