@@ -111,12 +111,14 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 	if err := m.readCollection(c); err != nil || m.isTooLarge {
 		return err
 	}
+
 	switch {
 	case typeName == "zset":
 		slices.SortFunc(c.elements, func(a, b element) int { return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.name, b.name)) })
 	case typeName == "set", typeName == "hash" && e.unpack == nil:
 		slices.SortFunc(c.elements, func(a, b element) int { return bytes.Compare(a.name, b.name) })
 	}
+
 	now := time.Now().UnixMilli()
 	c.elements = slices.DeleteFunc(c.elements, func(e element) bool { return e.expires > 0 && e.expires <= now })
 	for _, e := range c.elements {
@@ -127,6 +129,7 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 	if len(c.elements) == 0 {
 		return nil // Redis deletes a hash whose fields have all expired
 	}
+
 	m.value = m.appendCollection(m.value[:0], typeName, c.elements)
 	if len(m.value) > codec.MaxValueSize {
 		return m.skipTooLarge()
@@ -223,6 +226,7 @@ func (m *redisReader) readNode(c *collection) error {
 			return m.readElement(c)
 		}
 	}
+
 	packed, err := m.readValueString(nil)
 	if err != nil || m.isTooLarge {
 		return err
@@ -231,6 +235,7 @@ func (m *redisReader) readNode(c *collection) error {
 	if !ok || len(items)%len(c.parts) != 0 {
 		return m.damagedCollection()
 	}
+
 	for group := range slices.Chunk(items, len(c.parts)) {
 		var e element
 		for i, part := range c.parts {
@@ -279,6 +284,7 @@ func (m *redisReader) appendCollection(dst []byte, typeName string, elements []e
 	case hasValues:
 		open, afterName, end = "{", ":", "}"
 	}
+
 	dst = append(dst, open...)
 	for i, e := range elements {
 		if i > 0 {

@@ -24,6 +24,7 @@ const endOfPack = 0xff
 func unpackListpack(packed []byte) (items [][]byte, ok bool) {
 	p := packReader{rest: packed}
 	p.take(6)
+
 	for !p.failed {
 		before := len(p.rest)
 		var item []byte
@@ -46,6 +47,7 @@ func unpackListpack(packed []byte) (items [][]byte, ok bool) {
 			return nil, false
 		}
 		items = append(items, item)
+
 		// The length has 7 bits in each byte. Some servers put a zero byte before a length whose bits are all set.
 		lengthSize := (bits.Len(uint(before-len(p.rest))) + 6) / 7
 		if p.next() == 0 {
@@ -67,6 +69,7 @@ func unpackListpack(packed []byte) (items [][]byte, ok bool) {
 func unpackZiplist(packed []byte) (items [][]byte, ok bool) {
 	p := packReader{rest: packed}
 	p.take(10)
+
 	for !p.failed {
 		switch p.next() {
 		case endOfPack:
@@ -74,6 +77,7 @@ func unpackZiplist(packed []byte) (items [][]byte, ok bool) {
 		case 0xfe:
 			p.take(4)
 		}
+
 		var item []byte
 		first := p.next()
 		integerKind := strings.IndexByte("\xfe\xc0\xf0\xd0\xe0", byte(first))
