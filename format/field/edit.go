@@ -89,6 +89,7 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	if err != nil {
 		return nil, err
 	}
+
 	var old Value
 	reached := p.valueIn(doc)
 	switch {
@@ -99,10 +100,12 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	case !isContainer(doc[p.start]) && reached.Kind != Null:
 		return nil, p.errNotObject(reached.Kind)
 	}
+
 	value, err := change(old)
 	if err != nil {
 		return nil, err
 	}
+
 	if len(names) > 0 && isContainer(doc[p.start]) {
 		doc, err = appendMember(doc, p, names[0], wrapInObjects(names[1:], value))
 	} else {
@@ -111,6 +114,7 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err := rootOf(doc); err != nil {
 		return nil, fmt.Errorf("the value would be nested more than %d levels deep", maxDepth)
 	}
@@ -257,6 +261,7 @@ func appendWithout(dst, doc []byte, s span, starts []int) []byte {
 	if next == len(starts) || starts[next] >= s.end {
 		return append(dst, doc[s.start:s.end]...)
 	}
+
 	var members []member
 	var removedNames [][]byte // an earlier member with the same name would take the place of the removed one
 	isRemoved := func(m member) bool {
@@ -269,6 +274,7 @@ func appendWithout(dst, doc []byte, s span, starts []int) []byte {
 			removedNames = append(removedNames, m.name(doc))
 		}
 	})
+
 	// Each member that stays keeps the separator before it, except the first, which takes the place of the old first.
 	dst = append(dst, doc[s.start])
 	separator, isFirst := doc[s.start+1:members[0].start], true

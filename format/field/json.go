@@ -38,6 +38,7 @@ func Members(text []byte, visit func(name, value []byte)) bool {
 	if after(text, i, '}') > 0 {
 		return skip(text, i+1) == len(text)
 	}
+
 	for {
 		endOfName, valueStart := nameEnd(text, i)
 		if endOfName < 0 {
@@ -48,6 +49,7 @@ func Members(text []byte, visit func(name, value []byte)) bool {
 			return false
 		}
 		visit(text[i:endOfName], text[valueStart:valueEnd])
+
 		i = skip(text, valueEnd)
 		if after(text, i, ',') < 0 {
 			end := after(text, i, '}')
@@ -146,6 +148,7 @@ func stringEnd(text []byte, i int) int {
 			}
 			i += 8
 		}
+
 		switch {
 		case i >= len(text) || text[i] < ' ':
 			return -1
@@ -215,6 +218,7 @@ func numberEnd(text []byte, start int) int {
 	if end == start || hasLeadingZero {
 		return -1
 	}
+
 	if end < len(text) && text[end] == '.' {
 		start = end + 1
 		end = digitsEnd(text, start)
@@ -222,6 +226,7 @@ func numberEnd(text []byte, start int) int {
 			return -1
 		}
 	}
+
 	if end < len(text) && text[end]|0x20 == 'e' {
 		start = end + 1
 		if start < len(text) && (text[start] == '+' || text[start] == '-') {

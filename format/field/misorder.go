@@ -14,17 +14,20 @@ func Misorders(text []byte) bool {
 		rest := bytes.TrimLeft(bytes.TrimLeftFunc(text, isLetter), " .-/")
 		return digitsEnd(rest, 0) > 0
 	}
+
 	number := bytes.TrimLeft(text, "+-($€£¥ vV^~")
 	digits := digitsEnd(number, 0)
 	if digits == 0 {
 		return false
 	}
+
 	prefix, rest := text[:len(text)-len(number)], number[digits:]
 	const units = "$€£¥%"
 	hasUnit := bytes.ContainsAny(prefix, units) || bytes.IndexAny(bytes.TrimLeft(rest, " "), units) == 0
 	if hasUnit {
 		return true
 	}
+
 	if len(rest) < 2 {
 		return false
 	}

@@ -171,6 +171,7 @@ func appendSteps(steps []step, doc []byte, i int, path string) []step {
 		})
 		return steps
 	}
+
 	quotedName, afterQuotes, isQuoted := cutQuotedName(path)
 	eachMember(doc, i, func(m member) {
 		name := m.name(doc)
@@ -183,6 +184,7 @@ func appendSteps(steps []step, doc []byte, i int, path string) []step {
 		default:
 			return
 		}
+
 		at := 0
 		for at < len(steps) && steps[at].rank > s.rank {
 			at++

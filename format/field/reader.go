@@ -76,6 +76,7 @@ func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 			parent = nil
 		}
 	}
+
 	r.objectCount++
 	object := r.objectCount
 	text := r.text
@@ -99,6 +100,7 @@ func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 			case position > 0:
 				i = skip(text, i+1)
 			}
+
 			endOfName, valueStart := nameEnd(text, i)
 			if endOfName < 0 {
 				return -1
@@ -109,6 +111,7 @@ func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 			}
 			i = valueStart
 		}
+
 		switch {
 		case child != nil:
 			isRepeated := child.lastObject == object
@@ -120,6 +123,7 @@ func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 		case depth == 1:
 			r.skippedField = true
 		}
+
 		isUnwantedString := child == nil && i < len(text) && text[i] == '"'
 		if isUnwantedString { // the most common case, so it is worth saving a call
 			i = stringEnd(text, i)

@@ -87,6 +87,7 @@ func matchRounded(before, after []occurrence, scope func(occurrence) location) (
 	for _, o := range after {
 		gained[exact{scope(o), o.canonical}]++
 	}
+
 	type approximate struct {
 		location
 		float float64
@@ -101,6 +102,7 @@ func matchRounded(before, after []occurrence, scope func(occurrence) location) (
 			lost[at] = o
 		}
 	}
+
 	for _, o := range after {
 		old, ok := lost[approximate{scope(o), o.float}]
 		becameCommoner := gained[exact{scope(o), o.canonical}] > 0
