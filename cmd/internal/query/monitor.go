@@ -36,11 +36,13 @@ func (m *Monitor) Selects(key string, value []byte) bool {
 	if secret.Is(value) { // The tests have no outcomes.
 		return false
 	}
+
 	for test := range m.isPlausible {
 		if machine.Seen.Tests[test.ID].FieldSeen || advice.SimilarField(value, test.Field) != "" {
 			delete(m.isPlausible, test)
 		}
 	}
+
 	isMisordered := func(test *syntax.Test) bool {
 		return advice.OrdersTimeAsText(test, &machine.Seen.Tests[test.ID], machine.Outcomes[test.ID], value)
 	}
@@ -49,6 +51,7 @@ func (m *Monitor) Selects(key string, value []byte) bool {
 		m.hasSelected = true
 		return true
 	}
+
 	machine.EachDecisive(func(test *syntax.Test) {
 		if !isMisordered(test) {
 			return

@@ -246,6 +246,7 @@ func (p *pipeline[T]) useOldest() error {
 	if err := p.ctx.Err(); err != nil { // searches give up when the context ends, so the results may be wrong
 		return err
 	}
+
 	if b.faulted { // meet the fault again at its place in the scan, after the entries before it
 		for i := range b.entries {
 			if err := p.useDirectly(&b.entries[i]); err != nil {
@@ -254,6 +255,7 @@ func (p *pipeline[T]) useOldest() error {
 		}
 		return nil
 	}
+
 	for i, e := range b.selected {
 		if err := p.use(e, &b.results[i]); err != nil {
 			p.testUpTo(b, e)
@@ -263,6 +265,7 @@ func (p *pipeline[T]) useOldest() error {
 	if p.where != nil {
 		p.where.observed().Merge(&b.machine.Seen)
 	}
+
 	clear(b.entries) // let go of values that are not in a mapped file
 	clear(b.results)
 	b.entries, b.weight = b.entries[:0], 0

@@ -81,6 +81,7 @@ func Match(ctx context.Context, pattern, key []byte) bool {
 			p++
 			continue
 		}
+
 		c, size := char(key[at:])
 		n, ok := matchOne(pattern[p:], c)
 		if steps += n + 1; steps > 1<<16 {
@@ -89,11 +90,13 @@ func Match(ctx context.Context, pattern, key []byte) bool {
 				return true
 			}
 		}
+
 		if ok {
 			p = min(p+n, len(pattern))
 			at += size
 			continue
 		}
+
 		if star < 0 {
 			return false
 		}

@@ -97,10 +97,12 @@ func (a *analysis) ofRune(r rune, fold bool) prefilter {
 	if r == utf8.RuneError || !utf8.ValidRune(r) { // U+FFFD also matches every byte that is not UTF-8
 		return prefilter{}
 	}
+
 	cases := []rune{r}
 	for other := unicode.SimpleFold(r); fold && other != r; other = unicode.SimpleFold(other) {
 		cases = append(cases, other)
 	}
+
 	text := utf8.AppendRune(nil, slices.Min(cases))
 	ignored, covered := make([]byte, len(text)), 0
 	for _, c := range cases {
@@ -113,6 +115,7 @@ func (a *analysis) ofRune(r rune, fold bool) prefilter {
 			a.rare = append(a.rare, c)
 		}
 	}
+
 	matched := 1
 	for i, mask := range ignored {
 		text[i] |= mask

@@ -113,6 +113,7 @@ func (p *parser) predicate(start, name string) (*Test, error) {
 		operand := p.operand()
 		return parseComparison(p.since(start), name, operators[i], operand, p.now)
 	}
+
 	if p.keyword("is") {
 		operator := "="
 		if p.keyword("not") {
@@ -121,6 +122,7 @@ func (p *parser) predicate(start, name string) (*Test, error) {
 		p.require(p.keyword("null"))
 		return parseComparison(p.since(start), name, operator, "", p.now)
 	}
+
 	isNegated := p.keyword("not")
 	test := &Test{Field: name, IsNegated: isNegated, IsSQLNegation: isNegated}
 	switch {
@@ -135,6 +137,7 @@ func (p *parser) predicate(start, name string) (*Test, error) {
 		test.Text = p.since(start)
 		return test, test.setBounds(low, high, p.now)
 	}
+
 	ignoresCase := p.keyword("ilike")
 	p.require(ignoresCase || p.keyword("like"))
 	pattern := p.operand()
