@@ -18,6 +18,7 @@ func LoadBatches(writes iter.Seq2[engine.Write, error], n int, load func(iter.Se
 ) {
 	next, stop := iter.Pull2(writes)
 	defer stop()
+
 	for isLast := false; !isLast; {
 		result, err := load(func(yield func(engine.Write, error) bool) {
 			for range n {
@@ -34,6 +35,7 @@ func LoadBatches(writes iter.Seq2[engine.Write, error], n int, load func(iter.Se
 		if err != nil {
 			return total, err
 		}
+
 		total.Rev = max(total.Rev, result.Rev)
 		total.Added += result.Added
 		total.Changed += result.Changed

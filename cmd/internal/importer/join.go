@@ -62,6 +62,7 @@ func (j *mergeJoin) joinFamily(ctx context.Context, family string) error {
 	hasInput := func() bool { return j.hasInput && string(j.inputFamily) == family }
 	absent := engine.Entry{Deleted: true}
 	j.familyTx = j.tx.In(family)
+
 	for stored, err := range j.storedEntries(family) {
 		for err == nil && hasInput() && string(j.inputKey) < stored.Key {
 			err = j.takeInput(family, absent)
@@ -83,6 +84,7 @@ func (j *mergeJoin) joinFamily(ctx context.Context, family string) error {
 			return err
 		}
 	}
+
 	for hasInput() {
 		if err := errors.Join(ctx.Err(), j.takeInput(family, absent)); err != nil {
 			return err
@@ -128,12 +130,14 @@ func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 	if v.Expires != 0 {
 		j.next.Expires = time.UnixMilli(v.Expires)
 	}
+
 	now := j.tx.Now()
 	if j.merger != nil && j.next.Live(now) {
 		if err := j.merger.merge(j.familyTx, j.inputKey, &j.old, &j.next); err != nil {
 			return fmt.Errorf("key %q: %w", j.inputKey, err)
 		}
 	}
+
 	isChange, err := j.result.Count(j.o.OnConflict, now, &j.old, &j.next)
 	if isChange {
 		err = j.check.Run(now, &j.old, &j.next)
@@ -144,6 +148,7 @@ func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 	if !isChange {
 		return nil
 	}
+
 	d := history.Difference{Key: string(j.inputKey)}
 	if j.old.Live(now) {
 		d.Old = &j.old

@@ -35,6 +35,7 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 	if s.merger != nil {
 		s.merger.reset()
 	}
+
 	var err error
 	p.Result, err = s.join(ctx, tx, func(family string, d history.Difference) error {
 		const overhead = 300 // of a change in memory
@@ -54,6 +55,7 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 	if err != nil {
 		return nil, err
 	}
+
 	p.each = func(f changeFunc) error {
 		if p.IsLarge {
 			_, err := s.join(ctx, tx, f)

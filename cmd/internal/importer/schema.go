@@ -117,11 +117,13 @@ func (s *schema) learn(tx engine.Tx) error {
 	if s.isLearned {
 		return nil
 	}
+
 	topLevel := field.NewColumns(s.names...)
 	nestedOf := s.newPathReader(func(i int) string { return s.names[i] })
 	parentsOf := s.newPathReader(func(i int) string { return s.dotted[i].parent })
 	isOneNamespace := len(s.byNamespace) == 1 && s.byNamespace[s.prefix] != nil
 	untyped := len(s.names) * len(s.byNamespace)
+
 	for e, err := range tx.Scan(engine.Range{Prefix: s.prefix, Borrow: true}) {
 		if err != nil {
 			return err
@@ -134,6 +136,7 @@ func (s *schema) learn(tx engine.Tx) error {
 		if !isObject {
 			continue
 		}
+
 		nested, parents := nestedOf(e.Value), parentsOf(e.Value)
 		for i, c := range s.dotted {
 			c.learn(fields[i], nested[i], parents[i])
@@ -143,12 +146,14 @@ func (s *schema) learn(tx engine.Tx) error {
 				s.isStored[i] = true
 			}
 		}
+
 		learnKinds(s.overall, fields, nested)
 		untyped -= learnKinds(own, fields, nested)
 		if untyped == 0 {
 			break
 		}
 	}
+
 	s.isLearned = true
 	return nil
 }

@@ -48,6 +48,7 @@ func newShiftCheck(columns []string) *shiftCheck {
 	for _, column := range columns {
 		named[column] = true
 	}
+
 	var paths []string
 	arrayIndex := map[string]int{}
 	for i, column := range columns {
@@ -60,6 +61,7 @@ func newShiftCheck(columns []string) *shiftCheck {
 			if named[array+".0"] {
 				continue
 			}
+
 			if _, ok := arrayIndex[array]; !ok {
 				arrayIndex[array] = len(s.arrays)
 				s.arrays = append(s.arrays, arrayVotes{path: array})
@@ -68,6 +70,7 @@ func newShiftCheck(columns []string) *shiftCheck {
 			paths = append(paths, array, array+"."+names[at], column, array+"."+countedFromZero(names[at:]))
 		}
 	}
+
 	s.paths = field.NewSet(paths...)
 	return s
 }
