@@ -55,6 +55,7 @@ func (plain plainKeys) withDeleteHint(ctx context.Context, s *session.Session, r
 			if len(secrets) == 0 {
 				continue
 			}
+
 			del := []string{"del", "--exact"}
 			if family != "" {
 				del = append(del, "--cf", family)
@@ -64,6 +65,7 @@ func (plain plainKeys) withDeleteHint(ctx context.Context, s *session.Session, r
 		}
 		return nil
 	})
+
 	if err != nil || len(commands) == 0 {
 		return refusal
 	}
