@@ -125,5 +125,5 @@ func (t *tx) ifLive(e engine.Entry) *engine.Entry {
 	if !e.Live(t.now) {
 		return nil
 	}
-	return new(result(e, false))
+	return new(publicEntry(e, false))
 }

@@ -28,6 +28,15 @@ type logWindow struct {
 	size        int                          // of the transactions, in bytes
 }
 
+// A windowState is the current window of a transaction, and the figures that size the next window.
+type windowState struct {
+	window        logWindow
+	avoidsWindows bool // a window was too large or unreadable
+	windowSlack   int  // extra bytes that windowLimit allows
+	windowedRevs  int  // the total length of the windows that were read
+	windowedBytes int  // the total size of the windows that were read
+}
+
 // nextLength returns how many transactions to read for a window that ends at rev.
 func (t *tx) nextLength(rev engine.Rev) engine.Rev {
 	w := &t.window

@@ -22,14 +22,14 @@ func (t *tx) write(key string, e engine.Entry) error {
 		return engine.ErrReadOnly
 	}
 	e.Key = t.family + "\x00" + key
-	size := t.size + len(e.Key) + e.Size + writeCost
+	size := t.writeBytes + len(e.Key) + e.Size + writeCost
 	if old, ok := t.writes[e.Key]; ok {
 		size -= len(e.Key) + old.Size + writeCost
 	}
 	if size > engine.MaxTxSize {
 		return engine.Errorf(engine.ErrTxTooLarge, "the transaction is too large (the limit is %d MiB)", engine.MaxTxSize>>20)
 	}
-	t.size, t.writes[e.Key] = size, e
+	t.writeBytes, t.writes[e.Key] = size, e
 	if len(t.writes) > maxKeys {
 		return errStops
 	}

@@ -1,0 +1,95 @@
+package store
+
+import (
+	"slices"
+
+	"kvsh/engine"
+)
+
+// prefetchBytes is about how far a transaction fetches ahead of its reads.
+const prefetchBytes = 8 << 20
+
+// A prefetchState is the work that Prefetch leaves to later reads.
+type prefetchState struct {
+	// pending has the announced internal keys that Prefetch has not reached yet.
+	pending []string
+
+	// err is a failure of the server during a prefetch. The next fetch returns it, because asking
+	// again would double the wait for a server that is gone.
+	err error
+}
+
+// takeError returns and clears the error of the last prefetch.
+func (p *prefetchState) takeError() error {
+	err := p.err
+	p.err = nil
+	return err
+}
+
+// Prefetch announces keys of the column family that are about to be read, and fetches them in
+// batches. It is only a hint: a key can cause a conflict only once it is read, and errors are left
+// to that read.
+func (t *tx) Prefetch(keys []string) {
+	if t.usable() != nil {
+		return
+	}
+
+	ikeys := make([]string, 0, len(keys))
+	for _, key := range keys {
+		if engine.CheckKey(key) == nil {
+			ikeys = append(ikeys, t.family+"\x00"+key)
+		}
+	}
+	t.announce(ikeys)
+}
+
+// announce is Prefetch for internal keys.
+func (t *tx) announce(ikeys []string) {
+	pending, err := t.fetchAhead(ikeys)
+	t.prefetch.pending = pending
+	if isAboutServer(err) && t.ctx.Err() == nil {
+		t.prefetch.err = err
+	}
+}
+
+// fetchAhead caches the first keys, about prefetchBytes of them, and returns the remaining keys.
+func (t *tx) fetchAhead(ikeys []string) (remaining []string, err error) {
+	cachedBytes := 0
+	for len(ikeys) > 0 {
+		if e, isCached := t.fetched.versions[ikeys[0]]; isCached {
+			cachedBytes += cacheCost(&e)
+			ikeys = ikeys[1:]
+			continue
+		}
+
+		// fetch empties a full cache, which would evict the first keys before they are read.
+		wouldEvict := cachedBytes > 0 && t.fetched.isFull()
+		if cachedBytes > prefetchBytes || wouldEvict {
+			return ikeys, nil
+		}
+
+		// This caches at least the first key of the batch, so the loop advances.
+		batch := ikeys[:min(len(ikeys), pageKeys)]
+		if err := t.fetch(batch, NeedFirst); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// resumePrefetch fetches the next announced keys if a read of ikey has arrived at them.
+func (t *tx) resumePrefetch(ikey string) {
+	if t.fetched.has(ikey) {
+		return
+	}
+	i := slices.Index(t.prefetch.pending, ikey)
+	if i < 0 {
+		return
+	}
+
+	// Unlike a write, a read rarely returns to a key, so the earlier keys need not stay cached.
+	if t.readOnly {
+		t.fetched.reset()
+	}
+	t.announce(t.prefetch.pending[i:])
+}

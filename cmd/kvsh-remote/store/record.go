@@ -1,0 +1,51 @@
+package store
+
+import (
+	"iter"
+	"strings"
+	"sync"
+
+	"kvsh/cmd/internal/remote"
+	"kvsh/engine"
+)
+
+// commit returns the record as Watch yields it.
+func (r *Record) commit() engine.Commit {
+	c := r.Commit
+	c.Writes = func(yield func(engine.Write, error) bool) {
+		for _, change := range r.Changes {
+			family, _, _ := strings.Cut(change.New.Key, "\x00")
+			e := publicEntry(change.New, false)
+			w := engine.Write{Family: family, Key: e.Key, Value: e.Value, Expires: e.Expires, Delete: e.Deleted}
+			if !yield(w, nil) {
+				return
+			}
+		}
+	}
+	return c
+}
+
+// withReplaced returns the record as Log and Follow yield it: with a way to look up the versions
+// that it has replaced, and with the stamp of the previous commit.
+func (r *Record) withReplaced(previous engine.Stamp) remote.Commit {
+	indexByKey := sync.OnceValue(func() map[string]int {
+		index := make(map[string]int, len(r.Changes))
+		for i, c := range r.Changes {
+			index[c.Old.Key] = i
+		}
+		return index
+	})
+
+	replaced := func(family, key string) engine.Entry {
+		i := indexByKey()[family+"\x00"+key]
+		return publicEntry(r.Changes[i].Old, false)
+	}
+	return remote.Commit{Commit: r.commit(), Replaced: replaced, Previous: previous}
+}
+
+// plainCommits leaves out the versions that the commits have replaced.
+func plainCommits(commits iter.Seq2[remote.Commit, error]) iter.Seq2[engine.Commit, error] {
+	return func(yield func(engine.Commit, error) bool) {
+		commits(func(c remote.Commit, err error) bool { return yield(c.Commit, err) })
+	}
+}
