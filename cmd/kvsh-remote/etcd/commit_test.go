@@ -186,7 +186,7 @@ func TestUnusedTurnIsReleased(t *testing.T) {
 	noteTurn := func() {
 		var h head
 		_, err := b.txn(t.Context(), nil, b.readHead(&h))
-		hadTurn = append(hadTurn, err == nil && h.next != "")
+		hadTurn = append(hadTurn, err == nil && h.turnHolder != "")
 	}
 	err = store.New(lateBackend{b}, store.Options{}).Update(t.Context(), func(tx engine.Tx) error {
 		noteTurn()

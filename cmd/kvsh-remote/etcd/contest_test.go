@@ -45,14 +45,14 @@ func TestEarlyTurnOnEtcd(t *testing.T) {
 	losses := 0
 	err = store.New(agedBackend{b}, store.Options{}).Update(t.Context(), func(tx engine.Tx) error {
 		err := storetest.Replace(tx, "a")
-		if readHead().next == "" && losses < 10 {
+		if readHead().turnHolder == "" && losses < 10 {
 			losses++
 			storetest.Set(t, rival, "a", 1)
 		}
 		return err
 	})
-	if isRested := readHead().isRested(); err != nil || losses > 3 || isRested {
-		t.Errorf("Update() = %v after %d losses, and isRested() = %v, want 3 losses and false", err, losses, isRested)
+	if allowsEarlyTurn := readHead().allowsEarlyTurn(); err != nil || losses > 3 || allowsEarlyTurn {
+		t.Errorf("Update() = %v after %d losses, and allowsEarlyTurn() = %v, want 3 losses and false", err, losses, allowsEarlyTurn)
 	}
 }
 
@@ -70,7 +70,7 @@ func (g garbler) RoundTrip(r *http.Request) (*http.Response, error) {
 		return answer, err
 	}
 	defer answer.Body.Close()
-	whole, err := next(r.Context(), answer)
+	whole, err := readMessage(r.Context(), answer)
 	header := message(nil).message(1, whole.get(1).bytes)
 	answer.Body = io.NopCloser(strings.NewReader(string([]byte{0, 0, 0, 0, byte(len(header))}) + string(header)))
 	return answer, err

@@ -11,7 +11,7 @@ import (
 const (
 	// The head is all keys that begin with headKey; see parseHead.
 	headKey     = "h"  // the newest revision and its stamp; every commit compares it, which puts the commits in order
-	trimKey     = "hf" // the first revision in the log, and the time before which expired keys may have been removed; see bounds
+	trimKey     = "hf" // the first revision in the log, and the time before which expired keys may have been removed; see logStart
 	idKey       = "hi" // the ID of the database
 	turnKey     = "hn" // the client that may commit next; see takeTurn
 	lastTurnKey = "ht" // the stamp of the latest commit that had a turn
@@ -34,6 +34,14 @@ func (b *backend) endOf(letter string) string { return b.prefix + string(rune(le
 
 func (b *backend) logKey(rev engine.Rev) string {
 	return fmt.Sprintf("%s%s%016x", b.prefix, logPrefix, uint64(rev))
+}
+
+// versionKey returns where the newest version of a key is stored.
+func (b *backend) versionKey(key string, isDeleted bool) string {
+	if isDeleted {
+		return b.prefix + deletedPrefix + key
+	}
+	return b.prefix + livePrefix + key
 }
 
 // gone returns the entry of a version in the index of expiries, which says when it stops being a value, or "" if it never does.

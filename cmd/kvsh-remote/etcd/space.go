@@ -32,7 +32,7 @@ func (c *client) Space(ctx context.Context) (used, quota int64) {
 		return 0, 0
 	}
 	defer r.Body.Close()
-	status, err := next(ctx, r)
+	status, err := readMessage(ctx, r)
 	if err != nil { // etcd may tell its status only to root
 		return c.spaceInMetrics(ctx, host)
 	}

@@ -54,7 +54,7 @@ func (b *backend) trimLog(ctx context.Context, first engine.Rev, expiredMillis i
 		first = max(first, b.parseHead(stored).First)
 		removeLog := remove(b.logKey(0), b.logKey(first))
 		r, err := b.txn(ctx, unchanged(key, mod), put(key, fmt.Sprint(first, " ", expiredMillis)), removeLog)
-		if errors.Is(err, store.ErrFull) { // a full etcd still accepts deletes; see bounds
+		if errors.Is(err, store.ErrFull) { // a full etcd still accepts deletes; see logStart
 			r, err = b.txn(ctx, unchanged(key, mod), remove(key, ""), removeLog)
 		}
 		if err != nil || r.succeeded {
