@@ -156,7 +156,7 @@ func TestReplacedWithoutKnowing(t *testing.T) {
 	sentinel.Ask("sentinel", "remove", "main")
 	replica.Ask("replicaof", "no", "one")
 	sentinel.Ask("sentinel", "monitor", "main", "127.0.0.1", fmt.Sprint(replica.Port), "1")
-	b.(*backend).named = time.Now().Add(-greetTime)
+	b.(*backend).sentinelAskedAt = time.Now().Add(-greetTime)
 	if err := engine.Set(t.Context(), db, "b", nil); err != nil {
 		t.Errorf("Set() after the failover = %v", err)
 	}

@@ -22,8 +22,8 @@ type pipeline struct {
 // A request is one try of some commands, which the server executes in order.
 type request struct {
 	commands [][]any
-	then     func(*conn, any) error // if not nil, it gets the connection and each answer; see doAnd
-	limit    time.Duration          // for connecting
+	then     followUp      // if not nil, it gets the connection and each answer
+	limit    time.Duration // for connecting
 
 	// The outcome is valid once the batch is done.
 	answers []any
@@ -91,7 +91,7 @@ func (p *pipeline) leave(b *batch, r *request) (sent bool) {
 func (p *pipeline) run(c *client) {
 	for b := p.take(); b != nil; b = p.take() {
 		begin := time.Now()
-		cn, err := c.get(b.ctx, b.limit)
+		cn, err := c.acquire(b.ctx, b.limit)
 		requests := p.seal(b, err)
 		if err == nil {
 			c.serve(b.ctx, cn, requests)

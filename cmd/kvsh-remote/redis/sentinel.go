@@ -38,7 +38,7 @@ func (c *client) ask(ctx context.Context, sentinel string, limit time.Duration) 
 	begin := time.Now()
 	o, err := c.opinionOf(ctx, sentinel, limit)
 	if err != nil {
-		return "", c.failed(sentinel, err)
+		return "", c.rerouteAfter(sentinel, err)
 	}
 	if o.quorum == quorumLost {
 		travelTime := time.Since(begin) // The other sentinels are probably as far away as this one.
@@ -50,9 +50,9 @@ func (c *client) ask(ctx context.Context, sentinel string, limit time.Duration) 
 		c.closeIdle()
 	}
 	if o.sentinel != sentinel {
-		c.next = slices.Index(c.hosts, o.sentinel)
+		c.hostIndex = slices.Index(c.hosts, o.sentinel)
 	}
-	c.master, c.named = o.master, time.Now()
+	c.master, c.sentinelAskedAt = o.master, time.Now()
 	return o.master, nil
 }
 
@@ -133,11 +133,11 @@ func isRefusedWith(err error, code string) bool {
 	return strings.HasPrefix(string(refused), code)
 }
 
-// replaced returns an error if the sentinels have another master than addr by now. After a pause, as of its machine, an old
+// checkStillMaster returns an error if the sentinels have another master than addr by now. After a pause, as of its machine, an old
 // master answers for some seconds as if it were still the master, and then loses what it has written.
-func (c *client) replaced(ctx context.Context, addr string) error {
+func (c *client) checkStillMaster(ctx context.Context, addr string) error {
 	c.mu.Lock()
-	sentinel, known := c.hosts[c.next], c.sentinel == "" || time.Since(c.named) < greetTime
+	sentinel, known := c.hosts[c.hostIndex], c.sentinel == "" || time.Since(c.sentinelAskedAt) < greetTime
 	c.mu.Unlock()
 	if known {
 		return nil
@@ -149,7 +149,7 @@ func (c *client) replaced(ctx context.Context, addr string) error {
 	if err != nil { // the master is there, and that counts
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.named, c.next = time.Now(), (c.next+1)%len(c.hosts)
+		c.sentinelAskedAt, c.hostIndex = time.Now(), (c.hostIndex+1)%len(c.hosts)
 	}
 	return nil
 }

@@ -1,0 +1,115 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/engine"
+)
+
+// An entry of the log is a list of alternating names and values, which commit.lua writes. These are
+// the lengths of that list up to and including a field.
+const (
+	upToStamp   = 4
+	upToMessage = 8
+	upToChanges = 10
+)
+
+// These are special answers of the scripts.
+const (
+	logIsTooLong int64 = 0 // log.lua: the changes exceed the limit on answers
+	trimHasMore  int64 = 1 // trim.lua: there may be more keys to remove
+)
+
+// endOfStream is the upper bound that Redis uses for the newest entry of a stream.
+const endOfStream = "+"
+
+// Log implements store.Backend.
+func (b *backend) Log(ctx context.Context, from, to engine.Rev, changes bool) ([]store.Record, error) {
+	var last any = to
+	if to == engine.Newest {
+		last = endOfStream
+	}
+	length := upToMessage
+	if changes {
+		length = upToChanges
+	}
+
+	answer, err := b.run(ctx, "log", from, last, length, store.AnswerLimit(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if answer == logIsTooLong {
+		return nil, store.ErrLongAnswer
+	}
+	var entries []any
+	if err := decode(answer, &entries); err != nil {
+		return nil, err
+	}
+
+	var records []store.Record
+	for _, entry := range entries {
+		r, err := parseRecord(entry, length)
+		if err != nil {
+			return nil, err
+		}
+		b.advance(&b.seen, position{r.Rev, r.Stamp})
+		records = append(records, r)
+	}
+	return records, nil
+}
+
+// parseRecord decodes the first length names and values of an entry of the log.
+func parseRecord(entry any, length int) (r store.Record, err error) {
+	var entryID, changes string
+
+	// Each nil skips the name of a field.
+	fields := items{
+		nil, &r.ID,
+		nil, &r.Stamp,
+		nil, &r.Author,
+		nil, &r.Message,
+		nil, &changes,
+	}
+	if err := decode(entry, items{&entryID, fields[:length]}); err != nil {
+		return r, err
+	}
+
+	// The entry of revision N has the ID N-0.
+	rev, _, _ := strings.Cut(entryID, "-")
+	r.Rev = engine.Rev(store.Number(rev))
+	r.Changes, err = store.DecodeChanges(r.Rev, changes)
+	return r, err
+}
+
+// Wait implements store.Backend.
+func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
+	command := []any{"XREAD", "COUNT", 1, "BLOCK", waitTime.Milliseconds(), "STREAMS", b.keys[logKey], after}
+
+	// A blocking read needs a connection of its own.
+	_, err := b.doAll(ctx, new(pipeline), nil, command)
+	return err
+}
+
+// Trim implements store.Backend. It works in batches, because a script blocks all other clients.
+func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.Time) error {
+	for {
+		answer, err := b.run(ctx, "trim", first, max(expired.UnixMilli(), 0), now.UnixMilli())
+		if err != nil || answer != trimHasMore {
+			return err
+		}
+	}
+}
+
+// Rewrite implements store.Backend.
+func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
+	var args []any
+	for _, r := range records {
+		args = append(args, fmt.Sprintf("%d-0", r.Rev), store.EncodeChanges(r.Changes))
+	}
+	_, err := b.do(ctx, script("rewrite", []string{b.keys[logKey], b.keys[logKey] + ":new"}, args...)...)
+	return err
+}

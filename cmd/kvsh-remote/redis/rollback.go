@@ -1,0 +1,112 @@
+package redis
+
+import (
+	"cmp"
+
+	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/engine"
+)
+
+// A position identifies a transaction. A server that has lost transactions uses their revisions
+// again, but with other stamps.
+type position struct {
+	rev   engine.Rev
+	stamp engine.Stamp
+}
+
+// advance moves newest, which points to b.seen or b.safe, forward to p. It ignores an earlier p.
+func (b *backend) advance(newest *position, p position) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if p.rev > newest.rev {
+		*newest = p
+	}
+}
+
+// detectRollback checks that the server of a new connection has the newest transaction that this
+// client has seen. A server lacks it if it has restarted from an older copy of its data, or if it
+// was a replica and became the master without having received everything.
+//
+// The error is then an engine.ErrReplaced. If the server still has the commits that replicas have
+// acknowledged, it is also a store.ErrAgain, and the backend remains usable.
+func (b *backend) detectRollback(cn *conn) error {
+	b.mu.Lock()
+	seen, safe := b.seen, b.safe
+	b.mu.Unlock()
+
+	hasSeen, err := b.hasCommit(cn, seen)
+	if err != nil || hasSeen {
+		return err
+	}
+
+	text := cn.addr + " has lost transactions: it is back with older data"
+	if b.acks > 0 {
+		hasAcknowledged, err := b.hasCommit(cn, safe)
+		if err != nil {
+			return err
+		}
+		if hasAcknowledged {
+			b.rewindSeen(seen, safe)
+			return &store.Error{Text: text, Class: store.ErrAgain}
+		}
+	}
+
+	b.markReplaced()
+	return &store.Error{Text: text, Class: engine.ErrReplaced}
+}
+
+// hasCommit reports whether the server has a transaction, or has trimmed it.
+func (b *backend) hasCommit(cn *conn, p position) (bool, error) {
+	// Every history begins with revision 0, the empty database.
+	if p.rev == 0 {
+		return true, nil
+	}
+
+	firstAnswer, err := cn.call([]any{"HGET", b.keys[headKey], "first"})
+	if err != nil {
+		return false, err
+	}
+	logAnswer, err := cn.call([]any{"XRANGE", b.keys[logKey], p.rev, p.rev})
+	if err != nil {
+		return false, err
+	}
+	var logStart engine.Rev
+	var entries []any
+	if err := cmp.Or(decode(logAnswer, &entries), decode(firstAnswer, &logStart)); err != nil {
+		return false, err
+	}
+
+	if p.rev < logStart {
+		return true, nil
+	}
+	if len(entries) != 1 {
+		return false, nil
+	}
+	r, err := parseRecord(entries[0], upToStamp)
+	if err != nil {
+		return false, err
+	}
+	return r.Stamp == p.stamp, nil
+}
+
+// rewindSeen moves b.seen back, unless another call has changed it meanwhile.
+func (b *backend) rewindSeen(from, to position) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.seen == from {
+		b.seen = to
+	}
+}
+
+func (b *backend) markReplaced() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.isReplaced = true
+}
+
+// Replaced implements store.Backend.
+func (b *backend) Replaced() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.isReplaced
+}
