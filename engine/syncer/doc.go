@@ -13,7 +13,8 @@
 // not deleted, and the other copies restore it.
 //
 // A note also carries a lineage (lineage.go), a version vector that tells whether one author had seen another write. If a
-// write loses to a concurrent one (collision.go), the merge (merge.go) records a [Conflict] in the family .conflicts.
+// write loses to a concurrent one (collision.go), the merge (merge.go, merge_conflicts.go) records a
+// [Conflict] in the family .conflicts.
 //
 // # How two copies sync
 //

@@ -66,6 +66,11 @@ type latestWrite struct {
 // hasValue reports whether the write exists and is not a tombstone. The value may have expired.
 func (w *latestWrite) hasValue() bool { return w.rev > 0 && !w.deleted }
 
+// isLive reports whether the write has a value that has not expired at now.
+func (w *latestWrite) isLive(now int64) bool {
+	return w.hasValue() && (w.expires == 0 || w.expires > now)
+}
+
 // A storeState holds the facts about a whole store that the rules in this file depend on, as one transaction sees them.
 type storeState struct {
 	now          int64      // the store's clock, in Unix milliseconds
