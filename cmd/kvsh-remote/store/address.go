@@ -46,6 +46,7 @@ func ParseAddress(address, defaultPort string, options ...string) (*Address, err
 	if strings.Contains(user, ":") {
 		return nil, &Error{"other users can see a password in an argument: set KVSH_PASSWORD", engine.ErrInvalid}
 	}
+
 	path, query, _ := strings.Cut(rest, "?")
 	name, err := url.PathUnescape(strings.Trim(path, "/"))
 	a := &Address{Scheme: scheme, Name: name}
@@ -55,6 +56,7 @@ func ParseAddress(address, defaultPort string, options ...string) (*Address, err
 	if err == nil {
 		a.Options, err = url.ParseQuery(query)
 	}
+
 	for host := range strings.SplitSeq(hosts, ",") {
 		full := host
 		if _, _, err := net.SplitHostPort(host); err != nil {
@@ -65,6 +67,7 @@ func ParseAddress(address, defaultPort string, options ...string) (*Address, err
 		}
 		a.Hosts = append(a.Hosts, full)
 	}
+
 	if err != nil || name == "" {
 		return nil, &Error{address + " is not of the form " + scheme + "://HOST/NAME", engine.ErrInvalid}
 	}

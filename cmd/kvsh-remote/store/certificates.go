@@ -24,6 +24,7 @@ func Certificates(others ...string) (*tls.Config, error) {
 		}
 		return "KVSH_TLS_" + name, ""
 	}
+
 	c := &tls.Config{}
 	if variable, file := find("CACERT"); file != "" {
 		pem, err := os.ReadFile(file)
@@ -35,6 +36,7 @@ func Certificates(others ...string) (*tls.Config, error) {
 			return nil, &Error{variable + ": " + err.Error(), engine.ErrInvalid}
 		}
 	}
+
 	certVariable, cert := find("CERT")
 	keyVariable, key := find("KEY")
 	if cert != "" || key != "" {

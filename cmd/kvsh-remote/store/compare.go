@@ -18,6 +18,7 @@ func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, f fun
 	if !isSameSpace || from.indexer() == nil || t.indexer() == nil {
 		return engine.ErrUnsupported
 	}
+
 	c := comparison{older: from, newer: t}
 	if from.rev > t.rev {
 		c.older, c.newer = t, from
@@ -25,6 +26,7 @@ func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, f fun
 	if err := c.plan(&r); err != nil {
 		return err
 	}
+
 	c.newer.announce(c.unknown)
 	for _, ikey := range c.keys {
 		if err := ctx.Err(); err != nil {
@@ -63,6 +65,7 @@ func (c *comparison) plan(r *engine.Range) error {
 	if err != nil {
 		return err
 	}
+
 	after, upTo := c.older.now, c.newer.now
 	if after.After(upTo) {
 		after, upTo = upTo, after
@@ -76,6 +79,7 @@ func (c *comparison) plan(r *engine.Range) error {
 			return err
 		}
 	}
+
 	c.keys = slices.DeleteFunc(slices.AppendSeq(ended, maps.Keys(c.older.past)), func(ikey string) bool {
 		return !s.contains(ikey) || (r.Match != nil && !r.Match([]byte(ikey[len(t.family)+1:])))
 	})
@@ -84,6 +88,7 @@ func (c *comparison) plan(r *engine.Range) error {
 	if r.Reverse {
 		slices.Reverse(c.keys)
 	}
+
 	for _, ikey := range c.keys {
 		_, isInLog := c.newer.past[ikey]
 		if !isInLog && !c.older.hasEnded(ikey, c.newer.now) {

@@ -21,6 +21,7 @@ func (s *Store) EachValue(ctx context.Context, family string, keys []string, f f
 			values[moment{e.Key, e.Rev}] = true
 		}
 	}
+
 	err := s.view(ctx, func(t *tx, _ Head) error {
 		current, err := t.currentValues(family, keys)
 		for i := range current {
@@ -31,6 +32,7 @@ func (s *Store) EachValue(ctx context.Context, family string, keys []string, f f
 	if err != nil {
 		return 0, err
 	}
+
 	isErasable := erasable(family, keys)
 	err = s.eachRecord(ctx, func(r *Record) {
 		for _, c := range r.Changes {
@@ -75,10 +77,12 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 	if err != nil {
 		return err
 	}
+
 	isErasable := erasable(family, keys)
 	isErased := func(e *engine.Entry) bool {
 		return e.Rev > 0 && e.Rev <= upTo && !e.Deleted && isErasable(e.Key) && !kept[moment{e.Key, e.Rev}]
 	}
+
 	for { // until a pass finds nothing, because another Forget may put back an older text of a transaction
 		var rewritten []Record
 		var erasures []engine.Erasure
@@ -92,6 +96,7 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 		if err != nil || len(rewritten) == 0 {
 			return err
 		}
+
 		// The gaps are recorded first, because after an interrupted rewrite the log no longer shows them.
 		if err := s.updateErasures(ctx, erasures, 0); err != nil {
 			return err

@@ -25,6 +25,7 @@ func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n i
 		if err != nil {
 			return nil, err
 		}
+
 		isFresh := isFreshLease(begin)
 		attempts := make([]locks.Attempt, len(candidates))
 		end, taken := len(candidates), 0
@@ -41,6 +42,7 @@ func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n i
 				end, taken = i+1, taken+1
 			}
 		}
+
 		s.unlock(ctx, holder, surplus...)
 		if isFresh {
 			return attempts[:end], nil
