@@ -24,6 +24,7 @@ func (b *backend) CountLive(ctx context.Context, s store.Span, now time.Time, li
 		return err
 	}
 	isAffordable := func() bool { return ended.count+deleted.count <= uint64(limit) }
+
 	if err := ask(1); err != nil {
 		return 0, 0, err
 	}
@@ -31,6 +32,7 @@ func (b *backend) CountLive(ctx context.Context, s store.Span, now time.Time, li
 	if !hasTTLs || ended.count == 0 {
 		return int64(stored.count), h.Newest, nil
 	}
+
 	if isAffordable() {
 		if err := ask(limit); err != nil {
 			return 0, 0, err
@@ -39,6 +41,7 @@ func (b *backend) CountLive(ctx context.Context, s store.Span, now time.Time, li
 	if !isAffordable() {
 		return 0, 0, engine.ErrUnsupported
 	}
+
 	expired := make(map[string]bool)
 	for _, p := range ended.pairs {
 		key := b.goneKey(p)

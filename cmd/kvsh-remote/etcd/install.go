@@ -19,6 +19,7 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 		if err != nil {
 			return err
 		}
+
 		lastStep := storedStep.first().value
 		switch {
 		case lastStep == step.ID: // The first answer was lost.
@@ -28,6 +29,7 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 			h.Newest > 0 && marker.isEmpty():
 			return store.ErrInterleaved
 		}
+
 		hasSameHead := unchanged(b.prefix+headKey, h.mod)
 		r, err := b.txn(ctx, hasSameHead, b.operationsOf(step)...)
 		if errors.Is(err, store.ErrFull) {
@@ -55,6 +57,7 @@ func (b *backend) operationsOf(step *store.Step) (ops []operation) {
 	if step.Clears {
 		ops = b.removeContent()
 	}
+
 	for _, e := range step.Versions {
 		kind := livePrefix
 		if e.Deleted {
@@ -65,6 +68,7 @@ func (b *backend) operationsOf(step *store.Step) (ops []operation) {
 			ops = append(ops, put(key, fmt.Sprint(e.Rev)))
 		}
 	}
+
 	for _, r := range step.Records {
 		ops = append(ops, put(b.logKey(r.Rev), string(recordHeader(r.ID, r.Stamp, r.Author, r.Message))+r.Changes))
 	}
@@ -75,6 +79,7 @@ func (b *backend) operationsOf(step *store.Step) (ops []operation) {
 		ops = append(ops, remove(b.markerKey(), ""))
 	}
 	ops = append(nested(ops), put(b.prefix+stepKey, step.ID)) // An older etcd checks its quota only for a put that is not nested.
+
 	h := step.Head
 	if h.Newest == 0 {
 		return append(ops, remove(b.prefix+headKey, ""), remove(b.prefix+trimKey, ""))

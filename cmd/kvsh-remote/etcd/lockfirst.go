@@ -19,12 +19,14 @@ func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n
 	if err != nil {
 		return nil, err
 	}
+
 	takeOr := func(c locks.Candidate, otherwise []operation) operation {
 		lock := b.prefix + lockPrefix + c.Name
 		m := message(nil).message(txnCondition, unchanged(lock, 0)).message(txnCondition, exists(b.prefix+livePrefix+c.Key))
 		m = appendBranch(m, thenBranch, []operation{put(lock, holder).lease(lease)})
 		return operation{kind: kindTxn, request: appendBranch(m, elseBranch, otherwise)}
 	}
+
 	var ops, chain []operation
 	for _, c := range candidates[:n-1] {
 		ops = append(ops, takeOr(c, nil))
@@ -33,6 +35,7 @@ func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n
 		chain = []operation{takeOr(c, chain)}
 	}
 	ops = append(ops, chain...)
+
 	holders := make([]string, len(candidates))
 	for i, c := range candidates {
 		ops = append(ops, read(b.prefix+lockPrefix+c.Name, "").then(func(r result) { holders[i] = r.first().value }))

@@ -63,6 +63,7 @@ func (m message) fields(yield func(int, field) bool) {
 			return
 		}
 		m = m[n:]
+
 		var f field
 		if f.number, n = binary.Uvarint(m); n <= 0 {
 			return
@@ -78,6 +79,7 @@ func (m message) fields(yield func(int, field) bool) {
 		default:
 			return
 		}
+
 		if !yield(int(tag>>3), f) {
 			return
 		}

@@ -115,12 +115,14 @@ func (b *backend) measured(ctx context.Context, first engine.Rev, t, now time.Ti
 	if err != nil || !running.isEmpty() {
 		return 0, t, err
 	}
+
 	lease, err := b.grantLease(ctx, uint64(keep/time.Second)+1)
 	if err != nil {
 		return 0, t, err
 	}
 	_, err = b.txn(ctx, unchanged(measure, begun.first().mod),
 		put(measure, fmt.Sprint(h.Newest, " ", now.UnixMilli(), " ", int64(keep))), put(timer, "").lease(lease))
+
 	f := strings.Fields(begun.first().value)
 	if err != nil || len(f) != 3 {
 		return 0, t, err
@@ -129,6 +131,7 @@ func (b *backend) measured(ctx context.Context, first engine.Rev, t, now time.Ti
 	if length < uint64(keep) {
 		return 0, t, nil
 	}
+
 	at := time.UnixMilli(int64(millis))
 	if t.Before(at) {
 		at = t

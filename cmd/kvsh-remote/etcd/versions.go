@@ -42,6 +42,7 @@ func (b *backend) versions(ctx context.Context, keys []string, need store.Need, 
 			affordable := (firstBytes - total) / max(int(b.versionBytes.Load()), 1)
 			rest = rest[:min(len(rest), max(affordable, 2))]
 		}
+
 		if len(rest) <= perCall {
 			texts, err := b.readVersions(ctx, rest, b.readHead(&r.after), final)
 			if err != nil {
@@ -50,12 +51,14 @@ func (b *backend) versions(ctx context.Context, keys []string, need store.Need, 
 			b.extend(&r, texts, r.after, need)
 			return r, nil
 		}
+
 		round := rest[:min(calls, (len(rest)-1)/perCall)*perCall]
 		texts, h, err := b.readInParallel(ctx, round, perCall)
 		if err != nil {
 			return r, err
 		}
 		b.extend(&r, texts, h, need)
+
 		if len(texts) < len(round) { // The sizes vary too much to be predicted.
 			maxCalls = 1
 		}
