@@ -16,6 +16,7 @@ type items []any
 func decode(answer, target any) (err error) {
 	list, isList := answer.([]any)
 	text, isText := answer.(string)
+
 	fits := true
 	switch target := target.(type) {
 	case nil:
@@ -51,6 +52,7 @@ func decode(answer, target any) (err error) {
 	default:
 		panic(fmt.Sprintf("decode: unknown target %T", target))
 	}
+
 	if !fits {
 		return store.MalformedAnswer(fmt.Sprintf("unexpected %T", answer))
 	}
