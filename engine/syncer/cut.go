@@ -37,6 +37,7 @@ func (s *storeEnd) makeCut(ctx context.Context, scan *logScan, now int64) error 
 		s.cut = newCut(scan.upTo, scan.upTo, now)
 		return nil
 	}
+
 	noteInBatches := func() error {
 		err := s.updateNotes(ctx, scan.writtenAfter(notedUpTo), scan.upTo)
 		notedUpTo = scan.upTo
@@ -48,6 +49,7 @@ func (s *storeEnd) makeCut(ctx context.Context, scan *logScan, now int64) error 
 			return err
 		}
 	}
+
 	for range maxCutAttempts {
 		err := s.commitCut(ctx, scan, txSize{keys: len(scan.writtenAfter(notedUpTo))})
 		if !errors.Is(err, engine.ErrTooLarge) {

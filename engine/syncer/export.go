@@ -16,11 +16,13 @@ func Export(ctx context.Context, from Store, put func(...engine.Write) error) er
 	if err := s.prepare(ctx); err != nil {
 		return err
 	}
+
 	return from.View(ctx, func(tx engine.Tx) error {
 		state, err := s.stateIn(tx)
 		if err != nil {
 			return err
 		}
+
 		scanErr := state.forEachKey(tx, func(k *keyState) bool {
 			n := keyNote{keyRef: k.clone(), note: k.note}
 			n.rev = 0 // the transaction that stores the note
@@ -29,6 +31,7 @@ func Export(ctx context.Context, from Store, put func(...engine.Write) error) er
 			if key == "" {
 				return true
 			}
+
 			e, getErr := tx.In(family).Get(key)
 			switch {
 			case errors.Is(getErr, engine.ErrNotFound), k.stale:
@@ -54,6 +57,7 @@ func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error)
 	if err := s.prepare(ctx); err != nil {
 		return err
 	}
+
 	return from.View(ctx, func(tx engine.Tx) error {
 		state, err := s.stateIn(tx)
 		if err != nil {
@@ -63,10 +67,12 @@ func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error)
 		if err != nil || watermark.Rev == 0 {
 			return err
 		}
+
 		scanErr := state.forEachKey(tx, func(k *keyState) bool {
 			if !k.dirty || k.stale || k.stamp == 0 { // The copy finds stale and lost values by itself.
 				return true
 			}
+
 			dated := watermark
 			if k.noteRev > watermark.Rev {
 				dated, err = history.LastVersion(tx, syncFamily, k.id)

@@ -148,6 +148,7 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 	defer stop()
 	hangUp := func() error { return nil }
 	defer func() { hangUp() }()
+
 	connect := func(a Store) ([2]end, error) {
 		conn, err := dial()
 		if err != nil {
@@ -159,6 +160,7 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 			unregister()
 			return closeOnce()
 		}
+
 		guarded := newWatchdog(conn, closeOnce)
 		guarded.start(cmp.Or(o.LoginTime, silenceLimit))
 		p, banner, err := openPipe(guarded, guarded, maxBanner)
@@ -173,6 +175,7 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 		if banner != "" {
 			o.notice(fmt.Sprintf("ignored %.60q from the other side: a login script there, such as .bashrc, prints text", banner))
 		}
+
 		dryRun := o.DryRun != nil
 		here := readOnlyIf(dryRun, &storeEnd{Store: a, lifetime: ctx})
 		there := &remoteEnd{
@@ -183,6 +186,7 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 		create = false // a store that disappears later is not created again
 		return [2]end{here, there}, nil
 	}
+
 	ends, err := connect(a)
 	if err != nil {
 		return err
