@@ -43,7 +43,7 @@ func (f *loadedFile) report(ctx context.Context, s *session.Session, o *importOp
 // reportUnchanged ends an unattended import with --diff that has changed nothing. It leaves out the
 // warnings, because cron would mail them after every run.
 func (f *loadedFile) reportUnchanged(s *session.Session) error {
-	// If a JSON input has another array, the records may have moved there.
+	// If a JSON input also has an empty array, the records may have moved from it to another.
 	reading, _ := f.records.Reading()
 	if f.records.HasEmptyArray {
 		s.Note(reading + "; -q hides this line when nothing has changed")

@@ -60,7 +60,8 @@ const (
 	scopeAll undoScope = iota
 
 	// scopeOneAuthor covers only writes by the author of the last revision. It is the scope of an
-	// undo with Key, Author or Merge.
+	// undo with Key or Author. A merge of a range has this scope too, but covers the writes of all
+	// authors; see isRangeMerge.
 	scopeOneAuthor
 
 	// scopeSomeKeys covers the writes of all authors, but not in all keys. It is the scope of an

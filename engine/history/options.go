@@ -75,7 +75,7 @@ type UndoOptions struct {
 	// store.
 	Each func(family string, d Difference)
 
-	// Report, if not nil, receives the details of the Undo, even if it fails.
+	// Report, if not nil, receives the details of the Undo, even if its transaction fails.
 	Report *UndoReport
 }
 
@@ -137,6 +137,7 @@ type UndoReport struct {
 // An UndoResult says what Undo did, or would do.
 type UndoResult struct {
 	// Rev is the revision of the commit. If nothing was written, it is the revision that was read.
+	// It is 0 for DryRun.
 	Rev engine.Rev
 
 	// Undo reverted the revisions in the range (After, UpTo]. For Last, this excludes the revisions

@@ -13,8 +13,9 @@ import (
 // when the repair works out its losses. But some must stay out of the repaired database: values
 // that the command forget has erased, and stand-ins for versions that a history has supplied since.
 
-// isStandIn reports whether a repair has made up v, in place of a change that it could only infer.
-// A stand-in is a tombstone or a sync note.
+// isStandIn reports whether a repair may have made up v, in place of a change that it could only
+// infer. A stand-in is a tombstone or a sync note. An imported value whose origin was lost with
+// MANIFEST also passes this test, so callers must check the kind of v.
 func isStandIn(v *table.Version) bool { return v.Origin == noOrigin }
 
 // adoptStaged moves the staged versions that belong in the repaired database to g.tables.written.

@@ -14,7 +14,9 @@ import (
 //	for _, part := range parts {
 //		v.startPart(part)
 //		for v.next() {
-//			use(v.loadVersion())
+//			if !v.hasFault {
+//				use(v.loadVersion())
+//			}
 //		}
 //	}
 //	v.checkProperties()

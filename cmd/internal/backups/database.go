@@ -229,8 +229,8 @@ func (d Database) Origin(ctx context.Context, db DB, own Series, b *Backup) Orig
 		return ThisDatabase
 	}
 
-	// Ask the log. Other errors than these two mean that the history is expired or damaged, which
-	// leaves nothing to compare.
+	// Ask the log. Any error other than these two means that the history is expired or damaged,
+	// which leaves nothing to compare.
 	err := db.Follows(ctx, b.Rev, b.Stamp)
 	if errors.Is(err, backup.ErrOtherHistory) {
 		return OtherHistory

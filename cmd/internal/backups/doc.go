@@ -42,8 +42,8 @@
 //     snapshot, or a doubt with a reason (doubt.go).
 //   - choose_messages.go puts the result into words.
 //
-// To learn why restore asked, find its message in choose_messages.go, and then its reason in doubt.go. TestChoose has a story for
-// every reason.
+// To learn why restore asked or refused, find its message in choose_messages.go, and then its
+// reason in doubt.go or choose.go. TestChoose has a story for every reason.
 //
 // Some facts are looked up only when a rule needs them: the time, whether the database's log has a snapshot's state, the last-run
 // file (lastrun.go), and the date and the plain original of a file that another program has encrypted.

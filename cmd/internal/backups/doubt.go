@@ -165,7 +165,8 @@ func (o *Request) checkRollback(d Database, own Series) *doubt {
 		return nil
 	}
 
-	// After a rollback, the server's log has the newest snapshot's state, but not an older one.
+	// After a rollback, the server's log has the state of the newest snapshot, but contradicts at
+	// least one older snapshot.
 	newest, older := saved[0], saved[1:]
 	if d.follows(&newest) != nil {
 		return nil

@@ -110,7 +110,8 @@ func (r *Run) interrupt(cause error, sig syscall.Signal) {
 	case sig != syscall.SIGINT || policy == Job:
 		r.expectEnd(policy.grace())
 	case !r.terminal.InTerminal:
-		// Only on a terminal may the program choose to go on after SIGINT.
+		// Without a terminal, the program is expected to exit after SIGINT, but is not killed. On a
+		// terminal, it may have its own use for Ctrl-C.
 		r.expectEnd(neverKill)
 	}
 }

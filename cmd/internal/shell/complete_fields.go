@@ -123,7 +123,7 @@ func (w fieldWord) nameCandidates(kinds []*query.Kind) []repl.Candidate {
 	for _, kind := range kinds {
 		for i, f := range kind.Fields {
 			if f.Filled == 0 {
-				// This is an object, which has fields of its own.
+				// The field is always empty, or is an object, which has fields of its own.
 				continue
 			}
 			name := kind.Learner.Names()[i]

@@ -23,8 +23,8 @@ import (
 //     its transaction.
 //   - A failure is any other error. The script ends, unless --keep-going is set.
 //
-// Either is printed at once. It is then passed up as exit.Reported, which keeps its exit status but
-// is not printed again.
+// Either is printed at once, except for a failure after the context or the output has ended. A
+// printed failure is passed up as exit.Reported, which keeps its status but is not printed again.
 type scriptRun struct {
 	// These decide the exit status, in this order.
 	firstError error // The first failure that the scripts went on after.
@@ -55,7 +55,7 @@ func (run *scriptRun) result() error {
 }
 
 // script runs one script. It returns only an error that ends all scripts. With --keep-going, that
-// is the end of the context or of the output.
+// is the end of the context or of the output, a discarded transaction, or a failed open.
 func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Script, run *scriptRun) error {
 	name, in, err := openScript(s, sc)
 	if err != nil {

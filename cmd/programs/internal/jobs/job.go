@@ -65,8 +65,8 @@ var errJobTimeout = fmt.Errorf("job: %w", context.DeadlineExceeded)
 //	finish  acts on the end of a try, and may schedule a retry
 //	commit  records the result and releases the lock; see result.go
 //
-// A stray is a process of an earlier try that may still be running, such as a daemon. It has
-// inherited the lock file, and so keeps the job from running twice at once.
+// A stray is a process of an earlier try that may still be running, such as a daemon. On a local
+// database it has inherited the lock file, and so keeps the job from running twice at once.
 type claim struct {
 	job
 

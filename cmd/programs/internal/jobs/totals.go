@@ -13,7 +13,7 @@ import (
 	"kvsh/format"
 )
 
-// totals counts the jobs that have left the queue.
+// totals counts the jobs that have had their turn.
 type totals struct {
 	// This worker has run these jobs.
 	done, failed int64
