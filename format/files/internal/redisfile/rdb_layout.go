@@ -14,6 +14,7 @@ type rdbLayout struct {
 	//	f       a number as text, with its length in one byte
 	//	1 4 8   that many bytes
 	//	m       the data of a module
+	//	a       an array
 	//	(…)     a count, followed by that many repetitions of the enclosed parts
 	parts string
 }
@@ -49,10 +50,8 @@ var rdbLayouts = map[byte]rdbLayout{
 	26: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s88(88)))nn(s(snn))nn"},
 	27: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s88(88))(88))nn(s(snn))nn"},
 
-	7: {"module", "nm"},
-
-	// The layout of an array depends on its contents. See skipArray.
-	arrayType: {typeName: "array"},
+	7:  {"module", "nm"},
+	28: {"array", "a"},
 
 	// These opcodes hold functions, metadata and eviction statistics.
 	243: {parts: "(4m)"},
@@ -105,6 +104,8 @@ func (m *redisReader) skipLayout(parts string) error {
 			err = m.skipTextScore()
 		case 'm':
 			err = m.skipModule()
+		case 'a':
+			err = m.skipArray()
 		case '(':
 			var repeated string
 			repeated, rest = cutGroup(parts)

@@ -37,5 +37,6 @@ func TestSkippedLayouts(t *testing.T) {
 
 	o := files.ImportOptions{Format: files.RDB}
 	filetest.CheckImport(t, o, redis+"\x04\x0dkvsh:{a}:data\x01\x01f\x01v"+end, "a=1")
+	filetest.CheckImport(t, o, redis+"\x1c\x0dkvsh:{a}:data\x01\x00\x00\x00\x01x"+end, "a=1")
 	filetest.CheckImport(t, o, valkey+"\x1c\x01k\x00\x00"+end, "error: unknown type 28")
 }
