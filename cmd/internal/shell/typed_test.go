@@ -64,7 +64,7 @@ func TestPromptExpandsHomeOnlyInPaths(t *testing.T) {
 		".read ~/x":             true,
 		"import ~/x":            true,
 		"set k --file ~/x":      true,
-		"set k --file=~/x":      true,
+		"set --file=~/x k":      true,
 		"lock l -- ~/x":         true,
 		"kvsh set k ~/x\nget k": true,
 		"set k ~/x\nget k":      false,
