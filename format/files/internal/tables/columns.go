@@ -3,6 +3,7 @@ package tables
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,200 +13,317 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// A column is the zero-based position of a field in each row of a table.
+type column int
+
+// noColumn stands for a column that the table does not have.
+const noColumn column = -1
+
+func (c column) exists() bool { return c >= 0 }
+
+// cellIn returns the cell that a row has in column c, or nil if the column does not exist.
+func (c column) cellIn(fields [][]byte) []byte {
+	if !c.exists() {
+		return nil
+	}
+	return fields[c]
+}
+
+// base64Suffix ends the name of a column whose cells are encoded in base64.
+const base64Suffix = "_b64"
+
+// A columnPair holds the two columns in which a key or value can appear: NAME for text, and
+// NAME_b64 for binary data. A table may lack either or both.
+type columnPair struct {
+	plain, base64 column
+}
+
+func (p columnPair) exists() bool           { return p.plain.exists() || p.base64.exists() }
+func (p columnPair) includes(c column) bool { return c == p.plain || c == p.base64 }
+
+// decode returns the data that a row has in either column. It decodes base64 into buf. It returns
+// false if the base64 is invalid, or if both cells are filled.
+func (p columnPair) decode(fields [][]byte, buf *[]byte) (data []byte, ok bool) {
+	plain, encoded := p.plain.cellIn(fields), p.base64.cellIn(fields)
+	if len(encoded) == 0 {
+		return plain, true
+	}
+
+	decoded, err := base64.StdEncoding.AppendDecode((*buf)[:0], encoded)
+	if err != nil || len(plain) > 0 {
+		return nil, false
+	}
+	*buf = decoded
+	return decoded, true
+}
+
 // columns holds the column names of a table and the role of each column.
 type columns struct {
 	names   []string
-	known   map[string]bool // names, as a set
-	unnamed []bool          // whether each column had no name in the header and is named after its position
+	isTaken map[string]bool // names, as a set
+	unnamed []bool          // whether each column had no name, and is named after its position
 	renamed []string        // the new names of columns that had a duplicate name
 
-	// Zero-based column indexes, or -1 if the column is absent. rev and time are set only together, and op only for the
-	// output of log.
-	key, value, keyBase64, valueBase64, cf, op, rev, time int
+	// These columns supply the key and the value.
+	key, value columnPair
+	keyParts   []column // the columns of a composite key, as in --key a,b
 
-	expiries []int // the columns with an expiry, in order
-	keys     []int // the columns of a composite key, or nil
-	extra    []int // columns that are dropped, unless the value is a JSON object of all columns
+	// These columns hold metadata. They exist only if the options select no fields.
+	family    column
+	expiries  []column // from left to right
+	rev, time column   // both or neither exist
+	op        column   // only in the output of the log command
+
+	// extra are the remaining columns. They are dropped, unless the value is a JSON object of all
+	// columns.
+	extra []column
 }
 
-// column returns the index of the named column, or -1. If no name matches exactly, it ignores case and surrounding
-// spaces.
-func (c *columns) column(name string) int {
-	i := slices.Index(c.names, name)
-	if i < 0 && name != "" {
-		i = slices.IndexFunc(c.names, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), name) })
-	}
-	return i
-}
+// areKnown reports whether the columns have been named, which happens before the first record.
+func (c *columns) areKnown() bool { return c.names != nil }
 
-// cellNames returns the cells of the current row as column names. The row starts at offset at in the window. Spaces
-// around a name are trimmed unless they are quoted or escaped.
-func (t *Reader) cellNames(at int) []string {
-	names := make([]string, len(t.fields))
-	marked := t.markedColumn(t.fields)
-	isSheet := marked >= 0
-	keepsSpaces := isSheet && t.Opt.IsMerged // The names are those of stored fields, but a spreadsheet may have dropped their quotes.
-	for i, field := range t.fields {
-		written := t.In.Window()[at+t.starts[i]:]
-		name := string(field)
-		if bytes.HasPrefix(written, field) && !keepsSpaces {
-			name = strings.TrimSpace(strings.TrimPrefix(name, codec.ByteOrderMark))
-			if len(name) > 1 && name[0] == '"' && name[len(name)-1] == '"' && written[0] != '"' { // a quoted name that follows a space
-				name = name[1 : len(name)-1]
-			}
-		}
-		if isSheet {
-			name = format.SheetName(name, i == 0 || i == marked)
-		}
-		names[i] = name
-	}
-	t.isSheet = isSheet
-	return names
-}
+func (c *columns) isSingle() bool        { return len(c.names) == 1 }
+func (c *columns) isLog() bool           { return c.op.exists() }
+func (c *columns) hasCompositeKey() bool { return len(c.keyParts) > 0 }
 
-// hasWantedNames reports whether the current row, at offset at in the window, names the required columns.
-func (t *Reader) hasWantedNames(at int) bool {
-	t.columns = columns{names: t.cellNames(at)}
-	for i, name := range t.names {
-		t.names[i] = cmp.Or(name, NumberedColumn(i))
-	}
-	t.assignColumns()
-	hasNames := t.hasNames()
-	t.names, t.isSheet = nil, false
-	return hasNames
-}
+// setColumns names the columns of the table and assigns their roles. A column with an empty name is
+// named after its position.
+func (t *Reader) setColumns(names ...string) error {
+	// JSON cannot hold a name that is not UTF-8.
+	needsUTF8 := t.Opt.Encoding != "bytes" || t.Opt.MakesObjects()
 
-// setNames sets the column names. A column with an empty name is named after its position.
-func (t *Reader) setNames(names []string) error {
-	t.columns = columns{known: map[string]bool{}}
-	for i, name := range names {
-		if !utf8.ValidString(name) && (t.Opt.Encoding != "bytes" || t.Opt.MakesObjects()) { // JSON cannot hold such a name
+	cols := columns{isTaken: map[string]bool{}}
+	for _, name := range names {
+		switch {
+		case needsUTF8 && !utf8.ValidString(name):
 			return t.In.EncodingError()
+		case cols.isTaken[name] && mustBeUnique(name, t.Opt):
+			return t.In.LineError("two columns are named "+format.QuoteStart([]byte(name)), numberSuggestion())
+		case name == "":
+			cols.addUnnamed()
+		default:
+			cols.addNamed(name)
 		}
-		if name == "" {
-			t.addUnnamed()
-			continue
-		}
-		isWanted := (strings.EqualFold(name, t.Opt.KeyName()) && !t.Opt.Number) || strings.EqualFold(name, t.Opt.Value) ||
-			(!t.Opt.SelectsFields() && slices.Contains(codec.ExportFields, strings.ToLower(name)))
-		if t.known[name] && isWanted {
-			return t.In.LineError("two columns are named "+format.QuoteStart([]byte(name)), codec.Suggestion{Text: "number the records", Flags: []string{"--number"}})
-		}
-		if t.known[name] {
-			name = t.unusedName(name, i)
-			t.renamed = append(t.renamed, name)
-		}
-		t.known[name] = true
-		t.names, t.unnamed = append(t.names, name), append(t.unnamed, false)
 	}
-	t.assignColumns()
+	cols.assignRoles(t.Opt)
+
+	t.cols = cols
+	t.Out.NamesFamilies = cols.family.exists()
 	return nil
+}
+
+// mustBeUnique reports whether a name gives its column a role, so that a duplicate is ambiguous.
+func mustBeUnique(name string, o *codec.Options) bool {
+	isKey := !o.Number && strings.EqualFold(name, o.KeyName())
+	isValue := strings.EqualFold(name, o.Value)
+	isExportField := !o.SelectsFields() && slices.Contains(codec.ExportFields, strings.ToLower(name))
+	return isKey || isValue || isExportField
+}
+
+// addNamed adds a column. It renames the column if its name is taken.
+func (c *columns) addNamed(name string) {
+	unique := c.claimName(name)
+	if unique != name {
+		c.renamed = append(c.renamed, unique)
+	}
+	c.names = append(c.names, unique)
+	c.unnamed = append(c.unnamed, false)
+}
+
+// addUnnamed adds an extra column that is named after its number.
+func (c *columns) addUnnamed() {
+	i := len(c.names)
+	name := c.claimName(NumberedColumn(i))
+	c.names = append(c.names, name)
+	c.unnamed = append(c.unnamed, true)
+	c.extra = append(c.extra, column(i))
 }
 
 // NumberedColumn returns the default name of the column with zero-based index i.
 func NumberedColumn(i int) string { return "column" + strconv.Itoa(i+1) }
 
-// addUnnamed adds a column that is named after its number.
-func (t *Reader) addUnnamed() {
-	i := len(t.names)
-	name := t.unusedName(NumberedColumn(i), i)
-	t.known[name] = true
-	t.names, t.unnamed = append(t.names, name), append(t.unnamed, true)
-	t.extra = append(t.extra, i)
-}
-
-// unusedName appends the number of column i to a name until no other column has that name.
-func (t *Reader) unusedName(name string, i int) string {
-	for t.known[name] {
-		name += "_" + strconv.Itoa(i+1)
+// claimName reserves a name for the next column. It appends the number of that column until no
+// other column has the name.
+func (c *columns) claimName(name string) string {
+	for c.isTaken[name] {
+		name += "_" + strconv.Itoa(len(c.names)+1)
 	}
+	c.isTaken[name] = true
 	return name
 }
 
-// assignColumns finds the columns that the options ask for.
-func (t *Reader) assignColumns() {
-	t.key, t.value, t.keyBase64, t.valueBase64, t.cf, t.op, t.rev, t.time = -1, -1, -1, -1, -1, -1, -1, -1
-	if !t.Opt.Number {
-		t.key, t.keyBase64 = t.column(t.Opt.KeyName()), t.column(t.Opt.KeyName()+"_b64")
+// assignRoles finds the columns that the options ask for.
+func (c *columns) assignRoles(o *codec.Options) {
+	noPair := columnPair{plain: noColumn, base64: noColumn}
+	c.key, c.value = noPair, noPair
+	c.family, c.rev, c.time, c.op = noColumn, noColumn, noColumn, noColumn
+
+	if !o.Number {
+		c.key = c.findPair(o.KeyName())
 	}
-	if t.key < 0 && strings.Contains(t.Opt.Key, ",") { // a column that really has this name wins
-		for name := range strings.SplitSeq(t.Opt.Key, ",") {
-			t.keys = append(t.keys, t.column(name))
+	// Commas separate the parts of a composite key, unless a column really has the whole name.
+	if strings.Contains(o.Key, ",") && !c.key.plain.exists() {
+		for name := range strings.SplitSeq(o.Key, ",") {
+			c.keyParts = append(c.keyParts, c.find(name))
 		}
 	}
-	if t.Opt.Value != "" {
-		t.value, t.valueBase64 = t.column(t.Opt.Value), t.column(t.Opt.Value+"_b64")
+
+	if o.Value != "" {
+		c.value = c.findPair(o.Value)
 	}
-	var history []string // metadata columns, which are not part of the record
-	if !t.Opt.SelectsFields() {
-		history = t.assignExportColumns()
+	if !o.SelectsFields() {
+		c.assignExportRoles()
 	}
-	t.Out.NamesFamilies = t.cf >= 0
-	t.extra = nil
-	used := slices.Concat([]int{t.key, t.value, t.keyBase64, t.valueBase64, t.cf}, t.expiries, t.keys)
-	for i, name := range t.names {
-		if !slices.Contains(used, i) && !slices.Contains(history, strings.ToLower(name)) {
-			t.extra = append(t.extra, i)
-		}
-	}
+	c.extra = c.withoutRole()
 }
 
-// assignExportColumns finds the columns of a kvsh export. It returns the names of any metadata columns added by get or
-// log.
-func (t *Reader) assignExportColumns() []string {
-	t.value, t.valueBase64, t.cf = t.column("value"), t.column("value_b64"), t.column("cf")
-	t.expiries = nil
+// assignExportRoles finds the columns of a kvsh export, and the columns that get and log add.
+func (c *columns) assignExportRoles() {
+	c.value = c.findPair("value")
+	c.family = c.find("cf")
+
 	for _, name := range codec.ExpiryFields {
-		if i := t.column(name); i >= 0 {
-			t.expiries = append(t.expiries, i)
+		if c.has(name) {
+			c.expiries = append(c.expiries, c.find(name))
 		}
 	}
-	slices.Sort(t.expiries)
-	if t.column("rev") < 0 || t.column("time") < 0 {
-		return nil
-	}
-	t.rev, t.time = t.column("rev"), t.column("time")
-	if t.column("author") < 0 || t.column("op") < 0 {
-		return []string{"rev", "time"}
-	}
-	t.op = t.column("op")
-	return codec.LogFields
-}
+	slices.Sort(c.expiries)
 
-// listColumns sets Columns and KeyFields, once the last row has been read.
-func (t *Reader) listColumns() {
-	for i, name := range t.names {
-		if i != t.key && i != t.keyBase64 {
-			t.found.Columns = append(t.found.Columns, name)
-		}
-		if slices.Contains(t.keys, i) {
-			t.Report.KeyFields = append(t.Report.KeyFields, name)
+	if c.has("rev") && c.has("time") {
+		c.rev = c.find("rev")
+		c.time = c.find("time")
+		if c.has("author") {
+			c.op = c.find("op")
 		}
 	}
 }
 
-func (t *Reader) hasKey() bool {
-	return t.Opt.Number || max(t.key, t.keyBase64) >= 0 || (t.keys != nil && !slices.Contains(t.keys, -1))
+// withoutRole returns the columns that are neither part of the record nor metadata of get or log.
+func (c *columns) withoutRole() (extra []column) {
+	var metadata []string
+	switch {
+	case c.isLog():
+		metadata = codec.LogFields
+	case c.rev.exists():
+		metadata = []string{"rev", "time"}
+	}
+
+	used := []column{c.key.plain, c.key.base64, c.value.plain, c.value.base64, c.family}
+	used = slices.Concat(used, c.expiries, c.keyParts)
+	for i, name := range c.names {
+		if !slices.Contains(used, column(i)) && !slices.Contains(metadata, strings.ToLower(name)) {
+			extra = append(extra, column(i))
+		}
+	}
+	return extra
 }
 
-// hasNames reports whether the table has the required key and value columns.
-func (t *Reader) hasNames() bool {
-	return t.hasKey() && (t.Opt.MakesObjects() || max(t.value, t.valueBase64) >= 0)
+// find returns the named column, or noColumn. If no name matches exactly, it ignores case and
+// surrounding spaces.
+func (c *columns) find(name string) column {
+	i := slices.Index(c.names, name)
+	if i < 0 && name != "" {
+		i = slices.IndexFunc(c.names, func(s string) bool { return strings.EqualFold(strings.TrimSpace(s), name) })
+	}
+	return column(i)
 }
 
-// missingColumn returns the error for a table that lacks a required column. Every suggestion starts with the given
-// flags.
-func (t *Reader) missingColumn(flags []string) *codec.InputError {
-	want := t.Opt.KeyName()
-	missing := slices.Index(t.keys, -1)
-	if t.hasKey() {
-		want = cmp.Or(t.Opt.Value, "value")
-	} else if missing >= 0 {
-		want = strings.Split(t.Opt.Key, ",")[missing]
+func (c *columns) findPair(name string) columnPair {
+	return columnPair{plain: c.find(name), base64: c.find(name + base64Suffix)}
+}
+
+func (c *columns) has(name string) bool { return c.find(name).exists() }
+
+// hasKey reports whether the table has the columns that its keys are made from.
+func (c *columns) hasKey(o *codec.Options) bool {
+	hasAllParts := c.hasCompositeKey() && !slices.Contains(c.keyParts, noColumn)
+	return o.Number || c.key.exists() || hasAllParts
+}
+
+// hasRequired reports whether the table has the required key and value columns.
+func (c *columns) hasRequired(o *codec.Options) bool {
+	hasValue := o.MakesObjects() || c.value.exists()
+	return c.hasKey(o) && hasValue
+}
+
+// lastRequired returns the last column that every row must reach, or noColumn.
+func (c *columns) lastRequired() column {
+	return max(c.key.plain, c.key.base64, c.value.plain, c.value.base64)
+}
+
+// missingName returns the name of the first required column that the table lacks.
+func (c *columns) missingName(o *codec.Options) string {
+	if c.hasKey(o) {
+		return cmp.Or(o.Value, "value")
 	}
-	suggestions := t.Opt.KeySuggestions(t.names, want)
-	for i := range suggestions {
-		suggestions[i].Flags = slices.Concat(flags, suggestions[i].Flags)
+	part := slices.Index(c.keyParts, noColumn)
+	if part >= 0 {
+		return strings.Split(o.Key, ",")[part]
 	}
-	return t.NoFieldError(t.names, want, suggestions)
+	return o.KeyName()
+}
+
+func (t *Reader) checkRequiredColumns() error {
+	if !t.cols.hasRequired(t.Opt) {
+		return t.missingColumnError()
+	}
+	return nil
+}
+
+// missingColumnError returns the error for a table that lacks a required column.
+func (t *Reader) missingColumnError() *codec.InputError {
+	missing := t.cols.missingName(t.Opt)
+	return t.NoFieldError(t.cols.names, missing, t.keySuggestions(t.cols.names, missing))
+}
+
+// namesRequiredColumns reports whether the current row, at offset at in the window, would be a
+// header with all required columns.
+func (t *Reader) namesRequiredColumns(at int) bool {
+	cols := columns{names: t.cellNames(at)}
+	for i, name := range cols.names {
+		cols.names[i] = cmp.Or(name, NumberedColumn(i))
+	}
+	cols.assignRoles(t.Opt)
+	return cols.hasRequired(t.Opt)
+}
+
+// cellNames returns the cells of the current row as column names. The row starts at offset at in
+// the window.
+func (t *Reader) cellNames(at int) []string {
+	marked := t.markedColumn(t.fields)
+	isSheet := marked.exists()
+	// In a merge, the names must match the stored fields, even if a spreadsheet has dropped the
+	// quotes that protected their spaces.
+	keepsSpaces := isSheet && t.Opt.IsMerged
+
+	names := make([]string, len(t.fields))
+	for i, field := range t.fields {
+		name := string(field)
+		if !keepsSpaces {
+			name = trimName(field, t.In.Window()[at+t.starts[i]:])
+		}
+		if isSheet {
+			name = format.SheetName(name, i == 0 || column(i) == marked)
+		}
+		names[i] = name
+	}
+	return names
+}
+
+// trimName returns a cell of the header without the spaces around it, unless the cell is quoted or
+// escaped. raw is the input from the start of the cell onward.
+func trimName(field, raw []byte) string {
+	name := string(field)
+	isVerbatim := bytes.HasPrefix(raw, field)
+	if !isVerbatim {
+		return name
+	}
+	name = strings.TrimSpace(strings.TrimPrefix(name, codec.ByteOrderMark))
+
+	// The parser has left the quotes in place if a space preceded them.
+	isInQuotes := len(name) > 1 && name[0] == '"' && name[len(name)-1] == '"'
+	if isInQuotes && raw[0] != '"' {
+		return name[1 : len(name)-1]
+	}
+	return name
 }

@@ -58,14 +58,15 @@ func Detect(j *codec.Job, text []byte) (isTable, hasTabs bool) {
 		return true, false
 	}
 	t := NewReader(j, Origin{})
-	isAmbiguous := t.chooseSeparator() != nil // it is a table all the same, and its reader reports the error
+	separator, err := t.detectSeparator()
+	isAmbiguous := err != nil // it is a table all the same, and its reader reports the error
 	hasTableOptions := j.Opt.Separator != "" || j.Opt.SelectsFields()
-	hasColumns := func(quotes bool) bool { return t.sampleWith(dialect{separator: t.separator, quotes: quotes}).width > 1 }
-	return isAmbiguous || hasTableOptions || hasColumns(false) || hasColumns(true), t.separator == '\t'
+	hasColumns := func(quotes bool) bool { return t.sampleWith(dialect{separator: separator, quotes: quotes}).width > 1 }
+	return isAmbiguous || hasTableOptions || hasColumns(false) || hasColumns(true), separator == '\t'
 }
 
 // DeclaresSeparator reports whether line is the line "sep=;" of a spreadsheet.
-func DeclaresSeparator(line []byte) bool { return separatorLine(line) != 0 }
+func DeclaresSeparator(line []byte) bool { return declaredSeparator(line) != noSeparator }
 
 // IsQuoting reports whether name is a value of --quotes.
 func IsQuoting(name string) bool {

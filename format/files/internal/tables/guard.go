@@ -9,27 +9,57 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// Nothing in a table that export --key writes names its dialect, and the same bytes can be two different tables: kvsh's TSV
-// with a stray quote is also Python's TSV with a cell of several lines. No reader can be right about both, so the writer has to
-// avoid such bytes.
+// Nothing in a table that export --key writes names its dialect, and the same bytes can be two
+// different tables: kvsh's TSV with a stray quote is also Python's TSV with a cell of several
+// lines. No reader can be right about both, so the writer has to avoid such bytes.
 
-// A Guard passes on an exported table, and makes sure that import can read it back. It gives the head of the table, from
-// which the dialect is detected, to import's own reader. If the cells come back, at once or by a hint, no byte changes.
-// Otherwise the guard writes the same cells with more quoting. If that does not help either, Misreading says so.
+// A Guard passes on an exported table, and makes sure that import can read it back. It gives the
+// head of the table, which is the header and the rows from which the dialect is detected, to
+// import's own reader. If the cells come back, at once or with the flags of a hint, no byte
+// changes. Otherwise the guard writes the same cells with more quoting. If that does not help
+// either, Misreading says so.
 type Guard struct {
+	// These fields never change.
 	w              io.Writer
+	dialect        dialect
 	isTSV, isSheet bool
 	importOnce     ImportFunc
-	row            row    // splits rows in the dialect of the export
-	held           []byte // text that has not been written yet
 
-	header         []byte // the first row as the exporter wrote it; nil until the head has been checked
-	explicitHeader []byte // the header as spellExplicitly writes it; nil unless that spelling is in use
-	awaitsQuoting  bool   // import has not yet seen the row that decides the quoting of a TSV file of one column
-	hasEmptyRow    bool   // a row of the head has only empty cells, which import takes for no record in any spelling
-	runs           quotedRuns
-	misreading     *Misreading
+	// These fields track the progress through the table.
+	phase    guardPhase
+	held     []byte     // text that has not been written yet
+	header   []byte     // the first row as the exporter wrote it
+	runs     quotedRuns // used for TSV that is not requoted
+	requoter *requoter  // used in the phase requoting
+
+	// These fields hold the result.
+	misreading  *Misreading
+	hasEmptyRow bool // a checked row has only empty cells, so import skips it however it is quoted
 }
+
+// A guardPhase says what a Guard does with the next rows.
+type guardPhase uint8
+
+const (
+	// awaitingHead means that the next rows are the head, whose check selects one of the other
+	// phases.
+	awaitingHead guardPhase = iota
+
+	// awaitingQuoting is like passing, for TSV of one column in which no row has decided the
+	// quoting style yet. The rows that decide it are read back too.
+	awaitingQuoting
+
+	// passing means that rows are written as they are, except for the one quote that quotedRuns may
+	// escape.
+	passing
+
+	// requoting means that all rows are written with more quoting.
+	requoting
+)
+
+// headSize is the number of bytes that are read back, rounded up to whole rows. Import detects the
+// dialect in its first read.
+const headSize = codec.ReadSize
 
 // A Misreading describes an exported table that import would not read back as it is.
 type Misreading struct {
@@ -37,21 +67,26 @@ type Misreading struct {
 	IsSilent bool     // import would store other cells, without an error or a warning
 }
 
-// headSize is the number of bytes that are read back, rounded up to whole rows. Import detects the dialect in its first read.
-const headSize = codec.ReadSize
+// An Outcome says how a table fares in an import. A greater outcome is worse.
+type Outcome int
 
-// An ImportFunc imports text with the given flags, and compares the names and cells that the reader finds with want. It also returns
-// the hints of a refusal. The format is given as an option or, with byName, by the name of the file.
+const (
+	ReturnsAtOnce   Outcome = iota // import finds the exported cells
+	returnsByHint                  // import refuses the table, but has a hint that works
+	MisreadAloud                   // import warns, or refuses the table and has no hint that works
+	MisreadSilently                // import finds other cells, and does not warn
+)
+
+func (o Outcome) isMisread() bool { return o >= MisreadAloud }
+
+// An ImportFunc imports text with the given flags, and compares the names and cells that the reader
+// finds with want. It also returns the hints of a refusal. The format is given as an option or,
+// with byName, by the name of the file.
 type ImportFunc func(text []byte, byName bool, flags []string, want [][]string) (Outcome, []codec.Suggestion)
 
 // NewGuard returns a guard for a table of CSV or TSV.
 func NewGuard(w io.Writer, k Kind, isSheet bool, importOnce ImportFunc) *Guard {
-	g := &Guard{w: w, isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
-	g.row.dialect = dialect{separator: ',', quotes: true}
-	if g.isTSV {
-		g.row.dialect = dialect{separator: '\t', backslashes: true}
-	}
-	return g
+	return &Guard{w: w, dialect: exportDialect(k), isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
 }
 
 // Misreading returns nil if the table comes back. It is final after Close.
@@ -72,7 +107,8 @@ func (g *Guard) Write(p []byte) (int, error) {
 	if end < headSize {
 		return len(p), nil
 	}
-	_, err := g.w.Write(g.respell(g.held[:end], false))
+
+	_, err := g.w.Write(g.process(g.held[:end], false))
 	g.held = append(g.held[:0], g.held[end:]...)
 	return len(p), err
 }
@@ -82,8 +118,10 @@ func (g *Guard) Close() error {
 	if len(g.held) == 0 {
 		return nil
 	}
-	end := g.endOfRows(g.held) // An export that has failed may end inside a row.
-	text := slices.Concat(g.respell(g.held[:end], true), g.held[end:])
+
+	// An export that has failed may end inside a row.
+	end := g.endOfRows(g.held)
+	text := slices.Concat(g.process(g.held[:end], true), g.held[end:])
 	g.held = nil
 	_, err := g.w.Write(text)
 	return err
@@ -92,11 +130,13 @@ func (g *Guard) Close() error {
 // endOfRows returns the length of the complete rows at the start of text.
 func (g *Guard) endOfRows(text []byte) int {
 	end := bytes.LastIndexByte(text, '\n') + 1
-	if !g.row.quotes {
+	if g.isTSV {
 		return end
 	}
+
 	// In CSV, a line feed after an odd number of quotes is part of a cell.
-	for quotes := bytes.Count(text[:end], quoteMark); quotes%2 == 1; {
+	quotes := bytes.Count(text[:end], quoteMark)
+	for quotes%2 == 1 {
 		lineStart := bytes.LastIndexByte(text[:end-1], '\n') + 1
 		quotes -= bytes.Count(text[lineStart:end], quoteMark)
 		end = lineStart
@@ -104,54 +144,78 @@ func (g *Guard) endOfRows(text []byte) int {
 	return end
 }
 
-// respell returns the text to write for the next complete rows. isLast says that no rows follow them.
-func (g *Guard) respell(rows []byte, isLast bool) []byte {
+// process takes the next complete rows, and returns the text to write for them. isLast says that no
+// rows follow.
+func (g *Guard) process(rows []byte, isLast bool) (text []byte) {
 	switch {
 	case len(rows) == 0:
 		return nil
-	case g.header == nil:
-		return g.checkHead(rows, isLast)
-	case g.explicitHeader != nil:
-		return g.spellExplicitly(rows)
+	case g.phase == awaitingHead:
+		text, g.phase = g.processHead(rows, isLast)
+		return text
+	case g.phase == requoting:
+		return g.requoter.requote(rows)
 	case !g.isTSV:
 		return rows
 	}
-	text := g.runs.breakJoin(rows)
-	if g.awaitsQuoting && hasQuoting(rows) {
-		g.awaitsQuoting = false
-		table, want := slices.Concat(g.header, text), g.cellsOf(slices.Concat(g.header, rows))
-		g.judge(table, want, g.readBack(table, want))
+
+	text = g.runs.breakJoin(rows)
+	if g.phase == awaitingQuoting && hasQuoting(rows) {
+		g.checkLateRows(rows, text)
+		g.phase = passing
 	}
 	return text
 }
 
-// checkHead reads back the header and the first rows, and returns them in the spelling that it chooses for the table.
-func (g *Guard) checkHead(head []byte, isWhole bool) []byte {
-	n, _, _ := g.row.split(bytes.TrimPrefix(head, []byte(codec.ByteOrderMark)))
-	if g.isSheet {
-		n += len(codec.ByteOrderMark)
+// processHead reads back the head of the table. It returns the text to write for it, and the phase
+// for the remaining rows.
+func (g *Guard) processHead(head []byte, isWholeTable bool) (text []byte, next guardPhase) {
+	g.header = bytes.Clone(g.headerOf(head))
+	want, hasEmptyRow := g.cellsOf(head)
+	g.hasEmptyRow = hasEmptyRow
+	hasRecords := len(want) > 1
+	if !hasRecords {
+		return head, passing
 	}
-	g.header = bytes.Clone(head[:n])
-	text, want := head, g.cellsOf(head)
-	if len(want) < 2 { // no record to read back
-		return head
-	}
-	if g.isTSV && !isWhole { // The head alone cannot show whether a later quote completes a join.
+
+	// First try the rows as the exporter wrote them.
+	text = head
+	if g.isTSV && !isWholeTable {
+		// The head alone cannot show whether a later quote would make import join lines.
 		text = g.runs.breakJoin(head)
 	}
-	result := g.readBack(text, want)
-	if result > returnsByHint {
-		g.explicitHeader = g.spellExplicitly(g.header)
-		explicit := slices.Concat(g.explicitHeader, g.spellExplicitly(head[n:]))
-		if explicitResult := g.readBack(explicit, want); explicitResult <= returnsByHint {
-			text, result = explicit, explicitResult
-		} else {
-			g.explicitHeader = nil
-		}
+	outcome := g.readBack(text, want)
+	isQuotingUndecided := g.isTSV && len(want[0]) == 1 && !hasQuoting(head)
+	if outcome == ReturnsAtOnce && isQuotingUndecided {
+		return text, awaitingQuoting
 	}
-	g.awaitsQuoting = result == ReturnsAtOnce && len(want[0]) == 1 && !hasQuoting(head)
-	g.judge(text, want, result)
-	return text
+	if !outcome.isMisread() {
+		return text, passing
+	}
+
+	// Then try them with more quoting.
+	q := newRequoter(g.dialect, g.header, g.isSheet)
+	requoted := slices.Concat(q.newHeader, q.requote(head[len(g.header):]))
+	if !g.readBack(requoted, want).isMisread() {
+		g.requoter = q
+		return requoted, requoting
+	}
+
+	g.misreading = g.describeMisreading(text, want, outcome)
+	return text, passing
+}
+
+// checkLateRows reads back rows from beyond the head, as if they directly followed the header. It
+// takes them both as they were exported and as they will be written.
+func (g *Guard) checkLateRows(exported, written []byte) {
+	want, hasEmptyRow := g.cellsOf(slices.Concat(g.header, exported))
+	g.hasEmptyRow = g.hasEmptyRow || hasEmptyRow
+
+	table := slices.Concat(g.header, written)
+	outcome := g.readBack(table, want)
+	if outcome.isMisread() {
+		g.misreading = g.describeMisreading(table, want, outcome)
+	}
 }
 
 // hasQuoting reports whether lines of TSV have an escape, or begin with a quote.
@@ -159,60 +223,8 @@ func hasQuoting(lines []byte) bool {
 	return lines[0] == '"' || bytes.Contains(lines, []byte("\n\"")) || bytes.IndexByte(lines, '\\') >= 0
 }
 
-// judge sets g.misreading, given the result of reading back text, which has the cells in want.
-func (g *Guard) judge(text []byte, want [][]string, result Outcome) {
-	if result <= returnsByHint {
-		return
-	}
-	g.misreading = &Misreading{IsSilent: result == MisreadSilently}
-	separator := ","
-	if g.isTSV {
-		separator = "tab"
-	}
-	flags := []string{"--separator", separator, "--quotes", g.row.style().name, "--header", "1"}
-	if result, _ := g.importOnce(text, false, flags, want); result == ReturnsAtOnce && !g.hasEmptyRow {
-		g.misreading.Flags = flags
-	}
-}
-
-// cellsOf returns the names and the cells of the table in text, without its empty rows.
-func (g *Guard) cellsOf(text []byte) (table [][]string) {
-	if g.isSheet {
-		text = bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))
-	}
-	for len(text) > 0 {
-		n, _, fault := g.row.split(text)
-		if fault != "" {
-			break
-		}
-		text = text[n:]
-		cells := make([]string, len(g.row.fields))
-		for i, field := range g.row.fields {
-			if g.isSheet {
-				field = bytes.TrimPrefix(field, []byte{format.SheetMark})
-			}
-			cells[i] = string(field)
-		}
-		if table == nil || slices.ContainsFunc(cells, func(cell string) bool { return cell != "" }) {
-			table = append(table, cells)
-		} else {
-			g.hasEmptyRow = true
-		}
-	}
-	return table
-}
-
-// An Outcome says how a table fares in an import. A greater outcome is worse.
-type Outcome int
-
-const (
-	ReturnsAtOnce Outcome = iota
-	returnsByHint
-	MisreadAloud // import warns, or refuses the table and has no hint that works
-	MisreadSilently
-)
-
-// readBack imports text, whose format may be known from an option or from the name of the file. It returns the worse outcome.
+// readBack imports text, whose format may be known from an option or from the name of the file. It
+// returns the worse outcome.
 func (g *Guard) readBack(text []byte, want [][]string) (worst Outcome) {
 	for _, byName := range []bool{false, true} {
 		result, hints := g.importOnce(text, byName, nil, want)
@@ -228,88 +240,62 @@ func (g *Guard) readBack(text []byte, want [][]string) (worst Outcome) {
 	return worst
 }
 
-var (
-	quoteMark    = []byte{'"'}
-	escapedQuote = []byte(`\x22`)
-)
-
-// spellExplicitly rewrites complete rows so that they suggest no other dialect. In TSV, it escapes a quote at the start of a cell.
-// In CSV, it quotes the cells that have another separator, or could be a code fence.
-func (g *Guard) spellExplicitly(rows []byte) []byte {
-	out := make([]byte, 0, len(rows)+len(rows)/8)
-	if g.explicitHeader == nil && g.isSheet {
-		out, rows = append(out, codec.ByteOrderMark...), rows[len(codec.ByteOrderMark):]
+// describeMisreading finds out whether text, which import has misread, yields the cells in want if
+// flags spell out its dialect.
+func (g *Guard) describeMisreading(text []byte, want [][]string, outcome Outcome) *Misreading {
+	separator := ","
+	if g.isTSV {
+		separator = "tab"
 	}
-	for len(rows) > 0 {
-		n, _, fault := g.row.split(rows)
+	flags := []string{"--separator", separator, "--quotes", g.dialect.style().name, "--header", "1"}
+	withFlags, _ := g.importOnce(text, false, flags, want)
+
+	misreading := &Misreading{IsSilent: outcome == MisreadSilently}
+	if withFlags == ReturnsAtOnce && !g.hasEmptyRow {
+		misreading.Flags = flags
+	}
+	return misreading
+}
+
+// headerOf returns the first row of a table. In a sheet, it includes the byte order mark.
+func (g *Guard) headerOf(text []byte) []byte {
+	r := row{dialect: g.dialect}
+	n, _, _ := r.split(bytes.TrimPrefix(text, []byte(codec.ByteOrderMark)))
+	if g.isSheet {
+		n += len(codec.ByteOrderMark)
+	}
+	return text[:n]
+}
+
+// cellsOf returns the header and the records of the table in text. It leaves out empty rows, and
+// reports whether there were any.
+func (g *Guard) cellsOf(text []byte) (table [][]string, hasEmptyRow bool) {
+	if g.isSheet {
+		text = bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))
+	}
+
+	r := row{dialect: g.dialect}
+	for len(text) > 0 {
+		n, _, fault := r.split(text)
 		if fault != "" {
-			return append(out, rows...)
-		}
-		start := len(out)
-		for i := range g.row.starts {
-			end := n
-			if i+1 < len(g.row.starts) {
-				end = g.row.starts[i+1]
-			}
-			out = g.appendExplicit(out, rows[g.row.starts[i]:end-1])
-			out = append(out, rows[end-1]) // the separator or the line feed
-		}
-		// Import skips an exact copy of the header, so a record with the same cells takes the spelling that the header has given up.
-		if bytes.Equal(out[start:], g.explicitHeader) {
-			out = append(out[:start], g.header...)
-		}
-		rows = rows[n:]
-	}
-	return out
-}
-
-// appendExplicit appends one field, which is given as the exporter wrote it.
-func (g *Guard) appendExplicit(dst, field []byte) []byte {
-	startsWithQuote := bytes.HasPrefix(field, quoteMark)
-	switch {
-	case g.row.backslashes && startsWithQuote:
-		return append(append(dst, escapedQuote...), field[1:]...)
-	case g.row.quotes && !startsWithQuote && bytes.ContainsAny(field, ";|\t`"):
-		return append(append(append(dst, '"'), field...), '"')
-	}
-	return append(dst, field...)
-}
-
-// quotedRuns follows a TSV export as a reader of Excel's dialect would. For that reader, a cell that begins with an unpaired quote
-// opens a quoted field. If the next quote is doubled, however many lines later, import takes it for proof of Excel's dialect, and
-// joins the lines.
-type quotedRuns struct {
-	isOpen    bool // the reader is inside a quoted field
-	isRefuted bool // the reader has met a syntax error, which rules out its dialect
-}
-
-// breakJoin returns the next complete lines, with the second half of such a doubled quote escaped. That refutes Excel's dialect, so
-// it happens at most once in a table.
-func (q *quotedRuns) breakJoin(lines []byte) []byte {
-	isCellBoundary := func(c byte) bool { return c == '\t' || c == '\n' }
-	for at := 0; !q.isRefuted; at++ {
-		i := bytes.IndexByte(lines[at:], '"')
-		if i < 0 {
 			break
 		}
-		at += i
-		if !q.isOpen {
-			q.isOpen = at == 0 || isCellBoundary(lines[at-1])
-			continue
+		text = text[n:]
+
+		cells := make([]string, len(r.fields))
+		for i, field := range r.fields {
+			if g.isSheet {
+				field = bytes.TrimPrefix(field, []byte{format.SheetMark})
+			}
+			cells[i] = string(field)
 		}
-		next := lines[at+1]
-		q.isOpen, q.isRefuted = false, !isCellBoundary(next)
-		if next == '"' {
-			return slices.Concat(lines[:at+1], escapedQuote, lines[at+2:])
+
+		isHeader := len(table) == 0
+		if isHeader || slices.ContainsFunc(cells, func(cell string) bool { return cell != "" }) {
+			table = append(table, cells)
+		} else {
+			hasEmptyRow = true
 		}
 	}
-	return lines
+	return table, hasEmptyRow
 }
-
-// HasRow reports whether the current row has the given cells.
-func (t *Reader) HasRow(cells []string) bool {
-	return slices.EqualFunc(t.fields, cells, func(field []byte, cell string) bool { return string(field) == cell })
-}
-
-// HasHeader reports whether the header has the given cells.
-func (t *Reader) HasHeader(cells []string) bool { return slices.Equal(t.headerNames, cells) }

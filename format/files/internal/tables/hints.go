@@ -43,8 +43,8 @@ func (t *Reader) isHeaderOneShort() bool {
 
 // rowNamesSuggestion returns a conversion that gives the header an empty first cell, as R's write.csv does.
 func (t *Reader) rowNamesSuggestion() codec.Suggestion {
-	cell, headerLine := string(t.separator), t.headerLine
-	if bytes.HasPrefix(t.header, quoteMark) { // A quoted first name is what shows that a TSV file has Excel quotes.
+	cell, headerLine := string(t.separator), t.header.line
+	if bytes.HasPrefix(t.header.text, quoteMark) { // A quoted first name is what shows that a TSV file has Excel quotes.
 		cell = `""` + cell
 	}
 	edit := func(text []byte) []byte {

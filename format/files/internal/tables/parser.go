@@ -27,17 +27,25 @@ type quotingStyle struct {
 	when  string // for suggestions
 }
 
+// The names of the quoting styles.
+const (
+	styleDouble    = "double"
+	styleBackslash = "backslash"
+	styleBoth      = "both"
+	styleNone      = "none"
+)
+
 var quotingStyles = []quotingStyle{
-	{"double", "Excel quotes", `if fields are quoted, as Excel writes them`},
-	{"backslash", "backslash escapes", `if \n is a line feed and quotes are literal, as kvsh, psql and mysql write TSV`},
-	{"both", "quotes and backslash escapes", `if \n is a line feed and \" a quote`},
-	{"none", "no quoting", `if quotes and backslashes are literal`},
+	{styleDouble, "Excel quotes", `if fields are quoted, as Excel writes them`},
+	{styleBackslash, "backslash escapes", `if \n is a line feed and quotes are literal, as kvsh, psql and mysql write TSV`},
+	{styleBoth, "quotes and backslash escapes", `if \n is a line feed and \" a quote`},
+	{styleNone, "no quoting", `if quotes and backslashes are literal`},
 }
 
 // withQuoting returns a copy of d with the named quoting style.
 func (d dialect) withQuoting(quoting string) dialect {
-	d.quotes = quoting == "double" || quoting == "both"
-	d.backslashes = quoting == "backslash" || quoting == "both"
+	d.quotes = quoting == styleDouble || quoting == styleBoth
+	d.backslashes = quoting == styleBackslash || quoting == styleBoth
 	return d
 }
 
@@ -241,5 +249,15 @@ func isBlank(fields [][]byte) bool {
 	if len(fields) == 1 {
 		return len(bytes.TrimSpace(fields[0])) == 0
 	}
-	return len(fields[0]) == 0 && !slices.ContainsFunc(fields, func(b []byte) bool { return len(b) > 0 })
+	return len(fields[0]) == 0 && !hasContent(fields)
+}
+
+// hasContent reports whether any field is not empty.
+func hasContent(fields [][]byte) bool {
+	for _, field := range fields {
+		if len(field) > 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -10,10 +10,10 @@ import (
 // An exported sheet is recognized by the mark before the name of its first column, which is usually the key. By the time that it is
 // merged back, the user may have moved that column, or saved the sheet with tabs.
 
-// markedColumn returns the index of the column whose mark shows that a header belongs to a sheet, or -1.
-func (t *Reader) markedColumn(header [][]byte) int {
+// markedColumn returns the column whose mark shows that a header belongs to a sheet, or noColumn.
+func (t *Reader) markedColumn(header [][]byte) column {
 	if len(header) == 0 {
-		return -1
+		return noColumn
 	}
 	if t.Opt.IsMerged {
 		var c columns
@@ -21,8 +21,8 @@ func (t *Reader) markedColumn(header [][]byte) int {
 			c.names = append(c.names, string(name))
 		}
 		for _, key := range append(strings.Split(t.Opt.Key, ","), t.Opt.Key) {
-			marked := c.column(string(format.SheetMark) + key)
-			if marked >= 0 && c.column(key) < 0 {
+			marked := c.find(string(format.SheetMark) + key)
+			if marked.exists() && !c.has(key) {
 				return marked
 			}
 		}
@@ -30,7 +30,7 @@ func (t *Reader) markedColumn(header [][]byte) int {
 	if t.Kind != TSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
 		return 0
 	}
-	return -1
+	return noColumn
 }
 
 // isMergedSheet reports whether the table is a sheet that is merged. It may be called before the header has been read.
@@ -38,10 +38,10 @@ func (t *Reader) isMergedSheet() bool {
 	if !t.Opt.IsMerged {
 		return false
 	}
-	if t.names != nil {
+	if t.cols.areKnown() {
 		return t.isSheet
 	}
-	header := row{dialect: t.withQuoting("double")}
+	header := row{dialect: t.withQuoting(styleDouble)}
 	header.split(t.In.Window())
-	return t.markedColumn(header.fields) >= 0
+	return t.markedColumn(header.fields).exists()
 }

@@ -10,14 +10,14 @@ import (
 // Some banks write a tab after each cell, even after its closing quote, so that Excel leaves the cell alone. Such tabs are skipped
 // only in a table that would otherwise be refused, so that every other table keeps its meaning.
 
-// detectPadding sets the separator and skipsTabs if the sample has tabs after closing quotes. Left to itself, chooseSeparator may
+// detectPadding sets the separator and skipsTabs if the sample has tabs after closing quotes. Left to itself, detectSeparator may
 // take those tabs for separators.
 func (t *Reader) detectPadding() {
 	if !t.maySkipTabs() || !bytes.Contains(t.sampleText(), []byte("\"\t")) {
 		return
 	}
 	separators := []byte(";|,")
-	if t.separator != 0 {
+	if t.separator != noSeparator {
 		separators = []byte{t.separator}
 	}
 	var best sample

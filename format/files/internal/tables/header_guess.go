@@ -1,0 +1,189 @@
+package tables
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvsh/format/files/internal/codec"
+)
+
+// If no row of a table names the required columns, the reader guesses. The candidate for the header
+// is the first row with more than half as many cells as the fullest row, and the rows above it are
+// titles. If the candidate looks like a record, the table has neither a header nor titles.
+
+// A candidate is the leading row that is most likely to be the header.
+type candidate struct {
+	leadingRow
+	isBelowTitle bool // other rows precede it
+	isLast       bool // no leading row follows it
+	verdict      rowVerdict
+}
+
+// A possibleHeader describes a candidate that was kept as a record, so that messages can mention
+// it.
+type possibleHeader struct {
+	names          []string // its cells, if they are common column names
+	lineBelowTitle int64    // its line number if other rows precede it, and otherwise noLine
+}
+
+// guessHeader handles a table in which the search has found no header. The guess is applied only
+// where it cannot lose data: with --number, or when the table is two columns of records. Otherwise
+// it only orders the suggestions in the error.
+func (t *Reader) guessHeader(search *headerSearch) error {
+	c := t.findCandidate(search)
+	mayBePairs := search.maxWidth <= 2 && !t.Opt.SelectsFields()
+	switch {
+	case c.verdict == likelyRecord && mayBePairs:
+		return t.assumePairs(c)
+	case c.verdict != likelyRecord && t.Opt.Number:
+		t.found.IsHeaderUnproven = c.verdict != obviousHeader
+		return t.readHeader(c.at, nameByCells)
+	}
+	return t.refuseCandidate(c, search)
+}
+
+func (t *Reader) findCandidate(search *headerSearch) candidate {
+	i := slices.IndexFunc(search.rows, func(r leadingRow) bool {
+		isMostlyFilled := r.filled == search.maxFilled || 2*r.filled > search.maxFilled
+		lacksOneName := r.width >= search.maxFilled && r.filled == r.width-1
+		return isMostlyFilled || lacksOneName
+	})
+
+	c := candidate{leadingRow: search.rows[i], isBelowTitle: i > 0, isLast: i == len(search.rows)-1}
+	if t.IsListing {
+		c.verdict = likelyRecord
+	} else {
+		c.verdict = t.judgeRow(c.at)
+	}
+	return c
+}
+
+// assumePairs takes the two columns of the table for keys and values. Every row is then a record,
+// unless the first is a well-known header.
+func (t *Reader) assumePairs(c candidate) error {
+	cells := t.trimmedCellsAt(c.at)
+	// A number shows that the row is a record.
+	if !slices.ContainsFunc(cells, isNumber) {
+		t.Report.PossibleColumns = cells
+	}
+
+	if !c.isLast && areTwoCommonNames(cells) {
+		if !c.isBelowTitle && isPairHeader(cells) {
+			return t.readHeader(c.at, nameAsPair)
+		}
+		t.possibleHeader.names = slices.Clone(cells)
+	}
+	if c.isBelowTitle {
+		linesAbove := bytes.Count(t.In.Window()[:c.at], codec.LineFeed)
+		t.possibleHeader.lineBelowTitle = t.In.LineNumber() + int64(linesAbove)
+	}
+	return t.useDefaultNames(2)
+}
+
+// trimmedCellsAt returns the cells of the row at offset at in the window, without surrounding
+// spaces.
+func (t *Reader) trimmedCellsAt(at int) (cells []string) {
+	r := row{dialect: t.dialect}
+	r.split(t.In.Window()[at:])
+	for _, field := range r.fields {
+		cells = append(cells, string(bytes.TrimSpace(field)))
+	}
+	return cells
+}
+
+// refuseCandidate ends the import with an error that points at the candidate, and suggests how to
+// read the table with or without it as the header.
+func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
+	if _, _, err := t.splitAt(c.at); err != nil {
+		return err
+	}
+	names := t.cellNames(c.at)
+	// Spreadsheets leave empty cells at the end.
+	width := max(c.width, 2)
+	if len(names) > width {
+		names = names[:width]
+	}
+
+	t.In.Consume(c.at)
+	if err := t.setColumns(names...); err != nil {
+		return err
+	}
+
+	e := t.missingColumnError()
+	if t.Opt.Number {
+		e = t.In.LineError("this line looks like a record, not like a header", numberSuggestion())
+	}
+	t.suggestHeader(e, c, names)
+	startsWithOneColumn := search.rows[0].width == 1 && search.maxFilled > 1
+	return t.suggestTab(e, startsWithOneColumn)
+}
+
+// suggestHeader adds --header to the suggestions of e as far as the candidate is in doubt. The
+// candidate is at the start of the window, and names are its cells.
+func (t *Reader) suggestHeader(e *codec.InputError, c candidate, names []string) {
+	if c.isBelowTitle || c.verdict == likelyRecord {
+		line := strconv.FormatInt(t.In.LineNumber(), 10)
+		for i := range e.Suggestions {
+			s := &e.Suggestions[i]
+			s.Text = "if line " + line + " is the header, " + s.Text
+			s.Flags = append([]string{"--header", line}, s.Flags...)
+		}
+	}
+
+	hasSignOfHeader := c.verdict == obviousHeader || slices.ContainsFunc(names, codec.IsIDName) || t.Opt.Key != ""
+	switch {
+	case c.verdict == likelyRecord:
+		e.Suggestions = slices.Insert(e.Suggestions, 0, NoHeaderSuggestion())
+	case c.isLast || !hasSignOfHeader:
+		e.Suggestions = append(e.Suggestions, NoHeaderSuggestion())
+	}
+}
+
+// NoHeaderSuggestion suggests --header no.
+func NoHeaderSuggestion() codec.Suggestion {
+	return codec.Suggestion{Text: "if the table has no header", Flags: []string{"--header", "no"}}
+}
+
+func numberSuggestion() codec.Suggestion {
+	return codec.Suggestion{Text: "number the records", Flags: []string{"--number"}}
+}
+
+// columnWords are the last words of common column names.
+const columnWords = `id key value type kind code title label text description setting status state
+	count number total amount price size length date time year age email mail phone url link address
+	city country capital region language word term definition meaning translation category group tag
+	user host port version variable parameter option property column field path file note comment
+	author`
+
+// areTwoCommonNames reports whether a row consists of two common column names. Such a row can still
+// be a setting, as db_user=user is.
+func areTwoCommonNames(cells []string) bool {
+	return len(cells) == 2 && isCommonName(cells[0]) && isCommonName(cells[1])
+}
+
+func isCommonName(cell string) bool {
+	if len(cell) > maxShapedSize || !shapeOf([]byte(cell)).isWords() {
+		return false
+	}
+	name := strings.ToLower(cell)
+	lastWord := name[strings.LastIndexAny(name, "_ ")+1:]
+	return strings.HasSuffix(lastWord, "name") || slices.Contains(strings.Fields(columnWords), lastWord)
+}
+
+// pairHeaders are the headers of two-column tables that could hardly be a setting. The first two
+// are what mysql and psql print above their own settings.
+var pairHeaders = []string{
+	"variable_name,value", "name,setting", "id,name", "id,value",
+	"name,value", "variable,value", "setting,value", "parameter,value", "option,value", "property,value",
+}
+
+// isPairHeader reports whether cells are one of pairHeaders, or have a common stem, as in
+// option_name and option_value, or meta_key and meta_value.
+func isPairHeader(cells []string) bool {
+	joined := strings.ReplaceAll(strings.ToLower(strings.Join(cells, ",")), " ", "_")
+	stem, _, _ := strings.Cut(joined, "_")
+	hasCommonStem := joined == stem+"_name,"+stem+"_value" || joined == stem+"_key,"+stem+"_value"
+	return hasCommonStem || slices.Contains(pairHeaders, joined)
+}

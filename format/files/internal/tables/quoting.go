@@ -1,0 +1,330 @@
+package tables
+
+import (
+	"bytes"
+	"slices"
+
+	"kvsh/format/files/internal/codec"
+)
+
+// The quoting style of a table says what quotes and backslashes mean. Many tables read the same in
+// every style, so the reader chooses only when it meets text that depends on the style. It then
+// takes a sample from that point, which may be far into the file.
+//
+// Below, a listing is the output of list -v, a sheet is an export for spreadsheets, and a foreign
+// table comes from a program other than kvsh.
+
+// A quotingPhase says how far the choice of the quoting style has come. It only ever advances.
+type quotingPhase uint8
+
+const (
+	// quotingUndecided means that no text has depended on the style yet. chooseQuoting ends this
+	// phase.
+	quotingUndecided quotingPhase = iota
+
+	// quotingUnused means that a style was chosen, but has not changed any field yet. reviewQuoting
+	// ends this phase.
+	quotingUnused
+
+	// quotingSettled means that the style needs no more attention.
+	quotingSettled
+)
+
+// quotingState says how sure the reader is of the quoting style in its dialect.
+type quotingState struct {
+	phase            quotingPhase
+	isGuess          bool // nothing proves the style, and it matters for some fields
+	isEscapedListing bool // the input is a listing whose escapes can mean nothing else
+}
+
+// A quotingChoice is the result of detecting the quoting style.
+type quotingChoice struct {
+	dialect dialect
+	quotingState
+}
+
+// initQuoting sets the quoting style for the start of the table.
+func (t *Reader) initQuoting() error {
+	if t.Opt.Quotes != "" {
+		t.dialect = t.withQuoting(t.Opt.Quotes)
+		t.quoting.phase = quotingSettled
+		return nil
+	}
+
+	// This style applies for as long as the quoting is undecided.
+	t.dialect = t.withQuoting(styleDouble)
+	if t.needsQuotingChoice(t.sampleText()) {
+		return t.chooseQuoting()
+	}
+	return nil
+}
+
+// needsQuotingChoice reports whether the style is undecided, and text contains a character whose
+// meaning depends on it.
+func (t *Reader) needsQuotingChoice(text []byte) bool {
+	return t.quoting.phase == quotingUndecided && t.dependsOnQuoting(text)
+}
+
+func (t *Reader) dependsOnQuoting(text []byte) bool {
+	return bytes.IndexByte(text, '\\') >= 0 || (t.separator == '\t' && bytes.IndexByte(text, '"') >= 0)
+}
+
+// chooseQuoting detects the quoting style and switches to it. Call it only if the sample needs that
+// choice. The new style may split the current row differently.
+func (t *Reader) chooseQuoting() error {
+	if err := t.In.Ensure(sampleSize); err != nil {
+		return err
+	}
+	choice, err := t.detectQuoting()
+	if err != nil {
+		return err
+	}
+
+	t.dialect = choice.dialect
+	t.quoting = choice.quotingState
+	return nil
+}
+
+func (t *Reader) detectQuoting() (quotingChoice, error) {
+	isOwnListing := t.IsListing && (t.FormatGiven || !t.mayBeForeign)
+	switch {
+	case t.separator != '\t':
+		t.finishSample()
+		return t.csvQuoting(), nil
+	case t.isMergedSheet():
+		return t.sheetQuoting(), nil
+	case isOwnListing:
+		return t.listingQuoting(), nil
+	default:
+		t.finishSample()
+		return t.tsvQuoting()
+	}
+}
+
+// csvQuoting chooses for a table whose separator is not a tab. It takes the first style that
+// applies:
+//
+//	both       a field is specific to it, or its rows are more regular than with double, and no
+//	           less than with backslash
+//	backslash  its rows are more regular than with double
+//	double     otherwise, as in RFC 4180
+func (t *Reader) csvQuoting() quotingChoice {
+	double := t.sampleWith(t.withQuoting(styleDouble))
+	backslash := t.sampleWith(t.withQuoting(styleBackslash))
+	both := t.sampleWith(t.withQuoting(styleBoth))
+
+	bothIsCertain := both.isValid() && both.isConclusive
+	bothFitsBest := both.regularity() > double.regularity() && both.regularity() >= backslash.regularity()
+	switch {
+	case bothIsCertain, bothFitsBest:
+		return settledChoice(both.dialect, t.hasUnprovenEscapes(both))
+	case backslash.regularity() > double.regularity():
+		return settledChoice(backslash.dialect, t.hasUnprovenEscapes(backslash))
+	}
+
+	// A single column may really be TSV, whose escapes this style leaves undecoded.
+	hasOneColumn := double.width == 1 && len(t.cols.names) <= 1
+	mayBeValidTSV := hasOneColumn && t.mayBeTSV() && backslash.isValid()
+	isGuess := mayBeValidTSV && t.mayHaveEscapes()
+	return settledChoice(double.dialect, isGuess)
+}
+
+// sheetQuoting chooses for a sheet that was saved with tabs. It takes Excel's style, which is a
+// guess if the sheet may have escapes, as Miller writes them.
+func (t *Reader) sheetQuoting() quotingChoice {
+	isGuess := t.mayHaveEscapes() && !t.looksForeign()
+	return settledChoice(t.withQuoting(styleDouble), isGuess)
+}
+
+// listingQuoting chooses the backslash escapes that list -v writes.
+func (t *Reader) listingQuoting() quotingChoice {
+	backslash := t.sampleWith(t.withQuoting(styleBackslash))
+	choice := t.tsvChoice(backslash.dialect)
+	choice.isGuess = !t.FormatGiven && t.hasUnprovenEscapes(backslash)
+	choice.isEscapedListing = backslash.isConclusive
+	return choice
+}
+
+// tsvQuoting decides by the styles that remain plausible, because TSV has no standard:
+//
+//	plausible styles                      result
+//	none                                  double, so that parsing the row reports the bad quoting
+//	one                                   that style
+//	several, and a quoted header          double
+//	several, and the option --format tsv  backslash, as kvsh writes TSV
+//	several, in a merge                   backslash, as a guess, unless the sample looks foreign
+//	several, far into the file            backslash, as a guess
+//	several                               an error that lists them
+func (t *Reader) tsvQuoting() (quotingChoice, error) {
+	double, backslash := t.withQuoting(styleDouble), t.withQuoting(styleBackslash)
+	plausible := t.plausibleTSVDialects()
+	switch {
+	case len(plausible) == 0:
+		return t.tsvChoice(double), nil
+	case len(plausible) == 1:
+		return t.tsvChoice(plausible[0]), nil
+	case slices.Contains(plausible, double) && t.hasQuotedHeader():
+		return t.tsvChoice(double), nil
+	case slices.Contains(plausible, backslash) && t.isTSVRequested():
+		return t.tsvChoice(backslash), nil
+	case slices.Contains(plausible, backslash) && t.mayGuessEscapes():
+		choice := t.tsvChoice(backslash)
+		choice.isGuess = true
+		return choice, nil
+	}
+	return quotingChoice{}, t.ambiguousQuotingError(plausible)
+}
+
+func (t *Reader) isTSVRequested() bool { return t.Kind == TSV && t.FormatGiven }
+
+// mayGuessEscapes reports whether ambiguous TSV is read with backslash escapes instead of being
+// refused.
+func (t *Reader) mayGuessEscapes() bool {
+	mayBeEditedExport := t.Opt.IsMerged && !t.looksForeign()
+	isFarIntoFile := t.Out.HasRecords && t.In.LineNumber() > SampleRows
+	return mayBeEditedExport || isFarIntoFile
+}
+
+// settledChoice returns a choice of d that will not be reviewed.
+func settledChoice(d dialect, isGuess bool) quotingChoice {
+	return quotingChoice{d, quotingState{phase: quotingSettled, isGuess: isGuess}}
+}
+
+// tsvChoice returns a choice of d. It will be reviewed if d changes no field of the sample, unless
+// --format tsv has asked for its escapes.
+func (t *Reader) tsvChoice(d dialect) quotingChoice {
+	isRequested := d.backslashes && t.isTSVRequested()
+	if isRequested || t.readsDifferently(d, d.withQuoting(styleNone)) {
+		return quotingChoice{d, quotingState{phase: quotingSettled}}
+	}
+	return quotingChoice{d, quotingState{phase: quotingUnused}}
+}
+
+// reviewQuoting finds out whether the quoting style of a TSV file is a guess, at the first row that
+// the style changes. The sample that chose the style may not tell: an inch mark, for example, says
+// nothing about backslashes. The window may move, so the current row must be split again.
+func (t *Reader) reviewQuoting() error {
+	t.quoting.phase = quotingSettled
+	if err := t.In.Ensure(sampleSize); err != nil {
+		return err
+	}
+
+	chosen := t.sampleWith(t.dialect)
+	literal := t.sampleWith(t.withQuoting(styleNone))
+	if !chosen.isConclusive && literal.regularity() >= chosen.regularity() {
+		t.quoting.isGuess = true
+	}
+	return nil
+}
+
+// usesQuoting reports whether the current row, which was split from line, has an escape or a quoted
+// field.
+func (r *row) usesQuoting(line []byte) bool {
+	if r.backslashes && bytes.IndexByte(line, '\\') >= 0 {
+		return true
+	}
+	isQuoted := func(start int) bool { return start < len(line) && line[start] == '"' }
+	return r.quotes && slices.ContainsFunc(r.starts, isQuoted)
+}
+
+// plausibleTSVDialects returns a dialect for each style that gives the most regular rows, unless an
+// earlier style gives the same fields. If one style is proven, it returns only that style.
+func (t *Reader) plausibleTSVDialects() (plausible []dialect) {
+	bestRegularity := 0.0
+	for _, style := range []string{styleBackslash, styleDouble, styleNone} {
+		s := t.sampleWith(t.withQuoting(style))
+		if !s.isValid() || s.regularity() < bestRegularity {
+			continue
+		}
+
+		// A listing can hold any text, so its quotes prove nothing.
+		isProven := s.isConclusive && (s.backslashes || !t.IsListing)
+		if isProven {
+			return []dialect{s.dialect}
+		}
+
+		if s.regularity() > bestRegularity {
+			bestRegularity = s.regularity()
+			plausible = nil
+		}
+		givesSameFields := func(earlier dialect) bool { return !t.readsDifferently(earlier, s.dialect) }
+		if !slices.ContainsFunc(plausible, givesSameFields) {
+			plausible = append(plausible, s.dialect)
+		}
+	}
+	return plausible
+}
+
+// ambiguousQuotingError points at the first field on which the plausible dialects disagree, and
+// suggests each of them.
+func (t *Reader) ambiguousQuotingError(plausible []dialect) error {
+	at := len(t.In.Window())
+	for _, d := range plausible[1:] {
+		at = min(at, t.firstDifference(plausible[0], d))
+	}
+	e := t.In.ErrorAt(at, "this field is ambiguous")
+
+	// R's write.table writes this style.
+	both := t.sampleWith(t.withQuoting(styleBoth))
+	if t.hasQuotedHeader() && both.isValid() {
+		codec.Suggest(e, both.suggestion())
+	}
+	for _, d := range plausible {
+		codec.Suggest(e, d.suggestion())
+	}
+	return e
+}
+
+// mayBeTSV reports whether a table of one column, which has no separator to go by, may be TSV. If
+// no name or option says so, that takes a certain escape, because a list of names such as CORP\tom
+// is more likely.
+func (t *Reader) mayBeTSV() bool {
+	if t.Opt.Separator != "" {
+		return false
+	}
+	isDetected := !t.FormatGiven && !t.HasFormatName
+	return t.Kind == TSV || (isDetected && t.hasCertainEscape())
+}
+
+// hasCertainEscape reports whether a line of the sample matches certainEscape.
+func (t *Reader) hasCertainEscape() bool {
+	return slices.ContainsFunc(bytes.Split(t.sampleText(), codec.LineFeed), certainEscape().Match)
+}
+
+// mayHaveEscapes reports whether decoding backslashes would change the sample.
+func (t *Reader) mayHaveEscapes() bool {
+	return t.readsDifferently(t.withQuoting(styleNone), t.withQuoting(styleBackslash))
+}
+
+// hasUnprovenEscapes reports whether decoding backslashes has changed s, although nothing in it
+// must be an escape.
+func (t *Reader) hasUnprovenEscapes(s sample) bool {
+	literal := s.dialect
+	literal.backslashes = false
+	return !s.isConclusive && t.readsDifferently(s.dialect, literal)
+}
+
+// looksForeign reports whether a TSV sample has a quoted field or an unescaped Windows path, which
+// suggest that kvsh did not export it.
+func (t *Reader) looksForeign() bool {
+	double := t.sampleWith(t.withQuoting(styleDouble))
+	hasQuotedField := double.isValid() && t.readsDifferently(double.dialect, t.withQuoting(styleNone))
+	return hasQuotedField || codec.DrivePath().Match(t.sampleText())
+}
+
+// hasQuotedHeader reports whether the window starts with a header in quotes, which means that all
+// fields are quoted.
+func (t *Reader) hasQuotedHeader() bool {
+	isPastHeader := t.cols.areKnown()
+	if isPastHeader {
+		return false
+	}
+
+	needsHeader := t.Opt.SelectsFields() && t.headerMode != headerAbsent
+	mayLackHeader := t.IsListing || (t.FormatGiven && !needsHeader)
+	if mayLackHeader {
+		// Any other quote may be part of the first key.
+		return bytes.HasPrefix(t.In.Window(), []byte("\"key\"\t"))
+	}
+	return bytes.HasPrefix(t.In.Window(), quoteMark)
+}

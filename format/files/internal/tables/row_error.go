@@ -1,0 +1,176 @@
+package tables
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"kvsh/format"
+	"kvsh/format/files/internal/codec"
+)
+
+// This file builds the errors about the current row of a Reader. Most of them suggest flags, which
+// package files tests against the input before the user sees them.
+
+const faultNoNewline = "cut off: no line feed at the end"
+
+// rowError returns the error for a row that cannot become a record with the current options. It
+// suggests other keys.
+func (t *Reader) rowError(reason string) *codec.InputError {
+	if t.isExport {
+		return t.In.LineError(reason)
+	}
+	if t.In.LineNumber() < t.possibleHeader.lineBelowTitle {
+		line := strconv.FormatInt(t.possibleHeader.lineBelowTitle, 10)
+		skipTitle := codec.Suggestion{Text: "if line " + line + " is the header", Flags: []string{"--header", line}}
+		return codec.Suggest(t.In.LineError(reason, skipTitle), t.otherKeySuggestions()...)
+	}
+	return t.In.LineError(reason, t.otherKeySuggestions()...)
+}
+
+// otherKeySuggestions returns suggestions for importing the table with a different key.
+func (t *Reader) otherKeySuggestions() []codec.Suggestion {
+	names := t.cols.names
+	if t.Kind == Lines {
+		names = nil
+	}
+	return t.keySuggestions(names, t.Opt.KeyName())
+}
+
+// keySuggestions is like Options.KeySuggestions, but each suggestion also selects the header.
+func (t *Reader) keySuggestions(names []string, want string) []codec.Suggestion {
+	suggestions := t.Opt.KeySuggestions(names, want)
+	for i := range suggestions {
+		suggestions[i].Flags = slices.Concat(t.header.flags, suggestions[i].Flags)
+	}
+	return suggestions
+}
+
+// shortRowError refuses a row that ends before a required column.
+func (t *Reader) shortRowError(missing column) error {
+	name := format.QuoteStart([]byte(t.cols.names[missing]))
+	return t.rowError(t.widthMismatch() + ": " + name + " is missing")
+}
+
+// longRowError refuses a row that has more cells than the header.
+func (t *Reader) longRowError() error {
+	e := t.In.LineError(t.widthMismatch(), t.longRowSuggestions()...)
+	return t.suggestTab(e, t.cols.isSingle())
+}
+
+func (t *Reader) widthMismatch() string {
+	return fmt.Sprintf("%d fields, the header has %d", len(t.fields), len(t.cols.names))
+}
+
+// longRowSuggestions returns the ways to import a table in which the current row has more cells
+// than the header.
+func (t *Reader) longRowSuggestions() (suggestions []codec.Suggestion) {
+	if t.cols.isSingle() && t.separator != ',' && !t.overlooksTab() {
+		oneColumn := codec.Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}}
+		suggestions = append(suggestions, oneColumn)
+	}
+	if t.header.lacksFirstName {
+		// --ragged would put each cell under the name of the next column.
+		return append(suggestions, t.rowNamesSuggestion())
+	}
+
+	ragged := codec.Suggestion{Text: "to keep the extra fields", Flags: []string{"--ragged"}}
+	if t.Opt.MakesObjects() {
+		return append(suggestions, ragged)
+	}
+	for _, key := range t.keySuggestions(t.cols.names, "key") {
+		key.Text = ragged.Text + ", and " + key.Text
+		key.Flags = slices.Concat(ragged.Flags, key.Flags)
+		suggestions = append(suggestions, key)
+	}
+	return suggestions
+}
+
+// missingNewlineError refuses an export whose last row, of n bytes, has no line feed.
+func (t *Reader) missingNewlineError(n int) error {
+	formatName := "csv"
+	if t.Kind == TSV {
+		formatName = "tsv"
+	}
+	return t.In.ErrorAt(n, faultNoNewline, codec.FinalNewlineSuggestion(formatName))
+}
+
+func (t *Reader) shuffledHeaderError() error {
+	return t.In.LineError("this line has the column names in a different order; import each table separately",
+		codec.Suggestion{Text: "if it is a record", Flags: t.explicitHeaderFlags()})
+}
+
+func (t *Reader) base64Error(pair columnPair) error {
+	return t.In.ErrorAt(t.starts[pair.base64], "bad base64, or the column without _b64 is filled too")
+}
+
+// quotingError returns the error for a row that cannot be parsed. It suggests a quoting style under
+// which the row has the expected number of fields, if there is one.
+func (t *Reader) quotingError(at int, fault string) error {
+	styles := []string{styleBoth, styleNone, styleBackslash}
+	if t.assumesOwnEscapes() {
+		// An export has no bad escapes, unless a spreadsheet has made it from CSV.
+		styles = []string{styleDouble}
+	}
+
+	e := t.In.ErrorAt(at, fault)
+	i := slices.IndexFunc(styles, t.fitsNextRow)
+	if i >= 0 && t.Opt.Quotes == "" {
+		codec.Suggest(e, t.withQuoting(styles[i]).suggestion())
+	}
+	return t.suggestTab(e, t.cols.isSingle())
+}
+
+// fitsNextRow reports whether the first row of the window is valid in a quoting style and, if the
+// columns are known, has one field for each.
+func (t *Reader) fitsNextRow(style string) bool {
+	r := row{dialect: t.withQuoting(style)}
+	if _, _, fault := r.split(t.In.Window()); fault != "" {
+		return false
+	}
+	return !t.cols.areKnown() || len(r.fields) == len(t.cols.names)
+}
+
+// rowEncodingError is Source.EncodingError for the current row, which was split from text. It
+// suggests --encoding bytes first if the row seems to be binary data in a UTF-8 file, because any
+// other encoding would garble the file.
+func (t *Reader) rowEncodingError(text []byte) error {
+	e := t.In.EncodingError()
+	hasControlBytes := slices.ContainsFunc(text, func(c byte) bool { return c < '\t' })
+	if hasControlBytes || t.mayBeOldExport(text) || t.hasMultibyteText() {
+		slices.Reverse(e.Suggestions)
+	}
+	return e
+}
+
+// mayBeOldExport reports whether kvsh 1.2 or earlier could have exported the current row without
+// base64. Those releases looked for binary data only in the first 200 rows or 1 MiB.
+func (t *Reader) mayBeOldExport(text []byte) bool {
+	isLate := t.In.LineNumber() > 200 || t.In.Offset > 1<<20
+	isFromWindows := bytes.HasSuffix(text, []byte("\r\n"))
+	hasOwnHeader := t.isExport || t.isSheet
+	return hasOwnHeader && isLate && !isFromWindows
+}
+
+// hasMultibyteText looks for signs of UTF-8 in the cells of the current row, in the rows around it,
+// and at the start of the input.
+func (t *Reader) hasMultibyteText() bool {
+	texts := append([][]byte{t.In.Buffered()}, t.fields...)
+	if t.Recorded != nil {
+		texts = append(texts, t.Recorded()...)
+	}
+	return slices.ContainsFunc(texts, hasMultibyteLine)
+}
+
+// hasMultibyteLine reports whether some line is valid UTF-8 but not ASCII, which hardly ever
+// happens in another encoding.
+func hasMultibyteLine(text []byte) bool {
+	for line := range bytes.Lines(text) {
+		if utf8.Valid(line) && utf8.RuneCount(line) < len(line) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,225 @@
+package tables
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"kvsh/format/files/internal/codec"
+)
+
+// A shape is the pattern of a cell, in which each run of letters is "a" and each run of digits is
+// "0". For example, "AB-123" has the shape "a-0". A column name usually has a different shape from
+// the cells below it, and a record does not.
+type shape string
+
+const (
+	emptyShape shape = ""
+
+	// numberShape is the shape of any decimal number other than a year.
+	numberShape shape = "0"
+
+	// yearShape is the shape of the numbers 1800 to 2199. A year may be a column name, unlike other
+	// numbers.
+	yearShape shape = "2000"
+)
+
+// maxShapedSize is how many bytes at the start of a cell determine its shape.
+const maxShapedSize = 64
+
+// A rowVerdict says whether a row is a record or a header.
+type rowVerdict uint8
+
+const (
+	likelyRecord rowVerdict = iota
+	likelyHeader
+	obviousHeader // a column of figures has a different kind of text at its top
+)
+
+// judgeRow decides whether the row at offset at in the window is a record or a header. Each column
+// may cast a vote, and a tie makes the row a record. If no column votes, a two-column TSV row is a
+// record unless its first cell is a name such as id.
+func (t *Reader) judgeRow(at int) rowVerdict {
+	shapes, firstCell := t.sampleShapes(at)
+
+	// Two settings can easily be one string and one number, so a narrow table needs more evidence
+	// for a header.
+	minBelow := 1
+	if len(shapes) <= 2 {
+		minBelow = 2
+	}
+
+	forRecord, forHeader := 0, 0
+	headerVerdict := likelyHeader
+	for _, col := range shapes {
+		hasEvidence := len(col.below) >= minBelow
+		switch {
+		case col.startsLikeRecord():
+			forRecord++
+		case hasEvidence && col.hasNameAboveNumbers():
+			forHeader++
+		}
+		if hasEvidence && col.hasTitleAboveFigures() {
+			headerVerdict = obviousHeader
+		}
+	}
+
+	isRecord := forRecord >= forHeader
+	if forRecord+forHeader == 0 {
+		mayBePair := len(shapes) == 2 && t.separator == '\t' && !t.Opt.SelectsFields()
+		isRecord = mayBePair && !codec.IsIDName(firstCell)
+	}
+	if isRecord {
+		return likelyRecord
+	}
+	return headerVerdict
+}
+
+// columnShapes are the shapes in one column of a sample.
+type columnShapes struct {
+	top   shape   // the cell in the row that is being judged
+	below []shape // the non-empty cells in the following rows
+}
+
+// sampleShapes returns the shapes in each column of the row at offset at in the window, and the
+// first cell of that row.
+func (t *Reader) sampleShapes(at int) (shapes []columnShapes, firstCell string) {
+	r := row{dialect: t.dialect}
+	text := t.In.Window()[at:]
+	for rows := 0; rows < SampleRows && len(text) > 0; rows++ {
+		n, _, fault := r.split(text)
+		if fault != "" {
+			break
+		}
+		text = text[n:]
+
+		isTop := rows == 0
+		if isTop {
+			shapes = make([]columnShapes, len(r.fields))
+			firstCell = string(r.fields[0])
+		}
+		for i := range min(len(shapes), len(r.fields)) {
+			s := shapeOf(bytes.TrimSpace(r.fields[i]))
+			if isTop {
+				shapes[i].top = s
+			} else if s != emptyShape {
+				shapes[i].below = append(shapes[i].below, s)
+			}
+		}
+	}
+	return shapes, firstCell
+}
+
+// startsLikeRecord reports whether the top cell is a number, or has the same pattern of digits and
+// punctuation as a cell below.
+func (c columnShapes) startsLikeRecord() bool {
+	switch c.top {
+	case numberShape:
+		return true
+	case yearShape:
+		// A year above other numbers counts as a column name, which is common in statistics.
+		return c.hasOnlyBelow(yearShape)
+	}
+	return !c.top.isWords() && slices.Contains(c.below, c.top)
+}
+
+func (c columnShapes) hasNameAboveNumbers() bool {
+	return c.top != emptyShape && c.hasOnlyBelow(numberShape, yearShape)
+}
+
+func (c columnShapes) hasOnlyBelow(allowed ...shape) bool {
+	for _, s := range c.below {
+		if !slices.Contains(allowed, s) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasTitleAboveFigures reports whether most cells below have digits, and the top cell is a
+// different kind of text.
+func (c columnShapes) hasTitleAboveFigures() bool {
+	figures := 0
+	for _, s := range c.below {
+		if s.hasDigits() {
+			figures++
+		}
+	}
+
+	areMostlyFigures := 2*figures > len(c.below)
+	standsOut := c.top.isWords() || !slices.Contains(c.below, c.top)
+	return areMostlyFigures && c.top.hasLetters() && standsOut
+}
+
+func shapeOf(text []byte) shape {
+	if n, ok := parseDecimal(text); ok {
+		isYear := len(text) == 4 && 1800 <= n && n < 2200
+		if isYear {
+			return yearShape
+		}
+		return numberShape
+	}
+
+	var pattern strings.Builder
+	var previous byte
+	for _, c := range text[:min(len(text), maxShapedSize)] {
+		switch {
+		case '0' <= c && c <= '9':
+			c = '0'
+		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', c >= utf8.RuneSelf:
+			c = 'a'
+		}
+		continuesRun := c == previous && (c == 'a' || c == '0')
+		if !continuesRun {
+			pattern.WriteByte(c)
+		}
+		previous = c
+	}
+	return shape(pattern.String())
+}
+
+func (s shape) hasDigits() bool  { return strings.Contains(string(s), "0") }
+func (s shape) hasLetters() bool { return strings.Contains(string(s), "a") }
+
+// isWords reports whether s has nothing but letters, underscores and spaces.
+func (s shape) isWords() bool { return strings.Trim(string(s), "a_ ") == "" }
+
+// isNumber reports whether a cell is a number other than a year.
+func isNumber(cell string) bool { return shapeOf([]byte(cell)) == numberShape }
+
+// parseDecimal parses a decimal number that uses either a point or a comma as its decimal
+// separator.
+func parseDecimal(text []byte) (n float64, ok bool) {
+	// More digits than this could overflow an int64.
+	const maxDigits = 18
+	if len(text) > maxDigits {
+		return 0, false
+	}
+
+	scale := 1.0
+	text, isNegative := bytes.CutPrefix(text, []byte("-"))
+	if isNegative {
+		scale = -1
+	} else {
+		text = bytes.TrimPrefix(text, []byte("+"))
+	}
+
+	var digits int64
+	var hasDigit, hasPoint bool
+	for _, c := range text {
+		switch {
+		case '0' <= c && c <= '9':
+			digits = digits*10 + int64(c-'0')
+			hasDigit = true
+			if hasPoint {
+				scale *= 10
+			}
+		case (c == '.' || c == ',') && !hasPoint:
+			hasPoint = true
+		default:
+			return 0, false
+		}
+	}
+	return float64(digits) / scale, hasDigit
+}
