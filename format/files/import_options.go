@@ -1,0 +1,173 @@
+package files
+
+import (
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvsh/format/files/internal/codec"
+	"kvsh/format/files/internal/tables"
+)
+
+// ImportOptions control how a file is read. It is a struct with these fields:
+//
+//	Name   string // file name, for messages and format detection; empty for standard input
+//	Format Format // if Unknown, it is detected from the name and the first bytes
+//
+//	Key, Value string
+//	Number     bool
+//
+// Key names the CSV, TSV or JSON field that supplies the key. In JSON it can be a path such as
+// metadata.name. It can also be a comma-separated list of fields; see JoinKey. If Number is set,
+// the record number is the key instead. The value is the field named by Value or, by default, a
+// JSON object of all fields except a single key field. If none of these options is set, the fields
+// must be named as in an export: key, value, expires and cf.
+//
+//	Separator string // the single byte between fields
+//	Quotes    string // double, backslash, both or none
+//	Header    string // line number of the header, or "no"; every later line is a record
+//	Encoding  string // for any text format: utf-16le, windows-1252 and so on, or bytes for no decoding
+//	Ragged    bool   // a row may have more fields than the header
+//
+// These are the dialect of a table. Options that are left empty are detected.
+//
+//	SkipUnsupported, SkipStreams bool
+//
+// SkipStreams skips the Redis values that have no JSON form or are too large, which are otherwise
+// an error. SkipUnsupported also skips all values that are not strings. Both count them in Skipped.
+//
+//	IsFeed, IsMerged, MayNumber, Secret bool
+//
+// IsFeed is set if the input replaces an earlier version of itself. It may then be empty, its keys
+// must identify the same record in every version, and a server may send an error page in its place.
+// IsMerged is set if the records are merged into stored ones. A short row then has no fields for
+// the cells that it lacks. MayNumber is set if the caller falls back to Number by itself; see
+// ErrNoKey. Secret keeps field names out of messages, because in a table without a header they are
+// values.
+//
+//	KeepsNull      bool   // in JSONMap, null is the text null instead of an empty value
+//	FallbackFamily string // see Importer.ImpliedFamily
+type ImportOptions codec.Options
+
+// CheckTable validates the options for tables and text encodings, and normalizes Separator.
+func (o *ImportOptions) CheckTable() error {
+	o.Separator = separatorNamed(o.Separator)
+	_, isKnownEncoding := encodings[o.Encoding]
+
+	switch {
+	case o.Number && o.Key != "":
+		return errors.New("--key and --number cannot be used together")
+	case o.Separator != "" && !isValidSeparator(o.Separator):
+		return errors.New("--separator must be a single byte, or tab")
+	case o.Quotes != "" && !tables.IsQuoting(o.Quotes):
+		return errors.New("--quotes must be double, backslash, both or none")
+	case o.Header != "" && !isValidHeader(o.Header):
+		return errors.New("--header must be a line number, or no")
+	case o.Encoding != "" && !isKnownEncoding:
+		names := strings.Join(slices.Sorted(maps.Keys(encodings)), ", ")
+		return errors.New("--encoding must be one of " + names + "; iconv converts others")
+	}
+	return nil
+}
+
+func isValidSeparator(option string) bool {
+	return len(option) == 1 && option != "\n" && option != `"`
+}
+
+func isValidHeader(option string) bool {
+	if option == "no" {
+		return true
+	}
+	line, err := strconv.Atoi(option)
+	return err == nil && line >= 1
+}
+
+// separatorNamed returns the separator that a value of --separator stands for.
+func separatorNamed(name string) string {
+	if name == "tab" || name == `\t` {
+		return "\t"
+	}
+	return name
+}
+
+// with returns a copy of o with the flags of a suggestion applied.
+func (o ImportOptions) with(flags []string) ImportOptions {
+	for name, value := range eachFlag(flags) {
+		switch name {
+		case "--key":
+			o.Key, o.Number = value, false
+		case "--number":
+			o.Key, o.Number = "", true
+		case "--value":
+			o.Value = value
+		case "--header":
+			o.Header = value
+		case "--separator":
+			o.Separator = separatorNamed(value)
+		case "--quotes":
+			o.Quotes = value
+		case "--encoding":
+			o.Encoding = value
+		case "--ragged":
+			o.Ragged = true
+		case "--skip-streams":
+			o.SkipStreams = true
+		case "--skip-unsupported":
+			o.SkipUnsupported = true
+		case "--format":
+			o.Format, _ = ParseFormat(value)
+		}
+	}
+	return o
+}
+
+// eachFlag yields the name and value of each flag in a suggestion. The value of a boolean flag is
+// empty.
+func eachFlag(flags []string) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for i := 0; i < len(flags); i++ {
+			name, value := flags[i], ""
+			if !isBooleanFlag(name) {
+				i++
+				value = flags[i]
+			}
+			if !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+func isBooleanFlag(name string) bool {
+	return slices.Contains([]string{"--number", "--ragged", "--skip-streams", "--skip-unsupported"}, name)
+}
+
+// addFlags merges the flags of two suggestions. It returns false if the second contradicts the
+// first or adds nothing to it.
+func addFlags(first, second []string) ([]string, bool) {
+	have := maps.Collect(eachFlag(first))
+	_, hasKey := have["--key"]
+	_, hasNumber := have["--number"]
+
+	all := slices.Clone(first)
+	for name, value := range eachFlag(second) {
+		oldValue, isSet := have[name]
+		changesValue := isSet && value != oldValue
+		changesKey := (name == "--key" && hasNumber) || (name == "--number" && hasKey)
+		if changesValue || changesKey {
+			return nil, false
+		}
+		if isSet {
+			continue
+		}
+
+		all = append(all, name)
+		if value != "" {
+			all = append(all, value)
+		}
+	}
+	return all, len(all) > len(first)
+}
