@@ -1,0 +1,149 @@
+package datafile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/format/files"
+)
+
+// This file builds the hints about a data file. Most are import commands that the user can paste.
+
+// ImportCommand returns the shell command that imports a file with the keys that it has as a
+// database. It reads the file to find out whether those are row numbers.
+func ImportCommand(path string) notice.Command {
+	snapshot, err := Convert(context.Background(), path, Options{})
+	if err != nil {
+		// The import will explain what it needs.
+		return importCommand(path)
+	}
+	defer snapshot.Close()
+	if snapshot.IsNumbered {
+		return importCommand(path, "--number")
+	}
+	return importCommand(path)
+}
+
+// MapImportCommand returns the shell command that imports each field of a JSON object as a key. It
+// reads the file, and returns false unless that is a single object.
+func MapImportCommand(path string) (_ notice.Command, ok bool) {
+	if files.FormatOfName(path) != files.JSON {
+		return notice.Command{}, false
+	}
+	snapshot, err := convertFile(context.Background(), files.ImportOptions{Name: path, Format: files.JSONMap})
+	if err != nil {
+		return notice.Command{}, false
+	}
+	snapshot.Close()
+	return importCommand(path, "--format", files.JSONMap.String()), true
+}
+
+// importCommand returns the shell command that imports a file into a database named after it.
+func importCommand(path string, flags ...string) notice.Command {
+	return notice.Sh(slices.Concat(importWords(path), flags, []string{path})...)
+}
+
+// importWords returns the words of importCommand that precede the flags.
+func importWords(path string) []string {
+	stem, _, _ := strings.Cut(strings.TrimLeft(filepath.Base(path), ".-"), ".")
+	return []string{"kvsh", stem + ".kv", "import"}
+}
+
+// withImportHint adds an import command to the error of reading a file with the options in tried,
+// unless no flag would help.
+func withImportHint(err error, tried files.ImportOptions) error {
+	inputErr, ok := errors.AsType[*files.InputError](err)
+	isAboutContent := ok && inputErr.Err == nil
+	if !isAboutContent {
+		return err
+	}
+	isDamaged := tried.Number && len(inputErr.Suggestions) == 0
+	if isDamaged {
+		return err
+	}
+
+	hint := notice.Note("to read it with other flags, import it", suggestedImport(tried, inputErr))
+	return &exit.Error{Err: err, Hint: hint}
+}
+
+// suggestedImport is like importCommand, with the flags that the reader suggests first.
+func suggestedImport(tried files.ImportOptions, inputErr *files.InputError) notice.Command {
+	var suggestion files.Suggestion
+	if len(inputErr.Suggestions) > 0 {
+		suggestion = inputErr.Suggestions[0]
+	}
+
+	flags := suggestion.Flags
+	choosesKey := slices.Contains(flags, "--key") || slices.Contains(flags, "--number")
+	if !choosesKey {
+		flags = slices.Concat(keyFlags(tried), flags)
+	}
+	if suggestion.Convert == "" || len(suggestion.Flags) == 0 {
+		return importCommand(tried.Name, flags...)
+	}
+
+	// The flags describe the converted file, so the command must include the conversion.
+	source, formatFlags := Conversion(suggestion, tried.Name)
+	command := notice.Sh(slices.Concat(importWords(tried.Name), flags, formatFlags)...)
+	command.Source = source
+	return command
+}
+
+// keyFlags returns the flags of import that choose the same keys as o.
+func keyFlags(o files.ImportOptions) []string {
+	switch {
+	case o.Number:
+		return []string{"--number"}
+	case o.Key != "":
+		return []string{"--key", o.Key}
+	}
+	return nil
+}
+
+// Conversion returns the shell command that converts the file at path as s suggests, and the flags
+// that tell import the format of its output, if the name implies one and s names none.
+func Conversion(s files.Suggestion, path string) (source string, formatFlags []string) {
+	extension := filepath.Ext(path)
+	innerFormat := files.FormatOfName(strings.TrimSuffix(path, extension))
+	if innerFormat != files.Unknown && !slices.Contains(s.Flags, "--format") {
+		formatFlags = []string{"--format", innerFormat.String()}
+	}
+
+	template := s.Convert
+	program, _, _ := strings.Cut(template, " ")
+	needsPlainText := slices.Contains([]string{"awk", "jq", "python3", "sed"}, program)
+	if needsPlainText && strings.EqualFold(extension, ".gz") {
+		// Turn "PROGRAM %s" or "PROGRAM < %s" into a filter that reads the output of gzip.
+		filter := strings.TrimSuffix(strings.TrimSuffix(template, " %s"), " <")
+		template = "gzip -dc %s | " + filter
+	}
+	return fmt.Sprintf(template, quote.ForSh(path)), formatFlags
+}
+
+// needsKeyError returns the usage error for a table that is compared without --key. suggestsNumbers
+// must be true for refusal.
+func needsKeyError(refusal error) error {
+	inputErr, _ := errors.AsType[*files.InputError](refusal)
+	hint := "name the column that identifies a row with --key FIELD"
+	if key := suggestedKey(inputErr); key != "" {
+		hint += ", such as --key " + quote.ForSh(key)
+	}
+	return exit.Usagef("%s is a table, and comparing tables needs --key", inputErr.Name).WithHint(hint)
+}
+
+// suggestedKey returns the first field that the reader suggests for --key, or "".
+func suggestedKey(inputErr *files.InputError) string {
+	for _, s := range inputErr.Suggestions {
+		if i := slices.Index(s.Flags, "--key"); i >= 0 {
+			return s.Flags[i+1]
+		}
+	}
+	return ""
+}

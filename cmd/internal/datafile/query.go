@@ -1,0 +1,168 @@
+package datafile
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/importer"
+	"kvsh/cmd/internal/notice"
+	"kvsh/engine"
+	"kvsh/engine/local"
+	"kvsh/format/field"
+	"kvsh/format/files"
+)
+
+// Some files can be read in two ways. As pairs, each row is a key and a value: other columns are
+// dropped, and the last row with a key wins. As a table, the value is an object of the row's
+// columns. A file is read as pairs first, and this file decides whether the query needs the table
+// instead.
+
+// These paths of fields have a special meaning, as field.Key and field.Whole do.
+const (
+	allFields = "*"
+	keyColumn = ".key" // the field named key within a value, rather than the key of the entry
+)
+
+// A query describes the data that a command needs from a file.
+type query struct {
+	fields []string // the paths of the fields that it names
+	use    Use
+}
+
+func (o Options) query() query {
+	isSeparator := func(r rune) bool { return string(r) == FieldSeparator }
+	return query{fields: strings.FieldsFunc(o.Fields, isSeparator), use: o.Use}
+}
+
+// fitToQuery reads the file at path again as a table if pairs lacks a row or a column that the
+// command needs. Otherwise, or if that fails, it returns pairs, whose notices say what is missing.
+func fitToQuery(ctx context.Context, pairs *importer.Snapshot, path string, o Options) *importer.Snapshot {
+	q := o.query()
+	numbered := files.ImportOptions{Name: path, Number: true}
+
+	droppedColumns := pairs.ExtraColumns
+	if pairs.MayBeTable {
+		if q.expectsTable(path, pairs.ExtraColumns) && !q.findsFieldInValues(ctx, pairs) {
+			return replaceWithTable(ctx, pairs, numbered)
+		}
+		// ExtraColumns are only the names that a table would have. Nothing was dropped.
+		droppedColumns = nil
+	}
+
+	namesDroppedColumn := q.reachesAny(droppedColumns)
+	if o.IgnoresOtherColumns && !namesDroppedColumn {
+		pairs.ExpectExtraColumns()
+	}
+
+	lacksRows := pairs.HasLostRows && q.needsEveryRow(droppedColumns)
+	lacksColumns := namesDroppedColumn && q.use != UsesPairs
+	isComplete := !lacksRows && !lacksColumns
+	if isComplete || q.findsFieldInValues(ctx, pairs) {
+		return pairs
+	}
+
+	if lacksRows {
+		reason := notice.Note("the column key is not unique, so the rows are numbered")
+		return replaceWithTable(ctx, pairs, numbered, reason)
+	}
+	return replaceWithTable(ctx, pairs, files.ImportOptions{Name: path, Key: "key"})
+}
+
+// replaceWithTable reads the file of pairs as a table, adds notes to the table, and closes pairs.
+// If the file cannot be read that way, it returns pairs unchanged.
+func replaceWithTable(
+	ctx context.Context, pairs *importer.Snapshot, read files.ImportOptions, notes ...notice.Notice,
+) *importer.Snapshot {
+	table, err := convertFile(ctx, read)
+	if err != nil {
+		return pairs
+	}
+	pairs.Close()
+	table.Notices = append(table.Notices, notes...)
+
+	// Keep the facts about the pairs, because another query on this file may get pairs.
+	table.HasLostRows = pairs.HasLostRows
+	table.ExtraColumns = pairs.ExtraColumns
+	return table
+}
+
+func (q query) names(fieldPath string) bool { return slices.Contains(q.fields, fieldPath) }
+
+// needsEveryRow reports whether q needs the rows that a later row with the same key would replace.
+func (q query) needsEveryRow(droppedColumns []string) bool {
+	queriesKeys := q.names(field.Key) && !q.names(keyColumn)
+	if q.use != UsesRows || queriesKeys {
+		return false
+	}
+
+	// Two columns with a repeated key may be settings, in which the last value wins. They are a
+	// table only for a query on the values.
+	queriesValues := q.names(field.Whole) || q.names(keyColumn) || q.names(allFields)
+	return len(droppedColumns) > 0 || queriesValues
+}
+
+// expectsTable reports whether q treats the file at path as a table with the given columns. The
+// content cannot decide that: a sorted table of two columns looks like the output of list -v, and a
+// log of one line looks like a map.
+func (q query) expectsTable(path string, columns []string) bool {
+	for _, fieldPath := range q.fields {
+		fitsPairs := fieldPath == field.Key || fieldPath == field.Whole || fieldPath == allFields
+		if !fitsPairs && reachesColumn(fieldPath, columns) {
+			return true
+		}
+	}
+
+	expectsRecords := q.use == UsesRows && files.FormatOfName(path) == files.JSONL
+	return expectsRecords && slices.Equal(q.fields, []string{allFields})
+}
+
+// reachesAny reports whether a field of q leads to one of the columns, or into it.
+func (q query) reachesAny(columns []string) bool {
+	return slices.ContainsFunc(q.fields, func(fieldPath string) bool { return reachesColumn(fieldPath, columns) })
+}
+
+func reachesColumn(fieldPath string, columns []string) bool {
+	unquoted := strings.ReplaceAll(strings.TrimPrefix(fieldPath, "."), `"`, "")
+	return slices.ContainsFunc(columns, func(column string) bool {
+		return unquoted == allFields || strings.HasPrefix(unquoted+".", column+".")
+	})
+}
+
+// findsFieldInValues reports whether a value in pairs itself has one of the fields of q. A column
+// must not displace such a field. It ignores a failure to read pairs, which the command will
+// report.
+func (q query) findsFieldInValues(ctx context.Context, pairs *importer.Snapshot) (found bool) {
+	if len(q.fields) == 0 {
+		return false
+	}
+	db, err := local.Open(pairs.Path, local.Options{MustExist: true, ReadOnly: true})
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+
+	_ = db.View(ctx, func(tx engine.Tx) error {
+		for entry, err := range tx.Scan(engine.Range{Borrow: true}) {
+			if err != nil {
+				return err
+			}
+			if q.findsFieldIn(entry.Value) {
+				found = true
+				break
+			}
+		}
+		return nil
+	})
+	return found
+}
+
+func (q query) findsFieldIn(value []byte) bool {
+	return slices.ContainsFunc(q.fields, func(fieldPath string) bool {
+		if fieldPath == allFields {
+			return field.Parse(value).Kind == field.Object
+		}
+		_, err := field.Get(value, fieldPath)
+		return err == nil && fieldPath != field.Key
+	})
+}
