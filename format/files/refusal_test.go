@@ -35,3 +35,10 @@ func TestLargeTableSuggestsNumberFirst(t *testing.T) {
 		}
 	}
 }
+
+// The conversion for R's row names counts line feeds, so it misses the header of this file. Its
+// trial then suggests it again.
+func TestUselessConversionIsTriedOnce(t *testing.T) {
+	const file = "Title\rkey,value\ra,1,x\rb,2,y\r"
+	filetest.CheckImport(t, files.ImportOptions{Name: "t.csv"}, file, "error: 3 fields, the header has 2")
+}
