@@ -95,10 +95,12 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 		if len(r.fields) == maxColumns {
 			return n, true, fmt.Sprintf("more than %d columns", maxColumns)
 		}
+
 		for r.skipSpaces && len(r.fields) > 0 && n < end && text[n] == ' ' {
 			n++
 		}
 		r.starts = append(r.starts, n)
+
 		if r.quotes && n < len(text) && text[n] == '"' {
 			size, fault := r.readQuoted(text[n:])
 			if fault != "" {
@@ -108,6 +110,7 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 			if n > end { // the field has line feeds
 				end = r.find(text, n, '\n')
 			}
+
 			for r.skipsTabs && n < end && text[n] == '\t' {
 				n++
 			}
@@ -121,6 +124,7 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 				field = bytes.TrimRight(field, "\r")
 			}
 			n = stop
+
 			if r.backslashes && bytes.IndexByte(field, '\\') >= 0 {
 				var ok bool
 				field, ok = r.unescape(field)
@@ -130,6 +134,7 @@ func (r *row) split(text []byte) (n int, ended bool, fault string) {
 			}
 			r.fields = append(r.fields, field)
 		}
+
 		switch {
 		case n < end && text[n] == r.separator:
 			n++
@@ -172,11 +177,13 @@ func (r *row) readQuoted(text []byte) (n int, fault string) {
 		}
 		part := text[n:i]
 		n = i + 1
+
 		isLast := n == len(text) || text[n] != '"'
 		if isLast && len(r.unescaped) == start && (!r.backslashes || bytes.IndexByte(part, '\\') < 0) {
 			r.fields = append(r.fields, part)
 			return n, ""
 		}
+
 		ok := true
 		if r.backslashes {
 			r.unescaped, ok = appendUnescaped(r.unescaped, part)
@@ -190,6 +197,7 @@ func (r *row) readQuoted(text []byte) (n int, fault string) {
 			r.fields = append(r.fields, r.unescaped[start:])
 			return n, ""
 		}
+
 		r.unescaped = append(r.unescaped, '"')
 		if len(r.unescaped)-start > codec.MaxValueSize+1 { // allow one byte for format.SheetMark
 			return 0, fmt.Sprintf("a field of more than %d bytes", codec.MaxValueSize)
@@ -221,6 +229,7 @@ func appendUnescaped(dst, field []byte) (_ []byte, ok bool) {
 		if len(field) == 0 {
 			return dst, false
 		}
+
 		c := field[0]
 		control := strings.IndexByte("tnr0bfv", c)
 		if control >= 0 {
@@ -231,6 +240,7 @@ func appendUnescaped(dst, field []byte) (_ []byte, ok bool) {
 			dst, field = append(dst, c), field[1:]
 			continue
 		}
+
 		if c != 'x' || len(field) < 3 {
 			return dst, false
 		}
