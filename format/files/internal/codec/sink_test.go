@@ -46,13 +46,14 @@ func TestEmitChangeSkipsOlderRevisions(t *testing.T) {
 		{Family: "a", Key: []byte("b"), Rev: 5, Value: []byte("first")},
 		{Family: "a", Key: []byte("b"), Rev: 4, Value: []byte("older")},
 		{Family: "b", Key: []byte("a"), Rev: 3, Value: []byte("other key")},
+		{Family: "b", Key: []byte("b"), Rev: 3, Value: []byte("other family")},
 		{Family: "a", Key: []byte("b"), Rev: 5, Value: []byte("same commit")},
 	} {
 		if err := sink.EmitChange(0, r, r.Rev); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if want := []string{"first", "other key", "same commit"}; !slices.Equal(values, want) {
+	if want := []string{"first", "other key", "other family", "same commit"}; !slices.Equal(values, want) {
 		t.Errorf("emitted %q, want %q", values, want)
 	}
 }

@@ -199,7 +199,6 @@ func (m *dumpReader) header() error {
 		case "mapsize":
 			isLMDB = true
 		}
-
 		if !hasText {
 			fault = "the header is cut off: no " + dumpHeaderEnd
 		}
