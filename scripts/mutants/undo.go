@@ -3,18 +3,18 @@ package main
 // undoMutants let an undo of a range revert more than the user has named, or hide what it has kept.
 var undoMutants = []mutant{
 	{
-		name: "undo: a limit selects the keys", promise: "keys outside --prefix stay", file: "engine/history/undo.go",
-		old: "\tif !u.selects(family, key) {\n\t\treturn nil, nil", new: "\tif false {\n\t\treturn nil, nil",
+		name: "undo: a limit selects the keys", promise: "keys outside --prefix stay", file: "engine/history/revert.go",
+		old: "if !u.selects(family, key) {", new: "if false {",
 		tests: "^TestUndoOfRangesAgainstModel$",
 	},
 	{
-		name: "undo: a limit stays in its family", promise: "a key of the same name in another family stays", file: "engine/history/choose.go",
-		old: "(family == u.o.Family && u.o.Selects(key))", new: "u.o.Selects(key)",
+		name: "undo: a limit stays in its family", promise: "a key of the same name in another family stays", file: "engine/history/undo.go",
+		old: "(family == u.opts.Family && u.opts.Selects(key))", new: "u.opts.Selects(key)",
 		tests: "^TestUndoOfRangesAgainstModel$",
 	},
 	{
 		name: "undo: --author ends with the range", promise: "the author's later writes stay", file: "engine/history/author.go",
-		old: "rev <= u.res.UpTo && u.authors", new: "u.authors",
+		old: "if rev > u.result.UpTo {", new: "if rev > u.result.UpTo && u.mergesRange() {",
 		tests: "^TestUndoOfRangesAgainstModel$",
 	},
 	{
@@ -23,33 +23,33 @@ var undoMutants = []mutant{
 		tests: "^TestScripts$/^undo_range$",
 	},
 	{
-		name: "undo: an equal value is a change", promise: "an ordinary write is never taken for an undo", file: "engine/history/undo.go",
+		name: "undo: an equal value is a change", promise: "an ordinary write is never taken for an undo", file: "engine/history/revert.go",
 		old: "return n.rev == newest.Rev, err", new: "return true || n.rev == 0, err",
 		tests: "^TestScripts$/^undo_range$",
 	},
 	{
-		name: "undo: only the value that the range left is put back", promise: "an undo that restored a later write is a change", file: "engine/history/undo.go",
-		old: "isSame := sameAt(p.Now(), newest, then)", new: "isSame := true",
+		name: "undo: only the value that the range left is put back", promise: "an undo that restored a later write is a change", file: "engine/history/revert.go",
+		old: "if !sameAt(tx.Now(), newest, asLeft) {", new: "if false {",
 		tests: "^TestUndoOfRangesAgainstModel$",
 	},
 	{
-		name: "undo: keep names the keys", promise: "no key is kept in silence", file: "engine/history/undo.go",
+		name: "undo: keep names the keys", promise: "no key is kept in silence", file: "engine/history/revert.go",
 		old: "u.report.Kept = append(u.report.Kept, ChangedKey{family, key, rev})", new: "_ = rev",
 		tests: "^TestLawUndoOfRanges$",
 	},
 	{
-		name: "undo: a limited undo is noted as partial", promise: "--again skips no revision that is partly in effect", file: "engine/history/choose.go",
-		old: "case u.o.Selects != nil || mayKeepKeys:", new: "case mayKeepKeys:",
+		name: "undo: a limited undo is noted as partial", promise: "--again skips no revision that is partly in effect", file: "engine/history/note.go",
+		old: "case u.opts.Selects != nil || mayKeepKeys:", new: "case mayKeepKeys:",
 		tests: "^TestScripts$/^undo_range$",
 	},
 	{
-		name: "undo: keep is noted as partial", promise: "--again skips no revision that is partly in effect", file: "engine/history/choose.go",
-		old: "case u.o.Selects != nil || mayKeepKeys:", new: "case u.o.Selects != nil || (mayKeepKeys && false):",
+		name: "undo: keep is noted as partial", promise: "--again skips no revision that is partly in effect", file: "engine/history/note.go",
+		old: "case u.opts.Selects != nil || mayKeepKeys:", new: "case u.opts.Selects != nil || (mayKeepKeys && false):",
 		tests: "^TestScripts$/^undo_range$",
 	},
 	{
-		name: "undo: a partial undo is not one author's", promise: "an undone write stays undone", file: "engine/history/choose.go",
-		old: "after = u.res.UpTo + 1", new: "after = u.res.UpTo",
+		name: "undo: a partial undo is not one author's", promise: "an undone write stays undone", file: "engine/history/note.go",
+		old: "return n.upTo + 1", new: "return n.upTo",
 		tests: "^TestUndoOfRangesAgainstModel$",
 	},
 	{
