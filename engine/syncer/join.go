@@ -10,7 +10,8 @@ import (
 )
 
 // forEachKey calls visit with the state of every key that has a write or a note, until visit
-// returns false. The state is valid only during the call, and may lack the value.
+// returns false. The state is valid only during the call, and may lack the value. A long key,
+// whose note has a hashed id, may be visited twice.
 func (s *storeState) forEachKey(tx engine.Tx, visit func(*keyState) bool) error {
 	nextNote, stop := iter.Pull2(scanNotes(tx, idRange{}))
 	defer stop()

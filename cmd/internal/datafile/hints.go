@@ -56,8 +56,8 @@ func importWords(path string) []string {
 	return []string{"kvsh", stem + ".kv", "import"}
 }
 
-// withImportHint adds an import command to the error of reading a file with the options in tried,
-// unless no flag would help.
+// withImportHint adds an import command to the error of reading a file with the options in tried.
+// It adds none after a read error, or if even numbered rows are refused and no flag would help.
 func withImportHint(err error, tried files.ImportOptions) error {
 	inputErr, ok := errors.AsType[*files.InputError](err)
 	isAboutContent := ok && inputErr.Err == nil

@@ -112,7 +112,8 @@ func (t *Reader) setColumns(names ...string) error {
 	return nil
 }
 
-// mustBeUnique reports whether a name gives its column a role, so that a duplicate is ambiguous.
+// mustBeUnique reports whether a duplicate of name is refused, because it names the single key
+// column, the value column or a column of an export.
 func mustBeUnique(name string, o *codec.Options) bool {
 	isKey := !o.Number && strings.EqualFold(name, o.KeyName())
 	isValue := strings.EqualFold(name, o.Value)

@@ -110,7 +110,8 @@ func (q *quotedRuns) breakJoin(lines []byte) []byte {
 			continue
 		}
 
-		// This quote closes the field, which is valid only at the end of a cell.
+		// A single quote mark closes the field, which is valid only at the end of a cell. A doubled
+		// one becomes a syntax error too, once its second half is escaped.
 		next := lines[at+1]
 		q.isOpen = false
 		q.isRefuted = !isCellBoundary(next)
