@@ -157,9 +157,12 @@ func (t *tx) walk(span Span, options *engine.Range, visit func(*engine.Entry) bo
 		return err
 	}
 
+	// If visit panics, the whole span counts.
+	passed := span
+	defer func() { t.reads.add(passed, options.Match) }()
+
 	w := walker{t: t, options: options, ownWrites: maps.Clone(t.writes)}
 	passed, err := w.run(span, visit)
-	t.reads.add(passed, options.Match)
 	return err
 }
 
