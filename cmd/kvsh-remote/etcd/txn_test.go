@@ -2,12 +2,14 @@ package etcd
 
 import (
 	"errors"
+	"iter"
 	"net/http"
 	"sync/atomic"
 	"testing"
 
 	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/cmd/kvsh-remote/store"
+	"kvsh/cmd/kvsh-remote/storetest"
 	"kvsh/engine"
 	"kvsh/engine/setting"
 )
@@ -63,5 +65,33 @@ func TestReplaceDamagedVersion(t *testing.T) {
 	}
 	if _, err := b.Log(ctx, 1, engine.Newest, true); err != nil {
 		t.Errorf("Log() = %v", err)
+	}
+}
+
+// Watch reads its previous commit again to detect a rollback. Damage there is not a rollback.
+func TestWatchReportsDamagedCommit(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	opened, err := Open("etcd://"+etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()+"/app", store.Connection{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := opened.(*backend)
+	db := store.New(b, store.Options{})
+	defer db.Close()
+	storetest.Set(t, db, "a", 1)
+
+	next, stop := iter.Pull2(db.Watch(ctx, 0))
+	defer stop()
+	if _, err, _ := next(); err != nil {
+		t.Fatal(err)
+	}
+
+	storetest.Set(t, db, "b", 1)
+	if _, err := b.txn(ctx, nil, put(b.logKey(1), "garbage")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err, _ := next(); !errors.Is(err, engine.ErrDamaged) {
+		t.Errorf("Watch() yields %v, want ErrDamaged", err)
 	}
 }
