@@ -166,7 +166,7 @@ func (t *Reader) emitSelected(r *codec.Record, cellCount int) (err error) {
 		r.Key = t.joinKeyParts()
 	}
 
-	if !t.cols.value.plain.exists() {
+	if !t.cols.value.exists() {
 		r.Value, err = t.encodeObject(t.objectFields(cellCount))
 		if err != nil {
 			return err
