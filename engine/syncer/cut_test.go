@@ -244,7 +244,10 @@ func TestRefusalSplitsOnlyItsRound(t *testing.T) {
 	syncOnce(t, all[0], all[1])
 	x := exchange{ends: [2]end{&storeEnd{Store: all[0]}, &storeEnd{Store: &refusingStore{all[1], engine.ErrTooLarge, 1}}}}
 	for round, want := range []engine.Rev{2, 1} {
-		mustSet(t, all[0], fmt.Sprint("x", round), fmt.Sprint("y", round))
+		// With smaller values, the limit would grow back by itself.
+		for _, key := range []string{"x", "y"} {
+			must(t, engine.Set(t.Context(), all[0], fmt.Sprint(key, round), make([]byte, plausibleBatchLimit)))
+		}
 		before, _ := engine.NewestRev(t.Context(), all[1])
 		must(t, x.run(t.Context()))
 		if after, _ := engine.NewestRev(t.Context(), all[1]); after-before != want {

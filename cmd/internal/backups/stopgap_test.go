@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -22,5 +23,29 @@ func TestStopgapsDisplaceNoRegularSnapshot(t *testing.T) {
 	}
 	if want := []string{"stopgap 1", "old 1"}; !slices.Equal(got, want) {
 		t.Errorf("unkept = %q, want %q", got, want)
+	}
+}
+
+// A save does not read older compressed backups, but it must still see the newest regular one.
+func TestStopgapSupersedesNoCompressedBackup(t *testing.T) {
+	t.Chdir(t.TempDir())
+	savedOn := func(day int) string {
+		return "db" + time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC).Format(TimeLayout)
+	}
+	older, regular, stopgap := savedOn(1)+gzipSuffix, savedOn(2)+gzipSuffix, savedOn(3)+".kvs"
+	for name, text := range map[string]string{older: "", regular: "", stopgap: "", ".db.last-run": stopgapLine(stopgap)} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	recent, err := listRecent(".")
+	var got []string
+	for _, b := range recent {
+		got = append(got, b.Path)
+	}
+	slices.Sort(got)
+	if want := []string{regular, stopgap}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("listRecent() = %q, %v, want %q", got, err, want)
 	}
 }
