@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/engine/internal/fixture"
 	"kvsh/engine/log"
 	"kvsh/engine/setting"
@@ -113,5 +114,35 @@ func TestCopyWithOwnCommitIsNotRenewed(t *testing.T) {
 	}
 	if res, err := Receive(ctx, to, &stream, nil, false, Options{}); !errors.Is(err, ErrNewCopy) || res.Rev != 2 {
 		t.Errorf("Receive = %+v, %v, want revision 2 and ErrNewCopy", res, err)
+	}
+}
+
+// If the source was restored from an older snapshot, its copy may hold the only trace of the later
+// commits. So the copy is not renewed, however far behind it is.
+func TestCopyWithDiscardedCommitIsNotRenewed(t *testing.T) {
+	ctx, dir := t.Context(), fixture.Dir(t)
+	to, restoredPath := filepath.Join(dir, "to.kv"), filepath.Join(dir, "restored.kv")
+	db := openTest(t, filepath.Join(dir, "from.kv"), Options{})
+	fixture.Update(t, db, fixture.SetKey("saved"))
+	snapshot := fixture.Snapshot(t, db)
+	fixture.Update(t, db, fixture.SetKey("discarded"))
+	sendAndCompare(t, db, to, Options{})
+
+	if _, err := backup.Restore(ctx, snapshot.Path, restoredPath, backup.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	restored := openTest(t, restoredPath, Options{})
+	fixture.Update(t, restored, fixture.SetKey("a"))
+	fixture.Update(t, restored, fixture.SetKey("b"))
+	if err := restored.Compact(ctx, CompactOptions{Keep: new(time.Duration)}); err != nil {
+		t.Fatal(err)
+	}
+
+	res, err := Receive(ctx, to, bytes.NewReader(oneWayStream(t, restored)), nil, false, Options{})
+	if !errors.Is(err, ErrNewCopy) || res.Rev != 2 {
+		t.Errorf("Receive = %+v, %v, want revision 2 and ErrNewCopy", res, err)
+	}
+	if _, err := engine.Get(ctx, openTest(t, to, Options{}), "discarded"); err != nil {
+		t.Errorf("Get(%q) = %v, want the copy to keep the key", "discarded", err)
 	}
 }
