@@ -1,6 +1,7 @@
 package history_test
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -201,5 +202,33 @@ func TestNoteOfRangeMergeSuitsEarlierReleases(t *testing.T) {
 	})
 	if want := "3 3 false 1 4 range merge"; note != want || err != nil {
 		t.Errorf("the note = %q, %v, want %q", note, err, want)
+	}
+}
+
+// Rule 6 keeps a longer TTL only for an object that was renewed in time. Any other value that has
+// expired stays expired.
+func TestMergeRevivesOnlyRenewedObject(t *testing.T) {
+	for name, c := range map[string]struct {
+		value          string
+		rewrittenAfter time.Duration
+		want           error
+	}{
+		"renewed object": {`{"a":1}`, time.Second, nil},
+		"lapsed object":  {`{"a":1}`, time.Hour, engine.ErrNotFound},
+		"renewed text":   {"text", time.Second, engine.ErrNotFound},
+	} {
+		r := newSharedRecord(t)
+		r.write("lead", engine.Write{Value: []byte(c.value), Expires: r.now.Add(time.Minute)})
+		r.now = r.now.Add(c.rewrittenAfter)
+		r.set("bot", `{"a":2}`)
+		r.now = r.now.Add(time.Hour)
+
+		o := history.UndoOptions{Author: "bot", Merge: true, Format: change.JSON{}}
+		if _, err := history.Undo(t.Context(), r.as("lead"), o); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := engine.Get(t.Context(), r.as("lead"), recordKey); !errors.Is(err, c.want) {
+			t.Errorf("%s: Get = %s, %v, want the error %v", name, got, err, c.want)
+		}
 	}
 }

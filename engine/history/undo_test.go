@@ -2,12 +2,14 @@ package history_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
 	"kvsh/engine/local"
+	"kvsh/format/change"
 )
 
 // wantError checks that an undo fails with an error.
@@ -119,5 +121,45 @@ func TestMergeKeepsObjectWithErasedPast(t *testing.T) {
 	r.forgetBefore(2)
 	if report := r.merge("bot", `{"a":2,"b":1}`); len(report.Kept) != 1 {
 		t.Errorf("Kept = %v, want the record", report.Kept)
+	}
+}
+
+func TestUndoRefusesConflictingOptions(t *testing.T) {
+	r := newSharedRecord(t)
+	r.set("lead", `{"a":1}`)
+	r.set("bot", `{"a":2}`)
+	for name, o := range map[string]history.UndoOptions{
+		"Author with Last":            {Author: "bot", Last: 1},
+		"Author with Again":           {Author: "bot", Again: true},
+		"Author with Key":             {Author: "bot", Key: recordKey},
+		"Merge without Format":        {Merge: true, Author: "bot"},
+		"Merge without Author or Rev": {Merge: true, Format: change.JSON{}},
+	} {
+		if res, err := history.Undo(t.Context(), r.as("lead"), o); err == nil {
+			t.Errorf("%s: Undo = %+v, want an error", name, res)
+		}
+	}
+	if rev, _, err := r.as("lead").Newest(t.Context()); rev != 2 || err != nil {
+		t.Errorf("Newest = %d, %v, want 2", rev, err)
+	}
+}
+
+// A store without UpdateLarge commits a large undo with LoadIf.
+func TestLargeUndoFallsBackToLoadIf(t *testing.T) {
+	r := newSharedRecord(t)
+	large := strings.Repeat("x", 8<<20) // With its key, this value is over the limit for Update.
+	r.set("lead", large)
+	r.set("lead", "small")
+
+	db := r.as("lead")
+	onlyLoader := struct {
+		engine.Store
+		history.Loader
+	}{db, db}
+	if res, err := history.Undo(t.Context(), onlyLoader, history.UndoOptions{}); err != nil || res.Rev != 3 {
+		t.Fatalf("Undo = %+v, %v, want revision 3", res, err)
+	}
+	if got, err := engine.Get(t.Context(), db, recordKey); err != nil || string(got) != large {
+		t.Errorf("Get = %d bytes, %v, want the earlier value of %d bytes", len(got), err, len(large))
 	}
 }
