@@ -299,3 +299,49 @@ func TestRemovedDuringSync(t *testing.T) {
 		t.Errorf("Close = %v", err)
 	}
 }
+
+// A restore that cannot get the write lock leaves the database as it was, and removes the new one.
+func TestRestoreInPlaceYieldsToWriter(t *testing.T) {
+	_, path, snapshot := amendable(t)
+	dir := vfs.At(vfs.OS, path)
+	defer dir.Release()
+	unlock, err := manifest.LockWriters(t.Context(), dir, 0)
+	must(t, err)
+	_, kept, err := backup.RestoreInPlace(t.Context(), snapshot, path, backup.Options{Wait: -1})
+	unlock()
+
+	if !errors.Is(err, engine.ErrBusy) || kept != "" {
+		t.Errorf("RestoreInPlace = %q, %v, want ErrBusy", kept, err)
+	}
+	if keys, rev := keysAt(t, path); keys != "[later saved]" || rev != 2 {
+		t.Errorf("the database has %s at revision %d, want [later saved] at 2", keys, rev)
+	}
+	if _, err := os.Stat(path + manifest.FreshSuffix); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("Stat of the new database = %v, want ErrNotExist", err)
+	}
+}
+
+// Version 0.1.0 creates lock files without locking their folder. The new database gets such a file
+// even if it appears just before the exchange.
+func TestRestoreInPlaceKeepsLateLockFile(t *testing.T) {
+	_, path, snapshot := amendable(t)
+	early, late := filepath.Join(manifest.LocksDir, "early"), filepath.Join(manifest.LocksDir, "late")
+	must(t, os.MkdirAll(filepath.Join(path, manifest.LocksDir), 0o700))
+	must(t, os.WriteFile(filepath.Join(path, early), nil, 0o600))
+
+	// After the restore has linked the lock files, it reads the clock to name the old database.
+	now := func() time.Time {
+		if _, err := os.Stat(filepath.Join(path+manifest.FreshSuffix, early)); err == nil {
+			must(t, os.WriteFile(filepath.Join(path, late), nil, 0o600))
+		}
+		return time.Now()
+	}
+	_, kept, err := backup.RestoreInPlace(t.Context(), snapshot, path, backup.Options{Now: now})
+	must(t, err)
+
+	original, err := os.Stat(filepath.Join(kept, late))
+	must(t, err)
+	if inherited, err := os.Stat(filepath.Join(path, late)); err != nil || !os.SameFile(original, inherited) {
+		t.Errorf("the new database does not share %s with the old one: %v", late, err)
+	}
+}
