@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -123,19 +124,20 @@ func startPiped(t *testing.T, p *exec.Cmd) *testWorker {
 func TestLockPassesReloadsOn(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	const script = `trap 'echo reloaded' HUP; trap 'kill -9 $!; exit 9' TERM; sleep 600 & echo begun; until wait; do :; done`
-	w := startPiped(t, kvshProcess(t, testDirectory(t), "lock", "a", "--", "sh", "-c", script))
-	w.wantLine(t, "begun")
+	w := startPiped(t, kvshProcess(t, testDirectory(t), "lock", "a", "--", testBinary(t), reporterFlag))
+	if _, err := strconv.Atoi(w.line()); err != nil {
+		t.Fatalf("the server did not print its process ID: %v", err)
+	}
 	reloaded := make(chan string)
 	for range 3 {
 		go func() { reloaded <- w.line() }()
-		if got := signalUntil(w.Process, syscall.SIGHUP, reloaded); got != "reloaded" {
-			t.Fatalf("after SIGHUP, the server printed %q, want %q", got, "reloaded")
+		if got := signalUntil(w.Process, syscall.SIGHUP, reloaded); got != "SIGHUP" {
+			t.Fatalf("after SIGHUP, the server printed %q, want %q", got, "SIGHUP")
 		}
 	}
 	_ = w.Process.Signal(syscall.SIGTERM)
-	if got := exitStatus(w.Wait()); got != 9 {
-		t.Errorf("exit status %d, want 9", got)
+	if got := exitStatus(w.Wait()); got != reporterTerminated {
+		t.Errorf("exit status %d, want %d", got, reporterTerminated)
 	}
 }
 
