@@ -84,6 +84,8 @@ func TestHangPrintsGoroutines(t *testing.T) {
 	testenv.Slow(t)
 	dir := module(t, map[string]string{"a_test.go": `package a
 import ("testing"; "time")
+func TestEnded(t *testing.T) {}
+func TestPaused(t *testing.T) { t.Parallel() }
 func TestHang(t *testing.T) { time.Sleep(time.Hour) }
 `})
 	// On a slow machine the signal may come before the test has begun, so try again with more time.
@@ -93,11 +95,12 @@ func TestHang(t *testing.T) { time.Sleep(time.Hour) }
 		if err == nil || !strings.Contains(err.Error(), "sample hangs") {
 			t.Fatalf("run = %v, want a hang:\n%s", err, &out)
 		}
-		if strings.Contains(out.String(), "sample.TestHang(") {
+		namesOnlyTheTest := strings.Contains(err.Error(), "while running TestHang\n")
+		if namesOnlyTheTest && strings.Contains(out.String(), "sample.TestHang(") {
 			return
 		}
 		if stall > time.Minute {
-			t.Fatalf("the output has no stack of the test:\n%s", &out)
+			t.Fatalf("run = %v, want it to name only TestHang and to print its stack:\n%s", err, &out)
 		}
 	}
 }

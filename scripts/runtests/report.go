@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -31,6 +32,9 @@ type report struct {
 type packageRun struct {
 	lastEvent time.Time
 	output    map[string][]string // of each test that has not ended; "" is the package itself
+
+	// active holds the tests that have started, and have neither ended nor paused in t.Parallel.
+	active map[string]bool
 }
 
 func newReport(out io.Writer) *report {
@@ -44,11 +48,15 @@ func (r *report) add(e event) {
 	}
 	p := r.running[e.Package]
 	if p == nil {
-		p = &packageRun{output: map[string][]string{}}
+		p = &packageRun{output: map[string][]string{}, active: map[string]bool{}}
 		r.running[e.Package] = p
 	}
 	p.lastEvent = time.Now()
 	switch e.Action {
+	case "run", "cont":
+		p.active[e.Test] = true
+	case "pause":
+		delete(p.active, e.Test)
 	case "output":
 		r.addOutput(p, e)
 	case "pass", "fail", "skip":
@@ -73,6 +81,7 @@ func (r *report) addOutput(p *packageRun, e event) {
 func (r *report) endTest(p *packageRun, e event) {
 	output := p.output[e.Test]
 	delete(p.output, e.Test)
+	delete(p.active, e.Test)
 	topLevel := !strings.Contains(e.Test, "/")
 	switch e.Action {
 	case "skip":
@@ -116,14 +125,16 @@ func (r *report) endPackage(p *packageRun, e event) {
 	}
 }
 
-// silentPackage returns a running package that has had no event for the given time, or "".
-func (r *report) silentPackage(limit time.Duration) string {
+// findHang returns an error if a running package has had no event for the given time. The error
+// names the active tests, because a CI service may show only the end of a long goroutine dump.
+func (r *report) findHang(limit time.Duration) error {
 	for name, p := range r.running {
 		if time.Since(p.lastEvent) > limit {
-			return name
+			tests := strings.Join(slices.Sorted(maps.Keys(p.active)), ", ")
+			return fmt.Errorf("%s hangs: it was silent for %v while running %s", name, limit, cmp.Or(tests, "no test"))
 		}
 	}
-	return ""
+	return nil
 }
 
 func (r *report) printSummary() {
