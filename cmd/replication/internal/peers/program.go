@@ -31,13 +31,11 @@ type Dialer struct {
 // sends the program SIGTERM, and SIGKILL if that does not help.
 var errGivenUp = context.DeadlineExceeded
 
-const (
-	// closeGrace is how long a program has to exit by itself after its input has ended.
-	closeGrace = 5 * time.Second
+// closeGrace is how long a program has to exit by itself after its input has ended. Tests raise it.
+var closeGrace = 5 * time.Second
 
-	// silenceLimit is how long a connection may be silent.
-	silenceLimit = 45 * time.Second
-)
+// silenceLimit is how long a connection may be silent.
+const silenceLimit = 45 * time.Second
 
 // loginTime returns how long a program may take to give its first answer. At a terminal, ssh may be asking for a password.
 func (d Dialer) loginTime() time.Duration {

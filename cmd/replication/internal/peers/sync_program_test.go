@@ -9,9 +9,12 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/scripts/testenv"
 )
 
 func TestSyncExplainsAProgramThatDoesNotAnswer(t *testing.T) {
+	testenv.Widen(t, &closeGrace)
+
 	// The stand-in for ssh is the only program in PATH.
 	bin := t.TempDir()
 	t.Setenv("PATH", bin)
