@@ -35,7 +35,7 @@ func testBinary(t *testing.T) string {
 func reportSignals() (status int) {
 	signals := make(chan os.Signal, 16)
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGUSR1, syscall.SIGTERM} {
-		// Notify would hide that kvsh has left a signal ignored.
+		// Notify would hide that kvsh has left SIGHUP or SIGINT ignored. Go cannot tell for the others.
 		if signal.Ignored(sig) {
 			fmt.Fprintln(os.Stderr, "started with an ignored signal:", sig)
 			return 1
