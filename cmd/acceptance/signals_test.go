@@ -26,6 +26,7 @@ func (c *signalCalls) WatchLate()           { *c = append(*c, "late") }
 func (c *signalCalls) Hold()                { *c = append(*c, "hold") }
 func (c *signalCalls) CatchUp()             { *c = append(*c, "catch-up") }
 func (c *signalCalls) Raise(syscall.Signal) {}
+func (c *signalCalls) Drain()               {}
 func (c *signalCalls) End()                 {}
 func (c *signalCalls) KeepInterrupts()      { *c = append(*c, "keep") }
 

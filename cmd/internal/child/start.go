@@ -145,9 +145,16 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 	return r, nil
 }
 
+// releaseSignals leaves further signals to the signal watcher of the process. The watcher has also
+// received the signals that the run has handled. It must see them while the program still counts as
+// supervised, or it would end kvsh at the second one.
 func (r *Run) releaseSignals() {
-	proc.SupervisedChildren.Add(-1)
+	// When Stop returns, a signal that has reached the run has reached the watcher too.
 	signal.Stop(r.signals)
+	if r.terminal.Signals != nil {
+		r.terminal.Signals.Drain()
+	}
+	proc.SupervisedChildren.Add(-1)
 }
 
 func (r *Run) start(l *launch) (pid int, err error) {
