@@ -35,7 +35,8 @@ func testBinary(t *testing.T) string {
 func reportSignals() (status int) {
 	signals := make(chan os.Signal, 16)
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGUSR1, syscall.SIGTERM} {
-		// Notify would hide that kvsh has left SIGHUP or SIGINT ignored. Go cannot tell for the others.
+		// Notify would hide that kvsh has left SIGHUP or SIGINT ignored. Go preserves an inherited
+		// SIG_IGN only for these two.
 		if signal.Ignored(sig) {
 			fmt.Fprintln(os.Stderr, "started with an ignored signal:", sig)
 			return 1

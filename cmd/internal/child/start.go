@@ -145,9 +145,9 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 	return r, nil
 }
 
-// releaseSignals leaves further signals to the signal watcher of the process. The watcher has also
-// received the signals that the run has handled. It must see them while the program still counts as
-// supervised, or it would end kvsh at the second one.
+// releaseSignals hands signal handling back to the signal watcher of the process. The watcher gets
+// its own copy of each signal, and must handle these while the program still counts as supervised.
+// Otherwise a second signal would end kvsh.
 func (r *Run) releaseSignals() {
 	// When Stop returns, a signal that has reached the run has reached the watcher too.
 	signal.Stop(r.signals)
