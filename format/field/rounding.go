@@ -131,6 +131,7 @@ func (n *jsonNumber) nearest() float64 {
 func numbersIn(values [][]byte) iter.Seq[*jsonNumber] {
 	return func(yield func(*jsonNumber) bool) {
 		for index, text := range values {
+			text = trimByteOrderMark(text)
 			if !isJSONSequence(text) {
 				continue
 			}

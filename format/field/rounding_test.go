@@ -52,3 +52,16 @@ func TestFindRounding(t *testing.T) {
 		}
 	}
 }
+
+func TestFindRoundingAfterByteOrderMark(t *testing.T) {
+	before := [][]byte{[]byte("\ufeff" + `{"id":12345678901234567891}`)}
+	for after, want := range map[string]bool{
+		`{"id":12345678901234567000}`:            true,
+		"\ufeff" + `{"id":12345678901234567000}`: true,
+		`{"id":12345678901234567891}`:            false,
+	} {
+		if _, got := FindRounding(before, [][]byte{[]byte(after)}); got != want {
+			t.Errorf("FindRounding(%q, %q) = %v, want %v", before[0], after, got, want)
+		}
+	}
+}
