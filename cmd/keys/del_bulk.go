@@ -67,7 +67,10 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 		return err
 	}
 
-	if result.spared > 0 {
+	switch {
+	case result.spared == 1:
+		s.Alert("1 key changed after the confirmation prompt and was not deleted")
+	case result.spared > 1:
 		s.Alert(format.Plural(result.spared, "key") + " changed after the confirmation prompt and were not deleted")
 	}
 	if err := s.Number("deleted", result.deleted); err != nil {
