@@ -232,3 +232,42 @@ func TestMergeRevivesOnlyRenewedObject(t *testing.T) {
 		}
 	}
 }
+
+// A countingFormat counts how often values are parsed.
+type countingFormat struct {
+	change.JSON
+	parsed int
+}
+
+func (f *countingFormat) Fields(value []byte) map[string][]byte {
+	f.parsed++
+	return f.JSON.Fields(value)
+}
+
+// Each undo of a deletion and a creation makes a merge look at the earlier history of all nested
+// objects. That work must not multiply with each level.
+func TestMergeOfRecreatedObjectIsNotExponential(t *testing.T) {
+	const depth, undos = 8, 10
+	nested := func(object string) string {
+		return strings.Repeat(`{"a":`, depth) + object + strings.Repeat("}", depth)
+	}
+	r := newSharedRecord(t)
+	r.set("lead", nested(`{"x":1,"y":1}`))
+	r.set("bot", nested(`{"x":2,"y":1}`))
+	for range undos {
+		r.write("lead", engine.Write{Delete: true})
+		r.set("lead", nested(`{"x":5,"y":5}`))
+		r.undo("lead", history.UndoOptions{Last: 2}, nested(`{"x":2,"y":1}`))
+	}
+	r.set("lead", nested(`{"x":2,"y":2}`))
+
+	format := &countingFormat{}
+	o := history.UndoOptions{Author: "bot", Merge: true, Format: format, DryRun: true}
+	if _, err := history.Undo(t.Context(), r.as("lead"), o); err != nil {
+		t.Fatal(err)
+	}
+	if limit := 10 * depth * depth * undos * undos; format.parsed > limit {
+		t.Errorf("the merge parsed %d values, want at most %d", format.parsed, limit)
+	}
+	r.merge("bot", nested(`{"x":1,"y":2}`))
+}

@@ -44,6 +44,7 @@ func (u *undo) mergeFields(tx Tx, h *keyHistory, plan keyPlan) (keyPlan, error) 
 	}
 
 	f := fieldUndo{undo: u, format: u.opts.Format, undos: u.undosIn(h.lineage)}
+	f.lastWriteBefore = make(map[objectAt]engine.Rev)
 	if !plan.topWrite.mayBeMerge {
 		f.lastForeignWrite = plan.topWrite.rev
 	}
