@@ -120,7 +120,12 @@ func (w *CommitWriter) skipUnreadableChanges(r record, err error) error {
 
 // reportUnreadable reports a damaged transaction, and the keys that it probably changed.
 func (w *CommitWriter) reportUnreadable(r record) {
-	w.reportDamage(&engine.CorruptError{File: r.File, Offset: r.Offset, Rev: r.Rev, Reason: r.Bad})
+	damage := &engine.CorruptError{File: r.File, Offset: r.Offset, Rev: r.Rev, Reason: r.Bad}
+	if w.writesRows() || w.request.Follow {
+		w.reportDamage(damage)
+	} else if w.firstDamage == nil {
+		w.firstDamage = damage // A note would only repeat the text below.
+	}
 	if w.writesRows() {
 		return
 	}
@@ -136,8 +141,8 @@ func (w *CommitWriter) reportUnreadable(r record) {
 	}
 }
 
-// reportDamage keeps the first error about damage for End. Beside rows, it reports later errors as
-// notes. With -f, it reports every error at once, because the log may never end.
+// reportDamage keeps the first error about damage for End, and reports later errors as notes. With
+// -f, it reports every error at once, because the log may never end.
 func (w *CommitWriter) reportDamage(err error) {
 	switch {
 	case w.request.Follow:
@@ -145,7 +150,7 @@ func (w *CommitWriter) reportDamage(err error) {
 		w.s.Warn(err.Error())
 	case w.firstDamage == nil:
 		w.firstDamage = err
-	case w.writesRows():
+	default:
 		w.s.Note(err.Error())
 	}
 }
