@@ -406,3 +406,30 @@ func TestPartlyMovedTableChanges(t *testing.T) {
 		b.Release()
 	}
 }
+
+// The keys that a load adds are live data, so they do not push earlier history over its size limit.
+func TestLargeLoadKeepsHistory(t *testing.T) {
+	db := Memory(Options{sizes: ageingSizes})
+	defer db.Close()
+	for _, value := range []string{"old", "new"} {
+		if err := engine.Set(t.Context(), db, "a", []byte(value)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := db.Flush(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	large := func(yield func(engine.Write, error) bool) {
+		yield(engine.Write{Key: "large", Value: make([]byte, 2*ageingSizes.minHistory)}, nil)
+	}
+	if _, err := db.Load(t.Context(), large, engine.Replace); err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Compact(t.Context(), CompactOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if first, _, err := db.Beginning(t.Context()); first != 1 || err != nil {
+		t.Errorf("Beginning() = %d, %v, want 1", first, err)
+	}
+}
