@@ -139,7 +139,7 @@ func (t *openTx) checkConflicts(ctx context.Context, core *txCore) error {
 // Robinson, 1981).
 type readSet struct {
 	keys        map[string]struct{} // internal keys
-	ranges      []table.Query
+	ranges      []*readRange
 	firstExpiry int64 // when the first of the versions that were read expires; Unix milliseconds
 }
 
@@ -155,18 +155,11 @@ func (s *readSet) addKey(ikey []byte, v *table.Version, found bool) {
 	}
 }
 
-// addRange records a range that was read. If the reader stopped before the end of the range, last is
-// the last key that it read. Otherwise last is nil.
-func (s *readSet) addRange(query *table.Query, last []byte) {
-	seen := *query
-	switch {
-	case last == nil:
-	case query.Reverse:
-		seen.Lo = bytes.Clone(last)
-	default:
-		seen.Hi = append(bytes.Clone(last), 0)
-	}
-	s.ranges = append(s.ranges, seen)
+// addRange records that a whole range was read. The caller may narrow the result.
+func (s *readSet) addRange(query *table.Query) *readRange {
+	r := &readRange{query: *query}
+	s.ranges = append(s.ranges, r)
+	return r
 }
 
 // addExpiry records when a version that was read expires, because that changes the result, too.
@@ -179,7 +172,30 @@ func (s *readSet) addExpiry(v *table.Version) {
 // hasRead reports whether the transaction has read a key, or a range that includes it.
 func (s *readSet) hasRead(ikey []byte) bool {
 	_, ok := s.keys[string(ikey)]
-	return ok || slices.ContainsFunc(s.ranges, func(query table.Query) bool { return query.Has(ikey) })
+	return ok || slices.ContainsFunc(s.ranges, func(r *readRange) bool { return r.has(ikey) })
+}
+
+// A readRange is the part of a range that a scan has read so far.
+type readRange struct {
+	query table.Query
+	last  []byte // the last key that was read; nil: the whole range counts
+}
+
+// follow returns a function that advances r to each version before it calls f.
+func (r *readRange) follow(f func(*table.Version) bool) func(*table.Version) bool {
+	return func(v *table.Version) bool {
+		r.last = v.Key
+		return f(v)
+	}
+}
+
+func (r *readRange) has(ikey []byte) bool {
+	order := bytes.Compare(ikey, r.last)
+	if r.query.Reverse {
+		order = -order
+	}
+	isReached := r.last == nil || order <= 0
+	return isReached && r.query.Has(ikey)
 }
 
 // errOtherState says that a transaction has read a state that is not part of the history of the

@@ -33,11 +33,17 @@ func (t *familyTx) eachVisible(ctx context.Context, r *engine.Range, f func(*tab
 		left = r.Limit
 	}
 	query.Ctx = ctx
-	all := query
+
+	// Record the range first, because the caller may commit before the scan has returned.
+	var read *readRange
+	if t.reads != nil {
+		read = t.reads.addRange(&query)
+		f = read.follow(f)
+	}
 	return t.retryIfTableVanished(func() error {
 		last, err := t.eachVisibleOnce(ctx, &query, &left, f)
-		if err != view.ErrVanished && t.reads != nil {
-			t.reads.addRange(&all, last)
+		if read != nil {
+			read.last = last
 		}
 		continueAfter(&query, last)
 		return err
@@ -200,7 +206,7 @@ func (t *familyTx) Families() (names []string, err error) {
 
 	lo := []byte{1} // after all keys of the default family
 	if t.reads != nil {
-		t.reads.addRange(&table.Query{Lo: lo}, nil)
+		t.reads.addRange(&table.Query{Lo: lo})
 	}
 
 	for {
