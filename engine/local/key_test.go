@@ -2,6 +2,7 @@ package local_test
 
 import (
 	"errors"
+	"iter"
 	"testing"
 	"time"
 
@@ -58,5 +59,29 @@ func TestOneKey(t *testing.T) {
 	}
 	if _, err := engine.Get(ctx, db, "k"); !errors.Is(err, engine.ErrNotFound) {
 		t.Errorf("after Delete(k), Get = %v, want ErrNotFound", err)
+	}
+}
+
+// An expiry that is too distant to count in milliseconds does not delete the key.
+func TestExpiryBeyondMilliseconds(t *testing.T) {
+	ctx, db := t.Context(), local.Memory(local.Options{})
+	defer db.Close()
+	never := time.Unix(1<<62, 0)
+	writeOf := func(key string) iter.Seq2[engine.Write, error] {
+		return func(yield func(engine.Write, error) bool) { yield(engine.Write{Key: key, Expires: never}, nil) }
+	}
+
+	_, loadErr := db.Load(ctx, writeOf("Load"), engine.Replace)
+	err := db.Update(ctx, func(tx engine.Tx) error {
+		_, err := engine.LoadTx(tx, writeOf("LoadTx"), engine.Replace)
+		return errors.Join(err, tx.SetExpiring("SetExpiring", nil, never))
+	})
+	if err := errors.Join(loadErr, err); err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"Load", "LoadTx", "SetExpiring"} {
+		if _, err := engine.Get(ctx, db, key); err != nil {
+			t.Errorf("Get(%q) = %v, want the key", key, err)
+		}
 	}
 }

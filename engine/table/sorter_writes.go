@@ -26,7 +26,7 @@ func (s *Sorter) AddWrites(ctx context.Context, writes iter.Seq2[engine.Write, e
 		count++
 		var expires int64
 		if !w.Expires.IsZero() {
-			expires = max(w.Expires.UnixMilli(), 1) // 0 would mean never
+			expires = engine.ExpiryMillis(w.Expires)
 		}
 		ikey = AppendKey(ikey[:0], w.Family, w.Key)
 		if err := s.Add(ikey, w.Value, expires, w.Delete); err != nil {
