@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -90,5 +91,22 @@ func TestClone(t *testing.T) {
 		if r, err := repair.Check(t.Context(), nil, dir, true); err != nil || r.Verdict != repair.VerdictClean || r.Rev != 3 {
 			t.Errorf("Check(%s) = %+v, %v", dir, r, err)
 		}
+	}
+}
+
+// A DB that was opened on an empty directory can be cloned once any DB has created the database.
+func TestCloneBeforeFirstRead(t *testing.T) {
+	path, to := fixture.Dir(t), filepath.Join(fixture.Dir(t), "b.kv")
+	db := openTest(t, path, Options{})
+	if err := db.Clone(t.Context(), to); !errors.Is(err, engine.ErrNoDatabase) {
+		t.Errorf("Clone() of an empty directory = %v, want %v", err, engine.ErrNoDatabase)
+	}
+
+	fixture.Update(t, openTest(t, path, Options{}), fixture.SetKey("a"))
+	if err := db.Clone(t.Context(), to); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := engine.Get(t.Context(), openTest(t, to, Options{}), "a"); err != nil {
+		t.Errorf("Get() in the clone = %v, want the key", err)
 	}
 }
