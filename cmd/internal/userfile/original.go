@@ -16,9 +16,9 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// exportStart matches the start of an export as json, csv, sheet, tsv, sql, dump or resp, or an
-// empty file.
-const exportStart = `^(\[\n\{"key|\[\]\n$|(\x{feff}')?key[,\t]value|BEGIN;\n|VERSION=3\nformat=|\*\d\r\n|$)`
+// exportStart matches the start of an export as json, csv, sheet, tsv, sql, dump, resp or kvsh, or
+// an empty file.
+const exportStart = `^(\[\n\{"key|\[\]\n$|(\x{feff}')?key[,\t]value|BEGIN;\n|VERSION=3\nformat=|\*\d\r\n|set ("|--)|$)`
 
 // HasOtherFormat reports whether name is a regular file that seems to be what its extension
 // promises, in a format that export does not write. It is false for an empty file and for an export.
