@@ -34,10 +34,9 @@ func (scope importScope) record(writes iter.Seq2[engine.Write, error]) iter.Seq2
 
 // involves reports whether a write to a key may change what the import has to do.
 func (m *comparedImport) involves(family, key string) bool {
-	keys := m.scope[family]
-	if keys == nil {
-		return false
+	if m.o.Delete {
+		return family == m.o.Family && strings.HasPrefix(key, m.o.AddPrefix)
 	}
-	mayDelete := m.o.Delete && strings.HasPrefix(key, m.o.AddPrefix)
-	return mayDelete || (keys.first <= key && key <= keys.last)
+	keys := m.scope[family]
+	return keys != nil && keys.first <= key && key <= keys.last
 }
