@@ -167,6 +167,9 @@ func (c *columns) assignRoles(o *codec.Options) {
 		for name := range strings.SplitSeq(o.Key, ",") {
 			c.keyParts = append(c.keyParts, c.find(name))
 		}
+		if c.key.base64.exists() && slices.Contains(c.keyParts, noColumn) {
+			c.keyParts = nil
+		}
 	}
 
 	if o.Value != "" {
