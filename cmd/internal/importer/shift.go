@@ -29,6 +29,10 @@ type elementColumn struct{ column, array int }
 // The column lines.2.sku needs the paths lines, lines.2, lines.2.sku and lines.1.sku.
 const pathsPerElement = 4
 
+// maxShiftDepth is how many names at the start of a column are searched for indexes. Without a
+// limit, the paths would take memory in proportion to the square of the column's length.
+const maxShiftDepth = 32
+
 type arrayVotes struct {
 	path                   string
 	shiftedRows, otherRows int
@@ -53,7 +57,7 @@ func newShiftCheck(columns []string) *shiftCheck {
 	arrayIndex := map[string]int{}
 	for i, column := range columns {
 		names := strings.Split(column, ".")
-		for at := 1; at < len(names); at++ {
+		for at := 1; at < min(len(names), maxShiftDepth); at++ {
 			if indexIn(names[at]) < 1 {
 				continue
 			}
