@@ -22,6 +22,9 @@ type Database struct {
 	// gaps are the holes that repairs have left in the history.
 	gaps []engine.Gap
 
+	// lossMarks identify the repairs in which the database has lost data.
+	lossMarks []manifest.LossMark
+
 	// WithLog sets these, as well as Rev and Stamp. follows returns nil if the database descends
 	// from the state of a snapshot; see local.DB.Follows.
 	lastUse time.Time
@@ -55,6 +58,7 @@ func Identify(path string) (d Database) {
 		d.Provenance = manifest.ProvenanceIn(man.Settings)
 		d.History = man.History()
 		d.gaps = man.Gaps()
+		d.lossMarks = man.LossMarks()
 	} else if dbpath.IsDatabase(path) {
 		// The manifest cannot be read, but the directory can still be recognized.
 		d.Place = new(manifest.Manifest).PlaceOf(dir)
