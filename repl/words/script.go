@@ -113,6 +113,9 @@ func (s *Script) loadCommands() {
 	s.readLine()
 	split := splitter{src: s.text.String(), grammar: ScriptGrammar, commands: s.commands[:0], words: s.words[:0], script: s}
 	err := split.run()
+	if split.deferredErr != nil {
+		err = split.deferredErr
+	}
 	s.commands, s.current.text = split.commands, split.src
 	switch {
 	case s.readErr == errLineTooLong:
