@@ -244,3 +244,13 @@ func TestTranspose(t *testing.T) {
 		}
 	}
 }
+
+// If each step back scanned the line again, this would take hours.
+func TestWordStartInALongLine(t *testing.T) {
+	const command = "set k "
+	var b buffer
+	b.setText(command + strings.Repeat("x", 2<<20))
+	if got := b.previousBigWordStart(); got != len(command) {
+		t.Errorf("previousBigWordStart() = %d, want %d", got, len(command))
+	}
+}
