@@ -67,7 +67,7 @@ func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	if depth > maxReadDepth || (sc.File && !cmdline.CanReadAgain(sc.Name)) {
 		return false
 	}
-	name, in, err := openScript(c.s, sc)
+	name, in, err := openScript(c.s.Running, c.s, sc)
 	if err != nil {
 		return false
 	}

@@ -57,7 +57,7 @@ func (run *scriptRun) result() error {
 // script runs one script. It returns only an error that ends all scripts. With --keep-going, that
 // is the end of the context or of the output, a discarded transaction, or a failed open.
 func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Script, run *scriptRun) error {
-	name, in, err := openScript(s, sc)
+	name, in, err := openScript(ctx, s, sc)
 	if err != nil {
 		return err
 	}
@@ -101,14 +101,15 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 }
 
 // openScript opens a script. name is its name in messages.
-func openScript(s *session.Session, sc session.Script) (name string, in io.ReadCloser, err error) {
+func openScript(ctx context.Context, s *session.Session, sc session.Script) (name string, in io.ReadCloser, err error) {
 	switch {
 	case !sc.File:
 		return sc.Name, io.NopCloser(strings.NewReader(sc.Text)), nil
 	case sc.Name == "-":
-		return "stdin", s.OpenStdin(), nil
+		// At the prompt, a read that Ctrl-C had abandoned would swallow the next keys.
+		return "stdin", s.OpenStdin(s.Running), nil
 	}
-	in, err = s.OpenInput(sc.Name)
+	in, err = s.OpenInput(ctx, sc.Name)
 	return sc.Name, in, err
 }
 
