@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"unicode/utf8"
 
 	"kvsh/cmd/internal/edits"
@@ -45,6 +46,10 @@ func (e *edit) editByHand(ctx context.Context, entries []edits.Entry) error {
 		if text, ok := d.editedText(); ok {
 			d.layout.Keep(d.file, text)
 			e.s.Alert("edit: your text is in " + d.file)
+			return editErr
+		}
+		if file, ok := d.recoveryFile(); ok {
+			e.s.Alert("edit: your unsaved text may be in " + file)
 			return editErr
 		}
 	}
@@ -115,6 +120,19 @@ func (e *edit) newDraft(dir string, old []byte) draft {
 func (d draft) editedText() (text []byte, ok bool) {
 	text, err := os.ReadFile(d.file)
 	return text, err == nil && !bytes.Equal(text, d.layout.Shown)
+}
+
+// recoveryFile returns a file that the editor has left beside the draft. If they lose their
+// terminal, vim and nano keep the unsaved text in such a file.
+func (d draft) recoveryFile() (path string, ok bool) {
+	dir := ospath.Dir(d.file)
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if f.Name() != filepath.Base(d.file) {
+			return ospath.Join(dir, f.Name()), true
+		}
+	}
+	return "", false
 }
 
 // widthToIndent returns the width above which a compact JSON value is indented for the editor.
