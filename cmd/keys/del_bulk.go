@@ -26,9 +26,10 @@ type deletePlan struct {
 	count    int64
 
 	// isPinned means that the user is asked about the state at pinnedRev. Keys that are written
-	// after that revision are spared.
-	isPinned  bool
-	pinnedRev engine.Rev
+	// after that revision are spared. The revision means nothing outside pinnedStore.
+	isPinned    bool
+	pinnedRev   engine.Rev
+	pinnedStore dbconn.Reader
 }
 
 // spares reports whether a key that was last written at rev must be kept.
@@ -63,6 +64,10 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 	}
 
 	result, err := plan.execute(ctx, s)
+	if plan.isPinned && s.DB.RefreshIfReplaced(err) {
+		s.Alert("the database was replaced after the confirmation prompt")
+		return deleteSelected(ctx, s, sel, mayBeEmpty)
+	}
 	if err != nil {
 		return err
 	}
@@ -111,6 +116,7 @@ func planDeletion(ctx context.Context, s *session.Session, sel *query.Selector) 
 		if s.Settings.Yes || s.DB.InTx() {
 			return nil
 		}
+		plan.pinnedStore = s.DB.Reader()
 		return plan.pin(selected)
 	})
 	return plan, preview, err
@@ -186,6 +192,11 @@ func (p *deletePlan) execute(ctx context.Context, s *session.Session) (bulkDelet
 // deleteInMemory deletes the keys in an ordinary transaction.
 func (p *deletePlan) deleteInMemory(ctx context.Context, s *session.Session) (result bulkDeletion, err error) {
 	result.write, err = s.DB.Update(ctx, func(tx engine.Tx) error {
+		// Update reopens a database that was replaced, whose keys the user has not seen.
+		if p.isPinned && s.DB.Reader() != p.pinnedStore {
+			return engine.ErrReplaced
+		}
+
 		// Collect the keys first, because deleting them would disturb the scan.
 		var keys []string
 		var spared int64
