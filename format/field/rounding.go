@@ -1,6 +1,7 @@
 package field
 
 import (
+	"bytes"
 	"iter"
 	"math"
 	"slices"
@@ -133,7 +134,10 @@ func numbersIn(values [][]byte) iter.Seq[*jsonNumber] {
 		for index, text := range values {
 			text = trimByteOrderMark(text)
 			if !isJSONSequence(text) {
-				continue
+				text = withoutNonFinite(text)
+				if !isJSONSequence(text) {
+					continue
+				}
 			}
 			n := jsonNumber{index: index}
 			for i, end := 0, 0; i < len(text); i = end {
@@ -157,6 +161,17 @@ func numbersIn(values [][]byte) iter.Seq[*jsonNumber] {
 			}
 		}
 	}
+}
+
+// withoutNonFinite replaces NaN and Infinity with null. They are not JSON, but Python writes them
+// and jq reads them.
+func withoutNonFinite(text []byte) []byte {
+	for _, word := range [...]string{"NaN", "-Infinity", "Infinity"} {
+		if bytes.Contains(text, []byte(word)) { // ReplaceAll would copy every plain value.
+			text = bytes.ReplaceAll(text, []byte(word), []byte("null"))
+		}
+	}
+	return text
 }
 
 // isJSONSequence reports whether text consists of JSON values, as the input and the output of jq do.

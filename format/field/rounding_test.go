@@ -18,6 +18,8 @@ func TestFindRounding(t *testing.T) {
 		{`{"id":X,"id_str":"X"}`, `{"id":Y,"id_str":"X"}`, "X Y"},
 		{`{"id":X,"other":Y}`, `{"id":Y}`, "X Y"},
 		{`[X,Y]`, `[Y,Y]`, "X Y"},
+		{`{"id":X,"score":NaN}`, `{"id":Y,"score":null}`, "X Y"},
+		{`[-Infinity,X,Infinity]`, `[-Infinity,Y,Infinity]`, "X Y"},
 		{`{"id":"X"}`, `{"id":Y}`, "X Y"},
 		{`{"id":X}`, `{"id":"Y"}`, "X Y"},
 		{"{}\n{\"id\":X}", "{}\n{\"id\":Y}", "X Y"},
