@@ -1,0 +1,75 @@
+package doctest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"kvsh/scripts/testenv"
+)
+
+// newOldKeysRecipe returns the recipe, with a database in which the keys "recent" and "renewed" are younger than 30 days, and nine
+// keys are older. The history of all these writes is gone.
+func newOldKeysRecipe(t *testing.T) *recipe {
+	t.Helper()
+	testenv.Need(t, "jq")
+	r := newRecipe(t, "docs/scripting.md", "Delete old keys")
+	limit := time.Now().Add(-30 * 24 * time.Hour)
+	importAt := func(when time.Time) string {
+		return fmt.Sprintf(" | kvsh app.kv import --time %s", when.UTC().Format(time.RFC3339))
+	}
+	r.do(`kvsh old.kv <<'EOF'
+mset old 1 renewed 1 "re*" 1 "recent\nrenewed" 1 "recent\x00\xff" 1 "recent " 1 "\"; del --all -y #" 1
+set -- --all 1
+set --ttl 1y expiring 1
+set --cf other old 1
+EOF`)
+	r.do("echo hunter2 | kvsh old.kv set --secret token")
+	r.do("kvsh old.kv export --all" + importAt(limit.Add(-time.Hour)))
+	r.do(`echo '{"key":"recent","value":"1"}'` + importAt(limit.Add(time.Hour)))
+	r.do("kvsh app.kv set renewed 1 && kvsh app.kv config history.keep 7d && kvsh -y app.kv compact --keep 0s")
+	r.want("kvsh app.kv count", "11")
+	return r
+}
+
+func TestRecipeForOldKeys(t *testing.T) {
+	r := newOldKeysRecipe(t)
+	r.do("export TZ=Asia/Tokyo")
+	preview := r.do(strings.Replace(r.blocks[0], "-q -y", "--dry-run", 1))
+	if !strings.Contains(preview, "expiring") {
+		t.Errorf("the preview is %q, want the old keys", preview)
+	}
+	r.want("kvsh app.kv count", "11")
+
+	// The second run has nothing to delete, so one undo brings everything back.
+	for range 2 {
+		r.want(r.blocks[0], "")
+		r.want("kvsh app.kv list -m raw", "recent renewed")
+	}
+	r.want("kvsh app.kv --cf other list -m raw", "old")
+	r.want("kvsh -q app.kv undo && kvsh app.kv count", "11")
+
+	r.do("kvsh app.kv del -y --all")
+	r.want(r.blocks[0], "")
+}
+
+func TestRecipeForOldKeysWhenDisturbed(t *testing.T) {
+	cases := []struct{ name, afterJq, status, keysAfterRetry string }{
+		{"an old key is written", "unset KVSH_TRY; kvsh app.kv set old 1", "6", "old recent renewed"},
+		{"jq fails", "exit 42", "42", "recent renewed"},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			r := newOldKeysRecipe(t)
+
+			// A wrapper around jq acts between the choice of the keys and their deletion.
+			r.do(`mkdir wrapper && printf '#!/bin/sh\n"%s" "$@"\n%s\n' "$(command -v jq)" '` + c.afterJq + `' >wrapper/jq && chmod +x wrapper/jq`)
+			r.want("(PATH=$PWD/wrapper:$PATH\n"+r.blocks[0]+"\n) 2>/dev/null || echo $?", c.status)
+			r.want("kvsh app.kv count", "11")
+
+			r.want(r.blocks[0], "")
+			r.want("kvsh app.kv list -m raw", c.keysAfterRetry)
+		})
+	}
+}
