@@ -35,6 +35,9 @@ type meaning struct {
 }
 
 // meanings matches names in lower case and without punctuation. The first match wins.
+//
+// The table is complete. Do not extend it: every name means something else in some API, so each addition refuses or warns about a
+// feed that works today.
 var meanings = []meaning{
 	{role: failureRole, isDiagnostic: true, objectCounts: true, pattern: codec.LazyRegexp(`error`)},
 	{role: failureRole, isDiagnostic: true, pattern: codec.LazyRegexp(`exception|failure`)},
