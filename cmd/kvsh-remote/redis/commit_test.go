@@ -64,3 +64,20 @@ func TestStallsOnRedis(t *testing.T) {
 	storetest.ReadBesideUpload(t, store.New(b, store.Options{}), relay)
 	storetest.TTLAfterStall(t, b)
 }
+
+// Redis refuses a log entry of more than 1 GiB, and does not roll the script back. A stream ID that
+// is too high makes it refuse a small entry at the same point.
+func TestRefusedLogEntryChangesNoKey(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, "--appendonly", "no")
+	db := open(t, server, "app", store.Options{})
+	storetest.Set(t, db, "a", 1)
+	server.Ask("xsetid", "kvsh:{app}:log", "9-0")
+
+	if err := db.Update(t.Context(), func(tx engine.Tx) error { return tx.Delete("a") }); err == nil {
+		t.Fatal("Update() = nil, want the refusal of the server")
+	}
+	if _, err := engine.Get(t.Context(), db, "a"); err != nil {
+		t.Errorf("after a refused delete, Get() = %v", err)
+	}
+}
