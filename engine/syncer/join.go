@@ -56,7 +56,8 @@ func (j *keyJoin) visitEntry(e *engine.Entry) {
 	switch {
 	case j.notes.isAt(e.Key):
 		j.current = j.state.keyStateOf(j.notes.note, e)
-		j.notes.advance()
+		// The id is borrowed from the cursor, which must stay in place until the visit is over.
+		defer j.notes.advance()
 	case len(e.Key) < engine.MaxKeySize:
 		// The key has no note yet.
 		j.current = j.state.keyStateOf(keyNote{keyRef: refOf(e.Key)}, e)
