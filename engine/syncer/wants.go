@@ -30,7 +30,12 @@ func (w *want) keyNote() keyNote { return decodeNote(&engine.Entry{Key: w.id, Va
 // requestsFor returns the read requests for as many wants as fit in one call.
 func requestsFor(wants []want) []readRequest {
 	requests := make([]readRequest, min(len(wants), maxKeys))
+	size := 0
 	for i := range requests {
+		if size > maxBytes { // The answer repeats the ids, so it could not hold more either.
+			return requests[:i]
+		}
+		size += len(wants[i].id)
 		requests[i] = readRequest{keyRef: keyRef{id: wants[i].id}, contested: wants[i].contested}
 	}
 	return requests

@@ -65,3 +65,12 @@ func TestWantQueue(t *testing.T) {
 		q.reset()
 	}
 }
+
+// The other side of a pipe hangs up on a call that is too long, however often it is repeated.
+func TestRequestsFitInAFrame(t *testing.T) {
+	id := "=" + strings.Repeat("x", engine.MaxKeySize-1)
+	n := len(requestsFor(slices.Repeat([]want{{id: id}}, 3000)))
+	if n == 0 || n*len(id) > maxFrame {
+		t.Errorf("requestsFor() returns %d requests of %d bytes, but a frame takes %d bytes", n, len(id), maxFrame)
+	}
+}
