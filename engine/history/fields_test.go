@@ -1,6 +1,7 @@
 package history_test
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"slices"
@@ -270,4 +271,33 @@ func TestMergeOfRecreatedObjectIsNotExponential(t *testing.T) {
 		t.Errorf("the merge parsed %d values, want at most %d", format.parsed, limit)
 	}
 	r.merge("bot", nested(`{"x":1,"y":2}`))
+}
+
+// A cancelingFormat cancels a context when it writes a field, and counts these writes.
+type cancelingFormat struct {
+	change.JSON
+	cancel context.CancelFunc
+	puts   int
+}
+
+func (f *cancelingFormat) Put(object []byte, name string, value []byte) ([]byte, error) {
+	f.puts++
+	f.cancel()
+	return f.JSON.Put(object, name, value)
+}
+
+func TestCanceledMergeStopsWithinObject(t *testing.T) {
+	r := newSharedRecord(t)
+	r.set("lead", `{"a":1,"b":1,"c":1}`)
+	r.set("bot", `{"a":2,"b":2,"c":1}`)
+	r.set("lead", `{"a":2,"b":2,"c":2}`)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	format := &cancelingFormat{cancel: cancel}
+	_, err := history.Undo(ctx, r.as("lead"), history.UndoOptions{Author: "bot", Merge: true, Format: format})
+	if !errors.Is(err, context.Canceled) || format.puts != 1 {
+		t.Errorf("Undo = %v after %d fields, want %v after 1", err, format.puts, context.Canceled)
+	}
+	r.merge("bot", `{"a":1,"b":1,"c":2}`)
 }
