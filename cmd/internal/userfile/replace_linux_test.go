@@ -1,9 +1,12 @@
 package userfile
 
 import (
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -62,5 +65,51 @@ func TestReplaceKeepsACL(t *testing.T) {
 		if got := strings.Join(strings.Fields(string(out)), " "); got != c.want || err != nil {
 			t.Errorf("with %q on the file and %q on its directory, the ACL is %q, %v, want %q", c.ofFile, c.ofDir, got, err, c.want)
 		}
+	}
+}
+
+// writeThroughLink calls Replace on a new link in dir, and returns what file holds afterwards.
+func writeThroughLink(t *testing.T, dir, target, file string) string {
+	t.Helper()
+	link := filepath.Join(dir, "link")
+	if err := errors.Join(os.WriteFile(file, []byte("old "), 0o600), os.Symlink(target, link)); err != nil {
+		t.Fatal(err)
+	}
+	err := Replace(link, func(w io.Writer) error {
+		_, err := io.WriteString(w, "new")
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+func TestReplaceAppendsThroughLinkToDescriptor(t *testing.T) {
+	dir := t.TempDir()
+	log, err := os.Create(filepath.Join(dir, "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	got := writeThroughLink(t, dir, fmt.Sprintf("/dev/fd/%d", log.Fd()), log.Name())
+	if want := "old new"; got != want {
+		t.Errorf("the open file has %q, want %q", got, want)
+	}
+}
+
+func TestReplaceFollowsLinkInSharedMemory(t *testing.T) {
+	dir, err := os.MkdirTemp("/dev/shm", "kvsh")
+	if err != nil {
+		t.Skip(err)
+	}
+	defer os.RemoveAll(dir)
+	got := writeThroughLink(t, dir, "file", filepath.Join(dir, "file"))
+	if want := "new"; got != want {
+		t.Errorf("the file has %q, want %q", got, want)
 	}
 }
