@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
+	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
 )
 
@@ -57,5 +59,35 @@ func TestReceiveOvertaken(t *testing.T) {
 		if got, want := records(t, replica, 1, 2), records(t, winner, 1, 2); !slices.Equal(got, want) {
 			t.Errorf("diverged %t: the copy has the records %q, want %q", hasDiverged, got, want)
 		}
+	}
+}
+
+// A copy can be continued after it was flushed at a record that forget has emptied. The next record
+// is from another day, so it begins a segment, and readers compare it with MANIFEST.
+func TestResumeAfterEmptyRecord(t *testing.T) {
+	dir, clock := fixture.Dir(t), fixture.NewClock()
+	from, to := filepath.Join(dir, "from.kv"), filepath.Join(dir, "to.kv")
+	o := Options{Now: clock.Now, Reopen: true, sizes: defaultSizes}
+	db := openTest(t, from, o)
+	fixture.Update(t, db, fixture.SetKey("kept"))
+	fixture.Update(t, db, fixture.SetKey("erased"))
+	if err := Forget(t.Context(), from, "", []string{"erased"}, o); err != nil {
+		t.Fatal(err)
+	}
+
+	// The days of the copy begin at its creation, which is between the two commits.
+	clock.Ms += time.Hour.Milliseconds()
+	flushing := o
+	flushing.sizes.longTail = 1
+	if _, err := Receive(t.Context(), to, bytes.NewReader(oneWayStream(t, db)), nil, false, flushing); err != nil {
+		t.Fatal(err)
+	}
+
+	fixture.Update(t, db, fixture.SetKey("later"))
+	if _, err := Receive(t.Context(), to, bytes.NewReader(oneWayStream(t, db)), nil, false, o); err != nil {
+		t.Errorf("second Receive: %v", err)
+	}
+	if _, err := engine.Get(t.Context(), openTest(t, to, o), "later"); err != nil {
+		t.Errorf("Get() in the copy: %v", err)
 	}
 }
