@@ -433,3 +433,20 @@ func TestLargeLoadKeepsHistory(t *testing.T) {
 		t.Errorf("Beginning() = %d, %v, want 1", first, err)
 	}
 }
+
+// CompactOptions.Keep overrides a shorter history.keep, also in the flush with which Compact begins.
+func TestCompactKeepsLongerThanSetting(t *testing.T) {
+	db := Memory(Options{Settings: []Setting{{Name: "history.keep", Value: "0s"}}})
+	defer db.Close()
+	for _, value := range []string{"first", "second", "third"} {
+		if err := engine.Set(t.Context(), db, "a", []byte(value)); err != nil {
+			t.Fatal(err)
+		}
+		if err := db.Compact(t.Context(), CompactOptions{Keep: new(oneDay)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if first, _, err := db.Beginning(t.Context()); first != 1 || err != nil {
+		t.Errorf("Beginning() = %d, %v, want 1", first, err)
+	}
+}
