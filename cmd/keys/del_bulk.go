@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
@@ -30,10 +31,22 @@ type deletePlan struct {
 	isPinned    bool
 	pinnedRev   engine.Rev
 	pinnedStore dbconn.Reader
+
+	// pinnedStamps has the keys of that state on a server, and is otherwise nil. After FLUSHALL,
+	// Redis uses the same revisions again, and a client that stays connected does not notice.
+	pinnedStamps map[string]engine.Stamp
 }
 
-// spares reports whether a key that was last written at rev must be kept.
-func (p *deletePlan) spares(rev engine.Rev) bool { return p.isPinned && rev > p.pinnedRev }
+// spares reports whether a selected key must be kept, because the user was not asked about it.
+func (p *deletePlan) spares(e *engine.Entry) bool {
+	if p.pinnedStamps != nil {
+		stamp, wasSelected := p.pinnedStamps[e.Key]
+		if !wasSelected || stamp != e.Stamp {
+			return true
+		}
+	}
+	return p.isPinned && e.Rev > p.pinnedRev
+}
 
 // A bulkDeletion is the result of a deletePlan.
 type bulkDeletion struct {
@@ -117,6 +130,11 @@ func planDeletion(ctx context.Context, s *session.Session, sel *query.Selector) 
 			return nil
 		}
 		plan.pinnedStore = s.DB.Reader()
+		if dbpath.IsURL(s.Path()) && !s.Settings.DryRun {
+			if err := plan.pinStamps(selected); err != nil {
+				return err
+			}
+		}
 		return plan.pin(selected)
 	})
 	return plan, preview, err
@@ -177,6 +195,18 @@ func (p *deletePlan) pin(tx engine.Tx) error {
 	return nil
 }
 
+// pinStamps records the selected keys, and when each was last written.
+func (p *deletePlan) pinStamps(tx engine.Tx) error {
+	p.pinnedStamps = map[string]engine.Stamp{}
+	for e, err := range tx.Scan(p.keyRange) {
+		if err != nil {
+			return err
+		}
+		p.pinnedStamps[e.Key] = e.Stamp
+	}
+	return nil
+}
+
 // execute deletes the keys. Outside a transaction, a dry run only returns their count.
 func (p *deletePlan) execute(ctx context.Context, s *session.Session) (bulkDeletion, error) {
 	onlyCounts := s.Settings.DryRun && !s.DB.InTx()
@@ -204,7 +234,7 @@ func (p *deletePlan) deleteInMemory(ctx context.Context, s *session.Session) (re
 			if err != nil {
 				return err
 			}
-			if p.spares(e.Rev) {
+			if p.spares(&e) {
 				spared++
 				continue
 			}
@@ -228,7 +258,7 @@ func (p *deletePlan) deleteStreaming(ctx context.Context, s *session.Session) (r
 	// Unlike s.DB.View, this view fails if the database was replaced after the user confirmed.
 	var loaded engine.LoadResult
 	err = s.DB.Reader().View(ctx, func(tx engine.Tx) (err error) {
-		mustKeep := func(e engine.Entry) (bool, error) { return p.spares(e.Rev), nil }
+		mustKeep := func(e engine.Entry) (bool, error) { return p.spares(&e), nil }
 		if !p.isPinned {
 			mustKeep = noLongerMatches(ctx, p.sel.Where, tx.Rev())
 		}
