@@ -19,7 +19,11 @@ for _, field in ipairs(redis.call('HKEYS', head)) do
 end
 local ended = redis.call('ZRANGEBYSCORE', gone, '-inf', ARGV[2], 'LIMIT', 0, 1000)
 for _, key in ipairs(ended) do
-  if tonumber(redis.call('HGET', data, key):match('^%d+')) > first then
+  local version = redis.call('HGET', data, key)
+  if version:find('^%d+ %d+ %d+ 0 ') then
+    -- This value never expires. The entry is left from a version that the server has evicted.
+    redis.call('ZREM', gone, key)
+  elseif tonumber(version:match('^%d+')) > first then
     redis.call('ZADD', gone, ARGV[2] + 1, key)
   else
     redis.call('HDEL', data, key)
