@@ -81,3 +81,16 @@ func TestRefusedLogEntryChangesNoKey(t *testing.T) {
 		t.Errorf("after a refused delete, Get() = %v", err)
 	}
 }
+
+// An expiry that is too distant to count in milliseconds does not delete the key.
+func TestExpiryBeyondMilliseconds(t *testing.T) {
+	t.Parallel()
+	db := open(t, redistest.Start(t, "--appendonly", "no"), "app", store.Options{})
+	never := time.Unix(1<<62, 0)
+	if err := db.Update(t.Context(), func(tx engine.Tx) error { return tx.SetExpiring("a", nil, never) }); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := engine.Get(t.Context(), db, "a"); err != nil {
+		t.Errorf("Get() = %v, want the key", err)
+	}
+}

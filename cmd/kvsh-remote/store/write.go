@@ -39,7 +39,7 @@ func (t *tx) write(key string, e engine.Entry) error {
 func (t *tx) Set(key string, value []byte) error { return t.set(key, value, time.Time{}) }
 
 func (t *tx) SetExpiring(key string, value []byte, at time.Time) error {
-	return t.set(key, value, time.UnixMilli(max(at.UnixMilli(), 1))) // to the server, 0 means never
+	return t.set(key, value, time.UnixMilli(engine.ExpiryMillis(at)))
 }
 
 func (t *tx) set(key string, value []byte, expires time.Time) error {
