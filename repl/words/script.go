@@ -87,7 +87,7 @@ func NewScript(name string, r io.Reader) *Script {
 
 // Next returns the next command. Its words are valid until Next is called again. At the end, the error is io.EOF. If the
 // syntax is wrong, it is a *PositionError, and Next can be called again for the next line. Any other error is that of the
-// reader, and ends the script.
+// reader, and ends the script. After a syntax error, the command has a Source but no words.
 func (s *Script) Next() (ScriptCommand, error) {
 	for {
 		if s.next < len(s.commands) {
@@ -96,7 +96,7 @@ func (s *Script) Next() (ScriptCommand, error) {
 		}
 		if err := s.pendingErr; err != nil {
 			s.pendingErr = nil
-			return ScriptCommand{}, err
+			return ScriptCommand{source: s.current}, err
 		}
 		if s.readErr != nil {
 			return ScriptCommand{}, io.EOF

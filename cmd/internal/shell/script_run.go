@@ -94,10 +94,32 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		if errors.Is(lineErr, ErrQuit) {
 			return nil
 		}
+		if lineErr != nil && s.Settings.KeepGoing && isOpenCommand(c) {
+			lineErr = leaveDatabase(s, lineErr)
+		}
 		if err := endLine(ctx, s, c, lineErr, run); err != nil {
 			return err
 		}
 	}
+}
+
+// isOpenCommand reports whether c is .open, or a line with a syntax error that begins with .open.
+func isOpenCommand(c words.ScriptCommand) bool {
+	if len(c.Words) == 0 {
+		return strings.HasPrefix(strings.TrimSpace(c.Source()), ".open")
+	}
+	return c.Words[0].Text == ".open"
+}
+
+// leaveDatabase keeps the commands after a failed .open from running on the previous database. As
+// after a failed \connect in a script of psql, the session has no database until the next .open.
+// If a transaction or the prompt still uses the previous database, the script ends instead.
+func leaveDatabase(s *session.Session, openErr error) error {
+	if s.DB.InTx() || s.Origin == session.FromShell {
+		return &exit.Error{Err: openErr, EndsScript: true}
+	}
+	s.Settings.DB, s.HasLeftDatabase = "", true
+	return openErr
 }
 
 // openScript opens a script. name is its name in messages.
@@ -165,7 +187,7 @@ func endLine(ctx context.Context, s *session.Session, c words.ScriptCommand, err
 	case isPlainAnswer:
 		run.recordAnswer(c, err)
 		return nil
-	case s.Settings.KeepGoing && !exit.DiscardsTx(err):
+	case s.Settings.KeepGoing && !exit.EndsScript(err):
 		run.firstError = cmp.Or(run.firstError, err)
 		return nil
 	}
