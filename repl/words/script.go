@@ -116,6 +116,9 @@ func (s *Script) loadCommands() {
 	if split.deferredErr != nil {
 		err = split.deferredErr
 	}
+	if split.strayQuoteErr != nil {
+		err = split.strayQuoteErr
+	}
 	s.commands, s.current.text = split.commands, split.src
 	switch {
 	case s.readErr == errLineTooLong:
