@@ -25,6 +25,9 @@ type Database struct {
 	// lossMarks identify the repairs in which the database has lost data.
 	lossMarks []manifest.LossMark
 
+	// man is the manifest of a directory, or nil if there is none to read.
+	man *manifest.Manifest
+
 	// WithLog sets these, as well as Rev and Stamp. follows returns nil if the database descends
 	// from the state of a snapshot; see local.DB.Follows.
 	lastUse time.Time
@@ -57,6 +60,7 @@ func Identify(path string) (d Database) {
 		d.Created = man.Ident.Created
 		d.Provenance = manifest.ProvenanceIn(man.Settings)
 		d.History = man.History()
+		d.man = man
 		d.gaps = man.Gaps()
 		d.lossMarks = man.LossMarks()
 	} else if dbpath.IsDatabase(path) {
@@ -152,6 +156,15 @@ func (d Database) isClone(b *Backup) bool {
 	// A snapshot that is merely ahead proves nothing, because the database may have lost writes.
 	hasDiverged := !d.Continues(*b) && !b.Continues(d.Backup)
 	return hasDiverged || errors.Is(d.follows(b), backup.ErrOtherHistory)
+}
+
+// hasDiscarded reports whether the manifest says that a restore has left out the state of b. That
+// covers the restores after which no snapshot was saved to the directory of b.
+func (d Database) hasDiscarded(b *Backup) bool {
+	if d.man == nil || sameRestore(&d.Backup, b) {
+		return false
+	}
+	return backup.HasDiscarded(d.man, b.Stamp)
 }
 
 // isAtLocationOf reports whether b was saved from the host and path of the database.
