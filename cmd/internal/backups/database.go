@@ -164,7 +164,7 @@ func (d Database) hasDiscarded(b *Backup) bool {
 	if d.man == nil || sameRestore(&d.Backup, b) {
 		return false
 	}
-	return backup.HasDiscarded(d.man, b.Stamp)
+	return d.man.HasDiscarded(b.Stamp)
 }
 
 // isAtLocationOf reports whether b was saved from the host and path of the database.
