@@ -66,6 +66,15 @@ type UserFile struct {
 	IsDir bool
 }
 
+// TargetHasUserFiles reports whether the user may have files in the folders of a directory that is
+// to become a database. A database gets its lock files after its manifest, so any file in locks/
+// counts.
+func TargetHasUserFiles(dir *vfs.Dir) bool {
+	files, err := UserFiles(dir)
+	locks, _ := dir.ReadDir(LocksDir)
+	return err != nil || len(files)+len(locks) > 0
+}
+
 // UserFiles lists the user's files in the folders of a database. For its top level, see IsOwn.
 func UserFiles(dir *vfs.Dir) (files []UserFile, err error) {
 	for _, folder := range dataFolders {
