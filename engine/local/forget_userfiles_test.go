@@ -31,3 +31,25 @@ func TestValuesGoIfAUserFileCannotMove(t *testing.T) {
 		t.Errorf("log/ has %v, want only %s", left, mine)
 	}
 }
+
+func TestForgetKeepsFilesNamedLikeOwnerProbes(t *testing.T) {
+	path := t.TempDir()
+	names := []string{".owner-ada", ".owner-contacts"}
+	for _, name := range names {
+		if err := os.WriteFile(filepath.Join(path, name), []byte("mine"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := engine.Set(t.Context(), openTest(t, path, Options{}), "k", nil); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := Forget(t.Context(), path, "", []string{"k"}, Options{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(path, name)); err != nil {
+			t.Errorf("after Forget: %v", err)
+		}
+	}
+}

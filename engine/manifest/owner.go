@@ -54,6 +54,12 @@ func MayWriteTo(dir *vfs.Dir, info fs.FileInfo) error {
 // probePrefix begins the name of the empty file that createsAsOwner may create for a moment.
 const probePrefix = ".owner-"
 
+// isProbeName reports whether createsAsOwner may have chosen a name.
+func isProbeName(name string) bool {
+	digits, hasPrefix := strings.CutPrefix(name, probePrefix)
+	return hasPrefix && len(digits) == 8 && strings.TrimLeft(digits, "0123456789abcdef") == ""
+}
+
 // lastProbed is the last directory for which createsAsOwner was true. It saves creating a file for every commit.
 var lastProbed atomic.Pointer[syscall.Stat_t]
 
