@@ -112,13 +112,7 @@ func (s *Script) loadCommands() {
 	s.text.Reset() // words share the memory of the last one
 	s.readLine()
 	split := splitter{src: s.text.String(), grammar: ScriptGrammar, commands: s.commands[:0], words: s.words[:0], script: s}
-	err := split.run()
-	if split.deferredErr != nil {
-		err = split.deferredErr
-	}
-	if split.strayQuoteErr != nil {
-		err = split.strayQuoteErr
-	}
+	err := split.runScript()
 	s.commands, s.current.text = split.commands, split.src
 	switch {
 	case s.readErr == errLineTooLong:
