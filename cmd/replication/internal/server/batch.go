@@ -40,6 +40,9 @@ func (c *conn) run(commands []request) int {
 			return 0
 		}
 
+		// Reopening waits for the other readers, which may be waiting for this client's turn.
+		c.afterRun()
+
 		// Retry the commands that may still succeed.
 		hasNewStore := c.reopen(store, err)
 		switch {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -24,5 +25,34 @@ func TestWhenCommandsRunAgain(t *testing.T) {
 		if got := s.reopen(old, c.err); got != c.want {
 			t.Errorf("reopen(%q) = %v, want %v", c.err, got, c.want)
 		}
+	}
+}
+
+// A replacedDuringRead is a store whose reads fail after they have begun, as on a server.
+type replacedDuringRead struct{ engine.Store }
+
+func (s replacedDuringRead) View(ctx context.Context, fn func(engine.Tx) error) error {
+	return errors.Join(s.Store.View(ctx, fn), engine.ErrReplaced)
+}
+
+// Closing the old store waits for its readers, which may be waiting for a turn to build large
+// answers. So a client must not hold a turn while it reopens the store.
+func TestReopenHoldsNoTurn(t *testing.T) {
+	store := memory(t)
+	if err := engine.Set(t.Context(), store, "k", make([]byte, largeAnswers)); err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{Store: replacedDuringRead{store}}
+	s.readers.Store(int64(maxLarge()))
+	s.Reopen = func() (engine.Store, error) {
+		if turns := len(s.large); turns != 0 {
+			t.Errorf("%d turns are taken during Reopen, want 0", turns)
+		}
+		return store, nil
+	}
+
+	answers := connect(t, start(t, s)).do([]string{"GET", "k"})
+	if len(answers[0]) < largeAnswers {
+		t.Errorf("GET = %q, want the value", answers[0])
 	}
 }
