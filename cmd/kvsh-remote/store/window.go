@@ -82,7 +82,13 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 		}
 	}
 	t.window.lastUsed = rev
-	return t.window.replaced[moment{ikey, rev}], nil
+
+	old, isLogged := t.window.replaced[moment{ikey, rev}]
+	if !isLogged {
+		// Forget has erased this write, and with it all earlier values.
+		return engine.Entry{Key: ikey, Deleted: true}, nil
+	}
+	return old, nil
 }
 
 // readWindow replaces t.window, unless it fails.
