@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -50,5 +51,32 @@ func TestPrefetchWithoutEval(t *testing.T) {
 	_, found, err := openBackend(t, server.Addr()).Read(t.Context(), storetest.Keys("k", 2*fewKeys), store.NeedFirst)
 	if err != nil || len(found) != fewKeys {
 		t.Errorf("Read() = %d versions, %v, want %d", len(found), err, fewKeys)
+	}
+}
+
+// FLUSHALL breaks no connection. A transaction must not mistake what is left for its snapshot.
+func TestReadsFailAfterFlush(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t, "--appendonly", "no")
+	db := open(t, server, "app", store.Options{})
+	storetest.Set(t, db, "a", 1)
+
+	err := db.View(t.Context(), func(tx engine.Tx) error {
+		server.Ask("flushall")
+		var scanErr error
+		for _, err := range tx.Scan(engine.Range{}) {
+			scanErr = err
+		}
+		_, countErr := tx.Count(engine.Range{})
+		_, getErr := tx.Get("a")
+		for name, err := range map[string]error{"Scan": scanErr, "Count": countErr, "Get": getErr} {
+			if !errors.Is(err, engine.ErrReplaced) {
+				t.Errorf("%s() = %v, want %v", name, err, engine.ErrReplaced)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -227,6 +227,9 @@ func (w *walker) fetchPage(span Span) (Page, error) {
 	if err != nil {
 		return Page{}, err
 	}
+	if page.Newest < t.rev {
+		return Page{}, ErrReadsLost
+	}
 	t.reportProgress(len(page.Entries), page.Left)
 	return page, t.catchUp(page.Newest)
 }
