@@ -42,3 +42,25 @@ func TestUselessConversionIsTriedOnce(t *testing.T) {
 	const file = "Title\rkey,value\ra,1,x\rb,2,y\r"
 	filetest.CheckImport(t, files.ImportOptions{Name: "t.csv"}, file, "error: 3 fields, the header has 2")
 }
+
+// Each column that fails as the key suggests all the others again.
+func TestKeySearchInWideTableIsBounded(t *testing.T) {
+	allocations := func(columns int) float64 {
+		var file strings.Builder
+		for i := range columns {
+			fmt.Fprintf(&file, "c%d_id,", i)
+		}
+		row := strings.Repeat("1,", columns) + "1\n"
+		file.WriteString("last\n" + row + row)
+
+		return testing.AllocsPerRun(1, func() {
+			_, err := filetest.Imported(t, strings.NewReader(file.String()), files.ImportOptions{Format: files.CSV})
+			if got := filetest.Ways(err); got != "--number" {
+				t.Errorf("import of %d columns suggests %s, want --number", columns, got)
+			}
+		})
+	}
+	if narrow, wide := allocations(200), allocations(400); wide > 3*narrow {
+		t.Errorf("twice the columns take %.0f allocations instead of %.0f", wide, narrow)
+	}
+}
