@@ -39,6 +39,10 @@ type envReader struct {
 
 	stripped int64    // settings that have lost quotes or backslashes which dotenv would keep
 	examples []string // the names of the first few
+
+	// literalUntil is the file offset of the text that has made the latest value literal. Final
+	// backslashes join the lines before it, so their unquoted values would run into that text too.
+	literalUntil int64
 }
 
 // maxExamples is how many settings a warning names.
@@ -126,10 +130,16 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	}
 
 	s := newEnvSetting(line, key, start)
-	if err := m.readWord(&s); err != nil {
+	if !s.isQuoted && m.In.Offset+int64(len(line)) < m.literalUntil {
+		// Parsing the joined lines again for each of them would take quadratic time.
+		s.word.fault = "the word continues into a literal value"
+	} else if err := m.readWord(&s); err != nil {
 		return 0, err
 	}
 	if m.isLiteral(&s) {
+		if !s.isExported { // The next lines would read $'…' differently.
+			m.literalUntil = max(m.literalUntil, m.In.Offset+int64(s.start+s.word.literalAt))
+		}
 		m.countLiteral(&s)
 		return len(line), m.Out.Emit(0, codec.Record{Key: s.key, Value: s.plain})
 	}
@@ -299,6 +309,10 @@ type shellWord struct {
 	fault   string // why the text is not a single word
 	faultAt int
 
+	// literalAt is the offset of the last reason to take an unquoted word literally, or 0. Nothing
+	// after the first quoted line feed counts.
+	literalAt int
+
 	hasVariable    bool // sh would expand a $
 	isExpanded     bool // sh would expand a ~, or run a command in backquotes
 	hasQuotedLines bool // quotes span several lines
@@ -334,7 +348,7 @@ func splitWord(text []byte, decodesDollarQuotes bool) (w shellWord) {
 			quote, w.faultAt = c, i
 		case startsEscape(text[i:], quote):
 			i++
-			w.addEscaped(text[i], quote)
+			w.addEscaped(text, i, quote)
 		default:
 			w.addPlain(text, i, quote)
 		}
@@ -350,7 +364,16 @@ func splitWord(text []byte, decodesDollarQuotes bool) (w shellWord) {
 	} else if quote != 0 {
 		w.fault = codec.FaultOpenQuote
 	}
+	if w.fault != "" {
+		w.markLiteral(i)
+	}
 	return w
+}
+
+func (w *shellWord) markLiteral(at int) {
+	if !w.hasQuotedLines {
+		w.literalAt = at
+	}
 }
 
 // startsEscape reports whether text begins with a backslash that applies to the next character. quote is the open quote, or 0.
@@ -369,6 +392,7 @@ func (w *shellWord) addPlain(text []byte, i int, quote byte) {
 	c := text[i]
 	switch {
 	case c == '\n':
+		w.markLiteral(i)
 		w.hasQuotedLines = true
 	case quote == '\'': // nothing is expanded in single quotes
 	case c == '$':
@@ -382,14 +406,19 @@ func (w *shellWord) addPlain(text []byte, i int, quote byte) {
 	w.add(c)
 }
 
-// addEscaped appends what a backslash followed by c stands for, either outside quotes or in double quotes.
-func (w *shellWord) addEscaped(c, quote byte) {
+// addEscaped appends what a backslash followed by text[i] stands for, either outside quotes or in
+// double quotes.
+func (w *shellWord) addEscaped(text []byte, i int, quote byte) {
+	c := text[i]
 	control := strings.IndexByte("nrt", c)
 	switch {
 	case c == '\n': // the line is continued
 	case quote == 0:
 		mayBeWindowsPath := unicode.IsLetter(rune(c)) || unicode.IsDigit(rune(c)) || c == '.'
-		w.escapesLetter = w.escapesLetter || mayBeWindowsPath
+		if mayBeWindowsPath {
+			w.escapesLetter = true
+			w.markLiteral(i)
+		}
 		w.add(c)
 	case strings.IndexByte("\\\"$`", c) >= 0:
 		w.add(c)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -207,5 +208,34 @@ func TestEnvDollarQuotesAndComments(t *testing.T) {
 		if filetest.Show(records) != test.want || said != "read as .env"+test.said {
 			t.Errorf("import of %q = %q, %q, want %q, %q", test.file, filetest.Show(records), said, test.want, test.said)
 		}
+	}
+}
+
+// For sh, a final backslash joins all of these lines, but they must not be parsed again and again.
+func TestEnvDirectoriesTakeLinearWork(t *testing.T) {
+	const lines = 2000
+	for _, c := range []struct{ value, lastLine string }{
+		{`C:\dir\`, ""},
+		{`C:\`, `A=C:\dir`},
+		{`C:\`, "A=two words"},
+		{`C:\`, "A=it's"},
+	} {
+		file := strings.Repeat("D="+c.value+"\n", lines) + c.lastLine + "\n"
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		records := filetest.MustImport(t, files.Env, []byte(file))
+		runtime.ReadMemStats(&after)
+		if len(records) < lines || string(records[lines/2].Value) != c.value {
+			t.Errorf("%q: the lines were not taken literally", c)
+		}
+		if size := after.TotalAlloc - before.TotalAlloc; size > 16<<20 {
+			t.Errorf("%q: a file of %d bytes has allocated %d", c, len(file), size)
+		}
+	}
+
+	// A continued word after such lines is still joined.
+	records := filetest.MustImport(t, files.Env, []byte("A=C:\\a\\\nB=C:\\b\\\nC=x\\\ny\n"))
+	if len(records) != 3 || string(records[2].Value) != "xy" {
+		t.Errorf("records = %v, want C=xy as the third", records)
 	}
 }
