@@ -103,10 +103,12 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 	}
 }
 
-// isOpenCommand reports whether c is .open, or a line with a syntax error that begins with .open.
+// isOpenCommand reports whether c is .open, or a line with a syntax error that contains .open.
 func isOpenCommand(c words.ScriptCommand) bool {
 	if len(c.Words) == 0 {
-		return strings.HasPrefix(strings.TrimSpace(c.Source()), ".open")
+		return slices.ContainsFunc(strings.Split(c.Source(), ";"), func(command string) bool {
+			return strings.HasPrefix(strings.TrimSpace(command), ".open")
+		})
 	}
 	return c.Words[0].Text == ".open"
 }
