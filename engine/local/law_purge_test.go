@@ -10,6 +10,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/internal/fixture"
+	"kvsh/engine/log"
 	"kvsh/engine/manifest"
 	"kvsh/engine/vfs"
 	"kvsh/scripts/search"
@@ -65,7 +66,7 @@ func TestLawCompactPurges(t *testing.T) {
 		}
 		if r.IntN(3) == 0 { // a file with bytes that a repair has removed from the log
 			for value := range gone {
-				if err := manifest.Quarantine(vfs.At(vfs.OS, dir), "log/1", 0, []byte(value), "", clock.Now()); err != nil {
+				if err := manifest.Quarantine(vfs.At(vfs.OS, dir), "log/"+log.SegmentName(1), 0, []byte(value), "", clock.Now()); err != nil {
 					t.Fatal(err)
 				}
 			}
