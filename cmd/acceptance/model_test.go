@@ -129,12 +129,14 @@ func (r *modelRun) session(path string, create bool) {
 	if strings.HasSuffix(path, ".kvs") {
 		return
 	}
-	store, err = local.Open(path, local.Options{MustExist: !create, Now: func() time.Time { return time.UnixMilli(r.m.now) }})
+	now := func() time.Time { return time.UnixMilli(r.m.now) }
+	store, err = local.Open(path, local.Options{MustExist: !create, Now: now})
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	// The session takes a store that is open already, and so the clock of this one.
 	useStore(r.t, r.s, store)
+	r.s.DB.Now = now
 	if !fast(r.s, r.t) {
 		r.t.Fatal("the setting fsync was not made")
 	}
