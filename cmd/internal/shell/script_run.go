@@ -103,14 +103,19 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 	}
 }
 
-// isOpenCommand reports whether c is .open, or a line with a syntax error that contains .open.
+// isOpenCommand reports whether c is .open, or has a syntax error that makes the script skip one.
 func isOpenCommand(c words.ScriptCommand) bool {
-	if len(c.Words) == 0 {
-		return slices.ContainsFunc(strings.Split(c.Source(), ";"), func(command string) bool {
-			return strings.HasPrefix(strings.TrimSpace(command), ".open")
-		})
+	if len(c.Words) > 0 {
+		return c.Words[0].Text == ".open"
 	}
-	return c.Words[0].Text == ".open"
+
+	endsCommand := func(r rune) bool { return r == ';' || r == '\n' }
+	for command := range strings.FieldsFuncSeq(c.Source(), endsCommand) {
+		if fields := strings.Fields(command); len(fields) > 0 && fields[0] == ".open" {
+			return true
+		}
+	}
+	return false
 }
 
 // leaveDatabase keeps the commands after a failed .open from running on the previous database. As
