@@ -15,6 +15,7 @@ func TestOnlyTextLosesItsFinalNewline(t *testing.T) {
 		{"caf\xe9", "th\xe9\n", "th\xe9"},
 		{"\xff\x00", "/wA=\n", "/wA="},
 		{"a", "(\xb5/\xfd\n", "(\xb5/\xfd\n"},
+		{`{"count":10}`, "\xa1ecount\n", "\xa1ecount\n"}, // CBOR
 		{"a", "\x00a\x00\n", "\x00a\x00\n"},
 		{"\xff", "\xfe\x01\n", "\xfe\x01\n"},
 	} {
