@@ -310,8 +310,9 @@ type shellWord struct {
 	faultAt int
 
 	// literalAt is the offset of the last reason to take an unquoted word literally, or 0. Nothing
-	// after the first quoted line feed counts.
-	literalAt int
+	// after the first quoted line feed counts, even if that is escaped.
+	literalAt        int
+	joinsQuotedLines bool // a backslash continues a line inside quotes
 
 	hasVariable    bool // sh would expand a $
 	isExpanded     bool // sh would expand a ~, or run a command in backquotes
@@ -371,7 +372,7 @@ func splitWord(text []byte, decodesDollarQuotes bool) (w shellWord) {
 }
 
 func (w *shellWord) markLiteral(at int) {
-	if !w.hasQuotedLines {
+	if !w.hasQuotedLines && !w.joinsQuotedLines {
 		w.literalAt = at
 	}
 }
@@ -413,6 +414,7 @@ func (w *shellWord) addEscaped(text []byte, i int, quote byte) {
 	control := strings.IndexByte("nrt", c)
 	switch {
 	case c == '\n': // the line is continued
+		w.joinsQuotedLines = w.joinsQuotedLines || quote != 0
 	case quote == 0:
 		mayBeWindowsPath := unicode.IsLetter(rune(c)) || unicode.IsDigit(rune(c)) || c == '.'
 		if mayBeWindowsPath {

@@ -239,3 +239,10 @@ func TestEnvDirectoriesTakeLinearWork(t *testing.T) {
 		t.Errorf("records = %v, want C=xy as the third", records)
 	}
 }
+
+func TestEnvJoinsAWordAfterAStrayQuote(t *testing.T) {
+	records := filetest.MustImport(t, files.Env, []byte("A=5\"\\\nB=x\\\ny\n"))
+	if len(records) != 2 || string(records[1].Value) != "xy" {
+		t.Errorf("records = %v, want B=xy as the second", records)
+	}
+}
