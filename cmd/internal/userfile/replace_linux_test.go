@@ -17,7 +17,7 @@ import (
 
 func replaceWithNothing(t *testing.T, name string) {
 	t.Helper()
-	if err := Replace(name, func(io.Writer) error { return nil }); err != nil {
+	if err := Replace(t.Context(), name, func(io.Writer) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -75,7 +75,7 @@ func writeThroughLink(t *testing.T, dir, target, file string) string {
 	if err := errors.Join(os.WriteFile(file, []byte("old "), 0o600), os.Symlink(target, link)); err != nil {
 		t.Fatal(err)
 	}
-	err := Replace(link, func(w io.Writer) error {
+	err := Replace(t.Context(), link, func(w io.Writer) error {
 		_, err := io.WriteString(w, "new")
 		return err
 	})

@@ -16,7 +16,7 @@ func TestExportStaysInItsDirectory(t *testing.T) {
 	if err := errors.Join(os.Mkdir(dir, 0o700), os.Mkdir(other, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	err := Replace(filepath.Join(dir, "out"), func(w io.Writer) error {
+	err := Replace(t.Context(), filepath.Join(dir, "out"), func(w io.Writer) error {
 		_, err := io.WriteString(w, "data")
 		return errors.Join(err, os.Rename(dir, moved), os.Symlink(other, dir))
 	})
