@@ -10,6 +10,7 @@ import (
 	"iter"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 )
 
@@ -78,9 +79,11 @@ func (b *bench) everydayDatabase(k *binary, s everydayState) string {
 	})
 }
 
-// runAndKill runs a script that prints nothing, and kills kvsh while it waits for another line.
+// runAndKill runs a script that prints nothing, and kills kvsh while a further command waits for
+// its value. Before a wait for another line, kvsh would flush the log.
 func runAndKill(script command) error {
-	kill, err := feed(script)
+	args := slices.Concat(script.args, []string{"-f", script.stdin, "-c", "count; set -i unfinished"})
+	kill, err := startAndAwaitAnswer(args, nil)
 	if err == nil {
 		kill()
 	}
@@ -94,7 +97,14 @@ func feed(script command) (kill func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(script.args[0], script.args[1:]...)
+	// The answer to count shows that all earlier lines are committed.
+	return startAndAwaitAnswer(script.args, append(lines, "count\n"...))
+}
+
+// startAndAwaitAnswer starts a program, and returns once it has printed a line. Its stdin gets the
+// input, and stays open.
+func startAndAwaitAnswer(args []string, input []byte) (kill func(), err error) {
+	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = environment()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -111,8 +121,7 @@ func feed(script command) (kill func(), err error) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // It reports the signal.
 	}
-	// The answer to count shows that all earlier lines are committed.
-	_, err = stdin.Write(append(lines, "count\n"...))
+	_, err = stdin.Write(input)
 	if err == nil {
 		_, err = bufio.NewReader(stdout).ReadString('\n')
 	}
