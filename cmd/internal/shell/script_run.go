@@ -94,39 +94,13 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 		if errors.Is(lineErr, ErrQuit) {
 			return nil
 		}
-		if lineErr != nil && s.Settings.KeepGoing && isOpenCommand(c) {
-			lineErr = leaveDatabase(s, lineErr)
+		if lineErr != nil && s.Settings.KeepGoing {
+			lineErr = protectPreviousDatabase(s, c, lineErr)
 		}
 		if err := endLine(ctx, s, c, lineErr, run); err != nil {
 			return err
 		}
 	}
-}
-
-// isOpenCommand reports whether c is .open, or has a syntax error that makes the script skip one.
-func isOpenCommand(c words.ScriptCommand) bool {
-	if len(c.Words) > 0 {
-		return c.Words[0].Text == ".open"
-	}
-
-	endsCommand := func(r rune) bool { return r == ';' || r == '\n' }
-	for command := range strings.FieldsFuncSeq(c.Source(), endsCommand) {
-		if fields := strings.Fields(command); len(fields) > 0 && fields[0] == ".open" {
-			return true
-		}
-	}
-	return false
-}
-
-// leaveDatabase keeps the commands after a failed .open from running on the previous database. As
-// after a failed \connect in a script of psql, the session has no database until the next .open.
-// If a transaction or the prompt still uses the previous database, the script ends instead.
-func leaveDatabase(s *session.Session, openErr error) error {
-	if s.DB.InTx() || s.Origin == session.FromShell {
-		return &exit.Error{Err: openErr, EndsScript: true}
-	}
-	s.Settings.DB, s.HasLeftDatabase = "", true
-	return openErr
 }
 
 // openScript opens a script. name is its name in messages.

@@ -1,0 +1,61 @@
+package shell
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/session"
+	"kvsh/repl/words"
+)
+
+// protectPreviousDatabase handles a failure with --keep-going. If c was to select another database,
+// the commands that follow must not run on the current one. It returns the error to report.
+func protectPreviousDatabase(s *session.Session, c words.ScriptCommand, err error) error {
+	commands := failedCommands(c)
+	switch {
+	case slices.ContainsFunc(commands, isBeginWithDatabase):
+		return &exit.Error{Err: err, EndsScript: true}
+	case slices.ContainsFunc(commands, isOpenCommand):
+		return leaveDatabase(s, err)
+	}
+	return err
+}
+
+// failedCommands returns the words of c. After a syntax error, it returns those of all skipped
+// commands, with quotes taken for spaces. No command is empty.
+func failedCommands(c words.ScriptCommand) (commands [][]string) {
+	if len(c.Words) > 0 {
+		return [][]string{c.Texts(nil)}
+	}
+
+	endsCommand := func(r rune) bool { return r == ';' || r == '\n' }
+	endsWord := func(r rune) bool { return unicode.IsSpace(r) || r == '"' || r == '\'' }
+	for command := range strings.FieldsFuncSeq(c.Source(), endsCommand) {
+		if line := strings.FieldsFunc(command, endsWord); len(line) > 0 {
+			commands = append(commands, line)
+		}
+	}
+	return commands
+}
+
+func isOpenCommand(line []string) bool { return line[0] == ".open" }
+
+// isBeginWithDatabase reports whether a line is a begin with -d, however wrong the rest of it is.
+// If its flags can be parsed, begin itself ends the script for any spelling of them.
+func isBeginWithDatabase(line []string) bool {
+	isDatabaseFlag := func(word string) bool { return strings.HasPrefix(word, "-d") || strings.HasPrefix(word, "--db") }
+	return strings.EqualFold(line[0], "begin") && slices.ContainsFunc(line, isDatabaseFlag)
+}
+
+// leaveDatabase keeps the commands after a failed .open from running on the previous database. As
+// after a failed \connect in a script of psql, the session has no database until the next .open.
+// If a transaction or the prompt still uses the previous database, the script ends instead.
+func leaveDatabase(s *session.Session, openErr error) error {
+	if s.DB.InTx() || s.Origin == session.FromShell {
+		return &exit.Error{Err: openErr, EndsScript: true}
+	}
+	s.Settings.DB, s.HasLeftDatabase = "", true
+	return openErr
+}
