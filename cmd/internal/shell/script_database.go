@@ -42,11 +42,18 @@ func failedCommands(c words.ScriptCommand) (commands [][]string) {
 
 func isOpenCommand(line []string) bool { return line[0] == ".open" }
 
-// isBeginWithDatabase reports whether a line is a begin with -d, however wrong the rest of it is.
-// If its flags can be parsed, begin itself ends the script for any spelling of them.
+// isBeginWithDatabase reports whether a line starts with begin and has -d, however wrong the rest
+// of it is. Such a line can fail before begin gets to run.
 func isBeginWithDatabase(line []string) bool {
-	isDatabaseFlag := func(word string) bool { return strings.HasPrefix(word, "-d") || strings.HasPrefix(word, "--db") }
 	return strings.EqualFold(line[0], "begin") && slices.ContainsFunc(line, isDatabaseFlag)
+}
+
+// isDatabaseFlag reports whether word is --db, or a group of short flags that includes -d.
+func isDatabaseFlag(word string) bool {
+	if strings.HasPrefix(word, "--") {
+		return strings.HasPrefix(word, "--db")
+	}
+	return strings.HasPrefix(word, "-") && strings.Contains(word, "d")
 }
 
 // leaveDatabase keeps the commands after a failed .open from running on the previous database. As
