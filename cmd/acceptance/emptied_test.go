@@ -20,31 +20,45 @@ func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
 	}
 	steps := regexp.MustCompile("mkdir c.kv [^`]*").Find(changelog)
 
-	for _, isWrittenSince := range []bool{false, true} {
-		t.Chdir(t.TempDir())
+	// Sixteen such writes fill several segments of the log, and are flushed to a table.
+	setLargeValues := func(t *testing.T, filler string) {
 		for _, key := range strings.Fields("a b c d e f g h i j k l m n o p") {
-			succeed(t, "db.kv", "set", key, strings.Repeat(key, 100_000))
+			succeed(t, "db.kv", "set", key, strings.Repeat(key+filler, 50_000))
 		}
-		want := succeed(t, "db.kv", "hash")
-		if err := local.Create(t.Context(), "empty.kv", local.Options{}); err != nil {
-			t.Fatal(err)
-		}
-		if said, err := exec.Command("cp", "-R", "empty.kv/.", "db.kv").CombinedOutput(); err != nil {
-			t.Fatalf("cp: %v, %s", err, said)
-		}
-		if got := succeed(t, "db.kv", "count"); got != "0\n" {
-			t.Fatalf("count after the accident = %q, want 0", got)
-		}
-		if isWrittenSince {
-			succeed(t, "db.kv", "set", "later", "1")
-		}
+	}
+	cases := []struct {
+		name       string
+		writeLater func(*testing.T)
+	}{
+		{"no later write", func(*testing.T) {}},
+		{"one later write", func(t *testing.T) { succeed(t, "db.kv", "set", "later", "1") }},
+		{"every key written again", func(t *testing.T) { setLargeValues(t, "2") }},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			setLargeValues(t, "1")
+			want := succeed(t, "db.kv", "hash")
 
-		sh := exec.Command("sh", "-ec", string(steps))
-		if said, err := sh.CombinedOutput(); sh.ProcessState.ExitCode() != exit.Damaged {
-			t.Fatalf("the steps end with %v, want status %d:\n%s", err, exit.Damaged, said)
-		}
-		if got := succeed(t, "saved.kv", "hash"); got != want {
-			t.Errorf("hash of saved.kv (written since: %v) = %s, want %s", isWrittenSince, got, want)
-		}
+			if err := local.Create(t.Context(), "empty.kv", local.Options{}); err != nil {
+				t.Fatal(err)
+			}
+			if said, err := exec.Command("cp", "-R", "empty.kv/.", "db.kv").CombinedOutput(); err != nil {
+				t.Fatalf("cp: %v, %s", err, said)
+			}
+			if got := succeed(t, "db.kv", "count"); got != "0\n" {
+				t.Fatalf("count after the accident = %q, want 0", got)
+			}
+			c.writeLater(t)
+
+			sh := exec.Command("sh", "-ec", string(steps))
+			if said, err := sh.CombinedOutput(); sh.ProcessState.ExitCode() != exit.Damaged {
+				t.Fatalf("the steps end with %v, want status %d:\n%s", err, exit.Damaged, said)
+			}
+			if got := succeed(t, "saved.kv", "hash"); got != want {
+				t.Errorf("hash of saved.kv = %s, want %s", got, want)
+			}
+			succeed(t, "saved.kv", "check", "--deep")
+		})
 	}
 }
