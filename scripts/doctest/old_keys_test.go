@@ -54,6 +54,19 @@ func TestRecipeForOldKeys(t *testing.T) {
 	r.want(r.blocks[0], "")
 }
 
+// Only the log has the time of a large import. Without it, a repair dates the keys to 1970.
+func TestRecipeForOldKeysSparesKeysOfUnknownAge(t *testing.T) {
+	testenv.Need(t, "jq")
+	r := newRecipe(t, "docs/scripting.md", "Delete old keys")
+	r.do(`jq -nc '{key: "new", value: ("x" * 5000000)}' | kvsh lost.kv import`)
+	r.do("rm -r lost.kv/MANIFEST* lost.kv/MARK lost.kv/log")
+	r.want("kvsh lost.kv repair --to app.kv >/dev/null 2>&1 || echo $?", "4")
+	r.want("kvsh app.kv list -l --json | jq -r '.time[:4]'", "1970")
+
+	r.want(r.blocks[0], "")
+	r.want("kvsh app.kv list -m raw", "new")
+}
+
 func TestRecipeForOldKeysWhenDisturbed(t *testing.T) {
 	cases := []struct{ name, afterJq, status, keysAfterRetry string }{
 		{"an old key is written", "unset KVSH_TRY; kvsh app.kv set old 1", "6", "old recent renewed"},
