@@ -42,10 +42,12 @@ func failedCommands(c words.ScriptCommand) (commands [][]string) {
 
 func isOpenCommand(line []string) bool { return line[0] == ".open" }
 
-// isBeginWithDatabase reports whether a line starts with begin and has -d, however wrong the rest
-// of it is. Such a line can fail before begin gets to run.
+// isBeginWithDatabase reports whether a line has the command begin and the flag -d, however wrong
+// the rest of it is. Such a line can fail before begin gets to run.
 func isBeginWithDatabase(line []string) bool {
-	return strings.EqualFold(line[0], "begin") && slices.ContainsFunc(line, isDatabaseFlag)
+	startsWithBegin := strings.EqualFold(line[0], "begin")
+	beginFollowsFlags := strings.HasPrefix(line[0], "-") && slices.Contains(line, "begin")
+	return (startsWithBegin || beginFollowsFlags) && slices.ContainsFunc(line, isDatabaseFlag)
 }
 
 // isDatabaseFlag reports whether word is --db, or a group of short flags that includes -d.

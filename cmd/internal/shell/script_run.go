@@ -197,6 +197,8 @@ func abandonScript(s *session.Session, err error) {
 		s.DB.EndTx()
 	case s.Origin == session.FromScript && uncommittedWrites(s) > 0:
 		s.AlertIf(isUnexplained, discardedTxText(s))
+	case s.Settings.KeepGoing && !isUnexplained:
+		s.Alert("the script ends here, although --keep-going is set")
 	}
 }
 
