@@ -9,6 +9,7 @@ import (
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/engine/local"
+	"kvsh/scripts/testenv"
 )
 
 // Up to 1.8.0, a path with LINK/.. could write the files of a new database over an existing one.
@@ -26,16 +27,20 @@ func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
 			succeed(t, "db.kv", "set", key, strings.Repeat(key+filler, 50_000))
 		}
 	}
+	setOneKey := func(t *testing.T) { succeed(t, "db.kv", "set", "later", "1") }
 	cases := []struct {
 		name       string
+		shell      string
 		writeLater func(*testing.T)
 	}{
-		{"no later write", func(*testing.T) {}},
-		{"one later write", func(t *testing.T) { succeed(t, "db.kv", "set", "later", "1") }},
-		{"every key written again", func(t *testing.T) { setLargeValues(t, "2") }},
+		{"no later write", "sh", func(*testing.T) {}},
+		{"one later write", "sh", setOneKey},
+		{"in zsh, where a glob must match", "zsh", setOneKey},
+		{"every key written again", "sh", func(t *testing.T) { setLargeValues(t, "2") }},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
+			testenv.Need(t, c.shell)
 			t.Chdir(t.TempDir())
 			setLargeValues(t, "1")
 			want := succeed(t, "db.kv", "hash")
@@ -51,7 +56,7 @@ func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
 			}
 			c.writeLater(t)
 
-			sh := exec.Command("sh", "-ec", string(steps))
+			sh := exec.Command(c.shell, "-ec", string(steps))
 			if said, err := sh.CombinedOutput(); sh.ProcessState.ExitCode() != exit.Damaged {
 				t.Fatalf("the steps end with %v, want status %d:\n%s", err, exit.Damaged, said)
 			}
