@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode"
 
+	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/session"
 	"kvsh/repl/words"
@@ -45,9 +46,18 @@ func isOpenCommand(line []string) bool { return line[0] == ".open" }
 // isBeginWithDatabase reports whether a line has the command begin and the flag -d, however wrong
 // the rest of it is. Such a line can fail before begin gets to run.
 func isBeginWithDatabase(line []string) bool {
-	startsWithBegin := strings.EqualFold(line[0], "begin")
-	beginFollowsFlags := strings.HasPrefix(line[0], "-") && slices.Contains(line, "begin")
-	return (startsWithBegin || beginFollowsFlags) && slices.ContainsFunc(line, isDatabaseFlag)
+	return strings.EqualFold(commandWord(line), "begin") && slices.ContainsFunc(line, isDatabaseFlag)
+}
+
+// commandWord returns the first word of a line. If that is a flag, it returns the first word that
+// names a command instead.
+func commandWord(line []string) string {
+	if strings.HasPrefix(line[0], "-") {
+		if i := slices.IndexFunc(line, cmdline.IsCommand); i >= 0 {
+			return line[i]
+		}
+	}
+	return line[0]
 }
 
 // isDatabaseFlag reports whether word is --db, or a group of short flags that includes -d.
