@@ -36,11 +36,13 @@ func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
 		{"no later write", "sh", func(*testing.T) {}},
 		{"one later write", "sh", setOneKey},
 		{"in zsh, where a glob must match", "zsh", setOneKey},
+		{"with pipefail", "bash -o pipefail", setOneKey},
 		{"every key written again", "sh", func(t *testing.T) { setLargeValues(t, "2") }},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			testenv.Need(t, c.shell)
+			shell := strings.Fields(c.shell)
+			testenv.Need(t, shell[0])
 			t.Chdir(t.TempDir())
 			setLargeValues(t, "1")
 			want := succeed(t, "db.kv", "hash")
@@ -56,7 +58,7 @@ func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
 			}
 			c.writeLater(t)
 
-			sh := exec.Command(c.shell, "-ec", string(steps))
+			sh := exec.Command(shell[0], append(shell[1:], "-ec", string(steps))...)
 			if said, err := sh.CombinedOutput(); sh.ProcessState.ExitCode() != exit.Damaged {
 				t.Fatalf("the steps end with %v, want status %d:\n%s", err, exit.Damaged, said)
 			}
