@@ -1,3 +1,6 @@
 package shell
 
-var CheckDryRunPipe = (*Runner).checkDryRunPipe
+var (
+	CheckDryRunPipe   = (*Runner).checkDryRunPipe
+	CheckPipeDatabase = (*Runner).checkPipeDatabase
+)

@@ -1,0 +1,46 @@
+package acceptance
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"kvsh/repl/screentest"
+)
+
+// shellBesideArchive starts the shell on app.kv. Its directory also has archive.kv, with some of
+// the same keys.
+func shellBesideArchive(t *testing.T) (term *screentest.Terminal, app, archive string) {
+	t.Helper()
+	p := shellProcess(t)
+	p.Dir, p.Args = t.TempDir(), []string{p.Args[0], "app.kv"}
+	app, archive = filepath.Join(p.Dir, "app.kv"), filepath.Join(p.Dir, "archive.kv")
+	invoke(t, "mset a new b new", app)
+	invoke(t, "set a archived", archive)
+	term = screentest.Start(t, 80, 24, p)
+	term.WaitLine("app.kv> |")
+	return term, app, archive
+}
+
+func TestPipeDoesNotWriteToListedDatabase(t *testing.T) {
+	term, app, archive := shellBesideArchive(t)
+	term.Finish("list -d archive.kv | xargs kvsh del\r")
+	screen := term.WaitLine("app.kv> |").String()
+	if _, left, _ := invoke(t, "", archive, "list"); left != "a\n" || !strings.Contains(screen, "-d app.kv or -d archive.kv") {
+		t.Fatalf("the archived keys = %q, want a and a hint:\n%s", left, screen)
+	}
+
+	term.Finish("list -d archive.kv | xargs kvsh -d app.kv del\r")
+	screen = term.WaitLine("app.kv> |").String()
+	if _, left, _ := invoke(t, "", app, "list"); left != "b\n" {
+		t.Errorf("the keys after the hint was followed = %q, want b:\n%s", left, screen)
+	}
+}
+
+func TestPipeReadsListedDatabase(t *testing.T) {
+	term, _, _ := shellBesideArchive(t)
+	term.Finish("list -d archive.kv | xargs kvsh get\r")
+	if screen := term.WaitLine("app.kv> |").String(); !strings.Contains(screen, "archived") {
+		t.Errorf("the screen lacks the archived value:\n%s", screen)
+	}
+}

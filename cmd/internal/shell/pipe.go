@@ -1,0 +1,89 @@
+package shell
+
+import (
+	"cmp"
+	"slices"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/query/search"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/format"
+)
+
+// pipeDatabase returns the database that the program after a | finds in KVSH_DB. That is the
+// database that the command has run on, so that list -d work.kv | xargs kvsh get looks the keys up
+// where they came from. A plain value needs no such context, so its pipe gets the open database,
+// and get -d work.kv k | kvsh set -i copy copies it there.
+func (r *Runner) pipeDatabase(s *session.Session, args []string) string {
+	if IsDotCommand(args) {
+		return s.Path()
+	}
+	root := r.Tree(s, args)
+	args = cmdline.FlagsFirst(root, args)
+	line := cmdline.Parse(root, args)
+
+	other := cmp.Or(line.Values["db"], otherDBOfTx(s))
+	if other == "" || printsPlainValue(&line, args, s.Settings.Mode) {
+		return s.Path()
+	}
+	return s.Database(other)
+}
+
+// printsPlainValue reports whether a line prints a value or a report, as opposed to keys or rows.
+// mode is the output mode of the shell. Pipes that users rely on depend on this exact list.
+func printsPlainValue(line *cmdline.Line, args []string, mode format.Mode) bool {
+	if named, err := format.ParseMode(line.Values["mode"]); err == nil {
+		mode = named
+	}
+	if isSwitchedOn(line, args, "json") {
+		mode = format.JSONL
+	}
+	options := format.Options{Mode: mode}
+	hasColumns := options.HasColumns()
+
+	switch line.Spec().Name {
+	case "exists", "info", "check", "lock", "exec":
+		return true
+	case "count", "ttl", "show", "hash", "version":
+		return !hasColumns
+	case "get":
+		return !hasColumns && !options.IsScript()
+	case "set", "mset":
+		return !hasColumns && !isSwitchedOn(line, args, "old")
+	case "config":
+		return !hasColumns && len(line.Operands) > 0
+	}
+	return false
+}
+
+// remoteTools run their arguments on another machine or in a container, without KVSH_DB.
+var remoteTools = []string{"ssh", "docker", "podman", "kubectl"}
+
+// textRunner matches the parts of a line of sh that run the output of textTools as commands.
+var textRunner = search.Lazy(`\|\s*(\S*/)?(ba|da|z)?sh(\s+-[esux]+)*\s*($|[|;)>])|\bsystem\(`)
+
+// checkPipeDatabase returns an error if the text after a | gets a database other than the open one,
+// and starts a kvsh that may write to it without naming it. The user probably means the open
+// database, as in list -d archive.kv | xargs kvsh del.
+func (r *Runner) checkPipeDatabase(s *session.Session, text, db string) error {
+	piped, open := quote.HidePasswords(db), quote.HidePasswords(s.Path())
+	if isSamePath(piped, open) {
+		return nil
+	}
+
+	writes := r.newWriteSearch(s)
+	writes.seeksUnnamed = true
+	writes.skipped = slices.Concat(remoteTools, textTools)
+	if textRunner().MatchString(text) {
+		writes.skipped = remoteTools
+	}
+	if !writes.inSh(text, unnamedDB) {
+		return nil
+	}
+	return exit.Usagef("kvsh after | would write to %s; nothing was done", quote.Word(piped)).
+		WithHint("name its database after kvsh: " + dbFlag(open) + " or " + dbFlag(piped))
+}
+
+func dbFlag(db string) string { return quote.Command([]string{"-d", db}, false) }
