@@ -3,4 +3,5 @@ package shell
 var (
 	CheckDryRunPipe   = (*Runner).checkDryRunPipe
 	CheckPipeDatabase = (*Runner).checkPipeDatabase
+	AcceptLineBreaks  = (*Runner).acceptLineBreaks
 )

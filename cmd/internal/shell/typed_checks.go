@@ -16,7 +16,8 @@ import (
 )
 
 // The checks in this file refuse a typed line that is valid, but would probably not do what the
-// user meant: a ; > or | that belongs to a value, or a command that is meant for sh.
+// user meant: a ; > or | that belongs to a value, a line break before the flags of a command, or a
+// command that is meant for sh.
 
 // acceptSemicolons reports whether a typed input may run. It prints an error if a semicolon has cut
 // a word, as in set dsn Server=db;Database=shop. It does not show the word, which may hold a
@@ -77,6 +78,59 @@ func endsInUnquotedWord(text string) bool {
 func startsWithCommand(line string) bool {
 	word, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(line)), " ")
 	return word == "kvsh" || cmdline.IsCommand(word) || findDotCommand(word) != nil
+}
+
+// acceptLineBreaks reports whether a typed input may run. It prints an error if a line has flags
+// but no command, because the command before it would run without them, as a del would without its
+// --where.
+func (r *Runner) acceptLineBreaks(s *session.Session, source string, commands []words.Command) bool {
+	var previous words.Command
+	for _, c := range commands {
+		first := c.Words[0]
+		if first.Text == "--" {
+			continue // This is a comment of SQL, which may stand between a command and its flags.
+		}
+
+		if len(previous.Words) > 0 && startsLine(source, first) && r.continuesCommand(s, previous, c) {
+			number := strings.Count(source[:first.Start], "\n") + 1
+			s.Report(exit.Usagef("line %d has flags but no command; nothing was run", number).
+				WithHint("a command cannot continue on the next line, so join the lines"))
+			return false
+		}
+		previous = c
+	}
+	return true
+}
+
+// startsLine reports whether only indentation comes before w on its line.
+func startsLine(source string, w words.Word) bool {
+	return strings.HasSuffix(strings.TrimRight(source[:w.Start], " \t"), "\n")
+}
+
+// continuesCommand reports whether c has only further flags and operands for the previous command.
+func (r *Runner) continuesCommand(s *session.Session, previous, c words.Command) bool {
+	if !cmdline.LooksLikeFlag(c.Words[0].Text) {
+		return false
+	}
+	before, rest := r.translatedWords(s, previous), c.Texts(nil)
+	root := r.Tree(s, before)
+	before = cmdline.FlagsFirst(root, before)
+	start := cmdline.Parse(root, before)
+
+	// The previous command knows which of its flags take a value, so --prefix log names no command.
+	line := cmdline.Parse(start.Command, rest)
+	isCommand := func(word string) bool { return startsWithCommand(word) || cmdline.RunsRespelled(word) }
+	if line.Command != start.Command || slices.ContainsFunc(line.Operands, isCommand) {
+		return false
+	}
+
+	// A lone --help is a valid line. It is refused only after a write that the user may have meant
+	// to ask about. A user who has typed the value to store is past that point.
+	if hasFlag(&line, rest, "help") {
+		writes := start.Spec().Writes && !onlyPrints(&start, before) && !isSwitchedOn(&start, before, "dry-run")
+		return writes && start.Spec().Operand(1).Kind != cmdline.Value
+	}
+	return true
 }
 
 // checkRedirect returns an error if the > or | of a command is probably part of a value or a

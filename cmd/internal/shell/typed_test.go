@@ -11,6 +11,7 @@ import (
 	"kvsh/cmd/internal/shell"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/repl"
+	"kvsh/repl/words"
 )
 
 // typeAtPrompt runs lines at the prompt of a new database, in a new directory whose folder "home"
@@ -55,6 +56,48 @@ func TestPromptRefusesLikelyMistakes(t *testing.T) {
 	} {
 		if _, got := typeAtPrompt(t, lines); !strings.Contains(got, want) {
 			t.Errorf("%q printed %q, want %q", lines, got, want)
+		}
+	}
+}
+
+func TestOnlyLinesOfFlagsStopAPaste(t *testing.T) {
+	const del = "del -y --prefix o:\n"
+	for source, want := range map[string]string{
+		del + "  --where status=done":             "line 2 ",
+		del + "\t-w a=1 | wc -l\ncount":           "line 2 ",
+		del + "--wher a=1":                        "line 2 ",
+		del + "\n# why\n-- why\n--dry-run":        "line 5 ",
+		del + "--help":                            "line 2 ",
+		"del -y -w a=1;\r\n--prefix log":          "line 2 ",
+		"$ kvsh b.kv del -y -w a=1\n--prefix log": "line 2 ",
+		"set a 'b\nc'\n--if-absent":               "line 3 ",
+		"list | xargs kvsh del\n--dry-run":        "line 2 ",
+
+		del + "--cf drafts set q 2":         "",
+		del + "--cf drafts HSET h a b":      "",
+		del + "-y log":                      "",
+		del + "--help del":                  "",
+		del + "-- the end":                  "",
+		del + "-- the end; --really":        "",
+		".set timer on\n--cf drafts get q":  "",
+		"!true\n--json list":                "",
+		"set a 'b\n--c'":                    "",
+		"--where a=1\ncount":                "",
+		"list\n--help":                      "",
+		"ttl a\n-h":                         "",
+		"set a 1\n--help":                   "",
+		"mset a 1\n--help":                  "",
+		"del --dry-run --prefix o:\n--help": "",
+	} {
+		commands, err := words.Split(nil, source, words.ShellGrammar)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		s := session.NewSession(terminal.Streams{Out: &out, Err: &out, LookupEnv: func(string) (string, bool) { return "", false }})
+		accepted := shell.AcceptLineBreaks(&shell.Runner{Tree: cmd.NewRoot}, s, source, commands)
+		if accepted != (want == "") || !strings.Contains(out.String(), want) {
+			t.Errorf("acceptLineBreaks(%q) = %v and printed %q, want %q", source, accepted, out.String(), want)
 		}
 	}
 }
