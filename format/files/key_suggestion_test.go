@@ -1,0 +1,64 @@
+package files_test
+
+import (
+	"strings"
+	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
+)
+
+// In a small table, most columns are unique by chance, so their names must decide.
+func TestSuggestedKeyIdentifiesTheRow(t *testing.T) {
+	for _, test := range []struct{ name, header, want string }{
+		// A postcode or a foreign key comes after the first column and an email address.
+		{"t.csv", "email,name,zip", "--key email | --number"},
+		{"t.csv", "zip,name,E-Mail", "--key E-Mail | --number"},
+		{"t.csv", "sku,title,country_code", "--key sku | --number"},
+		{"t.csv", "order,customer_id,total", "--key order | --number"},
+		{"t.csv", "plate,customerId,total", "--key plate | --number"},
+		{"t.csv", "name,office_id,work_email", "--key work_email | --number"},
+		{"t.csv", "name,department_id,city", "--number | --key name"},
+		{"t.csv", "title,publisher_id,ISBN", "--key ISBN | --number"},
+
+		// The table's own identifier comes first, wherever it is.
+		{"t.csv", "email,name,id", "--key id | --number"},
+		{"t.csv", "user_id,name,email", "--key user_id | --number"},
+		{"t.csv", "zip,city,state", "--key zip | --number"},
+		{"t.csv", "name,employee_id,email", "--key employee_id | --number"},
+		{"t.csv", "date,customer_id,InvoiceNo", "--key InvoiceNo | --number"},
+		{"t.csv", "country,country_code,capital", "--key country_code | --number"},
+		{"t.csv", "airport,code,city", "--key code | --number"},
+		{"t.csv", "timestamp,request_id,path", "--key request_id | --number"},
+		{"t.csv", ",user_id,city", "--key user_id | --number"},
+		{"in/countries.csv", "name,country_code,capital", "--key country_code | --number"},
+		{"Orders-2026.csv", "customer_id,order_id,total", "--key order_id | --number"},
+		{"product_feedback.csv", "review_id,product_id,text", "--key review_id | --number"},
+
+		// The names and postcodes of people are never suggested.
+		{"t.csv", "first,last,email", "--key email | --number"},
+		{"t.csv", "firstName,lastName,zip", "--number"},
+	} {
+		file := test.header + "\nA-1,B-1,C-1\nA-2,B-2,C-2\n"
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: test.name, Header: "1"})
+		if got := filetest.Ways(err); got != test.want {
+			t.Errorf("import of %s with %s suggests %s, want %s", test.name, test.header, got, test.want)
+		}
+	}
+}
+
+func TestSuggestedKeyMayBeANumber(t *testing.T) {
+	for file, want := range map[string]string{
+		`[{"order_number":1001,"n":1},{"order_number":1002,"n":1}]`:       "--key order_number | --number",
+		`[{"order":1001,"customer_id":7},{"order":1002,"customer_id":8}]`: "--key order | --number",
+		`[{"title":"a","isbn":9780131103627},{"title":"b","isbn":97802}]`: "--key isbn | --number",
+		`[{"phone":"+15550101","zip":1},{"phone":"+15550102","zip":2}]`:   "--key phone | --number",
+		`[{"invoice":12.5,"n":1},{"invoice":7.25,"n":1}]`:                 "--number",
+		`[{"house_number":4,"n":1},{"house_number":9,"n":1}]`:             "--number",
+	} {
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
+		if got := filetest.Ways(err); got != want {
+			t.Errorf("import of %s suggests %s, want %s", file, got, want)
+		}
+	}
+}
