@@ -40,7 +40,7 @@ func TestFailedCommandLeavesNothingQueued(t *testing.T) {
 	for _, line := range [][]string{
 		{"mset", "a", "1", strings.Repeat("k", engine.MaxKeySize+1), "2"},
 		{"mset", "--if-absent", "a", "1", "text", "2"},
-		{"del", "--strict", "text", "none"},
+		{"del", "--no-such-flag", "text", "none"},
 		{"mv", "text", "visits"},
 	} {
 		if err := runLine(t.Context(), s, line); err == nil {

@@ -14,11 +14,41 @@ import (
 	"kvsh/format"
 )
 
+// isPlain reports whether an undo names nothing, and so reverts whatever was written last.
+func isPlain(o *history.UndoOptions) bool {
+	return o.Last == 0 && o.Rev == 0 && o.To == nil && o.Key == "" && o.Author == "" && !o.Again && !o.Redo
+}
+
+// revert is Conn.Undo with the doubt of strict mode about a plain undo of another author's write.
+// It chooses the revision first, so that it cannot revert a write that arrives after that check.
+func revert(ctx context.Context, s *session.Session, store dbconn.Reader, o history.UndoOptions) (
+	history.UndoResult, dbconn.WriteResult, error,
+) {
+	if !s.Settings.Strict || !isPlain(&o) {
+		return s.DB.Undo(ctx, o)
+	}
+	var chosen history.UndoReport
+	_, _ = dbconn.DryUndo(ctx, store, history.UndoOptions{Report: &chosen}) // The undo itself reports the error.
+	if len(chosen.Revs) != 1 {
+		return s.DB.Undo(ctx, o)
+	}
+
+	o.Rev = chosen.Revs[0]
+	if commit, err := store.Commit(ctx, o.Rev); err == nil && s.IsByAnother(commit) {
+		hint := notice.Note(undoOwnWrite+"; to revert that revision anyway", notice.Run("undo", "--rev", fmt.Sprint(o.Rev)))
+		s.Tell(otherAuthorWarning(s, commit).AsDoubt(), hint.As(notice.KindHint))
+	}
+	result, w, err := s.DB.Undo(ctx, o)
+
+	// The caller's messages describe a plain undo.
+	o.Report.Revs, o.Report.SkippedSync = chosen.Revs, chosen.SkippedSync
+	return result, w, err
+}
+
 // confirmOtherAuthor asks before a plain undo at the prompt reverts what somebody else has just written. If the user agrees, it
 // changes o to name that revision, because more may have been written meanwhile.
 func confirmOtherAuthor(ctx context.Context, s *session.Session, store dbconn.Reader, o *history.UndoOptions) (isAccepted bool, _ error) {
-	isPlain := o.Last == 0 && o.Rev == 0 && o.To == nil && o.Key == "" && o.Author == "" && !o.Again && !o.Redo
-	if !isPlain || s.Origin != session.FromShell || s.AskUser == nil || s.Settings.Yes || s.Settings.DryRun {
+	if !isPlain(o) || s.Origin != session.FromShell || s.AskUser == nil || s.Settings.Yes || s.Settings.DryRun {
 		return false, nil
 	}
 	preview := history.UndoOptions{Report: &history.UndoReport{}}

@@ -99,7 +99,7 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 		if mayBeEmpty {
 			return nil // The user only wants no such keys to be left.
 		}
-		return exit.ErrNo
+		return exit.ErrNothingSelected
 	}
 	if hasWarned {
 		offerUndoOfDeletion(s, result.write)
@@ -310,8 +310,7 @@ func offerUndoOfDeletion(s *session.Session, w dbconn.WriteResult) {
 		return
 	}
 
-	isInRealDatabase := w.Rev != 0 && s.TriedCopy() == ""
-	if isInRealDatabase {
+	if s.CanUndo(w) {
 		s.Tell(notice.Alert("to bring the deleted keys back", notice.Run("undo", "--rev", fmt.Sprint(w.Rev))))
 	} else {
 		s.Alert("once this is committed, undo can bring the deleted keys back")

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"kvsh/cmd/internal/child"
-	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/edits"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
@@ -109,9 +108,29 @@ func checkRounding(program string, entries []edits.Entry) error {
 	}
 }
 
-// warnOfLostObjects warns if a write has replaced a JSON object with something else, as a jq filter
-// does that has + instead of +=.
-func warnOfLostObjects(s *session.Session, diffs []history.Difference, w dbconn.WriteResult) {
+// reviewOutput looks for mistakes in the changes that a program has made, which the user has not
+// seen. It runs inside the transaction that writes them.
+func (e *edit) reviewOutput(diffs []history.Difference) {
+	if !e.hasProgram() {
+		return
+	}
+	doubtLostObjects(e.s, diffs)
+	if e.codec.Parse && !e.force {
+		warnOfRespelledNumbers(e.s, diffs)
+	}
+	if !e.s.Settings.Strict {
+		return
+	}
+	for _, d := range diffs {
+		if d.Old != nil && d.New != nil && doubtLoss(e.s, quote.Word(d.Key), d.Old.Value, d.New.Value) {
+			return
+		}
+	}
+}
+
+// doubtLostObjects raises a doubt if a write replaces a JSON object with something else, as a jq
+// filter does that has + instead of +=.
+func doubtLostObjects(s *session.Session, diffs []history.Difference) {
 	var lost []history.Difference
 	for _, d := range diffs {
 		if d.Old == nil || d.New == nil {
@@ -130,12 +149,12 @@ func warnOfLostObjects(s *session.Session, diffs []history.Difference, w dbconn.
 	if len(lost) > 1 {
 		text += ", and also replaced " + format.Plural(int64(len(lost)-1), "other object")
 	}
-	s.Tell(withUndoOfEdit(s, w, notice.Warning(text)))
+	s.TellAfterWrite(notice.Warning(text).WithUndo(undoLabel).AsDoubt())
 }
 
 // warnOfRespelledNumbers names the keys in which a program has changed how a number is written, as
 // jq 1.6 and Python do with the version 3.10. The change is stored, because it may be deliberate.
-func warnOfRespelledNumbers(s *session.Session, diffs []history.Difference, w dbconn.WriteResult) {
+func warnOfRespelledNumbers(s *session.Session, diffs []history.Difference) {
 	const maxNamed = 10
 	var named []string
 	var others int64
@@ -161,5 +180,5 @@ func warnOfRespelledNumbers(s *session.Session, diffs []history.Difference, w db
 	if others > 0 {
 		text += " and " + format.Plural(others, "other key")
 	}
-	s.Tell(withUndoOfEdit(s, w, notice.Warning(text+"; --force accepts such a change silently")))
+	s.TellAfterWrite(notice.Warning(text + "; --force accepts such a change silently").WithUndo(undoLabel))
 }

@@ -50,7 +50,9 @@ func (spec *Spec) warnOfIgnoredFlags(c *cobra.Command, s *session.Session) {
 			continue
 		}
 		if ignored.Matters == nil || ignored.Matters(c, s) {
-			s.Tell(ignored.Warning())
+			// Whoever puts --dry-run on a line expects it to do nothing.
+			breaksPromise := ignored.Flag == "dry-run" && c.Flags().Changed("dry-run")
+			s.Tell(ignored.Warning().DoubtIf(breaksPromise))
 		}
 	}
 }

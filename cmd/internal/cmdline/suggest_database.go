@@ -1,16 +1,19 @@
 package cmdline
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"strings"
 
 	"kvsh/cmd/internal/datafile"
+	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
+	"kvsh/engine"
 
 	"github.com/spf13/cobra"
 )
@@ -65,6 +68,48 @@ func mayBeNewDatabase(word, next string) bool {
 	}
 	wouldCreateIt := spec != nil && spec.Writes
 	return wouldCreateIt && !strings.ContainsAny(word, `.\`)
+}
+
+// CheckDatabaseOperand refuses a line such as "del token work.kv", which would change a key in a
+// database that the user has not named. An operand after --, or one that is a key too, is no
+// mistake. NoteDatabaseOperand then shows the correct line.
+func CheckDatabaseOperand(s *session.Session, c *cobra.Command, operands []string) error {
+	spec := SpecOf(c)
+	changesKeys := spec.Writes && spec.Program == NoProgram && spec.Literals == NoLiterals && spec.Operand(1).Repeats
+	if !changesKeys || len(operands) < 2 || s.Settings.DB != "" {
+		return nil
+	}
+	if end := c.ArgsLenAtDash(); end >= 0 {
+		operands = operands[:end]
+	}
+
+	var other string
+	for _, word := range operands {
+		if !dbpath.IsDatabase(word) || dbpath.IsSame(word, s.Path()) {
+			continue
+		}
+		if mayHaveBeenKey(s, word) {
+			return nil
+		}
+		other = word
+	}
+	if other == "" {
+		return nil
+	}
+	return exit.Usagef("%s: %s is not a key; nothing was changed", c.Name(), quote.Word(other))
+}
+
+// mayHaveBeenKey reports whether the database has a version of a key, even a deleted one, or an
+// error leaves that open.
+func mayHaveBeenKey(s *session.Session, key string) bool {
+	store, err := s.DB.Open(dbconn.ToRead)
+	if err != nil {
+		return !errors.Is(err, engine.ErrNoDatabase)
+	}
+	for range store.Versions(s.Running, s.Settings.Family, key) {
+		return true
+	}
+	return false
 }
 
 // NoteDatabaseOperand tells the user that an operand, which was taken for a key or pattern, is the

@@ -106,6 +106,15 @@ func CheckNotEmpty(c *cobra.Command, words []string) error {
 	return nil
 }
 
+// CheckFirstWord returns an error if the word that should name the database or the command is
+// empty. The flag library would blame a flag of the real command instead.
+func CheckFirstWord(root *cobra.Command, words []string) error {
+	if i := FirstWord(root, words); i < len(words) && words[i] == "" {
+		return exit.CommandUsagef(root, "%s is empty", operandName(root, 0))
+	}
+	return nil
+}
+
 // ExtraWordError returns the error about an operand that a command does not take.
 func ExtraWordError(c *cobra.Command, word string) *exit.Error {
 	e := exit.CommandUsagef(c, "unexpected argument %s", quote.Word(word))

@@ -16,7 +16,7 @@ import (
 
 // These writes may be too large for Update, which keeps a transaction in memory. They take the same
 // routes, but cannot join a group, and a dry run only counts the changes. The context must come
-// from GuardLoads or Unguarded.
+// from GuardLoads or Unguarded. A command must raise its doubts before such a write begins.
 
 // Past either limit, mv and cp write to a database in a directory with a bulk load, which needs only bounded memory.
 const (
@@ -84,25 +84,37 @@ func (c *Conn) Undo(ctx context.Context, o history.UndoOptions) (history.UndoRes
 	case c.tx != nil, c.group != nil:
 		return history.UndoResult{}, WriteResult{}, engine.ErrUnsupported
 	}
+	if err := c.Refusal(); err != nil {
+		return history.UndoResult{}, WriteResult{}, err
+	}
+
 	o.Family, o.DryRun = c.options.Family, c.options.DryRun
 	result, err := history.Undo(ctx, c.store, o)
 	hasWritten := result.Keys > 0 && !o.DryRun
 	if err == nil && hasWritten {
 		c.commits.Add(1)
 	}
-	return result, WriteResult{Rev: result.Rev, Dry: o.DryRun}, err
+	w := WriteResult{Rev: result.Rev, Dry: o.DryRun}
+	if err == nil {
+		c.release(w)
+	}
+	return result, w, err
 }
 
 // loadNow calls load, which commits, and records the commit.
 func (c *Conn) loadNow(load func() (engine.LoadResult, error)) (engine.LoadResult, WriteResult, error) {
-	if err := cmp.Or(c.CheckWritable(), c.LeaveGroup()); err != nil {
+	if err := cmp.Or(c.CheckWritable(), c.LeaveGroup(), c.CheckStrict()); err != nil {
 		return engine.LoadResult{}, WriteResult{}, err
 	}
 	counts, err := load()
 	if err == nil && counts.Added+counts.Changed+counts.Deleted > 0 {
 		c.commits.Add(1)
 	}
-	return counts, WriteResult{Rev: counts.Rev}, err
+	w := WriteResult{Rev: counts.Rev}
+	if err == nil {
+		c.release(w)
+	}
+	return counts, w, err
 }
 
 func (c *Conn) loadInTx(ctx context.Context, writes Writes, on engine.OnConflict) (counts engine.LoadResult, w WriteResult, err error) {
@@ -117,9 +129,17 @@ func (c *Conn) loadInTx(ctx context.Context, writes Writes, on engine.OnConflict
 }
 
 func (c *Conn) loadDry(ctx context.Context, writes Writes, on engine.OnConflict) (counts engine.LoadResult, w WriteResult, err error) {
-	store, err := c.OpenOrEmpty()
-	if err == nil {
-		counts, err = store.DryLoad(ctx, writes, on)
+	w = WriteResult{Dry: true}
+	if err := c.Refusal(); err != nil {
+		return counts, w, err
 	}
-	return counts, WriteResult{Dry: true}, err
+	store, err := c.OpenOrEmpty()
+	if err != nil {
+		return counts, w, err
+	}
+	counts, err = store.DryLoad(ctx, writes, on)
+	if err == nil {
+		c.release(w)
+	}
+	return counts, w, err
 }

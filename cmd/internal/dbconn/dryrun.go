@@ -15,7 +15,7 @@ import (
 type Changes func(f func(family string, d history.Difference) error) error
 
 // updateDry runs fn as Update does, shows the preview, and then discards the writes. It does not create a database.
-func (c *Conn) updateDry(ctx context.Context, fn func(engine.Tx) error) (WriteResult, error) {
+func (c *Conn) updateDry(ctx context.Context, fn writeFunc) (WriteResult, error) {
 	var store Store
 	tx, err := c.begin(ctx, func() (_ Store, err error) {
 		store, err = c.OpenOrEmpty()
@@ -28,10 +28,10 @@ func (c *Conn) updateDry(ctx context.Context, fn func(engine.Tx) error) (WriteRe
 	w := WriteResult{Rev: tx.Rev(), Dry: true}
 	show := c.host.Previewer(ctx)
 	if show == nil {
-		return w, fn(c.guard(ctx, c.Family(tx)))
+		return w, c.attempt(ctx, fn, c.Family(tx))
 	}
 	recorded := recordingTx{Tx: tx, written: map[QueuedKey]bool{}}
-	if err := fn(c.guard(ctx, c.Family(recorded))); err != nil {
+	if err := c.attempt(ctx, fn, c.Family(recorded)); err != nil {
 		return w, err
 	}
 	return w, show(changesOf(ctx, store, tx, sortedKeys(recorded.written)))

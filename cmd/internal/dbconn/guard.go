@@ -138,6 +138,26 @@ func refuseSecret(tx engine.Tx, key string) error {
 	return err
 }
 
+// ValueToReplace returns the value that a write of key in tx would replace, or nil if the key is
+// missing or damaged. tx must come from Update. As with checkCommitted, the read cannot make an open
+// transaction conflict.
+func (c *Conn) ValueToReplace(ctx context.Context, tx engine.Tx, key string) (value []byte, err error) {
+	read := func(tx engine.Tx) error {
+		e, err := tx.Get(key)
+		if errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrDamaged) {
+			return nil
+		}
+		value = e.Value
+		return err
+	}
+	if c.tx == nil || c.tx.queued[QueuedKey{c.options.Family, key}] {
+		err = read(tx)
+	} else {
+		err = c.ViewCommitted(ctx, read)
+	}
+	return value, err
+}
+
 // HasSecret reports whether one of the keys is known to hold a secret.
 func (c *Conn) HasSecret(ctx context.Context, keys []string) (found bool) {
 	_ = c.ViewCommitted(ctx, func(tx engine.Tx) error {

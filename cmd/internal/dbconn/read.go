@@ -44,6 +44,10 @@ func (c *Conn) View(ctx context.Context, fn func(engine.Tx) error) error {
 	read := func(tx engine.Tx) error { return fn(c.Family(tx)) }
 	switch {
 	case c.tx != nil:
+		// Strict mode may have been turned on after the transaction began.
+		if err := c.CheckMayBeNew(); err != nil {
+			return err
+		}
 		return read(c.tx.WithContext(ctx))
 	case c.group != nil:
 		_, err := c.group(ctx, read) // sees the uncommitted writes of the group

@@ -38,7 +38,8 @@
 //
 // For an operand that no value equals, add a case to misreading in advice/operands.go. After any
 // operator but =, that warning is also a refusal. For anything else, write a function that returns a
-// Problem, and call it from Problems. Set IsUnsafe only if a command must refuse.
+// Problem, and call it from Problems. Set IsUnsafe only if a command must refuse. Strict mode
+// refuses any problem that has neither MayBeMeant nor IsAboutData.
 //
 // If the warning needs a new fact about the values, add a field to eval.TestObservations, set it in
 // observeField, and merge it beside the other fields. A test fails until it is merged. Finally, add

@@ -2,6 +2,7 @@ package secrets
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,7 @@ type Encrypter struct {
 
 // NewEncrypter returns an Encrypter. It creates the identity file if it does not exist.
 func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
-	if err := s.DB.CheckWritable(); err != nil {
+	if err := cmp.Or(s.DB.CheckWritable(), s.DB.CheckStrict()); err != nil {
 		return nil, err
 	}
 	identities, err := EnsureIdentities(ctx, s)

@@ -52,22 +52,8 @@ func ShellSettings() []ShellSetting {
 				return err
 			},
 		},
-		{
-			Name: "timer", About: "report how long each command takes: on or off", Words: []string{"on", "off"},
-			get: func(s *Session) string {
-				if s.Settings.Timer {
-					return "on"
-				}
-				return "off"
-			},
-			set: func(s *Session, value string) error {
-				if value != "on" && value != "off" {
-					return badWord("expected on or off, got", value, "")
-				}
-				s.Settings.Timer = value == "on"
-				return nil
-			},
-		},
+		switchSetting("timer", "report how long each command takes", func(set *Settings) *bool { return &set.Timer }),
+		switchSetting("strict", "refuse doubtful lines, as with --strict", func(set *Settings) *bool { return &set.Strict }),
 		{
 			Name: "keymap", About: "key bindings: emacs or vi", Words: []string{"emacs", "vi"},
 			get: (*Session).Keymap,
@@ -94,6 +80,26 @@ func ShellSettings() []ShellSetting {
 				s.Settings.Prompt = value
 				return nil
 			},
+		},
+	}
+}
+
+// switchSetting returns a setting that is on or off. field returns the variable that holds it.
+func switchSetting(name, about string, field func(*Settings) *bool) ShellSetting {
+	return ShellSetting{
+		Name: name, About: about + ": on or off", Words: []string{"on", "off"},
+		get: func(s *Session) string {
+			if *field(&s.Settings) {
+				return "on"
+			}
+			return "off"
+		},
+		set: func(s *Session, value string) error {
+			if value != "on" && value != "off" {
+				return badWord("expected on or off, got", value, "")
+			}
+			*field(&s.Settings) = value == "on"
+			return nil
 		},
 	}
 }

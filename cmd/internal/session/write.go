@@ -23,6 +23,10 @@ func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 // Acknowledge tells the user the outcome of a write. At the prompt, it does so even if the output is redirected. Otherwise, a
 // program that fails after a | would make it look as if nothing had been written.
 func (s *Session) Acknowledge(w dbconn.WriteResult) error {
+	if offer := s.Settings.undoOffer; offer != nil && s.DB.Commits() == offer.commitsBefore+1 && s.CanUndo(w) {
+		s.Tell(notice.Alert("to take that back", undoCommand(w)))
+	}
+
 	switch {
 	case w.Dry:
 		s.Note("dry run: nothing was written")
@@ -37,6 +41,36 @@ func (s *Session) Acknowledge(w dbconn.WriteResult) error {
 		s.Note(fmt.Sprintf("OK rev %d", w.Rev))
 	}
 	return nil
+}
+
+// TellAfterWrite is like Tell for a notice about the next write of the command, and prints it only
+// if that write succeeds. It may be called inside the transaction of that write.
+func (s *Session) TellAfterWrite(n notice.Notice) { s.DB.Hold(n) }
+
+// TellOfWrite prints a notice about the write w. If the notice has an UndoLabel, it ends with the
+// command that reverts w.
+func (s *Session) TellOfWrite(n notice.Notice, w dbconn.WriteResult) {
+	if n.UndoLabel != "" && s.CanUndo(w) {
+		n.Text += "; " + n.UndoLabel
+		n.Commands = []notice.Command{undoCommand(w)}
+	}
+	s.Tell(n)
+}
+
+// An undoOffer records a call of OfferUndo.
+type undoOffer struct{ commitsBefore int64 }
+
+// OfferUndo makes Acknowledge name the undo, provided that the command commits exactly once. Call
+// it after a warning that has to come before the write.
+func (s *Session) OfferUndo() { s.Settings.undoOffer = &undoOffer{commitsBefore: s.DB.Commits()} }
+
+// CanUndo reports whether w has been committed to the real database.
+func (s *Session) CanUndo(w dbconn.WriteResult) bool {
+	return w.Rev != 0 && !w.Dry && !w.Queued && s.TriedCopy() == ""
+}
+
+func undoCommand(w dbconn.WriteResult) notice.Command {
+	return notice.Run("undo", "--rev", fmt.Sprint(w.Rev))
 }
 
 // DoNotRepeat adds a hint to the error of a command that has failed after its commit. A second

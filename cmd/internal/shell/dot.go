@@ -185,6 +185,8 @@ func Greet(ctx context.Context, s *session.Session) {
 		s.Note("more than " + format.Plural(greetingKeys, "key") + `; run "count" for the number, or "tree" for an overview`)
 	case err == nil && keys > 0:
 		s.Note(format.Plural(keys, "key") + `; run "tree" for an overview`)
+	case errors.Is(err, engine.ErrNoDatabase) && s.DB.CheckMayBeNew() != nil:
+		s.Note(s.Path() + " does not exist, and strict mode does not create it")
 	case errors.Is(err, engine.ErrNoDatabase):
 		s.Note(s.Path() + " does not exist yet; the first write creates it")
 	case errors.Is(err, engine.ErrDamaged) && !s.Settings.ReadOnly:

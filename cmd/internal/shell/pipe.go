@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/query/search"
 	"kvsh/cmd/internal/quote"
@@ -29,6 +30,17 @@ func (r *Runner) pipeDatabase(s *session.Session, args []string) string {
 		return s.Path()
 	}
 	return s.Database(other)
+}
+
+// isStrictLine reports whether a line will run in strict mode.
+func (r *Runner) isStrictLine(s *session.Session, args []string) bool {
+	root := r.Tree(s, args)
+	args = cmdline.FlagsFirst(root, args)
+	line := cmdline.Parse(root, args)
+	if hasFlag(&line, args, "strict") {
+		return isSwitchedOn(&line, args, "strict")
+	}
+	return s.Settings.Strict
 }
 
 // printsPlainValue reports whether a line prints a value or a report, as opposed to keys or rows.
@@ -69,7 +81,7 @@ var textRunner = search.Lazy(`\|\s*(\S*/)?(ba|da|z)?sh(\s+-[esux]+)*\s*($|[|;)>]
 // database, as in list -d archive.kv | xargs kvsh del.
 func (r *Runner) checkPipeDatabase(s *session.Session, text, db string) error {
 	piped, open := quote.HidePasswords(db), quote.HidePasswords(s.Path())
-	if isSamePath(piped, open) {
+	if dbpath.IsSame(piped, open) {
 		return nil
 	}
 

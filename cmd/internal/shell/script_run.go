@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -20,7 +19,7 @@ import (
 // two ways:
 //
 //   - An answer is a "no", such as a missing key. The script goes on, unless the answer discards
-//     its transaction.
+//     its transaction. In strict mode, exit.StrictNo turns an answer into a failure.
 //   - A failure is any other error. The script ends, unless --keep-going is set.
 //
 // Either is printed at once, except for a failure after the context or the output has ended. A
@@ -32,9 +31,10 @@ type scriptRun struct {
 	answer     error // The latest answer, unless a command has succeeded since.
 
 	// failedTransfer names the first cp or mv that found no key, with its position. wentOn says
-	// that another command has run after it.
+	// that another command has run after it, and strictWouldEnd that strict mode would prevent that.
 	failedTransfer string
 	wentOn         bool
+	strictWouldEnd bool
 
 	// words holds the words of the current command. Its memory is reused for the next one.
 	words []string
@@ -121,7 +121,7 @@ func (r *Runner) scriptCommand(ctx context.Context, s *session.Session, c words.
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := r.lineWithComment(ctx, s, line, c.Comment); err != nil {
+	if err := r.parsedLine(ctx, s, line, &c.Command); err != nil {
 		return r.explainCutValue(s, c, err)
 	}
 	return nil
@@ -157,7 +157,7 @@ func endLine(ctx context.Context, s *session.Session, c words.ScriptCommand, err
 	if len(c.Words) > 0 && !exit.IsReported(err) {
 		s.At = new(c.Position())
 	}
-	isPlainAnswer := exit.IsAnswer(err) && !exit.DiscardsTx(err)
+	isPlainAnswer := exit.IsPlainAnswer(err)
 	if !isPlainAnswer && endsAllScripts(ctx, err) {
 		return WithCancelCause(ctx, err)
 	}
@@ -169,7 +169,8 @@ func endLine(ctx context.Context, s *session.Session, c words.ScriptCommand, err
 		run.recordAnswer(c, err)
 		return nil
 	case s.Settings.KeepGoing && !exit.EndsScript(err):
-		run.firstError = cmp.Or(run.firstError, err)
+		// A caller may accept the status of a strict "no", so that must not hide a later error.
+		run.firstError = exit.Outcome(run.firstError, err)
 		return nil
 	}
 	abandonScript(s, err)
@@ -211,6 +212,7 @@ func (run *scriptRun) recordAnswer(c words.ScriptCommand, answer error) {
 	}
 	if run.failedTransfer == "" {
 		run.failedTransfer = describeTransfer(c)
+		run.strictWouldEnd = !exit.IsEmptySelection(answer)
 	}
 }
 

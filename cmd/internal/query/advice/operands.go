@@ -76,6 +76,10 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 		p.Text = "no value is " + operand + ", and the extra = is not part of the operator"
 		p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
 
+	case isBare && continuesOperator(test, term):
+		p.Text, p.isLookalike = "there is no such operator, so the values were compared with the text "+operand, true
+		p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
+
 	case wildcardsMatched && test.Operator == "like":
 		p.Text = "no value is like " + operand + ", but some are like " + quote.Word(term.Wildcards.Text)
 		p.Hint = `like takes % for any text, and straight quotes; if you mean a * itself, write \*`
@@ -100,6 +104,24 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 		p.MayBeMeant = !listSeparator().MatchString(term.Text) // as in "status=not paid"
 	}
 	return p
+}
+
+// continuesOperator reports whether a term begins with what is probably the rest of its operator,
+// as in >> 3 and => 10. After =, a text such as <none> is an ordinary value, so only a number or a
+// date counts there.
+func continuesOperator(test *syntax.Test, term *syntax.Term) bool {
+	rest, found := strings.CutPrefix(term.Text, ">")
+	if !found {
+		rest, found = strings.CutPrefix(term.Text, "<")
+	}
+	if !found || test.IsNegated || test.Operator == "between" {
+		return false
+	}
+	if test.Operator == "=" && len(test.Terms) == 1 {
+		class := field.NewOperand(strings.TrimSpace(rest), field.Bare).Class()
+		return class == field.NumberClass || class == field.TimeClass
+	}
+	return test.Orders()
 }
 
 // computesWithNow reports whether a test orders values by a term such as now()-1h. As a text, it

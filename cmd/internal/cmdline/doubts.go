@@ -1,0 +1,153 @@
+package cmdline
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/format"
+	"kvsh/repl/words"
+)
+
+// This file raises the doubts about lines that are valid, but whose flags or operands are probably
+// not read as the user meant.
+
+// DoubtOperand raises n as a doubt about an operand of set or mset, unless the line says that it is
+// meant: with --, or with quotes around the value of a set. The scripts that export and diff write
+// quote every value, so they run in strict mode whatever the data is.
+func DoubtOperand(s *session.Session, c *cobra.Command, n notice.Notice) {
+	isQuoted := s.EndsInQuotes && SpecOf(c).Literals == SecondIsValue
+	s.TellAfterWrite(n.DoubtIf(c.ArgsLenAtDash() < 0 && !isQuoted))
+}
+
+// DoubtFlagsAsData raises a doubt for each VALUE among the operands that spells a flag of the
+// command, and for each KEY that looks like a misspelled flag. After --, nothing is a mistake.
+func DoubtFlagsAsData(s *session.Session, c *cobra.Command, operands []string) {
+	for i := 1; i < len(operands) && c.ArgsLenAtDash() < 0; i += 2 {
+		key, value := operands[i-1], operands[i]
+		if strings.HasPrefix(key, "--") && LooksLikeFlag(key) {
+			text := fmt.Sprintf("%s has no flag %s, so that is now a key", c.Name(), quote.Word(key))
+			DoubtOperand(s, c, notice.Warning(text))
+		}
+		if SpellsFlag(c, value) {
+			text := fmt.Sprintf("the value of %s is the text %s; to use the flag, put it before the key", quote.Word(key), quote.Word(value))
+			DoubtOperand(s, c, notice.Warning(text))
+		}
+	}
+}
+
+// DoubtAssignments raises a doubt about a line such as "mset host=db port=80". Outside strict mode,
+// only the prompt prints it. It repeats no word, because any may hold a password.
+func DoubtAssignments(s *session.Session, c *cobra.Command, pairs []string) {
+	if !s.IsTyped() && !s.Settings.Strict {
+		return
+	}
+	if len(pairs) < 2 || !isAssignment(pairs[0]) || !isAssignment(pairs[1]) {
+		return
+	}
+
+	n := notice.Note("this stores only " + format.Plural(int64(len(pairs)/2), "key") + ": a space separates KEY and VALUE, and = is ordinary text")
+	if !s.IsTyped() {
+		n.Level = notice.LevelSilent
+	}
+	if isURL := strings.Contains(pairs[0], "?"); isURL {
+		s.TellAfterWrite(n)
+		return
+	}
+	DoubtOperand(s, c, n)
+}
+
+func isAssignment(word string) bool {
+	name, _, ok := strings.Cut(strings.TrimRight(word, "="), "=") // base64 ends in =
+	return ok && words.IsBare(name)
+}
+
+// DoubtSwallowedFlags raises a doubt for each flag whose value is a separate word that spells
+// another flag, as in -M $empty --dry-run. It reports whether it has found one.
+func DoubtSwallowedFlags(s *session.Session, c *cobra.Command) (found bool) {
+	for i := 1; i < len(s.Line); i++ {
+		word, value := s.Line[i-1], s.Line[i]
+		if !strings.HasPrefix(value, "-") || !strings.HasPrefix(word, "-") || !SpellsFlag(c, value) {
+			continue
+		}
+
+		// Parse only up to the value, because the two words may be data or belong to a program.
+		before := Parse(c.Root(), s.Line[:i])
+		isPastFlags := len(before.Operands) > 0 && before.Spec().Literals != NoLiterals
+		if before.Flag == nil || isPastFlags {
+			continue
+		}
+		isDescendingField := SpecOf(c).Flag(before.Flag).Kind == SortFields && !strings.HasPrefix(value, "--")
+		if isDescendingField {
+			continue
+		}
+
+		text := fmt.Sprintf("%s is taken as the value of --%s, not as a flag; if that is meant, write --%[2]s=%[3]s",
+			quote.Word(value), before.Flag.Name, quote.ForSh(value))
+		s.Tell(notice.Warning(text).AsDoubt())
+		found = true
+	}
+	return found
+}
+
+// selectingFlags are the flags that choose what a command reads or changes.
+var selectingFlags = []string{
+	"prefix", "suffix", "contains", "regex", "from", "to", "key", "field", "id",
+	"at", "rev", "after", "if-value", "if-rev", "by", "sort", "author", "since", "until",
+}
+
+// keyMatchingFlags are the selecting flags that users repeat in the hope of getting the keys of both values, as with grep -e.
+var keyMatchingFlags = []string{"prefix", "suffix", "contains", "regex"}
+
+// WarnOfRepeatedFlags makes the selecting flags of c warn when a second value replaces the first, because the user may
+// expect both to apply. It is not an error, since scripts rely on the last value to override a default. For the
+// same reason, -q hides the warning of a read, except for keyMatchingFlags. A warning that -q does not hide is a doubt.
+func (spec *Spec) WarnOfRepeatedFlags(s *session.Session, c *cobra.Command) {
+	hasEffects := spec.Writes || spec.Program == RunsProgram
+	var warnings []notice.Notice // they wait until all flags are parsed, because -q may come last
+	c.PreRun = func(*cobra.Command, []string) { s.Tell(warnings...) }
+	if reset := c.PostRun; reset != nil { // see Reusable
+		c.PostRun = func(c *cobra.Command, args []string) {
+			warnings = nil
+			reset(c, args)
+		}
+	}
+	for _, name := range selectingFlags {
+		f := c.Flags().Lookup(name)
+		if f == nil || f.Name != name { // An alias, such as --rev of get, must not warn a second time.
+			continue
+		}
+		if f.NoOptDefVal == "" && !spec.Flag(f).Repeats {
+			isAlert := hasEffects || slices.Contains(keyMatchingFlags, name)
+			warn := func(text string) {
+				warnings = append(warnings, notice.AlertIf(isAlert, text).As(notice.KindWarning).DoubtIf(isAlert))
+			}
+			f.Value = &singleValue{Value: f.Value, flag: f, warn: warn}
+		}
+	}
+}
+
+// A singleValue is the value of a flag that warns when it is replaced.
+type singleValue struct {
+	pflag.Value
+	flag     *pflag.Flag
+	warn     func(text string)
+	previous string // as it was typed; valid if flag.Changed
+}
+
+func (v *singleValue) Set(text string) error {
+	if err := v.Value.Set(text); err != nil {
+		return err
+	}
+	if v.flag.Changed && v.previous != text {
+		v.warn(fmt.Sprintf("--%s takes one value, so %s replaces %s", v.flag.Name, quote.Word(text), quote.Word(v.previous)))
+	}
+	v.previous = text
+	return nil
+}

@@ -1,0 +1,125 @@
+package dbconn
+
+import (
+	"errors"
+	"slices"
+
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/engine"
+)
+
+// Strict mode refuses a command that has raised a doubt (see notice.Notice.IsDoubt). The Conn holds
+// the doubts of the running command, and every route of a write asks for the Refusal before it
+// commits. So does the session, before it asks the user, starts a program or replaces a file.
+// EndCommand refuses a command that has done none of these things, such as a read.
+//
+// A refused command must have changed nothing. So once a command has written, its later doubts are
+// only printed.
+
+// A commandState is what a Conn knows about the running command.
+type commandState struct {
+	held       []notice.Notice
+	isUnderway bool // it is too late to refuse the command
+}
+
+// Hold keeps notices until the next write of the running command has succeeded, and then prints
+// them. If there is no such write, they are dropped. In strict mode, a doubt among them refuses the
+// command, and a hint that follows the doubt becomes the hint of that error.
+func (c *Conn) Hold(notices ...notice.Notice) { c.command.held = append(c.command.held, notices...) }
+
+// dropHeld drops all but the first n held notices.
+func (c *Conn) dropHeld(n int) {
+	if len(c.command.held) > n {
+		c.command.held = c.command.held[:n]
+	}
+}
+
+// release prints the held notices, now that the write w has succeeded.
+func (c *Conn) release(w WriteResult) {
+	c.StopRefusing()
+	for _, n := range c.command.held {
+		c.host.TellOfWrite(n, w)
+	}
+	c.dropHeld(0)
+}
+
+// RefusesDoubts reports whether a doubt would refuse the running command.
+func (c *Conn) RefusesDoubts() bool { return c.options.Strict && !c.command.isUnderway }
+
+// StopRefusing lets the running command go on despite any further doubts. A command calls it before
+// it begins work that a refusal cannot take back, such as running jobs. From then on, any goroutine
+// may call Refusal.
+func (c *Conn) StopRefusing() {
+	if c.RefusesDoubts() {
+		c.command.isUnderway = true
+	}
+}
+
+// Refusal returns an error with exit status 6 if strict mode refuses the running command.
+func (c *Conn) Refusal() error {
+	if !c.RefusesDoubts() {
+		return nil
+	}
+	return refusalOf(c.command.held)
+}
+
+// refusalOf returns the error for the first doubt among the notices, or nil.
+func refusalOf(notices []notice.Notice) error {
+	i := slices.IndexFunc(notices, func(n notice.Notice) bool { return n.IsDoubt })
+	if i < 0 {
+		return nil
+	}
+	e := exit.Refusedf("refused in strict mode: %s", notices[i].Unlabeled())
+	if rest := notices[i+1:]; len(rest) > 0 && rest[0].Kind == notice.KindHint {
+		e.Hint = notice.Note(rest[0].Unlabeled(), rest[0].Commands...)
+		return e
+	}
+	return e.WithHint("if the line is right, put --strict=false before the command")
+}
+
+// EndCommand returns the result of a command that has returned err, and forgets its notices. A
+// refusal outranks a success and a negative answer.
+func (c *Conn) EndCommand(err error) error {
+	refusal := c.Refusal()
+	c.command = commandState{}
+	if !exit.Outranks(refusal, err) {
+		return err
+	}
+	return &exit.Error{Err: refusal, DiscardsTx: exit.DiscardsTx(err)}
+}
+
+// CheckStrict returns an error if strict mode refuses the writes of the running command. Every
+// write checks that, so a command needs to call it only before it changes something else.
+func (c *Conn) CheckStrict() error {
+	if !c.options.Strict {
+		return nil
+	}
+	if err := c.Refusal(); err != nil {
+		return err
+	}
+	return c.CheckMayBeNew()
+}
+
+// CheckMayBeNew returns an error if strict mode forbids creating the database or taking it for
+// empty, because its directory is missing. A server has nothing like an empty directory, so a
+// database there may always be new.
+func (c *Conn) CheckMayBeNew() error {
+	if !c.options.Strict || c.options.MayCreate {
+		return nil
+	}
+	isKnownToExist := c.group != nil || (c.tx != nil && c.tx.hasDirectory)
+	if isKnownToExist {
+		return nil
+	}
+
+	key, _ := c.host.Key()
+	if err := dbpath.CheckOnDisk(key.Path); errors.Is(err, engine.ErrNoDatabase) {
+		return &exit.Error{Err: err, Hint: dbpath.NotCreatedHint(key.Path)}
+	}
+	if c.tx != nil {
+		c.tx.hasDirectory = true
+	}
+	return nil
+}

@@ -1,0 +1,27 @@
+package session
+
+import (
+	"slices"
+	"strings"
+)
+
+// strictVariable is the environment variable that turns strict mode on.
+const strictVariable = "KVSH_STRICT"
+
+// ReadStrictVariable sets strict mode as the environment says. An unknown value turns it on, which
+// is the safer mistake.
+func (s *Session) ReadStrictVariable() {
+	value := strings.ToLower(s.Getenv(strictVariable))
+	s.Settings.Strict = !slices.Contains([]string{"", "0", "false", "off", "no"}, value)
+}
+
+// strictEnvironment returns the variables that turn strict mode on or off for a program.
+func (s *Session) strictEnvironment(isStrict bool) []string {
+	switch {
+	case isStrict:
+		return []string{strictVariable + "=1"}
+	case s.Getenv(strictVariable) != "":
+		return []string{strictVariable + "=0"}
+	}
+	return nil
+}
