@@ -22,6 +22,9 @@ func checkLaws(t *testing.T, server string) {
 	dbconn.OpenURL = open
 	defer func() { dbconn.OpenURL = nil }()
 	lawtest.Check(t, lawtest.Options{Program: cmd.Run, Sessions: 2, Server: server})
+	t.Run("strict", func(t *testing.T) {
+		lawtest.CheckStrict(t, lawtest.Options{Program: cmd.Run, Sessions: 3, Server: server})
+	})
 	t.Run("merge", func(t *testing.T) {
 		lawtest.CheckMerge(t, lawtest.Options{Program: cmd.Run, Sessions: 1, Server: server}, 10)
 	})

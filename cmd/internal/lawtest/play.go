@@ -21,6 +21,9 @@ type play struct {
 	databases   [2]database
 	isReference bool // the play only provides the data that another one must match, so no laws are checked
 
+	flags []string // come first on the line of each step
+	last  *event   // nil if the last step was skipped
+
 	isUndoPastTrim bool // the last step was an undo 2 that exited with 1 after the history was trimmed
 }
 
@@ -87,6 +90,7 @@ type event struct {
 func (p *play) step(s step) error {
 	s, ok := p.prepare(s)
 	if !ok {
+		p.last = nil
 		return nil
 	}
 	db := &p.databases[s.db]
@@ -101,7 +105,8 @@ func (p *play) step(s step) error {
 		e.earlier = p.clone()
 		defer e.earlier.remove()
 	}
-	e.result = p.execute(&s, s.form, invocation{})
+	p.last = e
+	e.result = p.execute(&s, s.form, invocation{}, p.flags...)
 	e.awaitExpiry()
 	for i := range p.databases {
 		p.databases[i].now = p.read(p.path(i))
