@@ -44,3 +44,12 @@ func TestPipeReadsListedDatabase(t *testing.T) {
 		t.Errorf("the screen lacks the archived value:\n%s", screen)
 	}
 }
+
+func TestPipeUndoesLoggedRevision(t *testing.T) {
+	term, _, archive := shellBesideArchive(t)
+	term.Finish("log -d archive.kv --oneline -n1 | cut -f1 | xargs kvsh undo --rev\r")
+	screen := term.WaitLine("app.kv> |").String()
+	if _, left, _ := invoke(t, "", archive, "list"); left != "" {
+		t.Errorf("the archived keys after the undo = %q, want none:\n%s", left, screen)
+	}
+}

@@ -24,6 +24,7 @@ func TestPromptIgnoresStrictVariable(t *testing.T) {
 		{"count | sh -c 'echo pipe$KVSH_STRICT'", "pipe0"},
 		{"count --strict | sh -c 'echo pipe$KVSH_STRICT'", "pipe1"},
 		{".set strict on; set motd ''", "refused in strict mode"},
+		{"get nothing; set late 1", "not run: set late 1"},
 		{"!echo program$KVSH_STRICT", "program1"},
 	} {
 		term.Finish(step.line + "\r")

@@ -122,7 +122,17 @@ func (e *edit) reviewOutput(diffs []history.Difference) {
 		return
 	}
 	for _, d := range diffs {
-		if d.Old != nil && d.New != nil && doubtLoss(e.s, quote.Word(d.Key), d.Old.Value, d.New.Value) {
+		if d.Old == nil || d.New == nil {
+			continue
+		}
+		if doubtLoss(e.s, quote.Word(d.Key), d.Old.Value, d.New.Value) {
+			return
+		}
+		if kindOfValue(d.Old.Value) != field.List {
+			continue
+		}
+		if kind := kindOfValue(d.New.Value); kind != field.List {
+			e.s.TellAfterWrite(notice.SilentDoubt("CMD turned " + quote.Word(d.Key) + " from a JSON array into " + kind.Describe()))
 			return
 		}
 	}
@@ -149,7 +159,7 @@ func doubtLostObjects(s *session.Session, diffs []history.Difference) {
 	if len(lost) > 1 {
 		text += ", and also replaced " + format.Plural(int64(len(lost)-1), "other object")
 	}
-	s.TellAfterWrite(notice.Warning(text).WithUndo(undoLabel).AsDoubt())
+	s.TellAfterWrite(notice.Warning(text).WithUndo(notice.TakeBack).AsDoubt())
 }
 
 // warnOfRespelledNumbers names the keys in which a program has changed how a number is written, as
@@ -180,5 +190,5 @@ func warnOfRespelledNumbers(s *session.Session, diffs []history.Difference) {
 	if others > 0 {
 		text += " and " + format.Plural(others, "other key")
 	}
-	s.TellAfterWrite(notice.Warning(text + "; --force accepts such a change silently").WithUndo(undoLabel))
+	s.TellAfterWrite(notice.Warning(text + "; --force accepts such a change silently").WithUndo(notice.TakeBack))
 }

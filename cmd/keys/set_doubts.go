@@ -23,12 +23,12 @@ import (
 // This file raises the doubts about a new value. Outside strict mode, they are printed only if the
 // write succeeds.
 
-// doubtOperands raises the doubts about the operands of set.
-func doubtOperands(c *cobra.Command, s *session.Session, args []string, isSecret bool) {
-	if len(args) != 2 {
-		return
+// doubtOperands raises the doubts about the KEY and VALUE of set. isPlain says that no word of the
+// line begins with a dash.
+func doubtOperands(c *cobra.Command, s *session.Session, args []string, isPlain, isSecret bool) {
+	if !isPlain {
+		cmdline.DoubtFlagsAsData(s, c, args)
 	}
-	cmdline.DoubtFlagsAsData(s, c, args)
 	cmdline.DoubtAssignments(s, c, args)
 
 	// After --, no value is a mistake. With --secret, a dash does read stdin.
@@ -80,7 +80,7 @@ func (r *replacement) doubt(ctx context.Context, s *session.Session, tx engine.T
 	// No shell has expanded a value in the line of a kvsh script.
 	isLiteral := s.Settings.InScript && !r.isInput
 	isEmptyInput := r.isInput && isBlank(r.value)
-	mayBeRefused := s.Settings.Strict && !isLiteral && !isJSONText(r.value)
+	mayBeRefused := s.Settings.Strict && !isLiteral && !isJSONData(r.value)
 	if !isEmptyInput && !mayBeRefused {
 		return nil
 	}
@@ -98,21 +98,25 @@ func (r *replacement) doubt(ctx context.Context, s *session.Session, tx engine.T
 	if isEmptyInput && !isBlank(old) {
 		// A correct job may have an empty report on some days, so -q hides this warning.
 		warning := notice.Note("empty input replaces the value of " + name).As(notice.KindWarning)
-		s.TellAfterWrite(warning.WithUndo(undoLabel).AsDoubt())
+		s.TellAfterWrite(warning.WithUndo(notice.TakeBack).AsDoubt())
 		return nil
 	}
 	doubtLoss(s, name, old, r.value)
 	return nil
 }
 
-// doubtLoss raises a doubt if an empty value replaces another one, or other text replaces a JSON
-// object or array, and reports whether it has. Only strict mode shows these doubts.
+// doubtLoss raises a doubt if an empty value replaces another one, or a value without JSON data
+// replaces a JSON object or array. It reports whether it has. Only strict mode shows these doubts.
 func doubtLoss(s *session.Session, name string, old, value []byte) bool {
 	switch {
 	case isBlank(value) && !isBlank(old):
 		s.TellAfterWrite(notice.SilentDoubt("an empty value would replace the value of " + name))
-	case isObjectOrArray(old) && !isJSONText(value):
-		s.TellAfterWrite(notice.SilentDoubt("text that is not JSON would replace the JSON in " + name))
+	case isObjectOrArray(old) && !isJSONData(value):
+		what := "text that is not JSON"
+		if kindOfValue(value) == field.Null {
+			what = "null"
+		}
+		s.TellAfterWrite(notice.SilentDoubt(what + " would replace the JSON in " + name))
 	default:
 		return false
 	}
@@ -127,12 +131,12 @@ func isObjectOrArray(value []byte) bool {
 	return kind == field.Object || kind == field.List
 }
 
-// isJSONText reports whether a value is JSON, or JSON Lines. A report in JSON Lines is a JSON
-// object on the days when it has one record.
-func isJSONText(value []byte) bool {
+// isJSONData reports whether a value is JSON Lines, or JSON other than the null that jq prints for
+// a missing field. A report in JSON Lines is a JSON object on the days when it has one record.
+func isJSONData(value []byte) bool {
 	value = bytes.TrimSpace(bytes.TrimPrefix(value, []byte("\ufeff")))
 	if json.Valid(value) {
-		return true
+		return string(value) != "null"
 	}
 	for line := range bytes.Lines(value) {
 		if !json.Valid(line) {

@@ -61,7 +61,7 @@ var strictMutants = []mutant{
 	},
 	{
 		name: "strict: a condition is checked before its effects", promise: refusesFirst, file: "cmd/internal/query/warn.go",
-		old: `!s.DB.RefusesDoubts() ||`, new: `true ||`,
+		old: `rehearsal.Warn(ctx, s)`, new: ``,
 		tests: "^TestScripts$/^strict_doubts$",
 	},
 	{

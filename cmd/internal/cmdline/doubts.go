@@ -22,8 +22,9 @@ import (
 // meant: with --, or with quotes around the value of a set. The scripts that export and diff write
 // quote every value, so they run in strict mode whatever the data is.
 func DoubtOperand(s *session.Session, c *cobra.Command, n notice.Notice) {
-	isQuoted := s.EndsInQuotes && SpecOf(c).Literals == SecondIsValue
-	s.TellAfterWrite(n.DoubtIf(c.ArgsLenAtDash() < 0 && !isQuoted))
+	isQuotedValue := func(w words.Word) bool { return w.Quoted && w.Text == c.Flags().Arg(1) }
+	isQuoted := SpecOf(c).Literals == SecondIsValue && slices.ContainsFunc(s.Written, isQuotedValue)
+	s.TellAfterWrite(n.DoubtIf(c.ArgsLenAtDash() < 0 && !isQuoted), notice.SilentHint("if that is meant, put -- before the key"))
 }
 
 // DoubtFlagsAsData raises a doubt for each VALUE among the operands that spells a flag of the
@@ -71,29 +72,41 @@ func isAssignment(word string) bool {
 // DoubtSwallowedFlags raises a doubt for each flag whose value is a separate word that spells
 // another flag, as in -M $empty --dry-run. It reports whether it has found one.
 func DoubtSwallowedFlags(s *session.Session, c *cobra.Command) (found bool) {
-	for i := 1; i < len(s.Line); i++ {
-		word, value := s.Line[i-1], s.Line[i]
-		if !strings.HasPrefix(value, "-") || !strings.HasPrefix(word, "-") || !SpellsFlag(c, value) {
-			continue
+	for i, word := range s.Line {
+		if i > 0 && strings.HasPrefix(word, "-") && doubtIfSwallowed(s, c, s.Line[:i], word) {
+			found = true
 		}
-
-		// Parse only up to the value, because the two words may be data or belong to a program.
-		before := Parse(c.Root(), s.Line[:i])
-		isPastFlags := len(before.Operands) > 0 && before.Spec().Literals != NoLiterals
-		if before.Flag == nil || isPastFlags {
-			continue
-		}
-		isDescendingField := SpecOf(c).Flag(before.Flag).Kind == SortFields && !strings.HasPrefix(value, "--")
-		if isDescendingField {
-			continue
-		}
-
-		text := fmt.Sprintf("%s is taken as the value of --%s, not as a flag; if that is meant, write --%[2]s=%[3]s",
-			quote.Word(value), before.Flag.Name, quote.ForSh(value))
-		s.Tell(notice.Warning(text).AsDoubt())
-		found = true
 	}
 	return found
+}
+
+// flagsWithDashValues are the flags whose ordinary values can spell a short flag, as in --suffix -n
+// and --sort -n.
+var flagsWithDashValues = []string{"suffix", "contains", "regex", "sort"}
+
+// doubtIfSwallowed is DoubtSwallowedFlags for one word, which follows the words before.
+func doubtIfSwallowed(s *session.Session, c *cobra.Command, before []string, word string) bool {
+	if !strings.HasPrefix(before[len(before)-1], "-") || !SpellsFlag(c, word) {
+		return false
+	}
+	if strings.ContainsAny(word, " \t\n") { // It is a text or a script, as in -c '--cf=x set a 1'.
+		return false
+	}
+
+	// The two words may also be data, or belong to a program.
+	line := Parse(c.Root(), before)
+	isPastFlags := len(line.Operands) > 0 && line.Spec().Literals != NoLiterals
+	if line.Flag == nil || isPastFlags {
+		return false
+	}
+	if !strings.HasPrefix(word, "--") && slices.Contains(flagsWithDashValues, line.Flag.Name) {
+		return false
+	}
+
+	text := fmt.Sprintf("%s is taken as the value of --%s, not as a flag; if that is meant, write --%[2]s=%[3]s",
+		quote.Word(word), line.Flag.Name, quote.ForSh(word))
+	s.Tell(notice.Warning(text).AsDoubt())
+	return true
 }
 
 // selectingFlags are the flags that choose what a command reads or changes.

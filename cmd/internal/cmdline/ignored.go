@@ -50,9 +50,8 @@ func (spec *Spec) warnOfIgnoredFlags(c *cobra.Command, s *session.Session) {
 			continue
 		}
 		if ignored.Matters == nil || ignored.Matters(c, s) {
-			// Whoever puts --dry-run on a line expects it to do nothing.
-			breaksPromise := ignored.Flag == "dry-run" && c.Flags().Changed("dry-run")
-			s.Tell(ignored.Warning().DoubtIf(breaksPromise))
+			// Whoever asks for a dry run expects that nothing happens.
+			s.Tell(ignored.Warning().DoubtIf(ignored.Flag == "dry-run"))
 		}
 	}
 }

@@ -85,7 +85,7 @@ func CheckDatabaseOperand(s *session.Session, c *cobra.Command, operands []strin
 
 	var other string
 	for _, word := range operands {
-		if !dbpath.IsDatabase(word) || dbpath.IsSame(word, s.Path()) {
+		if !isDatabaseOperand(word) || dbpath.IsSame(word, s.Path()) {
 			continue
 		}
 		if mayHaveBeenKey(s, word) {
@@ -97,6 +97,13 @@ func CheckDatabaseOperand(s *session.Session, c *cobra.Command, operands []strin
 		return nil
 	}
 	return exit.Usagef("%s: %s is not a key; nothing was changed", c.Name(), quote.Word(other))
+}
+
+// isDatabaseOperand is dbpath.IsDatabase for each of thousands of keys. It needs only one system
+// call for a word that names no file.
+func isDatabaseOperand(word string) bool {
+	_, err := os.Stat(word)
+	return err == nil && dbpath.IsDatabase(word)
 }
 
 // mayHaveBeenKey reports whether the database has a version of a key, even a deleted one, or an
@@ -123,7 +130,7 @@ func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err erro
 		return err
 	}
 	at := slices.IndexFunc(line.Operands, func(word string) bool {
-		return dbpath.IsDatabase(word) || (strings.HasSuffix(word, ".kvs") && dbpath.IsSnapshot(word))
+		return isDatabaseOperand(word) || (strings.HasSuffix(word, ".kvs") && dbpath.IsSnapshot(word))
 	})
 	if at < 0 {
 		return err

@@ -84,7 +84,7 @@ func refusalOf(notices []notice.Notice) error {
 func (c *Conn) EndCommand(err error) error {
 	refusal := c.Refusal()
 	c.command = commandState{}
-	if !exit.Outranks(refusal, err) {
+	if refusal == nil || !exit.Outranks(refusal, err) {
 		return err
 	}
 	return &exit.Error{Err: refusal, DiscardsTx: exit.DiscardsTx(err)}

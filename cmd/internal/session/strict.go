@@ -25,3 +25,16 @@ func (s *Session) strictEnvironment(isStrict bool) []string {
 	}
 	return nil
 }
+
+// CheckDoubts calls tell to find out whether strict mode refuses the command, and returns that
+// refusal. Nothing that tell passes to Tell is printed. Outside strict mode, tell is not called.
+func (s *Session) CheckDoubts(tell func()) error {
+	if !s.DB.RefusesDoubts() {
+		return nil
+	}
+	saved := s.Settings
+	s.Settings.isMuted = true
+	tell()
+	s.Settings = saved
+	return s.DB.Refusal()
+}

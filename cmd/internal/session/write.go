@@ -24,7 +24,7 @@ func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 // program that fails after a | would make it look as if nothing had been written.
 func (s *Session) Acknowledge(w dbconn.WriteResult) error {
 	if offer := s.Settings.undoOffer; offer != nil && s.DB.Commits() == offer.commitsBefore+1 && s.CanUndo(w) {
-		s.Tell(notice.Alert("to take that back", undoCommand(w)))
+		s.Tell(notice.Alert(notice.TakeBack, undoCommand(w)))
 	}
 
 	switch {
@@ -43,9 +43,9 @@ func (s *Session) Acknowledge(w dbconn.WriteResult) error {
 	return nil
 }
 
-// TellAfterWrite is like Tell for a notice about the next write of the command, and prints it only
+// TellAfterWrite is like Tell for notices about the next write of the command, and prints them only
 // if that write succeeds. It may be called inside the transaction of that write.
-func (s *Session) TellAfterWrite(n notice.Notice) { s.DB.Hold(n) }
+func (s *Session) TellAfterWrite(notices ...notice.Notice) { s.DB.Hold(notices...) }
 
 // TellOfWrite prints a notice about the write w. If the notice has an UndoLabel, it ends with the
 // command that reverts w.

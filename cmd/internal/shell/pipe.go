@@ -13,34 +13,36 @@ import (
 	"kvsh/format"
 )
 
-// pipeDatabase returns the database that the program after a | finds in KVSH_DB. That is the
-// database that the command has run on, so that list -d work.kv | xargs kvsh get looks the keys up
-// where they came from. A plain value needs no such context, so its pipe gets the open database,
-// and get -d work.kv k | kvsh set -i copy copies it there.
-func (r *Runner) pipeDatabase(s *session.Session, args []string) string {
+// preparePipe decides what the program after a | gets in its environment, before the line runs. It
+// returns an error if that program would probably write to the wrong database.
+//
+// KVSH_DB is the database that the command runs on, so that list -d work.kv | xargs kvsh get looks
+// the keys up where they came from. A plain value needs no such context, so its pipe gets the open
+// database, and get -d work.kv k | kvsh set -i copy copies it there.
+func (r *Runner) preparePipe(s *session.Session, args []string, program string) error {
+	s.PipeDB, s.IsPipeStrict = s.Path(), s.Settings.Strict
 	if IsDotCommand(args) {
-		return s.Path()
+		return nil
 	}
-	root := r.Tree(s, args)
-	args = cmdline.FlagsFirst(root, args)
-	line := cmdline.Parse(root, args)
 
-	other := cmp.Or(line.Values["db"], otherDBOfTx(s))
-	if other == "" || printsPlainValue(&line, args, s.Settings.Mode) {
-		return s.Path()
-	}
-	return s.Database(other)
-}
-
-// isStrictLine reports whether a line will run in strict mode.
-func (r *Runner) isStrictLine(s *session.Session, args []string) bool {
 	root := r.Tree(s, args)
 	args = cmdline.FlagsFirst(root, args)
 	line := cmdline.Parse(root, args)
 	if hasFlag(&line, args, "strict") {
-		return isSwitchedOn(&line, args, "strict")
+		s.IsPipeStrict = isSwitchedOn(&line, args, "strict")
 	}
-	return s.Settings.Strict
+	other := cmp.Or(line.Values["db"], otherDBOfTx(s))
+	if other == "" || printsPlainValue(&line, args, s.Settings.Mode) {
+		return nil
+	}
+	s.PipeDB = s.Database(other)
+
+	// Keys and records can be meant for either database. The revisions of log and the patch of diff
+	// belong to the database that they come from.
+	if !slices.Contains([]string{"list", "export", "grep"}, line.Spec().Name) {
+		return nil
+	}
+	return r.checkPipeDatabase(s, program, s.PipeDB)
 }
 
 // printsPlainValue reports whether a line prints a value or a report, as opposed to keys or rows.

@@ -77,7 +77,7 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 		p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
 
 	case isBare && continuesOperator(test, term):
-		p.Text, p.isLookalike = "there is no such operator, so the values were compared with the text "+operand, true
+		p.Text, p.isMalformed = "there is no such operator, so the values were compared with the text "+operand, true
 		p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
 
 	case wildcardsMatched && test.Operator == "like":

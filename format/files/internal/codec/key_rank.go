@@ -31,12 +31,12 @@ const (
 var (
 	// naturalKeys identify a record in any position.
 	naturalKeys = []string{
-		"email", "emailaddress", "mail", "username", "login", "hostname", "slug",
+		"email", "emailaddress", "mail", "username", "hostname", "slug",
 		"sku", "isbn", "isbn13", "ean", "upc", "barcode", "vin", "iata",
 	}
 
 	// documents are usually the subject of a table that has their number.
-	documents = []string{"order", "invoice", "receipt", "ticket", "transaction", "payment", "serial"}
+	documents = []string{"order", "invoice", "receipt", "ticket", "transaction", "serial"}
 
 	// people are usually the subject of a table that begins with a name and has their ID.
 	people = []string{"user", "customer", "employee", "student", "member", "patient", "person"}
@@ -50,13 +50,13 @@ var (
 	attributes = []string{
 		"country", "state", "region", "city", "area", "street", "house", "phone", "currency", "language",
 		"status", "category", "type", "group", "team", "department", "dept", "company",
-		"parent", "manager", "owner", "author", "vendor", "supplier", "store", "row", "line", "week",
+		"parent", "manager", "owner", "author", "vendor", "supplier", "store", "row", "line", "week", "card",
 	}
 
 	// labels describe a record without identifying it. column1 is a first column without a name.
 	labels = []string{
-		"name", "title", "item", "description", "text", "message", "level", "address",
-		"date", "day", "time", "datetime", "timestamp", "ts", "created", "column1",
+		"name", "title", "item", "description", "text", "comment", "subject", "message", "level", "address",
+		"color", "amount", "payment", "date", "day", "time", "datetime", "timestamp", "ts", "created", "column1",
 	}
 )
 
@@ -151,7 +151,7 @@ func parseFieldName(name string) fieldName {
 	}
 
 	// A bare "No." counts the rows, and a house number or a line number identifies nothing.
-	endsInNumber := n > 1 && slices.Contains([]string{"number", "no", "num", "nr", "ref"}, f.words[n-1])
+	endsInNumber := n > 1 && slices.Contains([]string{"number", "no", "nr", "ref"}, f.words[n-1])
 	f.isID = field.NamesID(name) || field.NamesID(f.words[n-1]) || (endsInNumber && !f.hasAny(attributes))
 	f.subject = f.words[max(n-2, 0)]
 	return f
