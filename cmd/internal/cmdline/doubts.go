@@ -89,7 +89,12 @@ func doubtIfSwallowed(s *session.Session, c *cobra.Command, before []string, wor
 	if !strings.HasPrefix(before[len(before)-1], "-") || !SpellsFlag(c, word) {
 		return false
 	}
-	if strings.ContainsAny(word, " \t\n") { // It is a text or a script, as in -c '--cf=x set a 1'.
+
+	// A word with a space is usually a text or a script, as in -c '--cf=x set a 1'. But a command
+	// that has lost a flag such as --where='n > 1' would change far more than it should.
+	name := FindFlag(c, word).Name
+	limitsCommand := name == "where" || slices.Contains(selectingFlags, name)
+	if strings.ContainsAny(word, " \t\n") && !limitsCommand {
 		return false
 	}
 

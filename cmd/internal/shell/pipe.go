@@ -39,7 +39,7 @@ func (r *Runner) preparePipe(s *session.Session, args []string, program string) 
 
 	// Keys and records can be meant for either database. The revisions of log and the patch of diff
 	// belong to the database that they come from.
-	if !slices.Contains([]string{"list", "export", "grep"}, line.Spec().Name) {
+	if !slices.Contains([]string{"list", "export", "grep", "get"}, line.Spec().Name) {
 		return nil
 	}
 	return r.checkPipeDatabase(s, program, s.PipeDB)
