@@ -107,6 +107,9 @@ func doubtIfSwallowed(s *session.Session, c *cobra.Command, before []string, wor
 	if !strings.HasPrefix(word, "--") && slices.Contains(flagsWithDashValues, line.Flag.Name) {
 		return false
 	}
+	if line.Flag.Name == "command" && len(s.Settings.Scripts) == 1 {
+		return false // A script that is only a flag fails with its own error, and there is no other script to run.
+	}
 
 	text := fmt.Sprintf("%s is taken as the value of --%s, not as a flag; if that is meant, write --%[2]s=%[3]s",
 		quote.Word(word), line.Flag.Name, quote.ForSh(word))
