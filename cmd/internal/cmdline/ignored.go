@@ -50,7 +50,7 @@ func (spec *Spec) warnOfIgnoredFlags(c *cobra.Command, s *session.Session) {
 			continue
 		}
 		if ignored.Matters == nil || ignored.Matters(c, s) {
-			// Whoever asks for a dry run expects that nothing happens.
+			// Ignoring --dry-run is dangerous, because the user expects nothing to change.
 			s.Tell(ignored.Warning().DoubtIf(ignored.Flag == "dry-run"))
 		}
 	}

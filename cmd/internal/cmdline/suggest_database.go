@@ -99,15 +99,15 @@ func CheckDatabaseOperand(s *session.Session, c *cobra.Command, operands []strin
 	return exit.Usagef("%s: %s is not a key; nothing was changed", c.Name(), quote.Word(other))
 }
 
-// isDatabaseOperand is dbpath.IsDatabase for each of thousands of keys. It needs only one system
-// call for a word that names no file.
+// isDatabaseOperand is like dbpath.IsDatabase, but needs only one system call for a word that
+// names no file. That matters in a command with thousands of keys.
 func isDatabaseOperand(word string) bool {
 	_, err := os.Stat(word)
 	return err == nil && dbpath.IsDatabase(word)
 }
 
-// mayHaveBeenKey reports whether the database has a version of a key, even a deleted one, or an
-// error leaves that open.
+// mayHaveBeenKey reports whether the database has any version of a key, even a deleted one. It
+// also returns true if an error prevents it from finding out.
 func mayHaveBeenKey(s *session.Session, key string) bool {
 	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil {

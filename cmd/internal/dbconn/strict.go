@@ -91,7 +91,7 @@ func (c *Conn) EndCommand(err error) error {
 }
 
 // CheckStrict returns an error if strict mode refuses the writes of the running command. Every
-// write checks that, so a command needs to call it only before it changes something else.
+// write calls it, so a command needs to call it only before it changes something outside the database.
 func (c *Conn) CheckStrict() error {
 	if !c.options.Strict {
 		return nil

@@ -46,7 +46,7 @@ func (r *Runner) preparePipe(s *session.Session, args []string, program string) 
 }
 
 // printsPlainValue reports whether a line prints a value or a report, as opposed to keys or rows.
-// mode is the output mode of the shell. Pipes that users rely on depend on this exact list.
+// mode is the output mode of the shell. Changing this list would send existing pipes to another database.
 func printsPlainValue(line *cmdline.Line, args []string, mode format.Mode) bool {
 	if named, err := format.ParseMode(line.Values["mode"]); err == nil {
 		mode = named
