@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kvsh/cmd/internal/changes"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
@@ -95,8 +96,12 @@ func confirmCount(ctx context.Context, s *session.Session, store dbconn.Reader, 
 	}
 
 	current, err := dbconn.NewestRev(ctx, store)
-	if err == nil && current != newest {
+	if err != nil {
+		return err
+	}
+	current = changes.LastVisibleRev(ctx, s, newest+1, current)
+	if current != newest {
 		return exit.Refusedf("rev %d was written in the meantime; nothing was undone", current).WithHint("see the last transactions", "log")
 	}
-	return err
+	return nil
 }

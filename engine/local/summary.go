@@ -28,6 +28,33 @@ func (t *familyTx) Summarize(rev engine.Rev, filter *view.KeyFilter, maxNames in
 	return sum, err
 }
 
+// CountReserved implements view.Summarizer.
+func (t *familyTx) CountReserved(rev engine.Rev) (n int64, err error) {
+	db, err := t.db.withHistoryFrom(t.ctx, rev-1)
+	if err != nil {
+		return 0, err
+	}
+	count := func(*table.Version) error {
+		n++
+		return nil
+	}
+	err = view.Records(t.ctx, db.dir, rev, rev, func(r *log.Record) error {
+		tables := ingestCursor{db: db, record: r, unread: reservedKeys()}
+		return r.Each(func(op *log.Operation) error {
+			if op.Op != log.OpIngest {
+				return nil
+			}
+			return tables.readTable(t.ctx, op.Table, count)
+		})
+	})
+	return n, err
+}
+
+// reservedKeys selects the keys of the reserved families, whose names begin with a dot.
+func reservedKeys() table.Query {
+	return table.Query{Lo: []byte{'.'}, Hi: []byte{'.' + 1}, KeysOnly: true}
+}
+
 // A largeCommit is a record that ingests tables.
 type largeCommit struct {
 	db     *DB
@@ -42,8 +69,7 @@ func (c largeCommit) summarize(ctx context.Context, filter *view.KeyFilter, maxN
 	if err != nil {
 		return view.Summary{}, err
 	}
-	// The name of a reserved family begins with a dot.
-	reserved, err := c.scan(ctx, table.Query{Lo: []byte{'.'}, Hi: []byte{'.' + 1}, KeysOnly: true}, 0)
+	reserved, err := c.scan(ctx, reservedKeys(), 0)
 	if err != nil {
 		return view.Summary{}, err
 	}

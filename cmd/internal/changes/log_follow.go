@@ -14,6 +14,7 @@ import (
 	"kvsh/engine"
 	"kvsh/engine/local"
 	"kvsh/engine/log"
+	"kvsh/engine/repair"
 	"kvsh/engine/view"
 )
 
@@ -61,11 +62,15 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 	}
 
 	limit, searchFrom := w.request.Limit, engine.Rev(0)
-	if limit < 0 {
-		limit, searchFrom = defaultBacklog, newest+1-min(defaultBacklog, newest)
-	}
 	if limit == 0 || newest == 0 {
 		return ranges, nil
+	}
+	if limit < 0 {
+		start, err := w.startOfDefaultBacklog(ctx, newest)
+		if err != nil {
+			return nil, err
+		}
+		limit, searchFrom = defaultBacklog, start
 	}
 
 	shown := 0
@@ -99,6 +104,21 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 	})
 	slices.Reverse(ranges)
 	return ranges, err
+}
+
+// startOfDefaultBacklog returns the revision at which the last defaultBacklog visible transactions
+// begin, whether they are selected or not.
+func (w *CommitWriter) startOfDefaultBacklog(ctx context.Context, newest engine.Rev) (engine.Rev, error) {
+	start, found := newest, 0
+	err := EachVisibleCommit(ctx, w.s, 1, newest, func(r *repair.Record) error {
+		start = r.Rev
+		found++
+		if found == defaultBacklog {
+			return query.ErrEnough
+		}
+		return nil
+	})
+	return start, err
 }
 
 // followRanges follows each range in turn, and finishes the output.

@@ -19,8 +19,8 @@ import (
 	"kvsh/repl/words"
 )
 
-// Tab offers the newest revisions, at most revisionsShown. To find the revisions that begin with
-// the typed digits, it reads up to revisionsRead.
+// Tab offers the newest revisions, at most revisionsShown. To find visible revisions that begin
+// with the typed digits, it reads up to revisionsRead.
 const (
 	revisionsShown = 10
 	revisionsRead  = 1000
@@ -53,15 +53,11 @@ func completeRevisions(s *session.Session, word string) lookup {
 
 // recentRevisions returns the latest revisions that begin with digits, newest first.
 func recentRevisions(ctx context.Context, s *session.Session, newest engine.Rev, digits string) []repl.Candidate {
-	toRead := engine.Rev(revisionsShown)
-	if digits != "" {
-		toRead = revisionsRead
-	}
-	oldest := newest - min(toRead, newest) + 1
+	oldest := newest - min(revisionsRead, newest) + 1
 
 	var found []repl.Candidate
 	now := time.Now()
-	_ = changes.EachCommit(ctx, s, oldest, newest, func(r *repair.Record) error {
+	_ = changes.EachVisibleCommit(ctx, s, oldest, newest, func(r *repair.Record) error {
 		text := strconv.FormatUint(uint64(r.Rev), 10)
 		if r.Bad == "" && strings.HasPrefix(text, digits) {
 			found = append(found, repl.Candidate{Text: text, Note: revisionNote(r, now)})
