@@ -130,3 +130,46 @@ func TestUndoOfRenewedObjectOffersMerge(t *testing.T) {
 		t.Errorf("undo --rev 2 exits with %d and says %q, want 1 and the merge", code, said)
 	}
 }
+
+// A range between two times from the log either has all transactions with those times, or names
+// the revisions that do.
+func TestUndoBetweenPrintedTimes(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "t.kv")
+	start := time.Now().UTC().Add(-24 * time.Hour).Truncate(time.Hour)
+	now := start
+	db, err := local.Open(path, local.Options{Now: func() time.Time { return now }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, ms := range []time.Duration{0, 10_200, 10_700, 12_100, 12_900, 20_000, 60_300, 90_000} {
+		now = start.Add(ms * time.Millisecond)
+		if err := engine.Set(t.Context(), db, fmt.Sprint("k", i+1), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, c := range []struct {
+		flags    string // @ stands for the date and the hour.
+		reverted int
+		advice   string
+	}{
+		{"--rev @00:10Z..@00:12Z", 2, "--rev 2..5 "},
+		{"--rev @00:10Z..@00:10Z", 0, "--rev 2..3 "},
+		{"--rev 3..@00:12Z", 1, "--rev 3..5 "},
+		{"--rev @00:10.200Z..@00:12.100Z", 2, "--rev 2..4 "},
+		{"--rev @00:20Z..", 2, "--rev 6..8 "},
+		{"--rev @00:10Z..@00:13Z", 4, ""},
+		{"--rev @00:10Z..@00:12Z --key k2", 1, ""},
+		{"--rev @00:10Z..@01Z", 5, ""},
+	} {
+		flags := strings.ReplaceAll(c.flags, "@", start.Format("2006-01-02T15:"))
+		_, out, said := invoke(t, "undo -q --dry-run "+flags, path)
+		isAdviceRight := strings.Contains(said, c.advice) && (said == "") == (c.advice == "")
+		if got := strings.Count(out, "\n"); got != c.reverted || !isAdviceRight {
+			t.Errorf("undo %s reverts %d keys and says %q, want %d and %q", flags, got, said, c.reverted, c.advice)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/changes"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/repair"
+)
+
+// This file tells the user if a range to undo has more or fewer writes than it seems to have.
+
+// noteSeveralAuthors names the authors of the selected writes in a range, if there are several. The
+// writes of all but one may be good, and they cause no conflict because they are inside the range.
+func noteSeveralAuthors(ctx context.Context, s *session.Session, r *undoRequest) {
+	if r.Through <= r.Rev || r.Author != "" || s.Settings.Quiet { // -q would hide the note
+		return
+	}
+	if names := r.authorsBetween(ctx, s, r.Rev, r.Through); len(names) > 1 {
+		s.Note("the range has writes by " + session.JoinFirst(names, int64(len(names))) + "; --author reverts only one author's")
+	}
+}
+
+// warnOfSplitTimes warns if a range leaves out selected writes that log prints with the very time of
+// its start or its end. A time is an instant, so a range up to 08:00:05 excludes 08:00:05.2. If the
+// range is empty, r.Rev and r.Through are 0.
+func warnOfSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) {
+	if !slices.ContainsFunc(strings.Split(r.span, ".."), hasSeconds) {
+		return
+	}
+	whole, err := spanQuery{text: r.span, isExact: true, coversPrintedTimes: true}.resolve(ctx, s)
+	if err != nil {
+		return
+	}
+
+	hasWrites := func(from, to engine.Rev) bool { return len(r.authorsBetween(ctx, s, from, to)) > 0 }
+	lacksStart := whole.From < r.Rev && hasWrites(whole.From, r.Rev-1)
+	lacksEnd := whole.To > r.Through && hasWrites(max(whole.From, r.Through+1), whole.To)
+	if lacksStart || lacksEnd {
+		s.Warn(fmt.Sprintf("the range leaves out transactions that log shows with the same times; --rev %d..%d includes them",
+			whole.From, cmp.Or(whole.To, r.Through)))
+	}
+}
+
+// authorsBetween returns the quoted and sorted names of the authors who have made selected writes
+// between two revisions, both inclusive. Every large transaction counts as having selected keys.
+func (r *undoRequest) authorsBetween(ctx context.Context, s *session.Session, from, to engine.Rev) []string {
+	isSelected := func(w engine.Write) bool {
+		return r.Selects == nil || (w.Family == s.Settings.Family && r.Selects(w.Key))
+	}
+	authors := make(map[string]bool)
+	_ = changes.EachVisibleCommit(ctx, s, from, to, func(t *repair.Record) error { // the undo reports its own errors
+		hasAuthor := r.Author == "" || t.Author == r.Author
+		hasKeys := t.Imported > 0 || slices.ContainsFunc(t.Writes, isSelected)
+		if hasAuthor && hasKeys {
+			authors[quote.Word(t.Author)] = true
+		}
+		return nil
+	})
+	return slices.Sorted(maps.Keys(authors))
+}
