@@ -37,6 +37,10 @@ const (
 // DefaultKeep is the default value of Keep.
 const DefaultKeep = "7d"
 
+// HistoryLimit is the size in bytes above which a directory trims its history earlier than Keep
+// says, provided that the history is also larger than the live data and Keep is not forever.
+const HistoryLimit = 1 << 30
+
 // Defaults lists every setting with its default value.
 var Defaults = []Setting{{Fsync, Always}, {Keep, DefaultKeep}, {Replica, "off"}}
 
