@@ -84,7 +84,7 @@ func (c *Conn) Undo(ctx context.Context, o history.UndoOptions) (history.UndoRes
 	case c.tx != nil, c.group != nil:
 		return history.UndoResult{}, WriteResult{}, engine.ErrUnsupported
 	}
-	if err := c.Refusal(); err != nil {
+	if err := cmp.Or(c.checkEarlierLines(), c.Refusal()); err != nil {
 		return history.UndoResult{}, WriteResult{}, err
 	}
 

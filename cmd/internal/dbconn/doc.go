@@ -6,6 +6,7 @@
 //
 //	when                   what happens                                      file
 //	--readonly             it is refused                                     write.go
+//	failed begin, .set cf  it is refused                                     write.go
 //	a transaction is open  it is staged, and queued if the command succeeds  tx.go
 //	--dry-run              it runs, is previewed, and is rolled back         dryrun.go
 //	a script has a group   it is committed with its neighbors, in one fsync  group.go

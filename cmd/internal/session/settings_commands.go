@@ -47,7 +47,7 @@ func ShellSettings() []ShellSetting {
 			set: func(s *Session, value string) error {
 				err := engine.CheckFamily(value)
 				if err == nil {
-					s.Settings.Family = value
+					s.Settings.Family, s.Settings.IsFamilyStale = value, false
 				}
 				return err
 			},

@@ -143,6 +143,7 @@ func openDatabase(ctx context.Context, s *session.Session, args []string) error 
 		return fmt.Errorf(".open %s: %w", quote.Word(args[0]), err)
 	}
 	s.Settings.DB, s.Settings.ReadOnly, s.Settings.Family = args[0], key.ReadOnly, ""
+	s.Settings.IsFamilyStale = false
 	if s.PipeDB != "" {
 		// The pipe of a .read gets the database that is open at its first output, however short.
 		_ = s.Data.Flush() // The next flush returns the error again.

@@ -11,10 +11,18 @@ import (
 	"kvsh/repl/words"
 )
 
-// protectPreviousDatabase handles a failure with --keep-going. If c was to select another database,
-// the commands that follow must not run on the current one. It returns the error to report.
-func protectPreviousDatabase(s *session.Session, c words.ScriptCommand, err error) error {
+// guardLaterLines handles a failure with --keep-going. If c was to select a database or a column
+// family, or to begin a transaction, the commands that follow must not write as if it had not been
+// there. It returns the error to report.
+func guardLaterLines(s *session.Session, c words.ScriptCommand, err error) error {
 	commands := failedCommands(c)
+	if slices.ContainsFunc(commands, isSetFamily) {
+		s.Settings.IsFamilyStale = true
+	}
+	if !s.DB.InTx() && leavesTxOpen(commands) {
+		s.DB.HasFailedBegin = true
+	}
+
 	switch {
 	case slices.ContainsFunc(commands, isBeginWithDatabase):
 		return &exit.Error{Err: err, EndsScript: true}
@@ -42,6 +50,21 @@ func failedCommands(c words.ScriptCommand) (commands [][]string) {
 }
 
 func isOpenCommand(line []string) bool { return line[0] == ".open" }
+
+func isSetFamily(line []string) bool { return len(line) > 1 && line[0] == ".set" && line[1] == "cf" }
+
+// leavesTxOpen reports whether the commands would begin a transaction, and not end it.
+func leavesTxOpen(commands [][]string) (isOpen bool) {
+	for _, line := range commands {
+		switch strings.ToLower(commandWord(line)) {
+		case "begin":
+			isOpen = true
+		case "commit", "rollback":
+			isOpen = false
+		}
+	}
+	return isOpen
+}
 
 // isBeginWithDatabase reports whether a line has the command begin and the flag -d, however wrong
 // the rest of it is. Such a line can fail before begin gets to run.

@@ -95,7 +95,7 @@ func (r *Runner) script(ctx context.Context, s *session.Session, sc session.Scri
 			return nil
 		}
 		if lineErr != nil && s.Settings.KeepGoing {
-			lineErr = protectPreviousDatabase(s, c, lineErr)
+			lineErr = guardLaterLines(s, c, lineErr)
 		}
 		if err := endLine(ctx, s, c, lineErr, run); err != nil {
 			return err
