@@ -40,3 +40,18 @@ func TestCommandLineOverridesRCFile(t *testing.T) {
 		}
 	}
 }
+
+func TestTryOverridesRCFile(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	if err := errors.Join(os.Mkdir("kvsh", 0o700), os.WriteFile("kvsh/rc", []byte(".open usual.kv\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	copied := dir + "/try.kv"
+	cmd.Run(t.Context(), nil, terminal.Streams{
+		In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, InTerminal: true,
+		Editor:    repl.NewPlainEditor(strings.NewReader("set k 1\n"), io.Discard),
+		LookupEnv: variables(map[string]string{"XDG_CONFIG_HOME": dir, "KVSH_DB": copied, "KVSH_TRY": "\n" + dir + "/real.kv\n" + copied}),
+	})
+	succeed(t, copied, "exists", "k")
+}

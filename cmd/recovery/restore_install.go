@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"kvsh/cmd/internal/backups"
@@ -103,6 +104,9 @@ func (j installJob) report(result *installation, dir string) {
 	oldPath := result.oldPath
 	if !filepath.IsAbs(oldPath) {
 		oldPath = ospath.Join(dir, oldPath)
+	}
+	if strings.HasPrefix(oldPath, "-") {
+		oldPath = "./" + oldPath // The commands below must not take it for a flag.
 	}
 	s.Note(text + "; the old database is " + oldPath)
 	result.marker.report()

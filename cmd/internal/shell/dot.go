@@ -138,7 +138,7 @@ func openDatabase(ctx context.Context, s *session.Session, args []string) error 
 	case s.DB.InTx():
 		return exit.Refusedf(".open: a transaction is open").WithHint("run commit or rollback first")
 	}
-	key := dbconn.OpenKey{Path: s.Database(args[0]), ReadOnly: s.Settings.ReadOnly && !s.DB.IsDamaged, Wait: s.Settings.EngineWait(), Author: s.Author()}
+	key := dbconn.OpenKey{Path: s.Database(args[0]), ReadOnly: s.IsReadOnlyByChoice(), Wait: s.Settings.EngineWait(), Author: s.Author()}
 	if err := s.DB.Switch(key); err != nil {
 		return fmt.Errorf(".open %s: %w", quote.Word(args[0]), err)
 	}
@@ -163,7 +163,7 @@ const greetingKeys = 100_000
 var GreetingTimeLimit = 100 * time.Millisecond
 
 // Greet tells the user how many keys and which column families a database has, or that it does not exist or is damaged. A
-// damaged database becomes read-only until it is repaired.
+// damaged database becomes read-only until it is repaired or restored.
 func Greet(ctx context.Context, s *session.Session) {
 	keys, counted := int64(0), false
 	var families []string
