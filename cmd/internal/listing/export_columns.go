@@ -24,6 +24,9 @@ import (
 // key.
 const maxColumns = 16383
 
+// keyColumnHint is the advice if a key column has the name of a field.
+const keyColumnHint = "choose another name for the key column, or leave the keys out with --number"
+
 var errTooManyFields = fmt.Errorf("the values have more than %d fields", maxColumns)
 
 // exportColumns describes the columns of an exported table, and counts what does not fit into them.
@@ -207,7 +210,7 @@ func (c *columnSurvey) result() (*exportColumns, error) {
 		columns.keyColumns = c.keyParts
 	case c.discovered[layout.Key]:
 		return nil, exit.Usagef("the values already have a field named %s", quote.Word(layout.Key)).
-			WithHint("choose another name for the key column, or leave the keys out with --number")
+			WithHint(keyColumnHint)
 	default:
 		columns.keyColumns, columns.whyNotSplit = []string{layout.Key}, whyNotSplit
 	}
