@@ -158,6 +158,9 @@ func countDeletes(tx engine.Tx, r engine.Range, p *session.Preview, family strin
 		}
 		p.Add(family, history.Difference{Key: e.Key, Old: &e})
 		n++
+		if n == int64(shown.Limit) {
+			break // Leave any refusal to the count, which sees the whole selection.
+		}
 	}
 
 	mayHaveMore := n == int64(shown.Limit)

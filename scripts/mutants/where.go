@@ -32,8 +32,18 @@ var refusalMutants = []mutant{
 		tests: "^TestObjectsAreNotEmptyValues$",
 	},
 	{
+		name: "where: a limit does not excuse a typo", promise: "del deletes only what was meant", file: "cmd/internal/query/where.go",
+		old: `return mergeAndCheck()`, new: `return nil`,
+		tests: "^TestScripts$/^where_limit$",
+	},
+	{
+		name: "where: list says that its glob is a key", promise: "del deletes only what was meant", file: "cmd/internal/query/key_or_glob.go",
+		old: `isKey = true`, new: `isKey = false`,
+		tests: "^TestScripts$/^key_or_glob$",
+	},
+	{
 		name: "where: a limit does not hide a member", promise: "a correct condition is not refused", file: "cmd/internal/query/where.go",
-		old: `limit > 0 && n == limit`, new: `false`,
+		old: `err != nil && unread != nil`, new: `false && unread != nil`,
 		tests: "^TestObjectsAreNotEmptyValues$",
 	},
 	{

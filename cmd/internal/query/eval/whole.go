@@ -94,16 +94,6 @@ func (m *Machine) selectsText(ctx context.Context, object []byte) bool {
 	})
 }
 
-// LookForMember observes only whether a value is an object with the member "value", and reports
-// whether any has been so far. Call it only if TakesObjectsForEmpty.
-func (m *Machine) LookForMember(value []byte) bool {
-	hasField := m.fields.Find("", value)[m.whole.testID].Kind != field.Missing
-	if hasField && isObject(value) {
-		m.Seen.Whole.MemberSeen = true
-	}
-	return m.Seen.Whole.MemberSeen
-}
-
 func isObject(value []byte) bool {
 	return field.Members(bytes.TrimPrefix(value, []byte("\ufeff")), func(_, _ []byte) {})
 }
