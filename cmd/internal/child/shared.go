@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 
+	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/terminal"
 )
 
@@ -128,7 +129,8 @@ func (m *merger) close(ctx context.Context) (err error) {
 			continue
 		}
 		r.catchUp()
-		cat := exec.Command("cat")
+		path, findErr := execpath.Find("cat")
+		cat := &exec.Cmd{Path: path, Args: []string{"cat"}, Err: findErr}
 		cat.Stdin, cat.Stdout, cat.SysProcAttr = r.pipe, m.file, &syscall.SysProcAttr{Setsid: true}
 		if !r.isOver && cat.Start() == nil {
 			go cat.Wait()

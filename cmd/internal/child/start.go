@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/terminal"
@@ -77,25 +78,28 @@ var errNoKeeper = errors.New("the process that supervises the program was killed
 
 // IsProgram reports whether a word that the user has typed names a program that kvsh would run.
 func IsProgram(word string) bool {
-	_, err := exec.LookPath(word)
+	_, err := execpath.Find(word)
 	return err == nil || errors.Is(err, exec.ErrDot)
 }
 
 // resolve returns the path of the program and its whole environment.
 func (c *Command) resolve() (path string, env []string, err error) {
-	found := exec.Command(c.Words[0])
-	if errors.Is(found.Err, exec.ErrDot) && !c.IsImplied {
-		found.Err = nil
+	path = c.Words[0]
+	if !strings.Contains(path, "/") {
+		path, err = execpath.Find(path)
+	}
+	if errors.Is(err, exec.ErrDot) && !c.IsImplied {
+		err = nil
 	}
 	hasNUL := func(text string) bool { return strings.Contains(text, "\x00") }
 	if slices.ContainsFunc(c.Words, hasNUL) || slices.ContainsFunc(c.Env, hasNUL) {
-		found.Err = syscall.EINVAL
+		err = syscall.EINVAL
 	}
-	if found.Err != nil {
-		return "", nil, exit.CannotRun(c.Words[0], found.Err)
+	if err != nil {
+		return "", nil, exit.CannotRun(c.Words[0], err)
 	}
-	found.Env = slices.Concat(os.Environ(), c.Env, []string{"KVSH_DB=" + c.DB})
-	return found.Path, found.Environ(), nil // without duplicates
+	program := exec.Cmd{Env: slices.Concat(os.Environ(), c.Env, []string{"KVSH_DB=" + c.DB})}
+	return path, program.Environ(), nil // without duplicates
 }
 
 // Replace replaces kvsh with the program, which gets the standard streams of the process. It returns only if that fails.
@@ -247,7 +251,7 @@ func startKeeper() (*keeperProcess, error) {
 		defer os.Remove(self)
 	}
 	if err != nil { // as in a chroot without /proc
-		self, err = exec.LookPath(os.Args[0])
+		self, err = execpath.Find(os.Args[0])
 	}
 	if err != nil {
 		return nil, err

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"time"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
@@ -121,6 +121,6 @@ func FindRemote() string {
 			return path
 		}
 	}
-	path, _ := exec.LookPath(remoteProgram)
+	path, _ := execpath.Find(remoteProgram)
 	return path
 }

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
+	"kvsh/cmd/internal/execpath"
 	"kvsh/cmd/internal/exit"
 )
 
@@ -75,7 +75,7 @@ func (t *Terminal) AllowScrolling() {
 	}
 	program, _, _ := strings.Cut(t.pager.filter.Command, " ")
 	if filepath.Base(program) == "less" {
-		_, err := exec.LookPath(program)
+		_, err := execpath.Find(program)
 		t.pager.mayScroll = err == nil
 	}
 }
