@@ -14,7 +14,7 @@
 //	start.go    starts a program, in a new or reused keeper
 //	run.go      waits for a program, and decides about the processes that it leaves behind
 //	stop.go     stops a run after a signal, a deadline or a lost lease
-//	policy.go   the delays before SIGTERM and SIGKILL
+//	policy.go   the reaction to each signal, and the delays before SIGTERM and SIGKILL
 //	keeper.go   the keeper process
 //	orphans.go  the order in which a keeper terminates what a program has left behind
 //	pipes.go    tells the pipes that carry data from the pipes that carry messages

@@ -1,11 +1,12 @@
 package child
 
 import (
+	"slices"
 	"syscall"
 	"time"
 )
 
-// A Policy says how a run is stopped. A signal to kvsh is passed on to the program. A second
+// A Policy says how a run is stopped. The table reactions says which signals stop it. A second
 // SIGTERM kills all processes of the run, and a third one ends kvsh. At a deadline, all processes
 // get SIGTERM. The policies differ in when SIGKILL follows:
 //
@@ -60,11 +61,49 @@ func (p Policy) grace() time.Duration {
 	return grace
 }
 
+// A reaction is what a run does about a signal to kvsh.
+type reaction int
+
+const (
+	// ignore keeps the signal from the program.
+	ignore reaction = iota
+
+	// forward passes the signal on, and nothing else.
+	forward
+
+	// stop passes the signal on, and stops the run. The signal ends the context of the command too.
+	stop
+
+	// mayStop passes the signal on. The run counts as stopped only if the program then exits within
+	// the grace period. After SIGQUIT, for example, nginx exits with 0, but Java prints its threads
+	// and goes on.
+	mayStop
+)
+
+// reactions holds the reaction to each signal under each policy. A job gets no signal that does not
+// stop it, because it would fail if it died of one. A worker also has its own use for SIGUSR1.
+var reactions = [...][Transparent + 1]reaction{
+	syscall.SIGHUP:   {Ordinary: stop, Patient: stop, Job: stop, Transparent: forward},
+	syscall.SIGINT:   {Ordinary: stop, Patient: stop, Job: stop, Transparent: forward},
+	syscall.SIGTERM:  {Ordinary: stop, Patient: stop, Job: stop, Transparent: forward},
+	syscall.SIGQUIT:  {Ordinary: mayStop, Patient: mayStop, Job: stop, Transparent: forward},
+	syscall.SIGUSR1:  {Ordinary: forward, Patient: forward, Job: ignore, Transparent: forward},
+	syscall.SIGUSR2:  {Ordinary: forward, Patient: forward, Job: ignore, Transparent: forward},
+	syscall.SIGALRM:  {Ordinary: forward, Patient: forward, Job: ignore, Transparent: forward},
+	syscall.SIGWINCH: {Ordinary: forward, Patient: forward, Job: ignore, Transparent: forward},
+}
+
+func (p Policy) reactionTo(sig syscall.Signal) reaction { return reactions[sig][p] }
+
 // signals returns the signals to kvsh that concern a run.
-func (p Policy) signals() []syscall.Signal {
-	signals := []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM}
-	if p == Transparent {
-		signals = append(signals, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGWINCH)
+func (p Policy) signals() (signals []syscall.Signal) {
+	for sig := range syscall.Signal(len(reactions)) {
+		if p.reactionTo(sig) != ignore {
+			signals = append(signals, sig)
+		}
 	}
 	return signals
 }
+
+// canStop reports whether sig stops a run under some policy.
+func canStop(sig syscall.Signal) bool { return slices.Contains(reactions[sig][:], stop) }

@@ -129,7 +129,7 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 
 	r := &Run{command: c, terminal: t, ctx: ctx, signals: make(chan os.Signal, 16), received: map[syscall.Signal]time.Time{}}
 	notify(r.signals, c.Policy.signals()...)
-	proc.SupervisedChildren.Add(1)
+	r.countAsSupervised(1)
 
 	err = cmp.Or(ctx.Err(), r.streams.open(&c))
 	pid := 0
@@ -158,7 +158,15 @@ func (r *Run) releaseSignals() {
 	if r.terminal.Signals != nil {
 		r.terminal.Signals.Drain()
 	}
-	proc.SupervisedChildren.Add(-1)
+	r.countAsSupervised(-1)
+}
+
+// countAsSupervised adds delta to the counters that make the signal watcher leave signals to a run.
+func (r *Run) countAsSupervised(delta int32) {
+	proc.SupervisedChildren.Add(delta)
+	if r.command.Policy.reactionTo(syscall.SIGQUIT) != stop {
+		proc.QuitReceivers.Add(delta)
+	}
 }
 
 func (r *Run) start(l *launch) (pid int, err error) {

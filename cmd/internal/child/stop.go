@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"syscall"
@@ -36,13 +37,23 @@ func (r *Run) onOverdue() {
 	}
 }
 
-// onSignal handles a signal that kvsh has received. Repeated signals escalate as Policy describes.
+// onSignal handles a signal that kvsh has received.
 func (r *Run) onSignal(sig syscall.Signal) {
-	if r.command.Policy == Transparent {
-		r.keeper.send(orderForward, int(sig))
-		return
+	switch r.command.Policy.reactionTo(sig) {
+	case forward:
+		// The signal is not meant for a sh or ssh that kvsh has added, and would only kill it.
+		if !r.command.IsWrapper && !r.command.IsImplied {
+			r.keeper.send(orderForward, int(sig))
+		}
+	case mayStop:
+		r.interrupt(cmp.Or(r.stopCause, proc.CauseOf(sig)), sig)
+	case stop:
+		r.onStopSignal(sig)
 	}
+}
 
+// onStopSignal handles a signal that stops the run. Repeated signals escalate as Policy describes.
+func (r *Run) onStopSignal(sig syscall.Signal) {
 	isFirst := len(r.received) == 0
 	previous, isRepeated := r.received[sig]
 	if isRepeated && time.Since(previous) < repeatDelay {
@@ -80,12 +91,18 @@ func (r *Run) killsIfRepeated(sig syscall.Signal) bool {
 // with the whole process group. But only the keeper can tell whether it came before the program
 // exited.
 func (r *Run) onKeeperSignal(sig syscall.Signal) {
-	if r.command.Policy == Transparent {
-		return
+	switch r.command.Policy.reactionTo(sig) {
+	case mayStop:
+		r.stopCause = cmp.Or(r.stopCause, proc.CauseOf(sig))
+		r.timers.survived = time.After(grace)
+	case stop:
+		r.stopCause = cmp.Or(r.stopCause, proc.CauseOf(sig))
+		r.raise(sig)
 	}
-	if r.stopCause == nil {
-		r.stopCause = proc.CauseOf(sig)
-	}
+}
+
+// raise lets sig stop kvsh itself.
+func (r *Run) raise(sig syscall.Signal) {
 	if r.terminal.Signals != nil {
 		r.terminal.Signals.Raise(sig)
 	}
@@ -104,9 +121,9 @@ func (r *Run) interrupt(cause error, sig syscall.Signal) {
 
 	policy := r.command.Policy
 	switch {
-	case sig == syscall.SIGHUP && policy == Patient:
-		// The program may reload and go on.
-		r.timers.reloaded = time.After(grace)
+	case sig == syscall.SIGHUP && policy == Patient, policy.reactionTo(sig) == mayStop:
+		// The program may reload or print its threads, and go on.
+		r.timers.survived = time.After(grace)
 	case sig != syscall.SIGINT || policy == Job:
 		r.expectEnd(policy.grace())
 	case !r.terminal.InTerminal:
@@ -124,12 +141,16 @@ func (r *Run) passOnSignals() {
 	r.heldBack = nil
 }
 
-// onReloaded withdraws a stop by SIGHUP, which the program has outlived by the grace period.
-func (r *Run) onReloaded() {
-	if !r.isEnding && r.stopCause == proc.CauseOf(syscall.SIGHUP) {
+// onSurvived withdraws a stop by SIGHUP or SIGQUIT, which the program has outlived by the grace
+// period.
+func (r *Run) onSurvived() {
+	isSurvivable := r.isStoppedBy(syscall.SIGHUP) || r.isStoppedBy(syscall.SIGQUIT)
+	if isSurvivable && !r.isEnding {
 		r.stopCause = nil
 	}
 }
+
+func (r *Run) isStoppedBy(sig syscall.Signal) bool { return r.stopCause == proc.CauseOf(sig) }
 
 // terminate stops the run for a reason other than a signal. The order says which processes get
 // SIGTERM.

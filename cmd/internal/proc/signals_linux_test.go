@@ -26,7 +26,6 @@ func TestCatchUp(t *testing.T) {
 		w.CatchUp()
 		got := context.Cause(ctx)
 		signal.Stop(w.signals)
-		signal.Stop(w.arrived)
 		if want := CauseOf(syscall.SIGTERM); got != want {
 			t.Fatalf("after SIGTERM, Cause() = %v, want %v", got, want)
 		}
