@@ -43,6 +43,17 @@ func (db *DB) deadRangeAfterFlush(ctx context.Context, base *view.Base, tail *lo
 	return dead, nil
 }
 
+// isDeadRangeUseful reports whether the tables have a version that the dead range lets scans skip.
+func isDeadRangeUseful(base *view.Base) bool {
+	dead := base.Man.DeadRange()
+	if dead.IsEmpty() {
+		return false
+	}
+	src := base.SelectAll().Source(table.Query{Lo: []byte(dead.Lo), Hi: []byte(dead.Hi), KeysOnly: true})
+	defer src.Close()
+	return src.Next()
+}
+
 // A deadRangeFinder finds the dead range of the tables after a flush. See manifest.DeadRange.
 type deadRangeFinder struct {
 	ctx      context.Context

@@ -53,6 +53,7 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 		return nil, err
 	}
 	man = base.Man.Clone()
+	man.Settings = man.SettingsFor(manifest.AfterErasure)
 	man.Merge = nil
 	man.Tables, err = e.copyTables(base, end.Rev)
 	if err != nil {

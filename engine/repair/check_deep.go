@@ -31,7 +31,7 @@ func (c *checker) probe() error {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
 	defer b.Release()
-	if err := b.OpenAll(); err != nil {
+	if err := b.OpenAll(end.Rev); err != nil {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
 
