@@ -12,7 +12,6 @@ import (
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/log"
 	"kvsh/engine/progress"
 	"kvsh/engine/repair"
 	"kvsh/engine/syncer"
@@ -85,8 +84,7 @@ func checkSynced(ctx context.Context, old *local.DB, path string) (bool, error) 
 
 // mayAffectCurrentState reports whether a fault is neither in old history nor in a write that was never acknowledged.
 func mayAffectCurrentState(f repair.Fault) bool {
-	isMissingHistory := f.File == log.HistoryDir
-	return !f.OnlyHistory && !isMissingHistory && f.Acknowledged != repair.AcknowledgedNo
+	return !f.OnlyHistory && f.Acknowledged != repair.AcknowledgedNo
 }
 
 // damagedIfUnreadable counts it as damage if a file of the old database cannot be read, because that must not prevent a restore either.

@@ -129,7 +129,7 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 	rev := p.Before.Rev + 1
 	f := Fault{
 		File: p.Seg.File(), Offset: p.Before.Offset, Rev: rev, Reason: p.Bad,
-		Acknowledged: c.acknowledged(rev), OnlyHistory: c.isFlushed(rev),
+		Acknowledged: c.acknowledged(rev), OnlyHistory: c.isFlushed(rev) && c.endsInHistory(p),
 	}
 	if c.isInTornTail(p) {
 		f.Acknowledged = AcknowledgedNo
@@ -151,6 +151,19 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 		c.hasUnknownAck = true
 	}
 	c.addLogFault(f)
+}
+
+// endsInHistory reports whether the last record that a damaged piece may have destroyed is known to
+// be in the tables.
+func (c *checker) endsInHistory(p *log.Piece) bool {
+	if p.ResumesAt != 0 {
+		return p.ResumesAt <= c.man.Flushed.Rev+1
+	}
+
+	// Only MARK says where the log ended, and MARK may be out of date in a copy or after a restart.
+	end := c.mark.Pos
+	isPastMark := p.Seg.First > end.Segment || (p.Seg.First == end.Segment && p.End > end.Offset)
+	return c.hasMark && !isPastMark && c.isFlushed(end.Rev)
 }
 
 // isInTornTail reports whether a piece is in the part of the log that recovery will cut off.

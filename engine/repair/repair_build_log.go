@@ -165,7 +165,7 @@ func (w *logWriter) canShare(s *keptSegment, end engine.Rev) bool {
 		return false
 	}
 	info, err := w.db.dir.Stat(s.File())
-	return err == nil && p.to == info.Size()
+	return err == nil && p.from == 0 && p.to == info.Size()
 }
 
 // addFrames adds a run of intact records.
