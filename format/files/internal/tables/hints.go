@@ -27,6 +27,18 @@ func (t *Reader) suggestTab(e *codec.InputError, hasOneColumn bool) *codec.Input
 	return codec.Suggest(e, tab)
 }
 
+// suggestOneColumn adds a suggestion to an error about a table whose title may be the header of its
+// only column. It comes second, so that the limit on suggestions does not hide it.
+func (t *Reader) suggestOneColumn(e *codec.InputError) {
+	if t.mayBeOneColumn && !t.overlooksTab() {
+		e.Suggestions = slices.Insert(e.Suggestions, min(1, len(e.Suggestions)), oneColumnSuggestion())
+	}
+}
+
+func oneColumnSuggestion() codec.Suggestion {
+	return codec.Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}}
+}
+
 // overlooksTab reports whether the input is a TSV file, but detection has not chosen the tab as its separator.
 func (t *Reader) overlooksTab() bool {
 	return t.Kind == TSV && t.Opt.Separator == "" && t.separator != '\t'

@@ -108,17 +108,21 @@ func (t *Reader) detectQuoting() (quotingChoice, error) {
 //	           less than with backslash
 //	backslash  its rows are more regular than with double
 //	double     otherwise, as in RFC 4180
+//
+// If double gives a single column, no style counts as more regular, because it could find more
+// columns only by splitting quoted fields.
 func (t *Reader) csvQuoting() quotingChoice {
 	double := t.sampleWith(t.withQuoting(styleDouble))
 	backslash := t.sampleWith(t.withQuoting(styleBackslash))
 	both := t.sampleWith(t.withQuoting(styleBoth))
 
 	bothIsCertain := both.isValid() && both.isConclusive
-	bothFitsBest := both.regularity() > double.regularity() && both.regularity() >= backslash.regularity()
+	beatsDouble := func(s sample) bool { return !double.isSingleColumn() && s.regularity() > double.regularity() }
+	bothFitsBest := beatsDouble(both) && both.regularity() >= backslash.regularity()
 	switch {
 	case bothIsCertain, bothFitsBest:
 		return settledChoice(both.dialect, t.hasUnprovenEscapes(both))
-	case backslash.regularity() > double.regularity():
+	case beatsDouble(backslash):
 		return settledChoice(backslash.dialect, t.hasUnprovenEscapes(backslash))
 	}
 

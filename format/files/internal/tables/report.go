@@ -201,6 +201,10 @@ func (t *Reader) describeHeader() {
 	if t.header.isGuess || (isOnlyRow && expectsRecords) {
 		t.Report.Guess("which may be a record (see --header)")
 	}
+	isBelowTitle := t.Report.Skipped[AboveHeader] > 0
+	if t.mayBeOneColumn && isBelowTitle && t.found.IsHeaderUnproven {
+		t.Report.Guess("although the table may have one column (see --separator)")
+	}
 	if len(t.cols.renamed) > 0 {
 		t.Report.Assume("duplicate names numbered" + t.quoteCells(t.cols.renamed...))
 	}

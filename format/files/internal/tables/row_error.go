@@ -25,7 +25,9 @@ func (t *Reader) rowError(reason string) *codec.InputError {
 	if t.In.LineNumber() < t.possibleHeader.lineBelowTitle {
 		line := strconv.FormatInt(t.possibleHeader.lineBelowTitle, 10)
 		skipTitle := codec.Suggestion{Text: "if line " + line + " is the header", Flags: []string{"--header", line}}
-		return codec.Suggest(t.In.LineError(reason, skipTitle), t.otherKeySuggestions()...)
+		e := t.In.LineError(reason, skipTitle)
+		t.suggestOneColumn(e)
+		return codec.Suggest(e, t.otherKeySuggestions()...)
 	}
 	return t.In.LineError(reason, t.otherKeySuggestions()...)
 }
@@ -68,8 +70,7 @@ func (t *Reader) widthMismatch() string {
 // than the header.
 func (t *Reader) longRowSuggestions() (suggestions []codec.Suggestion) {
 	if t.cols.isSingle() && t.separator != ',' && !t.overlooksTab() {
-		oneColumn := codec.Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}}
-		suggestions = append(suggestions, oneColumn)
+		suggestions = append(suggestions, oneColumnSuggestion())
 	}
 	if t.header.lacksFirstName {
 		// --ragged would put each cell under the name of the next column.

@@ -1,0 +1,45 @@
+package tables_test
+
+import (
+	"strings"
+	"testing"
+
+	"kvsh/format/files"
+	"kvsh/format/files/internal/filetest"
+)
+
+func TestOneColumn(t *testing.T) {
+	for _, c := range []struct{ row, lastRow, want string }{
+		{`"{""a"": 1, ""b"": 2}"`, `"{""a"": 1, ""b"": ""x\ny""}"`, `{"a": 1, "b": "x\ny"}`},
+		{`plain`, `"a\"",b"`, `a\",b`},
+		{`"a;b"`, `"a;b\n"`, `a;b\n`},
+		{"\"a\tb\"", "\"c\td\"", "c\td"},
+		{`begin;`, `commit;`, `commit;`},
+
+		// These tables are not RFC 4180.
+		{`"a;b"`, `c,d`, `c,d`},
+		{"a\t", "b\t", "b"},
+	} {
+		for _, rows := range []int{4, 400} {
+			file := "text\n" + strings.Repeat(c.row+"\n", rows) + c.lastRow + "\n"
+			records, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: "t.csv", Number: true, Value: "text"})
+			if err != nil || len(records) != rows+1 || string(records[rows].Value) != c.want {
+				t.Errorf("import of %d rows and %q = %.80s, %v, want %q last", rows, c.lastRow, filetest.Show(records), err, c.want)
+			}
+		}
+	}
+}
+
+func TestTitleMayBeHeaderOfOneColumn(t *testing.T) {
+	const words, figures = "tags\nred;green\nblue;black\n", "point\n1;2\n3;4\n"
+	_, said := filetest.ImportSaying(t, words, files.ImportOptions{Name: "t.csv", Number: true})
+	if !strings.Contains(said, "may have one column") {
+		t.Errorf("import of %q said %q, want a doubt about the separator", words, said)
+	}
+	for _, file := range []string{words, figures} {
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: "t.csv"})
+		if ways := filetest.Ways(err); !strings.Contains(ways, "--separator ,") {
+			t.Errorf("import of %q = %v with %s, want --separator ,", file, err, ways)
+		}
+	}
+}
