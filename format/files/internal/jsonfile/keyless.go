@@ -1,6 +1,10 @@
 package jsonfile
 
-import "slices"
+import (
+	"slices"
+
+	"kvsh/format/files/internal/codec"
+)
 
 // An object that lacks the key field, but has a list of objects with that field, is usually a page
 // of records. It may also be a record whose key is missing, such as an order with its items. Only a
@@ -9,8 +13,8 @@ import "slices"
 // A keylessObject is an object that looks like a page.
 type keylessObject struct {
 	fields     []string
-	itemFields []string // the fields of the first object in its list
-	missingKey error    // the error to report if it turns out to be a record
+	itemFields []string          // the fields of the first object in its list
+	missingKey *codec.InputError // the error to report if it turns out to be a record
 }
 
 // A keyedObject is a record outside any page.
@@ -38,7 +42,7 @@ func (m *jsonReader) admitPage(list recordList) error {
 	object := &keylessObject{
 		fields:     fields,
 		itemFields: namesOf(list.first),
-		missingKey: m.NoFieldError(fields, key, m.fieldSuggestions(m.members, key)),
+		missingKey: m.NoFieldError(fields, key, nil),
 	}
 	if m.firstKeyed == nil {
 		m.firstKeyless = object
@@ -82,7 +86,10 @@ func (r *keyedObject) isLike(object *keylessObject) bool {
 // mix pages and records, so it only reports the guess.
 func (m *jsonReader) admitBesideRecord(object *keylessObject) error {
 	if m.firstKeyed.isLike(object) {
-		return object.missingKey
+		// The text of an earlier object is gone, but any other key must be in the current one too.
+		key := m.Opt.KeyName()
+		others := slices.DeleteFunc(slices.Clone(m.members), func(f member) bool { return f.name == key })
+		return codec.Suggest(object.missingKey, m.fieldSuggestions(others, key)...)
 	}
 	m.Report.Guess("objects without the key taken for pages of records")
 	return nil

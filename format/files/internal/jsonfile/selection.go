@@ -215,6 +215,12 @@ func unwrapMongo(value []byte) []byte {
 	if !bytes.HasPrefix(value, []byte{'{'}) {
 		return value
 	}
+	// Do not decode a large object in vain. The name must begin with $, which may be escaped.
+	inside := bytes.TrimSpace(value[1:])
+	if !bytes.HasPrefix(inside, []byte(`"$`)) && !bytes.HasPrefix(inside, []byte(`"\u0024`)) {
+		return value
+	}
+
 	var wrapped map[string]json.RawMessage
 	if err := json.Unmarshal(value, &wrapped); err != nil || len(wrapped) != 1 {
 		return value
