@@ -17,31 +17,28 @@ import (
 // This file builds the hints about a data file. Most are import commands that the user can paste.
 
 // ImportCommand returns the shell command that imports a file with the keys that it has as a
-// database. It reads the file to find out whether those are row numbers.
-func ImportCommand(path string) notice.Command {
-	snapshot, err := Convert(context.Background(), path, Options{})
-	if err != nil {
-		// The import will explain what it needs.
-		return importCommand(path)
-	}
-	defer snapshot.Close()
-	if snapshot.IsNumbered {
-		return importCommand(path, "--number")
+// database. It reads a sample to find out whether those are row numbers. If the sample does not
+// tell, the import will explain what it needs.
+func ImportCommand(ctx context.Context, path string) notice.Command {
+	_, err := readSample(ctx, files.ImportOptions{Name: path, MayNumber: true})
+	if errors.Is(err, files.ErrNoKey) || suggestsNumbers(err) {
+		records, err := readSample(ctx, files.ImportOptions{Name: path, Number: true})
+		if err == nil && records > 0 {
+			return importCommand(path, "--number")
+		}
 	}
 	return importCommand(path)
 }
 
 // MapImportCommand returns the shell command that imports each field of a JSON object as a key. It
-// reads the file, and returns false unless that is a single object.
-func MapImportCommand(path string) (_ notice.Command, ok bool) {
+// returns false if a sample shows that the file is not a single object.
+func MapImportCommand(ctx context.Context, path string) (_ notice.Command, ok bool) {
 	if files.FormatOfName(path) != files.JSON {
 		return notice.Command{}, false
 	}
-	snapshot, err := convertFile(context.Background(), files.ImportOptions{Name: path, Format: files.JSONMap})
-	if err != nil {
+	if _, err := readSample(ctx, files.ImportOptions{Name: path, Format: files.JSONMap}); err != nil {
 		return notice.Command{}, false
 	}
-	snapshot.Close()
 	return importCommand(path, "--format", files.JSONMap.String()), true
 }
 
