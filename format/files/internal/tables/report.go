@@ -201,8 +201,8 @@ func (t *Reader) describeHeader() {
 	if t.header.isGuess || (isOnlyRow && expectsRecords) {
 		t.Report.Guess("which may be a record (see --header)")
 	}
-	isBelowTitle := t.Report.Skipped[AboveHeader] > 0
-	if t.mayBeOneColumn && isBelowTitle && t.found.IsHeaderUnproven {
+	hasGuessedTitle := t.Opt.Number && t.headerMode == headerDetected && t.Report.Skipped[AboveHeader] > 0
+	if t.mayBeOneColumn && hasGuessedTitle && !slices.ContainsFunc(t.header.names, codec.IsIDName) {
 		t.Report.Guess("although the table may have one column (see --separator)")
 	}
 	if len(t.cols.renamed) > 0 {
