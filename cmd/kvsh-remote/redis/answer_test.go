@@ -43,7 +43,7 @@ func TestDecode(t *testing.T) {
 
 // commitCommand passes every argument that commit.lua names.
 func TestNamedArguments(t *testing.T) {
-	command := new(backend).commitCommand(&store.Transaction{Contest: new(store.Contest)})
+	command := new(backend).commitCommand(&store.Transaction{Contest: new(store.Contest)}, 0)
 	if missing := regexp.MustCompile(`\$\w+`).FindAll(command[0].(*program).text, -1); missing != nil {
 		t.Errorf("commit.lua uses %s, which commitCommand does not pass", missing)
 	}

@@ -47,7 +47,7 @@ func TestEarlyTurnOnRedis(t *testing.T) {
 	}
 	b := far.Backend.(*backend)
 	for _, want := range []int{statusRefused, statusGranted} {
-		command := b.commitCommand(&store.Transaction{Contest: new(store.Contest), ID: "next"})
+		command := b.commitCommand(&store.Transaction{Contest: new(store.Contest), ID: "next"}, 0)
 		command[1+len(b.keys)+11] = time.Hour.Milliseconds() // ARGV[11] makes the gap outlast the test.
 		answer, err := b.do(t.Context(), command...)
 		if v, _ := parseVerdict(answer); err != nil || v.status != want {

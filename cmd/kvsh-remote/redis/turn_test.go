@@ -111,7 +111,7 @@ func TestWhoWaitsForATurn(t *testing.T) {
 		}
 		server.Ask("hset", appHead, turnField, fmt.Sprint(time.Now().Add(-c.age).UnixMilli(), head.Newest-c.laterCommits, " other"))
 		wrongTime := time.Now().AddDate(1, 0, 0)
-		command := b.commitCommand(&store.Transaction{Contest: new(store.Contest), ID: name, Since: head.Newest, SinceStamp: head.Stamp, Now: wrongTime})
+		command := b.commitCommand(&store.Transaction{Contest: new(store.Contest), ID: name, Since: head.Newest, SinceStamp: head.Stamp, Now: wrongTime}, 0)
 		command[1+len(b.keys)+10] = time.Hour.Milliseconds() // ARGV[10] makes a turn outlast the test.
 		answer, err := b.do(t.Context(), command...)
 		if v, _ := parseVerdict(answer); err != nil || v.status != c.want {
