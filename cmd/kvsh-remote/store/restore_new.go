@@ -239,6 +239,7 @@ func (in *installation) makeRoom(size int) error {
 // flush sends the batch, in as many steps as the server requires.
 func (in *installation) flush() error {
 	versions, records := in.versions, in.records
+	defer in.s.checkSpaceAfter(in.ctx, len(versions)+len(records), in.size)
 	in.versions, in.records, in.size = nil, nil, 0
 
 	if err := sendInParts(versions, in.sendVersions, keyTooLarge); err != nil {

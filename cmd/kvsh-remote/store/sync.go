@@ -3,17 +3,28 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
+	"kvsh/engine/syncer"
 )
 
 var (
 	_ history.PartnerLog   = (*Store)(nil)
 	_ history.FamilyLister = (*tx)(nil)
 )
+
+// ForDryRun returns a read-only view for the preview of a sync. If the database has no ID yet, the
+// view behaves as if the sync had stored one. It shares the connections of s, so do not close it.
+func (s *Store) ForDryRun() syncer.Store {
+	view := New(s.b, s.o)
+	view.o.ReadOnly = true
+	view.standInID = rand.Uint64() | 1
+	return view
+}
 
 // partnersSetting holds the partner log as JSON. If two syncs update it at once, one update may be lost until its next sync.
 const partnersSetting = "sync.partners"
