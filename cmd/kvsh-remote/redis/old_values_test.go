@@ -79,7 +79,12 @@ func TestLargeOldValues(t *testing.T) {
 	}
 
 	server.Ask("acl", "setuser", "default", "-hstrlen")
-	storetest.Set(t, db, "unmeasured", 1)
+	err := db.Update(t.Context(), func(tx engine.Tx) error {
+		return errors.Join(tx.Set("a", nil), tx.Set("b", nil), tx.Set("c", nil))
+	})
+	if err != nil {
+		t.Errorf("without HSTRLEN, Update() = %v", err)
+	}
 }
 
 // The script refuses more than 1 GiB of old values without having read them.
