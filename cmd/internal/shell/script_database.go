@@ -19,8 +19,8 @@ func guardLaterLines(s *session.Session, c words.ScriptCommand, err error) error
 	if slices.ContainsFunc(commands, isSetFamily) {
 		s.Settings.IsFamilyStale = true
 	}
-	if !s.DB.InTx() && leavesTxOpen(commands) {
-		s.DB.HasFailedBegin = true
+	if !s.DB.InTx() {
+		s.DB.HasFailedBegin = leavesTxOpen(commands, s.DB.HasFailedBegin)
 	}
 
 	switch {
@@ -51,14 +51,20 @@ func failedCommands(c words.ScriptCommand) (commands [][]string) {
 
 func isOpenCommand(line []string) bool { return line[0] == ".open" }
 
-func isSetFamily(line []string) bool { return len(line) > 1 && line[0] == ".set" && line[1] == "cf" }
+// isSetFamily reports whether a line is .set cf, or a misspelling such as .set cf=NAME.
+func isSetFamily(line []string) bool {
+	return len(line) > 1 && line[0] == ".set" && strings.HasPrefix(strings.ToLower(line[1]), "cf")
+}
 
-// leavesTxOpen reports whether the commands would begin a transaction, and not end it.
-func leavesTxOpen(commands [][]string) (isOpen bool) {
-	for _, line := range commands {
+// leavesTxOpen reports whether a transaction would be open after the commands, given whether one is
+// open before them.
+func leavesTxOpen(commands [][]string, isOpen bool) bool {
+	for i, line := range commands {
+		// The rest of a badly quoted value can look like a command, as in "wait; begin today".
+		isProse := len(line) > 1 && (i > 0 || line[0] == "Begin")
 		switch strings.ToLower(commandWord(line)) {
 		case "begin":
-			isOpen = true
+			isOpen = isOpen || !isProse
 		case "commit", "rollback":
 			isOpen = false
 		}
