@@ -1,3 +1,3 @@
-// Package proc manages the running process. It shuts down cleanly on Ctrl-C, SIGTERM, SIGHUP or a closed pipe, and shows
-// the progress of a long command in a status line on stderr.
+// Package proc manages the running process. It shuts down cleanly on Ctrl-C, SIGTERM, SIGHUP,
+// SIGQUIT or a closed pipe, and shows the progress of a long command in a status line on stderr.
 package proc
