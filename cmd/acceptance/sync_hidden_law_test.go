@@ -137,4 +137,11 @@ func TestPeriodWithOnlyASyncIsEmpty(t *testing.T) {
 			t.Errorf("%q = %d, %q, want %d", line, code, errs, want)
 		}
 	}
+	for span, want := range map[string]string{"1h..": "nothing was committed in that time", "2d..": "undid rev 1:"} {
+		db := filepath.Join(t.TempDir(), "copy.kv")
+		succeed(t, "restore", "--history", "a.kv", "--to", db)
+		if _, _, said := invoke(t, "", db, "undo", "--rev", span); !strings.Contains(said, want) {
+			t.Errorf("undo --rev %s says %q, want %q", span, said, want)
+		}
+	}
 }

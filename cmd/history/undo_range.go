@@ -44,8 +44,9 @@ func warnOfSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) {
 	lacksStart := whole.From < r.Rev && hasWrites(whole.From, r.Rev-1)
 	lacksEnd := whole.To > r.Through && hasWrites(max(whole.From, r.Through+1), whole.To)
 	if lacksStart || lacksEnd {
+		last := changes.LastVisibleRev(ctx, s, whole.From, cmp.Or(whole.To, r.Through))
 		s.Warn(fmt.Sprintf("the range leaves out transactions that log shows with the same times; --rev %d..%d includes them",
-			whole.From, cmp.Or(whole.To, r.Through)))
+			whole.From, last))
 	}
 }
 
