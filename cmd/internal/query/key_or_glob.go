@@ -4,10 +4,11 @@ import (
 	"context"
 	"strings"
 
-	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/dbconn/past"
 	"kvsh/cmd/internal/query/glob"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
+	"kvsh/engine"
 )
 
 // A word such as job[1] can be both a glob and the name of a key. del prefers the key, while a
@@ -38,23 +39,47 @@ func (sel *Selector) warnIfPatternIsKey(ctx context.Context, s *session.Session)
 
 // WarnIfKeyIsPattern warns if an operand that del has taken for a key matches other keys as a glob.
 // A job may delete such a key on purpose, so -q hides the warning unless -y suggests a bulk delete.
-func WarnIfKeyIsPattern(ctx context.Context, s *session.Session, key string) {
+// hasSelection says that the line has a flag such as --limit, which excludes --exact.
+func WarnIfKeyIsPattern(ctx context.Context, s *session.Session, key string, hasSelection bool) {
+	if s.Settings.Quiet && !s.Settings.Yes {
+		return
+	}
 	sel := Selector{Pattern: key}
 	other := sel.otherMatch(ctx, s)
 	if other == "" {
 		return
 	}
-	text := quote.Word(key) + " was read as a key, but is also a glob that matches " + quote.Word(other) +
-		"; if you mean the key, write " + spell(s, glob.Escape(key))
-	s.Tell(notice.AlertIf(s.Settings.Yes, text).As(notice.KindWarning))
+
+	remedy := "add --exact"
+	if hasSelection {
+		remedy = "write " + spell(s, glob.Escape(key))
+	}
+	s.Warn(quote.Word(key) + " was read as a key, but is also a glob that matches " + quote.Word(other) +
+		"; if you mean the key, " + remedy)
 }
 
-// otherMatch returns the first key in the range that is not spelled like the pattern, or "".
-func (sel *Selector) otherMatch(ctx context.Context, s *session.Session) string {
-	for e := range sel.firstEntries(ctx, s, 2) {
-		if e.Key != sel.Pattern {
-			return strings.Clone(e.Key)
-		}
+// otherMatch returns a key that matches the pattern but is not spelled like it, or "". It tests only
+// the first keys with the pattern's prefix, so that del '*.log' does not scan a large database.
+func (sel *Selector) otherMatch(ctx context.Context, s *session.Session) (other string) {
+	const maxKeys = 1000
+	r, err := sel.Resolve(ctx)
+	if err != nil || s.DB.Reader() == nil {
+		return ""
 	}
-	return ""
+	matches := r.Match
+	r.Match, r.Limit, r.KeysOnly = nil, maxKeys, true
+
+	_ = past.View(ctx, s.DB.Reader(), sel.At, func(tx engine.Tx) error { // An error costs only the warning.
+		for e, err := range s.DB.Family(tx).Scan(r) {
+			if err != nil {
+				return err
+			}
+			if e.Key != sel.Pattern && (matches == nil || matches([]byte(e.Key))) {
+				other = strings.Clone(e.Key)
+				break
+			}
+		}
+		return nil
+	})
+	return other
 }
