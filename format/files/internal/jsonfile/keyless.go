@@ -87,9 +87,9 @@ func (r *keyedObject) isLike(object *keylessObject) bool {
 func (m *jsonReader) admitBesideRecord(object *keylessObject) error {
 	if m.firstKeyed.isLike(object) {
 		// The text of an earlier object is gone, but any other key must be in the current one too.
-		key := m.Opt.KeyName()
-		others := slices.DeleteFunc(slices.Clone(m.members), func(f member) bool { return f.name == key })
-		return codec.Suggest(object.missingKey, m.fieldSuggestions(others, key)...)
+		isUnshared := func(f member) bool { return !slices.Contains(object.fields, f.name) }
+		shared := slices.DeleteFunc(slices.Clone(m.members), isUnshared)
+		return codec.Suggest(object.missingKey, m.fieldSuggestions(shared, m.Opt.KeyName())...)
 	}
 	m.Report.Guess("objects without the key taken for pages of records")
 	return nil

@@ -43,3 +43,14 @@ func TestTitleMayBeHeaderOfOneColumn(t *testing.T) {
 		}
 	}
 }
+
+func TestOptionsFindHeaderBelowTitle(t *testing.T) {
+	const file = "Mailing list\nemail;\na@example.org;\nb@example.org;\n"
+	for _, o := range []files.ImportOptions{{Header: "2", Key: "email"}, {Header: "2", Number: true}} {
+		o.Name, o.Value = "t.csv", "email"
+		records, err := filetest.Imported(t, strings.NewReader(file), o)
+		if err != nil || len(records) != 2 || string(records[0].Value) != "a@example.org" {
+			t.Errorf("import with %+v = %s, %v, want two addresses", o, filetest.Show(records), err)
+		}
+	}
+}
