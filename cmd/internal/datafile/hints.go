@@ -21,10 +21,6 @@ import (
 // tell, the import will explain what it needs.
 func ImportCommand(ctx context.Context, path string) notice.Command {
 	err := readSample(ctx, files.ImportOptions{Name: path, MayNumber: true})
-	if errors.Is(err, errSampleEnd) && files.FormatOfName(path) == files.JSON {
-		// An object of that size usually wraps a list of records, as the response of an API does.
-		return importCommand(path, "--number")
-	}
 	lacksKey := errors.Is(err, files.ErrNoKey) || suggestsNumbers(err)
 	if lacksKey && readSample(ctx, files.ImportOptions{Name: path, Number: true}) == nil {
 		return importCommand(path, "--number")
@@ -38,8 +34,7 @@ func MapImportCommand(ctx context.Context, path string) (_ notice.Command, ok bo
 	if files.FormatOfName(path) != files.JSON {
 		return notice.Command{}, false
 	}
-	err := readSample(ctx, files.ImportOptions{Name: path, Format: files.JSONMap})
-	if err != nil && !errors.Is(err, errSampleEnd) {
+	if err := readSample(ctx, files.ImportOptions{Name: path, Format: files.JSONMap}); err != nil {
 		return notice.Command{}, false
 	}
 	return importCommand(path, "--format", files.JSONMap.String()), true

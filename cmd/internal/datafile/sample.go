@@ -22,8 +22,8 @@ const (
 
 var errSampleEnd = errors.New("end of the sample")
 
-// readSample parses the start of the file o.Name. It returns errSampleEnd only if the sample
-// ends before the first record does.
+// readSample parses the start of the file o.Name. Reaching the end of the sample is not
+// an error, even inside the first record.
 func readSample(ctx context.Context, o files.ImportOptions) error {
 	f, err := os.Open(o.Name)
 	if err != nil {
@@ -44,7 +44,10 @@ func readSample(ctx context.Context, o files.ImportOptions) error {
 		}
 	}
 
-	return readFirstRecords(sample, o)
+	if err := readFirstRecords(sample, o); !errors.Is(err, errSampleEnd) {
+		return err
+	}
+	return nil
 }
 
 func readFirstRecords(in io.Reader, o files.ImportOptions) error {
@@ -54,9 +57,6 @@ func readFirstRecords(in io.Reader, o files.ImportOptions) error {
 	}
 	n := 0
 	for _, err := range records.Records() {
-		if errors.Is(err, errSampleEnd) && n > 0 {
-			return nil
-		}
 		if err != nil || n == sampleRecords {
 			return err
 		}

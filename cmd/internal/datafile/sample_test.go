@@ -46,7 +46,7 @@ func TestHintsReadOnlyASample(t *testing.T) {
 		{"pairs.csv", "key,value\n" + table, false, false},
 		{"header.csv", "id,name,bio\n", true, false},
 		{"list.json", list, true, false},
-		{"large.json", `{"users":` + list, true, true},
+		{"large.json", `{"users":` + list, false, true},
 		{"small.json", `{"users":[{"id":1}]}`, true, true},
 	} {
 		writeDataFile(t, c.name, c.text)
