@@ -54,3 +54,13 @@ func TestOptionsFindHeaderBelowTitle(t *testing.T) {
 		}
 	}
 }
+
+func TestOneColumnWithoutHeader(t *testing.T) {
+	for isRagged, want := range map[bool]string{false: "b;", true: "b"} {
+		o := files.ImportOptions{Name: "t.csv", Header: "no", Number: true, Value: "column1", Ragged: isRagged}
+		records, err := filetest.Imported(t, strings.NewReader("a\nb;\nc;\nd;\n"), o)
+		if err != nil || len(records) != 4 || string(records[1].Value) != want {
+			t.Errorf("import with ragged %t = %s, %v, want %q second", isRagged, filetest.Show(records), err, want)
+		}
+	}
+}
