@@ -60,16 +60,27 @@ func isSetFamily(line []string) bool {
 // open before them.
 func leavesTxOpen(commands [][]string, isOpen bool) bool {
 	for i, line := range commands {
-		// The rest of a badly quoted value can look like a command, as in "wait; begin today".
-		isProse := len(line) > 1 && (i > 0 || line[0] == "Begin")
 		switch strings.ToLower(commandWord(line)) {
 		case "begin":
+			// The rest of a badly quoted value can look like a command, as in "wait; begin today".
+			mayBeText := i > 0 || line[0] == "Begin"
+			isProse := mayBeText && hasOtherWords(line)
 			isOpen = isOpen || !isProse
 		case "commit", "rollback":
-			isOpen = false
+			// A line such as "rollback to x" is not meant to end the transaction.
+			isOpen = isOpen && hasOtherWords(line)
 		}
 	}
 	return isOpen
+}
+
+// hasOtherWords reports whether begin, commit or rollback is followed by a word that is neither a
+// flag nor a keyword of SQL.
+func hasOtherWords(line []string) bool {
+	if len(line) == 1 || strings.HasPrefix(line[0], "-") || strings.HasPrefix(line[1], "-") {
+		return false
+	}
+	return !slices.Contains([]string{"transaction", "work", "deferred", "immediate", "exclusive"}, strings.ToLower(line[1]))
 }
 
 // isBeginWithDatabase reports whether a line has the command begin and the flag -d, however wrong
