@@ -20,10 +20,12 @@ import (
 // database. It reads a sample to find out whether those are row numbers. If the sample does not
 // tell, the import will explain what it needs.
 func ImportCommand(ctx context.Context, path string) notice.Command {
-	err := readSample(ctx, files.ImportOptions{Name: path, MayNumber: true})
-	lacksKey := errors.Is(err, files.ErrNoKey) || suggestsNumbers(err)
-	if lacksKey && readSample(ctx, files.ImportOptions{Name: path, Number: true}) == nil {
-		return importCommand(path, "--number")
+	_, err := readSample(ctx, files.ImportOptions{Name: path, MayNumber: true})
+	if errors.Is(err, files.ErrNoKey) || suggestsNumbers(err) {
+		records, err := readSample(ctx, files.ImportOptions{Name: path, Number: true})
+		if err == nil && records > 0 {
+			return importCommand(path, "--number")
+		}
 	}
 	return importCommand(path)
 }
@@ -34,7 +36,7 @@ func MapImportCommand(ctx context.Context, path string) (_ notice.Command, ok bo
 	if files.FormatOfName(path) != files.JSON {
 		return notice.Command{}, false
 	}
-	if err := readSample(ctx, files.ImportOptions{Name: path, Format: files.JSONMap}); err != nil {
+	if _, err := readSample(ctx, files.ImportOptions{Name: path, Format: files.JSONMap}); err != nil {
 		return notice.Command{}, false
 	}
 	return importCommand(path, "--format", files.JSONMap.String()), true

@@ -22,12 +22,12 @@ const (
 
 var errSampleEnd = errors.New("end of the sample")
 
-// readSample parses the start of the file o.Name. Reaching the end of the sample is not
-// an error, even inside the first record.
-func readSample(ctx context.Context, o files.ImportOptions) error {
+// readSample counts the records at the start of the file o.Name. Reaching the end of the sample is
+// not an error, even inside the first record.
+func readSample(ctx context.Context, o files.ImportOptions) (records int, err error) {
 	f, err := os.Open(o.Name)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer f.Close()
 
@@ -40,29 +40,30 @@ func readSample(ctx context.Context, o files.ImportOptions) error {
 		o.Name = strings.TrimSuffix(o.Name, extension)
 		sample.in, err = gzip.NewReader(f)
 		if err != nil {
-			return err
+			return 0, err
 		}
 	}
 
-	if err := readFirstRecords(sample, o); !errors.Is(err, errSampleEnd) {
-		return err
+	records, err = countRecords(sample, o)
+	if errors.Is(err, errSampleEnd) {
+		return records, nil
 	}
-	return nil
+	return records, err
 }
 
-func readFirstRecords(in io.Reader, o files.ImportOptions) error {
+// countRecords returns the number of records before the first error, up to sampleRecords.
+func countRecords(in io.Reader, o files.ImportOptions) (n int, err error) {
 	records, err := files.NewImporter(in, o)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	n := 0
 	for _, err := range records.Records() {
 		if err != nil || n == sampleRecords {
-			return err
+			return n, err
 		}
 		n++
 	}
-	return nil
+	return n, nil
 }
 
 // A sampleReader is like io.LimitedReader, but ends with errSampleEnd, so that the file does not

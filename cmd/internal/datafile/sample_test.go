@@ -44,7 +44,7 @@ func TestHintsReadOnlyASample(t *testing.T) {
 		{"large.csv", "id,bio\n" + table, true, false},
 		{"large.csv.gz", "id,bio\n" + table, true, false},
 		{"pairs.csv", "key,value\n" + table, false, false},
-		{"header.csv", "id,name,bio\n", true, false},
+		{"header.csv", "id,name,bio\n", false, false},
 		{"list.json", list, true, false},
 		{"large.json", `{"users":` + list, false, true},
 		{"small.json", `{"users":[{"id":1}]}`, true, true},
@@ -65,7 +65,7 @@ func TestSampleCanBeCanceled(t *testing.T) {
 	writeDataFile(t, "t.csv", "key,value\na,1\n")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := readSample(ctx, files.ImportOptions{Name: "t.csv"}); !errors.Is(err, context.Canceled) {
+	if _, err := readSample(ctx, files.ImportOptions{Name: "t.csv"}); !errors.Is(err, context.Canceled) {
 		t.Errorf("readSample() = %v, want %v", err, context.Canceled)
 	}
 }
