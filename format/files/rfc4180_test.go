@@ -92,13 +92,14 @@ func adviceFor(t *testing.T, text string, o files.ImportOptions, err error) []fi
 		return refusal.Suggestions
 	}
 	_, said := filetest.ImportSaying(t, text, o)
-	if strings.Contains(said, "one column (see --separator)") && strings.Contains(said, "(doubtful)") {
+	if strings.Contains(said, "one column (if so, pass --separator ,)") && strings.Contains(said, "(doubtful)") {
 		return []files.Suggestion{{Flags: []string{"--separator", ","}}}
 	}
 	return nil
 }
 
 // An RFC 4180 table comes back cell for cell, at once or with the flags that the import recommends.
+// The exception is a row of only empty cells, which is skipped like a blank line.
 func TestLawRFC4180(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
 		for range 100 {

@@ -116,7 +116,7 @@ func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
 		e = t.In.LineError("this line looks like a record, not like a header", numberSuggestion())
 	}
 	t.suggestHeader(e, c, names)
-	if c.isBelowTitle && c.verdict != obviousHeader {
+	if c.isBelowTitle {
 		t.suggestOneColumn(e)
 	}
 	startsWithOneColumn := search.rows[0].width == 1 && search.maxFilled > 1

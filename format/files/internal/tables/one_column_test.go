@@ -36,7 +36,8 @@ func TestTitleMayBeHeaderOfOneColumn(t *testing.T) {
 	if !strings.Contains(said, "may have one column") {
 		t.Errorf("import of %q said %q, want a doubt about the separator", words, said)
 	}
-	for _, file := range []string{words, figures} {
+	statements := "sql\n" + strings.Repeat("select 1;\n", 20) + "begin; commit;\n" + strings.Repeat("select 2;\n", 20)
+	for _, file := range []string{words, figures, statements} {
 		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: "t.csv"})
 		if ways := filetest.Ways(err); !strings.Contains(ways, "--separator ,") {
 			t.Errorf("import of %q = %v with %s, want --separator ,", file, err, ways)
