@@ -38,6 +38,10 @@ func randomCells(r *rand.Rand) [][]string {
 
 	unusual := rows[min(1+r.IntN(2*len(rows)), len(rows)-1)]
 	unusual[r.IntN(len(header))] += filetest.PickText(r, 3, escapes...)
+
+	if len(header) == 1 && r.IntN(3) == 0 {
+		rows = slices.Insert(rows, 1+r.IntN(len(rows)), []string{""})
+	}
 	return rows
 }
 
@@ -48,7 +52,7 @@ func writeRFC4180(r *rand.Rand, rows [][]string) string {
 	for _, row := range rows {
 		var fields []string
 		for _, cell := range row {
-			if quotesAll || strings.ContainsAny(cell, ",\"\r\n\t") {
+			if quotesAll || cell == "" || strings.ContainsAny(cell, ",\"\r\n\t") {
 				cell = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
 			}
 			fields = append(fields, cell)
@@ -99,7 +103,7 @@ func adviceFor(t *testing.T, text string, o files.ImportOptions, err error) []fi
 }
 
 // An RFC 4180 table comes back cell for cell, at once or with the flags that the import recommends.
-// The exception is a row of only empty cells, which is skipped like a blank line.
+// The exception is a row of several cells that are all empty, which is skipped like a blank line.
 func TestLawRFC4180(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
 		for range 100 {

@@ -34,7 +34,7 @@ type Guard struct {
 
 	// These fields hold the result.
 	misreading  *Misreading
-	hasEmptyRow bool // a checked row has only empty cells, so import skips it however it is quoted
+	hasEmptyRow bool // a checked row has only empty cells, and import skips it
 }
 
 // A guardPhase says what a Guard does with the next rows.
@@ -267,8 +267,8 @@ func (g *Guard) headerOf(text []byte) []byte {
 	return text[:n]
 }
 
-// cellsOf returns the header and the records of the table in text. It leaves out empty rows, and
-// reports whether there were any.
+// cellsOf returns the header and the records of the table in text. It leaves out the empty rows
+// that import skips, and reports whether there were any.
 func (g *Guard) cellsOf(text []byte) (table [][]string, hasEmptyRow bool) {
 	if g.isSheet {
 		text = bytes.TrimPrefix(text, []byte(codec.ByteOrderMark))
@@ -280,6 +280,7 @@ func (g *Guard) cellsOf(text []byte) (table [][]string, hasEmptyRow bool) {
 		if fault != "" {
 			break
 		}
+		isQuoted := r.isOneQuotedField(text)
 		text = text[n:]
 
 		cells := make([]string, len(r.fields))
@@ -291,7 +292,7 @@ func (g *Guard) cellsOf(text []byte) (table [][]string, hasEmptyRow bool) {
 		}
 
 		isHeader := len(table) == 0
-		if isHeader || slices.ContainsFunc(cells, func(cell string) bool { return cell != "" }) {
+		if isHeader || isQuoted || slices.ContainsFunc(cells, func(cell string) bool { return cell != "" }) {
 			table = append(table, cells)
 		} else {
 			hasEmptyRow = true

@@ -262,6 +262,12 @@ func isBlank(fields [][]byte) bool {
 	return len(fields[0]) == 0 && !hasContent(fields)
 }
 
+// isOneQuotedField reports whether the row, which was split from text, has a single field in quotes.
+// That is how writers tell an empty cell from a blank line in a table of one column.
+func (r *row) isOneQuotedField(text []byte) bool {
+	return len(r.fields) == 1 && bytes.HasPrefix(text, quoteMark)
+}
+
 // hasContent reports whether any field is not empty.
 func hasContent(fields [][]byte) bool {
 	for _, field := range fields {
