@@ -72,6 +72,19 @@ func TestCostOfCountAndDiff(t *testing.T) {
 	})
 }
 
+// To skip the transactions of sync, diff must not download the last one if there can be none.
+func TestCostOfDiffAfterLargeCommit(t *testing.T) {
+	onEachMeteredServer(t, func(m meteredServer) {
+		mustRunKvsh(m.T, "", m.url, "set", "a", "1")
+		m.load("row:", 1000, 500, 1000)
+		limit := cost{16, 50}
+		if strings.HasPrefix(m.url, "etcd") {
+			limit.kilobytes += 550 // There, the comparison itself reads the transaction once.
+		}
+		m.prints(limit, "diff --since 1 --prefix a", `"a"`, 1)
+	})
+}
+
 func TestCostOfThePast(t *testing.T) {
 	onEachMeteredServer(t, func(m meteredServer) {
 		for round := range 20 {

@@ -7,9 +7,11 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/remote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
 	"kvsh/engine/repair"
+	"kvsh/engine/syncer"
 	"kvsh/engine/view"
 )
 
@@ -77,7 +79,8 @@ func EachVisibleCommit(ctx context.Context, s *session.Session, from, to engine.
 // hidden. If all are hidden, it returns from-1. A revision that cannot be read from the log counts as
 // visible, so the caller meets the error when it reads that revision.
 func LastVisibleRev(ctx context.Context, s *session.Session, from, to engine.Rev) engine.Rev {
-	if from > to || dbpath.IsMemory(s.Path()) { // A database in memory has no log files.
+	hasNoLog := dbpath.IsMemory(s.Path())
+	if from > to || hasNoLog || isUnsyncedServer(ctx, s) {
 		return to
 	}
 	last := to
@@ -90,4 +93,16 @@ func LastVisibleRev(ctx context.Context, s *session.Session, from, to engine.Rev
 		return ctx.Err()
 	})
 	return last
+}
+
+// isUnsyncedServer reports whether the database is on a server and has never been synced, so that
+// there are no transactions of sync to skip. That is worth a request, because a server sends a
+// transaction only as a whole, with all its values.
+func isUnsyncedServer(ctx context.Context, s *session.Session) bool {
+	server, ok := s.DB.Reader().(remote.Store)
+	if !ok {
+		return false
+	}
+	isSynced, err := syncer.IsSynced(ctx, server)
+	return err == nil && !isSynced
 }
