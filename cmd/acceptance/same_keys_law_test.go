@@ -128,3 +128,14 @@ func TestDelAsksDespiteALateField(t *testing.T) {
 		}
 	}
 }
+
+func TestListWithLimitDeniesNoLateField(t *testing.T) {
+	db, _ := numberedDB(t, 2500)
+	succeed(t, db, "set", "late", `{"pinned":true}`)
+	for field, want := range map[string]bool{"pinned": false, "archived": true} {
+		_, _, said := invoke(t, "", db, "list", "--limit", "2", "-w", field+"!=true")
+		if strings.Contains(said, "no value has") != want {
+			t.Errorf("list with the field %s says %q, want the field denied: %t", field, said, want)
+		}
+	}
+}
