@@ -116,7 +116,12 @@ func testReaction(t *testing.T, command, signalName, want string) {
 
 // A program that has quit is not done, even if it exits with 0.
 func TestQuitStoresNothing(t *testing.T) {
-	programs := map[string]string{"exits": ". ./trap", "dies": "ulimit -c 0; echo ready >&2; exec sleep 600"}
+	programs := map[string]string{
+		"exits": ". ./trap",
+
+		// bash ignores SIGQUIT, so the shell must be gone before the test reads "ready".
+		"dies": "ulimit -c 0; echo ready >ready; mkfifo endless; exec cat ready endless >&2",
+	}
 	for _, command := range []string{"memo", "try -y", "edit k", "work -y k", "watch --after 0"} {
 		for ending, program := range programs {
 			for target, sign := range map[string]int{"process": 1, "group": -1} {
