@@ -16,7 +16,7 @@ import (
 //	Job          grace         grace                    grace             leaseGrace
 //	Transparent  never         never                    grace
 //
-// SIGQUIT has the same delays as SIGINT.
+// After SIGQUIT, SIGKILL follows as it does after SIGINT.
 //
 // If a signal has come first, the deadline takes effect one grace period late, so that a cleanup
 // that has just begun can finish.
