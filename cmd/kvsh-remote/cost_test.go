@@ -72,7 +72,8 @@ func TestCostOfCountAndDiff(t *testing.T) {
 	})
 }
 
-// To skip the transactions of sync, diff must not download the last one if there can be none.
+// On a server that has never been synced, diff does not download the last transaction just to see
+// whether sync has written it.
 func TestCostOfDiffAfterLargeCommit(t *testing.T) {
 	onEachMeteredServer(t, func(m meteredServer) {
 		mustRunKvsh(m.T, "", m.url, "set", "a", "1")

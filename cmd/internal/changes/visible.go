@@ -95,9 +95,9 @@ func LastVisibleRev(ctx context.Context, s *session.Session, from, to engine.Rev
 	return last
 }
 
-// isUnsyncedServer reports whether the database is on a server and has never been synced, so that
-// there are no transactions of sync to skip. That is worth a request, because a server sends a
-// transaction only as a whole, with all its values.
+// isUnsyncedServer reports whether the database is on a server and has never been synced. Its log
+// then has no sync to skip. Asking is cheaper than reading the last transaction, which a server
+// sends with all its values.
 func isUnsyncedServer(ctx context.Context, s *session.Session) bool {
 	server, ok := s.DB.Reader().(remote.Store)
 	if !ok {
