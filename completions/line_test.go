@@ -35,6 +35,8 @@ func TestSplit(t *testing.T) {
 		{"bash", "kvsh get '$HOME'", []string{"kvsh", "get"}, "$HOME", false},
 		{"bash", "kvsh set '' x", []string{"kvsh", "set", ""}, "x", false},
 		{"bash", "true; kvsh get a 2>err | kvsh ge", []string{"kvsh"}, "ge", false},
+		{"bash", `kvsh get $'\u00e9\q\xg'`, []string{"kvsh", "get"}, `é\q\xg`, false},
+		{"bash", `kvsh get \n\x41`, []string{"kvsh", "get"}, "nx41", false},
 		{"fish", `kvsh get 'it\'s' "a\$b" c\ d\x41`, []string{"kvsh", "get", "it's", "a$b"}, "c dA", false},
 		{"fish", `kvsh get a\$b{`, []string{"kvsh", "get"}, "a$b{", false},
 		{"fish", `kvsh get a\Xe4\n\"`, []string{"kvsh", "get"}, "a\xe4\n\"", false},
@@ -46,6 +48,23 @@ func TestSplit(t *testing.T) {
 	}
 	if l := Split("bash", "kvsh get a >out", environment); !l.File || l.Word != "out" {
 		t.Errorf("behind > there is %q, a file: %v; want out, true", l.Word, l.File)
+	}
+}
+
+func TestInsertContinuesTheQuotes(t *testing.T) {
+	for _, c := range []struct{ typed, candidate, want string }{
+		{``, "", `''`},
+		{`my`, "my key", `my\ key`},
+		{`my\`, "my key", `my\ key`},
+		{`'my`, "my key's", `'my key'\''s'`},
+		{`"my`, "my $key!", `"my \$key"\!""`},
+		{`$'my`, "my\tkey's \\", `$'my\x09key\'s \\'`},
+		{`'a`, "a\tb", `'a'$'\x09''b'`},
+	} {
+		l := Split("bash", "kvsh get "+c.typed, environment)
+		if got := l.Insert(c.candidate, true); got != c.want {
+			t.Errorf("after %s, Insert(%q) = %s, want %s", c.typed, c.candidate, got, c.want)
+		}
 	}
 }
 

@@ -146,6 +146,8 @@ func TestInputrcBindings(t *testing.T) {
 		{jk, "dijkstra", "dijkstra|"},
 		{vi + jk, "dijkstra", "dtra|"},
 		{vi + jk, pasteBegin + "dijkstra" + pasteEnd, "dijkstra|"},
+		{`"qwe": beginning-of-line`, "abqwe", "|ab"},
+		{`"qwe": beginning-of-line`, "abqwqwe", "|abqw"},
 		{vi + jk, "C-r jk C-g a", "a|"},
 		{vi + "set keymap vi-command\nC-b: yank-pop", "abc ESC 0 x C-y yy C-b", "a|bc"},
 		{vi + "set keymap vi-command\nk: history-search-backward", "li ESC k", "|list"},

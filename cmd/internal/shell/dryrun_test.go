@@ -63,6 +63,21 @@ func TestDryRunRefusesOnlyPipesThatMayWrite(t *testing.T) {
 	}
 }
 
+func TestDryRunKnowsOtherNamesOfAServer(t *testing.T) {
+	noEnvironment := func(string) (string, bool) { return "", false }
+	s := session.NewSession(terminal.Streams{Out: io.Discard, Err: io.Discard, LookupEnv: noEnvironment})
+	s.Settings.DB, s.Settings.DryRun = "redis://a.invalid/shop", true
+	for text, wantsRefusal := range map[string]bool{
+		"kvsh redis://b.invalid/shop del k":  true,
+		"kvsh redis://a.invalid/other del k": false,
+		`kvsh -d "$KVSH_DB" del k`:           true,
+	} {
+		if err := shell.CheckDryRunPipe(&shell.Runner{Tree: cmd.NewRoot}, s, text); (err != nil) != wantsRefusal {
+			t.Errorf("checkDryRunPipe(%q) = %v, want a refusal: %v", text, err, wantsRefusal)
+		}
+	}
+}
+
 // FuzzDryRunPipe checks that no text hides a write that comes before it.
 func FuzzDryRunPipe(f *testing.F) {
 	check := dryRunCheck(f.TempDir())
