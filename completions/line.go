@@ -15,8 +15,8 @@ type Line struct {
 	File  bool // the last word is the target of a redirection
 	Known bool // the last word holds nothing that only the shell can expand
 
-	quote quoting // at the cursor
-	slash bool    // Raw ends with a backslash, which quotes nothing yet
+	quote             quoting // at the cursor
+	endsWithBackslash bool    // Raw ends with a backslash that escapes nothing yet
 }
 
 // Open reports whether the cursor is within quotes.
@@ -147,32 +147,42 @@ func (s *splitter) quotedByte(c byte) {
 	}
 }
 
-// backslash reads a backslash and what it quotes.
+// backslash reads a backslash and the character that it escapes.
 func (s *splitter) backslash() {
 	s.at++
 	if s.at == len(s.text) {
-		s.line.slash = true
+		s.line.endsWithBackslash = true
 		return
 	}
 
 	c := s.text[s.at]
-	literal := "" // what it may quote within these quotes; else it stands for itself
-	switch {
-	case s.line.quote == double:
-		literal = "$\"\\`"
-	case s.line.quote == single: // of fish
-		literal = `'\`
-	case s.line.quote == dollar, s.fish && s.escape(c):
-		if s.line.quote == dollar && !s.escape(c) {
+	switch s.line.quote {
+	case double:
+		s.readEscapedIfIn("$\"\\`")
+	case single:
+		// Only fish has escapes in single quotes.
+		s.readEscapedIfIn(`'\`)
+	case dollar:
+		if isEscape := s.readEscapeSequence(c); !isEscape {
 			s.word = append(s.word, '\\', c)
 			s.at++
 		}
-		return
-	default:
-		literal = string(c)
+	case unquoted:
+		// Only fish has escape sequences outside quotes.
+		if s.fish {
+			if isEscape := s.readEscapeSequence(c); isEscape {
+				return
+			}
+		}
+		s.readEscapedIfIn(string(c))
 	}
+}
 
-	if strings.IndexByte(literal, c) < 0 {
+// readEscapedIfIn reads the byte after a backslash if it is one of escapable. Before any other
+// byte, the backslash is an ordinary character.
+func (s *splitter) readEscapedIfIn(escapable string) {
+	c := s.text[s.at]
+	if strings.IndexByte(escapable, c) < 0 {
 		s.word = append(s.word, '\\')
 		return
 	}
@@ -180,14 +190,17 @@ func (s *splitter) backslash() {
 	s.at++
 }
 
-// escape reads what comes after a backslash for another character, as in
-// $'\n', and reports whether it does.
-func (s *splitter) escape(c byte) bool {
-	if i := strings.IndexByte(`abefnrtv\'"`, c); i >= 0 {
-		if s.fish && i > 7 {
-			return false // they quote themselves
-		}
-		s.word = append(s.word, "\a\b\x1b\f\n\r\t\v\\'\""[i])
+// After a backslash, each of escapeLetters stands for the byte at the same index of escapedBytes.
+const (
+	escapeLetters = `abefnrtv\'"`
+	escapedBytes  = "\a\b\x1b\f\n\r\t\v\\'\""
+)
+
+// readEscapeSequence reads a sequence such as \n or \x41, and reports whether there is one. c is
+// the byte after the backslash.
+func (s *splitter) readEscapeSequence(c byte) bool {
+	if i := strings.IndexByte(escapeLetters, c); i >= 0 {
+		s.word = append(s.word, escapedBytes[i])
 		s.at++
 		return true
 	}
