@@ -17,46 +17,46 @@ import (
 
 // A oneDashFlag is a word that spells a long flag with one dash.
 type oneDashFlag struct {
-	command    *cobra.Command
-	name       string // with its one dash; empty if the line has no such word
-	mayBeMeant bool   // the word is data, or it is -db, which is -d with the database b
+	command *cobra.Command
+	name    string // with its one dash
+
+	// hasOtherReading is set if the word is also valid as something else. It may be data, as in
+	// set k -json, or it is -db, which is -d with the database b.
+	hasOtherReading bool
 }
 
-// findOneDashFlag returns the first such word that is a mistake, or else the first that may be meant. words must be
+// findOneDashFlags returns the words that spell a long flag with one dash, in order. words must be
 // arranged by FlagsFirst.
-func findOneDashFlag(root *cobra.Command, words []string) (found oneDashFlag) {
+func findOneDashFlags(root *cobra.Command, words []string) (found []oneDashFlag) {
 	if !slices.ContainsFunc(words, mayBeOneDashFlag) {
-		return found
+		return nil
 	}
 
 	line := Parse(root, words)
-	c, isData := line.Command, false
-	if c.DisableFlagParsing { // The command is unknown, or is really the value of a flag, as in -mode json.
-		c = root
+	command := line.Command
+	if command.DisableFlagParsing { // The command is unknown, or is really the value of a flag, as in -mode json.
+		command = root
 	}
 
-	owner := root // of the flags at this place in the line
 	for i, role := range line.Roles {
-		isPastFlags := role == AsEnd || (c == root && (role == AsCommand || role == AsOperand))
+		isPastFlags := role == AsEnd || (command == root && (role == AsCommand || role == AsOperand))
 		if isPastFlags {
 			break
 		}
-		if role == AsCommand {
-			owner = c
+
+		// Before the name of the command, only the flags of the root are known.
+		rolesSoFar := line.Roles[:i+1]
+		owner := root
+		if slices.Contains(rolesSoFar, AsCommand) {
+			owner = command
 		}
-		isData = isData || (role == AsOperand && SpecOf(c).Literals != NoLiterals)
 		name, _, _ := strings.Cut(words[i], "=")
 		if role == AsValue || !spellsLongFlag(owner, name) {
 			continue
 		}
 
-		f := oneDashFlag{command: c, name: name, mayBeMeant: isData || words[i] == "-db"}
-		if !f.mayBeMeant {
-			return f
-		}
-		if found.name == "" {
-			found = f
-		}
+		isData := SpecOf(command).Literals != NoLiterals && slices.Contains(rolesSoFar, AsOperand)
+		found = append(found, oneDashFlag{command: command, name: name, hasOtherReading: isData || words[i] == "-db"})
 	}
 	return found
 }
@@ -69,24 +69,33 @@ func spellsLongFlag(c *cobra.Command, word string) bool {
 	return mayBeOneDashFlag(word) && FindFlag(c, "-"+word) != nil && !isCompleteCluster
 }
 
-// CheckDashes calls run, unless a long flag among the words has one dash. If such a word may be meant, but the line is refused
-// anyway, as set k -ttl 5m v is, the hint names the flag too.
+// CheckDashes calls run, unless a long flag among the words has one dash. If that word has another
+// reading, CheckDashes calls run after all. Should run refuse the line, as it does for
+// set k -ttl 5m v, the hint names the flag too.
 func CheckDashes(root *cobra.Command, words []string, run func() error) error {
-	f := findOneDashFlag(root, words)
-	if f.name == "" {
+	found := findOneDashFlags(root, words)
+	if len(found) == 0 {
 		return run()
 	}
-	hint := "a long flag takes two dashes: -" + f.name
-	if SpecOf(f.command).Program != NoProgram && !slices.Contains(words, "--") {
-		hint += "; put -- before a program and its own flags"
+	for _, f := range found {
+		if !f.hasOtherReading {
+			return exit.CommandUsagef(f.command, "unknown flag %s", f.name).WithHint(f.hint(words))
+		}
 	}
-	if !f.mayBeMeant {
-		return exit.CommandUsagef(f.command, "unknown flag %s", f.name).WithHint(hint)
-	}
+
 	err := run()
 	isRefused := exit.Status(err) == exit.Usage || errors.Is(err, engine.ErrNoDatabase)
 	if !isRefused || exit.IsReported(err) {
 		return err
 	}
-	return &exit.Error{Err: err, Hint: notice.Hint(hint)}
+	return &exit.Error{Err: err, Hint: notice.Hint(found[0].hint(words))}
+}
+
+// hint says how to spell the flag, which is one of words.
+func (f oneDashFlag) hint(words []string) string {
+	hint := "a long flag takes two dashes: -" + f.name
+	if SpecOf(f.command).Program != NoProgram && !slices.Contains(words, "--") {
+		hint += "; put -- before a program and its own flags"
+	}
+	return hint
 }
