@@ -218,18 +218,11 @@ func (run *scriptRun) recordAnswer(c words.ScriptCommand, answer error) {
 
 // describeTransfer returns the name and the position of c if it is a cp or mv, and otherwise "".
 func describeTransfer(c words.ScriptCommand) string {
-	for _, word := range c.Words {
-		spec := cmdline.Lookup(word.Text)
-		if spec == nil {
-			// Flags may come before the command.
-			continue
-		}
-		if !spec.TransfersKeys {
-			return ""
-		}
-		return word.Text + " at " + c.Position().String()
+	name := commandWord(c.Texts(nil))
+	if spec := cmdline.Lookup(name); spec == nil || !spec.TransfersKeys {
+		return ""
 	}
-	return ""
+	return name + " at " + c.Position().String()
 }
 
 // maxReadDepth limits how deeply .read can be nested, so that a file that reads itself is an error.
