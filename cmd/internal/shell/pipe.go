@@ -72,6 +72,22 @@ func printsPlainValue(line *cmdline.Line, args []string, mode format.Mode) bool 
 	return false
 }
 
+// textTools take the word kvsh as data, and do not run it.
+var textTools = []string{"echo", "printf", "grep", "egrep", "fgrep", "rg", "sed", "awk", "jq", "tee", "cat", "sort", "less"}
+
+// checkDryRunPipe returns an error if this shell is a dry run, and the text after a | starts a kvsh
+// that may really write to its database.
+func (r *Runner) checkDryRunPipe(s *session.Session, text string) error {
+	if !s.Settings.DryRun || dbpath.IsMemory(s.Path()) {
+		return nil
+	}
+	if !r.mayWrite(s, text, toOpenDB, textTools) {
+		return nil
+	}
+	return exit.Usagef("kvsh after | would ignore this shell's --dry-run; nothing was done").
+		WithHint("add --dry-run after kvsh")
+}
+
 // remoteTools run their arguments on another machine or in a container, without KVSH_DB.
 var remoteTools = []string{"ssh", "docker", "podman", "kubectl"}
 
@@ -87,13 +103,11 @@ func (r *Runner) checkPipeDatabase(s *session.Session, text, db string) error {
 		return nil
 	}
 
-	writes := r.newWriteSearch(s)
-	writes.seeksUnnamed = true
-	writes.skipped = slices.Concat(remoteTools, textTools)
+	skipped := slices.Concat(remoteTools, textTools)
 	if textRunner().MatchString(text) {
-		writes.skipped = remoteTools
+		skipped = remoteTools
 	}
-	if !writes.inSh(text, unnamedDB) {
+	if !r.mayWrite(s, text, toInheritedDB, skipped) {
 		return nil
 	}
 	return exit.Usagef("kvsh after | would write to %s; nothing was done", quote.Word(piped)).
