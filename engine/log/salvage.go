@@ -77,18 +77,24 @@ func decodeUnverified(frame []byte, start int) (f Fragment) {
 		return f
 	}
 
-	f.Rev, f.Stamp, f.Origin = engine.Rev(le.Uint64(data[4:])), engine.Stamp(le.Uint64(data[12:])), le.Uint64(data[20:])
-	f.Prev = le.Uint32(data[28:])
-	body := operationsAt(data)
-	message := min(recordHeaderSize+int(data[32]), len(data))
-	f.Author, f.Message = data[recordHeaderSize:message], data[message:min(body-4, len(data))]
-	if body > len(data) {
+	f.Rev = engine.Rev(le.Uint64(data[recordRevAt:]))
+	f.Stamp = engine.Stamp(le.Uint64(data[recordStampAt:]))
+	f.Origin = le.Uint64(data[recordOriginAt:])
+	f.Prev = le.Uint32(data[recordPrevAt:])
+
+	// The author and the message may be cut off, or their lengths may be wrong.
+	opsAt := operationsAt(data)
+	countAt := opsAt - opCountSize
+	messageAt := min(recordHeaderSize+int(data[recordAuthorSizeAt]), len(data))
+	f.Author = data[recordHeaderSize:messageAt]
+	f.Message = data[messageAt:min(countAt, len(data))]
+	if opsAt > len(data) {
 		f.Readable = int64(len(frame))
 		return f
 	}
 
-	f.Count = int(le.Uint32(data[body-4:]))
-	rest := data[body:]
+	f.Count = int(le.Uint32(data[countAt:]))
+	rest := data[opsAt:]
 	for {
 		var o Operation
 		n, err := parseOperation(rest, &o)
@@ -110,14 +116,20 @@ func partialOperation(b []byte) (_ *Operation, hasPartialKey bool) {
 	if len(b) < 2 || (Op(b[0]) != OpSet && Op(b[0]) != OpDelete && Op(b[0]) != OpSetExpiring) {
 		return nil, false
 	}
-	op, family := Op(b[0]), int(b[1])
-	key := OpSize(op, family, 0, 0)
-	if len(b) <= key {
+
+	// An operation begins with its kind, the length of the family, the family and the length of
+	// the key. The key and the value come last.
+	const familyAt = 2
+	op, familySize := Op(b[0]), int(b[1])
+	familyEnd := familyAt + familySize
+	keyAt := OpSize(op, familySize, 0, 0)
+	if len(b) <= keyAt {
 		return nil, false
 	}
-	keyEnd := key + int(binary.LittleEndian.Uint16(b[2+family:]))
-	value := min(keyEnd, len(b))
-	return &Operation{Op: op, Family: b[2 : 2+family], Key: b[key:value], Value: b[value:]}, keyEnd > len(b)
+
+	keyEnd := keyAt + int(binary.LittleEndian.Uint16(b[familyEnd:]))
+	valueAt := min(keyEnd, len(b))
+	return &Operation{Op: op, Family: b[familyAt:familyEnd], Key: b[keyAt:valueAt], Value: b[valueAt:]}, keyEnd > len(b)
 }
 
 // GuessOperations decodes as many operations of a damaged record as it can, so that a message

@@ -17,7 +17,7 @@ import (
 //
 //   - Blocks are followed from the end of the last page, and never searched for. So a value that holds a table cannot pass for one.
 //   - A block must have valid keys in the right order. Reading ends at the first block that does not.
-//   - A value run must end where another block or the page begins. That also shows its codec. lastValues has the exceptions.
+//   - A value run must end where another block or the page begins. That also shows its codec. valuesAt has the exceptions.
 //   - A value is left out if a sector of its stored bytes is zero, because that is how a hole in a copy looks.
 //
 // No rule notices a changed byte in a value.
@@ -37,12 +37,11 @@ func (t *Damaged) EachUnverified(ctx context.Context, f func(*Version) error) (e
 	if t.hasTopIndex || len(t.Data) <= tableHeaderSize || t.hasFooter() {
 		return nil
 	}
-	start := int(t.Lost[len(t.Lost)-1].Offset) // Each has reported all the rest as one span
-	end, _ := t.readableEnd(start, len(t.Data))
-	r := blockFollower{
-		data: t.Data[:start+len(bytes.TrimRight(t.Data[start:end], "\x00"))], start: start, off: start,
-		as: t.as, last: Version{Key: t.search.lastKey, Rev: t.search.lastRev}, mayBeCompressed: t.MayBeSnapshot(),
-	}
+
+	// Each has reported everything after the last page as one lost span. Take that span back, and
+	// report only what cannot be read at the end.
+	start := int(t.Lost[len(t.Lost)-1].Offset)
+	r := t.followBlocksFrom(start)
 	t.Lost = t.Lost[:len(t.Lost)-1]
 	for ctx.Err() == nil {
 		b, ok := r.next()
@@ -55,6 +54,21 @@ func (t *Damaged) EachUnverified(ctx context.Context, f func(*Version) error) (e
 	}
 	t.Lost = append(t.Lost, t.openSpanAt(int64(r.off)))
 	return ctx.Err()
+}
+
+// followBlocksFrom returns a reader of the blocks from offset start on. It reads up to the first
+// unreadable sector, and ignores any zeros before that, because they were probably never written.
+func (t *Damaged) followBlocksFrom(start int) blockFollower {
+	end, _ := t.readableEnd(start, len(t.Data))
+	written := bytes.TrimRight(t.Data[start:end], "\x00")
+	return blockFollower{
+		data:            t.Data[:start+len(written)],
+		start:           start,
+		as:              t.as,
+		mayBeCompressed: t.MayBeSnapshot(),
+		off:             start,
+		last:            Version{Key: t.search.lastKey, Rev: t.search.lastRev},
+	}
 }
 
 // unverifiedBlock calls f with the complete versions of a block, and adds those in a hole to t.Lost.
@@ -206,35 +220,36 @@ func isPlausible(v *Version) bool {
 	return isKeyValid && isSizeValid && isRevValid
 }
 
-// valuesAt returns the value run at an offset.
+// valuesAt returns the value run at an offset. Nothing says whether the run is compressed, so it
+// tries both readings, and prefers the one that ends where the next block or the page begins.
+//
+// Neither does if the file ends or is damaged soon after the run. A raw value can look like a
+// compressed run, and a damaged compressed run looks like a raw one. So the run is then accepted
+// only if it is stored like the previous one.
 func (r *blockFollower) valuesAt(off int, keys *KeyRun) (run followedRun, ok bool) {
 	size := int(keys.cols[colValueEnd].at(keys.N - 1))
 	inflated, err := r.inflate(off, size)
-	if err == nil && len(inflated.raw) != size {
-		err = errNotCompressed
-	}
-	end := min(off+size, len(r.data))
-	raw := followedRun{raw: r.data[off:end], off: off, end: end}
+	isWholeStream := err == nil && len(inflated.raw) == size
+	isTruncatedStream := err == io.ErrUnexpectedEOF
+
+	rawEnd := min(off+size, len(r.data))
+	raw := followedRun{raw: r.data[off:rawEnd], off: off, end: rawEnd}
+
 	switch {
-	case err == nil && r.isBoundary(inflated.end):
+	case isWholeStream && r.isBoundary(inflated.end):
 		return inflated, true
 	case r.isBoundary(raw.end):
 		return raw, true
-	}
-	return r.lastValues(keys, raw, inflated, err)
-}
-
-// lastValues chooses between the two readings of a value run that no boundary confirms. A raw value can look like a compressed run,
-// and a damaged compressed run looks like a raw one. So the run must also be stored like the previous one.
-func (r *blockFollower) lastValues(keys *KeyRun, raw, inflated followedRun, inflateErr error) (run followedRun, ok bool) {
-	switch inflateErr {
-	case nil:
+	case isWholeStream:
 		return inflated, !r.wasRaw
-	case io.ErrUnexpectedEOF:
+	case isTruncatedStream:
 		return inflated, !r.wasRaw && spansManyValues(keys, inflated.end-inflated.off)
 	}
-	// If anything other than the truncated next part follows, it may have overwritten the end of this run too.
-	return raw, (r.wasRaw || !r.mayBeCompressed) && r.mayBeCutBoundary(raw.end)
+
+	// If anything other than the truncated next part follows, it may have overwritten the end of this
+	// run too.
+	expectsRaw := r.wasRaw || !r.mayBeCompressed
+	return raw, expectsRaw && r.mayBeCutBoundary(raw.end)
 }
 
 // spansManyValues reports whether the first n bytes of a raw value run would include so many values that they cannot be the

@@ -18,14 +18,31 @@ type Builder struct {
 	Base   engine.Rev // see Outline
 	Origin uint64     // of all commits; it must not be 0, which means that a repair has made them up
 
-	sum      uint32 // of the last record
-	records  sorter // the encoded records, by revision
+	sum     uint32 // of the last record
+	records sorter // the encoded records, by revision
+
+	// versions has the versions that may belong in the history, and the exclusions among them.
 	versions sorter
 }
 
-// inStateRev is the revision of a marker in Builder.versions. The marker sorts before the versions of its key, and its value is the
-// revision of the version that the state has.
-const inStateRev = engine.Newest
+// The history must not repeat a version that the state of the snapshot has. But AddCommit has to add
+// every version, because only AddNewest knows which of them are in the state, and there may be too
+// many keys to remember. So AddNewest adds an exclusion: a pseudo-version that sorts before the real
+// versions of its key, and names the one that Finish must skip.
+//
+//	key  revision      value
+//	a    exclusionRev  7      skip the version of a at revision 7
+//	a    7             "new"  skipped
+//	a    3             "old"  written
+const exclusionRev = engine.Newest
+
+func exclusionOf(v *table.Version) table.Version {
+	return table.Version{Key: v.Key, Rev: exclusionRev, Value: appendRev(nil, v.Rev)}
+}
+
+func isExcludedBy(v, exclusion *table.Version) bool {
+	return bytes.Equal(v.Key, exclusion.Key) && v.Rev == revIn(exclusion.Value)
+}
 
 // AddCommit adds the next transaction. Its changes must be sorted by key.
 func (b *Builder) AddCommit(c engine.Commit, changes []Change) error {
@@ -37,7 +54,7 @@ func (b *Builder) AddCommit(c engine.Commit, changes []Change) error {
 			return err
 		}
 		old := &changes[i].Old
-		// The log lacks the writes of the oldest state, and the notes that a Reader has left out.
+		// The log lacks the writes of the oldest state, and the sync metadata that a Reader has left out.
 		mayBeUnlogged := old.Rev <= b.Base || changes[i].IsSyncMetadata()
 		if old.Rev > 0 && mayBeUnlogged {
 			if err := b.versions.add(VersionOf(old)); err != nil {
@@ -49,7 +66,9 @@ func (b *Builder) AddCommit(c engine.Commit, changes []Change) error {
 	r := log.Record{Rev: c.Rev, Stamp: c.Stamp, Origin: b.Origin, Prev: b.sum, Author: []byte(author), Message: []byte(c.Message)}
 	encoded, sum := log.AppendRecord(nil, &r, ops)
 	if len(encoded) > engine.MaxTxSize {
-		// No record may be this large. It becomes a load whose table was merged, so readers find its writes among the versions.
+		// A server can hold a transaction that is too large for a record. Write it as a local database
+		// would log a bulk import: as a reference to a table. That table does not exist, which is
+		// normal after a merge, so readers look for the writes among the versions, and find them there.
 		load := table.Ref{ID: rand.Uint64(), Size: int64(len(encoded)), Entries: int64(len(ops))}
 		encoded, sum = log.AppendRecord(nil, &r, []log.Operation{{Op: log.OpIngest, Table: load}})
 	}
@@ -63,7 +82,7 @@ func (b *Builder) AddNewest(v table.Version, isInState bool) error {
 	case !isInState:
 		return b.versions.add(v)
 	case v.Rev > b.Base:
-		return b.versions.add(table.Version{Key: v.Key, Rev: inStateRev, Value: appendRev(nil, v.Rev)})
+		return b.versions.add(exclusionOf(&v))
 	}
 	return nil
 }
@@ -82,13 +101,13 @@ func (b *Builder) Finish(ctx context.Context, w *table.Writer) error {
 	return w.AddSection(table.VersionsSection, func(out io.Writer) error {
 		frames := log.FrameWriter{Out: out}
 		r := log.Record{Origin: b.Origin, Count: 1}
-		var marker table.Version
+		var exclusion table.Version
 		return table.Each(ctx, b.versions.sorted(), func(v *table.Version) error {
-			if v.Rev == inStateRev {
-				marker = *v
+			if v.Rev == exclusionRev {
+				exclusion = *v
 				return nil
 			}
-			if bytes.Equal(v.Key, marker.Key) && v.Rev == revIn(marker.Value) {
+			if isExcludedBy(v, &exclusion) {
 				return nil
 			}
 			op := log.OperationOf(v)

@@ -16,13 +16,22 @@ import (
 	"kvsh/engine/table"
 )
 
-// A Reader reads a verified snapshot for an Image.
+// A Reader reads a verified snapshot for an Image. Call AddNote, Newest and Log in that order.
+//
+// A server stores each change with its old value, which the log of a snapshot lacks. Newest passes
+// over all versions by key, where old and new are adjacent, so it also collects the changes for Log.
+//
+// Sync metadata is what package syncer stores about each key, in the family history.SyncFamily.
 type Reader struct {
 	snapshot    *table.Table
 	withHistory bool
 
-	notes   sorter
-	changes sorter // the new and the old version of each change, both under the revision of the change followed by the key
+	// addedMetadata has the entries from AddNote.
+	addedMetadata sorter
+
+	// changes is filled by Newest and read by Log. It has the new and the old version of each change,
+	// both under the revision of the change followed by the key.
+	changes sorter
 }
 
 // NewReader returns a reader, which the caller must close. Without withHistory, it reads only the newest state.
@@ -32,7 +41,7 @@ func NewReader(snapshot *table.Table, withHistory bool) *Reader {
 
 // Close frees the temporary files.
 func (r *Reader) Close() {
-	r.notes.close()
+	r.addedMetadata.close()
 	r.changes.close()
 }
 
@@ -59,22 +68,26 @@ func (r *Reader) Outline() (Outline, error) {
 	return o, CheckGaps(man.Gaps(), o.Base)
 }
 
-// AddNote adds an entry of syncer.PendingNotes, which takes the place of the note in the snapshot. Call it before Newest.
-func (r *Reader) AddNote(note engine.Entry) error { return r.notes.add(VersionOf(&note)) }
+// AddNote adds sync metadata from syncer.PendingNotes. It replaces the metadata that the snapshot
+// has for the same key.
+func (r *Reader) AddNote(note engine.Entry) error { return r.addedMetadata.add(VersionOf(&note)) }
 
-// Newest is Image.Newest. It includes expired values and, with the history, tombstones.
+// Newest is Image.Newest. It includes expired values and, with the history, tombstones. It
+// also fills r.changes.
 func (r *Reader) Newest(ctx context.Context, put func(engine.Entry) error) error {
 	var (
 		key      []byte
 		newerRev engine.Rev // of the previous version, if that has the same key
 	)
-	return table.Each(ctx, table.Merge([]table.Source{r.notes.sorted(), r.versions(ctx)}, false), func(v *table.Version) error {
+	return table.Each(ctx, table.Merge([]table.Source{r.addedMetadata.sorted(), r.versions(ctx)}, false), func(v *table.Version) error {
 		if !bytes.Equal(v.Key, key) {
 			key, newerRev = append(key[:0], v.Key...), 0
 			if err := put(entryOf(key, v)); err != nil {
 				return err
 			}
 		}
+
+		// v is the old value of the change that has replaced it, and the new value of its own.
 		err := cmp.Or(r.addToChange(newerRev, *v), r.addToChange(v.Rev, *v))
 		newerRev = v.Rev
 		return err
@@ -121,29 +134,37 @@ type changeCursor struct {
 	hasMore bool // Cur is valid
 }
 
-// maxNewNoteBytes is about how much of a transaction's new sync metadata goes into the log. A first sync writes the notes of all keys
-// in one transaction, which a server may not accept.
+// maxOptionalBytes is about how much optional sync metadata a transaction keeps in the log. The first
+// sync of a database writes metadata for every key in one transaction, which may be too large for a
+// server. Two kinds of changes are optional:
 //
-// A new note replaces nothing, so no earlier state needs its change. It still arrives as the newest version of its key, or as the old
-// version of a later change. No sync looks for it in the log: a restored database has a new ID, so each peer begins with a full
-// comparison. Some metadata must stay, because undo recognizes a sync by it.
-const maxNewNoteBytes = 64 << 10
+//   - The first metadata of a key. It replaces nothing, so no earlier state needs the change. The
+//     server still gets the entry, as the newest version or as the old value of a later change.
+//   - Metadata that the transaction did not write, but that AddNote has dated to its revision, in
+//     this restore or an earlier one. Leaving that out hides the metadata that it replaces, so a copy
+//     of an earlier state may record a false conflict for the key.
+//
+// No sync reads these changes from the log: a restored database has a new ID, so each peer begins
+// with a full comparison. The limit is not zero, because undo recognizes a sync by its metadata.
+const maxOptionalBytes = 64 << 10
 
 // changesOf yields the changes of a transaction. It skips what is left of earlier ones.
 func (c *changeCursor) changesOf(record *log.Record) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
-		isAdded, newNoteBytes := addedNotes(record), 0
+		isBackdated := backdatedMetadata(record)
+		optionalBytes := 0
 		for c.hasMore && revIn(c.Cur().Key) <= record.Rev {
 			change := c.take()
 			if change.New.Rev != record.Rev {
 				continue
 			}
-			isNewNote := change.IsSyncMetadata() && change.Old.Rev == 0
-			if isNewNote || isAdded(change.New.Key) {
-				if newNoteBytes > maxNewNoteBytes {
+
+			isFirstMetadata := change.IsSyncMetadata() && change.Old.Rev == 0
+			if isFirstMetadata || isBackdated(change.New.Key) {
+				if optionalBytes > maxOptionalBytes {
 					continue
 				}
-				newNoteBytes += len(change.New.Key) + change.New.Size
+				optionalBytes += len(change.New.Key) + change.New.Size
 			}
 			if !yield(change) {
 				return
@@ -164,10 +185,10 @@ func (c *changeCursor) take() (change Change) {
 	return change
 }
 
-// addedNotes returns a function that recognizes the notes that have the revision of a record only because of AddNote, in this
-// restore or an earlier one. They could make the transaction too large for the server, so maxNewNoteBytes limits them too. One that
-// is left out hides the note that it replaces, so a copy of an earlier state may record a false conflict for that key.
-func addedNotes(record *log.Record) func(ikey string) bool {
+// backdatedMetadata returns a function that reports whether an internal key is sync metadata that a
+// record has not written. A change of that key at the revision of the record must come from AddNote.
+// For a bulk import the answer is always no, because its record does not list the keys.
+func backdatedMetadata(record *log.Record) func(ikey string) bool {
 	isWritten, isLoad := make(map[string]bool), false
 	_ = record.Each(func(op *log.Operation) error { // unpack.EachRecord has checked the operations.
 		isLoad = isLoad || op.Op == log.OpIngest
@@ -177,7 +198,7 @@ func addedNotes(record *log.Record) func(ikey string) bool {
 		return nil
 	})
 	return func(ikey string) bool {
-		id, isNote := strings.CutPrefix(ikey, history.SyncFamily+"\x00")
-		return isNote && !isLoad && !isWritten[id]
+		id, isMetadata := strings.CutPrefix(ikey, history.SyncFamily+"\x00")
+		return isMetadata && !isLoad && !isWritten[id]
 	}
 }

@@ -59,7 +59,7 @@ func TestChangesOfLargeSync(t *testing.T) {
 	defer r.Close()
 	err := r.addToChange(2, table.Version{Key: []byte(notes + "replaced"), Rev: 1})
 	for _, key := range []string{notes + "first", notes + "new", notes + "replaced", "user\x00k"} {
-		err = errors.Join(err, r.addToChange(2, table.Version{Key: []byte(key), Value: make([]byte, maxNewNoteBytes), Rev: 2}))
+		err = errors.Join(err, r.addToChange(2, table.Version{Key: []byte(key), Value: make([]byte, maxOptionalBytes), Rev: 2}))
 	}
 	load := log.Operation{Op: log.OpIngest, Table: table.Ref{ID: 1, Size: 1 << 20, Entries: 4}}
 	cursor := changeCursor{Source: r.changes.sorted()}
