@@ -174,7 +174,8 @@ func (s *splitter) backslash() {
 				return
 			}
 		}
-		s.readEscapedIfIn(string(c))
+		s.word = append(s.word, c)
+		s.at++
 	}
 }
 

@@ -37,6 +37,7 @@ func TestSplit(t *testing.T) {
 		{"bash", "true; kvsh get a 2>err | kvsh ge", []string{"kvsh"}, "ge", false},
 		{"bash", `kvsh get $'\u00e9\q\xg'`, []string{"kvsh", "get"}, `é\q\xg`, false},
 		{"bash", `kvsh get \n\x41`, []string{"kvsh", "get"}, "nx41", false},
+		{"bash", `kvsh get \д\é`, []string{"kvsh", "get"}, "дé", false},
 		{"fish", `kvsh get 'it\'s' "a\$b" c\ d\x41`, []string{"kvsh", "get", "it's", "a$b"}, "c dA", false},
 		{"fish", `kvsh get a\$b{`, []string{"kvsh", "get"}, "a$b{", false},
 		{"fish", `kvsh get a\Xe4\n\"`, []string{"kvsh", "get"}, "a\xe4\n\"", false},
