@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // IsSelfContained reports whether a line depends only on its words, the database and regular files, and has no effect besides
@@ -45,7 +44,7 @@ func (l *Line) hasExternalFlag(words []string) bool {
 		if l.Roles[i] != AsFlag {
 			continue
 		}
-		for _, f := range flagsIn(l.Command, word) {
+		for _, f := range flagsInWord(l.Command, word) {
 			declared := spec.Flag(f)
 			if declared.External || (declared.Kind == Path && !CanReadAgain(l.Values[declared.Name])) {
 				return true
@@ -53,21 +52,6 @@ func (l *Line) hasExternalFlag(words []string) bool {
 		}
 	}
 	return false
-}
-
-// flagsIn returns the flags in a word, of which there can be several, as in -qi. An unknown flag is nil.
-func flagsIn(c *cobra.Command, word string) (flags []*pflag.Flag) {
-	if strings.HasPrefix(word, "--") {
-		return []*pflag.Flag{FindFlag(c, word)}
-	}
-	for i := 1; i < len(word); i++ {
-		f := FindFlag(c, "-"+word[i:])
-		flags = append(flags, f)
-		if f == nil || f.NoOptDefVal == "" { // the rest of the word is its value
-			break
-		}
-	}
-	return flags
 }
 
 // CanReadAgain reports whether path is a regular file that is read from the start each time it is opened. On macOS, that is
