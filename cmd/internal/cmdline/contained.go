@@ -44,7 +44,10 @@ func (l *Line) hasExternalFlag(words []string) bool {
 		if l.Roles[i] != AsFlag {
 			continue
 		}
-		for _, f := range flagsInWord(l.Command, word) {
+
+		// flagsInWord would take the = of -i=true for an unknown flag.
+		names, _, _ := strings.Cut(word, "=")
+		for _, f := range flagsInWord(l.Command, names) {
 			declared := spec.Flag(f)
 			if declared.External || (declared.Kind == Path && !CanReadAgain(l.Values[declared.Name])) {
 				return true
