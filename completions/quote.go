@@ -19,7 +19,8 @@ import (
 //	"my     "my key"
 
 // Insert returns the word that bash should insert for a candidate, which must begin with l.Word.
-// If isComplete is false, any quotes are left open, so that the user can go on typing.
+// If isComplete is false, any quotes are left open, so that the user can go on typing. The
+// appended part has no space, control character or invalid byte that is not quoted or escaped.
 func (l *Line) Insert(candidate string, isComplete bool) string {
 	q := l.newQuoter()
 	q.writeText(strings.TrimPrefix(candidate, l.Word))
@@ -124,7 +125,9 @@ func (q *quoter) writeText(text string) {
 }
 
 // writeUnprintable appends a character as hexadecimal escapes. Only $'...' has such escapes, so any
-// other quotes are interrupted: a tab between a and b becomes 'a'$'\x09”b'.
+// other quotes are interrupted. In single quotes, a tab between a and b becomes:
+//
+//	'a'$'\x09''b'
 func (q *quoter) writeUnprintable(char string) {
 	if q.quote == dollar {
 		q.writeHex(char)

@@ -57,7 +57,7 @@ func (t *Damaged) EachUnverified(ctx context.Context, f func(*Version) error) (e
 }
 
 // followBlocksFrom returns a reader of the blocks from offset start on. It reads up to the first
-// unreadable sector, and ignores any zeros before that, because they were probably never written.
+// unreadable sector, and ignores trailing zeros, because they were probably never written.
 func (t *Damaged) followBlocksFrom(start int) blockFollower {
 	end, _ := t.readableEnd(start, len(t.Data))
 	written := bytes.TrimRight(t.Data[start:end], "\x00")
