@@ -21,29 +21,29 @@ import (
 // probe looks up every version in the log and every live key, and verifies the results.
 func (c *checker) probe() error {
 	c.ctx = progress.Begin(c.ctx, progress.Progress{Doing: "read"})
-	var mk *log.Mark
+	var exactMark *log.Mark
 	boot := vfs.BootOf(c.dir)
 	if c.hasMark && c.mark.Current(boot) {
-		mk = &c.mark
+		exactMark = &c.mark
 	}
-	b, end, err := view.Load(c.dir, c.man.Ident, boot, mk, &c.cache)
+	db, end, err := view.Load(c.dir, c.man.Ident, boot, exactMark, &c.cache)
 	if err != nil {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
-	defer b.Release()
-	if err := b.OpenAll(end.Rev); err != nil {
+	defer db.Release()
+	if err := db.OpenAll(end.Rev); err != nil {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
 
 	ingested := table.Cache{Dir: c.dir}
 	defer ingested.Keep(func(uint64) bool { return false })
-	err = view.Records(c.ctx, c.dir, b.Man.HistoryFrom, end.Rev, func(r *log.Record) error {
+	err = view.Records(c.ctx, c.dir, db.Man.HistoryFrom, end.Rev, func(r *log.Record) error {
 		return r.Each(func(o *log.Operation) error {
 			if o.Op == log.OpIngest {
-				return c.probeIngest(&ingested, b, r, o.Table)
+				return c.probeIngest(&ingested, db, r, o.Table)
 			}
 			want := view.VersionOf(r, o)
-			return c.probeVersion(b, &want)
+			return c.probeVersion(db, &want)
 		})
 	})
 	if errors.Is(err, engine.ErrHistoryGone) {
@@ -51,28 +51,28 @@ func (c *checker) probe() error {
 	}
 
 	if err == nil {
-		err = c.probeLive(b, end.Rev)
+		err = c.probeLive(db, end.Rev)
 	}
 	if err == nil {
-		err = c.compareDigest(b)
+		err = c.compareDigest(db)
 	}
 	return c.addIfDamage(err, AcknowledgedYes)
 }
 
 // compareDigest sets Report.Digest. A digest that is behind can show a difference, but confirms nothing.
-func (c *checker) compareDigest(b *view.Base) error {
+func (c *checker) compareDigest(db *view.Base) error {
 	c.Digest = DigestUnknown
-	want := digest.Stored(b.Man)
+	want := digest.Stored(db.Man)
 	if want.Rev == 0 {
 		return nil
 	}
-	got, err := digest.OfTables(c.ctx, b, want.Rev)
+	got, err := digest.OfTables(c.ctx, db, want.Rev)
 	switch {
 	case err != nil:
 		return err
 	case got != want:
 		c.Digest = DigestDiffers
-	case want.Rev == b.Man.Flushed.Rev:
+	case want.Rev == db.Man.Flushed.Rev:
 		c.Digest = DigestMatches
 	}
 	return nil
@@ -80,7 +80,7 @@ func (c *checker) compareDigest(b *view.Base) error {
 
 // probeIngest verifies a lookup of every entry in an imported table. If a merge has removed the table, there is nothing
 // to compare.
-func (c *checker) probeIngest(cache *table.Cache, b *view.Base, r *log.Record, ref table.Ref) error {
+func (c *checker) probeIngest(cache *table.Cache, db *view.Base, r *log.Record, ref table.Ref) error {
 	t, err := cache.Open(ref, table.Assigned{Rev: r.Rev, Stamp: r.Stamp, Origin: r.Origin})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -89,18 +89,18 @@ func (c *checker) probeIngest(cache *table.Cache, b *view.Base, r *log.Record, r
 		return err
 	}
 	defer t.Release()
-	return table.Each(c.ctx, t.Iter(table.Query{}), func(want *table.Version) error { return c.probeVersion(b, want) })
+	return table.Each(c.ctx, t.Iter(table.Query{}), func(want *table.Version) error { return c.probeVersion(db, want) })
 }
 
 // probeLive scans all live keys, and verifies that a lookup of each returns the same version.
-func (c *checker) probeLive(b *view.Base, at engine.Rev) error {
-	sources, err := b.Sources(&table.Query{}, at)
+func (c *checker) probeLive(db *view.Base, at engine.Rev) error {
+	sources, err := db.Sources(&table.Query{}, at)
 	if err != nil {
 		return err
 	}
 	src := table.Visible(table.Merge(sources, false), at, 0, false)
 	return table.Each(c.ctx, src, func(want *table.Version) error {
-		got, ok, err := b.Get(want.Key, at)
+		got, ok, err := db.Get(want.Key, at)
 		return c.checkResult(want, &got, ok, err)
 	})
 }
@@ -116,8 +116,8 @@ func (c *checker) probeTable(t *table.Table) error {
 }
 
 // probeVersion looks up the key of want at its revision, and compares the result with want.
-func (c *checker) probeVersion(b *view.Base, want *table.Version) error {
-	got, ok, err := b.Get(want.Key, want.Rev)
+func (c *checker) probeVersion(db *view.Base, want *table.Version) error {
+	got, ok, err := db.Get(want.Key, want.Rev)
 	return c.checkResult(want, &got, ok, err)
 }
 

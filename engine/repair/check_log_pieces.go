@@ -51,7 +51,7 @@ func (c *pieceChecker) checkPiece(p *log.Piece) error {
 func (c *pieceChecker) checkRecord(p *log.Piece) {
 	r := p.Rec
 	if c.hasUnknownAck && r.DurableBefore() {
-		c.markAcknowledged(r.Rev)
+		c.setAcknowledged(r.Rev)
 		c.hasUnknownAck = false
 	}
 
@@ -107,10 +107,10 @@ func (c *pieceChecker) countKey(op *log.Operation) {
 	c.keys[string(table.AppendKey(nil, string(op.Family), string(op.Key)))] = struct{}{}
 }
 
-// markAcknowledged marks the faults in records before a revision as acknowledged. The caller has
+// setAcknowledged flags the faults in records before a revision as acknowledged. The caller has
 // found an intact record of that revision, which says that all earlier records were durable when it
 // was written.
-func (c *checker) markAcknowledged(before engine.Rev) {
+func (c *checker) setAcknowledged(before engine.Rev) {
 	for i := range c.Faults {
 		f := &c.Faults[i]
 		if f.Acknowledged != AcknowledgedUnknown {
@@ -242,7 +242,7 @@ func (c *checker) isFlushed(rev engine.Rev) bool {
 	return c.hasManifest() && rev != 0 && rev <= c.man.Flushed.Rev
 }
 
-// addIngested notes a table that a record has added to the database and that is not in MANIFEST
+// addIngested lists a table that a record has added to the database and that is not in MANIFEST
 // yet.
 func (c *checker) addIngested(r *log.Record, ref table.Ref) {
 	c.isReferenced[table.FileName(ref.ID)] = true

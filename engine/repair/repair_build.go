@@ -28,11 +28,11 @@ type builder struct {
 	tables *tableSet // none of them is staged
 	log    *keptLog
 
-	plan      *Plan            // what the user was promised
-	plannedAt int64            // in Unix milliseconds, so that the same values have expired as in the plan
-	losses    []*Loss          // including those that the log or a snapshot has made up for
-	gaps      []engine.Gap     // of this repair and earlier ones
-	sources   []*givenSnapshot // see absorbedSources
+	plan      *Plan             // what the user was promised
+	plannedAt int64             // in Unix milliseconds, so that the same values have expired as in the plan
+	losses    []*Loss           // including those that the log or a snapshot has made up for
+	gaps      []engine.Gap      // of this repair and earlier ones
+	sources   []*sourceSnapshot // see fullyUsedSources
 }
 
 // build completes the repaired database in b.tables.dir. gather has already salvaged the readable versions into new tables there.
@@ -62,7 +62,8 @@ func (b *builder) build() error {
 	}
 	// Replace writes no file. It gives man the identity of a successor to the damaged database.
 	man.Replace(b.tables.dir, b.db.man, b.db.dir, b.now())
-	// The mark tells a repair of another copy that the keys which this one lacks were not necessarily deleted.
+	// MANIFEST lists every repair that has lost data. That tells a repair of another copy that the
+	// keys which this copy lacks were not necessarily deleted.
 	if b.plan.LossN > 0 {
 		first := b.plan.Rev + 1
 		if b.plan.InexactTo > b.plan.Rev {
@@ -104,15 +105,15 @@ func (b *builder) verify() error {
 	if err != nil {
 		return err
 	}
-	base, end, err := view.Load(b.tables.dir, man.Ident, vfs.BootID{}, nil, &b.tables.targetCache)
+	repaired, end, err := view.Load(b.tables.dir, man.Ident, vfs.BootID{}, nil, &b.tables.repairedCache)
 	if err != nil {
 		return err
 	}
-	defer base.Release()
+	defer repaired.Release()
 
 	for i := range b.plan.Lost {
 		l := &b.plan.Lost[i]
-		v, ok, err := base.Get(table.AppendKey(nil, l.Family, l.Key), end.Rev)
+		v, ok, err := repaired.Get(table.AppendKey(nil, l.Family, l.Key), end.Rev)
 		if err != nil {
 			return err
 		}
@@ -139,18 +140,19 @@ func shareFile(from *vfs.Dir, path string, to *vfs.Dir, target string) error {
 	return vfs.Copy(in, to, target)
 }
 
-// After a repair with gaps, send refuses a replica that may have what was lost. That is needless if the database was repaired from
-// this very replica, so MANIFEST records the sources.
+// After a repair with gaps, the command send refuses a replica that may have what was lost. That is
+// needless if the database was repaired from this very replica, so MANIFEST records the sources.
 
-// absorbedSources returns the replicas and histories all of whose current values the repair could use.
-func (g *gatherer) absorbedSources() []*givenSnapshot {
-	return slices.DeleteFunc(slices.Clone(g.snapshots), func(s *givenSnapshot) bool {
+// fullyUsedSources returns the replicas and the snapshots with history, all of whose current values
+// the repair could use.
+func (g *gatherer) fullyUsedSources() []*sourceSnapshot {
+	return slices.DeleteFunc(slices.Clone(g.snapshots), func(s *sourceSnapshot) bool {
 		at, end := s.position(), g.log.end
-		hasGivenHistory := slices.ContainsFunc(g.histories, func(h *savedHistory) bool { return h.givenSnapshot == s })
+		hasGivenHistory := slices.ContainsFunc(g.histories, func(h *savedHistory) bool { return h.sourceSnapshot == s })
 		switch {
 		case g.db.isFromThisCopy(s) && !hasGivenHistory:
 			return true
-		case s.isState:
+		case s.isAuthoritative:
 			return false
 		case s.divergedAt != 0, s.hasForeignVersions:
 			return true
@@ -179,7 +181,7 @@ func (b *builder) recordSources(man *manifest.Manifest) error {
 }
 
 // canContinue computes manifest.RepairSource.CanContinue.
-func (b *builder) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, error) {
+func (b *builder) canContinue(man *manifest.Manifest, s *sourceSnapshot) (bool, error) {
 	rev, gaps := s.Info.SnapshotRev, man.Gaps()
 	isBeginning := rev == man.FirstReadable() && s.Info.SnapshotStamp == man.HistoryStamp
 	if rev < man.HistoryFrom && !isBeginning {
@@ -191,23 +193,23 @@ func (b *builder) canContinue(man *manifest.Manifest, s *givenSnapshot) (bool, e
 	if slices.ContainsFunc(man.Erasures(), func(e engine.Erasure) bool { return isLaterPlaceholder(e.End) }) {
 		return false, nil // The replica would keep an erased value.
 	}
-	base := b.tables.base()
-	defer base.Release()
+	repaired := b.tables.viewAll()
+	defer repaired.Release()
 
 	// A placeholder cannot deliver the writes of its revision that survive in the tables. Nor does any record have a delete that
 	// the repair has inferred from a snapshot. Such a delete has no origin.
-	err := scan(b.ctx, base, table.Query{KeysOnly: true}, func(v *table.Version) error {
+	err := scan(b.ctx, repaired, table.Query{KeysOnly: true}, func(v *table.Version) error {
 		isLaterInferred := v.Rev > rev && v.Deleted && v.Origin == 0
 		if isLaterPlaceholder(v.Rev) || isLaterInferred {
 			return log.ErrStop
 		}
 		return nil
 	})
-	if err == nil && !s.isState {
+	if err == nil && !s.isAuthoritative {
 		// The repair takes no deletes from such a snapshot, so the database may have more keys.
 		saved := newCursor(s.Iter(table.Query{KeysOnly: true}))
 		defer saved.Close()
-		err = scanState(b.ctx, base, rev, func(v *table.Version) error {
+		err = scanState(b.ctx, repaired, rev, func(v *table.Version) error {
 			inSnapshot, err := saved.seek(v.Key, rev)
 			if err == nil && inSnapshot == nil && v.Live(b.plannedAt) {
 				return log.ErrStop

@@ -22,11 +22,11 @@ import (
 type logWriter struct {
 	*builder
 	out     log.HistoryWriter
-	at      log.Position                            // of the last record that was written
-	known   []log.Position                          // the real stamps of some lost records, sorted by revision
-	taken   []recordRange                           // the part of keptLog.taken that is not written yet
-	readers map[*givenSnapshot]*unpack.RecordReader // each snapshot is read only once
-	encoded []byte                                  // reused
+	at      log.Position                             // of the last record that was written
+	known   []log.Position                           // the real stamps of some lost records, sorted by revision
+	taken   []recordRange                            // the part of keptLog.supplied that is not written yet
+	readers map[*sourceSnapshot]*unpack.RecordReader // each snapshot is read only once
+	encoded []byte                                   // reused
 }
 
 // writeHistory writes the log to history/ in the repaired database, and sets its start and its last checksum in man.
@@ -44,8 +44,8 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 		return nil
 	}
 
-	w := logWriter{builder: b, out: log.HistoryWriter{Dir: b.tables.dir}, taken: l.taken}
-	w.readers = make(map[*givenSnapshot]*unpack.RecordReader)
+	w := logWriter{builder: b, out: log.HistoryWriter{Dir: b.tables.dir}, taken: l.supplied}
+	w.readers = make(map[*sourceSnapshot]*unpack.RecordReader)
 	if err := w.collectStamps(); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 		}
 	}
 
-	if len(l.taken) > 0 { // The next commit must continue the new chain of checksums.
+	if len(l.supplied) > 0 { // The next commit must continue the new chain of checksums.
 		man.Flushed.Sum, man.Flushed.NoSum = w.at.Sum, w.at.NoSum
 	}
 	return w.out.Finish()
@@ -75,7 +75,7 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 // collectStamps sets w.known. A commit is identified by its revision and its stamp. So if a placeholder has the real stamp, a
 // snapshot or a replica that ends there is still recognized as a state of this database.
 func (w *logWriter) collectStamps() error {
-	w.known = slices.Clone(w.log.states)
+	w.known = slices.Clone(w.log.authoritativeCommits)
 	for _, taken := range w.taken {
 		if w.readers[taken.snapshot] != nil {
 			continue
@@ -90,7 +90,7 @@ func (w *logWriter) collectStamps() error {
 		w.log.addStamp(first)
 	}
 	for _, s := range w.sources {
-		if !s.isState && w.log.fits(s.Info.SnapshotRev, s.Info.SnapshotStamp) {
+		if !s.isAuthoritative && w.log.fits(s.Info.SnapshotRev, s.Info.SnapshotStamp) {
 			w.known = append(w.known, s.position())
 			w.log.addStamp(s.position())
 		}

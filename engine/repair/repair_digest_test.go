@@ -16,8 +16,8 @@ import (
 	"kvsh/engine/table"
 )
 
-// unmarkedLossySnapshot is lossySnapshot for a repair by release 1.3.0.
-func (w *world) unmarkedLossySnapshot() string {
+// snapshotWithUnrecordedLoss is lossySnapshot for a repair by release 1.3.0.
+func (w *world) snapshotWithUnrecordedLoss() string {
 	side := w.copyOf(w.path)
 	w.loseBlock(side, 0.5)
 	w.changeManifest(side, func(man *manifest.Manifest) { man.Set("repair.losses", "") })
@@ -74,7 +74,7 @@ func TestDigestExposesLossySource(t *testing.T) {
 	w := newWorldWithBlocks(t)
 	w.write("later")
 	w.compact(time.Hour)
-	lossy := w.unmarkedLossySnapshot()
+	lossy := w.snapshotWithUnrecordedLoss()
 	whole := w.copyOf(w.path)
 	w.zeroSector(w.path, w.tables(w.path)[0], 0)
 	if plan := w.repair(w.path, repair.Options{From: []string{lossy}}); plan.LossN != 0 || plan.Digest != repair.DigestMatches || plan.DigestKeys != 101 {
@@ -90,7 +90,7 @@ func TestDigestExposesLossySource(t *testing.T) {
 // Without a stored digest, a later backup of the same copy exposes the source that the repair has used first.
 func TestOwnBackupStandsInForDigest(t *testing.T) {
 	w := newWorldWithBlocks(t)
-	lossy := w.unmarkedLossySnapshot()
+	lossy := w.snapshotWithUnrecordedLoss()
 	w.write("later")
 	own := w.save(w.path, w.truth)
 	w.remove(table.Dir)
@@ -134,7 +134,7 @@ func TestNewerSourceIsNoMismatch(t *testing.T) {
 	}
 }
 
-func TestRegainedKeysAreNoMismatch(t *testing.T) {
+func TestPreviouslyLostKeysAreNoMismatch(t *testing.T) {
 	w := newWorldWithBlocks(t)
 	old := w.save(w.path, w.truth)
 	w.loseBlock(w.path, 0.5)

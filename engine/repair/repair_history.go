@@ -10,17 +10,17 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// A snapshot with history has the records and the old versions that its state lacks. A repair takes
-// them under three rules:
+// A snapshot with history has log records and old versions, besides the current versions. A repair
+// takes them under three rules:
 //
-//  1. History is never evidence, or a snapshot could prove itself. The states alone decide what is
-//     proven and what the user must accept. Only then does the repair take history, and only from
-//     snapshots whose state it has accepted.
+//  1. History is never evidence, or a snapshot could confirm itself. The current versions alone
+//     decide which commits are shared and what the user must accept. Only then does the repair take
+//     history, and only from authoritative snapshots.
 //  2. Nothing that the command forget has erased may come back. MANIFEST does not list every
 //     erasure, but forget gives the database a new copy number, as restore and repair do. So the
 //     repair takes only history that was saved or written under the current number.
 //  3. Nothing that was trimmed may come back. Only MANIFEST can tell trimmed history from lost
-//     history.
+//     history, so the repair takes no history if MANIFEST is lost.
 
 // An UnusedHistory is a snapshot with history that the repaired database will lack.
 type UnusedHistory struct {
@@ -30,11 +30,24 @@ type UnusedHistory struct {
 }
 
 // A savedHistory is the part of a snapshot's history that the repair may take. Each bound begins a
-// range of revisions that ends with the snapshot. The package comment has an example.
+// range of revisions that ends with the snapshot.
+//
+// In this example, a replica has a gap from a repair of its own. The database got a new copy number
+// after revision 6, and has lost the versions of revisions 5 and 8. The version of revision 5 has
+// the old copy number, so rule 2 excludes it.
+//
+//	revision           1    2    3    4    5    6    7    8    9
+//	replica's gap           ------
+//	written under      ----- old copy number ----    - current -
+//	lost versions                          x              x
+//	intactFrom                        4 ----------------------->
+//	completeFrom                                6 ------------->
+//	recordsFrom                                      7 -------->
 type savedHistory struct {
-	*givenSnapshot
+	*sourceSnapshot
 
-	// From intactFrom on, the copy that was saved has lost or erased nothing.
+	// From intactFrom on, the copy that was saved has lost or erased nothing. Nothing earlier is
+	// taken. It is wholeHistory for a backup that was saved under the current copy number.
 	intactFrom engine.Rev
 
 	// From recordsFrom on, the snapshot has every record, and all of them may be taken.
@@ -54,7 +67,7 @@ func (h *savedHistory) isComplete() bool { return h.completeFrom == wholeHistory
 // A recordRange is a range of lost records that a snapshot supplies.
 type recordRange struct {
 	revRange
-	snapshot *givenSnapshot
+	snapshot *sourceSnapshot
 }
 
 var errOtherHistory = errors.New("it contradicts the log of the database")
@@ -62,7 +75,7 @@ var errOtherHistory = errors.New("it contradicts the log of the database")
 // takeHistory takes lost versions and records from the snapshots. lost are the losses that the log
 // could not make up for.
 func (g *gatherer) takeHistory(lost []*Loss) error {
-	for _, s := range g.withSpare() {
+	for _, s := range g.allSources() {
 		if !s.Info.HasHistory() {
 			continue
 		}
@@ -88,7 +101,7 @@ func isUnreadableHistory(err error) bool {
 
 // takeHistoryOf takes the history of one snapshot. It sets s.whyUnused if a rule excludes any of
 // its history.
-func (g *gatherer) takeHistoryOf(s *givenSnapshot, lost []*Loss) error {
+func (g *gatherer) takeHistoryOf(s *sourceSnapshot, lost []*Loss) error {
 	switch {
 	case g.db.lostManifest:
 		s.whyUnused = "MANIFEST is lost, and only it says what was removed on purpose"
@@ -96,7 +109,7 @@ func (g *gatherer) takeHistoryOf(s *givenSnapshot, lost []*Loss) error {
 	case s.isLossy:
 		s.whyUnused = "it may have lost data itself"
 		return nil
-	case !s.isState:
+	case !s.isAuthoritative:
 		s.whyUnused = "nothing proves that it is the history of this database"
 		return nil
 	}
@@ -124,7 +137,7 @@ func (g *gatherer) takeHistoryOf(s *givenSnapshot, lost []*Loss) error {
 }
 
 // historyRank says how much of a snapshot's history rule 2 allows. A higher rank is better.
-func (g *gatherer) historyRank(s *givenSnapshot) int {
+func (g *gatherer) historyRank(s *sourceSnapshot) int {
 	const none, some, all = 0, 1, 2
 	switch {
 	case !s.Info.HasHistory(), g.db.lostManifest:
@@ -139,9 +152,9 @@ func (g *gatherer) historyRank(s *givenSnapshot) int {
 
 // usableHistory reads the records of a snapshot, and finds out which part of its history the repair
 // may take.
-func (g *gatherer) usableHistory(s *givenSnapshot) (*savedHistory, error) {
+func (g *gatherer) usableHistory(s *sourceSnapshot) (*savedHistory, error) {
 	saved := unpack.SavedManifest(&s.Info)
-	h := &savedHistory{givenSnapshot: s, intactFrom: wholeHistory}
+	h := &savedHistory{sourceSnapshot: s, intactFrom: wholeHistory}
 	if !g.db.isSavedByThisCopy(s) {
 		// A replica may have had a repair or a forget of its own.
 		h.intactFrom = firstIntactRev(saved)
@@ -190,14 +203,14 @@ func (g *gatherer) checkRecords(h *savedHistory) (afterExcluded engine.Rev, err 
 
 // mayTake applies rule 2 to a record or a version.
 func (g *gatherer) mayTake(h *savedHistory, rev engine.Rev, origin uint64) bool {
-	if g.db.isSavedByThisCopy(h.givenSnapshot) {
+	if g.db.isSavedByThisCopy(h.sourceSnapshot) {
 		return true
 	}
 	return origin == g.db.man.Ident.Copy && rev >= h.intactFrom
 }
 
-// contradicts reports whether a record cannot be this database's. That can happen if the state of
-// its snapshot is only assumed.
+// contradicts reports whether a record cannot be this database's. That can happen if its snapshot
+// is only assumed to be authoritative.
 func (g *gatherer) contradicts(r *log.Record) bool {
 	if r.Origin == noOrigin {
 		// An earlier repair has made up the stamp of this placeholder.
@@ -209,8 +222,8 @@ func (g *gatherer) contradicts(r *log.Record) bool {
 	return !g.log.fits(r.Rev, r.Stamp)
 }
 
-// takeRecords moves the lost records that a snapshot has from the plan to g.log.taken. writeHistory
-// copies them later.
+// takeRecords moves the lost records that a snapshot has from the plan to g.log.supplied.
+// writeHistory copies them later.
 func (g *gatherer) takeRecords(h *savedHistory) {
 	var remaining []engine.Gap
 	for _, gap := range g.plan.LogGaps {
@@ -227,7 +240,7 @@ func (g *gatherer) takeRecords(h *savedHistory) {
 		if last < gap.Last {
 			remaining = append(remaining, engine.Gap{First: last + 1, Last: gap.Last})
 		}
-		g.log.addTaken(recordRange{revRange{first, last}, h.givenSnapshot})
+		g.log.addSupplied(recordRange{revRange{first, last}, h.sourceSnapshot})
 	}
 	g.plan.LogGaps = remaining
 }
@@ -240,7 +253,7 @@ func (g *gatherer) unusedHistory() (unused []UnusedHistory) {
 		lost = append(lost, engine.Gap{Last: g.log.firstState()})
 	}
 
-	for _, s := range g.withSpare() {
+	for _, s := range g.allSources() {
 		if !s.Info.HasHistory() {
 			continue
 		}

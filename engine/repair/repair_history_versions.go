@@ -16,13 +16,13 @@ type historyRefill struct {
 	history   *savedHistory
 	damage    []*Loss    // the losses that the history may help with
 	needed    []*Loss    // the losses that the log could not make up for
-	survived  *view.Base // the versions gathered so far, apart from the states of snapshots
+	survived  *view.Base // the versions gathered so far, apart from the staged ones
 	watermark engine.Rev // the snapshot's sync watermark
 }
 
-// takeVersions copies the lost versions that a history has, and notes which states are exact again.
+// takeVersions copies the lost versions that a history has, and updates which states are exact again.
 func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
-	// Every table loss counts, even if the log has replaced it, because the log lacks the versions
+	// Every table loss counts, even if the log has recovered it, because the log lacks the versions
 	// that an earlier repair has made up.
 	damage := g.lossesWhere(func(l *Loss) bool {
 		isCoveredLogLoss := l.inLog && l.First <= h.rev()
@@ -38,7 +38,7 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	}
 	r := historyRefill{
 		gatherer: g, history: h, damage: damage, needed: lost,
-		survived: g.tables.unstagedBase(), watermark: watermark,
+		survived: g.tables.viewUnstaged(), watermark: watermark,
 	}
 	defer r.survived.Release()
 
@@ -61,8 +61,8 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	// revision of the snapshot.
 	h.completeFrom = max(h.completeFrom, afterExcluded)
 	for _, l := range g.losses {
-		if !l.Unproven && h.completeFrom <= l.firstInexact() {
-			l.exactBefore = max(l.exactBefore, h.rev()+1)
+		if !l.Unproven && h.completeFrom <= l.firstAffectedRev() {
+			l.historyRecoveredBefore = max(l.historyRecoveredBefore, h.rev()+1)
 		}
 	}
 	return nil
@@ -73,8 +73,8 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 func (r *historyRefill) keptVersions() table.Source {
 	all := r.survived.SelectAll()
 	retention := all.Retention(r.options.now())
-	// Keep each delete until a sync has noted it. Use the snapshot's watermark, because the
-	// database may have lost its own.
+	// Keep each delete that has no sync metadata yet. Use the snapshot's sync watermark, because
+	// the database may have lost its own.
 	retention.Unnoted = func(v *table.Version) bool { return v.Rev > r.watermark }
 	return table.Retained(unpack.Versions(r.ctx, r.history.Table), retention)
 }
@@ -102,7 +102,7 @@ func (r *historyRefill) copyVersions(add func(*table.Version) error) (afterExclu
 		if r.mayTake(r.history, v.Rev, v.Origin) {
 			return add(v)
 		}
-		if anyMayInclude(r.needed, v) {
+		if anyMayNeed(r.needed, v) {
 			afterExcluded = max(afterExcluded, v.Rev+1)
 		}
 		return nil
@@ -123,7 +123,7 @@ func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) err
 	defer saved.Close()
 
 	return scanState(r.ctx, r.survived, historyStart, func(survivor *table.Version) error {
-		mayHaveDeleted := func(l *Loss) bool { return l.First <= historyStart && l.mayHaveDeleted(survivor) }
+		mayHaveDeleted := func(l *Loss) bool { return l.First <= historyStart && l.mayHaveLostDeleteOf(survivor) }
 		if survivor.Rev == historyStart || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
 			return nil
 		}

@@ -13,24 +13,27 @@ const (
 // The rules that no longer apply, each with the last release that had it. They serve only to find an old number, never to build a
 // database. If you change how a loss is counted, add the former rule here.
 const (
-	distrustsReplicas      = release120 // Only proof makes a replica a state.
-	trustsStaleManifest    = release130 // Segments in history/ after the last flush in MANIFEST are always leftovers.
-	endsManifestLossAtLog  = release130 // The loss of MANIFEST ends at the last record, even if a table is newer.
-	ignoresMovedVersions   = release130 // An imported table supplies no version that a merge has moved out of it.
-	ignoresInferredDeletes = release130 // The log counts as complete where an earlier repair has inferred deletes.
-	trustsCompleteLog      = release130 // A complete log makes up for a loss, however few versions it supplies.
-	provesEachSourceAlone  = release130 // A proven source does not vouch for another source.
-	prefersNewestBackup    = release130 // A newer backup of another copy displaces a backup of this copy.
-	usesSupersededSources  = release130 // An unproven source is used even if a proven state is at least as new.
-	trustsLossySources     = release130 // A source that has lost data can be a state.
-	countsRegainedWrites   = release130 // A version that an earlier repair may have lost counts as found.
-	countsExpiredVersions  = release130 // An expired version counts as found, although compaction may have dropped it.
-	trustsFallbacks        = release130 // Enough found versions make up for a loss, even if a deleted key may be back.
-	skipsDigest            = release130 // The result is not compared with the digest.
+	distrustsReplicas          = release120 // A replica is authoritative only if it is a known ancestor.
+	trustsStaleManifest        = release130 // Segments in history/ after the last flush in MANIFEST are always leftovers.
+	endsManifestLossAtLog      = release130 // The loss of MANIFEST ends at the last record, even if a table is newer.
+	ignoresMovedVersions       = release130 // An imported table supplies no version that a merge has moved out of it.
+	ignoresInferredDeletes     = release130 // The log counts as complete where an earlier repair has inferred deletes.
+	trustsCompleteLog          = release130 // A complete log makes up for a loss, however few versions it supplies.
+	comparesEachSourceAlone    = release130 // The commits of an ancestor are no evidence for another source.
+	prefersNewestBackup        = release130 // A newer backup of another copy displaces a backup of this copy.
+	usesSupersededSources      = release130 // Any source is used, even if a complete ancestor is at least as new.
+	trustsLossySources         = release130 // A source that has lost data can be authoritative.
+	countsPreviouslyLostWrites = release130 // A version that an earlier repair may have lost counts as found.
+	countsExpiredVersions      = release130 // An expired version counts as found, although compaction may have dropped it.
+	ignoresRevivedKeys         = release130 // Enough found versions make up for a loss, even if a deleted key may be back.
+	skipsDigest                = release130 // The result is not compared with the digest.
 )
 
-// had reports whether a release had one of the rules above.
-func (r release) had(rule release) bool { return r >= rule }
+// usesOldRule reports whether one of the rules above applies. It is false except in the dry runs
+// of isLossAccepted, which imitate an earlier release.
+func (d *damagedDB) usesOldRule(lastReleaseWithRule release) bool {
+	return d.release >= lastReleaseWithRule
+}
 
 // isLossAccepted reports whether Options.AcceptLoss names the loss in the plan, or in the plan that an earlier release would have
 // made. The caller holds the write lock.
@@ -45,7 +48,7 @@ func (g *gatherer) isLossAccepted() (bool, error) {
 	for _, r := range []release{release130, release120} {
 		old := gathererFor(g.ctx, g.fsys, g.plan.Path, g.options, g.report)
 		old.db.release = r
-		if err := old.rehearse(); err != nil {
+		if err := old.dryRun(); err != nil {
 			return false, err
 		}
 		if accepted == old.plan.LossN {

@@ -24,20 +24,20 @@ type tableSet struct {
 
 	intact  []manifest.TableLine // tables that the repaired database takes over unchanged
 	written []manifest.TableLine // new tables
-	staged  []manifest.TableLine // new tables with versions from the states of snapshots, see adoptStaged
+	staged  []manifest.TableLine // new tables with the current versions of snapshots, see adoptStaged
 
-	sourceCache table.Cache // open tables of the damaged database
-	targetCache table.Cache // open tables in dir
+	damagedCache  table.Cache // open tables of the damaged database
+	repairedCache table.Cache // open tables in dir
 }
 
-// newTableSet returns an empty set for the repair of the database in source, whose manifest is man. The caller must close it.
-func newTableSet(source *vfs.Dir, man *manifest.Manifest, target *vfs.Dir, now func() time.Time) *tableSet {
-	return &tableSet{man: man, dir: target, now: now, sourceCache: table.Cache{Dir: source}, targetCache: table.Cache{Dir: target}}
+// newTableSet returns an empty set for the repair of the database in damaged, whose manifest is man. The caller must close it.
+func newTableSet(damaged *vfs.Dir, man *manifest.Manifest, target *vfs.Dir, now func() time.Time) *tableSet {
+	return &tableSet{man: man, dir: target, now: now, damagedCache: table.Cache{Dir: damaged}, repairedCache: table.Cache{Dir: target}}
 }
 
 func (t *tableSet) close() {
-	t.sourceCache.Keep(func(uint64) bool { return false })
-	t.targetCache.Keep(func(uint64) bool { return false })
+	t.damagedCache.Keep(func(uint64) bool { return false })
+	t.repairedCache.Keep(func(uint64) bool { return false })
 }
 
 // writeRun writes the versions that fill adds to new tables with the given run number.
@@ -98,27 +98,27 @@ func (t *tableSet) nextRun() uint64 {
 	return all.NextRun()
 }
 
-// base returns a view of the tables that have been gathered so far. The caller must release it.
-func (t *tableSet) base() *view.Base {
-	return t.baseOf(t.intact, slices.Concat(t.written, t.staged))
+// viewAll returns a view of the tables that have been gathered so far. The caller must release it.
+func (t *tableSet) viewAll() *view.Base {
+	return t.viewOf(t.intact, slices.Concat(t.written, t.staged))
 }
 
-// stagedBase is like base, but has only the staged tables.
-func (t *tableSet) stagedBase() *view.Base { return t.baseOf(nil, t.staged) }
+// viewStaged is like viewAll, but has only the staged tables.
+func (t *tableSet) viewStaged() *view.Base { return t.viewOf(nil, t.staged) }
 
-// unstagedBase is like base, but leaves out the staged tables.
-func (t *tableSet) unstagedBase() *view.Base { return t.baseOf(t.intact, t.written) }
+// viewUnstaged is like viewAll, but leaves out the staged tables.
+func (t *tableSet) viewUnstaged() *view.Base { return t.viewOf(t.intact, t.written) }
 
-// baseOf is like base for some tables of the damaged database and some new ones.
-func (t *tableSet) baseOf(intact, written []manifest.TableLine) *view.Base {
-	runs := append(view.NewRuns(intact, &t.sourceCache), view.NewRuns(written, &t.targetCache)...)
+// viewOf is like viewAll for some tables of the damaged database and some new ones.
+func (t *tableSet) viewOf(intact, written []manifest.TableLine) *view.Base {
+	runs := append(view.NewRuns(intact, &t.damagedCache), view.NewRuns(written, &t.repairedCache)...)
 	slices.SortStableFunc(runs, func(a, b *view.Run) int { return cmp.Compare(b.MaxRev, a.MaxRev) })
-	return view.NewBase(t.man, runs, &t.sourceCache)
+	return view.NewBase(t.man, runs, &t.damagedCache)
 }
 
 // scan calls f with every version in a range.
-func scan(ctx context.Context, b *view.Base, o table.Query, f func(*table.Version) error) error {
-	sources, err := b.Sources(&o, table.Newest)
+func scan(ctx context.Context, tables *view.Base, o table.Query, f func(*table.Version) error) error {
+	sources, err := tables.Sources(&o, table.Newest)
 	if err != nil {
 		return err
 	}
@@ -126,9 +126,9 @@ func scan(ctx context.Context, b *view.Base, o table.Query, f func(*table.Versio
 }
 
 // scanState calls f with the newest version of each key up to a revision, unless it is a tombstone. The versions have no values.
-func scanState(ctx context.Context, b *view.Base, rev engine.Rev, f func(*table.Version) error) error {
+func scanState(ctx context.Context, tables *view.Base, rev engine.Rev, f func(*table.Version) error) error {
 	var key []byte
-	return scan(ctx, b, table.Query{KeysOnly: true}, func(v *table.Version) error {
+	return scan(ctx, tables, table.Query{KeysOnly: true}, func(v *table.Version) error {
 		if v.Rev > rev || bytes.Equal(v.Key, key) {
 			return nil
 		}

@@ -8,12 +8,21 @@ import (
 	"kvsh/engine/view"
 )
 
-// A gap is a range of revisions whose history is incomplete after a repair. Either their records
-// are lost, or their states are inexact, which means that they may lack changes.
+// A gap is a range of revisions whose history is incomplete after a repair. MANIFEST records four
+// kinds:
+//
+//   - log: The times, authors and messages of these revisions are lost.
+//   - state: The states at these revisions are inexact, which means that they may lack changes.
+//   - unproven: These states rely on a snapshot that may be from another history.
+//   - end: Transactions after this revision may be lost.
+//
+// The command snapshot save reports an earlier backup whose record is lost if it lies in a "state"
+// gap that reaches the repair's last revision, because that file may have the only copy of a write.
+// An "unproven" gap alone is no reason for a report, because the user has accepted it.
 
 // addInexact extends InexactFrom and InexactTo to cover the states that a loss affects.
 func (p *Plan) addInexact(l *Loss) {
-	from, to := l.firstInexact(), l.exactAgain(p.Rev)
+	from, to := l.firstAffectedRev(), l.firstRevAfterEffect(p.Rev)
 	if from >= to {
 		return
 	}
@@ -21,7 +30,7 @@ func (p *Plan) addInexact(l *Loss) {
 	p.InexactTo = max(p.InexactTo, to)
 }
 
-// addLogGap notes that the records of some revisions are lost, even if their changes survive.
+// addLogGap adds revisions whose records are lost to the plan, even if their changes survive.
 func (g *gatherer) addLogGap(first, last engine.Rev) {
 	first = max(first, g.db.man.HistoryFrom)
 	if first <= last {
@@ -69,11 +78,11 @@ func (g *gatherer) gaps() []engine.Gap {
 func inexactStates(losses []*Loss, end engine.Rev) []engine.Gap {
 	var gaps []engine.Gap
 	for _, l := range losses {
-		if l.accepted || l.Unproven {
+		if l.isFromEarlierRepair || l.Unproven {
 			// Earlier losses and unproven snapshots have gaps of their own.
 			continue
 		}
-		gap := engine.Gap{First: max(l.firstInexact(), 1), Last: l.exactAgain(end) - 1, Inexact: true}
+		gap := engine.Gap{First: max(l.firstAffectedRev(), 1), Last: l.firstRevAfterEffect(end) - 1, Inexact: true}
 		if gap.First <= gap.Last {
 			gaps = append(gaps, gap)
 		}

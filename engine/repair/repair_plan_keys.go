@@ -44,8 +44,8 @@ type lostKeyFinder struct {
 func (g *gatherer) newLostKeyFinder() *lostKeyFinder {
 	return &lostKeyFinder{
 		gatherer: g,
-		repaired: g.tables.base(),
-		survived: g.tables.baseOf(g.tables.intact, g.salvaged),
+		repaired: g.tables.viewAll(),
+		survived: g.tables.viewOf(g.tables.intact, g.salvagedTables),
 		keys:     make(map[string]LostKey),
 	}
 }
@@ -121,7 +121,7 @@ func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error)
 		return false, nil
 	case newest.Rev >= l.Last:
 		return true, nil
-	case l.mayHaveReplaced(newest):
+	case l.mayHaveLostNewer(newest):
 		return false, nil
 	}
 
@@ -131,7 +131,7 @@ func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error)
 }
 
 // add adds a key that l affects. fallback is its newest remaining version, or nil. If there are too
-// many keys, add marks the plan as incomplete instead.
+// many keys, add flags the plan as incomplete instead.
 func (f *lostKeyFinder) add(l *Loss, internalKey []byte, fallback *table.Version) {
 	wasWrittenAfterLoss := fallback != nil && fallback.Rev > l.Last
 	if wasWrittenAfterLoss {

@@ -59,7 +59,7 @@ func TestLossySourceDeletesNothing(t *testing.T) {
 	}
 }
 
-func TestLossySourceIsNoState(t *testing.T) {
+func TestLossySourceIsNotAuthoritative(t *testing.T) {
 	w := newWorldWithBlocks(t)
 	lossy := w.lossySnapshot()
 	w.remove(table.Dir)
@@ -99,8 +99,8 @@ func TestLossySourceKeepsItsOwnDeletes(t *testing.T) {
 	}
 }
 
-// Release 1.3.0 has left no mark on a replica with a loss. The replica took later records before a send noticed that loss.
-func TestUnmarkedReplicaDeletesNothing(t *testing.T) {
+// Release 1.3.0 did not record the loss of a replica. The replica took later records before a send noticed that loss.
+func TestReplicaWithUnrecordedLossDeletesNothing(t *testing.T) {
 	w := newWorldWithBlocks(t)
 	replica := w.newPath("replica")
 	w.send(replica)
@@ -206,7 +206,7 @@ func TestSharedLossIsHarmless(t *testing.T) {
 	}
 }
 
-// A replica has inherited the database's mark, and the database has lost its own with MANIFEST.
+// A replica has inherited the database's list of repairs with loss, and the database has lost its own with MANIFEST.
 func TestSharedLossOutlastsManifest(t *testing.T) {
 	w := newWorldWithBlocks(t)
 	w.loseBlock(w.path, 0.5)
@@ -227,7 +227,7 @@ func TestSharedLossOutlastsManifest(t *testing.T) {
 }
 
 // An old backup has versions that an earlier repair has lost. They do not make up for as many other versions.
-func TestRegainedVersionsHideNoLoss(t *testing.T) {
+func TestPreviouslyLostVersionsHideNoLoss(t *testing.T) {
 	w := newWorldWithBlocks(t)
 	old := w.save(w.path, w.truth)
 	w.loseBlock(w.path, 0.5)
@@ -241,7 +241,7 @@ func TestRegainedVersionsHideNoLoss(t *testing.T) {
 	}
 }
 
-func TestPlanNamesRegainedKeys(t *testing.T) {
+func TestPlanNamesPreviouslyLostKeys(t *testing.T) {
 	w := newWorld(t)
 	w.write("draft", "price", "same")
 	w.write("price")

@@ -12,49 +12,65 @@ import (
 
 // A repair asks two questions about each snapshot:
 //
-//   - How far is it proven? A commit that it shares with the surviving files proves that both have
-//     the same history up to that revision.
-//   - Is it a state? A state counts as the complete contents of the database at its revision, so a
-//     key that it lacks did not exist then. Unless the snapshot is proven, that is an assumption.
+//   - How much history does it share with the database? A commit that is also in the surviving files
+//     shows that both have the same history up to that revision. If that is its last commit, the
+//     snapshot is an ancestor of the database, as in git.
+//   - Is it authoritative? Then it counts as the complete contents of the database at its revision,
+//     so a key that it lacks did not exist then.
+//
+// The damage may have destroyed the only commit that could identify an ancestor. So a snapshot that
+// nothing contradicts is assumed to be authoritative in two cases:
+//
+//   - It was saved from this database.
+//   - This database wrote its last commit, as it has in a replica, and MARK does not show the
+//     snapshot to be ahead. The replica must not have lost data in a repair of its own.
+//
+// A promoted replica with writes of its own fails the second test. So does a snapshot that ends in a
+// delete and has no log record of it, as a replica's backup without history can.
+//
+// A snapshot that is older than the kept history is never authoritative, because it may contain keys
+// that were deleted later. It can replace a damaged table only if the table's keys are readable.
 //
 // First assess examines the snapshots one by one. Once the repair has chosen which of them to use,
 // assignRoles compares them with each other. It never changes an assessment.
 
 // An assessment is the result of comparing a snapshot with the damaged database.
 type assessment struct {
-	provenTo   engine.Rev // the last revision that is known to be shared, or 0
+	sharedUpTo engine.Rev // the last revision that is known to be shared, or 0
 	divergedAt engine.Rev // the first revision that is known to differ, or 0
 
 	// isLossy means that the copy which was saved has lost data. The snapshot still supplies
-	// values, but it cannot be a state.
+	// values, but it cannot be authoritative.
 	isLossy bool
 
-	// mayBeState means that the snapshot is a state, unless another snapshot overrules it.
-	mayBeState bool
+	// mayBeAuthoritative means that the snapshot is authoritative, unless another one overrules it.
+	mayBeAuthoritative bool
 }
 
 // A role says how the later phases of the repair use a snapshot.
 type role struct {
-	isState bool
+	isAuthoritative bool
 
-	// isSuperseded means that the snapshot is unproven, and a proven state is at least as new. Only
-	// its proven versions are used.
+	// isSuperseded means that the snapshot is not known to be an ancestor, and a complete ancestor
+	// is at least as new. Only its versions from shared commits are used.
 	isSuperseded bool
 }
 
-func (a *assessment) isProvenAt(rev engine.Rev) bool { return rev <= a.provenTo }
-func (a *assessment) sharesCommit() bool             { return a.provenTo != 0 }
+func (a *assessment) isSharedAt(rev engine.Rev) bool { return rev <= a.sharedUpTo }
+func (a *assessment) sharesCommit() bool             { return a.sharedUpTo != 0 }
 func (a *assessment) hasDiverged() bool              { return a.divergedAt != 0 }
 
-// isProven reports whether all of the snapshot provably belongs to this database's history.
-func (s *givenSnapshot) isProven() bool { return s.provenTo == s.rev() }
+// isAncestor reports whether the last commit of the snapshot, and so each of its commits, is known
+// to be this database's.
+func (s *sourceSnapshot) isAncestor() bool { return s.sharedUpTo == s.rev() }
 
-// isProvenState reports whether the snapshot is provably a complete state of this database. No
-// other snapshot can overrule that.
-func (s *givenSnapshot) isProvenState() bool { return s.mayBeState && s.isProven() }
+// isCompleteAncestor reports whether the snapshot is an ancestor, and also has the complete
+// contents of the database at its revision. It is then authoritative, and no other snapshot can
+// overrule that.
+func (s *sourceSnapshot) isCompleteAncestor() bool { return s.mayBeAuthoritative && s.isAncestor() }
 
 // assess verifies a snapshot and fills in its assessment.
-func (g *gatherer) assess(s *givenSnapshot) error {
+func (g *gatherer) assess(s *sourceSnapshot) error {
 	if err := s.VerifyAll(g.ctx); err != nil {
 		return err
 	}
@@ -68,15 +84,15 @@ func (g *gatherer) assess(s *givenSnapshot) error {
 		return errOtherDatabase
 	}
 	s.isLossy = g.hasLostData(s)
-	s.mayBeState = g.qualifiesAsState(s, isPlausible)
+	s.mayBeAuthoritative = g.qualifiesAsAuthoritative(s, isPlausible)
 
-	// An interruption may have cut lastOrigin short, which does not report it.
+	// An interruption may have ended lastOrigin early, which does not report it.
 	return g.ctx.Err()
 }
 
-// qualifiesAsState reports whether a snapshot may be a state. isPlausible means that nothing
-// contradicts it.
-func (g *gatherer) qualifiesAsState(s *givenSnapshot, isPlausible bool) bool {
+// qualifiesAsAuthoritative reports whether a snapshot may be authoritative. isPlausible means that
+// nothing contradicts it.
+func (g *gatherer) qualifiesAsAuthoritative(s *sourceSnapshot, isPlausible bool) bool {
 	switch {
 	case s.rev() < g.db.man.FirstReadable():
 		// The snapshot is older than the kept history, so the tombstones of later deletes may be
@@ -84,7 +100,7 @@ func (g *gatherer) qualifiesAsState(s *givenSnapshot, isPlausible bool) bool {
 		return false
 	case s.isLossy:
 		return false
-	case s.isProven():
+	case s.isAncestor():
 		return true
 	case isPlausible:
 		return g.db.isFromThisCopy(s) || g.isFromReplica(s)
@@ -92,41 +108,42 @@ func (g *gatherer) qualifiesAsState(s *givenSnapshot, isPlausible bool) bool {
 	return false
 }
 
-// assignRoles decides the role of each chosen snapshot, and adds the last commit of each state to
-// the known commits of the log.
+// assignRoles decides the role of each chosen snapshot, and adds the last commit of each
+// authoritative one to the known commits of the log.
 func (g *gatherer) assignRoles() {
-	var newestProven engine.Rev
+	var newestAncestor engine.Rev
 	for _, s := range g.snapshots {
-		if s.isProvenState() {
-			s.isState = true
+		if s.isCompleteAncestor() {
+			s.isAuthoritative = true
 			g.log.addStamp(s.position())
-			newestProven = s.rev()
+			newestAncestor = s.rev()
 		}
 	}
 
-	// An assumed state must fit in with the proven states, and with any newer assumed state.
+	// To be assumed authoritative, a snapshot must fit in with the complete ancestors, and with any
+	// newer snapshot for which that is assumed.
 	for _, s := range slices.Backward(g.snapshots) {
-		if s.isProven() {
+		if s.isAncestor() {
 			continue
 		}
 		switch {
-		case s.rev() <= newestProven && !g.db.release.had(usesSupersededSources):
+		case s.rev() <= newestAncestor && !g.db.usesOldRule(usesSupersededSources):
 			s.isSuperseded = true
-		case s.mayBeState && g.fitsLog(s):
-			s.isState = true
+		case s.mayBeAuthoritative && g.fitsLog(s):
+			s.isAuthoritative = true
 			g.log.addStamp(s.position())
 		}
 	}
 }
 
 // fitsLog reports whether this database could have had the last commit of a snapshot.
-func (g *gatherer) fitsLog(s *givenSnapshot) bool { return g.log.fits(s.rev(), s.Info.SnapshotStamp) }
+func (g *gatherer) fitsLog(s *sourceSnapshot) bool { return g.log.fits(s.rev(), s.Info.SnapshotStamp) }
 
 // isFromReplica reports whether this database wrote the last commit of a snapshot, as it has if the
 // snapshot is of its replica. A replica that is ahead of MARK and of all other files does not
 // count, because the database may have been rolled back on purpose.
-func (g *gatherer) isFromReplica(s *givenSnapshot) bool {
-	if g.db.release.had(distrustsReplicas) {
+func (g *gatherer) isFromReplica(s *sourceSnapshot) bool {
+	if g.db.usesOldRule(distrustsReplicas) {
 		return false
 	}
 	isAhead := g.db.hasMark && s.rev() > max(g.db.mark.Pos.Rev, g.db.tablesEnd, g.log.lastKept.Rev)
@@ -138,7 +155,7 @@ func (g *gatherer) isFromReplica(s *givenSnapshot) bool {
 
 // hasOwnLoss reports whether the source of a snapshot has lost data in a repair of its own. A key
 // that it lacks may then never have been deleted.
-func (g *gatherer) hasOwnLoss(s *givenSnapshot) bool {
+func (g *gatherer) hasOwnLoss(s *sourceSnapshot) bool {
 	return slices.ContainsFunc(unpack.SavedManifest(&s.Info).Gaps(), func(gap engine.Gap) bool {
 		isLoss := gap.Inexact && !gap.Unproven
 		return isLoss && !slices.Contains(g.db.man.Gaps(), gap)
@@ -147,8 +164,8 @@ func (g *gatherer) hasOwnLoss(s *givenSnapshot) bool {
 
 // mayBeOurs reports whether a version in a snapshot could have been written to this database. A
 // version that another copy wrote, or that follows a known divergence, could not.
-func (g *gatherer) mayBeOurs(s *givenSnapshot, v *table.Version) bool {
-	if s.isProvenAt(v.Rev) || s.isState {
+func (g *gatherer) mayBeOurs(s *sourceSnapshot, v *table.Version) bool {
+	if s.isSharedAt(v.Rev) || s.isAuthoritative {
 		return true
 	}
 	if s.isSuperseded || !s.mayShare(v.Rev) {
@@ -162,7 +179,7 @@ func (g *gatherer) mayBeOurs(s *givenSnapshot, v *table.Version) bool {
 // lastOrigin returns the number of the copy that wrote the last commit of the snapshot, or noOrigin
 // if the snapshot has neither a version nor the record of that commit. The origin of an earlier
 // commit will not do, because a promoted replica may have deleted keys since.
-func (s *givenSnapshot) lastOrigin(ctx context.Context) uint64 {
+func (s *sourceSnapshot) lastOrigin(ctx context.Context) uint64 {
 	if s.cachedOrigin == nil {
 		origin := s.findLastOrigin(ctx)
 		s.cachedOrigin = &origin
@@ -172,7 +189,7 @@ func (s *givenSnapshot) lastOrigin(ctx context.Context) uint64 {
 
 // findLastOrigin searches the versions, and then the records. Damage leaves the origin unknown. It
 // is reported when the repair verifies the snapshot or takes its history.
-func (s *givenSnapshot) findLastOrigin(ctx context.Context) uint64 {
+func (s *sourceSnapshot) findLastOrigin(ctx context.Context) uint64 {
 	found := uint64(noOrigin)
 	stopAtLastCommit := func(rev engine.Rev, origin uint64) error {
 		if rev != s.rev() || origin == noOrigin {

@@ -9,14 +9,15 @@ import (
 	"kvsh/engine/view"
 )
 
-// The versions from the states of snapshots are staged in tables of their own. All of them count
-// when the repair works out its losses. But some must stay out of the repaired database: values
-// that the command forget has erased, and stand-ins for versions that a history has supplied since.
+// The current versions of the snapshots are staged: they are written to tables of their own. All of
+// them count when the repair works out its losses. But some must stay out of the repaired database:
+// values that the command forget has erased, and synthetic versions whose originals a history has
+// supplied since.
 
-// isStandIn reports whether a repair may have made up v, in place of a change that it could only
-// infer. A stand-in is a tombstone or a sync note. An imported value whose origin was lost with
-// MANIFEST also passes this test, so callers must check the kind of v.
-func isStandIn(v *table.Version) bool { return v.Origin == noOrigin }
+// isSynthetic reports whether a repair may have made up v, in place of a change that it could only
+// infer. Such a version is a tombstone or sync metadata. An imported value whose origin was lost
+// with MANIFEST also passes this test, so callers must check the kind of v.
+func isSynthetic(v *table.Version) bool { return v.Origin == noOrigin }
 
 // adoptStaged moves the staged versions that belong in the repaired database to g.tables.written.
 func (g *gatherer) adoptStaged() error {
@@ -26,11 +27,11 @@ func (g *gatherer) adoptStaged() error {
 		return nil
 	}
 
-	staged := g.tables.stagedBase()
+	staged := g.tables.viewStaged()
 	defer staged.Release()
-	unstaged := g.tables.unstagedBase()
+	unstaged := g.tables.viewUnstaged()
 	defer unstaged.Release()
-	all := g.tables.base()
+	all := g.tables.viewAll()
 	defer all.Release()
 	erased := indexErasures(erasures)
 
@@ -53,8 +54,8 @@ func (g *gatherer) adoptStaged() error {
 	return g.tables.removeStaged()
 }
 
-// isRedundant reports whether a history has supplied a staged version, or the real change for which
-// the version stands in. all has both the staged and the unstaged versions.
+// isRedundant reports whether a history has supplied a staged version, or the real change that a
+// synthetic version represents. all has both the staged and the unstaged versions.
 func (g *gatherer) isRedundant(v *table.Version, unstaged, all *view.Base) (bool, error) {
 	other, hasOther, err := unstaged.Get(v.Key, v.Rev)
 	switch {
@@ -62,15 +63,15 @@ func (g *gatherer) isRedundant(v *table.Version, unstaged, all *view.Base) (bool
 		return false, err
 	case hasOther && other.Rev == v.Rev:
 		return true, nil
-	case !isStandIn(v):
+	case !isSynthetic(v):
 		return false, nil
 	case v.Deleted:
 		return g.isRedundantTombstone(v, all)
 	}
-	return g.isRedundantNote(v), nil
+	return g.isRedundantSyncMetadata(v), nil
 }
 
-// isRedundantTombstone reports whether the key of a stand-in tombstone is gone without it: its
+// isRedundantTombstone reports whether the key of a synthetic tombstone is gone without it: its
 // previous version is a delete, or has expired and a history covers the revision of the tombstone.
 func (g *gatherer) isRedundantTombstone(tombstone *table.Version, all *view.Base) (bool, error) {
 	previous, hasPrevious, err := all.Get(tombstone.Key, tombstone.Rev-1)
@@ -86,9 +87,9 @@ func (g *gatherer) isRedundantTombstone(tombstone *table.Version, all *view.Base
 	return previous.Expired(deletedAt.UnixMilli()) && slices.ContainsFunc(g.histories, coversTombstone), nil
 }
 
-// isRedundantNote reports whether a stand-in is a sync note for a delete that a history has
-// supplied. See addEndedNotes.
-func (g *gatherer) isRedundantNote(v *table.Version) bool {
+// isRedundantSyncMetadata reports whether a synthetic version is the sync metadata of a delete that
+// a history has supplied. See addUpdatedSyncMetadata.
+func (g *gatherer) isRedundantSyncMetadata(v *table.Version) bool {
 	family, _ := table.SplitKey(v.Key)
 	hasEveryDelete := func(h *savedHistory) bool { return v.Rev <= h.rev() && h.isComplete() }
 	return string(family) == history.SyncFamily && slices.ContainsFunc(g.histories, hasEveryDelete)

@@ -17,7 +17,7 @@ func (g *gatherer) gatherTables() error {
 			return err
 		}
 	}
-	g.salvaged = slices.Clone(g.tables.written)
+	g.salvagedTables = slices.Clone(g.tables.written)
 	return nil
 }
 

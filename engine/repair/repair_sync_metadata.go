@@ -12,15 +12,15 @@ import (
 	"kvsh/engine/view"
 )
 
-// addEndedNotes takes the sync notes that the snapshot has brought up to date. Such a note records a delete that was not synced yet,
+// addUpdatedSyncMetadata takes the sync notes that the snapshot has brought up to date. Such a note records a delete that was not synced yet,
 // and has the revision of the note that it replaces. The delete itself may be lost, and then a sync would bring the key back.
-func (r *refill) addEndedNotes(add func(*table.Version) error) error {
+func (r *refill) addUpdatedSyncMetadata(add func(*table.Version) error) error {
 	s, rev := r.snapshot, r.snapshot.Info.SnapshotRev
 	first, last := syncKeys()
 	return table.Each(r.ctx, s.Iter(table.Query{Lo: first, Hi: last}), func(v *table.Version) error {
 		survivor, ok, err := r.survived.Get(v.Key, rev)
 		isUpdated := ok && survivor.Rev == v.Rev && survivor.Stamp == v.Stamp && !bytes.Equal(survivor.Value, v.Value)
-		if err != nil || !isUpdated || v.Rev == rev || !s.isProvenState() {
+		if err != nil || !isUpdated || v.Rev == rev || !s.isCompleteAncestor() {
 			return err
 		}
 		return add(&table.Version{Key: v.Key, Rev: rev, Stamp: s.Info.SnapshotStamp, Value: v.Value, Size: v.Size, Expires: v.Expires})
@@ -28,7 +28,7 @@ func (r *refill) addEndedNotes(add func(*table.Version) error) error {
 }
 
 // syncWatermark returns the revision up to which no write in a snapshot waits for a sync note.
-func (s *givenSnapshot) syncWatermark() (engine.Rev, error) {
+func (s *sourceSnapshot) syncWatermark() (engine.Rev, error) {
 	var v table.Version
 	isSynced, err := s.Get(table.AppendKey(nil, history.SyncFamily, history.NotedKey), s.Info.SnapshotRev, &v)
 	if !isSynced || len(v.Value) < 8 {
@@ -48,7 +48,7 @@ func syncKeys() (first, last []byte) {
 //
 // The watermark ends with the damage. A later write without metadata was made here, and must keep its time to win.
 func (b *builder) resetSyncWatermark() error {
-	base, end := b.tables.base(), b.log.end
+	base, end := b.tables.viewAll(), b.log.end
 	defer base.Release()
 	key := table.AppendKey(nil, history.SyncFamily, history.NotedKey)
 	noted, _, err := base.Get(key, table.Newest)
@@ -59,17 +59,17 @@ func (b *builder) resetSyncWatermark() error {
 	first, last := syncKeys()
 	isLost, isSynced, lastLost := false, false, engine.Rev(0)
 	for _, l := range b.losses {
-		if l.accepted || l.First > end.Rev { // Without any transactions after the end, the database is as it was then.
+		if l.isFromEarlierRepair || l.First > end.Rev { // Without any transactions after the end, the database is as it was then.
 			continue
 		}
 		lastLost = max(lastLost, l.Last)
-		if !l.isReplaced() && l.Last > noted.Rev && l.Has(key) {
+		if !l.isRecovered() && l.Last > noted.Rev && l.Has(key) {
 			isLost = true
 			isSynced = isSynced || bytes.HasPrefix(l.lo, first) || bytes.HasPrefix(l.hi, first)
 		}
 	}
 
-	if b.db.isRescue && noted.Rev == 0 { // Nothing may be left to show that the database was synced.
+	if b.db.isUnopenable && noted.Rev == 0 { // Nothing may be left to show that the database was synced.
 		isLost, isSynced = true, true
 	}
 	if isLost && !isSynced {

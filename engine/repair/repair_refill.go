@@ -11,34 +11,35 @@ import (
 	"kvsh/engine/view"
 )
 
-// The states phase makes up for the remaining losses with the current versions of the snapshots.
+// The refill phase makes up for the remaining losses with the current versions of the snapshots.
 // How much a snapshot can do depends on the trust that it has earned (repair_sources_trust.go):
 //
 //   - Every snapshot supplies values.
-//   - A state is the complete database at one revision, so it also shows which keys were deleted.
-//   - A snapshot is proven as far as it is known to share this database's history. If the repair
-//     uses it beyond that revision, the user must accept this assumption as a loss.
+//   - An authoritative snapshot is the complete database at one revision, so it also shows which
+//     keys were deleted.
+//   - If the repair uses a snapshot beyond the last commit that it is known to share with this
+//     database, the user must accept this assumption as a loss (Loss.Unproven).
 //
 // The copied versions are staged in tables of their own (repair_staged.go).
 
 // A refill makes up for losses with the data of one snapshot.
 type refill struct {
 	*gatherer
-	snapshot *givenSnapshot
+	snapshot *sourceSnapshot
 	needed   []*Loss    // the losses that the snapshot may help with
 	survived *view.Base // the versions that were gathered before this snapshot
 
 	// An earlier repair may have lost writes of these revisions, which the snapshot still has.
-	previouslyLost revRanges
+	previouslyLostRevs revRanges
 
-	// assumed grows whenever the refill uses the snapshot without proof.
+	// assumed grows whenever the refill uses the snapshot beyond its shared commits.
 	assumed assumption
 }
 
 // refillFromSnapshots takes the data that the log could not supply from the snapshots: first from
-// their states, then from their history.
+// their current versions, then from their history.
 func (g *gatherer) refillFromSnapshots() error {
-	lost := g.lossesWhere(func(l *Loss) bool { return !l.accepted && !l.isReplaced() })
+	lost := g.lossesWhere(func(l *Loss) bool { return !l.isFromEarlierRepair && !l.isRecovered() })
 	for _, s := range g.snapshots {
 		if err := g.refillFrom(s); err != nil {
 			return err
@@ -48,9 +49,9 @@ func (g *gatherer) refillFromSnapshots() error {
 	if err := g.takeHistory(lost); err != nil {
 		return err
 	}
-	isSpareUsed := slices.ContainsFunc(g.histories, func(h *savedHistory) bool { return h.givenSnapshot == g.spare })
-	if isSpareUsed {
-		if err := g.deleteAfterSpare(lost); err != nil {
+	isHistoryOnlyUsed := slices.ContainsFunc(g.histories, func(h *savedHistory) bool { return h.sourceSnapshot == g.historyOnly })
+	if isHistoryOnlyUsed {
+		if err := g.deleteAfterHistoryOnly(lost); err != nil {
 			return err
 		}
 	}
@@ -58,18 +59,18 @@ func (g *gatherer) refillFromSnapshots() error {
 }
 
 // refillFrom copies lost versions from a snapshot, and reduces the losses accordingly. If it relies
-// on a part of the snapshot that is not proven to be this database's history, it adds a loss that
+// on a part of the snapshot that is not known to be this database's history, it adds a loss that
 // says so.
-func (g *gatherer) refillFrom(s *givenSnapshot) error {
+func (g *gatherer) refillFrom(s *sourceSnapshot) error {
 	needed := g.lossesWhere(func(l *Loss) bool {
-		isMissingData := !l.isReplaced() && !l.Unproven
+		isMissingData := !l.isRecovered() && !l.Unproven
 		return isMissingData && l.First <= s.rev()
 	})
 	if len(needed) == 0 {
 		return nil
 	}
 
-	r := refill{gatherer: g, snapshot: s, needed: needed, survived: g.tables.base(), previouslyLost: g.lostEarlier(s)}
+	r := refill{gatherer: g, snapshot: s, needed: needed, survived: g.tables.viewAll(), previouslyLostRevs: g.revsLostInEarlierRepairs(s)}
 	defer r.survived.Release()
 	if err := r.stageVersions(); err != nil {
 		return err
@@ -77,13 +78,13 @@ func (g *gatherer) refillFrom(s *givenSnapshot) error {
 
 	for _, l := range needed {
 		switch {
-		case s.isProvenState():
-			g.replaceLoss(l, s.rev())
-		case r.hasRecovered(l):
-			l.markRecovered()
-		case s.isState:
+		case s.isCompleteAncestor():
+			g.recoverLossAt(l, s.rev())
+		case r.isFullyRecovered(l):
+			l.setFullyRecovered()
+		case s.isAuthoritative:
 			r.assumed.addLoss(l)
-			g.replaceLoss(l, s.rev())
+			g.recoverLossAt(l, s.rev())
 		}
 	}
 	if !r.assumed.isEmpty() {
@@ -92,18 +93,18 @@ func (g *gatherer) refillFrom(s *givenSnapshot) error {
 	return nil
 }
 
-// stageVersions stages the values of the snapshot, and the deletes that it can vouch for.
+// stageVersions stages the values of the snapshot, and the deletes that it reliably shows.
 func (r *refill) stageVersions() error {
 	if err := r.tables.stageRun(r.copyVersions); err != nil {
 		return err
 	}
 
 	s := r.snapshot
-	if s.isState {
+	if s.isAuthoritative {
 		if err := r.tables.stageRun(r.addTombstones); err != nil {
 			return err
 		}
-		return r.tables.stageRun(r.addEndedNotes)
+		return r.tables.stageRun(r.addUpdatedSyncMetadata)
 	}
 	if s.isLossy && s.Info.HasHistory() {
 		return r.tables.stageRun(r.copyRecordedDeletes)
@@ -111,28 +112,28 @@ func (r *refill) stageVersions() error {
 	return nil
 }
 
-// hasRecovered reports whether all versions of a loss were found, and no deleted key can have come
-// back with them. A fallback is a value that may have been deleted since. Only a state rules that
-// out.
-func (r *refill) hasRecovered(l *Loss) bool {
-	if !l.isFound() {
+// isFullyRecovered reports whether all versions of a loss were found, and no deleted key can have
+// come back with them. If the repair has taken a value that may have been deleted since, only an
+// authoritative snapshot rules that out.
+func (r *refill) isFullyRecovered(l *Loss) bool {
+	if !l.areAllVersionsFound() {
 		return false
 	}
-	mayHaveRevivedKey := l.hasFallbacks && !r.snapshot.isState
-	return !mayHaveRevivedKey || r.db.release.had(trustsFallbacks)
+	mayHaveRevivedKey := l.mayReviveDeletedKey && !r.snapshot.isAuthoritative
+	return !mayHaveRevivedKey || r.db.usesOldRule(ignoresRevivedKeys)
 }
 
-// replaceLoss notes that the state at revision rev is known again. If the loss has later revisions
-// that the log lacks too, they become a new loss.
-func (g *gatherer) replaceLoss(l *Loss, rev engine.Rev) {
+// recoverLossAt ends a loss at revision rev, whose state is known again. If the loss has later
+// revisions that the log lacks too, they become a new loss.
+func (g *gatherer) recoverLossAt(l *Loss, rev engine.Rev) {
 	firstMissing, lastMissing, hasLaterGap := g.log.missingRange(rev+1, l.Last)
 	if l.File == manifest.File && hasLaterGap {
 		// The loss of MANIFEST is never split.
 		return
 	}
 
-	l.replacedAt = max(l.First, rev)
-	if hasLaterGap && !l.isFound() {
+	l.recoveredAt = max(l.First, rev)
+	if hasLaterGap && !l.areAllVersionsFound() {
 		g.losses = append(g.losses, l.remainder(firstMissing, lastMissing))
 	}
 }
@@ -141,7 +142,7 @@ func (g *gatherer) replaceLoss(l *Loss, rev engine.Rev) {
 func (l *Loss) remainder(first, last engine.Rev) *Loss {
 	rest := *l
 	rest.First, rest.Last = first, last
-	rest.replacedAt = notReplaced
+	rest.recoveredAt = notRecovered
 	if !l.isInTable() {
 		// The log loses one transaction for each revision.
 		rest.N = int64(last - first + 1)
@@ -153,7 +154,7 @@ func (l *Loss) remainder(first, last engine.Rev) *Loss {
 func (r *refill) copyVersions(add func(*table.Version) error) error {
 	s := r.snapshot
 	return table.Each(r.ctx, s.Iter(table.Query{}), func(v *table.Version) error {
-		if !anyMayInclude(r.needed, v) {
+		if !anyMayNeed(r.needed, v) {
 			return nil
 		}
 		if !r.mayBeOurs(s, v) {
@@ -169,33 +170,33 @@ func (r *refill) copyVersions(add func(*table.Version) error) error {
 			return nil
 		}
 
-		if s.isProvenAt(v.Rev) {
+		if s.isSharedAt(v.Rev) {
 			r.countAsFound(v)
 		} else {
 			r.assumed.addKey(v.Key, v.Rev)
 		}
-		if r.previouslyLost.has(v.Rev) {
-			r.regained.add(v, &survivor)
+		if r.previouslyLostRevs.has(v.Rev) {
+			r.previouslyLost.add(v, &survivor)
 		}
 		return add(v)
 	})
 }
 
-// countAsFound counts a proven version toward the table losses that it belongs to.
+// countAsFound counts a version of a shared commit toward the table loss that it belongs to.
 func (r *refill) countAsFound(v *table.Version) {
 	// If an earlier repair has lost the version, the damaged table did not have it.
-	isEarlierLoss := func(l *Loss) bool { return l.accepted && l.First <= v.Rev && v.Rev <= l.Last }
+	isEarlierLoss := func(l *Loss) bool { return l.isFromEarlierRepair && l.First <= v.Rev && v.Rev <= l.Last }
 	if slices.ContainsFunc(r.needed, isEarlierLoss) {
 		return
 	}
 
 	mayBeStale := r.mayBeStale(v)
 	if mayBeStale {
-		noteFallback(r.needed, v)
+		flagPossiblyDeleted(r.needed, v)
 	}
 	mayBeCompacted := mayBeStale || r.mayHaveExpired(v)
-	wasKept := !mayBeCompacted && !r.previouslyLost.has(v.Rev)
-	markFoundIn(r.needed, v, wasKept)
+	wasKept := !mayBeCompacted && !r.previouslyLostRevs.has(v.Rev)
+	countFoundIn(r.needed, v, wasKept)
 }
 
 // mayBeStale reports whether v may have been overwritten or deleted before the kept history begins,
@@ -203,7 +204,7 @@ func (r *refill) countAsFound(v *table.Version) {
 // within the kept history, unless it has lost the write that replaced v.
 func (r *refill) mayBeStale(v *table.Version) bool {
 	historyStart := r.db.man.FirstReadable()
-	if !r.snapshot.isProvenAt(historyStart) {
+	if !r.snapshot.isSharedAt(historyStart) {
 		return true
 	}
 	return r.snapshot.isLossy && v.Rev < historyStart
@@ -213,7 +214,7 @@ func (r *refill) mayBeStale(v *table.Version) bool {
 func (g *gatherer) mayHaveExpired(v *table.Version) bool {
 	man := g.db.man
 	isRemovable := v.Expires != 0 && v.Rev <= man.FirstReadable()
-	if !isRemovable || g.db.release.had(countsExpiredVersions) {
+	if !isRemovable || g.db.usesOldRule(countsExpiredVersions) {
 		return false
 	}
 	trimmedAt := man.ExpiryTime(man.FirstReadable(), man.HistoryStamp.Time())
@@ -226,7 +227,7 @@ func (g *gatherer) mayHaveExpired(v *table.Version) bool {
 func (r *refill) addTombstones(add func(*table.Version) error) error {
 	s := r.snapshot
 	return scanState(r.ctx, r.survived, s.rev(), func(survivor *table.Version) error {
-		mayHaveDeleted := func(l *Loss) bool { return l.mayHaveDeleted(survivor) }
+		mayHaveDeleted := func(l *Loss) bool { return l.mayHaveLostDeleteOf(survivor) }
 		if survivor.Rev == s.rev() || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
 			return nil
 		}
@@ -236,11 +237,11 @@ func (r *refill) addTombstones(add func(*table.Version) error) error {
 		}
 
 		tombstone := &table.Version{Key: survivor.Key, Rev: s.rev(), Stamp: s.Info.SnapshotStamp, Deleted: true}
-		if !s.isProven() {
+		if !s.isAncestor() {
 			r.assumed.addKey(tombstone.Key, tombstone.Rev)
 		}
-		if r.previouslyLost.overlaps(survivor.Rev+1, s.rev()) && survivor.Live(r.now) {
-			r.regained.add(tombstone, survivor)
+		if r.previouslyLostRevs.overlaps(survivor.Rev+1, s.rev()) && survivor.Live(r.now) {
+			r.previouslyLost.add(tombstone, survivor)
 		}
 		return add(tombstone)
 	})
@@ -266,11 +267,11 @@ func (r *refill) copyRecordedDeletes(add func(*table.Version) error) error {
 			return nil
 		}
 
-		if !s.isProvenAt(newest.Rev) {
+		if !s.isSharedAt(newest.Rev) {
 			r.assumed.addKey(newest.Key, newest.Rev)
 		}
-		if r.previouslyLost.has(newest.Rev) {
-			r.regained.add(newest, survivor)
+		if r.previouslyLostRevs.has(newest.Rev) {
+			r.previouslyLost.add(newest, survivor)
 		}
 		return add(newest)
 	})
@@ -279,38 +280,38 @@ func (r *refill) copyRecordedDeletes(add func(*table.Version) error) error {
 // isLostDelete reports whether a version in the history of a lossy snapshot is a real delete that
 // this database may have had and lost.
 func (r *refill) isLostDelete(v *table.Version) bool {
-	if !v.Deleted || isStandIn(v) {
+	if !v.Deleted || isSynthetic(v) {
 		return false
 	}
 
 	// The source got a new copy number in its repair, so mayBeOurs alone would take its own earlier
 	// deletes for ours.
 	hasOurOrigin := isSameCopy(v.Origin, r.db.man.Ident.Copy)
-	isOurs := r.snapshot.isProvenAt(v.Rev) || (hasOurOrigin && r.mayBeOurs(r.snapshot, v))
-	return isOurs && anyMayInclude(r.needed, v)
+	isOurs := r.snapshot.isSharedAt(v.Rev) || (hasOurOrigin && r.mayBeOurs(r.snapshot, v))
+	return isOurs && anyMayNeed(r.needed, v)
 }
 
-// deleteAfterSpare deletes the keys that the spare has brought back, although a later state lacks
-// them. The spare is an older snapshot that supplies only history.
-func (g *gatherer) deleteAfterSpare(lost []*Loss) error {
+// deleteAfterHistoryOnly deletes the keys that g.historyOnly has brought back, although a later
+// authoritative snapshot lacks them.
+func (g *gatherer) deleteAfterHistoryOnly(lost []*Loss) error {
 	for _, s := range g.snapshots {
-		isLaterState := s.isState && s.rev() > g.spare.rev()
-		if !isLaterState {
+		isLaterAuthoritative := s.isAuthoritative && s.rev() > g.historyOnly.rev()
+		if !isLaterAuthoritative {
 			continue
 		}
 
-		keys := refill{gatherer: g, snapshot: s, needed: lost, survived: g.tables.base()}
+		keys := refill{gatherer: g, snapshot: s, needed: lost, survived: g.tables.viewAll()}
 		err := g.tables.stageRun(keys.addTombstones)
 		keys.survived.Release()
 		if err != nil {
 			return err
 		}
 
-		// The spare's sync notes will replace the staged ones, but only the state's notes say when
-		// those keys were deleted.
-		notes := refill{gatherer: g, snapshot: s, survived: g.tables.unstagedBase()}
-		err = g.tables.stageRun(notes.addEndedNotes)
-		notes.survived.Release()
+		// The sync metadata of g.historyOnly will replace the staged metadata, but only the
+		// metadata in s says when those keys were deleted.
+		metadata := refill{gatherer: g, snapshot: s, survived: g.tables.viewUnstaged()}
+		err = g.tables.stageRun(metadata.addUpdatedSyncMetadata)
+		metadata.survived.Release()
 		if err != nil {
 			return err
 		}
@@ -318,7 +319,8 @@ func (g *gatherer) deleteAfterSpare(lost []*Loss) error {
 	return nil
 }
 
-// An assumption describes the data that a refill has taken from its snapshot without proof.
+// An assumption describes the data that a refill has taken from commits of its snapshot that are
+// not known to be this database's.
 type assumption struct {
 	first engine.Rev      // the first revision that depends on the assumption
 	keys  []table.Version // at most maxLostKeys affected keys; only Key is set
@@ -326,14 +328,14 @@ type assumption struct {
 
 func (a *assumption) isEmpty() bool { return a.first == 0 }
 
-// extendTo notes that the states from revision rev on depend on the assumption.
+// extendTo records that the states from revision rev on depend on the assumption.
 func (a *assumption) extendTo(rev engine.Rev) {
 	if a.isEmpty() || rev < a.first {
 		a.first = rev
 	}
 }
 
-// addKey notes that a key depends on the assumption from revision rev on.
+// addKey records that a key depends on the assumption from revision rev on.
 func (a *assumption) addKey(key []byte, rev engine.Rev) {
 	a.extendTo(rev)
 	if len(a.keys) < maxLostKeys {
@@ -341,7 +343,8 @@ func (a *assumption) addKey(key []byte, rev engine.Rev) {
 	}
 }
 
-// addLoss notes that an unproven state replaces a loss. The keys of the loss remain unproven.
+// addLoss records that a loss is recovered by a snapshot that is only assumed to be authoritative.
+// The keys of the loss depend on the assumption.
 func (a *assumption) addLoss(l *Loss) {
 	first := max(l.First, 1)
 	a.extendTo(first)
@@ -351,7 +354,7 @@ func (a *assumption) addLoss(l *Loss) {
 }
 
 // asLoss returns the loss that the user must accept, in a database that ends at revision end.
-func (a *assumption) asLoss(s *givenSnapshot, end engine.Rev) *Loss {
+func (a *assumption) asLoss(s *sourceSnapshot, end engine.Rev) *Loss {
 	return &Loss{
 		File:         s.Name,
 		Reason:       "nothing that survives proves that this snapshot has the same history as the database",

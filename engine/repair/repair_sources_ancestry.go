@@ -13,10 +13,10 @@ import (
 
 // evidence is what the damaged database still knows about its own commits.
 type evidence struct {
-	stamps  map[engine.Rev]engine.Stamp // from intact records and from the versions in tables
-	damaged map[engine.Rev][]byte       // the log from the start of each damaged record
-	links   map[engine.Rev]link         // of the intact records next to the revision of a snapshot
-	vouched map[engine.Rev]engine.Stamp // the commits of proven snapshots; like checkpoints, they cannot show a divergence
+	stamps         map[engine.Rev]engine.Stamp // from intact records and from the versions in tables
+	damaged        map[engine.Rev][]byte       // the log from the start of each damaged record
+	links          map[engine.Rev]link         // of the intact records next to the revision of a snapshot
+	ancestorStamps map[engine.Rev]engine.Stamp // the commits of proven snapshots; like checkpoints, they cannot show a divergence
 }
 
 // A link is the part of an intact record that ties it to its neighbors in the checksum chain.
@@ -27,15 +27,15 @@ type link struct {
 
 func newEvidence() *evidence {
 	return &evidence{
-		stamps:  make(map[engine.Rev]engine.Stamp),
-		damaged: make(map[engine.Rev][]byte),
-		links:   make(map[engine.Rev]link),
-		vouched: make(map[engine.Rev]engine.Stamp),
+		stamps:         make(map[engine.Rev]engine.Stamp),
+		damaged:        make(map[engine.Rev][]byte),
+		links:          make(map[engine.Rev]link),
+		ancestorStamps: make(map[engine.Rev]engine.Stamp),
 	}
 }
 
 // addRecord adds an intact record to the evidence.
-func (e *evidence) addRecord(r *log.Record, snapshots []*givenSnapshot) {
+func (e *evidence) addRecord(r *log.Record, snapshots []*sourceSnapshot) {
 	e.stamps[r.Rev] = r.Stamp
 	for _, s := range snapshots {
 		rev := s.Info.SnapshotRev
@@ -59,7 +59,7 @@ func (e *evidence) addDamaged(p *log.Piece) {
 // addTableEvidence adds the versions that survive in tables to the evidence, including those that lost only their value.
 func (g *gatherer) addTableEvidence() error {
 	add := func(v *table.Version) error {
-		if _, ok := g.evidence.stamps[v.Rev]; !ok && v.Stamp != undatedStamp {
+		if _, ok := g.evidence.stamps[v.Rev]; !ok && v.Stamp != unknownStamp {
 			g.evidence.stamps[v.Rev] = v.Stamp
 		}
 		return nil
@@ -72,13 +72,13 @@ func (g *gatherer) addTableEvidence() error {
 			_ = add(&l.versions[i])
 		}
 	}
-	b := g.tables.base()
+	b := g.tables.viewAll()
 	defer b.Release()
 	return scan(g.ctx, b, table.Query{KeysOnly: true}, add)
 }
 
-// compare compares every commit that a snapshot mentions with the evidence, and sets s.provenTo and s.divergedAt.
-func (g *gatherer) compare(s *givenSnapshot) error {
+// compare compares every commit that a snapshot mentions with the evidence, and sets s.sharedUpTo and s.divergedAt.
+func (g *gatherer) compare(s *sourceSnapshot) error {
 	commits := make(map[engine.Rev]engine.Stamp)
 	err := table.Each(g.ctx, s.Iter(table.Query{KeysOnly: true}), func(v *table.Version) error {
 		commits[v.Rev] = v.Stamp
@@ -101,7 +101,7 @@ func (g *gatherer) compare(s *givenSnapshot) error {
 		case isKnown && ours != stamp:
 			differing = append(differing, rev)
 		case isKnown, rev == last && isChained, g.db.isCheckpoint(rev, stamp), hasStamp(g.evidence.damaged[rev], stamp),
-			stamp > undatedStamp && g.evidence.vouched[rev] == stamp:
+			stamp > unknownStamp && g.evidence.ancestorStamps[rev] == stamp:
 			shared = append(shared, rev)
 		case g.hasPlausibleHeader(g.evidence.damaged[rev], rev):
 			suspect = append(suspect, rev)
@@ -113,24 +113,26 @@ func (g *gatherer) compare(s *givenSnapshot) error {
 	}
 	for _, rev := range shared {
 		if s.mayShare(rev) {
-			s.provenTo = max(s.provenTo, rev)
+			s.sharedUpTo = max(s.sharedUpTo, rev)
 		}
 	}
 	// No checksum covers the header of a damaged record, so a later shared commit overrules it.
 	for _, rev := range suspect {
-		if rev > s.provenTo && s.mayShare(rev) {
+		if rev > s.sharedUpTo && s.mayShare(rev) {
 			s.divergedAt = rev
 		}
 	}
 
-	if s.isProven() && !g.db.release.had(provesEachSourceAlone) {
-		maps.Copy(g.evidence.vouched, commits)
+	if s.isAncestor() && !g.db.usesOldRule(comparesEachSourceAlone) {
+		maps.Copy(g.evidence.ancestorStamps, commits)
 	}
 	return nil
 }
 
 // mayShare reports whether a revision comes before any known divergence.
-func (s *givenSnapshot) mayShare(rev engine.Rev) bool { return s.divergedAt == 0 || rev < s.divergedAt }
+func (s *sourceSnapshot) mayShare(rev engine.Rev) bool {
+	return s.divergedAt == 0 || rev < s.divergedAt
+}
 
 // Positions in the frame of a log record, see package log.
 const (
@@ -170,7 +172,7 @@ func (g *gatherer) hasPlausibleHeader(frame []byte, rev engine.Rev) bool {
 // completesChain reports whether the last commit of a snapshot, encoded as a record, has the checksum that the next record
 // in the log expects of its predecessor. A snapshot has neither deletes nor messages, so this works only for commits
 // without them.
-func (g *gatherer) completesChain(s *givenSnapshot) (bool, error) {
+func (g *gatherer) completesChain(s *sourceSnapshot) (bool, error) {
 	rev := s.Info.SnapshotRev
 	next, ok := g.evidence.links[rev+1]
 	_, isKnown := g.evidence.stamps[rev]
