@@ -11,184 +11,158 @@ import (
 	"kvsh/engine/view"
 )
 
-// A digest advances by adding the new version of each changed key, and removing the old one. To find the old one may take a read from
-// the disk for each key. So the work has a deadline, and what is left is stored for later calls.
+// This file brings a Digest up to a later revision without reading all keys. A digest is a sum of
+// one hash for each key, so it is enough to add the new version of each changed key, and to
+// subtract its old version.
+//
+// Finding an old version in the tables (a view.Base) may take a read from the disk. So the work has
+// a deadline. It proceeds in key order, and a later call resumes at the key where it stopped. Here
+// a digest advances from revision 10 to 20, and runs out of time at key m:
+//
+//	keys                a ......... l   m ......... z
+//	Progress.Digest     revision 10     revision 10
+//	Progress.partial    revision 20     revision 10
+//	                                    ^ Progress.resumeKey
 
-// A Progress holds a complete digest, and a partly computed one for a later revision.
+// A Progress holds a complete digest, and possibly a partly computed one for a later revision.
 type Progress struct {
 	Digest
-	next   Digest // has the keys before cursor at its revision, and the others as Digest has them; zero: no work is left
-	cursor string // an internal key
+	partial   Digest // zero if no work is left
+	resumeKey string // the first internal key that partial still has at the old revision
 }
 
-const (
-	// maxCatchUp is how many flushed versions Advance is willing to begin on, if the digest is missing or an older release has left
-	// it behind. A larger database gets its digest from a compaction.
-	maxCatchUp = 1 << 20
+func (p Progress) hasPartial() bool { return p.partial.Rev != 0 }
 
-	// Advance looks at the clock only after this much work, so that it makes progress on a busy machine, and never leaves the digest of a
-	// small database behind.
-	minLeaps = 32
-	minKeys  = 1 << 16
-)
+// maxCatchUp limits how many flushed versions Advance is willing to begin on, if the digest is
+// missing or an older release has left it behind. A larger database gets its digest from a
+// compaction.
+const maxCatchUp = 1 << 20
 
 var errDeadline = errors.New("the digest is out of time")
 
-// Advance returns the digest of a revision, or the progress toward it at the deadline. unflushed, if not nil, returns a source with
-// the versions that the tables lack.
+// Advance returns the digest of the target revision, or the progress toward it at the deadline. It
+// begins with the progress that is stored in the manifest of tables. unflushed, if not nil, returns
+// a source with the versions that the tables lack.
 //
-// If Advance cannot read what it needs, it returns the newest digest that it has. That one is still true of its own revision.
-func Advance(ctx context.Context, b *view.Base, to engine.Rev, unflushed func(table.Query) table.Source, deadline time.Time) Progress {
-	a := advance{Progress: storedProgress(b.Man), base: b, unflushed: unflushed, deadline: deadline}
-	if a.next.Rev == 0 && a.flushedSince() > maxCatchUp {
-		return a.Progress
+// If Advance cannot read what it needs, it returns the newest complete digest that it has. That
+// digest is still true of its own revision.
+func Advance(
+	ctx context.Context, tables *view.Base, target engine.Rev, unflushed func(table.Query) table.Source, deadline time.Time,
+) Progress {
+	progress := storedProgress(tables.Man)
+	if !progress.hasPartial() && sizeOfTablesAfter(tables, progress.Rev) > maxCatchUp {
+		return progress
 	}
-	for a.Rev < to {
-		if a.next.Rev == 0 {
-			a.next = a.Digest
-			a.next.Rev = to
+
+	// If an earlier call has left a partial digest, the first round finishes it, and a second round
+	// continues from there to the target.
+	a := advancer{tables: tables, unflushed: unflushed, deadline: deadline}
+	for progress.Rev < target {
+		if !progress.hasPartial() {
+			progress.partial = Digest{Rev: target, Keys: progress.Keys, Sum: progress.Sum}
 		}
-		switch err := a.finishNext(ctx); {
-		case err == nil:
-			a.Progress = Progress{Digest: a.next}
-		case errors.Is(err, errDeadline):
-			return a.Progress
-		default:
-			return Progress{Digest: a.Digest}
+		next, err := a.finishPartial(ctx, progress)
+		if errors.Is(err, errDeadline) {
+			return next
 		}
+		if err != nil {
+			return Progress{Digest: progress.Digest}
+		}
+		progress = next
 	}
-	return a.Progress
+	return progress
 }
 
-// An advance is the state of one call of Advance.
-type advance struct {
-	Progress
-	base      *view.Base
-	unflushed func(table.Query) table.Source
-	deadline  time.Time
-}
-
-// flushedSince returns the number of versions in the tables that have changes which the digest lacks.
-func (a *advance) flushedSince() (versions int64) {
-	for _, line := range a.base.Man.Tables {
-		if line.MaxRev > a.Rev {
+// sizeOfTablesAfter returns the number of versions in the tables that have changes after rev.
+func sizeOfTablesAfter(tables *view.Base, rev engine.Rev) (versions int64) {
+	for _, line := range tables.Man.Tables {
+		if line.MaxRev > rev {
 			versions += line.Ref.Entries
 		}
 	}
 	return versions
 }
 
-// finishNext applies the changes of the keys from a.cursor on to a.next. If it returns errDeadline, it has moved the cursor.
-func (a *advance) finishNext(ctx context.Context) error {
-	keys := table.Query{Lo: []byte(a.cursor), KeysOnly: true}
-	var changed []table.Source
-	if a.unflushed != nil {
-		changed = append(changed, a.unflushed(keys))
-	}
-	if flushed := tablesAfter(a.base, a.Rev); len(flushed.Runs) > 0 { // A merge of one source costs nothing.
-		changed = append(changed, flushed.Source(keys))
-	}
+// An advancer holds the arguments of one call of Advance.
+type advancer struct {
+	tables    *view.Base
+	unflushed func(table.Query) table.Source
+	deadline  time.Time
+}
 
-	before := stateCursor{tables: tablesAfter(a.base, 0), at: a.Rev}
-	defer before.close()
+// finishPartial applies the remaining changes to p.partial, and returns it as the complete digest.
+// If time runs out, it returns the progress so far together with errDeadline.
+func (a *advancer) finishPartial(ctx context.Context, p Progress) (Progress, error) {
+	oldRev, newRev := p.Rev, p.partial.Rev
+	changes := a.changesAfter(oldRev, p.resumeKey)
+	oldState := stateCursor{tables: tablesAfter(a.tables, 0), at: oldRev}
+	defer oldState.close()
 
-	var seen, checkedLeaps int
-	var previous []byte
-	return table.Each(ctx, table.Merge(changed, false), func(v *table.Version) error {
-		if v.Rev > a.next.Rev || bytes.Equal(v.Key, previous) { // This is table.Latest, without its cost for each key.
+	var work workCounter
+	var previousKey []byte
+	err := table.Each(ctx, changes, func(v *table.Version) error {
+		// The versions of a key come newest first, and only the newest one up to newRev counts.
+		// table.Latest would do the same, but costs more for each key.
+		if v.Rev > newRev || bytes.Equal(v.Key, previousKey) {
 			return nil
 		}
-		previous = v.Key
+		previousKey = v.Key
 
-		seen++
-		hasWorked := seen%minKeys == 0 || before.leaps > max(checkedLeaps, minLeaps)
-		checkedLeaps = before.leaps
-		if hasWorked && time.Now().After(a.deadline) {
-			a.cursor = string(v.Key)
+		isClockCheckDue := work.addKey(oldState.blockReads)
+		if isClockCheckDue && time.Now().After(a.deadline) {
+			p.resumeKey = string(v.Key)
 			return errDeadline
 		}
 
-		if v.Rev <= a.Rev {
+		if v.Rev <= oldRev {
+			// The key has not changed. It only shares a table with keys that have.
 			return nil
 		}
-		old, err := before.find(v.Key)
-		a.next.replace(old, v)
+		old, err := oldState.find(v.Key)
+		p.partial.replace(old, v)
 		return err
 	})
+	if err != nil {
+		return p, err
+	}
+	return Progress{Digest: p.partial}, nil
 }
 
-// A stateCursor finds the versions, without values, that ascending keys have in the tables at one revision.
-type stateCursor struct {
-	tables  *view.Selection
-	at      engine.Rev
-	source  table.Source   // nil before the first find
-	current *table.Version // of source; nil at its end
-	isFound bool           // find has returned current
-	skip    table.Skip     // of source
-	leaps   int            // seeks and long skips, each of which may have read a block
+// changesAfter returns the versions after a revision, without their values, from firstKey on. The
+// source may also have older versions.
+func (a *advancer) changesAfter(rev engine.Rev, firstKey string) table.Source {
+	query := table.Query{Lo: []byte(firstKey), KeysOnly: true}
+	var sources []table.Source
+	if a.unflushed != nil {
+		sources = append(sources, a.unflushed(query))
+	}
+
+	// Leave out an empty source, because a merge of a single source costs nothing.
+	flushed := tablesAfter(a.tables, rev)
+	if len(flushed.Runs) > 0 {
+		sources = append(sources, flushed.Source(query))
+	}
+	return table.Merge(sources, false)
 }
 
-// maxSteps is how many versions a stateCursor passes before it seeks instead.
-const maxSteps = 32
+// Advance ignores its deadline until it has done a minimum of work. So it makes progress on a busy
+// machine, and never leaves the digest of a small database behind.
+const (
+	keysPerClockCheck = 1 << 16
+	minBlockReads     = 32
+)
 
-// find returns the version of a key, or nil if it had none. The result is valid until the next call.
-func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
-	if c.at == 0 {
-		return nil, nil
-	}
-
-	if c.skip.Skipped >= maxSteps {
-		c.leaps++
-	}
-	c.skip = table.Skip{}
-	if c.source == nil {
-		c.seek(ikey)
-	}
-	if c.isFound {
-		c.isFound = false
-		c.step()
-	}
-
-	for steps := 0; c.current != nil; steps++ {
-		order := bytes.Compare(c.current.Key, ikey)
-		switch {
-		case order > 0:
-			return nil, nil
-		case order == 0 && c.current.Rev <= c.at:
-			c.isFound = true
-			return c.current, nil
-		case order < 0 && c.isSeekCheaper(steps):
-			c.seek(ikey)
-		default:
-			c.step()
-			c.skip.To = ikey // The first step is often enough, and is faster without it.
-		}
-	}
-	return nil, c.source.Err()
+// A workCounter decides when to look at the clock: once in keysPerClockCheck keys, and after each
+// read of a block beyond the first minBlockReads.
+type workCounter struct {
+	keys       int
+	blockReads int
 }
 
-// isSeekCheaper reports whether find should stop stepping. Each run may first skip ahead within the block that it has read already.
-func (c *stateCursor) isSeekCheaper(steps int) bool {
-	return steps > len(c.tables.Runs) && steps+c.skip.Skipped >= maxSteps
-}
-
-// seek moves to the first version of the first key from ikey on.
-func (c *stateCursor) seek(ikey []byte) {
-	c.close()
-	c.source = c.tables.Source(table.Query{Lo: ikey, KeysOnly: true, At: c.at, Skip: &c.skip})
-	c.leaps++
-	c.step()
-}
-
-func (c *stateCursor) step() {
-	c.current = nil
-	if c.source.Next() {
-		c.current = c.source.Cur()
-	}
-}
-
-func (c *stateCursor) close() {
-	if c.source != nil {
-		c.source.Close()
-	}
+// addKey counts a key, given the total number of block reads so far.
+func (w *workCounter) addKey(blockReads int) (isClockCheckDue bool) {
+	w.keys++
+	isClockCheckDue = w.keys%keysPerClockCheck == 0 || blockReads > max(w.blockReads, minBlockReads)
+	w.blockReads = blockReads
+	return isClockCheckDue
 }

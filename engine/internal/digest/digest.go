@@ -1,6 +1,22 @@
 // Package digest sums up the keys of a state in a few bytes, so that a repair can compare its result with what the database had.
 //
 // It knows nothing of how a repair works out its losses, so that the two cannot share a mistake.
+//
+// The hidden setting digest holds the copy number, a revision, the number of keys in that state, and
+// the sum of a 64-bit hash of each key's family, name, revision and stamp. No merge changes it.
+//
+//   - A commit or a read leaves the digest alone.
+//   - A flush adds each key's new version and subtracts its old one, see [Advance]. It reads only
+//     keys, and spends at most 50 ms for every 1,024 versions. It stores unfinished work as
+//     digest.next, and each later commit continues for 50 ms.
+//   - The commands restore, receive, forget, repair and compact compute the digest from all keys.
+//   - A flush that meets damage, or a flush by an older release, leaves the digest at its revision.
+//     The next flush catches up, unless that means reading more than 1,048,576 flushed versions.
+//   - A restore, forget or repair by an older release changes the copy number, so the digest is
+//     ignored.
+//   - On a full disk, compact drops the digest if MANIFEST has no room to grow.
+//
+// A digest that is behind is still true of its revision. It can show a loss, but confirms nothing.
 package digest
 
 import (
@@ -17,7 +33,7 @@ import (
 // A Digest summarizes which keys exist at a revision, and which commit wrote each. The zero Digest describes revision 0.
 //
 // It leaves out keys with an expiry, because a merge drops them without a commit. It also leaves out the reserved families, because
-// snapshots and repairs rewrite sync notes.
+// snapshots and repairs rewrite sync metadata.
 type Digest struct {
 	Rev  engine.Rev
 	Keys int64
@@ -95,7 +111,7 @@ func Of(ctx context.Context, src table.Source, at engine.Rev) (Digest, error) {
 	return b.Digest, err
 }
 
-// OfTables computes the digest of a revision from the tables of a base.
+// OfTables computes the digest of a revision from the tables of a database.
 func OfTables(ctx context.Context, b *view.Base, at engine.Rev) (Digest, error) {
 	return Of(ctx, tablesAfter(b, 0).Source(table.Query{KeysOnly: true}), at)
 }

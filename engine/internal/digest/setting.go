@@ -14,7 +14,7 @@ import (
 // because they name their revisions. Whatever changes a past state also changes the number of the copy.
 const (
 	settingDigest = "digest"      // the number of the copy, and Progress.Digest
-	settingNext   = "digest.next" // the number of the copy, the revision of Progress.Digest, Progress.next and Progress.cursor
+	settingNext   = "digest.next" // the number of the copy, the revision of Progress.Digest, Progress.partial and Progress.resumeKey
 
 	digestFormat = "%016x %d %d %016x"
 	nextFormat   = "%016x %d %d %d %016x %q"
@@ -43,8 +43,8 @@ func storedProgress(man *manifest.Manifest) Progress {
 	done := Progress{Digest: Stored(man)}
 	p, from := done, Digest{}
 	var copyNumber uint64
-	_, err := fmt.Sscanf(man.Setting(settingNext, ""), nextFormat, &copyNumber, &from.Rev, &p.next.Rev, &p.next.Keys, &p.next.Sum, &p.cursor)
-	isReadable := man.FirstReadable() <= p.next.Rev && p.next.Rev <= man.Flushed.Rev
+	_, err := fmt.Sscanf(man.Setting(settingNext, ""), nextFormat, &copyNumber, &from.Rev, &p.partial.Rev, &p.partial.Keys, &p.partial.Sum, &p.resumeKey)
+	isReadable := man.FirstReadable() <= p.partial.Rev && p.partial.Rev <= man.Flushed.Rev
 	if err != nil || copyNumber != man.Ident.Copy || from.Rev != p.Rev || !isReadable {
 		return done
 	}
@@ -57,8 +57,8 @@ func (p Progress) Store(man *manifest.Manifest) {
 	if p.Rev != 0 {
 		digest = fmt.Sprintf(digestFormat, man.Ident.Copy, p.Rev, p.Keys, p.Sum)
 	}
-	if p.next.Rev != 0 {
-		next = fmt.Sprintf(nextFormat, man.Ident.Copy, p.Rev, p.next.Rev, p.next.Keys, p.next.Sum, p.cursor)
+	if p.hasPartial() {
+		next = fmt.Sprintf(nextFormat, man.Ident.Copy, p.Rev, p.partial.Rev, p.partial.Keys, p.partial.Sum, p.resumeKey)
 	}
 	man.Set(settingDigest, digest)
 	man.Set(settingNext, next)
