@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"sync"
 
 	"kvsh/engine"
@@ -16,19 +15,19 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// pinTables opens the tables of MANIFEST. If one has been removed already, it returns errCheckAgain.
+// pinTables opens the tables of MANIFEST, so that no merge can remove them during the check, and
+// lists them in c.live. If one has been removed already, it returns errCheckAgain.
 func (c *checker) pinTables() error {
 	if c.man == nil {
 		return nil
 	}
 
-	c.live = slices.Clone(c.man.Tables)
-	for i := range c.live {
-		line := &c.live[i]
+	for _, line := range c.man.Tables {
 		c.isReferenced[table.FileName(line.Ref.ID)] = true
 		t, err := c.cache.Open(line.Ref, line.As)
 		if err == nil {
 			c.pinned = append(c.pinned, t)
+			c.live = append(c.live, line)
 			continue
 		}
 
@@ -38,20 +37,31 @@ func (c *checker) pinTables() error {
 			}
 			err = &engine.CorruptError{File: table.FileName(line.Ref.ID), Reason: "missing"}
 		}
-		if err := c.addIfDamage(err, AcknowledgedYes); err != nil {
+		damage, isDamage := errors.AsType[*engine.CorruptError](err)
+		if !isDamage {
 			return err
 		}
-
-		f := &c.Faults[len(c.Faults)-1]
-		f.Affected = line.Ref.Entries
-		f.KeysFrom, f.KeysTo = string(table.UserKey([]byte(line.First))), string(table.UserKey([]byte(line.Last)))
-		f.AtMost = f.Affected > 1 && line.MinRev != line.MaxRev
-		c.addKeys(f.Affected, !f.AtMost)
-		line.Ref.ID = 0 // reported; removed from c.live below
+		c.addUnopenableTable(&line, damage)
 	}
-
-	c.live = slices.DeleteFunc(c.live, func(l manifest.TableLine) bool { return l.Ref.ID == 0 })
 	return nil
+}
+
+// addUnopenableTable reports that all keys of a table are affected.
+func (c *checker) addUnopenableTable(line *manifest.TableLine, damage *engine.CorruptError) {
+	// MANIFEST counts versions, not keys. That is the same number unless a key has several
+	// versions, which takes at least two versions from different revisions.
+	versions := line.Ref.Entries
+	mayRepeatKeys := versions > 1 && line.MinRev != line.MaxRev
+
+	c.addFault(Fault{
+		File: damage.File, Offset: damage.Offset, Rev: damage.Rev, Reason: damage.Reason,
+		Acknowledged: AcknowledgedYes,
+		Affected:     versions,
+		AtMost:       mayRepeatKeys,
+		KeysFrom:     string(table.UserKey([]byte(line.First))),
+		KeysTo:       string(table.UserKey([]byte(line.Last))),
+	})
+	c.addKeys(versions, !mayRepeatKeys)
 }
 
 // checkTables checks every table with current data.
@@ -73,7 +83,8 @@ func (c *checker) checkTables() error {
 		defer t.Release()
 		all = append(all, t)
 		reason := line.Differs(&t.Info, c.man)
-		if i < len(c.pinned) && reason != "" {
+		isInManifest := i < len(c.pinned) // The other tables are only in the log.
+		if isInManifest && reason != "" {
 			c.addFault(Fault{File: manifest.File, Reason: t.Name + ": " + reason, Acknowledged: AcknowledgedYes})
 		}
 	}
@@ -94,13 +105,13 @@ func (c *checker) verify(tables []*table.Table) {
 	for range min(runtime.GOMAXPROCS(0), max(len(tables), 1)) {
 		wg.Go(func() {
 			for t := range work {
-				prefetch := readAhead(c.dir, filepath.FromSlash(t.Name), t.Info.Size)
+				stopReadAhead := readAhead(c.dir, filepath.FromSlash(t.Name), t.Info.Size)
 				t.Verify(ctx, func(err error, part *table.Part) {
 					if c.ctx.Err() == nil {
 						c.addTableFault(t, err, part)
 					}
 				})
-				prefetch()
+				stopReadAhead()
 				keys := t.UserKeys(ctx)
 				c.mu.Lock()
 				c.Files++
@@ -133,14 +144,23 @@ func (c *checker) addTableFault(t *table.Table, err error, part *table.Part) {
 			from = t.Info.First
 		}
 		f.KeysFrom, f.KeysTo = string(table.UserKey(from)), string(table.UserKey(part.Hi))
-		f.Affected = max(0, min(part.Entries, int64(t.Info.Keys))) // Entries counts versions, not keys
 		if part.KeysErr == nil {
 			f.nameKeys(&part.Keys)
 		} else {
-			f.AtMost = t.Info.Keys < t.Info.Entries && part.Entries < int64(t.Info.Entries)
+			f.Affected, f.AtMost = estimateKeys(&t.Info, part)
 		}
 	}
 	c.addFault(f)
+}
+
+// estimateKeys returns the number of keys in a part of a table whose keys cannot be read, or 0 if
+// that is unknown. The index counts only the versions in a part. That is the number of its keys if
+// every key of the table has one version. The number is also exact if the part is the whole table.
+func estimateKeys(info *table.Info, part *table.Part) (keys int64, isUpperBound bool) {
+	versions := max(part.Entries, 0) // Entries is negative if the index is damaged too.
+	hasRepeatedKeys := info.Keys < info.Entries
+	isWholeTable := part.Entries >= int64(info.Entries)
+	return min(versions, int64(info.Keys)), hasRepeatedKeys && !isWholeTable
 }
 
 // nameKeys counts and names the keys of a damaged block.

@@ -16,17 +16,23 @@ import (
 
 // A logWriter writes the log of the repaired database, one record after another.
 //
-// The tables already have the values. The records are kept for the author, the message and the list of writes of each commit.
-// A log must have a record for every revision, and the stamps (commit times) must increase. So a lost record that no snapshot
-// supplies is replaced with an empty placeholder, whose stamp fits between its neighbors.
+// The tables already have the values. The records are kept for the author, the message and the list
+// of writes of each commit. A log must have a record for every revision, and the stamps (commit
+// times) must increase. So a lost record that no snapshot supplies is replaced with an empty
+// placeholder, whose stamp fits between its neighbors.
 type logWriter struct {
 	*builder
 	out     log.HistoryWriter
-	at      log.Position                             // of the last record that was written
-	known   []log.Position                           // the real stamps of some lost records, sorted by revision
-	taken   []recordRange                            // the part of keptLog.supplied that is not written yet
-	readers map[*sourceSnapshot]*unpack.RecordReader // each snapshot is read only once
-	encoded []byte                                   // reused
+	at      log.Position // the position after the last record that was written
+	encoded []byte       // a buffer for that record
+
+	// realCommits has the real stamps of some lost records, sorted by revision.
+	realCommits []log.Position
+
+	// pendingRanges are the lost records that snapshots supply, as far as they are not written yet.
+	// Each snapshot has one reader, which passes through its records once.
+	pendingRanges []recordRange
+	readers       map[*sourceSnapshot]*unpack.RecordReader
 }
 
 // writeHistory writes the log to history/ in the repaired database, and sets its start and its last checksum in man.
@@ -44,11 +50,12 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 		return nil
 	}
 
-	w := logWriter{builder: b, out: log.HistoryWriter{Dir: b.tables.dir}, taken: l.supplied}
-	w.readers = make(map[*sourceSnapshot]*unpack.RecordReader)
-	if err := w.collectStamps(); err != nil {
+	w := logWriter{builder: b, out: log.HistoryWriter{Dir: b.tables.dir}, pendingRanges: l.supplied}
+	firstSupplied, err := w.openReaders()
+	if err != nil {
 		return err
 	}
+	w.realCommits = b.realCommitsOfLostRecords(firstSupplied)
 	w.at = w.positionBefore(segments)
 	if segments[0].First > man.HistoryFrom {
 		// The oldest segments are gone, so the history now begins later than it did.
@@ -72,33 +79,59 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 	return w.out.Finish()
 }
 
-// collectStamps sets w.known. A commit is identified by its revision and its stamp. So if a placeholder has the real stamp, a
-// snapshot or a replica that ends there is still recognized as a state of this database.
-func (w *logWriter) collectStamps() error {
-	w.known = slices.Clone(w.log.authoritativeCommits)
-	for _, taken := range w.taken {
-		if w.readers[taken.snapshot] != nil {
+// openReaders opens a reader for each snapshot that supplies records. It returns the commit of the
+// first record that each of them supplies.
+func (w *logWriter) openReaders() (firstSupplied []log.Position, err error) {
+	w.readers = make(map[*sourceSnapshot]*unpack.RecordReader)
+	for _, supplied := range w.pendingRanges {
+		if _, isOpen := w.readers[supplied.snapshot]; isOpen {
 			continue
 		}
-		w.readers[taken.snapshot] = unpack.NewRecordReader(w.ctx, taken.snapshot.Table)
-		r, err := w.readers[taken.snapshot].SkipTo(taken.first)
+		reader := unpack.NewRecordReader(w.ctx, supplied.snapshot.Table)
+		w.readers[supplied.snapshot] = reader
+		record, err := reader.SkipTo(supplied.first)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		first := log.Position{Rev: r.Rev, Stamp: r.Stamp}
-		w.known = slices.Insert(w.known, 0, first) // It takes precedence over a state of the same revision.
-		w.log.addStamp(first)
+		firstSupplied = append(firstSupplied, log.Position{Rev: record.Rev, Stamp: record.Stamp})
 	}
-	for _, s := range w.sources {
-		if !s.isAuthoritative && w.log.fits(s.Info.SnapshotRev, s.Info.SnapshotStamp) {
-			w.known = append(w.known, s.position())
-			w.log.addStamp(s.position())
+	return firstSupplied, nil
+}
+
+// realCommitsOfLostRecords returns the commits whose stamps are known even if their records are
+// lost, sorted by revision. A commit is identified by its revision and its stamp. So if a
+// placeholder has the real stamp, a snapshot or a replica that ends there is still recognized as a
+// state of this database.
+func (b *builder) realCommitsOfLostRecords(firstSupplied []log.Position) []log.Position {
+	// The sort is stable, so of two commits with the same revision, the one listed first wins. A
+	// record from a snapshot takes precedence over the last commit of a snapshot.
+	commits := slices.Concat(firstSupplied, b.log.authoritativeCommits, b.plausibleCommits(firstSupplied))
+
+	// MANIFEST or MARK may have the stamp of the last commit. Without it, that revision would
+	// change its date at the next flush.
+	commits = append(commits, b.log.end)
+	slices.SortStableFunc(commits, func(p, q log.Position) int { return cmp.Compare(p.Rev, q.Rev) })
+	return commits
+}
+
+// plausibleCommits returns the last commits of the snapshots that are not authoritative, as far as
+// their stamps fit between the known ones. It works on a copy of the known stamps, to which it adds
+// firstSupplied and each commit that it accepts, so that the results also fit each other.
+func (b *builder) plausibleCommits(firstSupplied []log.Position) (commits []log.Position) {
+	known := *b.log
+	known.stamps = slices.Clone(known.stamps)
+	for _, commit := range firstSupplied {
+		known.addStamp(commit)
+	}
+
+	for _, s := range b.sources {
+		last := s.position()
+		if !s.isAuthoritative && known.fits(last.Rev, last.Stamp) {
+			commits = append(commits, last)
+			known.addStamp(last)
 		}
 	}
-	// MANIFEST or MARK may have the stamp of the last commit. Without it, that revision would change its date at the next flush.
-	w.known = append(w.known, w.log.end)
-	slices.SortStableFunc(w.known, func(p, q log.Position) int { return cmp.Compare(p.Rev, q.Rev) })
-	return nil
+	return commits
 }
 
 // positionBefore returns the revision before the first of segments, with a made-up stamp.
@@ -117,9 +150,9 @@ func (w *logWriter) positionBefore(segments []*keptSegment) log.Position {
 		known = log.Position{Rev: segments[i].parts[0].first, Stamp: segments[i].parts[0].stamp}
 	}
 	// A snapshot that the user has supplied may give the stamp of an even earlier revision.
-	i = slices.IndexFunc(w.known, func(p log.Position) bool { return p.Rev >= first && p.Rev < known.Rev })
+	i = slices.IndexFunc(w.realCommits, func(p log.Position) bool { return p.Rev >= first && p.Rev < known.Rev })
 	if i >= 0 {
-		known = w.known[i]
+		known = w.realCommits[i]
 	}
 	return log.Position{Rev: first - 1, NoSum: true, Stamp: known.Stamp - engine.Stamp(known.Rev-first+1)}
 }
@@ -201,16 +234,16 @@ func (w *logWriter) addLost(last engine.Rev) error {
 
 // replacement returns the next record from a snapshot, or else a placeholder.
 func (w *logWriter) replacement(rev engine.Rev) (*log.Record, error) {
-	for len(w.taken) > 0 && w.taken[0].last < rev {
-		w.taken = w.taken[1:]
+	for len(w.pendingRanges) > 0 && w.pendingRanges[0].last < rev {
+		w.pendingRanges = w.pendingRanges[1:]
 	}
-	if len(w.taken) > 0 && w.taken[0].first <= rev {
-		return w.readers[w.taken[0].snapshot].SkipTo(rev)
+	if len(w.pendingRanges) > 0 && w.pendingRanges[0].first <= rev {
+		return w.readers[w.pendingRanges[0].snapshot].SkipTo(rev)
 	}
 	r := &log.Record{Rev: rev, Stamp: w.at.Stamp + 1, Prev: w.at.Sum, Author: []byte("kvsh repair"), Message: []byte("lost")}
-	i := slices.IndexFunc(w.known, func(p log.Position) bool { return p.Rev == rev })
+	i := slices.IndexFunc(w.realCommits, func(p log.Position) bool { return p.Rev == rev })
 	if i >= 0 {
-		r.Stamp = max(r.Stamp, w.known[i].Stamp)
+		r.Stamp = max(r.Stamp, w.realCommits[i].Stamp)
 	}
 	return r, nil
 }
@@ -222,7 +255,7 @@ func (w *logWriter) add(r log.Record) error {
 		r.Prev = w.at.Sum
 	}
 	w.encoded = r.AppendTo(w.encoded[:0])
-	sum := binary.LittleEndian.Uint32(w.encoded[len(w.encoded)-4:])
+	sum := binary.LittleEndian.Uint32(w.encoded[len(w.encoded)-checksumSize:])
 	w.at = log.Position{Rev: r.Rev, Sum: sum, NoSum: r.Count == 0, Stamp: r.Stamp}
 	return w.out.Add(r.Rev, w.encoded)
 }

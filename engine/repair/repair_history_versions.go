@@ -20,11 +20,11 @@ type historyRefill struct {
 	watermark engine.Rev // the snapshot's sync watermark
 }
 
-// takeVersions copies the lost versions that a history has, and updates which states are exact again.
+// takeVersions copies the lost versions that a history has, and narrows the losses accordingly.
 func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	// Every table loss counts, even if the log has recovered it, because the log lacks the versions
 	// that an earlier repair has made up.
-	damage := g.lossesWhere(func(l *Loss) bool {
+	damage := filterLosses(g.losses, func(l *Loss) bool {
 		isCoveredLogLoss := l.inLog && l.First <= h.rev()
 		return l.isInTable() || isCoveredLogLoss
 	})

@@ -46,7 +46,7 @@ func (g *gatherer) isLossAccepted() (bool, error) {
 		return false, nil
 	}
 	for _, r := range []release{release130, release120} {
-		old := gathererFor(g.ctx, g.fsys, g.plan.Path, g.options, g.report)
+		old := gathererFor(g.ctx, g.fsys, g.path, g.options, g.report)
 		old.db.release = r
 		if err := old.dryRun(); err != nil {
 			return false, err

@@ -24,13 +24,14 @@ type tableSet struct {
 
 	intact  []manifest.TableLine // tables that the repaired database takes over unchanged
 	written []manifest.TableLine // new tables
-	staged  []manifest.TableLine // new tables with the current versions of snapshots, see adoptStaged
+	staged  []manifest.TableLine // new tables that are set aside until it is known what may stay, see adoptStaged
 
 	damagedCache  table.Cache // open tables of the damaged database
 	repairedCache table.Cache // open tables in dir
 }
 
-// newTableSet returns an empty set for the repair of the database in damaged, whose manifest is man. The caller must close it.
+// newTableSet returns an empty set for the repair of the database in the directory damaged, whose
+// manifest is man. The caller must close it.
 func newTableSet(damaged *vfs.Dir, man *manifest.Manifest, target *vfs.Dir, now func() time.Time) *tableSet {
 	return &tableSet{man: man, dir: target, now: now, damagedCache: table.Cache{Dir: damaged}, repairedCache: table.Cache{Dir: target}}
 }
@@ -57,6 +58,15 @@ func (t *tableSet) stageRun(fill func(add func(*table.Version) error) error) err
 	tables, err := t.writeTables(t.nextRun(), fill)
 	t.staged = append(t.staged, tables...)
 	return err
+}
+
+// writeAndStageRuns combines writeNewRun and stageRun, so that one pass over a table can fill both.
+func (t *tableSet) writeAndStageRuns(fill func(write, stage func(*table.Version) error) error) error {
+	// The staged run takes the next number, but nextRun does not see it until it is complete.
+	writtenRun := t.nextRun() + 1
+	return t.stageRun(func(stage func(*table.Version) error) error {
+		return t.writeRun(writtenRun, func(write func(*table.Version) error) error { return fill(write, stage) })
+	})
 }
 
 // keepStaged makes all staged tables part of the repaired database.

@@ -130,6 +130,13 @@ func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error)
 	return hasSurvivor && survivor.Rev == newest.Rev, err
 }
 
+// mayHaveLostNewer reports whether a table may have lost a newer version of the key of v.
+func (l *Loss) mayHaveLostNewer(v *table.Version) bool {
+	hasKey := func(part keyRange) bool { return part.has(v.Key) }
+	isInPart := l.parts == nil || slices.ContainsFunc(l.parts, hasKey)
+	return isInPart && v.Rev < l.maxRev
+}
+
 // add adds a key that l affects. fallback is its newest remaining version, or nil. If there are too
 // many keys, add flags the plan as incomplete instead.
 func (f *lostKeyFinder) add(l *Loss, internalKey []byte, fallback *table.Version) {

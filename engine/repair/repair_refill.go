@@ -39,7 +39,7 @@ type refill struct {
 // refillFromSnapshots takes the data that the log could not supply from the snapshots: first from
 // their current versions, then from their history.
 func (g *gatherer) refillFromSnapshots() error {
-	lost := g.lossesWhere(func(l *Loss) bool { return !l.isFromEarlierRepair && !l.isRecovered() })
+	lost := filterLosses(g.losses, func(l *Loss) bool { return !l.isFromEarlierRepair && !l.isRecovered() })
 	for _, s := range g.snapshots {
 		if err := g.refillFrom(s); err != nil {
 			return err
@@ -62,7 +62,7 @@ func (g *gatherer) refillFromSnapshots() error {
 // on a part of the snapshot that is not known to be this database's history, it adds a loss that
 // says so.
 func (g *gatherer) refillFrom(s *sourceSnapshot) error {
-	needed := g.lossesWhere(func(l *Loss) bool {
+	needed := filterLosses(g.losses, func(l *Loss) bool {
 		isMissingData := !l.isRecovered() && !l.Unproven
 		return isMissingData && l.First <= s.rev()
 	})
@@ -247,6 +247,9 @@ func (r *refill) addTombstones(add func(*table.Version) error) error {
 	})
 }
 
+// mayHaveLostDeleteOf reports whether the loss may include a tombstone that is newer than v.
+func (l *Loss) mayHaveLostDeleteOf(v *table.Version) bool { return l.Has(v.Key) && l.Last > v.Rev }
+
 // copyRecordedDeletes takes the place of addTombstones for a snapshot that has lost data itself. A
 // missing key proves nothing then, so the history of the snapshot must have the delete.
 func (r *refill) copyRecordedDeletes(add func(*table.Version) error) error {
@@ -363,6 +366,6 @@ func (a *assumption) asLoss(s *sourceSnapshot, end engine.Rev) *Loss {
 		N:            1,
 		Unproven:     true,
 		isLowerBound: true,
-		versions:     a.keys,
+		affectedKeys: affectedKeys{versions: a.keys},
 	}
 }

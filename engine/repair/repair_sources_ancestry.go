@@ -11,117 +11,52 @@ import (
 	"kvsh/engine/table"
 )
 
-// evidence is what the damaged database still knows about its own commits.
-type evidence struct {
-	stamps         map[engine.Rev]engine.Stamp // from intact records and from the versions in tables
-	damaged        map[engine.Rev][]byte       // the log from the start of each damaged record
-	links          map[engine.Rev]link         // of the intact records next to the revision of a snapshot
-	ancestorStamps map[engine.Rev]engine.Stamp // the commits of proven snapshots; like checkpoints, they cannot show a divergence
-}
+// This file finds out how much history a snapshot shares with the damaged database. The database ID
+// does not tell, because a copy may have been written to separately, or an older copy put back.
+//
+// A commit is identified by its revision and its stamp (its time), and two histories that share a
+// commit share all earlier commits. Every version of a key in a snapshot names the commit that
+// wrote it, so those commits are compared with the evidence that survives in the database:
+//
+//	revision           1     2     3     4     5
+//	database's stamp   100   lost  120   lost  140
+//	snapshot's stamp   100   110   120   133   145
+//
+// Here the snapshot shares the history up to revision 3, and is known to have diverged at revision
+// 5. Revision 4 is not shared, because the absence of a contradiction proves nothing. (Two copies
+// that commit the same revision in the same millisecond may look alike.)
 
-// A link is the part of an intact record that ties it to its neighbors in the checksum chain.
-type link struct {
-	sum, prev uint32
-	author    []byte
-}
-
-func newEvidence() *evidence {
-	return &evidence{
-		stamps:         make(map[engine.Rev]engine.Stamp),
-		damaged:        make(map[engine.Rev][]byte),
-		links:          make(map[engine.Rev]link),
-		ancestorStamps: make(map[engine.Rev]engine.Stamp),
-	}
-}
-
-// addRecord adds an intact record to the evidence.
-func (e *evidence) addRecord(r *log.Record, snapshots []*sourceSnapshot) {
-	e.stamps[r.Rev] = r.Stamp
-	for _, s := range snapshots {
-		rev := s.Info.SnapshotRev
-		if r.Rev+1 == rev || r.Rev == rev+1 {
-			e.links[r.Rev] = link{sum: r.Sum, prev: r.Prev, author: bytes.Clone(r.Author)}
-		}
-	}
-}
-
-// addDamaged adds a damaged part of the log to the evidence. It may hold several records.
-func (e *evidence) addDamaged(p *log.Piece) {
-	first := p.Before.Rev + 1
-	e.damaged[first] = p.Raw
-	for _, f := range log.Salvage(p.Raw) {
-		if f.Rev > first {
-			e.damaged[f.Rev] = p.Raw[f.Offset:]
-		}
-	}
-}
-
-// addTableEvidence adds the versions that survive in tables to the evidence, including those that lost only their value.
-func (g *gatherer) addTableEvidence() error {
-	add := func(v *table.Version) error {
-		if _, ok := g.evidence.stamps[v.Rev]; !ok && v.Stamp != unknownStamp {
-			g.evidence.stamps[v.Rev] = v.Stamp
-		}
-		return nil
-	}
-	for _, l := range g.losses {
-		if !l.hasAllKeys {
-			continue
-		}
-		for i := range l.versions {
-			_ = add(&l.versions[i])
-		}
-	}
-	b := g.tables.viewAll()
-	defer b.Release()
-	return scan(g.ctx, b, table.Query{KeysOnly: true}, add)
-}
-
-// compare compares every commit that a snapshot mentions with the evidence, and sets s.sharedUpTo and s.divergedAt.
+// compare compares the commits of a snapshot with the evidence. It sets s.sharedUpTo and
+// s.divergedAt. If the snapshot's last commit is shared, its commits become evidence for the
+// snapshots that are compared later.
 func (g *gatherer) compare(s *sourceSnapshot) error {
-	commits := make(map[engine.Rev]engine.Stamp)
-	err := table.Each(g.ctx, s.Iter(table.Query{KeysOnly: true}), func(v *table.Version) error {
-		commits[v.Rev] = v.Stamp
-		return nil
-	})
+	commits, err := g.commitsOf(s)
 	if err != nil {
 		return err
 	}
-	last := s.Info.SnapshotRev
-	commits[last] = s.Info.SnapshotStamp
-	isChained, err := g.completesChain(s)
+	isLastCommitChained, err := g.fitsChecksumChain(s)
 	if err != nil {
 		return err
 	}
 
-	var shared, differing, suspect []engine.Rev
+	var shared, different, probablyDifferent []engine.Rev
 	for rev, stamp := range commits {
-		ours, isKnown := g.evidence.stamps[rev]
+		ourStamp, isKnown := g.evidence.stamps[rev]
 		switch {
-		case isKnown && ours != stamp:
-			differing = append(differing, rev)
-		case isKnown, rev == last && isChained, g.db.isCheckpoint(rev, stamp), hasStamp(g.evidence.damaged[rev], stamp),
-			stamp > unknownStamp && g.evidence.ancestorStamps[rev] == stamp:
+		case isKnown && ourStamp != stamp:
+			different = append(different, rev)
+		case isKnown:
 			shared = append(shared, rev)
-		case g.hasPlausibleHeader(g.evidence.damaged[rev], rev):
-			suspect = append(suspect, rev)
+		case rev == s.rev() && isLastCommitChained:
+			shared = append(shared, rev)
+		case g.hasTraceOfCommit(rev, stamp):
+			shared = append(shared, rev)
+		case g.hasPlausibleHeader(rev):
+			// The damaged record seems to have an intact stamp, and it is not this one.
+			probablyDifferent = append(probablyDifferent, rev)
 		}
 	}
-
-	if len(differing) > 0 {
-		s.divergedAt = slices.Min(differing)
-	}
-	for _, rev := range shared {
-		if s.mayShare(rev) {
-			s.sharedUpTo = max(s.sharedUpTo, rev)
-		}
-	}
-	// No checksum covers the header of a damaged record, so a later shared commit overrules it.
-	for _, rev := range suspect {
-		if rev > s.sharedUpTo && s.mayShare(rev) {
-			s.divergedAt = rev
-		}
-	}
+	s.setSharedHistory(shared, different, probablyDifferent)
 
 	if s.isAncestor() && !g.db.usesOldRule(comparesEachSourceAlone) {
 		maps.Copy(g.evidence.ancestorStamps, commits)
@@ -129,28 +64,78 @@ func (g *gatherer) compare(s *sourceSnapshot) error {
 	return nil
 }
 
-// mayShare reports whether a revision comes before any known divergence.
-func (s *sourceSnapshot) mayShare(rev engine.Rev) bool {
-	return s.divergedAt == 0 || rev < s.divergedAt
+// commitsOf returns the stamp of each commit that a snapshot mentions, by revision.
+func (g *gatherer) commitsOf(s *sourceSnapshot) (map[engine.Rev]engine.Stamp, error) {
+	commits := make(map[engine.Rev]engine.Stamp)
+	err := table.Each(g.ctx, s.Iter(table.Query{KeysOnly: true}), func(v *table.Version) error {
+		commits[v.Rev] = v.Stamp
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	commits[s.rev()] = s.Info.SnapshotStamp
+	return commits, nil
 }
 
-// Positions in the frame of a log record, see package log.
+// setSharedHistory derives sharedUpTo and divergedAt from unsorted lists of revisions.
+func (a *assessment) setSharedHistory(shared, different, probablyDifferent []engine.Rev) {
+	if len(different) > 0 {
+		a.divergedAt = slices.Min(different)
+	}
+	for _, rev := range shared {
+		if a.mayShare(rev) {
+			a.sharedUpTo = max(a.sharedUpTo, rev)
+		}
+	}
+
+	// No checksum covers the header of a damaged record, so a later shared commit overrules it.
+	for _, rev := range probablyDifferent {
+		if rev > a.sharedUpTo && a.mayShare(rev) {
+			a.divergedAt = rev
+		}
+	}
+}
+
+// mayShare reports whether a revision comes before any known divergence.
+func (a *assessment) mayShare(rev engine.Rev) bool { return !a.hasDiverged() || rev < a.divergedAt }
+
+// hasTraceOfCommit reports whether the database is known to have had a commit of which neither an
+// intact record nor a version survives.
+func (g *gatherer) hasTraceOfCommit(rev engine.Rev, stamp engine.Stamp) bool {
+	if g.db.isCheckpoint(rev, stamp) {
+		// MANIFEST or MARK names the commit.
+		return true
+	}
+	if wasWrittenWithStamp(g.evidence.damagedFrames[rev], stamp) {
+		return true
+	}
+	isRealStamp := stamp > unknownStamp
+	return isRealStamp && g.evidence.ancestorStamps[rev] == stamp
+}
+
+// A frame is a log record with its length in front. Package log defines the format.
 const (
-	maxLengthSize = 5  // bytes in the length before the record
+	maxLengthSize = 5  // the length is a varint of at most this many bytes
 	stampOffset   = 12 // from the start of the record
+	checksumSize  = 4  // the checksum ends the record
 )
 
-// hasStamp reports whether a damaged frame was written with the given stamp. Either the stamp is still in the header, or
-// putting it there makes the checksum right again.
-func hasStamp(frame []byte, stamp engine.Stamp) bool {
+// wasWrittenWithStamp reports whether a damaged frame was written with the given stamp.
+func wasWrittenWithStamp(frame []byte, stamp engine.Stamp) bool {
 	want := binary.LittleEndian.AppendUint64(nil, uint64(stamp))
-	for start := 1; start <= maxLengthSize && start+stampOffset < len(frame); start++ { // the length may be damaged
+
+	// The stamp may still be in the header. The length may be damaged, so try each of its sizes.
+	for start := 1; start <= maxLengthSize && start+stampOffset < len(frame); start++ {
 		if bytes.HasPrefix(frame[start+stampOffset:], want) {
 			return true
 		}
 	}
+
+	// If only the stamp is damaged, putting it back makes the checksum right again.
 	length, start := binary.Uvarint(frame)
-	if start <= 0 || length > uint64(len(frame)-start) || length < stampOffset {
+	isWholeRecord := start > 0 && length <= uint64(len(frame)-start)
+	if !isWholeRecord || length < stampOffset {
 		return false
 	}
 	patched := bytes.Clone(frame[start:][:length])
@@ -158,48 +143,64 @@ func hasStamp(frame []byte, stamp engine.Stamp) bool {
 	return new(log.Record).Parse(patched) == nil
 }
 
-// hasPlausibleHeader reports whether the fields on both sides of the stamp in a damaged frame have the expected values,
-// which suggests that the stamp is intact too.
-func (g *gatherer) hasPlausibleHeader(frame []byte, rev engine.Rev) bool {
-	fragments := log.Salvage(frame)
+// hasPlausibleHeader reports whether the database has a damaged record of a revision, in which the
+// fields on both sides of the stamp have the expected values. Then the stamp is probably intact.
+func (g *gatherer) hasPlausibleHeader(rev engine.Rev) bool {
+	fragments := log.Salvage(g.evidence.damagedFrames[rev])
 	if len(fragments) == 0 {
 		return false
 	}
-	f := &fragments[0]
-	return f.Rev == rev && (f.Origin == g.db.man.Ident.Copy || f.Origin == g.log.lastOrigin)
+	header := &fragments[0]
+	hasExpectedOrigin := header.Origin == g.db.man.Ident.Copy || header.Origin == g.log.lastOrigin
+	return header.Rev == rev && hasExpectedOrigin
 }
 
-// completesChain reports whether the last commit of a snapshot, encoded as a record, has the checksum that the next record
-// in the log expects of its predecessor. A snapshot has neither deletes nor messages, so this works only for commits
-// without them.
-func (g *gatherer) completesChain(s *sourceSnapshot) (bool, error) {
-	rev := s.Info.SnapshotRev
-	next, ok := g.evidence.links[rev+1]
-	_, isKnown := g.evidence.stamps[rev]
-	if isKnown || !ok {
+// fitsChecksumChain reports whether the last commit of a snapshot is the one that the database has
+// lost at that revision. Each record has the checksum of its predecessor. So the function rebuilds
+// the lost record from the snapshot, and compares its checksum with what the next record expects.
+//
+// A snapshot has neither deletes nor messages, so this works only for commits without them.
+func (g *gatherer) fitsChecksumChain(s *sourceSnapshot) (bool, error) {
+	_, isKnown := g.evidence.stamps[s.rev()]
+	next, hasNext := g.evidence.neighbors[s.rev()+1]
+	if isKnown || !hasNext {
 		return false, nil
 	}
 
-	r := log.Record{Rev: rev, Stamp: s.Info.SnapshotStamp, Prev: g.evidence.links[rev-1].sum, Author: next.author}
-	err := table.Each(g.ctx, s.Iter(table.Query{}), func(v *table.Version) error {
-		if v.Rev == rev && len(r.Body) <= engine.MaxTxSize {
-			o := log.Operation{Op: log.OpSet, Value: v.Value, Expires: v.Expires}
-			o.Family, o.Key = table.SplitKey(v.Key)
-			if v.Expires != 0 {
-				o.Op = log.OpSetExpiring
-			}
-			r.Body = log.AppendOperation(r.Body, &o)
-			r.Origin = v.Origin
-			r.Count++
-		}
-		return nil
-	})
+	record, err := g.rebuildLastRecord(s)
+	if err != nil {
+		return false, err
+	}
+	record.Prev = g.evidence.neighbors[s.rev()-1].sum
 
-	for _, r.Flags = range []byte{log.FlagAllDurable, 0} {
-		encoded := r.AppendTo(nil)
-		if binary.LittleEndian.Uint32(encoded[len(encoded)-4:]) == next.prev {
-			return true, err
+	// The snapshot has neither the author nor the flags, so they are guessed.
+	record.Author = next.author
+	for _, flags := range []byte{log.FlagAllDurable, 0} {
+		record.Flags = flags
+		encoded := record.AppendTo(nil)
+		if binary.LittleEndian.Uint32(encoded[len(encoded)-checksumSize:]) == next.previousSum {
+			return true, nil
 		}
 	}
-	return false, err
+	return false, nil
+}
+
+// rebuildLastRecord returns a record with the values that the last commit of a snapshot wrote.
+func (g *gatherer) rebuildLastRecord(s *sourceSnapshot) (log.Record, error) {
+	record := log.Record{Rev: s.rev(), Stamp: s.Info.SnapshotStamp}
+	err := table.Each(g.ctx, s.Iter(table.Query{}), func(v *table.Version) error {
+		if v.Rev != s.rev() || len(record.Body) > engine.MaxTxSize {
+			return nil
+		}
+		op := log.Operation{Op: log.OpSet, Value: v.Value, Expires: v.Expires}
+		op.Family, op.Key = table.SplitKey(v.Key)
+		if v.Expires != 0 {
+			op.Op = log.OpSetExpiring
+		}
+		record.Body = log.AppendOperation(record.Body, &op)
+		record.Origin = v.Origin
+		record.Count++
+		return nil
+	})
+	return record, err
 }

@@ -83,7 +83,7 @@ func (g *gatherer) assess(s *sourceSnapshot) error {
 	if g.isIDGuessed && !looksRelated {
 		return errOtherDatabase
 	}
-	s.isLossy = g.hasLostData(s)
+	s.isLossy = g.isLossy(s)
 	s.mayBeAuthoritative = g.qualifiesAsAuthoritative(s, isPlausible)
 
 	// An interruption may have ended lastOrigin early, which does not report it.

@@ -1,0 +1,144 @@
+package repair
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"kvsh/engine"
+	"kvsh/engine/internal/unpack"
+	"kvsh/engine/table"
+	"kvsh/engine/view"
+)
+
+// A loss in a table is recovered if the log has all of its revisions, or if as many versions are
+// found as were lost. Both arguments need care if the database has been repaired before:
+//
+//   - The earlier repair may have inferred deletes from a snapshot that lacked some keys. No record
+//     has those tombstones, so the log is incomplete at their revision.
+//   - An old snapshot may have writes that the earlier repair lost. The damaged tables never had
+//     them, so they do not count as found. They also change keys that the new damage did not touch,
+//     so the plan names those keys in a warning.
+//
+// MANIFEST describes the earlier repairs with a manifest.LossMark each, and with gaps: ranges of
+// revisions whose states may lack changes (see lacksChanges).
+
+// inferredDeletes returns the revisions at which earlier repairs may have inferred deletes. The
+// state that a snapshot supplies ends a gap, so they are the revisions just after the gaps.
+func (d *damagedDB) inferredDeletes() (revs []revRange) {
+	if d.usesOldRule(ignoresInferredDeletes) {
+		return nil
+	}
+	for _, gap := range d.man.Gaps() {
+		if lacksChanges(gap) {
+			revs = append(revs, revRange{gap.Last + 1, gap.Last + 1})
+		}
+	}
+	return revs
+}
+
+// revsLostInEarlierRepairs returns the revisions of which a snapshot may have writes that an
+// earlier repair of the database has lost.
+func (g *gatherer) revsLostInEarlierRepairs(s *sourceSnapshot) (lost revRanges) {
+	if g.db.usesOldRule(countsPreviouslyLostWrites) || g.db.isSavedByThisCopy(s) {
+		return nil
+	}
+
+	saved := unpack.SavedManifest(&s.Info)
+	for _, repair := range repairsOnlyIn(g.db.man, saved) {
+		lost = append(lost, revRange{repair.First, min(repair.Last, s.rev())})
+	}
+
+	// Releases up to 1.3.0 record only gaps.
+	for _, gap := range g.db.man.Gaps() {
+		if lacksChanges(gap) && gap.Has(s.rev()) {
+			lost = append(lost, revRange{gap.First, s.rev()})
+		}
+	}
+	return lost
+}
+
+// previouslyLostWrites are the writes that the repair has taken from snapshots, and that an earlier
+// repair may have lost. The reserved column families are left out.
+type previouslyLostWrites struct {
+	writes   int64
+	removals int64 // how many of the writes delete their key, or let it expire
+
+	// byKey has at most maxLostKeys of the writes, by internal key.
+	byKey map[string]previouslyLostWrite
+}
+
+type previouslyLostWrite struct {
+	rev       engine.Rev
+	hasExpiry bool // this version or the version that it replaces has an expiry
+}
+
+// add counts v, which a snapshot has supplied. replaced is the version that the key had before, and
+// is zero if it had none.
+func (w *previouslyLostWrites) add(v, replaced *table.Version) {
+	family, _ := table.SplitKey(v.Key)
+	if engine.IsReserved(string(family)) {
+		return
+	}
+
+	w.writes++
+	if v.Deleted || v.Expires != 0 {
+		w.removals++
+	}
+
+	if w.byKey == nil {
+		w.byKey = make(map[string]previouslyLostWrite)
+	}
+	if len(w.byKey) < maxLostKeys {
+		hasExpiry := v.Expires != 0 || replaced.Expires != 0
+		w.byKey[string(v.Key)] = previouslyLostWrite{rev: v.Rev, hasExpiry: hasExpiry}
+	}
+}
+
+// warnOfPreviouslyLostWrites adds a warning that names the keys whose newest version in the
+// repaired database is a write that an earlier repair may have lost.
+func (g *gatherer) warnOfPreviouslyLostWrites() error {
+	writes := &g.previouslyLost
+	mayHaveMore := len(writes.byKey) == maxLostKeys
+	if g.plan.Digest == DigestMatches {
+		// The database had these versions all along. But a digest says nothing about keys with an
+		// expiry.
+		maps.DeleteFunc(writes.byKey, func(_ string, write previouslyLostWrite) bool { return !write.hasExpiry })
+	}
+
+	repaired := g.tables.viewAll()
+	defer repaired.Release()
+	names, err := writes.currentKeys(repaired)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	if mayHaveMore {
+		names = append(names, "and more")
+	}
+
+	const warning = "the sources have writes that an earlier repair lost, so these keys may change: "
+	g.plan.Warnings = append(g.plan.Warnings, warning+strings.Join(names, ", "))
+	return nil
+}
+
+// currentKeys returns the quoted names of the keys that have no later write, in sorted order.
+func (w *previouslyLostWrites) currentKeys(repaired *view.Base) (names []string, err error) {
+	for _, ikey := range slices.Sorted(maps.Keys(w.byKey)) {
+		newest, _, err := repaired.Get([]byte(ikey), table.Newest)
+		if err != nil {
+			return nil, err
+		}
+		if newest.Rev != w.byKey[ikey].rev {
+			continue
+		}
+
+		family, key := table.SplitKey([]byte(ikey))
+		if len(family) == 0 {
+			names = append(names, fmt.Sprintf("%q", key))
+		} else {
+			names = append(names, fmt.Sprintf("%q in %q", key, family))
+		}
+	}
+	return names, nil
+}
