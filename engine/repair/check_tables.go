@@ -15,7 +15,7 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// pinTables opens the tables of MANIFEST, so that no merge can remove them during the check, and
+// pinTables opens the tables of MANIFEST, so that they stay readable if a merge removes them, and
 // lists them in c.live. If one has been removed already, it returns errCheckAgain.
 func (c *checker) pinTables() error {
 	if c.man == nil {

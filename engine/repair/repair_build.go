@@ -143,8 +143,8 @@ func shareFile(from *vfs.Dir, path string, to *vfs.Dir, target string) error {
 // After a repair with gaps, the command send refuses a replica that may have what was lost. That is
 // needless if the database was repaired from this very replica, so MANIFEST records the sources.
 
-// fullyUsedSources returns the replicas and the snapshots with history, all of whose current values
-// the repair could use.
+// fullyUsedSources returns those replicas and snapshots with history from which the repair could
+// use every current value.
 func (g *gatherer) fullyUsedSources() []*sourceSnapshot {
 	return slices.DeleteFunc(slices.Clone(g.snapshots), func(s *sourceSnapshot) bool {
 		at, end := s.position(), g.log.end
