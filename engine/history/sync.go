@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// SyncFamily has the notes of package syncer. Each transaction that applies writes of another store writes there too. All
-// writes up to the revision in the first 8 bytes of NotedKey have a note. After that revision, nothing but the history says that
-// a key was deleted. Syncer forgets it after KeepEnds.
+// SyncFamily holds the sync metadata of package syncer. Each transaction that applies writes of
+// another store writes there too. All writes up to the revision in the first 8 bytes of NotedKey
+// have sync metadata. After that revision, nothing but the history says that a key was deleted.
+// Package syncer forgets a deletion after KeepEnds.
 const (
 	SyncFamily = ".sync"
 	NotedKey   = "!"
@@ -25,7 +26,7 @@ type Partner struct {
 // A PartnerLog is a Store that remembers its sync partners. The log is kept outside the transactions, so that a sync without
 // changes makes no commit. It is only informative: it is not part of a backup, and sync does not depend on it.
 type PartnerLog interface {
-	// RecordSync notes that a sync with a partner has just succeeded.
+	// RecordSync records that a sync with a partner has just succeeded.
 	RecordSync(ctx context.Context, partner string) error
 
 	// Partners returns the partners, in no particular order.
