@@ -84,7 +84,7 @@ func (u *undo) undosIn(l lineage) map[engine.Rev]undoNote {
 		switch {
 		case v.mayBeMerge:
 			undos[v.rev] = u.notes[v.rev]
-		case v.isUndo && v.restores > 0:
+		case v.isUndo && v.restores != initialVersion:
 			undos[v.rev] = undoNote{scope: scopeAll, after: l[v.restores].rev, upTo: v.rev}
 		case v.isUndo:
 			// The undo went back to the start of the lineage, or further.
