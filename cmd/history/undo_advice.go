@@ -1,0 +1,131 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/traces"
+	"kvsh/engine"
+	"kvsh/engine/history"
+)
+
+// An undo may revert something other than the user meant: a count instead of a key, half of a
+// rename, or a transaction that someone else has just committed. This file recognizes such cases
+// afterwards, and says how to put them right. Its notices are only advice, so it ignores errors.
+
+// noteNumericKey tells a person if the number of transactions that were undone is also the name of
+// a key, even a deleted one.
+func noteNumericKey(ctx context.Context, s *session.Session, number string) {
+	if !s.OutTerminal && !s.ErrTerminal {
+		return
+	}
+	var last engine.Entry
+	err := s.DB.View(ctx, func(tx engine.Tx) (err error) {
+		last, err = history.LastVersion(tx, s.Settings.Family, number)
+		return err
+	})
+	if err != nil || last.Rev == 0 {
+		return
+	}
+	commands := []notice.Command{notice.Run("redo"), notice.Run(s.UndoKey(number)...)}
+	if s.Settings.DryRun {
+		commands = commands[1:]
+	}
+	s.Tell(notice.Note(number+" counts transactions here, but it is also a key; to revert only that key", commands...))
+}
+
+// noteOldName tells the user how to get a value back, if undo KEY has reverted only the second half
+// of a rename in revision rev. key is empty for any other undo.
+func noteOldName(ctx context.Context, s *session.Session, store dbconn.Reader, key string, rev engine.Rev) {
+	// -q would hide the note, and the search reads a whole commit.
+	if key == "" || s.Settings.Quiet {
+		return
+	}
+
+	var oldName string
+	var found bool
+	_ = store.View(ctx, func(tx engine.Tx) error {
+		if past, ok := tx.(history.Tx); ok {
+			search := renameSearch{store: store, past: past, family: s.Settings.Family}
+			oldName, found = search.restorableSource(ctx, key, rev)
+		}
+		return nil
+	})
+	if found {
+		text := fmt.Sprintf("rev %d moved the value from %s, which is still deleted; to get it back", rev, quote.Word(oldName))
+		s.Tell(notice.Hint(text, s.UndoKey(oldName)...))
+	}
+}
+
+// restorableSource returns the key that revision rev has renamed to target. It finds none if that
+// key was written again later, because undo KEY would revert the later write instead.
+func (r *renameSearch) restorableSource(ctx context.Context, target string, rev engine.Rev) (source string, found bool) {
+	for commit, err := range r.store.Watch(ctx, rev-1) {
+		if err == nil {
+			source, _ = r.likelySource(commit, target)
+		}
+		break
+	}
+	if source == "" {
+		return "", false
+	}
+	last, err := history.LastVersion(r.past, r.family, source)
+	return source, err == nil && last.Rev == rev
+}
+
+const undoOwnWrite = "undo KEY reverts the last change to one key"
+
+// warnOfOtherAuthor warns if the last transactions were not the user's own, and so probably not the
+// ones that were meant. Its hint names the revision of the undo, because redo works only until
+// somebody else writes.
+func warnOfOtherAuthor(ctx context.Context, s *session.Session, store dbconn.Reader, revs []engine.Rev, undoRev engine.Rev) {
+	for _, rev := range revs {
+		commit, err := store.Commit(ctx, rev)
+		if err != nil || !s.IsByAnother(commit) {
+			continue
+		}
+		s.Tell(otherAuthorWarning(s, commit))
+		if !s.Settings.DryRun {
+			s.Tell(notice.Note("to put it back", notice.Run("undo", "--rev", fmt.Sprint(undoRev))), notice.Tip(undoOwnWrite))
+		}
+		return
+	}
+}
+
+func otherAuthorWarning(s *session.Session, c engine.Commit) notice.Notice {
+	return notice.Warning(fmt.Sprintf("rev %d was written by %s, not by you (%s)", c.Rev, c.Author, s.Author()))
+}
+
+// noteRequeuedJob says if the reverted revisions include the result of a job, which a worker may
+// have recorded after the write that the user meant.
+func noteRequeuedJob(ctx context.Context, s *session.Session, store dbconn.Reader, revs []engine.Rev) {
+	state := "is"
+	if s.Settings.DryRun {
+		state = "would be"
+	}
+	for _, rev := range revs {
+		if commit, err := store.Commit(ctx, rev); err == nil && traces.IsJobResult(commit) {
+			s.Note(fmt.Sprintf("a worker wrote rev %d, so its job %s back in the queue; %s", rev, state, undoOwnWrite))
+			return
+		}
+	}
+}
+
+// warnOfSkippedSync warns if undo has passed over a sync, which may be what the user wanted to
+// revert. rev is the revision of that sync, or 0 if there is none.
+func warnOfSkippedSync(s *session.Session, rev engine.Rev, hasWritten bool) {
+	if rev == 0 {
+		return
+	}
+	commands := []notice.Command{notice.Run("undo", "--rev", fmt.Sprint(rev))}
+	if hasWritten {
+		commands = slices.Insert(commands, 0, notice.Run("redo"))
+	}
+	s.Warn(fmt.Sprintf("undo passes over rev %d, which came from a sync", rev))
+	s.Tell(notice.Note("to revert the sync instead", commands...))
+}
