@@ -46,3 +46,13 @@ func isClosedByParent() bool {
 	its, err := os.Readlink(parent + "fd/1")
 	return errors.Is(err, fs.ErrNotExist) || (err == nil && its != os.DevNull && slices.Contains(Shells, strings.TrimSpace(string(name))))
 }
+
+// WithoutSIGPIPE returns a copy of stdout or stderr with another file descriptor. Go ends the process if a write to descriptor
+// 1 or 2 fails because the pipe is closed, unless the process watches SIGPIPE. That would take a short command too long.
+func WithoutSIGPIPE(f *os.File) *os.File {
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 3)
+	if err != nil {
+		return f
+	}
+	return os.NewFile(uintptr(fd), f.Name())
+}

@@ -1,0 +1,70 @@
+package proc
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A signal ends kvsh in two steps. It first cancels the context of the process, with CauseOf as the
+// cause. Once the command has cleaned up, DieOf ends the process by the same signal.
+
+// CauseOf returns the cause with which sig ends a context.
+func CauseOf(sig syscall.Signal) error {
+	if sig == syscall.SIGINT {
+		return context.Canceled
+	}
+	return SignalError(sig)
+}
+
+// A SignalError is the cause of a context that a signal has ended. After Ctrl-C, the cause is
+// context.Canceled instead.
+type SignalError syscall.Signal
+
+func (e SignalError) Error() string {
+	if syscall.Signal(e) == syscall.SIGHUP {
+		return "the terminal was closed"
+	}
+	return "terminated"
+}
+
+// DieOf ends the process by a signal. The shell that runs it then knows that a signal has ended the
+// command, and ends its script too. DieOf returns if the signal cannot end the process.
+func DieOf(sig syscall.Signal) {
+	// The kernel does not deliver such signals to process 1, which kvsh may be in a container.
+	if os.Getpid() == 1 {
+		return
+	}
+
+	// After SIGQUIT, Go would print its stacks and exit with 2.
+	if sig == syscall.SIGQUIT {
+		syscall.Exit(128 + int(sig))
+	}
+
+	signal.Reset(sig)
+	if sig == syscall.SIGPIPE {
+		dieOfBrokenPipe()
+		return
+	}
+	err := unix.Kill(os.Getpid(), sig)
+	if err == nil && !signal.Ignored(sig) {
+		// Another thread may take the signal, so give it time.
+		time.Sleep(time.Second)
+	}
+}
+
+// dieOfBrokenPipe replaces stdout with a pipe that has no reader, and writes to it. Go ignores a
+// SIGPIPE that has any other cause.
+func dieOfBrokenPipe() {
+	reader, writer, err := os.Pipe()
+	if err != nil || reader.Close() != nil {
+		return
+	}
+	if unix.Dup2(int(writer.Fd()), syscall.Stdout) == nil {
+		_, _ = os.Stdout.Write([]byte{0})
+	}
+}
