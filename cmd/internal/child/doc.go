@@ -15,7 +15,8 @@
 //	run.go      waits for a program, and decides about the processes that it leaves behind
 //	stop.go     stops a run after a signal, a deadline or a lost lease
 //	policy.go   the reaction to each signal, and the delays before SIGTERM and SIGKILL
-//	keeper.go   the keeper process
+//	keeper.go   the main loop of the keeper process
+//	keptrun.go  how a keeper signals the processes of a run
 //	orphans.go  the order in which a keeper terminates what a program has left behind
 //	pipes.go    tells the pipes that carry data from the pipes that carry messages
 //	guess.go    tells a step from a logger, on systems that do not show pipes

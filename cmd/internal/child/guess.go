@@ -26,24 +26,26 @@ const guessedRounds = 5
 // startOrder is higher for a younger process. It is unsigned, because process IDs wrap around.
 func (p process) startOrder(program int) uint { return uint(p.pid - program) }
 
-// likelyStep returns the ID of the youngest process if that is a filter, and otherwise 0. A script starts its loggers first.
+// likelyStep returns the ID of the youngest process if that is a filter, and otherwise noProcess. A
+// script starts its loggers first.
 func likelyStep(members []process, program int) int {
 	if len(members) == 0 {
-		return 0
+		return noProcess
 	}
 	youngest := slices.MaxFunc(members, func(a, b process) int {
 		return cmp.Compare(a.startOrder(program), b.startOrder(program))
 	})
 	if !slices.Contains(filters, youngest.name) {
-		return 0
+		return noProcess
 	}
 	return youngest.pid
 }
 
-// terminateSparedStep sends SIGTERM to the filter that a timeout has spared, if it is still the youngest process. A younger one
+// terminateSparedFilter sends SIGTERM to the filter that a timeout has spared, if it is still the youngest process. A younger one
 // shows that a trap is running, so the script is not waiting for the filter, and may be logging through it.
-func (r *keptRun) terminateSparedStep() {
-	if step := likelyStep(r.members(!r.hasExited), r.program); step != 0 && step == r.sparedStep {
+func (r *keptRun) terminateSparedFilter() {
+	step := likelyStep(r.currentMembers(), r.program)
+	if step != noProcess && step == r.sparedFilter {
 		r.signal(step, syscall.SIGTERM)
 	}
 }

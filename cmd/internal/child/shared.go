@@ -12,130 +12,208 @@ import (
 	"syscall"
 
 	"kvsh/cmd/internal/execpath"
+	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/terminal"
 )
 
-// SharedOutput returns a Stdout and a Stderr for programs that run while the command keeps printing notes and progress.
-// With wholeLines, the output of different programs is interleaved only between lines.
+// A command such as work runs several programs at once, and meanwhile prints messages and a status
+// line of its own. This file keeps all that output from getting mixed up:
 //
-// Start the status line first, write nothing to Data in the meantime, and call end after the last Wait. Until then, any
-// goroutine may print notes.
-func SharedOutput(ctx context.Context, t *terminal.Terminal, wholeLines bool) (stdout, stderr io.Writer, end func() error, err error) {
+//	program --pipe--> relay --+
+//	program --pipe--> relay --+--> merger --+
+//	                                        +--> one lock --> stdout or stderr
+//	messages of kvsh (Terminal.Notes) ------+
+//
+// A relay is a goroutine that copies from the pipe of one program; see streams.go. If nothing needs
+// to be coordinated, the programs get the file itself instead of a pipe.
+
+// SharedOutput returns a Stdout and a Stderr for programs that run while the command keeps printing
+// messages and progress. With wholeLines, the output of different programs is interleaved only
+// between lines.
+//
+// The caller must start the status line first, and call end after the last Wait. Until then it must
+// not write to t.Data, the buffer for results, but any goroutine may write messages to t.Notes.
+func SharedOutput(
+	ctx context.Context, t *terminal.Terminal, wholeLines bool,
+) (stdout, stderr io.Writer, end func() error, err error) {
 	if err := t.FlushOutput(); err != nil {
 		return nil, nil, nil, err
 	}
+	shared := &sharedOutput{statusLine: t.Progress, wholeLines: wholeLines}
+	originalData, originalNotes := t.Data, t.Notes
 
-	line, data, notes := t.Progress, t.Data, t.Notes
-	var writing sync.Mutex // one for all streams, because they may lead to the same pipe
-	inTurn := func(write writerFunc) writerFunc {
-		return func(b []byte) (int, error) {
-			writing.Lock()
-			defer writing.Unlock()
-			return write(b)
-		}
-	}
+	t.Notes = shared.locked(originalNotes)
+	stderr = shared.writerFor(t.Err, t.ErrTerminal)
+	_, isStderrMerged := stderr.(*merger)
 
-	var mergers []*merger
-	share := func(w io.Writer, isTerminal bool) io.Writer {
-		file, isFile := w.(*os.File)
-		write := w.Write
-		if isTerminal && line.Active() {
-			write = func(b []byte) (int, error) { return line.Write(w, b) }
-		} else if isFile && !wholeLines {
-			return file
-		}
-		m := &merger{Writer: inTurn(write), file: file, wholeLines: wholeLines}
-		mergers = append(mergers, m)
-		return m
-	}
-
-	t.Notes = inTurn(notes.Write)
-	stderr = share(t.Err, t.ErrTerminal)
 	switch {
 	case t.Redirected:
-		t.Data = bufio.NewWriter(io.Discard) // every note flushes Data, whose buffer now belongs to the programs
-		stdout = share(writerFunc(func(b []byte) (int, error) {
-			n, err := data.Write(b)
-			return n, cmp.Or(err, data.Flush())
-		}), false)
-	case len(mergers) > 0 && isSameFile(t.Out, t.Err):
+		// The results go to a file or a program, which only t.Data leads to. That buffer passes to
+		// the programs. Every message flushes t.Data, so the terminal gets a dummy.
+		t.Data = bufio.NewWriter(io.Discard)
+		stdout = shared.newMerger(flushingWriter{originalData}, nil)
+	case isStderrMerged && isSameFile(t.Out, t.Err):
+		// A program then gets one pipe for both streams, which keeps its lines in order.
 		stdout = stderr
 	default:
-		stdout = share(t.Out, t.OutTerminal)
+		stdout = shared.writerFor(t.Out, t.OutTerminal)
 	}
 
-	return stdout, stderr, func() (err error) {
-		for _, m := range mergers {
-			err = cmp.Or(err, m.close(ctx))
-		}
-		t.Data, t.Notes = data, notes
+	end = func() error {
+		err := shared.close(ctx)
+		t.Data, t.Notes = originalData, originalNotes
 		return err
-	}, nil
-}
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
-
-func isSameFile(a, b io.Writer) bool {
-	stat := func(w io.Writer) os.FileInfo {
-		f, _ := w.(*os.File)
-		info, _ := f.Stat()
-		return info
 	}
-	return os.SameFile(stat(a), stat(b))
+	return stdout, stderr, end, nil
 }
 
-// A merger combines the output of several programs, each of which gets a pipe of its own. Wait returns once the output of the
-// program has been written, even if a daemon keeps the pipe open.
+// A sharedOutput creates the writers for one call of SharedOutput, and closes them at the end.
+type sharedOutput struct {
+	statusLine *proc.StatusLine
+	wholeLines bool
+	mergers    []*merger
+
+	// writeLock is held during every write. There is only one for all streams, because they may
+	// lead to the same pipe.
+	writeLock sync.Mutex
+}
+
+// writerFor returns the writer through which the programs reach a stream of kvsh.
+func (s *sharedOutput) writerFor(stream io.Writer, isTerminal bool) io.Writer {
+	file, isFile := stream.(*os.File)
+	switch {
+	case isTerminal && s.statusLine.Active():
+		return s.newMerger(statusLineWriter{s.statusLine, stream}, file)
+	case isFile && !s.wholeLines:
+		return file
+	}
+	return s.newMerger(stream, file)
+}
+
+// newMerger returns a merger that writes to w. file is the file behind w, or nil if there is none.
+func (s *sharedOutput) newMerger(w io.Writer, file *os.File) *merger {
+	m := &merger{Writer: s.locked(w), file: file, wholeLines: s.wholeLines}
+	s.mergers = append(s.mergers, m)
+	return m
+}
+
+func (s *sharedOutput) locked(w io.Writer) io.Writer { return lockedWriter{&s.writeLock, w} }
+
+// close closes all mergers, and returns the first error.
+func (s *sharedOutput) close(ctx context.Context) (err error) {
+	for _, m := range s.mergers {
+		err = cmp.Or(err, m.close(ctx))
+	}
+	return err
+}
+
+// A merger combines the output of several programs. If it is the Stdout or Stderr of a Command, the
+// program gets a pipe and a relay of its own. Wait then returns once the output of the program has
+// been written, even if a daemon that the program has started keeps the pipe open.
 type merger struct {
-	io.Writer           // safe for concurrent use
-	file       *os.File // where Writer ends up; nil if that is not a file
-	wholeLines bool     // never write part of a line, except at the end of a program's output
+	// Writer must be safe for concurrent use.
+	io.Writer
 
-	mu        sync.Mutex
-	lingering []*relay // of programs that have ended
+	// file is the file that Writer leads to, or nil if it leads elsewhere.
+	file *os.File
+
+	// wholeLines forbids writing a part of a line, except at the end of a program's output.
+	wholeLines bool
+
+	// daemonRelays are the relays whose pipes were still open when their programs ended. mu guards
+	// the slice while programs are running.
+	mu           sync.Mutex
+	daemonRelays []*relay
 }
 
-// adopt copies what an ended program has written, and keeps copying for the processes that it has left behind.
+// adopt takes over the relay of a program that has ended. It copies the rest of the program's
+// output, and keeps the relay running for any processes that the program has left behind.
 func (m *merger) adopt(r *relay) error {
 	r.catchUp()
-	if r.isOver {
-		return r.err
-	}
+
+	// Once the relay runs again, its goroutine owns r.err.
 	err := r.err
+	if r.isOver {
+		return err
+	}
 	r.resume()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.lingering = append(slices.DeleteFunc(m.lingering, (*relay).isPaused), r)
+	m.daemonRelays = slices.DeleteFunc(m.daemonRelays, (*relay).hasStopped)
+	m.daemonRelays = append(m.daemonRelays, r)
 	return err
 }
 
-func (r *relay) isPaused() bool {
-	select {
-	case <-r.paused:
-		return true
-	default:
-		return false
-	}
-}
-
-// close hands the pipes that daemons keep open over to cat, because a daemon would die of SIGPIPE once kvsh has exited.
-// Without a file, it waits for the daemons instead.
+// close ends the relays of daemons. A daemon would die of SIGPIPE once kvsh has exited, so cat takes
+// over its pipe. That needs a file for cat to write to. Without one, close waits for the daemons.
 func (m *merger) close(ctx context.Context) (err error) {
-	for _, r := range m.lingering {
+	for _, r := range m.daemonRelays {
 		if m.file == nil {
 			err = cmp.Or(err, r.finish(ctx))
-			continue
+		} else {
+			handOverToCat(r, m.file)
 		}
-		r.catchUp()
-		path, findErr := execpath.Find("cat")
-		cat := &exec.Cmd{Path: path, Args: []string{"cat"}, Err: findErr}
-		cat.Stdin, cat.Stdout, cat.SysProcAttr = r.pipe, m.file, &syscall.SysProcAttr{Setsid: true}
-		if !r.isOver && cat.Start() == nil {
-			go cat.Wait()
-		}
-		r.close()
 	}
 	return err
+}
+
+// handOverToCat closes a relay. If its pipe is still open, a cat process in a session of its own
+// goes on copying from the pipe to file.
+func handOverToCat(r *relay, file *os.File) {
+	r.catchUp()
+	path, findErr := execpath.Find("cat")
+	cat := &exec.Cmd{
+		Path:        path,
+		Args:        []string{"cat"},
+		Err:         findErr,
+		Stdin:       r.pipe,
+		Stdout:      file,
+		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	}
+	if !r.isOver && cat.Start() == nil {
+		go cat.Wait()
+	}
+	r.close()
+}
+
+// A lockedWriter holds a lock during each write.
+type lockedWriter struct {
+	lock *sync.Mutex
+	out  io.Writer
+}
+
+func (w lockedWriter) Write(b []byte) (int, error) {
+	w.lock.Lock()
+	defer w.lock.Unlock()
+	return w.out.Write(b)
+}
+
+// A statusLineWriter erases the status line before it writes to the terminal that shows the line.
+type statusLineWriter struct {
+	line     *proc.StatusLine
+	terminal io.Writer
+}
+
+func (w statusLineWriter) Write(b []byte) (int, error) { return w.line.Write(w.terminal, b) }
+
+// A flushingWriter flushes a buffer after each write.
+type flushingWriter struct{ buffer *bufio.Writer }
+
+func (w flushingWriter) Write(b []byte) (int, error) {
+	n, err := w.buffer.Write(b)
+	return n, cmp.Or(err, w.buffer.Flush())
+}
+
+// isSameFile reports whether two writers are both files, and lead to the same file or terminal.
+func isSameFile(a, b io.Writer) bool { return os.SameFile(fileInfoOf(a), fileInfoOf(b)) }
+
+// fileInfoOf returns nil unless w is an open file. os.SameFile is false for nil.
+func fileInfoOf(w io.Writer) os.FileInfo {
+	file, isFile := w.(*os.File)
+	if !isFile {
+		return nil
+	}
+	info, _ := file.Stat()
+	return info
 }

@@ -53,6 +53,16 @@ func (r *relay) resume() {
 	}()
 }
 
+// hasStopped reports whether the copying goroutine has returned.
+func (r *relay) hasStopped() bool {
+	select {
+	case <-r.paused:
+		return true
+	default:
+		return false
+	}
+}
+
 // copyFrom copies until the relay is over or read returns os.ErrDeadlineExceeded.
 func (r *relay) copyFrom(read func([]byte) (int, error)) {
 	buffer := buffers.Get().(*[32 << 10]byte)
