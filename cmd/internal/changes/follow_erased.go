@@ -22,8 +22,8 @@ import (
 type erasureGuard struct {
 	path string // of the database
 
-	lag     time.Duration // since the store was last asked, without the time spent waiting for a server
-	counted time.Time     // lag includes the time up to here
+	// lag is the time since the guard last asked the store about a forget.
+	lag lagTimer
 
 	erasures map[keyName][]engine.Erasure // on a server
 	retryAt  time.Time                    // when to ask a server again that has not answered
@@ -33,6 +33,7 @@ type erasureGuard struct {
 	lastKey keyName
 }
 
+// A keyName is a key and its column family.
 type keyName struct{ family, key string }
 
 func (a keyName) compare(b keyName) int {
@@ -53,43 +54,54 @@ var ServerPatience = 2 * time.Second
 func (g *erasureGuard) handle(ctx context.Context, store dbconn.Reader, c *remote.Commit, use func() error) error {
 	isOnServer := c.Replaced != nil
 	if isOnServer {
-		g.counted = time.Now()
+		// The time spent waiting for the server to send c is no lag.
+		g.lag.skipToNow()
 		c.Replaced = g.guardReplaced(c.Replaced)
 	}
 	if err := g.check(ctx, store); err != nil {
 		return err
 	}
 	c.Writes = g.guardWrites(ctx, store, c.Rev, c.Writes)
-	defer g.countLag()
+	defer g.lag.countToNow()
 	return use()
-}
-
-func (g *erasureGuard) countLag() {
-	now := time.Now()
-	g.lag += min(now.Sub(g.counted), serverLag)
-	g.counted = now
 }
 
 // check asks the store about a forget, if the follower has lagged.
 func (g *erasureGuard) check(ctx context.Context, store dbconn.Reader) error {
-	g.countLag()
-	db, isLocal := store.(*local.DB)
-	switch {
-	case isLocal && g.lag >= directoryLag:
-		if db.Replaced() {
-			return fmt.Errorf("%s: %w", g.path, engine.ErrReplaced)
-		}
-		g.lag = 0
-	case !isLocal && g.lag >= serverLag && g.counted.After(g.retryAt):
-		// If the server is down, the follower prints what it has, and its next read reports the outage.
-		ctx, cancel := context.WithTimeout(ctx, ServerPatience)
-		defer cancel()
-		if store.View(ctx, g.readErasures) != nil {
-			g.retryAt = time.Now().Add(5 * ServerPatience)
-		}
-		g.lag, g.counted = 0, time.Now()
+	g.lag.countToNow()
+	if db, isLocal := store.(*local.DB); isLocal {
+		return g.checkDirectory(db)
 	}
+	g.checkServer(ctx, store)
 	return nil
+}
+
+// checkDirectory returns engine.ErrReplaced if forget may have rewritten the database.
+func (g *erasureGuard) checkDirectory(db *local.DB) error {
+	if g.lag.total < directoryLag {
+		return nil
+	}
+	if db.Replaced() {
+		return fmt.Errorf("%s: %w", g.path, engine.ErrReplaced)
+	}
+	g.lag.reset()
+	return nil
+}
+
+// checkServer updates the list of erased values. If the server is down, the follower prints what it
+// has, and its next read reports the outage.
+func (g *erasureGuard) checkServer(ctx context.Context, server dbconn.Reader) {
+	if g.lag.total < serverLag || !time.Now().After(g.retryAt) {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, ServerPatience)
+	defer cancel()
+	if err := server.View(ctx, g.readErasures); err != nil {
+		g.retryAt = time.Now().Add(5 * ServerPatience)
+	}
+	g.lag.reset()
+	g.lag.skipToNow()
 }
 
 func (g *erasureGuard) readErasures(tx engine.Tx) error {
@@ -143,3 +155,22 @@ func (g *erasureGuard) guardWrites(
 		}
 	}
 }
+
+// A lagTimer is a stopwatch that can leave out the time spent waiting for a server.
+type lagTimer struct {
+	total    time.Duration
+	lapStart time.Time // the time before this has been either counted or skipped
+}
+
+// countToNow adds the current lap to the total. A lap counts for at most serverLag, which is enough
+// to cause a check, and keeps the first lap, which starts at the zero time, from overflowing.
+func (t *lagTimer) countToNow() {
+	now := time.Now()
+	t.total += min(now.Sub(t.lapStart), serverLag)
+	t.lapStart = now
+}
+
+// skipToNow starts a new lap without counting the current one.
+func (t *lagTimer) skipToNow() { t.lapStart = time.Now() }
+
+func (t *lagTimer) reset() { t.total = 0 }

@@ -49,15 +49,35 @@ func WarnOfLostVersions(ctx context.Context, user Warner, store Reader) {
 	}
 }
 
-// WarnOfLostRecords warns if a repair may have lost transactions between revisions from and to. If listed is true, the
-// caller shows the placeholder records for lost transactions, so only gaps without placeholders need a warning.
-func WarnOfLostRecords(ctx context.Context, user Warner, store Reader, from, to engine.Rev, listed bool) {
+// WarnOfLostRecords warns if a repair may have lost transactions between revisions from and to.
+// A repair leaves an empty placeholder record for a transaction whose log record it has lost.
+// listsPlaceholders means that the caller shows these, so that they need no warning.
+func WarnOfLostRecords(ctx context.Context, user Warner, store Reader, from, to engine.Rev, listsPlaceholders bool) {
 	for _, gap := range gapsOf(ctx, store) {
-		isHidden := !gap.Inexact && from <= gap.Last && (!listed || historyStartsIn(ctx, store, gap))
-		if gap.First <= to && (isHidden || (gap.Unproven && from <= gap.Last) || (gap.OpenEnd && from <= gap.Last+1)) {
+		if hasUnseenLossFrom(ctx, store, gap, from, listsPlaceholders) && gap.First <= to {
 			user.Warn("changes may be missing: " + describeLoss(gap))
 		}
 	}
+}
+
+// hasUnseenLossFrom reports whether a gap may lack transactions at or after revision from, without
+// a listing of the log showing that.
+func hasUnseenLossFrom(ctx context.Context, store Reader, gap engine.Gap, from engine.Rev, listsPlaceholders bool) bool {
+	switch {
+	case gap.OpenEnd:
+		// The lost transactions came after gap.Last, and their revisions are used again. So they
+		// also concern a range that begins directly after the gap.
+		return from <= gap.Last+1
+	case from > gap.Last:
+		return false
+	case gap.Unproven:
+		return true
+	case gap.Inexact:
+		// Such a gap is in the states, and not in the log.
+		return false
+	}
+	// A gap in the log has placeholders, unless it precedes the start of the history.
+	return !listsPlaceholders || historyStartsIn(ctx, store, gap)
 }
 
 // WarnOfLostImports warns if a repair may have lost changes from the imports with the given revisions. That can happen
