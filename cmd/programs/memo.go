@@ -65,7 +65,7 @@ kvsh memo --ttl 1d --key outdated -- npm outdated`,
 			if m.wait = s.Settings.Wait; !c.Flags().Changed("wait") {
 				m.wait = math.MaxInt64 // CMD may take long
 			}
-			return m.write(c.Context())
+			return m.printOutput(c.Context())
 		},
 	}
 	c.Flags().Func("ttl", "expire the cached output after duration `D`", session.FlagParser(&m.ttl, times.ParseTTL))
@@ -73,17 +73,17 @@ kvsh memo --ttl 1d --key outdated -- npm outdated`,
 	return c
 }
 
-// A memo is a program and the key that keeps its output.
+// A memo is a program and the key that caches its output.
 type memo struct {
 	s       *session.Session
 	program []string
 	key     string
 	ttl     time.Duration // 0: for ever
 	wait    time.Duration // for another process that runs the program
-	output  []byte        // of this run, up to one byte more than a value can have
 }
 
-func (m *memo) write(ctx context.Context) error {
+// printOutput prints the cached output, or else runs the program.
+func (m *memo) printOutput(ctx context.Context) error {
 	if m.key == "" {
 		dir, err := os.Getwd()
 		if err != nil {
@@ -91,18 +91,22 @@ func (m *memo) write(ctx context.Context) error {
 		}
 		m.key = "memo:" + filepath.Base(m.program[0]) + ":" + locks.Digest(append([]string{dir}, m.program...)...)
 	}
-	old, err := m.old(ctx)
-	if errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrNoDatabase) {
-		old, err = m.run(ctx)
+
+	cached, err := m.readCache(ctx)
+	isMiss := errors.Is(err, engine.ErrNotFound) || errors.Is(err, engine.ErrNoDatabase)
+	hasRun := false
+	if isMiss {
+		hasRun, cached, err = m.runOrAwait(ctx)
 	}
-	if err == nil {
-		_, err = m.s.Data.Write(old)
+	if err != nil || hasRun {
+		return err
 	}
+	_, err = m.s.Data.Write(cached)
 	return err
 }
 
-// old returns the output of an earlier run, or engine.ErrNotFound.
-func (m *memo) old(ctx context.Context) (output []byte, err error) {
+// readCache returns the output of an earlier run, or engine.ErrNotFound.
+func (m *memo) readCache(ctx context.Context) (output []byte, err error) {
 	err = m.s.DB.View(ctx, func(tx engine.Tx) error {
 		e, err := tx.Get(m.key)
 		if err := secret.Refuse(e.Value); err != nil {
@@ -117,65 +121,99 @@ func (m *memo) old(ctx context.Context) (output []byte, err error) {
 	return output, err
 }
 
-// run runs the program and keeps its output. If another process is running it, run waits and returns that output.
-func (m *memo) run(ctx context.Context) (old []byte, err error) {
+// runOrAwait runs the program under a lock, and so prints its output. If another process has filled
+// the cache by the time the lock is free, it returns that output instead, and hasRun is false.
+func (m *memo) runOrAwait(ctx context.Context) (hasRun bool, cached []byte, err error) {
 	if _, err := m.s.DB.Open(dbconn.ToWrite); err != nil {
-		return nil, err
+		return false, nil, err
 	}
 
-	unreadable, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0) // a program that reads stdin fails: no output is kept that would need it
+	// A program that reads stdin must fail, because the key does not depend on the input.
+	unreadable, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	if err != nil {
+		return false, nil, err
+	}
+	defer unreadable.Close()
+	command := child.Command{Words: m.program, Stdin: unreadable}
+	if m.s.Settings.DryRun {
+		return true, nil, m.runAndCache(ctx, command)
+	}
+
+	lock, err := m.lockKey(ctx)
+	if err != nil {
+		return false, nil, err
+	}
+	defer lock.Release()
+	if lock.File != nil {
+		defer os.Remove(lock.File.Name()) // there may be as many files as keys
+	}
+
+	cached, err = m.readCache(ctx)
+	if !errors.Is(err, engine.ErrNotFound) {
+		return false, cached, err
+	}
+	return true, nil, m.runAndCache(ctx, lock.Cover(command))
+}
+
+// lockKey waits for the lock that lets only one process run the program. A local database keeps its
+// locks in its directory, so lockKey creates the database if necessary.
+func (m *memo) lockKey(ctx context.Context) (*locks.Held, error) {
+	path := m.s.Path()
+	if dbpath.CheckHasFiles(path) == nil {
+		err := local.Create(ctx, path, local.Options{OnNotice: m.s.NoticesOf(path)})
+		if err != nil && !errors.Is(err, engine.ErrExists) {
+			return nil, err
+		}
+	}
+
+	lock, err := m.s.Locks().Hold(ctx, ".memo-"+locks.Digest(m.s.Settings.Family, m.key), m.wait)
 	if err != nil {
 		return nil, err
 	}
-	defer unreadable.Close()
-	command := child.Command{Words: m.program, Stdin: unreadable, Stdout: m}
+	// The lock covers only the program, which does not inherit it. Otherwise a daemon that the program
+	// starts would keep it.
+	lock.ProgramOnly = true
+	return lock, nil
+}
 
-	if !m.s.Settings.DryRun {
-		if dbpath.CheckHasFiles(m.s.Path()) == nil {
-			err := local.Create(ctx, m.s.Path(), local.Options{OnNotice: m.s.NoticesOf(m.s.Path())})
-			if err != nil && !errors.Is(err, engine.ErrExists) {
-				return nil, err
-			}
-		}
-
-		lock, err := m.s.Locks().Hold(ctx, ".memo-"+locks.Digest(m.s.Settings.Family, m.key), m.wait)
-		if err != nil {
-			return nil, err
-		}
-		defer lock.Release() // the program does not inherit the lock: a daemon that it starts would keep it
-		if lock.File != nil {
-			defer os.Remove(lock.File.Name()) // there may be as many files as keys
-		}
-
-		if old, err = m.old(ctx); !errors.Is(err, engine.ErrNotFound) {
-			return old, err
-		}
-		lock.ProgramOnly = true
-		command = lock.Cover(command)
-	}
-
-	restore := m.s.LastRestore()
-	err = m.s.RunProgram(ctx, command)
-	if info, statErr := m.s.StdinFile.Stat(); len(m.output) == 0 && statErr == nil && info.Mode()&os.ModeNamedPipe != 0 {
+// runAndCache runs the program, and stores its output if it succeeds. If the output cannot be
+// stored, that is no error, because it has been printed.
+func (m *memo) runAndCache(ctx context.Context, command child.Command) error {
+	stdout := &outputRecorder{terminal: m.s.Terminal}
+	command.Stdout = stdout
+	restoreBefore := m.s.LastRestore()
+	err := m.s.RunProgram(ctx, command)
+	if m.isStdinPipe() && len(stdout.recorded) == 0 {
 		m.s.Note("memo: CMD cannot read stdin")
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 
-	_, err = m.s.DB.Update(ctx, func(tx engine.Tx) error {
-		w := engine.Write{Key: m.key, Value: m.output}
+	if err := m.writeCache(ctx, stdout.recorded); err != nil {
+		m.s.Note("memo: the output was not cached: " + exit.Message(err))
+		return nil
+	}
+	if !m.s.Settings.DryRun && m.s.LastRestore().IsNewSince(restoreBefore) {
+		m.warnOfRestore()
+	}
+	return nil
+}
+
+func (m *memo) isStdinPipe() bool {
+	info, err := m.s.StdinFile.Stat()
+	return err == nil && info.Mode()&os.ModeNamedPipe != 0
+}
+
+func (m *memo) writeCache(ctx context.Context, output []byte) error {
+	_, err := m.s.DB.Update(ctx, func(tx engine.Tx) error {
+		w := engine.Write{Key: m.key, Value: output}
 		if m.ttl > 0 {
 			w.Expires = tx.Now().Add(m.ttl)
 		}
 		return w.Apply(tx)
 	})
-	if err != nil {
-		m.s.Note("memo: the output was not cached: " + exit.Message(err))
-	} else if !m.s.Settings.DryRun && m.s.LastRestore().IsNewSince(restore) {
-		m.warnOfRestore()
-	}
-	return nil, nil
+	return err
 }
 
 // warnOfRestore warns that the cached output may come from data that a restore has replaced. The output stays cached, because
@@ -186,8 +224,16 @@ func (m *memo) warnOfRestore() {
 	m.s.Tell(notice.Warning(text, notice.Run(del...)))
 }
 
-// Write passes the output of the program on, and remembers it.
-func (m *memo) Write(p []byte) (int, error) {
-	m.output = append(m.output, p[:min(len(p), engine.MaxValueSize+1-len(m.output))]...)
-	return terminal.Unbuffered{Terminal: m.s.Terminal}.Write(p)
+// An outputRecorder prints the output of a program at once, and keeps a copy.
+type outputRecorder struct {
+	terminal *terminal.Terminal
+
+	// recorded ends one byte after the limit for a value, so that storing a longer output fails.
+	recorded []byte
+}
+
+func (r *outputRecorder) Write(p []byte) (int, error) {
+	room := engine.MaxValueSize + 1 - len(r.recorded)
+	r.recorded = append(r.recorded, p[:min(len(p), room)]...)
+	return terminal.Unbuffered{Terminal: r.terminal}.Write(p)
 }

@@ -42,42 +42,81 @@ type serverState struct {
 	lastRecorded atomic.Pointer[time.Time]
 }
 
-// takeOldest is take for the oldest jobs that no other process has, as many as there is room for.
+// takeOldest locks and starts the oldest jobs that no other process has, as many as there is room
+// for. After an error, the jobs that it has not started are unlocked and back in the queue.
 func (w *Worker) takeOldest(ctx context.Context) error {
 	claims, err := w.lockOldest(ctx)
 	if err != nil {
 		return err
 	}
-	err = w.readAll(ctx, claims)
+	if err := w.readAll(ctx, claims); err != nil {
+		w.giveUpAll(claims)
+		return err
+	}
 
-	var missed []job
-	for _, c := range claims {
-		switch {
-		case err != nil || w.isToldToStop():
+	missed, err := w.launchAll(ctx, claims)
+	if err != nil {
+		w.giveUpAll(missed)
+		return err
+	}
+	return w.takeMissed(ctx, missed)
+}
+
+// launchAll starts the jobs whose locks this worker has got. launch takes over the lock of such a
+// job, and launchAll releases all other locks.
+//
+// It returns the claims that have neither a lock nor another holder, because the server did not
+// find their keys although they exist. They were written just now, or Redis has evicted its index
+// of keys.
+func (w *Worker) launchAll(ctx context.Context, claims []*claim) (missed []*claim, err error) {
+	for i, c := range claims {
+		if w.isToldToStop() {
 			w.giveUp(c)
-		case !w.admit(c):
+			continue
+		}
+		isStillToRun := w.admit(c)
+		if !isStillToRun {
 			w.release(c)
+			continue
+		}
+
+		switch {
 		case c.lock != nil:
 			w.queue.backoff = minLockPoll
-			err = w.launch(ctx, c)
+			if err := w.launch(ctx, c); err != nil {
+				w.giveUpAll(claims[i+1:])
+				return missed, err
+			}
 		case c.busy != nil:
 			w.noteWait(c.key, c.busy)
 			w.queue.locked = append(w.queue.locked, c.job)
 		default:
-			missed = append(missed, c.job)
+			missed = append(missed, c)
 		}
 	}
+	return missed, nil
+}
 
-	// The server did not find these keys, but they exist. They were written just now, or Redis has evicted its index of keys.
-	for _, j := range missed {
-		mayTake := w.room() > 0 && !w.isToldToStop()
-		if err == nil && mayTake {
-			err = w.take(ctx, j)
-		} else {
-			w.putBack(&claim{job: j})
+// takeMissed locks and starts the jobs of unlocked claims one by one, as far as there is room.
+func (w *Worker) takeMissed(ctx context.Context, missed []*claim) error {
+	for i, c := range missed {
+		if w.room() <= 0 || w.isToldToStop() {
+			w.giveUp(c)
+			continue
+		}
+		if err := w.take(ctx, c.job); err != nil {
+			w.giveUpAll(missed[i+1:])
+			return err
 		}
 	}
-	return err
+	return nil
+}
+
+// giveUpAll returns jobs to the queue, and releases the locks that this worker has for them.
+func (w *Worker) giveUpAll(claims []*claim) {
+	for _, c := range claims {
+		w.giveUp(c)
+	}
 }
 
 // isToldToStop reports whether a signal has arrived since the worker last looked at its events.
