@@ -64,7 +64,7 @@ var undoMutants = []mutant{
 	},
 	{
 		name: "undo: --prefix needs revisions", promise: "--prefix alone reverts nothing", file: "cmd/history/undo_flags.go",
-		old: `case !canBeLimited && countGiven("prefix", "suffix") > 0:`, new: "case false:",
+		old: `case !canBeLimited && (given("prefix") || given("suffix")):`, new: "case false:",
 		tests: "^TestScripts$/^undo_range$",
 	},
 	{
