@@ -123,6 +123,7 @@ func (m *memo) readCache(ctx context.Context) (output []byte, err error) {
 
 // runOrAwait runs the program under a lock, and so prints its output. If another process has filled
 // the cache by the time the lock is free, it returns that output instead, and hasRun is false.
+// A dry run takes no lock.
 func (m *memo) runOrAwait(ctx context.Context) (hasRun bool, cached []byte, err error) {
 	if _, err := m.s.DB.Open(dbconn.ToWrite); err != nil {
 		return false, nil, err

@@ -43,7 +43,7 @@ type serverState struct {
 }
 
 // takeOldest locks and starts the oldest jobs that no other process has, as many as there is room
-// for. After an error, the jobs that it has not started are unlocked and back in the queue.
+// for. If it fails to read or start a job, it returns the remaining jobs to the queue, unlocked.
 func (w *Worker) takeOldest(ctx context.Context) error {
 	claims, err := w.lockOldest(ctx)
 	if err != nil {
