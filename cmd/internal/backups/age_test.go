@@ -1,11 +1,13 @@
 package backups
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine/backup"
 )
@@ -32,6 +34,42 @@ func TestCheckAgeOfNamesakes(t *testing.T) {
 		})
 		if (err != nil) != test.fails || warns != test.warns {
 			t.Errorf("%s: error %v, notices %v; want error: %v, warning: %v", test.name, err, notices, test.fails, test.warns)
+		}
+	}
+}
+
+func TestCheckAgeSaysWhy(t *testing.T) {
+	t.Chdir(t.TempDir())
+	saved := func(name, source string, age time.Duration) Backup {
+		return Backup{Name: name, Info: backup.Info{Path: "b/f.kvs", Source: source, Created: time.Now().Add(-age)}}
+	}
+	withoutHistory := saved("n", "a-1", 0)
+	withoutHistory.isStopgap = true
+	fresh, stale := saved("n", "a-1", time.Hour), saved("n", "a-1", 7*day)
+
+	for _, test := range []struct {
+		intact        []Backup
+		message, hint string
+	}{
+		{nil, `"b" has no intact backup`, "its disk is mounted"},
+		{[]Backup{saved("", "a-1", time.Hour)}, "", ""},
+		{[]Backup{saved("", "a-1", 7*day)}, "no current backup: the last run was", "its disk is mounted"},
+		{[]Backup{stale}, "no current backup of n: the last run was", "its disk is mounted"},
+		{[]Backup{saved(nameless, "a-1", 7*day)}, "no current backup of .*: the last run was", "its disk is mounted"},
+		{[]Backup{saved("n", "a-1", -day)}, `all backups of n in "b" are dated in the future`, "check the clock"},
+		{[]Backup{stale, withoutHistory}, "no current backup of n: the job fails", "run check"},
+		{[]Backup{withoutHistory}, "no current backup of n: the job fails", "run check"},
+		{[]Backup{fresh, withoutHistory}, "", ""},
+		{[]Backup{stale, saved("n", "b-1", 0)}, "no current backup of one of the databases named n:", "move its snapshots"},
+		{[]Backup{stale, saved("m", "b-1", 0)}, "no current backup of n:", "its disk is mounted"},
+	} {
+		_, err := CheckAge("b", test.intact, day)
+		e, _ := errors.AsType[*exit.Error](err)
+		if test.message == "" && err == nil {
+			continue
+		}
+		if e == nil || test.message == "" || !strings.HasPrefix(e.Msg, test.message) || !strings.Contains(e.Hint.Text, test.hint) {
+			t.Errorf("CheckAge(%v) = %#v, want %q with the hint %q", test.intact, e, test.message, test.hint)
 		}
 	}
 }
