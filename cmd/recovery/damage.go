@@ -29,9 +29,9 @@ func newerBackup(s *session.Session, given []backups.Backup, mayBeCopy bool) (ne
 		given = db.Nearby()
 	}
 	if mayBeCopy {
-		given = db.Likely(given, "")
+		given = db.LikelyBackups(given, "")
 	} else {
-		given = db.Own(given)
+		given = db.SeriesIn(given)
 	}
 	// Read the end of the log after the backups: other processes may be writing and saving.
 	dir := vfs.At(vfs.OS, s.Path())

@@ -206,6 +206,6 @@ func originFinder(ctx context.Context, s *session.Session, all []backups.Backup)
 		return nil
 	}
 
-	own := database.Own(all)
+	own := database.SeriesIn(all)
 	return func(b *backups.Backup) backups.Origin { return database.Origin(ctx, db, own, b) }
 }

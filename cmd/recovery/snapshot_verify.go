@@ -172,18 +172,18 @@ func isDatabaseNamed(s *session.Session) bool {
 	return s.Settings.DB != "" || inEnvironment
 }
 
-// checkAge returns an error unless the intact backups from one place include a current one. If the
-// user has named a database, the backup must be of that database.
-func checkAge(ctx context.Context, s *session.Session, place string, intact []backups.Backup, maxAge time.Duration) error {
+// checkAge returns an error unless the intact backups in the file or directory from include a
+// current one. If the user has named a database, the backup must be of that database.
+func checkAge(ctx context.Context, s *session.Session, from string, intact []backups.Backup, maxAge time.Duration) error {
 	s.Tell(backups.Divergences(intact)...)
 	if !isDatabaseNamed(s) {
-		notices, err := backups.CheckAge(place, intact, maxAge)
+		notices, err := backups.CheckAge(from, intact, maxAge)
 		s.Tell(notices...)
 		return err
 	}
 
 	cannotIdentify := func(err error) error {
-		return withHintIfLost(s, fmt.Errorf("cannot tell which backups are of %s: %w", s.Path(), err), place)
+		return withHintIfLost(s, fmt.Errorf("cannot tell which backups are of %s: %w", s.Path(), err), from)
 	}
 	db, err := openForBackup(ctx, s)
 	if err != nil {
@@ -192,7 +192,7 @@ func checkAge(ctx context.Context, s *session.Session, place string, intact []ba
 	if _, _, err := db.Newest(ctx); err != nil {
 		return cannotIdentify(err)
 	}
-	return backups.CheckAgeOf(ctx, db, s.Path(), place, intact, maxAge)
+	return backups.CheckAgeOf(ctx, db, s.Path(), from, intact, maxAge)
 }
 
 // noteChecksumOnly says why some encrypted snapshots were not decrypted. That is normal on the

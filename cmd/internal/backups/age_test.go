@@ -12,8 +12,8 @@ import (
 	"kvsh/engine/backup"
 )
 
-// A current backup of one database does not vouch for another one with the same name.
-func TestCheckAgeOfNamesakes(t *testing.T) {
+// A current backup of one database does not count for another one with the same name.
+func TestCheckAgeOfDatabasesWithOneName(t *testing.T) {
 	saved := func(source string, age time.Duration) Backup {
 		return Backup{Name: "n", Info: backup.Info{Path: t.TempDir() + "/n.kvs", Source: source, Created: time.Now().Add(-age)}}
 	}
@@ -44,7 +44,7 @@ func TestCheckAgeSaysWhy(t *testing.T) {
 		return Backup{Name: name, Info: backup.Info{Path: "b/f.kvs", Source: source, Created: time.Now().Add(-age)}}
 	}
 	withoutHistory := saved("n", "a-1", 0)
-	withoutHistory.isStopgap = true
+	withoutHistory.isFallback = true
 	fresh, stale := saved("n", "a-1", time.Hour), saved("n", "a-1", 7*day)
 
 	for _, test := range []struct {
@@ -55,7 +55,7 @@ func TestCheckAgeSaysWhy(t *testing.T) {
 		{[]Backup{saved("", "a-1", time.Hour)}, "", ""},
 		{[]Backup{saved("", "a-1", 7*day)}, "no current backup: the last run was", "its disk is mounted"},
 		{[]Backup{stale}, "no current backup of n: the last run was", "its disk is mounted"},
-		{[]Backup{saved(nameless, "a-1", 7*day)}, "no current backup of .*: the last run was", "its disk is mounted"},
+		{[]Backup{saved(emptyStem, "a-1", 7*day)}, "no current backup of .*: the last run was", "its disk is mounted"},
 		{[]Backup{saved("n", "a-1", -day)}, `all backups of n in "b" are dated in the future`, "check the clock"},
 		{[]Backup{stale, withoutHistory}, "no current backup of n: the job fails", "run check"},
 		{[]Backup{withoutHistory}, "no current backup of n: the job fails", "run check"},

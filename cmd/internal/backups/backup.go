@@ -26,7 +26,7 @@ type Backup struct {
 	Recipients string // a digest of the age recipients; empty unless "snapshot save" encrypted the file
 	Locked     error  // why Unlock or Verify could not decrypt it
 
-	isStopgap bool // see stopgap.go
+	isFallback bool // see fallback.go
 }
 
 func (b Backup) String() string {
@@ -49,7 +49,7 @@ func ReadUnlocked(ctx context.Context, path string, keys *Keys) Backup {
 }
 
 // Read reads a backup's metadata and verifies both ends of the file. A compressed backup must be read in full.
-// For an encrypted backup, it uses no key and trusts the label; see Unlock.
+// For an encrypted backup, it uses no key and trusts the header metadata; see Unlock.
 func Read(path string) Backup { return readBackups([]string{path})[0] }
 
 // readFile is like Read, but leaves out what only the last-run file knows.
@@ -60,7 +60,7 @@ func readFile(path string) Backup {
 		err  error
 	)
 	if b.Encoding == Encrypted {
-		info, b.Recipients, err = ReadLabel(path)
+		info, b.Recipients, err = ReadHeaderMetadata(path)
 	} else {
 		info, err = InfoOf(context.Background(), path, nil)
 	}
@@ -82,8 +82,9 @@ func (b *Backup) wasSnapshot() bool {
 	return err == nil && info.Mode().IsRegular() && HasSuffix(b.Path) && (b.Name != "" || info.Size() == 0 || HasChecksum(b.Path))
 }
 
-// isOpaque reports whether repair can do nothing with a damaged snapshot, because it is unrecognizable or came from a pipe.
-func isOpaque(path string) bool {
+// isBeyondRepair reports whether repair can do nothing with a damaged snapshot, because it is
+// unrecognizable or came from a pipe.
+func isBeyondRepair(path string) bool {
 	if EncodingOf(path) != Plain {
 		return false
 	}

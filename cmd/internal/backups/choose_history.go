@@ -17,7 +17,7 @@ func (o *Request) olderWithHistory(chosen Backup, all []Backup) string {
 	}
 	candidates := allSeries(all)
 	if o.Latest {
-		candidates = []Series{latestSavedFirst(o.namesakes(all))}
+		candidates = []Series{latestSavedFirst(o.filesNamedAfterDatabase(all))}
 	}
 
 	for _, series := range candidates {
@@ -37,16 +37,16 @@ func (o *Request) olderWithHistory(chosen Backup, all []Backup) string {
 // nextWithHistory returns the first snapshot after --at, if there is only one series and the
 // history of that snapshot reaches back to --at. Otherwise it returns the zero Backup. isFirst
 // means that no file can have an earlier state.
-func (o *Request) nextWithHistory(f facts) (next Backup, isFirst bool) {
+func (o *Request) nextWithHistory(f choiceInput) (next Backup, isFirst bool) {
 	if o.At.IsNow() {
 		return Backup{}, false
 	}
-	candidates, seriesDoubt := o.candidates(f)
+	candidates, seriesProblem := o.candidates(f)
 	if o.Latest {
-		candidates, seriesDoubt = o.namesakes(f.all), nil
+		candidates, seriesProblem = o.filesNamedAfterDatabase(f.all), nil
 	}
 	series := allSeries(candidates)
-	if seriesDoubt != nil || len(series) != 1 {
+	if seriesProblem != nil || len(series) != 1 {
 		return Backup{}, false
 	}
 

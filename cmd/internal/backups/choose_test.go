@@ -53,12 +53,12 @@ func lost(d Database) Database {
 
 func TestChoose(t *testing.T) {
 	var (
-		app, moved, copied, twin = at(1, 1, 1), at(1, 1, 2), at(2, 1, 2), at(2, 1, 1)
-		trial, newMachine        = restoredFrom(1, twin), restoredFrom(2, at(2, 2, 1))
-		recreated, server        = twin, app
-		latest                   = Request{Latest: true, For: []string{"app.kv"}}
-		atRev2                   = Request{At: times.Moment{Rev: 2}}
-		join                     = slices.Concat[[]Backup]
+		app, moved, copied, secondCopy = at(1, 1, 1), at(1, 1, 2), at(2, 1, 2), at(2, 1, 1)
+		testRestore, newMachine        = restoredFrom(1, secondCopy), restoredFrom(2, at(2, 2, 1))
+		recreated, server              = secondCopy, app
+		latest                         = Request{Latest: true, For: []string{"app.kv"}}
+		atRev2                         = Request{At: times.Moment{Rev: 2}}
+		join                           = slices.Concat[[]Backup]
 	)
 	recreated.Source = "new-2"
 	server.Path = "redis://server/app"
@@ -78,7 +78,7 @@ func TestChoose(t *testing.T) {
 		file, other string
 	}
 	takes := func(day int) outcome { return outcome{file: fileOf(day)} }
-	doubts := func(r reason, day, otherDay int) outcome { return outcome{r, fileOf(day), fileOf(otherDay)} }
+	problems := func(r reason, day, otherDay int) outcome { return outcome{r, fileOf(day), fileOf(otherDay)} }
 
 	for story, c := range map[string]struct {
 		files   []Backup
@@ -93,19 +93,19 @@ func TestChoose(t *testing.T) {
 			files: saves(app, 1, 2, 3), db: app, request: atRev2, want: takes(2),
 		},
 		"wants a revision before the first backup": {
-			files: saves(app, 3, 4), db: app, request: atRev2, want: doubts(tooEarly, 3, 0),
+			files: saves(app, 3, 4), db: app, request: atRev2, want: problems(tooEarly, 3, 0),
 		},
 		"wants a revision whose backup is damaged": {
-			files: join(unreadableFile(2, engine.ErrDamaged), saves(app, 3)), db: app, request: atRev2, want: doubts(tooEarly, 3, 2),
+			files: join(unreadableFile(2, engine.ErrDamaged), saves(app, 3)), db: app, request: atRev2, want: problems(tooEarly, 3, 2),
 		},
 		"never saved": {
-			db: app, want: doubts(noSnapshot, 0, 0),
+			db: app, want: problems(noSnapshot, 0, 0),
 		},
 		"moved the database": {
 			files: join(saves(app, 1, 2), saves(moved, 3)), db: lost(moved), want: takes(3),
 		},
 		"moved the database, and restores at the old path": {
-			files: join(saves(app, 1, 2), saves(moved, 3)), db: lost(app), want: doubts(mayHaveMoved, 3, 2),
+			files: join(saves(app, 1, 2), saves(moved, 3)), db: lost(app), want: problems(mayHaveMoved, 3, 2),
 		},
 		"saved a test copy once": {
 			files: join(saves(app, 1, 2), saves(copied, 3)), db: lost(app), want: takes(2),
@@ -114,74 +114,74 @@ func TestChoose(t *testing.T) {
 			files: join(saves(app, 1, 3), saves(copied, 2, 4)), db: lost(app), want: takes(3),
 		},
 		"runs a test copy, and names no database": {
-			files: join(saves(app, 1, 3), saves(copied, 2, 4)), want: doubts(separateSeries, 4, 3),
+			files: join(saves(app, 1, 3), saves(copied, 2, 4)), want: problems(separateSeries, 4, 3),
 		},
 		"runs two containers with one name": {
-			files: join(saves(app, 1, 3), saves(twin, 2, 4)), db: lost(app), want: doubts(concurrentCopies, 4, 3),
+			files: join(saves(app, 1, 3), saves(secondCopy, 2, 4)), db: lost(app), want: problems(concurrentCopies, 4, 3),
 		},
 		"runs two containers, and the database in one is damaged": {
-			files: join(saves(app, 1, 3), saves(twin, 2, 4)), db: app, want: takes(3),
+			files: join(saves(app, 1, 3), saves(secondCopy, 2, 4)), db: app, want: takes(3),
 		},
 		"runs two containers, and says --latest": {
-			files: join(saves(app, 1, 3), saves(twin, 2, 4)), request: latest, want: takes(4),
+			files: join(saves(app, 1, 3), saves(secondCopy, 2, 4)), request: latest, want: takes(4),
 		},
 		"tried a restore last week": {
-			files: join(saves(app, 1, 9), saves(trial, 2)), db: lost(app), want: doubts(silentCopy, 9, 2),
+			files: join(saves(app, 1, 9), saves(testRestore, 2)), db: lost(app), want: problems(inactiveCopy, 9, 2),
 		},
 		"tried a restore months ago": {
-			files: join(saves(app, 1, 90), saves(trial, 2)), db: lost(app), want: takes(90),
+			files: join(saves(app, 1, 90), saves(testRestore, 2)), db: lost(app), want: takes(90),
 		},
 		"replaced the machine": {
 			files: join(saves(app, 1, 2), saves(newMachine, 3)), want: takes(3),
 		},
 		"replaced the machine, and restores on the old one": {
-			files: join(saves(app, 1, 2), saves(newMachine, 3)), db: lost(app), want: doubts(restoredCopy, 3, 2),
+			files: join(saves(app, 1, 2), saves(newMachine, 3)), db: lost(app), want: problems(restoredCopy, 3, 2),
 		},
 		"lost the database, and a script created an empty one": {
-			files: join(saves(app, 1, 2), saves(recreated, 3)), db: recreated, want: doubts(separateSeries, 3, 2),
+			files: join(saves(app, 1, 2), saves(recreated, 3)), db: recreated, want: problems(separateSeries, 3, 2),
 		},
 		"put back an older copy of the directory": {
-			files: putBack, db: app, want: doubts(diverged, 3, 4),
+			files: putBack, db: app, want: problems(diverged, 3, 4),
 		},
 		"restarted the server from an old dump": {
-			files: saves(server, 1, 2, 3), db: server, want: doubts(serverRolledBack, 3, 2),
+			files: saves(server, 1, 2, 3), db: server, want: problems(serverRolledBack, 3, 2),
 		},
 		"has an old backup that is damaged": {
 			files: join(unreadableFile(1, engine.ErrDamaged), saves(app, 2)), db: app, want: takes(2),
 		},
 		"finds the last backup damaged": {
-			files: join(saves(app, 1), unreadableFile(2, engine.ErrDamaged)), db: app, want: doubts(mayBeDamaged, 2, 1),
+			files: join(saves(app, 1), unreadableFile(2, engine.ErrDamaged)), db: app, want: problems(mayBeDamaged, 2, 1),
 		},
 		"finds the only backup damaged": {
-			files: unreadableFile(1, engine.ErrDamaged), db: app, want: doubts(noneIntact, 1, 0),
+			files: unreadableFile(1, engine.ErrDamaged), db: app, want: problems(noneIntact, 1, 0),
 		},
 		"may not read the last backup": {
-			files: join(saves(app, 1), unreadableFile(2, fs.ErrPermission)), db: app, want: doubts(mayBeUnreadable, 2, 0),
+			files: join(saves(app, 1), unreadableFile(2, fs.ErrPermission)), db: app, want: problems(mayBeUnreadable, 2, 0),
 		},
 		"has no key for an old backup": {
 			files: join(unreadableFile(1, ErrLocked), saves(app, 2)), db: app, want: takes(2),
 		},
 		"has no key for the last backup": {
-			files: join(saves(app, 1), unreadableFile(2, ErrLocked)), db: app, want: doubts(mayBeUnreadable, 2, 0),
+			files: join(saves(app, 1), unreadableFile(2, ErrLocked)), db: app, want: problems(mayBeUnreadable, 2, 0),
 		},
 		"says --latest for a revision before the first backup": {
-			files: saves(app, 3, 4), request: Request{Latest: true, For: latest.For, At: atRev2.At}, want: doubts(tooEarly, 3, 0),
+			files: saves(app, 3, 4), request: Request{Latest: true, For: latest.For, At: atRev2.At}, want: problems(tooEarly, 3, 0),
 		},
 		"restored a copy, and the original saved its old state again": {
-			files: join(savedLate, saves(newMachine, 3)), want: doubts(restoredCopy, 3, 2),
+			files: join(savedLate, saves(newMachine, 3)), want: problems(restoredCopy, 3, 2),
 		},
 		"uses a server that never went back": {
 			files: saves(server, 1, 3), db: server, want: takes(3),
 		},
 		"says --latest for another database": {
-			files: saves(app, 1), request: Request{Latest: true, For: []string{"other.kv"}}, want: doubts(noNamesake, 0, 0),
+			files: saves(app, 1), request: Request{Latest: true, For: []string{"other.kv"}}, want: problems(noFileWithName, 0, 0),
 		},
 		"says --latest after the clock was wrong": {
-			files: saves(app, 1, 50_000), request: latest, want: doubts(datedInFuture, 50_000, 0),
+			files: saves(app, 1, 50_000), request: latest, want: problems(datedInFuture, 50_000, 0),
 		},
 	} {
 		Sort(c.files)
-		chosen, why := c.request.choose(facts{c.files, c.db, c.db.Own(c.files)})
+		chosen, why := c.request.choose(choiceInput{c.files, c.db, c.db.SeriesIn(c.files)})
 		got := outcome{file: chosen.Path}
 		if why != nil {
 			got = outcome{why.reason, why.file.Path, why.other.Path}

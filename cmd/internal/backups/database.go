@@ -19,7 +19,7 @@ type Database struct {
 	// compared. Created is when the directory was created.
 	Backup
 
-	// gaps are the holes that repairs have left in the history.
+	// gaps are the ranges of revisions of which repairs have lost something.
 	gaps []engine.Gap
 
 	// lossMarks identify the repairs in which the database has lost data.
@@ -96,9 +96,9 @@ func (d Database) WithLog(ctx context.Context, db DB) (Database, error) {
 	return d, nil
 }
 
-// Own returns the series of the database among all, or nil. A database that is missing or cannot be
-// read owns the series that was last saved from its location.
-func (d Database) Own(all []Backup) Series {
+// SeriesIn returns the series of the database among all, or nil. A database that is missing or
+// cannot be read owns the series that was last saved from its location.
+func (d Database) SeriesIn(all []Backup) Series {
 	saved := latestSavedFirst(all)
 	identity, ok := d.identityAmong(saved)
 	if !ok {
@@ -109,17 +109,17 @@ func (d Database) Own(all []Backup) Series {
 	t := timelineOf(all, d)
 	for _, b := range saved {
 		if d.isClone(&b) {
-			t.setConcurrent(d.site(), b.site())
+			t.setConcurrent(d.instance(), b.instance())
 		}
 	}
 
-	// Follow the database backward in time. The trail starts with its identity, which need not be a
+	// Follow the database backward in time. The chain starts with its identity, which need not be a
 	// file, and so is not part of the result.
 	var own Series
-	trail := Series{identity}
+	chain := Series{identity}
 	for _, b := range saved {
-		if trail.leadsBackTo(&b, t) {
-			trail = append(trail, b)
+		if chain.leadsBackTo(&b, t) {
+			chain = append(chain, b)
 			own = append(own, b)
 		}
 	}
@@ -128,13 +128,13 @@ func (d Database) Own(all []Backup) Series {
 }
 
 // identityAmong returns the description by which the snapshots of the database are recognized. An
-// unidentified database borrows it from the latest snapshot of its site, or else of its host and
-// path. saved is sorted as by latestSavedFirst.
+// unidentified database borrows it from the latest snapshot of its instance, or else of its host
+// and path. saved is sorted as by latestSavedFirst.
 func (d Database) identityAmong(saved []Backup) (Backup, bool) {
 	if d.isIdentified() {
 		return d.Backup, true
 	}
-	if i := slices.IndexFunc(saved, d.isAtSiteOf); i >= 0 {
+	if i := slices.IndexFunc(saved, d.isSameInstance); i >= 0 {
 		return saved[i], true
 	}
 	if i := slices.IndexFunc(saved, d.isAtLocationOf); i >= 0 {
@@ -170,14 +170,14 @@ func (d Database) hasDiscarded(b *Backup) bool {
 // isAtLocationOf reports whether b was saved from the host and path of the database.
 func (d Database) isAtLocationOf(b Backup) bool { return sameLocation(&b, &d.Backup) }
 
-// isAtSiteOf reports whether b was saved from the directory, host and path of the database, which
-// may be too damaged to read.
-func (d Database) isAtSiteOf(b Backup) bool {
-	here := d.site()
+// isSameInstance reports whether b was saved from the directory, host and path of the database,
+// which may be too damaged to read.
+func (d Database) isSameInstance(b Backup) bool {
+	here := d.instance()
 	if !d.isIdentified() {
-		here.source = b.Source // Only the directory, host and path can be compared.
+		here.copyID = b.Source // Only the directory, host and path can be compared.
 	}
-	return here == b.site()
+	return here == b.instance()
 }
 
 // hasPathOf reports whether b was saved from the path of the database, on any host. If that is not
@@ -191,10 +191,10 @@ func (d Database) hasPathOf(b Backup) bool {
 	return own == other
 }
 
-// predecessor returns the newest backup of another database that used to be at this path. That
+// lostPredecessor returns the newest backup of another database that used to be at this path. That
 // happens when a database is lost, and the next write creates an empty one in its place. own is the
-// result of Own.
-func (d Database) predecessor(all []Backup, own Series) (Backup, bool) {
+// result of SeriesIn.
+func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
 	current := d.Backup
 	if !d.isIdentified() && own != nil {
 		current = own[0]
@@ -229,8 +229,8 @@ const (
 	OtherDatabase Origin = "other database"
 )
 
-// Origin returns the origin of a snapshot. own is the result of Own, and db is nil if the database
-// cannot be opened.
+// Origin returns the origin of a snapshot. own is the result of SeriesIn, and db is nil if the
+// database cannot be opened.
 func (d Database) Origin(ctx context.Context, db DB, own Series, b *Backup) Origin {
 	switch {
 	case b.DatabaseID() != d.DatabaseID():
@@ -240,7 +240,7 @@ func (d Database) Origin(ctx context.Context, db DB, own Series, b *Backup) Orig
 		return ThisDatabase
 	case !own.has(b):
 		return OtherCopy
-	case d.abandoned(own).has(b):
+	case d.discardedByRestore(own).has(b):
 		return OtherHistory
 	case db == nil:
 		return ThisDatabase

@@ -1,20 +1,40 @@
-// Package backups manages the snapshot files of a database. It reads and writes them in every encoding (plain, gzip and
-// age), knows which files in a directory belong to which database, prunes them, and chooses the one to restore.
+// Package backups manages the snapshot files of a database. It reads and writes them in every
+// encoding (plain, gzip and age), knows which files in a directory belong to which database, prunes
+// them, and chooses the one to restore.
 //
-// The package prints nothing: whatever the user should be told is returned as Notices. It never puts the plaintext of an
-// encrypted snapshot in a file that has a name.
+// The package prints nothing: whatever the user should be told is returned as Notices. It never
+// puts the plaintext of an encrypted snapshot in a file that has a name.
+//
+// # Terms
+//
+//   - A snapshot is a file with one state of a database, and with --history also the states before
+//     it. A Backup describes such a file.
+//   - A state has a revision, which counts the commits, and a stamp, which is the hybrid logical
+//     timestamp of its last commit.
+//   - A copy is a database with a copy ID of its own, such as a replica or the result of restore
+//     --to. All copies share the database ID. The field Backup.Source holds both IDs.
+//   - An instance is one database directory at one host and path. A move or a restore leads to a new
+//     instance. Two instances are concurrent if they were in use at the same time, as in two
+//     containers with one host name.
+//   - A clone is the same directory on a duplicate of the whole disk. Only its host or path, and its
+//     history, differ.
+//   - A series is the successive backups of one database: usually, all that one cron job has saved.
+//   - A run is one execution of "snapshot save DIR". If nothing has changed, it saves nothing, and
+//     records its time in the last-run file (lastrun.go).
+//   - A fallback snapshot is what a run saves if the history of the database is damaged
+//     (fallback.go). All other snapshots are regular.
+//   - A snapshot is locked if it is encrypted, and the private key is not available.
+//   - A gap is a range of revisions of which a repair has lost something. A loss mark is the record
+//     of such a loss that outlasts the history. See engine.Gap and manifest.LossMark.
 //
 // # Whose backup is it?
 //
-// The snapshots of one database, saved from one host and path, form a series. The series continues when the database is
-// restored there, and when its directory moves. Two copies that were in use at the same time never share a series. --keep
-// prunes only the series of the database that it saves, and an earlier site's files only once that site has stopped saving.
-// restore DIR takes the newest state in the series, and asks if the data may have continued somewhere else.
-//
-//   - A site is one database directory at one host and path. A move or a restore leads to a new site.
-//   - Concurrent copies are two directories that were in use at the same time with one host name and path, as in two containers.
-//   - A clone is the same directory on a copy of the whole disk. Only its host or path, and its history, differ.
-//   - A site is settled once it has saved twice, or once through a symbolic link. Until then it may be just a test copy.
+// The snapshots of one database, saved from one host and path, form a series. The series continues
+// when the database is restored there, and when its directory moves. Concurrent instances never
+// share a series. --keep prunes only the series of the database that it saves, and the files of an
+// earlier instance only once that instance has stopped saving. restore DIR takes the newest state
+// in the series, and asks if the data may have continued somewhere else. A new instance may be just
+// a test copy until it has saved twice, or once through a symbolic link.
 //
 // In the usual situations, that comes to:
 //
@@ -22,7 +42,7 @@
 //	moved, same disk                prunes old files after a month, except one   the newest; asks at the old path
 //	moved, new disk and path        leaves the old files                         the newest; asks at the old path
 //	restored, same host and path    continues after two days                     the newest
-//	restored elsewhere              leaves the old files                         the newest; may ask at the old place
+//	restored elsewhere              leaves the old files                         the newest; may ask at the old path
 //	replica, recreated              spares the files that are ahead of it        the newest; warns of those files
 //	cloned                          each prunes its own                          each its own; asks on a third host
 //	container with a fixed name     continues                                    the newest; asks after any overlap
@@ -38,12 +58,12 @@
 // # How restore chooses
 //
 //   - source.go gathers the facts: it lists the directory, and opens the database.
-//   - choose.go decides, with the rules of series.go, database.go and site.go. The result is a
-//     snapshot, or a doubt with a reason (doubt.go).
+//   - choose.go decides, with the rules of series.go, database.go and instance.go. The result is a
+//     snapshot, or a problem with a reason (choose_problems.go).
 //   - choose_messages.go puts the result into words.
 //
 // To learn why restore asked or refused, find its message in choose_messages.go, and then its
-// reason in doubt.go or choose.go. TestChoose has a story for every reason.
+// reason in choose_problems.go or choose.go. TestChoose has a story for every reason.
 //
 // Some facts are looked up only when a rule needs them: the time, whether the database's log has a snapshot's state, the last-run
 // file (lastrun.go), and the date and the plain original of a file that another program has encrypted.

@@ -47,13 +47,13 @@ type decoder struct {
 	keys              *Keys
 	keepsReadablePart bool // damage ends the snapshot, and is not an error
 
-	label  *label // nil if the header has none
-	damage error  // what keepsReadablePart has tolerated
+	metadata *headerMetadata // nil if the header has none
+	damage   error           // what keepsReadablePart has tolerated
 }
 
 // Unwrap implements age.Identity.
 func (d *decoder) Unwrap(stanzas []*age.Stanza) (fileKey []byte, err error) {
-	if d.label, err = findLabel(stanzas); err != nil {
+	if d.metadata, err = findMetadata(stanzas); err != nil {
 		return nil, err
 	}
 	switch {
@@ -87,8 +87,8 @@ func (d *decoder) classify(err error, offset int64) error {
 		return err
 	case errors.As(err, new(*armor.Error)):
 		return &engine.CorruptError{File: d.name, Offset: offset, Reason: "the ASCII armor is cut off, or its lines or white space were changed"}
-	case errors.Is(err, errBadLabel):
-		return &engine.CorruptError{File: d.name, Reason: errBadLabel.Error()}
+	case errors.Is(err, errBadMetadata):
+		return &engine.CorruptError{File: d.name, Reason: errBadMetadata.Error()}
 	}
 	return &engine.CorruptError{File: d.name, Offset: offset, Reason: "the encrypted file is corrupt or cut off"}
 }
@@ -162,8 +162,9 @@ func (w *plaintextWindow) moveTo(offset int64) error {
 	return w.classify(err, w.start+int64(n))
 }
 
-// readEncrypted describes the snapshot in an age file, and checks the label against it. If verify is set, it verifies every
-// byte. It needs little memory, and writes no plaintext to any file.
+// readEncrypted describes the snapshot in an age file, and checks the header metadata against it.
+// If verify is set, it verifies every byte. It needs little memory, and writes no plaintext to any
+// file.
 func readEncrypted(ctx context.Context, f *os.File, keys *Keys, verify bool) (info backup.Info, err error) {
 	path := f.Name()
 	d := &decoder{name: filepath.Base(path), keys: keys}
@@ -178,7 +179,7 @@ func readEncrypted(ctx context.Context, f *os.File, keys *Keys, verify bool) (in
 	if err != nil {
 		return info, err
 	}
-	return info, d.label.check(d.name, info)
+	return info, d.metadata.check(d.name, info)
 }
 
 // withPlaintext calls use with the snapshot in an age file. It writes no plaintext to any file.

@@ -94,7 +94,7 @@ func checkRejected(t *testing.T, what, path string, damaged []byte, keys *Keys) 
 func TestFlipsAndCutsAreFound(t *testing.T) {
 	to, keys := newKey(t)
 	path, file := saveValues(t, to, []byte("Ada"))
-	want, _, err := ReadLabel(path)
+	want, _, err := ReadHeaderMetadata(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,12 +105,12 @@ func TestFlipsAndCutsAreFound(t *testing.T) {
 		flipped := slices.Clone(file)
 		flipped[i] ^= 1 << (i % 8)
 		checkRejected(t, fmt.Sprint("flip at ", i), path, flipped, keys)
-		if got, _, err := ReadLabel(path); err == nil && got != want {
-			t.Errorf("flip at %d: ReadLabel() = %+v, want an error or %+v", i, got, want)
+		if got, _, err := ReadHeaderMetadata(path); err == nil && got != want {
+			t.Errorf("flip at %d: ReadHeaderMetadata() = %+v, want an error or %+v", i, got, want)
 		}
 		checkRejected(t, fmt.Sprint("cut at ", i), path, file[:i], keys)
-		if _, _, err := ReadLabel(path); !errors.Is(err, engine.ErrDamaged) {
-			t.Errorf("cut at %d: ReadLabel() = %v, want damage", i, err)
+		if _, _, err := ReadHeaderMetadata(path); !errors.Is(err, engine.ErrDamaged) {
+			t.Errorf("cut at %d: ReadHeaderMetadata() = %v, want damage", i, err)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func TestDamageIsFoundInEveryChunk(t *testing.T) {
 	checkRejected(t, "one more byte", path, append(file, 0), keys)
 }
 
-func TestLabelMustDescribeTheContent(t *testing.T) {
+func TestHeaderMustDescribeTheContent(t *testing.T) {
 	db, _ := openDatabase(t, []byte("Ada"))
 	to, keys := newKey(t)
 	var (
@@ -151,7 +151,7 @@ func TestLabelMustDescribeTheContent(t *testing.T) {
 	)
 	_, err := db.WriteSnapshotFunc(t.Context(), engine.Newest, func(info backup.Info) (_ io.Writer, err error) {
 		info.Rev++
-		plaintext, err = age.Encrypt(&file, &labeler{Recipient: to[0], label: label{Info: info, recipients: to.Digest()}})
+		plaintext, err = age.Encrypt(&file, &metadataRecipient{Recipient: to[0], metadata: headerMetadata{Info: info, recipients: to.Digest()}})
 		return plaintext, err
 	})
 	if err != nil {
@@ -161,8 +161,8 @@ func TestLabelMustDescribeTheContent(t *testing.T) {
 	if err := errors.Join(plaintext.Close(), os.WriteFile(path, file.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if info, _, err := ReadLabel(path); err != nil || info.Rev != 2 {
-		t.Fatalf("ReadLabel() = %+v, %v, want revision 2", info, err)
+	if info, _, err := ReadHeaderMetadata(path); err != nil || info.Rev != 2 {
+		t.Fatalf("ReadHeaderMetadata() = %+v, %v, want revision 2", info, err)
 	}
 	if _, err := InfoOf(t.Context(), path, keys); !errors.Is(err, engine.ErrDamaged) {
 		t.Errorf("InfoOf() = %v, want damage", err)

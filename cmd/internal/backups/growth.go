@@ -11,19 +11,19 @@ import (
 
 const (
 	// A move or a new machine leaves some files behind once. That deserves no warning until it has happened this often.
-	minSitesLeftBehind = 5
+	minInstancesLeftBehind = 5
 
 	growthWarningInterval = 7 * day
 )
 
-// warnOfGrowth warns if the database keeps leaving files behind that --keep may not prune. That can only happen when a site
-// saves for the first time. all holds the backups from before the run.
-func (r *run) warnOfGrowth(all []Backup, saved Backup) {
-	if r.Keep == nil || slices.ContainsFunc(all, func(b Backup) bool { return b.site() == saved.site() }) {
+// warnOfGrowth warns if the database keeps leaving files behind that --keep may not prune. That can
+// only happen when an instance saves for the first time. all holds the backups from before the run.
+func (r *jobRun) warnOfGrowth(all []Backup, saved Backup) {
+	if r.Keep == nil || slices.ContainsFunc(all, func(b Backup) bool { return b.instance() == saved.instance() }) {
 		return
 	}
-	left, sites := r.database.leftBehind(all)
-	if sites < minSitesLeftBehind || len(r.Keep.unkept(left)) == 0 {
+	left, instances := r.database.leftBehind(all)
+	if instances < minInstancesLeftBehind || len(r.Keep.notKept(left)) == 0 {
 		return
 	}
 	if last := saved.lastWarning(); time.Since(last) < growthWarningInterval && !isFuture(last) {
@@ -33,32 +33,34 @@ func (r *run) warnOfGrowth(all []Backup, saved Backup) {
 		"Save from a fixed path and, in a container, with a fixed host name that is different for each deployment. To see the files",
 		format.Plural(int64(len(left)), "file"))
 	r.notices = append(r.notices, notice.Warning(text, notice.Run("snapshot", "ls", r.Dir)))
-	_ = r.dir.pin(saved).recordWarning(time.Now()) // at worst, the warning is repeated
+	_ = r.dir.withSystemPath(saved).recordWarning(time.Now()) // at worst, the warning is repeated
 }
 
-// leftBehind returns the snapshots of the database that no job prunes any more, the latest first, and the number of their
-// sites. Only sites that were in use one after another count, because concurrent ones may just save rarely.
-func (d Database) leftBehind(all []Backup) (left Series, sites int) {
-	own := d.Own(all)
+// leftBehind returns the snapshots of the database that no job prunes any more, the latest first,
+// and the number of their instances. Only instances that were in use one after another count,
+// because concurrent ones may just save rarely.
+func (d Database) leftBehind(all []Backup) (left Series, instances int) {
+	own := d.SeriesIn(all)
 	mayPrune := d.mayPrune(own)
 	candidates := slices.DeleteFunc(slices.Clone(own), mayPrune)
 	for _, s := range allSeries(all) {
 		lastRun := lastRuns(s, (*Backup).DatabaseID)[d.DatabaseID()]
-		if isSilent(lastRun, waitForDirectory) {
+		if isInactive(lastRun, waitForDirectory) {
 			candidates = append(candidates, slices.DeleteFunc(s, func(b Backup) bool { return own.has(&b) })...)
 		}
 	}
-	// At a familiar host and path, the files from elsewhere are no more than they were.
-	isFamiliar := slices.ContainsFunc(all, d.isAtLocationOf)
+	// If the database has saved from this host and path before, this run adds nothing to the files
+	// from elsewhere.
+	hasSavedHere := slices.ContainsFunc(all, d.isAtLocationOf)
 	t := timelineOf(all, Database{})
-	seen := make(map[site]bool)
+	seen := make(map[instance]bool)
 	for _, b := range latestSavedFirst(candidates) {
-		if b.Name == "" || b.isRepacked() || t.separates(left, &b) {
+		if b.Name == "" || b.isEncodedByUser() || t.isConcurrentWithSeries(left, &b) {
 			continue
 		}
-		if isSilent(t.spanOf(&b).end, waitForDirectory) && (!isFamiliar || (d.isAtLocationOf(b) && !own.has(&b))) {
+		if isInactive(t.periodOf(&b).end, waitForDirectory) && (!hasSavedHere || (d.isAtLocationOf(b) && !own.has(&b))) {
 			left = append(left, b)
-			seen[b.site()] = true
+			seen[b.instance()] = true
 		}
 	}
 	return left, len(seen)

@@ -13,10 +13,10 @@ func TestLatest(t *testing.T) {
 		w.nights(2, 9, at(1, 1, 1), at(2, 1, 1))
 		newest := &w.files[3]
 		warnings := func() (n Notices) {
-			if b, why := o.choose(facts{all: w.files}); why != nil || b.Path != newest.Path {
+			if b, why := o.choose(choiceInput{all: w.files}); why != nil || b.Path != newest.Path {
 				t.Fatalf("choose() = %s, %v, want %s", b.Path, why, newest.Path)
 			}
-			o.warnOfSetback(&n, *newest, w.files)
+			o.warnIfLatestLacksData(&n, *newest, w.files)
 			return n
 		}
 		if n := warnings(); len(n) != 0 {
@@ -27,7 +27,7 @@ func TestLatest(t *testing.T) {
 			t.Errorf("for a stale copy, the warnings are %v, want one that names %s", n, w.files[2].Path)
 		}
 		newest.Created = time.Now().Add(day)
-		_, why := o.choose(facts{all: w.files})
+		_, why := o.choose(choiceInput{all: w.files})
 		if err := o.refusal(why, w.files, w.dir); err == nil || !strings.Contains(err.Error(), "future") {
 			t.Errorf("choose() = %v, want a refusal of the file from the future", err)
 		}

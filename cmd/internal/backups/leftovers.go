@@ -20,7 +20,7 @@ const (
 )
 
 // removeLeftovers removes the files that killed saves have left. The directory must be locked.
-func (r *run) removeLeftovers() {
+func (r *jobRun) removeLeftovers() {
 	paths, err := findLeftovers(r.dir.SystemPath("."), r.database.Name)
 	for _, path := range paths {
 		if r.DryRun {
@@ -33,7 +33,7 @@ func (r *run) removeLeftovers() {
 		}
 	}
 	if err != nil {
-		r.notices.warnf("cannot remove the files of an interrupted backup: %v", r.dir.reword(err))
+		r.notices.warnf("cannot remove the files of an interrupted backup: %v", r.dir.withUserPathsInText(err))
 	}
 }
 

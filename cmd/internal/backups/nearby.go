@@ -26,7 +26,7 @@ func (d Database) Nearby() []Backup {
 func (b *Backup) Alternatives() []Backup {
 	d := Database{Backup: *b}
 	d.Name = b.likelyName()
-	return d.Likely(d.listNearby(List), "")
+	return d.LikelyBackups(d.listNearby(List), "")
 }
 
 // likelyName returns the Name, or guesses it from a file name that the user has chosen.
@@ -53,11 +53,11 @@ func (d Database) listNearby(listDir func(string) ([]Backup, error)) (all []Back
 	return all
 }
 
-// Likely is like Own, but for a database without a series, it returns the backups that may be from
-// before it was moved. source replaces d.Source if that is empty, and may be only the end of the
-// identifier.
-func (d Database) Likely(all []Backup, source string) []Backup {
-	if own := d.Own(all); own != nil {
+// LikelyBackups is like SeriesIn, but for a database without a series, it returns the backups that
+// may be from before it was moved. source replaces d.Source if that is empty, and may be only the
+// end of the identifier.
+func (d Database) LikelyBackups(all []Backup, source string) []Backup {
+	if own := d.SeriesIn(all); own != nil {
 		return own
 	}
 
@@ -68,10 +68,10 @@ func (d Database) Likely(all []Backup, source string) []Backup {
 	return filter(all, func(b Backup) bool { return b.Err == nil && strings.HasSuffix(b.Source, source) })
 }
 
-// NewestNearby returns the newest of the Likely backups that are Nearby, or one without a path.
+// NewestNearby returns the newest of the LikelyBackups that are Nearby, or one without a path.
 func NewestNearby(path, source string) Backup {
 	d := Identify(path)
-	likely := d.Likely(d.Nearby(), source)
+	likely := d.LikelyBackups(d.Nearby(), source)
 	if len(likely) > 0 {
 		return likely[0]
 	}

@@ -23,7 +23,7 @@ func (r *RepairSources) AddDirectory(ctx context.Context, database, dir string, 
 	}
 	UnlockAll(ctx, all, keys)
 	d := Identify(database)
-	if own := d.Own(all); own != nil {
+	if own := d.SeriesIn(all); own != nil {
 		all = withUnreadable(all, d.Name, own)
 	}
 
@@ -138,7 +138,7 @@ func (s *directoryScan) isRedundant(b Backup) bool {
 // makesRedundant reports whether b, if it is intact, is a later snapshot of the same job that gives
 // a repair as much as older does.
 func (b *Backup) makesRedundant(older Backup) bool {
-	isLaterRun := b.Name == older.Name && older.isNamedBefore(*b) && !b.isStopgap
+	isLaterRun := b.Name == older.Name && older.isNamedBefore(*b) && !b.isFallback
 	if older.Err != nil {
 		return isLaterRun
 	}
@@ -160,12 +160,12 @@ func cachedVerifier(ctx context.Context, keys *Keys) func(Backup) bool {
 
 // isSuperseded reports whether an added snapshot makes it unnecessary to decrypt b.
 func (s *directoryScan) isSuperseded(b Backup) bool {
-	return slices.ContainsFunc(s.added, func(newer Backup) bool { return s.database.supersedes(newer, b) })
+	return slices.ContainsFunc(s.added, func(newer Backup) bool { return s.database.makesEncryptedRedundant(newer, b) })
 }
 
-// supersedes reports whether a repair that has the snapshot newer can do without an encrypted
-// snapshot.
-func (d Database) supersedes(newer, encrypted Backup) bool {
+// makesEncryptedRedundant reports whether a repair that has the snapshot newer can do without an
+// encrypted snapshot.
+func (d Database) makesEncryptedRedundant(newer, encrypted Backup) bool {
 	canDecrypt := encrypted.Locked == nil
 	switch {
 	case encrypted.Err != nil:
@@ -180,9 +180,9 @@ func (d Database) supersedes(newer, encrypted Backup) bool {
 }
 
 // hasBetterHistory reports whether only b has history that a repair may take, and other has the
-// same revision or is a stopgap (a snapshot that was saved without its damaged history).
+// same revision or is a fallback snapshot, which was saved without its damaged history.
 func (d Database) hasBetterHistory(b, other Backup) bool {
 	isUsable := func(b Backup) bool { return HasHistory(b.Info) && b.History.Copy == d.History.Copy }
-	isRival := b.Rev == other.Rev || other.isStopgap
-	return isRival && isUsable(b) && !isUsable(other)
+	isComparable := b.Rev == other.Rev || other.isFallback
+	return isComparable && isUsable(b) && !isUsable(other)
 }

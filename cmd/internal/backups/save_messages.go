@@ -14,7 +14,7 @@ import (
 )
 
 // summarize tells the user the outcome of the save, and what pruning has removed and left.
-func (r *run) summarize(outcome string, before inventory) {
+func (r *jobRun) summarize(outcome string, before inventory) {
 	summary := outcome
 	if r.removed > 0 {
 		summary += "; removed " + format.Plural(int64(r.removed), "older file")
@@ -33,7 +33,7 @@ func (r *run) summarize(outcome string, before inventory) {
 
 // countElsewhere returns how many automatically named snapshots are left that come from a copy of
 // the database, or from before it was moved.
-func (r *run) countElsewhere(before inventory) (n int64) {
+func (r *jobRun) countElsewhere(before inventory) (n int64) {
 	d := r.database
 	for _, b := range before.all {
 		if b.DatabaseID() != d.DatabaseID() || b.Name == "" {
@@ -51,15 +51,15 @@ func (r *run) countElsewhere(before inventory) (n int64) {
 
 // countWaiting returns how many snapshots are left only because the earlier copy that saved them
 // was still in use recently.
-func (r *run) countWaiting() (n int64) {
+func (r *jobRun) countWaiting() (n int64) {
 	if r.Keep == nil {
 		return 0
 	}
 	d := r.database
 	mayPrune := d.mayPrune(r.series)
-	for _, b := range r.Keep.unkept(r.series) {
+	for _, b := range r.Keep.notKept(r.series) {
 		isOfEarlierCopy := d.isAtLocationOf(b) && !sameDirectory(&d.Backup, &b)
-		staysAnyway := b.Name != d.Name || b.isRepacked() || d.isBehind(b)
+		staysAnyway := b.Name != d.Name || b.isEncodedByUser() || d.isBehind(b)
 		if isOfEarlierCopy && !staysAnyway && !mayPrune(b) {
 			n++
 		}
@@ -68,7 +68,7 @@ func (r *run) countWaiting() (n int64) {
 }
 
 // divergedError returns the error about a snapshot that the database does not descend from.
-func (r *run) divergedError(b Backup) error {
+func (r *jobRun) divergedError(b Backup) error {
 	outcome := "the backup is saved"
 	if r.DryRun {
 		outcome = "the backup would be saved"
@@ -83,7 +83,7 @@ func (r *run) divergedError(b Backup) error {
 }
 
 // adviseOnNewSnapshot adds the notices that apply only if the run has written a file.
-func (r *run) adviseOnNewSnapshot(saved Backup, before inventory) {
+func (r *jobRun) adviseOnNewSnapshot(saved Backup, before inventory) {
 	r.notices = append(r.notices, HistoryNotes(r.DB)...)
 	r.warnOfRollback(before)
 	r.warnOfRestore(before.own)
@@ -93,11 +93,11 @@ func (r *run) adviseOnNewSnapshot(saved Backup, before inventory) {
 
 // warnOfRestore warns, at the first save after a restore, if the database lacks changes that an
 // earlier snapshot has.
-func (r *run) warnOfRestore(earlier Series) {
-	abandoned := r.database.abandoned(earlier)
-	if len(abandoned) > 0 && abandoned[0].Path == earlier[0].Path {
+func (r *jobRun) warnOfRestore(earlier Series) {
+	discarded := r.database.discardedByRestore(earlier)
+	if len(discarded) > 0 && discarded[0].Path == earlier[0].Path {
 		r.notices.warnf("%s was restored to a state before %s; --keep counts that file separately from the new snapshots",
-			r.Path, abandoned[0])
+			r.Path, discarded[0])
 	}
 }
 
@@ -109,10 +109,10 @@ const rollbackWarning = "%s has changes that %s lacks: " +
 // warnOfRollback warns if the previous snapshot of the directory has another history. At the first
 // save from a host or path, a rollback looks the same as a new clone, so checkHistory does not see
 // that snapshot.
-func (r *run) warnOfRollback(before inventory) {
+func (r *jobRun) warnOfRollback(before inventory) {
 	d := r.database
 	saved := latestSavedFirst(before.all)
-	isFirstSaveHere := !slices.ContainsFunc(saved, d.isAtSiteOf)
+	isFirstSaveHere := !slices.ContainsFunc(saved, d.isSameInstance)
 	ofThisDirectory := filter(saved, func(b Backup) bool { return sameDirectory(&d.Backup, &b) })
 	if !isFirstSaveHere || len(ofThisDirectory) == 0 {
 		return
@@ -120,15 +120,15 @@ func (r *run) warnOfRollback(before inventory) {
 
 	// A clone that is already known to run beside the database needs no warning.
 	previous := &ofThisDirectory[0]
-	if d.isClone(previous) && !timelineOf(before.all, Database{}).separates(before.own, previous) {
+	if d.isClone(previous) && !timelineOf(before.all, Database{}).isConcurrentWithSeries(before.own, previous) {
 		r.notices.warnf(rollbackWarning, previous, r.Path)
 	}
 }
 
 // warnOfOtherFiles warns of damaged snapshots with the name of the database, and of a lost database
 // that it has replaced.
-func (r *run) warnOfOtherFiles(all []Backup) {
-	if b, ok := r.database.predecessor(all, r.series); ok {
+func (r *jobRun) warnOfOtherFiles(all []Backup) {
+	if b, ok := r.database.lostPredecessor(all, r.series); ok {
 		had := ""
 		if b.Keys != UnknownKeys {
 			had = ", which had " + format.Plural(b.Keys, "key")
@@ -146,7 +146,7 @@ func (r *run) warnOfOtherFiles(all []Backup) {
 }
 
 // warnOfDamage warns if err says that an earlier snapshot is damaged.
-func (r *run) warnOfDamage(path string, err error) {
+func (r *jobRun) warnOfDamage(path string, err error) {
 	if errors.Is(err, engine.ErrDamaged) {
 		r.notices.warnf("%s is damaged; check the disk, and remove the file with snapshot rm", path)
 	}

@@ -51,10 +51,10 @@ func TestSeriesAcrossHosts(t *testing.T) {
 		}
 		d := Database{Backup: all[len(all)-1]}
 		var pruned []string
-		for _, b := range d.unwanted(d.Own(all), KeepRules{{1, keepPeriods['y']}}) {
+		for _, b := range d.snapshotsToPrune(d.SeriesIn(all), KeepRules{{1, keepPeriods['y']}}) {
 			pruned = append(pruned, b.Path)
 		}
-		newest, why := new(Request).choose(facts{all: all})
+		newest, why := new(Request).choose(choiceInput{all: all})
 		if why != nil {
 			newest = Backup{}
 		}

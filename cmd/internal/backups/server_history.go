@@ -91,7 +91,7 @@ func (s *Server) tryWithHistory(ctx context.Context, at engine.Rev, begin func(b
 	o.History = table.History{From: man.HistoryFrom, Stamp: man.HistoryStamp}
 	o.Settings = string(manifest.AppendSettings(nil, man.Settings))
 
-	past := &transfer.Builder{Base: outline.Base, Origin: s.origin}
+	past := &transfer.Builder{Base: outline.Base, Origin: s.writerID}
 	defer past.Close()
 	step := progress.Begin(ctx, progress.Progress{Doing: "read the log", Total: int64(o.SnapshotRev - outline.Base)})
 	err = s.EachCommit(ctx, outline.Base, o.SnapshotRev, func(c engine.Commit, changes []transfer.Change) error {
@@ -106,7 +106,7 @@ func (s *Server) tryWithHistory(ctx context.Context, at engine.Rev, begin func(b
 			if err := past.AddNewest(v, isInState); err != nil || !isInState {
 				return err
 			}
-			v.Origin = s.origin
+			v.Origin = s.writerID
 			return w.Add(&v)
 		})
 		if err != nil {

@@ -41,12 +41,12 @@ func Write(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Inf
 // encrypt writes an encrypted snapshot of db to out. The keys that it returns decrypt only that snapshot.
 func encrypt(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Info, *Keys, error) {
 	var (
-		first     = &labeler{Recipient: to[0]}
+		first     = &metadataRecipient{Recipient: to[0]}
 		counted   = &countingWriter{Writer: out}
 		plaintext io.WriteCloser
 	)
 	saved, err := db.WriteSnapshotFunc(ctx, engine.Newest, func(info backup.Info) (_ io.Writer, err error) {
-		first.label = label{Info: info, recipients: to.Digest()}
+		first.metadata = headerMetadata{Info: info, recipients: to.Digest()}
 		plaintext, err = age.Encrypt(counted, slices.Concat(Recipients{first}, to[1:])...)
 		return plaintext, err
 	})

@@ -42,15 +42,15 @@ func (w *world) save(d Database, keep int) {
 	d.Rev, d.Stamp, d.lastUse = engine.Rev(w.saves), engine.Stamp(w.saves), time.Now()
 	saved := d.Backup
 	saved.Path, saved.Created = fmt.Sprintf("%s/%d", w.dir, w.saves), time.Now()
-	r := run{database: d, dir: heldDir{vfs.At(vfs.OS, w.dir)}}
+	r := jobRun{database: d, dir: openDir{vfs.At(vfs.OS, w.dir)}}
 	r.Keep, _ = ParseKeep(fmt.Sprint(keep))
-	own := d.Own(w.files)
-	if err := saved.recordPairs(d.site(), d.neighbors(w.files, own), w.files); err != nil {
+	own := d.SeriesIn(w.files)
+	if err := saved.recordConcurrent(d.instance(), d.separateInstances(w.files, own), w.files); err != nil {
 		w.t.Fatal(err)
 	}
 	r.warnOfGrowth(w.files, saved)
 	w.warnings += len(r.notices)
-	unwanted := Series(d.unwanted(slices.Insert(own, 0, saved), r.Keep))
+	unwanted := Series(d.snapshotsToPrune(slices.Insert(own, 0, saved), r.Keep))
 	w.files = slices.DeleteFunc(append(w.files, saved), func(b Backup) bool { return unwanted.has(&b) })
 }
 
@@ -76,17 +76,17 @@ func (w *world) wantFiles(want string) {
 	}
 }
 
-// wantDoubt checks whether restore asks after the loss of a database.
-func (w *world) wantDoubt(lost Database, want bool) {
+// wantQuestion checks whether restore asks after the loss of a database.
+func (w *world) wantQuestion(lost Database, want bool) {
 	w.t.Helper()
 	lost.Source, lost.Place = "", manifest.Place{}
 	var o Request
-	if why := o.checkSite(lost, lost.Own(w.files), w.files, timelineOf(w.files, lost)); (why != nil) != want {
-		w.t.Errorf("checkSite() = %v, want a doubt: %v", why, want)
+	if why := o.checkOtherInstances(lost, lost.SeriesIn(w.files), w.files, timelineOf(w.files, lost)); (why != nil) != want {
+		w.t.Errorf("checkOtherInstances() = %v, want a problem: %v", why, want)
 	}
 }
 
-func TestTwinsKeepTheirOwnFiles(t *testing.T) {
+func TestConcurrentCopiesKeepTheirOwnFiles(t *testing.T) {
 	inWorld(t, func(w *world) {
 		production, staging := at(1, 1, 1), at(2, 1, 1)
 		w.nights(3, 3, production)
@@ -95,27 +95,27 @@ func TestTwinsKeepTheirOwnFiles(t *testing.T) {
 		w.nights(1, 3, production)
 		w.nights(5, 1, staging) // production is switched off meanwhile
 		w.wantFiles("2 3 5 10")
-		w.wantDoubt(production, true)
+		w.wantQuestion(production, true)
 		w.nights(5, 1, at(3, 1, 1)) // staging is restored, and has still nothing to do with production
 		w.wantFiles("2 3 5 15")
 	})
 }
 
-func TestAbandonedTwinIsDisregarded(t *testing.T) {
+func TestOldTestRestoreIsDisregarded(t *testing.T) {
 	for _, c := range []struct {
-		age         time.Duration // of the twin at its last save
+		age         time.Duration // of the second copy at its last save
 		nights      int
 		isAmbiguous bool
 	}{{day, 20, true}, {day, 40, false}, {300 * day, 40, true}} {
 		inWorld(t, func(w *world) {
-			original, twin := at(1, 1, 1), at(2, 1, 1)
+			original, secondCopy := at(1, 1, 1), at(2, 1, 1)
 			w.nights(1, 3, original)
-			twin.Place.Born = time.Now().Add(day - c.age).UnixNano()
-			w.nights(1, 3, twin)
+			secondCopy.Place.Born = time.Now().Add(day - c.age).UnixNano()
+			w.nights(1, 3, secondCopy)
 			w.nights(c.nights, 3, original)
-			w.wantDoubt(original, c.isAmbiguous)
+			w.wantQuestion(original, c.isAmbiguous)
 			var o Request
-			if _, why := o.choose(facts{all: w.files}); (why != nil) != c.isAmbiguous {
+			if _, why := o.choose(choiceInput{all: w.files}); (why != nil) != c.isAmbiguous {
 				w.t.Errorf("%+v: choose() = %v for an unnamed database", c, why)
 			}
 		})
@@ -129,7 +129,7 @@ func TestRestoredDatabasePrunesAfterTwoDays(t *testing.T) {
 		w.wantFiles("1 2 3")
 		w.nights(1, 1, at(2, 1, 1))
 		w.wantFiles("4")
-		w.wantDoubt(at(2, 1, 1), false)
+		w.wantQuestion(at(2, 1, 1), false)
 	})
 }
 
@@ -148,12 +148,12 @@ func TestMoveOrTestCopy(t *testing.T) {
 		original, other := at(1, 1, 1), at(2, 1, 2)
 		w.nights(2, 1, original)
 		w.nights(2, 1, other)
-		w.wantDoubt(original, true)
-		w.wantDoubt(other, false)
+		w.wantQuestion(original, true)
+		w.wantQuestion(other, false)
 		w.nights(1, 1, original, other)
-		w.wantDoubt(original, false)
+		w.wantQuestion(original, false)
 		w.save(at(3, 1, 2), 1) // the test copy is refreshed
-		w.wantDoubt(original, false)
+		w.wantQuestion(original, false)
 	})
 }
 
@@ -176,8 +176,8 @@ func TestCloneIsProvenByItsHistory(t *testing.T) {
 	}{{4, 40, true}, {6, 60, true}, {5, 49, false}, {6, 49, false}} {
 		b := at(1, 2, 1).Backup
 		b.Rev, b.Stamp = c.rev, c.stamp
-		if own := d.Own([]Backup{b}); (own != nil) != c.isOwn {
-			t.Errorf("Own(revision %d, stamp %d) = %v, want it to be own: %v", c.rev, c.stamp, own, c.isOwn)
+		if own := d.SeriesIn([]Backup{b}); (own != nil) != c.isOwn {
+			t.Errorf("SeriesIn(revision %d, stamp %d) = %v, want it to be own: %v", c.rev, c.stamp, own, c.isOwn)
 		}
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// A stopgap is a snapshot of the current values that a job saves although it fails, because the
-// history of the database is damaged. restore takes it like any other snapshot, but:
+// If the history of the database is damaged, a backup job fails, but it still saves the current
+// values. That file is a fallback snapshot. restore takes it like any other snapshot, but:
 //
 //   - It does not count as a run of the job, so a monitor still notices the damage.
 //   - --keep counts it apart from the regular snapshots, so it never displaces one.
@@ -22,7 +22,7 @@ import (
 // The file is an ordinary snapshot without history. A line in the last-run file marks it.
 
 // DamagedHistory is a DB whose current values are intact, but whose history is not. A Job saves a
-// stopgap of it.
+// fallback snapshot of it.
 type DamagedHistory struct{ *local.DB }
 
 // Snapshot implements DB. It names the revision, because a snapshot of engine.Newest verifies the log.
@@ -51,18 +51,18 @@ func (db DamagedHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, b
 	return db.DB.WriteSnapshotFunc(ctx, at, begin)
 }
 
-func (j Job) savesStopgap() bool {
+func (j Job) savesFallback() bool {
 	_, ok := j.DB.(DamagedHistory)
 	return ok
 }
 
-// saveStopgap is saveAndPrune for a DamagedHistory. It removes only other stopgaps.
-func (r *run) saveStopgap(ctx context.Context) error {
+// saveFallback is saveAndPrune for a DamagedHistory. It removes only other fallback snapshots.
+func (r *jobRun) saveFallback(ctx context.Context) error {
 	all, err := listRecent(r.Dir)
 	if err != nil {
 		return err
 	}
-	r.series = r.database.Own(all)
+	r.series = r.database.SeriesIn(all)
 	earlier := slices.Clone(r.series)
 	if r.hasCurrentValues(ctx) {
 		if !r.DryRun {
@@ -83,27 +83,29 @@ func (r *run) saveStopgap(ctx context.Context) error {
 		return diverged
 	}
 
-	// The mark comes first, so that a crash never leaves a stopgap that passes for a regular snapshot.
+	// The mark comes first, so that a crash never leaves a fallback snapshot that passes for a
+	// regular one.
 	path := r.freeName()
-	r.setStopgap(path, true)
+	r.setFallback(path, true)
 	saved, current, err := r.saveNew(ctx, path)
 	if err != nil {
-		r.setStopgap(path, false)
+		r.setFallback(path, false)
 		return err
 	}
 	r.current = saved
 	r.notices.warnf("saved the current values in %s, but not the damaged history", path)
 	noteEncryptionChange(&r.notices, current, earlier)
 
-	current.isStopgap = true
+	current.isFallback = true
 	r.series = slices.Insert(r.series, 0, current)
 	r.prune(path)
-	r.setStopgap(path, true) // drops the marks of the pruned files
+	r.setFallback(path, true) // drops the marks of the pruned files
 	return diverged
 }
 
-// hasCurrentValues reports whether the snapshot that restore would choose makes a stopgap unnecessary.
-func (r *run) hasCurrentValues(ctx context.Context) bool {
+// hasCurrentValues reports whether the snapshot that restore would choose makes a fallback snapshot
+// unnecessary.
+func (r *jobRun) hasCurrentValues(ctx context.Context) bool {
 	if len(r.series) == 0 {
 		return false
 	}
@@ -113,18 +115,19 @@ func (r *run) hasCurrentValues(ctx context.Context) bool {
 	return hasState && hasSettings && !r.lacksRecoveredData(ctx, newest) && newest.Verify(ctx, nil) == nil
 }
 
-const stopgapPrefix = "stopgap "
+// fallbackPrefix begins the lines of the last-run file that mark fallback snapshots.
+const fallbackPrefix = "stopgap "
 
-// stopgapLine returns the line of the last-run file that marks the snapshot at path. The time in a
+// fallbackLine returns the line of the last-run file that marks the snapshot at path. The time in a
 // generated name is unique, and stays the same if the user compresses or encrypts the file.
-func stopgapLine(path string) string {
+func fallbackLine(path string) string {
 	_, saved := parseSavedName(path)
-	return stopgapPrefix + saved.Format(strings.TrimPrefix(TimeLayout, "-"))
+	return fallbackPrefix + saved.Format(strings.TrimPrefix(TimeLayout, "-"))
 }
 
-// stopgapsAmong returns the set of those paths that are marked as stopgaps.
-func stopgapsAmong(paths []string) map[string]bool {
-	stopgaps := make(map[string]bool)
+// fallbacksAmong returns the set of those paths that are marked as fallback snapshots.
+func fallbacksAmong(paths []string) map[string]bool {
+	fallbacks := make(map[string]bool)
 	linesOf := make(map[string]map[string]bool) // by last-run file
 	for _, path := range paths {
 		b := Backup{Info: backup.Info{Path: path}, Name: savedName(path)}
@@ -139,20 +142,20 @@ func stopgapsAmong(paths []string) map[string]bool {
 			}
 			linesOf[b.lastRunFile()] = lines
 		}
-		if lines[stopgapLine(path)] {
-			stopgaps[path] = true
+		if lines[fallbackLine(path)] {
+			fallbacks[path] = true
 		}
 	}
-	return stopgaps
+	return fallbacks
 }
 
-// setStopgap records whether the snapshot at path, which need not exist yet, is a stopgap. It also
-// drops the marks of the files that are gone.
-func (r *run) setStopgap(path string, isStopgap bool) {
-	b := r.dir.pin(Backup{Info: backup.Info{Path: path}, Name: savedName(path)})
+// setFallback records whether the snapshot at path, which need not exist yet, is a fallback
+// snapshot. It also drops the marks of the files that are gone.
+func (r *jobRun) setFallback(path string, isFallback bool) {
+	b := r.dir.withSystemPath(Backup{Info: backup.Info{Path: path}, Name: savedName(path)})
 	before := b.recordedRuns()
-	isMark := func(line string) bool { return strings.HasPrefix(line, stopgapPrefix) }
-	if !isStopgap && !slices.ContainsFunc(before, isMark) {
+	isMark := func(line string) bool { return strings.HasPrefix(line, fallbackPrefix) }
+	if !isFallback && !slices.ContainsFunc(before, isMark) {
 		return
 	}
 	paths, err := backupPaths(ospath.Dir(b.Path))
@@ -160,17 +163,17 @@ func (r *run) setStopgap(path string, isStopgap bool) {
 		others := make(map[string]bool)
 		for _, other := range paths {
 			if savedName(other) == b.Name {
-				others[stopgapLine(other)] = true
+				others[fallbackLine(other)] = true
 			}
 		}
-		delete(others, stopgapLine(path))
+		delete(others, fallbackLine(path))
 		lines := slices.DeleteFunc(before, func(line string) bool { return isMark(line) && !others[line] })
-		if isStopgap {
-			lines = append(lines, stopgapLine(path))
+		if isFallback {
+			lines = append(lines, fallbackLine(path))
 		}
 		err = b.writeLines(lines)
 	}
 	if err != nil {
-		r.notices.warnf("cannot record which snapshots lack the damaged history: %v", r.dir.reword(err))
+		r.notices.warnf("cannot record which snapshots lack the damaged history: %v", r.dir.withUserPathsInText(err))
 	}
 }

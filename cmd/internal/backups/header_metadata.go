@@ -1,0 +1,216 @@
+package backups
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/backup"
+	"kvsh/engine/manifest"
+
+	"filippo.io/age"
+)
+
+// An encrypted snapshot is an ordinary age file whose plaintext is an ordinary snapshot. So that a
+// machine without the private key can list and prune such files, the age header has one more stanza
+// with metadata, which error messages call the label. Other age programs ignore it. Its body is
+// empty, and its arguments are:
+//
+//	-> kvsh-snapshot-v1 SOURCE PLACE REVISION STAMP CREATED RECIPIENTS CRC
+//
+//	SOURCE      the IDs of the database and of its copy; see backup.Info
+//	PLACE       the directory of the database; see manifest.Place
+//	REVISION    decimal
+//	STAMP       the hybrid timestamp of that revision, decimal
+//	CREATED     RFC 3339 in UTC, in milliseconds
+//	RECIPIENTS  the first 8 bytes of the SHA-256 of the sorted public keys, each followed by a newline; hexadecimal
+//	CRC         CRC-32 (IEEE) of the other arguments, joined by spaces; hexadecimal
+//
+// The MAC of the header covers the metadata, but checking it takes the private key. The CRC only
+// detects accidents.
+const metadataType = "kvsh-snapshot-v1"
+
+// The metadata continues in a second stanza, because release 0.3.0 accepts no further arguments in
+// the first. Its arguments are the fields of a manifest.Provenance, and their CRC:
+//
+//	-> kvsh-provenance-v1 LOCATION RESTORED SETTINGS CRC
+const provenanceType = "kvsh-provenance-v1"
+
+// A snapshot with history has a third stanza, whose argument is a manifest.History:
+//
+//	-> kvsh-history-v1 HISTORY CRC
+const historyType = "kvsh-history-v1"
+
+// UnknownKeys is the key count of an encrypted snapshot that has no checksum file and has not been
+// decrypted.
+const UnknownKeys = -1
+
+var errBadMetadata = errors.New("the label in the age header is corrupt")
+
+// A headerMetadata is what an encrypted snapshot says about itself in the clear, in its age header.
+type headerMetadata struct {
+	backup.Info        // without path, counts and sizes
+	recipients  string // a digest of the age recipients
+}
+
+// stateArgs returns the arguments of the first stanza that follow from the content of the snapshot.
+func stateArgs(i backup.Info) []string {
+	return []string{i.Source, i.Place.String(), fmt.Sprint(uint64(i.Rev)), fmt.Sprint(uint64(i.Stamp)), i.Created.UTC().Format(time.RFC3339Nano)}
+}
+
+func (m *headerMetadata) stanza() *age.Stanza {
+	return stanzaWithCRC(metadataType, append(stateArgs(m.Info), m.recipients)...)
+}
+
+func (m *headerMetadata) provenanceStanza() *age.Stanza {
+	p := m.Provenance
+	return stanzaWithCRC(provenanceType, p.Location.String(), p.Restored.String(), fmt.Sprintf("%016x", p.Settings))
+}
+
+func (m *headerMetadata) historyStanza() *age.Stanza {
+	return stanzaWithCRC(historyType, m.History.String())
+}
+
+// readHistory sets m.History if the header has a stanza for it.
+func (m *headerMetadata) readHistory(stanzas []*age.Stanza) error {
+	i := slices.IndexFunc(stanzas, func(s *age.Stanza) bool { return s.Type == historyType })
+	if i < 0 {
+		return nil
+	}
+	args := stanzas[i].Args
+	if len(args) > 0 {
+		m.History = manifest.ParseHistory(args[0])
+	}
+	if !slices.Equal(m.historyStanza().Args, args) {
+		return errBadMetadata
+	}
+	return nil
+}
+
+// stanzaWithCRC returns a stanza with the arguments and their CRC.
+func stanzaWithCRC(kind string, args ...string) *age.Stanza {
+	crc := crc32.ChecksumIEEE([]byte(strings.Join(args, " ")))
+	return &age.Stanza{Type: kind, Args: append(args, fmt.Sprintf("%08x", crc))}
+}
+
+// findMetadata returns the metadata among the stanzas of a header, or nil if another program has
+// encrypted the file.
+func findMetadata(stanzas []*age.Stanza) (*headerMetadata, error) {
+	i := slices.IndexFunc(stanzas, func(s *age.Stanza) bool { return s.Type == metadataType })
+	if i < 0 {
+		return nil, nil
+	}
+	args := stanzas[i].Args
+	if len(args) != 7 {
+		return nil, errBadMetadata
+	}
+
+	// An argument that does not parse is caught below, because it is not formatted the same way
+	// again.
+	m := &headerMetadata{Info: backup.Info{Source: args[0], Keys: UnknownKeys}, recipients: args[5]}
+	_, _ = fmt.Sscanf(args[1], "%d.%d.%d", &m.Place.Inode, &m.Place.Born, &m.Place.Path)
+	rev, _ := strconv.ParseUint(args[2], 10, 64)
+	stamp, _ := strconv.ParseUint(args[3], 10, 64)
+	m.Rev, m.Stamp = engine.Rev(rev), engine.Stamp(stamp)
+	m.Created, _ = time.Parse(time.RFC3339Nano, args[4])
+	if !slices.Equal(m.stanza().Args, args) {
+		return nil, errBadMetadata
+	}
+
+	if err := m.readHistory(stanzas); err != nil {
+		return nil, err
+	}
+
+	i = slices.IndexFunc(stanzas, func(s *age.Stanza) bool { return s.Type == provenanceType })
+	if i < 0 {
+		return m, nil
+	}
+	args = stanzas[i].Args
+	if len(args) != 4 {
+		return nil, errBadMetadata
+	}
+
+	m.Provenance.Location, m.Provenance.Restored = manifest.ParseLocation(args[0]), manifest.ParseRestore(args[1])
+	m.Provenance.Settings, _ = strconv.ParseUint(args[2], 16, 64)
+	if !slices.Equal(m.provenanceStanza().Args, args) {
+		return nil, errBadMetadata
+	}
+	return m, nil
+}
+
+// ReadHeaderMetadata describes an encrypted snapshot by what can be read without the private key:
+// its header and its checksum file. recipients is the Digest of its Recipients. If another program
+// has encrypted the file, the error is ErrLocked.
+func ReadHeaderMetadata(path string) (info backup.Info, recipients string, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return info, "", err
+	}
+	defer f.Close()
+	file, err := f.Stat()
+	if err != nil {
+		return info, "", err
+	}
+
+	d := &decoder{name: filepath.Base(path)}
+	_, err = d.stream(bufio.NewReader(f)) // fails after the header, for lack of a key
+	sum, _ := readChecksum(path)          // the metadata is of use without it
+	switch {
+	case sum.hasComment && sum.size != file.Size():
+		reason := fmt.Sprintf("its %s file says that it had %d bytes", ChecksumSuffix, sum.size)
+		return info, "", &engine.CorruptError{File: d.name, Offset: min(sum.size, file.Size()), Reason: reason}
+	case sum.hasComment && d.metadata == nil && errors.Is(err, ErrLocked): // kvsh has written the file, so it had metadata
+		return info, "", d.classify(errBadMetadata, 0)
+	case d.metadata == nil:
+		return info, "", err
+	case sum.isFromInfoFile && d.metadata.Provenance == manifest.Provenance{}:
+		return info, "", d.classify(errBadMetadata, 0)
+	}
+
+	info = d.metadata.Info
+	info.Path, info.Size = path, file.Size()
+	if sum.hasComment {
+		info.Keys = sum.keys
+	}
+	return info, d.metadata.recipients, nil
+}
+
+// check returns an error if the metadata does not describe the decrypted snapshot. m may be nil.
+func (m *headerMetadata) check(name string, content backup.Info) error {
+	if m == nil || slices.Equal(stateArgs(m.Info), stateArgs(content)) {
+		return nil
+	}
+	return &engine.CorruptError{File: name, Reason: "the label in the age header describes another snapshot than the file contains"}
+}
+
+// A metadataRecipient is a recipient that also adds the metadata to the header, and keeps the file
+// key for reading the file back.
+type metadataRecipient struct {
+	age.Recipient
+	metadata headerMetadata
+	fileKey  []byte
+}
+
+// WrapWithLabels implements age.RecipientWithLabels. age uses these labels to
+// keep post-quantum and classic recipients apart.
+func (m *metadataRecipient) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, properties []string, err error) {
+	m.fileKey = slices.Clone(fileKey)
+	if r, ok := m.Recipient.(age.RecipientWithLabels); ok {
+		stanzas, properties, err = r.WrapWithLabels(fileKey)
+	} else {
+		stanzas, err = m.Wrap(fileKey)
+	}
+	stanzas = append(stanzas, m.metadata.stanza(), m.metadata.provenanceStanza())
+	if HasHistory(m.metadata.Info) {
+		stanzas = append(stanzas, m.metadata.historyStanza())
+	}
+	return stanzas, properties, err
+}
