@@ -79,7 +79,7 @@ func (m *backupModel) files() []string {
 
 // find returns the snapshot that restore takes. It is intact.
 func (m *backupModel) find(when times.Moment) (string, error) {
-	newest, err := backups.Newest(m.path("b"), &backups.Request{At: when, For: []string{m.s.Path()}})
+	newest, err := backups.Newest(m.path("b"), &backups.Request{At: when, Databases: []string{m.s.Path()}})
 	if err == nil {
 		err = newest.Verify(m.t.Context(), nil)
 	}

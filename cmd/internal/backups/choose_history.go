@@ -35,9 +35,9 @@ func (o *Request) olderWithHistory(chosen Backup, all []Backup) string {
 }
 
 // nextWithHistory returns the first snapshot after --at, if there is only one series and the
-// history of that snapshot reaches back to --at. Otherwise it returns the zero Backup. isFirst
+// history of that snapshot reaches back to --at. Otherwise it returns the zero Backup. isOldest
 // means that no file can have an earlier state.
-func (o *Request) nextWithHistory(f choiceInput) (next Backup, isFirst bool) {
+func (o *Request) nextWithHistory(f choiceInput) (next Backup, isOldest bool) {
 	if o.At.IsNow() {
 		return Backup{}, false
 	}

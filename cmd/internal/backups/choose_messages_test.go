@@ -13,7 +13,7 @@ import (
 // Each question names its cause, and offers both files and --latest.
 func TestQuestion(t *testing.T) {
 	all := slices.Concat(saves(at(1, 1, 1), 3), saves(at(2, 1, 1), 2, 1))
-	o := Request{For: []string{"app.kv"}}
+	o := Request{Databases: []string{"app.kv"}}
 	for why, text := range map[reason]string{
 		diverged:         "each has writes that the other lacks",
 		separateSeries:   "different copies of one database",
@@ -38,7 +38,7 @@ func TestExplainChoice(t *testing.T) {
 	renamed, unrelated := app, secondCopy
 	renamed.Name = "renamed"
 	unrelated.Source = "new-2"
-	latest := Request{Latest: true, For: []string{"app.kv"}}
+	latest := Request{Latest: true, Databases: []string{"app.kv"}}
 
 	for _, test := range []struct {
 		request     Request

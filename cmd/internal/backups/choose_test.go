@@ -56,7 +56,7 @@ func TestChoose(t *testing.T) {
 		app, moved, copied, secondCopy = at(1, 1, 1), at(1, 1, 2), at(2, 1, 2), at(2, 1, 1)
 		testRestore, newMachine        = restoredFrom(1, secondCopy), restoredFrom(2, at(2, 2, 1))
 		recreated, server              = secondCopy, app
-		latest                         = Request{Latest: true, For: []string{"app.kv"}}
+		latest                         = Request{Latest: true, Databases: []string{"app.kv"}}
 		atRev2                         = Request{At: times.Moment{Rev: 2}}
 		join                           = slices.Concat[[]Backup]
 	)
@@ -165,7 +165,7 @@ func TestChoose(t *testing.T) {
 			files: join(saves(app, 1), unreadableFile(2, ErrLocked)), db: app, want: problems(mayBeUnreadable, 2, 0),
 		},
 		"says --latest for a revision before the first backup": {
-			files: saves(app, 3, 4), request: Request{Latest: true, For: latest.For, At: atRev2.At}, want: problems(tooEarly, 3, 0),
+			files: saves(app, 3, 4), request: Request{Latest: true, Databases: latest.Databases, At: atRev2.At}, want: problems(tooEarly, 3, 0),
 		},
 		"restored a copy, and the original saved its old state again": {
 			files: join(savedLate, saves(newMachine, 3)), want: problems(restoredCopy, 3, 2),
@@ -174,7 +174,7 @@ func TestChoose(t *testing.T) {
 			files: saves(server, 1, 3), db: server, want: takes(3),
 		},
 		"says --latest for another database": {
-			files: saves(app, 1), request: Request{Latest: true, For: []string{"other.kv"}}, want: problems(noFileWithName, 0, 0),
+			files: saves(app, 1), request: Request{Latest: true, Databases: []string{"other.kv"}}, want: problems(noFileWithName, 0, 0),
 		},
 		"says --latest after the clock was wrong": {
 			files: saves(app, 1, 50_000), request: latest, want: problems(datedInFuture, 50_000, 0),

@@ -55,9 +55,15 @@
 // remove a rule either, because nearly each one keeps some user's file or prevents a wrong restore. A user who knows that
 // the directory serves one deployment says so with --latest, which infers nothing.
 //
+// # How --keep prunes
+//
+//   - keep.go applies the retention rules, which look only at dates.
+//   - prune.go exempts the snapshots that may hold data that no other file has.
+//   - history.go spares the last snapshot with a part of the history.
+//
 // # How restore chooses
 //
-//   - source.go gathers the facts: it lists the directory, and opens the database.
+//   - source.go lists the directory, and request.go opens the database whose backups are wanted.
 //   - choose.go decides, with the rules of series.go, database.go and instance.go. The result is a
 //     snapshot, or a problem with a reason (choose_problems.go).
 //   - choose_messages.go puts the result into words.

@@ -41,8 +41,8 @@ func (r *jobRun) warnOfGrowth(all []Backup, saved Backup) {
 // because concurrent ones may just save rarely.
 func (d Database) leftBehind(all []Backup) (left Series, instances int) {
 	own := d.SeriesIn(all)
-	mayPrune := d.mayPrune(own)
-	candidates := slices.DeleteFunc(slices.Clone(own), mayPrune)
+	guard := d.newPruneGuard(own)
+	candidates := slices.DeleteFunc(slices.Clone(own), guard.mayPrune)
 	for _, s := range allSeries(all) {
 		lastRun := lastRuns(s, (*Backup).DatabaseID)[d.DatabaseID()]
 		if isInactive(lastRun, waitForDirectory) {

@@ -9,7 +9,7 @@ import (
 // --latest goes by the time of the save, warns if an earlier file has a later state, and refuses a file from the future.
 func TestLatest(t *testing.T) {
 	inWorld(t, func(w *world) {
-		o := Request{Latest: true, For: []string{"app.kv"}}
+		o := Request{Latest: true, Databases: []string{"app.kv"}}
 		w.nights(2, 9, at(1, 1, 1), at(2, 1, 1))
 		newest := &w.files[3]
 		warnings := func() (n Notices) {

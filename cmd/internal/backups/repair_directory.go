@@ -83,7 +83,7 @@ func (s *directoryScan) add(ctx context.Context, b Backup) error {
 	}
 
 	// An unencrypted file is tried even if its metadata cannot be read.
-	file, err := s.sources.FileOf(ctx, inFile(b, s.keys))
+	file, err := s.sources.FileOf(ctx, fileSource(b, s.keys))
 	if err != nil {
 		return s.skipOrFail(b, err)
 	}

@@ -31,6 +31,24 @@ func (r *jobRun) summarize(outcome string, before inventory) {
 	r.warnOfLastHistory(r.series)
 }
 
+// warnOfLastHistory names the snapshots that --keep spares for their history. Every run does so,
+// because such a file may also hold a value that the user has erased since, and believes to be
+// pruned.
+func (r *jobRun) warnOfLastHistory(series Series) {
+	if r.Keep == nil {
+		return
+	}
+	remedy := "a restore or a repair has cut the history since, so move that file to another directory"
+	if !HasHistory(r.database.Info) {
+		remedy = "add --history, or move that file away or remove it"
+	}
+	for _, b := range series.lastWithHistory(r.historyKeep) {
+		if !r.database.isManagedByUser(b) {
+			r.notices.warnf("%s has history that no later snapshot has, and --keep leaves it; %s", b.Path, remedy)
+		}
+	}
+}
+
 // countElsewhere returns how many automatically named snapshots are left that come from a copy of
 // the database, or from before it was moved.
 func (r *jobRun) countElsewhere(before inventory) (n int64) {
@@ -56,11 +74,11 @@ func (r *jobRun) countWaiting() (n int64) {
 		return 0
 	}
 	d := r.database
-	mayPrune := d.mayPrune(r.series)
+	guard := d.newPruneGuard(r.series)
 	for _, b := range r.Keep.notKept(r.series) {
 		isOfEarlierCopy := d.isAtLocationOf(b) && !sameDirectory(&d.Backup, &b)
-		staysAnyway := b.Name != d.Name || b.isEncodedByUser() || d.isBehind(b)
-		if isOfEarlierCopy && !staysAnyway && !mayPrune(b) {
+		staysAnyway := d.isManagedByUser(b) || d.isBehind(b)
+		if isOfEarlierCopy && !staysAnyway && !guard.mayPrune(b) {
 			n++
 		}
 	}

@@ -15,118 +15,185 @@ import (
 	"kvsh/engine/transfer"
 )
 
-// savedOutline describes the history that a snapshot gets. A write may have created a lost database again before it was restored.
-// Its log then begins at revision 1, but lacks the history of the backup. The snapshot begins with the state of that revision, so
-// that --keep can see the cut.
-func (s *Server) savedOutline(ctx context.Context) (transfer.Outline, error) {
-	o, err := s.Outline(ctx)
-	restored := manifest.ProvenanceIn(s.settings).Restored.Stamp
-	if err != nil || o.Base > 0 || restored == 0 {
-		return o, err
-	}
-	first, err := s.Commit(ctx, 1)
-	if first.Stamp > restored {
-		o.Base, o.Stamp = first.Rev, first.Stamp
-	}
-	return o, err
+// This file saves a snapshot with history of a Server, which is a database on Redis or etcd. The
+// snapshot must look as if it came from a local database. It is made in two phases:
+//
+//  1. Read the server's log of commits into a transfer.Builder, which sorts it.
+//  2. Write the newest version of each key to the snapshot, and then the sorted history.
+//
+// Other clients keep working meanwhile. If retention trims the log during the first phase, nothing
+// has been written yet, so that phase starts again. If the command forget erases values from the
+// history at any time, the snapshot fails.
+//
+// A transfer.Outline gives the bounds of a history: the revision (Base) and timestamp (Stamp) of
+// the state before its first commit, and the values that forget has erased from it (Erasures).
+
+// A pendingSnapshot is a snapshot whose log has been read, but of which nothing is written yet.
+type pendingSnapshot struct {
+	options table.Options     // the properties of the file, including its revision
+	bounds  transfer.Outline  // as they were before the log was read
+	history *transfer.Builder // must be closed
 }
 
-// manifestOf returns what the manifest of a directory would say about the history up to a revision.
-func (s *Server) manifestOf(o transfer.Outline, rev engine.Rev) *manifest.Manifest {
-	man := &manifest.Manifest{Ident: s.identity, Settings: slices.Clone(s.settings), HistoryFrom: o.Base + 1, HistoryStamp: o.Stamp}
-	if o.IsTrimmed {
+// writeWithHistory writes a snapshot of the revision at, with its history, to the writer that begin
+// returns. It calls begin at most once.
+func (s *Server) writeWithHistory(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
+	const maxTries = 10
+	snapshot, err := s.readLog(ctx, at)
+	for try := 1; try < maxTries && errors.Is(err, engine.ErrHistoryGone); try++ {
+		snapshot, err = s.readLog(ctx, at)
+	}
+	if err != nil {
+		return backup.Info{}, err
+	}
+	defer snapshot.history.Close()
+
+	return backup.WriteStream(snapshot.options, begin, func(out *table.Writer) error {
+		return s.writeContent(ctx, snapshot, out)
+	})
+}
+
+// readLog is the first phase. It reads the commits up to the revision at. If the log has been
+// trimmed past a commit that it needs, the error is engine.ErrHistoryGone.
+func (s *Server) readLog(ctx context.Context, at engine.Rev) (*pendingSnapshot, error) {
+	bounds, err := s.historyBounds(ctx)
+	if err != nil {
+		return nil, err
+	}
+	options, err := s.snapshotOptions(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	rev := options.SnapshotRev
+	if rev < bounds.Base {
+		return nil, history.Gone(rev, bounds.Base, bounds.Stamp)
+	}
+
+	described := s.manifestOf(bounds, rev)
+	options.History = table.History{From: described.HistoryFrom, Stamp: described.HistoryStamp}
+	options.Settings = string(manifest.AppendSettings(nil, described.Settings))
+
+	builder := &transfer.Builder{Base: bounds.Base, Origin: s.writerID}
+	step := progress.Begin(ctx, progress.Progress{Doing: "read the log", Total: int64(rev - bounds.Base)})
+	staysOnServer := func(change transfer.Change) bool { return isServerOnly(change.New.Key) }
+	err = s.EachCommit(ctx, bounds.Base, rev, func(commit engine.Commit, changes []transfer.Change) error {
+		progress.Add(step, 1)
+		return builder.AddCommit(commit, slices.DeleteFunc(changes, staysOnServer))
+	})
+	if err != nil {
+		builder.Close()
+		return nil, err
+	}
+	return &pendingSnapshot{options: options, bounds: bounds, history: builder}, nil
+}
+
+// writeContent is the second phase. It writes the state of the snapshot, and then its history.
+func (s *Server) writeContent(ctx context.Context, snapshot *pendingSnapshot, out *table.Writer) error {
+	// The history needs to see the newest version of every key. A version that had expired belongs
+	// only to the history, and not to the state.
+	writeVersion := func(version table.Version, isInState bool) error {
+		if err := snapshot.history.AddNewest(version, isInState); err != nil {
+			return err
+		}
+		if !isInState {
+			return nil
+		}
+		version.Origin = s.writerID
+		return out.Add(&version)
+	}
+	if err := s.eachNewest(ctx, snapshot.options, writeVersion); err != nil {
+		return err
+	}
+
+	if err := s.checkNothingErased(ctx, snapshot); err != nil {
+		return err
+	}
+	return snapshot.history.Finish(ctx, out)
+}
+
+// checkNothingErased returns an error if forget has changed the history of a snapshot since its
+// bounds were read. The parts that were read before and after that would not fit together.
+func (s *Server) checkNothingErased(ctx context.Context, snapshot *pendingSnapshot) error {
+	erasures, err := s.Erasures(ctx)
+	for _, erasure := range erasures {
+		affectsSnapshot := erasure.First <= snapshot.options.SnapshotRev
+		if affectsSnapshot && !slices.Contains(snapshot.bounds.Erasures, erasure) {
+			return engine.Errorf(engine.ErrUnavailable,
+				"forget has erased values while the history was being read; run the command again")
+		}
+	}
+	return err
+}
+
+// historyBounds returns the bounds of the history that a snapshot gets. They are the bounds of the
+// server's log, with one exception.
+//
+// Suppose that a database is lost, a write creates it again, and the user then restores a backup
+// into it. Its log begins at revision 1 and so looks complete, but it lacks the history in the
+// backup. --keep would then prune that backup. To show that history is missing, the snapshot's
+// history begins after revision 1.
+func (s *Server) historyBounds(ctx context.Context) (transfer.Outline, error) {
+	bounds, err := s.Outline(ctx)
+	if err != nil {
+		return transfer.Outline{}, err
+	}
+	restoredStamp := manifest.ProvenanceIn(s.settings).Restored.Stamp
+	wasRestored := restoredStamp != 0
+	looksComplete := bounds.Base == 0
+	if !wasRestored || !looksComplete {
+		return bounds, nil
+	}
+
+	first, err := s.Commit(ctx, 1)
+	if err != nil {
+		return transfer.Outline{}, err
+	}
+	isNewerThanBackup := first.Stamp > restoredStamp
+	if isNewerThanBackup {
+		bounds.Base, bounds.Stamp = first.Rev, first.Stamp
+	}
+	return bounds, nil
+}
+
+// manifestOf returns the manifest that a local database would have for the same history, up to the
+// revision rev.
+func (s *Server) manifestOf(bounds transfer.Outline, rev engine.Rev) *manifest.Manifest {
+	man := &manifest.Manifest{
+		Ident:        s.identity,
+		Settings:     slices.Clone(s.settings),
+		HistoryFrom:  bounds.Base + 1,
+		HistoryStamp: bounds.Stamp,
+	}
+	if bounds.IsTrimmed {
 		man.MarkTrimmed()
 	}
-	if o.Expired.After(o.Stamp.Time()) {
-		man.SetPurged(rev, o.Expired)
+
+	// The server may have removed expired keys that the states in this history still had.
+	if bounds.Expired.After(bounds.Stamp.Time()) {
+		man.SetPurged(rev, bounds.Expired)
 	}
-	man.SetErasures(slices.DeleteFunc(slices.Clone(o.Erasures), func(e engine.Erasure) bool { return e.First > rev }))
+	man.SetErasures(filter(bounds.Erasures, func(e engine.Erasure) bool { return e.First <= rev }))
 	return man
 }
 
-// historySummary returns the summary to compare with the snapshots of the database. It is zero without WithHistory.
+// historySummary returns the summary that a snapshot of the revision rev would have, so that a
+// backup job can tell whether its last snapshot is up to date. It is zero unless s.WithHistory is
+// set.
 func (s *Server) historySummary(ctx context.Context, rev engine.Rev) (manifest.History, error) {
 	if !s.WithHistory {
 		return manifest.History{}, nil
 	}
-	outline, err := s.savedOutline(ctx)
-	summary := s.manifestOf(outline, rev).History()
-	if len(outline.Erasures) > 0 {
-		// On a server, forget makes no new copy, and may make no revision. So any snapshot may still have an erased value.
-		summary.Copy = 0
-	}
-	return summary, err
-}
-
-// writeWithHistory is WriteSnapshotFunc for WithHistory. The log is read before anything is written, so the snapshot can start
-// again if a trim overtakes it.
-func (s *Server) writeWithHistory(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (info backup.Info, err error) {
-	const maxTries = 10
-	hasBegun := false
-	for range maxTries {
-		info, err = s.tryWithHistory(ctx, at, func(known backup.Info) (io.Writer, error) {
-			hasBegun = true
-			return begin(known)
-		})
-		if hasBegun || !errors.Is(err, engine.ErrHistoryGone) {
-			break
-		}
-	}
-	return info, err
-}
-
-func (s *Server) tryWithHistory(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
-	outline, err := s.savedOutline(ctx)
+	bounds, err := s.historyBounds(ctx)
 	if err != nil {
-		return backup.Info{}, err
+		return manifest.History{}, err
 	}
-	o, err := s.snapshotOptions(ctx, at)
-	if err != nil {
-		return backup.Info{}, err
-	}
-	if o.SnapshotRev < outline.Base {
-		return backup.Info{}, history.Gone(o.SnapshotRev, outline.Base, outline.Stamp)
-	}
-	man := s.manifestOf(outline, o.SnapshotRev)
-	o.History = table.History{From: man.HistoryFrom, Stamp: man.HistoryStamp}
-	o.Settings = string(manifest.AppendSettings(nil, man.Settings))
 
-	past := &transfer.Builder{Base: outline.Base, Origin: s.writerID}
-	defer past.Close()
-	step := progress.Begin(ctx, progress.Progress{Doing: "read the log", Total: int64(o.SnapshotRev - outline.Base)})
-	err = s.EachCommit(ctx, outline.Base, o.SnapshotRev, func(c engine.Commit, changes []transfer.Change) error {
-		progress.Add(step, 1)
-		return past.AddCommit(c, slices.DeleteFunc(changes, func(c transfer.Change) bool { return isServerOnly(c.New.Key) }))
-	})
-	if err != nil {
-		return backup.Info{}, err
+	summary := s.manifestOf(bounds, rev).History()
+	if len(bounds.Erasures) > 0 {
+		// On a server, forget changes no copy ID, and may make no revision. So any snapshot may still
+		// have an erased value. A summary that matches no snapshot makes the job save a new one.
+		const matchesNoCopy = 0
+		summary.Copy = matchesNoCopy
 	}
-	return backup.WriteStream(o, begin, func(w *table.Writer) error {
-		err := s.eachNewest(ctx, o, func(v table.Version, isInState bool) error {
-			if err := past.AddNewest(v, isInState); err != nil || !isInState {
-				return err
-			}
-			v.Origin = s.writerID
-			return w.Add(&v)
-		})
-		if err != nil {
-			return err
-		}
-		if err := s.checkNotErasedSince(ctx, outline, o.SnapshotRev); err != nil {
-			return err
-		}
-		return past.Finish(ctx, w)
-	})
-}
-
-// checkNotErasedSince returns an error if forget has changed the history up to a revision. What was read before and after that
-// would not fit together.
-func (s *Server) checkNotErasedSince(ctx context.Context, before transfer.Outline, rev engine.Rev) error {
-	erasures, err := s.Erasures(ctx)
-	for _, e := range erasures {
-		if e.First <= rev && !slices.Contains(before.Erasures, e) {
-			return engine.Errorf(engine.ErrUnavailable, "forget has erased values while the history was being read; run the command again")
-		}
-	}
-	return err
+	return summary, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
+	"kvsh/engine/local"
 
 	"filippo.io/age"
 )
@@ -27,6 +28,35 @@ type DB interface {
 	Snapshot(ctx context.Context, path string) (backup.Info, error)
 	WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error)
 	WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error)
+}
+
+// WithHistory is a DB whose snapshots also hold its history.
+type WithHistory struct {
+	*local.DB
+	Path string // of the database
+}
+
+// Snapshot implements DB.
+func (db WithHistory) Snapshot(ctx context.Context, path string) (saved backup.Info, err error) {
+	err = backup.SaveStream(path, db.Path, func(out io.Writer) error {
+		_, err := db.WriteSnapshot(ctx, out, engine.Newest)
+		return err
+	}, func(temp string) (err error) {
+		saved, err = Verify(ctx, temp, nil)
+		return err
+	})
+	saved.Path = path
+	return saved, err
+}
+
+// WriteSnapshot implements DB.
+func (db WithHistory) WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error) {
+	return db.WriteSnapshotFunc(ctx, at, func(backup.Info) (io.Writer, error) { return out, nil })
+}
+
+// WriteSnapshotFunc implements DB.
+func (db WithHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
+	return db.WriteSnapshotWithHistoryAt(ctx, at, begin)
 }
 
 // Write writes a snapshot of db to out, encrypted if there are recipients.

@@ -1,0 +1,201 @@
+package backups
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/manifest"
+)
+
+// This file decides which snapshots "snapshot save DIR --keep" deletes. It looks only at the Series
+// of the Database that is being saved, which lists its backups newest first. The retention rules
+// (KeepRules) go by date alone, so three precautions protect the files that may be irreplaceable:
+//
+//  1. A pruneGuard exempts files from the rules, for example if they may belong to another copy.
+//  2. Snapshots with changes that a restore has discarded are counted separately.
+//  3. A snapshot stays if it is needed to recognize those snapshots in the next run.
+//
+// States are compared by their Stamp, which is the timestamp of their last commit.
+
+const day = 24 * time.Hour
+
+// A series may include snapshots from another directory or path. If that database is still in use,
+// its next backup will show it. So its snapshots are pruned only after this long without a backup.
+const (
+	waitForDirectory = 2 * day  // another directory at this path, as before a restore
+	waitForPath      = 30 * day // this directory at another path, as before a move
+)
+
+// waitAfterLoss is how long the user has to notice what a repair has lost, and to copy it back from
+// a snapshot.
+const waitAfterLoss = 30 * day
+
+// snapshotsToPrune returns the snapshots that --keep deletes from own, which is the series of d.
+func (d Database) snapshotsToPrune(own Series, rules KeepRules) []Backup {
+	if rules == nil {
+		return nil
+	}
+	guard := d.newPruneGuard(own)
+
+	// The restore may have been a mistake. So the snapshots of the restored database must never
+	// displace the only file with the discarded changes.
+	discarded := d.discardedByRestore(own)
+	continued := filter(own, func(b Backup) bool { return !discarded.has(&b) })
+	toPrune := slices.Concat(
+		rules.notKept(filter(continued, guard.mayPrune)),
+		rules.notKept(filter(discarded, guard.mayPrune)),
+	)
+	return d.spareRestoreEvidence(own, discarded, toPrune)
+}
+
+// A pruneGuard decides to which snapshots of a series the retention rules apply. Snapshots record
+// their host and path as hashes, which are the keys of the maps.
+type pruneGuard struct {
+	db         Database
+	otherHosts map[uint64]bool // the hosts in the series, other than the host of db
+
+	// These say when the backup job last ran for each directory and path in the series.
+	lastRunOfDirectory map[instance]time.Time
+	lastRunAtPath      map[uint64]time.Time
+
+	// newestAtPath has the file with the newest snapshot from each path.
+	newestAtPath map[uint64]string
+}
+
+func directoryOf(b *Backup) instance { return b.instance().directory() }
+func pathHashOf(b *Backup) uint64    { return b.Provenance.Location.Path }
+func hostHashOf(b *Backup) uint64    { return b.Provenance.Location.Host }
+
+func (d Database) newPruneGuard(own Series) pruneGuard {
+	const unknownHost = 0
+	guard := pruneGuard{
+		db:                 d,
+		otherHosts:         make(map[uint64]bool),
+		lastRunOfDirectory: lastRuns(own, directoryOf),
+		lastRunAtPath:      lastRuns(own, pathHashOf),
+		newestAtPath:       make(map[uint64]string),
+	}
+	for _, b := range slices.Backward(own) {
+		guard.newestAtPath[pathHashOf(&b)] = b.Path
+		host := hostHashOf(&b)
+		if host != unknownHost && host != hostHashOf(&d.Backup) {
+			guard.otherHosts[host] = true
+		}
+	}
+	return guard
+}
+
+// mayPrune reports whether the retention rules apply to a snapshot of the series.
+func (g pruneGuard) mayPrune(b Backup) bool {
+	switch {
+	case g.db.isManagedByUser(b), g.mayBeFromClone(b):
+		return false
+	case g.db.recentlyLostStateOf(b):
+		return false
+	case g.db.isBehind(b):
+		// The database is an incomplete replica, so b has data that it still lacks.
+		return false
+	}
+
+	isSameDirectory := sameDirectory(&g.db.Backup, &b)
+	isSamePath := g.db.hasPathOf(b)
+	switch {
+	case isSameDirectory && isSamePath:
+		return true
+	case isSamePath:
+		return isInactive(g.lastRunOfDirectory[directoryOf(&b)], waitForDirectory)
+	case isSameDirectory:
+		// The last snapshot from before a move stays for good.
+		path := pathHashOf(&b)
+		return b.Path != g.newestAtPath[path] && isInactive(g.lastRunAtPath[path], waitForPath)
+	}
+	return false
+}
+
+// mayBeFromClone reports whether b may come from a clone of the virtual machine, which has the same
+// directory on another host. If the series has a third host name, the names evidently mean nothing,
+// as in containers.
+func (g pruneGuard) mayBeFromClone(b Backup) bool {
+	return len(g.otherHosts) == 1 && g.otherHosts[hostHashOf(&b)]
+}
+
+// isManagedByUser reports whether --keep never removes b, because the file is not named after the
+// database, or the user has compressed or encrypted it.
+func (d Database) isManagedByUser(b Backup) bool { return b.Name != d.Name || b.isEncodedByUser() }
+
+// isEncodedByUser reports whether the user has compressed or encrypted the file. The files that
+// kvsh encrypts record their recipients.
+func (b *Backup) isEncodedByUser() bool { return b.Encoding != Plain && b.Recipients == "" }
+
+// recentlyLostStateOf reports whether b has a state that a repair could not recover, and
+// waitAfterLoss has not passed yet.
+func (d Database) recentlyLostStateOf(b Backup) bool {
+	// A repair records the lost revisions twice. A later restore or repair may drop the gap along
+	// with the history, but it keeps the loss mark.
+	isInGap := slices.ContainsFunc(d.gaps, func(gap engine.Gap) bool {
+		return gap.Inexact && gap.Has(b.Rev)
+	})
+	isMarked := slices.ContainsFunc(d.lossMarks, func(mark manifest.LossMark) bool {
+		return mark.First <= b.Rev && b.Rev <= mark.Last
+	})
+
+	// A repair creates a new directory, so d.Created is no earlier than the last repair.
+	isRecent := time.Since(d.Created) < waitAfterLoss
+	return (isInGap || isMarked) && isRecent
+}
+
+// discardedByRestore returns the snapshots in own with changes that a restore has discarded. Here,
+// these are the snapshots of Tuesday and Wednesday:
+//
+//	Mon   Tue   Wed   (restore of Mon)   Thu   Fri
+//
+// A database and each of its snapshots record the last restore in Provenance.Restored. Going back
+// through the series, that field changes wherever a restore took place.
+func (d Database) discardedByRestore(own Series) Series {
+	var discarded Series
+	restore := d.Provenance.Restored
+
+	// survivesUpTo is the last commit that has survived all the restores passed so far.
+	survivesUpTo := engine.Stamp(math.MaxUint64)
+	for _, b := range own {
+		isBeforeRestore := b.Provenance.Restored != restore
+		if isBeforeRestore {
+			survivesUpTo = min(survivesUpTo, restore.Stamp)
+			restore = b.Provenance.Restored
+		}
+		if b.Stamp > survivesUpTo || d.hasDiscarded(&b) {
+			discarded = append(discarded, b)
+		}
+	}
+	return discarded
+}
+
+// spareRestoreEvidence returns toPrune without the snapshots that discardedByRestore will need in
+// the next run. A database may record only its last restore, so an earlier restore is known only
+// from the snapshots that followed it:
+//
+//	Mon   Tue   (restore of Mon)   Wed   Thu   (restore of Thu)   Fri
+//
+// Only Wed and Thu show that Tue has discarded changes. If both were pruned, the next run would
+// take Tue for an ordinary old snapshot, and prune it too. So the newer of the two stays.
+func (d Database) spareRestoreEvidence(own, discarded, toPrune Series) Series {
+	stays := func(b Backup) bool { return !toPrune.has(&b) }
+	for _, b := range filter(discarded, stays) {
+		isKnownToDatabase := b.Stamp > d.Provenance.Restored.Stamp
+		if isKnownToDatabase || d.isManagedByUser(b) {
+			continue
+		}
+
+		newer := own[:own.index(&b)]
+		evidence := filter(newer, func(later Backup) bool {
+			return !sameRestore(&later, &b) && b.Stamp > later.Provenance.Restored.Stamp
+		})
+		if len(evidence) > 0 && !slices.ContainsFunc(evidence, stays) {
+			spared := evidence[0]
+			toPrune = filter(toPrune, func(other Backup) bool { return other.Path != spared.Path })
+		}
+	}
+	return toPrune
+}
