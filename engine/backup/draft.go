@@ -13,20 +13,29 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A draft is the state that RestoreInPlace is about to install. For Options.Amend, its tables move to a database of their own
-// inside NAME.new. NAME.new has no manifest meanwhile, so after a crash the next replacement clears it like any unfinished one.
+// A draft is the state that RestoreInPlace is about to install. It is a set of tables in the
+// directory NAME.new, which has no manifest yet. So after a crash, the next replacement clears that
+// directory like any unfinished one.
+//
+// Options.Amend can only write to a real database. If it asks for one, the tables move into a
+// scratch database inside NAME.new, and finalManifest takes them back.
 type draft struct {
 	Options
 	snapshot *table.Table
-	fresh    *vfs.Dir
-	man      *manifest.Manifest // of the state; out of date while db is set
-	db       *vfs.Dir           // at manifest.DraftDir, or nil if the tables are in their final place
+	dir      *vfs.Dir // NAME.new
+
+	// man describes the state. It is out of date while the tables are in the scratch database.
+	man *manifest.Manifest
+
+	isInScratch    bool // the tables are in the scratch database, at manifest.DraftDir
+	hasFoundDamage bool // Amend has returned engine.ErrDamaged, and is not called again
 }
 
-// unpack makes the state that of the snapshot.
+// unpack writes the tables of the snapshot to d.dir, and makes them the state.
 func (d *draft) unpack(ctx context.Context) error {
-	tables, err := unpack.State(ctx, d.snapshot, d.fresh, d.Clock())
-	d.man, d.db = newCopy(d.snapshot, tables, d.Options), nil
+	tables, err := unpack.State(ctx, d.snapshot, d.dir, d.Clock())
+	d.man = newCopy(d.snapshot, tables, d.Options)
+	d.isInScratch = false
 	return err
 }
 
@@ -43,62 +52,80 @@ func (d *draft) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// amend calls Amend. If that finds damage, amend discards what it has written, and does not call it again.
+// amend calls Amend, if there is one. If Amend finds damage, all that it has written is discarded.
 func (d *draft) amend(ctx context.Context) error {
-	if d.Amend == nil {
+	if d.Amend == nil || d.hasFoundDamage {
 		return nil
 	}
-	err := d.Amend(d.open)
+	err := d.Amend(d.openScratch)
 	if !errors.Is(err, engine.ErrDamaged) {
-		return d.fresh.WithUserPaths(err)
+		return d.dir.WithUserPaths(err)
 	}
-	d.Amend = nil
-	if d.db == nil {
+
+	d.hasFoundDamage = true
+	if !d.isInScratch {
 		return nil
 	}
-	if err := RemoveTree(d.fresh, table.Dir); err != nil {
+	// Start again from the snapshot. The scratch database is inside tables/.
+	if err := RemoveTree(d.dir, table.Dir); err != nil {
 		return err
 	}
 	return d.unpack(ctx)
 }
 
-// open returns the path of a database that has the state.
-func (d *draft) open() (path string, err error) {
-	if d.db != nil {
-		return d.db.Path(), nil
-	}
-	d.db = vfs.At(d.FS, d.fresh.SystemPath(manifest.DraftDir))
-	d.db.OnCreate = d.fresh.OnCreate
-	if err := manifest.MakeFolders(d.fresh, manifest.DraftDir); err != nil {
-		return "", err
-	}
-	if err := manifest.Create(d.db, d.man, d.BootOf(d.db)); err != nil {
-		return "", err
-	}
-	return d.db.Path(), d.moveTables(".", manifest.DraftDir)
+// scratchDir returns the directory of the scratch database, which need not exist.
+func (d *draft) scratchDir() *vfs.Dir {
+	scratch := vfs.At(d.FS, d.dir.SystemPath(manifest.DraftDir))
+	scratch.OnCreate = d.dir.OnCreate
+	return scratch
 }
 
-// close takes the tables back from the database of open, and removes the rest. So its commits become part of the state, and leave no
-// history.
-func (d *draft) close() (err error) {
-	if d.db == nil {
-		return nil
+// openScratch returns the path of a database that has the state. The first call creates it.
+func (d *draft) openScratch() (path string, err error) {
+	scratch := d.scratchDir()
+	if d.isInScratch {
+		return scratch.Path(), nil
 	}
-	if d.man, err = manifest.Read(d.db); err != nil {
-		return err
+
+	d.isInScratch = true
+	if err := manifest.MakeFolders(d.dir, manifest.DraftDir); err != nil {
+		return "", err
 	}
-	d.man.Flushed.NoSum, d.man.Flushed.Sum, d.man.HistoryBytes = true, 0, 0
+	if err := manifest.Create(scratch, d.man, d.BootOf(scratch)); err != nil {
+		return "", err
+	}
+	return scratch.Path(), d.moveTables(".", manifest.DraftDir)
+}
+
+// finalManifest ends the draft, and returns the manifest for the tables in d.dir. If there is a
+// scratch database, it takes the tables back and removes the rest. So the commits of Amend become
+// part of the state, and leave no history.
+func (d *draft) finalManifest() (*manifest.Manifest, error) {
+	if !d.isInScratch {
+		return d.man, nil
+	}
+	man, err := manifest.Read(d.scratchDir())
+	if err != nil {
+		return nil, err
+	}
+
+	// The log of the scratch database is about to be removed. So the manifest must neither expect
+	// the next record to continue the checksum of that log, nor count its bytes as history.
+	man.Flushed.NoSum, man.Flushed.Sum = true, 0
+	man.HistoryBytes = 0
+	d.man = man
+
 	if err := d.moveTables(manifest.DraftDir, "."); err != nil {
-		return err
+		return nil, err
 	}
-	return errors.Join(RemoveTree(d.fresh, manifest.DraftDir), d.fresh.SyncDir(table.Dir))
+	return man, errors.Join(RemoveTree(d.dir, manifest.DraftDir), d.dir.SyncDir(table.Dir))
 }
 
 // moveTables moves the tables of the state between two directories in NAME.new.
 func (d *draft) moveTables(from, to string) error {
 	for _, line := range d.man.Tables {
 		name := table.FileName(line.Ref.ID)
-		if err := d.fresh.Rename(ospath.Join(from, name), ospath.Join(to, name)); err != nil {
+		if err := d.dir.Rename(ospath.Join(from, name), ospath.Join(to, name)); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,115 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"kvsh/engine/internal/digest"
+	"kvsh/engine/internal/unpack"
+	"kvsh/engine/log"
+	"kvsh/engine/manifest"
+	"kvsh/engine/ospath"
+	"kvsh/engine/table"
+	"kvsh/engine/vfs"
+)
+
+// This file creates a database from a snapshot that arrives as a stream, which is how a replica
+// gets its first copy. A new database is built at its final path, in a directory that BeginRestore
+// has locked. To replace a database, Replace provides a directory beside it, and then swaps the
+// two.
+
+// Receive creates a copy of a database at path from a snapshot that it reads from in. begin may
+// refuse the manifest of the copy or change it. If there is a database at path, Receive returns
+// engine.ErrExists, unless replace is set. Then the copy replaces the database, and kept is its new
+// path. Before that, Receive calls complete with the path where the copy was made.
+func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin func(*manifest.Manifest) error, complete func(path string) error, o Options) (kept string, err error) {
+	o.FS = vfs.OrOS(o.FS)
+	path = ospath.Clean(ResolveLinks(path))
+
+	if replace && manifest.Exists(vfs.At(o.FS, path)) {
+		prepare := func(newDir *vfs.Dir, unlock func()) error {
+			if err := receiveInto(ctx, in, newDir, begin, o); err != nil {
+				return err
+			}
+			// complete may open the copy, which needs its lock.
+			unlock()
+			if err := complete(newDir.Path()); err != nil {
+				return err
+			}
+			forgetBootID(newDir)
+			return nil
+		}
+		return Replace(ctx, path, o, prepare, nil)
+	}
+
+	dir, end, err := BeginRestore(ctx, path, o)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	defer end()
+	return "", receiveInto(ctx, in, dir, begin, o)
+}
+
+// receiveInto creates a database in a locked directory from the snapshot in a stream. It lets begin
+// see the manifest before it writes that.
+func receiveInto(ctx context.Context, in io.Reader, dir *vfs.Dir, begin func(*manifest.Manifest) error, o Options) error {
+	man, err := unpackStream(ctx, in, dir, o)
+	if err != nil {
+		return err
+	}
+	if err := begin(man); err != nil {
+		return err
+	}
+	return digest.Create(ctx, dir, man, o.BootOf(dir))
+}
+
+// unpackStream verifies the snapshot in a stream, and unpacks it into tables/ of a new database. It
+// returns the manifest for that database.
+func unpackStream(ctx context.Context, in io.Reader, dir *vfs.Dir, o Options) (*manifest.Manifest, error) {
+	// A snapshot is read from both ends, so store it in a file first.
+	if err := manifest.MakeFolders(dir, table.Dir); err != nil {
+		return nil, err
+	}
+	temp := ospath.Join(table.Dir, "snapshot.tmp")
+	file, err := dir.OpenFile(temp, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	_, copyErr := io.Copy(file, in)
+	if err := vfs.Finish(file, copyErr); err != nil {
+		return nil, err
+	}
+
+	snapshot, err := OpenSnapshot(dir, temp)
+	if err != nil {
+		return nil, err
+	}
+	defer snapshot.Release()
+	if err := snapshot.VerifyChecksums(ctx); err != nil {
+		return nil, err
+	}
+	tables, err := unpack.State(ctx, snapshot, dir, o.Clock())
+	if err != nil {
+		return nil, err
+	}
+
+	// Record which copy of the database, in which directory, has sent the snapshot.
+	man := newCopy(snapshot, tables, o)
+	man.Set(manifest.SettingSender, fmt.Sprintf("%x %s", snapshot.Info.Copy, manifest.PlaceIn(man.Settings)))
+	return man, errors.Join(dir.Remove(temp), dir.SyncDir(table.Dir))
+}
+
+// forgetBootID clears the boot ID in the file MARK of a database that is about to be swapped in.
+// This process may be killed right after the swap, so the first writer must sync the parent
+// directory. The log is not empty, so recovery does that only if MARK has no boot ID.
+func forgetBootID(dir *vfs.Dir) {
+	file, _ := log.OpenMark(dir, os.O_RDWR)
+	if file == nil {
+		return
+	}
+	defer file.Close()
+	ChangeMark(file, func(m *log.Mark) { m.Boot = vfs.BootID{} })
+}
