@@ -31,7 +31,8 @@ type Request struct {
 	// preference.
 	Databases []string
 
-	// UsesDefaultDB means that the user has named no database, so Databases begins with the default.
+	// UsesDefaultDB means that the user has named no database, so Databases begins with the
+	// default.
 	UsesDefaultDB bool
 
 	// OpenServer opens a URL in Databases.

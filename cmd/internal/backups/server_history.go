@@ -190,8 +190,9 @@ func (s *Server) historySummary(ctx context.Context, rev engine.Rev) (manifest.H
 
 	summary := s.manifestOf(bounds, rev).History()
 	if len(bounds.Erasures) > 0 {
-		// On a server, forget changes no copy ID, and may make no revision. So any snapshot may still
-		// have an erased value. A summary that matches no snapshot makes the job save a new one.
+		// On a server, forget changes no copy ID, and may make no revision. So any snapshot may
+		// still have an erased value. A summary that matches no snapshot makes the job save a new
+		// one.
 		const matchesNoCopy = 0
 		summary.Copy = matchesNoCopy
 	}

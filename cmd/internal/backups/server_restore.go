@@ -82,26 +82,46 @@ type serverRestore struct {
 }
 
 // create restores into a new database.
-func (r *serverRestore) create(ctx context.Context, withHistory bool) (err error) {
-	image := &transfer.Image{Rev: r.info.Rev, Stamp: r.info.Stamp, Keep: r.keep, Identity: r.identity}
-	isWanted := liveUserKeysAnd(history.SyncFamily, history.ConflictFamily)
-	if withHistory {
-		isWanted = func(e *engine.Entry) bool { return !isServerOnly(e.Key) }
-		image.Log = func(put func(engine.Commit, iter.Seq[transfer.Change]) error) error { return r.reader.Log(ctx, put) }
-		image.Outline, err = r.reader.Outline()
-		if err != nil {
-			return err
-		}
+func (r *serverRestore) create(ctx context.Context, withHistory bool) error {
+	image, err := r.image(ctx, withHistory)
+	if err != nil {
+		return err
 	}
-	image.Newest = func(put func(engine.Entry) error) error { return r.copyKeys(ctx, isWanted, put) }
-	if err := r.addPendingNotes(ctx, withHistory && HasHistory(r.info)); err != nil {
+	if err := r.addPendingSyncMetadata(ctx, withHistory && HasHistory(r.info)); err != nil {
 		return err
 	}
 	return r.server.Restore(ctx, image)
 }
 
-// addPendingNotes makes the writes that were not synced yet keep their versions.
-func (r *serverRestore) addPendingNotes(ctx context.Context, withTombstones bool) error {
+// image describes the new database. It reads no keys yet: the server calls image.Newest to get the
+// keys, and then image.Log, if that is set, to get the commits.
+func (r *serverRestore) image(ctx context.Context, withHistory bool) (image *transfer.Image, err error) {
+	image = &transfer.Image{Rev: r.info.Rev, Stamp: r.info.Stamp, Keep: r.keep, Identity: r.identity}
+	if !withHistory {
+		isWanted := liveUserKeysAnd(history.SyncFamily, history.ConflictFamily)
+		image.Newest = func(put putEntry) error { return r.copyKeys(ctx, isWanted, put) }
+		return image, nil
+	}
+
+	// A history also needs the deleted and the expired keys.
+	isWanted := func(e *engine.Entry) bool { return !isServerOnly(e.Key) }
+	image.Newest = func(put putEntry) error { return r.copyKeys(ctx, isWanted, put) }
+	image.Log = func(put putCommit) error { return r.reader.Log(ctx, put) }
+	image.Outline, err = r.reader.Outline()
+	return image, err
+}
+
+// These are the functions with which a server receives a key and a commit.
+type (
+	putEntry  = func(engine.Entry) error
+	putCommit = func(engine.Commit, iter.Seq[transfer.Change]) error
+)
+
+// addPendingSyncMetadata handles a snapshot of a synced database with writes that were not synced
+// yet. The next sync would derive their versions from the copy that made them, which a server does
+// not record. Other versions would cause false conflicts. So this computes the metadata that sync
+// would write (package syncer calls it notes), and adds it to the keys that r.reader yields.
+func (r *serverRestore) addPendingSyncMetadata(ctx context.Context, withTombstones bool) error {
 	db, err := local.Open(r.path, local.Options{ReadOnly: true, MustExist: true})
 	if err != nil {
 		return err
@@ -114,7 +134,10 @@ func (r *serverRestore) addPendingNotes(ctx context.Context, withTombstones bool
 	if !withTombstones {
 		return syncer.PendingNotes(ctx, db, r.reader.AddNote)
 	}
-	files, path, err := db.LogFiles(ctx) // Only the unpacked history has the tombstones.
+
+	// The state of a snapshot lacks the tombstones of deleted keys. They are only in the temporary
+	// database into which db unpacks its history, so read that instead.
+	files, path, err := db.LogFiles(ctx)
 	if err != nil {
 		return err
 	}
@@ -128,7 +151,7 @@ func (r *serverRestore) addPendingNotes(ctx context.Context, withTombstones bool
 
 // refill restores into a database whose keys were all deleted.
 func (r *serverRestore) refill(ctx context.Context) error {
-	return r.server.Refill(engine.WithStampAfter(ctx, r.info.Stamp), func(put func(engine.Entry) error) error {
+	return r.server.Refill(engine.WithStampAfter(ctx, r.info.Stamp), func(put putEntry) error {
 		if err := r.copyKeys(ctx, liveUserKeysAnd(), put); err != nil {
 			return err
 		}
@@ -149,7 +172,7 @@ func liveUserKeysAnd(reserved ...string) func(*engine.Entry) bool {
 }
 
 // copyKeys passes the newest versions that are wanted to put.
-func (r *serverRestore) copyKeys(ctx context.Context, isWanted func(*engine.Entry) bool, put func(engine.Entry) error) error {
+func (r *serverRestore) copyKeys(ctx context.Context, isWanted func(*engine.Entry) bool, put putEntry) error {
 	step := progress.Begin(ctx, progress.Progress{Doing: "write", Total: r.info.Keys})
 	isCounted := liveUserKeysAnd()
 	return r.reader.Newest(ctx, func(e engine.Entry) error {
