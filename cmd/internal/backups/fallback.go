@@ -109,10 +109,12 @@ func (r *jobRun) hasCurrentValues(ctx context.Context) bool {
 	if len(r.series) == 0 {
 		return false
 	}
-	newest, now := r.series[0], &r.database
-	hasState := newest.Rev == now.Rev && newest.Stamp == now.Stamp
-	hasSettings := newest.Provenance.Settings == now.Provenance.Settings && newest.Recipients == r.To.Digest()
-	return hasState && hasSettings && !r.lacksRecoveredData(ctx, newest) && newest.Verify(ctx, nil) == nil
+	newest := r.series[0]
+	hasState := newest.Rev == r.database.Rev && newest.Stamp == r.database.Stamp
+	if !hasState || !r.hasCurrentSettings(newest) {
+		return false
+	}
+	return !r.lacksRecoveredData(ctx, newest) && newest.Verify(ctx, nil) == nil
 }
 
 // fallbackPrefix begins the lines of the last-run file that mark fallback snapshots.
