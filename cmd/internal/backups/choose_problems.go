@@ -125,8 +125,8 @@ func conflictBetweenCopies(last, other Backup, t timeline) *problem {
 	return &problem{reason: concurrentCopies, file: last, other: other}
 }
 
-// mayHaveMovedTo reports whether the database may have become the instance of b after it saved the
-// snapshot last. In that case, last is stale.
+// mayHaveMovedTo reports whether the database may have moved to where b was saved, after it saved
+// the snapshot last. In that case, last is stale.
 func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 	isNewer := b.Stamp > last.Stamp && b.Created.After(t.periodOf(&last).end)
 	if !isNewer || t.isConcurrentWithSeries(own, &b) {

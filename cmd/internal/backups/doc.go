@@ -12,9 +12,12 @@
 //   - A state has a revision, which counts the commits, and a stamp, which is the hybrid logical
 //     timestamp of its last commit.
 //   - A copy is a database with a copy ID of its own, such as a replica or the result of restore
-//     --to. All copies share the database ID. The field Backup.Source holds both IDs.
-//   - An instance is one database directory at one host and path. A move or a restore leads to a new
-//     instance. Two instances are concurrent if they were in use at the same time, as in two
+//     --to. All copies share the database ID. The field Backup.Source holds both IDs. It is
+//     unrelated to the type Source, which is a state to restore.
+//   - A snapshot records the Place of its database, which is the inode of the directory, and its
+//     Provenance: the Location (host and path), and the last restore. See series.go.
+//   - An instance is one database directory at one host and path. A move or a restore leads to a
+//     new instance. Two instances are concurrent if they were in use at the same time, as in two
 //     containers with one host name.
 //   - A clone is the same directory on a duplicate of the whole disk. Only its host or path, and its
 //     history, differ.

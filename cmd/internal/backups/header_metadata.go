@@ -199,8 +199,8 @@ type metadataRecipient struct {
 	fileKey  []byte
 }
 
-// WrapWithLabels implements age.RecipientWithLabels. age uses these labels to
-// keep post-quantum and classic recipients apart.
+// WrapWithLabels implements age.RecipientWithLabels. age uses these labels to keep post-quantum and
+// classic recipients apart.
 func (m *metadataRecipient) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, properties []string, err error) {
 	m.fileKey = slices.Clone(fileKey)
 	if r, ok := m.Recipient.(age.RecipientWithLabels); ok {
