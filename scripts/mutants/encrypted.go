@@ -8,9 +8,9 @@ var encryptedMutants = []mutant{
 		tests: "^TestFlipsAndCutsAreFound$",
 	},
 	{
-		name: "encrypted: the label describes the content", promise: "P3 damaged bytes are never data", file: "cmd/internal/backups/label.go",
-		old: "slices.Equal(state(l.Info), state(content))", new: "true",
-		tests: "^TestLabelMustDescribeTheContent$",
+		name: "encrypted: the label describes the content", promise: "P3 damaged bytes are never data", file: "cmd/internal/backups/header_metadata.go",
+		old: "slices.Equal(stateArgs(m.Info), stateArgs(content))", new: "true",
+		tests: "^TestHeaderMustDescribeTheContent$",
 	},
 	{
 		name: "encrypted: other recipients are a change", promise: "P8 the newest backup opens with the current key", file: "cmd/internal/backups/save.go",
