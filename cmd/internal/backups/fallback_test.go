@@ -50,3 +50,20 @@ func TestFallbackSupersedesNoCompressedBackup(t *testing.T) {
 		t.Errorf("listRecent() = %q, %v, want %q", got, err, want)
 	}
 }
+
+// Only a regular run ignores other settings if the database is itself a snapshot.
+func TestFallbackAlwaysComparesSettings(t *testing.T) {
+	path := t.TempDir() + "/db.kvs"
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var saved Backup
+	saved.Provenance.Settings = 1
+
+	for _, db := range []DB{WithHistory{}, DamagedHistory{}} {
+		r := jobRun{Job: Job{DB: db, Path: path}}
+		if got := r.hasCurrentSettings(saved); got == r.savesFallback() {
+			t.Errorf("hasCurrentSettings() = %t for a %T", got, db)
+		}
+	}
+}
