@@ -69,7 +69,7 @@ func restoreForUser(ctx context.Context, user owner, source backups.Source, targ
 			// This succeeds only if the restore has failed and left the directory empty.
 			defer parent.Remove(buildDir)
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		options.InParent = user.asRoot
@@ -132,14 +132,10 @@ func buildDirectoryFor(parent *os.Root, name string) (_ string, ok bool) {
 	return "", false
 }
 
-// createDirectory creates an empty directory in parent that belongs to o, unless the name is taken.
-// isCreated is valid even if there is an error.
+// createDirectory creates an empty directory in parent that belongs to o. If the name is taken, the
+// error is fs.ErrExist. isCreated is valid even if there is an error.
 func (o owner) createDirectory(parent *os.Root, name string) (isCreated bool, err error) {
-	err = parent.Mkdir(name, 0o700)
-	if errors.Is(err, fs.ErrExist) {
-		return false, nil
-	}
-	if err != nil {
+	if err := parent.Mkdir(name, 0o700); err != nil {
 		return false, err
 	}
 	return true, o.takeOverEmpty(parent, name)
