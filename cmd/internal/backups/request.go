@@ -72,7 +72,7 @@ func (o *Request) AtFlag() []string {
 // stays open until the caller calls release, so that the choice can consult its log.
 func (o *Request) collectChoiceInput(all []Backup) (_ choiceInput, release func()) {
 	if o.Latest {
-		// --latest goes by the file names alone.
+		// --latest ignores the series, so it needs no database.
 		return choiceInput{all: all}, releaseNothing
 	}
 
