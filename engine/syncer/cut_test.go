@@ -272,3 +272,47 @@ func TestTrimDoesNotEndASync(t *testing.T) {
 		}
 	}
 }
+
+// A store that refuses the metadata of a backlog as too large gets it in batches. The round has no
+// read point only if every attempt is refused.
+func TestBacklogOfMetadata(t *testing.T) {
+	for _, c := range []struct {
+		keys         int
+		refusedCalls []int
+		hasReadPoint bool
+	}{{notesPerCommit + 1, nil, true}, {4, []int{1}, true}, {4, []int{1, 3, 5}, false}} {
+		all := authoredStores(t, "desk", "laptop")
+		mustSet(t, all[0], "synced")
+		syncOnce(t, all[0], all[1])
+		var keys []string
+		for i := range c.keys {
+			keys = append(keys, fmt.Sprint("k", i))
+		}
+		mustSet(t, all[0], keys...)
+
+		s := &storeEnd{Store: &tooLargeStore{Store: all[0], refusedCalls: c.refusedCalls}}
+		_, err := s.news(t.Context(), status{})
+		must(t, err)
+		if (s.cut != nil) != c.hasReadPoint {
+			t.Errorf("%+v: the read point is %+v", c, s.cut)
+		}
+		must(t, PendingNotes(t.Context(), all[0], func(e engine.Entry) error {
+			return fmt.Errorf("%+v: the metadata %q is not stored", c, e.Key)
+		}))
+	}
+}
+
+// A tooLargeStore has no history.Loader, and refuses some calls of Update, counted from 1.
+type tooLargeStore struct {
+	Store
+	refusedCalls []int
+	calls        int
+}
+
+func (s *tooLargeStore) Update(ctx context.Context, fn func(engine.Tx) error) error {
+	s.calls++
+	if slices.Contains(s.refusedCalls, s.calls) {
+		return engine.ErrTooLarge
+	}
+	return s.Store.Update(ctx, fn)
+}

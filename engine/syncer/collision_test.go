@@ -1,0 +1,32 @@
+package syncer
+
+import (
+	"bytes"
+	"testing"
+)
+
+// An equivalence excuses only a difference in the values. If the expiries differ, it must hold in
+// both directions.
+func TestEquivalentValues(t *testing.T) {
+	ctx := WithEquivalence(t.Context(), bytes.HasPrefix)
+	state := storeState{now: 1}
+	for _, c := range []struct {
+		winner, loser               string
+		winnerExpires, loserExpires int64
+		want                        collision
+	}{
+		{"ab", "a", 0, 0, noCollision},
+		{"a", "ab", 0, 0, lostWrite},
+		{"ab", "a", 5, 5, noCollision},
+		{"ab", "a", 5, 6, lostWrite},
+		{"ab", "a", 5, 0, lostWrite},
+		{"a", "a", 5, 6, noCollision},
+	} {
+		winner, loser := item{value: []byte(c.winner)}, item{value: []byte(c.loser)}
+		winner.version, winner.expires = version{20, 1}, c.winnerExpires
+		loser.version, loser.expires = version{10, 2}, c.loserExpires
+		if got := state.collideIn(ctx, &winner, &loser); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
