@@ -13,10 +13,10 @@ import (
 // Notes do not store authors, because that would add half to their size. The commit that merges writes names their authors in
 // its message instead, so the author of a write is known for as long as the history keeps that commit.
 const (
-	anonymousMerge = "sync"
-	mergeFrom      = "sync from "
-	otherAuthors   = "others"
-	maxAuthors     = 3 // in one message
+	plainSyncMessage  = "sync"
+	syncMessagePrefix = "sync from "
+	otherAuthors      = "others"
+	maxAuthors        = 3 // in one message
 )
 
 // mergeMessage returns the message of the commit that merges items.
@@ -35,20 +35,20 @@ func mergeMessage(items []item) string {
 	delete(authors, otherAuthors)
 	names := slices.Sorted(maps.Keys(authors))
 	if len(names) == 0 || len(names) > maxAuthors {
-		return anonymousMerge
+		return plainSyncMessage
 	}
 	if someUnknown {
 		names = append(names, otherAuthors)
 	}
-	return mergeFrom + strings.Join(names, ", ")
+	return syncMessagePrefix + strings.Join(names, ", ")
 }
 
 // originalAuthor returns who made the writes of a commit, which may have merged them from another copy.
 func originalAuthor(c *engine.Commit) string {
-	if names, ok := strings.CutPrefix(c.Message, mergeFrom); ok {
+	if names, ok := strings.CutPrefix(c.Message, syncMessagePrefix); ok {
 		return strings.ReplaceAll(names, ", ", " or ")
 	}
-	if c.Message == anonymousMerge {
+	if c.Message == plainSyncMessage {
 		return ""
 	}
 	return c.Author
@@ -58,21 +58,21 @@ func originalAuthor(c *engine.Commit) string {
 // Usually that commit wrote the value. But a merge of the value that a store already has writes only the note, so the value's
 // commit then belongs to an earlier write.
 func findAuthorRev(tx engine.Tx, k *keyState) engine.Rev {
-	isMadeHere := k.version == version{k.latest.stamp & timeMask, k.latest.origin} || k.tag == k.latest.tag
-	if k.noValue || isMadeHere || k.noteRev == k.rev {
+	isMadeHere := k.version == version{k.latest.stamp & timeMask, k.latest.committerID} || k.tieBreaker == k.latest.commitHash
+	if k.noValue || isMadeHere || k.metadataRev == k.rev {
 		return k.rev
 	}
-	if len(k.lineage.unpack().defeated) == 0 {
-		return k.noteRev
+	if len(k.vector.unpack().losers) == 0 {
+		return k.metadataRev
 	}
 	// The note is stored again for each write that loses to it, so look for its first version.
 	past, ok := tx.(history.Tx)
-	for rev := k.noteRev; ok && rev > 0; {
+	for rev := k.metadataRev; ok && rev > 0; {
 		entry, err := past.VersionAt(syncFamily, k.id, rev-1)
 		if err != nil {
 			break
 		}
-		if decodeNote(&entry).version != k.version {
+		if decodeMetadata(&entry).version != k.version {
 			return rev
 		}
 		rev = entry.Rev
@@ -160,8 +160,8 @@ func (s *storeEnd) readAuthorsAhead(ctx context.Context, items []*item) {
 // mayBeInConflict reports whether the receiver of an item may record a conflict. A contested winner has already met the loser in
 // this store, so its lineage tells. Only the notes of long keys have no lineage.
 func (s *storeEnd) mayBeInConflict(x *item, r *readRequest) bool {
-	if !r.contested {
+	if !r.mayConflict {
 		return false
 	}
-	return s.asksForLoser(r) || x.isHashed() || len(x.lineage.unpack().defeated) > 0
+	return s.asksForLoser(r) || x.isHashed() || len(x.vector.unpack().losers) > 0
 }

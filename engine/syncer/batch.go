@@ -10,10 +10,10 @@ import (
 // The cost of a key estimates how many bytes it adds to a transaction on etcd, the store with the
 // lowest limit. Only the proportions matter, because inBatches learns the limit from refusals.
 const (
-	// baseCost covers the note of a key. It also stands for etcd's limit on operations.
+	// baseCost covers the metadata of a key. It also stands for etcd's limit on operations.
 	baseCost = 512
 
-	// A key and its note are each named in their version, in the log, and often in an index.
+	// A key and its metadata are each named in their version, in the log, and often in an index.
 	nameCopies = 6
 
 	// A new value is in its version and in the log. A replaced value is only in the log.

@@ -39,9 +39,10 @@ func decodeCheckpoint(b []byte) (c checkpoint, ok bool) {
 	return c, true
 }
 
-// checkpointItem wraps an encoded checkpoint for end.read and end.put. It has no note, so put stores the value unconditionally.
+// checkpointItem wraps an encoded checkpoint for end.read and end.put. It has no sync metadata, so
+// put stores the value unconditionally.
 func checkpointItem(id string, value []byte) item {
-	return item{keyNote: keyNote{keyRef: keyRef{id: id}}, value: value}
+	return item{keyedMetadata: keyedMetadata{keyRef: keyRef{id: id}}, value: value}
 }
 
 // checkpointID returns the key of the checkpoint for a partner. A sync of one family has a checkpoint of its own.

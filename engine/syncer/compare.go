@@ -11,27 +11,27 @@ import (
 
 // A comparison works out which writes each of two ends needs. Its results are indexed by the receiving end.
 type comparison struct {
-	scope       scope
-	lastSync    [2]status
-	incremental bool  // only the notes that changed since lastSync are compared
-	horizon     int64 // tombstones older than this may have been dropped; Unix milliseconds
+	scope           scope
+	lastSync        [2]status
+	incremental     bool  // only the keys whose metadata has changed since lastSync are compared
+	tombstoneCutoff int64 // tombstones older than this may have been dropped; Unix milliseconds
 
-	wants       [2]wantQueue      // writes that win at the receiver
-	losers      [2]wantQueue      // writes that lose at the receiver, which may have to record a conflict
+	winners     [2]keyQueue       // writes that win at the receiver
+	losers      [2]keyQueue       // writes that lose at the receiver, which may have to record a conflict
 	resurrected [2][]engine.Write // see Arrived.Back
 }
 
 // close releases the temporary files of the results.
 func (c *comparison) close() {
-	for i := range c.wants {
-		c.wants[i].reset()
+	for i := range c.winners {
+		c.winners[i].reset()
 		c.losers[i].reset()
 	}
 }
 
-// compareNotes compares the notes of both ends, each sorted by id.
-func (c *comparison) compareNotes(notes [2][]keyNote) {
-	a, b := c.scope.filterNotes(notes[0]), c.scope.filterNotes(notes[1])
+// compareEntries compares the sync metadata of both ends, each sorted by id.
+func (c *comparison) compareEntries(entries [2][]keyedMetadata) {
+	a, b := c.scope.filterEntries(entries[0]), c.scope.filterEntries(entries[1])
 	for len(a) > 0 || len(b) > 0 {
 		order := compareFirstIDs(a, b)
 		switch {
@@ -54,7 +54,7 @@ func (c *comparison) compareNotes(notes [2][]keyNote) {
 }
 
 // compareFirstIDs compares the first ids of two lists. An empty list sorts last.
-func compareFirstIDs(a, b []keyNote) int {
+func compareFirstIDs(a, b []keyedMetadata) int {
 	if len(a) == 0 || len(b) == 0 {
 		return cmp.Compare(len(b), len(a))
 	}
@@ -62,33 +62,36 @@ func compareFirstIDs(a, b []keyNote) int {
 }
 
 // addNewer handles a key for which the receiver has the write loser, and the other end has the newer write winner.
-func (c *comparison) addNewer(receiver int, winner, loser *keyNote) {
-	// A server has no ID before its first sync, so a copy that was restored from it knows the same write with the tag 0.
-	isSameWrite := loser.tag == 0 && loser.stamp == winner.stamp && loser.rev == winner.rev
-	contested := !isSameWrite && mayCollide(&winner.note, &loser.note)
-	c.wants[receiver].add(want{id: winner.id, rev: winner.rev, contested: contested})
-	if contested {
+func (c *comparison) addNewer(receiver int, winner, loser *keyedMetadata) {
+	// A server has no ID before its first sync, so a copy that was restored from it knows the same
+	// write with the tie-breaker 0.
+	isSameWrite := loser.tieBreaker == 0 && loser.stamp == winner.stamp && loser.rev == winner.rev
+	mayConflict := !isSameWrite && canConflict(&winner.metadata, &loser.metadata)
+	c.winners[receiver].add(queuedKey{id: winner.id, rev: winner.rev, mayConflict: mayConflict})
+	if mayConflict {
 		sender := 1 - receiver
-		c.losers[sender].add(want{id: loser.id, rev: loser.rev, contested: true})
+		c.losers[sender].add(queuedKey{id: loser.id, rev: loser.rev, mayConflict: true})
 	}
 }
 
-// addMissing handles a note that only the other end has listed.
-func (c *comparison) addMissing(receiver int, n *keyNote) {
-	endedLongAgo := !n.isLive(c.horizon) && n.stamp.Time().UnixMilli() < c.horizon
-	if endedLongAgo && !c.incremental {
-		return // the receiver has dropped its note, and the sender soon will
+// addMissing handles a key whose metadata only the other end has listed.
+func (c *comparison) addMissing(receiver int, meta *keyedMetadata) {
+	isLongGone := !meta.isLive(c.tombstoneCutoff) && meta.stamp.Time().UnixMilli() < c.tombstoneCutoff
+	if isLongGone && !c.incremental {
+		return // the receiver has dropped its metadata, and the sender soon will
 	}
-	// If the receiver got this write in a sync before the horizon, it may have deleted the key and dropped the tombstone since.
+	// If the receiver got this write in a sync before the tombstone cutoff, it may have deleted the
+	// key and dropped the tombstone since.
 	sender := &c.lastSync[1-receiver]
-	if sender.isKnown() && sender.clock < c.horizon && n.rev <= sender.rev {
-		family, key := n.split()
+	if sender.isKnown() && sender.clock < c.tombstoneCutoff && meta.rev <= sender.rev {
+		family, key := meta.split()
 		c.resurrected[receiver] = append(c.resurrected[receiver], engine.Write{Family: family, Key: key, Delete: true})
 	}
-	c.wants[receiver].add(want{id: n.id, rev: n.rev})
+	c.winners[receiver].add(queuedKey{id: meta.id, rev: meta.rev})
 }
 
-// compareAll compares all notes in the scope. With useSums, it skips the ranges whose checksums match.
+// compareAll compares all metadata in the scope. With useSums, it skips the ranges whose checksums
+// match.
 func (c *comparison) compareAll(ctx context.Context, ends [2]end, useSums bool) error {
 	ranges := c.scope.idRanges()
 	if useSums && c.scope == "" { // the bounds of the ranges would reveal keys of other families
@@ -132,24 +135,24 @@ func differingRanges(ctx context.Context, ends [2]end) ([]idRange, error) {
 	return ranges, nil
 }
 
-// compareRange compares the notes in a range, one page at a time.
+// compareRange compares the metadata in a range, one page at a time.
 func (c *comparison) compareRange(ctx context.Context, ends [2]end, ids idRange) error {
 	for {
-		var notes [2][]keyNote
+		var entries [2][]keyedMetadata
 		covered := ids // shrinks to the part that both pages cover
 		for i, e := range ends {
 			page, err := e.list(ctx, covered)
 			if err != nil {
 				return err
 			}
-			notes[i] = page.notes
+			entries[i] = page.entries
 			covered.to = cmp.Or(page.next, covered.to)
 		}
 		if covered.to != "" { // the second page may have ended before the first
-			count, _ := slices.BinarySearchFunc(notes[0], covered.to, compareID)
-			notes[0] = notes[0][:count]
+			count, _ := slices.BinarySearchFunc(entries[0], covered.to, compareID)
+			entries[0] = entries[0][:count]
 		}
-		c.compareNotes(notes)
+		c.compareEntries(entries)
 		if covered.to == ids.to {
 			return nil
 		}

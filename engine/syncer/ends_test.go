@@ -17,8 +17,8 @@ func (l loopback) roundTrip(ctx context.Context, _ op, frame []byte, _ bool) ([]
 	return encodeAnswer(results, err, l.features.extended), nil
 }
 
-// overWire returns an end that passes every call to e through the wire encoding. Without extended, the encoding is that of an
-// older release, which has no lineages.
+// overWire returns an end that passes every call to e through the wire encoding. Without extended,
+// the encoding is that of an older release, which has no version vectors.
 func overWire(e end, extended bool) end {
 	return &remoteEnd{transport: loopback{end: e, features: features{extended: extended}}, extended: extended}
 }
@@ -41,16 +41,16 @@ func (e hookedEnd) identify(ctx context.Context) (uint64, error) {
 	return withHook(e, opID, func() (uint64, error) { return e.end.identify(ctx) })
 }
 
-func (e hookedEnd) news(ctx context.Context, since status) (news, error) {
-	return withHook(e, opNews, func() (news, error) { return e.end.news(ctx, since) })
+func (e hookedEnd) beginRound(ctx context.Context, since status) (roundStart, error) {
+	return withHook(e, opBeginRound, func() (roundStart, error) { return e.end.beginRound(ctx, since) })
 }
 
-func (e hookedEnd) sums(ctx context.Context, like []rangeSum) ([]rangeSum, error) {
-	return withHook(e, opSums, func() ([]rangeSum, error) { return e.end.sums(ctx, like) })
+func (e hookedEnd) sums(ctx context.Context, peerSums []rangeChecksum) ([]rangeChecksum, error) {
+	return withHook(e, opSums, func() ([]rangeChecksum, error) { return e.end.sums(ctx, peerSums) })
 }
 
-func (e hookedEnd) list(ctx context.Context, ids idRange) (notePage, error) {
-	return withHook(e, opList, func() (notePage, error) { return e.end.list(ctx, ids) })
+func (e hookedEnd) list(ctx context.Context, ids idRange) (metadataPage, error) {
+	return withHook(e, opList, func() (metadataPage, error) { return e.end.list(ctx, ids) })
 }
 
 func (e hookedEnd) read(ctx context.Context, requests []readRequest) ([]item, error) {

@@ -24,22 +24,22 @@ func Export(ctx context.Context, from Store, put func(...engine.Write) error) er
 		}
 
 		scanErr := state.forEachKey(tx, func(k *keyState) bool {
-			n := keyNote{keyRef: k.clone(), note: k.note}
-			n.rev = 0 // the transaction that stores the note
-			note := n.asWrite(tx.Now(), s.keep)
-			family, key := n.split()
+			meta := keyedMetadata{keyRef: k.clone(), metadata: k.metadata}
+			meta.rev = 0 // the transaction that stores the note
+			metadata := meta.asWrite(tx.Now(), s.keep)
+			family, key := meta.split()
 			if key == "" {
 				return true
 			}
 
 			e, getErr := tx.In(family).Get(key)
 			switch {
-			case errors.Is(getErr, engine.ErrNotFound), k.stale:
-				err = put(note)
+			case errors.Is(getErr, engine.ErrNotFound), k.isResurrected:
+				err = put(metadata)
 			case getErr != nil:
 				err = getErr
 			default:
-				err = put(engine.Write{Family: family, Key: key, Value: e.Value, Expires: e.Expires}, note)
+				err = put(engine.Write{Family: family, Key: key, Value: e.Value, Expires: e.Expires}, metadata)
 			}
 			return err == nil
 		})
@@ -69,12 +69,12 @@ func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error)
 		}
 
 		scanErr := state.forEachKey(tx, func(k *keyState) bool {
-			if !k.dirty || k.stale || k.stamp == 0 { // The copy finds stale and lost values by itself.
+			if !k.needsUpdate || k.isResurrected || k.stamp == 0 { // The copy finds stale and lost values by itself.
 				return true
 			}
 
 			dated := watermark
-			if k.noteRev > watermark.Rev {
+			if k.metadataRev > watermark.Rev {
 				dated, err = history.LastVersion(tx, syncFamily, k.id)
 			}
 			if err == nil {

@@ -15,10 +15,11 @@ type fastEnd struct {
 	inCommit   bool // the current call has begun a commit
 }
 
-// A mark stands for the position of a copy in the checkpoint that it shares with one partner.
-type mark struct {
+// A syncPosition stands for the position of a copy in the checkpoint that it shares with one
+// partner.
+type syncPosition struct {
 	known   bool
-	changed [keys]bool // notes written since
+	changed [keys]bool // metadata written since
 }
 
 func (e *fastEnd) site() *site { return &e.w.sites[e.i] }
@@ -27,70 +28,70 @@ func (e *fastEnd) position() position { return position{storeID: uint64(e.i), st
 
 func (e *fastEnd) identify(context.Context) (uint64, error) { return uint64(e.i), nil }
 
-func (e *fastEnd) news(_ context.Context, since status) (news, error) {
+func (e *fastEnd) beginRound(_ context.Context, since status) (roundStart, error) {
 	s, state := e.site(), e.w.stateOf(e.i)
-	result := news{status: status{position: e.position(), clock: state.now}}
+	result := roundStart{status: status{position: e.position(), clock: state.now}}
 	result.rev = s.rev
-	result.needsFullCompare = !since.isKnown() || !state.notesTrusted || !s.marks[e.partner].known
+	result.needsFullCompare = !since.isKnown() || !state.isWatermarkValid || !s.positions[e.partner].known
 	for k := range s.cells {
-		if !state.notesTrusted || s.cells[k].latest.rev > s.watermark {
-			e.updateNote(k)
+		if !state.isWatermarkValid || s.cells[k].latest.rev > s.watermark {
+			e.yieldMetadata(k)
 		}
 	}
-	if !state.notesTrusted {
+	if !state.isWatermarkValid {
 		e.begin()
 	}
 	e.finish()
 	result.wasEmpty = true
 	for k := range s.cells {
-		n := s.cells[k].note
-		result.wasEmpty = result.wasEmpty && n == note{}
-		if result.needsFullCompare || !s.marks[e.partner].changed[k] {
+		meta := s.cells[k].metadata
+		result.wasEmpty = result.wasEmpty && meta == metadata{}
+		if result.needsFullCompare || !s.positions[e.partner].changed[k] {
 			continue
 		}
-		if n.stamp == 0 {
+		if meta.stamp == 0 {
 			result.needsFullCompare = true
 			break
 		}
-		result.notes = append(result.notes, e.noteOf(k))
+		result.entries = append(result.entries, e.metadataOf(k))
 	}
 	return result, nil
 }
 
-func (e *fastEnd) noteOf(k int) keyNote {
-	return keyNote{keyRef: keyRef{id: noteIDs[k]}, note: e.site().cells[k].note}
+func (e *fastEnd) metadataOf(k int) keyedMetadata {
+	return keyedMetadata{keyRef: keyRef{id: metadataIDs[k]}, metadata: e.site().cells[k].metadata}
 }
 
-func (e *fastEnd) sums(context.Context, []rangeSum) ([]rangeSum, error) {
-	var sum rangeSum
+func (e *fastEnd) sums(context.Context, []rangeChecksum) ([]rangeChecksum, error) {
+	var sum rangeChecksum
 	for k := range keys {
-		n := &e.site().cells[k].note
-		if n.stamp != 0 {
-			hi, lo := bits.Mul64(uint64(n.stamp)^0x9e3779b97f4a7c15, n.tag<<8+uint64(k)+0xbf58476d1ce4e5b9)
+		meta := &e.site().cells[k].metadata
+		if meta.stamp != 0 {
+			hi, lo := bits.Mul64(uint64(meta.stamp)^0x9e3779b97f4a7c15, meta.tieBreaker<<8+uint64(k)+0xbf58476d1ce4e5b9)
 			sum.hash[0] += hi ^ lo
 		}
 	}
-	return []rangeSum{sum}, nil
+	return []rangeChecksum{sum}, nil
 }
 
-func (e *fastEnd) list(context.Context, idRange) (page notePage, err error) {
+func (e *fastEnd) list(context.Context, idRange) (page metadataPage, err error) {
 	for k := range keys {
-		n := e.noteOf(k)
-		if n.stamp != 0 {
-			page.notes = append(page.notes, n)
+		meta := e.metadataOf(k)
+		if meta.stamp != 0 {
+			page.entries = append(page.entries, meta)
 		}
 	}
 	return page, nil
 }
 
 func (e *fastEnd) read(_ context.Context, requests []readRequest) (items []item, err error) {
-	if !isNoteID(requests[0].id) {
+	if !isMetadataID(requests[0].id) {
 		return []item{checkpointItem(requests[0].id, e.loadCheckpoint())}, nil
 	}
 	for _, r := range requests {
 		k := keyIndex(r.id)
 		c := &e.site().cells[k]
-		items = append(items, item{keyNote: e.noteOf(k), noValue: c.note.lacksValue(&c.latest), value: valueOf(c.noteBy)})
+		items = append(items, item{keyedMetadata: e.metadataOf(k), noValue: c.metadata.lacksValue(&c.latest), value: valueOf(c.metadataBy)})
 	}
 	return items, nil
 }
@@ -98,7 +99,7 @@ func (e *fastEnd) read(_ context.Context, requests []readRequest) (items []item,
 func (e *fastEnd) put(_ context.Context, items []item) (putResult, error) {
 	result := putResult{position: e.position()}
 	result.position.rev = e.site().rev
-	if !isNoteID(items[0].id) {
+	if !isMetadataID(items[0].id) {
 		e.saveCheckpoint()
 		return result, nil
 	}
@@ -122,7 +123,7 @@ func (e *fastEnd) begin() {
 	}
 }
 
-// finish ends the current call. If the call has committed, every write has a note now.
+// finish ends the current call. If the call has committed, every write has metadata now.
 func (e *fastEnd) finish() {
 	if e.inCommit {
 		s := e.site()
@@ -131,70 +132,71 @@ func (e *fastEnd) finish() {
 	}
 }
 
-// updateNote gives the latest write of a key its current note.
-func (e *fastEnd) updateNote(k int) {
+// yieldMetadata gives the latest write of a key its current metadata.
+func (e *fastEnd) yieldMetadata(k int) {
 	c, state := &e.site().cells[k], e.w.stateOf(e.i)
-	n, by := e.w.currentNote(e.i, k)
+	meta, by := e.w.currentMetadata(e.i, k)
 	switch {
-	case state.showsStale(&n, &c.latest):
+	case state.isResurrectedBy(&meta, &c.latest):
 		e.begin()
-		n.rev = e.site().rev
-		e.w.store(e.i, k, c.noteBy, true, 0)
-		e.w.setNote(e.i, k, n, c.noteBy)
-	case n != c.note:
+		meta.rev = e.site().rev
+		e.w.store(e.i, k, c.metadataBy, true, 0)
+		e.w.setMetadata(e.i, k, meta, c.metadataBy)
+	case meta != c.metadata:
 		e.begin()
 		c.observeOwnWrite()
-		e.w.setNote(e.i, k, n, by)
+		e.w.setMetadata(e.i, k, meta, by)
 	}
 }
 
 // merge adopts an incoming write if it wins, and returns 0. Otherwise it returns how its version compares to the local one.
 func (e *fastEnd) merge(incoming *item) (order int) {
 	w, state, k := e.w, e.w.stateOf(e.i), keyIndex(incoming.id)
-	c, incomingBy := &e.site().cells[k], w.sites[e.partner].cells[k].noteBy
-	localNote, localBy := w.currentNote(e.i, k)
-	local := item{keyNote: keyNote{note: localNote}, noValue: localNote.lacksValue(&c.latest), value: valueOf(localBy)}
-	if !state.wins(incoming, &local.note) {
+	c, incomingBy := &e.site().cells[k], w.sites[e.partner].cells[k].metadataBy
+	localMetadata, localBy := w.currentMetadata(e.i, k)
+	local := item{keyedMetadata: keyedMetadata{metadata: localMetadata}, noValue: localMetadata.lacksValue(&c.latest), value: valueOf(localBy)}
+	if !state.wins(incoming, &local.metadata) {
 		order = incoming.compare(local.version)
-		if order < 0 && local.note == c.note && !local.hasDefeated(&incoming.note) && state.collide(&local, incoming) != noCollision {
+		if order < 0 && local.metadata == c.metadata && !local.hasBeaten(&incoming.metadata) && state.classifyConflict(&local, incoming) != noConflict {
 			w.observeRejection(e.i, k, e.partner)
 			e.begin()
-			local.addRejected(incoming.note)
-			w.setNote(e.i, k, local.note, c.noteBy)
+			local.addRemoteLoser(incoming.metadata)
+			w.setMetadata(e.i, k, local.metadata, c.metadataBy)
 		}
 		return order
 	}
-	w.observeAdoption(e.i, k, e.partner, state.collide(incoming, &local) != noCollision)
+	w.observeAdoption(e.i, k, e.partner, state.classifyConflict(incoming, &local) != noConflict)
 	e.begin()
-	n := incoming.note
-	n.adopt(&local.note, localBy == incomingBy)
-	n.rev = e.site().rev
+	meta := incoming.metadata
+	meta.adopt(&local.metadata, localBy == incomingBy)
+	meta.rev = e.site().rev
 	switch {
 	case local.noValue && incoming.noValue:
 	case !local.noValue && !incoming.noValue && c.latestBy == incomingBy && c.latest.expires == incoming.expires: // the same value
-		n.rev = c.latest.rev
+		meta.rev = c.latest.rev
 	default:
 		w.store(e.i, k, incomingBy, incoming.noValue, incoming.expires)
 	}
-	w.setNote(e.i, k, n, incomingBy)
+	w.setMetadata(e.i, k, meta, incomingBy)
 	return 0
 }
 
-// saveCheckpoint marks the present states of this copy and its partner.
+// saveCheckpoint records the present states of this copy and its partner.
 func (e *fastEnd) saveCheckpoint() {
 	e.begin()
 	e.finish()
 	partner, backup := &e.w.sites[e.partner], &e.w.backup
-	e.site().marks[e.partner] = mark{known: true}
-	partner.marks[e.i] = mark{known: true}
+	e.site().positions[e.partner] = syncPosition{known: true}
+	partner.positions[e.i] = syncPosition{known: true}
 	if e.partner == copies-1 {
-		backup.marks[e.i] = mark{known: backup.rev == partner.rev && backup.stamp == partner.stamp}
+		backup.positions[e.i] = syncPosition{known: backup.rev == partner.rev && backup.stamp == partner.stamp}
 	}
 }
 
-// loadCheckpoint returns a placeholder for the checkpoint that saveCheckpoint has marked, or nil. Only its time matters.
+// loadCheckpoint returns a placeholder for the checkpoint that saveCheckpoint has recorded, or nil.
+// Only its time matters.
 func (e *fastEnd) loadCheckpoint() []byte {
-	if !e.site().marks[e.partner].known {
+	if !e.site().positions[e.partner].known {
 		return nil
 	}
 	c := checkpoint{positions: [2]position{{stamp: 1, rev: engine.Rev(e.partner)}, {stamp: 1, rev: engine.Rev(e.i)}}, clock: e.w.now}

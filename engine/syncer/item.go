@@ -12,17 +12,18 @@ import (
 	"kvsh/engine/setting"
 )
 
-// syncFamily holds the notes, the watermark and the checkpoints.
+// syncFamily holds the sync metadata, the sync watermark and the checkpoints.
 const syncFamily = history.SyncFamily
 
-// A keyRef identifies a user's key by the key of its note.
+// A keyRef identifies a user's key by its metadata id, which is the key in syncFamily that holds
+// its sync metadata. For example, the key "k" in the family "f" has the id "=f\x00k".
 type keyRef struct {
-	id   string // the key of the note in syncFamily
-	name string // family, NUL and key if id is a hash; may be empty until the note has been read
+	id   string // the key of the metadata in syncFamily
+	name string // family, NUL and key if id is a hash; may be empty until the metadata has been read
 }
 
-// refOf returns the reference to a key, given as family, NUL and key. If that name is too long to be part of the note's key,
-// the id is a hash, and the note's value holds the name.
+// refOf returns the reference to a key, given as family, NUL and key. If that name is too long to
+// be part of the id, the id is a hash, and the stored metadata holds the name.
 func refOf(name string) keyRef {
 	if len(name) < engine.MaxKeySize {
 		return keyRef{id: "=" + name}
@@ -51,21 +52,22 @@ func (r keyRef) clone() keyRef { return keyRef{id: strings.Clone(r.id), name: r.
 
 func (r keyRef) isHashed() bool { return r.id[0] == '#' }
 
-// isNoteID reports whether a key in syncFamily holds a note, rather than the watermark or a checkpoint.
-func isNoteID(id string) bool { return strings.HasPrefix(id, "=") || strings.HasPrefix(id, "#") }
+// isMetadataID reports whether a key in syncFamily holds the metadata of a key, rather than the
+// sync watermark or a checkpoint.
+func isMetadataID(id string) bool { return strings.HasPrefix(id, "=") || strings.HasPrefix(id, "#") }
 
-// A keyNote is a note together with its key.
-type keyNote struct {
+// A keyedMetadata is one metadata entry: the sync metadata of a key, together with that key.
+type keyedMetadata struct {
 	keyRef
-	note
-	noteRev engine.Rev // the revision that stored the note; never sent
+	metadata
+	metadataRev engine.Rev // the revision that stored the metadata; never sent
 }
 
-func compareID(n keyNote, id string) int { return strings.Compare(n.id, id) }
+func compareID(meta keyedMetadata, id string) int { return strings.Compare(meta.id, id) }
 
 // An item is a write as it travels from one store to another.
 type item struct {
-	keyNote
+	keyedMetadata
 	value   []byte
 	noValue bool   // the sender has no value for the write: it is a tombstone, or the value has expired and was dropped
 	author  string // empty if unknown
@@ -76,32 +78,33 @@ type item struct {
 // exists reports whether the item has a value that has not expired at now.
 func (x *item) exists(now int64) bool { return !x.noValue && x.isLive(now) }
 
-const noteHeaderSize = 17
+const metadataHeaderSize = 17
 
-// encode returns the note as it is stored. Integers are big-endian. The notes of release 0.1.0 end after the name.
+// encode returns the metadata as it is stored. Integers are big-endian. The entries of release
+// 0.1.0 end after the name.
 //
 //	offset  size  field
 //	0       8     stamp
-//	8       8     tag
+//	8       8     tieBreaker
 //	16      1     1 for a tombstone, otherwise 0
-//	17      -     if the id is a hash: family, NUL, key. Otherwise a packedLineage, which older releases skip
-//	-       -     trailer of uvarints: rev (0 for the revision of the note itself), expires, seen, lost.
+//	17      -     if the id is a hash: family, NUL, key. Otherwise a packedVector, which older releases skip
+//	-       -     trailer of uvarints: rev (0 for the revision of the entry itself), expires, priorStamp, lostStamp.
 //	              Trailing zeros are left out
 //	-1      1     size of the trailer in bytes
-func (n *keyNote) encode() []byte {
-	b := make([]byte, noteHeaderSize, 48)
-	binary.BigEndian.PutUint64(b, uint64(n.stamp))
-	binary.BigEndian.PutUint64(b[8:], n.tag)
-	if n.deleted {
+func (meta *keyedMetadata) encode() []byte {
+	b := make([]byte, metadataHeaderSize, 48)
+	binary.BigEndian.PutUint64(b, uint64(meta.stamp))
+	binary.BigEndian.PutUint64(b[8:], meta.tieBreaker)
+	if meta.deleted {
 		b[16] = 1
 	}
-	if n.isHashed() {
-		b = append(b, n.name...)
+	if meta.isHashed() {
+		b = append(b, meta.name...)
 	} else {
-		b = append(b, n.lineage...)
+		b = append(b, meta.vector...)
 	}
 	trailerStart, trailerEnd := len(b), len(b)
-	for _, field := range []uint64{uint64(n.rev), uint64(n.expires), uint64(n.seen), uint64(n.lost)} {
+	for _, field := range []uint64{uint64(meta.rev), uint64(meta.expires), uint64(meta.priorStamp), uint64(meta.lostStamp)} {
 		b = binary.AppendUvarint(b, field)
 		if field != 0 {
 			trailerEnd = len(b)
@@ -110,34 +113,35 @@ func (n *keyNote) encode() []byte {
 	return append(b[:trailerEnd], byte(trailerEnd-trailerStart))
 }
 
-// decodeNote decodes an entry of syncFamily. If the entry holds no note, the result has the zero note.
-func decodeNote(e *engine.Entry) keyNote {
-	n := keyNote{keyRef: keyRef{id: e.Key}}
-	if len(e.Value) < noteHeaderSize || e.Deleted {
-		return n
+// decodeMetadata decodes an entry of syncFamily. If the entry holds no metadata, the result has
+// only the id.
+func decodeMetadata(e *engine.Entry) keyedMetadata {
+	meta := keyedMetadata{keyRef: keyRef{id: e.Key}}
+	if len(e.Value) < metadataHeaderSize || e.Deleted {
+		return meta
 	}
-	header, body := e.Value[:noteHeaderSize], e.Value[noteHeaderSize:]
-	n.noteRev = e.Rev
-	n.stamp = engine.Stamp(binary.BigEndian.Uint64(header)) & timeMask
-	n.tag = binary.BigEndian.Uint64(header[8:])
-	n.deleted = header[16] == 1
+	header, body := e.Value[:metadataHeaderSize], e.Value[metadataHeaderSize:]
+	meta.metadataRev = e.Rev
+	meta.stamp = engine.Stamp(binary.BigEndian.Uint64(header)) & timeMask
+	meta.tieBreaker = binary.BigEndian.Uint64(header[8:])
+	meta.deleted = header[16] == 1
 
 	hasNoTrailer := len(body) == 0
-	if n.isHashed() && len(body) > 0 {
-		n.name = string(body)
-		hasNoTrailer = refOf(n.name).id == n.id
+	if meta.isHashed() && len(body) > 0 {
+		meta.name = string(body)
+		hasNoTrailer = refOf(meta.name).id == meta.id
 	}
 	if hasNoTrailer { // release 0.1.0 did not record what the writer had seen, so assume every earlier write
-		n.rev, n.seen = e.Rev, n.stamp-1
-		return n
+		meta.rev, meta.priorStamp = e.Rev, meta.stamp-1
+		return meta
 	}
 
 	trailerEnd := len(body) - 1
 	trailerStart := max(trailerEnd-int(body[trailerEnd]), 0)
-	if n.isHashed() {
-		n.name = n.name[:trailerStart]
+	if meta.isHashed() {
+		meta.name = meta.name[:trailerStart]
 	} else {
-		n.lineage = packedLineage(body[:trailerStart])
+		meta.vector = packedVector(body[:trailerStart])
 	}
 	trailer := body[trailerStart:trailerEnd]
 	var fields [4]uint64
@@ -146,15 +150,15 @@ func decodeNote(e *engine.Entry) keyNote {
 		fields[i] = field
 		trailer = trailer[max(size, 1):]
 	}
-	n.rev = cmp.Or(engine.Rev(fields[0]), e.Rev)
-	n.expires = int64(fields[1])
-	n.seen = engine.Stamp(fields[2])
-	n.lost = engine.Stamp(fields[3])
-	return n
+	meta.rev = cmp.Or(engine.Rev(fields[0]), e.Rev)
+	meta.expires = int64(fields[1])
+	meta.priorStamp = engine.Stamp(fields[2])
+	meta.lostStamp = engine.Stamp(fields[3])
+	return meta
 }
 
-// retentionMargin is added to the lifetime of a tombstone's note, so that one copy does not send another a note that the
-// other has just dropped.
+// retentionMargin is added to the lifetime of a tombstone's metadata, so that one copy does not
+// send another an entry that the other has just dropped.
 const retentionMargin = 30 * 24 * time.Hour
 
 // lastDate is the end of the year 9999, in Unix milliseconds. A Redis client can set a later
@@ -167,13 +171,13 @@ func retentionOf(keep time.Duration) time.Duration {
 	return min(max(keep, history.KeepEnds), setting.Forever-retentionMargin)
 }
 
-// asWrite returns the write that stores the note. The note of a tombstone or an expiring value expires too, after
-// history.KeepEnds or keep, whichever is longer. That period starts at the latest of the times involved, so that a wrong
-// clock cannot shorten it.
-func (n *keyNote) asWrite(now time.Time, keep time.Duration) engine.Write {
-	w := engine.Write{Family: syncFamily, Key: n.id, Value: n.encode()}
-	if n.deleted || n.expires != 0 {
-		start := max(now.UnixMilli(), min(n.expires, lastDate), n.stamp.Time().UnixMilli())
+// asWrite returns the write that stores the metadata. The metadata of a tombstone or an expiring
+// value expires too, after history.KeepEnds or keep, whichever is longer. That period starts at the
+// latest of the times involved, so that a wrong clock cannot shorten it.
+func (meta *keyedMetadata) asWrite(now time.Time, keep time.Duration) engine.Write {
+	w := engine.Write{Family: syncFamily, Key: meta.id, Value: meta.encode()}
+	if meta.deleted || meta.expires != 0 {
+		start := max(now.UnixMilli(), min(meta.expires, lastDate), meta.stamp.Time().UnixMilli())
 		w.Expires = time.UnixMilli(start).Add(retentionOf(keep) + retentionMargin)
 	}
 	return w

@@ -9,20 +9,20 @@ import (
 	"kvsh/engine/history"
 )
 
-// forEachKey calls visit with the state of every key that has a write or a note, until visit
-// returns false. The state is valid only during the call, and may lack the value. A long key,
-// whose note has a hashed id, may be visited twice.
+// forEachKey calls visit with the state of every key that has a write or sync metadata, until visit
+// returns false. The state is valid only during the call, and may lack the value. A long key, whose
+// metadata id is a hash, may be visited twice.
 func (s *storeState) forEachKey(tx engine.Tx, visit func(*keyState) bool) error {
-	nextNote, stop := iter.Pull2(scanNotes(tx, idRange{}))
+	nextMetadata, stop := iter.Pull2(scanMetadata(tx, idRange{}))
 	defer stop()
-	j := keyJoin{state: s, tx: tx, visit: visit, notes: noteCursor{next: nextNote}}
-	j.notes.advance()
+	j := keyJoin{state: s, tx: tx, visit: visit, cursor: metadataCursor{next: nextMetadata}}
+	j.cursor.advance()
 
 	for e, scanErr := range scanUserKeys(tx) {
-		if err := cmp.Or(j.notes.err, scanErr); err != nil {
+		if err := cmp.Or(j.cursor.err, scanErr); err != nil {
 			return err
 		}
-		if err := j.skipNotesBefore(e.Key); err != nil {
+		if err := j.skipMetadataBefore(e.Key); err != nil {
 			return err
 		}
 		if j.stopped {
@@ -33,14 +33,15 @@ func (s *storeState) forEachKey(tx engine.Tx, visit func(*keyState) bool) error 
 	return j.finish()
 }
 
-// A keyJoin is a merge join of two sorted scans: the user's keys, and their notes.
+// A keyJoin is a merge join of two sorted scans: the user's keys, and their metadata.
 type keyJoin struct {
-	state *storeState
-	tx    engine.Tx
-	notes noteCursor
+	state  *storeState
+	tx     engine.Tx
+	cursor metadataCursor
 
-	// unpaired collects the keys that the join cannot pair, which are looked up in batches. They are
-	// long keys, whose notes sort by hash, and deleted keys that the scan of the keys leaves out.
+	// unpaired collects the keys that the join cannot pair, which are looked up in batches. They
+	// are long keys, whose metadata sorts by hash, and deleted keys that the scan of the keys
+	// leaves out.
 	unpaired []keyRef
 
 	visit   func(*keyState) bool
@@ -50,56 +51,56 @@ type keyJoin struct {
 	current keyState
 }
 
-// visitEntry pairs an entry with its note, and visits the key. The cursor must have passed the
-// notes of all earlier keys.
+// visitEntry pairs an entry with its metadata, and visits the key. The cursor must have passed the
+// metadata of all earlier keys.
 func (j *keyJoin) visitEntry(e *engine.Entry) {
 	switch {
-	case j.notes.isAt(e.Key):
-		j.current = j.state.keyStateOf(j.notes.note, e)
+	case j.cursor.isAt(e.Key):
+		j.current = j.state.keyStateOf(j.cursor.current, e)
 		// The id is borrowed from the cursor, which must stay in place until the visit is over.
-		defer j.notes.advance()
+		defer j.cursor.advance()
 	case len(e.Key) < engine.MaxKeySize:
-		// The key has no note yet.
-		j.current = j.state.keyStateOf(keyNote{keyRef: refOf(e.Key)}, e)
+		// The key has no metadata yet.
+		j.current = j.state.keyStateOf(keyedMetadata{keyRef: refOf(e.Key)}, e)
 	default:
-		// The key may have a note under its hash.
+		// The key may have metadata under its hash.
 		j.unpaired = append(j.unpaired, refOf(strings.Clone(e.Key)))
 		return
 	}
 	j.stopped = !j.visit(&j.current)
 }
 
-// skipNotesBefore treats the notes that sort before a key as unpaired.
-func (j *keyJoin) skipNotesBefore(name string) error {
-	for !j.stopped && j.notes.isBefore(name) {
-		if err := j.skipNote(); err != nil {
+// skipMetadataBefore treats the metadata entries that sort before a key as unpaired.
+func (j *keyJoin) skipMetadataBefore(name string) error {
+	for !j.stopped && j.cursor.isBefore(name) {
+		if err := j.skipMetadata(); err != nil {
 			return err
 		}
 	}
-	return j.notes.err
+	return j.cursor.err
 }
 
-// skipNote adds the current note to the unpaired keys, and advances the cursor.
-func (j *keyJoin) skipNote() error {
-	j.unpaired = append(j.unpaired, j.notes.note.clone())
+// skipMetadata adds the key at the cursor to the unpaired keys, and advances the cursor.
+func (j *keyJoin) skipMetadata() error {
+	j.unpaired = append(j.unpaired, j.cursor.current.clone())
 	if len(j.unpaired) >= readAheadKeys {
 		if err := j.visitUnpaired(); err != nil {
 			return err
 		}
 	}
-	j.notes.advance()
+	j.cursor.advance()
 	return nil
 }
 
-// finish visits the notes after the last key, and the last batch of unpaired keys.
+// finish visits the metadata entries after the last key, and the last batch of unpaired keys.
 func (j *keyJoin) finish() error {
-	for !j.stopped && j.notes.hasNote {
-		if err := j.skipNote(); err != nil {
+	for !j.stopped && j.cursor.hasEntry {
+		if err := j.skipMetadata(); err != nil {
 			return err
 		}
 	}
-	if j.notes.err != nil || j.stopped {
-		return j.notes.err
+	if j.cursor.err != nil || j.stopped {
+		return j.cursor.err
 	}
 	return j.visitUnpaired()
 }
@@ -114,30 +115,31 @@ func (j *keyJoin) visitUnpaired() error {
 	return err
 }
 
-// A noteCursor is a position in a scan of the notes. Like a bufio.Scanner, it ends at the first
-// error, and keeps that error.
-type noteCursor struct {
-	next    func() (keyNote, error, bool)
-	note    keyNote
-	hasNote bool
-	err     error
+// A metadataCursor is a position in a scan of the metadata. Like a bufio.Scanner, it ends at the
+// first error, and keeps that error.
+type metadataCursor struct {
+	next     func() (keyedMetadata, error, bool)
+	current  keyedMetadata
+	hasEntry bool
+	err      error
 }
 
-func (c *noteCursor) advance() {
+func (c *metadataCursor) advance() {
 	var ok bool
-	c.note, c.err, ok = c.next()
-	c.hasNote = ok && c.err == nil
+	c.current, c.err, ok = c.next()
+	c.hasEntry = ok && c.err == nil
 }
 
-// name returns the family and key of the current note, unless its id is a hash.
-func (c *noteCursor) name() string { return c.note.id[len("="):] }
+// name returns the family and key of the current entry, unless its id is a hash.
+func (c *metadataCursor) name() string { return c.current.id[len("="):] }
 
-// isAt reports whether the cursor is at the note of a key.
-func (c *noteCursor) isAt(name string) bool { return c.hasNote && c.name() == name }
+// isAt reports whether the cursor is at the metadata of a key.
+func (c *metadataCursor) isAt(name string) bool { return c.hasEntry && c.name() == name }
 
-// isBefore reports whether the cursor is at a note that sorts before a key. Hashed ids sort first.
-func (c *noteCursor) isBefore(name string) bool {
-	return c.hasNote && (c.note.isHashed() || c.name() < name)
+// isBefore reports whether the cursor is at an entry that sorts before a key. Hashed ids sort
+// first.
+func (c *metadataCursor) isBefore(name string) bool {
+	return c.hasEntry && (c.current.isHashed() || c.name() < name)
 }
 
 // scanUserKeys yields the newest entry of every key outside the reserved families, without its
@@ -155,21 +157,22 @@ func scanUserKeys(tx engine.Tx) iter.Seq2[engine.Entry, error] {
 	}
 }
 
-// scanNotes yields the stored notes in a range. An id is valid only until the next note is yielded.
-func scanNotes(tx engine.Tx, ids idRange) iter.Seq2[keyNote, error] {
+// scanMetadata yields the stored metadata in a range. An id is valid only until the next entry is
+// yielded.
+func scanMetadata(tx engine.Tx, ids idRange) iter.Seq2[keyedMetadata, error] {
 	const prefix = syncFamily + "\x00"
 
-	// The ids of notes start with "#" or "=", and ">" is the next byte.
+	// Metadata ids start with "#" or "=", and ">" is the next byte.
 	from, to := max(ids.from, "#"), cmp.Or(ids.to, ">")
-	return func(yield func(keyNote, error) bool) {
+	return func(yield func(keyedMetadata, error) bool) {
 		for e, err := range history.Latest(tx, prefix+from, prefix+to, false) {
 			e.Key = strings.TrimPrefix(e.Key, prefix)
-			n := decodeNote(&e)
-			isEmpty := n.stamp == 0 && n.seen == 0
+			meta := decodeMetadata(&e)
+			isEmpty := meta.stamp == 0 && meta.priorStamp == 0
 			if err == nil && isEmpty {
 				continue
 			}
-			if !yield(n, err) {
+			if !yield(meta, err) {
 				return
 			}
 		}

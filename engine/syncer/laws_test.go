@@ -40,7 +40,7 @@ func (w *world) checkWinner(winner, loser int, verb string) {
 	}
 }
 
-// observeOwnWrite is called when a sync gives a new note to a write that the copy already had.
+// observeOwnWrite is called when a sync gives new metadata to a write that the copy already had.
 func (c *cell) observeOwnWrite() {
 	c.seen |= c.lost
 	c.lost = 0
@@ -49,18 +49,18 @@ func (c *cell) observeOwnWrite() {
 // observeAdoption is called before copy i replaces its write of key k with the sender's. recorded says whether it records a conflict.
 func (w *world) observeAdoption(i, k, sender int, recorded bool) {
 	c, from := &w.sites[i].cells[k], &w.sites[sender].cells[k]
-	local, localBy := w.currentNote(i, k)
-	hasValue := !from.note.lacksValue(&from.latest)
+	local, localBy := w.currentMetadata(i, k)
+	hasValue := !from.metadata.lacksValue(&from.latest)
 	if recorded {
-		w.checkRecord(from.noteBy, localBy)
-	} else if local.stamp > unknownStamp || (local.stamp == unknownStamp && local.seen == 0) { // otherwise damage has already replaced the write
-		w.checkNoRecord(i, k, from.noteBy, localBy, hasValue)
+		w.checkRecord(from.metadataBy, localBy)
+	} else if local.stamp > unknownStamp || (local.stamp == unknownStamp && local.priorStamp == 0) { // otherwise damage has already replaced the write
+		w.checkNoRecord(i, k, from.metadataBy, localBy, hasValue)
 	}
-	c.witness(w, from.noteBy)
+	c.witness(w, from.metadataBy)
 	if !w.onlyConverges() && local.stamp > unknownStamp {
-		w.checkWinner(int(from.noteBy)-1, int(c.noteBy)-1, "replaces")
+		w.checkWinner(int(from.metadataBy)-1, int(c.metadataBy)-1, "replaces")
 	}
-	if !hasValue && w.visible(i, k) && from.note.isLive(w.clock(i)) {
+	if !hasValue && w.visible(i, k) && from.metadata.isLive(w.clock(i)) {
 		w.fail("key %d is hidden in copy %d, though no write has ended it", k, i)
 	}
 	if local.stamp <= unknownStamp {
@@ -72,8 +72,8 @@ func (w *world) observeAdoption(i, k, sender int, recorded bool) {
 
 // observeRejection is called when copy i keeps its write of key k, and records a conflict with the sender's.
 func (w *world) observeRejection(i, k, sender int) {
-	_, localBy := w.currentNote(i, k)
-	loser := w.sites[sender].cells[k].noteBy
+	_, localBy := w.currentMetadata(i, k)
+	loser := w.sites[sender].cells[k].metadataBy
 	w.checkRecord(localBy, loser)
 	w.sites[i].cells[k].witness(w, loser)
 }
@@ -83,8 +83,8 @@ func (w *world) stop() {
 	for i := range w.sites {
 		w.sites[i].skew = 0
 		for k := range keys {
-			n, by := w.currentNote(i, k)
-			if n.stamp > unknownStamp { // otherwise the write is lost
+			meta, by := w.currentMetadata(i, k)
+			if meta.stamp > unknownStamp { // otherwise the write is lost
 				w.finalWrites[i][k] = by
 			}
 		}
@@ -93,7 +93,7 @@ func (w *world) stop() {
 		w.sites[i].writeCount = 0
 		for k := range keys { // no disk fails any more
 			c := &w.sites[i].cells[k]
-			c.shadowed, c.shadowedBy, c.unnoted = latestWrite{}, 0, 0
+			c.shadowed, c.shadowedBy, c.unsynced = latestWrite{}, 0, 0
 		}
 	}
 	w.backup = site{}
@@ -111,14 +111,14 @@ func (w *world) finish() string {
 	}
 	for k := range keys {
 		first := &w.sites[0].cells[k]
-		if first.noteBy != 0 && first.note.stamp > unknownStamp {
-			winner := &w.writes[first.noteBy-1]
+		if first.metadataBy != 0 && first.metadata.stamp > unknownStamp {
+			winner := &w.writes[first.metadataBy-1]
 			if w.visible(0, k) != (!winner.deleted && (winner.expires == 0 || winner.expires > w.now)) {
-				w.fail("key %d does not have the value of write %d", k, first.noteBy-1)
+				w.fail("key %d does not have the value of write %d", k, first.metadataBy-1)
 			}
 		}
 		for i := range w.sites {
-			w.checkWinner(int(first.noteBy)-1, int(w.finalWrites[i][k])-1, "is there instead of")
+			w.checkWinner(int(first.metadataBy)-1, int(w.finalWrites[i][k])-1, "is there instead of")
 		}
 	}
 	return w.violation
@@ -144,10 +144,10 @@ func (w *world) converge() {
 		first := &w.sites[0].cells[k]
 		for i := range w.sites {
 			c := &w.sites[i].cells[k]
-			if !w.visible(i, k) && !w.visible(0, k) && max(c.note.stamp, first.note.stamp) <= unknownStamp {
+			if !w.visible(i, k) && !w.visible(0, k) && max(c.metadata.stamp, first.metadata.stamp) <= unknownStamp {
 				continue // neither copy knows anything about the key
 			}
-			if c.note.version != first.note.version || c.noteBy != first.noteBy || w.visible(i, k) != w.visible(0, k) {
+			if c.metadata.version != first.metadata.version || c.metadataBy != first.metadataBy || w.visible(i, k) != w.visible(0, k) {
 				w.fail("key %d is %+v in copy %d, but %+v in copy 0", k, *c, i, *first)
 			}
 		}
@@ -165,13 +165,13 @@ func (c *cell) witness(w *world, write int8) {
 // conflictCounts counts the decisions that the conflict law has checked, in all histories so far.
 var conflictCounts struct{ recorded, unneeded, falseAfterDamage int }
 
-// checkRecord checks a recorded conflict between two writes, given their numbers plus 1. It may be false only if a copy has lost
-// its notes or writes, or was rolled back to a state without them.
+// checkRecord checks a recorded conflict between two writes, given their numbers plus 1. It may be
+// false only if a copy has lost its metadata or writes, or was rolled back to a state without them.
 func (w *world) checkRecord(winner, loser int8) {
 	conflictCounts.recorded++
 	switch {
 	case winner != loser && w.writes[winner-1].witnessed&(1<<(loser-1)) == 0:
-	case w.lostNotes || w.lostLineage:
+	case w.lostMetadata || w.lostVector:
 		conflictCounts.falseAfterDamage++
 	default:
 		w.fail("false conflict: the author of write %d had seen write %d", winner-1, loser-1)

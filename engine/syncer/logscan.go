@@ -8,16 +8,16 @@ import (
 	"kvsh/engine/history"
 )
 
-// A logScan collects the keys and the notes that recent commits have written.
+// A logScan collects the keys and the sync metadata that recent commits have written.
 type logScan struct {
-	writesAfter engine.Rev
-	notesAfter  engine.Rev
+	writesAfter   engine.Rev
+	metadataAfter engine.Rev
 
-	upTo         engine.Rev            // the last revision that was scanned
-	size         int                   // of the collected keys, in bytes
-	unnoted      map[string]writtenKey // the user's keys that were written after writesAfter, by note id
-	changedNotes map[string]bool       // the ids of the notes that were written after notesAfter
-	authors      map[string]string     // who last wrote each key in the scanned commits, by note id
+	upTo            engine.Rev            // the last revision that was scanned
+	size            int                   // of the collected keys, in bytes
+	writtenKeys     map[string]writtenKey // the user's keys that were written after writesAfter, by metadata id
+	changedMetadata map[string]bool       // the ids of the metadata that was written after metadataAfter
+	authors         map[string]string     // who last wrote each key in the scanned commits, by metadata id
 }
 
 // A writtenKey is a key that a logScan has found.
@@ -41,8 +41,8 @@ func unusableIfGone(err error) error {
 
 // run scans the log up to and including the revision upTo. It discards the results of earlier calls.
 func (l *logScan) run(ctx context.Context, s Store, upTo engine.Rev) error {
-	l.unnoted, l.changedNotes, l.authors = map[string]writtenKey{}, map[string]bool{}, map[string]string{}
-	l.upTo, l.size = min(l.writesAfter, l.notesAfter, upTo), 0
+	l.writtenKeys, l.changedMetadata, l.authors = map[string]writtenKey{}, map[string]bool{}, map[string]string{}
+	l.upTo, l.size = min(l.writesAfter, l.metadataAfter, upTo), 0
 	return l.resume(ctx, s, upTo)
 }
 
@@ -93,19 +93,19 @@ func (l *logScan) extendTo(ctx context.Context, s Store, tx engine.Tx) error {
 
 // add collects one write.
 func (l *logScan) add(family, key string, rev engine.Rev, author string) error {
-	if family == syncFamily && isNoteID(key) && rev > l.notesAfter {
-		l.changedNotes[key] = true
+	if family == syncFamily && isMetadataID(key) && rev > l.metadataAfter {
+		l.changedMetadata[key] = true
 		l.size += len(key)
 	}
 	if !engine.IsReserved(family) {
 		ref := refOf(family + "\x00" + key)
 		l.authors[ref.id] = author
 		if rev > l.writesAfter {
-			l.unnoted[ref.id] = writtenKey{ref, rev}
+			l.writtenKeys[ref.id] = writtenKey{ref, rev}
 			l.size += len(key)
 		}
 	}
-	if len(l.authors) > maxKeys || len(l.changedNotes) > maxKeys || l.size > maxBytes {
+	if len(l.authors) > maxKeys || len(l.changedMetadata) > maxKeys || l.size > maxBytes {
 		return errLogUnusable
 	}
 	return nil
@@ -113,7 +113,7 @@ func (l *logScan) add(family, key string, rev engine.Rev, author string) error {
 
 // writtenAfter returns the keys that may have been written after a revision.
 func (l *logScan) writtenAfter(rev engine.Rev) (refs []keyRef) {
-	for _, k := range l.unnoted {
+	for _, k := range l.writtenKeys {
 		if k.rev > rev {
 			refs = append(refs, k.keyRef)
 		}

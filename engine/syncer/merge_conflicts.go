@@ -38,29 +38,29 @@ const (
 type conflictStatus int
 
 const (
-	noConflict conflictStatus = iota
+	conflictAbsent conflictStatus = iota
 	conflictRecorded
 	conflictUnrecorded // the store already has MaxConflicts records
 )
 
 // outcomeFor returns the outcome that reports the status for a key.
 func (c conflictStatus) outcomeFor(ref keyRef) outcome {
-	return outcome{keyRef: ref, conflict: c != noConflict, unrecorded: c == conflictUnrecorded}
+	return outcome{keyRef: ref, conflict: c != conflictAbsent, unrecorded: c == conflictUnrecorded}
 }
 
 // recordConflict checks whether the incoming and the local write conflict. If so, it writes a
 // record.
 func (m *merge) recordConflict(incoming *item, local *keyState, v verdict) (conflictStatus, error) {
 	winner, loser := v.rank(incoming, &local.item)
-	kind := m.state.collideIn(m.ctx, winner, loser)
-	if kind == noCollision {
-		return noConflict, nil
+	kind := m.state.classifyConflictIn(m.ctx, winner, loser)
+	if kind == noConflict {
+		return conflictAbsent, nil
 	}
 	if kind == lostIncrement {
 		// No increment is lost if both sides have only written the old integer again.
-		unchanged, err := isUnchanged(m.tx, local, &incoming.note)
+		unchanged, err := isUnchanged(m.tx, local, &incoming.metadata)
 		if err != nil || unchanged {
-			return noConflict, err
+			return conflictAbsent, err
 		}
 	}
 
@@ -95,7 +95,7 @@ func (m *merge) writeConflict(keyHash string, record conflictRecord, loser *item
 		return err
 	}
 
-	name := fmt.Sprintf("%s%016x%016x", keyHash, uint64(loser.stamp), loser.tag)
+	name := fmt.Sprintf("%s%016x%016x", keyHash, uint64(loser.stamp), loser.tieBreaker)
 	expires := m.tx.Now().Add(retentionOf(m.store.keep))
 	set := func(key string, value []byte) {
 		m.write(engine.Write{Family: history.ConflictFamily, Key: key, Value: value, Expires: expires})

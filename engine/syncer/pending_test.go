@@ -13,7 +13,7 @@ func TestPendingMetadata(t *testing.T) {
 	desk := all[0]
 	pending := func() (keys []string) {
 		must(t, PendingNotes(t.Context(), desk, func(e engine.Entry) error {
-			if written := decodeNote(&e).rev; e.Rev == 0 || e.Rev >= written {
+			if written := decodeMetadata(&e).rev; e.Rev == 0 || e.Rev >= written {
 				t.Errorf("the entry %q has the revision %d, want one before %d", e.Key, e.Rev, written)
 			}
 			keys = append(keys, e.Key)

@@ -78,18 +78,19 @@ func (s *site) setReserved(w engine.Write) {
 	})
 }
 
-// loseStoredNote removes the note of a key, and resets the watermark as a repair does when it has lost notes.
-func (s *site) loseStoredNote(k int) {
+// loseStoredMetadata removes the metadata of a key, and resets the sync watermark as a repair does
+// when it has lost metadata.
+func (s *site) loseStoredMetadata(k int) {
 	watermark := make([]byte, watermarkSize)
 	binary.BigEndian.PutUint64(watermark, uint64(s.rev))
-	s.setReserved(engine.Write{Family: syncFamily, Key: noteIDs[k], Delete: true})
+	s.setReserved(engine.Write{Family: syncFamily, Key: metadataIDs[k], Delete: true})
 	s.setReserved(engine.Write{Family: syncFamily, Key: history.NotedKey, Value: watermark})
 }
 
 // entry returns the latest write of the cell, which holds key k.
 func (c *cell) entry(k int) engine.Entry {
 	w := &c.latest
-	e := engine.Entry{Key: keyNames[k], Rev: w.rev, Stamp: w.stamp, Origin: w.origin, Deleted: !w.hasValue()}
+	e := engine.Entry{Key: keyNames[k], Rev: w.rev, Stamp: w.stamp, Origin: w.committerID, Deleted: !w.hasValue()}
 	if w.hasValue() {
 		e.Value = valueOf(c.latestBy)
 	}
@@ -176,8 +177,8 @@ func (s *modelStore) Watch(ctx context.Context, after engine.Rev) iter.Seq2[engi
 
 // keyWrites is what one commit does to one key.
 type keyWrites struct {
-	value, note *engine.Write
-	conflict    bool // the commit records a conflict
+	value, metadata *engine.Write
+	conflict        bool // the commit records a conflict
 }
 
 // commit applies the writes of storeEnd, and returns the new revision.
@@ -196,8 +197,8 @@ func (s *modelStore) commit(writes []engine.Write) engine.Rev {
 		case w.Family == "":
 			byKey[keyIndex(w.Key)].value = w
 			continue
-		case w.Family == syncFamily && isNoteID(w.Key):
-			byKey[keyIndex(w.Key)].note = w
+		case w.Family == syncFamily && isMetadataID(w.Key):
+			byKey[keyIndex(w.Key)].metadata = w
 		case w.Family == syncFamily && w.Key == history.NotedKey:
 			watermark = engine.Rev(binary.BigEndian.Uint64(w.Value))
 		case w.Family == history.ConflictFamily && !w.Delete:
@@ -218,26 +219,26 @@ func (s *modelStore) commit(writes []engine.Write) engine.Rev {
 // applyToCell tells the oracle what a commit does to key k, and updates the cell.
 func (s *modelStore) applyToCell(k int, writes keyWrites) {
 	w, c := s.w, &s.site().cells[k]
-	if writes.note == nil {
+	if writes.metadata == nil {
 		if writes != (keyWrites{}) {
 			w.fail("copy %d changes key %d without its note", s.i, k)
 		}
 		return
 	}
-	stored := decodeNote(&engine.Entry{Key: noteIDs[k], Value: writes.note.Value, Rev: s.site().rev})
-	local, by := w.currentNote(s.i, k)
+	stored := decodeMetadata(&engine.Entry{Key: metadataIDs[k], Value: writes.metadata.Value, Rev: s.site().rev})
+	local, by := w.currentMetadata(s.i, k)
 	sender := &w.sites[s.partner].cells[k]
 	switch stored.version {
 	case local.version:
 		if writes.conflict {
 			w.observeRejection(s.i, k, s.partner)
 		}
-		if local != c.note {
+		if local != c.metadata {
 			c.observeOwnWrite()
 		}
-	case sender.note.version:
+	case sender.metadata.version:
 		w.observeAdoption(s.i, k, s.partner, writes.conflict)
-		by = sender.noteBy
+		by = sender.metadataBy
 	default:
 		w.fail("copy %d gives key %d the version %v, which belongs to neither write", s.i, k, stored.version)
 	}
@@ -251,7 +252,7 @@ func (s *modelStore) applyToCell(k int, writes keyWrites) {
 		}
 		w.store(s.i, k, by, writes.value.Delete, expires)
 	}
-	w.setNote(s.i, k, stored.note, by)
+	w.setMetadata(s.i, k, stored.metadata, by)
 }
 
 // A modelTx is a transaction of a modelStore in one family. It can read only the latest write of each key.
@@ -324,7 +325,7 @@ func (tx modelTx) Latest(from, to string, _ bool) iter.Seq2[engine.Entry, error]
 	return func(yield func(engine.Entry, error) bool) {
 		for k := range keys {
 			e := tx.site.cells[k].entry(k)
-			e.Key = noteIDs[k][1:]
+			e.Key = metadataIDs[k][1:]
 			if e.Rev > 0 && from <= e.Key && e.Key < to && !yield(e, nil) {
 				return
 			}

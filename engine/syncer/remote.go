@@ -55,20 +55,20 @@ func (r *remoteEnd) identify(ctx context.Context) (uint64, error) {
 	return server.storeID, nil
 }
 
-func (r *remoteEnd) news(ctx context.Context, since status) (news, error) {
-	results, err := r.call(ctx, opNews, packStatus(since))
+func (r *remoteEnd) beginRound(ctx context.Context, since status) (roundStart, error) {
+	results, err := r.call(ctx, opBeginRound, packStatus(since))
 	if err != nil {
-		return news{}, err
+		return roundStart{}, err
 	}
-	return unpackNews(results), nil
+	return unpackRoundStart(results), nil
 }
 
-func (r *remoteEnd) sums(ctx context.Context, like []rangeSum) ([]rangeSum, error) {
-	results, err := r.call(ctx, opSums, packSums(like))
+func (r *remoteEnd) sums(ctx context.Context, peerSums []rangeChecksum) ([]rangeChecksum, error) {
+	results, err := r.call(ctx, opSums, packSums(peerSums))
 	return unpackSums(results), err
 }
 
-func (r *remoteEnd) list(ctx context.Context, ids idRange) (notePage, error) {
+func (r *remoteEnd) list(ctx context.Context, ids idRange) (metadataPage, error) {
 	results, err := r.call(ctx, opList, packRange(ids))
 	return unpackPage(results), err
 }
@@ -105,9 +105,9 @@ func dispatch(ctx context.Context, e end, accepted features, c call) ([]record, 
 	case c.op == opID:
 		id, err := e.identify(ctx)
 		return packIdentity(identity{features: accepted, storeID: id}), err
-	case c.op == opNews && len(c.args) == 1:
-		result, err := e.news(ctx, unpackStatus(&c.args[0]))
-		return packNews(result), err
+	case c.op == opBeginRound && len(c.args) == 1:
+		result, err := e.beginRound(ctx, unpackStatus(&c.args[0]))
+		return packRoundStart(result), err
 	case c.op == opSums:
 		sums, err := e.sums(ctx, unpackSums(c.args))
 		return packSums(sums), err

@@ -12,21 +12,21 @@ import (
 )
 
 // A restoreDiff compares a restored store with the old store that it replaces, and collects the
-// notes (the sync metadata of keys) that the restored store needs. A key that differs is marked:
-// its note gets a new version, which beats the version in the old store.
+// sync metadata that the restored store needs. A key that differs gets an override: metadata with a
+// new version, which beats the version in the old store.
 type restoreDiff struct {
 	Restore
 
 	old, restored           engine.Tx
 	oldState, restoredState storeState
 
-	// A mark looks like a write that the restored store has made at the time of the restore.
+	// An override looks like a write that the restored store has made at the time of the restore.
 	storeID uint64
 	writer  uint32
 	stamp   engine.Stamp
 
-	// notes receives the result.
-	notes *wantQueue
+	// queue receives the result.
+	queue *keyQueue
 }
 
 // run compares the keys that were written since the last step, or all keys.
@@ -71,7 +71,7 @@ func (d *restoreDiff) compareAll() error {
 	// The second pass finds the keys that only the restored store has.
 	return visitKeys(&d.restoredState, d.restored, func(restored *keyState) error {
 		old, err := d.oldState.readKey(d.old, restored.keyRef)
-		if err != nil || old.hasNoteOrWrite() {
+		if err != nil || old.hasMetadataOrWrite() {
 			return err
 		}
 		return d.compareKey(&old, restored)
@@ -88,7 +88,7 @@ func visitKeys(state *storeState, tx engine.Tx, visit func(*keyState) error) err
 	return errors.Join(visitErr, scanErr)
 }
 
-// compareAgain compares keys that an earlier step may have marked.
+// compareAgain compares keys that an earlier step may have overridden.
 func (d *restoreDiff) compareAgain(refs keySet) error {
 	for _, ref := range refs {
 		old, err := d.oldState.readKey(d.old, ref)
@@ -101,9 +101,9 @@ func (d *restoreDiff) compareAgain(refs keySet) error {
 		}
 
 		// Take back the earlier count. compareKey counts the key again if it still differs.
-		isMarked := restored.tag == d.storeID
-		if isMarked {
-			d.count(&restored.note, -1)
+		isOverridden := restored.tieBreaker == d.storeID
+		if isOverridden {
+			d.count(&restored.metadata, -1)
 		}
 		if err := d.compareKey(&old, &restored); err != nil {
 			return err
@@ -112,30 +112,31 @@ func (d *restoreDiff) compareAgain(refs keySet) error {
 	return nil
 }
 
-// compareKey marks a key if the restore changes it. Otherwise the key keeps the version that it has
-// in the old store. The snapshot may have another version, because it is from a peer, or because an
-// earlier restore has marked the key since.
+// compareKey overrides a key if the restore changes it. Otherwise the key keeps the version that it
+// has in the old store. The snapshot may have another version, because it is from a peer, or
+// because an earlier restore has overridden the key since.
 func (d *restoreDiff) compareKey(old, restored *keyState) error {
 	isChanged, err := d.isChanged(old, restored)
 	if err != nil {
 		return err
 	}
 
-	wanted := old.note
+	wanted := old.metadata
 	if isChanged {
-		wanted = d.newMark(old, restored)
+		wanted = d.newOverride(old, restored)
 		d.count(&wanted, +1)
 	}
 
 	// There is no version to keep if the old store has never had the key, or has lost it.
 	hasVersion := wanted.stamp != 0
-	if !hasVersion || restored.hasStoredNote(wanted) {
+	if !hasVersion || restored.hasStoredMetadata(wanted) {
 		return nil
 	}
 
-	// Each store has its own revisions, so the note must point to the write in the restored store.
+	// Each store has its own revisions, so the metadata must point to the write in the restored
+	// store.
 	wanted.rev = restored.latest.rev
-	d.notes.add(wantOf(&keyNote{keyRef: old.keyRef, note: wanted}))
+	d.queue.add(queuedMetadata(&keyedMetadata{keyRef: old.keyRef, metadata: wanted}))
 	return nil
 }
 
@@ -159,48 +160,49 @@ func (d *restoreDiff) isChanged(old, restored *keyState) (bool, error) {
 	return old.latest.expires != restored.latest.expires || !bytes.Equal(oldEntry.Value, restored.value), nil
 }
 
-// newMark returns the note of a write that changes a key from its old state to its restored state.
-func (d *restoreDiff) newMark(old, restored *keyState) note {
-	// The mark must beat the old write even if the clock is behind.
-	mark := note{version: version{stamp: max(d.stamp, old.stamp+1), tag: d.storeID}}
+// newOverride returns the metadata of a write that changes a key from its old state to its restored
+// state.
+func (d *restoreDiff) newOverride(old, restored *keyState) metadata {
+	// The override must beat the old write even if the clock is behind.
+	override := metadata{version: version{stamp: max(d.stamp, old.stamp+1), tieBreaker: d.storeID}}
 
 	// Its author has seen all writes that the old store knew, so it conflicts with none of them.
-	mark.seen = max(old.stamp, old.seen)
-	mark.descendFrom(&old.note, d.writer)
+	override.priorStamp = max(old.stamp, old.priorStamp)
+	override.setParent(&old.metadata, d.writer)
 
 	if restored.latest.isLive(d.oldState.now) {
-		mark.expires = restored.latest.expires
+		override.expires = restored.latest.expires
 	} else {
-		mark.deleted = true
+		override.deleted = true
 	}
-	return mark
+	return override
 }
 
-// count adds delta to the counters that include a mark.
-func (d *restoreDiff) count(mark *note, delta int) {
+// count adds delta to the counters that include an override.
+func (d *restoreDiff) count(override *metadata, delta int) {
 	d.changedKeys += delta
-	if mark.deleted {
+	if override.deleted {
 		d.deletedKeys += delta
 	}
 }
 
-// hasNoteOrWrite reports whether the store has any trace of the key.
-func (k *keyState) hasNoteOrWrite() bool { return k.note != (note{}) || k.latest.rev != 0 }
+// hasMetadataOrWrite reports whether the store has any trace of the key.
+func (k *keyState) hasMetadataOrWrite() bool { return k.metadata != (metadata{}) || k.latest.rev != 0 }
 
-// hasStoredNote reports whether the key's stored note is up to date, and equals n in all but its
-// revision.
-func (k *keyState) hasStoredNote(n note) bool {
-	n.rev = k.rev
-	return !k.dirty && n == k.note
+// hasStoredMetadata reports whether the key's stored metadata is up to date, and equals meta in all
+// but its revision.
+func (k *keyState) hasStoredMetadata(meta metadata) bool {
+	meta.rev = k.rev
+	return !k.needsUpdate && meta == k.metadata
 }
 
-// A keySet is a set of keys, indexed by the ids of their notes.
+// A keySet is a set of keys, indexed by their metadata ids.
 type keySet map[string]keyRef
 
 // maxKeySetSize is about how many keys keysWritten holds in memory.
 const maxKeySetSize = 1 << 20
 
-// keysWritten returns the keys whose values or notes were written after one revision and up to
+// keysWritten returns the keys whose values or metadata were written after one revision and up to
 // another. isKnown is false if the log cannot tell, or if there are too many keys.
 func keysWritten(ctx context.Context, s Store, after, upTo engine.Rev) (written keySet, isKnown bool) {
 	isFirstStep := after == 0
@@ -230,13 +232,13 @@ func keysWritten(ctx context.Context, s Store, after, upTo engine.Rev) (written 
 	return nil, false
 }
 
-// addKeyOf adds the user's key whose value or note a write changes. It ignores any other write.
+// addKeyOf adds the user's key whose value or metadata a write changes. It ignores any other write.
 func (s keySet) addKeyOf(w *engine.Write) {
 	switch {
 	case !engine.IsReserved(w.Family):
 		ref := refOf(w.Family + "\x00" + w.Key)
 		s[ref.id] = ref
-	case w.Family == syncFamily && isNoteID(w.Key):
+	case w.Family == syncFamily && isMetadataID(w.Key):
 		// A hashed id does not tell the key's name, so keep the name from an earlier write.
 		id := strings.Clone(w.Key)
 		s[id] = keyRef{id: id, name: s[id].name}

@@ -9,7 +9,8 @@ import (
 // with every release on the other side, which learns neither the keys nor the names of the other families.
 type scope string
 
-// idRanges returns the ranges of note ids that the scope may contain. The family of a hashed id is unknown until it is read.
+// idRanges returns the ranges of metadata ids that the scope may contain. The family of a hashed id
+// is unknown until it is read.
 func (s scope) idRanges() []idRange {
 	if s == "" {
 		return []idRange{{}}
@@ -17,13 +18,15 @@ func (s scope) idRanges() []idRange {
 	return []idRange{{"#", "$"}, {"=" + string(s) + "\x00", "=" + string(s) + "\x01"}}
 }
 
-// filterNotes removes the notes whose ids show that they are outside the scope.
-func (s scope) filterNotes(notes []keyNote) []keyNote {
+// filterEntries removes the metadata entries whose ids show that they are outside the scope.
+func (s scope) filterEntries(entries []keyedMetadata) []keyedMetadata {
 	if s == "" {
-		return notes
+		return entries
 	}
 	prefix := "=" + string(s) + "\x00"
-	return slices.DeleteFunc(notes, func(n keyNote) bool { return !strings.HasPrefix(n.id, prefix) && !strings.HasPrefix(n.id, "#") })
+	return slices.DeleteFunc(entries, func(meta keyedMetadata) bool {
+		return !strings.HasPrefix(meta.id, prefix) && !strings.HasPrefix(meta.id, "#")
+	})
 }
 
 // filterItems removes the items outside the scope from the result of a read.

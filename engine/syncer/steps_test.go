@@ -27,8 +27,8 @@ func steps(clocks, losses bool) (all []step) {
 		add(func(w *world) bool { return w.write(i, 0, false, hour) }, "%d sets 0 for an hour", i)
 		add(func(w *world) bool { return w.compact(i) }, "%d compacts", i)
 		for j := i + 1; j < copies; j++ {
-			for _, cut := range cuts {
-				add(func(w *world) bool { return w.sync(i, j, cut) }, "%d syncs with %d, cut %d", i, j, cut)
+			for _, killAfter := range killPoints {
+				add(func(w *world) bool { return w.sync(i, j, killAfter) }, "%d syncs with %d, cut %d", i, j, killAfter)
 			}
 		}
 		for _, h := range []int64{0, 3, -3} {
@@ -44,7 +44,7 @@ func steps(clocks, losses bool) (all []step) {
 		}
 		if losses {
 			add(func(w *world) bool { return w.lose(i) }, "%d loses key 0 to the disk, and is repaired", i)
-			add(func(w *world) bool { return w.loseNote(i) }, "%d loses the note of key 0, and is repaired", i)
+			add(func(w *world) bool { return w.loseMetadata(i) }, "%d loses the note of key 0, and is repaired", i)
 		}
 	}
 	add(func(w *world) bool { w.now += hour; return true }, "an hour passes")
@@ -56,10 +56,10 @@ func steps(clocks, losses bool) (all []step) {
 			}
 			for k := range keys {
 				c := &w.backup.cells[k]
-				isUnnoted := c.latest.rev > c.note.rev
-				w.lostNotes = w.lostNotes || isUnnoted
+				lacksMetadata := c.latest.rev > c.metadata.rev
+				w.lostMetadata = w.lostMetadata || lacksMetadata
 				// Steps take no time, so even a right clock can be behind a version that it has received.
-				w.skewed = w.skewed || (isUnnoted && c.latest.stamp <= c.note.stamp)
+				w.skewed = w.skewed || (lacksMetadata && c.latest.stamp <= c.metadata.stamp)
 			}
 			made, skew := w.sites[2].writeCount, w.sites[2].skew
 			w.sites[2] = w.backup
@@ -76,7 +76,7 @@ func steps(clocks, losses bool) (all []step) {
 
 // repaired gives a copy a new ID, so that no checkpoint applies to it.
 func (s *site) repaired() {
-	s.marks, s.needsCheck = [copies]mark{}, true
+	s.positions, s.needsCheck = [copies]syncPosition{}, true
 	s.editFiles(func(f *files) { f.id += copies })
 	s.dropLog()
 }
@@ -89,30 +89,30 @@ func (w *world) lose(i int) bool {
 		return false
 	}
 	s.repaired()
-	w.lostLineage = w.lostLineage || c.unnoted != 0 || c.shadowedBy != 0
+	w.lostVector = w.lostVector || c.unsynced != 0 || c.shadowedBy != 0
 	c.latest, c.latestBy, c.shadowed, c.shadowedBy = c.shadowed, c.shadowedBy, latestWrite{}, 0
-	c.seen &^= c.unnoted // nothing is left that knows of these writes
+	c.seen &^= c.unsynced // nothing is left that knows of these writes
 	if c.latestBy != 0 {
 		c.seen |= 1<<(c.latestBy-1) | w.writes[c.latestBy-1].past
 	}
-	c.unnoted = 0
-	if c.latest.rev > c.note.rev {
-		c.unnoted = 1 << (c.latestBy - 1)
+	c.unsynced = 0
+	if c.latest.rev > c.metadata.rev {
+		c.unsynced = 1 << (c.latestBy - 1)
 	}
 	return true
 }
 
-func (w *world) loseNote(i int) bool {
+func (w *world) loseMetadata(i int) bool {
 	s := &w.sites[i]
 	c := &s.cells[0]
-	if c.note == (note{}) {
+	if c.metadata == (metadata{}) {
 		return false
 	}
 	s.repaired()
-	c.note, c.noteBy, s.repairedAt = note{}, 0, s.rev
-	s.loseStoredNote(0)
+	c.metadata, c.metadataBy, s.repairedAt = metadata{}, 0, s.rev
+	s.loseStoredMetadata(0)
 	w.now += hour // a repair takes time, so the next write is later than all before
-	w.lostNotes = true
+	w.lostMetadata = true
 	return true
 }
 
@@ -124,14 +124,15 @@ func describe(all []step, path []uint8) string {
 	return b.String()
 }
 
-// normalize renumbers the revisions and keeps only their order, so that equivalent worlds compare equal. It cannot be used with
-// real ends, whose notes and checkpoints have revisions in encoded form.
+// normalize renumbers the revisions and keeps only their order, so that equivalent worlds compare
+// equal. It cannot be used with real ends, whose metadata and checkpoints have revisions in encoded
+// form.
 func (w *world) normalize() {
 	for _, s := range []*site{&w.sites[0], &w.sites[1], &w.sites[2], &w.backup} {
 		var space [16]engine.Rev
 		revs := append(space[:0], 0, s.watermark, s.repairedAt)
 		for k := range s.cells {
-			revs = append(revs, s.cells[k].latest.rev, s.cells[k].shadowed.rev, s.cells[k].note.rev)
+			revs = append(revs, s.cells[k].latest.rev, s.cells[k].shadowed.rev, s.cells[k].metadata.rev)
 		}
 		slices.Sort(revs)
 		revs = slices.Compact(revs)
@@ -141,7 +142,7 @@ func (w *world) normalize() {
 		for k := range s.cells {
 			rank(&s.cells[k].latest.rev)
 			rank(&s.cells[k].shadowed.rev)
-			rank(&s.cells[k].note.rev)
+			rank(&s.cells[k].metadata.rev)
 		}
 		s.rev = engine.Rev(2 * len(revs))
 	}

@@ -13,19 +13,19 @@ func TestEquivalentValues(t *testing.T) {
 	for _, c := range []struct {
 		winner, loser               string
 		winnerExpires, loserExpires int64
-		want                        collision
+		want                        conflictKind
 	}{
-		{"ab", "a", 0, 0, noCollision},
-		{"a", "ab", 0, 0, lostWrite},
-		{"ab", "a", 5, 5, noCollision},
-		{"ab", "a", 5, 6, lostWrite},
-		{"ab", "a", 5, 0, lostWrite},
-		{"a", "a", 5, 6, noCollision},
+		{"ab", "a", 0, 0, noConflict},
+		{"a", "ab", 0, 0, lostUpdate},
+		{"ab", "a", 5, 5, noConflict},
+		{"ab", "a", 5, 6, lostUpdate},
+		{"ab", "a", 5, 0, lostUpdate},
+		{"a", "a", 5, 6, noConflict},
 	} {
 		winner, loser := item{value: []byte(c.winner)}, item{value: []byte(c.loser)}
 		winner.version, winner.expires = version{20, 1}, c.winnerExpires
 		loser.version, loser.expires = version{10, 2}, c.loserExpires
-		if got := state.collideIn(ctx, &winner, &loser); got != c.want {
+		if got := state.classifyConflictIn(ctx, &winner, &loser); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}
 	}

@@ -63,7 +63,7 @@ func TestAnswerStaysSmallIfValuesGrow(t *testing.T) {
 		t.Fatal(err)
 	}
 	set("x", strings.Repeat("x", maxBytes))
-	items, err := s.storeNotes(t.Context(), a)
+	items, err := s.storeMissingMetadata(t.Context(), a)
 	if err != nil || len(items) != 1 {
 		t.Errorf("storeNotes() = %d items, %v, want only the first", len(items), err)
 	}

@@ -11,35 +11,35 @@ import (
 )
 
 // A collision says what is lost when one write of a key wins over another.
-type collision uint8
+type conflictKind uint8
 
 const (
-	noCollision   collision = iota
-	lostWrite               // a different value, or a delete
-	lostIncrement           // both sides changed an integer to the same value
+	noConflict    conflictKind = iota
+	lostUpdate                 // a different value, or a delete
+	lostIncrement              // both sides changed an integer to the same value
 )
 
 // collide reports what is lost when winner wins over loser. Both items have their values.
-func (s *storeState) collide(winner, loser *item) collision {
-	isStale := loser.stamp == unknownStamp && loser.seen != 0 // an older value that damage has exposed
-	if loser.stamp == 0 || isStale || winner.hasSeen(&loser.note) {
-		return noCollision
+func (s *storeState) classifyConflict(winner, loser *item) conflictKind {
+	isStale := loser.stamp == unknownStamp && loser.priorStamp != 0 // an older value that damage has exposed
+	if loser.stamp == 0 || isStale || winner.descendsFrom(&loser.metadata) {
+		return noConflict
 	}
 	winnerExists, loserExists := winner.exists(s.now), loser.exists(s.now)
 	switch {
 	case !loserExists && loser.deleted && winnerExists:
-		return lostWrite
+		return lostUpdate
 	case !loserExists: // both sides have deleted the key, or the losing value has expired
-		return noCollision
+		return noConflict
 	case !winnerExists, !bytes.Equal(winner.value, loser.value), (winner.expires == 0) != (loser.expires == 0):
-		return lostWrite
+		return lostUpdate
 	}
 	// Two first writes with one tag come from copies of one directory, so they may share a value that was never noted.
-	shareVersion := (winner.seen != 0 && loser.seen != 0) || winner.tag == loser.tag
+	shareVersion := (winner.priorStamp != 0 && loser.priorStamp != 0) || winner.tieBreaker == loser.tieBreaker
 	if shareVersion && isInteger(loser.value) {
 		return lostIncrement
 	}
-	return noCollision
+	return noConflict
 }
 
 type equivalenceKey struct{}
@@ -55,10 +55,10 @@ func WithEquivalence(ctx context.Context, areEquivalent func(a, b []byte) bool) 
 }
 
 // collideIn is collide with the equivalence of a context.
-func (s *storeState) collideIn(ctx context.Context, winner, loser *item) collision {
-	kind := s.collide(winner, loser)
+func (s *storeState) classifyConflictIn(ctx context.Context, winner, loser *item) conflictKind {
+	kind := s.classifyConflict(winner, loser)
 	areEquivalent, ok := ctx.Value(equivalenceKey{}).(func(a, b []byte) bool)
-	if kind != lostWrite || !ok {
+	if kind != lostUpdate || !ok {
 		return kind
 	}
 	differOnlyInValue := winner.exists(s.now) && loser.exists(s.now) && (winner.expires == 0) == (loser.expires == 0)
@@ -68,12 +68,12 @@ func (s *storeState) collideIn(ctx context.Context, winner, loser *item) collisi
 	if winner.expires != loser.expires && !areEquivalent(loser.value, winner.value) {
 		return kind // one side has changed the value, and the other side's expiry is lost
 	}
-	return noCollision
+	return noConflict
 }
 
 // mayCollide is collide for notes without values. It also reports false if the winner's copy has already met the loser.
-func mayCollide(winner, loser *note) bool {
-	return !(winner.deleted && loser.deleted) && !winner.hasSeen(loser) && !winner.hasDefeated(loser)
+func canConflict(winner, loser *metadata) bool {
+	return !(winner.deleted && loser.deleted) && !winner.descendsFrom(loser) && !winner.hasBeaten(loser)
 }
 
 func isInteger(value []byte) bool {
@@ -84,9 +84,9 @@ func isInteger(value []byte) bool {
 // isUnnotedAncestor reports whether the history shows that the local write replaced other, although its note does not say so.
 // That happens if the database was copied or restored, and this copy overwrote the key before a sync gave it a note. Both
 // copies have the common write under the same revision, so one lookup finds it.
-func (s *storeEnd) isUnnotedAncestor(ctx context.Context, tx engine.Tx, local *keyState, other *item) (bool, error) {
+func (s *storeEnd) isAncestorInHistory(ctx context.Context, tx engine.Tx, local *keyState, other *item) (bool, error) {
 	past, ok := tx.(history.Tx)
-	if !ok || !mayBeUnnotedAncestor(local, other) {
+	if !ok || !mayBeAncestorInHistory(local, other) {
 		return false, nil
 	}
 	earliest, err := past.Earliest()
@@ -99,24 +99,24 @@ func (s *storeEnd) isUnnotedAncestor(ctx context.Context, tx engine.Tx, local *k
 		return false, ignoreHistoryGone(err)
 	}
 	if entry.Rev != other.rev {
-		return s.hasErased(ctx, tx, local.keyName(), &other.note)
+		return s.hasErased(ctx, tx, local.keyName(), &other.metadata)
 	}
 	old := latestWriteOf(&entry)
 	// A server has no ID before its first sync, so the writes in its earlier snapshots have the origin 0.
-	isSameOrigin := other.tag == old.origin || other.tag == 0 || old.origin == 0
-	isSameCommit := (isSameOrigin && other.stamp == old.stamp&timeMask) || other.tag == old.tag
+	isSameOrigin := other.tieBreaker == old.committerID || other.tieBreaker == 0 || old.committerID == 0
+	isSameCommit := (isSameOrigin && other.stamp == old.stamp&timeMask) || other.tieBreaker == old.commitHash
 	return isSameCommit && old.deleted == other.deleted && bytes.Equal(entry.Value, other.value), nil
 }
 
 // mayBeUnnotedAncestor reports whether isUnnotedAncestor has to consult the history.
-func mayBeUnnotedAncestor(local *keyState, other *item) bool {
+func mayBeAncestorInHistory(local *keyState, other *item) bool {
 	isEarlier := other.rev != 0 && other.rev < local.latest.rev
-	return isEarlier && mayCollide(&local.note, &other.note)
+	return isEarlier && canConflict(&local.metadata, &other.metadata)
 }
 
 // hasErased reports whether forget has erased the write of another copy from the history of this store. The revision alone does
 // not tell, because the copies may have used it for different commits.
-func (s *storeEnd) hasErased(ctx context.Context, tx engine.Tx, name KeyName, other *note) (bool, error) {
+func (s *storeEnd) hasErased(ctx context.Context, tx engine.Tx, name KeyName, other *metadata) (bool, error) {
 	if s.erasures == nil {
 		all, err := history.Erasures(tx)
 		if err != nil {
@@ -139,7 +139,7 @@ const maxLookBack = 8
 
 // isUnchanged reports whether a key still has the value of the last version that the author of other had seen. Then both sides
 // have only written the old integer again, and no increment is lost. It reports false if the history cannot tell.
-func isUnchanged(tx engine.Tx, local *keyState, other *note) (bool, error) {
+func isUnchanged(tx engine.Tx, local *keyState, other *metadata) (bool, error) {
 	past, ok := tx.(history.Tx)
 	if !ok {
 		return false, nil
@@ -151,8 +151,8 @@ func isUnchanged(tx engine.Tx, local *keyState, other *note) (bool, error) {
 		if err != nil {
 			return false, ignoreHistoryGone(err)
 		}
-		previous := decodeNote(&entry)
-		if other.hasSeen(&previous.note) {
+		previous := decodeMetadata(&entry)
+		if other.descendsFrom(&previous.metadata) {
 			shared, err := past.VersionAt(family, key, previous.rev)
 			return err == nil && bytes.Equal(shared.Value, local.value), ignoreHistoryGone(err)
 		}

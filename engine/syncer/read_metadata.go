@@ -10,48 +10,48 @@ import (
 	"kvsh/engine"
 )
 
-func (s *storeEnd) sums(ctx context.Context, like []rangeSum) ([]rangeSum, error) {
+func (s *storeEnd) sums(ctx context.Context, peerSums []rangeChecksum) ([]rangeChecksum, error) {
 	if err := s.prepare(ctx); err != nil {
 		return nil, err
 	}
 
-	var sums []rangeSum
+	var sums []rangeChecksum
 	err := s.View(ctx, func(tx engine.Tx) error {
 		sums = nil
-		var current rangeSum
+		var current rangeChecksum
 		var buf []byte
 		closeRange := func(to string) {
 			current.to = strings.Clone(to)
 			sums = append(sums, current)
-			current = rangeSum{}
+			current = rangeChecksum{}
 		}
 
-		for n, err := range scanNotes(tx, idRange{}) {
+		for meta, err := range scanMetadata(tx, idRange{}) {
 			if err != nil {
 				return err
 			}
-			if n.stamp == 0 {
+			if meta.stamp == 0 {
 				continue
 			}
 
-			for len(sums) < len(like)-1 && n.id >= like[len(sums)].to {
-				closeRange(like[len(sums)].to)
+			for len(sums) < len(peerSums)-1 && meta.id >= peerSums[len(sums)].to {
+				closeRange(peerSums[len(sums)].to)
 			}
-			if len(like) == 0 && current.count == keysPerRange {
-				closeRange(n.id)
+			if len(peerSums) == 0 && current.count == keysPerRange {
+				closeRange(meta.id)
 			}
 
-			buf = append(buf[:0], n.id...)
-			buf = binary.BigEndian.AppendUint64(buf, uint64(n.stamp))
-			buf = binary.BigEndian.AppendUint64(buf, n.tag)
+			buf = append(buf[:0], meta.id...)
+			buf = binary.BigEndian.AppendUint64(buf, uint64(meta.stamp))
+			buf = binary.BigEndian.AppendUint64(buf, meta.tieBreaker)
 			hash := sha256.Sum256(buf)
 			current.hash[0] += binary.BigEndian.Uint64(hash[:])
 			current.hash[1] += binary.BigEndian.Uint64(hash[8:])
 			current.count++
 		}
 
-		for len(sums) < len(like)-1 {
-			closeRange(like[len(sums)].to)
+		for len(sums) < len(peerSums)-1 {
+			closeRange(peerSums[len(sums)].to)
 		}
 		closeRange("")
 		return nil
@@ -64,26 +64,26 @@ func isPageFull(count, size int) bool {
 	return count == maxKeys || (count > 0 && size > maxBytes)
 }
 
-func (s *storeEnd) list(ctx context.Context, ids idRange) (notePage, error) {
+func (s *storeEnd) list(ctx context.Context, ids idRange) (metadataPage, error) {
 	if err := s.prepare(ctx); err != nil {
-		return notePage{}, err
+		return metadataPage{}, err
 	}
-	var page notePage
+	var page metadataPage
 	err := s.View(ctx, func(tx engine.Tx) error {
-		page = notePage{}
+		page = metadataPage{}
 		size := 0
-		for n, err := range scanNotes(tx, ids) {
+		for meta, err := range scanMetadata(tx, ids) {
 			if err != nil {
 				return err
 			}
-			n.keyRef = keyRef{id: strings.Clone(n.id)} // a comparison does not need long names
-			size += len(n.id)
-			if isPageFull(len(page.notes), size) {
-				page.next = n.id
+			meta.keyRef = keyRef{id: strings.Clone(meta.id)} // a comparison does not need long names
+			size += len(meta.id)
+			if isPageFull(len(page.entries), size) {
+				page.next = meta.id
 				break
 			}
-			if n.stamp != 0 {
-				page.notes = append(page.notes, n)
+			if meta.stamp != 0 {
+				page.entries = append(page.entries, meta)
 			}
 		}
 		return nil
@@ -97,14 +97,14 @@ func (s *storeEnd) read(ctx context.Context, requests []readRequest) ([]item, er
 		return nil, err
 	}
 	a, err := s.readItems(ctx, requests)
-	if errors.Is(err, errCutGone) { // The round goes on with the newest writes, and the next round completes their transactions.
-		s.cut = nil
+	if errors.Is(err, errReadPointGone) { // The round goes on with the newest writes, and the next round completes their transactions.
+		s.readPoint = nil
 		a, err = s.readItems(ctx, requests)
 	}
 	if err != nil {
 		return nil, err
 	}
-	items, err := s.storeNotes(ctx, a)
+	items, err := s.storeMissingMetadata(ctx, a)
 	if err == nil && !s.forOldClient {
 		s.addAuthors(ctx, items, requests)
 	}
@@ -114,5 +114,5 @@ func (s *storeEnd) read(ctx context.Context, requests []readRequest) ([]item, er
 // asksForLoser reports whether a request is for a write that loses at the other end. The wire has no such flag, but every release
 // reads the losers of the second end before it puts anything there, and the contested winners afterwards.
 func (s *storeEnd) asksForLoser(r *readRequest) bool {
-	return r.isLoser || (r.contested && !s.hasReceived)
+	return r.isLoser || (r.mayConflict && !s.hasReceived)
 }

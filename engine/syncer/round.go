@@ -11,38 +11,38 @@ import (
 	"kvsh/engine/history"
 )
 
-func (s *storeEnd) news(ctx context.Context, since status) (news, error) {
+func (s *storeEnd) beginRound(ctx context.Context, since status) (roundStart, error) {
 	if err := s.prepare(ctx); err != nil {
-		return news{}, err
+		return roundStart{}, err
 	}
-	s.cut, s.hasReceived = nil, false
+	s.readPoint, s.hasReceived = nil, false
 	state, err := s.advanceToNewest(ctx)
 	if err != nil {
-		return news{}, err
+		return roundStart{}, err
 	}
 	s.sharedUpTo = 0
-	if state.notesTrusted {
+	if state.isWatermarkValid {
 		s.sharedUpTo = state.watermark
 	}
 	changed, isComplete, err := s.catchUp(ctx, &state, since.position)
 	if err != nil {
-		return news{}, err
+		return roundStart{}, err
 	}
 	s.batchLimit = 0 // What the store has refused earlier must not split the transactions of this round.
 
-	result := news{status: since}
+	result := roundStart{status: since}
 	if !isComplete || since.rev != s.reportedUpTo {
 		newest, err := s.positionOf(ctx, s.reportedUpTo)
 		if err != nil {
-			return news{}, err
+			return roundStart{}, err
 		}
 		result.status = status{position: newest}
 	}
 	result.clock = state.now
 	if isComplete {
-		result.notes, isComplete, err = s.readNotes(ctx, changed)
+		result.entries, isComplete, err = s.readMetadata(ctx, changed)
 	} else {
-		result.wasEmpty, err = s.hasNoNotes(ctx)
+		result.wasEmpty, err = s.hasNoMetadata(ctx)
 	}
 	result.needsFullCompare = !isComplete
 	return result, err
@@ -67,19 +67,19 @@ func (s *storeEnd) catchUp(ctx context.Context, state *storeState, since positio
 		return nil, false, err
 	}
 	s.recentAuthors, s.authorByRev, s.erasures = nil, nil, nil
-	if !state.notesTrusted {
+	if !state.isWatermarkValid {
 		return nil, false, s.makeCutFromAllKeys(ctx)
 	}
 
 	isComplete = hasSince
-	scan := logScan{writesAfter: state.watermark, notesAfter: never}
+	scan := logScan{writesAfter: state.watermark, metadataAfter: never}
 	if isComplete {
-		scan.notesAfter = since.rev
+		scan.metadataAfter = since.rev
 	}
 	err = scan.run(ctx, s.Store, newest)
 	if isComplete && errors.Is(err, errLogUnusable) { // the part after the watermark may still be usable
 		isComplete = false
-		scan.notesAfter = never
+		scan.metadataAfter = never
 		err = scan.run(ctx, s.Store, newest)
 	}
 	if err == nil {
@@ -95,23 +95,23 @@ func (s *storeEnd) catchUp(ctx context.Context, state *storeState, since positio
 	if !isComplete {
 		return nil, false, nil
 	}
-	for id := range scan.unnoted {
-		scan.changedNotes[id] = true
+	for id := range scan.writtenKeys {
+		scan.changedMetadata[id] = true
 	}
-	return slices.Sorted(maps.Keys(scan.changedNotes)), true, nil
+	return slices.Sorted(maps.Keys(scan.changedMetadata)), true, nil
 }
 
 // readNotes returns the stored notes with the given ids. It stops early, with isComplete false, at a key whose value was lost:
 // the other end may have to restore that key from an old write, which only a full comparison finds.
-func (s *storeEnd) readNotes(ctx context.Context, ids []string) (notes []keyNote, isComplete bool, err error) {
+func (s *storeEnd) readMetadata(ctx context.Context, ids []string) (entries []keyedMetadata, isComplete bool, err error) {
 	if len(ids) == 0 {
 		return nil, true, nil
 	}
 	err = s.View(ctx, func(tx engine.Tx) error {
-		notes = nil
+		entries = nil
 		for i, id := range ids {
-			if i%readAheadNotes == 0 && isOnServer(tx) {
-				if err := readNotesAhead(tx, ids[i:min(i+readAheadNotes, len(ids))]); err != nil {
+			if i%readAheadEntries == 0 && isOnServer(tx) {
+				if err := readMetadataAhead(tx, ids[i:min(i+readAheadEntries, len(ids))]); err != nil {
 					return err
 				}
 			}
@@ -119,21 +119,21 @@ func (s *storeEnd) readNotes(ctx context.Context, ids []string) (notes []keyNote
 			if err != nil {
 				return err
 			}
-			n := decodeNote(&e)
-			if n.stamp == 0 {
+			meta := decodeMetadata(&e)
+			if meta.stamp == 0 {
 				break
 			}
-			notes = append(notes, n)
+			entries = append(entries, meta)
 		}
 		return nil
 	})
-	return notes, len(notes) == len(ids), err
+	return entries, len(entries) == len(ids), err
 }
 
-func (s *storeEnd) hasNoNotes(ctx context.Context) (isEmpty bool, err error) {
+func (s *storeEnd) hasNoMetadata(ctx context.Context) (isEmpty bool, err error) {
 	err = s.View(ctx, func(tx engine.Tx) error {
 		isEmpty = true
-		for _, err := range scanNotes(tx, idRange{}) {
+		for _, err := range scanMetadata(tx, idRange{}) {
 			isEmpty = false
 			return err
 		}

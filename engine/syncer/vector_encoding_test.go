@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// A lineage that ends within a span counts as missing.
-func TestTruncatedLineage(t *testing.T) {
-	whole := lineage{writer: 7, ancestors: []span{{first: 1000, last: 2000, writer: 8, tag: 9}}}
+// A version vector that ends within a span counts as missing.
+func TestTruncatedVersionVector(t *testing.T) {
+	whole := versionVector{writer: 7, ancestors: []span{{first: 1000, last: 2000, writer: 8, tieBreaker: 9}}}
 	packed := whole.pack()
 	if got := packed.unpack(); !reflect.DeepEqual(got, whole) {
 		t.Fatalf("unpack() = %v, want %v", got, whole)
@@ -15,7 +15,7 @@ func TestTruncatedLineage(t *testing.T) {
 
 	const spanStart = writerSize + 1
 	for size := spanStart + 1; size < len(packed); size++ {
-		if got := packed[:size].unpack(); !reflect.DeepEqual(got, lineage{}) {
+		if got := packed[:size].unpack(); !reflect.DeepEqual(got, versionVector{}) {
 			t.Errorf("unpack() of %d bytes = %v, want an empty lineage", size, got)
 		}
 	}

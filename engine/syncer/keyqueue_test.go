@@ -12,31 +12,32 @@ import (
 	"kvsh/engine"
 )
 
-// A queue returns its wants by revision and id, wherever it has kept them, and holds only a few of them at a time.
-func TestWantQueue(t *testing.T) {
+// A queue returns its keys by revision and id, wherever it has kept them, and holds only a few of
+// them at a time.
+func TestKeyQueue(t *testing.T) {
 	defer func(pending, perCall int, memory int64) {
-		maxPendingWants, maxKeys, wantSortMemory = pending, perCall, memory
-	}(maxPendingWants, maxKeys, wantSortMemory)
-	maxPendingWants, maxKeys, wantSortMemory = 50, 20, 16<<10
+		maxPendingKeys, maxKeys, keySortMemory = pending, perCall, memory
+	}(maxPendingKeys, maxKeys, keySortMemory)
+	maxPendingKeys, maxKeys, keySortMemory = 50, 20, 16<<10
 
-	var added []want
+	var added []queuedKey
 	for i := range 3000 {
-		added = append(added, want{id: fmt.Sprintf("=\x00%05d", i), rev: engine.Rev(i*7%300) << (i % 3 * 24), contested: i%5 == 0})
+		added = append(added, queuedKey{id: fmt.Sprintf("=\x00%05d", i), rev: engine.Rev(i*7%300) << (i % 3 * 24), mayConflict: i%5 == 0})
 	}
-	added = append(added, want{id: "=" + strings.Repeat("x", engine.MaxKeySize-1), rev: 7})
-	sorted := slices.SortedStableFunc(slices.Values(added), func(a, b want) int { return cmp.Compare(a.rev, b.rev) })
+	added = append(added, queuedKey{id: "=" + strings.Repeat("x", engine.MaxKeySize-1), rev: 7})
+	sorted := slices.SortedStableFunc(slices.Values(added), func(a, b queuedKey) int { return cmp.Compare(a.rev, b.rev) })
 
 	dir := t.TempDir()
-	for temp, maxHeld := range map[string]int{dir: maxPendingWants, filepath.Join(dir, "missing"): len(added)} {
+	for temp, maxHeld := range map[string]int{dir: maxPendingKeys, filepath.Join(dir, "missing"): len(added)} {
 		t.Setenv("TMPDIR", temp)
-		var q wantQueue
+		var q keyQueue
 		held := 0
 		for _, w := range added {
 			q.add(w)
 			held = max(held, len(q.pending))
 		}
 		q.sort()
-		var got []want
+		var got []queuedKey
 		for {
 			front, err := q.peek()
 			if err != nil {
@@ -69,7 +70,7 @@ func TestWantQueue(t *testing.T) {
 // The other side of a pipe hangs up on a call that is too long, however often it is repeated.
 func TestRequestsFitInAFrame(t *testing.T) {
 	id := "=" + strings.Repeat("x", engine.MaxKeySize-1)
-	n := len(requestsFor(slices.Repeat([]want{{id: id}}, 3000)))
+	n := len(requestsFor(slices.Repeat([]queuedKey{{id: id}}, 3000)))
 	if n == 0 || n*len(id) > maxFrame {
 		t.Errorf("requestsFor() returns %d requests of %d bytes, but a frame takes %d bytes", n, len(id), maxFrame)
 	}

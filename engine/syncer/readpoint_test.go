@@ -256,7 +256,8 @@ func TestRefusalSplitsOnlyItsRound(t *testing.T) {
 	}
 }
 
-// One trim does not even fail a round. If trims keep overtaking it, a continuous sync tries again, also through a pipe.
+// One trim does not even fail a round. If trims keep interrupting it, a continuous sync tries
+// again, also through a pipe.
 func TestTrimDoesNotEndASync(t *testing.T) {
 	all := authoredStores(t, "laptop", "server")
 	mustSet(t, all[0], "first")
@@ -280,7 +281,7 @@ func TestBacklogOfMetadata(t *testing.T) {
 		keys         int
 		refusedCalls []int
 		hasReadPoint bool
-	}{{notesPerCommit + 1, nil, true}, {4, []int{1}, true}, {4, []int{1, 3, 5}, false}} {
+	}{{metadataPerCommit + 1, nil, true}, {4, []int{1}, true}, {4, []int{1, 3, 5}, false}} {
 		all := authoredStores(t, "desk", "laptop")
 		mustSet(t, all[0], "synced")
 		syncOnce(t, all[0], all[1])
@@ -291,10 +292,10 @@ func TestBacklogOfMetadata(t *testing.T) {
 		mustSet(t, all[0], keys...)
 
 		s := &storeEnd{Store: &tooLargeStore{Store: all[0], refusedCalls: c.refusedCalls}}
-		_, err := s.news(t.Context(), status{})
+		_, err := s.beginRound(t.Context(), status{})
 		must(t, err)
-		if (s.cut != nil) != c.hasReadPoint {
-			t.Errorf("%+v: the read point is %+v", c, s.cut)
+		if (s.readPoint != nil) != c.hasReadPoint {
+			t.Errorf("%+v: the read point is %+v", c, s.readPoint)
 		}
 		must(t, PendingNotes(t.Context(), all[0], func(e engine.Entry) error {
 			return fmt.Errorf("%+v: the metadata %q is not stored", c, e.Key)
