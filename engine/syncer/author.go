@@ -10,84 +10,176 @@ import (
 	"kvsh/engine/history"
 )
 
-// Notes do not store authors, because that would add half to their size. The commit that merges writes names their authors in
-// its message instead, so the author of a write is known for as long as the history keeps that commit.
+// The record of a conflict names the authors of both writes. This file finds the author of an item,
+// which is a write on its way to another copy, and passes that name on.
+//
+// The sync metadata of a key has no author, because that would add half to its size. The author is
+// read from a commit instead, and so is known for as long as the history keeps that commit:
+//
+//	message of the commit     author of its writes
+//	any message of a user     the author of the commit
+//	"sync from ada"           "ada"
+//	"sync from ada, bob"      "ada or bob"
+//	"sync from ada, others"   "ada or others"
+//	"sync"                    unknown
 const (
+	// plainSyncMessage is the message of a commit by this package that names no author.
 	plainSyncMessage  = "sync"
 	syncMessagePrefix = "sync from "
-	otherAuthors      = "others"
-	maxAuthors        = 3 // in one message
+
+	// maxAuthors is how many authors one message may name.
+	maxAuthors = 3
+
+	// otherAuthors stands for the unknown authors in a message that also names known ones.
+	otherAuthors  = "others"
+	unknownAuthor = ""
+
+	// unknownAuthorRev means that no commit is known to name the author of a write.
+	unknownAuthorRev engine.Rev = 0
 )
 
-// mergeMessage returns the message of the commit that merges items.
+// mergeMessage returns the message of the commit that merges items from another copy.
 func mergeMessage(items []item) string {
 	authors := make(map[string]bool)
 	for i := range items {
-		if i > 0 && items[i].author == items[i-1].author {
+		repeatsAuthor := i > 0 && items[i].author == items[i-1].author
+		if repeatsAuthor {
 			continue
 		}
 		for author := range strings.SplitSeq(items[i].author, " or ") {
 			authors[author] = true
 		}
 	}
-	someUnknown := authors[""] || authors[otherAuthors]
-	delete(authors, "")
+
+	hasUnknown := authors[unknownAuthor] || authors[otherAuthors]
+	delete(authors, unknownAuthor)
 	delete(authors, otherAuthors)
 	names := slices.Sorted(maps.Keys(authors))
 	if len(names) == 0 || len(names) > maxAuthors {
 		return plainSyncMessage
 	}
-	if someUnknown {
+	if hasUnknown {
 		names = append(names, otherAuthors)
 	}
 	return syncMessagePrefix + strings.Join(names, ", ")
 }
 
-// originalAuthor returns who made the writes of a commit, which may have merged them from another copy.
+// originalAuthor returns who made the writes of a commit, according to the table above.
 func originalAuthor(c *engine.Commit) string {
 	if names, ok := strings.CutPrefix(c.Message, syncMessagePrefix); ok {
 		return strings.ReplaceAll(names, ", ", " or ")
 	}
 	if c.Message == plainSyncMessage {
-		return ""
+		return unknownAuthor
 	}
 	return c.Author
 }
 
-// findAuthorRev returns the revision whose commit names the author of a key's current write, or 0 if that cannot be found.
-// Usually that commit wrote the value. But a merge of the value that a store already has writes only the note, so the value's
-// commit then belongs to an earlier write.
+// findAuthorRev returns the revision whose commit names the author of a key's current write, or
+// unknownAuthorRev.
+//
+// Usually that commit wrote the value. But if a merge brings the value that a store already has, it
+// writes only the metadata, and the commit of the value belongs to an earlier write.
 func findAuthorRev(tx engine.Tx, k *keyState) engine.Rev {
-	isMadeHere := k.version == version{k.latest.stamp & timeMask, k.latest.committerID} || k.tieBreaker == k.latest.commitHash
-	if k.noValue || isMadeHere || k.metadataRev == k.rev {
+	isMergedWithValue := k.metadataRev == k.rev
+	if k.noValue || k.latest.isSourceOf(k.version) || isMergedWithValue {
 		return k.rev
 	}
-	if len(k.vector.unpack().losers) == 0 {
-		return k.metadataRev
+
+	// The metadata is stored again whenever a concurrent write loses to this one.
+	if k.hasLosers() {
+		return firstRevOfVersion(tx, k)
 	}
-	// The note is stored again for each write that loses to it, so look for its first version.
-	past, ok := tx.(history.Tx)
-	for rev := k.metadataRev; ok && rev > 0; {
-		entry, err := past.VersionAt(syncFamily, k.id, rev-1)
-		if err != nil {
-			break
-		}
-		if decodeMetadata(&entry).version != k.version {
-			return rev
-		}
-		rev = entry.Rev
-	}
-	return 0
+	return k.metadataRev
 }
 
-// authorOf returns the original author of a revision, or "" if the commit cannot be read.
+// firstRevOfVersion goes back through the history of a key's metadata, and returns the revision
+// that first stored its current version, or unknownAuthorRev.
+func firstRevOfVersion(tx engine.Tx, k *keyState) engine.Rev {
+	past, hasHistory := tx.(history.Tx)
+	if !hasHistory {
+		return unknownAuthorRev
+	}
+
+	for rev := k.metadataRev; rev > 0; {
+		previous, err := past.VersionAt(syncFamily, k.id, rev-1)
+		if err != nil {
+			return unknownAuthorRev
+		}
+		if decodeMetadata(&previous).version != k.version {
+			return rev
+		}
+		rev = previous.Rev
+	}
+	return unknownAuthorRev
+}
+
+// addAuthors looks up the missing authors of items: all of them if that is cheap, and otherwise
+// only the authors that a conflict may name. items[i] is the answer to requests[i].
+func (s *storeEnd) addAuthors(ctx context.Context, items []item, requests []readRequest) {
+	looksUpAll := needFewLookups(items)
+
+	// Go from the newest to the oldest, which is the order in which a local store caches commits.
+	var selected []*item
+	for i := len(items) - 1; i >= 0; i-- {
+		if items[i].author != unknownAuthor {
+			continue
+		}
+		if looksUpAll || s.mayBeInConflict(&items[i], &requests[i]) {
+			selected = append(selected, &items[i])
+		}
+	}
+
+	s.prefetchAuthors(ctx, selected)
+	for _, write := range selected {
+		write.author = s.authorOf(ctx, write.authorRev)
+	}
+}
+
+// maxAuthorLookups is how many commits a read looks up for keys that are not part of a conflict.
+const maxAuthorLookups = 64
+
+// needFewLookups reports whether at most maxAuthorLookups commits name all the missing authors.
+func needFewLookups(items []item) bool {
+	revs := make(map[engine.Rev]bool)
+	for i := range items {
+		if items[i].author == unknownAuthor {
+			revs[items[i].authorRev] = true
+		}
+		if len(revs) > maxAuthorLookups {
+			return false
+		}
+	}
+	return true
+}
+
+// mayBeInConflict reports whether the receiver of a write may record a conflict that involves it.
+func (s *storeEnd) mayBeInConflict(write *item, request *readRequest) bool {
+	if !request.mayConflict {
+		return false
+	}
+	if s.asksForLoser(request) {
+		return true
+	}
+
+	// The losers travel first, so a winner has already met its loser in this store. If the two
+	// conflict, the winner's metadata lists the loser. Only a long key, whose id is a hash, has no
+	// such list.
+	return write.isHashed() || write.hasLosers()
+}
+
+// authorOf returns the original author of a revision, or unknownAuthor if the commit cannot be
+// read. It caches both results.
 func (s *storeEnd) authorOf(ctx context.Context, rev engine.Rev) string {
-	author, ok := s.authorByRev[rev]
-	if ok || rev == 0 {
+	if rev == unknownAuthorRev {
+		return unknownAuthor
+	}
+	if author, isCached := s.authorByRev[rev]; isCached {
 		return author
 	}
-	commit, err := s.Commit(ctx, rev)
-	if err == nil {
+
+	author := unknownAuthor
+	if commit, err := s.Commit(ctx, rev); err == nil {
 		author = originalAuthor(&commit)
 	}
 	s.cacheAuthor(rev, author)
@@ -101,67 +193,40 @@ func (s *storeEnd) cacheAuthor(rev engine.Rev, author string) {
 	s.authorByRev[rev] = author
 }
 
-// maxAuthorLookups is how many commits a read looks up for keys that are not part of a conflict.
-const maxAuthorLookups = 64
-
-// addAuthors fills in the authors that recentAuthors did not have: all of them if that is cheap, and otherwise only the
-// authors that a conflict may name. items[i] is the answer to requests[i].
-func (s *storeEnd) addAuthors(ctx context.Context, items []item, requests []readRequest) {
-	revs := make(map[engine.Rev]bool)
-	for i := 0; i < len(items) && len(revs) <= maxAuthorLookups; i++ {
-		if items[i].author == "" {
-			revs[items[i].authorRev] = true
-		}
-	}
-	var wanted []*item
-	for i := len(items) - 1; i >= 0; i-- { // newest first, which is the order in which a local store caches commits
-		if items[i].author == "" && (len(revs) <= maxAuthorLookups || s.mayBeInConflict(&items[i], &requests[i])) {
-			wanted = append(wanted, &items[i])
-		}
-	}
-	s.readAuthorsAhead(ctx, wanted)
-	for _, x := range wanted {
-		x.author = s.authorOf(ctx, x.authorRev)
-	}
-}
-
 // A commitReader is a store on a server, which can read many commits in one round trip.
 type commitReader interface {
 	ReadCommits(ctx context.Context, revs []engine.Rev) ([]engine.Commit, error)
 }
 
-// readAuthorsAhead fills the cache of authorOf, if the store is on a server.
-func (s *storeEnd) readAuthorsAhead(ctx context.Context, items []*item) {
-	server, ok := s.Store.(commitReader)
-	if !ok {
+// prefetchAuthors fills the cache of authorOf for some items, if the store is on a server.
+func (s *storeEnd) prefetchAuthors(ctx context.Context, items []*item) {
+	server, isServer := s.Store.(commitReader)
+	if !isServer {
 		return
 	}
+
 	var revs []engine.Rev
-	for _, x := range items {
-		if _, isCached := s.authorByRev[x.authorRev]; !isCached && x.authorRev != 0 {
-			revs = append(revs, x.authorRev)
+	for _, write := range items {
+		_, isCached := s.authorByRev[write.authorRev]
+		if !isCached && write.authorRev != unknownAuthorRev {
+			revs = append(revs, write.authorRev)
 		}
 	}
 	if len(revs) == 0 {
 		return
 	}
+
 	commits, err := server.ReadCommits(ctx, revs)
-	if err != nil { // authorOf tries them one by one.
+	if err != nil {
+		// authorOf will try the commits one by one.
 		return
 	}
-	for _, rev := range revs { // A commit that has been trimmed has no author.
-		s.cacheAuthor(rev, "")
+
+	// The result lacks the commits that have been trimmed, whose authors stay unknown.
+	for _, rev := range revs {
+		s.cacheAuthor(rev, unknownAuthor)
 	}
 	for i := range commits {
 		s.cacheAuthor(commits[i].Rev, originalAuthor(&commits[i]))
 	}
-}
-
-// mayBeInConflict reports whether the receiver of an item may record a conflict. A contested winner has already met the loser in
-// this store, so its lineage tells. Only the notes of long keys have no lineage.
-func (s *storeEnd) mayBeInConflict(x *item, r *readRequest) bool {
-	if !r.mayConflict {
-		return false
-	}
-	return s.asksForLoser(r) || x.isHashed() || len(x.vector.unpack().losers) > 0
 }

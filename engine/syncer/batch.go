@@ -20,6 +20,9 @@ const (
 	valueCopies = 2
 )
 
+// noBatchLimit is the batchLimit of a store that has refused no batch in this round.
+const noBatchLimit = 0
+
 // plausibleBatchLimit is a cost that a store should accept. A lower limit is probably due to bytes
 // that the costs leave out, such as the losing values that a merge deletes, so it does not last.
 const plausibleBatchLimit = 128 << 10
@@ -57,7 +60,7 @@ func (s *storeEnd) inBatches(costs []int, maxLen int, commit func(from, to int) 
 // batchLen returns how many of the first keys form the next batch. That is at least one. A full
 // batch ends after its last large value, so that the small keys behind it can stay together.
 func (s *storeEnd) batchLen(costs []int) int {
-	if s.batchLimit == 0 {
+	if s.batchLimit == noBatchLimit {
 		return len(costs)
 	}
 	total, afterLarge := 0, 0

@@ -65,8 +65,8 @@ func compareFirstIDs(a, b []keyedMetadata) int {
 func (c *comparison) addNewer(receiver int, winner, loser *keyedMetadata) {
 	// A server has no ID before its first sync, so a copy that was restored from it knows the same
 	// write with the tie-breaker 0.
-	isSameWrite := loser.tieBreaker == 0 && loser.stamp == winner.stamp && loser.rev == winner.rev
-	mayConflict := !isSameWrite && canConflict(&winner.metadata, &loser.metadata)
+	isRestoredWrite := loser.tieBreaker == noStoreID && loser.stamp == winner.stamp && loser.rev == winner.rev
+	mayConflict := !isRestoredWrite && canConflict(&winner.metadata, &loser.metadata)
 	c.winners[receiver].add(queuedKey{id: winner.id, rev: winner.rev, mayConflict: mayConflict})
 	if mayConflict {
 		sender := 1 - receiver

@@ -1,47 +1,61 @@
-// Package syncer keeps copies of a database in sync while all of them accept writes. Any two copies can sync. Often each
-// copy syncs with one central copy, the hub.
+// Package syncer keeps copies of a database in sync while all of them accept writes. Any two copies
+// can sync. Often each copy syncs with one central copy, the hub.
+//
+// # Terms
+//
+//   - The sync metadata of a key describes its latest write: the version, the version vector, the
+//     expiry, and whether the write is a tombstone. It is stored in the family .sync, under the
+//     key's metadata id. The exported names EndedNotes, PendingNotes and history.NotedKey call it
+//     a note.
+//   - The sync watermark of a store is the revision up to which every write has sync metadata.
+//   - An end is one of the two sides of a sync, and an item is a write that travels between them.
+//   - A round is one pass of comparing the ends and transferring what differs. A continuous sync
+//     runs another round whenever a store changes.
+//   - The read point of a round is the revision from which an end reads the values that it sends.
 //
 // # Which write wins
 //
-// Each key is a last-write-wins register, and a delete is a write like any other. Every write has a version, and the
-// greatest version wins in every copy. A version is the time of the writer's clock, raised if necessary above the version
-// that the write replaces. So a write always beats the writes that its author had seen, and clocks decide only between
-// concurrent writes. These rules are in register.go.
+// Each key is a last-write-wins register, and a delete is a write like any other. Every write has a
+// version, and the greatest version wins in every copy. A version is the time of the writer's
+// clock, raised if necessary above the version that the write replaces. So a write always beats the
+// writes that its author had seen, and clocks decide only between concurrent writes. These rules
+// are in register.go.
 //
-// Programs that write to a store need not know that it is synced. Before a write leaves a store, this package derives its
-// version from the files of the store and saves it in a note (item.go). A key that is missing without a tombstone was lost,
-// not deleted, and the other copies restore it.
+// Programs that write to a store need not know that it is synced. Before a write leaves a store,
+// this package derives its version from the files of the store and saves it in the sync metadata
+// (update_metadata.go, item.go). A key that is missing without a tombstone was lost, not deleted,
+// and the other copies restore it.
 //
-// A note also carries a lineage (lineage.go), a version vector that tells whether one author had seen another write. If a
-// write loses to a concurrent one (collision.go), the merge (merge.go, merge_conflicts.go) records a
-// [Conflict] in the family .conflicts.
+// The metadata also has a version vector (vector.go), which tells whether one author had seen
+// another write. If a write loses to a concurrent one (conflict_detection.go), the merge (merge.go,
+// merge_conflicts.go) records a [Conflict] in the family .conflicts.
 //
 // # How two copies sync
 //
-// An exchange (exchange.go) compares the notes of two ends (compare.go) and transfers the winning writes in both directions,
-// in commit order (wants.go). An end (end.go) is either a store in this process (store.go) or a store behind a pipe (pipe.go,
-// serve.go). Calls through a pipe are encoded by wire.go and frame.go.
+// An exchange (exchange.go) compares the metadata of two ends (compare.go) and transfers the
+// winning writes in both directions, in commit order (keyqueue.go). An end (end.go) is either a
+// store in this process (store.go) or a store behind a pipe (pipe.go, serve.go). Calls through a
+// pipe are encoded by wire.go and frame.go.
 //
-// In each round, an end sends the values of one revision, its cut (cut.go, rewind.go), so that transactions arrive whole while
-// others keep writing.
+// The first end keeps a checkpoint (checkpoint.go), so that the next exchange has to compare only
+// what changed since. A checkpoint is only an optimization. A sync may be interrupted anywhere, and
+// a copy may be rolled back to any earlier state. If the checkpoint no longer matches, the exchange
+// compares all metadata.
 //
-// The first end keeps a checkpoint (checkpoint.go), so that the next exchange has to compare only what changed since. A
-// checkpoint is only an optimization. A sync may be interrupted anywhere, and a copy may be rolled back to any earlier
-// state. If the checkpoint no longer matches, the exchange compares all notes.
+// # The read point
 //
-// # The cut
-//
-// Each round begins with the call news, which picks the cut: a revision whose writes all have
-// durable notes. The round reads its values from that revision, and goes back through the history
-// for keys that have changed since. cut.go picks the cut, and rewind.go lists the keys that are
-// exempt. These keys are sent as their newest write if they change during the round, and the rest
-// of that write's transaction arrives with the next round:
+// In each round, an end sends the values of one revision, so that transactions arrive whole while
+// others keep writing. The call beginRound (round.go) picks this read point (readpoint.go): a
+// revision whose writes all have durable metadata. The round goes back through the history for keys
+// that have changed since (rewind.go). The following keys are exempt. They are sent as their newest
+// write if they change during the round, and the rest of that write's transaction arrives with the
+// next round:
 //
 //   - a key that loses a conflict;
 //   - a key for which the other end offers the same outdated write twice, as old clients do until
 //     they get a newer one;
 //   - a key whose TTL was renewed, if its old TTL has run out or will within a minute;
-//   - a key whose old value forget has erased.
+//   - a key whose old value the command forget has erased.
 //
 // A round continues with the newest values if the history of its revision is trimmed meanwhile, or
 // if going back to that revision takes more than 64 MiB of a server's log. It does the same if
@@ -51,10 +65,10 @@
 // # Conflicts
 //
 // A writer is identified by its copy ID together with the inode and birth time of its directory, so
-// copies made with cp -r count as separate writers. A lineage is capped at 32 entries; dropping an
-// entry can only cause a false conflict.
+// copies made with cp -r count as separate writers. A version vector is capped at 32 entries;
+// dropping an entry can only cause a false conflict.
 //
-// The lineage never affects which write wins. It only feeds collide in collision.go, which decides
+// The version vector never affects which write wins. It only feeds classifyConflict, which decides
 // whether anything was lost. Equal values do not conflict, with two exceptions: an integer that
 // both sides changed, which may be a lost increment, and a value that expires on only one side.
 //
@@ -64,13 +78,10 @@
 //
 // # Keys in the family .sync
 //
-//	=FAMILY\x00KEY  the note of a key
-//	#HASH           the note of a key whose name is too long for the first form
-//	!               the watermark: every write up to this revision has a note, and compaction keeps later tombstones
+//	=FAMILY\x00KEY  the metadata of a key; see keyedMetadata.encode for the format
+//	#HASH           the metadata of a key whose name is too long for the first form
+//	!               the sync watermark; compaction keeps the tombstones after it
 //	@ID             the checkpoint of the sync with the store ID
 //	@ID/FAMILY      the checkpoint of a sync that is limited to one family
 //	<IDS            a position of release 0.1.0, which is ignored
-//
-// A note holds the version, the deleted flag, the expiry, the local revision and the version seen,
-// in 41 bytes. The lineage follows.
 package syncer

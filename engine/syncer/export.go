@@ -3,14 +3,20 @@ package syncer
 import (
 	"context"
 	"errors"
+	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
 )
 
-// Export calls put for each key of a synced store, with the writes that recreate the key and its sync metadata in a store that
-// numbers its revisions differently. The writes of one call must be committed together. The copied keys keep their versions,
-// so that they do not win over the writes that other copies have made since.
+// This file serves programs that copy a synced store into another kind of store. They need the sync
+// metadata that each key should have, which holds its version. The keyState of a key has that
+// metadata even if the key was written after the last sync, and so has none stored yet.
+
+// Export calls put for each key of a synced store, with the writes that recreate the key and its
+// sync metadata in a store that numbers its revisions differently. The writes of one call must be
+// committed together. The copied keys keep their versions, so that they do not win over the writes
+// that other copies have made since.
 func Export(ctx context.Context, from Store, put func(...engine.Write) error) error {
 	s := storeEnd{Store: from}
 	if err := s.prepare(ctx); err != nil {
@@ -22,36 +28,40 @@ func Export(ctx context.Context, from Store, put func(...engine.Write) error) er
 		if err != nil {
 			return err
 		}
-
-		scanErr := state.forEachKey(tx, func(k *keyState) bool {
-			meta := keyedMetadata{keyRef: k.clone(), metadata: k.metadata}
-			meta.rev = 0 // the transaction that stores the note
-			metadata := meta.asWrite(tx.Now(), s.keep)
-			family, key := meta.split()
-			if key == "" {
-				return true
-			}
-
-			e, getErr := tx.In(family).Get(key)
-			switch {
-			case errors.Is(getErr, engine.ErrNotFound), k.isResurrected:
-				err = put(metadata)
-			case getErr != nil:
-				err = getErr
-			default:
-				err = put(engine.Write{Family: family, Key: key, Value: e.Value, Expires: e.Expires}, metadata)
-			}
-			return err == nil
-		})
-		return errors.Join(err, scanErr)
+		return visitKeys(&state, tx, func(k *keyState) error { return exportKey(tx, k, s.keep, put) })
 	})
 }
 
-// PendingNotes calls put with the sync metadata that the next sync of a store would write, dated as if an earlier sync had written
-// it. A copy that keeps the revisions of the writes but not their origins needs these entries. Without them, it would give other
+// exportKey calls put with the value of a key, if it has one, and with its metadata.
+func exportKey(tx engine.Tx, k *keyState, keep time.Duration, put func(...engine.Write) error) error {
+	meta := keyedMetadata{keyRef: k.clone(), metadata: k.metadata}
+	meta.rev = thisCommit
+	metadataWrite := meta.asWrite(tx.Now(), keep)
+
+	family, key := meta.split()
+	if key == "" {
+		// The metadata belongs to a long key whose name is lost.
+		return nil
+	}
+
+	// A resurrected value is an old one that damage has exposed after the key was deleted or expired.
+	entry, err := tx.In(family).Get(key)
+	if errors.Is(err, engine.ErrNotFound) || k.isResurrected {
+		return put(metadataWrite)
+	}
+	if err != nil {
+		return err
+	}
+	return put(engine.Write{Family: family, Key: key, Value: entry.Value, Expires: entry.Expires}, metadataWrite)
+}
+
+// PendingNotes calls put with the sync metadata that the next sync of a store would write, dated as
+// if an earlier sync had written it. A copy that keeps the revisions of the writes, but not the IDs
+// of the stores that committed them, needs these entries. Without them, it would give other
 // versions to the writes that were not synced yet, which causes false conflicts.
 //
-// Only the implementation of a store needs PendingNotes. The keys of the entries are internal keys, see history.Lister.
+// Only the implementation of a store needs PendingNotes. The keys of the entries are internal keys,
+// see history.Lister.
 func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error) error {
 	s := storeEnd{Store: from}
 	if err := s.prepare(ctx); err != nil {
@@ -63,28 +73,51 @@ func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error)
 		if err != nil {
 			return err
 		}
-		watermark, err := history.LastVersion(tx, syncFamily, history.NotedKey)
-		if err != nil || watermark.Rev == 0 {
+
+		// The entry of the sync watermark tells when a sync last wrote it.
+		lastSync, err := history.LastVersion(tx, syncFamily, history.NotedKey)
+		if err != nil {
 			return err
 		}
+		if wasNeverSynced := lastSync.Rev == 0; wasNeverSynced {
+			return nil
+		}
 
-		scanErr := state.forEachKey(tx, func(k *keyState) bool {
-			if !k.needsUpdate || k.isResurrected || k.stamp == 0 { // The copy finds stale and lost values by itself.
-				return true
+		return visitKeys(&state, tx, func(k *keyState) error {
+			if !hasPendingVersion(k) {
+				return nil
 			}
-
-			dated := watermark
-			if k.metadataRev > watermark.Rev {
-				dated, err = history.LastVersion(tx, syncFamily, k.id)
+			entry, err := pendingEntry(tx, k, s.keep, lastSync)
+			if err != nil {
+				return err
 			}
-			if err == nil {
-				w := k.asWrite(tx.Now(), s.keep)
-				e := w.Entry()
-				e.Key, e.Rev, e.Stamp = w.Family+"\x00"+w.Key, dated.Rev, dated.Stamp
-				err = put(e)
-			}
-			return err == nil
+			return put(entry)
 		})
-		return errors.Join(err, scanErr)
 	})
+}
+
+// hasPendingVersion reports whether a key has a version that is not stored yet. It leaves out keys
+// whose value damage has resurrected or destroyed, because the copy finds those by itself.
+func hasPendingVersion(k *keyState) bool {
+	isDamaged := k.isResurrected || !k.hasVersion()
+	return k.needsUpdate && !isDamaged
+}
+
+// pendingEntry returns the metadata of a key as an entry. It has the revision and the stamp of
+// lastSync, or those of the key's stored metadata if that is newer.
+func pendingEntry(tx engine.Tx, k *keyState, keep time.Duration, lastSync engine.Entry) (engine.Entry, error) {
+	rev, stamp := lastSync.Rev, lastSync.Stamp
+	if k.metadataRev > lastSync.Rev {
+		stored, err := history.LastVersion(tx, syncFamily, k.id)
+		if err != nil {
+			return engine.Entry{}, err
+		}
+		rev, stamp = stored.Rev, stored.Stamp
+	}
+
+	write := k.asWrite(tx.Now(), keep)
+	entry := write.Entry()
+	entry.Key = write.Family + "\x00" + write.Key
+	entry.Rev, entry.Stamp = rev, stamp
+	return entry, nil
 }

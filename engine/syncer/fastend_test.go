@@ -137,7 +137,7 @@ func (e *fastEnd) yieldMetadata(k int) {
 	c, state := &e.site().cells[k], e.w.stateOf(e.i)
 	meta, by := e.w.currentMetadata(e.i, k)
 	switch {
-	case state.isResurrectedBy(&meta, &c.latest):
+	case state.isResurrected(&meta, &c.latest):
 		e.begin()
 		meta.rev = e.site().rev
 		e.w.store(e.i, k, c.metadataBy, true, 0)

@@ -10,6 +10,8 @@ import (
 
 // A logScan collects the keys and the sync metadata that recent commits have written.
 type logScan struct {
+	// The scan lists the user's keys that were written after writesAfter, and the metadata that was
+	// written after metadataAfter. If that is never, it lists no metadata.
 	writesAfter   engine.Rev
 	metadataAfter engine.Rev
 
@@ -28,6 +30,8 @@ type writtenKey struct {
 
 // never is later than every revision.
 const never = ^engine.Rev(0)
+
+func (l *logScan) listsMetadata() bool { return l.metadataAfter != never }
 
 // errLogUnusable means that the commits to scan are no longer kept, or have more changes than fit in one answer.
 var errLogUnusable = errors.New("too many changes to read from the log")

@@ -1,112 +1,217 @@
 package syncer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"kvsh/engine"
 )
 
-// An answer is the result of a read while it is being prepared.
-type readResult struct {
-	items           []item
-	missingMetadata []int // the indexes of the items whose notes are not stored yet, in order
+// This file implements end.read, with which the other end fetches writes from a store. Each write
+// travels as an item: its value, and its sync metadata, which has the version that decides whether
+// it wins. Three rules shape the result:
+//
+//   - The values come from the round's readPoint, one revision of the store, so that transactions
+//     arrive whole. A key that has changed since then is looked up in the history.
+//   - A version must be durable before another copy sees it, so missing metadata is stored first.
+//   - The result ends with the item that brings it to maxBytes. The caller asks again for the rest.
+
+// read returns the writes for the first requests, in order.
+func (s *storeEnd) read(ctx context.Context, requests []readRequest) ([]item, error) {
+	if err := s.prepare(ctx); err != nil {
+		return nil, err
+	}
+
+	result, err := s.readItems(ctx, requests)
+	if errors.Is(err, errReadPointGone) {
+		// The round goes on with the newest writes, and the next round completes their transactions.
+		s.readPoint = nil
+		result, err = s.readItems(ctx, requests)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	items, err := s.storeMissingMetadata(ctx, result)
+	if err != nil {
+		return nil, err
+	}
+	if !s.forOldClient {
+		s.addAuthors(ctx, items, requests)
+	}
+	return items, nil
 }
 
-// readItems reads keys until it has maxBytes of them. Without a cut, it returns their newest writes.
-func (s *storeEnd) readItems(ctx context.Context, requests []readRequest) (a readResult, err error) {
-	refs := convertAll(requests, func(r *readRequest) keyRef { return r.keyRef })
-	err = s.View(ctx, func(tx engine.Tx) error {
-		a = readResult{items: make([]item, len(refs))}
+// A readResult holds the items that were read, before their metadata is known to be durable.
+type readResult struct {
+	// items[i] answers the request i.
+	items []item
+
+	// missingMetadata lists the items whose metadata is not stored yet.
+	missingMetadata []requestedKey
+}
+
+// A requestedKey is a key together with the index of its request and its item.
+type requestedKey struct {
+	keyRef
+	index int
+}
+
+func refsOf(keys []requestedKey) []keyRef {
+	return convertAll(keys, func(k *requestedKey) keyRef { return k.keyRef })
+}
+
+// readItems reads the writes for the first requests in one transaction, and stores nothing.
+//
+// It makes two passes, so that a server's log is read only once for all the keys that have changed.
+// Each pass continues until its own items reach maxBytes. Any request that a pass leaves out
+// therefore lies behind the point at which the result is truncated.
+func (s *storeEnd) readItems(ctx context.Context, requests []readRequest) (readResult, error) {
+	var result readResult
+	err := s.View(ctx, func(tx engine.Tx) error {
+		result = readResult{items: make([]item, len(requests))}
 		state, err := s.stateIn(tx)
 		if err != nil {
 			return err
 		}
-		size := 0
-		add := func(i int, k *keyState) bool {
-			a.items[i] = s.itemOf(tx, k)
-			if k.needsUpdate {
-				a.missingMetadata = append(a.missingMetadata, i)
-			}
-			size += a.items[i].size()
-			return size < maxBytes
-		}
 
-		// The keys that have changed since the cut are put off, so that a server's log is read once for all of them.
-		var overtaken []int
-		err = state.readKeys(tx, refs, func(i int, k *keyState) bool {
-			if !s.readPoint.hasChangedSince(k) || s.asksForLoser(&requests[i]) {
-				return add(i, k)
-			}
-			refs[i] = k.keyRef // This adds the name of a long key.
-			overtaken = append(overtaken, i)
-			return true
-		})
-		if err != nil || len(overtaken) == 0 {
+		changed, err := s.readNewest(tx, &state, requests, &result)
+		if err != nil || len(changed) == 0 {
 			return err
 		}
-		size = 0 // Each pass must go on until its own items fill the answer, or it would leave a gap.
-		return s.readPoint.readKeys(tx, &state, pick(refs, overtaken), func(i int, k *keyState) bool { return add(overtaken[i], k) })
+		return s.readFromHistory(tx, &state, changed, &result)
 	})
-	a.items = firstAnswer(a.items)
-	a.missingMetadata = slices.DeleteFunc(a.missingMetadata, func(i int) bool { return i >= len(a.items) })
-	slices.Sort(a.missingMetadata)
-	return a, err
+	if err != nil {
+		return readResult{}, err
+	}
+
+	result.truncate()
+	return result, nil
 }
 
-// pick returns the references at some indexes.
-func pick(refs []keyRef, indexes []int) []keyRef {
-	return convertAll(indexes, func(i *int) keyRef { return refs[*i] })
+// readNewest is the first pass. It adds the keys that are sent as their newest write to result, and
+// returns the keys that have to be read at the read point instead.
+func (s *storeEnd) readNewest(
+	tx engine.Tx, state *storeState, requests []readRequest, result *readResult,
+) (changed []requestedKey, err error) {
+	refs := convertAll(requests, func(r *readRequest) keyRef { return r.keyRef })
+	size := 0
+	err = state.readKeys(tx, refs, func(i int, k *keyState) bool {
+		// The loser of a conflict is always the newest write, which is the user's last edit.
+		if s.readPoint.hasChangedSince(k) && !s.asksForLoser(&requests[i]) {
+			// Unlike the request, k has the name of a key whose id is a hash.
+			changed = append(changed, requestedKey{k.keyRef, i})
+			return true
+		}
+		s.addItem(tx, result, i, k)
+		size += result.items[i].size()
+		return size < maxBytes
+	})
+	return changed, err
+}
+
+// readFromHistory is the second pass. It adds the keys that have changed since the read point.
+func (s *storeEnd) readFromHistory(tx engine.Tx, state *storeState, changed []requestedKey, result *readResult) error {
+	size := 0
+	return s.readPoint.readKeys(tx, state, refsOf(changed), func(i int, k *keyState) bool {
+		index := changed[i].index
+		s.addItem(tx, result, index, k)
+		size += result.items[index].size()
+		return size < maxBytes
+	})
+}
+
+// asksForLoser reports whether a request is for a write that loses at the other end. The wire has
+// no such flag, but the order of the calls tells: every release reads the losers of the second end
+// before it puts anything there, and the winners that may conflict afterwards.
+func (s *storeEnd) asksForLoser(r *readRequest) bool {
+	isLoserByOrder := r.mayConflict && !s.hasReceived
+	return r.isLoser || isLoserByOrder
+}
+
+// addItem makes the write of k the answer to the request with the given index.
+func (s *storeEnd) addItem(tx engine.Tx, result *readResult, index int, k *keyState) {
+	result.items[index] = s.itemOf(tx, k)
+	if k.needsUpdate {
+		result.missingMetadata = append(result.missingMetadata, requestedKey{k.keyRef, index})
+	}
 }
 
 // itemOf returns the write of a key, with its author if that is known without a lookup.
 func (s *storeEnd) itemOf(tx engine.Tx, k *keyState) item {
-	x := k.item
+	write := k.item
 	if k.isResurrected {
-		x.value = nil
+		// Damage has exposed this value, but the write to send is the key's deletion or expiry.
+		write.value = nil
 	}
-	x.authorRev = findAuthorRev(tx, k)
-	if x.authorRev == k.rev && k.rev <= s.reportedUpTo { // recentAuthors covers only the values that news has seen
-		x.author = s.recentAuthors[k.id]
+
+	write.authorRev = findAuthorRev(tx, k)
+	isCoveredByLogScan := write.authorRev == k.rev && k.rev <= s.reportedUpTo
+	if isCoveredByLogScan {
+		write.author = s.recentAuthors[k.id]
 	}
-	return x
+	return write
 }
 
-// storeNotes stores the missing notes of an answer, and returns its items. It takes each unnoted item from the transaction that
-// stores the note. A later read would not do, because a counter would have another write without a note by then.
-func (s *storeEnd) storeMissingMetadata(ctx context.Context, a readResult) ([]item, error) {
-	refs := convertAll(a.missingMetadata, func(i *int) keyRef { return a.items[*i].keyRef })
-	notedSize := 0
-	err := s.inBatches(convertAll(refs, (*keyRef).cost), s.metadataBatchSize(), func(from, to int) error {
-		if notedSize >= maxBytes { // The values have grown, and firstAnswer drops the remaining items.
+// truncate drops the items that do not fit in one answer, and sorts missingMetadata by index.
+func (r *readResult) truncate() {
+	r.items = truncateItems(r.items)
+	isDropped := func(k requestedKey) bool { return k.index >= len(r.items) }
+	r.missingMetadata = slices.DeleteFunc(r.missingMetadata, isDropped)
+	slices.SortFunc(r.missingMetadata, func(a, b requestedKey) int { return cmp.Compare(a.index, b.index) })
+}
+
+// storeMissingMetadata makes the metadata of all items durable, and returns the items. There may be
+// fewer than before, if values have grown since they were read.
+func (s *storeEnd) storeMissingMetadata(ctx context.Context, result readResult) ([]item, error) {
+	keys := result.missingMetadata
+	costs := convertAll(keys, (*requestedKey).cost)
+	room := maxBytes
+	err := s.inBatches(costs, s.metadataBatchSize(), func(from, to int) error {
+		if room <= 0 {
+			// truncateItems drops the remaining items.
 			return nil
 		}
-		var size int
-		err := s.commit(ctx, plainSyncMessage, txSize{keys: to - from}, func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
-			size = notedSize
-			return state.readKeys(tx, refs[from:to], func(i int, k *keyState) bool {
-				x := s.itemOf(tx, k)
-				a.items[a.missingMetadata[from+i]] = x
-				size += x.size()
-				return s.yieldMetadata(tx, k, yield) && size < maxBytes
-			})
-		})
-		if err == nil {
-			notedSize = size
+		size, err := s.storeAndReread(ctx, keys[from:to], result.items, room)
+		if err != nil {
+			return err
 		}
-		return err
+		room -= size
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return firstAnswer(a.items), nil
+	return truncateItems(result.items), nil
+}
+
+// storeAndReread stores the metadata of keys in one transaction, and replaces their items with the
+// writes that this transaction sees. A later read would not do, because a busy key, such as a
+// counter, would have another write without metadata by then.
+//
+// It stops once the new items take room bytes, and returns their size.
+func (s *storeEnd) storeAndReread(ctx context.Context, keys []requestedKey, items []item, room int) (size int, err error) {
+	store := func(tx engine.Tx, state *storeState, yield func(engine.Write) bool) error {
+		// The transaction may run more than once.
+		size = 0
+		return state.readKeys(tx, refsOf(keys), func(i int, k *keyState) bool {
+			reread := s.itemOf(tx, k)
+			items[keys[i].index] = reread
+			size += reread.size()
+			return s.yieldMetadata(tx, k, yield) && size < room
+		})
+	}
+	err = s.commit(ctx, plainSyncMessage, txSize{keys: len(keys)}, store)
+	return size, err
 }
 
 // size returns how much an item counts against maxBytes.
 func (x *item) size() int { return len(x.value) + len(x.id) + len(x.name) }
 
-// firstAnswer returns as many of the first items as fit in one answer.
-func firstAnswer(items []item) []item {
+// truncateItems returns the items up to and including the one that brings their size to maxBytes.
+func truncateItems(items []item) []item {
 	size := 0
 	for i := range items {
 		size += items[i].size()

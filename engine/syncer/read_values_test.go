@@ -65,6 +65,6 @@ func TestAnswerStaysSmallIfValuesGrow(t *testing.T) {
 	set("x", strings.Repeat("x", maxBytes))
 	items, err := s.storeMissingMetadata(t.Context(), a)
 	if err != nil || len(items) != 1 {
-		t.Errorf("storeNotes() = %d items, %v, want only the first", len(items), err)
+		t.Errorf("storeMissingMetadata() = %d items, %v, want only the first", len(items), err)
 	}
 }

@@ -202,7 +202,7 @@ type keySet map[string]keyRef
 // maxKeySetSize is about how many keys keysWritten holds in memory.
 const maxKeySetSize = 1 << 20
 
-// keysWritten returns the keys whose values or metadata were written after one revision and up to
+// keysWritten returns the keys whose value or metadata was written after one revision and up to
 // another. isKnown is false if the log cannot tell, or if there are too many keys.
 func keysWritten(ctx context.Context, s Store, after, upTo engine.Rev) (written keySet, isKnown bool) {
 	isFirstStep := after == 0

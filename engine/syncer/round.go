@@ -5,50 +5,50 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"kvsh/engine"
 	"kvsh/engine/history"
 )
 
+// A sync runs in rounds, and each round starts with a call of beginRound on both ends. This file
+// implements that call for a store. It has two jobs:
+//
+//  1. Store the sync metadata, which holds the version of a key, for the writes that users have
+//     made. These are the writes after the sync watermark, a revision that the store records. That
+//     also fixes the readPoint, the revision whose values the round sends.
+//  2. Report the metadata that has changed since the last round, so that only those keys have to be
+//     compared.
+//
+// One logScan, a pass over the recent commits, normally serves both. If the log cannot tell, job 1
+// examines all keys instead, and job 2 asks the caller to compare all metadata.
+
+// beginRound starts a round. since is the status of the store after the last round, if any.
 func (s *storeEnd) beginRound(ctx context.Context, since status) (roundStart, error) {
 	if err := s.prepare(ctx); err != nil {
 		return roundStart{}, err
 	}
-	s.readPoint, s.hasReceived = nil, false
 	state, err := s.advanceToNewest(ctx)
 	if err != nil {
 		return roundStart{}, err
 	}
-	s.sharedUpTo = 0
-	if state.isWatermarkValid {
-		s.sharedUpTo = state.watermark
-	}
-	changed, isComplete, err := s.catchUp(ctx, &state, since.position)
+	s.resetRound(&state)
+
+	changes, err := s.catchUp(ctx, &state, since.position)
 	if err != nil {
 		return roundStart{}, err
 	}
-	s.batchLimit = 0 // What the store has refused earlier must not split the transactions of this round.
 
-	result := roundStart{status: since}
-	if !isComplete || since.rev != s.reportedUpTo {
-		newest, err := s.positionOf(ctx, s.reportedUpTo)
-		if err != nil {
-			return roundStart{}, err
-		}
-		result.status = status{position: newest}
+	// What the store has refused so far must not split the transactions that this round merges.
+	s.batchLimit = noBatchLimit
+
+	if !changes.isKnown {
+		return s.requestFullCompare(ctx, state.now)
 	}
-	result.clock = state.now
-	if isComplete {
-		result.entries, isComplete, err = s.readMetadata(ctx, changed)
-	} else {
-		result.wasEmpty, err = s.hasNoMetadata(ctx)
-	}
-	result.needsFullCompare = !isComplete
-	return result, err
+	return s.reportChanges(ctx, since, changes.ids, state.now)
 }
 
-// advanceToNewest sets s.reportedUpTo to the newest revision, and returns the state of the store at that revision.
+// advanceToNewest makes the round cover all commits so far, by setting s.reportedUpTo to the newest
+// revision. It returns the state of the store at that revision.
 func (s *storeEnd) advanceToNewest(ctx context.Context) (state storeState, err error) {
 	err = s.View(ctx, func(tx engine.Tx) (err error) {
 		s.reportedUpTo = tx.Rev()
@@ -58,76 +58,85 @@ func (s *storeEnd) advanceToNewest(ctx context.Context) (state storeState, err e
 	return state, err
 }
 
-// catchUp makes the cut of a round, at s.reportedUpTo or later, and returns the sorted ids of the notes that have changed after
-// since. isComplete is false if the log cannot tell which those are.
-func (s *storeEnd) catchUp(ctx context.Context, state *storeState, since position) (changed []string, isComplete bool, err error) {
-	newest := s.reportedUpTo
+// resetRound discards what the end knew about the last round.
+func (s *storeEnd) resetRound(state *storeState) {
+	s.readPoint = nil
+	s.hasReceived = false
+	s.recentAuthors, s.authorByRev, s.erasures = nil, nil, nil
+
+	// A write gets its metadata before it is sent, so no write after the watermark has been shared.
+	s.sharedUpTo = sharingUnknown
+	if state.isWatermarkValid {
+		s.sharedUpTo = state.watermark
+	}
+}
+
+// A changeList names the keys whose metadata has changed since the last round.
+type changeList struct {
+	ids     []string // the ids of their metadata, sorted
+	isKnown bool     // false if the log cannot tell
+}
+
+// catchUp stores all missing metadata, sets the read point, and lists the changes after since.
+func (s *storeEnd) catchUp(ctx context.Context, state *storeState, since position) (changeList, error) {
+	// The position is gone if, for example, the store was rolled back.
 	hasSince, err := s.hasPosition(ctx, since)
 	if err != nil {
-		return nil, false, err
+		return changeList{}, err
 	}
-	s.recentAuthors, s.authorByRev, s.erasures = nil, nil, nil
-	if !state.isWatermarkValid {
-		return nil, false, s.makeCutFromAllKeys(ctx)
+	changesAfter := never
+	if hasSince {
+		changesAfter = since.rev
 	}
 
-	isComplete = hasSince
-	scan := logScan{writesAfter: state.watermark, metadataAfter: never}
-	if isComplete {
-		scan.metadataAfter = since.rev
+	if state.isWatermarkValid {
+		changes, err := s.catchUpFromLog(ctx, state, changesAfter)
+		if !errors.Is(err, errLogUnusable) {
+			return changes, err
+		}
 	}
-	err = scan.run(ctx, s.Store, newest)
-	if isComplete && errors.Is(err, errLogUnusable) { // the part after the watermark may still be usable
-		isComplete = false
-		scan.metadataAfter = never
-		err = scan.run(ctx, s.Store, newest)
-	}
-	if err == nil {
-		err = s.makeCut(ctx, &scan, state.now)
-	}
-	if errors.Is(err, errLogUnusable) {
-		return nil, false, s.makeCutFromAllKeys(ctx)
+	return changeList{isKnown: false}, s.setReadPointFromAllKeys(ctx)
+}
+
+// catchUpFromLog is catchUp by means of a logScan. If changesAfter is never, it lists no changes.
+// It returns errLogUnusable if the log cannot tell which writes lack metadata.
+func (s *storeEnd) catchUpFromLog(ctx context.Context, state *storeState, changesAfter engine.Rev) (changeList, error) {
+	scan := logScan{writesAfter: state.watermark, metadataAfter: changesAfter}
+	err := scan.run(ctx, s.Store, s.reportedUpTo)
+	if errors.Is(err, errLogUnusable) && scan.listsMetadata() {
+		// The part of the log after the watermark may still be usable.
+		return s.catchUpFromLog(ctx, state, never)
 	}
 	if err != nil {
-		return nil, false, err
+		return changeList{}, err
+	}
+
+	if err := s.setReadPoint(ctx, &scan, state.now); err != nil {
+		return changeList{}, err
 	}
 	s.recentAuthors = scan.authors
-	if !isComplete {
-		return nil, false, nil
+	if !scan.listsMetadata() {
+		return changeList{isKnown: false}, nil
 	}
+
+	// The keys that users have written got their metadata after the scan had passed.
 	for id := range scan.writtenKeys {
 		scan.changedMetadata[id] = true
 	}
-	return slices.Sorted(maps.Keys(scan.changedMetadata)), true, nil
+	return changeList{ids: slices.Sorted(maps.Keys(scan.changedMetadata)), isKnown: true}, nil
 }
 
-// readNotes returns the stored notes with the given ids. It stops early, with isComplete false, at a key whose value was lost:
-// the other end may have to restore that key from an old write, which only a full comparison finds.
-func (s *storeEnd) readMetadata(ctx context.Context, ids []string) (entries []keyedMetadata, isComplete bool, err error) {
-	if len(ids) == 0 {
-		return nil, true, nil
+// requestFullCompare returns the start of a round whose changes are unknown.
+func (s *storeEnd) requestFullCompare(ctx context.Context, now int64) (roundStart, error) {
+	newest, err := s.positionOf(ctx, s.reportedUpTo)
+	if err != nil {
+		return roundStart{}, err
 	}
-	err = s.View(ctx, func(tx engine.Tx) error {
-		entries = nil
-		for i, id := range ids {
-			if i%readAheadEntries == 0 && isOnServer(tx) {
-				if err := readMetadataAhead(tx, ids[i:min(i+readAheadEntries, len(ids))]); err != nil {
-					return err
-				}
-			}
-			e, err := history.LastVersion(tx, syncFamily, id)
-			if err != nil {
-				return err
-			}
-			meta := decodeMetadata(&e)
-			if meta.stamp == 0 {
-				break
-			}
-			entries = append(entries, meta)
-		}
-		return nil
-	})
-	return entries, len(entries) == len(ids), err
+	isEmpty, err := s.hasNoMetadata(ctx)
+	if err != nil {
+		return roundStart{}, err
+	}
+	return roundStart{status: status{position: newest, clock: now, needsFullCompare: true, wasEmpty: isEmpty}}, nil
 }
 
 func (s *storeEnd) hasNoMetadata(ctx context.Context) (isEmpty bool, err error) {
@@ -142,58 +151,58 @@ func (s *storeEnd) hasNoMetadata(ctx context.Context) (isEmpty bool, err error) 
 	return isEmpty, err
 }
 
-// wait also polls once a second, because a rollback makes no commit that could wake it.
-func (s *storeEnd) wait(ctx context.Context, since status) error {
-	if err := s.prepare(ctx); err != nil {
-		return err
-	}
-	if s.commits == nil {
-		s.commits = make(chan error, 1)
-		go s.watchCommits(since.rev, s.commits)
-	}
-	for {
-		isPoll := false
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case err := <-s.commits:
-			if errors.Is(err, engine.ErrHistoryGone) {
-				s.commits = nil
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-		case <-time.After(time.Second):
-			isPoll = true
+// reportChanges returns the start of a round in which the metadata with the given ids has changed.
+func (s *storeEnd) reportChanges(ctx context.Context, since status, ids []string, now int64) (roundStart, error) {
+	current := since
+	if since.rev != s.reportedUpTo {
+		newest, err := s.positionOf(ctx, s.reportedUpTo)
+		if err != nil {
+			return roundStart{}, err
 		}
-		newest, err := engine.NewestRev(ctx, s.Store)
-		if err != nil || newest != since.rev {
-			return err
-		}
-		if isPoll {
-			unchanged, err := s.hasPosition(ctx, since.position)
-			if err != nil || !unchanged {
-				return err
-			}
-		}
+		current = status{position: newest}
 	}
+	current.clock = now
+
+	entries, err := s.readMetadata(ctx, ids)
+	if err != nil {
+		return roundStart{}, err
+	}
+
+	// If the store has lost a key, the other end may have to restore it from an old write, which
+	// only a full comparison finds.
+	hasLostKey := len(entries) < len(ids)
+	current.needsFullCompare = hasLostKey
+	return roundStart{status: current, entries: entries}, nil
 }
 
-// watchCommits sends nil after each commit, and finally the error that ends the watch. One watch serves the whole sync, because
-// starting a watch takes longer than a commit.
-func (s *storeEnd) watchCommits(after engine.Rev, commits chan<- error) {
-	for _, err := range s.Watch(s.lifetime, after) {
-		if err != nil {
-			select {
-			case commits <- err:
-			case <-s.lifetime.Done():
-			}
-			return
-		}
-		select {
-		case commits <- nil:
-		default: // a wake-up is already pending
-		}
+// readMetadata returns the stored metadata with the given ids. It stops before the first entry that
+// has no version, which means that the store has lost the write of that key.
+func (s *storeEnd) readMetadata(ctx context.Context, ids []string) (entries []keyedMetadata, err error) {
+	if len(ids) == 0 {
+		return nil, nil
 	}
+
+	err = s.View(ctx, func(tx engine.Tx) error {
+		entries = nil
+		for batch := range slices.Chunk(ids, readAheadEntries) {
+			if isOnServer(tx) {
+				if err := readMetadataAhead(tx, batch); err != nil {
+					return err
+				}
+			}
+			for _, id := range batch {
+				stored, err := history.LastVersion(tx, syncFamily, id)
+				if err != nil {
+					return err
+				}
+				meta := decodeMetadata(&stored)
+				if !meta.hasVersion() {
+					return nil
+				}
+				entries = append(entries, meta)
+			}
+		}
+		return nil
+	})
+	return entries, err
 }

@@ -77,7 +77,7 @@ func vectorOf(meta *metadata) versionVector {
 }
 
 // isFirstWrite reports whether the author of meta had seen no earlier write of the key.
-func (meta *metadata) isFirstWrite() bool { return meta.priorStamp == 0 }
+func (meta *metadata) isFirstWrite() bool { return meta.priorStamp == noStamp }
 
 // hasKnownStamp reports whether meta describes a write with a real stamp. That is not so for empty
 // metadata, or after the store has lost the write or its original metadata.
@@ -161,6 +161,9 @@ func (meta *metadata) clearLocalKnowledge() {
 func (meta *metadata) descendsFrom(other *metadata) bool {
 	return containsWrite(vectorOf(meta).ancestors, other)
 }
+
+// hasLosers reports whether any concurrent write has lost to meta in the copy that meta came from.
+func (meta *metadata) hasLosers() bool { return len(meta.vector.unpack().losers) > 0 }
 
 // hasBeaten reports whether other has already lost to meta in the copy that meta came from.
 func (meta *metadata) hasBeaten(other *metadata) bool {
