@@ -23,7 +23,7 @@ type batch struct {
 // them if the answers become long, if the transaction is too large for the store, or if a command
 // fails that the others do not depend on. A MULTI stays atomic, because its EXEC is one command.
 func (c *conn) run(commands []request) int {
-	defer c.afterRun()
+	defer c.countAndReleaseSlot()
 	for {
 		b := c.newBatch(commands)
 		store := c.store()
@@ -40,8 +40,8 @@ func (c *conn) run(commands []request) int {
 			return 0
 		}
 
-		// Reopening waits for the other readers, which may be waiting for this client's turn.
-		c.afterRun()
+		// Reopening waits for the other readers, which may be waiting for this client's slot.
+		c.countAndReleaseSlot()
 
 		// Retry the commands that may still succeed.
 		hasNewStore := c.reopen(store, err)

@@ -55,7 +55,7 @@ func (c *conn) keys(r *request) error {
 		if err != nil {
 			return err
 		}
-		c.beforeAnswer(size)
+		c.acquireSlotFor(size)
 		found = append(found, key)
 	}
 	c.texts(found)
@@ -117,7 +117,7 @@ func (c *conn) scan(r *request) error {
 		}
 		if n, last = n+1, key; kind == "string" && match(ctx, pattern, []byte(key)) {
 			size += len(key) + wordSize
-			c.beforeAnswer(size)
+			c.acquireSlotFor(size)
 			found = append(found, key)
 		}
 		if ctx.Err() != nil {

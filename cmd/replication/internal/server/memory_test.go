@@ -71,8 +71,8 @@ func TestLargeAnswersTakeTurns(t *testing.T) {
 		"SCAN":                   fmt.Sprintf("SCAN 0 COUNT %d\r\n", parts),
 		"beside a refused write": mget + "SET a 1\r\n",
 	} {
-		s := &Server{Store: store, ReadOnly: true, large: make(chan struct{})}
-		s.readers.Store(int64(maxLarge()))
+		s := &Server{Store: store, ReadOnly: true, largeAnswerSlots: make(chan struct{})}
+		s.readers.Store(int64(largeAnswerSlotCount()))
 		c := startSession(t, s, "unix")
 		c.sendAll([]byte(commands))
 		answered := make(chan struct{})
@@ -83,8 +83,8 @@ func TestLargeAnswersTakeTurns(t *testing.T) {
 		select {
 		case <-answered:
 			t.Errorf("%s has not waited for its turn", name)
-		case <-s.large: // The channel has no buffer, so the test sees both ends of the turn.
-			s.large <- struct{}{}
+		case <-s.largeAnswerSlots: // The channel has no buffer, so the test sees both ends of the turn.
+			s.largeAnswerSlots <- struct{}{}
 			if got := s.memoryInUse(); got < parts*partSize {
 				t.Errorf("after the turn of %s, %d bytes are counted, want its answer", name, got)
 			}

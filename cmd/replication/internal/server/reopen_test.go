@@ -43,9 +43,9 @@ func TestReopenHoldsNoTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Server{Store: replacedDuringRead{store}}
-	s.readers.Store(int64(maxLarge()))
+	s.readers.Store(int64(largeAnswerSlotCount()))
 	s.Reopen = func() (engine.Store, error) {
-		if turns := len(s.large); turns != 0 {
+		if turns := len(s.largeAnswerSlots); turns != 0 {
 			t.Errorf("%d turns are taken during Reopen, want 0", turns)
 		}
 		return store, nil

@@ -51,7 +51,7 @@ func (c *conn) entry(db int, key []byte) (engine.Entry, error) {
 	if err != nil || len(key) == 0 { // Redis knows the empty key
 		return engine.Entry{}, err
 	}
-	if err := c.beforeGet(tx, string(key)); err != nil {
+	if err := c.acquireSlotForValue(tx, string(key)); err != nil {
 		return engine.Entry{}, err
 	}
 	e, err := tx.Get(string(key))

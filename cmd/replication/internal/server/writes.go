@@ -76,37 +76,44 @@ func (q *writeQueue) update(ctx context.Context, store engine.Store, fn func(eng
 	return w.err
 }
 
+// A writeGroup is the writes that a leader runs in one commit.
+type writeGroup struct {
+	members  []*queuedWrite
+	hasEnded bool
+}
+
 // lead commits the leader's write and as many of the following ones as fit into a group.
+//
+// The first call of endGroup decides the result. After a successful commit, that call comes from
+// OnCommit, so that the clients need not wait for the maintenance that follows in UpdateGroup.
 func (q *writeQueue) lead(store groupStore, leader *queuedWrite) {
-	var members []*queuedWrite
-	isOver := false
-	end := func(commitErr error) {
-		if !isOver {
-			isOver = true
-			if commitErr != nil {
-				q.secrets = secretIndex{} // another process may reuse the revisions of this group
-			}
-			q.endGroup(members, commitErr)
-		}
-	}
-	defer end(engine.ErrUnknownOutcome) // if the store panics
+	var group writeGroup
+
+	// The clients must be woken even if the store panics.
+	defer q.endGroup(&group, engine.ErrUnknownOutcome)
 
 	q.secrets.extend(leader.ctx, leader.store)
-	end(store.UpdateGroup(leader.ctx, func(g *local.Group) {
-		for w := q.next(leader.store); w != nil; w = q.next(leader.store) {
-			members = append(members, w)
-			w.runIn(g, &q.secrets)
-			if g.IsFull() {
-				break
-			}
-		}
+	err := store.UpdateGroup(leader.ctx, func(g *local.Group) {
+		q.runWaiting(g, leader.store, &group)
 
-		// The others need not wait for the maintenance that follows the commit.
+		// This transaction is empty, and serves only to learn of the commit.
 		_, _ = g.Update(leader.ctx, func(tx engine.Tx) error {
-			tx.OnCommit(func(engine.Rev) { end(nil) })
+			tx.OnCommit(func(engine.Rev) { q.endGroup(&group, nil) })
 			return nil
 		})
-	}))
+	})
+	q.endGroup(&group, err)
+}
+
+// runWaiting moves writes for store from the queue to group, and runs them in g until it is full.
+func (q *writeQueue) runWaiting(g *local.Group, store engine.Store, group *writeGroup) {
+	for w := q.next(store); w != nil; w = q.next(store) {
+		group.members = append(group.members, w)
+		w.runIn(g, &q.secrets)
+		if g.IsFull() {
+			return
+		}
+	}
 }
 
 // next removes the first write from the queue. It returns nil if there is none, or if it is for another store.
@@ -142,29 +149,60 @@ func (w *queuedWrite) runIn(g *local.Group, secrets *secretIndex) {
 	w.err = err
 }
 
-// endGroup wakes the members of a group, and the next leader.
-func (q *writeQueue) endGroup(members []*queuedWrite, commitErr error) {
+// endGroup wakes the members of a group with the result of their commit, and passes the leadership
+// on. It does nothing if the group has already ended.
+func (q *writeQueue) endGroup(group *writeGroup, commitErr error) {
+	if group.hasEnded {
+		return
+	}
+	group.hasEnded = true
+	if commitErr != nil {
+		// Another process may reuse the revisions of this group.
+		q.secrets = secretIndex{}
+	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(members) == 0 {
-		// If the clients took turns as the leader, each would wait for a busy database after all the others.
-		for _, w := range q.waiting[1:] {
-			w.woken <- runAlone
-		}
-		members, q.waiting = q.waiting[:1], nil
-		if errors.Is(commitErr, engine.ErrNoDatabase) {
-			members[0].woken <- runAlone
-			members = nil
-		}
+	if hasStarted := len(group.members) > 0; !hasStarted {
+		q.dissolve(commitErr)
+		return
 	}
-	for _, w := range members {
-		if commitErr != nil { // even its own error may be due to a write that is now gone
-			w.err = commitErr
-		}
-		w.woken <- isDone
+
+	for _, w := range group.members {
+		w.finish(commitErr)
 	}
 	q.hasLeader = len(q.waiting) > 0
 	if q.hasLeader {
 		q.waiting[0].woken <- mustLead
 	}
+}
+
+// dissolve empties the queue after the store has failed to start a group, so that not even the
+// leader's write has run. The caller has locked mu.
+func (q *writeQueue) dissolve(startErr error) {
+	leader, followers := q.waiting[0], q.waiting[1:]
+	q.waiting = nil
+	q.hasLeader = false
+
+	// If the followers became the leader one by one, each would wait for a busy database after all
+	// the others.
+	for _, w := range followers {
+		w.woken <- runAlone
+	}
+
+	// Unlike a group, a transaction of its own can create the database.
+	if errors.Is(startErr, engine.ErrNoDatabase) {
+		leader.woken <- runAlone
+		return
+	}
+	leader.finish(startErr)
+}
+
+// finish hands the write back to its client. A commitErr replaces the write's own error, which may
+// be due to another write of the failed group.
+func (w *queuedWrite) finish(commitErr error) {
+	if commitErr != nil {
+		w.err = commitErr
+	}
+	w.woken <- isDone
 }
