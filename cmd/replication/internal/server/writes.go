@@ -163,7 +163,8 @@ func (q *writeQueue) endGroup(group *writeGroup, commitErr error) {
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if hasStarted := len(group.members) > 0; !hasStarted {
+	hasStarted := len(group.members) > 0
+	if !hasStarted {
 		q.dissolve(commitErr)
 		return
 	}
