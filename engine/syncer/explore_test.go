@@ -119,11 +119,11 @@ func TestRareHistories(t *testing.T) {
 		steps []string
 	}{
 		// 1 overwrites a write that it has seen, while its clock is far behind.
-		{[copies]int64{0, -3, 0}, []string{"0 sets 0", "0 syncs with 1, cut 0", "1 sets 0"}},
+		{[copies]int64{0, -3, 0}, []string{"0 sets 0", "0 syncs with 1, killed after 0", "1 sets 0"}},
 		// 1 loses a write, takes an earlier one instead, and loses that too. Its next write must count more than all of them.
 		{[copies]int64{-2, -3, 1}, []string{
-			"2 sets 0", "1 syncs with 2, cut 3", "1 sets 0 for an hour", "1 syncs with 2, cut 2", "1 loses key 0 to the disk, and is repaired",
-			"0 sets 0", "0 syncs with 1, cut 3", "1 loses key 0 to the disk, and is repaired", "1 sets 0",
+			"2 sets 0", "1 syncs with 2, killed after 3", "1 sets 0 for an hour", "1 syncs with 2, killed after 2", "1 loses key 0 to the disk, and is repaired",
+			"0 sets 0", "0 syncs with 1, killed after 3", "1 loses key 0 to the disk, and is repaired", "1 sets 0",
 		}},
 	} {
 		w := world{now: start, skewed: true}

@@ -79,7 +79,8 @@ func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error)
 		if err != nil {
 			return err
 		}
-		if wasNeverSynced := lastSync.Rev == 0; wasNeverSynced {
+		wasNeverSynced := lastSync.Rev == 0
+		if wasNeverSynced {
 			return nil
 		}
 

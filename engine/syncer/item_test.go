@@ -15,10 +15,10 @@ func TestFarExpiry(t *testing.T) {
 		all := authoredStores(t, "a", "b")
 		mustSet(t, all[0], "first")
 		syncOnce(t, all[0], all[1])
-		for _, key := range []string{"alone", "contested"} {
+		for _, key := range []string{"alone", "concurrent"} {
 			must(t, all[0].Update(t.Context(), func(tx engine.Tx) error { return tx.SetExpiring(key, nil, time.UnixMilli(millis)) }))
 		}
-		mustSet(t, all[1], "contested")
+		mustSet(t, all[1], "concurrent")
 
 		syncOnce(t, all[0], all[1])
 		if a, b := contentOf(t, all[0]), contentOf(t, all[1]); len(a) != 3 || !maps.Equal(a, b) {

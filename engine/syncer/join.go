@@ -168,7 +168,7 @@ func scanMetadata(tx engine.Tx, ids idRange) iter.Seq2[keyedMetadata, error] {
 		for e, err := range history.Latest(tx, prefix+from, prefix+to, false) {
 			e.Key = strings.TrimPrefix(e.Key, prefix)
 			meta := decodeMetadata(&e)
-			isEmpty := meta.stamp == 0 && meta.priorStamp == 0
+			isEmpty := !meta.hasVersion() && meta.priorStamp == noStamp
 			if err == nil && isEmpty {
 				continue
 			}

@@ -29,8 +29,8 @@ func queuedMetadata(meta *keyedMetadata) queuedKey {
 	return queuedKey{id: strings.Clone(meta.id), encodedMetadata: string(meta.encode())}
 }
 
-func (w *queuedKey) keyedMetadata() keyedMetadata {
-	return decodeMetadata(&engine.Entry{Key: w.id, Value: []byte(w.encodedMetadata)})
+func (k *queuedKey) keyedMetadata() keyedMetadata {
+	return decodeMetadata(&engine.Entry{Key: k.id, Value: []byte(k.encodedMetadata)})
 }
 
 // requestsFor returns the read requests for as many keys as fit in one call.
@@ -67,11 +67,11 @@ type keyQueue struct {
 	err    error         // from the sorter; peek returns it
 }
 
-func (q *keyQueue) add(w queuedKey) {
+func (q *keyQueue) add(k queuedKey) {
 	if q.byID {
-		w.rev = 0
+		k.rev = 0
 	}
-	q.pending = append(q.pending, w)
+	q.pending = append(q.pending, k)
 	if len(q.pending) < maxPendingKeys || q.inMemory {
 		return
 	}
@@ -103,12 +103,12 @@ const revDigits = 16
 func (q *keyQueue) moveToSorter() {
 	var rev string
 	var key []byte
-	for i, w := range q.pending {
-		if i == 0 || w.rev != q.pending[i-1].rev {
-			rev = fmt.Sprintf("%0*x", revDigits, uint64(w.rev))
+	for i, k := range q.pending {
+		if i == 0 || k.rev != q.pending[i-1].rev {
+			rev = fmt.Sprintf("%0*x", revDigits, uint64(k.rev))
 		}
-		key = table.AppendKey(key[:0], rev, w.id)
-		q.err = cmp.Or(q.err, q.sorter.Add(key, []byte(w.encodedMetadata), 0, w.mayConflict))
+		key = table.AppendKey(key[:0], rev, k.id)
+		q.err = cmp.Or(q.err, q.sorter.Add(key, []byte(k.encodedMetadata), 0, k.mayConflict))
 	}
 	q.pending = q.pending[:0]
 }
@@ -139,8 +139,8 @@ func (q *keyQueue) peek() ([]queuedKey, error) {
 		v := q.sorted.Cur()
 		digits, id := table.SplitKey(v.Key)
 		rev, err := strconv.ParseUint(string(digits), 16, 64)
-		w := queuedKey{id: string(id), rev: engine.Rev(rev), mayConflict: v.Deleted, encodedMetadata: string(v.Value)}
-		q.pending, q.err = append(q.pending, w), err
+		k := queuedKey{id: string(id), rev: engine.Rev(rev), mayConflict: v.Deleted, encodedMetadata: string(v.Value)}
+		q.pending, q.err = append(q.pending, k), err
 	}
 	if q.err != nil {
 		return nil, fmt.Errorf("%w in %s: %w", errSort, os.TempDir(), q.err)

@@ -44,7 +44,7 @@ func TestKeyQueue(t *testing.T) {
 				t.Fatal(err)
 			}
 			if least := min(maxKeys+1, len(added)-len(got)); len(front) < least {
-				t.Fatalf("%s: peek() returned %d wants, want at least %d", temp, len(front), least)
+				t.Fatalf("%s: peek() returned %d keys, want at least %d", temp, len(front), least)
 			}
 			if len(front) == 0 {
 				break
@@ -55,10 +55,10 @@ func TestKeyQueue(t *testing.T) {
 			q.drop(count)
 		}
 		if !slices.Equal(got, sorted) {
-			t.Errorf("%s: the queue returned other wants than were added, or in another order", temp)
+			t.Errorf("%s: the queue returned other keys than were added, or in another order", temp)
 		}
 		if held > maxHeld {
-			t.Errorf("%s: the queue held %d wants in memory, want at most %d", temp, held, maxHeld)
+			t.Errorf("%s: the queue held %d keys in memory, want at most %d", temp, held, maxHeld)
 		}
 		if files, _ := os.ReadDir(dir); len(files) > 0 {
 			t.Errorf("%s: a kill would leave the file %s", temp, files[0].Name())

@@ -221,7 +221,7 @@ func (s *modelStore) applyToCell(k int, writes keyWrites) {
 	w, c := s.w, &s.site().cells[k]
 	if writes.metadata == nil {
 		if writes != (keyWrites{}) {
-			w.fail("copy %d changes key %d without its note", s.i, k)
+			w.fail("copy %d changes key %d without its metadata", s.i, k)
 		}
 		return
 	}

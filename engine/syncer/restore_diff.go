@@ -128,8 +128,7 @@ func (d *restoreDiff) compareKey(old, restored *keyState) error {
 	}
 
 	// There is no version to keep if the old store has never had the key, or has lost it.
-	hasVersion := wanted.stamp != 0
-	if !hasVersion || restored.hasStoredMetadata(wanted) {
+	if !wanted.hasVersion() || restored.hasStoredMetadata(wanted) {
 		return nil
 	}
 

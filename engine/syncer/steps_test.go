@@ -28,7 +28,7 @@ func steps(clocks, losses bool) (all []step) {
 		add(func(w *world) bool { return w.compact(i) }, "%d compacts", i)
 		for j := i + 1; j < copies; j++ {
 			for _, killAfter := range killPoints {
-				add(func(w *world) bool { return w.sync(i, j, killAfter) }, "%d syncs with %d, cut %d", i, j, killAfter)
+				add(func(w *world) bool { return w.sync(i, j, killAfter) }, "%d syncs with %d, killed after %d", i, j, killAfter)
 			}
 		}
 		for _, h := range []int64{0, 3, -3} {
@@ -44,7 +44,7 @@ func steps(clocks, losses bool) (all []step) {
 		}
 		if losses {
 			add(func(w *world) bool { return w.lose(i) }, "%d loses key 0 to the disk, and is repaired", i)
-			add(func(w *world) bool { return w.loseMetadata(i) }, "%d loses the note of key 0, and is repaired", i)
+			add(func(w *world) bool { return w.loseMetadata(i) }, "%d loses the metadata of key 0, and is repaired", i)
 		}
 	}
 	add(func(w *world) bool { w.now += hour; return true }, "an hour passes")

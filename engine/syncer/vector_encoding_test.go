@@ -16,7 +16,7 @@ func TestTruncatedVersionVector(t *testing.T) {
 	const spanStart = writerSize + 1
 	for size := spanStart + 1; size < len(packed); size++ {
 		if got := packed[:size].unpack(); !reflect.DeepEqual(got, versionVector{}) {
-			t.Errorf("unpack() of %d bytes = %v, want an empty lineage", size, got)
+			t.Errorf("unpack() of %d bytes = %v, want an empty vector", size, got)
 		}
 	}
 }
