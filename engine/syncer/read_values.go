@@ -69,6 +69,7 @@ func refsOf(keys []requestedKey) []keyRef {
 // Each pass continues until its own items reach maxBytes. Any request that a pass leaves out
 // therefore lies behind the point at which the result is truncated.
 func (s *storeEnd) readItems(ctx context.Context, requests []readRequest) (readResult, error) {
+	refs := convertAll(requests, func(r *readRequest) keyRef { return r.keyRef })
 	var result readResult
 	err := s.View(ctx, func(tx engine.Tx) error {
 		result = readResult{items: make([]item, len(requests))}
@@ -77,7 +78,7 @@ func (s *storeEnd) readItems(ctx context.Context, requests []readRequest) (readR
 			return err
 		}
 
-		changed, err := s.readNewest(tx, &state, requests, &result)
+		changed, err := s.readNewest(tx, &state, requests, refs, &result)
 		if err != nil || len(changed) == 0 {
 			return err
 		}
@@ -92,16 +93,18 @@ func (s *storeEnd) readItems(ctx context.Context, requests []readRequest) (readR
 }
 
 // readNewest is the first pass. It adds the keys that are sent as their newest write to result, and
-// returns the keys that have to be read at the read point instead.
+// returns the keys that have to be read at the read point instead. refs[i] is the key of
+// requests[i].
 func (s *storeEnd) readNewest(
-	tx engine.Tx, state *storeState, requests []readRequest, result *readResult,
+	tx engine.Tx, state *storeState, requests []readRequest, refs []keyRef, result *readResult,
 ) (changed []requestedKey, err error) {
-	refs := convertAll(requests, func(r *readRequest) keyRef { return r.keyRef })
 	size := 0
 	err = state.readKeys(tx, refs, func(i int, k *keyState) bool {
 		// The loser of a conflict is always the newest write, which is the user's last edit.
 		if s.readPoint.hasChangedSince(k) && !s.asksForLoser(&requests[i]) {
-			// Unlike the request, k has the name of a key whose id is a hash.
+			// Unlike the request, k has the name of a key whose id is a hash. refs keeps that name
+			// in case the transaction starts again.
+			refs[i] = k.keyRef
 			changed = append(changed, requestedKey{k.keyRef, i})
 			return true
 		}

@@ -27,11 +27,19 @@ func (s *storeEnd) beginRound(ctx context.Context, since status) (roundStart, er
 	if err := s.prepare(ctx); err != nil {
 		return roundStart{}, err
 	}
+	s.readPoint = nil
+	s.hasReceived = false
+
 	state, err := s.advanceToNewest(ctx)
 	if err != nil {
 		return roundStart{}, err
 	}
-	s.resetRound(&state)
+
+	// A write gets its metadata before it is sent, so no write after the watermark has been shared.
+	s.sharedUpTo = sharingUnknown
+	if state.isWatermarkValid {
+		s.sharedUpTo = state.watermark
+	}
 
 	changes, err := s.catchUp(ctx, &state, since.position)
 	if err != nil {
@@ -58,19 +66,6 @@ func (s *storeEnd) advanceToNewest(ctx context.Context) (state storeState, err e
 	return state, err
 }
 
-// resetRound discards what the end knew about the last round.
-func (s *storeEnd) resetRound(state *storeState) {
-	s.readPoint = nil
-	s.hasReceived = false
-	s.recentAuthors, s.authorByRev, s.erasures = nil, nil, nil
-
-	// A write gets its metadata before it is sent, so no write after the watermark has been shared.
-	s.sharedUpTo = sharingUnknown
-	if state.isWatermarkValid {
-		s.sharedUpTo = state.watermark
-	}
-}
-
 // A changeList names the keys whose metadata has changed since the last round.
 type changeList struct {
 	ids     []string // the ids of their metadata, sorted
@@ -88,6 +83,9 @@ func (s *storeEnd) catchUp(ctx context.Context, state *storeState, since positio
 	if hasSince {
 		changesAfter = since.rev
 	}
+
+	// The caches are valid for only one round.
+	s.recentAuthors, s.authorByRev, s.erasures = nil, nil, nil
 
 	if state.isWatermarkValid {
 		changes, err := s.catchUpFromLog(ctx, state, changesAfter)
