@@ -35,7 +35,7 @@ func (e *fastEnd) beginRound(_ context.Context, since status) (roundStart, error
 	result.needsFullCompare = !since.isKnown() || !state.isWatermarkValid || !s.positions[e.partner].known
 	for k := range s.cells {
 		if !state.isWatermarkValid || s.cells[k].latest.rev > s.watermark {
-			e.yieldMetadata(k)
+			e.updateMetadata(k)
 		}
 	}
 	if !state.isWatermarkValid {
@@ -132,8 +132,8 @@ func (e *fastEnd) finish() {
 	}
 }
 
-// yieldMetadata gives the latest write of a key its current metadata.
-func (e *fastEnd) yieldMetadata(k int) {
+// updateMetadata gives the latest write of a key its current metadata.
+func (e *fastEnd) updateMetadata(k int) {
 	c, state := &e.site().cells[k], e.w.stateOf(e.i)
 	meta, by := e.w.currentMetadata(e.i, k)
 	switch {
