@@ -185,7 +185,7 @@ func (f fieldFlag) add(old engine.Entry, exists bool, n int64) (value []byte, su
 		switch {
 		case current.Kind == field.Missing || current.Kind == field.Null:
 			sum = n
-		case !field.IsNumber(number): // a code such as "007" would lose its zeros
+		case !field.IsNumber(number): // an identifier such as "007" would lose its zeros
 			err = errNotInteger(current.Text())
 		default:
 			sum, err = addInteger(number, n)

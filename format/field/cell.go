@@ -19,7 +19,7 @@ const (
 	CodeCell             // digits that a number would not preserve: 01234, or an integer beyond 64 bits
 	BoolCell             // true or false in JSON
 	BoolTextCell         // the text true or false, in any case
-	PlaceholderCell      // what tables write for an unknown figure, such as NA
+	PlaceholderCell      // what tables write for an unknown number, such as NA
 	AmountCell           // a number that is formatted for people, such as 1,200, $5 or 45%
 	TextCell             // anything else, including arrays and objects
 
@@ -39,7 +39,7 @@ func CellOf(v Value) Cell {
 	case v.Kind == Bool:
 		return BoolCell
 	case d.parse(text):
-		d.isCode = d.isCode && v.Kind != Number
+		d.isIdentifier = d.isIdentifier && v.Kind != Number
 		return d.cell()
 	case isPlaceholder(text):
 		return PlaceholderCell
@@ -52,8 +52,8 @@ func CellOf(v Value) Cell {
 	return TextCell
 }
 
-// isAmount reports whether text would be a number without its padding, commas, currency symbol and percent sign. Unlike isFigure,
-// it is false of dates, times and versions.
+// isAmount reports whether text would be a number without its padding, commas, currency symbol and
+// percent sign. Unlike looksNumeric, it is false of dates, times and versions.
 func isAmount(text []byte) bool {
 	digits := bytes.TrimLeft(text, " +-$€£¥")
 	if len(digits) == 0 || !isDigit(digits[0]) {
@@ -70,7 +70,7 @@ func (d *decimal) cell() Cell {
 			return CodeCell
 		}
 		return PlusCell
-	case d.isCode, d.isBeyondFloat():
+	case d.isIdentifier, d.isBeyondFloat():
 		return CodeCell
 	case bytes.ContainsAny(d.text, ".eE"), string(d.text) == "-0":
 		return FloatCell

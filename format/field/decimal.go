@@ -20,9 +20,9 @@ type decimal struct {
 	scale      int // decimal places as written: 2 for 1.50, 3 for 1e-3
 	negative   bool
 
-	// isCode marks a spelling that identifies something rather than measuring it, such as the postcode 01234, the phone
-	// number +4930123 or the airport 0E8.
-	isCode bool
+	// isIdentifier marks a spelling that identifies something rather than measuring it, such as the
+	// postcode 01234, the phone number +4930123 or the airport 0E8.
+	isIdentifier bool
 }
 
 // maxExponentDigits keeps exponents within the range of an int.
@@ -52,7 +52,7 @@ func (d *decimal) parse(text []byte) bool {
 	d.scale = max(len(tail)-exponent, 0)
 	zeroThenExponent := len(text) > 2 && end == 1 && text[0] == '0' && isDigit(text[2])
 	hasLeadingZero := len(head) > 1 && head[0] == '0'
-	d.isCode = text[0] == '+' || hasLeadingZero || zeroThenExponent
+	d.isIdentifier = text[0] == '+' || hasLeadingZero || zeroThenExponent
 
 	head = trimLeadingZeros(head)
 	d.point = len(head) + exponent

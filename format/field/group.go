@@ -32,7 +32,7 @@ type Group struct {
 // maxNumberTexts is the longest that Group.numberTexts gets, in bytes.
 const maxNumberTexts = 64
 
-// AddNumber adds v, which is not a list, to the figures of the group. It reports whether v is a number that can be added.
+// AddNumber adds v, which is not a list, to the statistics of the group. It reports whether v is a number that can be added.
 func (g *Group) AddNumber(v Value) bool {
 	var d decimal
 	if !d.parse(v.Text()) || !d.canBeAdded() {
@@ -49,7 +49,7 @@ func (g *Group) AddNumber(v Value) bool {
 	return true
 }
 
-// Numbers returns the figures of the numbers that were added. The caller must not add to them.
+// Numbers returns the statistics of the numbers that were added. The caller must not add to them.
 func (g *Group) Numbers() *Numbers {
 	if g.numbers != nil {
 		return g.numbers

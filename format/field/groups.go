@@ -104,7 +104,7 @@ func (g *Groups) HasRanges() bool { return g.class == NumberClass && g.hasBucket
 func holdsIDs(name string, s *Summary) bool {
 	// Integers of 16 digits are rarely amounts.
 	const minLongID = 1e15
-	looksLikeIDs := !s.hasFractions && (s.hasCodes || s.Numbers.Max >= minLongID)
+	looksLikeIDs := !s.hasFractions && (s.hasIdentifiers || s.Numbers.Max >= minLongID)
 	return looksLikeIDs || NamesID(name)
 }
 
@@ -234,7 +234,7 @@ func (g *Groups) noteSpelling(group *Group, text []byte) {
 }
 
 // All returns the groups, the heaviest first, or in their natural order if weight is nil. reverse
-// flips that order. Either way, groups that weigh -Inf because they have no figure follow the
+// flips that order. Either way, groups that weigh -Inf because they have no numbers follow the
 // others, and the keys without the field come last. Add must not be called afterwards.
 func (g *Groups) All(weight func(*Group) float64, reverse bool) []*Group {
 	g.byName = nil
@@ -255,8 +255,8 @@ func (g *Groups) All(weight func(*Group) float64, reverse bool) []*Group {
 			return cmp.Compare(b.Name, a.Name)
 		}
 
-		bothHaveFigures := !math.IsInf(a.weight, -1) && !math.IsInf(b.weight, -1)
-		if reverse && bothHaveFigures {
+		bothHaveNumbers := !math.IsInf(a.weight, -1) && !math.IsInf(b.weight, -1)
+		if reverse && bothHaveNumbers {
 			a, b = b, a
 		}
 		if a.weight != b.weight {

@@ -58,9 +58,10 @@ func hasAMOrPM(text []byte) bool {
 	return bytes.EqualFold(suffix, []byte("AM")) || bytes.EqualFold(suffix, []byte("PM"))
 }
 
-// sameShape reports whether two texts have their digits in the same places, so that the numbers in them line up when they
-// are compared byte by byte. One text may go on after the other ends, as 10:29:15 does after 09:00, but not within a number.
-func sameShape(a, b []byte) bool {
+// digitsLineUp reports whether two texts have their digits in the same places, so that the numbers
+// in them line up when they are compared byte by byte. One text may go on after the other ends, as
+// 10:29:15 does after 09:00, but not within a number.
+func digitsLineUp(a, b []byte) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}

@@ -55,7 +55,7 @@ func TestTextOrderAgainstDigits(t *testing.T) {
 		{"1733056200000", "2024-01", NoDoubt},
 	} {
 		if _, got := NewOperand(c.operand, Bare).Compare(Value{Text, []byte(c.value)}); got != c.want {
-			t.Errorf("comparing %s with %s raises doubt %d, want %d", c.value, c.operand, got, c.want)
+			t.Errorf("comparing %s with %s has doubt %d, want %d", c.value, c.operand, got, c.want)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func TestLawMedianIsTheMiddle(t *testing.T) {
 	})
 }
 
-func TestFigures(t *testing.T) {
+func TestStatistics(t *testing.T) {
 	for _, c := range []struct{ list, sum, average, median string }{
 		{`[80,"9.99"]`, "89.99", "45.00", "45.00"},
 		{`[1,2,2]`, "5", "1.67", "2"},

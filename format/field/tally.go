@@ -6,22 +6,25 @@ import (
 	"unicode/utf8"
 )
 
-// A Tally counts values that the user should hear about, and keeps the most alarming as an example: the first
-// unreadable value, or else the first figure, or else the first value.
+// A Tally counts values that the user should hear about, and keeps the most alarming as an
+// example: the first unreadable value, or else the first that looks numeric, or else the first.
 type Tally struct {
 	N         int64
 	Key, Text string // of the example; cut off if they are long
 
 	IsUnreadable bool // see Value.IsUnreadable; Text is then the whole value
-	IsFigure     bool // the example is probably a number or a time, such as 13,5 or $90, rather than a gap such as NA
+
+	// IsFigure means that the example looks numeric. It is probably a number or a time, such as 13,5
+	// or $90, rather than a placeholder such as NA.
+	IsFigure bool
 }
 
 // Add counts a value of the given key.
 func (t *Tally) Add(key string, v Value) {
-	isFirstFigure := !t.MayHoldNumbers() && isFigure(v.Text())
-	if t.prefers(v.IsUnreadable(), isFirstFigure) {
+	isFirstNumeric := !t.MayHoldNumbers() && looksNumeric(v.Text())
+	if t.prefers(v.IsUnreadable(), isFirstNumeric) {
 		text := v.Text()
-		t.IsUnreadable, t.IsFigure = v.IsUnreadable(), isFigure(text)
+		t.IsUnreadable, t.IsFigure = v.IsUnreadable(), looksNumeric(text)
 		t.Key = strings.Clone(key[:min(len(key), maxTextLength)])
 		t.Text = string(text[:min(len(text), maxTextLength)])
 	}
@@ -38,21 +41,23 @@ func (t *Tally) Merge(later Tally) {
 }
 
 // prefers reports whether a later value makes a better example.
-func (t *Tally) prefers(isUnreadable, isFigure bool) bool {
+func (t *Tally) prefers(isUnreadable, isNumeric bool) bool {
 	switch {
 	case isUnreadable:
 		return !t.IsUnreadable
-	case isFigure:
+	case isNumeric:
 		return !t.MayHoldNumbers()
 	}
 	return t.N == 0
 }
 
-// MayHoldNumbers reports whether any of the values is a figure, or is unreadable and so could contain one.
+// MayHoldNumbers reports whether any of the values looks numeric, or is unreadable and so could
+// contain a number.
 func (t *Tally) MayHoldNumbers() bool { return t.IsFigure || t.IsUnreadable }
 
-// isFigure reports whether text has a digit, and no more letters than a unit or a month needs: 13,5, $90, 12 kg or 9/2/2026.
-func isFigure(text []byte) bool {
+// looksNumeric reports whether text has a digit, and no more letters than a unit or a month needs:
+// 13,5, $90, 12 kg or 9/2/2026.
+func looksNumeric(text []byte) bool {
 	const maxLetters = 3
 	letters, hasDigit := 0, false
 	for len(text) > 0 {

@@ -23,13 +23,13 @@
 //  2. The scan calls Machine.Selects in eval/machine.go for each entry. That file and
 //     eval/outcome.go alone decide what is selected. They leave the comparison of one value with
 //     one operand to field.Operand.
-//  3. On the way, eval/observer.go and eval/caveats.go record what may surprise the user, such as
+//  3. On the way, eval/observer.go and eval/doubts.go record what may surprise the user, such as
 //     the name "ada", which fails only because of its case. The records are the Observations in
 //     eval/observations.go.
 //  4. A large scan gives each worker a machine, and merges their observations in the order of the
 //     keys (parallel.go). The result is the same as on one core.
 //  5. Problems in advice/problems.go turns the tree and the observations into a list. Here,
-//     advice/caveats.go adds "like is case-sensitive".
+//     advice/doubts.go adds "like is case-sensitive".
 //  6. warn.go prints the problems after the answer. If one is unsafe, del, edit and work refuse
 //     instead. Before it reports a field that no value has, unseen_fields.go searches the database
 //     for a similar name.

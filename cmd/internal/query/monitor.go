@@ -52,7 +52,7 @@ func (m *Monitor) Selects(key string, value []byte) bool {
 		return true
 	}
 
-	machine.EachDecisive(func(test *syntax.Test) {
+	machine.EachRelevantTest(func(test *syntax.Test) {
 		if !isMisordered(test) {
 			return
 		}

@@ -34,7 +34,7 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 	job.Use = func(e *engine.Entry, result *T) error {
 		sel.found = true
 		if sel.summary != nil {
-			sel.summary.shapes.Add(e.Key, e.Value, sel.summary.fields)
+			sel.summary.containers.Add(e.Key, e.Value, sel.summary.fields)
 		}
 		return use(e, result)
 	}

@@ -25,7 +25,7 @@ type warningExample struct {
 
 // warningExamples has an example of each warning and refusal that depends on the values.
 var warningExamples = []warningExample{
-	// Fields and shapes.
+	// Fields, and a mix of objects and arrays.
 	{where: "b=1", usual: `{"a":1}`, odd: `{"b":1}`, text: "refusal: no value has the field", isCured: true},
 	{where: "b=1", usual: `{"a":1}`, odd: secret.Marker + "x", text: "no plain value has the field"},
 	{where: "a=1", usual: `{"a":1}`, odd: secret.Marker + "x", text: "secrets were skipped"},
@@ -56,7 +56,7 @@ var warningExamples = []warningExample{
 	{where: `a not in [admin]`, usual: `{"a":["user"]}`, odd: `{"a":["admin"]}`, text: "refusal: a"},
 	{where: "a not in b,c,d,e,f,g,h,x|y", usual: `{"a":"z"}`, odd: `{"a":"y"}`, text: `but some are "y"`},
 
-	// Caveats about values.
+	// Doubts about values.
 	{where: "a>1", usual: `{"a":2}`, odd: `{"a":"N/A"}`, text: "cannot be compared with a number"},
 	{where: "a>2026-01", usual: `{"a":"never"}`, odd: `{"a":"Monday, March 2, 2026"}`, text: "-q: a>2026-01"},
 	{where: "a>1", usual: `{"a":2}`, odd: `{"a":NaN}`, text: "does not parse"},

@@ -33,7 +33,7 @@ func checkWhere(t *testing.T, arg string, values []string) {
 		test.Index = nil
 	}
 	m := eval.NewMachine(tree)
-	advice.Lookalikes(tree, &m.Seen)
+	advice.ProblemsBeforeScan(tree, &m.Seen)
 	for _, text := range values {
 		value := []byte(text)
 		got, want := m.Selects(t.Context(), "k", value), eval.NewMachine(unindexed).Selects(t.Context(), "k", value)

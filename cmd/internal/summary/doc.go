@@ -1,2 +1,2 @@
-// Package summary shows figures about fields and groups of keys, for stats and info.
+// Package summary shows statistics about fields and groups of keys, for stats and info.
 package summary

@@ -41,18 +41,18 @@ var listSeparator = search.Lazy(`[,|]|\sor\s`)
 // Otherwise it returns the zero Problem.
 func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Term) (p Problem) {
 	operand := quote.Word(term.Text)
-	part := slices.IndexFunc(term.Parts, func(part *syntax.Term) bool { return seen.Terms[part.ID].Matched })
-	wildcardsMatched := term.Wildcards != nil && seen.Terms[term.Wildcards.ID].Matched
+	part := slices.IndexFunc(term.AsList, func(part *syntax.Term) bool { return seen.Terms[part.ID].Matched })
+	wildcardsMatched := term.AsPattern != nil && seen.Terms[term.AsPattern.ID].Matched
 	isBare := term.Quoting == field.Bare
 	looksLikeRegexp := strings.HasPrefix(term.Text, "~") && !strings.HasPrefix(term.Text, "~/")
 
 	switch {
 	case computesWithNow(test, term):
-		p.Text, p.isLookalike = operand+" was compared as text, because a condition has no arithmetic", true
+		p.Text, p.looksLikeExpression = operand+" was compared as text, because a condition has no arithmetic", true
 		p.Hint = "write an age instead, such as -1h for an hour ago; if you mean the text, put it in double quotes"
 
-	case test.LooksLikeFormula(term, seen.FurtherSeen):
-		p.Text, p.isLookalike = operand+" was compared as one text, and no value equals it", true
+	case test.LooksLikeFormula(term, seen.SecondFieldSeen):
+		p.Text, p.looksLikeExpression = operand+" was compared as one text, and no value equals it", true
 		p.Hint = `a formula has no prefix not, arithmetic or function (see "kvsh help where"); if you mean the text, put all of it in quotes`
 		if test.IsAlsoFormula {
 			p = p.withParenthesesHint(test)
@@ -60,14 +60,14 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 		p.IsUnsafe = len(test.Terms) > 1 // the other items of the list have selected keys without the second test
 
 	case callsFunctionOfField(test, seen, term):
-		p.Text, p.isLookalike = operand+" looks like a function of a field, but was compared as text", true
+		p.Text, p.looksLikeExpression = operand+" looks like a function of a field, but was compared as text", true
 		p.Hint = `a condition has no functions (see "SQL" in "kvsh help queries"); if you mean the text, put it in double quotes`
 		if test.IsProduct {
 			p.Text = operand + " looks like arithmetic, but was read as a glob"
 			p.Hint = `a condition has no arithmetic (see "SQL" in "kvsh help queries"); if you mean the glob, put it in single quotes`
 		}
 
-	case seen.OperandSeen:
+	case seen.OperandFieldSeen:
 		p.Text = quote.Word(test.OperandField) + " is the name of a field, but was compared as text"
 		p.Hint = "a condition cannot compare two fields; if you mean the text, put it in double quotes"
 		p.MayBeMeant = !test.Orders() && !matters(test, seen, field.AsText) // as in level=error
@@ -81,25 +81,25 @@ func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Ter
 		p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
 
 	case wildcardsMatched && test.Operator == "like":
-		p.Text = "no value is like " + operand + ", but some are like " + quote.Word(term.Wildcards.Text)
+		p.Text = "no value is like " + operand + ", but some are like " + quote.Word(term.AsPattern.Text)
 		p.Hint = `like takes % for any text, and straight quotes; if you mean a * itself, write \*`
 
 	case wildcardsMatched:
 		p.Text = "no value is " + operand + ", and % is not a wildcard"
-		p.Hint = "the glob " + quote.Word(term.Wildcards.Text) + " matches some values; if you mean the text, put it in double quotes"
+		p.Hint = "the glob " + quote.Word(term.AsPattern.Text) + " matches some values; if you mean the text, put it in double quotes"
 
 	case isBare && looksLikeRegexp && test.Operator == "=":
 		p.Text = "no value is " + operand + ", and ~ does not start a regular expression"
 		p.Hint = "use a glob like 'name=*ada*', or grep; if you mean the text, put it in double quotes"
 
 	case part >= 0 && term.IsInBrackets() && seen.ArraySeen:
-		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", quote.Word(term.Parts[part].Text), operand)
+		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", quote.Word(term.AsList[part].Text), operand)
 		p.Hint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; " +
 			"an element that has brackets needs double quotes; for a whole array, take the keys from list"
 		p.MayBeMeant = !listSeparator().MatchString(term.Text)
 
 	case part >= 0 && (isBare || term.IsArray()): // '[deleted]' is no list if the field has no arrays
-		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, quote.Word(term.Parts[part].Text))
+		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, quote.Word(term.AsList[part].Text))
 		p.Hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
 		p.MayBeMeant = !listSeparator().MatchString(term.Text) // as in "status=not paid"
 	}
@@ -142,7 +142,7 @@ func callsFunctionOfField(test *syntax.Test, seen *eval.TestObservations, term *
 		_, column, hasTable := strings.Cut(name, ".")
 		return strings.EqualFold(name, test.Field) || (hasTable && strings.EqualFold(column, test.Field))
 	}
-	return term.Text == test.Call && (seen.ArgumentSeen || slices.ContainsFunc(test.Arguments, isTestedField))
+	return term.Text == test.Expression && (seen.ExpressionFieldSeen || slices.ContainsFunc(test.ExpressionNames, isTestedField))
 }
 
 // SQLDifferences returns the documented rules that have selected other keys than SQL would.

@@ -34,7 +34,7 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 			return true
 		}
 	}
-	switch o.Caveat {
+	switch o.Doubt {
 	case field.TextOrder:
 		return eval.LooksLikeDate(o.Value.Text())
 	case field.AsText:
@@ -51,7 +51,7 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 // SkippedJob says that a worker has skipped a key because of OrdersTimeAsText.
 func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 	hint := "compare with a time like 2026-11-03, -7d or now(); if text is meant, put it in double quotes"
-	if o.Caveat == field.TextOrder {
+	if o.Doubt == field.TextOrder {
 		var skipped field.Tally
 		skipped.Add(key, o.Value)
 		hint = cmp.Or(ConversionHint(skipped), hint)
@@ -64,7 +64,7 @@ func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 // HasMisreadTime reports whether a date could not be read, or was compared with the word now.
 func HasMisreadTime(test *syntax.Test, seen *eval.TestObservations) bool {
 	if hasBareNow(test) {
-		return seen.Flagged[field.AsText].N > 0 && matters(test, seen, field.AsText)
+		return seen.Doubtful[field.AsText].N > 0 && matters(test, seen, field.AsText)
 	}
-	return seen.Flagged[field.Incomparable].IsFigure && test.OrdersTimes()
+	return seen.Doubtful[field.Incomparable].IsFigure && test.OrdersTimes()
 }

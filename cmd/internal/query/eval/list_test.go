@@ -13,8 +13,8 @@ import (
 	"kvsh/scripts/search"
 )
 
-// lookalikes are operands and values that equal or resemble each other in every way that a condition knows.
-var lookalikes = strings.Split(`0,-0,0E8,3,03,+3,-3,3.0,30,3.1,3.10,31,200,2e2,200 OK,$2.00,a3b1,1500,2025,2026,2026.0,9999,`+
+// similarTexts are operands and values that equal or resemble each other in every way that a condition knows.
+var similarTexts = strings.Split(`0,-0,0E8,3,03,+3,-3,3.0,30,3.1,3.10,31,200,2e2,200 OK,$2.00,a3b1,1500,2025,2026,2026.0,9999,`+
 	`1772704800,1772704800000,2026-02,2026-03,2026-03-05,2026/03/05,2026-03-31,2026-12-31,2026-03-05 10:00:00Z,`+
 	`2026-03-05T11:00:00+01:00,2026-03-05T10:00:00.000Z,2026-03-05T10:00:00.0005Z,-7d,null,NULL,None,true,True,false,`+
 	`ada,bob,ada bob,ada|3,bob;,a*,*b,a?a,a%,%o%,[ab]da,[ab]*,[ab]x,a\da,b* or 31,N/A`, ",")
@@ -26,7 +26,7 @@ func listOf(t *testing.T, keyword string, items []string) *syntax.Tree {
 
 func TestLawIndexedListTestsLikeEveryItem(t *testing.T) {
 	values := []field.Value{{}, {Kind: field.Null, Raw: []byte("null")}, {Kind: field.Object, Raw: []byte(`{"a":3}`)}}
-	for _, text := range append([]string{""}, lookalikes...) {
+	for _, text := range append([]string{""}, similarTexts...) {
 		values = append(values, field.Value{Kind: field.String, Raw: []byte(strconv.Quote(text))})
 		if field.IsNumber([]byte(text)) {
 			values = append(values, field.Value{Kind: field.Number, Raw: []byte(text)})
@@ -35,11 +35,11 @@ func TestLawIndexedListTestsLikeEveryItem(t *testing.T) {
 	search.Run(t, func(t *testing.T, r *rand.Rand) {
 		for range 30 {
 			// Neighbors are of the same kind, so a narrow choice leaves most items to be found by the index.
-			first, width := r.IntN(len(lookalikes)), 1+r.IntN(len(lookalikes))
+			first, width := r.IntN(len(similarTexts)), 1+r.IntN(len(similarTexts))
 			items := make([]string, 8+r.IntN(4))
 			for i := range items {
 				quote := []string{"", "", "", "", `'`, `"`}[r.IntN(6)]
-				items[i] = quote + lookalikes[(first+r.IntN(width))%len(lookalikes)] + quote
+				items[i] = quote + similarTexts[(first+r.IntN(width))%len(similarTexts)] + quote
 			}
 			tree := listOf(t, []string{"in", "not in"}[r.IntN(2)], items)
 			list, unindexed := tree.Tests[0], *tree.Tests[0]
@@ -53,7 +53,7 @@ func TestLawIndexedListTestsLikeEveryItem(t *testing.T) {
 				worker.compare(t.Context(), list, &v, &got)
 				merged.Merge(&worker.Seen)
 				each.compare(t.Context(), &unindexed, &v, &want)
-				if want.Caveat == field.NoDoubt { // only a doubt can be risky
+				if want.Doubt == field.NoDoubt { // only a doubt can be risky
 					want.isRisky = got.isRisky
 				}
 				if !reflect.DeepEqual(got, want) {

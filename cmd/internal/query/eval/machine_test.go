@@ -34,7 +34,7 @@ func TestOneTreeServesConcurrentScans(t *testing.T) {
 	tree := parse(t, args...)
 	scan := func(m *Machine, year int) (selected []string) {
 		m.SetNow(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC))
-		for i, text := range lookalikes {
+		for i, text := range similarTexts {
 			value := fmt.Appendf(nil, `{"n":%q,"w":%[1]q,"due":%[1]q,"items":[{"n":%d},{"w":%[1]q}]}`, text, i%3)
 			if m.Selects(t.Context(), text, value) {
 				selected = append(selected, text)

@@ -12,92 +12,92 @@ import (
 // A test compares each element of its field with each of its terms. The outcome is taken from the
 // comparison that ranks highest:
 //
-//  1. any match without a caveat
-//  2. the first match with a caveat
-//  3. the first mismatch with a caveat other than AsText
-//  4. the last mismatch with the caveat AsText
+//  1. any match without a doubt
+//  2. the first match with a doubt
+//  3. the first mismatch with a doubt other than AsText
+//  4. the last mismatch with the doubt AsText
 //
 // Outcomes are updated in place, because a scan computes one for every test and key.
 type Outcome struct {
 	// IsTrue alone decides whether the entry is selected.
 	IsTrue bool
 
-	// Caveat says why IsTrue may not be what the user meant. Unless it is NoDoubt, Value is the
-	// element that has raised it.
-	Caveat field.Doubt
-	Value  field.Value
+	// Doubt says why IsTrue may not be what the user meant. Unless it is NoDoubt, Value is the
+	// element that the doubt is about.
+	Doubt field.Doubt
+	Value field.Value
 
-	// isRisky means that acting on the outcome may be a mistake. It is false if the only caveats are
+	// isRisky means that acting on the outcome may be a mistake. It is false if the only doubts are
 	// about values that clearly differ from the operand, as "timeout" does from 200.
 	isRisky bool
 }
 
-// isCertain reports whether the outcome has no caveat, other than the documented EmptyField.
-func (o *Outcome) isCertain() bool { return o.Caveat == field.NoDoubt || o.Caveat == field.EmptyField }
+// isCertain reports whether the outcome has no doubt, other than the documented EmptyField.
+func (o *Outcome) isCertain() bool { return o.Doubt == field.NoDoubt || o.Doubt == field.EmptyField }
 
-// reset makes o a mismatch without a caveat.
+// reset makes o a mismatch without a doubt.
 func (o *Outcome) reset() {
 	o.IsTrue = false
-	o.Caveat = field.NoDoubt
+	o.Doubt = field.NoDoubt
 	o.isRisky = false
 }
 
-// addCertainMatch merges a match without a caveat into o.
+// addCertainMatch merges a match without a doubt into o.
 func (o *Outcome) addCertainMatch() {
 	o.IsTrue = true
-	o.Caveat = field.NoDoubt
+	o.Doubt = field.NoDoubt
 }
 
-// addDoubtful merges a comparison of v with a term into o, given that it has raised a caveat.
-func (o *Outcome) addDoubtful(term *syntax.Term, v field.Value, passes bool, caveat field.Doubt) {
+// addDoubtful merges a comparison of v with a term into o, given that it has a doubt.
+func (o *Outcome) addDoubtful(term *syntax.Term, v field.Value, passes bool, doubt field.Doubt) {
 	if !o.isRisky {
-		o.isRisky = !clearlyDiffers(term, v, caveat)
+		o.isRisky = !clearlyDiffers(term, v, doubt)
 	}
 	if o.IsTrue {
 		return
 	}
 
-	isReplaceable := o.Caveat == field.NoDoubt || o.Caveat == field.AsText
+	isReplaceable := o.Doubt == field.NoDoubt || o.Doubt == field.AsText
 	if passes || isReplaceable {
 		o.IsTrue = passes
-		o.raise(caveat, v)
+		o.setDoubt(doubt, v)
 	}
 }
 
 // clearlyDiffers reports whether v is incomparable with a single operand, and cannot be another
 // spelling of it.
-func clearlyDiffers(term *syntax.Term, v field.Value, caveat field.Doubt) bool {
+func clearlyDiffers(term *syntax.Term, v field.Value, doubt field.Doubt) bool {
 	isRange := term.UpperBound != nil
-	return caveat == field.Incomparable && !isRange && !term.Operand.MayBeSpelledAs(v)
+	return doubt == field.Incomparable && !isRange && !term.Operand.MayBeSpelledAs(v)
 }
 
-// raise replaces the caveat of o with a caveat about v.
-func (o *Outcome) raise(caveat field.Doubt, v field.Value) {
-	o.Caveat = caveat
+// setDoubt replaces the doubt of o with a doubt about v.
+func (o *Outcome) setDoubt(doubt field.Doubt, v field.Value) {
+	o.Doubt = doubt
 	o.Value = v
 }
 
-// raiseRisky is like raise, and marks the outcome as risky.
-func (o *Outcome) raiseRisky(caveat field.Doubt, v field.Value) {
-	o.raise(caveat, v)
+// setRiskyDoubt is like setDoubt, and marks the outcome as risky.
+func (o *Outcome) setRiskyDoubt(doubt field.Doubt, v field.Value) {
+	o.setDoubt(doubt, v)
 	o.isRisky = true
 }
 
-// raiseSQLCaveats raises a caveat if SQL would have another outcome for v: an empty field fails a
-// negation there, and true and false are 1 and 0. The negation of the test is already applied to o.
-func (o *Outcome) raiseSQLCaveats(test *syntax.Test, v field.Value) {
+// setSQLDoubt sets a doubt if SQL would have another outcome for v: an empty field fails a negation
+// there, and true and false are 1 and 0. The negation of the test is already applied to o.
+func (o *Outcome) setSQLDoubt(test *syntax.Test, v field.Value) {
 	matchesSomeTerm := o.IsTrue != test.IsNegated
 	if matchesSomeTerm {
 		return
 	}
 
 	switch {
-	case o.Caveat == field.NoDoubt && v.Empty():
-		o.raise(field.EmptyField, v)
-	case o.Caveat != field.NoDoubt && test.Bits != nil:
+	case o.Doubt == field.NoDoubt && v.Empty():
+		o.setDoubt(field.EmptyField, v)
+	case o.Doubt != field.NoDoubt && test.BoolNumbers != nil:
 		for leaf := range v.Leaves() {
-			if bit, ok := leaf.Bit(); ok && slices.Contains(test.Bits, bit) {
-				o.raiseRisky(field.BoolAsNumber, leaf)
+			if bit, ok := leaf.Bit(); ok && slices.Contains(test.BoolNumbers, bit) {
+				o.setRiskyDoubt(field.BoolAsNumber, leaf)
 				return
 			}
 		}

@@ -24,7 +24,7 @@ func (test *Test) setLike(operand string, ignoresCase bool) error {
 		term.Glob = likeGlob(pattern, false)
 	}
 	if meant := strings.ReplaceAll(strings.Trim(pattern, curlyQuotes), "*", "%"); meant != pattern && !strings.Contains(pattern, `\`) {
-		term.Wildcards = &Term{Text: meant, Glob: likeGlob(meant, ignoresCase)}
+		term.AsPattern = &Term{Text: meant, Glob: likeGlob(meant, ignoresCase)}
 	}
 	test.Operator, test.Terms = "like", []*Term{term}
 	if quoting == field.Bare && pattern != test.Field && !strings.Contains(pattern, "%") {

@@ -14,7 +14,7 @@ const minIndexedTerms = 8
 // reading of a term, and its IDs are positions in the list.
 type ListIndex struct {
 	operands *field.OperandIndex
-	parts    *field.OperandIndex // kept apart, because a part raises no caveats and so cannot stand for an operand
+	parts    *field.OperandIndex // kept apart, because a part causes no doubts and so cannot stand for an operand
 	globs    glob.Index
 }
 
@@ -37,11 +37,11 @@ func (x *ListIndex) add(position int, term *Term, operands *field.OperandIndex) 
 			x.globs.Add(position, pattern)
 		}
 	}
-	for _, part := range term.Parts {
+	for _, part := range term.AsList {
 		x.add(position, part, x.parts)
 	}
-	if term.Wildcards != nil {
-		x.add(position, term.Wildcards, x.parts)
+	if term.AsPattern != nil {
+		x.add(position, term.AsPattern, x.parts)
 	}
 }
 
@@ -57,7 +57,7 @@ func (s *Shortlist) Of(test *Test, v field.Value) []*Term {
 	s.positions = test.Index.operands.AppendCandidates(s.positions[:0], v)
 	s.positions = test.Index.parts.AppendCandidates(s.positions, v)
 	s.positions = test.Index.globs.AppendCandidates(s.positions, v.Text())
-	slices.Sort(s.positions) // the order of the list decides which caveat is reported
+	slices.Sort(s.positions) // the order of the list decides which doubt is reported
 	s.terms = s.terms[:0]
 	for _, position := range slices.Compact(s.positions) {
 		s.terms = append(s.terms, test.Terms[position])

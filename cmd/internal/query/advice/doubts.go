@@ -14,24 +14,24 @@ import (
 	"kvsh/format/field"
 )
 
-// caveatProblems returns a problem for each caveat that the values have raised, if it matters.
-func caveatProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
-	for caveat := range field.DoubtCount {
-		if tally := seen.Flagged[caveat]; tally.N > 0 && matters(test, seen, caveat) {
-			p := describe(tree, test, caveat, tally)
-			p.IsUnsafe, p.MayBeMeant = seen.Selected[caveat].N > 0, mayBeMeant(test, seen, caveat, tally)
-			p.IsAboutData = caveat == field.Incomparable
+// doubtProblems returns a problem for each doubt that the values have raised, if it matters.
+func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
+	for doubt := range field.DoubtCount {
+		if tally := seen.Doubtful[doubt]; tally.N > 0 && matters(test, seen, doubt) {
+			p := describe(tree, test, doubt, tally)
+			p.IsUnsafe, p.MayBeMeant = seen.RiskySelected[doubt].N > 0, mayBeMeant(test, seen, doubt, tally)
+			p.IsAboutData = doubt == field.Incomparable
 			all = append(all, p.about(test))
 		}
 	}
 	return all
 }
 
-// matters reports whether a caveat is worth a warning, now that the values are known.
-func matters(test *syntax.Test, seen *eval.TestObservations, caveat field.Doubt) bool {
+// matters reports whether a doubt is worth a warning, now that the values are known.
+func matters(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
 	matched := slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].Matched })
-	mostValues := 2*seen.Raised[caveat] > seen.Filled
-	switch caveat {
+	mostValues := 2*seen.CountByDoubt[doubt] > seen.Filled
+	switch doubt {
 	case field.Keyword: // the data itself may spell it that way
 		return !matched
 	case field.AsText: // one film called 300 is no reason to question title>=M, nor is age=NA if some ages are NA
@@ -44,9 +44,9 @@ func matters(test *syntax.Test, seen *eval.TestObservations, caveat field.Doubt)
 	return true
 }
 
-// mayBeMeant reports whether a correct query on ordinary data can raise a caveat. A caveat that is not listed here survives -q.
-func mayBeMeant(test *syntax.Test, seen *eval.TestObservations, caveat field.Doubt, t field.Tally) bool {
-	switch caveat {
+// mayBeMeant reports whether a correct query on ordinary data can raise a doubt. A doubt that is not listed here survives -q.
+func mayBeMeant(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt, t field.Tally) bool {
+	switch doubt {
 	case field.Incomparable: // total>5 beside NA, or zip=12345 beside foreign postal codes
 		missesFigures := test.Orders() && t.IsFigure
 		return !missesFigures && !t.IsUnreadable
@@ -71,10 +71,10 @@ func namesTime(name string) bool {
 		slices.ContainsFunc([]string{"time", "date", "created", "modified", "expir", "epoch"}, mentions)
 }
 
-// describe returns the text and the hint for the values that have raised a caveat.
-func describe(tree *syntax.Tree, test *syntax.Test, caveat field.Doubt, t field.Tally) (p Problem) {
+// describe returns the text and the hint for the values that have raised a doubt.
+func describe(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t field.Tally) (p Problem) {
 	values, example := format.HumanPlural(t.N, "value"), Example(t)
-	switch caveat {
+	switch doubt {
 	case field.Spelling:
 		p.Text = "the same number is spelled differently in " + values + example
 		p.Hint = "a code like 03 equals only itself; double quotes compare the exact text, and >= with <= the number"

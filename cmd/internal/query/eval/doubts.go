@@ -9,33 +9,33 @@ import (
 	"kvsh/format/field"
 )
 
-// A caveat, of type field.Doubt, is a reason why the outcome of a test may not be what the user
-// meant. For example, price>5 is false for "$90", with the caveat Incomparable. This file counts the
-// caveats that could have changed whether an entry is selected.
+// A field.Doubt is a reason why the outcome of a test may not be what the user meant. For example,
+// price>5 is false for "$90", with the doubt Incomparable. This file counts the doubts that could
+// have changed whether an entry is selected.
 
-// hasCaveat reports whether any test has raised a caveat for the latest entry.
-func (m *Machine) hasCaveat() bool {
+// hasDoubt reports whether any test has a doubt for the latest entry.
+func (m *Machine) hasDoubt() bool {
 	for i := range m.Outcomes {
-		if m.Outcomes[i].Caveat != field.NoDoubt {
+		if m.Outcomes[i].Doubt != field.NoDoubt {
 			return true
 		}
 	}
 	return false
 }
 
-// countCaveats adds the caveats of the latest entry to the observations.
-func (m *Machine) countCaveats(key string, isSelected bool) {
-	m.EachDecisive(func(test *syntax.Test) {
+// countDoubts adds the doubts of the latest entry to the observations.
+func (m *Machine) countDoubts(key string, isSelected bool) {
+	m.EachRelevantTest(func(test *syntax.Test) {
 		o, seen := &m.Outcomes[test.ID], &m.Seen.Tests[test.ID]
 		if o.isCertain() {
 			return
 		}
-		seen.flag(test, key, o)
+		seen.tallyDoubtful(test, key, o)
 
 		// A key that may have been selected by mistake can make a command such as del refuse.
 		hasSelectedKey := isSelected && o.IsTrue
 		if hasSelectedKey && o.isRisky {
-			seen.Selected[o.Caveat].Add(key, o.Value)
+			seen.RiskySelected[o.Doubt].Add(key, o.Value)
 		}
 	})
 
@@ -44,29 +44,29 @@ func (m *Machine) countCaveats(key string, isSelected bool) {
 	}
 }
 
-// flag adds the value that has raised the caveat of o to the tally for a warning.
-func (seen *TestObservations) flag(test *syntax.Test, key string, o *Outcome) {
-	// As its example, a tally prefers a figure: a probable number or time, such as $90, rather than
-	// a placeholder such as NA. It would miss a date with as many letters as the output of date(1).
-	tally := &seen.Flagged[o.Caveat]
+// tallyDoubtful adds the value that the doubt of o is about to the tally for a warning.
+func (seen *TestObservations) tallyDoubtful(test *syntax.Test, key string, o *Outcome) {
+	// As its example, a tally prefers a value that looks numeric, such as $90, to a placeholder
+	// such as NA. It would miss a date with as many letters as the output of date(1).
+	tally := &seen.Doubtful[o.Doubt]
 	if !tally.MayHoldNumbers() && isUnparsedDate(test, o) {
-		tally.Merge(tallyOfFigure(key, o.Value))
+		tally.Merge(numericTallyOf(key, o.Value))
 	} else {
 		tally.Add(key, o.Value)
 	}
 
-	if o.Caveat == field.TextOrder && !seen.WidthsDiffer {
+	if o.Doubt == field.TextOrder && !seen.WidthsDiffer {
 		seen.WidthsDiffer = differsInWidth(o.Value.Text(), test.Terms[0])
 	}
 }
 
 // isUnparsedDate reports whether a test that orders times has met a date that kvsh cannot read.
 func isUnparsedDate(test *syntax.Test, o *Outcome) bool {
-	return o.Caveat == field.Incomparable && test.OrdersTimes() && LooksLikeDate(o.Value.Text())
+	return o.Doubt == field.Incomparable && test.OrdersTimes() && LooksLikeDate(o.Value.Text())
 }
 
-// tallyOfFigure returns a tally of the single value v, which counts as a figure whatever its text.
-func tallyOfFigure(key string, v field.Value) field.Tally {
+// numericTallyOf returns a tally of the single value v, which counts as numeric whatever its text.
+func numericTallyOf(key string, v field.Value) field.Tally {
 	var tally field.Tally
 	tally.Add(key, v)
 	tally.IsFigure = true
@@ -98,14 +98,17 @@ func (m *Machine) countEmptyFields(f *syntax.Formula) {
 }
 
 func (m *Machine) isTrueInSQL(test *syntax.Test) bool {
-	return m.isTrue(test) && m.Outcomes[test.ID].Caveat != field.EmptyField
+	return m.isTrue(test) && m.Outcomes[test.ID].Doubt != field.EmptyField
 }
 
-// EachDecisive calls visit with each test that could change the result for the latest entry.
-func (m *Machine) EachDecisive(visit func(*syntax.Test)) { m.eachDecisive(&m.tree.Formula, visit) }
+// EachRelevantTest calls visit with each test that could change the result for the latest entry. In
+// "a=1 or b=2", the second test is not relevant for an entry whose a is certainly 1.
+func (m *Machine) EachRelevantTest(visit func(*syntax.Test)) {
+	m.eachRelevantTest(&m.tree.Formula, visit)
+}
 
-// eachDecisive visits the tests of f, but skips a part if another part settles f by itself.
-func (m *Machine) eachDecisive(f *syntax.Formula, visit func(*syntax.Test)) {
+// eachRelevantTest visits the tests of f, but skips a part if another part settles f by itself.
+func (m *Machine) eachRelevantTest(f *syntax.Formula, visit func(*syntax.Test)) {
 	if f.Test != nil {
 		visit(f.Test)
 		return
@@ -124,11 +127,11 @@ func (m *Machine) eachDecisive(f *syntax.Formula, visit func(*syntax.Test)) {
 	}
 
 	if settling != nil {
-		m.eachDecisive(settling, visit)
+		m.eachRelevantTest(settling, visit)
 		return
 	}
 	for i := range f.Parts {
-		m.eachDecisive(&f.Parts[i], visit)
+		m.eachRelevantTest(&f.Parts[i], visit)
 	}
 }
 
@@ -145,9 +148,9 @@ func (m *Machine) isCertainlyTrue(test *syntax.Test) bool {
 	return m.isTrue(test) && m.Outcomes[test.ID].isCertain()
 }
 
-// mayBeTrue reports whether a test is true, or has a caveat that may hide a match.
+// mayBeTrue reports whether a test is true, or has a doubt that may hide a match.
 func (m *Machine) mayBeTrue(test *syntax.Test) bool {
-	switch m.Outcomes[test.ID].Caveat {
+	switch m.Outcomes[test.ID].Doubt {
 	case field.Incomparable, field.BoolAsNumber, field.LetterCase:
 		return true
 	}
