@@ -16,18 +16,18 @@ func TestFormulaOrText(t *testing.T) {
 		"(a=O'Hara or b=')')":                2,
 		"(a=two words)":                      refused,
 		"(kg) weight=(x)":                    1,
-		// Rule 2a.
+		// Rule 2.
 		"msg=username or password is null":               1,
 		"title=Church and society in England, 1770-1970": 1,
 		"a in x,y and b like 'z'":                        1,
 		"a=null or b is null":                            1,
-		// Rule 2b.
+		// Rule 3.
 		`a="x" or a is not null or a="y"`: refused,
 		`a="x" or a like "%"`:             1,
 		`a like "x" or a like "%"`:        refused,
 		`a in ("x") or a in ("y")`:        refused,
 		`a between "x" and "y"`:           1,
-		// Rule 3.
+		// Rule 4.
 		"a=x or b=y":                        2,
 		"a=1 or b is null":                  2,
 		"a>-7d or b is null":                2,

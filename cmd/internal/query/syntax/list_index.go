@@ -14,12 +14,15 @@ const minIndexedTerms = 8
 // reading of a term, and its IDs are positions in the list.
 type ListIndex struct {
 	operands *field.OperandIndex
-	parts    *field.OperandIndex // kept apart, because a part causes no doubts and so cannot stand for an operand
 	globs    glob.Index
+
+	// readings has the other readings of the terms. They are kept apart, because a reading causes
+	// no doubts, and so cannot represent an operand.
+	readings *field.OperandIndex
 }
 
 func newListIndex(terms []*Term) *ListIndex {
-	x := &ListIndex{operands: field.NewOperandIndex(), parts: field.NewOperandIndex()}
+	x := &ListIndex{operands: field.NewOperandIndex(), readings: field.NewOperandIndex()}
 	for position, term := range terms {
 		x.add(position, term, x.operands)
 	}
@@ -37,11 +40,11 @@ func (x *ListIndex) add(position int, term *Term, operands *field.OperandIndex) 
 			x.globs.Add(position, pattern)
 		}
 	}
-	for _, part := range term.AsList {
-		x.add(position, part, x.parts)
+	for _, item := range term.AsList {
+		x.add(position, item, x.readings)
 	}
 	if term.AsPattern != nil {
-		x.add(position, term.AsPattern, x.parts)
+		x.add(position, term.AsPattern, x.readings)
 	}
 }
 
@@ -55,7 +58,7 @@ type Shortlist struct {
 // test do. They are valid until the next call.
 func (s *Shortlist) Of(test *Test, v field.Value) []*Term {
 	s.positions = test.Index.operands.AppendCandidates(s.positions[:0], v)
-	s.positions = test.Index.parts.AppendCandidates(s.positions, v)
+	s.positions = test.Index.readings.AppendCandidates(s.positions, v)
 	s.positions = test.Index.globs.AppendCandidates(s.positions, v.Text())
 	slices.Sort(s.positions) // the order of the list decides which doubt is reported
 	s.terms = s.terms[:0]

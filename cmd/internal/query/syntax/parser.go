@@ -27,8 +27,9 @@ import (
 //	list        = "(" operand { "," operand } ")" | operand "," operand { "," operand }
 //	            | "[" number "]"
 //
-// A name or an operand is one word, or is quoted. An operand may also be now(). The parser only finds where each begins and
-// ends. The functions in text.go interpret them, so a test means the same in a formula as it does alone.
+// A name or an operand is one word, or is quoted. An operand may also be now(). The parser only
+// finds where each begins and ends. The functions in operands.go interpret them, so a test means
+// the same in a formula as it does alone.
 
 // maxDepth limits the nesting of parentheses.
 const maxDepth = 100
