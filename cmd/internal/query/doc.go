@@ -11,13 +11,24 @@
 //	search   runs regular expressions, with a prefilter
 //	keytree  groups keys into namespaces, for the tree command
 //
+// # Terms
+//
+//	test     one comparison in --where, such as total>100; a formula joins tests with "and" and "or"
+//	term     one operand of a test, such as 100
+//	reading  something else that the user may have meant by a term, such as a list by open|paid
+//	doubt    a field.Doubt: why one comparison may not be what the user meant, as for "$90">5
+//	problem  an advice.Problem: a message about a test, derived from its doubts and its readings
+//
+// Package notice and CheckDoubts use "doubt" for something else: a notice that strict mode refuses.
+// A problem becomes such a notice if it IsLikelyMistake.
+//
 // # From a condition to a warning
 //
 // As in package regexp, the parsed form is immutable and shared, and each goroutine has its own
 // machine. This is the path of count -w "name like 'A%' or age is null":
 //
 //  1. The flag calls Tree.And in syntax/tree.go. syntax/ambiguity.go decides whether the argument is
-//     a formula, which syntax/parser.go reads, or a single test whose operand may contain spaces.
+//     a formula, which syntax/parser.go reads, or a standalone test, whose operand may have spaces.
 //     Here it is an "or" of two tests. The pattern of like becomes a glob (syntax/like.go), and
 //     "is null" becomes = with an empty operand.
 //  2. The scan calls Machine.Selects in eval/machine.go for each entry. That file and

@@ -4,103 +4,153 @@ import (
 	"context"
 
 	"kvsh/cmd/internal/query/advice"
+	"kvsh/cmd/internal/query/eval"
 	"kvsh/cmd/internal/query/syntax"
 	"kvsh/cmd/internal/session"
 	"kvsh/format/secret"
 )
 
-// A Monitor applies --where for a worker that takes jobs as they arrive. Such a worker cannot check all values before it changes
-// the first key, nor leave its warnings for the end, and one odd job must not stop it. Use a Monitor from one goroutine.
+// A Monitor applies --where for a worker that takes jobs as they arrive. Other commands check all
+// values before they change a key, and print their warnings at the end. A worker can do neither,
+// and one odd job must not stop it. So a Monitor deals with two mistakes while the worker runs:
+//
+//   - A time is compared as text. With due<today, a job that is due in 2100 would run at once,
+//     because digits sort before letters. Selects skips such a job, and warns of the first one.
+//   - A field is mistyped, so that no job has it. Warn reports that as soon as there is evidence.
+//
+// A condition is a formula of tests (syntax.Test), which an eval.Machine evaluates. Use a Monitor
+// from one goroutine.
 type Monitor struct {
-	sel *Selector
-	s   *session.Session
-	ctx context.Context
+	sel   *Selector
+	where *Where
+	s     *session.Session
+	ctx   context.Context
 
-	hasSelected     bool
-	hasNotedField   bool
-	hasWarnedOfSkip bool
-	isPlausible     map[*syntax.Test]bool // no value has had the field so far, but nothing suggests a typo
+	hasSelectedJob bool
+
+	// optionalFields has the tests whose field no job has had so far, although its name does not
+	// look like a mistake. Examining a name reads the database, so it is not repeated for these
+	// tests.
+	optionalFields map[*syntax.Test]bool
+
+	// Each of these messages is printed only once, however many tests it applies to.
+	hasWarnedOfSkippedJob bool
+	hasNotedOptionalField bool
 }
 
 // NewMonitor returns a monitor for the conditions of sel, which must have some.
 func (sel *Selector) NewMonitor(ctx context.Context, s *session.Session) *Monitor {
-	sel.Where.isReported = map[*syntax.Test]bool{}
-	return &Monitor{sel: sel, s: s, ctx: ctx, isPlausible: map[*syntax.Test]bool{}}
+	return &Monitor{sel: sel, where: sel.Where, s: s, ctx: ctx, optionalFields: map[*syntax.Test]bool{}}
 }
 
-// Selects reports whether a job meets the conditions without any time being ordered as text. It warns of the first job that it
-// skips for that reason.
+// Selects reports whether a job meets the conditions without any time being compared as text.
 func (m *Monitor) Selects(key string, value []byte) bool {
-	w, machine := m.sel.Where, m.sel.Where.machine()
-	isSelected := machine.Selects(m.ctx, key, value)
-	if secret.Is(value) { // The tests have no outcomes.
+	j := testedJob{key: key, value: value, machine: m.where.machine()}
+	meetsConditions := j.machine.Selects(m.ctx, key, value)
+	if secret.Is(value) {
+		// The machine does not test a secret, so its outcomes belong to an earlier job.
 		return false
 	}
+	m.reconsiderOptionalFields(j)
 
-	for test := range m.isPlausible {
-		if machine.Seen.Tests[test.ID].FieldSeen || advice.SimilarField(value, test.Field) != "" {
-			delete(m.isPlausible, test)
-		}
-	}
-
-	isMisordered := func(test *syntax.Test) bool {
-		return advice.OrdersTimeAsText(test, &machine.Seen.Tests[test.ID], machine.Outcomes[test.ID], value)
-	}
-	isSound := func(test *syntax.Test) bool { return machine.Outcomes[test.ID].IsTrue && !isMisordered(test) }
-	if isSelected && w.tree.Formula.Holds(isSound) {
-		m.hasSelected = true
+	if meetsConditions && m.where.tree.Formula.Holds(j.passesReliably) {
+		m.hasSelectedJob = true
 		return true
 	}
-
-	machine.EachRelevantTest(func(test *syntax.Test) {
-		if !isMisordered(test) {
-			return
-		}
-		if !m.hasWarnedOfSkip {
-			warnOf(m.s, advice.SkippedJob(test, machine.Outcomes[test.ID], key))
-		}
-		w.isReported[test], m.hasWarnedOfSkip = true, true
-	})
+	m.warnIfSkippedForTime(j)
 	return false
 }
 
-// Warn reports mistyped fields and misread times as soon as the values show them, each once. It may read the database.
+// A testedJob is the job that a machine has tested last. The machine has the outcome of each test.
+type testedJob struct {
+	key     string
+	value   []byte
+	machine *eval.Machine
+}
+
+// passesReliably reports whether the job passes a test, and not by comparing a time as text.
+func (j testedJob) passesReliably(test *syntax.Test) bool {
+	return j.machine.Outcomes[test.ID].IsTrue && !j.comparesTimeAsText(test)
+}
+
+func (j testedJob) comparesTimeAsText(test *syntax.Test) bool {
+	return advice.OrdersTimeAsText(test, &j.machine.Seen.Tests[test.ID], j.machine.Outcomes[test.ID], j.value)
+}
+
+// reconsiderOptionalFields stops treating a field as optional once a job has it, or has a field
+// with a similar name. In the second case, the next call of Warn examines the name again.
+func (m *Monitor) reconsiderOptionalFields(j testedJob) {
+	for test := range m.optionalFields {
+		isSeen := j.machine.Seen.Tests[test.ID].FieldSeen
+		if isSeen || advice.SimilarField(j.value, test.Field) != "" {
+			delete(m.optionalFields, test)
+		}
+	}
+}
+
+// warnIfSkippedForTime warns of a job that was not selected, if a test that could have changed the
+// result has compared a time as text.
+func (m *Monitor) warnIfSkippedForTime(j testedJob) {
+	j.machine.EachRelevantTest(func(test *syntax.Test) {
+		if !j.comparesTimeAsText(test) {
+			return
+		}
+		m.where.markReported(test)
+		if !m.hasWarnedOfSkippedJob {
+			m.hasWarnedOfSkippedJob = true
+			tellAsWarning(m.s, advice.SkippedJob(test, j.machine.Outcomes[test.ID], j.key))
+		}
+	})
+}
+
+// Warn reports mistyped fields and misread times as soon as the jobs show them, each once. It may
+// read the database.
 func (m *Monitor) Warn(ctx context.Context) {
-	w := m.sel.Where
-	if !w.hasTestedValues() {
+	if !m.where.hasTestedValues() {
 		return
 	}
-	hasMisreadTime := false
-	for i, test := range w.tree.Tests {
-		if !w.isReported[test] && w.lacksField(test) {
-			m.warnIfMistyped(ctx, test)
-		}
-		if !w.isReported[test] && advice.HasMisreadTime(test, &w.observed().Tests[i]) {
-			hasMisreadTime = true
+	for _, test := range m.where.tree.Tests {
+		isExamined := m.where.isReported[test] || m.optionalFields[test]
+		if !isExamined && m.where.lacksField(test) {
+			m.examineUnseenField(ctx, test)
 		}
 	}
-	if hasMisreadTime {
+
+	// A misread time may keep a job from ever running, so print the final warnings early.
+	if m.hasUnreportedMisreadTime() {
 		m.sel.Warn(ctx, m.s)
 	}
 }
 
-// warnIfMistyped examines a field that no value has had. If it may be optional, it is not examined again until a job has a field
-// with a similar name.
-func (m *Monitor) warnIfMistyped(ctx context.Context, test *syntax.Test) {
-	if m.isPlausible[test] {
+// examineUnseenField decides whether a field that no job has had is a mistake or is optional, and
+// tells the user.
+func (m *Monitor) examineUnseenField(ctx context.Context, test *syntax.Test) {
+	problem := advice.UnseenField(m.where.observed(), test)
+	isOptional := problem.MayBeMeant && !m.sel.checkName(ctx, m.s, test.Field).isMistake()
+	if !isOptional {
+		m.where.markReported(test)
+		m.sel.explainProblem(ctx, m.s, problem)
 		return
 	}
-	w := m.sel.Where
-	p := advice.UnseenField(w.observed(), test)
-	if p.MayBeMeant && m.sel.findMistake(ctx, m.s, test.Field) == (nameMistake{}) {
-		m.isPlausible[test] = true
-		mayBlockAllJobs := !m.hasSelected && !w.machine().Outcomes[test.ID].IsTrue
-		if mayBlockAllJobs && !m.hasNotedField { // -q hides this note.
-			m.hasNotedField = true
-			tell(m.s, p, false)
+	m.optionalFields[test] = true
+
+	// An optional field deserves a note, which -q hides, only if it may be why no job has run.
+	failsLatestJob := !m.where.machine().Outcomes[test.ID].IsTrue
+	mayBlockAllJobs := failsLatestJob && !m.hasSelectedJob
+	if mayBlockAllJobs && !m.hasNotedOptionalField {
+		m.hasNotedOptionalField = true
+		tell(m.s, problem)
+	}
+}
+
+// hasUnreportedMisreadTime reports whether a test of which the user has not been warned has met a
+// date that kvsh cannot read, or has compared a date with the word "now".
+func (m *Monitor) hasUnreportedMisreadTime() bool {
+	for _, test := range m.where.tree.Tests {
+		seen := &m.where.observed().Tests[test.ID]
+		if !m.where.isReported[test] && advice.HasMisreadTime(test, seen) {
+			return true
 		}
-		return
 	}
-	w.isReported[test] = true
-	m.sel.tellProblem(ctx, m.s, p)
+	return false
 }

@@ -14,52 +14,70 @@ import (
 	"kvsh/format/field"
 )
 
-// doubtProblems returns a problem for each doubt that the values have raised, if it matters.
+// A field.Doubt is a reason why one comparison may not be what the user meant, such as "NA" against
+// a number. This file turns the doubts that a test has met during a scan into problems.
+
+// doubtProblems returns a problem for each doubt of a test that deserves a warning.
 func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
 	for doubt := range field.DoubtCount {
-		if tally := seen.Doubtful[doubt]; tally.N > 0 && matters(test, seen, doubt) {
-			p := describe(tree, test, doubt, tally)
-			p.IsUnsafe, p.MayBeMeant = seen.RiskySelected[doubt].N > 0, mayBeMeant(test, seen, doubt, tally)
-			p.IsAboutData = doubt == field.Incomparable
-			all = append(all, p.about(test))
+		doubtful := seen.Doubtful[doubt]
+		if doubtful.N == 0 || !deservesWarning(test, seen, doubt) {
+			continue
 		}
+		p := describeDoubt(tree, test, doubt, doubtful)
+		p.IsUnsafe = seen.RiskySelected[doubt].N > 0
+		p.MayBeMeant = !provesMistake(test, seen, doubt)
+		p.IsAboutData = doubt == field.Incomparable
+		all = append(all, p.about(test))
 	}
 	return all
 }
 
-// matters reports whether a doubt is worth a warning, now that the values are known.
-func matters(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
-	matched := slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].Matched })
-	mostValues := 2*seen.CountByDoubt[doubt] > seen.Filled
+// deservesWarning reports whether a doubt still stands, now that all values are known.
+func deservesWarning(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
+	someTermMatched := slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].Matched })
+	affectsMostValues := 2*seen.CountByDoubt[doubt] > seen.Filled
+
 	switch doubt {
-	case field.Keyword: // the data itself may spell it that way
-		return !matched
-	case field.AsText: // one film called 300 is no reason to question title>=M, nor is age=NA if some ages are NA
-		return !matched && mostValues
+	case field.Keyword:
+		// x=NULL is right if some value is the text NULL.
+		return !someTermMatched
+	case field.AsText:
+		// age=NA is right if some ages are NA. title>=M is right even if one film is called 300.
+		return !someTermMatched && affectsMostValues
 	case field.YearOrNumber:
-		return mostValues || namesTime(test.Field)
-	case field.Brackets: // a set is what it seems, unless the data has the same brackets
+		return affectsMostValues || namesTime(test.Field)
+	case field.Brackets:
+		// [bot] is taken to be the set of a glob, unless some value contains these very brackets.
 		return slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].BracketsMatched })
 	}
 	return true
 }
 
-// mayBeMeant reports whether a correct query on ordinary data can raise a doubt. A doubt that is not listed here survives -q.
-func mayBeMeant(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt, t field.Tally) bool {
+// provesMistake reports whether a doubt is more than a correct query meets on ordinary data. Only
+// then is its warning printed with -q.
+func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
+	doubtful := seen.Doubtful[doubt]
 	switch doubt {
-	case field.Incomparable: // total>5 beside NA, or zip=12345 beside foreign postal codes
-		missesFigures := test.Orders() && t.IsFigure
-		return !missesFigures && !t.IsUnreadable
-	case field.AsText: // age=NA, before any age is missing
-		return !test.Orders()
-	case field.TextOrder: // price>$20, if every price has two digits
-		return !seen.WidthsDiffer && !IsUnsortableTime(t)
-	case field.Spelling, field.QuotedGlob: // the data also has each operand as it is written
-		return !slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return !seen.Terms[term.ID].Matched })
-	case field.LetterCase, field.OtherElement: // these have their documented meaning
-		return true
+	case field.Incomparable:
+		// total>5 may well meet NA, and zip=12345 a foreign postal code. But total>5 misses "$90".
+		missesNumbers := test.Orders() && doubtful.IsFigure
+		return missesNumbers || doubtful.IsUnreadable
+	case field.AsText:
+		// age=NA is right even before any age is missing, but age>NA does not order numbers.
+		return test.Orders()
+	case field.TextOrder:
+		// price>$20 gives the right answer as long as every price has two digits.
+		return seen.WidthsDiffer || IsUnsortableTime(doubtful)
+	case field.Spelling, field.QuotedGlob:
+		// An operand is probably right if the data also has it as it is written.
+		isUnmatched := func(term *syntax.Term) bool { return !seen.Terms[term.ID].Matched }
+		return slices.ContainsFunc(test.Terms, isUnmatched)
+	case field.LetterCase, field.OtherElement:
+		// These tests have their documented meaning.
+		return false
 	}
-	return false
+	return true
 }
 
 // namesTime reports whether the name of a field suggests that it holds times.
@@ -71,8 +89,8 @@ func namesTime(name string) bool {
 		slices.ContainsFunc([]string{"time", "date", "created", "modified", "expir", "epoch"}, mentions)
 }
 
-// describe returns the text and the hint for the values that have raised a doubt.
-func describe(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t field.Tally) (p Problem) {
+// describeDoubt returns the text and the hint for the values that have a doubt.
+func describeDoubt(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t field.Tally) (p Problem) {
 	values, example := format.HumanPlural(t.N, "value"), Example(t)
 	switch doubt {
 	case field.Spelling:

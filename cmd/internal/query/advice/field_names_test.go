@@ -24,15 +24,15 @@ func TestIsTypoOf(t *testing.T) {
 	}
 }
 
-func TestIsFormula(t *testing.T) {
+func TestIsExpression(t *testing.T) {
 	known := []string{"total", "paid", "user"}
 	for want, names := range map[bool][]string{
 		true:  {"total*2", "total / 2", "total-paid", "lower(user)", ".items[].sku", "$.user", "NOT paid", " paid"},
 		false: {"error", "user-agent", "km/h", "2026-01", "notes", `"Refund (EUR)"`},
 	} {
 		for _, name := range names {
-			if got := IsFormula(name, known); got != want {
-				t.Errorf("IsFormula(%q) = %v, want %v", name, got, want)
+			if got := IsExpression(name, known); got != want {
+				t.Errorf("IsExpression(%q) = %v, want %v", name, got, want)
 			}
 		}
 	}

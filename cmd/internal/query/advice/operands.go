@@ -22,12 +22,14 @@ import (
 
 // operandProblems returns a problem for each term that no value equals, if it has a misreading.
 func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
-	selectsOtherValues := test.IsNegated || test.Operator != "=" // after =, such a term has selected nothing
+	// After =, a term that no value equals selects nothing. After any other operator it selects
+	// keys by mistake, so del, edit and work must refuse.
+	selectsOtherValues := test.IsNegated || test.Operator != "="
 	for _, term := range test.Terms {
 		if seen.Terms[term.ID].Matched {
 			continue
 		}
-		if p := misreading(test, seen, term); p.Text != "" {
+		if p, ok := misreading(test, seen, term); ok {
 			p.IsUnsafe = p.IsUnsafe || selectsOtherValues
 			all = append(all, p.about(test))
 		}
@@ -35,75 +37,141 @@ func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Prob
 	return all
 }
 
-var listSeparator = search.Lazy(`[,|]|\sor\s`)
+// misreading explains an operand that no value equals, if it makes sense in the syntax of another
+// language. An operand can fit several explanations, and the first one wins: "a or b=c" holds a
+// second test, but could also be split like a list.
+func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Term) (Problem, bool) {
+	if p, ok := meantAsExpression(test, seen, term); ok {
+		p.looksLikeExpression = true
+		return p, true
+	}
+	if p, ok := meantAsField(test, seen); ok {
+		return p, true
+	}
+	if p, ok := meantAsOperator(test, term); ok {
+		return p, true
+	}
+	if p, ok := meantAsPattern(test, seen, term); ok {
+		return p, true
+	}
+	return meantAsList(seen, term)
+}
 
-// misreading explains an operand that no value equals, if it makes sense in the syntax of another language.
-// Otherwise it returns the zero Problem.
-func misreading(test *syntax.Test, seen *eval.TestObservations, term *syntax.Term) (p Problem) {
+// meantAsExpression explains an operand that looks like arithmetic, a formula or a function call.
+func meantAsExpression(test *syntax.Test, seen *eval.TestObservations, term *syntax.Term) (p Problem, ok bool) {
 	operand := quote.Word(term.Text)
-	part := slices.IndexFunc(term.AsList, func(part *syntax.Term) bool { return seen.Terms[part.ID].Matched })
-	wildcardsMatched := term.AsPattern != nil && seen.Terms[term.AsPattern.ID].Matched
-	isBare := term.Quoting == field.Bare
-	looksLikeRegexp := strings.HasPrefix(term.Text, "~") && !strings.HasPrefix(term.Text, "~/")
-
 	switch {
 	case computesWithNow(test, term):
-		p.Text, p.looksLikeExpression = operand+" was compared as text, because a condition has no arithmetic", true
+		p.Text = operand + " was compared as text, because a condition has no arithmetic"
 		p.Hint = "write an age instead, such as -1h for an hour ago; if you mean the text, put it in double quotes"
 
 	case test.LooksLikeFormula(term, seen.SecondFieldSeen):
-		p.Text, p.looksLikeExpression = operand+" was compared as one text, and no value equals it", true
+		p.Text = operand + " was compared as one text, and no value equals it"
 		p.Hint = `a formula has no prefix not, arithmetic or function (see "kvsh help where"); if you mean the text, put all of it in quotes`
 		if test.IsAlsoFormula {
 			p = p.withParenthesesHint(test)
 		}
-		p.IsUnsafe = len(test.Terms) > 1 // the other items of the list have selected keys without the second test
+		// In a list, the other items have selected keys without the second test, even after =.
+		p.IsUnsafe = len(test.Terms) > 1
 
 	case callsFunctionOfField(test, seen, term):
-		p.Text, p.looksLikeExpression = operand+" looks like a function of a field, but was compared as text", true
+		p.Text = operand + " looks like a function of a field, but was compared as text"
 		p.Hint = `a condition has no functions (see "SQL" in "kvsh help queries"); if you mean the text, put it in double quotes`
 		if test.IsProduct {
 			p.Text = operand + " looks like arithmetic, but was read as a glob"
 			p.Hint = `a condition has no arithmetic (see "SQL" in "kvsh help queries"); if you mean the glob, put it in single quotes`
 		}
 
-	case seen.OperandFieldSeen:
-		p.Text = quote.Word(test.OperandField) + " is the name of a field, but was compared as text"
-		p.Hint = "a condition cannot compare two fields; if you mean the text, put it in double quotes"
-		p.MayBeMeant = !test.Orders() && !matters(test, seen, field.AsText) // as in level=error
+	default:
+		return Problem{}, false
+	}
+	return p, true
+}
 
-	case isBare && strings.HasPrefix(term.Text, "="):
+// meantAsField explains an operand that is the name of another field, as in price>cost.
+func meantAsField(test *syntax.Test, seen *eval.TestObservations) (Problem, bool) {
+	if !seen.OperandFieldSeen {
+		return Problem{}, false
+	}
+	return Problem{
+		Text: quote.Word(test.OperandField) + " is the name of a field, but was compared as text",
+		Hint: "a condition cannot compare two fields; if you mean the text, put it in double quotes",
+
+		// level=error is a correct test of a text, even if the values also have a field "error".
+		MayBeMeant: !test.Orders() && !deservesWarning(test, seen, field.AsText),
+	}, true
+}
+
+// meantAsOperator explains an operand that begins with the rest of an operator, as in a===1 or
+// a>>3.
+func meantAsOperator(test *syntax.Test, term *syntax.Term) (p Problem, ok bool) {
+	if term.Quoting != field.Bare {
+		return Problem{}, false
+	}
+	operand := quote.Word(term.Text)
+	switch {
+	case strings.HasPrefix(term.Text, "="):
 		p.Text = "no value is " + operand + ", and the extra = is not part of the operator"
-		p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
+	case continuesOperator(test, term):
+		p.Text = "there is no such operator, so the values were compared with the text " + operand
+		p.isMalformed = true
+	default:
+		return Problem{}, false
+	}
+	p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
+	return p, true
+}
 
-	case isBare && continuesOperator(test, term):
-		p.Text, p.isMalformed = "there is no such operator, so the values were compared with the text "+operand, true
-		p.Hint = "use one of = != < <= > >=; if you mean the text, put it in double quotes"
+// meantAsPattern explains an operand that has the wildcards of another operator, or that looks like
+// a regular expression.
+func meantAsPattern(test *syntax.Test, seen *eval.TestObservations, term *syntax.Term) (p Problem, ok bool) {
+	operand := quote.Word(term.Text)
+	matchesAsPattern := term.AsPattern != nil && seen.Terms[term.AsPattern.ID].Matched
+	isHomePath := strings.HasPrefix(term.Text, "~/")
+	looksLikeRegexp := term.Quoting == field.Bare && strings.HasPrefix(term.Text, "~") && !isHomePath
 
-	case wildcardsMatched && test.Operator == "like":
+	switch {
+	case matchesAsPattern && test.Operator == "like":
 		p.Text = "no value is like " + operand + ", but some are like " + quote.Word(term.AsPattern.Text)
 		p.Hint = `like takes % for any text, and straight quotes; if you mean a * itself, write \*`
-
-	case wildcardsMatched:
+	case matchesAsPattern:
 		p.Text = "no value is " + operand + ", and % is not a wildcard"
 		p.Hint = "the glob " + quote.Word(term.AsPattern.Text) + " matches some values; if you mean the text, put it in double quotes"
-
-	case isBare && looksLikeRegexp && test.Operator == "=":
+	case looksLikeRegexp && test.Operator == "=":
 		p.Text = "no value is " + operand + ", and ~ does not start a regular expression"
 		p.Hint = "use a glob like 'name=*ada*', or grep; if you mean the text, put it in double quotes"
+	default:
+		return Problem{}, false
+	}
+	return p, true
+}
 
-	case part >= 0 && term.IsInBrackets() && seen.ArraySeen:
-		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", quote.Word(term.AsList[part].Text), operand)
+var listSeparator = search.Lazy(`[,|]|\sor\s`)
+
+// meantAsList explains an operand such as open|paid, if some value equals one of its items.
+func meantAsList(seen *eval.TestObservations, term *syntax.Term) (p Problem, ok bool) {
+	i := slices.IndexFunc(term.AsList, func(item *syntax.Term) bool { return seen.Terms[item.ID].Matched })
+	if i < 0 {
+		return Problem{}, false
+	}
+	operand, item := quote.Word(term.Text), quote.Word(term.AsList[i].Text)
+
+	switch {
+	case term.IsInBrackets() && seen.ArraySeen:
+		p.Text = fmt.Sprintf("some values are or contain %s, but do not equal %s", item, operand)
 		p.Hint = "to test for elements, write 'FIELD in a,b' or 'FIELD not in a,b'; " +
 			"an element that has brackets needs double quotes; for a whole array, take the keys from list"
-		p.MayBeMeant = !listSeparator().MatchString(term.Text)
-
-	case part >= 0 && (isBare || term.IsArray()): // '[deleted]' is no list if the field has no arrays
-		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, quote.Word(term.AsList[part].Text))
+	case term.Quoting == field.Bare || term.IsArray():
+		p.Text = fmt.Sprintf("no value is %s, but some are %s", operand, item)
 		p.Hint = "for several values, write 'FIELD in a,b' or 'FIELD not in a,b'; for one value, put it in double quotes"
-		p.MayBeMeant = !listSeparator().MatchString(term.Text) // as in "status=not paid"
+	default:
+		// '[deleted]' is no list if the field has no arrays.
+		return Problem{}, false
 	}
-	return p
+
+	// Without a clear separator, the operand may be one value, as in "status=not paid".
+	p.MayBeMeant = !listSeparator().MatchString(term.Text)
+	return p, true
 }
 
 // continuesOperator reports whether a term begins with what is probably the rest of its operator,

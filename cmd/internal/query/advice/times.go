@@ -39,7 +39,7 @@ func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Out
 		return eval.LooksLikeDate(o.Value.Text())
 	case field.AsText:
 		_, isTime := field.TimeOf(o.Value)
-		if hasBareNow(test) || matters(test, seen, field.AsText) {
+		if hasBareNow(test) || deservesWarning(test, seen, field.AsText) {
 			return isTime
 		}
 		// Most values are words. So a number is more likely an ID than a Unix time, and double quotes say that text is meant.
@@ -64,7 +64,7 @@ func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 // HasMisreadTime reports whether a date could not be read, or was compared with the word now.
 func HasMisreadTime(test *syntax.Test, seen *eval.TestObservations) bool {
 	if hasBareNow(test) {
-		return seen.Doubtful[field.AsText].N > 0 && matters(test, seen, field.AsText)
+		return seen.Doubtful[field.AsText].N > 0 && deservesWarning(test, seen, field.AsText)
 	}
 	return seen.Doubtful[field.Incomparable].IsFigure && test.OrdersTimes()
 }

@@ -9,52 +9,76 @@ import (
 	"kvsh/format/field"
 )
 
-// This file observes tests of the field "value". That name means the whole of a plain value, but a
-// member of a JSON object. An object without the member therefore passes value='', and fails
-// value=*Rex* whatever its text.
+// The field "value" (field.Whole) means the whole of a plain value, but in a JSON object it names a
+// member like any other. That can surprise the user in two ways:
+//
+//	test         stored value    selected  if the test saw the object's text
+//	value=''     {"name":"Rex"}  yes       no
+//	value=*Rex*  {"name":"Rex"}  no        yes
+//
+// To detect both, a Machine tests an object without that member a second time, as plain text. This
+// only leads to warnings and refusals, and never changes which entries are selected. It concerns
+// the tests that apply = or like to "value" without a negation (syntax.Test.MatchesWhole).
 
-// maxSearchedObjects limits the objects whose text is searched only for the sake of a note.
+// maxSearchedObjects limits how many unselected objects are tested a second time, because the
+// result is only a note.
 const maxSearchedObjects = 1000
 
-// WholeObservations compare what was selected with what would be if = and like tested the whole
-// text of the objects that lack the member "value".
+// WholeObservations are the evidence for the two surprises above.
 type WholeObservations struct {
-	MemberSeen    bool  // some object had the member
-	AnySelected   bool  // some entry was selected
-	TakenForEmpty bool  // some object was selected, although its text would not be
-	Objects       int64 // how many objects lacked the member
-	FirstMissed   int64 // the first of them, from 1, that only its text would select; 0: none
+	MemberSeen  bool // Some object had a member called "value".
+	AnySelected bool // Some entry was selected.
+
+	// SelectedAsEmpty means that an object without the member was selected, but would not be as
+	// text.
+	SelectedAsEmpty bool
+
+	// TextMatchSeen means that an object without the member was not selected, but would be as text.
+	// ObjectsBeforeMatch counts the objects without the member until then.
+	TextMatchSeen      bool
+	ObjectsBeforeMatch int64
 }
 
-// TakesObjectsForEmpty reports whether objects were selected for lacking a member that none has.
+// TakesObjectsForEmpty reports the first surprise: objects were selected only because they lack the
+// member. If some other object has the member, the user probably meant just that.
 func (seen *WholeObservations) TakesObjectsForEmpty() bool {
-	return seen.TakenForEmpty && !seen.MemberSeen
+	return seen.SelectedAsEmpty && !seen.MemberSeen
 }
 
-// MissesObjects reports whether nothing was selected, although the text of an early object matches.
+// MissesObjects reports the second surprise: nothing was selected, but the text of an object
+// matches.
 func (seen *WholeObservations) MissesObjects() bool {
-	isEarly := seen.FirstMissed > 0 && seen.FirstMissed <= maxSearchedObjects
-	return isEarly && !seen.AnySelected
+	// Each machine of a parallel scan has its own limit, so together they search further than one
+	// would. Ignoring later matches keeps the answer independent of the number of cores.
+	hasEarlyMatch := seen.TextMatchSeen && seen.ObjectsBeforeMatch < maxSearchedObjects
+	return hasEarlyMatch && !seen.AnySelected
 }
 
+// merge adds the observations about later entries.
 func (seen *WholeObservations) merge(later WholeObservations) {
 	seen.MemberSeen = seen.MemberSeen || later.MemberSeen
 	seen.AnySelected = seen.AnySelected || later.AnySelected
-	seen.TakenForEmpty = seen.TakenForEmpty || later.TakenForEmpty
-	if seen.FirstMissed == 0 && later.FirstMissed > 0 {
-		seen.FirstMissed = seen.Objects + later.FirstMissed
+	seen.SelectedAsEmpty = seen.SelectedAsEmpty || later.SelectedAsEmpty
+	if !seen.TextMatchSeen {
+		seen.TextMatchSeen = later.TextMatchSeen
+		seen.ObjectsBeforeMatch += later.ObjectsBeforeMatch
 	}
-	seen.Objects += later.Objects
 }
 
-// A wholeObserver is the part of a machine that serves its WholeObservations.
+// A wholeObserver is the part of a Machine that tests objects as text.
 type wholeObserver struct {
-	testID   int      // of a test of "value"
-	scratch  *Machine // tests the text of objects, so that its matches do not affect other advice
-	searched int      // unselected objects so far, in all the batches of this machine
+	// testID is the first test of "value". All such tests have the same field, so one is enough to
+	// tell whether an entry has it.
+	testID int
+
+	// scratch runs the second test, so that its matches stay out of the real observations.
+	scratch *Machine
+
+	// searched counts toward maxSearchedObjects. Unlike the observations, it survives a merge.
+	searched int
 }
 
-// newWholeObserver returns nil if there is nothing to observe.
+// newWholeObserver returns nil if the tree has no test to observe.
 func newWholeObserver(tree *syntax.Tree) *wholeObserver {
 	id := slices.IndexFunc(tree.Tests, (*syntax.Test).MatchesWhole)
 	if id < 0 {
@@ -63,37 +87,44 @@ func newWholeObserver(tree *syntax.Tree) *wholeObserver {
 	return &wholeObserver{testID: id, scratch: &Machine{tree: tree, Seen: newObservations(tree)}}
 }
 
-// observeWhole updates the WholeObservations, given the fields of the latest entry.
+// observeWhole updates the WholeObservations for the entry that m has just tested. found has the
+// field of each test.
 func (m *Machine) observeWhole(ctx context.Context, value []byte, found []field.Value, isSelected bool) {
 	seen := &m.Seen.Whole
 	seen.AnySelected = seen.AnySelected || isSelected
-	if found[m.whole.testID].Kind != field.Missing {
+
+	// A plain value always has the field, and an object only if it has the member.
+	hasField := found[m.whole.testID].Kind != field.Missing
+	if hasField {
 		seen.MemberSeen = seen.MemberSeen || isObject(value)
 		return
 	}
-	seen.Objects++
-	switch {
-	case isSelected:
-		seen.TakenForEmpty = seen.TakenForEmpty || !m.selectsText(ctx, value)
-	case seen.FirstMissed == 0 && m.whole.searched < maxSearchedObjects:
+
+	if isSelected {
+		seen.SelectedAsEmpty = seen.SelectedAsEmpty || !m.wouldSelectAsText(ctx, value)
+	} else if !seen.TextMatchSeen && m.whole.searched < maxSearchedObjects {
 		m.whole.searched++
-		if m.selectsText(ctx, value) {
-			seen.FirstMissed = seen.Objects
-		}
+		seen.TextMatchSeen = m.wouldSelectAsText(ctx, value)
+	}
+	if !seen.TextMatchSeen {
+		seen.ObjectsBeforeMatch++
 	}
 }
 
-// selectsText reports whether the latest entry would be selected if = and like tested its text.
-func (m *Machine) selectsText(ctx context.Context, object []byte) bool {
+// wouldSelectAsText reports whether the object that m has just tested would be selected if "value"
+// stood for its whole text. The other tests keep their outcomes.
+func (m *Machine) wouldSelectAsText(ctx context.Context, object []byte) bool {
 	return m.tree.Formula.Holds(func(test *syntax.Test) bool {
-		o := m.Outcomes[test.ID]
-		if test.MatchesWhole() {
-			m.whole.scratch.evaluate(ctx, test, &field.Value{Kind: field.Text, Raw: object}, &o)
+		if !test.MatchesWhole() {
+			return m.isTrue(test)
 		}
-		return o.IsTrue
+		var outcome Outcome
+		m.whole.scratch.evaluate(ctx, test, &field.Value{Kind: field.Text, Raw: object}, &outcome)
+		return outcome.IsTrue
 	})
 }
 
+// isObject reports whether value is a JSON object, which may follow a byte order mark.
 func isObject(value []byte) bool {
 	return field.Members(bytes.TrimPrefix(value, []byte("\ufeff")), func(_, _ []byte) {})
 }
