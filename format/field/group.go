@@ -13,26 +13,31 @@ type Group struct {
 	Name string // the value, range or period; "": the field is empty
 	Keys int64  // how many keys there are
 
-	// A Numbers takes more memory than the texts of a few numbers, so a group begins with the texts.
+	// AddNumber sets these. A Numbers takes more memory than the texts of a few numbers, so a group
+	// begins with the texts.
 	numberTexts string // each followed by a space; used while numbers is nil
 	numbers     *Numbers
 
+	// Groups keeps its own records here.
 	lastPair int64   // the serial number of the pair that was added last
 	weight   float64 // set by All
 
-	// These are the SortKey of the first value, without its text.
+	// setOrder sets these. They are the SortKey of the first value, without its text.
 	approximate float64
 	nanos       int32
 	class       Class
 
+	// addSpelling and nameAfterDate set these. firstSpelling is the stored text of the first value
+	// that is a date or a number in a string.
 	hasOtherSpellings bool
-	firstSpelling     string // of the first value that is a date or a number in a string
+	firstSpelling     string
 }
 
 // maxNumberTexts is the longest that Group.numberTexts gets, in bytes.
 const maxNumberTexts = 64
 
-// AddNumber adds v, which is not a list, to the statistics of the group. It reports whether v is a number that can be added.
+// AddNumber adds v, which is not a list, to the statistics of the group. It reports whether v is a
+// number that can be added.
 func (g *Group) AddNumber(v Value) bool {
 	var d decimal
 	if !d.parse(v.Text()) || !d.canBeAdded() {
@@ -69,13 +74,35 @@ func (g *Group) Spelling() string {
 	return cmp.Or(g.firstSpelling, g.Name)
 }
 
-// nameAfterDate names the group after the first day or month in it. People see the date as it is
-// stored. The name stays a timestamp, because scripts parse it.
-func (g *Group) nameAfterDate(date *scalar) {
-	if g.firstSpelling == "" {
-		g.firstSpelling = string(date.text)
-		g.Name = InZoneOfDate(date.time).Format(time.RFC3339)
+func (g *Group) hasSpelling() bool { return g.firstSpelling != "" }
+
+// addSpelling records how a string spells the number of the group. It reports whether that differs
+// from the first spelling.
+func (g *Group) addSpelling(text []byte) (differs bool) {
+	switch {
+	case g.firstSpelling == string(text):
+		return false
+	case g.hasSpelling():
+		g.hasOtherSpellings = true
+		return true
+	case g.Name == string(text):
+		// Share the memory of the name.
+		g.firstSpelling = g.Name
+	default:
+		g.firstSpelling = string(text)
 	}
+	return false
+}
+
+// nameAfterDate is called for each value of the group that is a day or a month, such as 2026-03-05.
+// The first one becomes the spelling that people see. The name remains a timestamp, because scripts
+// parse it, but moves to a time zone in which it shows the same day.
+func (g *Group) nameAfterDate(date *scalar) {
+	if g.hasSpelling() {
+		return
+	}
+	g.firstSpelling = string(date.text)
+	g.Name = InZoneOfDate(date.time).Format(time.RFC3339)
 }
 
 // InZoneOfDate returns the start of a local date in the time zone in which it is printed. That is
@@ -85,6 +112,11 @@ func InZoneOfDate(start time.Time) time.Time {
 		return start
 	}
 	return start.UTC()
+}
+
+// setOrder makes the group sort like a value with the given key.
+func (g *Group) setOrder(key SortKey) {
+	g.class, g.nanos, g.approximate = key.Class, key.nanos, key.approximate
 }
 
 // compare gives the natural order of groups.

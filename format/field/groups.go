@@ -182,8 +182,7 @@ func (g *Groups) groupOfScalar(v Value) (group *Group, err error) {
 			return nil, err
 		}
 		if g.class != TextClass {
-			key := s.sortKey()
-			group.class, group.nanos, group.approximate = key.Class, key.nanos, key.approximate
+			group.setOrder(s.sortKey())
 		}
 	}
 	if g.hasBuckets() {
@@ -196,7 +195,10 @@ func (g *Groups) groupOfScalar(v Value) (group *Group, err error) {
 	case g.class == TimeClass && s.isDate():
 		group.nameAfterDate(s)
 	case g.class == NumberClass && isNumberInString:
-		g.noteSpelling(group, s.text)
+		differs := group.addSpelling(s.text)
+		if differs && g.Merged[0] == "" {
+			g.Merged = [2]string{group.firstSpelling, string(s.text)}
+		}
 	}
 	return group, nil
 }
@@ -210,27 +212,6 @@ func (g *Groups) newGroup(name []byte) (*Group, error) {
 	g.byName[group.Name] = group
 	g.all = append(g.all, group)
 	return group, nil
-}
-
-// noteSpelling records how a string spells the number of its group.
-func (g *Groups) noteSpelling(group *Group, text []byte) {
-	if group.firstSpelling == string(text) {
-		return
-	}
-
-	if group.firstSpelling == "" {
-		// The spelling shares the memory of the name if they are equal.
-		group.firstSpelling = group.Name
-		if string(text) != group.Name {
-			group.firstSpelling = string(text)
-		}
-		return
-	}
-
-	group.hasOtherSpellings = true
-	if g.Merged[0] == "" {
-		g.Merged = [2]string{group.firstSpelling, string(text)}
-	}
 }
 
 // All returns the groups, the heaviest first, or in their natural order if weight is nil. reverse

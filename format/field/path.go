@@ -64,6 +64,20 @@ func InElements(path, arrayPath string) (rest string, ok bool) {
 	return rest, arrayIndex(name) < 0
 }
 
+// Parent returns the path of the object or array that holds a field. It returns "" for a top-level
+// field, and if the last name is empty.
+func Parent(path string) string {
+	path = withDot(path)
+	last := path
+	for _, rest := cutName(last); rest != ""; _, rest = cutName(last) {
+		last = rest
+	}
+	if last == "." {
+		return ""
+	}
+	return strings.TrimSuffix(path, last)
+}
+
 // withDot converts a path from the user, in which the first dot is optional.
 func withDot(path string) string { return "." + strings.TrimPrefix(path, ".") }
 

@@ -14,8 +14,8 @@ type Tally struct {
 
 	IsUnreadable bool // see Value.IsUnreadable; Text is then the whole value
 
-	// IsFigure means that the example looks numeric. It is probably a number or a time, such as 13,5
-	// or $90, rather than a placeholder such as NA.
+	// IsFigure means that the example looks numeric. It is probably a number or a time, such as
+	// 13,5 or $90, rather than a placeholder such as NA.
 	IsFigure bool
 }
 
