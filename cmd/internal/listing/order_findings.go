@@ -1,64 +1,75 @@
 package listing
 
 import (
-	"fmt"
 	"slices"
 
-	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/query/advice"
-	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/session"
 	"kvsh/engine"
-	"kvsh/format"
 	"kvsh/format/field"
 	"kvsh/format/secret"
 )
 
-// orderFindings are what a sort has noticed about the values. They lead to its warnings, and decide where placeholders go.
+// Values have no schema, so --sort learns what its fields hold only while it reads them. This file
+// collects those findings, and answers two questions from them: does every field exist, and in
+// which direction does each one sort? order_warnings.go derives the warnings.
+//
+// Each value has a field.Class: number, time, text or empty. A field.Tally counts values and keeps
+// one as an example. A placeholder is a text such as NA that stands for an unknown number.
+
+// orderFindings are what a sort has noticed about the values.
 type orderFindings struct {
-	fields      []fieldFindings
-	isLimited   bool        // with --limit, the order decides which entries are printed
-	readsValues bool        // the order depends on more than the keys
-	secretCount int64       // entries that could not be sorted by their values
-	unreadable  field.Tally // values that only look like JSON objects
+	// fields has an element for each field of the order, in the same position.
+	fields []fieldFindings
+
+	// isLimited means that --limit is set, so that the order decides which entries are printed.
+	isLimited bool
+
+	// readsValues means that the order depends on more than the keys and their properties. Only
+	// then are the entries counted whose fields cannot be read: secrets, and invalid JSON objects.
+	readsValues bool
+	secretCount int64
+	unreadable  field.Tally
 }
 
 // fieldFindings are the findings about one field.
 type fieldFindings struct {
 	sortField
 
-	exists           bool // a selected value has the field
-	existsUnselected bool // a value that --where has left out has it
-	mix              field.Mix
-	placeholders     int64        // texts such as NA
-	misordered       field.Tally  // texts that look like dates, amounts or versions
-	widths           field.Widths // of the texts
-	evidence         textEvidence
+	exists           bool // A selected value has the field.
+	existsUnselected bool // A value that --where has left out has the field.
 
-	hasTextsPastLimit bool // no text would be printed even if it were read as a number
+	// mix has a tally of the values of each class.
+	mix field.Mix
+
+	// These describe the values that sort as text.
+	placeholders int64
+	misordered   field.Tally  // the texts that look like dates, amounts or versions
+	widths       field.Widths // whether their digits line up, unlike those of $9 and $10
+	evidence     textEvidence // the distinct texts
+
+	// textsAreBeyondLimit means that --limit would cut off every text even if it were read as a
+	// number, so that its position does not matter. The sort sets it after the scan.
+	textsAreBeyondLimit bool
 }
-
-func (f *fieldFindings) isKnown() bool { return f.exists || f.existsUnselected }
 
 func newOrderFindings(fields []sortField, isLimited bool) orderFindings {
 	o := orderFindings{isLimited: isLimited}
 	for _, f := range fields {
 		o.fields = append(o.fields, fieldFindings{sortField: f})
-		isOfKey := f.name == field.Key || isKeyProperty(f.name)
-		if !f.isWholeArgument && !isOfKey {
+		isAboutKey := f.name == field.Key || isKeyProperty(f.name)
+		if !isAboutKey && !f.isWholeArgument {
 			o.readsValues = true
 		}
 	}
 	return o
 }
 
-// observe notes a selected entry, which has these values in the fields of the order.
+// observe records a selected entry, which has these values in the fields of the order.
 func (o *orderFindings) observe(e *engine.Entry, values []sortValue) {
 	if o.readsValues && secret.Is(e.Value) {
 		o.secretCount++
 	}
-	if o.readsValues && slices.ContainsFunc(values, func(v sortValue) bool { return v.value.IsUnreadable() }) {
+	isUnreadable := func(v sortValue) bool { return v.value.IsUnreadable() }
+	if o.readsValues && slices.ContainsFunc(values, isUnreadable) {
 		o.unreadable.Add(e.Key, field.Value{Raw: e.Value})
 	}
 	for i := range o.fields {
@@ -66,7 +77,31 @@ func (o *orderFindings) observe(e *engine.Entry, values []sortValue) {
 	}
 }
 
-// observeUnselected notes which fields an entry has that is not being sorted.
+// observe records the value that a key has in this field.
+func (f *fieldFindings) observe(key string, v *sortValue) {
+	if isKeyProperty(f.name) {
+		f.exists = true
+		return
+	}
+	f.exists = f.exists || v.value.Kind != field.Missing
+
+	class := v.key.Class
+	if class != field.EmptyClass {
+		f.mix[class].Add(key, v.value)
+	}
+	if class == field.TextClass {
+		f.widths.Add(v.value)
+		f.evidence.add(v.value)
+	}
+	if v.key.IsPlaceholder() {
+		f.placeholders++
+	}
+	if v.isMisordered {
+		f.misordered.Add(key, v.value)
+	}
+}
+
+// observeUnselected records which fields exist in an entry that --where has left out.
 func (o *orderFindings) observeUnselected(values []field.Value) {
 	for i, v := range values {
 		if v.Kind != field.Missing {
@@ -75,93 +110,47 @@ func (o *orderFindings) observeUnselected(values []field.Value) {
 	}
 }
 
-// observe notes what the warnings need to know about this field of a key.
-func (f *fieldFindings) observe(key string, v *sortValue) {
-	if isKeyProperty(f.name) {
-		f.exists = true
-		return
-	}
-	f.exists = f.exists || v.value.Kind != field.Missing
-	if v.key.Class != field.EmptyClass {
-		f.mix[v.key.Class].Add(key, v.value)
-	}
-	if v.key.IsPlaceholder() {
-		f.placeholders++
-	}
-	if v.key.Class == field.TextClass {
-		f.widths.Add(v.value)
-		f.evidence.add(v.value)
-	}
-	if v.isMisordered {
-		f.misordered.Add(key, v.value)
-	}
-}
+func (f *fieldFindings) existsAnywhere() bool { return f.exists || f.existsUnselected }
 
-// missingField returns the name of a field that no value has, or "".
+// missingField returns the name of a field that no value has, or "" if there is none.
+//
+// --sort "City, State" may name one field or two, so the order has all three. Either the whole
+// argument must exist, or each of its parts.
 func (o *orderFindings) missingField() string {
 	for _, f := range o.fields {
-		first := o.fields[f.argumentStart]
-		argumentIsOneField := first.isWholeArgument && first.isKnown()
-		if !f.isKnown() && !f.isWholeArgument && !argumentIsOneField {
+		if f.isWholeArgument || f.existsAnywhere() {
+			continue
+		}
+		if !o.isOneField(f.argument) {
 			return f.name
 		}
 	}
 	return ""
 }
 
-// warn tells the user about fields whose values are not all numbers, all times or all texts, or whose order as text is
-// probably not the order that was meant.
-func (o *orderFindings) warn(s *session.Session) {
-	query.NoteUnreadable(s, o.unreadable)
-	for _, f := range o.fields {
-		isMostlyMisordered := 2*f.misordered.N > f.mix[field.TextClass].N
-		hasEarlyHours := f.misordered.N > 0 && advice.IsTimeOfDay(f.misordered) // most of the day has two digits
-		if isMostlyMisordered || hasEarlyHours {
-			isAlert := o.isProbablyWrong(&f)
-			s.AlertIf(isAlert, fmt.Sprintf("dates, times, amounts and versions in this form are sorted as text, where 10 comes before 9; that affects %s of %s%s",
-				format.HumanPlural(f.misordered.N, "value"), quote.Word(f.name), advice.Example(f.misordered)))
-			if hint := advice.ConversionHint(f.misordered); hint != "" {
-				s.Tell(notice.AlertIf(isAlert, hint).As(notice.KindHint))
-			}
-		}
-		class := f.mix.Commonest()
-		others := f.mix.Except(class)
-		if others.N > 0 {
-			rule := "numbers sort before times, and times before text"
-			if f.isMostlyNumbers() {
-				rule = "the numbers come first"
-			}
-			misplacesFigures := class != field.TextClass && others.IsFigure && !f.hasTextsPastLimit
-			s.AlertIf(o.isLimited && misplacesFigures, fmt.Sprintf("%s is mostly of type %s, apart from %s%s; %s",
-				quote.Word(f.name), class, format.HumanPlural(others.N, "value"), advice.Example(others), rule))
+// isOneField reports whether a whole argument of --sort is the name of an existing field.
+func (o *orderFindings) isOneField(argument string) bool {
+	for i := range o.fields {
+		f := &o.fields[i]
+		if f.isWholeArgument && f.argument == argument {
+			return f.existsAnywhere()
 		}
 	}
+	return false
 }
 
-// isProbablyWrong reports whether sorting the dates, times, amounts or versions of a field as text has spoiled the result.
-func (o *orderFindings) isProbablyWrong(f *fieldFindings) bool {
-	hasOnlyTexts := f.mix.Except(field.TextClass).N == 0
-	if f.hasTextsPastLimit || (hasOnlyTexts && f.evidence.provesOrder()) {
-		return false
-	}
-	if advice.IsUnsortableTime(f.misordered) {
-		return true
-	}
-	// A complete list of versions or addresses is useful in any order.
-	orderMatters := o.isLimited || advice.ConversionHint(f.misordered) != ""
-	hasPlainNumbers := f.mix[field.NumberClass].N > 0 // 900 sorts apart from 1,200
-	return orderMatters && (f.widths.Differ || hasPlainNumbers || f.evidence.hasSignsOrMixedUnits())
-}
-
-// directions returns the direction of each field, judging by the values so far. If most are numbers, the others are
-// placeholders such as NA, which belong at the end.
+// directions returns the direction of each field, judging by the values so far. Numbers sort before
+// texts, so a descending order would begin with the placeholders. If most values are numbers,
+// field.DescendingNumbers keeps the others at the end.
 func (o *orderFindings) directions() []field.Direction {
 	directions := make([]field.Direction, len(o.fields))
 	for i, f := range o.fields {
 		switch {
-		case f.descending && f.isMostlyNumbers():
+		case !f.descending:
+			directions[i] = field.Ascending
+		case f.isMostlyNumbers():
 			directions[i] = field.DescendingNumbers
-		case f.descending:
+		default:
 			directions[i] = field.Descending
 		}
 	}
@@ -170,5 +159,7 @@ func (o *orderFindings) directions() []field.Direction {
 
 // isMostlyNumbers reports whether most values are numbers, leaving placeholders aside.
 func (f *fieldFindings) isMostlyNumbers() bool {
-	return f.mix[field.NumberClass].N > f.mix.Except(field.NumberClass).N-f.placeholders
+	numbers := f.mix[field.NumberClass].N
+	others := f.mix.Except(field.NumberClass).N - f.placeholders
+	return numbers > others
 }
