@@ -2,60 +2,105 @@ package summary
 
 import (
 	"bytes"
-	"fmt"
-	"math"
 	"strings"
 
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/quote"
-	"kvsh/cmd/internal/session"
 	"kvsh/engine"
-	"kvsh/format"
 	"kvsh/format/field"
 )
 
-// GroupOrders are the values of --sort for groups.
-var GroupOrders = []string{"keys", "sum", "avg", "median", "max"}
+// This file computes "stats OF --by BY": it puts keys into groups by the field BY, and adds up the
+// field OF in each group. field.Groups holds the groups, and group_rows.go prints them.
+//
+// Either field may be an array, whose elements then count one by one. If both paths lead through
+// the same array, its elements are paired. So "stats items.price --by items.sku" reads
+//
+//	{"items": [{"sku": "tea", "price": 4}, {"sku": "pot", "price": 30}]}
+//
+// as the pairs (tea, 4) and (pot, 30), and does not add both prices to both groups.
 
-// A Grouping puts keys into groups by one field, and adds up another field in each group.
+// A Grouping is one such computation. Set the options and Groups, run Job on the selected keys, and
+// then call Write.
 type Grouping struct {
-	By      string
-	Of      string // "": only count the keys
-	SortBy  string // one of GroupOrders; "": the natural order if there is one, and otherwise the largest first
-	Limit   int    // of the groups; 0: all
-	Reverse bool   // flips the order before Limit applies
-	Groups  *field.Groups
-	Seen    bool        // some value has the field Of
-	Skipped field.Tally // the values of Of that cannot be added
+	// By is the field that chooses the group. Of is the field to add up, or is empty if the keys
+	// are only counted.
+	By, Of string
 
-	// These find By and Of in an element of an array that both lead through.
-	inSharedPaths []*field.Set // for each path that both begin with, the longest first
-	inWholeValue  *field.Set   // for a value that is itself an array; may be nil
+	// SortBy is one of GroupOrders. If it is empty, the groups are in their natural order if they
+	// have one, and otherwise the largest comes first.
+	SortBy string
+
+	// Limit is the most groups to print, or 0 for all. Reverse flips the order before Limit
+	// applies.
+	Limit   int
+	Reverse bool
+
+	Groups *field.Groups
+
+	// The job leaves these results.
+	OfSeen  bool        // Some value has the field Of.
+	Skipped field.Tally // These values of Of could not be added.
+
+	// sharedPaths has the paths with which both By and Of begin, the longest first.
+	sharedPaths []sharedPath
+
+	// inWholeValue finds By and Of in an element of a value that is itself an array. It is nil if
+	// the two fields cannot be paired there.
+	inWholeValue *field.Set
 }
 
-// Job returns the job that puts keys into the groups. If By and Of are items.sku and items.price, each price belongs to
-// the sku beside it, and not to every sku of the same key.
+// A sharedPath is a path such as .items, which may lead to an array whose elements have both
+// fields.
+type sharedPath struct {
+	path string
+
+	// inElement finds By and Of in one element, in that order.
+	inElement *field.Set
+}
+
+// addsNumbers reports whether there is a field to add up.
+func (g *Grouping) addsNumbers() bool { return g.Of != "" }
+
+// Job returns the job that puts keys into the groups.
 func (g *Grouping) Job() query.Job[[]field.Value] {
-	if g.Of == "" {
-		return query.SummaryJob([]string{g.By}, g.add)
+	if !g.addsNumbers() {
+		return query.SummaryJob([]string{g.By}, func(e *engine.Entry, found []field.Value) error {
+			g.Groups.NextKey()
+			return g.addPair(e.Key, found[0], field.Value{})
+		})
 	}
 
+	g.planPairing()
 	names := []string{g.By, g.Of}
-	by, of := "."+strings.TrimPrefix(g.By, "."), "."+strings.TrimPrefix(g.Of, ".")
+	for _, shared := range g.sharedPaths {
+		names = append(names, shared.path)
+	}
+	return query.SummaryJob(names, func(e *engine.Entry, found []field.Value) error {
+		by, of, atSharedPaths := found[0], found[1], found[2:]
+		return g.addEntry(e, by, of, atSharedPaths)
+	})
+}
+
+// planPairing finds the places where a value could have an array whose elements hold both fields.
+func (g *Grouping) planPairing() {
+	by, of := withLeadingDot(g.By), withLeadingDot(g.Of)
 	for end := len(by) - 1; end > 0; end-- {
-		if fields := elementFields(by, of, by[:end]); fields != nil {
-			names = append(names, by[:end])
-			g.inSharedPaths = append(g.inSharedPaths, fields)
+		if inElement := elementFields(by, of, by[:end]); inElement != nil {
+			g.sharedPaths = append(g.sharedPaths, sharedPath{path: by[:end], inElement: inElement})
 		}
 	}
 
-	isPath := func(name string) bool { return name != field.Key && name != field.Whole }
-	arePaths := isPath(g.By) && isPath(g.Of)
-	if arePaths && g.By != g.Of {
+	areTwoPaths := isPath(g.By) && isPath(g.Of) && g.By != g.Of
+	if areTwoPaths {
 		g.inWholeValue = elementFields(by, of, "")
 	}
-	return query.SummaryJob(names, g.add)
 }
+
+func withLeadingDot(path string) string { return "." + strings.TrimPrefix(path, ".") }
+
+// isPath reports whether a name leads into the value, and does not stand for the key or whole
+// value.
+func isPath(name string) bool { return name != field.Key && name != field.Whole }
 
 // elementFields returns the set that finds two fields in an element of the array at arrayPath, or
 // nil unless both paths lead through all its elements.
@@ -68,226 +113,75 @@ func elementFields(by, of, arrayPath string) *field.Set {
 	return field.NewSet(by, of)
 }
 
-// sharedParent returns the innermost part of a value that holds both By and Of, and the set that
-// finds them in its elements if it is an array. The part is missing if there is nothing to pair.
-func (g *Grouping) sharedParent(value []byte, found []field.Value) (field.Value, *field.Set) {
-	by, shared := found[0], found[2:]
-	for i, parent := range shared {
-		if parent.Kind != field.Missing {
-			return parent, g.inSharedPaths[i]
+// addEntry adds a key that has the fields by and of. atSharedPaths has its value at each shared
+// path.
+func (g *Grouping) addEntry(e *engine.Entry, by, of field.Value, atSharedPaths []field.Value) error {
+	g.Groups.NextKey()
+	g.OfSeen = g.OfSeen || of.Kind != field.Missing
+
+	parent, inElement := g.commonParent(e.Value, by, atSharedPaths)
+	if parent.Kind != field.List {
+		return g.addPair(e.Key, by, of)
+	}
+	for element := range parent.Leaves() {
+		pair := inElement.Find(e.Key, element.Raw)
+		if err := g.addPair(e.Key, pair[0], pair[1]); err != nil {
+			return err
 		}
 	}
+	return nil
+}
 
-	mayHavePairs := g.inWholeValue != nil && by.Kind != field.Missing
-	if !mayHavePairs {
+// commonParent returns the innermost part of a value that holds both By and Of, and the set that
+// finds them in its elements if it is an array. The part is Missing if there is nothing to pair.
+func (g *Grouping) commonParent(value []byte, by field.Value, atSharedPaths []field.Value) (field.Value, *field.Set) {
+	for i, parent := range atSharedPaths {
+		if parent.Kind != field.Missing {
+			return parent, g.sharedPaths[i].inElement
+		}
+	}
+	if g.inWholeValue == nil || by.Kind == field.Missing {
 		return field.Value{}, nil
 	}
-	// The value has a field, so it is valid JSON.
+
+	// The value has a field, so it is valid JSON, possibly after a byte order mark.
 	value = bytes.TrimSpace(bytes.TrimPrefix(value, []byte("\ufeff")))
 	return field.Value{Kind: field.KindOf(value[0]), Raw: value}, g.inWholeValue
 }
 
-// add puts a key into the group of its value, or of each element of an array. found holds By, Of,
-// and the paths that both begin with.
-func (g *Grouping) add(entry *engine.Entry, found []field.Value) error {
-	key := entry.Key
-	g.Groups.NextKey()
-	if g.Of == "" {
-		return g.addPair(key, found[0], field.Value{})
-	}
-	g.Seen = g.Seen || found[1].Kind != field.Missing
-
-	parent, fields := g.sharedParent(entry.Value, found)
-	if parent.Kind != field.List {
-		return g.addPair(key, found[0], found[1])
-	}
-	for e := range parent.Leaves() {
-		pair := fields.Find(key, e.Raw)
-		if err := g.addPair(key, pair[0], pair[1]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// addPair adds the numbers in of to each group of by, once.
+// addPair counts a key in the group of each element of by, and adds the numbers in of to each of
+// these groups once.
 func (g *Grouping) addPair(key string, by, of field.Value) error {
 	g.Groups.NextPair()
-	countSkipped := true
-	for e := range by.Leaves() {
-		group, isNew, err := g.Groups.Add(e)
+
+	// A value that is no number is skipped in every group, but must be reported only once.
+	isFirstGroup := true
+	for element := range by.Leaves() {
+		group, isNewToGroup, err := g.Groups.Add(element)
 		switch {
 		case err != nil:
 			return err
 		case g.By == g.Of:
-			g.addNumbers(group, key, e, true)
-		case isNew:
-			g.addNumbers(group, key, of, countSkipped)
-			countSkipped = false
+			// In "stats n --by n", each element belongs to its own group alone.
+			g.addNumbers(group, key, element, true)
+		case isNewToGroup:
+			g.addNumbers(group, key, of, isFirstGroup)
+			isFirstGroup = false
 		}
 	}
 	return nil
 }
 
-func (g *Grouping) addNumbers(group *field.Group, key string, v field.Value, countSkipped bool) {
-	for e := range v.Leaves() {
-		if e.Empty() && !e.IsUnreadable() {
+// addNumbers adds v, or each of its elements, to a group. If reportsSkipped is set, it records the
+// values that are neither numbers nor empty in g.Skipped.
+func (g *Grouping) addNumbers(group *field.Group, key string, v field.Value, reportsSkipped bool) {
+	for element := range v.Leaves() {
+		if element.Empty() && !element.IsUnreadable() {
 			continue
 		}
-		wasAdded := group.AddNumber(e)
-		if !wasAdded && countSkipped {
-			g.Skipped.Add(key, e)
+		wasAdded := group.AddNumber(element)
+		if !wasAdded && reportsSkipped {
+			g.Skipped.Add(key, element)
 		}
 	}
-}
-
-// measureName returns the figure that is drawn as a bar.
-func (g *Grouping) measureName() string {
-	switch {
-	case g.SortBy != "":
-		return g.SortBy
-	case g.Of != "":
-		return "sum"
-	}
-	return "keys"
-}
-
-// measureOf returns the measure of a group.
-func (g *Grouping) measureOf(group *field.Group) float64 {
-	measure := g.measureName()
-	if measure == "keys" {
-		return float64(group.Keys)
-	}
-	n := group.Numbers()
-	switch {
-	case n.N == 0:
-		return math.Inf(-1)
-	case measure == "avg":
-		return n.Sum.Float() / float64(n.N)
-	case measure == "median":
-		return n.Quantile(0.5)
-	case measure == "max":
-		return n.Max
-	}
-	return n.Sum.Float()
-}
-
-// Write writes a row for each group. People also see a bar for the figure that the groups are sorted by.
-func (g *Grouping) Write(s *session.Session) error {
-	forPeople := s.ForPeople()
-	inNaturalOrder := g.Groups.Ordered && g.SortBy == ""
-	weight := g.measureOf
-	if inNaturalOrder {
-		weight = nil
-	}
-	groups := g.Groups.All(weight, g.Reverse)
-
-	hidden := 0
-	screenful := max(s.ScreenHeight()-8, 10)
-	if g.Limit > 0 {
-		groups = groups[:min(g.Limit, len(groups))]
-	} else if forPeople && !g.Groups.Ordered && len(groups) > screenful {
-		hidden = len(groups) - screenful
-		groups = groups[:screenful]
-	}
-
-	fullBar := 0.0
-	for _, group := range groups {
-		if forPeople && group.Name != "" {
-			fullBar = max(fullBar, g.measureOf(group))
-		}
-	}
-	if g.Of != "" && s.Options().Width > 0 { // a bar has 20 columns: leave room for the numbers
-		fullBar *= 20 / float64(min(max(s.Options().Width-70, 6), 20))
-	}
-
-	columns := g.columns(forPeople)
-	// Only modes that name each cell get the bounds: in the others, new columns would break scripts that count them.
-	hasBounds := g.Groups.HasRanges() && s.Options().NamesCells()
-	if hasBounds {
-		columns = append(columns, format.Column{Name: "range_from", Kind: format.Field}, format.Column{Name: "range_to", Kind: format.Field})
-	}
-
-	rows := s.Rows(columns...)
-	hasEstimates := false
-	for _, group := range groups {
-		cells := g.cells(s, group, fullBar)
-		if g.Of != "" {
-			numbers := group.Numbers()
-			cells = appendFigures(s, cells, numbers)
-			hasEstimates = hasEstimates || numbers.MedianIsEstimate()
-		}
-		if hasBounds {
-			low, high := field.Bounds(group.Name)
-			cells = append(cells, numberCell(s, low), numberCell(s, high))
-		}
-		if err := rows.Row(cells...); err != nil {
-			return err
-		}
-	}
-	if err := rows.Close(); err != nil {
-		return err
-	}
-
-	if hidden > 0 {
-		noun := "smaller group"
-		if g.Reverse {
-			noun = "larger group"
-		}
-		s.Note(format.Plural(int64(hidden), noun) + " not shown; --json shows all")
-	}
-	if hasEstimates {
-		s.Note("some of the medians are estimates")
-	}
-	if merged := g.Groups.Merged; merged[0] != "" {
-		s.Note(fmt.Sprintf("%s and %s are the same number, so they are in one group", quote.Word(merged[0]), quote.Word(merged[1])))
-	}
-	return nil
-}
-
-func (g *Grouping) columns(forPeople bool) []format.Column {
-	columns := []format.Column{{Name: g.By, Kind: format.Field}, {Name: "keys", Kind: format.Field}}
-	if forPeople {
-		columns = append(columns, format.Column{Name: " ", Kind: format.Share})
-	}
-	if g.Of != "" {
-		for _, name := range GroupOrders[1:] {
-			columns = append(columns, format.Column{Name: name, Kind: format.Field})
-		}
-	}
-	return columns
-}
-
-func (g *Grouping) cells(s *session.Session, group *field.Group, fullBar float64) []any {
-	cells := []any{textCell(group.Name), numberCell(s, fmt.Sprint(group.Keys))}
-	switch {
-	case !s.ForPeople():
-		if group.Name == "" {
-			cells[0] = nil
-		}
-	case group.Name == "": // no bar, which could be longer than all others
-		cells[0] = textCell("(none)")
-		cells = append(cells, nil)
-	default:
-		cells[0] = textCell(group.Spelling())
-		var bar any
-		share := g.measureOf(group) / fullBar
-		if share > 0 {
-			bar = share
-		}
-		cells = append(cells, bar)
-	}
-	return cells
-}
-
-// appendFigures appends the cells for the field that is added up.
-func appendFigures(s *session.Session, cells []any, n *field.Numbers) []any {
-	var numbers [4]string
-	if n.N > 0 {
-		numbers = [...]string{n.Sum.String(), n.Average(), n.Median(), n.Largest()}
-	}
-	for _, text := range numbers {
-		cells = append(cells, numberCell(s, text))
-	}
-	return cells
 }

@@ -13,40 +13,59 @@ import (
 	"kvsh/format/field"
 )
 
-// A Table writes a row for each field: for people a picture of its values or its numbers, and for programs the numbers.
+// A Table writes a row for each field. In an overview, people see how the values of the field are
+// distributed. Every other table has statistics such as the median.
 type Table struct {
 	s                  *session.Session
 	rows               *format.Rows
+	columns            []string
 	drawsDistributions bool
 	keyCount           int64 // how many keys match the current pattern
 }
 
-// NewTable returns a table of all fields, or, if named, of those that the user chose.
+// A row holds cells by the name of their column. A table ignores the cells for which it has no
+// column, and leaves the columns without a cell empty.
+type row map[string]any
+
+// NewTable returns an overview of all fields, or, if named, a table of those that the user chose.
 func NewTable(s *session.Session, named bool) *Table {
 	t := &Table{s: s, drawsDistributions: !named && s.ForPeople()}
-	names := []string{"pattern", "field", "type", "keys", "different", "exact", "min", "median", "avg", "max", "sum"}
 	switch {
 	case t.drawsDistributions:
-		names = []string{"field", "type", "filled", "different", "values"}
+		t.columns = []string{"field", "type", "filled", "different", "values"}
+	case s.ForPeople():
+		// People see a ~ before an estimate, instead of the column "exact".
+		t.columns = []string{"field", "type", "keys", "different", "min", "median", "avg", "max", "sum"}
 	case named:
-		names = names[1:]
+		t.columns = []string{"field", "type", "keys", "different", "exact", "min", "median", "avg", "max", "sum"}
+	default:
+		t.columns = []string{"pattern", "field", "type", "keys", "different", "exact", "min", "median", "avg", "max", "sum"}
 	}
-	if s.ForPeople() { // people see a ~ before an estimate instead
-		names = slices.DeleteFunc(names, func(name string) bool { return name == "exact" })
-	}
-	var columns []format.Column
+	t.rows = s.Rows(fieldColumns(t.columns...)...)
+	return t
+}
+
+func fieldColumns(names ...string) (columns []format.Column) {
 	for _, name := range names {
 		columns = append(columns, format.Column{Name: name, Kind: format.Field})
 	}
-	t.rows = s.Rows(columns...)
-	return t
+	return columns
+}
+
+// write writes a row. If that fails, Close returns the error.
+func (t *Table) write(r row) {
+	cells := make([]any, len(t.columns))
+	for i, name := range t.columns {
+		cells[i] = r[name]
+	}
+	_ = t.rows.Row(cells...)
 }
 
 // Begin writes a heading for the keys of a pattern.
 func (t *Table) Begin(pattern string, keys int64) {
 	t.keyCount = keys
 	if t.drawsDistributions {
-		_ = t.rows.Row(textCell(pattern), nil, nil, nil, textCell(format.HumanPlural(keys, "key"))) // Close returns the error
+		t.write(row{"field": textCell(pattern), "values": textCell(format.HumanPlural(keys, "key"))})
 	}
 }
 
@@ -63,7 +82,7 @@ func (t *Table) AddAll(pattern string, names []string, fields []*field.Summary) 
 	}
 	if len(collapsed) > 0 {
 		more := format.HumanPlural(int64(len(collapsed)), "rare field")
-		_ = t.rows.Row(textCell("  … "+more), nil, nil, nil, textCell("--json shows all"))
+		t.write(row{"field": textCell("  … " + more), "values": textCell("--json shows all")})
 	}
 }
 
@@ -85,45 +104,70 @@ func rareFields(fields []*field.Summary, keys int64) map[*field.Summary]bool {
 	return rare
 }
 
-// Add writes the row of one field.
+// Add writes the row of one field. Only an overview for programs shows the pattern.
 func (t *Table) Add(pattern, name string, f *field.Summary) {
-	distinct, exact := f.DistinctCount()
 	if t.drawsDistributions {
-		share := fmt.Sprintf("%d%%", f.Filled*100/max(t.keyCount, 1))
-		if share == "0%" {
-			share = "<1%"
-		}
-		_ = t.rows.Row(textCell("  "+name), textCell(f.Type()), textCell(share), textCell(formatDistinctCount(distinct, exact)), textCell(describeDistribution(f)))
-		return
+		t.write(t.distributionRow(name, f))
+	} else {
+		t.write(t.statisticsRow(pattern, name, f))
+	}
+}
+
+func (t *Table) distributionRow(name string, f *field.Summary) row {
+	filled := fmt.Sprintf("%d%%", f.Filled*100/max(t.keyCount, 1))
+	if filled == "0%" {
+		filled = "<1%"
+	}
+	distinct, isExact := f.DistinctCount()
+	return row{
+		"field":     textCell("  " + name),
+		"type":      textCell(f.Type()),
+		"filled":    textCell(filled),
+		"different": textCell(formatDistinctCount(distinct, isExact)),
+		"values":    textCell(describeDistribution(f)),
+	}
+}
+
+func (t *Table) statisticsRow(pattern, name string, f *field.Summary) row {
+	distinct, isExact := f.DistinctCount()
+	r := row{
+		"pattern":   textCell(pattern),
+		"field":     textCell(name),
+		"type":      textCell(f.Type()),
+		"keys":      t.numberCell(fmt.Sprint(f.Filled)),
+		"different": t.numberCell(fmt.Sprint(distinct)),
+		"exact":     field.Value{Kind: field.Bool, Raw: strconv.AppendBool(nil, isExact)},
+	}
+	if t.s.ForPeople() {
+		r["different"] = textCell(formatDistinctCount(distinct, isExact))
 	}
 
-	var numbers [5]string // min, median, avg, max, sum
-	switch n := &f.Numbers; {
-	case n.N > 0 && n.N >= f.Times.N:
-		numbers = [...]string{n.Smallest(), n.Median(), n.Average(), n.Largest(), n.Sum.String()}
-	case f.Times.N > 0:
-		text := timeText
-		if t.s.ForPeople() && f.HasOnlyDates() {
-			text = dateText
-		} else if t.s.ForPeople() {
-			text = localTimeText
-		} else if f.HasOnlyDates() {
-			text = dateTimestamp
-		}
-		numbers = [...]string{text(f.Times.Min), text(f.Times.Quantile(0.5)), "", text(f.Times.Max), ""}
+	switch numbers, times := &f.Numbers, &f.Times; {
+	case numbers.N > 0 && numbers.N >= times.N:
+		r["min"] = t.numberCell(numbers.Smallest())
+		r["median"] = t.numberCell(numbers.Median())
+		r["avg"] = t.numberCell(numbers.Average())
+		r["max"] = t.numberCell(numbers.Largest())
+		r["sum"] = t.numberCell(numbers.Sum.String())
+	case times.N > 0:
+		r["min"] = t.timeCell(f, times.Min)
+		r["median"] = t.timeCell(f, times.Quantile(0.5))
+		r["max"] = t.timeCell(f, times.Max)
 	}
+	return r
+}
 
-	cells := []any{textCell(name), textCell(f.Type()), t.numberCell(fmt.Sprint(f.Filled)), textCell(formatDistinctCount(distinct, exact))}
-	if !t.s.ForPeople() {
-		cells = append(cells[:3], t.numberCell(fmt.Sprint(distinct)), field.Value{Kind: field.Bool, Raw: strconv.AppendBool(nil, exact)})
+// timeCell returns the cell of a time of the field f, given in Unix milliseconds.
+func (t *Table) timeCell(f *field.Summary, ms float64) any {
+	switch forPeople := t.s.ForPeople(); {
+	case forPeople && f.HasOnlyDates():
+		return textCell(dateText(ms))
+	case forPeople:
+		return textCell(localTimeText(ms))
+	case f.HasOnlyDates():
+		return textCell(dateTimestamp(ms))
 	}
-	for _, text := range numbers {
-		cells = append(cells, t.numberCell(text))
-	}
-	if pattern != "" {
-		cells = slices.Insert(cells, 0, any(textCell(pattern)))
-	}
-	_ = t.rows.Row(cells...)
+	return textCell(timeText(ms))
 }
 
 func (t *Table) Close() error { return t.rows.Close() }
