@@ -3,16 +3,16 @@ package main
 // mergeMutants each drop one observation of a worker that tests --where.
 var mergeMutants = []mutant{
 	unmerged("FieldSeen", " || later.FieldSeen", ""),
-	unmerged("OperandSeen", " || later.OperandSeen", ""),
-	unmerged("FurtherSeen", " || later.FurtherSeen", ""),
-	unmerged("ArgumentSeen", " || later.ArgumentSeen", ""),
+	unmerged("OperandFieldSeen", " || later.OperandFieldSeen", ""),
+	unmerged("SecondFieldSeen", " || later.SecondFieldSeen", ""),
+	unmerged("ExpressionFieldSeen", " || later.ExpressionFieldSeen", ""),
 	unmerged("WidthsDiffer", " || later.WidthsDiffer", ""),
 	unmerged("RejectedNull", " || later.RejectedNull", ""),
 	unmerged("Filled", "+= later.Filled", "+= 0"),
 	unmerged("Numbers", "+= later.Numbers", "+= 0"),
-	unmerged("Raised", "+= later.Raised[caveat]", "+= 0"),
-	unmerged("Flagged", "seen.Flagged[caveat].Merge(later.Flagged[caveat])", ""),
-	unmerged("Selected", "seen.Selected[caveat].Merge(later.Selected[caveat])", ""),
+	unmerged("CountByDoubt", "+= later.CountByDoubt[doubt]", "+= 0"),
+	unmerged("Doubtful", "seen.Doubtful[doubt].Merge(later.Doubtful[doubt])", ""),
+	unmerged("RiskySelected", "seen.RiskySelected[doubt].Merge(later.RiskySelected[doubt])", ""),
 	unmerged("SelectedEmpty", "+= later.SelectedEmpty", "+= 0"),
 	unmerged("Matched", " || from.Matched", ""),
 	unmerged("BracketsMatched", " || from.BracketsMatched", ""),
@@ -20,15 +20,15 @@ var mergeMutants = []mutant{
 	unmerged("OtherMatch", ", from.OtherMatch", ""),
 	unmerged("SkippedSecrets", " || later.SkippedSecrets", ""),
 	unmerged("Whole", "o.Whole.merge(later.Whole)", ""),
-	unmerged("HasObject", " || later.Shapes.HasObject", ""),
-	unmerged("ArrayKey", ", later.Shapes.ArrayKey", ""),
+	unmerged("HasObject", " || later.Containers.HasObject", ""),
+	unmerged("ArrayKey", ", later.Containers.ArrayKey", ""),
 }
 
 // refusalMutants weaken the checks that stop del from selecting more than was meant.
 var refusalMutants = []mutant{
 	{
 		name: "where: objects are not empty values", promise: "del deletes only what was meant", file: "cmd/internal/query/eval/whole.go",
-		old: `seen.TakenForEmpty && !seen.MemberSeen`, new: `false`,
+		old: `seen.SelectedAsEmpty && !seen.MemberSeen`, new: `false`,
 		tests: "^TestObjectsAreNotEmptyValues$",
 	},
 	{
