@@ -37,10 +37,7 @@ func AppendAssigned(dst, doc []byte, assignments []Assignment) ([]byte, error) {
 	}
 	dst = append(dst, doc[:root.start]...)
 	dst, err = appendAssigned(dst, doc[root.start:root.end], "", assignments)
-	if err != nil {
-		return nil, err
-	}
-	return append(dst, doc[root.end:]...), nil
+	return append(dst, doc[root.end:]...), err
 }
 
 // appendAssigned appends value with the assignments applied. value is nil if it does not exist yet.

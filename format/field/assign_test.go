@@ -29,3 +29,11 @@ func TestAssignAgreesWithPut(t *testing.T) {
 		}
 	}
 }
+
+func TestAssignResultOnError(t *testing.T) {
+	assignments := []Assignment{{Field: "a.b", IsPath: true, Value: []byte("7")}}
+	got, err := AppendAssigned([]byte("x"), []byte("{\"a\":1}\n"), assignments)
+	if err == nil || string(got) != "\n" {
+		t.Errorf("AppendAssigned below a number = %q, %v, want the text after the object and an error", got, err)
+	}
+}
