@@ -22,8 +22,8 @@ import (
 
 // operandProblems returns a problem for each term that no value equals, if it has a misreading.
 func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
-	// After =, a term that no value equals selects nothing. After any other operator it selects
-	// keys by mistake, so del, edit and work must refuse.
+	// After =, a term that no value equals selects nothing. After any other operator it may
+	// select keys by mistake, so del, edit and work must refuse.
 	selectsOtherValues := test.IsNegated || test.Operator != "="
 	for _, term := range test.Terms {
 		if seen.Terms[term.ID].Matched {
