@@ -2,11 +2,20 @@ package engine
 
 import "time"
 
-// Passed is a lower bound on the real time. One clock cannot give such a bound, because it may be wrong. It takes two
-// commits whose clocks are at least a day apart.
+// Passed is a lower bound on the real time: a time that has certainly passed. Old history and
+// expired values are erased by this bound, and not by the clock, because erasing cannot be undone.
+// One clock cannot give such a bound, because it may be wrong. It takes two commits whose clocks
+// are at least a day apart. For example:
 //
-// A clock that is ahead for more than a day proves a time that has not come yet. So the bound is suspended as soon as a
-// commit contradicts it, and replaced if all commits contradict it for a day.
+//	commit at       Until          Seen
+//	Monday 9:00     none           Monday 9:00
+//	Monday 17:00    none           Monday 9:00
+//	Tuesday 10:00   Monday 9:00    Tuesday 10:00
+//	the year 2099   Tuesday 10:00  the year 2099   (one wrong clock does no harm)
+//
+// A clock that is ahead for more than a day proves a time that has not come yet. So the bound is
+// suspended as soon as a commit contradicts it, and replaced if all commits contradict it for a
+// day.
 type Passed struct {
 	Until int64 // the bound, in Unix milliseconds; 0: there is none
 	Seen  int64 // the time of a commit, which becomes the bound when another commit is a day later

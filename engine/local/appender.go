@@ -8,6 +8,7 @@ import (
 	"kvsh/engine/log"
 	"kvsh/engine/ospath"
 	"kvsh/engine/vfs"
+	"kvsh/engine/view"
 )
 
 // A fileAppender appends to a log in any file system. It writes the same bytes as the library tidwall/wal,
@@ -27,7 +28,7 @@ func openFileAppender(fsys vfs.FS) func(dir string, sync bool, segmentSize int64
 		if err != nil {
 			return nil, err
 		}
-		last := log.Position{Rev: firsts[len(firsts)-1] - 1, NoSum: true}
+		last := view.AfterRev(firsts[len(firsts)-1] - 1)
 		end, err := log.Scan(log.SegmentsIn(fsys, dir), firsts, last, nil, func(*log.Record, log.Position) error { return nil })
 		return &fileAppender{fsys, dir, sync, segmentSize, end}, err
 	}

@@ -172,7 +172,7 @@ func (c *txCore) eachChangedInBase(
 func (db *DB) changedSources(
 	ctx context.Context, base *view.Base, query *table.Query, window view.Window,
 ) ([]table.Source, error) {
-	// An unpacked snapshot has the number of the copy that was saved, but has written nothing.
+	// An unpacked snapshot has the copy ID of the database that was saved, but has written nothing.
 	if db.isUnpacked || base.VersionsToScan(window) < db.opts.sizes.longScan {
 		return base.ChangedSources(query, window)
 	}

@@ -34,7 +34,7 @@ func TestFullDiskOfExpiredKeys(t *testing.T) {
 	}
 }
 
-// After a purge of expired keys, a copy that still has them can be continued.
+// After Compact has erased expired keys, a copy that still has them can be continued.
 func TestPurgedSourceContinuesCopy(t *testing.T) {
 	l := newLife(t)
 	l.set("page", l.value(10, time.Hour))

@@ -41,10 +41,10 @@ func checkNoFileNamesJob(t *testing.T, dir string) {
 }
 
 func TestCompactErasesDeletedNames(t *testing.T) {
-	purge := CompactOptions{Keep: new(time.Duration)}
+	eraseAll := CompactOptions{Keep: new(time.Duration)}
 	for name, compact := range map[string]func(*DB) error{
-		"purge":       func(db *DB) error { return db.Compact(t.Context(), purge) },
-		"full disk":   func(db *DB) error { return db.compactFullDisk(t.Context(), purge) },
+		"purge":       func(db *DB) error { return db.Compact(t.Context(), eraseAll) },
+		"full disk":   func(db *DB) error { return db.compactFullDisk(t.Context(), eraseAll) },
 		"old history": func(db *DB) error { return db.Compact(t.Context(), CompactOptions{Keep: new(time.Second)}) },
 		"left by a purge of 1.9.0": func(db *DB) error {
 			dead := storedDeadRange(t, db)
@@ -53,7 +53,7 @@ func TestCompactErasesDeletedNames(t *testing.T) {
 				return nil
 			}
 			ctx := t.Context()
-			return errors.Join(db.Compact(ctx, purge), db.changeManifest(ctx, putBack), db.Compact(ctx, purge))
+			return errors.Join(db.Compact(ctx, eraseAll), db.changeManifest(ctx, putBack), db.Compact(ctx, eraseAll))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -34,7 +34,7 @@ type eraser struct {
 
 	// These findings go into the manifest of the copy.
 	erasures       []engine.Erasure
-	hasPlaceholder bool // whether one of the copied records was made up by a repair
+	hasPlaceholder bool // whether a copied record is a placeholder for one that a repair lost
 }
 
 // copyDatabase copies tables and records, and returns the manifest of the copy.
@@ -66,8 +66,9 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 	if err != nil {
 		return nil, err
 	}
-	man.SetPassed(tail.passed)
+	man.SetPassed(tail.provenTime)
 
+	// The checksum of the last record is unknown (NoSum) until copyRecords has rewritten it.
 	man.Flushed = log.Position{Rev: end.Rev, Stamp: end.Stamp, NoSum: true}
 	if end.Rev >= man.HistoryFrom {
 		err = e.copyRecords(from, man)

@@ -80,12 +80,12 @@ func TestCloseMakesUpForIdleFlush(t *testing.T) {
 	}
 }
 
-// A deferred fsync holds the turn while it waits for the write lock of another process.
-func TestIdleFlushStopsWaitingForTurn(t *testing.T) {
+// A deferred fsync holds commitMu while it waits for the write lock of another process.
+func TestIdleFlushStopsWaitingForCommitMu(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := openTest(t, filepath.Join(t.TempDir(), "t.kv"), Options{})
-		db.turn.Lock()
-		defer db.turn.Unlock()
+		db.commitMu.Lock()
+		defer db.commitMu.Unlock()
 		ctx, interrupt := context.WithCancel(t.Context())
 		result := make(chan error)
 		go func() { result <- db.Idle(ctx) }()

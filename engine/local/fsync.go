@@ -31,8 +31,8 @@ func (db *DB) syncOnTimer() {
 	if err == nil {
 		return
 	}
-	db.turn.Lock()
-	defer db.turn.Unlock()
+	db.commitMu.Lock()
+	defer db.commitMu.Unlock()
 	if !errors.Is(err, engine.ErrBusy) && !db.writer.syncErrorReported {
 		db.writer.syncErrorReported = true
 		db.opts.warn(fmt.Sprintf("sync the log: %v", err))
@@ -48,8 +48,8 @@ func (db *DB) syncNow() error {
 	}
 	// The commits are in the directory that is open, whatever its name is now. Forget has synced them in
 	// the new database before it removes this one, which looks damaged until it is gone.
-	db.turn.Lock()
-	defer db.turn.Unlock()
+	db.commitMu.Lock()
+	defer db.commitMu.Unlock()
 	err = db.syncReplacedLog(err)
 	isRemoved := errors.Is(err, fs.ErrNotExist) || (errors.Is(err, engine.ErrDamaged) && db.hasSuccessor())
 	if err != nil && !isRemoved {

@@ -51,12 +51,12 @@ func (db *DB) isBaseStale() bool {
 		return true
 	}
 
-	state, err := db.probeLog()
+	probe, err := db.probeLog()
 	if err != nil {
 		return true
 	}
-	if !state.hasExactMark() {
-		return state.fingerprint != db.lastFingerprint
+	if !probe.hasExactMark() {
+		return probe.fingerprint != db.lastFingerprint
 	}
-	return state.mark.Generation != db.base.Man.Generation
+	return probe.mark.Generation != db.base.Man.Generation
 }

@@ -112,8 +112,8 @@ func (i *Info) read(dir *vfs.Dir) error {
 	return nil
 }
 
-// ID returns the number of this copy of the database. A restored snapshot has another one. If the database does
-// not exist yet, ID creates it.
+// ID returns the copy ID: the number that tells this copy of the database from others. A restored
+// snapshot has another one. If the database does not exist yet, ID creates it.
 func (db *DB) ID(ctx context.Context) (uint64, error) {
 	db = db.active()
 	done, err := db.beginCall(ctx)

@@ -22,23 +22,23 @@ import (
 // A merge works in steps, in the order of the keys, so a commit does only a limited part of it however large the runs are.
 // Each step does one of three things:
 //
-//   - It writes the next range of keys to a new table, and marks these keys as moved in the old runs (see stepPlan).
-//   - It hands tables over to the new run as they are, if there is nothing to merge or drop in them.
+//   - It writes the next range of keys to a new table, and records that they have left the old runs (see stepPlan).
+//   - It moves tables to the new run as they are, if there is nothing to merge or drop in them.
 //   - It moves some versions of a key that has too many for one step to a run of their own (see splitKey).
 
 // A merger does one step of a merge.
 type merger struct {
 	db          *DB
 	base        *view.Base
-	state       *manifest.Merge
+	merge       *manifest.Merge // which runs are merged, and into which run
 	inputs      *view.Selection // the tables that are left to merge
 	retention   table.Retention // the same for planning the step and for writing it
 	maxBytes    int64           // limit for the bytes that the step writes
 	isSweep     bool            // the merge begins with this step, and it is a sweep
-	rewritesAll bool            // hand no table over, so that every block is read and verified
+	rewritesAll bool            // reuse no table, so that every block is read and verified
 }
 
-// maxTablesPerStep is how many tables a step may open in order to hand them over or drop them.
+// maxTablesPerStep is how many tables a step may open in order to reuse or drop them.
 const maxTablesPerStep = 64
 
 // mergeStep continues the merge in progress, or begins the next one. It writes about size bytes. cost is the work that was
@@ -50,8 +50,8 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 	}
 	defer base.Release()
 
-	step := func(state *manifest.Merge, isSweep bool) (int64, error) {
-		m := merger{db: db, base: base, state: state, maxBytes: size, isSweep: isSweep}
+	step := func(merge *manifest.Merge, isSweep bool) (int64, error) {
+		m := merger{db: db, base: base, merge: merge, maxBytes: size, isSweep: isSweep}
 		cost, err := m.step(ctx)
 		return max(cost, size/8, 1), err // replacing MANIFEST is work too
 	}
@@ -70,16 +70,17 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 	if tier := nextTierMerge(base.Man, &db.opts.sizes); tier != nil {
 		return step(tier, false)
 	}
-	unpack := nextUnpack(base)
-	if unpack != nil && err == nil {
-		return step(unpack, false)
+	decompression := nextDecompression(base)
+	if decompression != nil && err == nil {
+		return step(decompression, false)
 	}
 	return 0, err
 }
 
-// nextUnpack returns a merge of the run that has a compressed table, or nil. Older releases restored a snapshot by adopting
-// the file as it was. Everything else was written later, so only the table with the oldest revision has to be opened.
-func nextUnpack(base *view.Base) *manifest.Merge {
+// nextDecompression returns a merge of the run that has a compressed table, or nil. Older releases
+// restored a snapshot by adopting the file as it was. Everything else was written later, so only
+// the table with the oldest revision has to be opened.
+func nextDecompression(base *view.Base) *manifest.Merge {
 	all := base.SelectAll()
 	tables := tablesOf(all, func(x, y *manifest.TableLine) int { return cmp.Compare(x.MinRev, y.MinRev) })
 	if len(tables) == 0 {
@@ -95,16 +96,16 @@ func nextUnpack(base *view.Base) *manifest.Merge {
 // step does the next step of the merge, and returns its cost in bytes.
 func (m *merger) step(ctx context.Context) (cost int64, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
-	m.inputs = m.base.Select(m.state.Reads)
+	m.inputs = m.base.Select(m.merge.Reads)
 	m.retention = m.inputs.Retention(m.db.opts.now())
 	plan, err := m.planStep(ctx, nil)
 	switch {
 	case err != nil:
 		return 0, err
 	case plan.lastKey == nil && plan.reusable != nil:
-		return 0, m.handOver(ctx, plan.reusable)
-	case plan.lastKey == nil && plan.longKey != nil:
-		return m.splitKey(ctx, plan.longKey)
+		return 0, m.reuseTables(ctx, plan.reusable)
+	case plan.lastKey == nil && plan.hotKey != nil:
+		return m.splitKey(ctx, plan.hotKey)
 	}
 	step := manifest.MergeStep{UpTo: string(plan.lastKey)}
 	if plan.isEnd {
@@ -132,19 +133,19 @@ func (m *merger) write(ctx context.Context, src table.Source, step manifest.Merg
 func (m *merger) commit(ctx context.Context, step manifest.MergeStep, publish func() error) error {
 	return m.db.changeManifest(ctx, func(next *manifest.Manifest) error {
 		deadRange := next.DeadRange()
-		if err := next.AdvanceMerge(m.base.Man, m.state, step); err != nil {
+		if err := next.AdvanceMerge(m.base.Man, m.merge, step); err != nil {
 			return err
 		}
 		next.SetDeadRange(deadRange) // a merge keeps what readers find
 		if m.isSweep {
-			next.UpdateUpkeep(func(upkeep *manifest.Upkeep) { upkeep.SweptAt, upkeep.Trimmed = next.Passed().Seen, 0 })
+			next.UpdateUpkeep(func(status *manifest.Upkeep) { status.SweptAt, status.Trimmed = next.Passed().Seen, 0 })
 		}
 		return publish()
 	})
 }
 
-// handOver adds a table to the new run without rewriting it, and the reusable tables that follow it directly.
-func (m *merger) handOver(ctx context.Context, lazy *view.LazyTable) error {
+// reuseTables adds a table to the new run without rewriting it, and the reusable tables that follow it directly.
+func (m *merger) reuseTables(ctx context.Context, lazy *view.LazyTable) error {
 	var step manifest.MergeStep
 	for lazy != nil && len(step.Tables) < maxTablesPerStep {
 		step.Tables = append(step.Tables, lazy.Line)
@@ -245,7 +246,7 @@ type stepPlan struct {
 
 	// At most one of these says what follows the range.
 	isEnd    bool            // nothing
-	longKey  []byte          // a key whose versions are too much for one step
+	hotKey   []byte          // a key whose versions are too much for one step
 	reusable *view.LazyTable // a table that need not be rewritten
 }
 
@@ -303,7 +304,7 @@ func (p *stepPlanner) Next() bool {
 	}
 
 	if p.keyCost > 0 && p.keyCost+costOf(v) > p.merger.db.opts.sizes.mergeStep {
-		p.longKey = p.key
+		p.hotKey = p.key
 		return false
 	}
 	if p.lastKey != nil && p.cost() >= p.merger.maxBytes {
@@ -335,17 +336,18 @@ func (p *stepPlanner) findReusable() {
 	}
 }
 
-// A long key has more versions than one step of a merge may copy, like a large value that is overwritten often. A run has
-// all versions of a key in one table, so they cannot all go to the new run. Instead, each step takes the key out of some of
-// the old tables, and writes those versions to a run of their own. When the rest fits into one step, the merge goes on as usual.
-// The new runs are left alone until history no longer needs them.
+// A hot key has more versions than one step of a merge may copy, like a large value that is
+// overwritten often. A run has all versions of a key in one table, so they cannot all go to the new
+// run. Instead, each step takes the key out of some of the old tables, and writes those versions to
+// a run of their own. When the rest fits into one step, the merge goes on as usual. The new runs
+// are left alone until history no longer needs them.
 
-// isLongKeyRun reports whether a table is a full run of versions of one key. Merging it with others would gain nothing.
-func isLongKeyRun(line *manifest.TableLine, limits *sizes) bool {
+// isHotKeyRun reports whether a table is a full run of versions of one key. Merging it with others would gain nothing.
+func isHotKeyRun(line *manifest.TableLine, limits *sizes) bool {
 	return line.HasOneKey() && tableCost(line) >= limits.mergeStep/2
 }
 
-// splitKey moves a long key out of the oldest tables that have it. All earlier keys must have been merged.
+// splitKey moves a hot key out of the oldest tables that have it. All earlier keys must have been merged.
 func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err error) {
 	var oldest engine.Rev // the oldest version that history needs
 	v, ok, err := m.base.Get(ikey, m.base.Man.FirstReadable())
@@ -361,7 +363,8 @@ func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err err
 	step := manifest.MergeStep{UpTo: key}
 	var copied []uint64 // the tables in step.Only whose versions are still needed
 	for _, lazy := range tablesOf(m.inputs, func(a, b *manifest.TableLine) int { return cmp.Compare(a.MinRev, b.MinRev) }) {
-		if lazy.Line.First > key || lazy.Line.Lower >= key {
+		hasMovedOut := lazy.Line.Lower >= key
+		if lazy.Line.First > key || hasMovedOut {
 			continue
 		}
 		needed, err := neededCost(ctx, lazy, query, oldest)

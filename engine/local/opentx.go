@@ -221,8 +221,8 @@ func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position
 	}
 
 	err = db.eachWrite(ctx, after.Rev+1, start.Rev, func(r *log.Record, v *table.Version) error {
-		hasChecksums := r.Rev == after.Rev+1 && !after.NoSum && r.Prev != 0
-		if hasChecksums && r.Prev != after.Sum {
+		areChecksumsKnown := !after.NoSum && r.Prev != 0
+		if r.Rev == after.Rev+1 && areChecksumsKnown && r.Prev != after.Sum {
 			return errOtherState
 		}
 		if match(v.Key) {

@@ -12,11 +12,12 @@ import (
 	"kvsh/engine/view"
 )
 
-// repairSources returns the sources of the last repair, and adds the receiver if that repair has overtaken it.
+// repairSources returns the copies from which the last repair took data. It adds the receiver if
+// that repair has recovered a later state than the receiver has.
 //
-// A repair overtakes a receiver inside a gap in the log if it recovers a later state, as from a newer backup. The empty records in
-// the rest of the gap cannot deliver that state, so the receiver needs a full copy. Like a source, it has no current
-// value that was lost.
+// That matters if the receiver is inside a gap in the log, and the repair had a newer backup. The
+// empty records in the rest of the gap cannot deliver that state, so the receiver needs a full
+// copy. Like a source of the repair, it has no current value that was lost.
 func (s *sender) repairSources(ctx context.Context, base *view.Base, gaps []engine.Gap, receiverRev engine.Rev) ([]manifest.RepairSource, error) {
 	sources := base.Man.RepairSources()
 	isSource := slices.ContainsFunc(sources, func(source manifest.RepairSource) bool { return source.Rev == receiverRev })

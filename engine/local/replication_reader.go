@@ -190,7 +190,7 @@ func (f *fileEnds) ReadAt(b []byte, offset int64) (int, error) {
 // It returns 0 if there is none.
 func (f *fileEnds) senderKeep() time.Duration {
 	if f.size == senderInfoSize {
-		return time.Duration(binary.LittleEndian.Uint64(f.head[senderNumberSize:]))
+		return time.Duration(binary.LittleEndian.Uint64(f.head[senderIDSize:]))
 	}
 	t, err := table.OpenReader(io.NewSectionReader(f, 0, f.size), "snapshot")
 	if err != nil {
@@ -200,10 +200,10 @@ func (f *fileEnds) senderKeep() time.Duration {
 	return keepIn(backup.ManifestOf(&t.Info))
 }
 
-// senderNumber returns the number that a sender writes in place of a snapshot if it knows of the
-// copy.
-func (f *fileEnds) senderNumber() (number uint64, ok bool) {
-	if len(f.head) < senderNumberSize {
+// senderID returns the copy ID that a sender writes in place of a snapshot if it knows of the
+// receiver's copy.
+func (f *fileEnds) senderID() (copyID uint64, ok bool) {
+	if len(f.head) < senderIDSize {
 		return 0, false
 	}
 	return binary.LittleEndian.Uint64(f.head), true

@@ -24,16 +24,16 @@ import (
 // A sender that was rolled back in place, as by rsync or a disk snapshot, looks like one that has only moved on. So the keys
 // are compared too, before anything is removed.
 
-// settingBehind holds the replicaState of the replica that this one has replaced, if that was merely behind.
+// settingBehind holds the replicaIDAt of the replica that this one has replaced, if that was merely behind.
 const settingBehind = "replica.behind"
 
-// replicaState identifies a copy at one revision.
-func replicaState(man *manifest.Manifest, rev engine.Rev) string {
+// replicaIDAt identifies a copy at one revision.
+func replicaIDAt(man *manifest.Manifest, rev engine.Rev) string {
 	return fmt.Sprintf("%x.%x.%d", man.Ident.ID, man.Ident.Copy, rev)
 }
 
 // isMerelyBehind reports whether the sender of a snapshot has only moved on since it sent the replica old. A restore or a repair
-// gives the sender another copy number, and cp gives it another place. Then the replica may have data that exists nowhere else.
+// gives the sender another copy ID, and cp gives it another place. Then the replica may have data that exists nowhere else.
 func isMerelyBehind(old, snapshot *manifest.Manifest) bool {
 	sender := old.Setting(manifest.SettingSender, "")
 	return sender != "" && sender == snapshot.Setting(manifest.SettingSender, "")
@@ -42,8 +42,8 @@ func isMerelyBehind(old, snapshot *manifest.Manifest) bool {
 // removeOlderReplica removes the replica that the replaced one has recorded as merely behind. kept is the new path of the
 // replaced one. The new replica must be durable.
 func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
-	state := r.replacedMan.Setting(settingBehind, "")
-	if state == "" {
+	behindID := r.replacedMan.Setting(settingBehind, "")
+	if behindID == "" {
 		return
 	}
 
@@ -51,7 +51,7 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 	entries, _ := fsys.ReadDir(parent) // at worst, the older replica stays
 	for _, e := range entries {
 		path := ospath.Join(parent, e.Name())
-		if !e.IsDir() || !isKeptName(name, e.Name()) {
+		if !e.IsDir() || !isOldNameOf(name, e.Name()) {
 			continue
 		}
 
@@ -60,7 +60,7 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 			continue
 		}
 		info, err := dir.Stat(".")
-		isDisposable := err == nil && r.isDisposable(fsys, dir.SystemPath("."), state)
+		isDisposable := err == nil && r.isDisposable(fsys, dir.SystemPath("."), behindID)
 		dir.Release()
 		if !isDisposable {
 			continue
@@ -78,9 +78,9 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 	}
 }
 
-// isDisposable reports whether the directory at path holds nothing but a replica in the given state, which keeps history for a
-// limited time, and no longer than the sender.
-func (r *renewal) isDisposable(fsys vfs.FS, path, state string) bool {
+// isDisposable reports whether the directory at path holds nothing but the replica with behindID,
+// which keeps history for a limited time, and no longer than the sender.
+func (r *renewal) isDisposable(fsys vfs.FS, path, behindID string) bool {
 	man, err := manifest.Read(vfs.At(fsys, path))
 	if err != nil || !isReplica(man) {
 		return false
@@ -96,7 +96,7 @@ func (r *renewal) isDisposable(fsys vfs.FS, path, state string) bool {
 		return false
 	}
 	info, err := InfoOf(fsys, path)
-	return err == nil && replicaState(man, info.Rev) == state
+	return err == nil && replicaIDAt(man, info.Rev) == behindID
 }
 
 // isSuperseded reports whether the replica at the path newer accounts for every key of the one at older.
@@ -149,10 +149,11 @@ func accountsFor(newer, older engine.Tx) (bool, error) {
 	return lastMissing <= lastShared, nil
 }
 
-// isKeptName reports whether name is one that backup.Replace gives to the old database. base is the name of the database.
-func isKeptName(base, name string) bool {
-	ext := filepath.Ext(base)
-	suffix, hasStem := strings.CutPrefix(name, strings.TrimSuffix(base, ext))
+// isOldNameOf reports whether name is one that backup.Replace gives to a database that it has
+// replaced. For example, a.kv becomes a-old-20260102T150405Z.kv.
+func isOldNameOf(database, name string) bool {
+	ext := filepath.Ext(database)
+	suffix, hasStem := strings.CutPrefix(name, strings.TrimSuffix(database, ext))
 	suffix, hasExt := strings.CutSuffix(suffix, ext)
 	return hasStem && hasExt && regexp.MustCompile(`^-old-\d{8}T\d{6}Z(-\d+)?$`).MatchString(suffix)
 }

@@ -97,12 +97,12 @@ func (s *sender) skipExpiring(ctx context.Context, base *view.Base, newest engin
 	// Search only the oldest eighth: findHistory ends at the flushed revision.
 	oldest := base.Man.Clone()
 	oldest.Flushed.Rev = min(oldest.Flushed.Rev, eighth)
-	cut, err := s.db.findHistory(ctx, oldest, trimGoal{before: s.db.opts.now().Add(week - keep)})
+	trimPoint, err := s.db.findHistory(ctx, oldest, trimGoal{before: s.db.opts.now().Add(week - keep)})
 	if err != nil {
 		// These records are damaged or were just removed, so they cannot be sent.
 		return eighth
 	}
-	return cut.From - 1
+	return trimPoint.From - 1
 }
 
 // startBeyondGaps moves the start of the stream past the gaps of repairs, unless the receiver can
@@ -214,8 +214,8 @@ type snapshotWriter struct{ *sender }
 
 func (w snapshotWriter) Write(b []byte) (int, error) { return len(b), w.writePart(partSnapshot, b) }
 
-// writeSenderInfo writes the number of the sender and its history.keep, which an existing copy gets
-// in place of a snapshot.
+// writeSenderInfo writes the copy ID of the sender and its history.keep, which an existing copy
+// gets in place of a snapshot.
 func (s *sender) writeSenderInfo(base *view.Base) error {
 	content := encodeUint64s(s.db.identity.Copy, uint64(keepIn(base.Man)))
 	return s.writePart(partSnapshot, content)

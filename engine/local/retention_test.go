@@ -166,7 +166,7 @@ func (l *life) checkPast(states []fixture.State) {
 	}
 }
 
-// The versions of a long key are spread over several runs. Every state stays readable, and Compact removes the dead ones.
+// The versions of a hot key are spread over several runs. Every state stays readable, and Compact removes the dead ones.
 func TestLongKey(t *testing.T) {
 	l := newLife(t)
 	states := []fixture.State{{}}
@@ -191,7 +191,7 @@ func TestLongKey(t *testing.T) {
 }
 
 // Whatever the mix of long keys, imports, deletes and days, every revision in the history reads as it was committed.
-func TestLawUpkeepKeepsStates(t *testing.T) {
+func TestLawMaintenanceKeepsStates(t *testing.T) {
 	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t)
 		l.db.opts.sizes.mergeStep, l.db.opts.sizes.table, l.db.opts.sizes.minHistory = 8<<10, 8<<10, 100<<10
@@ -356,7 +356,7 @@ func (l *life) flushEach(all ...map[string]*fixture.Cell) {
 	}
 }
 
-// When a long key is split, the version that was current at the beginning of history stays.
+// When a hot key is split, the version that was current at the beginning of history stays.
 func TestLongKeyKeepsOldestState(t *testing.T) {
 	l := newLife(t)
 	for range 10 {

@@ -85,9 +85,9 @@ func (c *txCore) eachVersionOutsideState(ctx context.Context, f func(*table.Vers
 	retention := c.base.SelectAll().Retention(c.db.opts.now())
 	kept := table.Retained(table.Merge(sources, false), retention)
 
-	next, stop := iter.Pull2((&familyTx{txCore: c, ctx: ctx}).endedNotes)
+	next, stop := iter.Pull2((&familyTx{txCore: c, ctx: ctx}).pendingSyncMetadata)
 	defer stop()
-	notes := noteUpdater{next: next}
+	notes := syncMetadataUpdater{next: next}
 	step := progress.Begin(ctx, progress.Progress{Doing: "write the history", Total: c.base.Man.TableEntries()})
 	var previousKey []byte
 	n := 0

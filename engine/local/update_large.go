@@ -38,8 +38,8 @@ func (db *DB) UpdateLarge(
 	u := largeUpdate{db: db, compute: compute}
 	defer u.discard()
 	err = u.prepare(ctx, reader.txCore)
-	isOutrun := errors.Is(err, engine.ErrUnavailable) // other processes may merge tables faster than compute reads them
-	if err != nil && !isOutrun {
+	lostTables := errors.Is(err, engine.ErrUnavailable) // other processes may merge tables faster than compute reads them
+	if err != nil && !lostTables {
 		return engine.LoadResult{}, err
 	}
 	if err == nil && u.load.count == 0 {
@@ -50,7 +50,7 @@ func (db *DB) UpdateLarge(
 		return engine.LoadResult{}, err
 	}
 	rev, err := db.transact(ctx, func(core *txCore) (err error) {
-		isStale := isOutrun
+		isStale := lostTables
 		if !isStale {
 			isStale, err = db.isTouchedSince(ctx, core, reader.logEnd, func(ikey []byte) bool {
 				family, key := table.SplitKey(ikey)
@@ -76,7 +76,7 @@ func (db *DB) UpdateLarge(
 	return u.load.result, nil
 }
 
-// A largeUpdate is the state of one call of UpdateLarge.
+// A largeUpdate holds the prepared writes of one call of UpdateLarge.
 type largeUpdate struct {
 	db      *DB
 	compute func(engine.Tx) iter.Seq2[engine.Write, error]

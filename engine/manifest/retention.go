@@ -11,7 +11,7 @@ import (
 // the tables. Version 0.1.0 keeps it as it is.
 const settingPassed = "passed"
 
-// Passed returns which time has passed, as far as the commits in the tables prove it.
+// Passed returns the lower bound on the real time that the commits in the tables prove.
 func (m *Manifest) Passed() (p engine.Passed) {
 	_, _ = fmt.Sscanf(m.Setting(settingPassed, ""), "%d %d %d", &p.Until, &p.Seen, &p.Doubt) // without the setting, nothing is certain
 	return p
@@ -29,8 +29,9 @@ func (m *Manifest) SetPassed(p engine.Passed) {
 // settingPurged is a setting in MANIFEST that users do not see: the arguments of SetPurged. Older releases keep it as it is.
 const settingPurged = "purged"
 
-// SetPurged allows merges to erase the values that had expired at a time, even though the states up to the revision newest
-// included them when they were committed.
+// SetPurged records a purge, which is a compaction that keeps no history (compact --keep 0s). It
+// allows merges to erase the values that had expired at a time, even though the states up to the
+// revision newest included them when they were committed.
 func (m *Manifest) SetPurged(newest engine.Rev, at time.Time) {
 	m.Set(settingPurged, fmt.Sprintf("%d %d", newest, at.UnixMilli()))
 }
@@ -54,8 +55,10 @@ func (m *Manifest) ExpiryTime(rev engine.Rev, committed time.Time) time.Time {
 // settingUpkeep is a setting in MANIFEST that users do not see: the fields of an Upkeep. Older versions keep it as it is.
 const settingUpkeep = "upkeep"
 
-// Upkeep says which maintenance is due. It only decides when work is done. A wrong or missing value never changes what
-// readers find, or which versions may be removed.
+// Upkeep is the status of maintenance, that is, of trimming history and merging tables. For
+// example, Trimmed tells how much dead data a sweep (a merge of all runs) would drop. It only
+// decides when work is done. A wrong or missing value never changes what readers find, or which
+// versions may be removed.
 type Upkeep struct {
 	SweptAt  int64      // engine.Passed.Seen when the last merge of all runs began
 	Trimmed  int64      // bytes of history that were removed since then
@@ -63,7 +66,7 @@ type Upkeep struct {
 	Stalled  engine.Rev // maintenance has failed at this flushed revision, and waits for the next flush; 0: it has not
 }
 
-// Upkeep returns the state of maintenance.
+// Upkeep returns the status of maintenance.
 func (m *Manifest) Upkeep() (u Upkeep) {
 	if text := m.Setting(settingUpkeep, ""); text != "" {
 		_, _ = fmt.Sscanf(text, "%d %d %t %d", &u.SweptAt, &u.Trimmed, &u.Trimming, &u.Stalled) // any value is safe

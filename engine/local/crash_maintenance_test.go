@@ -15,7 +15,7 @@ import (
 	"kvsh/engine/vfs/crashfs"
 )
 
-// crashSweep lets days pass, so that commits flush, end segments, trim history and sweep. One table is handed over, one is
+// crashSweep lets days pass, so that commits flush, end segments, trim history and sweep. One table is reused, one is
 // dropped and one is rewritten.
 func crashSweep(c *crashRun) {
 	c.sizes.minHistory, c.sizes.table = 1<<20, 4<<10

@@ -8,11 +8,14 @@ import (
 	"kvsh/engine/table"
 )
 
-// Sync learns of a deleted or expired key from the history, and then records that in the key's
-// note. A snapshot may have no history, so it gets the notes that the next sync would write.
+// Package syncer keeps metadata about each key in the family SyncFamily. It learns of a deleted or
+// expired key from the history, and then records that in the sync metadata of the key. A snapshot
+// may have no history, so it gets the sync metadata that the next sync would write.
 
-// endedNotes is syncer.EndedNotes for iter.Pull2, whose goroutine has to catch its own faults.
-func (t *familyTx) endedNotes(yield func(engine.Write, error) bool) {
+// pendingSyncMetadata yields, in key order, the sync metadata that the next sync would write for
+// deleted and expired keys. It is meant for iter.Pull2, whose goroutine has to catch its own
+// faults.
+func (t *familyTx) pendingSyncMetadata(yield func(engine.Write, error) bool) {
 	err := t.runCatchingFaults(func(*txCore) error {
 		syncer.EndedNotes(t, t.db.identity.Copy^t.db.Location(), keepIn(t.base.Man))(yield)
 		return nil
@@ -22,16 +25,17 @@ func (t *familyTx) endedNotes(yield func(engine.Write, error) bool) {
 	}
 }
 
-// A noteUpdater merges the writes of syncer.EndedNotes into versions that arrive in key order.
-type noteUpdater struct {
+// A syncMetadataUpdater merges the writes of pendingSyncMetadata into versions that arrive in key
+// order.
+type syncMetadataUpdater struct {
 	next   func() (engine.Write, error, bool)
 	write  engine.Write // the latest result of next
 	isDone bool         // next has no more writes
 }
 
-// update returns v, or a copy with a new note. The copy keeps the revision and the stamp, by which
-// a repair recognizes the commit.
-func (u *noteUpdater) update(v *table.Version) (*table.Version, error) {
+// update returns v, or a copy with new sync metadata. The copy keeps the revision and the stamp, by
+// which a repair recognizes the commit.
+func (u *syncMetadataUpdater) update(v *table.Version) (*table.Version, error) {
 	if u.isDone || !bytes.HasPrefix(v.Key, []byte(SyncFamily+"\x00")) {
 		return v, nil
 	}

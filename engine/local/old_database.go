@@ -10,21 +10,22 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// warnIfRetired warns once if the path leads to the old database that a replacement has kept, without naming it. A bind mount
-// and a working directory follow a directory when it is renamed, so checkNotReplaced cannot tell. Only the current name of
-// the directory counts: once the user renames it or moves it back, it is a database like any other.
-func (w *writer) warnIfRetired(db *DB) {
-	if w.hasWarnedOfRetired || db.opts.FS != vfs.OS {
+// warnIfOldDatabase warns once if the path leads to the old database that a replacement has kept,
+// without naming it. A bind mount and a working directory follow a directory when it is renamed, so
+// checkNotReplaced cannot tell. Only the current name of the directory counts: once the user
+// renames it or moves it back, it is a database like any other.
+func (w *writer) warnIfOldDatabase(db *DB) {
+	if w.hasWarnedOfOldDatabase || db.opts.FS != vfs.OS {
 		return
 	}
 	name, advice := mountedName(db.path), "restart the container, or mount the database again"
 	if name == "" {
 		name, advice = workingName(db.path), "change to its directory again"
 	}
-	if !isRetiredName(name) || name == filepath.Base(db.path) {
+	if !isOldNameOfAny(name) || name == filepath.Base(db.path) {
 		return
 	}
-	w.hasWarnedOfRetired = true
+	w.hasWarnedOfOldDatabase = true
 	db.opts.warn(fmt.Sprintf("%q leads to %s, the old database that a restore or repair has replaced; to write to the new one, %s",
 		db.path, name, advice))
 }
@@ -42,8 +43,8 @@ func workingName(path string) string {
 	return filepath.Base(dir)
 }
 
-// isRetiredName is isKeptName for a database whose own name is not known.
-func isRetiredName(name string) bool {
+// isOldNameOfAny is isOldNameOf for a database whose own name is not known.
+func isOldNameOfAny(name string) bool {
 	end := strings.LastIndex(name, "-old-")
-	return end >= 0 && isKeptName(name[:end]+filepath.Ext(name), name)
+	return end >= 0 && isOldNameOf(name[:end]+filepath.Ext(name), name)
 }
