@@ -76,6 +76,10 @@ func TestRevFinder(t *testing.T) {
 		{"ahead, then behind", []float64{0, 9000, 10, 20, -500, 30}, 40, results{15: "3"}},
 		{"behind for days", []float64{100, 125, 150, 175, 200, 154, 179, 204, 277}, 278, results{130: "2", 190: "7 of 4-7", 260: "8"}},
 		{"a small correction after a pause", []float64{0, 1000.1, 1000}, 1001, results{500: "1", 999.95: "1 of 1-2"}},
+		{"the time shown twice", []float64{10, 11, 10.33}, 20, results{10.5: "3 of 1-3"}},
+		{"a correction near the time", []float64{10, 10.75, 10.58}, 20, results{10.5: "1 of 1-2"}},
+		{"a correction far from the time", []float64{10, 12.17, 12}, 20, results{10.5: "1"}},
+		{"a boot without a clock", []float64{10, 11, year1970, 12}, 20, results{10.5: "1"}},
 		{"one correction long ago", corrected, 2100, results{993.5: "994", 994.5: "995", 997.5: "1004 of 998-1004", 1500.5: "1507"}},
 	} {
 		stamps := stampsAt(0, test.clocks...)

@@ -32,3 +32,34 @@ func TestStampSeenAt(t *testing.T) {
 		t.Errorf("SeenAt(an hour earlier) = %v, want %v", stamp.SeenAt(now), now)
 	}
 }
+
+// The step to a held stamp encodes the lag of its clock, and never ends at a counter of 0.
+func TestStepOfHeldStamp(t *testing.T) {
+	ahead := time.UnixMilli(2e12)
+	saturated := 63*stampSetBack | Stamp(0).Next(ahead)
+	for _, test := range []struct {
+		counter, step Stamp
+		lag           time.Duration
+	}{
+		{0, 2, 0},
+		{0, 2, 59 * time.Second},
+		{0, 4, time.Minute},
+		{0, 68, 2 * time.Minute},
+		{65_534, 3, 0},
+		{65_532, 5, time.Minute},
+	} {
+		previous := saturated | test.counter
+		stamp := previous.Next(ahead.Add(-test.lag))
+		if stamp-previous != test.step {
+			t.Errorf("after the counter %d, a lag of %v is a step of %d, want %d", test.counter, test.lag, stamp-previous, test.step)
+		}
+		earliest, latest, known := stamp.clockRange(previous)
+		isOnTime := earliest == stamp && latest == stamp
+		if !known || isOnTime != (test.lag < time.Minute) {
+			t.Errorf("clockRange for a lag of %v = %v, %v, %t", test.lag, earliest.Time(), latest.Time(), known)
+		}
+	}
+	if _, _, known := (saturated + 1).clockRange(saturated); known {
+		t.Error("the step of an older release tells a lag")
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"kvsh/engine/vfs"
 )
 
 // createWithMode creates a file that is closed at the end of the test.
@@ -56,6 +58,40 @@ func TestKeepAccess(t *testing.T) {
 		check("same group", old, test.old)
 		if os.Geteuid() != 0 { // Root can set any group.
 			check("foreign group", inForeignGroup{old}, test.withoutGroup)
+		}
+	}
+}
+
+// A fixedGroupFile is a file whose group cannot be changed.
+type fixedGroupFile struct {
+	vfs.File
+	system *os.File
+}
+
+func (fixedGroupFile) Chown(_, _ int) error           { return fs.ErrPermission }
+func (f fixedGroupFile) Chmod(mode fs.FileMode) error { return f.system.Chmod(mode) }
+func (f fixedGroupFile) Fd() uintptr                  { return f.system.Fd() }
+
+// If a new file cannot get the group of MANIFEST, its own group gets no access.
+func TestShareWithoutGroup(t *testing.T) {
+	for _, test := range []struct {
+		model, want   fs.FileMode
+		locksOutGroup bool
+	}{
+		{0o600, 0o600, false}, {0o640, 0o600, true}, {0o666, 0o604, false},
+	} {
+		dir := t.TempDir()
+		_, model := createWithMode(t, filepath.Join(dir, File), test.model)
+		f, _ := createWithMode(t, filepath.Join(dir, "new"), 0o600)
+		stat := func(string) (fs.FileInfo, error) { return inForeignGroup{model}, nil }
+
+		locksOutGroup := Share(fixedGroupFile{vfs.NewFile(f), f}, dir, stat)
+		info, err := f.Stat()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if locksOutGroup != test.locksOutGroup || info.Mode() != test.want {
+			t.Errorf("Share(%v) = %t and gives %v, want %t and %v", test.model, locksOutGroup, info.Mode(), test.locksOutGroup, test.want)
 		}
 	}
 }
