@@ -3,89 +3,94 @@ package engine
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 )
 
-// All times in this file that are not a time.Time are in Unix milliseconds.
-const (
-	// clockSlack is how far a clock may go back unnoticed, as in Stamp.Next.
-	clockSlack = 60 * 1000
+// This file answers the question "which revision was current at 10:30?" although clocks can be
+// wrong. Each commit has a Stamp, which holds its date: the time that the writer's clock showed.
+// All dates and durations that are plain integers are in milliseconds, and dates count from 1970.
 
-	// unsetClock is the end of 1970. A clock that shows an earlier time has not been set since the machine booted.
-	unsetClock = 365 * day
-)
-
-// A RevFinder finds the revision that a time selects: the last one that is dated at or before it. It does not try to work
-// out which dates were true, so the answer can be off by as much as the clock was.
+// A RevFinder finds the revision that a time selects: the last one that is dated at or before it.
+// It does not try to work out which dates were true, so the answer can be off by as much as the
+// clock was. But it reports which other revisions could be meant if the clock was set back.
 //
-// Revisions that are dated before the database was created are skipped, such as those after a boot in 1970. Otherwise they
-// would hide all earlier revisions.
+// Call Add for the commits in order, and then Find. These are searches for 10:30:
 //
-// For example, this is a search for 10:30, in the evening of a day on which the clock was wrong twice:
+//	dates of revisions 1, 2, ...  result  candidates  why
+//	10:00  11:00                  1       1           The dates are in order.
+//	10:00  11:00  10:20           3       1 to 3      The clock has shown 10:30 twice.
+//	10:00  10:45  10:35           1       1 to 2      The clock was 10 minutes fast or more, so
+//	                                                  revision 2 may be from before 10:30.
+//	10:00  12:10  12:00           1       1           10 minutes cannot bring 12:00 near 10:30.
+//	10:00  11:00  1970   12:00    1       1           Revision 3 predates the database.
 //
-//	rev  date   match  what Add does
-//	1    10:00  1      replaceMatch takes each commit that is dated at or before 10:30.
-//	2    11:00  1      addLaterCommit notes that the clock has passed 10:30.
-//	3    10:20  3      The clock was set back, and shows 10:30 again. Revision 1 is kept as match.earlier.
-//	4    10:40  3      addLaterCommit again.
-//	5    1970   5      The machine has booted without a clock. skipPredating saves the match before it is replaced.
-//	6    12:00  3      The clock has jumped forward again, so skipPredating brings the saved match back.
-//
-// Find returns 3, and reports that the time could mean any revision from 1 to 3.
+// Revisions that are dated before the database was created are skipped, such as those after a boot
+// without a clock. Otherwise they would hide all earlier revisions.
 type RevFinder struct {
-	at, now int64
-	created int64 // commits that are dated earlier predate the database
+	at      int64 // the time that is searched for
+	now     int64 // the clock of the reader
+	created int64 // commits with an earlier date predate the database
 
-	last      Rev // the commit that was added last
+	// These describe the commit that was added last.
+	last      Rev
 	lastStamp Stamp
 	lastDate  int64
 
-	match   timeMatch
-	stretch predatingStretch // zero unless the last commit predates the database
+	match timeMatch
 
-	// mayBeAt is the last commit whose held stamp is too imprecise to tell on which side of the time it lies.
-	mayBeAt Rev
+	// predating is set while the added commits predate the database.
+	predating predatingCommits
+
+	// undecided is the last commit whose date is known only as a range that includes the time.
+	undecided Rev
 }
 
-// A timeMatch is the result of a search among the commits so far.
+// A timeMatch is the result of a search among the commits so far. A revision of 0 means none.
 type timeMatch struct {
-	rev  Rev // the last commit that is dated at or before the time; 0: none
+	// rev is the last commit that is dated at or before the time, and date is its date.
+	rev  Rev
 	date int64
 
-	nextDate int64 // the earliest date of the commits after rev; 0: there is none yet
+	// nextDate is the date of the commit after rev that counts as the first one after the time, or
+	// noDate if no commit has followed rev yet.
+	nextDate int64
 
-	earlier Rev // the match before the clock was set back and showed the time again; 0: none
-	later   Rev // the commits after rev and up to this one may have been made before the time; 0: none
+	// firstCandidate is the match from before the clock was set back and showed the time again.
+	firstCandidate Rev
+
+	// lastCandidate is the last commit that may have been made before the time, whatever its date.
+	lastCandidate Rev
 }
 
-// A predatingStretch is a sequence of commits that predate the database.
-type predatingStretch struct {
-	setBack     int64 // how far the clock went back at its start
-	matchBefore timeMatch
+const noDate = 0
+
+// predatingCommits are consecutive commits that predate the database.
+type predatingCommits struct {
+	setBack     int64     // how far the clock went back before the first of them
+	matchBefore timeMatch // the match at that point
 }
 
-// NewRevFinder starts a search for the time at, in a history that begins with the revision first and the stamp begin. now is
-// the clock of the reader.
+// NewRevFinder starts a search for the time at, in a history that begins with the revision first
+// and the stamp begin. now is the clock of the reader.
 func NewRevFinder(at, now time.Time, first Rev, begin Stamp) *RevFinder {
-	// The beginning of history stands in for the creation, which a store need not remember. Its own date may be a little off.
-	f := &RevFinder{at: at.UnixMilli(), now: now.UnixMilli(), created: max(begin.millis()-day, unsetClock)}
+	// The beginning of history stands in for the creation, which a store need not remember. Its own
+	// date may be a little off. A clock that shows 1970 has not been set since the machine booted.
+	const endOf1970 = 365 * day
+	created := max(begin.millis()-day, endOf1970)
+
+	f := &RevFinder{at: at.UnixMilli(), now: now.UnixMilli(), created: created}
 	f.Add(first, begin)
 	return f
 }
 
-// Add tells f the stamp of a later commit. The commits since the previous call may be left out if Needs allows it.
+// Add tells f the stamp of a later commit. The commits since the previous call may be left out if
+// Needs allows it.
 func (f *RevFinder) Add(rev Rev, stamp Stamp) {
-	date := stamp.millis()
-	if rev == f.last+1 && stamp.mayBeHeld() && f.lastStamp.isSaturated() {
-		earliest, latest, ok := stamp.clockRange(f.lastStamp)
-		if ok {
-			date = latest.millis()
-		}
-		if ok && earliest.millis() <= f.at && f.at < date {
-			f.mayBeAt = rev
-		}
+	earliestDate, date := f.dateRange(rev, stamp)
+	if f.isTimeBetween(earliestDate, date) {
+		f.undecided = rev
 	}
+
 	f.skipPredating(date)
 	if date <= f.at {
 		f.replaceMatch(rev, date)
@@ -95,72 +100,37 @@ func (f *RevFinder) Add(rev Rev, stamp Stamp) {
 	f.last, f.lastStamp, f.lastDate = rev, stamp, date
 }
 
-// Needs reports whether Add must be told of the commits between the last one and a later one with the stamp next.
+// Needs reports whether Add must be told of the commits between the last one and a later one with
+// the stamp next.
 func (f *RevFinder) Needs(next Stamp) bool {
-	includesTime := f.lastDate <= f.at && f.at < next.millis()
-	endsStretch := f.lastDate < f.created && next.millis() >= f.created
-	return includesTime || endsStretch || next.SetBackSince(f.lastStamp)
+	includesTime := f.isTimeBetween(f.lastDate, next.millis())
+	endsPredating := f.predates(f.lastDate) && !f.predates(next.millis())
+	return includesTime || endsPredating || next.SetBackSince(f.lastStamp)
 }
 
-// skipPredating takes back the matches among commits that predate the database, once the clock has jumped forward again. If
-// the clock instead runs on until it reaches the date of creation, that date was wrong, and the commits count.
-func (f *RevFinder) skipPredating(date int64) {
-	predates, didPredate := date < f.created, f.lastDate < f.created
-	switch {
-	case predates && !didPredate:
-		f.stretch = predatingStretch{setBack: f.lastDate - date, matchBefore: f.match}
-	case didPredate && !predates:
-		if f.stretch.setBack > 0 && date-f.lastDate >= f.stretch.setBack {
-			f.match = f.stretch.matchBefore
-		}
-		f.stretch = predatingStretch{}
-	}
-}
-
-// replaceMatch makes a commit the match. If a commit before it is dated after the time, the clock has shown that time twice.
-// Dates in the future do not count, unless the clock has also gone back past the previous match.
-func (f *RevFinder) replaceMatch(rev Rev, date int64) {
-	m := &f.match
-	earlier := m.earlier
-	hasLaterDate := m.nextDate != 0
-	if hasLaterDate && (m.nextDate <= f.now || date < m.date) {
-		earlier = cmp.Or(earlier, m.rev)
-	}
-	*m = timeMatch{rev: rev, date: date, earlier: earlier}
-}
-
-// addLaterCommit handles a commit that is dated after the time. If it is the one that follows the time most closely, but
-// other commits lie between it and the match, their dates are wrong, and they may have been made before the time.
-func (f *RevFinder) addLaterCommit(rev Rev, date int64) {
-	m := &f.match
-	isFirst := m.nextDate == 0
-	isCloser := date+clockSlack < m.nextDate
-	isNearSetBack := date-f.at <= f.lastDate-date
-	if isFirst || (isCloser && isNearSetBack) {
-		m.nextDate, m.later = date, rev-1
-	}
-}
-
-// Find returns the revision at the time, or 0 if the time is before the beginning of history. Call it after the newest
-// commit was added. If the clock was set back near the time, so that another revision may be meant, Find also calls the
-// function that was set by OnDoubtfulTime.
+// Find returns the revision at the time, or 0 if the time is before the beginning of history. Call
+// it after the newest commit was added. If the clock was set back near the time, so that another
+// revision may be meant, Find also calls the function that was set by OnDoubtfulTime.
 func (f *RevFinder) Find(ctx context.Context) Rev {
-	m := f.finalMatch()
-	first, last := cmp.Or(m.earlier, m.rev), max(m.rev, m.later, f.mayBeAt)
+	match := f.finalMatch()
+	firstCandidate := cmp.Or(match.firstCandidate, match.rev)
+	lastCandidate := max(match.rev, match.lastCandidate, f.undecided)
+
+	// The present is after every commit, even after one that is dated in the future.
 	isPresent := f.now-f.at < time.Second.Milliseconds()
-	if isPresent && last == f.last && f.mayBeAt != f.last {
-		return f.last // the present is after every commit, whatever its date
+	isNewestCandidate := lastCandidate == f.last && f.undecided != f.last
+	if isPresent && isNewestCandidate {
+		return f.last
 	}
-	if m.rev == 0 || first == last {
-		return m.rev
+
+	if match.rev != 0 && firstCandidate != lastCandidate {
+		reportAmbiguousTime(ctx, time.UnixMilli(f.at), firstCandidate, lastCandidate)
 	}
-	if report, ok := ctx.Value(ambiguousTimeKey{}).(func(*AmbiguousTimeError)); ok {
-		report(&AmbiguousTimeError{At: time.UnixMilli(f.at), First: first, Last: last})
-	}
-	return m.rev
+	return match.rev
 }
 
-// finalMatch returns the match if the clock of the reader counts as one more commit, which is after the time.
+// finalMatch returns the match if the clock of the reader counts as one more commit, which is after
+// the time. That reveals a clock that was set back after the newest commit.
 func (f *RevFinder) finalMatch() timeMatch {
 	end := *f
 	end.skipPredating(f.now)
@@ -168,32 +138,77 @@ func (f *RevFinder) finalMatch() timeMatch {
 	return end.match
 }
 
-// An AmbiguousTimeError means that a time may mean several revisions, because the clock was set back near it.
-type AmbiguousTimeError struct {
-	At          time.Time
-	First, Last Rev // the candidates, inclusive
-}
+func (f *RevFinder) isTimeBetween(from, before int64) bool { return from <= f.at && f.at < before }
 
-func (e *AmbiguousTimeError) Error() string {
-	candidates := fmt.Sprintf("any revision from %d to %d", e.First, e.Last)
-	if e.First+1 == e.Last {
-		candidates = fmt.Sprintf("revision %d or %d", e.First, e.Last)
+func (f *RevFinder) predates(date int64) bool { return date < f.created }
+
+// dateRange returns what the clock showed at a commit. Normally that is simply the time of its
+// stamp. But once the clock has been set back 63 times, stamps stop going back with it. Only the
+// difference from the stamp of the previous revision then tells the date, and only roughly.
+func (f *RevFinder) dateRange(rev Rev, stamp Stamp) (earliest, latest int64) {
+	if rev == f.last+1 {
+		if from, to, ok := stamp.clockRange(f.lastStamp); ok {
+			return from.millis(), to.millis()
+		}
 	}
-	return fmt.Sprintf("%s: %v, so that time could mean %s", e.At.Local().Format(time.DateTime), ErrAmbiguousTime, candidates)
+	return stamp.millis(), stamp.millis()
 }
 
-// Unwrap returns ErrAmbiguousTime.
-func (e *AmbiguousTimeError) Unwrap() error { return ErrAmbiguousTime }
+// skipPredating takes back the matches among commits that predate the database, once the clock has
+// jumped forward at least as far as it went back. If the clock instead runs on until it reaches the
+// date of creation, that date was wrong, and the commits count.
+func (f *RevFinder) skipPredating(date int64) {
+	isPredating, wasPredating := f.predates(date), f.predates(f.lastDate)
+	switch {
+	case isPredating && !wasPredating:
+		f.predating = predatingCommits{setBack: f.lastDate - date, matchBefore: f.match}
+	case wasPredating && !isPredating:
+		setBack, jump := f.predating.setBack, date-f.lastDate
+		if setBack > 0 && jump >= setBack {
+			f.match = f.predating.matchBefore
+		}
+		f.predating = predatingCommits{}
+	}
+}
 
-type ambiguousTimeError struct{}
+// replaceMatch handles a commit that is dated at or before the time.
+func (f *RevFinder) replaceMatch(rev Rev, date int64) {
+	old := f.match
+	f.match = timeMatch{rev: rev, date: date, firstCandidate: old.firstCandidate}
+	if old.nextDate == noDate {
+		return
+	}
 
-func (ambiguousTimeError) Error() string { return "the clock was set back" }
-func (ambiguousTimeError) Unwrap() error { return ErrUnsupported }
+	// The clock had already passed the time, so it has shown it twice, and the old match remains a
+	// candidate. A date in the reader's future is plainly wrong and proves nothing, unless the
+	// clock has also gone back past the old match.
+	wasPlausible := old.nextDate <= f.now
+	isBeforeOldMatch := date < old.date
+	if wasPlausible || isBeforeOldMatch {
+		f.match.firstCandidate = cmp.Or(old.firstCandidate, old.rev)
+	}
+}
 
-type ambiguousTimeKey struct{}
+// addLaterCommit handles a commit that is dated after the time.
+func (f *RevFinder) addLaterCommit(rev Rev, date int64) {
+	isFirstAfterMatch := f.match.nextDate == noDate
+	if isFirstAfterMatch || f.castsDoubtOnEarlierDates(date) {
+		f.match.nextDate, f.match.lastCandidate = date, rev-1
+	}
+}
 
-// OnDoubtfulTime returns a context in which a search by time calls report if the time may also mean another revision than
-// the result. A caller that is about to discard the revisions after the result should give up if some of them are candidates.
-func OnDoubtfulTime(ctx context.Context, report func(*AmbiguousTimeError)) context.Context {
-	return context.WithValue(ctx, ambiguousTimeKey{}, report)
+// castsDoubtOnEarlierDates reports whether the date of a commit shows that the commits between the
+// match and it may have been made before the time. The third and the fourth example at RevFinder
+// show both outcomes.
+func (f *RevFinder) castsDoubtOnEarlierDates(date int64) bool {
+	// Those commits came first, so if their dates are later, their clock was fast. Stamps ignore
+	// differences of up to a minute, and so does the search.
+	const tolerance = 60 * 1000
+	wereDatedTooLate := date+tolerance < f.match.nextDate
+
+	// The size of the correction is the only measure of the error. Without this limit, a small
+	// correction after a pause of a month would make that whole month ambiguous.
+	correction := f.lastDate - date
+	isNearCorrection := date-f.at <= correction
+	return wereDatedTooLate && isNearCorrection
 }

@@ -23,12 +23,22 @@ const Newest Rev = math.MaxUint64
 type Stamp uint64
 
 const (
-	stampTime    = 1<<42 - 1 // the latest time of a stamp, in milliseconds
-	stampSetBack = Stamp(1) << 58
+	counterBits = 16
+	timeBits    = 42
+
+	// stampTime is the latest time of a stamp, in milliseconds.
+	stampTime = 1<<timeBits - 1
+
+	// Adding stampSetBack to a stamp counts one more correction of the clock.
+	stampSetBack   = Stamp(1) << (timeBits + counterBits)
+	maxCorrections = 63
 )
 
 // millis returns the time of the stamp in Unix milliseconds.
-func (s Stamp) millis() int64 { return int64(s>>16) & stampTime }
+func (s Stamp) millis() int64 { return int64(s>>counterBits) & stampTime }
+
+// counter returns the lowest part of the stamp.
+func (s Stamp) counter() uint16 { return uint16(s) }
 
 // Time returns the time of the stamp with millisecond precision.
 func (s Stamp) Time() time.Time { return time.UnixMilli(s.millis()) }
@@ -41,63 +51,91 @@ func (s Stamp) Time() time.Time { return time.UnixMilli(s.millis()) }
 // step of its counter says how far behind the clock was.
 func (s Stamp) Next(now time.Time) Stamp {
 	ms := min(max(now.UnixMilli(), 0), stampTime)
-	times := s &^ (stampSetBack - 1)
-	switch back := s.millis() - ms; {
-	case back < 0:
-		return times | Stamp(ms)<<16
+	corrections := s &^ (stampSetBack - 1)
+	switch lag := s.millis() - ms; {
+	case lag < 0:
+		return corrections | Stamp(ms)<<counterBits
 	case s.isSaturated():
-		return s.held(back)
-	case back < time.Minute.Milliseconds():
+		return s.held(lag)
+	case lag < time.Minute.Milliseconds():
 		return s + 1
 	}
-	return (times + stampSetBack) | Stamp(ms)<<16
+	return (corrections + stampSetBack) | Stamp(ms)<<counterBits
 }
 
 // corrections returns how often the clock was set back, up to 63.
 func (s Stamp) corrections() Stamp { return s / stampSetBack }
 
 // isSaturated reports whether the stamp cannot count another correction of the clock.
-func (s Stamp) isSaturated() bool { return s.corrections() == 63 }
+func (s Stamp) isSaturated() bool { return s.corrections() == maxCorrections }
 
 // mayBeHeld reports whether the time of the stamp may be much later than the clock of its commit.
-func (s Stamp) mayBeHeld() bool { return s.isSaturated() && uint16(s) != 0 }
+func (s Stamp) mayBeHeld() bool { return s.isSaturated() && s.counter() != 0 }
 
-// The step from a saturated stamp to the next one in the same millisecond says how far the clock was behind. Older releases
-// always use a step of 1, which says nothing.
+// A held stamp cannot show the time of its clock. Instead, the step from the previous stamp encodes
+// the lag, which is how far the clock was behind. The scale is logarithmic, so that a lag of
+// decades fits into the counter:
+//
+//	step    lag
+//	1       unknown, because older releases always use this step
+//	2       less than a minute
+//	4       1 minute
+//	4 + 64  2 minutes
+//	4 + n   2^(n/64) minutes
+//
+// A counter of 0 would look like the time of a clock, so a step that would end there is 1 greater.
+// That is why the step 3 is not used for a longer lag.
 const (
-	stepOnTime       = 2  // less than a minute; the step of a longer lag is greater
+	stepOnTime       = 2
+	stepOneMinute    = 4
 	stepsPerDoubling = 64 // so a lag is known to about 1%
 	maxStep          = 2048
 )
 
 // held returns the stamp after s for a clock that is lag milliseconds behind it.
 func (s Stamp) held(lag int64) Stamp {
-	step := Stamp(stepOnTime)
-	if minutes := float64(lag) / float64(time.Minute.Milliseconds()); minutes >= 1 {
-		step += 2 + Stamp(stepsPerDoubling*math.Log2(minutes))
+	next := s + stepOfLag(lag)
+	if next.counter() == 0 {
+		next++
 	}
-	if uint16(s+step) == 0 { // that would look like the time of a clock
-		step++
-	}
-	return s + step
+	return next
 }
 
-// clockRange returns between which times the clock was for a stamp that may be held. previous is the stamp of the commit
-// before it.
+// stepOfLag encodes a lag in milliseconds, rounding down.
+func stepOfLag(lag int64) Stamp {
+	minutes := float64(lag) / float64(time.Minute.Milliseconds())
+	if minutes < 1 {
+		return stepOnTime
+	}
+	return stepOneMinute + Stamp(stepsPerDoubling*math.Log2(minutes))
+}
+
+// lagOfStep is the inverse of stepOfLag for lags of about a minute or more.
+func lagOfStep(step Stamp) int64 {
+	minutes := math.Exp2((float64(step) - stepOneMinute) / stepsPerDoubling)
+	return int64(minutes * float64(time.Minute.Milliseconds()))
+}
+
+// clockRange returns between which times the clock was if s is held. previous is the stamp of the
+// commit before it. known is false if s is not held, or does not tell its lag.
 func (s Stamp) clockRange(previous Stamp) (earliest, latest Stamp, known bool) {
+	if !s.mayBeHeld() || !previous.isSaturated() {
+		return 0, 0, false
+	}
 	step := s - previous
 	if step < stepOnTime || step > maxStep {
 		return 0, 0, false
 	}
-	if step <= stepOnTime+1 {
+	if step < stepOneMinute {
 		return s, s, true
 	}
-	behind := func(steps float64) Stamp {
-		lag := math.Exp2(steps/stepsPerDoubling) * float64(time.Minute.Milliseconds())
-		return Stamp(max(previous.millis()-int64(lag), 0)) << 16
+
+	// The exact step may be up to 1 greater, because it was rounded down, or 1 smaller, because held
+	// has avoided a counter of 0.
+	clockAt := func(step Stamp) Stamp {
+		return Stamp(max(previous.millis()-lagOfStep(step), 0)) << counterBits
 	}
-	steps := float64(step - stepOnTime - 2)
-	return behind(steps + 1), behind(steps - 1), true // held may have added a step
+	return clockAt(step + 1), clockAt(step - 1), true
 }
 
 // SetBackSince reports whether the clock may have been set back by a minute or more since an earlier commit. If not, the
