@@ -8,6 +8,16 @@ import (
 	"kvsh/engine/table"
 )
 
+// This file has the changes that flushes, merges and trims make to a Manifest. Its tables, each
+// described by a TableLine, are grouped into numbered runs, within which keys do not overlap.
+//
+// A merge moves the keys of some runs to a new run, in steps and in key order. A table whose first
+// keys have moved stays in its old run, and TableLine.Lower is then the last key that has moved.
+// Readers ignore the keys of the table up to that one.
+
+// noneMoved is the TableLine.Lower of a table that still has all of its keys.
+const noneMoved = ""
+
 // ErrManifestReplaced says that another process changed MANIFEST during a flush or merge. Usually
 // the lock on tables/ prevents that. Nothing is lost.
 var ErrManifestReplaced = engine.Errorf(engine.ErrBusy, "another process changed the database")
@@ -20,10 +30,16 @@ func (m *Manifest) Flush(from, end log.Position, bytes int64, tables []TableLine
 	}
 	m.Flushed = log.Position{Rev: end.Rev, Sum: end.Sum, NoSum: end.NoSum, Stamp: end.Stamp}
 	m.HistoryBytes += bytes
+
+	// The tables of one import form a run, and so do the tables with all other records. The field As
+	// tells them apart: it names the commit that has ingested a table, and is zero for the others.
+	var run uint64
 	for i, t := range tables {
-		if t.Run = m.NextRun(); i > 0 && t.As == tables[i-1].As {
-			t.Run-- // the tables of an import are one run, and so are those of all other records
+		beginsRun := i == 0 || t.As != tables[i-1].As
+		if beginsRun {
+			run = m.NextRun()
 		}
+		t.Run = run
 		m.Tables = append(m.Tables, t)
 	}
 	return nil
@@ -57,7 +73,7 @@ func (m *Merge) Reads(l *TableLine) bool { return slices.Contains(m.In, l.Run) }
 func (l *TableLine) HasOneKey() bool { return l.First == l.Last }
 
 // IsPartlyMoved reports whether a merge has moved some keys of the table to another one.
-func (l *TableLine) IsPartlyMoved() bool { return l.Lower != "" && l.Lower >= l.First }
+func (l *TableLine) IsPartlyMoved() bool { return l.Lower != noneMoved && l.Lower >= l.First }
 
 // A MergeStep says which versions a step of a merge has moved, and where they are now.
 type MergeStep struct {
@@ -66,20 +82,20 @@ type MergeStep struct {
 	Tables []TableLine // the tables that have them now
 }
 
-// AdvanceMerge adds the tables of a step, and marks their keys as moved in the old runs. It removes the tables whose keys
+// AdvanceMerge adds the tables of a step, and records that their keys have left the old runs. It removes the tables whose keys
 // have all moved, and ends the merge if none is left. seen is the manifest from which the step was made.
-func (m *Manifest) AdvanceMerge(seen *Manifest, state *Merge, step MergeStep) error {
+func (m *Manifest) AdvanceMerge(seen *Manifest, merge *Merge, step MergeStep) error {
 	if m.Flushed.Rev < seen.Flushed.Rev || !sameMerge(m, seen) {
 		return ErrManifestReplaced
 	}
 
-	m.Merge = state
-	run, upTo := state.Out, step.UpTo
+	m.Merge = merge
+	run, upTo := merge.Out, step.UpTo
 	if step.Only != nil {
 		run = m.NextRun()
 	}
 	isSource := func(t *TableLine) bool {
-		return state.Reads(t) && t.First <= upTo && (step.Only == nil || slices.Contains(step.Only, t.Ref.ID))
+		return merge.Reads(t) && t.First <= upTo && (step.Only == nil || slices.Contains(step.Only, t.Ref.ID))
 	}
 
 	m.Tables = slices.DeleteFunc(m.Tables, func(t TableLine) bool { return isSource(&t) && t.Last <= upTo })
@@ -90,10 +106,10 @@ func (m *Manifest) AdvanceMerge(seen *Manifest, state *Merge, step MergeStep) er
 	}
 
 	for _, t := range step.Tables {
-		t.Run, t.Lower = run, ""
+		t.Run, t.Lower = run, noneMoved
 		m.Tables = append(m.Tables, t)
 	}
-	if !slices.ContainsFunc(m.Tables, func(t TableLine) bool { return state.Reads(&t) }) {
+	if !slices.ContainsFunc(m.Tables, func(t TableLine) bool { return merge.Reads(&t) }) {
 		m.Merge = nil
 	}
 	return nil
@@ -133,7 +149,7 @@ func sameMerge(m, seen *Manifest) bool {
 	return true
 }
 
-// A HistoryCut says how much history to delete.
+// A HistoryCut is the point up to which old history is to be deleted.
 type HistoryCut struct {
 	From  engine.Rev   // the first revision to keep
 	Stamp engine.Stamp // of the revision before From
