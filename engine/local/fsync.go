@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"time"
 
 	"kvsh/engine"
@@ -16,157 +15,164 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// If the setting fsync is not "always", commits are synced later: a second later with "interval", and by the next
-// change of the settings or merge of tables in any case.
+// This file makes commits durable after they have returned. The setting fsync says when:
+//
+//	always    each commit syncs its own record, so nothing is deferred
+//	interval  a timer syncs the log a second later, or Close does if it comes first
+//	never     the log is synced only by maintenance, such as a flush, and if a setting changes
+//
+// The log consists of files called segments. The file MARK says where the log ends (mark.Pos) and
+// up to which revision it is on the disk (mark.Durable). DB.writer holds the open log and a copy of
+// MARK. It is guarded by DB.commitMu, and the write lock keeps other processes out of the files.
 
-// syncOnTimer runs when the timer ends. After an error, it tries again later. It reports the first one, unless only another
-// process holds the lock for too long.
-func (db *DB) syncOnTimer() {
+// syncInterval is how long a commit stays unsynced if the setting fsync is "interval".
+const syncInterval = time.Second
+
+// A syncStatus is the part of a writer that tracks what remains to be synced.
+type syncStatus struct {
+	// syncsEachCommit means that appending to the log also syncs it.
+	syncsEachCommit bool
+
+	// hasDeferredSync means that this DB has made commits that are not synced yet.
+	hasDeferredSync bool
+
+	// mustCopySegments means that the log already had unsynced records when it was opened. An
+	// earlier fsync may have failed on them, and Linux reports such a failure only once. So another
+	// fsync would prove nothing, and recovery.MakeDurable has to write the segments to new files.
+	mustCopySegments bool
+
+	// syncTimer calls syncFunc, which is DB.onSyncTimer. It is nil unless a sync is scheduled.
+	syncTimer *time.Timer
+	syncFunc  func()
+
+	// syncErrorReported means that the user knows that the scheduled sync keeps failing.
+	syncErrorReported bool
+}
+
+// initSyncStatus decides how to sync a log that is about to be opened. The caller holds the write
+// lock.
+func (db *DB) initSyncStatus() error {
+	w := &db.writer
+
+	// A replica ignores the setting, because it tells its sender that each commit is durable.
+	w.syncsEachCommit = w.fsyncSetting() == setting.Always || isReplica(w.man)
+	w.mustCopySegments = durableRev(&w.mark, w.man) < w.mark.Pos.Rev
+
+	// After its own fsync, the next commit would declare the earlier records durable too.
+	if w.mustCopySegments && w.syncsEachCommit {
+		return db.syncLog()
+	}
+	return nil
+}
+
+func (w *writer) fsyncSetting() string { return w.man.Setting(setting.Fsync, setting.Always) }
+
+// durableRev returns the newest revision that is known to be on the disk, in the log or in a table.
+func durableRev(mark *log.Mark, man *manifest.Manifest) engine.Rev {
+	return max(mark.Durable, man.Flushed.Rev)
+}
+
+// deferSync records that a commit was not synced, and starts the timer if the setting asks for it.
+func (w *writer) deferSync() {
+	w.hasDeferredSync = true
+	if w.syncTimer == nil && w.fsyncSetting() == setting.Interval {
+		w.syncTimer = time.AfterFunc(syncInterval, w.syncFunc)
+	}
+}
+
+// onSyncTimer runs the deferred sync, and schedules another attempt if that fails. It warns of the
+// first failure only, and not at all if another process merely holds the write lock for too long.
+func (db *DB) onSyncTimer() {
 	done, err := db.beginCall(context.Background())
 	if err != nil {
-		return // Close has synced
+		// The DB is closed, and Close does the sync.
+		return
 	}
 	defer done()
-	err = db.syncNow()
+
+	err = db.runDeferredSync()
 	if err == nil {
 		return
 	}
+
 	db.commitMu.Lock()
 	defer db.commitMu.Unlock()
 	if !errors.Is(err, engine.ErrBusy) && !db.writer.syncErrorReported {
 		db.writer.syncErrorReported = true
 		db.opts.warn(fmt.Sprintf("sync the log: %v", err))
 	}
-	db.writer.syncTimer.Reset(syncEvery)
+	db.writer.syncTimer.Reset(syncInterval)
 }
 
-// syncNow syncs the commits that are not on disk yet.
-func (db *DB) syncNow() error {
+// runDeferredSync takes the locks, and syncs the commits that are not on the disk yet.
+func (db *DB) runDeferredSync() error {
 	err := db.withWriteLock(context.Background(), db.syncDeferredCommits)
-	if !errors.Is(err, engine.ErrReplaced) {
-		return err
+	if errors.Is(err, engine.ErrReplaced) {
+		// The directory was renamed or removed, which fsync_replaced.go deals with.
+		return db.finishAfterReplacement(err)
 	}
-	// The commits are in the directory that is open, whatever its name is now. Forget has synced them in
-	// the new database before it removes this one, which looks damaged until it is gone.
-	db.commitMu.Lock()
-	defer db.commitMu.Unlock()
-	err = db.syncReplacedLog(err)
-	isRemoved := errors.Is(err, fs.ErrNotExist) || (errors.Is(err, engine.ErrDamaged) && db.hasSuccessor())
-	if err != nil && !isRemoved {
-		return err
-	}
-	db.writer.syncTimer = nil
-	return nil
+	return err
 }
 
-// syncReplacedLog is syncLog for a directory that was renamed or removed. replaced is the error that says so.
-func (db *DB) syncReplacedLog(replaced error) error {
-	info, err := db.dir.Stat(".")
-	if err == nil && !vfs.SameFile(info, db.dirInfo) && db.hasSuccessor() {
-		return nil // vfs.Dir.Hold does nothing on some systems, so db.dir is the new database
-	}
-	if !db.writer.hasUnsyncedRecords {
-		return db.syncLog()
-	}
-	// The segments must be copied. So others must not write meanwhile, and it matters what they have done.
-	db.writer.closeLog()
-	if err := db.writer.lock.Take(context.Background(), db.dir, db.opts.wait()); err != nil {
-		return err
-	}
-	defer db.writer.lock.Release()
-	info, err = db.dir.Stat(".")
-	if err != nil || !vfs.SameFile(info, db.dirInfo) { // vfs.Dir.Hold does nothing on some systems
-		return errors.Join(replaced, err)
-	}
-	found, err := recovery.Recover(db.dir, db.boot, db.opts.now(), db.opts.notify)
-	if err != nil {
-		return err
-	}
-	if !found.Man.Ident.Is(&db.identity) { // somebody has copied other files into the directory
-		return replaced
-	}
-	return recovery.MakeDurable(db.dir, max(found.Mark.Durable, found.Man.Flushed.Rev), found.End)
-}
-
-// hasSuccessor reports whether db.path holds a database that forget, repair or restore has put in the place of this one
-// after its last commit. The new database was synced before it got its name, so no commit is left to sync.
-func (db *DB) hasSuccessor() bool {
-	man, err := manifest.Read(vfs.At(db.opts.FS, db.path))
-	if err != nil {
-		return false
-	}
-	isReplacement := !man.Ident.Is(&db.identity) && man.Ident.Source() == db.identity.Source()
-	hasAllCommits := man.Flushed.Rev >= db.writer.mark.Pos.Rev
-	return isReplacement && hasAllCommits
-}
-
-// syncDeferredCommits syncs the commits that are not on disk yet, and writes to MARK that they are. The
-// caller holds the write lock.
+// syncDeferredCommits is the part of runDeferredSync that runs under the write lock. It records the
+// sync in MARK. After that, the next commit has to start a new timer.
 func (db *DB) syncDeferredCommits() error {
-	if db.writer.hasDeferredSync {
+	w := &db.writer
+	if w.hasDeferredSync {
 		if err := db.syncLog(); err != nil {
 			return err
 		}
-		if err := log.WriteMark(db.dir, &db.writer.markFile, &db.writer.mark); err != nil {
+		if err := log.WriteMark(db.dir, &w.markFile, &w.mark); err != nil {
 			return err
 		}
 	}
-	db.writer.syncTimer, db.writer.syncErrorReported = nil, false
+	w.syncTimer, w.syncErrorReported = nil, false
 	return nil
 }
 
-// syncEvery is the time between syncs if the setting fsync is "interval".
-const syncEvery = time.Second
-
-// syncLater starts the timer if the setting fsync is "interval".
-func (w *writer) syncLater() {
-	if w.syncTimer != nil || w.man.Setting(setting.Fsync, setting.Always) != setting.Interval {
-		return
-	}
-	w.syncTimer = time.AfterFunc(syncEvery, w.syncFunc)
-}
-
-// syncLog syncs all records of the log, even if other processes wrote them, and updates db.writer.mark.
-// The caller holds the write lock and writes MARK. After an error, the next write opens the log again,
-// and the next syncLog copies the segments.
-func (db *DB) syncLog() error {
-	w := &db.writer
-	var err error
-	if w.hasUnsyncedRecords {
-		w.closeLog() // it has the old files open
-		err = recovery.MakeDurable(db.dir, max(w.mark.Durable, w.man.Flushed.Rev), w.mark.Pos)
-	} else {
-		err = db.syncSegments()
-	}
-	if err != nil {
-		w.closeLog()
-		return err
-	}
-	w.hasDeferredSync, w.hasUnsyncedRecords = false, false
-	w.mark.Durable, w.mark.SyncedAt = w.mark.Pos.Rev, db.opts.now().UnixMilli()
-	return nil
-}
-
-// syncSegments syncs the segments of the log and their names.
-func (db *DB) syncSegments() error {
-	firsts, _, err := log.ListSegments(db.dir, log.Dir)
-	if err != nil {
-		return err
-	}
-	for _, first := range firsts {
-		if err := vfs.SyncFile(db.dir, ospath.Join(log.Dir, log.SegmentName(first))); err != nil {
-			return err
-		}
-	}
-	return log.SyncDirs(db.dir)
-}
-
-// ensureLogSynced syncs the log if the setting fsync is not "always". It must run before MANIFEST
-// says up to which revision the log is flushed. Otherwise a power failure could leave a log that ends
+// ensureLogSynced syncs the log, unless every commit does that. It must run before MANIFEST says up
+// to which revision the log is flushed. Otherwise a power failure could leave a log that ends
 // before that revision, which looks like damage.
 func (db *DB) ensureLogSynced() error {
 	if db.writer.syncsEachCommit {
 		return nil
 	}
 	return db.syncLog()
+}
+
+// syncLog makes all records of the log durable, even if other processes wrote them. The caller
+// holds the write lock, and writes the updated db.writer.mark to MARK.
+func (db *DB) syncLog() error {
+	w := &db.writer
+	var err error
+	if w.mustCopySegments {
+		// The open log would go on writing to the files that the copies replace.
+		w.closeLog()
+		err = recovery.MakeDurable(db.dir, durableRev(&w.mark, w.man), w.mark.Pos)
+	} else {
+		err = fsyncSegments(db.dir)
+	}
+	if err != nil {
+		// The next write opens the log again, finds the unsynced records, and sets mustCopySegments.
+		w.closeLog()
+		return err
+	}
+
+	w.hasDeferredSync, w.mustCopySegments = false, false
+	w.mark.Durable, w.mark.SyncedAt = w.mark.Pos.Rev, db.opts.now().UnixMilli()
+	return nil
+}
+
+// fsyncSegments calls fsync for each segment of the log, and for the folders with their names.
+func fsyncSegments(dir *vfs.Dir) error {
+	firstRevs, _, err := log.ListSegments(dir, log.Dir)
+	if err != nil {
+		return err
+	}
+	for _, first := range firstRevs {
+		if err := vfs.SyncFile(dir, ospath.Join(log.Dir, log.SegmentName(first))); err != nil {
+			return err
+		}
+	}
+	return log.SyncDirs(dir)
 }

@@ -59,7 +59,7 @@ func TestLookupsInSequence(t *testing.T) {
 						}
 					}
 				}
-				joined = tx.(*familyTx).sequences[0].steps > 0
+				joined = tx.(*familyTx).sequences.user.join.steps > 0
 				return nil
 			})
 			if err != nil {

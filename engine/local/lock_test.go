@@ -132,12 +132,12 @@ func TestSyncDueWhileLocked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db.syncOnTimer()
+	db.onSyncTimer()
 	unlock()
 	if db.writer.syncTimer == nil || !db.writer.syncTimer.Stop() {
 		t.Error("the sync is not tried again")
 	}
-	if db.syncOnTimer(); db.writer.hasDeferredSync {
+	if db.onSyncTimer(); db.writer.hasDeferredSync {
 		t.Error("the log is not synced")
 	}
 }

@@ -84,7 +84,7 @@ func TestLossIsAWarning(t *testing.T) {
 			must(t, db.SetSetting(t.Context(), setting.Fsync, setting.Interval), fixture.Set(t.Context(), db, "a"))
 			db.writer.syncTimer.Stop()
 			fsys.FailSync = func(string) bool { return true }
-			db.syncOnTimer()
+			db.onSyncTimer()
 			db.writer.syncTimer.Stop()
 			fsys.FailSync = nil
 		},

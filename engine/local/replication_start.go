@@ -94,10 +94,11 @@ func (s *sender) skipExpiring(ctx context.Context, base *view.Base, newest engin
 		return eighth
 	}
 
-	// Search only the oldest eighth: findHistory ends at the flushed revision.
+	// Search only the oldest eighth: findTrimPoint ends at the flushed revision.
 	oldest := base.Man.Clone()
 	oldest.Flushed.Rev = min(oldest.Flushed.Rev, eighth)
-	trimPoint, err := s.db.findHistory(ctx, oldest, trimGoal{before: s.db.opts.now().Add(week - keep)})
+	goal := trimGoal{before: s.db.opts.now().Add(week - keep)}
+	trimPoint, err := s.db.findTrimPoint(ctx, oldest, goal, noWorkLimit)
 	if err != nil {
 		// These records are damaged or were just removed, so they cannot be sent.
 		return eighth

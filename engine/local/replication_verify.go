@@ -14,71 +14,110 @@ import (
 	"kvsh/engine/view"
 )
 
-// A repair may lose keys without a revision that shows it. So Send and Receive compare the contents too, once for each pair of
-// databases. A repair gives a database another copy ID.
+// A repair may lose keys without a revision that shows it. So Send and Receive compare the contents
+// too, once for each pair of databases. A repair gives a database another copy ID, and so makes a
+// new pair. The sender writes a stateDigest, and the applier, which commits the stream to the copy,
+// checks it.
 
 // settingCompared names the sender and the copy whose contents were last found to be equal.
 const settingCompared = "replica.compared"
 
-func comparedPair(from uint64, db *DB) string {
-	return fmt.Sprintf("%016x-%016x", from, db.identity.Copy)
+// A stateDigest identifies the contents of the sender at one revision. In the stream, the fields
+// come in this order, and the three integers have 8 bytes each, little-endian.
+type stateDigest struct {
+	senderID uint64 // the copy ID of the sender
+	rev      engine.Rev
+	unixNano int64 // the time that decides which keys have expired
+	sum      history.Digest
 }
 
-// digestAt returns the digest of a revision, and the time that has decided which keys have expired. That is the time of the
-// revision, or notBefore if that is later.
-func (db *DB) digestAt(ctx context.Context, rev engine.Rev, notBefore time.Time) (d history.Digest, at int64, err error) {
+func (d *stateDigest) encode() []byte {
+	return append(encodeUint64s(d.senderID, uint64(d.rev), uint64(d.unixNano)), d.sum[:]...)
+}
+
+func decodeStateDigest(content []byte) (stateDigest, error) {
+	const senderIDAt, revAt, timeAt, sumAt = 0, 8, 16, 24
+	if len(content) != sumAt+len(history.Digest{}) {
+		return stateDigest{}, ErrStream
+	}
+	le := binary.LittleEndian
+	return stateDigest{
+		senderID: le.Uint64(content[senderIDAt:]),
+		rev:      engine.Rev(le.Uint64(content[revAt:])),
+		unixNano: int64(le.Uint64(content[timeAt:])),
+		sum:      history.Digest(content[sumAt:]),
+	}, nil
+}
+
+// digestAt returns the digest of a revision, and the time that has decided which keys have expired.
+// That is the time of the revision, or notBefore if that is later.
+func (db *DB) digestAt(ctx context.Context, rev engine.Rev, notBefore time.Time) (d history.Digest, unixNano int64, err error) {
 	err = db.ViewAt(ctx, rev, func(tx engine.Tx) error {
 		if notBefore.After(tx.Now()) {
 			tx.(*familyTx).now = notBefore
 		}
-		at = tx.Now().UnixNano()
+		unixNano = tx.Now().UnixNano()
 		d, _, err = history.Hash(tx)
 		return err
 	})
-	return d, at, err
+	return d, unixNano, err
+}
+
+// pairWith returns the value of settingCompared for this copy and a sender.
+func (a *applier) pairWith(senderID uint64) string {
+	return fmt.Sprintf("%016x-%016x", senderID, a.db.identity.Copy)
+}
+
+// wasComparedWith reports whether the copy was already found to be equal to a sender.
+func (a *applier) wasComparedWith(senderID uint64) bool {
+	// The writer of a new copy has no manifest until its first write.
+	man := a.db.writer.man
+	return man != nil && man.Setting(settingCompared, "") == a.pairWith(senderID)
 }
 
 // requestDigest asks for a digest, unless the copy was already compared with that sender.
-func (a *applier) requestDigest(from uint64) error {
-	a.awaitsDigest = a.db.writer.man.Setting(settingCompared, "") != comparedPair(from, a.db)
+func (a *applier) requestDigest(senderID uint64) error {
+	a.awaitsDigest = !a.wasComparedWith(senderID)
 	if !a.awaitsDigest {
 		return nil
 	}
 	return writeAnswer(a.answers, digestRequest)
 }
 
-// checkDigest compares the copy with a digest. If the copy no longer has that state, or other keys had expired then, that
-// must wait for the next time.
+// checkDigest compares the copy with an encoded stateDigest, and records it if they are equal. It
+// is no error if they cannot be compared. Nothing is recorded then, so the next stream tries again.
 func (a *applier) checkDigest(ctx context.Context, content []byte) error {
 	a.awaitsDigest = false
-	if len(content) == 0 {
+	senderLacksState := len(content) == 0
+	if senderLacksState {
 		return nil
 	}
-	if len(content) != 24+len(history.Digest{}) {
-		return ErrStream
-	}
-
-	le := binary.LittleEndian
-	pair := comparedPair(le.Uint64(content), a.db)
-	man := a.db.writer.man // nil until the first write of a new copy
-	if man != nil && man.Setting(settingCompared, "") == pair {
-		return nil
-	}
-
-	senderAt := int64(le.Uint64(content[16:]))
-	ownDigest, at, err := a.db.digestAt(ctx, engine.Rev(le.Uint64(content[8:])), time.Unix(0, senderAt))
-	if errors.Is(err, engine.ErrHistoryGone) {
-		return nil
-	}
-	if err != nil || at != senderAt {
+	sent, err := decodeStateDigest(content)
+	if err != nil {
 		return err
 	}
-	if ownDigest != history.Digest(content[24:]) {
-		return fmt.Errorf("%s does not have the same keys and values, as after a repair with loss: %w", a.path, ErrNewCopy)
+	if a.wasComparedWith(sent.senderID) {
+		return nil
 	}
 
+	ownSum, ownTime, err := a.db.digestAt(ctx, sent.rev, time.Unix(0, sent.unixNano))
+	copyLacksState := errors.Is(err, engine.ErrHistoryGone)
+	if copyLacksState {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	otherKeysMayHaveExpired := ownTime != sent.unixNano
+	if otherKeysMayHaveExpired {
+		return nil
+	}
+
+	if ownSum != sent.sum {
+		return fmt.Errorf("%s does not have the same keys and values, as after a repair with loss: %w", a.path, ErrNewCopy)
+	}
 	return a.db.changeManifest(ctx, func(next *manifest.Manifest) error {
-		next.Set(settingCompared, pair)
+		next.Set(settingCompared, a.pairWith(sent.senderID))
 		return nil
 	})
 }

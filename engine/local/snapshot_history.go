@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"iter"
 
 	"kvsh/engine"
 	"kvsh/engine/backup"
@@ -47,7 +46,8 @@ func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, beg
 	return info, err
 }
 
-// copyWithHistory adds the state that the transaction reads, and both sections of the history.
+// copyWithHistory adds the state that the transaction reads, and the two sections of the history:
+// the records of the log, and the versions outside the state, each as a record with one write.
 func (c *txCore) copyWithHistory(ctx context.Context, w *table.Writer, records *view.PinnedLog) error {
 	if err := c.copyVisible(ctx, w); err != nil {
 		return err
@@ -74,8 +74,12 @@ func (c *txCore) copyWithHistory(ctx context.Context, w *table.Writer, records *
 	})
 }
 
-// eachVersionOutsideState calls f with the kept versions that copyVisible leaves out or changes. The log alone lacks some of them:
-// the state at the beginning of history, the writes of large loads, and the writes whose records a repair has lost.
+// eachVersionOutsideState calls f with the kept versions that are not in the state that copyVisible
+// saves. These are the overwritten, deleted and expired versions, and the originals of the sync
+// metadata that copyVisible brings up to date with a syncMetadataUpdater.
+//
+// The log alone lacks some of them: the state at the beginning of history, the writes of large
+// loads, and the writes whose records a repair has lost.
 func (c *txCore) eachVersionOutsideState(ctx context.Context, f func(*table.Version) error) error {
 	sources, err := c.base.Sources(&table.Query{}, c.rev)
 	if err != nil {
@@ -85,9 +89,8 @@ func (c *txCore) eachVersionOutsideState(ctx context.Context, f func(*table.Vers
 	retention := c.base.SelectAll().Retention(c.db.opts.now())
 	kept := table.Retained(table.Merge(sources, false), retention)
 
-	next, stop := iter.Pull2((&familyTx{txCore: c, ctx: ctx}).pendingSyncMetadata)
-	defer stop()
-	notes := syncMetadataUpdater{next: next}
+	metadata := c.newSyncMetadataUpdater(ctx)
+	defer metadata.stop()
 	step := progress.Begin(ctx, progress.Progress{Doing: "write the history", Total: c.base.Man.TableEntries()})
 	var previousKey []byte
 	n := 0
@@ -99,13 +102,17 @@ func (c *txCore) eachVersionOutsideState(ctx context.Context, f func(*table.Vers
 		if v.Rev > c.rev {
 			return nil
 		}
+
+		// The versions of a key arrive newest first, and only the newest can be in the state.
 		isVisible := !bytes.Equal(v.Key, previousKey) && v.Live(c.now.UnixMilli())
 		previousKey = append(previousKey[:0], v.Key...)
-		if isVisible {
-			inState, err := notes.update(v)
-			if err != nil || inState == v {
-				return err
-			}
+		if !isVisible {
+			return f(v)
+		}
+
+		_, isChangedInState, err := metadata.update(v)
+		if err != nil || !isChangedInState {
+			return err
 		}
 		return f(v)
 	})

@@ -2,6 +2,8 @@ package local
 
 import (
 	"bytes"
+	"context"
+	"iter"
 
 	"kvsh/engine"
 	"kvsh/engine/syncer"
@@ -29,15 +31,23 @@ func (t *familyTx) pendingSyncMetadata(yield func(engine.Write, error) bool) {
 // order.
 type syncMetadataUpdater struct {
 	next   func() (engine.Write, error, bool)
+	stop   func()
 	write  engine.Write // the latest result of next
 	isDone bool         // next has no more writes
 }
 
-// update returns v, or a copy with new sync metadata. The copy keeps the revision and the stamp, by
-// which a repair recognizes the commit.
-func (u *syncMetadataUpdater) update(v *table.Version) (*table.Version, error) {
+// newSyncMetadataUpdater returns an updater for the state that c reads. The caller must stop it.
+func (c *txCore) newSyncMetadataUpdater(ctx context.Context) *syncMetadataUpdater {
+	tx := &familyTx{txCore: c, ctx: ctx}
+	next, stop := iter.Pull2(tx.pendingSyncMetadata)
+	return &syncMetadataUpdater{next: next, stop: stop}
+}
+
+// update returns v, or a changed copy with new sync metadata. The copy keeps the revision and the
+// stamp, by which a repair recognizes the commit.
+func (u *syncMetadataUpdater) update(v *table.Version) (_ *table.Version, isChanged bool, _ error) {
 	if u.isDone || !bytes.HasPrefix(v.Key, []byte(SyncFamily+"\x00")) {
-		return v, nil
+		return v, false, nil
 	}
 
 	// Skip the writes to earlier keys.
@@ -46,15 +56,15 @@ func (u *syncMetadataUpdater) update(v *table.Version) (*table.Version, error) {
 		write, err, ok := u.next()
 		u.write, u.isDone = write, !ok
 		if err != nil || u.isDone {
-			return v, err
+			return v, false, err
 		}
 	}
 	if u.write.Key != key {
-		return v, nil
+		return v, false, nil
 	}
 
 	updated := *v
 	updated.Value, updated.Size = u.write.Value, len(u.write.Value)
 	updated.Expires = u.write.Expires.UnixMilli()
-	return &updated, nil
+	return &updated, true, nil
 }

@@ -13,13 +13,18 @@ import (
 	"kvsh/engine/view"
 )
 
+// This file finds the revision that was current at a time. An engine.RevFinder decides that from the
+// stamps of the commits. The code here reads as few of them from the log as the finder needs. A
+// segment of the log is named after its first revision.
+
 // revAt is RevAt for the state that core reads.
 func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev, error) {
 	first, begin, err := db.oldestReadable(core)
 	if err != nil {
 		return 0, err
 	}
-	if t.After(core.now) || first == 0 {
+	hasNoCommit := first == 0
+	if t.After(core.now) || hasNoCommit {
 		return 0, history.NoStateAt(t, core.now, first, begin)
 	}
 
@@ -34,75 +39,98 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	}
 
 	found := finder.Find(ctx)
-	if found != 0 || first == 1 {
+	isBeforeHistory := found == 0
+
+	// A repair may have made up the stamps around the result. That is irrelevant only if the time
+	// lies in history that was trimmed.
+	isInTrimmedHistory := isBeforeHistory && first > 1
+	if !isInTrimmedHistory {
 		if err := core.checkTimeKnown(ctx, t, found); err != nil {
 			return found, err
 		}
 	}
-	if found == 0 {
+	if isBeforeHistory {
 		return 0, history.NoStateAt(t, core.now, first, begin)
 	}
 	return found, nil
 }
 
-// searchTime adds the commits after from and up to newest to a search for t. It reads the first record of each segment, and
-// the other records only if the search needs them. If the clock was never set back, it finds the segment with t by binary
-// search.
+// searchTime adds the commits after from and up to newest to a search for t. It reads the first
+// record of each segment, and the other records only if the search needs them.
 func (db *DB) searchTime(ctx context.Context, finder *engine.RevFinder, t time.Time, from, newest log.Position) error {
 	if from.Rev == newest.Rev {
 		return nil
 	}
 
-	firsts, err := log.AllSegments(db.dir)
+	segments, err := log.AllSegments(db.dir)
 	if err != nil {
 		return err
 	}
-	firsts = slices.DeleteFunc(firsts, func(rev engine.Rev) bool { return rev <= from.Rev || rev >= newest.Rev })
-	if !newest.Stamp.SetBackSince(from.Stamp) {
-		later := sort.Search(len(firsts), func(i int) bool {
-			stamp, e := db.firstStamp(firsts[i])
-			err = errors.Join(err, e)
-			return stamp.Time().After(t)
-		})
+	segments = slices.DeleteFunc(segments, func(first engine.Rev) bool { return first <= from.Rev || first >= newest.Rev })
+	areTimesInOrder := !newest.Stamp.SetBackSince(from.Stamp)
+	if areTimesInOrder {
+		segments, err = db.segmentsAround(t, segments)
 		if err != nil {
 			return err
 		}
-		firsts = firsts[max(later-1, 0):min(later+1, len(firsts))]
 	}
 
-	for _, rev := range append(firsts, newest.Rev) {
-		next := newest
-		if rev < newest.Rev {
-			next.Rev = rev
-			next.Stamp, err = db.firstStamp(rev)
-			if err != nil {
-				return err
-			}
-			if next.Stamp == 0 {
-				continue
-			}
+	for _, first := range segments {
+		stamp, err := db.firstStamp(first)
+		if err != nil {
+			return err
 		}
-
-		if finder.Needs(next.Stamp) {
-			err := view.Records(ctx, db.dir, from.Rev+1, next.Rev, func(r *log.Record) error {
-				finder.Add(r.Rev, r.Stamp)
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-		} else {
-			finder.Add(next.Rev, next.Stamp)
+		if stamp == trimmedStamp {
+			continue
 		}
-		from = next
+		if err := db.addCommits(ctx, finder, from.Rev, first, stamp); err != nil {
+			return err
+		}
+		from.Rev = first
 	}
-	return nil
+	return db.addCommits(ctx, finder, from.Rev, newest.Rev, newest.Stamp)
 }
 
-// firstStamp returns the stamp of the first record of a segment. It returns 0, a stamp before all others, if the segment
-// is no longer kept.
+// segmentsAround returns the last of the segments that begins at or before t, and the first that
+// begins after t, as far as they exist. It uses binary search, so their times must be in order.
+func (db *DB) segmentsAround(t time.Time, segments []engine.Rev) ([]engine.Rev, error) {
+	// sort.Search cannot fail, so the errors are collected and checked afterwards.
+	var errs []error
+	firstLater := sort.Search(len(segments), func(i int) bool {
+		stamp, err := db.firstStamp(segments[i])
+		errs = append(errs, err)
+		return stamp.Time().After(t)
+	})
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+
+	start := max(firstLater-1, 0)
+	end := min(firstLater+1, len(segments))
+	return segments[start:end], nil
+}
+
+// addCommits brings a search from the revision after up to the revision last, whose stamp is known.
+// It reads the commits between them only if the finder needs them.
+func (db *DB) addCommits(ctx context.Context, finder *engine.RevFinder, after, last engine.Rev, lastStamp engine.Stamp) error {
+	if !finder.Needs(lastStamp) {
+		finder.Add(last, lastStamp)
+		return nil
+	}
+	return view.Records(ctx, db.dir, after+1, last, func(r *log.Record) error {
+		finder.Add(r.Rev, r.Stamp)
+		return nil
+	})
+}
+
+// trimmedStamp stands for the stamp of a record that is no longer kept. It is before all others.
+const trimmedStamp engine.Stamp = 0
+
+// firstStamp returns the stamp of the first record of a segment, or trimmedStamp.
 func (db *DB) firstStamp(first engine.Rev) (stamp engine.Stamp, err error) {
-	in := view.RecordReader{Dir: db.dir, At: log.Position{Rev: first - 1, NoSum: true, Segment: first}}
+	start := view.AfterRev(first - 1)
+	start.Segment = first
+	in := view.RecordReader{Dir: db.dir, At: start}
 	err = in.UpTo(context.Background(), first, func(r *log.Record) error {
 		stamp = r.Stamp
 		return nil
