@@ -169,6 +169,9 @@ type rangeScan struct {
 
 	// recorded is the entry of the scan in tx.reads, or nil if it has none.
 	recorded *readRange
+
+	// visitedKey is the latest key of visitSource. A local variable would slow down its loop.
+	visitedKey []byte
 }
 
 // newScan returns a scan without a limit. It ends early if the context of t does.
@@ -221,18 +224,19 @@ const uncommittedRev = table.Newest
 // visitSource visits the versions of src. If the visitor, the limit or an error of src stops it, it
 // returns the last visited key, whose bytes belong to src. Otherwise that key is nil.
 func (s *rangeScan) visitSource(src table.Source, visit versionVisitor) (lastKey []byte, err error) {
-	tx := s.tx
+	core := s.tx.txCore
+	s.visitedKey = nil
 	for n := 1; s.remaining > 0; n++ {
 		if !src.Next() {
 			if err := src.Err(); err != nil {
-				return lastKey, err
+				return s.visitedKey, err
 			}
 			return nil, nil
 		}
 
 		// With a filter, each step may have taken long.
 		if s.unvisited.Match != nil || n%table.CheckEvery == 0 {
-			if err := tx.ctx.Err(); err != nil {
+			if err := s.tx.ctx.Err(); err != nil {
 				return nil, err
 			}
 		}
@@ -243,22 +247,22 @@ func (s *rangeScan) visitSource(src table.Source, visit versionVisitor) (lastKey
 			ownWrite.Rev = 0
 			v = &ownWrite
 		}
-		if tx.tracksReads() {
-			tx.reads.addExpiry(v)
+		if core.tracksReads() {
+			core.reads.addExpiry(v)
 		}
 
-		lastKey = v.Key
+		s.visitedKey = v.Key
 		s.remaining--
 		if !visit(v) {
-			return lastKey, nil
+			return s.visitedKey, nil
 		}
 
 		// The visitor may have committed the transaction or rolled it back.
-		if tx.done {
+		if core.done {
 			return nil, fmt.Errorf("transaction: %w", engine.ErrClosed)
 		}
 	}
-	return lastKey, nil
+	return s.visitedKey, nil
 }
 
 // continueAfter removes the keys up to and including lastKey from the range of a query, which takes
