@@ -41,3 +41,33 @@ func TestTrimKeepsRepairedKeys(t *testing.T) {
 		}
 	}
 }
+
+// A finished measurement permits a trim up to its beginning, provided that it was long enough.
+func TestTrimAfterMeasurement(t *testing.T) {
+	t.Parallel()
+	opened, err := Open("etcd://"+etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()+"/app", store.Connection{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	b, now := opened.(*backend), time.UnixMilli(10_000)
+
+	for stored, want := range map[string]struct {
+		first         engine.Rev
+		expiredMillis int64
+	}{
+		"5 8000 1000000000":   {5, 8000},
+		"500 9500 2000000000": {100, 9000},
+		"5 8000 999999999":    {},
+		"0 8000 1000000000":   {},
+		"5 8000":              {},
+	} {
+		if _, err := b.txn(t.Context(), nil, put(b.prefix+measureKey, stored), remove(b.prefix+timerKey, "")); err != nil {
+			t.Fatal(err)
+		}
+		first, expired, err := b.measured(t.Context(), 100, now.Add(-time.Second), now)
+		if err != nil || first != want.first || (first > 0 && expired.UnixMilli() != want.expiredMillis) {
+			t.Errorf("after the measurement %q, the trim is %d, %d, %v, want %v", stored, first, expired.UnixMilli(), err, want)
+		}
+	}
+}

@@ -23,3 +23,33 @@ func TestServerWithoutAuthRevealsNoPassword(t *testing.T) {
 		}
 	}
 }
+
+// A replica is an error only for a client that expects a master.
+func TestRoleOfTheServer(t *testing.T) {
+	const hasBecomeReplica = "has become a replica"
+	for _, c := range []struct {
+		mode, role   string
+		masterName   string
+		hasMetMaster bool
+		want         string // a part of the error
+		wantMet      bool
+	}{
+		{mode: "standalone", role: "master", wantMet: true},
+		{mode: "standalone", role: "replica"},
+		{mode: "standalone", role: "replica", hasMetMaster: true, want: hasBecomeReplica, wantMet: true},
+		{mode: "standalone", role: "replica", masterName: "main", want: hasBecomeReplica},
+		{mode: "cluster", role: "master"},
+		{mode: "cluster", role: "replica", hasMetMaster: true, wantMet: true},
+		{mode: "sentinel", want: "is a Sentinel"},
+		{mode: "sentinel", masterName: "main"},
+	} {
+		cl := &client{sentinel: c.masterName, hasMetMaster: c.hasMetMaster}
+		got := ""
+		if err := cl.role().check([]any{"mode", c.mode, "role", c.role}, nil); err != nil {
+			got = explain("host", err).Error()
+		}
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") || cl.hasMetMaster != c.wantMet {
+			t.Errorf("%+v: the error is %q, and hasMetMaster = %v", c, got, cl.hasMetMaster)
+		}
+	}
+}
