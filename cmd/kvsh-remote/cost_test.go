@@ -173,7 +173,7 @@ func TestCostOfExpiredKeys(t *testing.T) {
 	})
 }
 
-// Announced keys are fetched a few megabytes at a time, also if small values come first.
+// The keys of a Prefetch are fetched a few megabytes at a time, also if small values come first.
 func TestCostOfPrefetching(t *testing.T) {
 	onEachMeteredServer(t, func(m meteredServer) {
 		m.load("a", 120, 1, 1000)
@@ -190,7 +190,7 @@ func TestCostOfPrefetching(t *testing.T) {
 				}
 			})
 			if left := m.relay.Bytes() - before; left < 15e6 {
-				m.Errorf("the announcement has left %d bytes to the reads, want at least half of the values", left)
+				m.Errorf("Prefetch has left %d bytes to the reads, want at least half of the values", left)
 			}
 			return nil
 		})

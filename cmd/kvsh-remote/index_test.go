@@ -51,7 +51,7 @@ func differences(t *testing.T, from, to engine.Tx, r engine.Range) (all []histor
 	return all
 }
 
-// Counts, diffs and reads of announced keys agree with scans, at any revisions, while keys are written, deleted and expire.
+// Counts, diffs and reads of prefetched keys agree with scans, at any revisions, while keys are written, deleted and expire.
 func TestShortcutsAgreeWithScans(t *testing.T) {
 	onEachServer(t, func(t *testing.T, server string) {
 		ctx, random, now := t.Context(), search.Rand(t), time.Now().Add(-time.Hour)
@@ -188,7 +188,7 @@ func countKeys(t *testing.T, db engine.Store, prefix string) (n int64) {
 	return n
 }
 
-// A watchedIndex notes whether a count has used the index.
+// A watchedIndex records whether a count has used the index.
 type watchedIndex struct {
 	store.Backend
 	store.Indexer

@@ -76,7 +76,7 @@ func TestMoveOfLargeImports(t *testing.T) {
 	wantSame(t, "history k", "a-history.kvs", "a.kv")
 }
 
-// syncedCopies makes a.kv and its copy b.kv in a new working directory. The notes of their first sync are too large for etcd.
+// syncedCopies makes a.kv and its copy b.kv in a new working directory. The sync metadata of their first sync is too large for etcd.
 func syncedCopies(t *testing.T) {
 	t.Chdir(t.TempDir())
 	r := search.Rand(t)
@@ -84,7 +84,7 @@ func syncedCopies(t *testing.T) {
 	for range 2500 {
 		fmt.Fprintf(&records, `{"key":"%0800x","value":"v"}`+"\n", r.Uint64())
 	}
-	for _, key := range []string{"w", "x", "y", "z"} { // These sort last, so their notes stay out of the log.
+	for _, key := range []string{"w", "x", "y", "z"} { // These sort last, so their sync metadata stays out of the log.
 		fmt.Fprintf(&records, `{"key":%q,"value":"v"}`+"\n", key)
 	}
 	mustRunKvsh(t, records.String(), "a.kv", "import")
@@ -101,7 +101,7 @@ func wantSync(t *testing.T, db, peer string, received, sent int) {
 	wantSame(t, "hash", db, peer)
 }
 
-// The notes of a first sync do not prevent a move, and peers get exactly the writes that they lack.
+// The sync metadata of a first sync does not prevent a move, and peers get exactly the writes that they lack.
 func TestMoveAfterLargeSync(t *testing.T) {
 	onEachServer(t, func(t *testing.T, server string) {
 		url := server + "/synced"
@@ -117,8 +117,8 @@ func TestMoveAfterLargeSync(t *testing.T) {
 		for _, db := range []string{url, url + "2", "back.kv"} {
 			wantSame(t, "hash --at 1; hash --at 2; hash; diff 1; log -n 4; undo --dry-run 4", db, "a.kv")
 			for rev, want := range map[engine.Rev]int{1: 0, 2: 2504} {
-				if got := notesAt(t, db, rev); got != want {
-					t.Errorf("%s has %d notes at revision %d, want %d", db, got, rev, want)
+				if got := syncMetadataAt(t, db, rev); got != want {
+					t.Errorf("%s has %d keys of sync metadata at revision %d, want %d", db, got, rev, want)
 				}
 			}
 			wantFailure(t, 1, "undo", db, "undo", "--dry-run", "6") // Only five transactions are not syncs.
@@ -134,8 +134,8 @@ func TestMoveAfterLargeSync(t *testing.T) {
 	})
 }
 
-// notesAt returns how many sync notes a restore of one revision gets.
-func notesAt(t *testing.T, source string, rev engine.Rev) int {
+// syncMetadataAt returns how many keys of sync metadata a restore of one revision gets.
+func syncMetadataAt(t *testing.T, source string, rev engine.Rev) int {
 	path := filepath.Join(t.TempDir(), "past.kv")
 	mustRunKvsh(t, "", "restore", source, "--at", fmt.Sprint(rev), "--to", path)
 	db, err := local.Open(path, local.Options{ReadOnly: true})

@@ -74,7 +74,7 @@ func TestSuggestedBatchFitsEtcd(t *testing.T) {
 	}
 }
 
-// An undo after a sync does not look up the notes of all keys.
+// An undo after a sync does not look up the sync metadata of all keys.
 func TestUndoAfterSync(t *testing.T) {
 	server := redistest.Start(t, "--appendonly", "no")
 	url := "redis://" + server.Addr() + "/shop"

@@ -41,12 +41,12 @@ var ledgerChecks = []struct {
 	run  func(*ledger)
 }{
 	{"list, export and backups", func(l *ledger) {
-		l.noteListing(l.busy("", l.db, "list", "-v"))
+		l.recordListing(l.busy("", l.db, "list", "-v"))
 		l.quiet(l.busy("", l.db, "export"), l.file("imported.kv"), "import")
 		l.busy("", l.db, "snapshot", "save", l.file("saved.kvs"))
 		l.busy("", l.file("restored.kv"), "restore", l.db)
 		for _, name := range []string{"imported.kv", "saved.kvs", "restored.kv"} {
-			l.noteListing(l.quiet("", l.file(name), "list", "-v"))
+			l.recordListing(l.quiet("", l.file(name), "list", "-v"))
 		}
 	}},
 	{"sync", func(l *ledger) {
@@ -64,7 +64,7 @@ var ledgerChecks = []struct {
 		path := l.file("copy.kv")
 		l.quiet("", path, "restore", l.db)
 		l.busy("", path, "sync", "--once", l.db)
-		l.noteListing(l.quiet("", path, "list", "-v"))
+		l.recordListing(l.quiet("", path, "list", "-v"))
 		l.checkConverges(path)
 	}},
 	{"import", func(l *ledger) { l.importTwice(l.accountFeed, "account:") }},
@@ -247,7 +247,7 @@ func (s *totals) add(key, value string, sign int) {
 	s.digest += sign * int(maphash.String(digestSeed, key+"="+value))
 }
 
-func (l *ledger) noteListing(listing string) {
+func (l *ledger) recordListing(listing string) {
 	var state totals
 	for line := range strings.Lines(listing) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "\t")

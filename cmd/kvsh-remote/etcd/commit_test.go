@@ -164,15 +164,15 @@ func TestLargestCommits(t *testing.T) {
 	}
 }
 
-// A lateBackend treats every transaction as late.
-type lateBackend struct{ *backend }
+// A starvingBackend treats every transaction as starving.
+type starvingBackend struct{ *backend }
 
-func (b lateBackend) Commit(ctx context.Context, t *store.Transaction) (store.Answer, error) {
+func (b starvingBackend) Commit(ctx context.Context, t *store.Transaction) (store.Answer, error) {
 	t.Begin = time.Now().Add(-time.Minute)
 	return b.backend.Commit(ctx, t)
 }
 
-// A conflict earns a late transaction a turn. If the transaction then gives up, so that a person can decide, the turn ends too.
+// A conflict earns a starving transaction a turn. If the transaction then gives up, so that a person can decide, the turn ends too.
 func TestUnusedTurnIsReleased(t *testing.T) {
 	t.Parallel()
 	hosts := etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()
@@ -183,13 +183,13 @@ func TestUnusedTurnIsReleased(t *testing.T) {
 	defer opened.Close()
 	b := opened.(*backend)
 	var hadTurn []bool
-	noteTurn := func() {
+	recordTurn := func() {
 		var h head
 		_, err := b.txn(t.Context(), nil, b.readHead(&h))
 		hadTurn = append(hadTurn, err == nil && h.turnHolder != "")
 	}
-	err = store.New(lateBackend{b}, store.Options{}).Update(t.Context(), func(tx engine.Tx) error {
-		noteTurn()
+	err = store.New(starvingBackend{b}, store.Options{}).Update(t.Context(), func(tx engine.Tx) error {
+		recordTurn()
 		if len(hadTurn) > 1 {
 			return nil
 		}
@@ -197,7 +197,7 @@ func TestUnusedTurnIsReleased(t *testing.T) {
 		storetest.Set(t, open(t, hosts, "app", store.Options{}), "a", 1)
 		return err
 	})
-	noteTurn()
+	recordTurn()
 	if want := []bool{false, true, false}; err != nil || !slices.Equal(hadTurn, want) {
 		t.Errorf("Update() = %v with the turns %v, want %v", err, hadTurn, want)
 	}

@@ -17,9 +17,9 @@ func (b *backend) CountLive(ctx context.Context, s store.Span, now time.Time, li
 		_, err := b.txn(ctx, nil,
 			b.readHead(&h),
 			read(b.prefix+livePrefix+s.From, b.prefix+livePrefix+s.To).keysOnly().limit(1).into(&stored),
-			read(b.prefix+gonePrefix, b.goneAt(now.UnixMilli()+1)).keysOnly().limit(names).into(&ended),
+			read(b.prefix+expiryPrefix, b.expiryKeyAt(now.UnixMilli()+1)).keysOnly().limit(names).into(&ended),
 			read(b.prefix+deletedPrefix+s.From, b.prefix+deletedPrefix+s.To).keysOnly().limit(names).into(&deleted),
-			read(b.all(gonePrefix)).keysOnly().limit(1).into(&allEnding),
+			read(b.all(expiryPrefix)).keysOnly().limit(1).into(&allEnding),
 			read(b.all(deletedPrefix)).keysOnly().limit(1).into(&allDeleted))
 		return err
 	}
@@ -44,7 +44,7 @@ func (b *backend) CountLive(ctx context.Context, s store.Span, now time.Time, li
 
 	expired := make(map[string]bool)
 	for _, p := range ended.pairs {
-		key := b.goneKey(p)
+		key := b.keyOfExpiryEntry(p)
 		if s.From <= key && key < s.To {
 			expired[key] = true
 		}
@@ -59,7 +59,7 @@ func (b *backend) CountLive(ctx context.Context, s store.Span, now time.Time, li
 func (b *backend) Ended(ctx context.Context, after, upTo time.Time, limit int) (keys []string, _ engine.Rev, _ error) {
 	var h head
 	var ended result
-	from, to := b.goneAt(after.UnixMilli()+1), b.goneAt(upTo.UnixMilli()+1)
+	from, to := b.expiryKeyAt(after.UnixMilli()+1), b.expiryKeyAt(upTo.UnixMilli()+1)
 	if _, err := b.txn(ctx, nil, b.readHead(&h), read(from, to).keysOnly().limit(limit).into(&ended)); err != nil {
 		return nil, 0, err
 	}
@@ -67,7 +67,7 @@ func (b *backend) Ended(ctx context.Context, after, upTo time.Time, limit int) (
 		return nil, 0, engine.ErrUnsupported
 	}
 	for _, p := range ended.pairs {
-		keys = append(keys, b.goneKey(p))
+		keys = append(keys, b.keyOfExpiryEntry(p))
 	}
 	return keys, h.Newest, nil
 }

@@ -30,7 +30,7 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 			return store.ErrInterleaved
 		}
 
-		hasSameHead := unchanged(b.prefix+headKey, h.mod)
+		hasSameHead := unchanged(b.prefix+headKey, h.modRevision)
 		r, err := b.txn(ctx, hasSameHead, b.operationsOf(step)...)
 		if errors.Is(err, store.ErrFull) {
 			if step.Clears { // A full etcd still accepts deletes. Its alarm stays, so the error does too.
@@ -49,7 +49,7 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 func (b *backend) removeContent() []operation {
 	return []operation{
 		remove(b.prefix+livePrefix, b.markerKey()), remove(b.markerKey()+"\x00", b.endOf(livePrefix)),
-		remove(b.all(gonePrefix)), remove(b.all(logPrefix)), remove(b.all(deletedPrefix)),
+		remove(b.all(expiryPrefix)), remove(b.all(logPrefix)), remove(b.all(deletedPrefix)),
 	}
 }
 
@@ -64,7 +64,7 @@ func (b *backend) operationsOf(step *store.Step) (ops []operation) {
 			kind = deletedPrefix
 		}
 		ops = append(ops, put(b.prefix+kind+e.Key, store.EncodeVersion(&e)))
-		if key := b.gone(&e); key != "" {
+		if key := b.expiryKey(&e); key != "" {
 			ops = append(ops, put(key, fmt.Sprint(e.Rev)))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 // These are the keys of a database. Each follows backend.prefix, which is kvsh/NAME/. All releases share them, so none may change.
 // Numbers in a key have 16 hexadecimal digits. Numbers in a value are decimal, and separated by spaces.
 const (
-	// The head is all keys that begin with headKey; see parseHead.
+	// The head, the header of the database, is all keys that begin with headKey; see parseHead.
 	headKey     = "h"  // the newest revision and its stamp; every commit compares it, which puts the commits in order
 	trimKey     = "hf" // the first revision in the log, and the time before which expired keys may have been removed; see logStart
 	idKey       = "hi" // the ID of the database
@@ -20,7 +20,7 @@ const (
 
 	livePrefix    = "d" // + KEY: the newest version of a key that is not deleted; see store/encode.go
 	deletedPrefix = "x" // + KEY: the tombstone of a deleted key
-	gonePrefix    = "g" // + TIME + KEY: the revision that deleted a key at that time, or wrote it with that expiry
+	expiryPrefix  = "g" // + TIME + KEY: the revision that deleted a key at that time, or wrote it with that expiry
 	logPrefix     = "l" // + REVISION: a transaction, with the versions of its keys before and after it; see recordHeader
 	settingPrefix = "s" // + NAME: a setting
 	lockPrefix    = "k" // + NAME: the holder of a lock
@@ -44,8 +44,9 @@ func (b *backend) versionKey(key string, isDeleted bool) string {
 	return b.prefix + livePrefix + key
 }
 
-// gone returns the entry of a version in the index of expiries, which says when it stops being a value, or "" if it never does.
-func (b *backend) gone(e *engine.Entry) string {
+// expiryKey returns the entry of a version in the index of expiries, which says when the key was
+// deleted or will expire. It returns "" for a value without a TTL.
+func (b *backend) expiryKey(e *engine.Entry) string {
 	at := e.Expires
 	if e.Deleted {
 		at = e.Stamp.Time()
@@ -53,16 +54,16 @@ func (b *backend) gone(e *engine.Entry) string {
 	if e.Rev == 0 || at.IsZero() {
 		return ""
 	}
-	return b.goneAt(at.UnixMilli()) + e.Key
+	return b.expiryKeyAt(at.UnixMilli()) + e.Key
 }
 
-// goneAt returns where the entries of a time, in Unix milliseconds, begin in the index of expiries.
-func (b *backend) goneAt(millis int64) string {
-	return fmt.Sprintf("%s%s%016x", b.prefix, gonePrefix, millis)
+// expiryKeyAt returns where the entries of a time, in Unix milliseconds, begin in the index of expiries.
+func (b *backend) expiryKeyAt(millis int64) string {
+	return fmt.Sprintf("%s%s%016x", b.prefix, expiryPrefix, millis)
 }
 
-// goneKey returns the key that an entry of the index of expiries is about, or "" if the entry is malformed.
-func (b *backend) goneKey(p pair) string {
+// keyOfExpiryEntry returns the key that an entry of the index of expiries is about, or "" if the entry is malformed.
+func (b *backend) keyOfExpiryEntry(p pair) string {
 	const timeDigits = 16
-	return p.key[min(len(b.prefix)+len(gonePrefix)+timeDigits, len(p.key)):]
+	return p.key[min(len(b.prefix)+len(expiryPrefix)+timeDigits, len(p.key)):]
 }

@@ -63,7 +63,7 @@ func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
 
 		header := recordHeader(record.ID, record.Stamp, record.Author, record.Message)
 		text := string(header) + store.EncodeChanges(record.Changes)
-		if _, err := b.txn(ctx, unchanged(key, stored.first().mod), put(key, text)); err != nil {
+		if _, err := b.txn(ctx, unchanged(key, stored.first().modRevision), put(key, text)); err != nil {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func (b *backend) trimLog(ctx context.Context, first engine.Rev, expiredMillis i
 		if err != nil {
 			return err
 		}
-		mod := stored.first().mod
+		mod := stored.first().modRevision
 		first = max(first, b.parseHead(stored).First)
 		removeLog := remove(b.logKey(0), b.logKey(first))
 		r, err := b.txn(ctx, unchanged(key, mod), put(key, fmt.Sprint(first, " ", expiredMillis)), removeLog)
@@ -66,7 +66,7 @@ func (b *backend) trimLog(ctx context.Context, first engine.Rev, expiredMillis i
 // removeEnded removes the keys that were deleted or have expired by a time, unless they were written after revision first,
 // which can be if a clock is wrong.
 func (b *backend) removeEnded(ctx context.Context, first engine.Rev, expiredMillis int64) error {
-	from, to := b.prefix+gonePrefix, b.goneAt(expiredMillis+1)
+	from, to := b.prefix+expiryPrefix, b.expiryKeyAt(expiredMillis+1)
 	for {
 		var ended result
 		if _, err := b.txn(ctx, nil, read(from, to).limit(trimBatch).into(&ended)); err != nil {
@@ -78,8 +78,8 @@ func (b *backend) removeEnded(ctx context.Context, first engine.Rev, expiredMill
 			if engine.Rev(store.Number(p.value)) > first {
 				continue
 			}
-			key := b.goneKey(p)
-			notRewritten := unchanged(p.key, p.mod) // a commit of the key removes or replaces p
+			key := b.keyOfExpiryEntry(p)
+			notRewritten := unchanged(p.key, p.modRevision) // a commit of the key removes or replaces p
 			live, deleted := b.prefix+livePrefix+key, b.prefix+deletedPrefix+key
 			removals = append(removals, onlyIf(notRewritten, remove(p.key, ""), remove(live, ""), remove(deleted, "")))
 		}
@@ -120,7 +120,7 @@ func (b *backend) measured(ctx context.Context, first engine.Rev, t, now time.Ti
 	if err != nil {
 		return 0, t, err
 	}
-	_, err = b.txn(ctx, unchanged(measure, begun.first().mod),
+	_, err = b.txn(ctx, unchanged(measure, begun.first().modRevision),
 		put(measure, fmt.Sprint(h.Newest, " ", now.UnixMilli(), " ", int64(keep))), put(timer, "").lease(lease))
 
 	f := strings.Fields(begun.first().value)

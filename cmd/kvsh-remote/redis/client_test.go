@@ -156,7 +156,7 @@ func TestReplacedWithoutKnowing(t *testing.T) {
 	sentinel.Ask("sentinel", "remove", "main")
 	replica.Ask("replicaof", "no", "one")
 	sentinel.Ask("sentinel", "monitor", "main", "127.0.0.1", fmt.Sprint(replica.Port), "1")
-	b.(*backend).sentinelAskedAt = time.Now().Add(-greetTime)
+	b.(*backend).sentinelAskedAt = time.Now().Add(-roleCheckInterval)
 	if err := engine.Set(t.Context(), db, "b", nil); err != nil {
 		t.Errorf("Set() after the failover = %v", err)
 	}
@@ -249,7 +249,7 @@ func TestSilentSentinel(t *testing.T) {
 	defer b.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), answerTime)
 	defer cancel()
-	if _, err := b.(*backend).ask(ctx, sentinel.Addr(), time.Millisecond); err == nil || ctx.Err() != nil {
-		t.Errorf("ask() = %v, want an error before %s have passed", err, answerTime)
+	if _, err := b.(*backend).findMaster(ctx, sentinel.Addr(), time.Millisecond); err == nil || ctx.Err() != nil {
+		t.Errorf("findMaster() = %v, want an error before %s have passed", err, answerTime)
 	}
 }

@@ -111,7 +111,7 @@ func testLostLater(t *testing.T, c *redistest.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db := store.New(&lateBackend{b, func() {}, func() {
+	db := store.New(&resendingBackend{b, func() {}, func() {
 		c.ReplaceWithout("later", func() {
 			if err := engine.Set(t.Context(), openAt(t, address, store.Options{}), "b", nil); err != nil {
 				t.Error(err)

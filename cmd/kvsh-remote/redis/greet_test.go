@@ -43,9 +43,9 @@ func TestRoleOfTheServer(t *testing.T) {
 		{mode: "sentinel", want: "is a Sentinel"},
 		{mode: "sentinel", masterName: "main"},
 	} {
-		cl := &client{sentinel: c.masterName, hasMetMaster: c.hasMetMaster}
+		cl := &client{masterName: c.masterName, hasMetMaster: c.hasMetMaster}
 		got := ""
-		if err := cl.role().check([]any{"mode", c.mode, "role", c.role}, nil); err != nil {
+		if err := cl.roleCheck().check([]any{"mode", c.mode, "role", c.role}, nil); err != nil {
 			got = explain("host", err).Error()
 		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") || cl.hasMetMaster != c.wantMet {

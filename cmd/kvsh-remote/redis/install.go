@@ -28,7 +28,7 @@ func (b *backend) Install(ctx context.Context, step *store.Step) error {
 		return store.ErrInterleaved
 	}
 	if step.Since.Newest == 0 { // The step has created the database, so the user gets the warnings of a first commit.
-		b.noteCommit(&store.Transaction{Contest: new(store.Contest)}, 1)
+		b.afterCommit(&store.Transaction{Contest: new(store.Contest)}, 1)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (c *client) target() string { return cmp.Or(c.master, c.hosts[c.hostIndex])
 func (c *client) acquire(ctx context.Context, limit time.Duration) (*conn, error) {
 	c.mu.Lock()
 	addr := c.target()
-	isSentinel := c.sentinel != "" && c.master == ""
+	isSentinel := c.masterName != "" && c.master == ""
 	idle := c.takeIdle()
 	c.mu.Unlock()
 	if idle != nil {
@@ -28,7 +28,7 @@ func (c *client) acquire(ctx context.Context, limit time.Duration) (*conn, error
 	}
 
 	if isSentinel {
-		master, err := c.ask(ctx, addr, limit)
+		master, err := c.findMaster(ctx, addr, limit)
 		if err != nil {
 			return nil, err
 		}
@@ -46,8 +46,8 @@ func (c *client) takeIdle() *conn {
 	c.idle = c.idle[:len(c.idle)-1]
 
 	// The server may have become a replica, so ask for its role again with the next command.
-	if time.Since(cn.greeted) > greetTime {
-		cn.greetings = []greeting{c.role()}
+	if time.Since(cn.greeted) > roleCheckInterval {
+		cn.greetings = []greeting{c.roleCheck()}
 	}
 	return cn
 }

@@ -112,7 +112,7 @@ func TestServerWithoutStreams(t *testing.T) {
 	}
 }
 
-// A store that is synced notes what was written before it forgets ends of keys. No transaction waits for itself then.
+// A store that is synced updates its sync metadata before it removes deleted and expired keys. No transaction waits for itself then.
 func TestKeepSynced(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
@@ -157,13 +157,13 @@ func TestLostAnswers(t *testing.T) {
 	storetest.LostAnswers(t, redistest.Start(t).Addr(), func(addr string) *store.Store { return openAt(t, addr+"/lost", store.Options{}) })
 }
 
-// A lateBackend loses the answer to the first commit, and tries again. Others commit before and between.
-type lateBackend struct {
+// A resendingBackend loses the answer to the first commit, and tries again. Others commit before and between.
+type resendingBackend struct {
 	store.Backend
 	before, meanwhile func()
 }
 
-func (b *lateBackend) Commit(ctx context.Context, t *store.Transaction) (store.Answer, error) {
+func (b *resendingBackend) Commit(ctx context.Context, t *store.Transaction) (store.Answer, error) {
 	if b.meanwhile != nil {
 		b.before()
 	}
@@ -177,26 +177,26 @@ func (b *lateBackend) Commit(ctx context.Context, t *store.Transaction) (store.A
 }
 
 // A commit is recognized even if there are too many others for the server to look through.
-func TestLateAnswer(t *testing.T) {
-	if err := lateAnswer(t, redistest.Start(t), "", func() {}); err != nil {
+func TestResentCommit(t *testing.T) {
+	if err := commitTwice(t, redistest.Start(t), "", func() {}); err != nil {
 		t.Error(err)
 	}
 }
 
 // With acks=1 it is not acknowledged if only the log of the master has it.
-func TestLateAnswerWithoutReplica(t *testing.T) {
+func TestResentCommitWithoutReplica(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.StartPair(t)
-	if err := lateAnswer(t, master, "?acks=1", func() {}); err != nil {
+	if err := commitTwice(t, master, "?acks=1", func() {}); err != nil {
 		t.Error(err)
 	}
-	err := lateAnswer(t, master, "2?acks=1", func() { replica.Signal(syscall.SIGSTOP) })
+	err := commitTwice(t, master, "2?acks=1", func() { replica.Signal(syscall.SIGSTOP) })
 	if !errors.Is(err, engine.ErrUnknownOutcome) || !strings.Contains(fmt.Sprint(err), "only 0 of 1 replicas") {
 		t.Errorf("Update() without a replica = %v, want ErrUnknownOutcome", err)
 	}
 }
 
-func lateAnswer(t *testing.T, server *redistest.Server, option string, meanwhile func()) error {
+func commitTwice(t *testing.T, server *redistest.Server, option string, meanwhile func()) error {
 	t.Helper()
 	other := open(t, server, "late"+option, store.Options{})
 	b, err := Open("redis://"+server.Addr()+"/late"+option, store.Connection{})
@@ -210,7 +210,7 @@ func lateAnswer(t *testing.T, server *redistest.Server, option string, meanwhile
 			}
 		}
 	}
-	db := store.New(&lateBackend{b, func() { set(2) }, func() { set(101); meanwhile() }}, store.Options{})
+	db := store.New(&resendingBackend{b, func() { set(2) }, func() { set(101); meanwhile() }}, store.Options{})
 	defer db.Close()
 	return db.Update(t.Context(), func(tx engine.Tx) error {
 		tx.OnCommit(func(rev engine.Rev) {

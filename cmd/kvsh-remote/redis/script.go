@@ -57,7 +57,8 @@ type argument struct {
 	value any
 }
 
-// script returns the command that runs a script. Its first word is a *program, which the connection spells out.
+// script returns the command that runs a script. Its first word is a *program, which the
+// connection replaces with EVAL or EVALSHA (see wireForm).
 func script(name string, keys []string, args ...any) []any {
 	return scriptWith(name, keys, nil, args)
 }
@@ -80,8 +81,9 @@ type scriptCache struct {
 	lacksEvalSHA bool
 }
 
-// spell returns the words to send for a command. It turns a script into EVAL or, if mayHash is true, perhaps into EVALSHA.
-func (s *scriptCache) spell(command []any, mayHash bool) (words []any, isHashed bool) {
+// wireForm returns the words to send for a command. It turns a script into EVAL or, if mayHash is
+// true, perhaps into EVALSHA. It counts each EVAL toward plainEvals.
+func (s *scriptCache) wireForm(command []any, mayHash bool) (words []any, isHashed bool) {
 	p, isScript := command[0].(*program)
 	if !isScript {
 		return command, false

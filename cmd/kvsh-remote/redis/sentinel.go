@@ -30,11 +30,11 @@ const (
 // secondOpinionTime is how long a silent sentinel may delay a client that already has the address of a master.
 func secondOpinionTime() time.Duration { return store.Patience / 8 }
 
-// ask finds the master, beginning with one sentinel, and records its address.
+// findMaster finds the master, beginning with one sentinel, and records its address.
 //
 // A sentinel without a quorum may be cut off together with a master that the others have replaced. That master accepts writes,
 // and discards them when the network heals. So such a sentinel is believed only if no other sentinel has a quorum.
-func (c *client) ask(ctx context.Context, sentinel string, limit time.Duration) (master string, err error) {
+func (c *client) findMaster(ctx context.Context, sentinel string, limit time.Duration) (master string, err error) {
 	begin := time.Now()
 	o, err := c.opinionOf(ctx, sentinel, limit)
 	if err != nil {
@@ -88,8 +88,8 @@ func (c *client) opinionOf(ctx context.Context, sentinel string, limit time.Dura
 	if err := c.logInToSentinel(cn); err != nil {
 		return opinion{}, err
 	}
-	cn.send([]any{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", c.sentinel})
-	cn.send([]any{"SENTINEL", "CKQUORUM", c.sentinel})
+	cn.send([]any{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", c.masterName})
+	cn.send([]any{"SENTINEL", "CKQUORUM", c.masterName})
 	if err := cn.w.Flush(); err != nil {
 		return opinion{}, err
 	}
@@ -103,7 +103,7 @@ func (c *client) opinionOf(ctx context.Context, sentinel string, limit time.Dura
 	}
 	address, _ := answer.([]any)
 	if len(address) != 2 {
-		return opinion{}, &store.Error{Text: sentinel + " knows no master with the name " + c.sentinel, Class: store.ErrAway}
+		return opinion{}, &store.Error{Text: sentinel + " knows no master with the name " + c.masterName, Class: store.ErrAway}
 	}
 	o := opinion{sentinel: sentinel, master: net.JoinHostPort(fmt.Sprint(address[0]), fmt.Sprint(address[1]))}
 
@@ -137,12 +137,13 @@ func isRefusedWith(err error, code string) bool {
 // master answers for some seconds as if it were still the master, and then loses what it has written.
 func (c *client) checkStillMaster(ctx context.Context, addr string) error {
 	c.mu.Lock()
-	sentinel, known := c.hosts[c.hostIndex], c.sentinel == "" || time.Since(c.sentinelAskedAt) < greetTime
+	sentinel := c.hosts[c.hostIndex]
+	needsCheck := c.masterName != "" && time.Since(c.sentinelAskedAt) >= roleCheckInterval
 	c.mu.Unlock()
-	if known {
+	if !needsCheck {
 		return nil
 	}
-	master, err := c.ask(ctx, sentinel, secondOpinionTime())
+	master, err := c.findMaster(ctx, sentinel, secondOpinionTime())
 	if err == nil && master != addr {
 		return &store.Error{Text: addr + " is no longer the master", Class: store.ErrSoon}
 	}

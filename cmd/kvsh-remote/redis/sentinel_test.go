@@ -40,7 +40,7 @@ func TestSentinelWithQuorumIsPreferred(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := b.(*backend).ask(t.Context(), test.hosts[0].Addr(), storetest.Limit)
+		got, err := b.(*backend).findMaster(t.Context(), test.hosts[0].Addr(), storetest.Limit)
 		if got != masters[test.want] || err != nil {
 			t.Errorf("%s: ask() = %q, %v, want %q", test.name, got, err, masters[test.want])
 		}

@@ -34,24 +34,24 @@ func (b *turnBudget) mayAsk() bool {
 	return !time.Now().Before(b.restUntil)
 }
 
-// noteGranted counts a turn as unused until noteUsed is called.
-func (b *turnBudget) noteGranted() {
+// recordGrant counts a turn as unused until recordUse is called.
+func (b *turnBudget) recordGrant() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rest = min(max(2*b.rest, minTurnRest), maxTurnRest)
 	b.restUntil = time.Now().Add(turnTime + b.rest)
 }
 
-func (b *turnBudget) noteUsed() {
+func (b *turnBudget) recordUse() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rest, b.restUntil = 0, time.Time{}
 }
 
-// turnWish tells commit.lua whether a transaction should get a turn if this try is refused. It returns for how many milliseconds the
+// requestedTurnGap tells commit.lua whether a transaction should get a turn if this try is refused. It returns for how many milliseconds the
 // database must have had no turn, or -1 for no. A transaction that was refused without a conflict need not be late, because it will
 // use the turn within two round trips.
-func (b *backend) turnWish(t *store.Transaction) int64 {
+func (b *backend) requestedTurnGap(t *store.Transaction) int64 {
 	switch {
 	case !b.turns.mayAsk():
 	case t.WasOvertaken || t.IsLate():
@@ -64,7 +64,7 @@ func (b *backend) turnWish(t *store.Transaction) int64 {
 
 // acceptTurn records a turn that commit.lua has granted.
 func (b *backend) acceptTurn(t *store.Transaction, token string, after engine.Rev) {
-	b.turns.noteGranted()
+	b.turns.recordGrant()
 	release := func(ctx context.Context) { _ = b.SwapSetting(ctx, turnField, token, "") }
 	t.Turn = &store.Turn{Token: token, After: after, Release: release}
 }

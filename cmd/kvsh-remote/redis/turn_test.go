@@ -137,7 +137,7 @@ func TestRestAfterUnusedTurns(t *testing.T) {
 		var budget turnBudget
 		for range 2 {
 			for _, want := range []time.Duration{10, 20, 40, 80, 120, 120} {
-				budget.noteGranted()
+				budget.recordGrant()
 				turnEnd := time.Now().Add(turnTime)
 				for !budget.mayAsk() {
 					time.Sleep(time.Second)
@@ -146,7 +146,7 @@ func TestRestAfterUnusedTurns(t *testing.T) {
 					t.Errorf("the client rests for %v, want %v", rest, want*time.Second)
 				}
 			}
-			budget.noteUsed()
+			budget.recordUse()
 		}
 	})
 }

@@ -9,13 +9,13 @@ import (
 	"kvsh/engine"
 )
 
-// An overtakenServer refuses a commit because of another one, and then times out on the log.
-type overtakenServer struct {
+// A refusingServer refuses a commit because of another one, and then times out on the log.
+type refusingServer struct {
 	conflictServer
 	losesAnswer bool
 }
 
-func (s overtakenServer) Commit(ctx context.Context, _ *Transaction) (Answer, error) {
+func (s refusingServer) Commit(ctx context.Context, _ *Transaction) (Answer, error) {
 	return Answer{Rev: 1}, new(Connection).Repeat(ctx, 1, func(time.Duration) (sent bool, err error) {
 		if s.losesAnswer {
 			s.losesAnswer = false
@@ -25,14 +25,14 @@ func (s overtakenServer) Commit(ctx context.Context, _ *Transaction) (Answer, er
 	})
 }
 
-func (overtakenServer) Log(context.Context, engine.Rev, engine.Rev, bool) ([]Record, error) {
+func (refusingServer) Log(context.Context, engine.Rev, engine.Rev, bool) ([]Record, error) {
 	return nil, context.DeadlineExceeded
 }
 
 // After a refusal, the outcome is unknown only if an earlier answer was lost.
 func TestTimeoutAfterRefusal(t *testing.T) {
 	for _, losesAnswer := range []bool{false, true} {
-		err := engine.Set(t.Context(), New(overtakenServer{losesAnswer: losesAnswer}, Options{}), "a", nil)
+		err := engine.Set(t.Context(), New(refusingServer{losesAnswer: losesAnswer}, Options{}), "a", nil)
 		if err == nil || errors.Is(err, engine.ErrUnknownOutcome) != losesAnswer {
 			t.Errorf("Set() = %v, want an unknown outcome: %v", err, losesAnswer)
 		}
@@ -66,7 +66,7 @@ func (s *scriptedServer) Commit(ctx context.Context, t *Transaction) (Answer, er
 		s.interrupt()
 	}
 	if try.losesAnswer {
-		if _, err := (overtakenServer{losesAnswer: true}).Commit(ctx, t); err != nil {
+		if _, err := (refusingServer{losesAnswer: true}).Commit(ctx, t); err != nil {
 			return Answer{}, err
 		}
 	}

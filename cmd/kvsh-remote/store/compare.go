@@ -14,7 +14,7 @@ const lookupCost = 4
 // Compare implements history.Comparer. It returns engine.ErrUnsupported if scanning both states is cheaper.
 func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, f func(key string, before, now *engine.Entry) bool) error {
 	from, ok := other.(*tx)
-	isSameSpace := ok && from.s == t.s && from.family == t.family
+	isSameSpace := ok && from.store == t.store && from.family == t.family
 	if !isSameSpace || from.indexer() == nil || t.indexer() == nil {
 		return engine.ErrUnsupported
 	}
@@ -27,7 +27,7 @@ func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, f fun
 		return err
 	}
 
-	c.newer.announce(c.unknown)
+	c.newer.startPrefetch(c.unknown)
 	for _, ikey := range c.keys {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -61,7 +61,7 @@ func (c *comparison) plan(r *engine.Range) error {
 	if s.From >= s.To {
 		return nil
 	}
-	sample, err := t.s.b.Scan(t.ctx, Scan{Span: s, KeysOnly: true, Limit: 1}) // It fails after an eviction.
+	sample, err := t.store.backend.Scan(t.ctx, Scan{Span: s, KeysOnly: true, Limit: 1}) // It fails after an eviction.
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (c *comparison) plan(r *engine.Range) error {
 		}
 	}
 
-	c.keys = slices.DeleteFunc(slices.AppendSeq(ended, maps.Keys(c.older.past)), func(ikey string) bool {
+	c.keys = slices.DeleteFunc(slices.AppendSeq(ended, maps.Keys(c.older.snapshotVersions)), func(ikey string) bool {
 		return !s.contains(ikey) || (r.Match != nil && !r.Match([]byte(ikey[len(t.family)+1:])))
 	})
 	slices.Sort(c.keys)
@@ -90,7 +90,7 @@ func (c *comparison) plan(r *engine.Range) error {
 	}
 
 	for _, ikey := range c.keys {
-		_, isInLog := c.newer.past[ikey]
+		_, isInLog := c.newer.snapshotVersions[ikey]
 		if !isInLog && !c.older.hasEnded(ikey, c.newer.now) {
 			c.unknown = append(c.unknown, ikey)
 		}
@@ -103,7 +103,7 @@ func (c *comparison) plan(r *engine.Range) error {
 
 // versions returns the two versions of the next key.
 func (c *comparison) versions(ikey string) (older, newer engine.Entry, err error) {
-	newer, isInLog := c.newer.past[ikey]
+	newer, isInLog := c.newer.snapshotVersions[ikey]
 	switch {
 	case len(c.unknown) > 0 && c.unknown[0] == ikey:
 		c.unknown = c.unknown[1:]
@@ -118,7 +118,7 @@ func (c *comparison) versions(ikey string) (older, newer engine.Entry, err error
 	case !isInLog:
 		newer.Deleted = true
 	}
-	older, wasWritten := c.older.past[ikey]
+	older, wasWritten := c.older.snapshotVersions[ikey]
 	if !wasWritten {
 		older = newer
 	}

@@ -7,32 +7,46 @@ import (
 	"kvsh/engine"
 )
 
+// Commits are optimistic, so a client that is far from the server can lose every race against a
+// nearer one. To prevent such starvation, a backend grants it a Turn. The Contest of a write decides
+// when to ask for one:
+//
+//	the write has been losing for     it asks for a turn
+//	200 ms and at least three tries   if the database has had none for TurnGap (WantsEarlyTurn)
+//	3 s                               regardless of earlier turns (IsLate)
 const (
-	// lateTime is how long a write may lose to other writers before it asks for a turn.
-	lateTime = 3 * time.Second
+	// starvationTime is how long a write may lose to other writers before it asks for a turn.
+	starvationTime = 3 * time.Second
 
-	// A write asks sooner, after earlyLosses tries and earlyTime, if the database has had no turn for TurnGap. Without that gap, a
-	// few far clients would keep the other writers waiting most of the time.
+	// A write asks sooner, after earlyLosses tries and earlyTime, if the database has had no turn
+	// for TurnGap. Without that gap, a few distant clients would keep the other writers waiting most
+	// of the time.
 	earlyLosses = 3
 	earlyTime   = 200 * time.Millisecond
 	TurnGap     = time.Second
 
-	// slowUpdate is how long it may lose before the user is told.
+	// slowUpdate is how long a write may lose before the user is told.
 	slowUpdate = 10 * time.Second
 )
 
-// A Contest is all the tries of one write to commit. Far from the server, every try can come too late while others write. So a
-// backend gives a write that keeps losing a turn, during which the other writers wait.
+// A Contest is the retry state of one write that contends with other writers. It spans all tries to
+// commit. For example, an Update that meets two conflicts runs its function three times, and all
+// three transactions share one Contest.
 type Contest struct {
 	Begin time.Time // of the first try
 	Turn  *Turn     // the latest turn that the backend has granted, or nil
 
-	losses       int                 // tries that another commit has overtaken
-	lateRenewals int                 // tries that would have brought an expired key back
-	notice       func(engine.Notice) // nil once the user has been told
+	losses         int                 // tries that were refused because another commit came first
+	expiryRestarts int                 // tries that would have brought an expired key back
+	notice         func(engine.Notice) // nil once the user has been told
 }
 
-// A Turn is the right to make the next commit. It may have expired.
+// A Turn is a short, exclusive lease on the next commit: while one client has it, the other writers
+// wait. For example, a client that needs 100 ms for a round trip could never update a counter that
+// a nearer client increments every millisecond, unless that client pauses.
+//
+// The next commit ends the turn. An unused turn expires after a few seconds, so a Turn may no longer
+// be valid.
 type Turn struct {
 	Token   string                // identifies the turn to the backend
 	After   engine.Rev            // the newest revision when it was granted, if the backend needs that
@@ -40,15 +54,17 @@ type Turn struct {
 	Release func(context.Context) // ends the turn early; if that fails, the turn expires
 }
 
-func (s *Store) newContest() *Contest { return &Contest{Begin: time.Now(), notice: s.o.Notice} }
+func (s *Store) newContest() *Contest { return &Contest{Begin: time.Now(), notice: s.options.Notice} }
 
-// IsLate reports whether the write has tried for long enough to deserve a turn.
-func (c *Contest) IsLate() bool { return time.Since(c.Begin) > lateTime }
+// IsLate reports whether the write is starving: it has been trying for more than three seconds, and
+// deserves a turn even if the database has just had one.
+func (c *Contest) IsLate() bool { return time.Since(c.Begin) > starvationTime }
 
-// NoteLoss counts a try that another commit has overtaken.
+// NoteLoss counts a try that was refused because another commit came first.
 func (c *Contest) NoteLoss() { c.losses++ }
 
-// WantsEarlyTurn reports whether the write deserves a turn before it is late, provided that the database has had none for TurnGap.
+// WantsEarlyTurn reports whether the write deserves a turn before it is starving, provided that the
+// database has had none for TurnGap.
 func (c *Contest) WantsEarlyTurn() bool {
 	keepsLosing := c.losses >= earlyLosses && time.Since(c.Begin) > earlyTime
 	return keepsLosing && c.Turn == nil

@@ -1,11 +1,28 @@
 // Package store implements engine.Store on a server that sorts keys and can commit several writes at once. A Backend
 // makes the calls to such a server.
 //
-// The server has the newest version of each key, and a log of all transactions. For each change the log has the new
-// version and the one before it. So a transaction can read one state while others write, and also earlier revisions: it
-// takes the newest versions, and undoes the later changes that are in the log.
+// The server has the newest version of each key, and a log of all transactions. For each change the
+// log has the new version and the one before it. So a transaction can read one state while others
+// write, and also earlier revisions: it takes the newest versions, and undoes the later changes that
+// are in the log.
 //
 // Other programs should not use this package.
+//
+// # Terms
+//
+//   - The revision numbers the commits from 1. The stamp of a commit is its timestamp, from a hybrid
+//     logical clock (engine.Stamp).
+//   - A version is what one commit has written to one key: a value, or the tombstone of a delete. A
+//     key has ended if it was deleted or has expired, and is live otherwise.
+//   - An internal key (ikey) is the name of a column family, NUL, and the user's key.
+//   - A Record is a transaction in the log. To trim the log is to remove its oldest records.
+//   - The Head is the header of a database, which says where the log begins and ends.
+//   - The snapshot of a transaction is the state that it reads.
+//   - A Turn is a short, exclusive lease on the next commit. A Contest is the retry state of a write,
+//     and decides when it asks for a turn.
+//   - A store is replaced if its server has lost commits that the store has seen, as after a
+//     restart from an older copy of the data.
+//   - Sync metadata is what package syncer stores for each key, in a reserved column family.
 //
 // # A commit
 //
@@ -42,7 +59,7 @@
 //
 // The store reads up to 64 KB extra to save one round trip.
 //
-// A command that reads many keys by name announces them, and the store fetches about 8 MiB ahead.
+// A command that reads many keys by name calls Prefetch, and the store fetches about 8 MiB ahead.
 // etcd returns 60 keys a call, so its calls run in parallel, for about 64 KB at a time.
 //
 // To read keys at an earlier revision, the store follows each version to the log entry with the
@@ -72,24 +89,24 @@
 //
 // # Backups of a server
 //
-// A backup scans the keys page by page, and takes the keys that changed meanwhile from the log. Its
-// series follows an ID that is stored on the server.
+// A backup scans the keys page by page, and takes the keys that changed meanwhile from the log. An
+// identity that is stored on the server tells which backups belong to the same database.
 //
 // A restore takes many steps. The first writes a marker key and the last deletes it, and no
 // transaction can begin while it exists. Each step names the previous one, so a restore fails if a
 // failover has lost a step.
 //
 // In a new database, the steps write the versions and the log as they are. If the changes that led
-// to the oldest state are unknown or too large, the log begins with a record that has only a
-// revision and a stamp. Earlier transactions that have written only sync metadata are then left
-// out.
+// to the oldest state are unknown or too large, the log begins with a base state: a record that has
+// only a revision and a stamp. Earlier transactions that have written only sync metadata are then
+// left out.
 //
-// A first sync writes the notes of all keys in one transaction. So a restore puts only 64 KiB of a
-// transaction's new notes in the log, and the others arrive only as versions. No peer looks for
-// them in the log, because the restored database has a new ID. If a sync has replaced a note, that
-// change stays in the log, because earlier states need the old note.
+// A first sync writes the sync metadata of all keys in one transaction. So a restore puts only
+// 64 KiB of a transaction's new sync metadata in the log, and the rest arrives only as versions. No
+// peer looks for it in the log, because the restored database has a new ID. If a sync has replaced
+// the metadata of a key, that change stays in the log, because earlier states need the old metadata.
 //
-// A server does not store which copy made a write. So a restore into a new database adds the sync
-// notes of the writes that were not synced yet, and these writes keep their versions. In a database
-// whose keys were all deleted, the restored keys count as new writes instead.
+// A server does not store which copy of a synced database made a write. So a restore into a new
+// database adds sync metadata for the writes that were not synced yet, and these writes keep their
+// versions. In a database whose keys were all deleted, the restored keys count as new writes instead.
 package store

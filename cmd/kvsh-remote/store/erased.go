@@ -15,7 +15,7 @@ const erasedSetting = "erased"
 
 // Erasures implements history.Erasures.
 func (t *tx) Erasures() ([]engine.Erasure, error) {
-	text, err := t.s.b.Setting(t.ctx, erasedSetting)
+	text, err := t.store.backend.Setting(t.ctx, erasedSetting)
 	return manifest.DecodeErasures(text), err
 }
 
@@ -34,12 +34,12 @@ func (r *Record) erasures(isErased func(*engine.Entry) bool) (all []engine.Erasu
 // updateErasures adds to the list of erasures, and drops those that hide no revision from first on. As in a directory, a list that
 // would become too long stays as it is.
 func (s *Store) updateErasures(ctx context.Context, added []engine.Erasure, first engine.Rev) error {
-	b, ok := unguarded(s.b).(SettingSwapper)
+	b, ok := unguarded(s.backend).(SettingSwapper)
 	if !ok {
 		return nil
 	}
 	for { // Another client may win the swap, so the loop ends only when it reads a list that needs no change.
-		old, err := s.b.Setting(ctx, erasedSetting)
+		old, err := s.backend.Setting(ctx, erasedSetting)
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (s *Store) updateErasures(ctx context.Context, added []engine.Erasure, firs
 
 // trimErasures drops the erasures that are older than the log, and with them the names of their keys.
 func (s *Store) trimErasures(ctx context.Context) error {
-	head, err := s.b.Head(ctx) // The server may have trimmed less than it was asked to.
+	head, err := s.backend.Head(ctx) // The server may have trimmed less than it was asked to.
 	if err != nil {
 		return err
 	}

@@ -24,17 +24,17 @@ const (
 	expiryIgnored
 )
 
-// maxLateRenewals is how often an Update starts again because of renewalConflicts. That suffices
+// maxExpiryRestarts is how often an Update starts again because of renewalConflicts. That suffices
 // for a few keys. A bulk write would meet another expiry in every try, so it then takes effect as
 // of its reads.
-const maxLateRenewals = 2
+const maxExpiryRestarts = 2
 
 // IgnoreExpiries declares that the values which the transaction writes come from outside the
 // database. Package syncer calls it too.
 func (t *tx) IgnoreExpiries() { t.onExpiry = expiryIgnored }
 
-// applyExpiryRule returns engine.ErrConflict if t.onExpiry forbids a commit now. It counts a late
-// renewal in contest.
+// applyExpiryRule returns engine.ErrConflict if t.onExpiry forbids a commit now. It counts the
+// restarts of an Update in contest.
 func (t *tx) applyExpiryRule(now time.Time, contest *Contest) error {
 	switch t.onExpiry {
 	case expiryConflicts:
@@ -42,8 +42,8 @@ func (t *tx) applyExpiryRule(now time.Time, contest *Contest) error {
 			return engine.Errorf(engine.ErrConflict, "a key that the transaction read has expired")
 		}
 	case renewalConflicts:
-		if contest.lateRenewals < maxLateRenewals && t.renewsExpiredKey(now) {
-			contest.lateRenewals++
+		if contest.expiryRestarts < maxExpiryRestarts && t.renewsExpiredKey(now) {
+			contest.expiryRestarts++
 			return engine.Errorf(engine.ErrConflict, "a key that the transaction renews has expired")
 		}
 	}

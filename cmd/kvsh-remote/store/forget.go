@@ -13,12 +13,12 @@ import (
 // EachValue calls f with every value of some keys that the server has, and returns their number. That includes old values and
 // the losing values of conflicts.
 func (s *Store) EachValue(ctx context.Context, family string, keys []string, f func(value []byte)) (int64, error) {
-	values := make(map[moment]bool)
+	values := make(map[keyAtRev]bool)
 	count := func(e *engine.Entry) {
 		isRecord := strings.HasPrefix(e.Key, history.ConflictFamily+"\x00"+history.ConflictRecordPrefix)
-		if e.Rev > 0 && !e.Deleted && !isRecord && !values[moment{e.Key, e.Rev}] {
+		if e.Rev > 0 && !e.Deleted && !isRecord && !values[keyAtRev{e.Key, e.Rev}] {
 			f(e.Value)
-			values[moment{e.Key, e.Rev}] = true
+			values[keyAtRev{e.Key, e.Rev}] = true
 		}
 	}
 
@@ -58,16 +58,16 @@ func (s *Store) ForgetEarlier(ctx context.Context, family string, keys []string)
 
 func (s *Store) forget(ctx context.Context, family string, keys []string, keepCurrent bool) error {
 	var upTo engine.Rev
-	var kept map[moment]bool
+	var kept map[keyAtRev]bool
 	err := s.update(ctx, func(t *tx) error {
 		t.OnCommit(func(rev engine.Rev) { upTo = rev })
-		kept = make(map[moment]bool)
+		kept = make(map[keyAtRev]bool)
 		current, err := t.currentValues(family, keys)
 		for _, e := range current {
 			storedFamily, key, _ := strings.Cut(e.Key, "\x00")
 			isLive := e.Expires.IsZero() || e.Expires.After(t.Now())
 			if keepCurrent && isLive && storedFamily != history.ConflictFamily {
-				kept[moment{e.Key, e.Rev}] = true
+				kept[keyAtRev{e.Key, e.Rev}] = true
 				continue
 			}
 			err = errors.Join(err, t.In(storedFamily).Delete(key))
@@ -80,7 +80,7 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 
 	isErasable := erasable(family, keys)
 	isErased := func(e *engine.Entry) bool {
-		return e.Rev > 0 && e.Rev <= upTo && !e.Deleted && isErasable(e.Key) && !kept[moment{e.Key, e.Rev}]
+		return e.Rev > 0 && e.Rev <= upTo && !e.Deleted && isErasable(e.Key) && !kept[keyAtRev{e.Key, e.Rev}]
 	}
 
 	for { // until a pass finds nothing, because another Forget may put back an older text of a transaction
@@ -101,7 +101,7 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 		if err := s.updateErasures(ctx, erasures, 0); err != nil {
 			return err
 		}
-		if err := s.b.Rewrite(ctx, rewritten); err != nil {
+		if err := s.backend.Rewrite(ctx, rewritten); err != nil {
 			return err
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Store) eachRecord(ctx context.Context, f func(*Record)) error {
 			return err
 		}
 		for next > 0 && next <= head.Newest {
-			records, err := s.b.Log(ctx, next, head.Newest, true)
+			records, err := s.backend.Log(ctx, next, head.Newest, true)
 			if err != nil || len(records) == 0 {
 				return err
 			}

@@ -14,12 +14,12 @@ type Indexer interface {
 	// CountLive counts the keys of a span that are not deleted, and have not expired by now.
 	CountLive(ctx context.Context, s Span, now time.Time, limit int) (n int64, newest engine.Rev, err error)
 
-	// Ended returns the keys that were deleted or expire after one time, up to another one.
+	// Ended returns the keys that end, by a delete or by expiring, after one time and up to another.
 	Ended(ctx context.Context, after, upTo time.Time, limit int) (keys []string, newest engine.Rev, err error)
 }
 
 // The bounds of an Indexer's limit. Fewer keys cost less than a round trip, and more would stop the other clients of Redis.
-const minIndexKeys, maxIndexKeys = tripBytes / entryCost, 20_000
+const minIndexKeys, maxIndexKeys = roundTripBytes / entryCost, 20_000
 
 // indexLimit returns how many keys of an index cost about half as much as the rest of a scan that begins with this page.
 func (p *Page) indexLimit() int {
@@ -42,7 +42,7 @@ func (t *tx) indexer() Indexer {
 	if !onlyReads || t.usable() != nil || t.Rev() == 0 {
 		return nil
 	}
-	b, _ := unguarded(t.s.b).(Indexer)
+	b, _ := unguarded(t.store.backend).(Indexer)
 	return b
 }
 

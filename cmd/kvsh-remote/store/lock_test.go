@@ -107,7 +107,7 @@ func testLostLock(t *testing.T, fails time.Duration) {
 		if free := server.until["name"]; !time.Now().Before(free) {
 			t.Errorf("the holder is told %v after the lock is free", time.Since(free))
 		}
-		if context.Cause(held) != errLost {
+		if context.Cause(held) != errLockLost {
 			t.Errorf("the lock ends with %v", context.Cause(held))
 		}
 		begin := time.Now()
@@ -128,7 +128,7 @@ func TestLostLockNamesTheLastRefusal(t *testing.T) {
 	}{
 		{[]error{readOnly, diskFull}, diskFull},
 		{[]error{diskFull, diskFull, diskFull, timeout}, diskFull},
-		{[]error{diskFull, nil}, errLost},
+		{[]error{diskFull, nil}, errLockLost},
 	} {
 		testLocks(t, func(t *testing.T, server *lockServer, lock func(time.Duration) (context.Context, func(), error)) {
 			held, release, err := lock(0)

@@ -24,8 +24,8 @@ func (c *Connection) outageOf(err error) outage {
 	return o
 }
 
-// noteOutage adds a try that has failed with an ErrSoon.
-func (c *Connection) noteOutage(err error) {
+// recordOutage adds a try that has failed with an ErrSoon.
+func (c *Connection) recordOutage(err error) {
 	o := c.outageOf(err)
 	o.err, o.lastTry = err, time.Now()
 	o.tries++

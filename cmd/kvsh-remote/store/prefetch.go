@@ -11,7 +11,7 @@ const prefetchBytes = 8 << 20
 
 // A prefetchState is the work that Prefetch leaves to later reads.
 type prefetchState struct {
-	// pending has the announced internal keys that Prefetch has not reached yet.
+	// pending has the internal keys that were given to Prefetch, but have not been fetched yet.
 	pending []string
 
 	// err is a failure of the server during a prefetch. The next fetch returns it, because asking
@@ -26,9 +26,8 @@ func (p *prefetchState) takeError() error {
 	return err
 }
 
-// Prefetch announces keys of the column family that are about to be read, and fetches them in
-// batches. It is only a hint: a key can cause a conflict only once it is read, and errors are left
-// to that read.
+// Prefetch fetches, in batches, keys of the column family that are about to be read. It is only a
+// hint: a key can cause a conflict only once it is read, and errors are left to that read.
 func (t *tx) Prefetch(keys []string) {
 	if t.usable() != nil {
 		return
@@ -40,11 +39,11 @@ func (t *tx) Prefetch(keys []string) {
 			ikeys = append(ikeys, t.family+"\x00"+key)
 		}
 	}
-	t.announce(ikeys)
+	t.startPrefetch(ikeys)
 }
 
-// announce is Prefetch for internal keys.
-func (t *tx) announce(ikeys []string) {
+// startPrefetch is Prefetch for internal keys.
+func (t *tx) startPrefetch(ikeys []string) {
 	pending, err := t.fetchAhead(ikeys)
 	t.prefetch.pending = pending
 	if isAboutServer(err) && t.ctx.Err() == nil {
@@ -77,7 +76,7 @@ func (t *tx) fetchAhead(ikeys []string) (remaining []string, err error) {
 	return nil, nil
 }
 
-// resumePrefetch fetches the next announced keys if a read of ikey has arrived at them.
+// resumePrefetch fetches the next pending keys if a read of ikey has arrived at them.
 func (t *tx) resumePrefetch(ikey string) {
 	if t.fetched.has(ikey) {
 		return
@@ -91,5 +90,5 @@ func (t *tx) resumePrefetch(ikey string) {
 	if t.readOnly {
 		t.fetched.reset()
 	}
-	t.announce(t.prefetch.pending[i:])
+	t.startPrefetch(t.prefetch.pending[i:])
 }

@@ -28,9 +28,9 @@ func (t *tx) readAhead(ikeys []string) ([]engine.Entry, error) {
 	if err := t.fetch(ikeys, NeedAll); err != nil {
 		return nil, err
 	}
-	needed := t.seen
+	needed := t.logReadTo
 	for _, ikey := range ikeys {
-		if _, isKnown := t.past[ikey]; !isKnown {
+		if _, isKnown := t.snapshotVersions[ikey]; !isKnown {
 			needed = max(needed, t.fetched.versions[ikey].Rev)
 		}
 	}
@@ -50,15 +50,15 @@ const (
 // engine.ErrHistoryGone. The keys count as read. Package syncer calls it.
 func (t *tx) ReadPast(keys [][2]string, revs []engine.Rev, limit int) (size int, err error) {
 	starts, err := t.changedAfter(internalKeys(keys), revs)
-	if err != nil || !slices.ContainsFunc(starts, func(m moment) bool { return m.rev > 0 }) {
+	if err != nil || !slices.ContainsFunc(starts, func(m keyAtRev) bool { return m.rev > 0 }) {
 		return 0, err
 	}
-	t.known = make(map[moment]engine.Entry)
+	t.oldVersions = make(map[keyAtRev]engine.Entry)
 	start, knownBytes := t.windowedBytes, 0
 	err = t.rewind(starts, slices.Min(revs), limit, func(i int, e engine.Entry) (bool, error) {
 		if e.Rev <= revs[i] && knownBytes <= maxKnownBytes {
 			e.Key, e.Value = starts[i].ikey, bytes.Clone(e.Value) // The originals would keep the whole transaction in memory.
-			t.known[moment{e.Key, revs[i]}] = e
+			t.oldVersions[keyAtRev{e.Key, revs[i]}] = e
 			knownBytes += e.Size
 		}
 		return e.Rev > revs[i], nil
@@ -66,9 +66,9 @@ func (t *tx) ReadPast(keys [][2]string, revs []engine.Rev, limit int) (size int,
 	return t.windowedBytes - start, err
 }
 
-// changedAfter returns the last write of each ikeys[i] that was written after revs[i], and a zero moment for each other key.
-func (t *tx) changedAfter(ikeys []string, revs []engine.Rev) ([]moment, error) {
-	changed := make([]moment, len(ikeys))
+// changedAfter returns the last write of each ikeys[i] that was written after revs[i], and a zero keyAtRev for each other key.
+func (t *tx) changedAfter(ikeys []string, revs []engine.Rev) ([]keyAtRev, error) {
+	changed := make([]keyAtRev, len(ikeys))
 	i := 0
 	for part := range slices.Chunk(ikeys, pastPageKeys) {
 		versions, err := t.readAhead(part)
@@ -77,7 +77,7 @@ func (t *tx) changedAfter(ikeys []string, revs []engine.Rev) ([]moment, error) {
 		}
 		for _, e := range versions {
 			if e.Rev > revs[i] {
-				changed[i] = moment{ikeys[i], e.Rev}
+				changed[i] = keyAtRev{ikeys[i], e.Rev}
 			}
 			i++
 		}
@@ -98,12 +98,12 @@ func (s *Store) ReadCommits(ctx context.Context, revs []engine.Rev) (commits []e
 			for last+1 < min(len(revs), maxWindowRevs) && revs[last+1]-revs[last] <= maxCommitGap {
 				last++
 			}
-			records, err := s.b.Log(ctx, revs[0], revs[last], false)
+			records, err := s.backend.Log(ctx, revs[0], revs[last], false)
 			if err != nil {
 				return err
 			}
 			if len(records) == 0 || records[0].Rev != revs[0] {
-				return gone(revs[0], revs[0]+1)
+				return historyGoneError(revs[0], revs[0]+1)
 			}
 			for _, r := range records {
 				if len(revs) > 0 && r.Rev == revs[0] {

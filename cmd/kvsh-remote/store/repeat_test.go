@@ -30,15 +30,15 @@ func TestRepeat(t *testing.T) {
 		least, most time.Duration
 	}{
 		{"all are silent", []error{away}, false, away, 2 * Patience, 4 * time.Second},
-		{"all refuse to connect", []error{ErrAway}, false, ErrAway, 0, brief},
+		{"all refuse to connect", []error{ErrAway}, false, ErrAway, 0, quickConnectTime},
 		{"two refuse to connect, and one is silent", []error{ErrAway, ErrAway, away}, false, away, Patience, 2 * time.Second},
-		{"one is gone", []error{away, nil}, false, nil, brief, brief},
+		{"one is gone", []error{away, nil}, false, nil, quickConnectTime, quickConnectTime},
 		{"a refusal", []error{refused}, false, refused, 0, 0},
 		{"a master is chosen", []error{away, soon, soon, away, soon, nil}, false, nil, 0, wait},
 		{"no master is chosen", []error{away, soon}, false, soon, wait, wait + time.Second},
 		{"all go away", []error{soon, away}, true, soon, Patience, 2 * Patience},
 		{"another one has it", []error{ErrMoved, nil}, false, nil, 0, 0},
-		{"a lost answer", []error{away, nil}, true, nil, brief, brief},
+		{"a lost answer", []error{away, nil}, true, nil, quickConnectTime, quickConnectTime},
 		{"a lost answer, and a refusal", []error{away, refused}, true, refused, Patience, 2 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -7,14 +7,15 @@ import (
 	"kvsh/engine"
 )
 
-// Refill restores into a database whose keys were all deleted, or starts an unfinished Refill again. fill is a
-// transfer.Image.Newest. The database keeps its history, so the keys are committed as new writes.
+// Refill restores into a database whose keys were all deleted, or starts an unfinished Refill again.
+// fill calls put with the newest version of each key, as transfer.Image.Newest does. The database
+// keeps its history, so the keys are committed as new writes.
 func (s *Store) Refill(ctx context.Context, fill func(put func(engine.Entry) error) error) error {
-	if err := s.use(ctx); err != nil {
+	if err := s.beginCall(ctx); err != nil {
 		return err
 	}
-	defer s.users.Done()
-	r := &refill{s: s, ctx: asRestore(ctx)}
+	defer s.activeCalls.Done()
+	r := &refill{store: s, ctx: asRestore(ctx)}
 	if err := r.begin(); err != nil {
 		return err
 	}
@@ -33,9 +34,9 @@ func (s *Store) Refill(ctx context.Context, fill func(put func(engine.Entry) err
 
 // A refill is the state of Store.Refill.
 type refill struct {
-	s   *Store
-	ctx context.Context
-	rev engine.Rev // of its last transaction
+	store *Store
+	ctx   context.Context
+	rev   engine.Rev // of its last transaction
 
 	batch []engine.Entry // the writes that have not been committed yet
 	size  int            // of batch, in bytes
@@ -43,7 +44,7 @@ type refill struct {
 
 // begin marks the database as unfinished. Another restore that is still running fails at its next transaction.
 func (r *refill) begin() (err error) {
-	r.rev, err = r.s.tryOnce(r.ctx, func(t *tx) error {
+	r.rev, err = r.store.tryOnce(r.ctx, func(t *tx) error {
 		target, err := t.restoreTarget()
 		if err != nil {
 			return err
@@ -61,7 +62,7 @@ func (r *refill) begin() (err error) {
 // deleteLeftovers deletes the keys that an unfinished restore has written, which may be from another backup.
 func (r *refill) deleteLeftovers() error {
 	for rest := allKeys; ; {
-		p, err := r.s.b.Scan(r.ctx, Scan{Span: rest, KeysOnly: true, Limit: pageKeys})
+		p, err := r.store.backend.Scan(r.ctx, Scan{Span: rest, KeysOnly: true, Limit: pageKeys})
 		if err != nil {
 			return err
 		}
@@ -99,7 +100,7 @@ func (r *refill) flush() error {
 }
 
 func (r *refill) commit(batch []engine.Entry) error {
-	rev, err := r.s.tryOnce(r.ctx, func(t *tx) error {
+	rev, err := r.store.tryOnce(r.ctx, func(t *tx) error {
 		if t.Rev() != r.rev {
 			return ErrInterleaved
 		}

@@ -22,7 +22,7 @@ const (
 	// Redis accepts no string that is longer than maxRecordBytes.
 	maxRecordBytes = 2 * maxBytes
 
-	// A larger first transaction is restored as a state, which saves memory on both sides.
+	// A larger first transaction is restored as a base state, which saves memory on both sides.
 	maxFirstRecordBytes = 32 << 20
 )
 
@@ -30,7 +30,7 @@ const (
 func (in *installation) addLog(image *transfer.Image, last engine.Commit) error {
 	hasHistory := last.Rev == image.Rev
 	if !hasHistory {
-		in.beginWithState(last, restoredStateID)
+		in.beginWithBaseState(last, restoredStateID)
 		return nil
 	}
 
@@ -44,18 +44,19 @@ func (in *installation) addLog(image *transfer.Image, last engine.Commit) error 
 	if outline.IsTrimmed {
 		id = trimmedStateID
 	}
-	in.beginWithState(engine.Commit{Rev: outline.Base, Stamp: outline.Stamp}, id)
+	in.beginWithBaseState(engine.Commit{Rev: outline.Base, Stamp: outline.Stamp}, id)
 	return image.Log(in.addCommit)
 }
 
-// beginWithState makes the history begin with the state after a commit. A record without changes
-// stands for that state, and replaces the records in the batch. No record may have been sent yet.
-func (in *installation) beginWithState(c engine.Commit, id string) {
+// beginWithBaseState makes the history begin with the state after a commit. A record without
+// changes stands for that state, and replaces the records in the batch. No record may have been
+// sent yet.
+func (in *installation) beginWithBaseState(c engine.Commit, id string) {
 	in.first = c.Rev
 	in.records = []EncodedRecord{{Commit: c, ID: id}}
 
-	// The time must be positive, because firstLogged looks for a state only in a trimmed log.
-	date := earlier(c.Stamp.Time(), in.s.o.Now())
+	// The time must be positive, because firstLogged looks for a base state only in a trimmed log.
+	date := earlier(c.Stamp.Time(), in.store.options.Now())
 	in.trimmed = time.UnixMilli(max(in.trimmed.UnixMilli(), date.UnixMilli(), 1))
 }
 
@@ -85,7 +86,7 @@ func (in *installation) addCommit(c engine.Commit, changes iter.Seq[transfer.Cha
 func (in *installation) addOpeningCommit(c engine.Commit, changes iter.Seq[transfer.Change]) (isLast bool, err error) {
 	encoded, fits := encodeCommit(c, changes)
 	if !fits {
-		return true, in.sendOpeningAsState(c)
+		return true, in.sendOpeningAsBaseState(c)
 	}
 	if !encoded.hasUserData && in.hasRoom(encoded.record.cost()) {
 		return false, in.addRecord(encoded.record)
@@ -94,7 +95,7 @@ func (in *installation) addOpeningCommit(c engine.Commit, changes iter.Seq[trans
 	in.records = append(in.records, encoded.record)
 	err = in.sendOpening()
 	if errors.Is(err, engine.ErrTooLarge) {
-		return true, in.sendOpeningAsState(c)
+		return true, in.sendOpeningAsBaseState(c)
 	}
 	return true, err
 }
@@ -107,9 +108,9 @@ func (in *installation) sendOpening() error {
 	return in.sendRecords(records)
 }
 
-// sendOpeningAsState replaces the opening with the state after its last commit.
-func (in *installation) sendOpeningAsState(last engine.Commit) error {
-	in.beginWithState(last, restoredStateID)
+// sendOpeningAsBaseState replaces the opening with the state after its last commit.
+func (in *installation) sendOpeningAsBaseState(last engine.Commit) error {
+	in.beginWithBaseState(last, restoredStateID)
 	return in.sendOpening()
 }
 

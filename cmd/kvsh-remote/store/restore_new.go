@@ -65,10 +65,10 @@ func (r *EncodedRecord) cost() int {
 // revisions and stamps. If the server cannot take the history of the image, the error is a
 // transfer.ErrPartialHistory, and the database still counts as new.
 func (s *Store) Restore(ctx context.Context, image *transfer.Image) error {
-	if err := s.use(ctx); err != nil {
+	if err := s.beginCall(ctx); err != nil {
 		return err
 	}
-	defer s.users.Done()
+	defer s.activeCalls.Done()
 
 	ctx = asRestore(ctx)
 	before, isNew, err := s.inspectTarget(ctx)
@@ -83,13 +83,13 @@ func (s *Store) Restore(ctx context.Context, image *transfer.Image) error {
 		return err
 	}
 
-	in := &installation{s: s, ctx: ctx, head: before}
+	in := &installation{store: s, ctx: ctx, head: before}
 	if err := in.clear(last.Rev, last.Stamp); err != nil {
 		return err
 	}
 	isCreated := before.Newest == emptyRev
-	if isCreated && s.o.Created != nil {
-		s.o.Created()
+	if isCreated && s.options.Created != nil {
+		s.options.Created()
 	}
 
 	if err := in.fill(image, last); err != nil {
@@ -112,14 +112,14 @@ func (s *Store) lastCommitOf(ctx context.Context, image *transfer.Image) (engine
 		rev = 1
 	}
 	message, err := engine.MessageOf(ctx)
-	return engine.Commit{Rev: rev, Stamp: image.Stamp.Next(s.o.Now()), Author: s.o.Author, Message: message}, err
+	return engine.Commit{Rev: rev, Stamp: image.Stamp.Next(s.options.Now()), Author: s.options.Author, Message: message}, err
 }
 
 // An installation is a running Store.Restore. It collects versions and records in batches, and
 // sends them as steps.
 type installation struct {
-	s   *Store
-	ctx context.Context
+	store *Store
+	ctx   context.Context
 
 	// lastStep is the ID of the latest step that the server has applied, and head is its result.
 	lastStep string
@@ -139,7 +139,7 @@ type installation struct {
 func (in *installation) send(step Step) error {
 	step.ID = rand.Text()
 	step.After, step.Since = in.lastStep, in.head
-	if err := in.s.b.Install(in.ctx, &step); err != nil {
+	if err := in.store.backend.Install(in.ctx, &step); err != nil {
 		return err
 	}
 	in.lastStep, in.head = step.ID, step.Head
@@ -239,7 +239,7 @@ func (in *installation) makeRoom(size int) error {
 // flush sends the batch, in as many steps as the server requires.
 func (in *installation) flush() error {
 	versions, records := in.versions, in.records
-	defer in.s.checkSpaceAfter(in.ctx, len(versions)+len(records), in.size)
+	defer in.store.checkSpaceAfter(in.ctx, len(versions)+len(records), in.size)
 	in.versions, in.records, in.size = nil, nil, 0
 
 	if err := sendInParts(versions, in.sendVersions, keyTooLarge); err != nil {

@@ -6,20 +6,22 @@ import (
 	"kvsh/engine"
 )
 
-// The log of a restored database may begin with a record that stands for a state. It has the revision and the stamp, but not the
-// changes that led there. Such a record has one of these IDs.
+// The log of a restored database may begin with a base state: a record that stands for the state of
+// the database at one revision. It has the revision and the stamp, but not the changes that led
+// there. Such a record has one of these IDs.
 const (
 	restoredStateID = "restored" // a restore or a repair has left out the earlier history
 	trimmedStateID  = "trimmed"  // the source had removed the earlier history on purpose
 )
 
-func (r *Record) isState() bool { return r.ID == restoredStateID || r.ID == trimmedStateID }
+func (r *Record) isBaseState() bool { return r.ID == restoredStateID || r.ID == trimmedStateID }
 
-// Log refuses to return the changes of a state, so that no reader takes it for a transaction that has changed nothing.
+// Log refuses to return the changes of a base state, so that no reader takes it for a transaction
+// that has changed nothing.
 func (g *guard) Log(ctx context.Context, from, to engine.Rev, changes bool) ([]Record, error) {
 	records, err := g.Backend.Log(ctx, from, to, changes)
-	if changes && len(records) > 0 && records[0].isState() {
-		return nil, gone(from-1, records[0].Rev)
+	if changes && len(records) > 0 && records[0].isBaseState() {
+		return nil, historyGoneError(from-1, records[0].Rev)
 	}
 	return records, err
 }
@@ -30,10 +32,11 @@ type logStart struct {
 	logged engine.Rev
 }
 
-// firstLogged returns the first revision whose changes are in the log. A log that begins with a state counts as trimmed, so this
-// takes a round trip only for a trimmed log, and only once for each trim.
+// firstLogged returns the first revision whose changes are in the log. A log that begins with a
+// base state counts as trimmed, so this takes a round trip only for a trimmed log, and only once
+// for each trim.
 func (s *Store) firstLogged(ctx context.Context, head Head) (engine.Rev, error) {
-	g, isGuarded := s.b.(*guard)
+	g, isGuarded := s.backend.(*guard)
 	if !isGuarded || head.Trimmed.UnixMilli() <= 0 {
 		return head.First, nil
 	}
@@ -46,7 +49,7 @@ func (s *Store) firstLogged(ctx context.Context, head Head) (engine.Rev, error) 
 		return head.First, err
 	}
 	start := &logStart{head: head, logged: head.First}
-	if len(records) > 0 && records[0].isState() {
+	if len(records) > 0 && records[0].isBaseState() {
 		start.logged++
 	}
 	g.start.Store(start)

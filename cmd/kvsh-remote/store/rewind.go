@@ -13,7 +13,7 @@ import (
 // rewind follows the versions of many keys back through the log together, so that it reads no transaction twice. It calls visit
 // with each version before starts[i], newest first, until visit wants no more of that key or the version is not after floor.
 // If it needs more than limit bytes of the log, the error is engine.ErrHistoryGone.
-func (t *tx) rewind(starts []moment, floor engine.Rev, limit int, visit func(i int, e engine.Entry) (wantsMore bool, err error)) error {
+func (t *tx) rewind(starts []keyAtRev, floor engine.Rev, limit int, visit func(i int, e engine.Entry) (wantsMore bool, err error)) error {
 	waiting := make(map[engine.Rev][]int) // indexes of starts, by the transaction that they need next
 	newest, readBefore := floor, t.windowedBytes
 	for i, start := range starts {
@@ -27,7 +27,7 @@ func (t *tx) rewind(starts []moment, floor engine.Rev, limit int, visit func(i i
 			return engine.ErrHistoryGone
 		}
 		for _, i := range waiting[rev] {
-			e, err := t.before(starts[i].ikey, rev, floor)
+			e, err := t.versionBefore(starts[i].ikey, rev, floor)
 			if err != nil {
 				return err
 			}
@@ -50,8 +50,8 @@ var errCacheFull = errors.New("the cache is full")
 // the log is unreadable, it leaves the remaining keys to their own reads, which may never happen.
 func (t *tx) rewindFetched() error {
 	c := &t.fetched
-	starts := slices.DeleteFunc(c.tooNew, func(m moment) bool {
-		_, isKnown := t.past[m.ikey]
+	starts := slices.DeleteFunc(c.tooNew, func(m keyAtRev) bool {
+		_, isKnown := t.snapshotVersions[m.ikey]
 		return isKnown
 	})
 	c.tooNew = nil
@@ -80,8 +80,8 @@ func (s *Store) HadValue(ctx context.Context, keys [][2]string, matches func(val
 	err := s.view(ctx, func(t *tx, head Head) error {
 		isMatch := func(e engine.Entry) bool { return head.retains(&e) && !e.Deleted && matches(e.Value) }
 		ikeys := internalKeys(keys)
-		t.announce(ikeys)
-		starts := make([]moment, len(keys))
+		t.startPrefetch(ikeys)
+		starts := make([]keyAtRev, len(keys))
 		for i, ikey := range ikeys {
 			current, err := t.versions([]string{ikey})
 			if err != nil {
@@ -89,7 +89,7 @@ func (s *Store) HadValue(ctx context.Context, keys [][2]string, matches func(val
 			}
 			had[i] = isMatch(current[0])
 			if !had[i] {
-				starts[i] = moment{ikey, current[0].Rev}
+				starts[i] = keyAtRev{ikey, current[0].Rev}
 			}
 		}
 		return t.rewind(starts, head.First, math.MaxInt, func(i int, e engine.Entry) (bool, error) {

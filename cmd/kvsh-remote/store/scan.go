@@ -16,7 +16,7 @@ const pageKeys = 1000
 
 // Scan implements engine.Tx.
 func (t *tx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
-	return sequence(func(yield func(engine.Entry) bool) error {
+	return seqWithError(func(yield func(engine.Entry) bool) error {
 		return t.walk(t.span(&r), &r, func(e *engine.Entry) bool { return yield(publicEntry(*e, r.KeysOnly)) })
 	})
 }
@@ -66,10 +66,10 @@ func (t *tx) firstKey(s Span) (ikey string, found bool, err error) {
 // Latest yields the last write of each internal key in a span, including expired values and
 // tombstones, as a transaction of a local.DB does.
 //
-// Finding the tombstones takes a pass over all of them, so Latest leaves them out if the span
+// Finding the tombstones means reading all of them, so Latest leaves them out if the span
 // begins within a column family. Sync needs them only when it scans the whole database.
 func (t *tx) Latest(from, to string, keysOnly bool) iter.Seq2[engine.Entry, error] {
-	return sequence(func(yield func(engine.Entry) bool) error {
+	return seqWithError(func(yield func(engine.Entry) bool) error {
 		if err := t.begin(); err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func (t *tx) includingExpired() *tx {
 // tombstones returns the tombstones of a span in key order. It leaves out keys that were written
 // after the transaction began.
 func (t *tx) tombstones(s Span) ([]engine.Entry, error) {
-	deleted, err := t.s.b.Tombstones(t.ctx, s)
+	deleted, err := t.store.backend.Tombstones(t.ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,8 @@ func (m *tombstoneMerger) emit(e engine.Entry) {
 // walk calls visit with the live entries of a span, in order, until visit returns false. It uses
 // only the fields Reverse, Limit, KeysOnly and Match of options.
 //
-// The part of the span that walk has passed counts as read, so another commit to it is a conflict.
+// The part of the span that walk has traversed counts as read, so another commit to it is a
+// conflict.
 func (t *tx) walk(span Span, options *engine.Range, visit func(*engine.Entry) bool) error {
 	if err := t.usable(); err != nil {
 		return err
@@ -158,11 +159,11 @@ func (t *tx) walk(span Span, options *engine.Range, visit func(*engine.Entry) bo
 	}
 
 	// If visit panics, the whole span counts.
-	passed := span
-	defer func() { t.reads.add(passed, options.Match) }()
+	traversed := span
+	defer func() { t.reads.add(traversed, options.Match) }()
 
 	w := walker{t: t, options: options, ownWrites: maps.Clone(t.writes)}
-	passed, err := w.run(span, visit)
+	traversed, err := w.run(span, visit)
 	return err
 }
 
@@ -174,13 +175,13 @@ type walker struct {
 	// ownWrites has the writes that the transaction made before the walk began.
 	ownWrites map[string]engine.Entry
 
-	visited int // entries that were passed to the caller
+	visited int // entries that were given to the caller
 	skipped int // entries that were not live, or did not match
 }
 
-// run visits the entries of a span, and returns the part of the span that it has passed. After an
-// error, it returns the whole span.
-func (w *walker) run(span Span, visit func(*engine.Entry) bool) (passed Span, err error) {
+// run visits the entries of a span, and returns the part of the span that it has traversed. After
+// an error, it returns the whole span.
+func (w *walker) run(span Span, visit func(*engine.Entry) bool) (traversed Span, err error) {
 	t := w.t
 	rest := span
 	for rest.From < rest.To {
@@ -202,7 +203,7 @@ func (w *walker) run(span Span, visit func(*engine.Entry) bool) (passed Span, er
 				return span, err
 			}
 
-			t.reads.expiry(&e, t.now)
+			t.reads.addScanned(&e, t.now)
 			w.visited++
 			wantsMore := visit(&e)
 			if !wantsMore || w.visited == w.options.Limit {
@@ -223,7 +224,7 @@ func (w *walker) fetchPage(span Span) (Page, error) {
 	}
 
 	scan := Scan{Span: span, Reverse: w.options.Reverse, KeysOnly: w.options.KeysOnly, Limit: w.pageLimit()}
-	page, err := t.s.b.Scan(t.ctx, scan)
+	page, err := t.store.backend.Scan(t.ctx, scan)
 	if err != nil {
 		return Page{}, err
 	}
@@ -253,7 +254,7 @@ func (w *walker) visibleEntries(page Page, covered Span) []engine.Entry {
 	for _, e := range page.Entries {
 		byKey[e.Key] = e
 	}
-	for _, overlay := range []map[string]engine.Entry{w.t.past, w.ownWrites} {
+	for _, overlay := range []map[string]engine.Entry{w.t.snapshotVersions, w.ownWrites} {
 		for ikey, e := range overlay {
 			if covered.contains(ikey) {
 				byKey[ikey] = e

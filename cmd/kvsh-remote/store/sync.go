@@ -20,9 +20,9 @@ var (
 // ForDryRun returns a read-only view for the preview of a sync. If the database has no ID yet, the
 // view behaves as if the sync had stored one. It shares the connections of s, so do not close it.
 func (s *Store) ForDryRun() syncer.Store {
-	view := New(s.b, s.o)
-	view.o.ReadOnly = true
-	view.standInID = rand.Uint64() | 1
+	view := New(s.backend, s.options)
+	view.options.ReadOnly = true
+	view.placeholderID = rand.Uint64() | 1
 	return view
 }
 
@@ -31,7 +31,7 @@ const partnersSetting = "sync.partners"
 
 // RecordSync implements history.PartnerLog.
 func (s *Store) RecordSync(ctx context.Context, partner string) error {
-	if s.o.ReadOnly {
+	if s.options.ReadOnly {
 		return engine.ErrReadOnly
 	}
 	partners, err := s.Partners(ctx)
@@ -39,16 +39,16 @@ func (s *Store) RecordSync(ctx context.Context, partner string) error {
 		return err
 	}
 	partners = slices.DeleteFunc(partners, func(p history.Partner) bool { return p.Name == partner })
-	text, err := json.Marshal(append(partners, history.Partner{Name: partner, LastSync: s.o.Now().UTC()}))
+	text, err := json.Marshal(append(partners, history.Partner{Name: partner, LastSync: s.options.Now().UTC()}))
 	if err != nil {
 		return err
 	}
-	return s.b.SetSetting(ctx, partnersSetting, string(text))
+	return s.backend.SetSetting(ctx, partnersSetting, string(text))
 }
 
 // Partners implements history.PartnerLog. A log that cannot be parsed counts as empty.
 func (s *Store) Partners(ctx context.Context) ([]history.Partner, error) {
-	text, err := s.b.Setting(ctx, partnersSetting)
+	text, err := s.backend.Setting(ctx, partnersSetting)
 	var partners []history.Partner
 	if err != nil || json.Unmarshal([]byte(text), &partners) != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (s *Store) Partners(ctx context.Context) ([]history.Partner, error) {
 func (t *tx) RevsInFamily(family string, after, upTo engine.Rev) ([]engine.Rev, error) {
 	var revs []engine.Rev
 	prefix := family + "\x00"
-	err := t.s.records(t.ctx, &after, upTo, func(r *Record) error {
+	err := t.store.scanLog(t.ctx, after, upTo, func(r *Record) error {
 		if slices.ContainsFunc(r.Changes, func(c Change) bool { return strings.HasPrefix(c.New.Key, prefix) }) {
 			revs = append(revs, r.Rev)
 		}

@@ -11,7 +11,7 @@ import (
 // version cost less than a round trip.
 const (
 	windowGrowth   = 4
-	tripBytes      = 64 << 10 // a round trip takes about as long as this many bytes
+	roundTripBytes = 64 << 10 // a round trip takes about as long as this many bytes
 	maxWindowRevs  = 1000     // the most that one call returns
 	windowBytes    = 1 << 20  // the size to aim for
 	maxWindowBytes = 4 * windowBytes
@@ -22,7 +22,7 @@ var errWindowTooLarge = errors.New("the window of the log is too large")
 // A logWindow holds the versions that some consecutive transactions have replaced.
 type logWindow struct {
 	after, upTo engine.Rev
-	replaced    map[moment]engine.Entry
+	replaced    map[keyAtRev]engine.Entry
 	commits     map[engine.Rev]engine.Commit // without their writes
 	lastUsed    engine.Rev                   // the transaction that was needed last
 	size        int                          // of the transactions, in bytes
@@ -44,7 +44,7 @@ func (t *tx) nextLength(rev engine.Rev) engine.Rev {
 		return 1
 	}
 	skippedBytes := (w.lastUsed - rev - 1) * engine.Rev(t.windowedBytes/t.windowedRevs)
-	if skippedBytes > tripBytes {
+	if skippedBytes > roundTripBytes {
 		return 1
 	}
 	affordable := (w.upTo - w.after) * windowBytes / engine.Rev(w.size)
@@ -55,12 +55,12 @@ func (t *tx) nextLength(rev engine.Rev) engine.Rev {
 // such window wastes a round trip, so the later ones may be larger by what that is worth.
 func (t *tx) windowLimit(length int) int {
 	expected := length * (t.windowedBytes / t.windowedRevs)
-	return 2*expected + tripBytes + t.windowSlack
+	return 2*expected + roundTripBytes + t.windowSlack
 }
 
 // before returns the version of a key before the transaction rev, which changed it. The caller will not ask for the transaction
 // floor or for earlier ones.
-func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
+func (t *tx) versionBefore(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 	if rev <= t.window.after || rev > t.window.upTo {
 		length := min(t.nextLength(rev), rev-floor)
 		if t.avoidsWindows {
@@ -70,7 +70,7 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 		mayBeNeighbor := errors.Is(err, errWindowTooLarge) || errors.Is(err, engine.ErrHistoryGone) || errors.Is(err, engine.ErrDamaged)
 		switch {
 		case length > 1 && errors.Is(err, ErrLongAnswer):
-			t.windowSlack += tripBytes
+			t.windowSlack += roundTripBytes
 			t.avoidsWindows = t.windowSlack >= windowBytes
 			err = t.readWindow(rev-1, rev)
 		case length > 1 && mayBeNeighbor:
@@ -83,7 +83,7 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 	}
 	t.window.lastUsed = rev
 
-	old, isLogged := t.window.replaced[moment{ikey, rev}]
+	old, isLogged := t.window.replaced[keyAtRev{ikey, rev}]
 	if !isLogged {
 		// Forget has erased this write, and with it all earlier values.
 		return engine.Entry{Key: ikey, Deleted: true}, nil
@@ -93,19 +93,19 @@ func (t *tx) before(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 
 // readWindow replaces t.window, unless it fails.
 func (t *tx) readWindow(after, upTo engine.Rev) error {
-	w := logWindow{after: after, upTo: upTo, replaced: make(map[moment]engine.Entry), commits: make(map[engine.Rev]engine.Commit)}
+	w := logWindow{after: after, upTo: upTo, replaced: make(map[keyAtRev]engine.Entry), commits: make(map[engine.Rev]engine.Commit)}
 	ctx := t.ctx
 	if length := int(upTo - after); length > 1 {
 		ctx = WithAnswerLimit(ctx, t.windowLimit(length))
 	}
-	err := t.s.records(ctx, &after, upTo, func(r *Record) error {
+	err := t.store.scanLog(ctx, after, upTo, func(r *Record) error {
 		if w.size > maxWindowBytes {
 			return errWindowTooLarge
 		}
 		w.commits[r.Rev] = r.Commit
 		w.size += len(r.Message) + entryCost
 		for _, c := range r.Changes {
-			w.replaced[moment{c.Old.Key, r.Rev}] = c.Old
+			w.replaced[keyAtRev{c.Old.Key, r.Rev}] = c.Old
 			w.size += len(c.Old.Key) + c.Old.Size + c.New.Size + entryCost
 		}
 		return nil

@@ -31,7 +31,7 @@ func (t *tx) write(key string, e engine.Entry) error {
 	}
 	t.writeBytes, t.writes[e.Key] = size, e
 	if len(t.writes) > maxKeys {
-		return errStops
+		return errTooLargeForServer
 	}
 	return nil
 }

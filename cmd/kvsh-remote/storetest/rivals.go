@@ -20,7 +20,7 @@ func Keys(prefix string, n int) []string {
 	return keys
 }
 
-// Replace announces some keys, and then reads and sets each of them, as mset does.
+// Replace prefetches some keys, and then reads and sets each of them, as mset does.
 func Replace(tx engine.Tx, keys ...string) error {
 	prefetch.Keys(tx, keys)
 	for _, key := range keys {
@@ -42,7 +42,7 @@ func Set(t testing.TB, db engine.Store, key string, value any) {
 	}
 }
 
-// Prefetch checks that announcing a key changes neither what a transaction reads, nor whether it conflicts.
+// Prefetch checks that prefetching a key changes neither what a transaction reads, nor whether it conflicts.
 func Prefetch(t *testing.T, db *store.Store) {
 	t.Helper()
 	const key = "12 a" // It looks like a length and a key.

@@ -16,7 +16,7 @@ import (
 	"kvsh/engine"
 )
 
-// An agedBackend treats every transaction as old enough for an early turn, but not as late.
+// An agedBackend treats every transaction as old enough for an early turn, but not as starving.
 type agedBackend struct{ *backend }
 
 func (b agedBackend) Commit(ctx context.Context, t *store.Transaction) (store.Answer, error) {

@@ -29,7 +29,7 @@ func wantCost(t *testing.T, relay *storetest.Relay, limit cost, stdin string, ar
 	meteredServer{t, relay, "redis://" + relay.Addr}.within(limit, fmt.Sprintf("%.20q %q", stdin, args[1:]), func() { mustRunKvsh(t, stdin, args...) })
 }
 
-func TestCommandsAnnounceTheirKeys(t *testing.T) {
+func TestCommandsPrefetchTheirKeys(t *testing.T) {
 	relay := startCountedRedis(t)
 	keys, pairs := numberedText(" k%d", 100), numberedText(" k%d v", 100)
 	lines := []string{

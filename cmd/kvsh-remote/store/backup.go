@@ -18,7 +18,7 @@ const identitySetting = "identity"
 func (s *Store) Identity(ctx context.Context) (text string, syncID uint64, err error) {
 	err = s.view(ctx, func(_ *tx, head Head) error {
 		syncID = head.ID
-		text, err = s.b.Setting(ctx, identitySetting)
+		text, err = s.backend.Setting(ctx, identitySetting)
 		return err
 	})
 	return text, syncID, err
@@ -26,7 +26,7 @@ func (s *Store) Identity(ctx context.Context) (text string, syncID uint64, err e
 
 // SetIdentity stores a text that identifies the database to its backups.
 func (s *Store) SetIdentity(ctx context.Context, text string) error {
-	return s.b.SetSetting(ctx, identitySetting, text)
+	return s.backend.SetSetting(ctx, identitySetting, text)
 }
 
 // Newest returns the newest revision and its stamp.
@@ -41,9 +41,9 @@ func (s *Store) Newest(ctx context.Context) (rev engine.Rev, stamp engine.Stamp,
 // Entries yields the keys of all column families at a revision, in the order of their internal keys, including expired ones.
 // Unlike a scan in a transaction, it does not keep every value that others overwrite meanwhile in memory.
 func (s *Store) Entries(ctx context.Context, at engine.Rev) iter.Seq2[engine.Entry, error] {
-	return sequence(func(yield func(engine.Entry) bool) error {
+	return seqWithError(func(yield func(engine.Entry) bool) error {
 		return s.view(ctx, func(t *tx, _ Head) error {
-			t.rev, t.seen = at, at
+			t.rev, t.logReadTo = at, at
 			d := &dump{tx: t, rest: allKeys}
 			for d.rest.From < d.rest.To {
 				page, err := d.nextPage()
@@ -70,7 +70,7 @@ func (s *Store) Outline(ctx context.Context) (o transfer.Outline, err error) {
 		if err != nil {
 			return err
 		}
-		if first.Rev > 1 || first.isState() {
+		if first.Rev > 1 || first.isBaseState() {
 			o.Base, o.Stamp, o.IsTrimmed = first.Rev, first.Stamp, first.ID != restoredStateID
 		}
 		o.Expired = head.Trimmed
@@ -84,11 +84,12 @@ func (s *Store) Outline(ctx context.Context) (o transfer.Outline, err error) {
 func (s *Store) EachCommit(ctx context.Context, after, upTo engine.Rev, f func(engine.Commit, []transfer.Change) error) error {
 	return s.view(ctx, func(*tx, Head) (err error) {
 		for err == nil && after < upTo { // etcd counts the whole range for each page, so the ranges are kept short.
-			err = s.records(ctx, &after, min(after+pageKeys, upTo), func(r *Record) error {
+			err = s.scanLog(ctx, after, min(after+pageKeys, upTo), func(r *Record) error {
 				changes := make([]transfer.Change, len(r.Changes))
 				for i, c := range r.Changes {
 					changes[i] = transfer.Change(c)
 				}
+				after = r.Rev
 				return f(r.Commit, changes)
 			})
 		}
@@ -135,12 +136,12 @@ func (d *dump) nextPage() ([]dumpVersion, error) {
 	if d.prefix != "" {
 		_, span.To = (&engine.Range{Prefix: d.prefix}).Bounds()
 	}
-	p, err := d.s.b.Scan(d.ctx, Scan{Span: span, Limit: pageKeys})
+	p, err := d.store.backend.Scan(d.ctx, Scan{Span: span, Limit: pageKeys})
 	if err != nil {
 		return nil, err
 	}
-	if p.Newest < d.seen {
-		return nil, engine.Errorf(engine.ErrReplaced, "the server has lost revision %d", d.seen)
+	if p.Newest < d.logReadTo {
+		return nil, engine.Errorf(engine.ErrReplaced, "the server has lost revision %d", d.logReadTo)
 	}
 
 	left := p.Left
@@ -199,7 +200,7 @@ func (d *dump) narrow(p Page) {
 // readChanges adds to d.ahead the versions that the transactions up to a revision have replaced.
 func (d *dump) readChanges(upTo engine.Rev) error {
 	known := len(d.ahead)
-	err := d.s.records(d.ctx, &d.seen, upTo, func(r *Record) error {
+	err := d.store.scanLog(d.ctx, d.logReadTo, upTo, func(r *Record) error {
 		for _, c := range r.Changes {
 			old := c.Old
 			if old.Deleted || old.Rev > d.rev || old.Key < d.rest.From {
@@ -213,6 +214,7 @@ func (d *dump) readChanges(upTo engine.Rev) error {
 			}
 			d.ahead = append(d.ahead, v)
 		}
+		d.logReadTo = r.Rev
 		return nil
 	})
 	if len(d.ahead) > known {
@@ -225,7 +227,7 @@ func (d *dump) entryOf(v dumpVersion) (e engine.Entry, err error) {
 	if v.entry != nil {
 		e = *v.entry
 	} else {
-		e, err = d.before(v.key, v.replacedBy, v.replacedBy-1)
+		e, err = d.versionBefore(v.key, v.replacedBy, v.replacedBy-1)
 	}
 	if err == nil && e.Rev == 0 {
 		err = engine.Errorf(engine.ErrHistoryGone, "forget has erased a value of revision %d meanwhile", d.rev)
