@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"net"
 	"net/url"
 	"slices"
@@ -18,65 +19,46 @@ type Address struct {
 	Options url.Values
 }
 
-// cutAuthority cuts an address into what comes before the hosts, the hosts and the rest. net/url does not accept the ports
-// of several hosts.
-func cutAuthority(address string) (scheme, user, hosts, rest string) {
-	scheme, rest, _ = strings.Cut(address, "://")
-	end := strings.IndexAny(rest+"/", "/?")
-	if at := strings.LastIndexByte(rest, '@'); at > end && endsInPassword(rest[:end]) {
-		end = at + strings.IndexAny(rest[at:]+"/", "/?")
-	}
-	hosts, rest = rest[:end], rest[end:]
-	at := strings.LastIndexByte(hosts, '@') + 1
-	return scheme, strings.TrimSuffix(hosts[:at], "@"), hosts[at:], rest
-}
-
-// endsInPassword reports whether text cannot be a list of hosts, because what follows its last colon is no port. That is so if a
-// password has an unescaped slash, as Base64 often does.
-func endsInPassword(text string) bool {
-	colon := strings.LastIndexByte(text, ':')
-	after := text[colon+1:]
-	isPort := after != "" && strings.Trim(after, "0123456789") == ""
-	return !strings.Contains(after, "@") && (colon == 0 || (colon > 0 && !isPort && !strings.ContainsAny(after, "],")))
-}
-
-// ParseAddress reads an address. A host without a port gets defaultPort. options are the names of those that are allowed.
+// ParseAddress reads an address. A host without a port gets defaultPort. options are the names of
+// the options that are allowed.
 func ParseAddress(address, defaultPort string, options ...string) (*Address, error) {
-	scheme, user, hosts, rest := cutAuthority(address)
-	if strings.Contains(user, ":") {
+	scheme, userinfo, hostList, rest := cutAuthority(address)
+	if strings.Contains(userinfo, ":") {
 		return nil, &Error{"other users can see a password in an argument: set KVSH_PASSWORD", engine.ErrInvalid}
 	}
 
 	path, query, _ := strings.Cut(rest, "?")
-	name, err := url.PathUnescape(strings.Trim(path, "/"))
-	a := &Address{Scheme: scheme, Name: name}
-	if err == nil {
-		a.User, err = url.PathUnescape(user)
-	}
-	if err == nil {
-		a.Options, err = url.ParseQuery(query)
-	}
-
-	for host := range strings.SplitSeq(hosts, ",") {
-		full := host
-		if _, _, err := net.SplitHostPort(host); err != nil {
-			full = net.JoinHostPort(strings.Trim(host, "[]"), defaultPort)
-		}
-		if strings.HasPrefix(full, ":") {
-			name = ""
-		}
-		a.Hosts = append(a.Hosts, full)
-	}
-
-	if err != nil || name == "" {
+	name, nameErr := url.PathUnescape(strings.Trim(path, "/"))
+	user, userErr := url.PathUnescape(userinfo)
+	values, queryErr := url.ParseQuery(query)
+	hosts, hasAllHosts := parseHosts(hostList, defaultPort)
+	isWellFormed := cmp.Or(nameErr, userErr, queryErr) == nil
+	if !isWellFormed || !hasAllHosts || name == "" {
 		return nil, &Error{address + " is not of the form " + scheme + "://HOST/NAME", engine.ErrInvalid}
 	}
-	for option := range a.Options {
+
+	for option := range values {
 		if !slices.Contains(options, option) {
 			return nil, &Error{address + " has the unknown option " + option, engine.ErrInvalid}
 		}
 	}
-	return a, nil
+	return &Address{Scheme: scheme, User: user, Hosts: hosts, Name: name, Options: values}, nil
+}
+
+// parseHosts splits a list of hosts at its commas, and adds missing ports. It fails if a host is
+// empty.
+func parseHosts(list, defaultPort string) (hosts []string, ok bool) {
+	for host := range strings.SplitSeq(list, ",") {
+		if _, _, err := net.SplitHostPort(host); err != nil {
+			host = net.JoinHostPort(strings.Trim(host, "[]"), defaultPort)
+		}
+		isOnlyPort := strings.HasPrefix(host, ":")
+		if isOnlyPort {
+			return nil, false
+		}
+		hosts = append(hosts, host)
+	}
+	return hosts, true
 }
 
 // CutPassword removes the password from an address.
@@ -91,4 +73,61 @@ func CutPassword(address string) (without, password string) {
 		user += "@"
 	}
 	return scheme + "://" + user + hosts + rest, password
+}
+
+// cutAuthority splits SCHEME://[USERINFO@]HOSTS[REST], where REST begins with a slash or a question
+// mark. net/url cannot do that, because it does not accept the ports of several hosts.
+//
+// A password may have an unescaped slash, as Base64 often does. So in redis://jo:a/b@host/app, the
+// authority does not end after "jo:a", but after the host that follows the last "@".
+func cutAuthority(address string) (scheme, userinfo, hosts, rest string) {
+	scheme, afterScheme, _ := strings.Cut(address, "://")
+	authority, rest := cutBeforePath(afterScheme)
+
+	if strings.Contains(rest, "@") && endsInPassword(authority) {
+		userinfo, afterUserinfo, _ := cutLast(afterScheme, "@")
+		hosts, rest = cutBeforePath(afterUserinfo)
+		return scheme, userinfo, hosts, rest
+	}
+
+	userinfo, hosts, hasUserinfo := cutLast(authority, "@")
+	if !hasUserinfo {
+		return scheme, "", authority, rest
+	}
+	return scheme, userinfo, hosts, rest
+}
+
+// endsInPassword reports whether an apparent authority stops in the middle of a password. It cannot
+// be a list of hosts if it has no host before its last colon, or no port after it.
+func endsInPassword(authority string) bool {
+	before, after, hasColon := cutLast(authority, ":")
+	isPasswordComplete := strings.Contains(after, "@")
+	if !hasColon || isPasswordComplete {
+		return false
+	}
+	if before == "" {
+		return true
+	}
+
+	isPort := after != "" && strings.Trim(after, "0123456789") == ""
+	isInHostList := strings.ContainsAny(after, "],") // as in "[::1]" and "a:1,b"
+	return !isPort && !isInHostList
+}
+
+// cutBeforePath cuts a text before its first slash or question mark, if it has one.
+func cutBeforePath(text string) (before, rest string) {
+	i := strings.IndexAny(text, "/?")
+	if i < 0 {
+		return text, ""
+	}
+	return text[:i], text[i:]
+}
+
+// cutLast is like strings.Cut, but cuts at the last separator.
+func cutLast(text, separator string) (before, after string, found bool) {
+	i := strings.LastIndex(text, separator)
+	if i < 0 {
+		return text, "", false
+	}
+	return text[:i], text[i+len(separator):], true
 }

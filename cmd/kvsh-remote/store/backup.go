@@ -10,6 +10,9 @@ import (
 	"kvsh/engine/transfer"
 )
 
+// This file has what a backup reads from a server: the identity of the database, its keys at one
+// revision, and its log. Other clients may go on writing meanwhile.
+
 // identitySetting is a setting that users do not see. It records which database a backup belongs to.
 const identitySetting = "identity"
 
@@ -43,7 +46,7 @@ func (s *Store) Newest(ctx context.Context) (rev engine.Rev, stamp engine.Stamp,
 func (s *Store) Entries(ctx context.Context, at engine.Rev) iter.Seq2[engine.Entry, error] {
 	return seqWithError(func(yield func(engine.Entry) bool) error {
 		return s.view(ctx, func(t *tx, _ Head) error {
-			t.rev, t.logReadTo = at, at
+			t.moveSnapshot(at)
 			d := &dump{tx: t, rest: allKeys}
 			for d.rest.From < d.rest.To {
 				page, err := d.nextPage()
@@ -62,16 +65,19 @@ func (s *Store) Entries(ctx context.Context, at engine.Rev) iter.Seq2[engine.Ent
 	})
 }
 
-// Outline describes the history for a snapshot. Unless the log is complete, its first record counts only as a state, because the
-// state before it cannot be read.
+// Outline tells a backup where the history begins, and what it lacks. If the log does not reach
+// back to the empty database, the state before its first record cannot be read. The history then
+// begins with the state after that record, and the backup leaves out the record's changes.
 func (s *Store) Outline(ctx context.Context) (o transfer.Outline, err error) {
 	err = s.view(ctx, func(t *tx, head Head) error {
 		first, err := s.commitAt(ctx, head, head.First)
 		if err != nil {
 			return err
 		}
-		if first.Rev > 1 || first.isBaseState() {
-			o.Base, o.Stamp, o.IsTrimmed = first.Rev, first.Stamp, first.ID != restoredStateID
+		isIncomplete := first.Rev > 1 || first.isBaseState()
+		if isIncomplete {
+			o.Base, o.Stamp = first.Rev, first.Stamp
+			o.IsTrimmed = first.ID != restoredStateID
 		}
 		o.Expired = head.Trimmed
 		o.Erasures, err = t.Erasures()
@@ -111,12 +117,13 @@ var maxHeldBytes = 16 << 20
 // entryCost is about how much memory an entry takes besides its key and value, in bytes.
 const entryCost = 128
 
-// A dump reads all keys at one revision, page by page.
+// A dump reads all keys at one revision, page by page. A scan returns only the newest versions, so
+// after each scan the dump reads the log for the versions that others have replaced meanwhile.
 type dump struct {
 	*tx
-	rest  Span          // the keys that have not been read yet
-	ahead []dumpVersion // the keys in rest that have changed since the revision, in order
-	held  int           // bytes in the entries of ahead
+	rest      Span          // the keys that have not been read yet
+	changed   []dumpVersion // the keys in rest that have changed since the revision, in order
+	heldBytes int           // the size of the entries in changed
 
 	prefix string // of all keys in the next scan; see narrow
 }
@@ -132,50 +139,79 @@ func compareKeys(a, b dumpVersion) int { return strings.Compare(a.key, b.key) }
 
 // nextPage returns the next keys in order.
 func (d *dump) nextPage() ([]dumpVersion, error) {
-	span := d.rest
-	if d.prefix != "" {
-		_, span.To = (&engine.Range{Prefix: d.prefix}).Bounds()
-	}
-	p, err := d.store.backend.Scan(d.ctx, Scan{Span: span, Limit: pageKeys})
+	span := d.nextSpan()
+	scanned, err := d.scan(span)
 	if err != nil {
 		return nil, err
 	}
-	if p.Newest < d.logReadTo {
-		return nil, engine.Errorf(engine.ErrReplaced, "the server has lost revision %d", d.logReadTo)
-	}
-
-	left := p.Left
-	if span != d.rest {
-		left++ // The progress goes on after the prefix.
-	}
-	d.reportProgress(len(p.Entries), left)
-	if err := d.readChanges(p.Newest); err != nil {
+	if err := d.readChanges(scanned.Newest); err != nil {
 		return nil, err
 	}
+	d.advancePast(span, scanned)
 
-	d.rest.From = span.To
-	if p.Left > 0 {
-		d.rest.From = p.Entries[len(p.Entries)-1].Key + "\x00"
-	}
-	d.narrow(p)
-
-	n, _ := slices.BinarySearchFunc(d.ahead, dumpVersion{key: d.rest.From}, compareKeys)
-	page := slices.Clone(d.ahead[:n])
-	clear(d.ahead[:n])
-	d.ahead = d.ahead[n:]
-	for _, v := range page {
-		if v.entry != nil {
-			d.held -= v.entry.Size + entryCost
-		}
-	}
-
-	for i, e := range p.Entries {
+	// The log has supplied the keys that were written after the revision, and the scan has the
+	// others.
+	page := d.takeChangedBefore(d.rest.From)
+	for i, e := range scanned.Entries {
 		if e.Rev <= d.rev {
-			page = append(page, dumpVersion{key: e.Key, entry: &p.Entries[i]})
+			page = append(page, dumpVersion{key: e.Key, entry: &scanned.Entries[i]})
 		}
 	}
 	slices.SortFunc(page, compareKeys)
 	return page, nil
+}
+
+// nextSpan returns the keys that have not been read yet and have d.prefix.
+func (d *dump) nextSpan() Span {
+	span := d.rest
+	if d.prefix != "" {
+		_, span.To = (&engine.Range{Prefix: d.prefix}).Bounds()
+	}
+	return span
+}
+
+// scan reads the newest versions of the first keys of a span, and reports the progress.
+func (d *dump) scan(span Span) (Page, error) {
+	scanned, err := d.store.backend.Scan(d.ctx, Scan{Span: span, Limit: pageKeys})
+	if err != nil {
+		return Page{}, err
+	}
+	if scanned.Newest < d.logReadTo {
+		return Page{}, engine.Errorf(engine.ErrReplaced, "the server has lost revision %d", d.logReadTo)
+	}
+
+	left := scanned.Left
+	if span != d.rest {
+		// More keys may follow the span, so the progress must not end with it.
+		left++
+	}
+	d.reportProgress(len(scanned.Entries), left)
+	return scanned, nil
+}
+
+// advancePast removes the part of a span that a scan has covered from d.rest.
+func (d *dump) advancePast(span Span, scanned Page) {
+	d.rest.From = span.To
+	if scanned.Left > 0 {
+		last := scanned.Entries[len(scanned.Entries)-1]
+		d.rest.From = last.Key + "\x00"
+	}
+	d.narrow(scanned)
+}
+
+// takeChangedBefore removes the keys before end from d.changed, and returns them.
+func (d *dump) takeChangedBefore(end string) []dumpVersion {
+	n, _ := slices.BinarySearchFunc(d.changed, dumpVersion{key: end}, compareKeys)
+	taken := slices.Clone(d.changed[:n])
+	clear(d.changed[:n])
+	d.changed = d.changed[n:]
+
+	for _, v := range taken {
+		if v.entry != nil {
+			d.heldBytes -= v.entry.Size + entryCost
+		}
+	}
+	return taken
 }
 
 // maxSpanKeys is how many keys a span may have before a dump narrows it. Tests lower it.
@@ -197,9 +233,9 @@ func (d *dump) narrow(p Page) {
 	}
 }
 
-// readChanges adds to d.ahead the versions that the transactions up to a revision have replaced.
+// readChanges adds to d.changed the versions that the transactions up to a revision have replaced.
 func (d *dump) readChanges(upTo engine.Rev) error {
-	known := len(d.ahead)
+	known := len(d.changed)
 	err := d.store.scanLog(d.ctx, d.logReadTo, upTo, func(r *Record) error {
 		for _, c := range r.Changes {
 			old := c.Old
@@ -208,17 +244,17 @@ func (d *dump) readChanges(upTo engine.Rev) error {
 			}
 			old.Key = strings.Clone(old.Key) // it is a part of the whole record
 			v := dumpVersion{key: old.Key, replacedBy: r.Rev}
-			if size := old.Size + entryCost; d.held+size <= maxHeldBytes {
+			if size := old.Size + entryCost; d.heldBytes+size <= maxHeldBytes {
 				v.entry = &old
-				d.held += size
+				d.heldBytes += size
 			}
-			d.ahead = append(d.ahead, v)
+			d.changed = append(d.changed, v)
 		}
 		d.logReadTo = r.Rev
 		return nil
 	})
-	if len(d.ahead) > known {
-		slices.SortFunc(d.ahead, compareKeys)
+	if len(d.changed) > known {
+		slices.SortFunc(d.changed, compareKeys)
 	}
 	return err
 }

@@ -4,131 +4,206 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"kvsh/engine"
 )
 
+// This file compares two states of a database without scanning them. Each state is the snapshot of
+// a tx (a transaction). A key can differ between them for only two reasons:
+//
+//   - It was written after the older state. The log shows that.
+//   - It has expired between the times of the two states. The server's Indexer shows that.
+//
+// The log has the old version of every write. tx.catchUp reads it, and collects in
+// tx.snapshotVersions the version that the snapshot has of each key that was written later. So most
+// versions of these keys are known without a read:
+//
+//	the key was written   its older version       its newer version
+//	after both states     from the log            from the log
+//	only between them     from the log            from the server, unless the key has ended
+//	before both states    the same as the newer   from the server
+//
+// A key has ended if it was deleted or has expired. An internal key (ikey) is the name of the
+// column family, NUL, and the key.
+
 // lookupCost is about how many keys of two scans cost as much as reading one key by name.
 const lookupCost = 4
 
-// Compare implements history.Comparer. It returns engine.ErrUnsupported if scanning both states is cheaper.
-func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, f func(key string, before, now *engine.Entry) bool) error {
+// A comparison is a pair of states in the same column family, ordered by revision.
+type comparison struct{ older, newer *tx }
+
+// A candidate is a key that may differ between the states.
+type candidate struct {
+	ikey      string
+	needsRead bool // the log does not tell its newer version
+}
+
+// Compare implements history.Comparer. It calls visit for each key of the range that may differ,
+// with its entry in other and its entry in t. It returns engine.ErrUnsupported if the caller has to
+// scan both states instead, for example because that is cheaper.
+func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, visit func(key string, before, now *engine.Entry) bool) error {
 	from, ok := other.(*tx)
-	isSameSpace := ok && from.store == t.store && from.family == t.family
-	if !isSameSpace || from.indexer() == nil || t.indexer() == nil {
+	isSameFamily := ok && from.store == t.store && from.family == t.family
+	if !isSameFamily || from.indexer() == nil || t.indexer() == nil {
 		return engine.ErrUnsupported
 	}
 
 	c := comparison{older: from, newer: t}
-	if from.rev > t.rev {
-		c.older, c.newer = t, from
+	goesBackInTime := from.rev > t.rev
+	if goesBackInTime {
+		c = comparison{older: t, newer: from}
 	}
-	if err := c.plan(&r); err != nil {
+	candidates, err := c.findCandidates(&r)
+	if err != nil {
 		return err
 	}
+	c.newer.startPrefetch(keysToRead(candidates))
 
-	c.newer.startPrefetch(c.unknown)
-	for _, ikey := range c.keys {
+	for _, candidate := range candidates {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		before, now, err := c.versions(ikey)
+		before, now, err := c.versionsOf(candidate)
 		if err != nil {
 			return err
 		}
-		if c.older != from {
+		if goesBackInTime {
 			before, now = now, before
 		}
-		if !f(ikey[len(t.family)+1:], from.ifLive(before), t.ifLive(now)) {
+		if !visit(t.userKey(candidate.ikey), from.liveEntry(before), t.liveEntry(now)) {
 			break
 		}
 	}
 	return nil
 }
 
-// A comparison finds the differences of two states without a scan. A key can differ only if it was written after the older
-// revision, which the log shows, or if it has expired between the times of the states, which the server's index shows.
-type comparison struct {
-	older, newer *tx
-	keys         []string // that may differ, in order
-	unknown      []string // those whose newer version has yet to be read from the server
-}
-
-// plan chooses the keys.
-func (c *comparison) plan(r *engine.Range) error {
-	t := c.newer
-	s := t.span(r)
-	if s.From >= s.To {
-		return nil
+// findCandidates returns the keys of a range that may differ, in the order of the range. It returns
+// engine.ErrUnsupported if two scans would cost less than looking at these keys.
+func (c comparison) findCandidates(r *engine.Range) ([]candidate, error) {
+	newer := c.newer
+	span := newer.span(r)
+	if span.From >= span.To {
+		return nil, nil
 	}
-	sample, err := t.store.backend.Scan(t.ctx, Scan{Span: s, KeysOnly: true, Limit: 1}) // It fails after an eviction.
+
+	// A scan of one key shows what a whole scan would cost. It also fails if Redis has evicted a
+	// part of the database.
+	sample, err := newer.store.backend.Scan(newer.ctx, Scan{Span: span, KeysOnly: true, Limit: 1})
 	if err != nil {
-		return err
+		return nil, err
 	}
-
-	after, upTo := c.older.now, c.newer.now
-	if after.After(upTo) {
-		after, upTo = upTo, after
-	}
-	ended, newest, err := t.indexer().Ended(t.ctx, after, upTo, sample.indexLimit())
+	ikeys, err := c.writtenOrEndedKeys(sample.indexLimit())
 	if err != nil {
-		return indexError(err)
-	}
-	for _, state := range []*tx{c.older, c.newer} {
-		if err := state.catchUp(newest); err != nil {
-			return err
-		}
+		return nil, err
 	}
 
-	c.keys = slices.DeleteFunc(slices.AppendSeq(ended, maps.Keys(c.older.snapshotVersions)), func(ikey string) bool {
-		return !s.contains(ikey) || (r.Match != nil && !r.Match([]byte(ikey[len(t.family)+1:])))
+	ikeys = slices.DeleteFunc(ikeys, func(ikey string) bool {
+		isInRange := span.contains(ikey) && (r.Match == nil || r.Match([]byte(newer.userKey(ikey))))
+		return !isInRange
 	})
-	slices.Sort(c.keys)
-	c.keys = slices.Compact(c.keys)
+	slices.Sort(ikeys)
+	ikeys = slices.Compact(ikeys)
 	if r.Reverse {
-		slices.Reverse(c.keys)
+		slices.Reverse(ikeys)
 	}
 
-	for _, ikey := range c.keys {
-		_, isInLog := c.newer.snapshotVersions[ikey]
-		if !isInLog && !c.older.hasEnded(ikey, c.newer.now) {
-			c.unknown = append(c.unknown, ikey)
-		}
+	candidates := make([]candidate, len(ikeys))
+	for i, ikey := range ikeys {
+		candidates[i] = candidate{ikey: ikey, needsRead: !c.logHasNewerVersion(ikey)}
 	}
-	if len(c.unknown) > max(sample.Left/lookupCost, minIndexKeys) {
-		return engine.ErrUnsupported
+	affordableReads := max(sample.Left/lookupCost, minIndexKeys)
+	if len(keysToRead(candidates)) > affordableReads {
+		return nil, engine.ErrUnsupported
 	}
-	return nil
+	return candidates, nil
 }
 
-// versions returns the two versions of the next key.
-func (c *comparison) versions(ikey string) (older, newer engine.Entry, err error) {
-	newer, isInLog := c.newer.snapshotVersions[ikey]
-	switch {
-	case len(c.unknown) > 0 && c.unknown[0] == ikey:
-		c.unknown = c.unknown[1:]
-		found, err := c.newer.versions([]string{ikey})
-		if err != nil {
-			return older, newer, err
-		}
-		newer = found[0]
-		if newer.Rev == 0 { // The key was trimmed or evicted, and only a scan can tell which.
-			return older, newer, engine.ErrUnsupported
-		}
-	case !isInLog:
-		newer.Deleted = true
+// writtenOrEndedKeys returns the internal keys that were written after the older state, or have
+// ended between the times of the states. They are in no order, and may be repeated. It fills the
+// snapshotVersions of both transactions. The index may look at indexLimit keys at most.
+func (c comparison) writtenOrEndedKeys(indexLimit int) ([]string, error) {
+	earlier, later := inOrder(c.older.now, c.newer.now)
+	ended, newest, err := c.newer.indexer().Ended(c.newer.ctx, earlier, later, indexLimit)
+	if err != nil {
+		return nil, indexError(err)
 	}
-	older, wasWritten := c.older.snapshotVersions[ikey]
+
+	// The index describes the newest revision, so the log must be read that far.
+	if err := c.older.catchUp(newest); err != nil {
+		return nil, err
+	}
+	if err := c.newer.catchUp(newest); err != nil {
+		return nil, err
+	}
+	return slices.AppendSeq(ended, maps.Keys(c.older.snapshotVersions)), nil
+}
+
+func inOrder(a, b time.Time) (earlier, later time.Time) {
+	if a.After(b) {
+		return b, a
+	}
+	return a, b
+}
+
+// logHasNewerVersion reports whether the log tells what the newer state has of a key: either a
+// later write has replaced that version, or the last write has ended by the time of that state.
+func (c comparison) logHasNewerVersion(ikey string) bool {
+	_, wasWrittenLater := c.newer.snapshotVersions[ikey]
+	return wasWrittenLater || c.older.hasEnded(ikey, c.newer.now)
+}
+
+func keysToRead(candidates []candidate) (ikeys []string) {
+	for _, candidate := range candidates {
+		if candidate.needsRead {
+			ikeys = append(ikeys, candidate.ikey)
+		}
+	}
+	return ikeys
+}
+
+// versionsOf returns the versions of a key in both states.
+func (c comparison) versionsOf(key candidate) (older, newer engine.Entry, err error) {
+	newer, err = c.newerVersion(key)
+	if err != nil {
+		return engine.Entry{}, engine.Entry{}, err
+	}
+	older, wasWritten := c.older.snapshotVersions[key.ikey]
 	if !wasWritten {
-		older = newer
+		return newer, newer, nil
 	}
 	return older, newer, nil
 }
 
-// ifLive returns a version for the caller, or nil if it is deleted or has expired.
-func (t *tx) ifLive(e engine.Entry) *engine.Entry {
-	if !e.Live(t.now) {
+// newerVersion returns the version of a key in the newer state.
+func (c comparison) newerVersion(key candidate) (engine.Entry, error) {
+	if !key.needsRead {
+		if version, wasWrittenLater := c.newer.snapshotVersions[key.ikey]; wasWrittenLater {
+			return version, nil
+		}
+		// The key has ended.
+		return engine.Entry{Deleted: true}, nil
+	}
+
+	versions, err := c.newer.versions([]string{key.ikey})
+	if err != nil {
+		return engine.Entry{}, err
+	}
+	hasVersion := versions[0].Rev != 0
+	if !hasVersion {
+		// The key was trimmed or evicted, and only a scan can tell which.
+		return engine.Entry{}, engine.ErrUnsupported
+	}
+	return versions[0], nil
+}
+
+// userKey removes the transaction's column family from an internal key.
+func (t *tx) userKey(ikey string) string { return ikey[len(t.family)+1:] }
+
+// liveEntry returns a version as the caller sees it, or nil if it is deleted or has expired.
+func (t *tx) liveEntry(version engine.Entry) *engine.Entry {
+	if !version.Live(t.now) {
 		return nil
 	}
-	return new(publicEntry(e, false))
+	return new(publicEntry(version, false))
 }

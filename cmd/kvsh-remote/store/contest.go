@@ -8,8 +8,8 @@ import (
 )
 
 // Commits are optimistic, so a client that is far from the server can lose every race against a
-// nearer one. To prevent such starvation, a backend grants it a Turn. The Contest of a write decides
-// when to ask for one:
+// nearer one. To prevent such starvation, a backend grants it a Turn. The Contest of a write
+// decides when to ask for one:
 //
 //	the write has been losing for     it asks for a turn
 //	200 ms and at least three tries   if the database has had none for TurnGap (WantsEarlyTurn)
@@ -19,8 +19,8 @@ const (
 	starvationTime = 3 * time.Second
 
 	// A write asks sooner, after earlyLosses tries and earlyTime, if the database has had no turn
-	// for TurnGap. Without that gap, a few distant clients would keep the other writers waiting most
-	// of the time.
+	// for TurnGap. Without that gap, a few distant clients would keep the other writers waiting
+	// most of the time.
 	earlyLosses = 3
 	earlyTime   = 200 * time.Millisecond
 	TurnGap     = time.Second
@@ -45,8 +45,8 @@ type Contest struct {
 // wait. For example, a client that needs 100 ms for a round trip could never update a counter that
 // a nearer client increments every millisecond, unless that client pauses.
 //
-// The next commit ends the turn. An unused turn expires after a few seconds, so a Turn may no longer
-// be valid.
+// The next commit ends the turn. An unused turn expires after a few seconds, so a Turn may no
+// longer be valid.
 type Turn struct {
 	Token   string                // identifies the turn to the backend
 	After   engine.Rev            // the newest revision when it was granted, if the backend needs that

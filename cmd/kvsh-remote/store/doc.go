@@ -3,25 +3,27 @@
 //
 // The server has the newest version of each key, and a log of all transactions. For each change the
 // log has the new version and the one before it. So a transaction can read one state while others
-// write, and also earlier revisions: it takes the newest versions, and undoes the later changes that
-// are in the log.
+// write, and also earlier revisions: it takes the newest versions, and undoes the later changes
+// that are in the log.
 //
 // Other programs should not use this package.
 //
 // # Terms
 //
-//   - The revision numbers the commits from 1. The stamp of a commit is its timestamp, from a hybrid
-//     logical clock (engine.Stamp).
+//   - The revision numbers the commits from 1. The stamp of a commit is its timestamp, from a
+//     hybrid logical clock (engine.Stamp).
 //   - A version is what one commit has written to one key: a value, or the tombstone of a delete. A
 //     key has ended if it was deleted or has expired, and is live otherwise.
 //   - An internal key (ikey) is the name of a column family, NUL, and the user's key.
 //   - A Record is a transaction in the log. To trim the log is to remove its oldest records.
 //   - The Head is the header of a database, which says where the log begins and ends.
 //   - The snapshot of a transaction is the state that it reads.
-//   - A Turn is a short, exclusive lease on the next commit. A Contest is the retry state of a write,
-//     and decides when it asks for a turn.
+//   - A Turn is a short, exclusive lease on the next commit. A Contest is the retry state of a
+//     write, and decides when it asks for a turn.
 //   - A store is replaced if its server has lost commits that the store has seen, as after a
 //     restart from an older copy of the data.
+//   - An erasure is a gap in the history of a key, where Forget has removed its values from the
+//     log.
 //   - Sync metadata is what package syncer stores for each key, in a reserved column family.
 //
 // # A commit
@@ -52,8 +54,9 @@
 //     clear answer arrives, or that part of the log has been trimmed, kvsh reports that the outcome
 //     is unknown.
 //
-// A key may also expire between steps 2 and 3. As in a directory, that fails only a transaction
-// that was opened with begin. Any other starts again at most twice; expiry.go has the rules.
+// A key may also expire between steps 2 and 3. As in a local database, that fails only a
+// transaction that was opened with begin. Any other starts again at most twice; expiry.go has the
+// rules.
 //
 // # What a read costs
 //
@@ -101,12 +104,14 @@
 // only a revision and a stamp. Earlier transactions that have written only sync metadata are then
 // left out.
 //
-// A first sync writes the sync metadata of all keys in one transaction. So a restore puts only
-// 64 KiB of a transaction's new sync metadata in the log, and the rest arrives only as versions. No
+// A first sync writes the sync metadata of all keys in one transaction. So a restore puts only 64
+// KiB of a transaction's new sync metadata in the log, and the rest arrives only as versions. No
 // peer looks for it in the log, because the restored database has a new ID. If a sync has replaced
-// the metadata of a key, that change stays in the log, because earlier states need the old metadata.
+// the metadata of a key, that change stays in the log, because earlier states need the old
+// metadata.
 //
 // A server does not store which copy of a synced database made a write. So a restore into a new
 // database adds sync metadata for the writes that were not synced yet, and these writes keep their
-// versions. In a database whose keys were all deleted, the restored keys count as new writes instead.
+// versions. In a database whose keys were all deleted, the restored keys count as new writes
+// instead.
 package store

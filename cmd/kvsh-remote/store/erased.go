@@ -19,20 +19,21 @@ func (t *tx) Erasures() ([]engine.Erasure, error) {
 	return manifest.DecodeErasures(text), err
 }
 
-// erasures returns the gaps that end at this transaction, because it has replaced a value that is to be erased. Every erased
-// value has been replaced, if only by the delete of Forget.
-func (r *Record) erasures(isErased func(*engine.Entry) bool) (all []engine.Erasure) {
+// gapsAfterErasing returns the gaps in the history that will end at this transaction, because it
+// has replaced a value that mustErase selects. Every such value has been replaced, if only by the
+// delete of Forget.
+func (r *Record) gapsAfterErasing(mustErase func(*engine.Entry) bool) (all []engine.Erasure) {
 	for _, c := range r.Changes {
 		family, key, _ := strings.Cut(c.Old.Key, "\x00")
-		if isErased(&c.Old) && !engine.IsReserved(family) {
+		if mustErase(&c.Old) && !engine.IsReserved(family) {
 			all = append(all, engine.Erasure{Family: family, Key: key, First: c.Old.Rev, Last: c.Old.Rev, End: r.Rev})
 		}
 	}
 	return all
 }
 
-// updateErasures adds to the list of erasures, and drops those that hide no revision from first on. As in a directory, a list that
-// would become too long stays as it is.
+// updateErasures adds to the list of erasures, and drops those that hide no revision from first on.
+// As in a local database, a list that would become too long stays as it is.
 func (s *Store) updateErasures(ctx context.Context, added []engine.Erasure, first engine.Rev) error {
 	b, ok := unguarded(s.backend).(SettingSwapper)
 	if !ok {

@@ -13,7 +13,7 @@ type expiryRule int
 const (
 	// renewalConflicts is the rule of Update. An expiry is a conflict only if the transaction would
 	// bring the key back, because a del may have found it missing meanwhile, and committed nothing.
-	// In a directory, that del would have waited for the write lock.
+	// In a local database, that del would have waited for the write lock.
 	renewalConflicts expiryRule = iota
 
 	// expiryConflicts is the rule of Begin, whose transaction may stay open for any time.

@@ -10,6 +10,11 @@ import (
 	"kvsh/engine/syncer"
 )
 
+// Forget removes a secret that was stored by mistake. A delete is not enough for that, because each
+// Record of the server's log has the old and the new version of the keys that it has written. So
+// Forget deletes the keys, and then rewrites these records. It treats the sync conflicts of the
+// keys in the same way, because they hold the losing values.
+
 // EachValue calls f with every value of some keys that the server has, and returns their number. That includes old values and
 // the losing values of conflicts.
 func (s *Store) EachValue(ctx context.Context, family string, keys []string, f func(value []byte)) (int64, error) {
@@ -33,10 +38,10 @@ func (s *Store) EachValue(ctx context.Context, family string, keys []string, f f
 		return 0, err
 	}
 
-	isErasable := erasable(family, keys)
+	belongsToKeys := matchKeysAndConflicts(family, keys)
 	err = s.eachRecord(ctx, func(r *Record) {
 		for _, c := range r.Changes {
-			if isErasable(c.New.Key) {
+			if belongsToKeys(c.New.Key) {
 				count(&c.Old)
 				count(&c.New)
 			}
@@ -57,10 +62,35 @@ func (s *Store) ForgetEarlier(ctx context.Context, family string, keys []string)
 }
 
 func (s *Store) forget(ctx context.Context, family string, keys []string, keepCurrent bool) error {
-	var upTo engine.Rev
-	var kept map[keyAtRev]bool
-	err := s.update(ctx, func(t *tx) error {
-		t.OnCommit(func(rev engine.Rev) { upTo = rev })
+	deletedAt, kept, err := s.deleteCurrent(ctx, family, keys, keepCurrent)
+	if err != nil {
+		return err
+	}
+
+	belongsToKeys := matchKeysAndConflicts(family, keys)
+	mustErase := func(e *engine.Entry) bool {
+		isValue := e.Rev > 0 && !e.Deleted
+		return isValue && e.Rev <= deletedAt && belongsToKeys(e.Key) && !kept[keyAtRev{e.Key, e.Rev}]
+	}
+
+	// A concurrent Forget of other keys may rewrite a transaction from a copy that it has read
+	// earlier, and so bring back a value that this call has erased. So repeat until the log has no
+	// such value.
+	for {
+		foundAny, err := s.eraseFromLog(ctx, mustErase)
+		if err != nil || !foundAny {
+			return err
+		}
+	}
+}
+
+// deleteCurrent deletes some keys and their conflicts. With keepCurrent, it spares the live values
+// of the keys themselves, and returns them in kept. rev is the revision after the delete.
+func (s *Store) deleteCurrent(ctx context.Context, family string, keys []string, keepCurrent bool) (
+	rev engine.Rev, kept map[keyAtRev]bool, err error,
+) {
+	err = s.update(ctx, func(t *tx) error {
+		t.OnCommit(func(committed engine.Rev) { rev = committed })
 		kept = make(map[keyAtRev]bool)
 		current, err := t.currentValues(family, keys)
 		for _, e := range current {
@@ -74,45 +104,40 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-
-	isErasable := erasable(family, keys)
-	isErased := func(e *engine.Entry) bool {
-		return e.Rev > 0 && e.Rev <= upTo && !e.Deleted && isErasable(e.Key) && !kept[keyAtRev{e.Key, e.Rev}]
-	}
-
-	for { // until a pass finds nothing, because another Forget may put back an older text of a transaction
-		var rewritten []Record
-		var erasures []engine.Erasure
-		tombstones := make(map[string]engine.Entry)
-		err := s.eachRecord(ctx, func(r *Record) {
-			erasures = append(erasures, r.erasures(isErased)...)
-			if r.erase(isErased, tombstones) {
-				rewritten = append(rewritten, *r)
-			}
-		})
-		if err != nil || len(rewritten) == 0 {
-			return err
-		}
-
-		// The gaps are recorded first, because after an interrupted rewrite the log no longer shows them.
-		if err := s.updateErasures(ctx, erasures, 0); err != nil {
-			return err
-		}
-		if err := s.backend.Rewrite(ctx, rewritten); err != nil {
-			return err
-		}
-	}
+	return rev, kept, err
 }
 
-// erasable is history.Erasable for internal keys.
-func erasable(family string, keys []string) func(ikey string) bool {
-	isErasable := history.Erasable(family, keys)
+// eraseFromLog reads the whole log, and rewrites the transactions that have a version which
+// mustErase selects. It reports whether there were any.
+func (s *Store) eraseFromLog(ctx context.Context, mustErase func(*engine.Entry) bool) (foundAny bool, err error) {
+	var rewritten []Record
+	var gaps []engine.Erasure
+	tombstones := make(map[string]engine.Entry)
+	err = s.eachRecord(ctx, func(r *Record) {
+		gaps = append(gaps, r.gapsAfterErasing(mustErase)...)
+		if r.removeVersions(mustErase, tombstones) {
+			rewritten = append(rewritten, *r)
+		}
+	})
+	if err != nil || len(rewritten) == 0 {
+		return false, err
+	}
+
+	// The gaps in the history of the keys are recorded first, because after an interrupted rewrite
+	// the log no longer shows them.
+	if err := s.updateErasures(ctx, gaps, 0); err != nil {
+		return true, err
+	}
+	return true, s.backend.Rewrite(ctx, rewritten)
+}
+
+// matchKeysAndConflicts returns a function that reports whether an internal key is one of some
+// keys, or stores a sync conflict of one.
+func matchKeysAndConflicts(family string, keys []string) func(ikey string) bool {
+	matches := history.Erasable(family, keys)
 	return func(ikey string) bool {
 		storedFamily, key, _ := strings.Cut(ikey, "\x00")
-		return isErasable(storedFamily, key)
+		return matches(storedFamily, key)
 	}
 }
 
@@ -128,7 +153,7 @@ func (t *tx) currentValues(family string, keys []string) ([]engine.Entry, error)
 		if err != nil {
 			return nil, err
 		}
-		ikeys = append(ikeys, family+"\x00"+key)
+		ikeys = append(ikeys, internalKey(family, key))
 		for _, name := range stored {
 			ikeys = append(ikeys, history.ConflictFamily+"\x00"+name)
 		}
@@ -151,7 +176,7 @@ func (s *Store) eachRecord(ctx context.Context, f func(*Record)) error {
 			return err
 		}
 		for next > 0 && next <= head.Newest {
-			records, err := s.backend.Log(ctx, next, head.Newest, true)
+			records, err := s.backend.Log(ctx, next, head.Newest, withChanges)
 			if err != nil || len(records) == 0 {
 				return err
 			}
@@ -164,21 +189,22 @@ func (s *Store) eachRecord(ctx context.Context, f func(*Record)) error {
 	})
 }
 
-// erase removes the erased versions from a transaction, as if they had never been written. It reports whether there were any.
-// tombstones collects the last delete before the erased values of each key. That delete takes their place, so that the history of
-// the key still leads to it, as in a directory.
-func (r *Record) erase(isErased func(*engine.Entry) bool, tombstones map[string]engine.Entry) bool {
+// removeVersions removes the versions that mustErase selects from a transaction, as if they had
+// never been written. It reports whether there were any. tombstones collects the last delete before
+// the erased values of each key. That delete takes their place, so that the history of the key
+// still leads to it, as in a local database.
+func (r *Record) removeVersions(mustErase func(*engine.Entry) bool, tombstones map[string]engine.Entry) bool {
 	var kept []Change
 	found := false
 	for _, c := range r.Changes {
-		if isErased(&c.New) {
+		if mustErase(&c.New) {
 			found = true
 			if c.Old.Deleted {
 				tombstones[c.Old.Key] = c.Old
 			}
 			continue
 		}
-		if isErased(&c.Old) {
+		if mustErase(&c.Old) {
 			found = true
 			previous := tombstones[c.Old.Key]
 			c.Old = engine.Entry{Key: c.Old.Key, Rev: previous.Rev, Stamp: previous.Stamp, Deleted: true}
@@ -187,17 +213,4 @@ func (r *Record) erase(isErased func(*engine.Entry) bool, tombstones map[string]
 	}
 	r.Changes = kept
 	return found
-}
-
-// EncodeChanges returns the changes of a transaction as DecodeChanges reads them.
-func EncodeChanges(changes []Change) string {
-	var text strings.Builder
-	for _, c := range changes {
-		old := ""
-		if c.Old.Rev > 0 {
-			old = EncodeVersion(&c.Old)
-		}
-		text.WriteString(EncodeChange(c.New.Key, old, EncodeVersion(&c.New)))
-	}
-	return text.String()
 }

@@ -12,7 +12,8 @@ import (
 	"kvsh/engine"
 )
 
-// A counterServer has one key, "a", which every commit has written. It records the reads of its log.
+// A counterServer has one key, "a", which every commit has written. It records the reads of its
+// log.
 type counterServer struct {
 	Backend
 	first, newest engine.Rev

@@ -14,7 +14,8 @@ type Indexer interface {
 	// CountLive counts the keys of a span that are not deleted, and have not expired by now.
 	CountLive(ctx context.Context, s Span, now time.Time, limit int) (n int64, newest engine.Rev, err error)
 
-	// Ended returns the keys that end, by a delete or by expiring, after one time and up to another.
+	// Ended returns the keys that end, by a delete or by expiring, after one time and up to
+	// another.
 	Ended(ctx context.Context, after, upTo time.Time, limit int) (keys []string, newest engine.Rev, err error)
 }
 

@@ -21,7 +21,7 @@ type FirstLocker interface {
 func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n int) ([]locks.Attempt, error) {
 	for {
 		holder, begin := s.newHolder(), time.Now()
-		holders, err := s.leaseFirst(ctx, candidates, n, holder)
+		holders, err := s.callLockFirst(ctx, candidates, n, holder)
 		if err != nil {
 			return nil, err
 		}
@@ -50,8 +50,9 @@ func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n i
 	}
 }
 
-// leaseFirst is FirstLocker.LockFirst. If there is no answer, it tries to free whichever locks the server has granted.
-func (s *Store) leaseFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string) (holders []string, err error) {
+// callLockFirst is FirstLocker.LockFirst. If there is no answer, it tries to free whichever locks
+// the server has granted.
+func (s *Store) callLockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string) (holders []string, err error) {
 	err = s.evenIfReplaced(func(b Backend) (err error) {
 		locker, ok := unguarded(b).(FirstLocker)
 		if !ok {

@@ -36,7 +36,7 @@ func (t *tx) Prefetch(keys []string) {
 	ikeys := make([]string, 0, len(keys))
 	for _, key := range keys {
 		if engine.CheckKey(key) == nil {
-			ikeys = append(ikeys, t.family+"\x00"+key)
+			ikeys = append(ikeys, internalKey(t.family, key))
 		}
 	}
 	t.startPrefetch(ikeys)

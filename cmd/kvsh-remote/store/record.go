@@ -37,7 +37,7 @@ func (r *Record) withReplaced(previous engine.Stamp) remote.Commit {
 	})
 
 	replaced := func(family, key string) engine.Entry {
-		i := indexByKey()[family+"\x00"+key]
+		i := indexByKey()[internalKey(family, key)]
 		return publicEntry(r.Changes[i].Old, false)
 	}
 	return remote.Commit{Commit: r.commit(), Replaced: replaced, Previous: previous}

@@ -7,9 +7,9 @@ import (
 	"kvsh/engine"
 )
 
-// Refill restores into a database whose keys were all deleted, or starts an unfinished Refill again.
-// fill calls put with the newest version of each key, as transfer.Image.Newest does. The database
-// keeps its history, so the keys are committed as new writes.
+// Refill restores into a database whose keys were all deleted, or starts an unfinished Refill
+// again. fill calls put with the newest version of each key, as transfer.Image.Newest does. The
+// database keeps its history, so the keys are committed as new writes.
 func (s *Store) Refill(ctx context.Context, fill func(put func(engine.Entry) error) error) error {
 	if err := s.beginCall(ctx); err != nil {
 		return err
@@ -45,15 +45,15 @@ type refill struct {
 // begin marks the database as unfinished. Another restore that is still running fails at its next transaction.
 func (r *refill) begin() (err error) {
 	r.rev, err = r.store.tryOnce(r.ctx, func(t *tx) error {
-		target, err := t.restoreTarget()
+		mode, err := t.chooseRestoreMode()
 		if err != nil {
 			return err
 		}
-		if target != intoEmptied {
+		if mode != intoEmptied {
 			return ErrInterleaved
 		}
 		t.reads.add(allKeys, nil)
-		t.writes[UnfinishedKey] = markerOf(target)
+		t.writes[UnfinishedKey] = mode.marker()
 		return nil
 	})
 	return err

@@ -148,7 +148,7 @@ func (in *installation) send(step Step) error {
 
 // clear leaves a database that has nothing but the marker of an unfinished restore.
 func (in *installation) clear(rev engine.Rev, stamp engine.Stamp) error {
-	marker := markerOf(intoNew)
+	marker := intoNew.marker()
 	marker.Rev, marker.Stamp = rev, stamp
 	head := Head{First: rev + 1, Newest: rev, Stamp: stamp}
 	return in.send(Step{Clears: true, Versions: []engine.Entry{marker}, Head: head})

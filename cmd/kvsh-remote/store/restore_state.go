@@ -44,7 +44,7 @@ func (s *Store) firstLogged(ctx context.Context, head Head) (engine.Rev, error) 
 	if known != nil && known.head.First == head.First && known.head.Trimmed.Equal(head.Trimmed) {
 		return known.logged, nil
 	}
-	records, err := g.Log(ctx, head.First, head.First, false)
+	records, err := g.Log(ctx, head.First, head.First, withoutChanges)
 	if err != nil {
 		return head.First, err
 	}

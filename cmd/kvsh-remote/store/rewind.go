@@ -10,12 +10,13 @@ import (
 	"kvsh/engine"
 )
 
-// rewind follows the versions of many keys back through the log together, so that it reads no transaction twice. It calls visit
-// with each version before starts[i], newest first, until visit wants no more of that key or the version is not after floor.
-// If it needs more than limit bytes of the log, the error is engine.ErrHistoryGone.
+// rewind follows the versions of many keys back through the log together, so that it reads no
+// transaction twice. It calls visit with each version before starts[i], newest first, until visit
+// wants no more of that key or the version is not after floor. If it needs more than limit bytes of
+// the log, the error is engine.ErrHistoryGone.
 func (t *tx) rewind(starts []keyAtRev, floor engine.Rev, limit int, visit func(i int, e engine.Entry) (wantsMore bool, err error)) error {
 	waiting := make(map[engine.Rev][]int) // indexes of starts, by the transaction that they need next
-	newest, readBefore := floor, t.windowedBytes
+	newest, readBefore := floor, t.logBytesRead
 	for i, start := range starts {
 		if start.rev > floor {
 			waiting[start.rev] = append(waiting[start.rev], i)
@@ -23,7 +24,7 @@ func (t *tx) rewind(starts []keyAtRev, floor engine.Rev, limit int, visit func(i
 		newest = max(newest, start.rev)
 	}
 	for rev := newest; len(waiting) > 0 && rev > floor; rev-- {
-		if t.windowedBytes-readBefore > limit {
+		if t.logBytesRead-readBefore > limit {
 			return engine.ErrHistoryGone
 		}
 		for _, i := range waiting[rev] {

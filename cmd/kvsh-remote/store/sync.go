@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"math/rand/v2"
@@ -13,9 +14,26 @@ import (
 )
 
 var (
+	_ syncer.Store         = (*Store)(nil)
 	_ history.PartnerLog   = (*Store)(nil)
 	_ history.FamilyLister = (*tx)(nil)
 )
+
+// ID implements syncer.Store.
+func (s *Store) ID(ctx context.Context) (uint64, error) {
+	if err := s.beginCall(ctx); err != nil {
+		return 0, err
+	}
+	defer s.activeCalls.Done()
+
+	isDryRun := s.placeholderID != 0
+	if isDryRun {
+		// Unlike Backend.ID, this stores no ID if the database has none.
+		head, err := s.backend.Head(ctx)
+		return cmp.Or(head.ID, s.placeholderID), err
+	}
+	return s.backend.ID(ctx)
+}
 
 // ForDryRun returns a read-only view for the preview of a sync. If the database has no ID yet, the
 // view behaves as if the sync had stored one. It shares the connections of s, so do not close it.

@@ -6,78 +6,76 @@ import (
 	"kvsh/engine"
 )
 
-// Each version of a key leads to the previous one through the log. To save a round trip for each version, a transaction reads a
-// window of the log. Like the readahead of a file system, the window grows as long as the transactions on the way to the next
-// version cost less than a round trip.
+// The server has only the newest version of each key. The previous version is in the log, in the
+// commit that has replaced it. So a tx (a transaction) that follows a key back in time would need a
+// round trip for each version. To save most of them, it caches a window: a range of consecutive
+// commits that ends with the one it needs.
+//
+// Like the readahead of a file system, the window grows while that pays off. This example follows a
+// key that was written at the revisions 9000, 8998, 8996, 8990 and 20:
+//
+//	needs   reads       because
+//	9000    9000        the first window has one commit
+//	8998    8995..8998  the next version is near, so the window grows
+//	8996    nothing     the window has it
+//	8990    8975..8990  the next version is near again
+//	20      20          the commits in between would cost more than a round trip
+
 const (
-	windowGrowth   = 4
-	roundTripBytes = 64 << 10 // a round trip takes about as long as this many bytes
-	maxWindowRevs  = 1000     // the most that one call returns
-	windowBytes    = 1 << 20  // the size to aim for
-	maxWindowBytes = 4 * windowBytes
+	// roundTripBytes is how many bytes take about as long to download as a round trip takes.
+	roundTripBytes = 64 << 10
+
+	// windowGrowth is the factor by which a window may be longer than the previous one.
+	windowGrowth = 4
+
+	// maxWindowCommits is the most commits that one call of Backend.Log returns.
+	maxWindowCommits = 1000
+
+	// A window aims for targetWindowBytes at most, and is abandoned beyond maxWindowBytes.
+	targetWindowBytes = 1 << 20
+	maxWindowBytes    = 4 * targetWindowBytes
 )
 
 var errWindowTooLarge = errors.New("the window of the log is too large")
 
-// A logWindow holds the versions that some consecutive transactions have replaced.
+// A logWindow holds the commits after one revision, up to and including another one.
 type logWindow struct {
 	after, upTo engine.Rev
-	replaced    map[keyAtRev]engine.Entry
-	commits     map[engine.Rev]engine.Commit // without their writes
-	lastUsed    engine.Rev                   // the transaction that was needed last
-	size        int                          // of the transactions, in bytes
+	size        int // of the commits, in bytes
+
+	// commits has the commits without their writes. replaced has the old version of each key that
+	// they have written, by the key and the revision of the write.
+	commits  map[engine.Rev]engine.Commit
+	replaced map[keyAtRev]engine.Entry
+
+	// lastUsed is the commit that was needed last.
+	lastUsed engine.Rev
 }
 
-// A windowState is the current window of a transaction, and the figures that size the next window.
+func (w *logWindow) contains(rev engine.Rev) bool { return w.after < rev && rev <= w.upTo }
+
+// A windowState is the part of a tx that holds its current window, and the figures that size the
+// next one. Its zero value has an empty window at revision 0.
 type windowState struct {
-	window        logWindow
-	avoidsWindows bool // a window was too large or unreadable
-	windowSlack   int  // extra bytes that windowLimit allows
-	windowedRevs  int  // the total length of the windows that were read
-	windowedBytes int  // the total size of the windows that were read
+	window logWindow
+
+	// logCommitsRead and logBytesRead are the totals of all windows so far.
+	logCommitsRead int
+	logBytesRead   int
+
+	// wastedBytes is the cost of the round trips for windows that exceeded their downloadLimit.
+	wastedBytes int
+
+	// readsSingleCommits means that longer windows were given up, as too large or unreadable.
+	readsSingleCommits bool
 }
 
-// nextLength returns how many transactions to read for a window that ends at rev.
-func (t *tx) nextLength(rev engine.Rev) engine.Rev {
-	w := &t.window
-	if rev > w.after {
-		return 1
-	}
-	skippedBytes := (w.lastUsed - rev - 1) * engine.Rev(t.windowedBytes/t.windowedRevs)
-	if skippedBytes > roundTripBytes {
-		return 1
-	}
-	affordable := (w.upTo - w.after) * windowBytes / engine.Rev(w.size)
-	return max(1, min(windowGrowth*(w.upTo-w.after), affordable, maxWindowRevs))
-}
-
-// windowLimit returns the size above which a window is not worth its download, as when it reaches back into a large import. Each
-// such window wastes a round trip, so the later ones may be larger by what that is worth.
-func (t *tx) windowLimit(length int) int {
-	expected := length * (t.windowedBytes / t.windowedRevs)
-	return 2*expected + roundTripBytes + t.windowSlack
-}
-
-// before returns the version of a key before the transaction rev, which changed it. The caller will not ask for the transaction
-// floor or for earlier ones.
+// versionBefore returns the version of an internal key that the commit rev has replaced. The caller
+// will never need the commit floor or earlier ones, so they are not read. rev must be after floor.
 func (t *tx) versionBefore(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
-	if rev <= t.window.after || rev > t.window.upTo {
-		length := min(t.nextLength(rev), rev-floor)
-		if t.avoidsWindows {
-			length = 1
-		}
-		err := t.readWindow(rev-length, rev)
-		mayBeNeighbor := errors.Is(err, errWindowTooLarge) || errors.Is(err, engine.ErrHistoryGone) || errors.Is(err, engine.ErrDamaged)
-		switch {
-		case length > 1 && errors.Is(err, ErrLongAnswer):
-			t.windowSlack += roundTripBytes
-			t.avoidsWindows = t.windowSlack >= windowBytes
-			err = t.readWindow(rev-1, rev)
-		case length > 1 && mayBeNeighbor:
-			t.avoidsWindows = true
-			err = t.readWindow(rev-1, rev)
-		}
-		if err != nil {
+	if !t.window.contains(rev) {
+		length := min(t.nextWindowLength(rev), rev-floor)
+		if err := t.moveWindow(rev, length); err != nil {
 			return engine.Entry{}, err
 		}
 	}
@@ -85,35 +83,100 @@ func (t *tx) versionBefore(ikey string, rev, floor engine.Rev) (engine.Entry, er
 
 	old, isLogged := t.window.replaced[keyAtRev{ikey, rev}]
 	if !isLogged {
-		// Forget has erased this write, and with it all earlier values.
+		// Store.Forget has erased this write, and with it all earlier values.
 		return engine.Entry{Key: ikey, Deleted: true}, nil
 	}
 	return old, nil
 }
 
-// readWindow replaces t.window, unless it fails.
+// nextWindowLength returns how many commits to read for a window that ends at rev, which is outside
+// the current window.
+func (s *windowState) nextWindowLength(rev engine.Rev) engine.Rev {
+	// Only a step back from an earlier window predicts further steps.
+	current := &s.window
+	isStepBack := rev <= current.after
+	if !isStepBack || s.readsSingleCommits {
+		return 1
+	}
+
+	skippedCommits := int(current.lastUsed - rev - 1)
+	if skippedCommits*s.bytesPerCommit() > roundTripBytes {
+		return 1
+	}
+
+	length := int(current.upTo - current.after)
+	fittingLength := length * targetWindowBytes / current.size
+	return engine.Rev(max(1, min(windowGrowth*length, fittingLength, maxWindowCommits)))
+}
+
+// bytesPerCommit returns the average size of the commits so far. It must not be called before the
+// first window has been read.
+func (s *windowState) bytesPerCommit() int { return s.logBytesRead / s.logCommitsRead }
+
+// moveWindow reads a window of some length that ends at rev. If that fails for a reason that may
+// lie in the other commits, it falls back on rev alone.
+func (t *tx) moveWindow(rev, length engine.Rev) error {
+	err := t.readWindow(rev-length, rev)
+	if err == nil || length <= 1 {
+		return err
+	}
+
+	isUnreadable := errors.Is(err, engine.ErrHistoryGone) || errors.Is(err, engine.ErrDamaged)
+	switch {
+	case errors.Is(err, ErrLongAnswer):
+		t.wastedBytes += roundTripBytes
+		t.readsSingleCommits = t.wastedBytes >= targetWindowBytes
+	case errors.Is(err, errWindowTooLarge) || isUnreadable:
+		t.readsSingleCommits = true
+	default:
+		return err
+	}
+	return t.readWindow(rev-1, rev)
+}
+
+// readWindow replaces t.window, unless it fails. What it has read counts toward the totals either
+// way.
 func (t *tx) readWindow(after, upTo engine.Rev) error {
-	w := logWindow{after: after, upTo: upTo, replaced: make(map[keyAtRev]engine.Entry), commits: make(map[engine.Rev]engine.Commit)}
 	ctx := t.ctx
 	if length := int(upTo - after); length > 1 {
-		ctx = WithAnswerLimit(ctx, t.windowLimit(length))
+		ctx = WithAnswerLimit(ctx, t.downloadLimit(length))
 	}
-	err := t.store.scanLog(ctx, after, upTo, func(r *Record) error {
-		if w.size > maxWindowBytes {
-			return errWindowTooLarge
-		}
-		w.commits[r.Rev] = r.Commit
-		w.size += len(r.Message) + entryCost
-		for _, c := range r.Changes {
-			w.replaced[keyAtRev{c.Old.Key, r.Rev}] = c.Old
-			w.size += len(c.Old.Key) + c.Old.Size + c.New.Size + entryCost
-		}
-		return nil
-	})
-	t.windowedBytes += w.size
-	t.windowedRevs += len(w.commits)
-	if err == nil {
-		t.window = w
+
+	window := logWindow{
+		after:    after,
+		upTo:     upTo,
+		commits:  make(map[engine.Rev]engine.Commit),
+		replaced: make(map[keyAtRev]engine.Entry),
 	}
-	return err
+	err := t.store.scanLog(ctx, after, upTo, window.add)
+	t.logBytesRead += window.size
+	t.logCommitsRead += len(window.commits)
+	if err != nil {
+		return err
+	}
+	t.window = window
+	return nil
+}
+
+// downloadLimit returns the size in bytes above which a window of some commits is not worth its
+// download, as when it reaches back into a large import. The backend then fails with ErrLongAnswer.
+// That wastes a round trip, so later windows may be larger by what it has cost.
+func (s *windowState) downloadLimit(commits int) int {
+	expectedBytes := commits * s.bytesPerCommit()
+	return 2*expectedBytes + roundTripBytes + s.wastedBytes
+}
+
+// add adds the next commit to the window.
+func (w *logWindow) add(r *Record) error {
+	if w.size > maxWindowBytes {
+		return errWindowTooLarge
+	}
+
+	w.commits[r.Rev] = r.Commit
+	w.size += len(r.Message) + entryCost
+	for _, change := range r.Changes {
+		w.replaced[keyAtRev{change.Old.Key, r.Rev}] = change.Old
+		w.size += len(change.Old.Key) + change.Old.Size + change.New.Size + entryCost
+	}
+	return nil
 }

@@ -21,7 +21,7 @@ func (t *tx) write(key string, e engine.Entry) error {
 	if t.readOnly {
 		return engine.ErrReadOnly
 	}
-	e.Key = t.family + "\x00" + key
+	e.Key = internalKey(t.family, key)
 	size := t.writeBytes + len(e.Key) + e.Size + writeCost
 	if old, ok := t.writes[e.Key]; ok {
 		size -= len(e.Key) + old.Size + writeCost
