@@ -83,11 +83,11 @@ func TestMeasured(t *testing.T) {
 	measured := func(keep time.Duration) engine.Rev {
 		t.Helper()
 		now := time.Now().Add(1000 * time.Hour) // a clock that is wrong
-		first, _, err := b.measured(t.Context(), 100, now.Add(-keep), now)
+		limit, _, err := b.confirmByTimer(t.Context(), trimLimit{100, now.Add(-keep)}, now)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return first
+		return limit.first
 	}
 	if first := measured(keep); first != 0 {
 		t.Errorf("at the beginning, the log can go up to revision %d, want 0", first)

@@ -172,7 +172,8 @@ func (b starvingBackend) Commit(ctx context.Context, t *store.Transaction) (stor
 	return b.backend.Commit(ctx, t)
 }
 
-// A conflict earns a starving transaction a turn. If the transaction then gives up, so that a person can decide, the turn ends too.
+// A conflict earns a starving transaction a turn. If the transaction then gives up, so that a
+// person can decide, the turn ends too.
 func TestUnusedTurnIsReleased(t *testing.T) {
 	t.Parallel()
 	hosts := etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()

@@ -8,83 +8,152 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
-func (b *backend) markerKey() string { return b.prefix + livePrefix + store.UnfinishedKey }
+// A restore into a new database is a chain of store.Steps, which write versions and log records as
+// they are. This file applies one step in one transaction of etcd. It relies on three things that
+// etcd stores (keys.go lists all keys):
+//
+//   - The head is the header of the database, with its newest revision and stamp. Every commit and
+//     every step writes it, so a compare-and-swap of the head detects all other writers.
+//   - stepKey has the ID of the last step that was applied.
+//   - The marker, store.UnfinishedKey, exists from the first step of a restore until the last.
 
-// Install implements store.Backend. Every step writes the head, so comparing the head also detects the steps of other restores.
+// Install implements store.Backend. It returns store.ErrInterleaved if the database is not as the
+// previous step has left it.
 func (b *backend) Install(ctx context.Context, step *store.Step) error {
 	for {
-		var h head
-		var storedStep, marker result
-		_, err := b.txn(ctx, nil, b.readHead(&h), read(b.prefix+stepKey, "").into(&storedStep), read(b.markerKey(), "").into(&marker))
+		state, err := b.readRestoreState(ctx)
 		if err != nil {
 			return err
 		}
-
-		lastStep := storedStep.first().value
-		switch {
-		case lastStep == step.ID: // The first answer was lost.
+		if state.lastStepID == step.ID {
+			// An earlier try has applied the step, but its answer was lost.
 			return nil
-		case h.Newest != step.Since.Newest, h.Stamp != step.Since.Stamp,
-			step.After != "" && step.After != lastStep,
-			h.Newest > 0 && marker.isEmpty():
+		}
+		if !state.isExpectedBy(step) {
 			return store.ErrInterleaved
 		}
 
-		hasSameHead := unchanged(b.prefix+headKey, h.modRevision)
-		r, err := b.txn(ctx, hasSameHead, b.operationsOf(step)...)
+		// If the head has changed since it was read, start again to find out who has written it.
+		hasSameHead := unchanged(b.prefix+headKey, state.head.modRevision)
+		outcome, err := b.txn(ctx, hasSameHead, b.stepOperations(step)...)
 		if errors.Is(err, store.ErrFull) {
-			if step.Clears { // A full etcd still accepts deletes. Its alarm stays, so the error does too.
-				_, _ = b.txn(ctx, hasSameHead, append(b.removeContent(), remove(b.prefix+stepKey, ""))...)
-			}
-			full := &store.Error{Text: b.host() + " " + outOfSpace, Class: store.ErrFull} // The command knows what else helps.
-			return b.resolveFull(ctx, full, b.prefix+stepKey, func(id string) bool { return id == step.ID })
+			return b.resolveFullStep(ctx, step, hasSameHead)
 		}
-		if err != nil || r.succeeded {
+		if err != nil || outcome.succeeded {
 			return err
 		}
 	}
 }
 
-// removeContent removes the log and all versions but the marker. etcd cannot remove and put the same key in one transaction.
-func (b *backend) removeContent() []operation {
-	return []operation{
-		remove(b.prefix+livePrefix, b.markerKey()), remove(b.markerKey()+"\x00", b.endOf(livePrefix)),
-		remove(b.all(expiryPrefix)), remove(b.all(logPrefix)), remove(b.all(deletedPrefix)),
-	}
+// A restoreState says how far a restore has come.
+type restoreState struct {
+	head       head
+	lastStepID string
+	hasMarker  bool
 }
 
-func (b *backend) operationsOf(step *store.Step) (ops []operation) {
+func (b *backend) readRestoreState(ctx context.Context) (restoreState, error) {
+	var state restoreState
+	var lastStep, marker result
+	_, err := b.txn(ctx, nil,
+		b.readHead(&state.head),
+		read(b.prefix+stepKey, "").into(&lastStep),
+		read(b.markerKey(), "").into(&marker))
+	if err != nil {
+		return restoreState{}, err
+	}
+	state.lastStepID = lastStep.first().value
+	state.hasMarker = !marker.isEmpty()
+	return state, nil
+}
+
+func (b *backend) markerKey() string { return b.prefix + livePrefix + store.UnfinishedKey }
+
+// isExpectedBy reports whether a step may be applied to this state.
+func (s *restoreState) isExpectedBy(step *store.Step) bool {
+	hasExpectedHead := s.head.Newest == step.Since.Newest && s.head.Stamp == step.Since.Stamp
+
+	// A first step follows no other, and takes over from any unfinished restore.
+	isFirstStep := step.After == ""
+	continuesChain := isFirstStep || step.After == s.lastStepID
+
+	// A database with a commit but without the marker is in use, and must not be overwritten.
+	isInUse := s.head.Newest > 0 && !s.hasMarker
+
+	return hasExpectedHead && continuesChain && !isInUse
+}
+
+// resolveFullStep handles a step that etcd has answered with "out of space". It returns nil if etcd
+// has applied the step nevertheless, as it does with the transaction that crosses its quota.
+func (b *backend) resolveFullStep(ctx context.Context, step *store.Step, hasSameHead message) error {
+	// A full etcd still accepts a transaction that only deletes, so the step can at least make
+	// room. etcd keeps refusing writes until its alarm is disarmed, so the step fails all the same.
+	if step.Clears {
+		deletes := append(b.removeContent(), remove(b.prefix+stepKey, ""))
+		_, _ = b.txn(ctx, hasSameHead, deletes...)
+	}
+
+	// This message is shorter than the usual one, because the restore command adds its own advice.
+	full := &store.Error{Text: b.host() + " " + outOfSpace, Class: store.ErrFull}
+	isThisStep := func(id string) bool { return id == step.ID }
+	return b.resolveFull(ctx, full, b.prefix+stepKey, isThisStep)
+}
+
+// stepOperations returns all writes of a step.
+func (b *backend) stepOperations(step *store.Step) []operation {
+	// etcd limits the operations of one transaction, so the content goes into nested transactions.
+	// The step's ID stays outside, because an older etcd checks its quota only for such a put.
+	ops := nested(b.contentOperations(step))
+	ops = append(ops, put(b.prefix+stepKey, step.ID))
+
+	newHead := step.Head
+	removesDatabase := newHead.Newest == 0
+	if removesDatabase {
+		return append(ops, remove(b.prefix+headKey, ""), remove(b.prefix+trimKey, ""))
+	}
+	return append(ops,
+		put(b.prefix+headKey, fmt.Sprint(newHead.Newest, " ", newHead.Stamp)),
+		put(b.prefix+trimKey, fmt.Sprint(newHead.First, " ", max(newHead.Trimmed.UnixMilli(), 0))))
+}
+
+// contentOperations returns the writes of a step to the versions, the log and the settings.
+func (b *backend) contentOperations(step *store.Step) (ops []operation) {
 	if step.Clears {
 		ops = b.removeContent()
 	}
 
-	for _, e := range step.Versions {
-		kind := livePrefix
-		if e.Deleted {
-			kind = deletedPrefix
-		}
-		ops = append(ops, put(b.prefix+kind+e.Key, store.EncodeVersion(&e)))
-		if key := b.expiryKey(&e); key != "" {
-			ops = append(ops, put(key, fmt.Sprint(e.Rev)))
+	for _, version := range step.Versions {
+		ops = append(ops, put(b.versionKey(version.Key, version.Deleted), store.EncodeVersion(&version)))
+
+		// Tombstones and values with a TTL also have an entry in the index of expiries.
+		if indexKey := b.expiryKey(&version); indexKey != "" {
+			ops = append(ops, put(indexKey, fmt.Sprint(version.Rev)))
 		}
 	}
-
-	for _, r := range step.Records {
-		ops = append(ops, put(b.logKey(r.Rev), string(recordHeader(r.ID, r.Stamp, r.Author, r.Message))+r.Changes))
+	for _, record := range step.Records {
+		header := recordHeader(record.ID, record.Stamp, record.Author, record.Message)
+		ops = append(ops, put(b.logKey(record.Rev), string(header)+record.Changes))
 	}
 	for name, value := range step.Settings {
 		ops = append(ops, put(b.prefix+settingPrefix+name, value))
 	}
+
 	if step.Ends {
 		ops = append(ops, remove(b.markerKey(), ""))
 	}
-	ops = append(nested(ops), put(b.prefix+stepKey, step.ID)) // An older etcd checks its quota only for a put that is not nested.
+	return ops
+}
 
-	h := step.Head
-	if h.Newest == 0 {
-		return append(ops, remove(b.prefix+headKey, ""), remove(b.prefix+trimKey, ""))
+// removeContent returns the operations that remove the log and all versions. They spare the marker,
+// which the step may write: etcd cannot remove and put the same key in one transaction.
+func (b *backend) removeContent() []operation {
+	marker := b.markerKey()
+	afterMarker := marker + "\x00"
+	return []operation{
+		remove(b.prefix+livePrefix, marker),
+		remove(afterMarker, b.endOf(livePrefix)),
+		remove(b.all(expiryPrefix)),
+		remove(b.all(logPrefix)),
+		remove(b.all(deletedPrefix)),
 	}
-	return append(ops,
-		put(b.prefix+headKey, fmt.Sprint(h.Newest, " ", h.Stamp)),
-		put(b.prefix+trimKey, fmt.Sprint(h.First, " ", max(h.Trimmed.UnixMilli(), 0))))
 }

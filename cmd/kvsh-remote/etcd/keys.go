@@ -15,7 +15,7 @@ const (
 	idKey       = "hi" // the ID of the database
 	turnKey     = "hn" // the client that may commit next; see takeTurn
 	lastTurnKey = "ht" // the stamp of the latest commit that had a turn
-	measureKey  = "hm" // the newest revision and the time when a measurement began, and its length; see measured
+	measureKey  = "hm" // the newest revision and the time when a measurement began, and its length; see clock.go
 	timerKey    = "hl" // exists until that measurement ends
 
 	livePrefix    = "d" // + KEY: the newest version of a key that is not deleted; see store/encode.go
@@ -57,12 +57,14 @@ func (b *backend) expiryKey(e *engine.Entry) string {
 	return b.expiryKeyAt(at.UnixMilli()) + e.Key
 }
 
-// expiryKeyAt returns where the entries of a time, in Unix milliseconds, begin in the index of expiries.
+// expiryKeyAt returns where the entries of a time, in Unix milliseconds, begin in the index of
+// expiries.
 func (b *backend) expiryKeyAt(millis int64) string {
 	return fmt.Sprintf("%s%s%016x", b.prefix, expiryPrefix, millis)
 }
 
-// keyOfExpiryEntry returns the key that an entry of the index of expiries is about, or "" if the entry is malformed.
+// keyOfExpiryEntry returns the key that an entry of the index of expiries is about, or "" if the
+// entry is malformed.
 func (b *backend) keyOfExpiryEntry(p pair) string {
 	const timeDigits = 16
 	return p.key[min(len(b.prefix)+len(expiryPrefix)+timeDigits, len(p.key)):]

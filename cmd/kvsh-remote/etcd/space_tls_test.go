@@ -30,7 +30,7 @@ func TestPlainRequestsOverTLS(t *testing.T) {
 	if used, quota := c.spaceInMetrics(t.Context(), host); used != 70 || quota != 100 {
 		t.Errorf("spaceInMetrics = %d, %d, want 70, 100", used, quota)
 	}
-	if _, err := c.date(); err != nil {
+	if _, err := c.serverTime(); err != nil {
 		t.Errorf("date = %v", err)
 	}
 }

@@ -65,7 +65,11 @@ func TestTrimAfterMeasurement(t *testing.T) {
 		if _, err := b.txn(t.Context(), nil, put(b.prefix+measureKey, stored), remove(b.prefix+timerKey, "")); err != nil {
 			t.Fatal(err)
 		}
-		first, expired, err := b.measured(t.Context(), 100, now.Add(-time.Second), now)
+		limit, mayTrim, err := b.confirmByTimer(t.Context(), trimLimit{100, now.Add(-time.Second)}, now)
+		first, expired := limit.first, limit.endedBy
+		if mayTrim != (want.first > 0) {
+			t.Errorf("after the measurement %q, mayTrim = %v", stored, mayTrim)
+		}
 		if err != nil || first != want.first || (first > 0 && expired.UnixMilli() != want.expiredMillis) {
 			t.Errorf("after the measurement %q, the trim is %d, %d, %v, want %v", stored, first, expired.UnixMilli(), err, want)
 		}

@@ -10,83 +10,118 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
-// etcd cannot limit the size of a response, so each round of calls estimates it from the previous round.
+// This file reads the newest versions of many keys by name. One call to etcd can name only 60 keys,
+// so the calls run in rounds, and the calls of a round run in parallel. etcd cannot limit the size
+// of a response, so the sizes in one round decide how many calls the next round has. For example,
+// 1,000 keys that take 200 bytes each are read like this:
+//
+//	round   calls   keys
+//	1       1       60     The sizes are not known yet.
+//	2..4    5       300    Five calls return about parallelBytes together.
+//	last    1       40
+//
+// Others may commit between the calls. So the first and the last call run alone, and also read the
+// head: the header of the database, which has its newest revision. The two heads enclose all
+// versions.
+
 const (
-	// readKeys is how many keys one call reads at most: etcd permits 128 operations, and this
-	// takes two for each key.
-	readKeys = 60
+	// maxKeysPerCall follows from etcd's limit of 128 operations in a call. Each key takes two,
+	// because values and tombstones are stored under separate prefixes.
+	maxKeysPerCall = 60
 
-	// Up to parallelCalls are under way at once, for about parallelBytes in all. On a slow link, an answer that waited behind more
-	// would look like a dead server.
-	parallelCalls, parallelBytes = 16, 64 << 10
+	// A round has up to maxParallelCalls calls, which return about parallelBytes together. On a
+	// slow link, a response that waited behind more bytes would look like a dead server.
+	maxParallelCalls = 16
+	parallelBytes    = 64 << 10
 
-	// firstBytes is about how much a read with store.NeedFirst returns.
-	firstBytes = 4 << 20
+	// A read with store.NeedFirst may leave out the last keys. It returns about partialReadBytes,
+	// but at least minPartialKeys versions.
+	partialReadBytes = 4 << 20
+	minPartialKeys   = 2
 )
 
-// A reading is the result of versions. If it took several calls, others may have committed in between.
-type reading struct {
-	before head     // no version is older
-	texts  []string // the newest version of each key, or ""
-	after  head     // no version is newer
+// A versionSet is the result of readVersions.
+type versionSet struct {
+	// texts has the encoded version of each key that was read, or "" if the key has none.
+	texts []string
+
+	// Each version was the newest of its key at some point between these two heads.
+	before, after head
 }
 
-// versions reads the newest version of each key, but may leave out the last keys unless need is store.NeedAll. The first and the
-// last call run alone, so that their heads enclose all versions. The last call also does the read final.
-func (b *backend) versions(ctx context.Context, keys []string, need store.Need, final operation) (r reading, err error) {
-	calls, maxCalls, total := 1, parallelCalls, 0
-	perCall := b.keysPerCall(keys)
+// readVersions reads the newest version of each key, but may leave out the last keys if need is
+// store.NeedFirst. The last call also does the read alongWithLast, which saves the caller a round
+// trip.
+func (b *backend) readVersions(ctx context.Context, keys []string, need store.Need, alongWithLast operation) (versionSet, error) {
+	var set versionSet
+	rounds := roundSizer{keysPerCall: b.keysPerCall(keys), calls: 1}
+	bytesRead := 0
 	for {
-		rest := keys[len(r.texts):]
+		remaining := keys[len(set.texts):]
 		if need == store.NeedFirst {
-			affordable := (firstBytes - total) / max(int(b.versionBytes.Load()), 1)
-			rest = rest[:min(len(rest), max(affordable, 2))]
+			remaining = b.keysThatFit(remaining, partialReadBytes-bytesRead)
 		}
 
-		if len(rest) <= perCall {
-			texts, err := b.readVersions(ctx, rest, b.readHead(&r.after), final)
+		if len(remaining) <= rounds.keysPerCall {
+			texts, err := b.readInOneCall(ctx, remaining, b.readHead(&set.after), alongWithLast)
 			if err != nil {
-				return r, err
+				return versionSet{}, err
 			}
-			b.extend(&r, texts, r.after, need)
-			return r, nil
+			set.add(texts, set.after)
+			b.learnVersionSize(texts, need)
+			return set, nil
 		}
 
-		round := rest[:min(calls, (len(rest)-1)/perCall)*perCall]
-		texts, h, err := b.readInParallel(ctx, round, perCall)
+		requested := rounds.nextKeys(remaining)
+		texts, roundHead, err := b.readInParallel(ctx, requested, rounds.keysPerCall)
 		if err != nil {
-			return r, err
+			return versionSet{}, err
 		}
-		b.extend(&r, texts, h, need)
+		set.add(texts, roundHead)
+		b.learnVersionSize(texts, need)
 
-		if len(texts) < len(round) { // The sizes vary too much to be predicted.
-			maxCalls = 1
-		}
-		size := totalLength(texts) + totalLength(round[:len(texts)]) + len(texts)*len(b.prefix)
-		total += size
-		calls = min(max(parallelBytes/(size/len(texts)*perCall), 1), maxCalls)
+		roundBytes := b.responseBytes(requested[:len(texts)], texts)
+		bytesRead += roundBytes
+		rounds.adapt(len(requested), len(texts), roundBytes)
 	}
 }
 
-// keysPerCall returns how many of some keys one request can name. It names each key twice.
+// add appends the versions of a round, which has read the head roundHead.
+func (s *versionSet) add(texts []string, roundHead head) {
+	isFirstRound := len(s.texts) == 0
+	if isFirstRound {
+		s.before = roundHead
+	}
+	s.texts = append(s.texts, texts...)
+}
+
+// keysPerCall returns how many of some keys fit in one request, which names each key twice.
 func (b *backend) keysPerCall(keys []string) int {
 	longest := 0
 	for _, key := range keys {
 		longest = max(longest, len(key))
 	}
 	fitting := batchBytes / (2 * (len(b.prefix) + longest))
-	return min(max(fitting, 1), readKeys)
+	return min(max(fitting, 1), maxKeysPerCall)
 }
 
-// extend adds the versions of a round to a reading. h is the head of that round.
-func (b *backend) extend(r *reading, texts []string, h head, need store.Need) {
-	if len(r.texts) == 0 {
-		r.before = h
-	}
-	r.texts = append(r.texts, texts...)
+// keysThatFit returns the first keys whose versions are expected to fit in some bytes.
+func (b *backend) keysThatFit(keys []string, bytes int) []string {
+	bytesPerVersion := max(int(b.versionBytes.Load()), 1)
+	count := max(bytes/bytesPerVersion, minPartialKeys)
+	return keys[:min(count, len(keys))]
+}
+
+// learnVersionSize stores the average size of the versions of a partial read, for keysThatFit.
+func (b *backend) learnVersionSize(texts []string, need store.Need) {
 	if need == store.NeedFirst && len(texts) > 0 {
 		b.versionBytes.Store(int64(totalLength(texts) / len(texts)))
 	}
+}
+
+// responseBytes returns about how many bytes etcd has sent for some keys and their versions.
+func (b *backend) responseBytes(keys, texts []string) int {
+	return len(keys)*len(b.prefix) + totalLength(keys) + totalLength(texts)
 }
 
 func totalLength(texts []string) (n int) {
@@ -96,37 +131,82 @@ func totalLength(texts []string) (n int) {
 	return n
 }
 
-// readInParallel reads a multiple of perCall keys, and returns the head that its first call has read. If the answer to a later call
-// is much longer than expected, it is not downloaded, and the result ends before its keys.
-func (b *backend) readInParallel(ctx context.Context, keys []string, perCall int) (texts []string, h head, err error) {
-	parts := slices.Collect(slices.Chunk(keys, perCall))
-	answers, errs := make([][]string, len(parts)), make([]error, len(parts))
-	limited := store.WithAnswerLimit(ctx, parallelBytes)
-	var calls sync.WaitGroup
-	for i := 1; i < len(parts); i++ {
-		calls.Go(func() { answers[i], errs[i] = b.readVersions(limited, parts[i]) })
-	}
-	answers[0], errs[0] = b.readVersions(ctx, parts[0], b.readHead(&h))
-	calls.Wait()
-	for i, err := range errs {
-		if i > 0 && errors.Is(err, store.ErrLongAnswer) {
-			break
-		}
-		if err != nil {
-			return nil, h, err
-		}
-		texts = append(texts, answers[i]...)
-	}
-	return texts, h, nil
+// A roundSizer decides how many keys each round reads.
+type roundSizer struct {
+	keysPerCall int
+	calls       int // of the next round
+
+	// isUnpredictable means that a response was much longer than expected. From then on, each round
+	// has a single call.
+	isUnpredictable bool
 }
 
-// readVersions reads up to readKeys keys in one call, which also does some other reads.
-func (b *backend) readVersions(ctx context.Context, keys []string, others ...operation) ([]string, error) {
-	ops, texts := slices.Clone(others), make([]string, len(keys))
-	for i, key := range keys {
-		keep := func(r result) { texts[i] = cmp.Or(r.first().value, texts[i]) } // At most one of the two exists.
-		ops = append(ops, read(b.prefix+livePrefix+key, "").then(keep), read(b.prefix+deletedPrefix+key, "").then(keep))
+// nextKeys returns the keys of the next round. They fill all of its calls, and leave at least one
+// key for the last call. So there must be more remaining keys than fit in one call.
+func (s *roundSizer) nextKeys(remaining []string) []string {
+	fullCalls := (len(remaining) - 1) / s.keysPerCall
+	return remaining[:min(s.calls, fullCalls)*s.keysPerCall]
+}
+
+// adapt sizes the next round after the previous one has received some keys in some bytes.
+func (s *roundSizer) adapt(requestedKeys, receivedKeys, bytes int) {
+	if receivedKeys < requestedKeys {
+		s.isUnpredictable = true
 	}
+	if s.isUnpredictable {
+		s.calls = 1
+		return
+	}
+
+	bytesPerCall := bytes / receivedKeys * s.keysPerCall
+	s.calls = min(max(parallelBytes/bytesPerCall, 1), maxParallelCalls)
+}
+
+// readInParallel reads the keys of one round, and returns the head that its first call has read.
+//
+// Only the first call may have a response of any size. If another response exceeds parallelBytes,
+// it is not downloaded, and the result ends before the keys of that call.
+func (b *backend) readInParallel(ctx context.Context, keys []string, keysPerCall int) ([]string, head, error) {
+	parts := slices.Collect(slices.Chunk(keys, keysPerCall))
+	responses := make([][]string, len(parts))
+	errs := make([]error, len(parts))
+
+	limited := store.WithAnswerLimit(ctx, parallelBytes)
+	var otherCalls sync.WaitGroup
+	for i := 1; i < len(parts); i++ {
+		otherCalls.Go(func() { responses[i], errs[i] = b.readInOneCall(limited, parts[i]) })
+	}
+	var roundHead head
+	texts, err := b.readInOneCall(ctx, parts[0], b.readHead(&roundHead))
+	otherCalls.Wait()
+	if err != nil {
+		return nil, head{}, err
+	}
+
+	for i := 1; i < len(parts); i++ {
+		if errors.Is(errs[i], store.ErrLongAnswer) {
+			break
+		}
+		if errs[i] != nil {
+			return nil, head{}, errs[i]
+		}
+		texts = append(texts, responses[i]...)
+	}
+	return texts, roundHead, nil
+}
+
+// readInOneCall reads the versions of up to maxKeysPerCall keys, atomically with some other reads.
+func (b *backend) readInOneCall(ctx context.Context, keys []string, otherReads ...operation) ([]string, error) {
+	texts := make([]string, len(keys))
+	ops := slices.Clone(otherReads)
+	for i, key := range keys {
+		// A key has either a value or a tombstone, so at most one of the two reads finds something.
+		keepIfFound := func(r result) { texts[i] = cmp.Or(r.first().value, texts[i]) }
+		ops = append(ops,
+			read(b.prefix+livePrefix+key, "").then(keepIfFound),
+			read(b.prefix+deletedPrefix+key, "").then(keepIfFound))
+	}
+
 	if _, err := b.txn(ctx, nil, ops...); err != nil {
 		return nil, err
 	}
