@@ -51,7 +51,8 @@ func differences(t *testing.T, from, to engine.Tx, r engine.Range) (all []histor
 	return all
 }
 
-// Counts, diffs and reads of prefetched keys agree with scans, at any revisions, while keys are written, deleted and expire.
+// Counts, diffs and reads of prefetched keys agree with scans, at any revisions, while keys are
+// written, deleted and expire.
 func TestShortcutsAgreeWithScans(t *testing.T) {
 	onEachServer(t, func(t *testing.T, server string) {
 		ctx, random, now := t.Context(), search.Rand(t), time.Now().Add(-time.Hour)

@@ -76,7 +76,8 @@ func TestMoveOfLargeImports(t *testing.T) {
 	wantSame(t, "history k", "a-history.kvs", "a.kv")
 }
 
-// syncedCopies makes a.kv and its copy b.kv in a new working directory. The sync metadata of their first sync is too large for etcd.
+// syncedCopies makes a.kv and its copy b.kv in a new working directory. The sync metadata of their
+// first sync is too large for etcd.
 func syncedCopies(t *testing.T) {
 	t.Chdir(t.TempDir())
 	r := search.Rand(t)
@@ -101,7 +102,8 @@ func wantSync(t *testing.T, db, peer string, received, sent int) {
 	wantSame(t, "hash", db, peer)
 }
 
-// The sync metadata of a first sync does not prevent a move, and peers get exactly the writes that they lack.
+// The sync metadata of a first sync does not prevent a move, and peers get exactly the writes that
+// they lack.
 func TestMoveAfterLargeSync(t *testing.T) {
 	onEachServer(t, func(t *testing.T, server string) {
 		url := server + "/synced"

@@ -16,8 +16,9 @@ import (
 	"kvsh/engine/syncer"
 )
 
-// A pairWriter is a store with another writer, which changes a counter before each View, and x and y too before each Update. So
-// the pair has its sync metadata when a sync reads it, but has changed when the sync stores the metadata of the counter.
+// A pairWriter is a store with another writer, which changes a counter before each View, and x and
+// y too before each Update. So the pair has its sync metadata when a sync reads it, but has changed
+// when the sync stores the metadata of the counter.
 type pairWriter struct {
 	*store.Store
 	writes int
@@ -62,7 +63,8 @@ func TestSyncBesideAWriterBringsWholeTransactions(t *testing.T) {
 	})
 }
 
-// A sync ends although the keys that it reads keep changing and expiring before it can commit their sync metadata.
+// A sync ends although the keys that it reads keep changing and expiring before it can commit their
+// sync metadata.
 func TestSyncBesideShortLivedKeys(t *testing.T) {
 	url, laptop := "redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/app", filepath.Join(t.TempDir(), "laptop.kv")
 	mustRunKvsh(t, "", url, "set", "kept", "1")

@@ -112,7 +112,8 @@ func TestServerWithoutStreams(t *testing.T) {
 	}
 }
 
-// A store that is synced updates its sync metadata before it removes deleted and expired keys. No transaction waits for itself then.
+// A store that is synced updates its sync metadata before it removes deleted and expired keys. No
+// transaction waits for itself then.
 func TestKeepSynced(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
@@ -157,7 +158,8 @@ func TestLostAnswers(t *testing.T) {
 	storetest.LostAnswers(t, redistest.Start(t).Addr(), func(addr string) *store.Store { return openAt(t, addr+"/lost", store.Options{}) })
 }
 
-// A resendingBackend loses the answer to the first commit, and tries again. Others commit before and between.
+// A resendingBackend loses the answer to the first commit, and tries again. Others commit before
+// and between.
 type resendingBackend struct {
 	store.Backend
 	before, meanwhile func()

@@ -10,15 +10,34 @@ import (
 	"kvsh/engine"
 )
 
-// commit.lua grants turns and makes others respect them. This file decides when to ask for one.
+// Commits are optimistic, so a distant client can lose every race against a nearer one. A turn
+// (store.Turn) prevents that. It is a short, exclusive lease on the next commit, during which the
+// other writers wait. A client asks for one along with a commit, and commit.lua grants it if it has
+// to refuse that commit. This file decides when to ask, and waits for the turns of other clients.
 const (
-	turnField = "turn" // of the head
-	turnTime  = 2 * time.Second
+	// turnField is the field that holds the current turn, in the hash with the database's header.
+	turnField = "turn"
 
-	// After an unused turn, the other writers have waited in vain. So the client rests before it asks again, each time twice as long.
+	// turnTime is how long a turn lasts if no commit ends it.
+	turnTime = 2 * time.Second
+
+	// After an unused turn, the other writers have waited in vain. So the client rests before it
+	// asks again, each time twice as long.
 	minTurnRest, maxTurnRest = 10 * time.Second, 2 * time.Minute
 
+	// A waiting client polls for the end of a turn, with a pause that doubles between these bounds.
 	minTurnPoll, maxTurnPoll = time.Millisecond, 20 * time.Millisecond
+)
+
+// A turnRequest tells commit.lua whether to grant a turn if it refuses the commit. The script gets
+// it as a number: for how many milliseconds the database must have had no turn, or -1 for no
+// request.
+type turnRequest int64
+
+const (
+	noTurn       turnRequest = -1
+	turnAtOnce   turnRequest = 0
+	turnAfterGap             = turnRequest(store.TurnGap / time.Millisecond)
 )
 
 // A turnBudget limits how often a client makes the other writers wait.
@@ -42,24 +61,30 @@ func (b *turnBudget) recordGrant() {
 	b.restUntil = time.Now().Add(turnTime + b.rest)
 }
 
+// recordUse cancels the rest, because the client has committed during its turn.
 func (b *turnBudget) recordUse() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.rest, b.restUntil = 0, time.Time{}
 }
 
-// requestedTurnGap tells commit.lua whether a transaction should get a turn if this try is refused. It returns for how many milliseconds the
-// database must have had no turn, or -1 for no. A transaction that was refused without a conflict need not be late, because it will
-// use the turn within two round trips.
-func (b *backend) requestedTurnGap(t *store.Transaction) int64 {
+// turnRequestFor decides whether the next try of a transaction asks for a turn.
+func (b *backend) turnRequestFor(t *store.Transaction) turnRequest {
 	switch {
 	case !b.turns.mayAsk():
-	case t.WasOvertaken || t.IsLate():
-		return 0
+		return noTurn
+	case t.WasOvertaken:
+		// An earlier try was refused because of commits that turned out to be unrelated. The
+		// transaction need not run again, so it will use the turn within two round trips.
+		return turnAtOnce
+	case t.IsLate():
+		// The write has been losing for seconds.
+		return turnAtOnce
 	case t.WantsEarlyTurn():
-		return store.TurnGap.Milliseconds()
+		// The write has lost a few tries.
+		return turnAfterGap
 	}
-	return -1
+	return noTurn
 }
 
 // acceptTurn records a turn that commit.lua has granted.
@@ -82,6 +107,8 @@ func (b *backend) awaitTurn(ctx context.Context, token string, after engine.Rev,
 	}
 }
 
+// isTurnRunning reports whether the turn with this token, granted at revision after, has been
+// neither released nor ended by a commit.
 func (b *backend) isTurnRunning(ctx context.Context, token string, after engine.Rev) (bool, error) {
 	answer, err := b.do(ctx, "HMGET", b.keys[headKey], turnField, "rev")
 	var turn any // nil if there is none

@@ -42,7 +42,8 @@ func Set(t testing.TB, db engine.Store, key string, value any) {
 	}
 }
 
-// Prefetch checks that prefetching a key changes neither what a transaction reads, nor whether it conflicts.
+// Prefetch checks that prefetching a key changes neither what a transaction reads, nor whether it
+// conflicts.
 func Prefetch(t *testing.T, db *store.Store) {
 	t.Helper()
 	const key = "12 a" // It looks like a length and a key.
