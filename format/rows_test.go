@@ -84,3 +84,15 @@ func checkGolden(t *testing.T, name string, got []byte) {
 		t.Errorf("%s = %s, want %s", name, got, want)
 	}
 }
+
+// Once the header is written, a control character can no longer get a base64 column.
+func TestLateControlInCSVIsEscapedOnTerminal(t *testing.T) {
+	var out bytes.Buffer
+	rows := NewRows(&out, Options{Mode: CSV, Terminal: true}, Column{Name: "key"})
+	rows.Row("a")
+	rows.Flush()
+	rows.Row("b\x1b")
+	if err, want := rows.Close(), "key\na\nb\\x1b\n"; err != nil || out.String() != want {
+		t.Errorf("wrote %q, %v, want %q", &out, err, want)
+	}
+}

@@ -12,3 +12,11 @@ func TestChangeAtEndFitsAnyWidth(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeStartsAtWholeCharacter(t *testing.T) {
+	const start = "ääääääääääääääääääää"
+	before, after := Change([]byte(start+"x"), []byte(start+"y"), 9)
+	if before != "…ääx" || after != "…ääy" {
+		t.Errorf("Change() = %q, %q, want …ääx and …ääy", before, after)
+	}
+}

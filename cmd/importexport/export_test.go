@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
+	"os"
 	"testing"
 
 	"kvsh/scripts/search"
@@ -31,5 +32,26 @@ func TestGzipLevelCostsAtMostAQuarter(t *testing.T) {
 	standard := sizeAt(gzip.DefaultCompression)
 	if got := sizeAt(exportGzipLevel); got > standard+standard/4 {
 		t.Errorf("level %d takes %d bytes, want at most a quarter more than the default's %d", exportGzipLevel, got, standard)
+	}
+}
+
+func TestAppendingTrustsOnlyNameThatFitsContent(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range []struct {
+		name, content string
+		want          bool
+	}{
+		{"a.csv", "key,value\n", true},
+		{"a.csv", `{"key":"a"}`, false},
+		{"a.csv", "", false},
+		{"a.csv.gz", "\x1f\x8b", true},
+		{"a.csv.gz", "key,value\n", false},
+	} {
+		if err := os.WriteFile(c.name, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := followsItsName(c.name); got != c.want {
+			t.Errorf("followsItsName(%q) with the content %q = %v, want %v", c.name, c.content, got, c.want)
+		}
 	}
 }

@@ -208,3 +208,26 @@ func TestImporterLiteral(t *testing.T) {
 		t.Errorf("DroppedFieldsWarning() = %q", text)
 	}
 }
+
+func TestOmittingKeyOfWrapperMakesItsLossExpected(t *testing.T) {
+	const file = `{"data":{"id":"order","page":1,"items":[{"id":1,"a":2},{"id":2,"a":3}]}}`
+	for _, c := range []struct {
+		path                string
+		isFound, isExpected bool
+	}{{"data.id", true, true}, {"data.page", true, false}, {"a", false, false}} {
+		m, err := files.NewImporter(strings.NewReader(file), files.ImportOptions{Format: files.JSON, Key: "id"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range m.Records() {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		isFound := m.OmitWrapperField(c.path)
+		isExpected := m.Expects(files.Warning{Kind: files.FieldsLeftOut})
+		if isFound != c.isFound || isExpected != c.isExpected {
+			t.Errorf("OmitWrapperField(%q) = %v, then Expects() = %v, want %v, %v", c.path, isFound, isExpected, c.isFound, c.isExpected)
+		}
+	}
+}

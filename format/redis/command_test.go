@@ -61,6 +61,12 @@ func TestCommands(t *testing.T) {
 		{"MGET a b", "*2 $1 3 $-1"},
 		{"DEL a a b", ":1"},
 		{"TTL a", ":-2"},
+		{"PSETEX a 5000 7", "+OK"},
+		{"TTL a", ":5"},
+		{"GETEX a PERSIST", "$1 7"},
+		{"TTL a", ":-1"},
+		{"DECRBY a 7", ":0"},
+		{"INCRBYFLOAT a -1e-30", "$1 0"},
 	} {
 		if got, err := space.run(t, step.line); got != step.want || err != nil {
 			t.Fatalf("%s = %q, %v, want %q", step.line, got, err, step.want)
@@ -70,14 +76,15 @@ func TestCommands(t *testing.T) {
 
 func TestFailedCommandNeitherWritesNorReplies(t *testing.T) {
 	for line, want := range map[string]error{
-		"SET a":            wrongWords("SET"),
-		"MSET a 1 b":       wrongWords("MSET"),
-		"SET a 1 NX XX":    ErrSyntax,
-		"SET a 1 EX 0":     Error("ERR invalid expire time in 'set' command"),
-		"INCRBY a 01":      ErrInteger,
-		"SETRANGE a 30 x":  errTooLong,
-		"APPEND damaged x": errUnreadable,
-		"MGET a damaged":   errUnreadable,
+		"SET a":                               wrongWords("SET"),
+		"MSET a 1 b":                          wrongWords("MSET"),
+		"SET a 1 NX XX":                       ErrSyntax,
+		"SET a 1 EX 0":                        Error("ERR invalid expire time in 'set' command"),
+		"INCRBY a 01":                         ErrInteger,
+		"SETRANGE a 30 x":                     errTooLong,
+		"APPEND a " + strings.Repeat("x", 31): errTooLong,
+		"APPEND damaged x":                    errUnreadable,
+		"MGET a damaged":                      errUnreadable,
 	} {
 		space := mapSpace{}
 		reply, err := space.run(t, line)

@@ -1,6 +1,7 @@
 package jsonfile_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -102,5 +103,16 @@ func TestFraming(t *testing.T) {
 		{header + header, "error: a header after the first line"},
 	} {
 		filetest.CheckImport(t, files.ImportOptions{Format: files.JSONL}, c.file, c.want)
+	}
+}
+
+func TestRepeatedNameInLargeObject(t *testing.T) {
+	start := `{"id":1`
+	for i := range 40 {
+		start += fmt.Sprintf(`,"f%d":0`, i)
+	}
+	for _, name := range []string{"f0", "f31", "f39"} {
+		file := start + "}\n" + start + `,"new":0,"` + name + `":0}` + "\n"
+		filetest.CheckImport(t, files.ImportOptions{Format: files.JSONL, Key: "id"}, file, `error: two fields are named "`+name+`"`)
 	}
 }

@@ -246,3 +246,9 @@ func TestEnvJoinsAWordAfterAStrayQuote(t *testing.T) {
 		t.Errorf("records = %v, want B=xy as the second", records)
 	}
 }
+
+func TestINIRefusesLineWithoutName(t *testing.T) {
+	for _, line := range []string{"= 1", "[]", "[open"} {
+		filetest.CheckImport(t, files.ImportOptions{Format: files.INI}, "a = 1\n"+line+"\n", "error: want [SECTION] or NAME = VALUE")
+	}
+}
