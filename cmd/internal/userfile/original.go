@@ -58,7 +58,10 @@ func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 	}
 
 	firstColumn, _, _ := strings.Cut(keyColumn, ",")
-	hasKey := keyColumn == "" || regexp.MustCompile(`"`+regexp.QuoteMeta(firstColumn)+`(":|,|_b64":)`).Match(line)
+	hasKey := keyColumn == ""
+	for _, ending := range []string{`":`, `,`, `_b64":`} {
+		hasKey = hasKey || bytes.Contains(line, []byte(`"`+firstColumn+ending))
+	}
 	isRow := writesTable && hasKey && compact.Len() == len(line)-1
 	return !isRow
 }

@@ -17,6 +17,7 @@ func TestHasOtherFormat(t *testing.T) {
 		{"a.yaml", "{\"a\":1}\n{\"a\":2}\n", "", false},
 		{"a.yaml", "{\"id\":1}\n", "id,year", false},
 		{"a.yaml", "{\"id\":1}\n", "other", true},
+		{"a.yaml", "{\"id\":1}\n", "\xff", true},
 		{"a.yaml", "{\"id\": 1}\n", "id", true},
 	} {
 		if err := os.WriteFile(c.name, []byte(c.content), 0o600); err != nil {
