@@ -19,6 +19,7 @@ func TestForeignFileSuggestsConversion(t *testing.T) {
 		{"a", "PAR1\x15", "a Parquet file", fromDuckDB + " --number | " + fromDuckDB},
 		{"a", sqlite, "a sqlite3 database", ""},
 		{"a", sqlite + "CREATE TABLE t(a, b)", "a sqlite3 database", fromSQLite + " --number"},
+		{"a", sqlite + "CREATE TABLE t(keyvalue, b)", "a sqlite3 database", fromSQLite + " --number"},
 		{"a", sqlite + "CREATE TABLE t(id int primary key)", "a sqlite3 database", fromSQLite + " --key id"},
 		{"a", sqlite + "CREATE TABLE later(a) CREATE TABLE t(key, value)", "a sqlite3 database", fromSQLite},
 	} {
