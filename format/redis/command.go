@@ -66,8 +66,10 @@ func Find(name string) (c Command, ok bool) {
 		c = Command{name, 4, true, (*Call).setEx}
 	case "SETNX":
 		c = Command{name, 3, true, (*Call).setNX}
-	case "MSET", "MSETNX":
+	case "MSET":
 		c = Command{name, -3, true, (*Call).mset}
+	case "MSETNX":
+		c = Command{name, -3, true, (*Call).msetNX}
 	case "GETSET":
 		c = Command{name, 3, true, (*Call).getSet}
 	case "GETDEL":
@@ -78,10 +80,14 @@ func Find(name string) (c Command, ok bool) {
 		c = Command{name, 3, true, (*Call).append}
 	case "SETRANGE":
 		c = Command{name, 4, true, (*Call).setRange}
-	case "INCR", "DECR":
+	case "INCR":
 		c = Command{name, 2, true, (*Call).incr}
-	case "INCRBY", "DECRBY":
+	case "DECR":
+		c = Command{name, 2, true, (*Call).decr}
+	case "INCRBY":
 		c = Command{name, 3, true, (*Call).incr}
+	case "DECRBY":
+		c = Command{name, 3, true, (*Call).decr}
 	case "INCRBYFLOAT":
 		c = Command{name, 3, true, (*Call).incrFloat}
 	case "DEL", "UNLINK":
