@@ -2,15 +2,20 @@ package settings
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"unicode/utf8"
 
 	"kvsh/format/files/internal/codec"
 )
 
-// ReadINI reads the format of settings grouped into sections, as read by Python's configparser. The key is section.name, with
-// its case preserved:
+// This file reads INI files as Python's configparser does. Other programs disagree about some
+// lines, so the reader also counts those lines and tells the user how it has read them.
+//
+// A codec.Job is one import. Its In is the input, Out takes the records, and Report collects the
+// assumptions for the user.
+
+// ReadINI reads settings that are grouped into sections. The key is section.name, with its case
+// preserved:
 //
 //	; a comment, as is a line that begins with #
 //	[server]
@@ -19,95 +24,207 @@ import (
 //	  in lines that are indented further
 //	skip-networking
 //
-// A name without a value gets an empty value. A setting above the first section has its bare name as the key. Quotes,
-// and a ; or # after a value, are part of the value. So is a backslash at the end of a line. systemd and Git would continue
-// the value in the next line, but a Windows directory also ends that way, so that only earns a warning. There is none
-// if the value looks like such a directory and the next line like a new setting or section.
+// A name without a value gets an empty value. A setting above the first section has its bare name
+// as the key. Quotes, a ; or # after a value, and a backslash at the end of a line are all part of
+// the value.
 func ReadINI(j *codec.Job) error {
-	var (
-		prefix     []byte
-		pending    codec.Record // the latest setting, whose value may continue on the next line
-		indent     int          // indentation of its first line
-		blankLines int          // blank lines since its last line
-		ambiguous  int64        // values that other programs would read differently
-
-		joined, firstJoined int64 // the number of continuation lines, and the line number of the first
-		cut, firstCut       int64 // the same for lines that follow a final backslash, but are not indented
-		endsInBackslash     bool  // the latest line of the pending setting ends in a backslash
-	)
-	flush := func() error {
-		r := pending
-		pending = codec.Record{}
-		if r.Key == nil {
-			return nil
-		}
-		if bytes.HasPrefix(r.Value, []byte{'"'}) || bytes.Contains(r.Value, []byte(" ;")) || bytes.Contains(r.Value, []byte(" #")) {
-			ambiguous++
-		}
-		return j.Out.Emit(0, r)
-	}
+	r := iniReader{Job: j}
 	for {
-		line, ended, err := j.In.NextLine()
+		line, hasLineFeed, err := j.In.NextLine()
 		if err != nil {
 			return err
 		}
-		if !utf8.Valid(line) && j.Opt.Encoding != "bytes" {
-			return j.In.EncodingError()
-		}
-		text := bytes.TrimSpace(line)
-		depth := len(line) - len(bytes.TrimLeft(line, " \t"))
-		switch {
-		case len(text) == 0:
-			blankLines++
-		case text[0] == '#' || text[0] == ';':
-		case pending.Value != nil && depth > indent && len(pending.Value) <= codec.MaxValueSize:
-			joined++
-			firstJoined = cmp.Or(firstJoined, j.In.LineNumber())
-			// Git reads such a line as a setting of its own. Python's lists start with an empty first line.
-			name, _ := cutSetting(text)
-			startsList := len(pending.Value) == 0 || pending.Value[0] == '\n'
-			j.Report.IsUncertain = j.Report.IsUncertain || (name != nil && !startsList)
-			pending.Value = append(append(pending.Value, bytes.Repeat(codec.LineFeed, blankLines+1)...), text...)
-			blankLines, endsInBackslash = 0, codec.IsEscaped(text)
-		default:
-			if endsInBackslash && blankLines == 0 && !(windowsDirectory().Match(pending.Value) && startsINIEntry(text)) {
-				cut++
-				firstCut = cmp.Or(firstCut, j.In.LineNumber())
-			}
-			if err := flush(); err != nil {
-				return err
-			}
-			indent, blankLines, endsInBackslash = depth, 0, codec.IsEscaped(text)
-			end := bytes.LastIndexByte(text, ']')
-			if text[0] == '[' && end > 1 {
-				prefix = append(bytes.Clone(text[1:end]), '.')
-				break
-			}
-			name := text
-			i := bytes.IndexAny(text, "=:")
-			if i >= 0 {
-				name, pending.Value = bytes.TrimSpace(text[:i]), append([]byte{}, bytes.TrimSpace(text[i+1:])...)
-			}
-			if len(name) == 0 || text[0] == '[' {
-				return j.In.LineError("want [SECTION] or NAME = VALUE")
-			}
-			pending.Key = append(bytes.Clone(prefix), name...)
-		}
-		if !ended {
-			err := flush()
-			j.Report.AssumeCounted(joined, "indented line", fmt.Sprintf("joined to the value above (first in line %d)", firstJoined))
-			j.Report.GuessCounted(cut, "line", fmt.Sprintf("after a final backslash not joined to the value above (first in line %d; indent it to join it)", firstCut))
-			j.Report.AssumeCounted(ambiguous, "value", "stored with quotes or a comment")
+		if err := r.readLine(line); err != nil {
 			return err
+		}
+		if !hasLineFeed {
+			break
 		}
 		j.In.Consume(len(line) + 1)
 	}
+
+	err := r.emitPending()
+	r.reportAssumptions()
+	return err
 }
 
-// windowsDirectory matches a value that ends in a directory such as C:\temp\, \\server\team\, %APPDATA%\ or .\logs\.
+// An iniReader holds the state between the lines of an INI file.
+type iniReader struct {
+	*codec.Job
+
+	// keyPrefix is the current section and a dot. It is empty above the first section.
+	keyPrefix []byte
+
+	// pending is the latest setting. It is emitted only when the next entry (a setting or a section
+	// header) begins, because its value may continue until then.
+	pending    iniSetting
+	hasPending bool
+
+	// These describe the latest line that was neither blank nor a comment.
+	endsInBackslash bool
+	blankLinesSince int
+
+	// These count what other programs would read differently.
+	joinedLines     lineCount // indented lines that have continued a value
+	unjoinedLines   lineCount // lines after a final backslash that have not continued a value
+	ambiguousValues int64     // values with quotes or with what may be a comment
+}
+
+// An iniSetting is a setting whose bytes are copied from the input.
+type iniSetting struct {
+	key, value []byte
+	hasValue   bool // the name is followed by = or :, even if the value is empty
+	indent     int  // of its first line
+}
+
+// A lineCount counts lines of one kind, and remembers the number of the first.
+type lineCount struct{ count, firstLine int64 }
+
+func (c *lineCount) add(lineNumber int64) {
+	if c.count == 0 {
+		c.firstLine = lineNumber
+	}
+	c.count++
+}
+
+func (r *iniReader) readLine(line []byte) error {
+	if !utf8.Valid(line) && r.Opt.Encoding != "bytes" {
+		return r.In.EncodingError()
+	}
+	text := bytes.TrimSpace(line)
+	if len(text) == 0 {
+		r.blankLinesSince++
+		return nil
+	}
+	if text[0] == '#' || text[0] == ';' {
+		return nil
+	}
+
+	indent := len(line) - len(bytes.TrimLeft(line, " \t"))
+	if r.continuesValue(indent) {
+		r.continueValue(text)
+	} else if err := r.startEntry(text, indent); err != nil {
+		return err
+	}
+	r.endsInBackslash = codec.IsEscaped(text)
+	r.blankLinesSince = 0
+	return nil
+}
+
+// continuesValue reports whether a line with this indentation belongs to the pending value. A value
+// that is too large stops growing, so that it is emitted and refused.
+func (r *iniReader) continuesValue(indent int) bool {
+	isTooLarge := len(r.pending.value) > codec.MaxValueSize
+	return r.pending.hasValue && indent > r.pending.indent && !isTooLarge
+}
+
+// continueValue adds a line, and the blank lines before it, to the pending value.
+func (r *iniReader) continueValue(text []byte) {
+	value := r.pending.value
+	r.joinedLines.add(r.In.LineNumber())
+
+	// Git reads an indented NAME=VALUE as a setting of its own. But a value with an empty first line
+	// is how Python programs write a list.
+	name, _ := cutSetting(text)
+	looksLikeSetting := name != nil
+	isList := len(value) == 0 || value[0] == '\n'
+	if looksLikeSetting && !isList {
+		r.Report.IsUncertain = true
+	}
+
+	value = append(value, bytes.Repeat(codec.LineFeed, r.blankLinesSince+1)...)
+	r.pending.value = append(value, text...)
+}
+
+// startEntry emits the pending setting, and reads a section header or the first line of a setting.
+func (r *iniReader) startEntry(text []byte, indent int) error {
+	if r.mayContinueAfterBackslash(text) {
+		r.unjoinedLines.add(r.In.LineNumber())
+	}
+	if err := r.emitPending(); err != nil {
+		return err
+	}
+
+	if section, ok := parseSectionHeader(text); ok {
+		r.keyPrefix = append(bytes.Clone(section), '.')
+		return nil
+	}
+
+	name, value, hasValue := splitINISetting(text)
+	if len(name) == 0 || text[0] == '[' {
+		return r.In.LineError("want [SECTION] or NAME = VALUE")
+	}
+	key := append(bytes.Clone(r.keyPrefix), name...)
+	r.pending = iniSetting{key: key, value: value, hasValue: hasValue, indent: indent}
+	r.hasPending = true
+	return nil
+}
+
+// parseSectionHeader returns the name in [name]. It ignores any text after the last bracket.
+func parseSectionHeader(text []byte) (name []byte, ok bool) {
+	end := bytes.LastIndexByte(text, ']')
+	if text[0] != '[' || end <= 1 {
+		return nil, false
+	}
+	return text[1:end], true
+}
+
+// splitINISetting splits a line at its first = or :. The value is a copy.
+func splitINISetting(text []byte) (name, value []byte, hasValue bool) {
+	separator := bytes.IndexAny(text, "=:")
+	if separator < 0 {
+		return text, nil, false
+	}
+	name = bytes.TrimSpace(text[:separator])
+	value = append([]byte{}, bytes.TrimSpace(text[separator+1:])...)
+	return name, value, true
+}
+
+// emitPending passes the pending setting on, if there is one.
+func (r *iniReader) emitPending() error {
+	if !r.hasPending {
+		return nil
+	}
+	record := codec.Record{Key: r.pending.key, Value: r.pending.value}
+	r.pending, r.hasPending = iniSetting{}, false
+
+	isQuoted := bytes.HasPrefix(record.Value, []byte{'"'})
+	if isQuoted || mayHaveComment(record.Value) {
+		r.ambiguousValues++
+	}
+	return r.Out.Emit(0, record)
+}
+
+func mayHaveComment(value []byte) bool {
+	return bytes.Contains(value, []byte(" ;")) || bytes.Contains(value, []byte(" #"))
+}
+
+func (r *iniReader) reportAssumptions() {
+	const (
+		joined   = "joined to the value above (first in line %d)"
+		unjoined = "after a final backslash not joined to the value above (first in line %d; indent it to join it)"
+	)
+	r.Report.AssumeCounted(r.joinedLines.count, "indented line", fmt.Sprintf(joined, r.joinedLines.firstLine))
+	r.Report.GuessCounted(r.unjoinedLines.count, "line", fmt.Sprintf(unjoined, r.unjoinedLines.firstLine))
+	r.Report.AssumeCounted(r.ambiguousValues, "value", "stored with quotes or a comment")
+}
+
+// mayContinueAfterBackslash reports whether a line may be meant to continue the line above it, as
+// it would for systemd and Git. A Windows directory also ends in a backslash, so it raises no doubt
+// if a new entry plainly follows.
+func (r *iniReader) mayContinueAfterBackslash(text []byte) bool {
+	if !r.endsInBackslash || r.blankLinesSince > 0 {
+		return false
+	}
+	return !windowsDirectory().Match(r.pending.value) || !startsINIEntry(text)
+}
+
+// windowsDirectory matches a value that ends in a directory such as C:\temp\, \\server\team\,
+// %APPDATA%\ or .\logs\.
 var windowsDirectory = codec.LazyRegexp(`(?:\b[A-Za-z]:|^\\\\[\w.-]+|%\w+%|^\.\.?)(?:\\.*\S)?\\$`)
 
-// startsINIEntry reports whether a line is plainly a section or a setting, and not the rest of a command or a list.
+// startsINIEntry reports whether a line is plainly a section or a setting, and not the rest of a
+// command or a list.
 func startsINIEntry(text []byte) bool {
 	isSetting := bytes.Contains(text, []byte("=")) || bytes.Contains(text, []byte(": "))
 	return text[0] == '[' || (isSetting && text[0] != '-')
@@ -116,8 +233,9 @@ func startsINIEntry(text []byte) bool {
 // sectionLine matches a line that may be the header of a section, anywhere in a text.
 var sectionLine = codec.LazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
 
-// SuggestINI adds --format ini to e if text has a section. Detection recognizes only a file that begins with a section.
-// TOML comes first, because most TOML also passes for INI, but would keep its quotes.
+// SuggestINI adds --format ini to e if text has a section. Detection recognizes only a file that
+// begins with a section. TOML comes first, because most TOML also passes for INI, but would keep
+// its quotes.
 func SuggestINI(text []byte, e *codec.InputError) *codec.InputError {
 	if sectionLine().Match(text) {
 		codec.Suggest(e,
