@@ -19,11 +19,11 @@ func LooksLikeListing(j *codec.Job) bool {
 	r := row{dialect: dialect{separator: '\t', backslashes: true}}
 	var previous, reencoded []byte
 	for line := range bytes.Lines(j.In.Window()) {
-		_, ended, fault := r.split(line)
-		if !ended && !j.In.EOF {
+		_, isFinal, fault := r.split(line)
+		if !isFinal && !j.In.EOF {
 			break
 		}
-		if fault != "" || len(r.fields) != 2 || bytes.Compare(previous, r.fields[0]) >= 0 {
+		if fault != nil || len(r.fields) != 2 || bytes.Compare(previous, r.fields[0]) >= 0 {
 			return false
 		}
 		reencoded = append(format.AppendTSV(reencoded[:0], r.fields[0]), '\t')

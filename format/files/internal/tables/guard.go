@@ -260,7 +260,10 @@ func (g *Guard) describeMisreading(text []byte, want [][]string, outcome Outcome
 // headerOf returns the first row of a table. In a sheet, it includes the byte order mark.
 func (g *Guard) headerOf(text []byte) []byte {
 	r := row{dialect: g.dialect}
-	n, _, _ := r.split(bytes.TrimPrefix(text, []byte(codec.ByteOrderMark)))
+	n, _, fault := r.split(bytes.TrimPrefix(text, []byte(codec.ByteOrderMark)))
+	if fault != nil {
+		n = fault.offset
+	}
 	if g.isSheet {
 		n += len(codec.ByteOrderMark)
 	}
@@ -277,7 +280,7 @@ func (g *Guard) cellsOf(text []byte) (table [][]string, hasEmptyRow bool) {
 	r := row{dialect: g.dialect}
 	for len(text) > 0 {
 		n, _, fault := r.split(text)
-		if fault != "" {
+		if fault != nil {
 			break
 		}
 		isQuoted := r.isOneQuotedField(text)

@@ -85,65 +85,82 @@ type row struct {
 	unescaped []byte   // buffer for fields that contained escapes
 }
 
-// split parses the row at the start of text. It returns the row's length including its line ending, and whether it has
-// a line ending. If fault is not empty, n is the offset of the syntax error, and ended is false if more input could
-// resolve the error.
-func (r *row) split(text []byte) (n int, ended bool, fault string) {
+// A syntaxError says why a row cannot be split.
+type syntaxError struct {
+	reason string
+	offset int // from the start of the row
+}
+
+// split parses the row at the start of text into r.fields. It returns the size of the row,
+// including its line ending, or else a fault.
+//
+// text may end in the middle of the input. isFinal is false if more input could change the result,
+// because the row has no line ending yet, or a quote is still open.
+func (r *row) split(text []byte) (size int, isFinal bool, fault *syntaxError) {
 	r.fields, r.starts, r.unescaped = r.fields[:0], r.starts[:0], r.unescaped[:0]
-	end := r.find(text, 0, '\n') // end of the line that contains offset n
+
+	// pos moves from field to field. lineEnd is the end of the line that contains pos.
+	pos, lineEnd := 0, r.find(text, 0, '\n')
 	for {
 		if len(r.fields) == maxColumns {
-			return n, true, fmt.Sprintf("more than %d columns", maxColumns)
+			return 0, true, &syntaxError{fmt.Sprintf("more than %d columns", maxColumns), pos}
 		}
-
-		for r.skipSpaces && len(r.fields) > 0 && n < end && text[n] == ' ' {
-			n++
+		if r.skipSpaces && len(r.fields) > 0 {
+			pos = skipAll(text[:lineEnd], pos, ' ')
 		}
-		r.starts = append(r.starts, n)
+		r.starts = append(r.starts, pos)
 
-		if r.quotes && n < len(text) && text[n] == '"' {
-			size, fault := r.readQuoted(text[n:])
-			if fault != "" {
-				return n, fault != codec.FaultOpenQuote, fault
+		// Both kinds of field are handled here, because a further call per field slows imports down.
+		if r.quotes && pos < len(text) && text[pos] == '"' {
+			fieldSize, reason := r.readQuoted(text[pos:])
+			if reason != "" {
+				return 0, reason != codec.FaultOpenQuote, &syntaxError{reason, pos}
 			}
-			n += size
-			if n > end { // the field has line feeds
-				end = r.find(text, n, '\n')
+			pos += fieldSize
+			if pos > lineEnd { // the field has line feeds
+				lineEnd = r.find(text, pos, '\n')
 			}
-
-			for r.skipsTabs && n < end && text[n] == '\t' {
-				n++
+			if r.skipsTabs {
+				pos = skipAll(text[:lineEnd], pos, '\t')
 			}
-			if n < end && text[n] != r.separator && len(bytes.Trim(text[n:end], "\r")) > 0 {
-				return n, true, faultAfterQuote
+			if pos < lineEnd && text[pos] != r.separator && !isOnlyCR(text[pos:lineEnd]) {
+				return 0, true, &syntaxError{faultAfterQuote, pos}
 			}
 		} else {
-			stop := r.find(text[:end], n, r.separator)
-			field := text[n:stop]
-			if stop == end {
+			fieldEnd := r.find(text[:lineEnd], pos, r.separator)
+			field, isValid := text[pos:fieldEnd], true
+			if fieldEnd == lineEnd {
 				field = bytes.TrimRight(field, "\r")
 			}
-			n = stop
-
 			if r.backslashes && bytes.IndexByte(field, '\\') >= 0 {
-				var ok bool
-				field, ok = r.unescape(field)
-				if !ok {
-					return r.starts[len(r.starts)-1], end < len(text), faultBackslash
-				}
+				field, isValid = r.unescape(field)
+			}
+			if !isValid {
+				return 0, lineEnd < len(text), &syntaxError{faultBackslash, pos}
 			}
 			r.fields = append(r.fields, field)
+			pos = fieldEnd
 		}
 
-		switch {
-		case n < end && text[n] == r.separator:
-			n++
-		case end < len(text):
-			return end + 1, true, ""
-		default:
-			return len(text), false, ""
+		hasNextField := pos < lineEnd && text[pos] == r.separator
+		if !hasNextField {
+			break
 		}
+		pos++
 	}
+
+	hasLineFeed := lineEnd < len(text)
+	return min(lineEnd+1, len(text)), hasLineFeed, nil
+}
+
+func isOnlyCR(text []byte) bool { return len(bytes.Trim(text, "\r")) == 0 }
+
+// skipAll returns the offset of the first byte at or after pos that is not c, or len(line).
+func skipAll(line []byte, pos int, c byte) int {
+	for pos < len(line) && line[pos] == c {
+		pos++
+	}
+	return pos
 }
 
 // rawField returns field i of the current row as it appears in text. The last field includes the rest of text.
@@ -167,7 +184,8 @@ func (r *row) find(text []byte, from int, c byte) int {
 	return from + i
 }
 
-// readQuoted parses the quoted field at the start of text, and returns its length including the quotes.
+// readQuoted adds the quoted field at the start of text to r.fields, and returns its length
+// including the quotes.
 func (r *row) readQuoted(text []byte) (n int, fault string) {
 	start := len(r.unescaped)
 	for n = 1; ; n++ {

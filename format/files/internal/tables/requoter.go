@@ -41,7 +41,7 @@ func (q *requoter) requote(rows []byte) []byte {
 	out := make([]byte, 0, len(rows)+len(rows)/8)
 	for len(rows) > 0 {
 		n, _, fault := q.row.split(rows)
-		if fault != "" {
+		if fault != nil {
 			return append(out, rows...)
 		}
 

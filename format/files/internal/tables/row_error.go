@@ -128,7 +128,7 @@ func (t *Reader) quotingError(at int, fault string) error {
 // columns are known, has one field for each.
 func (t *Reader) fitsNextRow(style string) bool {
 	r := row{dialect: t.withQuoting(style)}
-	if _, _, fault := r.split(t.In.Window()); fault != "" {
+	if _, _, fault := r.split(t.In.Window()); fault != nil {
 		return false
 	}
 	return !t.cols.areKnown() || len(r.fields) == len(t.cols.names)

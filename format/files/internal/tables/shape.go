@@ -89,7 +89,7 @@ func (t *Reader) sampleShapes(at int) (shapes []columnShapes, firstCell string) 
 	text := t.In.Window()[at:]
 	for rows := 0; rows < SampleRows && len(text) > 0; rows++ {
 		n, _, fault := r.split(text)
-		if fault != "" {
+		if fault != nil {
 			break
 		}
 		text = text[n:]

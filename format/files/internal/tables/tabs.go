@@ -35,8 +35,11 @@ func (t *Reader) detectPadding() {
 
 // hasPaddedRow reports whether the next row is invalid because of a tab after a closing quote.
 func (t *Reader) hasPaddedRow() bool {
-	at, _, fault := t.split(t.In.Window())
-	return t.maySkipTabs() && fault == faultAfterQuote && t.In.Window()[at] == '\t'
+	_, _, fault := t.split(t.In.Window())
+	if fault == nil || fault.reason != faultAfterQuote {
+		return false
+	}
+	return t.maySkipTabs() && t.In.Window()[fault.offset] == '\t'
 }
 
 func (t *Reader) maySkipTabs() bool { return !t.keepsTabs && !t.skipsTabs && t.separator != '\t' }
