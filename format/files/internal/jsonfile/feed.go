@@ -41,7 +41,7 @@ func (m *jsonReader) deniesEmptiness(metadata []byte, depth int) bool {
 	return slices.ContainsFunc(m.membersOf(metadata), func(f member) bool {
 		switch meaningOf(f).role {
 		case failureRole, nextRole, totalRole:
-			return !isUnset(f.value)
+			return !isEmptyOrOK(f.value)
 		case successRole:
 			return !isSuccess(f.value) && countIn(f.value) != 200
 		case codeRole:

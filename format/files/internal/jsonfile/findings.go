@@ -36,14 +36,25 @@ func (f *Findings) AreWrapperFields(dropped map[string]int64) bool {
 // record that the user wants.
 func (f *Findings) MayLoseParent() bool { return len(f.parentKeys) > 0 }
 
-// OmitWrapperField reports whether path names a field outside the records. If that is the key field
-// of an object around them, MayLoseParent no longer counts that object.
-func (f *Findings) OmitWrapperField(path string) bool {
+// HasWrapperField reports whether path names a field outside the records.
+func (f *Findings) HasWrapperField(path string) bool {
+	_, isParentKey := f.parentWithKey(path)
+	return isParentKey || f.wrapperFields[path] > 0
+}
+
+// AcceptLossOfParent makes MayLoseParent ignore the object whose key field is at keyPath, if any.
+func (f *Findings) AcceptLossOfParent(keyPath string) {
+	if parent, ok := f.parentWithKey(keyPath); ok {
+		delete(f.parentKeys, parent)
+	}
+}
+
+// parentWithKey returns the object around the records whose key field is at keyPath.
+func (f *Findings) parentWithKey(keyPath string) (parent string, ok bool) {
 	for parent, keys := range f.parentKeys {
-		if slices.Contains(keys, path) {
-			delete(f.parentKeys, parent)
-			return true
+		if slices.Contains(keys, keyPath) {
+			return parent, true
 		}
 	}
-	return f.wrapperFields[path] > 0
+	return "", false
 }

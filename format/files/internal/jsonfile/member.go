@@ -25,30 +25,61 @@ func (m *jsonReader) split(text []byte) bool {
 	return field.Members(text, m.addMember)
 }
 
-// addMember appends a member. An error in its name is saved in m.nameError, and is reported only if the object is otherwise
-// valid JSON.
+// maxKnownNames is how many names of an object are remembered. It limits the memory for a file that
+// is one huge object.
+const maxKnownNames = 1024
+
+// A knownName is a member name that has been decoded, and that differs from all names before it in
+// its object.
+//
+// Most objects of a file have the same names in the same order. As long as an object repeats the
+// names in jsonReader.knownNames, they need no decoding and no check for duplicates:
+//
+//	known names:  id  name  city
+//	next object:  id  name  zip  city
+//
+// Here id and name are reused. From zip on, each name is checked, and replaces the known names.
+type knownName struct {
+	quoted string // as written in the file
+	name   string
+}
+
+// addMember appends a member. An error in its name is saved in m.nameError, and is reported only if
+// the object is otherwise valid JSON.
 func (m *jsonReader) addMember(quoted, value []byte) {
 	if m.nameError != nil {
 		return
 	}
-	i := len(m.members)
-	if i < len(m.knownNames) && m.knownNames[i].quoted == string(quoted) {
-		m.members = append(m.members, member{m.knownNames[i].name, value})
+	position := len(m.members)
+	if position < len(m.knownNames) && m.knownNames[position].quoted == string(quoted) {
+		m.members = append(m.members, member{m.knownNames[position].name, value})
 		return
 	}
-	m.knownNames = m.knownNames[:min(i, len(m.knownNames))] // the later names were only checked against the name that was here
-	name, err := m.unquote(quoted)
-	if err == nil && m.isDuplicate(name) {
-		err = m.In.ErrorAt(0, "two fields are named "+format.QuoteStart(name))
-	}
-	m.nameError = err
+
+	// The later known names have not been compared with this name, so one of them may repeat it.
+	m.knownNames = m.knownNames[:min(position, len(m.knownNames))]
+
+	name, err := m.decodeNewName(quoted)
 	if err != nil {
+		m.nameError = err
 		return
 	}
-	m.members = append(m.members, member{internName(name), value})
-	if i < maxKnownNames {
-		m.knownNames = append(m.knownNames, knownName{string(quoted), m.members[i].name})
+	m.members = append(m.members, member{name, value})
+	if position < maxKnownNames {
+		m.knownNames = append(m.knownNames, knownName{string(quoted), name})
 	}
+}
+
+// decodeNewName decodes the name of the next member, which must differ from all names before it.
+func (m *jsonReader) decodeNewName(quoted []byte) (string, error) {
+	name, err := m.unquote(quoted)
+	if err != nil {
+		return "", err
+	}
+	if m.isDuplicate(name) {
+		return "", m.In.ErrorAt(0, "two fields are named "+format.QuoteStart(name))
+	}
+	return internName(name), nil
 }
 
 // parse validates an object and splits it into members, unless isSplit says that this has been done.
@@ -114,14 +145,12 @@ func (m *jsonReader) isDuplicate(name []byte) bool {
 	if len(m.members) < few {
 		return m.member(string(name)) != nil
 	}
-	if len(m.seen) == 0 {
-		for _, member := range m.members {
-			m.seen[member.name] = true
-		}
+
+	// The map has the names of the first len(m.seen) members. Add the rest.
+	for _, earlier := range m.members[len(m.seen):] {
+		m.seen[earlier.name] = true
 	}
-	hasIt := m.seen[string(name)]
-	m.seen[string(name)] = true
-	return hasIt
+	return m.seen[string(name)]
 }
 
 // internName converts a field name to a string. It does not allocate for the field names of an export.
@@ -176,14 +205,15 @@ func valueEnd(text []byte) int {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case '"':
-			for escapes := 1; escapes%2 == 1; {
-				n := bytes.IndexByte(text[i+1:], '"')
-				if n < 0 {
+			// Advance to the closing quote.
+			for {
+				distance := bytes.IndexByte(text[i+1:], '"')
+				if distance < 0 {
 					return 0
 				}
-				i += n + 1
-				for escapes = 0; text[i-1-escapes] == '\\'; {
-					escapes++
+				i += 1 + distance
+				if !isEscapedQuote(text, i) {
+					break
 				}
 			}
 			if depth == 0 {
@@ -193,8 +223,11 @@ func valueEnd(text []byte) int {
 			depth++
 		case '}', ']':
 			depth--
-			if depth <= 0 {
-				return i + 1 + depth // an unmatched bracket is not part of the value
+			if depth == 0 {
+				return i + 1
+			}
+			if depth < 0 {
+				return i // an unmatched bracket is not part of the value
 			}
 		case ',', ' ', '\t', '\r', '\n', ':':
 			if depth == 0 {
@@ -205,12 +238,12 @@ func valueEnd(text []byte) int {
 	return 0
 }
 
-// maxKnownNames is how many names of an object are remembered. It limits the memory for a file that
-// is one huge object.
-const maxKnownNames = 1024
-
-// A knownName is a member name that has been decoded, and that differs from all names before it in its object.
-type knownName struct {
-	quoted string // as written in the file
-	name   string
+// isEscapedQuote reports whether an odd number of backslashes precedes the quote at text[i]. The
+// opening quote of the string must be in text too.
+func isEscapedQuote(text []byte, i int) bool {
+	isEscaped := false
+	for before := i - 1; text[before] == '\\'; before-- {
+		isEscaped = !isEscaped
+	}
+	return isEscaped
 }

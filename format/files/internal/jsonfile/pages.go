@@ -10,6 +10,12 @@ import (
 	"kvsh/format/field"
 )
 
+// An API returns its records in pages. A wrapper is the object around the records of one page:
+//
+//	{"items": [...], "total": 250, "has_more": true}
+//
+// The name of each other member suggests its role; see wrapper.go.
+
 // pages collects the signs that the wrappers of an API response do not hold all its records. Any page can report a failure.
 // Only the last page can tell whether more records follow.
 type pages struct {
@@ -22,7 +28,7 @@ type pages struct {
 // A page is what one wrapper says about the other pages.
 type page struct {
 	next, cursor     string // the paths of members that point to another page
-	saysIsLast       bool   // a member such as has_more is unset, which overrules a cursor
+	saysIsLast       bool   // a member such as has_more is false or empty, which overrules a cursor
 	reachesTotal     bool   // the input has all the announced records, as when a script has joined the pages
 	total, pageCount announcedCount
 }
@@ -66,36 +72,62 @@ func (m *jsonReader) addPage(list recordList) {
 	m.inspectPage(m.members, nil, recordsPath)
 }
 
-// inspectPage looks at the members of the object at path, apart from the member at recordsPath.
+// inspectPage looks for signs of other pages in the members of the object at path, and in the
+// objects within it. It skips the member at recordsPath.
 func (m *jsonReader) inspectPage(members []member, path, recordsPath []string) {
-	latest := &m.found.pages.latest
 	for _, f := range members {
-		role, inner := meaningOf(f).role, append(slices.Clone(path), f.name)
-		name := strings.Join(inner, ".")
+		memberPath := append(slices.Clone(path), f.name)
+		if slices.Equal(memberPath, recordsPath) {
+			continue
+		}
+
+		// A status that lies deeper than the records is about something else, such as meta.cache.
+		role := meaningOf(f).role
+		isNestedStatus := role == successRole && len(path) > len(recordsPath)
 		switch {
-		case slices.Equal(inner, recordsPath):
-		case role == successRole && string(f.value) == "false":
-			if len(path) <= len(recordsPath) { // A deeper status is about something else, such as meta.cache.
-				m.found.pages.failure = name
-			}
-		case isUnset(f.value):
-			latest.saysIsLast = latest.saysIsLast || role == nextRole
-		case role == failureRole:
-			m.found.pages.failure = name
-		case role == nextRole:
-			latest.next = name
-		case f.value[0] == '{' && len(path) < maxWrapperDepth:
-			m.inspectPage(m.membersOf(f.value), inner, recordsPath)
-		case role == cursorRole:
-			latest.cursor = name
-		case role == totalRole:
-			latest.total.add(name, f)
-			isOfAllPages := strings.HasPrefix(plainName(f), "total") // A count may cover only this page.
-			if isOfAllPages && countIn(f.value) == m.found.pages.records {
-				latest.reachesTotal = true
-			}
-		case role == pageCountRole:
-			latest.pageCount.add(name, f)
+		case groupsMembers(f, role) && len(path) < maxWrapperDepth:
+			m.inspectPage(m.membersOf(f.value), memberPath, recordsPath)
+		case !isNestedStatus:
+			m.found.pages.addSign(f, role, strings.Join(memberPath, "."))
+		}
+	}
+}
+
+// groupsMembers reports whether f is an object whose members must be inspected, such as "paging".
+// An object that is named like "error" or "next" is a sign in itself.
+func groupsMembers(f member, r role) bool {
+	return f.value[0] == '{' && r != failureRole && r != nextRole
+}
+
+// addSign records what a member of the latest page says. Its name has the role r.
+func (p *pages) addSign(f member, r role, path string) {
+	if isEmptyOrOK(f.value) {
+		// Only two roles say something by such a value, as in "ok": false and "has_more": false.
+		if r == successRole && string(f.value) == "false" {
+			p.failure = path
+		}
+		if r == nextRole {
+			p.latest.saysIsLast = true
+		}
+		return
+	}
+
+	switch r {
+	case failureRole:
+		p.failure = path
+	case nextRole:
+		p.latest.next = path
+	case cursorRole:
+		p.latest.cursor = path
+	case pageCountRole:
+		p.latest.pageCount.add(path, f)
+	case totalRole:
+		p.latest.total.add(path, f)
+
+		// A member named "count" may cover only this page.
+		isOfAllPages := strings.HasPrefix(plainName(f), "total")
+		if isOfAllPages && countIn(f.value) == p.records {
+			p.latest.reachesTotal = true
 		}
 	}
 }
@@ -131,8 +163,8 @@ func (p *pages) isClearlyIncomplete() bool {
 	return certain.warning() != ""
 }
 
-// isUnset reports whether a JSON value is null, false, zero or empty, or a word for success.
-func isUnset(value []byte) bool {
+// isEmptyOrOK reports whether a JSON value is null, false, zero or empty, or a word for success.
+func isEmptyOrOK(value []byte) bool {
 	if len(value) > len(`"success"`) {
 		return isEmptyArray(value)
 	}
