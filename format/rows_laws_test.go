@@ -400,7 +400,7 @@ func TestMarkIsSeen(t *testing.T) {
 	if err := errors.Join(r.Row("k", line), r.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(out.String(), marked+"needle"+normal) {
+	if !strings.Contains(out.String(), matchColor+"needle"+resetColor) {
 		t.Errorf("the match is not marked:\n%s", out.String())
 	}
 	out.Reset()

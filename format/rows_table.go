@@ -20,20 +20,22 @@ const (
 // tableRows writes the modes Table and Markdown. It decides what each cell shows, as mode Pretty does, and lets
 // tablewriter draw one sample of rows at a time.
 type tableRows struct {
-	layout   *prettyRows
+	pretty   *prettyRows // for the headings and for the tally of what is left out
+	layout   *layout     // of pretty
 	markdown bool
-	shown    []int  // indexes of the columns that were drawn last
-	widths   []int  // of those columns
-	bottom   []byte // the border that ends the rows so far, not written yet
+	shown    []*layoutColumn // the columns that were drawn last
+	widths   []int           // of those columns
+	bottom   []byte          // the border that ends the rows so far, not written yet
 }
 
 func newTableRows(mode Mode, o Options, cols []Column) *tableRows {
 	if mode == Markdown {
-		o.Width = 0 // a document is never shortened
+		o.Width = unlimitedWidth // a document is never shortened
 	}
-	t := &tableRows{layout: newPrettyRows(o, cols), markdown: mode == Markdown}
-	t.layout.boxed = true
-	t.layout.blankNulls = t.markdown
+	pretty := newPrettyRows(o, cols)
+	t := &tableRows{pretty: pretty, layout: pretty.layout, markdown: mode == Markdown}
+	t.layout.hasBorders = true
+	t.layout.style.hidesNulls = t.markdown
 	return t
 }
 
@@ -46,24 +48,24 @@ func (t *tableRows) begin(dst []byte, rows [][]cell) []byte {
 
 	t.layout.fit(rows)
 	texts := t.texts(rows)
-	widths := make([]int, len(t.layout.kept))
-	sameColumns := slices.Equal(t.shown, t.layout.kept)
+	widths := make([]int, len(t.layout.shown))
+	sameColumns := slices.Equal(t.shown, t.layout.shown)
 	if sameColumns {
 		copy(widths, t.widths)
 	}
-	for column, i := range t.layout.kept {
+	for position, column := range t.layout.shown {
 		for _, row := range texts {
-			widths[column] = max(widths[column], t.paddedWidth(row[column]))
+			widths[position] = max(widths[position], t.paddedWidth(row[position]))
 		}
-		if t.layout.total > 0 {
-			widths[column] = t.layout.widths[i]
+		if t.layout.hasWidthLimit() {
+			widths[position] = column.width
 		}
 	}
 
 	continues := sameColumns && (t.markdown || slices.Equal(widths, t.widths))
-	t.shown, t.widths = t.layout.kept, widths
+	t.shown, t.widths = t.layout.shown, widths
 	if !continues {
-		dst = t.layout.appendHiddenColumns(t.end(dst), len(rows))
+		dst = t.pretty.appendHiddenColumnsNote(t.end(dst), len(rows))
 	}
 
 	drawn := t.draw(texts, !continues)
@@ -79,21 +81,20 @@ func (t *tableRows) row(dst []byte, _ []cell) ([]byte, error) { return dst, nil 
 
 func (t *tableRows) end(dst []byte) []byte { return append(dst, t.bottom...) }
 
-func (t *tableRows) tally() Tally { return t.layout.tally() }
+func (t *tableRows) tally() Tally { return t.pretty.tally() }
 
 // texts returns the headings, and then the texts of each row.
 func (t *tableRows) texts(rows [][]cell) [][]string {
-	p := t.layout
 	texts := make([][]string, 1+len(rows))
-	for _, i := range p.kept {
-		width := 0
-		if p.total > 0 {
-			width = p.widths[i]
+	for _, column := range t.layout.shown {
+		width := unlimitedWidth
+		if t.layout.hasWidthLimit() {
+			width = column.width
 		}
-		texts[0] = append(texts[0], t.escape(p.fittedHeading(i)))
+		texts[0] = append(texts[0], t.escape(t.pretty.fitHeading(column)))
 		for n, row := range rows {
-			text, cut := p.text(i, &row[i], width)
-			p.cut = p.cut || cut
+			text, isShortened := t.layout.style.text(&column.Column, &row[column.index], width)
+			t.pretty.hasShortened = t.pretty.hasShortened || isShortened
 			texts[1+n] = append(texts[1+n], t.escape(text))
 		}
 	}
@@ -109,7 +110,7 @@ func (t *tableRows) escape(text string) string {
 
 // paddedWidth returns the width that a text asks of its column.
 func (t *tableRows) paddedWidth(text string) int {
-	return min(Width(text), max(maxPadding, t.layout.total))
+	return min(Width(text), max(maxPadding, t.layout.maxWidth))
 }
 
 // draw returns the table that tablewriter draws of the headings and rows in texts.
@@ -142,11 +143,11 @@ func (t *tableRows) draw(texts [][]string, withHeadings bool) []byte {
 		w.SetCenterSeparator("|")
 	}
 	alignments := make([]int, len(t.shown))
-	for column, i := range t.shown {
-		w.SetColMinWidth(column, t.widths[column])
-		alignments[column] = tablewriter.ALIGN_LEFT
-		if t.layout.alignsRight(i) {
-			alignments[column] = tablewriter.ALIGN_RIGHT
+	for position, column := range t.shown {
+		w.SetColMinWidth(position, t.widths[position])
+		alignments[position] = tablewriter.ALIGN_LEFT
+		if column.alignsRight {
+			alignments[position] = tablewriter.ALIGN_RIGHT
 		}
 	}
 	w.SetColumnAlignment(alignments)

@@ -5,22 +5,24 @@ import "strings"
 // verticalRows writes each cell on a line of its own after the name of its column, as psql does with \x. An empty line
 // separates the rows. Cells look as they do in mode Pretty, but are never shortened.
 type verticalRows struct {
-	cells   *prettyRows
+	cols    []Column
+	style   cellStyle
 	labels  []string // the padded name of each column
 	isFirst bool
 }
 
 func newVerticalRows(o Options, cols []Column) *verticalRows {
-	v := &verticalRows{cells: newPrettyRows(o, cols), isFirst: true}
+	v := &verticalRows{cols: cols, style: cellStyle{now: o.Now}, isFirst: true}
+	colors := painter{usesColor: o.Color}
 	widest := 0
 	for i := range cols {
-		widest = max(widest, Width(v.cells.heading(i)))
+		widest = max(widest, Width(cols[i].heading()))
 	}
 	const maxLabelWidth = 40 // a longer name sticks out
 	for i := range cols {
-		name := v.cells.heading(i)
+		name := cols[i].heading()
 		padding := max(min(widest, maxLabelWidth)-Width(name), 0)
-		v.labels = append(v.labels, v.cells.paint(faint, name)+strings.Repeat(" ", padding)+gap)
+		v.labels = append(v.labels, colors.paint(faint, name)+strings.Repeat(" ", padding)+gap)
 	}
 	return v
 }
@@ -34,7 +36,7 @@ func (v *verticalRows) row(dst []byte, cells []cell) ([]byte, error) {
 		dst = append(dst, '\n')
 	}
 	for i := range cells {
-		text, _ := v.cells.text(i, &cells[i], 0)
+		text, _ := v.style.text(&v.cols[i], &cells[i], unlimitedWidth)
 		dst = append(dst, strings.TrimRight(v.labels[i]+text, " ")...)
 		dst = append(dst, '\n')
 	}
