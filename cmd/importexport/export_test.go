@@ -50,8 +50,8 @@ func TestAppendingTrustsOnlyNameThatFitsContent(t *testing.T) {
 		if err := os.WriteFile(c.name, []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := followsItsName(c.name); got != c.want {
-			t.Errorf("followsItsName(%q) with the content %q = %v, want %v", c.name, c.content, got, c.want)
+		if got := contentFitsName(c.name); got != c.want {
+			t.Errorf("contentFitsName(%q) with the content %q = %v, want %v", c.name, c.content, got, c.want)
 		}
 	}
 }

@@ -1,0 +1,226 @@
+package importexport
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/listing"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/proc"
+	"kvsh/cmd/internal/query"
+	"kvsh/cmd/internal/query/glob"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/secrets"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/format"
+	"kvsh/format/files"
+)
+
+// This file exports each key with its whole value. A files.Exporter encodes the records, and
+// query.Each scans the keys, on several goroutines if there are many.
+
+// A recordExport is an export of whole values. While it writes, it collects the facts for the
+// notices that follow it.
+type recordExport struct {
+	s       *session.Session
+	options *exportOptions
+	format  files.Format
+	out     io.Writer
+
+	records       int
+	expiring      int  // records with a TTL
+	formulas      int  // records that a spreadsheet would run
+	hasFields     bool // the first value of a CSV file is a JSON object
+	otherFamilies int  // column families that are left out
+	isFamilyEmpty bool // the column family of --cf has no keys
+}
+
+// exportRecords writes each key with its whole value.
+func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f files.Format, w io.Writer) error {
+	keys, err := o.Resolve(ctx)
+	if err != nil {
+		return err
+	}
+
+	// A progress line would be mixed up with an export to the terminal.
+	var progress *proc.StatusLine
+	if !isTerminal(s, w) {
+		progress = s.StartProgress("export")
+		defer progress.End()
+	}
+
+	defer o.order.Close()
+	x := &recordExport{s: s, options: &o, format: f, out: w}
+	err = s.DB.ViewAt(progress.Context(ctx), o.At, func(tx engine.Tx) error {
+		tx, err := o.order.Sorted(ctx, s, o.Filter(ctx, progress.Scanning(tx)), keys)
+		if err != nil {
+			return err
+		}
+		return x.write(ctx, tx, keys)
+	})
+	if err == nil {
+		err = s.Data.Flush() // if the reader is gone, the notices would be wrong
+	}
+	if err != nil {
+		return secrets.WithPlainEnvHint(ctx, s, &o.Selector, err)
+	}
+
+	if x.records == 0 && !o.IsNamespace(ctx, s) {
+		x.explainEmpty()
+	}
+	x.noteLimitations()
+	return nil
+}
+
+func isTerminal(s *session.Session, w io.Writer) bool {
+	return w == s.Data && s.OutTerminal && !s.Redirected
+}
+
+func (x *recordExport) isDump() bool { return x.format == files.Dump || x.format == files.LMDB }
+
+// write writes the whole file: the current column family, and with --all the others.
+func (x *recordExport) write(ctx context.Context, tx engine.Tx, keys engine.Range) error {
+	families, err := query.Families(tx)
+	if err != nil {
+		return err
+	}
+
+	current := x.s.Settings.Family
+	// A dump with nothing but the default family stays an unnamed database, even with --all.
+	allNeedsNames := x.options.all && (len(families) > 0 || !x.isDump())
+	file, err := files.NewExporter(x.out, x.format, files.ExportOptions{
+		Database:  filepath.Base(x.s.Path()),
+		Rev:       uint64(tx.Rev()),
+		Time:      tx.Now(),
+		Families:  allNeedsNames || current != "",
+		Terminal:  isTerminal(x.s, x.out),
+		EnvPrefix: format.EnvPrefix(x.options.Prefix),
+	})
+	if err != nil {
+		return err
+	}
+
+	x.isFamilyEmpty = current != "" && !slices.Contains(families, current)
+	if !x.options.all {
+		x.otherFamilies, families = len(families), nil
+	}
+
+	keys.Borrow = true
+
+	// A CSV header depends on whether any record is binary, which takes a scan of its own.
+	lookaheadErr := listing.AnnounceBinary(ctx, x.s, file, tx, keys, families)
+	if lookaheadErr != nil && !errors.Is(lookaheadErr, engine.ErrDamaged) {
+		return lookaheadErr
+	}
+
+	// The records before any damage are still written, because they may be all that the user can save.
+	err = cmp.Or(x.writeFamilies(ctx, file, tx, keys, families), lookaheadErr)
+	if errors.Is(err, engine.ErrDamaged) {
+		_ = file.Flush() // the damage is the error to report
+	}
+	if err != nil {
+		return err
+	}
+	return file.Close()
+}
+
+// writeFamilies writes the selected keys of the current column family, and then of otherFamilies.
+func (x *recordExport) writeFamilies(ctx context.Context, file *files.Exporter, tx engine.Tx, keys engine.Range, otherFamilies []string) error {
+	if err := x.writeFamily(ctx, file, tx, keys, x.s.Settings.Family); err != nil {
+		return err
+	}
+	for _, name := range otherFamilies {
+		if err := x.writeFamily(ctx, file, tx.In(name), keys, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeFamily writes the selected keys of tx, which reads the named column family.
+func (x *recordExport) writeFamily(ctx context.Context, file *files.Exporter, tx engine.Tx, keys engine.Range, family string) error {
+	newEncoder := func() query.Encoder {
+		encode, record := file.Encoder(), &files.Record{Family: family}
+		return func(dst []byte, e *engine.Entry) []byte { return encode(dst, fillRecord(record, e)) }
+	}
+	record := &files.Record{Family: family}
+	return query.Each(ctx, x.s, tx, keys, query.EncodingJob(newEncoder, func(e *engine.Entry, encoded []byte) error {
+		x.count(e)
+		// Other goroutines encode records ahead of time, but not large ones, and not in every format.
+		if len(encoded) > 0 {
+			return file.WriteEncoded(encoded)
+		}
+		return file.Write(*fillRecord(record, e))
+	}))
+}
+
+// fillRecord sets r to an entry, apart from the column family, and returns r.
+func fillRecord(r *files.Record, e *engine.Entry) *files.Record {
+	r.Key, r.Value = append(r.Key[:0], e.Key...), e.Value
+	r.Rev, r.Time, r.Expires = uint64(e.Rev), e.Stamp.Time(), e.Expires
+	return r
+}
+
+// count adds an entry to the facts for the notices.
+func (x *recordExport) count(e *engine.Entry) {
+	if x.records == 0 && (x.format == files.CSV || x.format == files.Sheet) {
+		x.hasFields = bytes.HasPrefix(e.Value, []byte("{")) && format.IsJSON(e.Value)
+	}
+	x.records++
+	if !e.Expires.IsZero() {
+		x.expiring++
+	}
+	if x.format == files.CSV && (format.IsFormula([]byte(e.Key)) || format.IsFormula(e.Value)) {
+		x.formulas++
+	}
+}
+
+// explainEmpty gives the likely reasons why no key was selected.
+func (x *recordExport) explainEmpty() {
+	s, o := x.s, x.options
+	if o.Pattern != "" && x.out == s.Data && !glob.HasWildcard(o.Pattern) {
+		text := fmt.Sprintf("%s is treated as a key pattern; -o %s writes a file", quote.Word(o.Pattern), quote.Word(asCSV(o.Pattern)))
+		if files.FormatOfName(o.Pattern).IsWritten() {
+			s.Tell(notice.Alert(text).AsDoubt()) // a nightly job would otherwise save nothing for months
+		} else {
+			s.Tell(notice.Tip(text))
+		}
+	}
+	if x.isFamilyEmpty {
+		s.Note(fmt.Sprintf("the column family %s has no keys; leave out --cf for the default one", quote.Word(s.Settings.Family)))
+	}
+}
+
+// noteLimitations says what the file leaves out, and what other programs may misread.
+func (x *recordExport) noteLimitations() {
+	s := x.s
+	if x.otherFamilies > 0 && s.Settings.Family == "" {
+		s.Note(fmt.Sprintf("column families left out: %d; --all exports every one", x.otherFamilies))
+	}
+	if x.hasFields && s.OutTerminal {
+		s.Note("the values have fields; --key NAME writes a column for each, and the keys as NAME")
+	}
+	listing.NoteFormulas(s, int64(x.formulas))
+	if x.expiring > 0 && x.isDump() {
+		s.Note(fmt.Sprintf("keys that expire: %d; a dump cannot store TTLs, so the exported keys will not expire", x.expiring))
+	}
+	if x.expiring > 0 && x.format == files.Env {
+		s.Note(fmt.Sprintf("keys that expire: %d; env cannot store TTLs, so the exported keys will not expire", x.expiring))
+	}
+}
+
+// asCSV replaces the suffix of a file name by .csv, unless the suffix is a known format.
+func asCSV(name string) string {
+	if files.FormatOfName(name).IsWritten() {
+		return name
+	}
+	return strings.TrimSuffix(name, filepath.Ext(name)) + ".csv"
+}
