@@ -46,7 +46,7 @@ type mergeJoin struct {
 
 	familyTx              engine.Tx // tx in the column family that is being compared
 	input                 table.Source
-	hasInput              bool
+	hasInput              bool // input has a current record, whose family and key follow
 	inputFamily, inputKey []byte
 	old, next             engine.Entry // of the key that is being compared
 }
@@ -58,39 +58,66 @@ func (j *mergeJoin) advance() {
 	}
 }
 
+// hasInputIn reports whether the input has a current record, and that record is in the family.
+func (j *mergeJoin) hasInputIn(family string) bool {
+	return j.hasInput && string(j.inputFamily) == family
+}
+
+// joinFamily walks through the stored keys and the input of one column family, which are both
+// sorted. It leaves the input at the first record of the next family.
+//
+//	stored  input
+//	        a      only in the input: compared with an absent entry
+//	b       b      in both: compared with each other
+//	c              only stored: deleted with Options.Delete, and otherwise left alone
 func (j *mergeJoin) joinFamily(ctx context.Context, family string) error {
-	hasInput := func() bool { return j.hasInput && string(j.inputFamily) == family }
 	absent := engine.Entry{Deleted: true}
 	j.familyTx = j.tx.In(family)
 
 	for stored, err := range j.storedEntries(family) {
-		for err == nil && hasInput() && string(j.inputKey) < stored.Key {
-			err = j.takeInput(family, absent)
-		}
-		switch {
-		case err != nil:
-		case hasInput() && string(j.inputKey) == stored.Key:
-			err = j.takeInput(family, stored)
-		case !j.hasInput && (j.input.Err() != nil || !j.o.Delete):
-			return j.input.Err() // input that cannot be read is not missing
-		case j.o.Delete:
-			j.result.Deleted++
-			j.old = stored
-			err = j.yield(family, history.Difference{Key: stored.Key, Old: &j.old})
-		case !hasInput():
-			return nil
-		}
 		if err != nil {
 			return err
 		}
+
+		for j.hasInputIn(family) && string(j.inputKey) < stored.Key {
+			if err := j.takeInput(family, absent); err != nil {
+				return err
+			}
+		}
+		if j.hasInputIn(family) && string(j.inputKey) == stored.Key {
+			if err := j.takeInput(family, stored); err != nil {
+				return err
+			}
+			continue
+		}
+
+		// A key is not missing from the input if the rest of the input cannot be read.
+		if !j.hasInput && j.input.Err() != nil {
+			return j.input.Err()
+		}
+		if j.o.Delete {
+			if err := j.deleteStored(family, stored); err != nil {
+				return err
+			}
+		} else if !j.hasInputIn(family) {
+			return nil
+		}
 	}
 
-	for hasInput() {
+	// The remaining records come after the last stored key.
+	for j.hasInputIn(family) {
 		if err := errors.Join(ctx.Err(), j.takeInput(family, absent)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// deleteStored yields the deletion of a key that the input lacks.
+func (j *mergeJoin) deleteStored(family string, stored engine.Entry) error {
+	j.result.Deleted++
+	j.old = stored
+	return j.yield(family, history.Difference{Key: stored.Key, Old: &j.old})
 }
 
 // storedEntries yields, in order, at least the entries of the current column family that the import can change.

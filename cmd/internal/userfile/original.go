@@ -6,7 +6,6 @@ import (
 	"compress/gzip"
 	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,54 +15,97 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// exportStart matches the start of an export as json, csv, sheet, tsv, sql, dump, resp or kvsh, or
-// an empty file.
-const exportStart = `^(\[\n\{"key|\[\]\n$|(\x{feff}')?key[,\t]value|BEGIN;\n|VERSION=3\nformat=|\*\d\r\n|set ("|--)|$)`
+// An export keeps a copy of the file that it replaces if that file is an original, such as a
+// configuration file, and not an earlier export. This file tells the two apart, and makes the copy.
+
+// exportStart matches the start of each export that is not JSON lines. It is stricter than the
+// detection of import, because a false match would destroy a file.
+const exportStart = `^(` +
+	`\[\n\{"key|\[\]\n$|` + // json
+	`(\x{feff}')?key[,\t]value|` + // csv, sheet and tsv
+	`BEGIN;\n|` + // sql
+	`VERSION=3\nformat=|` + // dump
+	`\*\d\r\n|` + // resp
+	`set ("|--)|` + // kvsh
+	`$)` // an export without keys, in a compressed file
 
 // HasOtherFormat reports whether name is a regular file that seems to be what its extension
-// promises, in a format that export does not write. It is false for an empty file and for an export.
+// promises, in a format that export does not write. It is false for an empty file and for an
+// export. It is true for a file that cannot be opened, because a needless copy does no harm.
 //
 // A table with one row looks like a user's JSON. It counts as an export only if a table is to
 // replace it, and it has the key column of that table, which is "" for numbered rows.
 func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 	info, err := os.Stat(name)
-	if err != nil || !PromisesOtherFormat(name) || !info.Mode().IsRegular() || info.Size() == 0 {
+	hasContent := err == nil && info.Mode().IsRegular() && info.Size() > 0
+	if !hasContent || !PromisesOtherFormat(name) {
+		return false
+	}
+	return !isExport(name, writesTable, keyColumn)
+}
+
+// isExport reports whether a file can be read, and begins as an export does.
+func isExport(name string, writesTable bool, keyColumn string) bool {
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	content, err := uncompressed(f)
+	if err != nil {
 		return false
 	}
 
-	f, err := os.Open(name)
-	if err != nil {
+	start, _ := content.Peek(32)
+	if !bytes.HasPrefix(start, []byte("{")) {
+		return regexp.MustCompile(exportStart).Match(start)
+	}
+
+	// In JSON lines, the first line is a whole object, and another object follows. No YAML, INI or
+	// TOML file looks like that.
+	firstLine, err := content.ReadBytes('\n')
+	if err != nil || !json.Valid(firstLine) {
+		return false
+	}
+	if next, err := content.ReadByte(); err == nil {
+		return next == '{'
+	}
+	return writesTable && isExportedRow(firstLine, keyColumn)
+}
+
+// isExportedRow reports whether a line of JSON could be a row of a table with the given key column.
+// keyColumn may list several fields, as in "year,id".
+func isExportedRow(line []byte, keyColumn string) bool {
+	// An export has no white space between its tokens.
+	var compact bytes.Buffer
+	err := json.Compact(&compact, line)
+	if err != nil || !bytes.Equal(compact.Bytes(), bytes.TrimSuffix(line, []byte("\n"))) {
+		return false
+	}
+	if keyColumn == "" {
 		return true
 	}
-	defer f.Close()
-	var content io.Reader = f
-	if IsCompressed(name) {
-		if content, err = gzip.NewReader(f); err != nil {
+
+	// The field is a member of its own, the start of a composite name, or a member in base64.
+	firstField, _, _ := strings.Cut(keyColumn, ",")
+	for _, ending := range []string{`":`, `,`, `_b64":`} {
+		if bytes.Contains(line, []byte(`"`+firstField+ending)) {
 			return true
 		}
 	}
+	return false
+}
 
-	r := bufio.NewReader(content)
-	if start, _ := r.Peek(32); !bytes.HasPrefix(start, []byte("{")) {
-		return !regexp.MustCompile(exportStart).Match(start)
+// uncompressed returns the content of a file, which is decompressed if its name ends in .gz.
+func uncompressed(f *os.File) (*bufio.Reader, error) {
+	if !IsCompressed(f.Name()) {
+		return bufio.NewReader(f), nil
 	}
-
-	line, err := r.ReadBytes('\n')
-	var compact bytes.Buffer
-	if err != nil || json.Compact(&compact, line) != nil {
-		return true
+	content, err := gzip.NewReader(f)
+	if err != nil {
+		return nil, err
 	}
-	if next, err := r.ReadByte(); err == nil {
-		return next != '{' // JSON lines are neither YAML, INI nor TOML
-	}
-
-	firstColumn, _, _ := strings.Cut(keyColumn, ",")
-	hasKey := keyColumn == ""
-	for _, ending := range []string{`":`, `,`, `_b64":`} {
-		hasKey = hasKey || bytes.Contains(line, []byte(`"`+firstColumn+ending))
-	}
-	isRow := writesTable && hasKey && compact.Len() == len(line)-1
-	return !isRow
+	return bufio.NewReader(content), nil
 }
 
 // IsBinary reports whether a regular file has a NUL byte near its start, which is how Git tells.
@@ -74,13 +116,11 @@ func IsBinary(name string) bool {
 		return false
 	}
 	defer f.Close()
-	var content io.Reader = f
-	if IsCompressed(name) {
-		if content, err = gzip.NewReader(f); err != nil {
-			return false
-		}
+	content, err := uncompressed(f)
+	if err != nil {
+		return false
 	}
-	start, _ := bufio.NewReader(content).Peek(4096)
+	start, _ := content.Peek(4096)
 	return bytes.IndexByte(start, 0) >= 0
 }
 
