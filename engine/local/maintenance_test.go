@@ -159,7 +159,7 @@ func TestMaintenanceOutlivesDeadlines(t *testing.T) {
 	}
 }
 
-// If maintenance fails after it was handed over, the next commit says so.
+// If maintenance fails in the background, the next commit says so.
 func TestHandedOverFailureIsReported(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "t.kv")
 	told := ""

@@ -190,7 +190,7 @@ func TestLongKey(t *testing.T) {
 	l.checkState()
 }
 
-// Whatever the mix of long keys, imports, deletes and days, every revision in the history reads as it was committed.
+// Whatever the mix of hot keys, imports, deletes and days, every revision in the history reads as it was committed.
 func TestLawMaintenanceKeepsStates(t *testing.T) {
 	search.Rounds(t, 1, func(t *testing.T, r *rand.Rand) {
 		l := newLife(t)
