@@ -38,7 +38,7 @@ func (b *backend) confirmLimit(ctx context.Context, wanted trimLimit, now time.T
 		return b.confirmByTimer(ctx, wanted, now)
 	}
 	isClientAhead := now.After(serverNow.Add(maxClockLead))
-	return wanted, !isClientAhead, nil
+	return wanted, wanted.first > 0 && !isClientAhead, nil
 }
 
 // serverTime returns the time of the current host, from the header of a plain HTTP response.
@@ -76,9 +76,10 @@ func (b *backend) confirmByTimer(ctx context.Context, wanted trimLimit, now time
 		return trimLimit{}, false, err
 	}
 
-	// A measurement is too short if the retention was raised while it ran.
+	// A measurement is too short if the retention was raised while it ran. The comparison is
+	// unsigned, so that no valid measurement confirms a negative retention.
 	finished, exists := parseMeasurement(stored.first().value)
-	if !exists || finished.length < retention {
+	if !exists || uint64(finished.length) < uint64(retention) {
 		return trimLimit{}, false, nil
 	}
 	limit := finished.restrict(wanted)

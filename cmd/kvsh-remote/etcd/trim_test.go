@@ -61,6 +61,8 @@ func TestTrimAfterMeasurement(t *testing.T) {
 		"5 8000 999999999":    {},
 		"0 8000 1000000000":   {},
 		"5 8000":              {},
+
+		"5 8000 9223372036854775808": {5, 8000},
 	} {
 		if _, err := b.txn(t.Context(), nil, put(b.prefix+measureKey, stored), remove(b.prefix+timerKey, "")); err != nil {
 			t.Fatal(err)
@@ -72,6 +74,24 @@ func TestTrimAfterMeasurement(t *testing.T) {
 		}
 		if err != nil || first != want.first || (first > 0 && expired.UnixMilli() != want.expiredMillis) {
 			t.Errorf("after the measurement %q, the trim is %d, %d, %v, want %v", stored, first, expired.UnixMilli(), err, want)
+		}
+	}
+}
+
+// A confirmed clock permits a trim only if there is a revision to trim up to.
+func TestNoTrimWithoutRevision(t *testing.T) {
+	t.Parallel()
+	opened, err := Open("etcd://"+etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()+"/app", store.Connection{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+
+	now := time.Now()
+	for first, want := range map[engine.Rev]bool{0: false, 1: true} {
+		_, mayTrim, err := opened.(*backend).confirmLimit(t.Context(), trimLimit{first, now.Add(-time.Hour)}, now)
+		if err != nil || mayTrim != want {
+			t.Errorf("confirmLimit() up to revision %d = %v, %v, want %v", first, mayTrim, err, want)
 		}
 	}
 }
