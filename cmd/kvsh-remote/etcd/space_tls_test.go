@@ -31,6 +31,6 @@ func TestPlainRequestsOverTLS(t *testing.T) {
 		t.Errorf("spaceInMetrics = %d, %d, want 70, 100", used, quota)
 	}
 	if _, err := c.serverTime(); err != nil {
-		t.Errorf("date = %v", err)
+		t.Errorf("serverTime() = %v", err)
 	}
 }

@@ -42,7 +42,7 @@ func TestSentinelWithQuorumIsPreferred(t *testing.T) {
 		}
 		got, err := b.(*backend).findMaster(t.Context(), test.hosts[0].Addr(), storetest.Limit)
 		if got != masters[test.want] || err != nil {
-			t.Errorf("%s: ask() = %q, %v, want %q", test.name, got, err, masters[test.want])
+			t.Errorf("%s: findMaster() = %q, %v, want %q", test.name, got, err, masters[test.want])
 		}
 	}
 }
