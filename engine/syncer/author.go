@@ -119,7 +119,8 @@ func firstRevOfVersion(tx engine.Tx, k *keyState) engine.Rev {
 func (s *storeEnd) addAuthors(ctx context.Context, items []item, requests []readRequest) {
 	looksUpAll := needFewLookups(items)
 
-	// Go from the newest to the oldest, which is the order in which a local store caches commits.
+	// Go from the newest to the oldest, which is the order in which a store in a directory caches
+	// commits.
 	var selected []*item
 	for i := len(items) - 1; i >= 0; i-- {
 		if items[i].author != unknownAuthor {

@@ -13,10 +13,11 @@ const (
 	// baseCost covers the metadata of a key. It also stands for etcd's limit on operations.
 	baseCost = 512
 
-	// A key and its metadata are each named in their version, in the log, and often in an index.
+	// A key and its metadata are each named in their stored entry, in the log, and often in an
+	// index.
 	nameCopies = 6
 
-	// A new value is in its version and in the log. A replaced value is only in the log.
+	// A new value is in its stored entry and in the log. A replaced value is only in the log.
 	valueCopies = 2
 )
 
@@ -38,8 +39,8 @@ func (x *item) costToReplace(old []byte) int { return x.cost() + valueCopies*len
 // refuses a batch as too large, the later batches of the round may cost half as much.
 func (s *storeEnd) inBatches(costs []int, maxLen int, commit func(from, to int) error) error {
 	for from := 0; from < len(costs); {
-		end := min(len(costs), from+min(maxLen, maxKeys))
-		to := from + s.batchLen(costs[from:end])
+		limit := min(len(costs), from+min(maxLen, maxKeys))
+		to := from + s.batchLen(costs[from:limit])
 		err := commit(from, to)
 		if errors.Is(err, engine.ErrTooLarge) && to-from > 1 {
 			s.batchLimit = totalCost(costs[from:to]) / 2

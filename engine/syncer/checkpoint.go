@@ -54,8 +54,8 @@ func (x *exchange) checkpointID(partnerID uint64) string {
 	return id
 }
 
-// loadCheckpoint resumes from the checkpoint of an earlier sync of the two ends, if there is one.
-func (x *exchange) loadCheckpoint(ctx context.Context) error {
+// resumeFromCheckpoint reads the checkpoint of an earlier sync of the two ends, if there is one.
+func (x *exchange) resumeFromCheckpoint(ctx context.Context) error {
 	partnerID, err := x.ends[1].identify(ctx)
 	if err != nil {
 		return err

@@ -16,9 +16,12 @@ type comparison struct {
 	incremental     bool  // only the keys whose metadata has changed since lastSync are compared
 	tombstoneCutoff int64 // tombstones older than this may have been dropped; Unix milliseconds
 
-	winners     [2]keyQueue       // writes that win at the receiver
-	losers      [2]keyQueue       // writes that lose at the receiver, which may have to record a conflict
-	resurrected [2][]engine.Write // see Arrived.Back
+	winners [2]keyQueue // writes that win at the receiver
+	losers  [2]keyQueue // writes that lose at the receiver, which may have to record a conflict
+
+	// returningKeys has a delete for each key that the sender may bring back, because the receiver
+	// may have deleted it and dropped the tombstone. It becomes Arrived.Back.
+	returningKeys [2][]engine.Write
 }
 
 // close releases the temporary files of the results.
@@ -85,7 +88,7 @@ func (c *comparison) addMissing(receiver int, meta *keyedMetadata) {
 	sender := &c.lastSync[1-receiver]
 	if sender.isKnown() && sender.clock < c.tombstoneCutoff && meta.rev <= sender.rev {
 		family, key := meta.split()
-		c.resurrected[receiver] = append(c.resurrected[receiver], engine.Write{Family: family, Key: key, Delete: true})
+		c.returningKeys[receiver] = append(c.returningKeys[receiver], engine.Write{Family: family, Key: key, Delete: true})
 	}
 	c.winners[receiver].add(queuedKey{id: meta.id, rev: meta.rev})
 }

@@ -5,8 +5,8 @@ import (
 	"context"
 )
 
-// When two writes of a key meet, the greater version wins. This file decides whether the user has
-// lost something by that, which is a conflict. It compares two items, each of which is a value with
+// When two writes of a key meet, the greater version wins. This file decides whether that discards
+// a change of the user, which is a conflict. It compares two items, each of which is a value with
 // its sync metadata.
 //
 // There is no conflict if the winner descends from the loser, which means that its author had seen
@@ -24,7 +24,7 @@ import (
 //
 // conflict_history.go rules out some more conflicts, with the help of the store's history.
 
-// A conflictKind says what is lost when one write of a key wins over another.
+// A conflictKind says what is discarded when one write of a key wins over another.
 type conflictKind uint8
 
 const (
@@ -33,11 +33,11 @@ const (
 	lostIncrement              // both sides changed an integer to the same value
 )
 
-// classifyConflict reports what is lost when winner wins over loser. Both items must have been read
-// with their values.
+// classifyConflict reports what is discarded when winner wins over loser. Both items must have been
+// read with their values.
 func (s *storeState) classifyConflict(winner, loser *item) conflictKind {
-	// If the store has lost a write, the key has at most an older value that the damage has exposed.
-	isRealWrite := loser.hasVersion() && !loser.isWriteLost()
+	// If the write was destroyed, the key has at most an older value that the damage has exposed.
+	isRealWrite := loser.hasVersion() && !loser.isWriteDestroyed()
 	if !isRealWrite || winner.descendsFrom(&loser.metadata) {
 		return noConflict
 	}
@@ -119,7 +119,7 @@ func (s *storeState) classifyConflictIn(ctx context.Context, winner, loser *item
 		return lostUpdate
 	}
 	if winner.expires != loser.expires && !canStandIn(loser.value, winner.value) {
-		// One side has changed the value, and the other side's expiry is lost.
+		// One side has changed the value, and the other side's expiry is discarded.
 		return lostUpdate
 	}
 	return noConflict

@@ -10,10 +10,10 @@ import (
 	"kvsh/engine/history"
 )
 
-// Two writes of a key can look like a conflict by their sync metadata and values, although nothing
-// is lost. This file recognizes two such cases in the history of the store. In both, local is the
-// state of the key in this store, and other is the write of another copy. If the history cannot
-// tell, the conflict stands.
+// Two writes of a key can look like a conflict by their sync metadata and values, although no
+// change is discarded. This file recognizes two such cases in the history of the store. In both,
+// local is the state of the key in this store, and other is the write of another copy. If the
+// history cannot tell, the conflict stands.
 
 // isAncestorInHistory reports whether the history shows that the local write replaced other,
 // although its metadata does not say so. For example:
@@ -101,12 +101,12 @@ func (s *storeEnd) cachedErasures(tx engine.Tx) ([]engine.Erasure, error) {
 	return *s.erasures, nil
 }
 
-// maxLookBack is how many earlier versions isUnchanged examines.
+// maxLookBack is how many earlier metadata entries isUnchanged examines.
 const maxLookBack = 8
 
 // isUnchanged reports whether a key still has the value of the last version that the author of
-// other had seen. If so, two writes of one integer have only repeated the old value, and no
-// increment is lost.
+// other had seen. If so, two writes of one integer have only repeated the old value, which is not a
+// lost increment.
 func isUnchanged(tx engine.Tx, local *keyState, other *metadata) (bool, error) {
 	past, hasHistory := tx.(history.Tx)
 	if !hasHistory {

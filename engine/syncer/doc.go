@@ -5,13 +5,22 @@
 //
 //   - The sync metadata of a key describes its latest write: the version, the version vector, the
 //     expiry, and whether the write is a tombstone. It is stored in the family .sync, under the
-//     key's metadata id. The exported names EndedNotes, PendingNotes and history.NotedKey call it
-//     a note.
+//     key's metadata id. PendingNotes calls it a note, and EndedNotes means the metadata of keys
+//     that were deleted or have expired.
 //   - The sync watermark of a store is the revision up to which every write has sync metadata.
 //   - An end is one of the two sides of a sync, and an item is a write that travels between them.
 //   - A round is one pass of comparing the ends and transferring what differs. A continuous sync
 //     runs another round whenever a store changes.
 //   - The read point of a round is the revision from which an end reads the values that it sends.
+//   - A store is in a directory or on a server, which always means Redis or etcd. The two processes
+//     on a pipe are the client and the responder.
+//   - A loser is a write that a greater version has beaten. A write is destroyed if it has vanished
+//     from a store without a tombstone, usually through damage.
+//   - A repair rebuilds a damaged store from what is still readable, and may fill the gaps from a
+//     snapshot. It then infers tombstones for the old keys that the snapshot lacks.
+//   - In history.LastVersion and VersionAt, "version" means the stored entry of a key, now or at a
+//     revision. The entry may be a tombstone, and its Rev is 0 if the store has none.
+//   - The command forget erases old values of a key from the history.
 //
 // # Which write wins
 //
@@ -22,9 +31,9 @@
 // are in register.go.
 //
 // Programs that write to a store need not know that it is synced. Before a write leaves a store,
-// this package derives its version from the files of the store and saves it in the sync metadata
-// (update_metadata.go, item.go). A key that is missing without a tombstone was lost, not deleted,
-// and the other copies restore it.
+// this package derives its version from the stored entry and saves it in the sync metadata
+// (update_metadata.go, item.go). A key that is missing without a tombstone was destroyed, not
+// deleted, and the other copies send it again.
 //
 // The metadata also has a version vector (vector.go), which tells whether one author had seen
 // another write. If a write loses to a concurrent one (conflict_detection.go), the merge (merge.go,
@@ -69,8 +78,9 @@
 // dropping an entry can only cause a false conflict.
 //
 // The version vector never affects which write wins. It only feeds classifyConflict, which decides
-// whether anything was lost. Equal values do not conflict, with two exceptions: an integer that
-// both sides changed, which may be a lost increment, and a value that expires on only one side.
+// whether a change was discarded. Equal values do not conflict, with two exceptions: an integer
+// that both sides changed, which may be a lost increment, and a value that expires on only one
+// side.
 //
 // Each conflict is stored in the reserved family .conflicts, with the losing value and the author
 // and time of both writes. Both sides of the sync record it, and so does any copy in which the

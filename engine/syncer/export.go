@@ -40,7 +40,7 @@ func exportKey(tx engine.Tx, k *keyState, keep time.Duration, put func(...engine
 
 	family, key := meta.split()
 	if key == "" {
-		// The metadata belongs to a long key whose name is lost.
+		// The metadata belongs to a long key whose name is unknown.
 		return nil
 	}
 
@@ -60,8 +60,8 @@ func exportKey(tx engine.Tx, k *keyState, keep time.Duration, put func(...engine
 // of the stores that committed them, needs these entries. Without them, it would give other
 // versions to the writes that were not synced yet, which causes false conflicts.
 //
-// Only the implementation of a store needs PendingNotes. The keys of the entries are internal keys,
-// see history.Lister.
+// Only the implementation of a store needs PendingNotes. The keys of the entries consist of the
+// family, NUL and the key.
 func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error) error {
 	s := storeEnd{Store: from}
 	if err := s.prepare(ctx); err != nil {
@@ -75,7 +75,7 @@ func PendingNotes(ctx context.Context, from Store, put func(engine.Entry) error)
 		}
 
 		// The entry of the sync watermark tells when a sync last wrote it.
-		lastSync, err := history.LastVersion(tx, syncFamily, history.NotedKey)
+		lastSync, err := history.LastVersion(tx, syncFamily, watermarkKey)
 		if err != nil {
 			return err
 		}

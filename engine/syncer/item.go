@@ -15,6 +15,13 @@ import (
 // syncFamily holds the sync metadata, the sync watermark and the checkpoints.
 const syncFamily = history.SyncFamily
 
+// watermarkKey is the key in syncFamily that holds the sync watermark.
+const watermarkKey = history.NotedKey
+
+// minRetention is the least time for which a store remembers that a key was deleted or has expired.
+// It is one year.
+const minRetention = history.KeepEnds
+
 // A keyRef identifies a user's key by its metadata id, which is the key in syncFamily that holds
 // its sync metadata. For example, the key "k" in the family "f" has the id "=f\x00k".
 type keyRef struct {
@@ -88,7 +95,7 @@ const metadataHeaderSize = 17
 //	8       8     tieBreaker
 //	16      1     1 for a tombstone, otherwise 0
 //	17      -     if the id is a hash: family, NUL, key. Otherwise a packedVector, which older releases skip
-//	-       -     trailer of uvarints: rev (0 for the revision of the entry itself), expires, priorStamp, lostStamp.
+//	-       -     trailer of uvarints: rev (0 for the revision of the entry itself), expires, priorStamp, destroyedStamp.
 //	              Trailing zeros are left out
 //	-1      1     size of the trailer in bytes
 func (meta *keyedMetadata) encode() []byte {
@@ -104,7 +111,7 @@ func (meta *keyedMetadata) encode() []byte {
 		b = append(b, meta.vector...)
 	}
 	trailerStart, trailerEnd := len(b), len(b)
-	for _, field := range []uint64{uint64(meta.rev), uint64(meta.expires), uint64(meta.priorStamp), uint64(meta.lostStamp)} {
+	for _, field := range []uint64{uint64(meta.rev), uint64(meta.expires), uint64(meta.priorStamp), uint64(meta.destroyedStamp)} {
 		b = binary.AppendUvarint(b, field)
 		if field != 0 {
 			trailerEnd = len(b)
@@ -153,7 +160,7 @@ func decodeMetadata(e *engine.Entry) keyedMetadata {
 	meta.rev = cmp.Or(engine.Rev(fields[0]), e.Rev)
 	meta.expires = int64(fields[1])
 	meta.priorStamp = engine.Stamp(fields[2])
-	meta.lostStamp = engine.Stamp(fields[3])
+	meta.destroyedStamp = engine.Stamp(fields[3])
 	return meta
 }
 
@@ -168,11 +175,11 @@ const lastDate = 253402300799999
 
 // retentionOf returns how long a store with the setting history.keep remembers tombstones and conflicts.
 func retentionOf(keep time.Duration) time.Duration {
-	return min(max(keep, history.KeepEnds), setting.Forever-retentionMargin)
+	return min(max(keep, minRetention), setting.Forever-retentionMargin)
 }
 
 // asWrite returns the write that stores the metadata. The metadata of a tombstone or an expiring
-// value expires too, after history.KeepEnds or keep, whichever is longer. That period starts at the
+// value expires too, after minRetention or keep, whichever is longer. That period starts at the
 // latest of the times involved, so that a wrong clock cannot shorten it.
 func (meta *keyedMetadata) asWrite(now time.Time, keep time.Duration) engine.Write {
 	w := engine.Write{Family: syncFamily, Key: meta.id, Value: meta.encode()}

@@ -33,7 +33,7 @@ func (s *storeState) forEachKey(tx engine.Tx, visit func(*keyState) bool) error 
 	return j.finish()
 }
 
-// A keyJoin is a merge join of two sorted scans: the user's keys, and their metadata.
+// A keyJoin walks two sorted scans side by side: the user's keys, and their metadata.
 type keyJoin struct {
 	state  *storeState
 	tx     engine.Tx
@@ -143,12 +143,15 @@ func (c *metadataCursor) isBefore(name string) bool {
 }
 
 // scanUserKeys yields the newest entry of every key outside the reserved families, without its
-// value.
+// value. That includes expired values and some tombstones. The Key of an entry is the family, NUL
+// and the key.
 func scanUserKeys(tx engine.Tx) iter.Seq2[engine.Entry, error] {
 	return func(yield func(engine.Entry, error) bool) {
+		const keysOnly = true
+
 		// The reserved families start with ".", and "/" is the next byte.
 		for _, bounds := range []struct{ from, to string }{{"", "."}, {"/", "\xff"}} {
-			for e, err := range history.Latest(tx, bounds.from, bounds.to, true) {
+			for e, err := range history.Latest(tx, bounds.from, bounds.to, keysOnly) {
 				if !yield(e, err) {
 					return
 				}
@@ -161,11 +164,12 @@ func scanUserKeys(tx engine.Tx) iter.Seq2[engine.Entry, error] {
 // yielded.
 func scanMetadata(tx engine.Tx, ids idRange) iter.Seq2[keyedMetadata, error] {
 	const prefix = syncFamily + "\x00"
+	const keysOnly = false
 
 	// Metadata ids start with "#" or "=", and ">" is the next byte.
 	from, to := max(ids.from, "#"), cmp.Or(ids.to, ">")
 	return func(yield func(keyedMetadata, error) bool) {
-		for e, err := range history.Latest(tx, prefix+from, prefix+to, false) {
+		for e, err := range history.Latest(tx, prefix+from, prefix+to, keysOnly) {
 			e.Key = strings.TrimPrefix(e.Key, prefix)
 			meta := decodeMetadata(&e)
 			isEmpty := !meta.hasVersion() && meta.priorStamp == noStamp

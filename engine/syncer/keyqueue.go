@@ -81,6 +81,8 @@ func (q *keyQueue) add(k queuedKey) {
 			return
 		}
 		q.sorter = table.NewSorter(vfs.OS, os.TempDir(), keySortMemory)
+
+		// The sorter unlinks its temporary files at once, so that a crash leaves none behind.
 		q.sorter.Nameless = true
 	}
 	q.moveToSorter()

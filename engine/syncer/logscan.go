@@ -62,7 +62,8 @@ func (l *logScan) resume(ctx context.Context, s Store, upTo engine.Rev) error {
 		author := originalAuthor(&commit)
 		for w, err := range commit.Writes {
 			if err != nil {
-				return unusableIfGone(err) // The record of a load can outlive its writes.
+				// The log can list a commit of a history.Loader whose writes are no longer kept.
+				return unusableIfGone(err)
 			}
 			if err := l.add(w.Family, w.Key, commit.Rev, author); err != nil {
 				return err
@@ -76,14 +77,15 @@ func (l *logScan) resume(ctx context.Context, s Store, upTo engine.Rev) error {
 	return ctx.Err()
 }
 
-// extendTo continues the scan up to the revision that a running Update reads. In a directory, that revision may belong to the
-// same commit group, so that Watch would wait for it forever.
+// extendTo continues the scan up to the revision that a running Update reads. In a directory, that
+// revision may become durable only together with the running Update, so that Watch would wait for
+// it forever.
 func (l *logScan) extendTo(ctx context.Context, s Store, tx engine.Tx) error {
 	if l.upTo == tx.Rev() {
 		return nil
 	}
 	past, ok := tx.(history.Tx)
-	if !ok || isOnServer(tx) { // On a server, ChangedKeys would conflict with the writers of all those keys.
+	if !ok || isOnServer(tx) { // On a server, ChangedKeys would make a write to any of those keys abort tx.
 		return l.resume(ctx, s, tx.Rev())
 	}
 	err := past.ChangedKeys(l.upTo, tx.Rev(), func(family, key string) (bool, error) {

@@ -57,7 +57,7 @@ func (m *merge) recordConflict(incoming *item, local *keyState, v verdict) (conf
 		return conflictAbsent, nil
 	}
 	if kind == lostIncrement {
-		// No increment is lost if both sides have only written the old integer again.
+		// It is not a lost increment if both sides have only written the old integer again.
 		unchanged, err := isUnchanged(m.tx, local, &incoming.metadata)
 		if err != nil || unchanged {
 			return conflictAbsent, err
@@ -111,9 +111,9 @@ func (m *merge) writeConflict(keyHash string, record conflictRecord, loser *item
 // maxExpiredPerMerge keeps the deletes of old records from filling a transaction on a server.
 const maxExpiredPerMerge = 10
 
-// loadConflicts sets m.conflictCount and m.hasConflicts from the stored records. Release 0.3.0 gave
-// its records no expiry, so loadConflicts also deletes some that are past their retention.
-func (m *merge) loadConflicts() error {
+// scanConflicts sets m.conflictCount and m.hasConflicts from the stored records. Release 0.3.0 gave
+// its records no expiry, so scanConflicts also deletes some that are past their retention.
+func (m *merge) scanConflicts() error {
 	m.hasConflicts = make(map[string]bool)
 	cutoff := m.tx.Now().Add(-retentionOf(m.store.keep))
 	deleted := 0

@@ -45,7 +45,7 @@ type pipe struct {
 	writing sync.Mutex // held while a frame is written to out
 }
 
-// maxBanner is how many bytes a login script may print before the server's magic line.
+// maxBanner is how many bytes a login script may print before the responder's magic line.
 const maxBanner = 64 << 10
 
 // openPipe exchanges the magic line with the other side. It skips up to maxSkipped bytes before that line, and returns them.
@@ -99,7 +99,8 @@ func (p *pipe) read() ([]byte, error) {
 	return frame, nil
 }
 
-// A pipeTransport is the client's side of a pipe. It closes the connection if the server stays silent during a call.
+// A pipeTransport is the client's side of a pipe. It closes the connection if the responder stays
+// silent during a call.
 type pipeTransport struct {
 	pipe     *pipe
 	watchdog *watchdog
@@ -110,7 +111,7 @@ func (t *pipeTransport) roundTrip(ctx context.Context, o op, frame []byte, hasHe
 	if hasHeartbeats || o == opWait || o == opID { // every release answers these two calls promptly
 		t.watchdog.start(silenceLimit)
 	} else {
-		t.watchdog.start(oldServerLimit)
+		t.watchdog.start(oldResponderLimit)
 	}
 	defer t.watchdog.stop()
 	if err := t.pipe.write(frame); err != nil {
@@ -140,9 +141,10 @@ func (t *pipeTransport) disconnect(ctx context.Context) error {
 	return cmp.Or(closeErr, ctx.Err(), engine.Errorf(engine.ErrUnavailable, "the connection has ended"))
 }
 
-// SyncPipe is like Sync, but the second store is in another process, which runs Serve. dial connects to that process, and the
-// connection's Close method should report why it ended. If create is set, the server creates a missing store. SyncPipe uses only
-// the first store that o.Reopen returns.
+// SyncPipe is like Sync, but the second store is in another process, which runs Serve. dial
+// connects to that process, and the connection's Close method should report why it ended. If create
+// is set, the responder creates a missing store. SyncPipe uses only the first store that o.Reopen
+// returns.
 func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, error), create bool, o Options) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

@@ -45,11 +45,11 @@ func serveOverTCP(t *testing.T, open func(bool) (Store, error), silenced *atomic
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := listener.Accept()
+	responder, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	serveOn(t, server, open, silenced)
+	serveOn(t, responder, open, silenced)
 	return client
 }
 
@@ -57,25 +57,25 @@ func serveOverTCP(t *testing.T, open func(bool) (Store, error), silenced *atomic
 func serveInMemory(t *testing.T, open func(bool) (Store, error), silenced *atomic.Bool) net.Conn {
 	// Both sides write before they read, so the connection needs the buffers of a relay.
 	client, toClient := net.Pipe()
-	server, toServer := net.Pipe()
+	responder, toResponder := net.Pipe()
 	relay := func(to, from net.Conn) {
 		defer to.Close()
 		defer from.Close()
 		_, _ = io.Copy(to, from)
 	}
-	go relay(toClient, toServer)
-	go relay(toServer, toClient)
-	serveOn(t, server, open, silenced)
+	go relay(toClient, toResponder)
+	go relay(toResponder, toClient)
+	serveOn(t, responder, open, silenced)
 	return client
 }
 
 // serveOn runs Serve in the background, until the connection or the test ends.
-func serveOn(t *testing.T, server net.Conn, open func(bool) (Store, error), silenced *atomic.Bool) {
+func serveOn(t *testing.T, responder net.Conn, open func(bool) (Store, error), silenced *atomic.Bool) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer server.Close()
-		_ = Serve(t.Context(), open, server, tappedConn{Conn: server, silenced: silenced})
+		defer responder.Close()
+		_ = Serve(t.Context(), open, responder, tappedConn{Conn: responder, silenced: silenced})
 	}()
 	t.Cleanup(func() { <-done })
 }

@@ -31,7 +31,7 @@ type readPoint struct {
 	// pastBytes is how much of a server's log the round has read to get back to the read point.
 	pastBytes int
 
-	// rejections has the incoming writes that have lost in this round, by metadata id.
+	// rejections has the incoming writes that were beaten in this round, by metadata id.
 	rejections map[string]rejection
 }
 

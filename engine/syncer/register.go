@@ -29,7 +29,8 @@ const (
 	// noStamp means that there is no write.
 	noStamp = engine.Stamp(0)
 
-	// unknownStamp is the stamp of a write whose metadata was lost. It loses to every real stamp.
+	// unknownStamp is the stamp of a write whose metadata was destroyed. It loses to every real
+	// stamp.
 	unknownStamp = engine.Stamp(1)
 
 	// timeMask selects the time and the counter of an engine.Stamp. It drops the number of times
@@ -39,8 +40,8 @@ const (
 	// noExpiry is the expiry of a value without a TTL.
 	noExpiry = 0
 
-	// noStoreID is the committer of the tombstones that a repair makes up, and of the writes to a
-	// server before its first sync.
+	// noStoreID is the committer of the tombstones that a repair infers from a snapshot, and of the
+	// writes to a server before its first sync.
 	noStoreID = 0
 )
 
@@ -48,19 +49,19 @@ const (
 //
 //	stamp         priorStamp    meaning
 //	a real stamp  any           the write is known
-//	unknownStamp  any           the key has a write whose real version is lost
-//	noStamp       a stamp       the store has lost the write, and has no value for the key
+//	unknownStamp  any           the key has a write whose real version was destroyed
+//	noStamp       a stamp       the write was destroyed, and the store has no value for the key
 //	noStamp       noStamp       nothing is known about the key
 type metadata struct {
 	version
 
 	// priorStamp is the newest stamp that the writer had seen for the key, or noStamp for a first
-	// write. If the store has lost the write, it is the stamp of that write.
+	// write. If the write was destroyed, it is the stamp of that write.
 	priorStamp engine.Stamp
 
-	// lostStamp is the stamp of a write that this store had lost before it adopted this one from
-	// another copy. It is never sent.
-	lostStamp engine.Stamp
+	// destroyedStamp is the stamp of a write that was destroyed in this store before it adopted
+	// this one from another copy. It is never sent.
+	destroyedStamp engine.Stamp
 
 	rev     engine.Rev   // the revision that holds the write in this store
 	deleted bool         // the write is a tombstone
@@ -86,19 +87,19 @@ func (meta *metadata) isDeletedOrExpired(now int64) bool {
 
 func hasExpired(expires, now int64) bool { return expires != noExpiry && expires <= now }
 
-// lacksValue reports whether the files of the store hold no value for the write that the metadata
+// lacksValue reports whether the store holds no value for the write that the metadata
 // describes. After a restore, the metadata of a tombstone can point to an expired value.
 func (meta *metadata) lacksValue(latest *latestWrite) bool {
 	return meta.deleted || !latest.hasValue() || latest.rev != meta.rev
 }
 
-// A latestWrite is the newest write of a key in the files of a store. If the files have none, it is
+// A latestWrite is the newest write of a key that a store holds. If it holds none, it is
 // the zero latestWrite.
 type latestWrite struct {
 	rev         engine.Rev
 	stamp       engine.Stamp
 	committerID uint64 // the ID of the copy that committed it, or noStoreID
-	commitHash  uint64 // equal in all copies of the files that contain the commit
+	commitHash  uint64 // equal in all copies that contain the commit
 	deleted     bool
 	expires     int64 // Unix milliseconds, or noExpiry
 }
@@ -109,7 +110,8 @@ func (w *latestWrite) hasValue() bool { return w.rev > 0 && !w.deleted }
 // isLive reports whether the write has a value that has not expired at now.
 func (w *latestWrite) isLive(now int64) bool { return w.hasValue() && !hasExpired(w.expires, now) }
 
-// isRepairTombstone reports whether the write is a tombstone that a repair has made up.
+// isRepairTombstone reports whether the write is a tombstone that a repair has added because its
+// snapshot lacks the key.
 func (w *latestWrite) isRepairTombstone() bool { return w.deleted && w.committerID == noStoreID }
 
 // isSourceOf reports whether v was derived from this write, rather than merged from another copy.
@@ -128,8 +130,9 @@ type storeState struct {
 	watermark        engine.Rev
 	isWatermarkValid bool
 
-	// The writes up to restoredRev were restored from a snapshot with the stamp restoredStamp. Both
-	// are known only until the store has a watermark; see setting.RestoreStampKey.
+	// The writes up to restoredRev were restored from a snapshot with the stamp restoredStamp.
+	// Releases up to 1.2.0 gave such writes new stamps on a server, and saved the old one under
+	// setting.RestoreStampKey. Both fields are set only until the store has a watermark.
 	restoredRev   engine.Rev
 	restoredStamp engine.Stamp
 }
@@ -142,14 +145,14 @@ const clockTolerance = 60_000
 func (s *storeState) clockHasReached(time int64) bool { return time < s.now+clockTolerance }
 
 // currentMetadata returns the metadata that a key should have, given its stored metadata and its
-// latest write. The result depends only on what is in the files, so a store that is rolled back
+// latest write. The result depends only on what the store holds, so a store that is rolled back
 // assigns the same versions again.
 func (s *storeState) currentMetadata(stored metadata, latest latestWrite) metadata {
 	if s.isUpToDate(&stored, &latest) {
 		return stored
 	}
 
-	current := metadata{priorStamp: max(stored.stamp, stored.priorStamp, stored.lostStamp), rev: latest.rev}
+	current := metadata{priorStamp: max(stored.stamp, stored.priorStamp, stored.destroyedStamp), rev: latest.rev}
 	switch {
 	case latest.rev > stored.rev:
 		// The key was written here after the metadata was stored.
@@ -161,8 +164,8 @@ func (s *storeState) currentMetadata(stored metadata, latest latestWrite) metada
 		current.version = version{unknownStamp, latest.commitHash}
 		current.expires = latest.expires
 	default:
-		// The value is missing without a tombstone: it was lost, or a wrong clock expired it early.
-		// Without a version, the key accepts whatever another copy still has.
+		// The value is missing without a tombstone: it was destroyed, or a wrong clock expired it
+		// early. Without a version, the key accepts whatever another copy still has.
 		current.version = version{stamp: noStamp}
 	}
 	current.setParent(&stored, s.writer)
@@ -174,7 +177,8 @@ func (s *storeState) isUpToDate(stored *metadata, latest *latestWrite) bool {
 	hasNewerWrite := latest.rev > stored.rev
 	if stored.isDeletedOrExpired(s.now) {
 		// The metadata outlives the tombstone or the expired value, which compaction may have
-		// dropped. It also knows better than a repair, which dates its tombstones by its snapshot.
+		// dropped. It also outranks the tombstone of a repair, which has the revision and time of
+		// the repair's snapshot, and not of the real delete.
 		return !hasNewerWrite || latest.isRepairTombstone()
 	}
 	if hasNewerWrite {
@@ -189,8 +193,8 @@ func (s *storeState) isUpToDate(stored *metadata, latest *latestWrite) bool {
 // versionOf assigns a version to a write that has no metadata yet. priorStamp is the newest stamp
 // that the store knew for the key.
 func (s *storeState) versionOf(latest *latestWrite, stored *metadata, priorStamp engine.Stamp) version {
-	hasLostMetadata := !stored.hasVersion() && latest.rev <= s.watermark
-	if hasLostMetadata {
+	isMetadataDestroyed := !stored.hasVersion() && latest.rev <= s.watermark
+	if isMetadataDestroyed {
 		// The write may have come from another copy long after it was made, so the time of its
 		// commit here would let it beat newer writes.
 		return version{unknownStamp, latest.commitHash}
@@ -232,15 +236,15 @@ func (meta *metadata) adopt(local *metadata, sameValue bool) {
 	// The next write here has seen everything that this copy knew. A first write of the same value
 	// is left out, so that two copies that imported the same data keep their metadata small.
 	knowsOtherWrites := !local.isFirstWrite() || local.vector != ""
-	losesValue := local.hasVersion() && !sameValue
-	if knowsOtherWrites || losesValue {
+	replacesValue := local.hasVersion() && !sameValue
+	if knowsOtherWrites || replacesValue {
 		meta.addLoser(local)
 	}
 
-	// The next write here must also beat a write that this store has lost, which may be newer than
-	// the adopted one.
-	meta.lostStamp = local.lostStamp
+	// The next write here must also beat a write that was destroyed in this store, which may be
+	// newer than the adopted one.
+	meta.destroyedStamp = local.destroyedStamp
 	if !local.hasKnownStamp() {
-		meta.lostStamp = local.priorStamp
+		meta.destroyedStamp = local.priorStamp
 	}
 }

@@ -6,22 +6,22 @@ import (
 	"kvsh/engine"
 )
 
-// A transport carries the frames of a remoteEnd to a server.
+// A transport carries the frames of a remoteEnd to a responder.
 type transport interface {
-	// roundTrip sends the frame of a call and returns the frame of its answer. hasHeartbeats says whether the server shows
-	// signs of life while it works.
+	// roundTrip sends the frame of a call and returns the frame of its answer. hasHeartbeats says
+	// whether the responder shows signs of life while it works.
 	roundTrip(ctx context.Context, o op, frame []byte, hasHeartbeats bool) ([]byte, error)
 }
 
 // A remoteEnd is the end for a store in another process. dispatch is its counterpart there.
 type remoteEnd struct {
 	transport transport
-	create    bool // ask the server to create the store
+	create    bool // ask the responder to create the store
 	dryRun    bool
-	extended  bool // the server has accepted the protocol extensions
+	extended  bool // the responder has accepted the protocol extensions
 }
 
-func (r *remoteEnd) call(ctx context.Context, o op, args []record) ([]record, error) {
+func (r *remoteEnd) call(ctx context.Context, o op, args []tuple) ([]tuple, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (r *remoteEnd) call(ctx context.Context, o op, args []record) ([]record, er
 	return results, err
 }
 
-var errOldServer = engine.Errorf(engine.ErrUnsupported, "a dry run needs a newer kvsh on the other side")
+var errOldResponder = engine.Errorf(engine.ErrUnsupported, "a dry run needs a newer kvsh on the other side")
 
 // identify also negotiates the features of the connection, so it must be the first call.
 func (r *remoteEnd) identify(ctx context.Context) (uint64, error) {
@@ -47,12 +47,12 @@ func (r *remoteEnd) identify(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	server := unpackIdentity(&results[0])
-	r.extended = server.extended
-	if r.dryRun && !server.dryRun {
-		return 0, errOldServer
+	responder := unpackIdentity(&results[0])
+	r.extended = responder.extended
+	if r.dryRun && !responder.dryRun {
+		return 0, errOldResponder
 	}
-	return server.storeID, nil
+	return responder.storeID, nil
 }
 
 func (r *remoteEnd) beginRound(ctx context.Context, since status) (roundStart, error) {
@@ -100,7 +100,7 @@ func (r *remoteEnd) recordSync(ctx context.Context, partner string) error {
 }
 
 // dispatch runs a call from a remoteEnd on e. accepted are the features of the connection.
-func dispatch(ctx context.Context, e end, accepted features, c call) ([]record, error) {
+func dispatch(ctx context.Context, e end, accepted features, c call) ([]tuple, error) {
 	switch {
 	case c.op == opID:
 		id, err := e.identify(ctx)

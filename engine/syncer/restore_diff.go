@@ -127,7 +127,8 @@ func (d *restoreDiff) compareKey(old, restored *keyState) error {
 		d.count(&wanted, +1)
 	}
 
-	// There is no version to keep if the old store has never had the key, or has lost it.
+	// There is no version to keep if the old store has never had the key, or if its write was
+	// destroyed.
 	if !wanted.hasVersion() || restored.hasStoredMetadata(wanted) {
 		return nil
 	}

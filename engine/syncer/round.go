@@ -166,15 +166,15 @@ func (s *storeEnd) reportChanges(ctx context.Context, since status, ids []string
 		return roundStart{}, err
 	}
 
-	// If the store has lost a key, the other end may have to restore it from an old write, which
+	// If a write was destroyed, the other end may have to replace it with an old write, which
 	// only a full comparison finds.
-	hasLostKey := len(entries) < len(ids)
-	current.needsFullCompare = hasLostKey
+	hasDestroyedWrite := len(entries) < len(ids)
+	current.needsFullCompare = hasDestroyedWrite
 	return roundStart{status: current, entries: entries}, nil
 }
 
 // readMetadata returns the stored metadata with the given ids. It stops before the first entry that
-// has no version, which means that the store has lost the write of that key.
+// has no version, which means that the write of that key was destroyed.
 func (s *storeEnd) readMetadata(ctx context.Context, ids []string) (entries []keyedMetadata, err error) {
 	if len(ids) == 0 {
 		return nil, nil

@@ -76,8 +76,8 @@ func (s *storeEnd) updateMetadata(ctx context.Context, refs []keyRef, upTo engin
 }
 
 // metadataPerCommit limits the metadata entries that one transaction stores on a server. Beside
-// another sync, the transaction may win only while the other writers wait for it, and they do not
-// wait long.
+// another sync, the transaction may be able to commit only while the other writers wait for it, and
+// they do not wait long.
 const metadataPerCommit = 500
 
 // metadataBatchSize returns how many metadata entries one transaction should store.
@@ -96,7 +96,7 @@ func (s *storeEnd) yieldMetadataOf(tx engine.Tx, state *storeState, refs []keyRe
 // yieldMetadata yields the writes that a key needs, if any. It returns false if yield does.
 func (s *storeEnd) yieldMetadata(tx engine.Tx, k *keyState, yield func(engine.Write) bool) bool {
 	// Metadata that names the revision of its write stays true if the key is written again before
-	// the commit. So on a server, the transaction does not have to conflict with that writer.
+	// the commit. So on a server, such a write does not have to abort the transaction.
 	namesItsWrite := k.rev != thisCommit && !k.isResurrected
 	if server, isServer := tx.(serverTx); isServer && namesItsWrite {
 		server.IgnoreChanges(k.split())

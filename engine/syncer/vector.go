@@ -20,7 +20,7 @@ type versionVector struct {
 	// ancestors are the writes that the author had seen.
 	ancestors []span
 
-	// losers are the concurrent writes that have lost to this write in this copy. The next write
+	// losers are the concurrent writes that this write has beaten in this copy. The next write
 	// here has seen them.
 	losers []span
 }
@@ -51,7 +51,7 @@ func (s span) coversAllWriters() bool { return s.first == 0 }
 
 func (s span) isRange() bool { return !s.coversAllWriters() && s.first < s.last }
 
-// exactSpans is the number of spans above which the oldest writes of a writer are merged into one
+// exactSpans is the number of spans above which the oldest writes of a writer are combined into one
 // span. Tests lower it.
 var exactSpans = 6
 
@@ -80,7 +80,7 @@ func vectorOf(meta *metadata) versionVector {
 func (meta *metadata) isFirstWrite() bool { return meta.priorStamp == noStamp }
 
 // hasKnownStamp reports whether meta describes a write with a real stamp. That is not so for empty
-// metadata, or after the store has lost the write or its original metadata.
+// metadata, or after the write or its original metadata was destroyed.
 func (meta *metadata) hasKnownStamp() bool { return meta.stamp > unknownStamp }
 
 // implicitParent is the most common ancestor: the first write of the key, made by the same copy. It
@@ -121,7 +121,7 @@ func (meta *metadata) addAncestor(ancestor metadata) {
 	meta.vector = v.pack()
 }
 
-// addLoser records that loser has lost to meta in this copy.
+// addLoser records that meta has beaten loser in this copy.
 func (meta *metadata) addLoser(loser *metadata) {
 	// In the usual case, meta already knows every write that loser knows.
 	if !loser.vector.hasSpans() && meta.descendsFrom(loser) {
@@ -151,7 +151,7 @@ func (meta *metadata) clearLocalKnowledge() {
 	v := meta.vector.unpack()
 	v.losers = nil
 	if !meta.hasKnownStamp() {
-		// Damage has exposed an older value, whose author did not see the writes that were lost.
+		// Damage has exposed an older value, whose author did not see the destroyed writes.
 		v.ancestors = nil
 	}
 	meta.vector = v.pack()
@@ -162,10 +162,10 @@ func (meta *metadata) descendsFrom(other *metadata) bool {
 	return containsWrite(vectorOf(meta).ancestors, other)
 }
 
-// hasLosers reports whether any concurrent write has lost to meta in the copy that meta came from.
+// hasLosers reports whether meta has beaten any concurrent write in the copy that meta came from.
 func (meta *metadata) hasLosers() bool { return len(meta.vector.unpack().losers) > 0 }
 
-// hasBeaten reports whether other has already lost to meta in the copy that meta came from.
+// hasBeaten reports whether meta has already beaten other in the copy that meta came from.
 func (meta *metadata) hasBeaten(other *metadata) bool {
 	return containsWrite(meta.vector.unpack().losers, other)
 }
@@ -197,7 +197,7 @@ func (s span) includesWrite(meta *metadata, writer uint32) bool {
 	if writer != unknownWriter {
 		return writer == s.writer
 	}
-	// A first write is never merged into a range. Otherwise an older release has dropped the
+	// A first write is never combined into a range. Otherwise an older release has dropped the
 	// writer, and the tie-breaker has to stand in for it.
 	return !meta.isFirstWrite() && hasSameTieBreaker
 }
@@ -227,7 +227,7 @@ func compactSpans(spans []span) []span {
 		}
 	}
 
-	// Beginning with the oldest spans, merge the spans of each writer until few enough are left.
+	// Beginning with the oldest spans, combine the spans of each writer until few enough are left.
 	for older := len(kept) - 1; older > 0 && len(kept) > exactSpans; older-- {
 		if newer, ok := lastSpanOf(kept[older].writer, kept[:older]); ok {
 			kept[newer].first = min(kept[newer].first, kept[older].first)

@@ -12,7 +12,7 @@ const (
 	silenceLimit   = 45 * time.Second // more than twice maxWait
 
 	// An older release sends no heartbeats, and may work on one call for minutes.
-	oldServerLimit = 10 * time.Minute
+	oldResponderLimit = 10 * time.Minute
 )
 
 // A watchdog wraps a connection, and closes it if no byte moves for too long during a call.
