@@ -94,11 +94,11 @@ func (c *checker) probeIngest(cache *table.Cache, db *view.Base, r *log.Record, 
 
 // probeLive scans all live keys, and verifies that a lookup of each returns the same version.
 func (c *checker) probeLive(db *view.Base, at engine.Rev) error {
-	sources, err := db.Sources(&table.Query{}, at)
+	iterators, err := db.Sources(&table.Query{}, at)
 	if err != nil {
 		return err
 	}
-	src := table.Visible(table.Merge(sources, false), at, 0, false)
+	src := table.Visible(table.Merge(iterators, false), at, 0, false)
 	return table.Each(c.ctx, src, func(want *table.Version) error {
 		got, ok, err := db.Get(want.Key, at)
 		return c.checkResult(want, &got, ok, err)

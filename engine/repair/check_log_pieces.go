@@ -32,7 +32,7 @@ type pieceChecker struct {
 func (c *pieceChecker) checkPiece(p *log.Piece) error {
 	progress.Add(c.step, p.End-p.Before.Offset)
 	switch {
-	case p.Newer:
+	case p.Newer: // A newer release of kvsh wrote the record.
 		return fmt.Errorf("%s: %w", p.Seg.File(), engine.ErrNewer)
 	case p.Bad != "":
 		c.addDamagedPiece(p)
@@ -129,7 +129,7 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 	rev := p.Before.Rev + 1
 	f := Fault{
 		File: p.Seg.File(), Offset: p.Before.Offset, Rev: rev, Reason: p.Bad,
-		Acknowledged: c.acknowledged(rev), OnlyHistory: c.isFlushed(rev) && c.endsInHistory(p),
+		Acknowledged: c.acknowledged(rev), OnlyHistory: c.isFlushed(rev) && c.endsInFlushedRecord(p),
 	}
 	if c.isInTornTail(p) {
 		f.Acknowledged = AcknowledgedNo
@@ -153,9 +153,9 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 	c.addLogFault(f)
 }
 
-// endsInHistory reports whether the last record that a damaged piece may have destroyed is known to
-// be in the tables.
-func (c *checker) endsInHistory(p *log.Piece) bool {
+// endsInFlushedRecord reports whether the last record that a damaged piece may have destroyed is
+// known to be in the tables.
+func (c *checker) endsInFlushedRecord(p *log.Piece) bool {
 	if p.ResumesAt != 0 {
 		return p.ResumesAt <= c.man.Flushed.Rev+1
 	}
@@ -247,5 +247,5 @@ func (c *checker) isFlushed(rev engine.Rev) bool {
 func (c *checker) addIngested(r *log.Record, ref table.Ref) {
 	c.isReferenced[table.FileName(ref.ID)] = true
 	as := table.Assigned{Rev: r.Rev, Stamp: r.Stamp, Origin: r.Origin}
-	c.live = append(c.live, manifest.TableLine{Ref: ref, MinRev: r.Rev, MaxRev: r.Rev, As: as})
+	c.current = append(c.current, manifest.TableLine{Ref: ref, MinRev: r.Rev, MaxRev: r.Rev, As: as})
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // pinTables opens the tables of MANIFEST, so that they stay readable if a merge removes them, and
-// lists them in c.live. If one has been removed already, it returns errCheckAgain.
+// lists them in c.current. If one has been removed already, it returns errCheckAgain.
 func (c *checker) pinTables() error {
 	if c.man == nil {
 		return nil
@@ -27,7 +27,7 @@ func (c *checker) pinTables() error {
 		t, err := c.cache.Open(line.Ref, line.As)
 		if err == nil {
 			c.pinned = append(c.pinned, t)
-			c.live = append(c.live, line)
+			c.current = append(c.current, line)
 			continue
 		}
 
@@ -67,8 +67,8 @@ func (c *checker) addUnopenableTable(line *manifest.TableLine, damage *engine.Co
 // checkTables checks every table with current data.
 func (c *checker) checkTables() error {
 	var all []*table.Table
-	for i := range c.live {
-		line := &c.live[i]
+	for i := range c.current {
+		line := &c.current[i]
 		t, err := c.cache.Open(line.Ref, line.As)
 		if errors.Is(err, fs.ErrNotExist) {
 			reason := "missing, though the log makes it part of the database"

@@ -45,7 +45,7 @@ func (b *builder) build() error {
 	if err := b.resetSyncWatermark(); err != nil {
 		return err
 	}
-	if err := b.shareIntactTables(); err != nil {
+	if err := b.linkIntactTables(); err != nil {
 		return err
 	}
 
@@ -79,11 +79,12 @@ func (b *builder) build() error {
 	return b.verify()
 }
 
-// shareIntactTables adds the undamaged tables to the repaired database, and makes the names of all its tables durable.
-func (b *builder) shareIntactTables() error {
+// linkIntactTables adds the undamaged tables to the repaired database, and makes the names of all
+// its tables durable.
+func (b *builder) linkIntactTables() error {
 	for i := range b.tables.intact {
 		name := filepath.FromSlash(table.FileName(b.tables.intact[i].Ref.ID))
-		if err := shareFile(b.db.dir, name, b.tables.dir, name); err != nil {
+		if err := linkOrCopy(b.db.dir, name, b.tables.dir, name); err != nil {
 			return err
 		}
 	}
@@ -126,9 +127,9 @@ func (b *builder) verify() error {
 	return nil
 }
 
-// shareFile hard-links an immutable file into another database. If the file system has no hard links, it copies the
-// file.
-func shareFile(from *vfs.Dir, path string, to *vfs.Dir, target string) error {
+// linkOrCopy hard-links an immutable file into another database. If the file system has no hard
+// links, it copies the file.
+func linkOrCopy(from *vfs.Dir, path string, to *vfs.Dir, target string) error {
 	in, err := from.Open(path)
 	if err != nil {
 		return err
@@ -170,18 +171,21 @@ func (b *builder) recordSources(man *manifest.Manifest) error {
 	}
 	var sources []manifest.RepairSource
 	for _, s := range b.sources {
-		canContinue, err := b.canContinue(man, s)
+		canCatchUp, err := b.canReplicaCatchUp(man, s)
 		if err != nil {
 			return err
 		}
-		sources = append(sources, manifest.RepairSource{Rev: s.Info.SnapshotRev, Stamp: s.Info.SnapshotStamp, CanContinue: canContinue})
+		sources = append(sources, manifest.RepairSource{Rev: s.Info.SnapshotRev, Stamp: s.Info.SnapshotStamp, CanContinue: canCatchUp})
 	}
 	man.SetRepairSources(sources)
 	return nil
 }
 
-// canContinue computes manifest.RepairSource.CanContinue.
-func (b *builder) canContinue(man *manifest.Manifest, s *sourceSnapshot) (bool, error) {
+// canReplicaCatchUp reports whether a replica that is at the last commit of s would reach the
+// repaired state by applying the later records of the repaired log, including the placeholders.
+// Otherwise it must be sent the whole database. MANIFEST stores the answer as
+// RepairSource.CanContinue.
+func (b *builder) canReplicaCatchUp(man *manifest.Manifest, s *sourceSnapshot) (bool, error) {
 	rev, gaps := s.Info.SnapshotRev, man.Gaps()
 	isBeginning := rev == man.FirstReadable() && s.Info.SnapshotStamp == man.HistoryStamp
 	if rev < man.HistoryFrom && !isBeginning {

@@ -115,8 +115,8 @@ func (b *builder) realCommitsOfLostRecords(firstSupplied []log.Position) []log.P
 }
 
 // plausibleCommits returns the last commits of the snapshots that are not authoritative, as far as
-// their stamps fit between the known ones. It works on a copy of the known stamps, to which it adds
-// firstSupplied and each commit that it accepts, so that the results also fit each other.
+// their stamps fit between the known ones. It works on a clone of the known stamps, to which it
+// adds firstSupplied and each commit that it accepts, so that the results also fit each other.
 func (b *builder) plausibleCommits(firstSupplied []log.Position) (commits []log.Position) {
 	known := *b.log
 	known.stamps = slices.Clone(known.stamps)
@@ -159,13 +159,14 @@ func (w *logWriter) positionBefore(segments []*keptSegment) log.Position {
 
 // writeSegment writes the records from the start of a segment up to revision end.
 func (w *logWriter) writeSegment(s *keptSegment, end engine.Rev) (err error) {
-	if w.canShare(s, end) {
+	if w.canReuseFile(s, end) {
 		w.at = s.parts[0].last
-		return shareFile(w.db.dir, s.File(), w.tables.dir, s.File())
+		return linkOrCopy(w.db.dir, s.File(), w.tables.dir, s.File())
 	}
 	var data []byte
 	if len(s.parts) > 0 {
-		// Each part is a run of intact records. Unreadable sectors lie between the parts, so they may be read as zeros.
+		// Each part is a sequence of intact records. Unreadable sectors lie between the parts, so
+		// they may be read as zeros.
 		data, err = log.ReadSegmentFrom(vfs.Zeroing{FS: w.db.dir}, s.File(), 0)
 		if err != nil {
 			return err
@@ -185,9 +186,10 @@ func (w *logWriter) writeSegment(s *keptSegment, end engine.Rev) (err error) {
 	return w.out.EndSegment()
 }
 
-// canShare reports whether the repaired database can use the file of a segment as it is. Segments in history/ are immutable,
-// whereas a segment in log/ would change if somebody wrote to the old database.
-func (w *logWriter) canShare(s *keptSegment, end engine.Rev) bool {
+// canReuseFile reports whether the repaired database can use the file of a segment as it is.
+// Segments in history/ are immutable, whereas a segment in log/ would change if somebody wrote to
+// the old database.
+func (w *logWriter) canReuseFile(s *keptSegment, end engine.Rev) bool {
 	if len(s.parts) != 1 || s.Folder != log.HistoryDir {
 		return false
 	}
@@ -201,7 +203,7 @@ func (w *logWriter) canShare(s *keptSegment, end engine.Rev) bool {
 	return err == nil && p.from == 0 && p.to == info.Size()
 }
 
-// addFrames adds a run of intact records.
+// addFrames adds a sequence of intact records.
 func (w *logWriter) addFrames(frames []byte) error {
 	in := log.NewFrameReader(bytes.NewReader(frames))
 	for {

@@ -17,8 +17,8 @@ import (
 //     decide which commits are shared and what the user must accept. Only then does the repair take
 //     history, and only from authoritative snapshots.
 //  2. Nothing that the command forget has erased may come back. MANIFEST does not list every
-//     erasure, but forget gives the database a new copy number, as restore and repair do. So the
-//     repair takes only history that was saved or written under the current number.
+//     erasure, but forget gives the database a new copy ID, as restore and repair do. So the
+//     repair takes only history that was saved or written under the current copy ID.
 //  3. Nothing that was trimmed may come back. Only MANIFEST can tell trimmed history from lost
 //     history, so the repair takes no history if MANIFEST is lost.
 
@@ -32,37 +32,37 @@ type UnusedHistory struct {
 // A savedHistory is the part of a snapshot's history that the repair may take. Each bound begins a
 // range of revisions that ends with the snapshot.
 //
-// In this example, a replica has a gap from a repair of its own. The database got a new copy number
+// In this example, a replica has a gap from a repair of its own. The database got a new copy ID
 // after revision 6, and has lost the versions of revisions 5 and 8. The version of revision 5 has
-// the old copy number, so rule 2 excludes it.
+// the old copy ID, so rule 2 excludes it.
 //
 //	revision           1    2    3    4    5    6    7    8    9
 //	replica's gap           ------
-//	written under      ----- old copy number ----    - current -
+//	written under      ------- old copy ID ------    - current -
 //	lost versions                          x              x
 //	intactFrom                        4 ----------------------->
-//	completeFrom                                6 ------------->
+//	versionsFrom                                6 ------------->
 //	recordsFrom                                      7 -------->
 type savedHistory struct {
 	*sourceSnapshot
 
 	// From intactFrom on, the copy that was saved has lost or erased nothing. Nothing earlier is
-	// taken. It is wholeHistory for a backup that was saved under the current copy number.
+	// taken. It is wholeHistory for a backup that was saved under the current copy ID.
 	intactFrom engine.Rev
 
 	// From recordsFrom on, the snapshot has every record, and all of them may be taken.
 	recordsFrom engine.Rev
 
-	// From completeFrom on, the snapshot supplies every lost version. It is final only after
+	// From versionsFrom on, the snapshot supplies every lost version. It is final only after
 	// takeVersions, which may find that rule 2 excludes some of them.
-	completeFrom engine.Rev
+	versionsFrom engine.Rev
 }
 
 // wholeHistory is a bound that excludes none of the history that the database keeps.
 const wholeHistory engine.Rev = 0
 
-// isComplete reports whether the snapshot supplies every lost version up to its revision.
-func (h *savedHistory) isComplete() bool { return h.completeFrom == wholeHistory }
+// suppliesAllVersions reports whether the snapshot supplies every lost version up to its revision.
+func (h *savedHistory) suppliesAllVersions() bool { return h.versionsFrom == wholeHistory }
 
 // A recordRange is a range of lost records that a snapshot supplies.
 type recordRange struct {
@@ -70,7 +70,7 @@ type recordRange struct {
 	snapshot *sourceSnapshot
 }
 
-var errOtherHistory = errors.New("it contradicts the log of the database")
+var errOtherTimeline = errors.New("it contradicts the log of the database")
 
 // takeHistory takes lost versions and records from the snapshots. lost are the losses that the log
 // could not make up for.
@@ -84,7 +84,7 @@ func (g *gatherer) takeHistory(lost []*Loss) error {
 		switch {
 		case isUnreadableHistory(err):
 			s.whyUnused = "it cannot be read"
-		case errors.Is(err, errOtherHistory):
+		case errors.Is(err, errOtherTimeline):
 			s.whyUnused = err.Error()
 		case err != nil:
 			return err
@@ -114,7 +114,7 @@ func (g *gatherer) takeHistoryOf(s *sourceSnapshot, lost []*Loss) error {
 		return nil
 	}
 
-	// If the snapshot has another copy number, rule 2 may still allow its most recent history.
+	// If the snapshot has another copy ID, rule 2 may still allow its most recent history.
 	isRestricted := !g.db.isSavedByThisCopy(s)
 	if isRestricted {
 		s.whyUnused = "it is from before the last forget, restore or repair, or from another copy"
@@ -166,10 +166,10 @@ func (g *gatherer) usableHistory(s *sourceSnapshot) (*savedHistory, error) {
 	}
 	h.recordsFrom = max(h.intactFrom, saved.HistoryFrom, afterExcluded)
 
-	h.completeFrom = h.intactFrom
+	h.versionsFrom = h.intactFrom
 	keepsLessHistory := saved.HistoryFrom > g.db.man.HistoryFrom
 	if keepsLessHistory {
-		h.completeFrom = max(h.intactFrom, saved.HistoryFrom)
+		h.versionsFrom = max(h.intactFrom, saved.HistoryFrom)
 	}
 	return h, nil
 }
@@ -187,14 +187,15 @@ func firstIntactRev(man *manifest.Manifest) engine.Rev {
 }
 
 // checkRecords returns the revision after the last record that rule 2 excludes, or wholeHistory. It
-// returns errOtherHistory if one of the other records contradicts the kept history of the database.
+// returns errOtherTimeline if one of the other records contradicts the kept history of the
+// database.
 func (g *gatherer) checkRecords(h *savedHistory) (afterExcluded engine.Rev, err error) {
 	err = unpack.EachRecord(g.ctx, h.Table, func(r *log.Record, _ []byte) error {
 		switch {
 		case !g.mayTake(h, r.Rev, r.Origin):
 			afterExcluded = max(afterExcluded, r.Rev+1)
 		case r.Rev >= g.db.man.HistoryFrom && g.contradicts(r):
-			return errOtherHistory
+			return errOtherTimeline
 		}
 		return nil
 	})

@@ -43,7 +43,7 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	defer r.survived.Release()
 
 	wasTrimmed := g.db.man.FirstReadable() > 0
-	if h.isComplete() && wasTrimmed {
+	if h.suppliesAllVersions() && wasTrimmed {
 		if err := g.tables.writeNewRun(r.addTrimmedTombstones); err != nil {
 			return err
 		}
@@ -57,11 +57,11 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 		return err
 	}
 
-	// A loss that begins in the complete part of the history leaves no inexact state up to the
+	// A loss that begins at h.versionsFrom or later leaves no inexact state up to the
 	// revision of the snapshot.
-	h.completeFrom = max(h.completeFrom, afterExcluded)
+	h.versionsFrom = max(h.versionsFrom, afterExcluded)
 	for _, l := range g.losses {
-		if !l.Unproven && h.completeFrom <= l.firstAffectedRev() {
+		if !l.Unproven && h.versionsFrom <= l.firstAffectedRev() {
 			l.historyRecoveredBefore = max(l.historyRecoveredBefore, h.rev()+1)
 		}
 	}
@@ -73,8 +73,8 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 func (r *historyRefill) keptVersions() table.Source {
 	all := r.survived.SelectAll()
 	retention := all.Retention(r.options.now())
-	// Keep each delete that has no sync metadata yet. Use the snapshot's sync watermark, because
-	// the database may have lost its own.
+	// Unnoted selects the deletes that must be kept because they have no sync metadata yet. Use the
+	// snapshot's sync watermark, because the database may have lost its own.
 	retention.Unnoted = func(v *table.Version) bool { return v.Rev > r.watermark }
 	return table.Retained(unpack.Versions(r.ctx, r.history.Table), retention)
 }
@@ -82,11 +82,11 @@ func (r *historyRefill) keptVersions() table.Source {
 // copyVersions adds the versions of the history that the database has lost. It returns the revision
 // after the last needed version that it may not take, or wholeHistory if there is none.
 func (r *historyRefill) copyVersions(add func(*table.Version) error) (afterExcluded engine.Rev, err error) {
-	sources, err := r.survived.Sources(&table.Query{KeysOnly: true}, table.Newest)
+	iterators, err := r.survived.Sources(&table.Query{KeysOnly: true}, table.Newest)
 	if err != nil {
 		return 0, err
 	}
-	survivors := newCursor(table.Merge(sources, false))
+	survivors := newCursor(table.Merge(iterators, false))
 	defer survivors.Close()
 
 	err = table.Each(r.ctx, r.keptVersions(), func(v *table.Version) error {
@@ -135,7 +135,7 @@ func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) err
 	})
 }
 
-// A cursor looks up versions in a source, which it reads only once.
+// A cursor looks up versions in an iterator (a table.Source), which it reads only once.
 type cursor struct {
 	table.Source
 	hasCurrent bool

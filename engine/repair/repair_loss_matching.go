@@ -61,15 +61,15 @@ func isSameAs(v *table.Version) func(table.Version) bool {
 	return func(other table.Version) bool { return other.Rev == v.Rev && bytes.Equal(other.Key, v.Key) }
 }
 
-// countFoundIn counts v as found for the loss that had it, and reports whether it did. wasKept
+// countFoundIn counts v as found for the loss that had it, and reports whether it did. wasInTable
 // means that a table must have had v. Otherwise compaction may have dropped v, so it counts only
 // for a loss that names it.
-func countFoundIn(losses []*Loss, v *table.Version, wasKept bool) bool {
+func countFoundIn(losses []*Loss, v *table.Version, wasInTable bool) bool {
 	owner := ownerOf(losses, v)
 	if owner == nil {
 		return false
 	}
-	if !wasKept && !owner.hasAllKeys {
+	if !wasInTable && !owner.hasAllKeys {
 		return false
 	}
 	owner.found++

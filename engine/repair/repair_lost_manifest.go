@@ -13,8 +13,8 @@ import (
 	"kvsh/engine/table"
 )
 
-// If both copies of MANIFEST are lost, the repair reconstructs the list of tables from the files in
-// tables/. Some of them may be obsolete inputs of a merge, so a deleted key can come back unless
+// If MANIFEST and its duplicate are lost, the repair reconstructs the list of tables from the files
+// in tables/. Some of them may be obsolete inputs of a merge, so a deleted key can come back unless
 // the log is complete.
 //
 // A large import needs special care. It writes its table before its transaction has a revision, so

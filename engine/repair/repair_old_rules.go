@@ -1,6 +1,7 @@
 package repair
 
-// A release is a version of kvsh with its own way of counting a loss. Scripts may still pass the number that it asked for.
+// A release is an edition of kvsh that has its own way of counting a loss. Scripts may still
+// pass the number that it asked for.
 type release int
 
 // The releases, newest first.
@@ -21,7 +22,7 @@ const (
 	trustsCompleteLog          = release130 // A complete log makes up for a loss, however few versions it supplies.
 	comparesEachSourceAlone    = release130 // The commits of an ancestor are no evidence for another source.
 	prefersNewestBackup        = release130 // A newer backup of another copy displaces a backup of this copy.
-	usesSupersededSources      = release130 // Any source is used, even if a complete ancestor is at least as new.
+	usesSupersededSources      = release130 // Any source is used, even if an authoritative ancestor is at least as new.
 	trustsLossySources         = release130 // A source that has lost data can be authoritative.
 	countsPreviouslyLostWrites = release130 // A version that an earlier repair may have lost counts as found.
 	countsExpiredVersions      = release130 // An expired version counts as found, although compaction may have dropped it.

@@ -62,7 +62,7 @@ func (t *tableSet) stageRun(fill func(add func(*table.Version) error) error) err
 
 // writeAndStageRuns combines writeNewRun and stageRun, so that one pass over a table can fill both.
 func (t *tableSet) writeAndStageRuns(fill func(write, stage func(*table.Version) error) error) error {
-	// The staged run takes the next number, but nextRun does not see it until it is complete.
+	// The staged run takes the next number, but nextRun does not see it until it is written.
 	writtenRun := t.nextRun() + 1
 	return t.stageRun(func(stage func(*table.Version) error) error {
 		return t.writeRun(writtenRun, func(write func(*table.Version) error) error { return fill(write, stage) })
@@ -128,11 +128,11 @@ func (t *tableSet) viewOf(intact, written []manifest.TableLine) *view.Base {
 
 // scan calls f with every version in a range.
 func scan(ctx context.Context, tables *view.Base, o table.Query, f func(*table.Version) error) error {
-	sources, err := tables.Sources(&o, table.Newest)
+	iterators, err := tables.Sources(&o, table.Newest)
 	if err != nil {
 		return err
 	}
-	return table.Each(ctx, table.Merge(sources, false), f)
+	return table.Each(ctx, table.Merge(iterators, false), f)
 }
 
 // scanState calls f with the newest version of each key up to a revision, unless it is a tombstone. The versions have no values.

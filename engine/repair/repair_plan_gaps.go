@@ -13,12 +13,13 @@ import (
 //
 //   - log: The times, authors and messages of these revisions are lost.
 //   - state: The states at these revisions are inexact, which means that they may lack changes.
-//   - unproven: These states rely on a snapshot that may be from another history.
+//   - unproven: These states rely on a snapshot that may be from another timeline.
 //   - end: Transactions after this revision may be lost.
 //
 // The command snapshot save reports an earlier backup whose record is lost if it lies in a "state"
-// gap that reaches the repair's last revision, because that file may have the only copy of a write.
-// An "unproven" gap alone is no reason for a report, because the user has accepted it.
+// gap that reaches the repair's last revision, because that file may have a write that exists
+// nowhere else. An "unproven" gap alone is no reason for a report, because the user has accepted
+// it.
 
 // addInexact extends InexactFrom and InexactTo to cover the states that a loss affects.
 func (p *Plan) addInexact(l *Loss) {
@@ -51,8 +52,8 @@ func (g *gatherer) lostBefore() engine.Rev {
 
 // gaps returns the gaps in the history that this repair and earlier repairs have left.
 //
-// Only MANIFEST records them, so a snapshot without history has none. If both copies of MANIFEST
-// are lost, lost history cannot be told from expired history. A lost MARK leaves no gap if a write
+// Only MANIFEST records them, so a snapshot without history has none. If MANIFEST and its duplicate
+// are lost, lost history cannot be told from trimmed history. A lost MARK leaves no gap if a write
 // has recreated it, or if there is nothing to repair.
 func (g *gatherer) gaps() []engine.Gap {
 	p := g.plan

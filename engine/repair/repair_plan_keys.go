@@ -40,7 +40,7 @@ type lostKeyFinder struct {
 	keys     map[string]LostKey // by internal key
 }
 
-// newLostKeyFinder returns a finder, which the caller must release.
+// newLostKeyFinder returns a finder. The caller must call releaseViews.
 func (g *gatherer) newLostKeyFinder() *lostKeyFinder {
 	return &lostKeyFinder{
 		gatherer: g,
@@ -50,7 +50,7 @@ func (g *gatherer) newLostKeyFinder() *lostKeyFinder {
 	}
 }
 
-func (f *lostKeyFinder) release() {
+func (f *lostKeyFinder) releaseViews() {
 	f.survived.Release()
 	f.repaired.Release()
 }
@@ -125,7 +125,8 @@ func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error)
 		return false, nil
 	}
 
-	// A version from a snapshot or a trimmed record may have been deleted since.
+	// A version from a snapshot or from a record before the kept history may have been deleted
+	// since.
 	survivor, hasSurvivor, err := f.survived.Get(newest.Key, table.Newest)
 	return hasSurvivor && survivor.Rev == newest.Rev, err
 }

@@ -15,7 +15,7 @@ import (
 // How much a snapshot can do depends on the trust that it has earned (repair_sources_trust.go):
 //
 //   - Every snapshot supplies values.
-//   - An authoritative snapshot is the complete database at one revision, so it also shows which
+//   - An authoritative snapshot has the entire state at one revision, so it also shows which
 //     keys were deleted.
 //   - If the repair uses a snapshot beyond the last commit that it is known to share with this
 //     database, the user must accept this assumption as a loss (Loss.Unproven).
@@ -59,8 +59,8 @@ func (g *gatherer) refillFromSnapshots() error {
 }
 
 // refillFrom copies lost versions from a snapshot, and reduces the losses accordingly. If it relies
-// on a part of the snapshot that is not known to be this database's history, it adds a loss that
-// says so.
+// on a part of the snapshot that is not known to be on this database's timeline, it adds a loss
+// that says so.
 func (g *gatherer) refillFrom(s *sourceSnapshot) error {
 	needed := filterLosses(g.losses, func(l *Loss) bool {
 		isMissingData := !l.isRecovered() && !l.Unproven
@@ -78,7 +78,7 @@ func (g *gatherer) refillFrom(s *sourceSnapshot) error {
 
 	for _, l := range needed {
 		switch {
-		case s.isCompleteAncestor():
+		case s.isAuthoritativeAncestor():
 			g.recoverLossAt(l, s.rev())
 		case r.isFullyRecovered(l):
 			l.setFullyRecovered()
@@ -126,19 +126,19 @@ func (r *refill) isFullyRecovered(l *Loss) bool {
 // recoverLossAt ends a loss at revision rev, whose state is known again. If the loss has later
 // revisions that the log lacks too, they become a new loss.
 func (g *gatherer) recoverLossAt(l *Loss, rev engine.Rev) {
-	firstMissing, lastMissing, hasLaterGap := g.log.missingRange(rev+1, l.Last)
-	if l.File == manifest.File && hasLaterGap {
+	firstMissing, lastMissing, hasLaterMissing := g.log.missingRange(rev+1, l.Last)
+	if l.File == manifest.File && hasLaterMissing {
 		// The loss of MANIFEST is never split.
 		return
 	}
 
 	l.recoveredAt = max(l.First, rev)
-	if hasLaterGap && !l.areAllVersionsFound() {
+	if hasLaterMissing && !l.areAllVersionsFound() {
 		g.losses = append(g.losses, l.remainder(firstMissing, lastMissing))
 	}
 }
 
-// remainder returns a copy of the loss that is limited to the revisions first to last.
+// remainder returns a clone of the loss that is limited to the revisions first to last.
 func (l *Loss) remainder(first, last engine.Rev) *Loss {
 	rest := *l
 	rest.First, rest.Last = first, last
@@ -190,19 +190,19 @@ func (r *refill) countAsFound(v *table.Version) {
 		return
 	}
 
-	mayBeStale := r.mayBeStale(v)
-	if mayBeStale {
+	mayBeReplaced := r.mayBeReplaced(v)
+	if mayBeReplaced {
 		flagPossiblyDeleted(r.needed, v)
 	}
-	mayBeCompacted := mayBeStale || r.mayHaveExpired(v)
-	wasKept := !mayBeCompacted && !r.previouslyLostRevs.has(v.Rev)
-	countFoundIn(r.needed, v, wasKept)
+	mayBeCompacted := mayBeReplaced || r.mayHaveExpired(v)
+	wasInTable := !mayBeCompacted && !r.previouslyLostRevs.has(v.Rev)
+	countFoundIn(r.needed, v, wasInTable)
 }
 
-// mayBeStale reports whether v may have been overwritten or deleted before the kept history begins,
-// so that compaction has removed it. The snapshot rules that out if it still has v at a revision
-// within the kept history, unless it has lost the write that replaced v.
-func (r *refill) mayBeStale(v *table.Version) bool {
+// mayBeReplaced reports whether v may have been overwritten or deleted before the kept history
+// begins, so that compaction has removed it. The snapshot rules that out if it still has v at a
+// revision within the kept history, unless it has lost the write that replaced v.
+func (r *refill) mayBeReplaced(v *table.Version) bool {
 	historyStart := r.db.man.FirstReadable()
 	if !r.snapshot.isSharedAt(historyStart) {
 		return true
@@ -217,6 +217,7 @@ func (g *gatherer) mayHaveExpired(v *table.Version) bool {
 	if !isRemovable || g.db.usesOldRule(countsExpiredVersions) {
 		return false
 	}
+	// ExpiryTime is the time that decides which keys have expired in the state at a revision.
 	trimmedAt := man.ExpiryTime(man.FirstReadable(), man.HistoryStamp.Time())
 	return v.Expired(max(g.now, trimmedAt.UnixMilli()))
 }
@@ -287,8 +288,8 @@ func (r *refill) isLostDelete(v *table.Version) bool {
 		return false
 	}
 
-	// The source got a new copy number in its repair, so mayBeOurs alone would take its own earlier
-	// deletes for ours.
+	// The copy that was saved got a new copy ID in its repair, so mayBeOurs alone would take its
+	// own earlier deletes for ours.
 	hasOurOrigin := isSameCopy(v.Origin, r.db.man.Ident.Copy)
 	isOurs := r.snapshot.isSharedAt(v.Rev) || (hasOurOrigin && r.mayBeOurs(r.snapshot, v))
 	return isOurs && anyMayNeed(r.needed, v)

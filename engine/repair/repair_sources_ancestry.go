@@ -11,10 +11,10 @@ import (
 	"kvsh/engine/table"
 )
 
-// This file finds out how much history a snapshot shares with the damaged database. The database ID
+// This file finds out how many commits a snapshot shares with the damaged database. The database ID
 // does not tell, because a copy may have been written to separately, or an older copy put back.
 //
-// A commit is identified by its revision and its stamp (its time), and two histories that share a
+// A commit is identified by its revision and its stamp (its time), and two timelines that share a
 // commit share all earlier commits. Every version of a key in a snapshot names the commit that
 // wrote it, so those commits are compared with the evidence that survives in the database:
 //
@@ -22,7 +22,7 @@ import (
 //	database's stamp   100   lost  120   lost  140
 //	snapshot's stamp   100   110   120   133   145
 //
-// Here the snapshot shares the history up to revision 3, and is known to have diverged at revision
+// Here the snapshot shares the commits up to revision 3, and is known to have diverged at revision
 // 5. Revision 4 is not shared, because the absence of a contradiction proves nothing. (Two copies
 // that commit the same revision in the same millisecond may look alike.)
 
@@ -56,7 +56,7 @@ func (g *gatherer) compare(s *sourceSnapshot) error {
 			probablyDifferent = append(probablyDifferent, rev)
 		}
 	}
-	s.setSharedHistory(shared, different, probablyDifferent)
+	s.setSharedCommits(shared, different, probablyDifferent)
 
 	if s.isAncestor() && !g.db.usesOldRule(comparesEachSourceAlone) {
 		maps.Copy(g.evidence.ancestorStamps, commits)
@@ -78,8 +78,8 @@ func (g *gatherer) commitsOf(s *sourceSnapshot) (map[engine.Rev]engine.Stamp, er
 	return commits, nil
 }
 
-// setSharedHistory derives sharedUpTo and divergedAt from unsorted lists of revisions.
-func (a *assessment) setSharedHistory(shared, different, probablyDifferent []engine.Rev) {
+// setSharedCommits derives sharedUpTo and divergedAt from unsorted lists of revisions.
+func (a *assessment) setSharedCommits(shared, different, probablyDifferent []engine.Rev) {
 	if len(different) > 0 {
 		a.divergedAt = slices.Min(different)
 	}
@@ -103,7 +103,7 @@ func (a *assessment) mayShare(rev engine.Rev) bool { return !a.hasDiverged() || 
 // hasTraceOfCommit reports whether the database is known to have had a commit of which neither an
 // intact record nor a version survives.
 func (g *gatherer) hasTraceOfCommit(rev engine.Rev, stamp engine.Stamp) bool {
-	if g.db.isCheckpoint(rev, stamp) {
+	if g.db.namesCommit(rev, stamp) {
 		// MANIFEST or MARK names the commit.
 		return true
 	}

@@ -11,7 +11,7 @@ import (
 // evidence is what the damaged database still knows about its own commits, by revision. A commit is
 // identified by its revision and its stamp (its time). The repair collects the evidence while it
 // reads the log and the tables, and then compares each snapshot with it to find out whether both
-// have the same history (repair_sources_ancestry.go).
+// have the same timeline (repair_sources_ancestry.go).
 type evidence struct {
 	// stamps come from intact records and from the versions in tables.
 	stamps map[engine.Rev]engine.Stamp
@@ -22,7 +22,7 @@ type evidence struct {
 	// neighbors has the intact records just before and just after the revision of each snapshot.
 	neighbors map[engine.Rev]neighborRecord
 
-	// ancestorStamps come from the snapshots that are known to have this database's history. A
+	// ancestorStamps come from the snapshots that are known to be on this database's timeline. A
 	// repair may have made up some of them, so they can show that a commit is shared, but not that
 	// it differs.
 	ancestorStamps map[engine.Rev]engine.Stamp

@@ -12,11 +12,11 @@ import (
 
 // A repair asks two questions about each snapshot:
 //
-//   - How much history does it share with the database? A commit that is also in the surviving files
-//     shows that both have the same history up to that revision. If that is its last commit, the
-//     snapshot is an ancestor of the database, as in git.
-//   - Is it authoritative? Then it counts as the complete contents of the database at its revision,
-//     so a key that it lacks did not exist then.
+//   - How many commits does it share with the database? A commit that is also in the surviving
+//     files shows that both have the same timeline up to that revision. If that is its last commit,
+//     the snapshot is an ancestor of the database, as in git.
+//   - Is it authoritative? Then it counts as the entire state of the database at its revision, so a
+//     key that it lacks did not exist then.
 //
 // The damage may have destroyed the only commit that could identify an ancestor. So a snapshot that
 // nothing contradicts is assumed to be authoritative in two cases:
@@ -25,8 +25,9 @@ import (
 //   - This database wrote its last commit, as it has in a replica, and MARK does not show the
 //     snapshot to be ahead. The replica must not have lost data in a repair of its own.
 //
-// A promoted replica with writes of its own fails the second test. So does a snapshot that ends in a
-// delete and has no log record of it, as a replica's backup without history can.
+// A replica that has become a primary and has writes of its own fails the second test. So does a
+// snapshot that ends in a delete and has no log record of it, as a replica's backup without history
+// can.
 //
 // A snapshot that is older than the kept history is never authoritative, because it may contain keys
 // that were deleted later. It can replace a damaged table only if the table's keys are readable.
@@ -51,8 +52,8 @@ type assessment struct {
 type role struct {
 	isAuthoritative bool
 
-	// isSuperseded means that the snapshot is not known to be an ancestor, and a complete ancestor
-	// is at least as new. Only its versions from shared commits are used.
+	// isSuperseded means that the snapshot is not known to be an ancestor, and an authoritative
+	// ancestor is at least as new. Only its versions from shared commits are used.
 	isSuperseded bool
 }
 
@@ -64,10 +65,12 @@ func (a *assessment) hasDiverged() bool              { return a.divergedAt != 0 
 // to be this database's.
 func (s *sourceSnapshot) isAncestor() bool { return s.sharedUpTo == s.rev() }
 
-// isCompleteAncestor reports whether the snapshot is an ancestor, and also has the complete
-// contents of the database at its revision. It is then authoritative, and no other snapshot can
+// isAuthoritativeAncestor reports whether the snapshot is an ancestor, and also has the entire
+// state of the database at its revision. It is then authoritative, and no other snapshot can
 // overrule that.
-func (s *sourceSnapshot) isCompleteAncestor() bool { return s.mayBeAuthoritative && s.isAncestor() }
+func (s *sourceSnapshot) isAuthoritativeAncestor() bool {
+	return s.mayBeAuthoritative && s.isAncestor()
+}
 
 // assess verifies a snapshot and fills in its assessment.
 func (g *gatherer) assess(s *sourceSnapshot) error {
@@ -113,15 +116,15 @@ func (g *gatherer) qualifiesAsAuthoritative(s *sourceSnapshot, isPlausible bool)
 func (g *gatherer) assignRoles() {
 	var newestAncestor engine.Rev
 	for _, s := range g.snapshots {
-		if s.isCompleteAncestor() {
+		if s.isAuthoritativeAncestor() {
 			s.isAuthoritative = true
 			g.log.addStamp(s.position())
 			newestAncestor = s.rev()
 		}
 	}
 
-	// To be assumed authoritative, a snapshot must fit in with the complete ancestors, and with any
-	// newer snapshot for which that is assumed.
+	// To be assumed authoritative, a snapshot must fit in with the authoritative ancestors, and
+	// with any newer snapshot for which that is assumed.
 	for _, s := range slices.Backward(g.snapshots) {
 		if s.isAncestor() {
 			continue
@@ -153,8 +156,8 @@ func (g *gatherer) isFromReplica(s *sourceSnapshot) bool {
 	return isSameCopy(s.lastOrigin(g.ctx), g.db.man.Ident.Copy)
 }
 
-// hasOwnLoss reports whether the source of a snapshot has lost data in a repair of its own. A key
-// that it lacks may then never have been deleted.
+// hasOwnLoss reports whether the copy from which a snapshot was saved has lost data in a repair of
+// its own. A key that it lacks may then never have been deleted.
 func (g *gatherer) hasOwnLoss(s *sourceSnapshot) bool {
 	return slices.ContainsFunc(unpack.SavedManifest(&s.Info).Gaps(), func(gap engine.Gap) bool {
 		isLoss := gap.Inexact && !gap.Unproven
@@ -176,9 +179,9 @@ func (g *gatherer) mayBeOurs(s *sourceSnapshot, v *table.Version) bool {
 	return fitsLog && !isByOtherCopy
 }
 
-// lastOrigin returns the number of the copy that wrote the last commit of the snapshot, or noOrigin
+// lastOrigin returns the ID of the copy that wrote the last commit of the snapshot, or noOrigin
 // if the snapshot has neither a version nor the record of that commit. The origin of an earlier
-// commit will not do, because a promoted replica may have deleted keys since.
+// commit will not do, because a replica that has become a primary may have deleted keys since.
 func (s *sourceSnapshot) lastOrigin(ctx context.Context) uint64 {
 	if s.cachedOrigin == nil {
 		origin := s.findLastOrigin(ctx)

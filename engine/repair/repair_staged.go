@@ -37,7 +37,7 @@ func (g *gatherer) adoptStaged() error {
 
 	err := g.tables.writeNewRun(func(add func(*table.Version) error) error {
 		return scan(g.ctx, staged, table.Query{}, func(v *table.Version) error {
-			// A version with the current copy number is newer than every forget.
+			// A version with the current copy ID is newer than every forget.
 			if v.Origin != g.db.man.Ident.Copy && erased.has(v) {
 				return nil
 			}
@@ -91,7 +91,7 @@ func (g *gatherer) isRedundantTombstone(tombstone *table.Version, all *view.Base
 // a history has supplied. See addUpdatedSyncMetadata.
 func (g *gatherer) isRedundantSyncMetadata(v *table.Version) bool {
 	family, _ := table.SplitKey(v.Key)
-	hasEveryDelete := func(h *savedHistory) bool { return v.Rev <= h.rev() && h.isComplete() }
+	hasEveryDelete := func(h *savedHistory) bool { return v.Rev <= h.rev() && h.suppliesAllVersions() }
 	return string(family) == history.SyncFamily && slices.ContainsFunc(g.histories, hasEveryDelete)
 }
 

@@ -26,7 +26,7 @@ import (
 //
 //	offset  size  field
 //	0       8     the revision
-//	8       8     the ID of the store
+//	8       8     the copy ID of the database that wrote this value
 //	16      8     the time of syncer's last commit
 const (
 	watermarkRevSize = 8
@@ -117,7 +117,7 @@ func (b *builder) writeSyncWatermark(rev engine.Rev) error {
 		return lost.Family == history.SyncFamily && lost.Key == history.NotedKey
 	})
 
-	// The ID and the time stay 0, so that syncer distrusts the metadata and looks at all keys.
+	// The copy ID and the time stay 0, so that syncer distrusts the metadata and looks at all keys.
 	value := make([]byte, watermarkSize)
 	binary.BigEndian.PutUint64(value, uint64(rev))
 
@@ -134,6 +134,7 @@ func (s *sourceSnapshot) syncWatermark() (engine.Rev, error) {
 	if !isSynced || len(watermark.Value) < watermarkRevSize {
 		return s.rev(), err
 	}
+	// NotedUpTo decodes the revision. It returns 0 for a watermark that a repair has written.
 	return view.NotedUpTo(watermark.Value), err
 }
 
@@ -157,7 +158,7 @@ func (r *refill) addUpdatedSyncMetadata(add func(*table.Version) error) error {
 
 		isSameWrite := ours.Rev == saved.Rev && ours.Stamp == saved.Stamp
 		wasUpdated := isSameWrite && !bytes.Equal(ours.Value, saved.Value)
-		if !wasUpdated || !s.isCompleteAncestor() {
+		if !wasUpdated || !s.isAuthoritativeAncestor() {
 			return nil
 		}
 		if saved.Rev == s.rev() {
