@@ -33,8 +33,8 @@ func (b Backup) String() string {
 	return fmt.Sprintf("%s (revision %d, %s)", b.Path, b.Rev, b.Stamp.Time().Local().Format(time.DateTime))
 }
 
-// Continues reports whether b could be a later state of the same copy as older. Stamps increase with revisions, unless
-// someone has put back an older copy of the directory.
+// Continues reports whether b has the copy ID of older, and could be the same or a later state.
+// Stamps increase with revisions, unless someone has put back an older copy of the directory.
 func (b *Backup) Continues(older Backup) bool {
 	isLater := b.Rev > older.Rev && b.Stamp > older.Stamp
 	isSame := b.Rev == older.Rev && b.Stamp == older.Stamp

@@ -32,7 +32,7 @@ const (
 
 	// For these reasons, restore asks the user to choose between file and other.
 	diverged         // an older copy of the directory was put back between them
-	separateSeries   // they come from different databases or copies
+	separateSeries   // they come from two databases, which may be copies
 	restoredCopy     // file comes from a restored copy, and other from its original
 	concurrentCopies // their databases were in use at the same time
 	inactiveCopy     // like concurrentCopies, but the database of other has stopped saving
@@ -51,8 +51,8 @@ func (p *problem) unreadableFile() (Backup, bool) {
 	return p.other, p.other.Err != nil
 }
 
-// checkDivergence returns a problem if the newest snapshot does not continue another snapshot of
-// the same copy. That happens when the user puts back an older copy of the directory. Either
+// checkDivergence returns a problem if the newest snapshot does not continue a snapshot with
+// the same copy ID. That happens when the user puts back an older copy of the directory. Either
 // snapshot could then be the right one.
 func (s Series) checkDivergence() *problem {
 	newest := s[0]
@@ -156,7 +156,7 @@ func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 }
 
 // checkRollback returns a problem if a server has restarted from an old dump, and has since counted
-// past the revision of an earlier snapshot. The files alone then look like one history, although
+// past the revision of an earlier snapshot. The files alone then show no break, although
 // only that snapshot has the lost writes.
 func (o *Request) checkRollback(d Database, own Series) *problem {
 	if !dbpath.IsURL(d.Path) || !d.hasLog() {

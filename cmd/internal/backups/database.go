@@ -144,7 +144,7 @@ func (d Database) identityAmong(saved []Backup) (Backup, bool) {
 }
 
 // isClone reports whether b comes from a clone of the database's virtual machine or file system.
-// Such a snapshot seems to come from this directory before a move, so only a different history
+// Such a snapshot seems to come from this directory before a move, so only a diverged state
 // gives it away.
 func (d Database) isClone(b *Backup) bool {
 	isElsewhere := b.hasLocation() && !d.isAtLocationOf(*b)
@@ -191,7 +191,7 @@ func (d Database) hasPathOf(b Backup) bool {
 	return own == other
 }
 
-// lostPredecessor returns the newest backup of another database that used to be at this path. That
+// lostPredecessor returns the newest backup from this path that has another database ID. That
 // happens when a database is lost, and the next write creates an empty one in its place. own is the
 // result of SeriesIn.
 func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
@@ -221,7 +221,9 @@ func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
 // An Origin says how a snapshot relates to a database.
 type Origin string
 
-// The origins, as snapshot ls prints them.
+// The origins, as snapshot ls prints them. OtherHistory is a snapshot in the series that the
+// database does not descend from. OtherCopy is outside the series, but has the same database ID.
+// OtherDatabase has another database ID.
 const (
 	ThisDatabase  Origin = "this database"
 	OtherHistory  Origin = "other history"
@@ -252,6 +254,8 @@ func (d Database) Origin(ctx context.Context, db DB, own Series, b *Backup) Orig
 	if errors.Is(err, backup.ErrOtherHistory) {
 		return OtherHistory
 	}
+
+	// If the log may have lost its last commits, b may merely have one of those.
 	isAheadOfLog := errors.Is(err, engine.ErrNotYet) && !db.EndUnknown()
 	if isAheadOfLog {
 		return OtherHistory

@@ -7,20 +7,25 @@
 //
 // # Terms
 //
-//   - A snapshot is a file with one state of a database, and with --history also the states before
-//     it. A Backup describes such a file.
+//   - A snapshot is a file with one state of a database. A Backup describes such a file.
 //   - A state has a revision, which counts the commits, and a stamp, which is the hybrid logical
 //     timestamp of its last commit.
-//   - A copy is a database with a copy ID of its own, such as a replica or the result of restore
-//     --to. All copies share the database ID. The field Backup.Source holds both IDs. It is
-//     unrelated to the type Source, which is a state to restore.
-//   - A snapshot records the Place of its database, which is the inode of the directory, and its
-//     Provenance: the Location (host and path), and the last restore. See series.go.
+//   - The history is the earlier states that a database stores, as does a snapshot with --history.
+//   - Two states have diverged if neither descends from the other. Messages, OtherHistory and
+//     backup.ErrOtherHistory call that "another history".
+//   - A database is one deployment, in a directory or on a server. It stays the same database when
+//     it is moved, or restored in place.
+//   - A copy is a database that was made from another by any means, and so has the same database ID.
+//     A replica or the result of a restore gets a new copy ID, but a copy made with cp does not.
+//     The field Backup.Source holds both IDs. It is unrelated to the type Source, which is a state
+//     to restore.
+//   - A clone is a copy on an image of the whole disk, so even its inode is the same. Only its host
+//     or path, and its later writes, differ.
+//   - A snapshot records the Place of its database, which identifies the directory on its disk, and
+//     its Provenance: the Location (host and path), and the last restore. See series.go.
 //   - An instance is one database directory at one host and path. A move or a restore leads to a
 //     new instance. Two instances are concurrent if they were in use at the same time, as in two
 //     containers with one host name.
-//   - A clone is the same directory on a duplicate of the whole disk. Only its host or path, and its
-//     history, differ.
 //   - A series is the successive backups of one database: usually, all that one cron job has saved.
 //   - A run is one execution of "snapshot save DIR". If nothing has changed, it saves nothing, and
 //     records its time in the last-run file (lastrun.go).
@@ -29,6 +34,8 @@
 //   - A snapshot is locked if it is encrypted, and the private key is not available.
 //   - A gap is a range of revisions of which a repair has lost something. A loss mark is the record
 //     of such a loss that outlasts the history. See engine.Gap and manifest.LossMark.
+//   - Sync is the command that merges the writes of two databases, both of which accept writes.
+//     Replication goes one way, to a replica that only follows.
 //
 // # Whose backup is it?
 //
@@ -53,7 +60,7 @@
 //	laptop with two host names      each name prunes its own                     the newest; asks unless this name saved last
 //	two hosts                       each prunes its own                          each its own
 //
-// Do not add to these rules. Different histories leave identical files: a rolling update looks like a staging copy, and a laptop
+// Do not add to these rules. Different events leave identical files: a rolling update looks like a staging copy, and a laptop
 // on its first trip looks like a clone. So a rule that spares one user a question restores the wrong data for another. Do not
 // remove a rule either, because nearly each one keeps some user's file or prevents a wrong restore. A user who knows that
 // the directory serves one deployment says so with --latest, which infers nothing.

@@ -66,14 +66,14 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 	earlier := slices.Clone(r.series)
 	if r.hasCurrentValues(ctx) {
 		if !r.DryRun {
-			r.current = r.series[0].Info
+			r.result = r.series[0].Info
 		}
 		r.notices.notef("nothing was written, because %s has the current values", r.series[0].Path)
 		return nil
 	}
-	diverged := r.checkHistory(ctx)
+	diverged := r.checkDescent(ctx)
 	if diverged != nil {
-		r.Keep = nil // a person has to decide which history counts
+		r.Keep = nil // a person has to decide which state counts
 	}
 	if r.DryRun {
 		r.notices.notef("dry run: nothing was written; would save the current values to %s, but not the damaged history", r.Dir)
@@ -83,8 +83,8 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 		return diverged
 	}
 
-	// The mark comes first, so that a crash never leaves a fallback snapshot that passes for a
-	// regular one.
+	// The line in the last-run file comes first, so that a crash never leaves a fallback snapshot
+	// that passes for a regular one.
 	path := r.freeName()
 	r.setFallback(path, true)
 	saved, current, err := r.saveNew(ctx, path)
@@ -92,14 +92,14 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 		r.setFallback(path, false)
 		return err
 	}
-	r.current = saved
+	r.result = saved
 	r.notices.warnf("saved the current values in %s, but not the damaged history", path)
 	noteEncryptionChange(&r.notices, current, earlier)
 
 	current.isFallback = true
 	r.series = slices.Insert(r.series, 0, current)
 	r.prune(path)
-	r.setFallback(path, true) // drops the marks of the pruned files
+	r.setFallback(path, true) // drops the lines of the pruned files
 	return diverged
 }
 
@@ -152,12 +152,12 @@ func fallbacksAmong(paths []string) map[string]bool {
 }
 
 // setFallback records whether the snapshot at path, which need not exist yet, is a fallback
-// snapshot. It also drops the marks of the files that are gone.
+// snapshot. It also drops the lines of the files that are gone.
 func (r *jobRun) setFallback(path string, isFallback bool) {
 	b := r.dir.withSystemPath(Backup{Info: backup.Info{Path: path}, Name: savedName(path)})
 	before := b.recordedRuns()
-	isMark := func(line string) bool { return strings.HasPrefix(line, fallbackPrefix) }
-	if !isFallback && !slices.ContainsFunc(before, isMark) {
+	isFallbackLine := func(line string) bool { return strings.HasPrefix(line, fallbackPrefix) }
+	if !isFallback && !slices.ContainsFunc(before, isFallbackLine) {
 		return
 	}
 	paths, err := backupPaths(ospath.Dir(b.Path))
@@ -169,7 +169,7 @@ func (r *jobRun) setFallback(path string, isFallback bool) {
 			}
 		}
 		delete(others, fallbackLine(path))
-		lines := slices.DeleteFunc(before, func(line string) bool { return isMark(line) && !others[line] })
+		lines := slices.DeleteFunc(before, func(line string) bool { return isFallbackLine(line) && !others[line] })
 		if isFallback {
 			lines = append(lines, fallbackLine(path))
 		}

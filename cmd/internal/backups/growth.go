@@ -36,9 +36,9 @@ func (r *jobRun) warnOfGrowth(all []Backup, saved Backup) {
 	_ = r.dir.withSystemPath(saved).recordWarning(time.Now()) // at worst, the warning is repeated
 }
 
-// leftBehind returns the snapshots of the database that no job prunes any more, the latest first,
-// and the number of their instances. Only instances that were in use one after another count,
-// because concurrent ones may just save rarely.
+// leftBehind returns the snapshots with the database ID of d that no job prunes any more, the latest
+// first, and the number of their instances. Only instances that were in use one after another
+// count, because concurrent ones may just save rarely.
 func (d Database) leftBehind(all []Backup) (left Series, instances int) {
 	own := d.SeriesIn(all)
 	guard := d.newPruneGuard(own)

@@ -26,7 +26,7 @@ import (
 //
 //	-> kvsh-snapshot-v1 SOURCE PLACE REVISION STAMP CREATED RECIPIENTS CRC
 //
-//	SOURCE      the IDs of the database and of its copy; see backup.Info
+//	SOURCE      the database ID and the copy ID; see backup.Info
 //	PLACE       the directory of the database; see manifest.Place
 //	REVISION    decimal
 //	STAMP       the hybrid timestamp of that revision, decimal

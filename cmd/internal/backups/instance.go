@@ -25,8 +25,12 @@ type instance struct {
 
 func (b *Backup) instance() instance {
 	dirID := b.Place
-	if dirID.Path != 0 {
-		// On this file system, the inode number may change with every mount, so leave it out.
+
+	// On FAT and network file systems, the inode number may change with every mount. Only there is
+	// Place.Path set, to a hash of the path below the mount point, and it replaces the inode.
+	// Location.Path, in contrast, is a hash of the whole path.
+	hasUnstableInode := dirID.Path != 0
+	if hasUnstableInode {
 		dirID = manifest.Place{Path: dirID.Path}
 	}
 	return instance{copyID: b.Source, dirID: dirID, location: b.Provenance.Location}
@@ -68,7 +72,7 @@ func areSeparateCopies(a, b usePeriod) bool {
 	case firstA.Source != firstB.Source:
 		return true
 	case firstA.instance().directory() == firstB.instance().directory():
-		// A laptop can alternate between two host names, but its states then form one history.
+		// A laptop can alternate between two host names, but its states then continue each other.
 		return a.contradicts(b) || b.contradicts(a)
 	}
 
@@ -238,12 +242,12 @@ func (t timeline) looksLikeTestCopy(b, original *Backup) bool {
 }
 
 // mayBeRolledBack reports whether the disk may have been reset to an older image after it saved b,
-// and have come back under the host name and path of current. That looks like a clone, but b may
-// have the only copy of the lost writes.
-func (t timeline) mayBeRolledBack(b, current *Backup) bool {
-	looksLikeClone := sameDirectory(current, b) && t.areConcurrent(b.instance(), current.instance())
-	stoppedBeforeCurrent := t.periodOf(b).end.Before(t.periodOf(current).start)
-	return looksLikeClone && stoppedBeforeCurrent
+// and have come back under the host name and path of later. That looks like a clone, but b may
+// be the only file with the lost writes.
+func (t timeline) mayBeRolledBack(b, later *Backup) bool {
+	looksLikeClone := sameDirectory(later, b) && t.areConcurrent(b.instance(), later.instance())
+	stoppedEarlier := t.periodOf(b).end.Before(t.periodOf(later).start)
+	return looksLikeClone && stoppedEarlier
 }
 
 // separateInstances returns the instances that are known to hold another database than d, whose

@@ -13,13 +13,14 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// While a snapshot is being saved, it is NAME.XXXXXXXX.tmp, and NAME.XXXXXXXX.lock.tmp is locked.
+// While a snapshot is being saved, it is NAME.XXXXXXXX.tmp, and the process holds a file lock on
+// NAME.XXXXXXXX.lock.tmp.
 const (
 	temporarySuffix = ".tmp"
 	lockSuffix      = ".lock" + temporarySuffix
 )
 
-// removeLeftovers removes the files that killed saves have left. The directory must be locked.
+// removeLeftovers removes the files that killed saves have left. Call it only under lockBackups.
 func (r *jobRun) removeLeftovers() {
 	paths, err := findLeftovers(r.dir.SystemPath("."), r.database.Name)
 	for _, path := range paths {
@@ -116,7 +117,8 @@ func isFileUpTo(path string, size int64) bool {
 	return err == nil && info.Mode().IsRegular() && info.Size() <= size
 }
 
-// IsLocked reports whether a file exists, and may be locked by a process.
+// IsLocked reports whether a file exists, and a process may hold a file lock on it. It has
+// nothing to do with ErrLocked, which is about encryption.
 func IsLocked(path string) bool {
 	f, err := vfs.OS.Open(path)
 	if err != nil {

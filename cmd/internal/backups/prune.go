@@ -135,6 +135,8 @@ func (d Database) recentlyLostStateOf(b Backup) bool {
 	// A repair records the lost revisions twice. A later restore or repair may drop the gap along
 	// with the history, but it keeps the loss mark.
 	isInGap := slices.ContainsFunc(d.gaps, func(gap engine.Gap) bool {
+		// An Inexact gap may lack changes to the data. Any other gap lacks only the details of its
+		// commits: when, by whom and why they were made.
 		return gap.Inexact && gap.Has(b.Rev)
 	})
 	isMarked := slices.ContainsFunc(d.lossMarks, func(mark manifest.LossMark) bool {

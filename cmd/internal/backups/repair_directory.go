@@ -54,15 +54,15 @@ type directoryScan struct {
 // addIfNeeded gives b to the repair, unless it is not worth unpacking or decrypting.
 func (s *directoryScan) addIfNeeded(ctx context.Context, b Backup) error {
 	switch {
-	case b.Encoding == Compressed && s.isOfOtherDatabase(b):
+	case b.Encoding == Compressed && s.hasOtherDatabaseID(b):
 		return nil
-	case strings.HasSuffix(b.Path, gzipSuffix) && s.isRedundant(b):
+	case strings.HasSuffix(b.Path, gzipSuffix) && s.canSkipDecompressing(b):
 		return nil // Unpacking every compressed snapshot could fill the disk.
 	case errors.Is(b.Err, os.ErrPermission):
 		return unreadable(b, b.Err)
-	case b.Encoding == Encrypted && s.isOfOtherDatabase(b):
+	case b.Encoding == Encrypted && s.hasOtherDatabaseID(b):
 		return nil
-	case b.Encoding == Encrypted && s.isSuperseded(b):
+	case b.Encoding == Encrypted && s.canSkipDecrypting(b):
 		if HasHistory(b.Info) && s.sources.Undecrypted == "" {
 			s.sources.Undecrypted = b.Path
 		}
@@ -124,14 +124,14 @@ func (s *directoryScan) warnOfNewerDamaged(all []Backup) {
 	}
 }
 
-func (s *directoryScan) isOfOtherDatabase(b Backup) bool {
+func (s *directoryScan) hasOtherDatabaseID(b Backup) bool {
 	id := s.database.DatabaseID()
 	areIDsKnown := id != "" && b.Err == nil
 	return areIDsKnown && b.DatabaseID() != id
 }
 
-// isRedundant reports whether an added snapshot makes it unnecessary to decompress b.
-func (s *directoryScan) isRedundant(b Backup) bool {
+// canSkipDecompressing reports whether an added snapshot makes it unnecessary to decompress b.
+func (s *directoryScan) canSkipDecompressing(b Backup) bool {
 	return slices.ContainsFunc(s.added, func(newer Backup) bool { return newer.makesRedundant(b) && s.isIntact(newer) })
 }
 
@@ -158,8 +158,8 @@ func cachedVerifier(ctx context.Context, keys *Keys) func(Backup) bool {
 	}
 }
 
-// isSuperseded reports whether an added snapshot makes it unnecessary to decrypt b.
-func (s *directoryScan) isSuperseded(b Backup) bool {
+// canSkipDecrypting reports whether an added snapshot makes it unnecessary to decrypt b.
+func (s *directoryScan) canSkipDecrypting(b Backup) bool {
 	return slices.ContainsFunc(s.added, func(newer Backup) bool { return s.database.makesEncryptedRedundant(newer, b) })
 }
 
@@ -171,7 +171,7 @@ func (d Database) makesEncryptedRedundant(newer, encrypted Backup) bool {
 	case encrypted.Err != nil:
 		return !encrypted.MayBeNewerThan(newer)
 	case canDecrypt && newer.Encoding != Encrypted:
-		// A plain snapshot has not been verified yet, so the repair may need a fallback.
+		// A plain snapshot has not been verified yet, so the repair may need a second source.
 		return false
 	case canDecrypt && d.hasBetterHistory(encrypted, newer):
 		return false

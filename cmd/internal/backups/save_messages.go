@@ -119,13 +119,13 @@ func (r *jobRun) warnOfRestore(earlier Series) {
 	}
 }
 
-// rollbackWarning is about a snapshot with another history than a later state of the same
+// rollbackWarning is about a snapshot that has diverged from a later state of the same
 // directory.
 const rollbackWarning = "%s has changes that %s lacks: " +
 	"either the database was replaced with an older copy, or one of the two is a clone"
 
-// warnOfRollback warns if the previous snapshot of the directory has another history. At the first
-// save from a host or path, a rollback looks the same as a new clone, so checkHistory does not see
+// warnOfRollback warns if the previous snapshot has diverged from its directory. At the first
+// save from a host or path, a rollback looks the same as a new clone, so checkDescent does not see
 // that snapshot.
 func (r *jobRun) warnOfRollback(before inventory) {
 	d := r.database

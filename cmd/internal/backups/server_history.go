@@ -168,7 +168,8 @@ func (s *Server) manifestOf(bounds transfer.Outline, rev engine.Rev) *manifest.M
 		man.MarkTrimmed()
 	}
 
-	// The server may have removed expired keys that the states in this history still had.
+	// The server may have removed expired keys that the states in this history still had. SetPurged
+	// records that the states up to rev may lack the values that had expired by bounds.Expired.
 	if bounds.Expired.After(bounds.Stamp.Time()) {
 		man.SetPurged(rev, bounds.Expired)
 	}

@@ -27,6 +27,9 @@ import (
 // database continues the series of the snapshot, and has its settings. Only a new database also gets its sync metadata, its
 // revisions and its dates: where all keys had been deleted, the restored keys count as new writes, so that they win over those deletes.
 //
+// The sync metadata is the version of each key's last write, from which the command sync tells
+// which of two databases has the newer value, or that their writes conflict.
+//
 // With withHistory, the database gets every state in the snapshot, or the error is a transfer.ErrPartialHistory.
 func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string, withHistory bool) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
@@ -151,6 +154,7 @@ func (r *serverRestore) addPendingSyncMetadata(ctx context.Context, withTombston
 
 // refill restores into a database whose keys were all deleted.
 func (r *serverRestore) refill(ctx context.Context) error {
+	// The new commits get later stamps than the snapshot, even if the clock is behind.
 	return r.server.Refill(engine.WithStampAfter(ctx, r.info.Stamp), func(put putEntry) error {
 		if err := r.copyKeys(ctx, liveUserKeysAnd(), put); err != nil {
 			return err

@@ -20,11 +20,22 @@ import (
 
 // A DB is an open database that can be backed up: a *local.DB, which documents the methods, or a *Server.
 type DB interface {
+	// Source returns the database ID and the copy ID, in the form of Backup.Source.
 	Source() string
+
+	// EndUnknown reports whether the file that records where the log ends is missing or damaged.
+	// The log may then have lost its last commits unnoticed. That lasts until the next write, and
+	// is unrelated to the gaps that a repair records.
 	EndUnknown() bool
+
 	Newest(ctx context.Context) (engine.Rev, engine.Stamp, error)
 	RevAt(ctx context.Context, t time.Time) (engine.Rev, error)
+
+	// Follows returns nil if the database descends from the state with this revision and stamp,
+	// and backup.ErrOtherHistory if the two have diverged. If it cannot tell, it returns
+	// engine.ErrHistoryGone for a revision that is too old, or engine.ErrNotYet for one too new.
 	Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error
+
 	Snapshot(ctx context.Context, path string) (backup.Info, error)
 	WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error)
 	WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error)
