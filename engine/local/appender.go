@@ -16,21 +16,21 @@ import (
 type fileAppender struct {
 	fsys        vfs.FS
 	dir         string
-	sync        bool
+	fsync       bool
 	segmentSize int64
 	end         log.Position
 }
 
 // openFileAppender returns the function that opens a log on fsys.
-func openFileAppender(fsys vfs.FS) func(dir string, sync bool, segmentSize int64) (log.Appender, error) {
-	return func(dir string, sync bool, segmentSize int64) (log.Appender, error) {
+func openFileAppender(fsys vfs.FS) func(dir string, fsync bool, segmentSize int64) (log.Appender, error) {
+	return func(dir string, fsync bool, segmentSize int64) (log.Appender, error) {
 		firsts, _, err := log.ListSegments(fsys, dir)
 		if err != nil {
 			return nil, err
 		}
 		last := view.AfterRev(firsts[len(firsts)-1] - 1)
 		end, err := log.Scan(log.SegmentsIn(fsys, dir), firsts, last, nil, func(*log.Record, log.Position) error { return nil })
-		return &fileAppender{fsys, dir, sync, segmentSize, end}, err
+		return &fileAppender{fsys, dir, fsync, segmentSize, end}, err
 	}
 }
 
@@ -65,7 +65,7 @@ func (a *fileAppender) write(at log.Position, b []byte) error {
 		return err
 	}
 	_, err = f.WriteAt(b, at.Offset)
-	if err == nil && a.sync {
+	if err == nil && a.fsync {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())

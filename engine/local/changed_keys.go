@@ -32,8 +32,9 @@ type readPoint struct {
 // windowBetween returns the window of the versions that were written or expired between two states.
 func windowBetween(a, b readPoint) view.Window {
 	return view.Window{
-		After:   min(a.rev, b.rev),
-		UpTo:    max(a.rev, b.rev),
+		After: min(a.rev, b.rev),
+		UpTo:  max(a.rev, b.rev),
+		// The window has the versions that expire after the time Alive and by the time Expired.
 		Alive:   min(a.unixMilli, b.unixMilli),
 		Expired: max(a.unixMilli, b.unixMilli),
 	}

@@ -17,50 +17,50 @@ import (
 
 // This file makes commits durable after they have returned. The setting fsync says when:
 //
-//	always    each commit syncs its own record, so nothing is deferred
-//	interval  a timer syncs the log a second later, or Close does if it comes first
-//	never     the log is synced only by maintenance, such as a flush, and if a setting changes
+//	always    each commit fsyncs its own record, so nothing is deferred
+//	interval  a timer fsyncs the log a second later, or Close does if it comes first
+//	never     the log is fsynced only by maintenance, such as a flush, and if a setting changes
 //
 // The log consists of files called segments. The file MARK says where the log ends (mark.Pos) and
 // up to which revision it is on the disk (mark.Durable). DB.writer holds the open log and a copy of
 // MARK. It is guarded by DB.commitMu, and the write lock keeps other processes out of the files.
 
-// syncInterval is how long a commit stays unsynced if the setting fsync is "interval".
-const syncInterval = time.Second
+// fsyncInterval is how long a commit waits for its fsync if the setting fsync is "interval".
+const fsyncInterval = time.Second
 
-// A syncStatus is the part of a writer that tracks what remains to be synced.
-type syncStatus struct {
-	// syncsEachCommit means that appending to the log also syncs it.
-	syncsEachCommit bool
+// An fsyncStatus is the part of a writer that tracks what remains to be fsynced.
+type fsyncStatus struct {
+	// fsyncsEachCommit means that appending to the log also fsyncs it.
+	fsyncsEachCommit bool
 
-	// hasDeferredSync means that this DB has made commits that are not synced yet.
-	hasDeferredSync bool
+	// hasDeferredFsync means that this DB has made commits that are not fsynced yet.
+	hasDeferredFsync bool
 
-	// mustCopySegments means that the log already had unsynced records when it was opened. An
+	// mustCopySegments means that the log already had non-durable records when it was opened. An
 	// earlier fsync may have failed on them, and Linux reports such a failure only once. So another
 	// fsync would prove nothing, and recovery.MakeDurable has to write the segments to new files.
 	mustCopySegments bool
 
-	// syncTimer calls syncFunc, which is DB.onSyncTimer. It is nil unless a sync is scheduled.
-	syncTimer *time.Timer
-	syncFunc  func()
+	// fsyncTimer calls fsyncFunc, which is DB.onFsyncTimer. It is nil unless an fsync is scheduled.
+	fsyncTimer *time.Timer
+	fsyncFunc  func()
 
-	// syncErrorReported means that the user knows that the scheduled sync keeps failing.
-	syncErrorReported bool
+	// fsyncErrorReported means that the user knows that the scheduled fsync keeps failing.
+	fsyncErrorReported bool
 }
 
-// initSyncStatus decides how to sync a log that is about to be opened. The caller holds the write
+// initFsyncStatus decides how to fsync a log that is about to be opened. The caller holds the write
 // lock.
-func (db *DB) initSyncStatus() error {
+func (db *DB) initFsyncStatus() error {
 	w := &db.writer
 
 	// A replica ignores the setting, because it tells its sender that each commit is durable.
-	w.syncsEachCommit = w.fsyncSetting() == setting.Always || isReplica(w.man)
+	w.fsyncsEachCommit = w.fsyncSetting() == setting.Always || isReplica(w.man)
 	w.mustCopySegments = durableRev(&w.mark, w.man) < w.mark.Pos.Rev
 
 	// After its own fsync, the next commit would declare the earlier records durable too.
-	if w.mustCopySegments && w.syncsEachCommit {
-		return db.syncLog()
+	if w.mustCopySegments && w.fsyncsEachCommit {
+		return db.fsyncLog()
 	}
 	return nil
 }
@@ -72,41 +72,43 @@ func durableRev(mark *log.Mark, man *manifest.Manifest) engine.Rev {
 	return max(mark.Durable, man.Flushed.Rev)
 }
 
-// deferSync records that a commit was not synced, and starts the timer if the setting asks for it.
-func (w *writer) deferSync() {
-	w.hasDeferredSync = true
-	if w.syncTimer == nil && w.fsyncSetting() == setting.Interval {
-		w.syncTimer = time.AfterFunc(syncInterval, w.syncFunc)
+// deferFsync records that a commit was not fsynced, and starts the timer if the setting asks for
+// it.
+func (w *writer) deferFsync() {
+	w.hasDeferredFsync = true
+	if w.fsyncTimer == nil && w.fsyncSetting() == setting.Interval {
+		w.fsyncTimer = time.AfterFunc(fsyncInterval, w.fsyncFunc)
 	}
 }
 
-// onSyncTimer runs the deferred sync, and schedules another attempt if that fails. It warns of the
-// first failure only, and not at all if another process merely holds the write lock for too long.
-func (db *DB) onSyncTimer() {
+// onFsyncTimer runs the deferred fsync, and schedules another attempt if that fails. It warns of
+// the first failure only, and not at all if another process merely holds the write lock for too
+// long.
+func (db *DB) onFsyncTimer() {
 	done, err := db.beginCall(context.Background())
 	if err != nil {
-		// The DB is closed, and Close does the sync.
+		// The DB is closed, and Close does the fsync.
 		return
 	}
 	defer done()
 
-	err = db.runDeferredSync()
+	err = db.runDeferredFsync()
 	if err == nil {
 		return
 	}
 
 	db.commitMu.Lock()
 	defer db.commitMu.Unlock()
-	if !errors.Is(err, engine.ErrBusy) && !db.writer.syncErrorReported {
-		db.writer.syncErrorReported = true
+	if !errors.Is(err, engine.ErrBusy) && !db.writer.fsyncErrorReported {
+		db.writer.fsyncErrorReported = true
 		db.opts.warn(fmt.Sprintf("sync the log: %v", err))
 	}
-	db.writer.syncTimer.Reset(syncInterval)
+	db.writer.fsyncTimer.Reset(fsyncInterval)
 }
 
-// runDeferredSync takes the locks, and syncs the commits that are not on the disk yet.
-func (db *DB) runDeferredSync() error {
-	err := db.withWriteLock(context.Background(), db.syncDeferredCommits)
+// runDeferredFsync takes the locks, and fsyncs the commits that are not on the disk yet.
+func (db *DB) runDeferredFsync() error {
+	err := db.withWriteLock(context.Background(), db.fsyncDeferredCommits)
 	if errors.Is(err, engine.ErrReplaced) {
 		// The directory was renamed or removed, which fsync_replaced.go deals with.
 		return db.finishAfterReplacement(err)
@@ -114,35 +116,36 @@ func (db *DB) runDeferredSync() error {
 	return err
 }
 
-// syncDeferredCommits is the part of runDeferredSync that runs under the write lock. It records the
-// sync in MARK. After that, the next commit has to start a new timer.
-func (db *DB) syncDeferredCommits() error {
+// fsyncDeferredCommits is the part of runDeferredFsync that runs under the write lock. It records
+// the fsync in MARK. After that, the next commit has to start a new timer.
+func (db *DB) fsyncDeferredCommits() error {
 	w := &db.writer
-	if w.hasDeferredSync {
-		if err := db.syncLog(); err != nil {
+	if w.hasDeferredFsync {
+		if err := db.fsyncLog(); err != nil {
 			return err
 		}
 		if err := log.WriteMark(db.dir, &w.markFile, &w.mark); err != nil {
 			return err
 		}
 	}
-	w.syncTimer, w.syncErrorReported = nil, false
+	w.fsyncTimer, w.fsyncErrorReported = nil, false
 	return nil
 }
 
-// ensureLogSynced syncs the log, unless every commit does that. It must run before MANIFEST says up
-// to which revision the log is flushed. Otherwise a power failure could leave a log that ends
+// ensureLogDurable fsyncs the log, unless every commit does that. It must run before MANIFEST says
+// up to which revision the log is flushed. Otherwise a power failure could leave a log that ends
 // before that revision, which looks like damage.
-func (db *DB) ensureLogSynced() error {
-	if db.writer.syncsEachCommit {
+func (db *DB) ensureLogDurable() error {
+	if db.writer.fsyncsEachCommit {
 		return nil
 	}
-	return db.syncLog()
+	return db.fsyncLog()
 }
 
-// syncLog makes all records of the log durable, even if other processes wrote them. The caller
-// holds the write lock, and writes the updated db.writer.mark to MARK.
-func (db *DB) syncLog() error {
+// fsyncLog makes all records of the log durable, even if other processes wrote them. It updates
+// db.writer.mark, but not the file MARK. The caller holds commitMu. If mustCopySegments is set, it
+// holds the write lock too, because the segments are then replaced.
+func (db *DB) fsyncLog() error {
 	w := &db.writer
 	var err error
 	if w.mustCopySegments {
@@ -153,12 +156,13 @@ func (db *DB) syncLog() error {
 		err = fsyncSegments(db.dir)
 	}
 	if err != nil {
-		// The next write opens the log again, finds the unsynced records, and sets mustCopySegments.
+		// The next write opens the log again, finds the non-durable records, and sets
+		// mustCopySegments.
 		w.closeLog()
 		return err
 	}
 
-	w.hasDeferredSync, w.mustCopySegments = false, false
+	w.hasDeferredFsync, w.mustCopySegments = false, false
 	w.mark.Durable, w.mark.SyncedAt = w.mark.Pos.Rev, db.opts.now().UnixMilli()
 	return nil
 }

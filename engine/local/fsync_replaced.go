@@ -16,24 +16,24 @@ import (
 // still become durable. They are in the old directory, which DB.dir follows to its new name. On
 // some systems it cannot, and leads to whatever is at DB.path now. So there are three cases:
 //
-//	the old directory can be reached                     sync its log
-//	it was removed                                       nothing is left to sync
-//	it is out of reach, but the new one has the commits  nothing is left to sync (hasSuccessor)
+//	the old directory can be reached                     fsync its log
+//	it was removed                                       nothing is left to fsync
+//	it is out of reach, but the new one has the commits  nothing is left to fsync (hasSuccessor)
 
-// finishAfterReplacement is runDeferredSync for a database that is no longer at its path.
+// finishAfterReplacement is runDeferredFsync for a database that is no longer at its path.
 // errReplaced is the error that has revealed that. The caller holds no lock.
 func (db *DB) finishAfterReplacement(errReplaced error) error {
 	db.commitMu.Lock()
 	defer db.commitMu.Unlock()
-	if err := db.syncOldDirectory(errReplaced); err != nil && !db.isDueToRemoval(err) {
+	if err := db.fsyncOldDirectory(errReplaced); err != nil && !db.isDueToRemoval(err) {
 		return err
 	}
-	db.writer.syncTimer = nil
+	db.writer.fsyncTimer = nil
 	return nil
 }
 
-// syncOldDirectory makes the log in the old directory durable. The caller holds commitMu.
-func (db *DB) syncOldDirectory(errReplaced error) error {
+// fsyncOldDirectory makes the log in the old directory durable. The caller holds commitMu.
+func (db *DB) fsyncOldDirectory(errReplaced error) error {
 	info, err := db.dir.Stat(".")
 	isOutOfReach := err == nil && !vfs.SameFile(info, db.dirInfo)
 	if isOutOfReach && db.hasSuccessor() {
@@ -44,10 +44,10 @@ func (db *DB) syncOldDirectory(errReplaced error) error {
 		return db.copyOldSegments(errReplaced)
 	}
 	// A plain fsync changes no file, so it needs no write lock.
-	return db.syncLog()
+	return db.fsyncLog()
 }
 
-// copyOldSegments makes the log durable by replacing its segments with synced copies. It returns
+// copyOldSegments makes the log durable by replacing its segments with fsynced copies. It returns
 // errReplaced if db.dir no longer holds this database.
 func (db *DB) copyOldSegments(errReplaced error) error {
 	// A record that another process appended during the copy would be lost, so take the write lock.
@@ -74,7 +74,7 @@ func (db *DB) copyOldSegments(errReplaced error) error {
 	return recovery.MakeDurable(db.dir, durableRev(&found.Mark, found.Man), found.End)
 }
 
-// isDueToRemoval reports whether an error of syncOldDirectory only means that the old database was
+// isDueToRemoval reports whether an error of fsyncOldDirectory only means that the old database was
 // removed. While Forget is still removing it, it looks damaged.
 func (db *DB) isDueToRemoval(err error) bool {
 	if errors.Is(err, fs.ErrNotExist) {
@@ -84,13 +84,14 @@ func (db *DB) isDueToRemoval(err error) bool {
 }
 
 // hasSuccessor reports whether db.path holds a database that forget, repair or restore has put in
-// the place of this one after its last commit. The new database was synced before it got its name,
-// so no commit is left to sync.
+// the place of this one after its last commit. The new database was fsynced before it got its name,
+// so no commit is left to fsync.
 func (db *DB) hasSuccessor() bool {
 	man, err := manifest.Read(vfs.At(db.opts.FS, db.path))
 	if err != nil {
 		return false
 	}
+	// A replacement gets another copy ID, but keeps the backup name (see DB.Source).
 	isReplacement := !man.Ident.Is(&db.identity) && man.Ident.Source() == db.identity.Source()
 	hasAllCommits := man.Flushed.Rev >= db.writer.mark.Pos.Rev
 	return isReplacement && hasAllCommits

@@ -21,7 +21,7 @@ func TestCloseCopiesSegmentsOfRenamedDatabase(t *testing.T) {
 		fixture.MustUpdate(t, db, set(0, 1, size))
 		db.commitMu.Lock()
 		defer db.commitMu.Unlock()
-		if db.writer.syncTimer == nil || !db.writer.syncTimer.Stop() {
+		if db.writer.fsyncTimer == nil || !db.writer.fsyncTimer.Stop() {
 			t.Skip("the timer has already synced the log")
 		}
 		return db

@@ -26,7 +26,7 @@ func (db *DB) startIdleTimer() {
 }
 
 // releaseIfStale closes the files of the last state if MANIFEST has changed, or if the database is
-// gone. Transactions that are running keep their files. The next read loads the state again.
+// gone. Transactions that are running keep their files. The next read opens the files again.
 func (db *DB) releaseIfStale() {
 	db.mu.Lock()
 	defer db.mu.Unlock()

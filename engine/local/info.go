@@ -20,7 +20,7 @@ import (
 // is damaged, the fields that come from it are zero.
 type Info struct {
 	Database    string     // id in hex, the same in all copies
-	Source      string     // the name that all backups of this copy share, see DB.Source; only its end if just MARK tells it
+	Source      string     // the backup name, see DB.Source; without MANIFEST, only the suffix that MARK provides
 	Created     time.Time  // when this copy was created
 	Rev         engine.Rev // the newest acknowledged revision
 	Time        time.Time  // of Rev; zero if nothing was ever committed
@@ -32,9 +32,10 @@ type Info struct {
 	TableBytes  int64      // size of tables/, a part of Bytes; the rest is the log and old values
 }
 
-// Source returns the name of this copy of the database, which is stored in its backups. A restore
-// that replaces the database keeps the name. A restore to another place creates a new one. The name
-// is empty if the database does not exist yet.
+// Source returns the backup name of this copy of the database: the name that is stored in its
+// backups, and tells them from the backups of other copies. A restore that replaces the database
+// keeps the name. A restore to another place creates a new one. The name is empty if the database
+// does not exist yet.
 func (db *DB) Source() string {
 	db = db.active()
 	if !db.exists.Load() {
@@ -43,8 +44,8 @@ func (db *DB) Source() string {
 	return db.identity.Source()
 }
 
-// Place returns where the database is, as its backups say it. Copies of the directory have the same Source and another
-// Place.
+// Place returns where the database is, as its backups say it. Copies of the directory have the same
+// backup name and another Place.
 func (db *DB) Place() (manifest.Place, error) {
 	db = db.active()
 	if !db.exists.Load() || db.isSnapshot() {

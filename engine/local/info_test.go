@@ -117,8 +117,8 @@ func TestSettings(t *testing.T) {
 				}
 			}
 		}
-		if want := db.writer.man.Setting(setting.Fsync, setting.Always) == setting.Always; db.writer.syncsEachCommit != want {
-			t.Errorf("after SetSetting(%q, %q) the log syncs: %v, want %v", c.name, c.value, db.writer.syncsEachCommit, want)
+		if want := db.writer.man.Setting(setting.Fsync, setting.Always) == setting.Always; db.writer.fsyncsEachCommit != want {
+			t.Errorf("after SetSetting(%q, %q) the log syncs: %v, want %v", c.name, c.value, db.writer.fsyncsEachCommit, want)
 		}
 	}
 	if rep, err := repair.Check(t.Context(), nil, dir, true); err != nil || rep.Verdict != repair.VerdictClean {

@@ -93,6 +93,7 @@ func (j *join) advanceTo(ikey []byte) error {
 // seek replaces the scan with a new one that stands at the first key from ikey on.
 func (j *join) seek(ikey []byte) (err error) {
 	j.close()
+	// With Ended, the scan also yields deletes and expired values.
 	j.source, err = j.core.openSource(&table.Query{Lo: bytes.Clone(ikey), Ended: j.includesDead, Skip: &j.skip})
 	if err != nil {
 		return err

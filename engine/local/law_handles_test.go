@@ -115,8 +115,8 @@ func (h *handlesRun) kill() {
 		}
 		return err
 	}()
-	if db.writer.syncTimer != nil {
-		db.writer.syncTimer.Stop()
+	if db.writer.fsyncTimer != nil {
+		db.writer.fsyncTimer.Stop()
 	}
 	call := "the end"
 	if fsys.Dead.Load() {

@@ -28,7 +28,7 @@ func TestLawFailedSync(t *testing.T) {
 		want := fixture.State{fixture.UserKey("a"): {Value: "1"}, fixture.UserKey("b"): {Value: "2"}}
 		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("a"): {Value: "1"}})
 		fsys.FailSync = func(string) bool { return true }
-		if err := db.withWriteLock(t.Context(), db.syncDeferredCommits); err == nil {
+		if err := db.withWriteLock(t.Context(), db.fsyncDeferredCommits); err == nil {
 			t.Fatal("a sync that fails returns no error")
 		}
 		fsys.FailSync = nil
@@ -37,7 +37,7 @@ func TestLawFailedSync(t *testing.T) {
 			defer db.Close()
 		}
 		fixture.MustUpdate(t, db, map[string]*fixture.Cell{fixture.UserKey("b"): {Value: "2"}})
-		if err := db.withWriteLock(t.Context(), db.syncDeferredCommits); err != nil {
+		if err := db.withWriteLock(t.Context(), db.fsyncDeferredCommits); err != nil {
 			t.Fatal(err)
 		}
 		h := fsys.History()

@@ -36,7 +36,7 @@ func TestLockStaysWithTheGroup(t *testing.T) {
 		done <- err
 	}()
 	<-begun
-	go func() { done <- db.withWriteLock(ctx, db.syncDeferredCommits) }()
+	go func() { done <- db.withWriteLock(ctx, db.fsyncDeferredCommits) }()
 	for db.waiting.Load() < 1 {
 		time.Sleep(time.Millisecond)
 	}
@@ -127,17 +127,17 @@ func TestSyncDueWhileLocked(t *testing.T) {
 	if err := errors.Join(fixture.Set(ctx, db, "a"), db.SetSetting(ctx, setting.Fsync, setting.Interval), fixture.Set(ctx, db, "b")); err != nil {
 		t.Fatal(err)
 	}
-	db.writer.syncTimer.Stop()
+	db.writer.fsyncTimer.Stop()
 	unlock, err := manifest.LockWriters(ctx, vfs.At(vfs.OS, dir), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	db.onSyncTimer()
+	db.onFsyncTimer()
 	unlock()
-	if db.writer.syncTimer == nil || !db.writer.syncTimer.Stop() {
+	if db.writer.fsyncTimer == nil || !db.writer.fsyncTimer.Stop() {
 		t.Error("the sync is not tried again")
 	}
-	if db.onSyncTimer(); db.writer.hasDeferredSync {
+	if db.onFsyncTimer(); db.writer.hasDeferredFsync {
 		t.Error("the log is not synced")
 	}
 }

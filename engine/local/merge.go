@@ -118,7 +118,7 @@ func (m *merger) step(ctx context.Context) (cost int64, err error) {
 // afterAllKeys is greater than every internal key, because the names of families are ASCII.
 const afterAllKeys = "\xff"
 
-// write writes the versions of a step to a table, and commits the step.
+// write writes the versions of a step to a table, and records the step.
 func (m *merger) write(ctx context.Context, src table.Source, step manifest.MergeStep) error {
 	w, err := m.db.writeTable(ctx, src)
 	if err != nil {
@@ -126,11 +126,11 @@ func (m *merger) write(ctx context.Context, src table.Source, step manifest.Merg
 	}
 	defer w.Close()
 	step.Tables = w.Tables
-	return m.commit(ctx, step, w.Rename)
+	return m.recordStep(ctx, step, w.Rename)
 }
 
-// commit records a step in MANIFEST. publish gives the new tables their names.
-func (m *merger) commit(ctx context.Context, step manifest.MergeStep, publish func() error) error {
+// recordStep records a step in MANIFEST. renameTables gives the new tables their names.
+func (m *merger) recordStep(ctx context.Context, step manifest.MergeStep, renameTables func() error) error {
 	return m.db.changeManifest(ctx, func(next *manifest.Manifest) error {
 		deadRange := next.DeadRange()
 		if err := next.AdvanceMerge(m.base.Man, m.merge, step); err != nil {
@@ -138,9 +138,10 @@ func (m *merger) commit(ctx context.Context, step manifest.MergeStep, publish fu
 		}
 		next.SetDeadRange(deadRange) // a merge keeps what readers find
 		if m.isSweep {
+			// Record the day of this sweep, and restart the count of trimmed bytes; see nextSweep.
 			next.UpdateUpkeep(func(status *manifest.Upkeep) { status.SweptAt, status.Trimmed = next.Passed().Seen, 0 })
 		}
-		return publish()
+		return renameTables()
 	})
 }
 
@@ -159,7 +160,7 @@ func (m *merger) reuseTables(ctx context.Context, lazy *view.LazyTable) error {
 		}
 		lazy = next.reusable
 	}
-	return m.commit(ctx, step, func() error { return nil })
+	return m.recordStep(ctx, step, func() error { return nil })
 }
 
 // isReusable reports whether the merge would write the versions of a table again as they are. Small tables are never
@@ -261,7 +262,9 @@ func (m *merger) planStep(ctx context.Context, from []byte) (*stepPlan, error) {
 		tablesAhead: tablesOf(m.inputs, func(a, b *manifest.TableLine) int { return strings.Compare(a.First, b.First) }),
 	}
 	retention := m.retention
-	retention.Bottom = func([]byte) bool { return false } // tombstones are small, and the lookups are slow
+	// Bottom reports whether no older version of a key exists outside the merge, so that its
+	// tombstone can go. The plan keeps all tombstones: they are small, and the lookups are slow.
+	retention.Bottom = func([]byte) bool { return false }
 	err := table.Each(ctx, table.Retained(p, retention), func(v *table.Version) error {
 		p.keptBytes += int64(len(v.Key) + v.Size + table.VersionWeight)
 		p.keepsValues = p.keepsValues || v.Size > 0
@@ -363,6 +366,7 @@ func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err err
 	step := manifest.MergeStep{UpTo: key}
 	var copied []uint64 // the tables in step.Only whose versions are still needed
 	for _, lazy := range tablesOf(m.inputs, func(a, b *manifest.TableLine) int { return cmp.Compare(a.MinRev, b.MinRev) }) {
+		// Earlier steps have moved the keys up to Line.Lower out of the table.
 		hasMovedOut := lazy.Line.Lower >= key
 		if lazy.Line.First > key || hasMovedOut {
 			continue
@@ -377,6 +381,7 @@ func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err err
 		}
 
 		cost += needed
+		// Only lists the tables out of which this step moves the key.
 		step.Only = append(step.Only, lazy.Line.Ref.ID)
 		if needed > 0 {
 			copied = append(copied, lazy.Line.Ref.ID)

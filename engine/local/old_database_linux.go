@@ -20,7 +20,7 @@ func mountedName(path string) string {
 	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without /proc, the name is not known
 	id := strconv.FormatUint(stat.Mnt_id, 10)
 	for line := range strings.Lines(string(mounts)) {
-		fields := strings.SplitN(line, " ", 5) // mount ID, parent ID, device, source directory, the rest
+		fields := strings.SplitN(line, " ", 5) // mount ID, parent ID, device, mounted directory, the rest
 		if len(fields) == 5 && fields[0] == id {
 			return strings.ReplaceAll(filepath.Base(fields[3]), `\040`, " ")
 		}

@@ -2,5 +2,5 @@
 
 package local
 
-// mountedName returns "", because this system does not tell the source of a mount.
+// mountedName returns "", because this system does not tell which directory is mounted.
 func mountedName(string) string { return "" }

@@ -82,10 +82,10 @@ func TestLossIsAWarning(t *testing.T) {
 			o.FS, o.openAppender = fsys, openFileAppender(fsys)
 			db := openTest(t, filepath.Join(fsys.Path(), "a.kv"), o)
 			must(t, db.SetSetting(t.Context(), setting.Fsync, setting.Interval), fixture.Set(t.Context(), db, "a"))
-			db.writer.syncTimer.Stop()
+			db.writer.fsyncTimer.Stop()
 			fsys.FailSync = func(string) bool { return true }
-			db.onSyncTimer()
-			db.writer.syncTimer.Stop()
+			db.onFsyncTimer()
+			db.writer.fsyncTimer.Stop()
 			fsys.FailSync = nil
 		},
 		"moving the log into tables failed": func(t *testing.T, path string, o Options) {

@@ -81,7 +81,9 @@ func (db *DB) Partners(ctx context.Context) ([]history.Partner, error) {
 	return partners, err
 }
 
-// Location implements syncer.Located.
+// Location implements syncer.Located. It returns the place of the directory as one number, made of
+// its inode and its creation time. A copy made with cp has the same copy ID but another place, so a
+// sync can tell the two apart.
 func (db *DB) Location() uint64 {
 	place := new(manifest.Manifest).PlaceOf(db.active().dir)
 	return place.Inode<<32 ^ uint64(place.Born)

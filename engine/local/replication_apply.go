@@ -26,8 +26,8 @@ type applier struct {
 	// answers leads to the sender. It is nil if the sender is not to be told about this copy.
 	answers io.Writer
 
-	// awaitsDigest means that the sender was asked for a digest, which has not arrived yet.
-	awaitsDigest bool
+	// awaitsHash means that the sender was asked for a hash, which has not arrived yet.
+	awaitsHash bool
 
 	// A large transaction arrives in several parts, which largeTx collects in tables. It is nil
 	// between such transactions.
@@ -67,8 +67,8 @@ func (a *applier) applyUpTo(ctx context.Context, goal engine.Rev) error {
 		case partEnd:
 			hasEnded = true
 			err = a.applyEnd(ctx, content)
-		case partDigest:
-			err = a.applyDigest(ctx, content)
+		case partHash:
+			err = a.applyHash(ctx, content)
 		default:
 			err = a.applyRecord(ctx, kind, content, goal)
 		}
@@ -76,8 +76,8 @@ func (a *applier) applyUpTo(ctx context.Context, goal engine.Rev) error {
 			return err
 		}
 
-		// A requested digest may still follow the end.
-		if hasEnded && !a.awaitsDigest {
+		// A requested hash may still follow the end.
+		if hasEnded && !a.awaitsHash {
 			return a.checkSameCommit()
 		}
 	}
@@ -93,20 +93,20 @@ func (a *applier) commitAndFail(ctx context.Context, cause error) error {
 	return cause
 }
 
-// applyEnd commits the batch at the end of the stream, and checks the digest if the end has one.
-func (a *applier) applyEnd(ctx context.Context, digest []byte) error {
-	if len(digest) > 0 {
-		return a.applyDigest(ctx, digest)
+// applyEnd commits the batch at the end of the stream, and checks the hash if the end has one.
+func (a *applier) applyEnd(ctx context.Context, hash []byte) error {
+	if len(hash) > 0 {
+		return a.applyHash(ctx, hash)
 	}
 	return a.commitBatch(ctx)
 }
 
-// applyDigest commits the batch, and compares the copy with the sender's digest.
-func (a *applier) applyDigest(ctx context.Context, digest []byte) error {
+// applyHash commits the batch, and compares the copy with the sender's hash.
+func (a *applier) applyHash(ctx context.Context, hash []byte) error {
 	if err := a.commitBatch(ctx); err != nil {
 		return err
 	}
-	return a.checkDigest(ctx, digest)
+	return a.checkHash(ctx, hash)
 }
 
 // applyRecord takes in a part of a transaction. It commits the batch unless more can join it at
@@ -195,7 +195,7 @@ func isValidInStream(op *log.Operation) bool {
 	return engine.CheckFamily(string(op.Family)) == nil && engine.CheckKey(string(op.Key)) == nil
 }
 
-// commitBatch commits the batch with one sync, and acknowledges it.
+// commitBatch commits the batch with one fsync, and acknowledges it.
 func (a *applier) commitBatch(ctx context.Context) error {
 	if len(a.batch) == 0 {
 		return nil
@@ -270,8 +270,8 @@ func (a *applier) closeTables() {
 	}
 }
 
-// acknowledge tells the sender which revision is durable, unless answers is nil. A copy syncs every
-// commit, whatever its setting fsync is.
+// acknowledge tells the sender which revision is durable, unless answers is nil. A copy fsyncs
+// every commit, whatever its setting fsync is.
 func acknowledge(answers io.Writer, durable engine.Rev) error {
 	if answers == nil {
 		return nil

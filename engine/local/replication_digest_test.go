@@ -19,7 +19,7 @@ func TestCheckDigest(t *testing.T) {
 	if err := db.Compact(ctx, CompactOptions{Keep: new(time.Duration)}); err != nil {
 		t.Fatal(err)
 	}
-	sum, at, err := db.digestAt(ctx, 2, time.Time{})
+	sum, at, err := db.hashAt(ctx, 2, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,10 +43,10 @@ func TestCheckDigest(t *testing.T) {
 		{name: "equal", content: encode(2, at, sum), isRecorded: true},
 		{name: "compared before", content: encode(2, at, Digest{}), isRecorded: true},
 	} {
-		err := a.checkDigest(ctx, test.content)
+		err := a.checkHash(ctx, test.content)
 		isRecorded := db.writer.man.Setting(settingCompared, "") != ""
 		if !errors.Is(err, test.want) || isRecorded != test.isRecorded {
-			t.Errorf("%s: checkDigest() = %v, recorded %t, want %v, %t", test.name, err, isRecorded, test.want, test.isRecorded)
+			t.Errorf("%s: checkHash() = %v, recorded %t, want %v, %t", test.name, err, isRecorded, test.want, test.isRecorded)
 		}
 	}
 }

@@ -12,18 +12,19 @@ import (
 	"kvsh/engine/view"
 )
 
-// repairSources returns the copies from which the last repair took data. It adds the receiver if
-// that repair has recovered a later state than the receiver has.
+// repairInputs returns the inputs of the last repair, which are the copies from which it took data.
+// A manifest.RepairSource identifies an input by its last commit. The receiver is added if that
+// repair has recovered a later state than the receiver has.
 //
 // That matters if the receiver is inside a gap in the log, and the repair had a newer backup. The
 // empty records in the rest of the gap cannot deliver that state, so the receiver needs a full
-// copy. Like a source of the repair, it has no current value that was lost.
-func (s *sender) repairSources(ctx context.Context, base *view.Base, gaps []engine.Gap, receiverRev engine.Rev) ([]manifest.RepairSource, error) {
-	sources := base.Man.RepairSources()
-	isSource := slices.ContainsFunc(sources, func(source manifest.RepairSource) bool { return source.Rev == receiverRev })
+// copy. Like an input of the repair, it has no current value that was lost.
+func (s *sender) repairInputs(ctx context.Context, base *view.Base, gaps []engine.Gap, receiverRev engine.Rev) ([]manifest.RepairSource, error) {
+	inputs := base.Man.RepairSources()
+	isInput := slices.ContainsFunc(inputs, func(input manifest.RepairSource) bool { return input.Rev == receiverRev })
 	i := slices.IndexFunc(gaps, func(g engine.Gap) bool { return !g.Inexact && g.Has(receiverRev) && receiverRev < g.Last })
-	if i < 0 || isSource || receiverRev < base.Man.FirstReadable() {
-		return sources, nil
+	if i < 0 || isInput || receiverRev < base.Man.FirstReadable() {
+		return inputs, nil
 	}
 	placeholder, err := s.db.commitID(base, receiverRev)
 	if err != nil {
@@ -36,9 +37,9 @@ func (s *sender) repairSources(ctx context.Context, base *view.Base, gaps []engi
 	hasRecovered, err := hasUnloggedWrites(ctx, base, receiverRev, gaps[i].Last)
 	isDatedTooEarly := placeholder.stamp < stamp // The stamps of the receiver's log would go backward.
 	if hasRecovered || isDatedTooEarly {
-		sources = append(sources, manifest.RepairSource{Rev: receiverRev, Stamp: stamp})
+		inputs = append(inputs, manifest.RepairSource{Rev: receiverRev, Stamp: stamp})
 	}
-	return sources, err
+	return inputs, err
 }
 
 // hasUnloggedWrites reports whether the tables have a write after a revision that is in no record. The records up to lastLost are

@@ -161,7 +161,7 @@ func (s *snapshotReader) Read(b []byte) (int, error) {
 
 // fileEnds keeps the beginning and the end of a skipped snapshot, which is where its settings are.
 type fileEnds struct {
-	head, tail []byte
+	head, foot []byte
 	size       int64
 }
 
@@ -170,18 +170,18 @@ const endSize = 1 << 20
 
 func (f *fileEnds) Write(b []byte) (int, error) {
 	f.head = append(f.head, b[:min(len(b), endSize-len(f.head))]...)
-	if len(f.tail) > 2*endSize {
-		f.tail = append(f.tail[:0], f.tail[len(f.tail)-endSize:]...)
+	if len(f.foot) > 2*endSize {
+		f.foot = append(f.foot[:0], f.foot[len(f.foot)-endSize:]...)
 	}
-	f.tail = append(f.tail, b...)
+	f.foot = append(f.foot, b...)
 	f.size += int64(len(b))
 	return len(b), nil
 }
 
 func (f *fileEnds) ReadAt(b []byte, offset int64) (int, error) {
-	tailOffset := f.size - int64(len(f.tail))
-	if offset >= tailOffset {
-		return bytes.NewReader(f.tail).ReadAt(b, offset-tailOffset)
+	footOffset := f.size - int64(len(f.foot))
+	if offset >= footOffset {
+		return bytes.NewReader(f.foot).ReadAt(b, offset-footOffset)
 	}
 	return bytes.NewReader(f.head).ReadAt(b, offset)
 }

@@ -118,15 +118,16 @@ func (r *renewal) isSuperseded(ctx context.Context, older, newer string) bool {
 	return ok && err == nil
 }
 
-// accountsFor reports whether each key of older is unchanged in newer, was overwritten later, or is proven to have been deleted.
-// Two histories that share a commit share all earlier ones. So a missing key was deleted if a key that is at least as recent
-// is unchanged. Otherwise a rollback may have lost it.
+// accountsFor reports whether each key of older is unchanged in newer, was overwritten later, or
+// was certainly deleted. Two histories that share a commit share all earlier ones. So a missing key
+// was deleted if a key that is at least as recent is unchanged. Otherwise a rollback may have lost
+// it.
 func accountsFor(newer, older engine.Tx) (bool, error) {
 	families, err := older.Families()
 	if err != nil {
 		return false, err
 	}
-	var lastShared, lastMissing engine.Rev
+	var lastCommon, lastMissing engine.Rev
 	for _, family := range append(families, "") {
 		newerFamily := newer.In(family)
 		for was, err := range older.In(family).Scan(engine.Range{KeysOnly: true}) {
@@ -140,13 +141,13 @@ func accountsFor(newer, older engine.Tx) (bool, error) {
 			case err != nil:
 				return false, err
 			case is.Rev == was.Rev && is.Stamp == was.Stamp:
-				lastShared = max(lastShared, was.Rev)
+				lastCommon = max(lastCommon, was.Rev)
 			case is.Rev <= older.Rev(): // older lacks this commit, so the histories have diverged
 				return false, nil
 			}
 		}
 	}
-	return lastMissing <= lastShared, nil
+	return lastMissing <= lastCommon, nil
 }
 
 // isOldNameOf reports whether name is one that backup.Replace gives to a database that it has

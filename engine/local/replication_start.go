@@ -34,7 +34,7 @@ func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after,
 	newest = end.Rev
 
 	gaps := view.Gaps(ctx, s.db.dir, base.Man)
-	s.sources, err = s.repairSources(ctx, base, gaps, receiverRev)
+	s.inputs, err = s.repairInputs(ctx, base, gaps, receiverRev)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -144,9 +144,11 @@ func (s *sender) mustSkipGaps(gaps []engine.Gap, after, receiverRev engine.Rev) 
 		if needsSnapshot(receiverRev, after) {
 			return true
 		}
-		for _, source := range s.sources {
-			if source.Rev == receiverRev {
-				return !source.CanContinue
+		for _, input := range s.inputs {
+			if input.Rev == receiverRev {
+				// CanContinue means that the log leads from the receiver's state to the repaired
+				// one.
+				return !input.CanContinue
 			}
 		}
 	}
@@ -190,7 +192,7 @@ func (db *DB) stampInCopies(ctx context.Context, commit commitID) (stamp engine.
 }
 
 // writeSnapshot writes the state after a commit. It has the stamp that was announced, even if a
-// repair has made up the record. It lists the gaps and sources of repairs, so that a receiver can
+// repair has made up the record. It lists the gaps and inputs of repairs, so that a receiver can
 // tell whether its copy may have writes that a repair has lost.
 func (s *sender) writeSnapshot(ctx context.Context, start commitID) error {
 	toStream := func(backup.Info) (io.Writer, error) { return snapshotWriter{s}, nil }
@@ -200,7 +202,7 @@ func (s *sender) writeSnapshot(ctx context.Context, start commitID) error {
 			return err
 		}
 		man := manifest.Manifest{Settings: settings}
-		man.SetRepairSources(s.sources)
+		man.SetRepairSources(s.inputs)
 
 		o.SnapshotStamp = start.stamp
 		o.Settings = string(manifest.AppendSettings(nil, man.Settings))

@@ -16,32 +16,32 @@ import (
 
 // A repair may lose keys without a revision that shows it. So Send and Receive compare the contents
 // too, once for each pair of databases. A repair gives a database another copy ID, and so makes a
-// new pair. The sender writes a stateDigest, and the applier, which commits the stream to the copy,
+// new pair. The sender writes a stateHash, and the applier, which commits the stream to the copy,
 // checks it.
 
 // settingCompared names the sender and the copy whose contents were last found to be equal.
 const settingCompared = "replica.compared"
 
-// A stateDigest identifies the contents of the sender at one revision. In the stream, the fields
+// A stateHash identifies the contents of the sender at one revision. In the stream, the fields
 // come in this order, and the three integers have 8 bytes each, little-endian.
-type stateDigest struct {
+type stateHash struct {
 	senderID uint64 // the copy ID of the sender
 	rev      engine.Rev
 	unixNano int64 // the time that decides which keys have expired
 	sum      history.Digest
 }
 
-func (d *stateDigest) encode() []byte {
+func (d *stateHash) encode() []byte {
 	return append(encodeUint64s(d.senderID, uint64(d.rev), uint64(d.unixNano)), d.sum[:]...)
 }
 
-func decodeStateDigest(content []byte) (stateDigest, error) {
+func decodeStateHash(content []byte) (stateHash, error) {
 	const senderIDAt, revAt, timeAt, sumAt = 0, 8, 16, 24
 	if len(content) != sumAt+len(history.Digest{}) {
-		return stateDigest{}, ErrStream
+		return stateHash{}, ErrStream
 	}
 	le := binary.LittleEndian
-	return stateDigest{
+	return stateHash{
 		senderID: le.Uint64(content[senderIDAt:]),
 		rev:      engine.Rev(le.Uint64(content[revAt:])),
 		unixNano: int64(le.Uint64(content[timeAt:])),
@@ -49,9 +49,9 @@ func decodeStateDigest(content []byte) (stateDigest, error) {
 	}, nil
 }
 
-// digestAt returns the digest of a revision, and the time that has decided which keys have expired.
-// That is the time of the revision, or notBefore if that is later.
-func (db *DB) digestAt(ctx context.Context, rev engine.Rev, notBefore time.Time) (d history.Digest, unixNano int64, err error) {
+// hashAt returns the history.Hash of a revision, and the time that has decided which keys have
+// expired. That is the time of the revision, or notBefore if that is later.
+func (db *DB) hashAt(ctx context.Context, rev engine.Rev, notBefore time.Time) (d history.Digest, unixNano int64, err error) {
 	err = db.ViewAt(ctx, rev, func(tx engine.Tx) error {
 		if notBefore.After(tx.Now()) {
 			tx.(*familyTx).now = notBefore
@@ -75,24 +75,24 @@ func (a *applier) wasComparedWith(senderID uint64) bool {
 	return man != nil && man.Setting(settingCompared, "") == a.pairWith(senderID)
 }
 
-// requestDigest asks for a digest, unless the copy was already compared with that sender.
-func (a *applier) requestDigest(senderID uint64) error {
-	a.awaitsDigest = !a.wasComparedWith(senderID)
-	if !a.awaitsDigest {
+// requestHash asks for a hash, unless the copy was already compared with that sender.
+func (a *applier) requestHash(senderID uint64) error {
+	a.awaitsHash = !a.wasComparedWith(senderID)
+	if !a.awaitsHash {
 		return nil
 	}
-	return writeAnswer(a.answers, digestRequest)
+	return writeAnswer(a.answers, hashRequest)
 }
 
-// checkDigest compares the copy with an encoded stateDigest, and records it if they are equal. It
+// checkHash compares the copy with an encoded stateHash, and records it if they are equal. It
 // is no error if they cannot be compared. Nothing is recorded then, so the next stream tries again.
-func (a *applier) checkDigest(ctx context.Context, content []byte) error {
-	a.awaitsDigest = false
+func (a *applier) checkHash(ctx context.Context, content []byte) error {
+	a.awaitsHash = false
 	senderLacksState := len(content) == 0
 	if senderLacksState {
 		return nil
 	}
-	sent, err := decodeStateDigest(content)
+	sent, err := decodeStateHash(content)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (a *applier) checkDigest(ctx context.Context, content []byte) error {
 		return nil
 	}
 
-	ownSum, ownTime, err := a.db.digestAt(ctx, sent.rev, time.Unix(0, sent.unixNano))
+	ownSum, ownTime, err := a.db.hashAt(ctx, sent.rev, time.Unix(0, sent.unixNano))
 	copyLacksState := errors.Is(err, engine.ErrHistoryGone)
 	if copyLacksState {
 		return nil

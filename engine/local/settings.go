@@ -27,7 +27,7 @@ func (db *DB) Settings(ctx context.Context) ([]setting.Setting, error) {
 }
 
 // SetSetting changes a setting of the database. The change is durable, and applies to the
-// next commit of every process. SetSetting also syncs everything that was committed before. It returns
+// next commit of every process. SetSetting also makes all earlier commits durable. It returns
 // engine.ErrInvalid if setting.Check does.
 func (db *DB) SetSetting(ctx context.Context, name, value string) error {
 	if err := db.setSetting(ctx, name, value); err != nil {
@@ -56,9 +56,10 @@ func (db *DB) setSetting(ctx context.Context, name, value string) error {
 		if err := storeSetting(next, Setting{Name: name, Value: value}); err != nil {
 			return err
 		}
-		// The next commit opens the log again, because fsync and replica say whether to sync it.
+		// The next commit opens the log again, because the settings fsync and replica decide when
+		// it is fsynced.
 		db.writer.closeLog()
-		return db.syncLog()
+		return db.fsyncLog()
 	})
 }
 

@@ -19,7 +19,10 @@ import (
 // faults.
 func (t *familyTx) pendingSyncMetadata(yield func(engine.Write, error) bool) {
 	err := t.runCatchingFaults(func(*txCore) error {
-		syncer.EndedNotes(t, t.db.identity.Copy^t.db.Location(), keepIn(t.base.Man))(yield)
+		// EndedNotes yields the sync metadata ("notes") of the deleted and expired ("ended") keys.
+		// The metadata names this directory as the writer.
+		writerID := t.db.identity.Copy ^ t.db.Location()
+		syncer.EndedNotes(t, writerID, keepIn(t.base.Man))(yield)
 		return nil
 	})
 	if err != nil {

@@ -97,6 +97,7 @@ func (c *versionCursor) visitRest(ctx context.Context, visit func(*table.Version
 
 		if c.scope == versionsInHistory && v.Rev <= beginning {
 			// This version was current at the beginning of history, so the list ends with it.
+			// SeenAt returns the time of the stamp, or now if that is earlier.
 			if v.Live(man.HistoryStamp.SeenAt(c.core.now).UnixMilli()) {
 				visit(v)
 			}
