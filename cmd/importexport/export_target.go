@@ -204,7 +204,7 @@ func mustKeepOldFile(ctx context.Context, s *session.Session, o exportOptions, t
 		return true
 	}
 
-	// A data file that is exported onto itself is an original only the first time.
+	// A data file that is exported onto itself is kept the first time, whatever its format.
 	if isBeingExported && !hasCopy {
 		return true
 	}

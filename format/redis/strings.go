@@ -139,7 +139,7 @@ func (o *options) needsOldValue() bool {
 }
 
 // parseOptions returns ErrSyntax for a word that is not allowed, and for options that contradict
-// each other. An option may be repeated, and then its last time counts.
+// each other. An option may be repeated, and then its last occurrence counts.
 func parseOptions(words [][]byte, allowed ...string) (options, error) {
 	var o options
 	for len(words) > 0 {

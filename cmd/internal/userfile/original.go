@@ -18,7 +18,8 @@ import (
 // An export keeps a copy of the file that it replaces if that file is an original, such as a
 // configuration file, and not an earlier export. This file tells the two apart, and makes the copy.
 
-// exportStart matches the start of each export that is not JSON lines. It is stricter than the
+// exportStart matches the start of an export in the formats below. An export as env, or a CSV table
+// of fields, can begin with any text and is not recognized. The pattern is stricter than the
 // detection of import, because a false match would destroy a file.
 const exportStart = `^(` +
 	`\[\n\{"key|\[\]\n$|` + // json
@@ -31,7 +32,7 @@ const exportStart = `^(` +
 
 // HasOtherFormat reports whether name is a regular file that seems to be what its extension
 // promises, in a format that export does not write. It is false for an empty file and for an
-// export. It is true for a file that cannot be opened, because a needless copy does no harm.
+// export. It is true for a file that cannot be opened, because that may be an original.
 //
 // A table with one row looks like a user's JSON. It counts as an export only if a table is to
 // replace it, and it has the key column of that table, which is "" for numbered rows.
