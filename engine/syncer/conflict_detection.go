@@ -9,7 +9,7 @@ import (
 // a change of the user, which is a conflict. It compares two items, each of which is a value with
 // its sync metadata.
 //
-// There is no conflict if the winner descends from the loser, which means that its author had seen
+// There is no conflict if the winner descends from the loser, which means that its writer had seen
 // the loser. Otherwise the writes are concurrent, and their effects decide:
 //
 //	winner               loser                result

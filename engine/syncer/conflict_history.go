@@ -104,7 +104,7 @@ func (s *storeEnd) cachedErasures(tx engine.Tx) ([]engine.Erasure, error) {
 // maxLookBack is how many earlier metadata entries isUnchanged examines.
 const maxLookBack = 8
 
-// isUnchanged reports whether a key still has the value of the last version that the author of
+// isUnchanged reports whether a key still has the value of the last version that the writer of
 // other had seen. If so, two writes of one integer have only repeated the old value, which is not a
 // lost increment.
 func isUnchanged(tx engine.Tx, local *keyState, other *metadata) (bool, error) {

@@ -14,6 +14,13 @@
 //   - The read point of a round is the revision from which an end reads the values that it sends.
 //   - A store is in a directory or on a server, which always means Redis or etcd. The two processes
 //     on a pipe are the client and the responder.
+//   - The writer of a write is the copy in which it was made. Its author is the name of the user
+//     who made it, which serves only to describe a conflict.
+//   - The history of a store is its log, which lists the commits, and the old values that they have
+//     replaced. Both are trimmed, and the old values of a commit may go before its log record.
+//   - A replica is a read-only follower that the command send maintains. It cannot be synced.
+//   - "An older release" and "an old client" mean 0.2.0 or earlier, which knew neither version
+//     vectors nor the protocol extensions. Any other release is named by its number.
 //   - A loser is a write that a greater version has beaten. A write is destroyed if it has vanished
 //     from a store without a tombstone, usually through damage.
 //   - A repair rebuilds a damaged store from what is still readable, and may fill the gaps from a
@@ -27,7 +34,7 @@
 // Each key is a last-write-wins register, and a delete is a write like any other. Every write has a
 // version, and the greatest version wins in every copy. A version is the time of the writer's
 // clock, raised if necessary above the version that the write replaces. So a write always beats the
-// writes that its author had seen, and clocks decide only between concurrent writes. These rules
+// writes that its writer had seen, and clocks decide only between concurrent writes. These rules
 // are in register.go.
 //
 // Programs that write to a store need not know that it is synced. Before a write leaves a store,
@@ -35,7 +42,7 @@
 // (update_metadata.go, item.go). A key that is missing without a tombstone was destroyed, not
 // deleted, and the other copies send it again.
 //
-// The metadata also has a version vector (vector.go), which tells whether one author had seen
+// The metadata also has a version vector (vector.go), which tells whether one writer had seen
 // another write. If a write loses to a concurrent one (conflict_detection.go), the merge (merge.go,
 // merge_conflicts.go) records a [Conflict] in the family .conflicts.
 //
@@ -61,8 +68,8 @@
 // next round:
 //
 //   - a key that loses a conflict;
-//   - a key for which the other end offers the same outdated write twice, as old clients do until
-//     they get a newer one;
+//   - a key for which the other end offers the same outdated write twice, as clients before 1.3
+//     do until they get a newer one;
 //   - a key whose TTL was renewed, if its old TTL has run out or will within a minute;
 //   - a key whose old value the command forget has erased.
 //

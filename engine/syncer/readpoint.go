@@ -39,12 +39,12 @@ func newReadPoint(rev, metadataRev engine.Rev, now int64) *readPoint {
 	return &readPoint{rev: rev, metadataRev: metadataRev, time: now, rejections: make(map[string]rejection)}
 }
 
-// maxReadPointAttempts ends the race with writers that keep changing more keys than the store
+// maxReadPointAttempts ends the race with programs that keep changing more keys than the store
 // accepts in one transaction.
 const maxReadPointAttempts = 3
 
 // setReadPoint stores the metadata of the writes that a scan has found, and sets s.readPoint. If
-// other writers are too fast for that, it leaves the round without a read point, and returns nil.
+// other programs are too fast for that, it leaves the round without a read point, and returns nil.
 //
 // The scan must begin at or before the watermark, and end at s.reportedUpTo, the last commit that
 // the round covers. If others write meanwhile, both the scan and s.reportedUpTo advance.

@@ -76,8 +76,8 @@ func (s *storeEnd) updateMetadata(ctx context.Context, refs []keyRef, upTo engin
 }
 
 // metadataPerCommit limits the metadata entries that one transaction stores on a server. Beside
-// another sync, the transaction may be able to commit only while the other writers wait for it, and
-// they do not wait long.
+// another sync, the transaction may be able to commit only while the other programs wait for it,
+// and they do not wait long.
 const metadataPerCommit = 500
 
 // metadataBatchSize returns how many metadata entries one transaction should store.

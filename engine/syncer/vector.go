@@ -7,7 +7,7 @@ import (
 	"kvsh/engine"
 )
 
-// A versionVector records which writes of a key the author of a version had seen. Unlike a plain
+// A versionVector records which writes of a key the writer of a version had seen. Unlike a plain
 // version vector, it also lists the most recent ancestors one by one. The list keeps the answer
 // exact when a copy is rolled back and continues under the same writer number, which a plain
 // version vector cannot detect.
@@ -17,7 +17,7 @@ type versionVector struct {
 	// writer identifies the copy that made the write, or is unknownWriter.
 	writer uint32
 
-	// ancestors are the writes that the author had seen.
+	// ancestors are the writes that the writer had seen.
 	ancestors []span
 
 	// losers are the concurrent writes that this write has beaten in this copy. The next write
@@ -68,7 +68,7 @@ func vectorOf(meta *metadata) versionVector {
 	}
 
 	if v.writer == unknownWriter {
-		// An older release records only the newest stamp that the author had seen.
+		// An older release records only the newest stamp that the writer had seen.
 		v.ancestors = []span{allWritesUpTo(meta.priorStamp)}
 	} else {
 		v.ancestors = []span{meta.implicitParent()}
@@ -76,7 +76,7 @@ func vectorOf(meta *metadata) versionVector {
 	return v
 }
 
-// isFirstWrite reports whether the author of meta had seen no earlier write of the key.
+// isFirstWrite reports whether the writer of meta had seen no earlier write of the key.
 func (meta *metadata) isFirstWrite() bool { return meta.priorStamp == noStamp }
 
 // hasKnownStamp reports whether meta describes a write with a real stamp. That is not so for empty
@@ -113,7 +113,7 @@ func (meta *metadata) setParent(parent *metadata, writer uint32) {
 	meta.vector = v.pack()
 }
 
-// addAncestor records that the author of meta had seen a write that another copy has offered.
+// addAncestor records that the writer of meta had seen a write that another copy has offered.
 func (meta *metadata) addAncestor(ancestor metadata) {
 	ancestor.clearLocalKnowledge()
 	v := vectorOf(meta)
@@ -151,13 +151,13 @@ func (meta *metadata) clearLocalKnowledge() {
 	v := meta.vector.unpack()
 	v.losers = nil
 	if !meta.hasKnownStamp() {
-		// Damage has exposed an older value, whose author did not see the destroyed writes.
+		// Damage has exposed an older value, whose writer did not see the destroyed writes.
 		v.ancestors = nil
 	}
 	meta.vector = v.pack()
 }
 
-// descendsFrom reports whether the author of meta had seen the write of other.
+// descendsFrom reports whether the writer of meta had seen the write of other.
 func (meta *metadata) descendsFrom(other *metadata) bool {
 	return containsWrite(vectorOf(meta).ancestors, other)
 }
