@@ -41,7 +41,7 @@ func (d *damagedDB) inferredDeletes() (revs []revRange) {
 // revsLostInEarlierRepairs returns the revisions of which a snapshot may have writes that an
 // earlier repair of the database has lost.
 func (g *gatherer) revsLostInEarlierRepairs(s *sourceSnapshot) (lost revRanges) {
-	if g.db.usesOldRule(countsPreviouslyLostWrites) || g.db.isSavedByThisCopy(s) {
+	if g.db.usesOldRule(countsPreviouslyLostWrites) || g.db.isFromCurrentCopyID(s) {
 		return nil
 	}
 

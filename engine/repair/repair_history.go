@@ -58,7 +58,7 @@ type savedHistory struct {
 	versionsFrom engine.Rev
 }
 
-// wholeHistory is a bound that excludes none of the history that the database keeps.
+// wholeHistory is a bound that excludes none of the history that the database retains.
 const wholeHistory engine.Rev = 0
 
 // suppliesAllVersions reports whether the snapshot supplies every lost version up to its revision.
@@ -115,7 +115,7 @@ func (g *gatherer) takeHistoryOf(s *sourceSnapshot, lost []*Loss) error {
 	}
 
 	// If the snapshot has another copy ID, rule 2 may still allow its most recent history.
-	isRestricted := !g.db.isSavedByThisCopy(s)
+	isRestricted := !g.db.isFromCurrentCopyID(s)
 	if isRestricted {
 		s.whyUnused = "it is from before the last forget, restore or repair, or from another copy"
 	}
@@ -142,7 +142,7 @@ func (g *gatherer) historyRank(s *sourceSnapshot) int {
 	switch {
 	case !s.Info.HasHistory(), g.db.lostManifest:
 		return none
-	case g.db.isSavedByThisCopy(s):
+	case g.db.isFromCurrentCopyID(s):
 		return all
 	case s.lastOrigin(g.ctx) == g.db.man.Ident.Copy:
 		return some
@@ -155,7 +155,7 @@ func (g *gatherer) historyRank(s *sourceSnapshot) int {
 func (g *gatherer) usableHistory(s *sourceSnapshot) (*savedHistory, error) {
 	saved := unpack.SavedManifest(&s.Info)
 	h := &savedHistory{sourceSnapshot: s, intactFrom: wholeHistory}
-	if !g.db.isSavedByThisCopy(s) {
+	if !g.db.isFromCurrentCopyID(s) {
 		// A replica may have had a repair or a forget of its own.
 		h.intactFrom = firstIntactRev(saved)
 	}
@@ -187,7 +187,7 @@ func firstIntactRev(man *manifest.Manifest) engine.Rev {
 }
 
 // checkRecords returns the revision after the last record that rule 2 excludes, or wholeHistory. It
-// returns errOtherTimeline if one of the other records contradicts the kept history of the
+// returns errOtherTimeline if one of the other records contradicts the retained history of the
 // database.
 func (g *gatherer) checkRecords(h *savedHistory) (afterExcluded engine.Rev, err error) {
 	err = unpack.EachRecord(g.ctx, h.Table, func(r *log.Record, _ []byte) error {
@@ -204,7 +204,7 @@ func (g *gatherer) checkRecords(h *savedHistory) (afterExcluded engine.Rev, err 
 
 // mayTake applies rule 2 to a record or a version.
 func (g *gatherer) mayTake(h *savedHistory, rev engine.Rev, origin uint64) bool {
-	if g.db.isSavedByThisCopy(h.sourceSnapshot) {
+	if g.db.isFromCurrentCopyID(h.sourceSnapshot) {
 		return true
 	}
 	return origin == g.db.man.Ident.Copy && rev >= h.intactFrom

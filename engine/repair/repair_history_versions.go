@@ -114,7 +114,7 @@ func (r *historyRefill) isInDamagedRange(key []byte) bool {
 	return slices.ContainsFunc(r.damage, func(l *Loss) bool { return l.Has(key) })
 }
 
-// addTrimmedTombstones deletes the keys that did not exist at the beginning of the kept history,
+// addTrimmedTombstones deletes the keys that did not exist at the beginning of the retained history,
 // but have a surviving value from before it. The damage has then destroyed a tombstone that is too
 // old to be in the snapshot.
 func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) error {

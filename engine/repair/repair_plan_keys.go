@@ -125,7 +125,7 @@ func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error)
 		return false, nil
 	}
 
-	// A version from a snapshot or from a record before the kept history may have been deleted
+	// A version from a snapshot or from a record before the retained history may have been deleted
 	// since.
 	survivor, hasSurvivor, err := f.survived.Get(newest.Key, table.Newest)
 	return hasSurvivor && survivor.Rev == newest.Rev, err

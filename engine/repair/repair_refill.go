@@ -199,9 +199,9 @@ func (r *refill) countAsFound(v *table.Version) {
 	countFoundIn(r.needed, v, wasInTable)
 }
 
-// mayBeReplaced reports whether v may have been overwritten or deleted before the kept history
+// mayBeReplaced reports whether v may have been overwritten or deleted before the retained history
 // begins, so that compaction has removed it. The snapshot rules that out if it still has v at a
-// revision within the kept history, unless it has lost the write that replaced v.
+// revision within the retained history, unless it has lost the write that replaced v.
 func (r *refill) mayBeReplaced(v *table.Version) bool {
 	historyStart := r.db.man.FirstReadable()
 	if !r.snapshot.isSharedAt(historyStart) {

@@ -29,7 +29,7 @@ import (
 // snapshot that ends in a delete and has no log record of it, as a replica's backup without history
 // can.
 //
-// A snapshot that is older than the kept history is never authoritative, because it may contain keys
+// A snapshot that is older than the retained history is never authoritative, because it may contain keys
 // that were deleted later. It can replace a damaged table only if the table's keys are readable.
 //
 // First assess examines the snapshots one by one. Once the repair has chosen which of them to use,
@@ -98,7 +98,7 @@ func (g *gatherer) assess(s *sourceSnapshot) error {
 func (g *gatherer) qualifiesAsAuthoritative(s *sourceSnapshot, isPlausible bool) bool {
 	switch {
 	case s.rev() < g.db.man.FirstReadable():
-		// The snapshot is older than the kept history, so the tombstones of later deletes may be
+		// The snapshot is older than the retained history, so the tombstones of later deletes may be
 		// gone.
 		return false
 	case s.isLossy:
@@ -150,15 +150,16 @@ func (g *gatherer) isFromReplica(s *sourceSnapshot) bool {
 		return false
 	}
 	isAhead := g.db.hasMark && s.rev() > max(g.db.mark.Pos.Rev, g.db.tablesEnd, g.log.lastKept.Rev)
-	if isAhead || g.hasOwnLoss(s) {
+	if isAhead || g.hasOwnInexactGap(s) {
 		return false
 	}
 	return isSameCopy(s.lastOrigin(g.ctx), g.db.man.Ident.Copy)
 }
 
-// hasOwnLoss reports whether the copy from which a snapshot was saved has lost data in a repair of
-// its own. A key that it lacks may then never have been deleted.
-func (g *gatherer) hasOwnLoss(s *sourceSnapshot) bool {
+// hasOwnInexactGap reports whether the manifest of a snapshot has a gap with lost changes that the
+// database does not share. It looks only at gaps, so it is not the test for a lossy snapshot, which
+// is isLossy.
+func (g *gatherer) hasOwnInexactGap(s *sourceSnapshot) bool {
 	return slices.ContainsFunc(unpack.SavedManifest(&s.Info).Gaps(), func(gap engine.Gap) bool {
 		isLoss := gap.Inexact && !gap.Unproven
 		return isLoss && !slices.Contains(g.db.man.Gaps(), gap)

@@ -112,7 +112,9 @@ func indexErasures(erasures []engine.Erasure) erasureIndex {
 	return index
 }
 
-// has reports whether a version is an erased value, or a sync conflict that may hold one.
+// has reports whether a version is an erased value, or a sync conflict that may hold one. When two
+// peers have changed the same key, a sync stores the losing value in history.ConflictFamily, under a
+// hash of that key, so that the user can get it back.
 func (index erasureIndex) has(v *table.Version) bool {
 	family, key := table.SplitKey(v.Key)
 	switch {

@@ -69,7 +69,7 @@ func (g *gatherer) salvage(dir *vfs.Dir, name string, line manifest.TableLine) e
 type damagedTable struct {
 	*table.Damaged
 	line         manifest.TableLine
-	historyStart engine.Rev // the oldest revision that the database keeps readable
+	historyStart engine.Rev // the oldest revision of the retained history
 }
 
 // openDamagedTable opens a table, even if its file is missing. The caller must close it.
@@ -151,7 +151,7 @@ func (t *damagedTable) appendLoss(losses []*Loss, span table.Span, parts []keyRa
 	if !keys.hasAllKeys {
 		// Compaction drops a tombstone together with the versions that it hides. So an old version
 		// from the log or from a snapshot is safe to use only if everything up to the start of the
-		// kept history is known too.
+		// retained history is known too.
 		lastRev = max(lastRev, t.historyStart)
 	}
 
