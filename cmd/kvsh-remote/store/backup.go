@@ -77,8 +77,11 @@ func (s *Store) Outline(ctx context.Context) (o transfer.Outline, err error) {
 		isIncomplete := first.Rev > 1 || first.isBaseState()
 		if isIncomplete {
 			o.Base, o.Stamp = first.Rev, first.Stamp
-			o.IsTrimmed = first.ID != restoredStateID
+			isCutByRestore := first.ID == baseAfterRestoreID
+			o.IsTrimmed = !isCutByRestore
 		}
+
+		// The backup may lack the keys that had expired by this time.
 		o.Expired = head.Trimmed
 		o.Erasures, err = t.Erasures()
 		return err
@@ -118,7 +121,7 @@ var maxHeldBytes = 16 << 20
 const entryCost = 128
 
 // A dump reads all keys at one revision, page by page. A scan returns only the newest versions, so
-// after each scan the dump reads the log for the versions that others have replaced meanwhile.
+// after each scan the dump reads the log for the versions that others have overwritten meanwhile.
 type dump struct {
 	*tx
 	rest      Span          // the keys that have not been read yet
@@ -130,9 +133,9 @@ type dump struct {
 
 // A dumpVersion is the version of a key at the revision of a dump.
 type dumpVersion struct {
-	key        string
-	entry      *engine.Entry // nil if it is only in the log
-	replacedBy engine.Rev
+	key           string
+	entry         *engine.Entry // nil if it is only in the log
+	overwrittenAt engine.Rev
 }
 
 func compareKeys(a, b dumpVersion) int { return strings.Compare(a.key, b.key) }
@@ -233,7 +236,8 @@ func (d *dump) narrow(p Page) {
 	}
 }
 
-// readChanges adds to d.changed the versions that the transactions up to a revision have replaced.
+// readChanges adds to d.changed the versions that the transactions up to a revision have
+// overwritten.
 func (d *dump) readChanges(upTo engine.Rev) error {
 	known := len(d.changed)
 	err := d.store.scanLog(d.ctx, d.logReadTo, upTo, func(r *Record) error {
@@ -243,7 +247,7 @@ func (d *dump) readChanges(upTo engine.Rev) error {
 				continue
 			}
 			old.Key = strings.Clone(old.Key) // it is a part of the whole record
-			v := dumpVersion{key: old.Key, replacedBy: r.Rev}
+			v := dumpVersion{key: old.Key, overwrittenAt: r.Rev}
 			if size := old.Size + entryCost; d.heldBytes+size <= maxHeldBytes {
 				v.entry = &old
 				d.heldBytes += size
@@ -263,7 +267,7 @@ func (d *dump) entryOf(v dumpVersion) (e engine.Entry, err error) {
 	if v.entry != nil {
 		e = *v.entry
 	} else {
-		e, err = d.versionBefore(v.key, v.replacedBy, v.replacedBy-1)
+		e, err = d.versionBefore(v.key, v.overwrittenAt, v.overwrittenAt-1)
 	}
 	if err == nil && e.Rev == 0 {
 		err = engine.Errorf(engine.ErrHistoryGone, "forget has erased a value of revision %d meanwhile", d.rev)

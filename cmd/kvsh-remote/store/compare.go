@@ -33,8 +33,8 @@ const lookupCost = 4
 // A comparison is a pair of states in the same column family, ordered by revision.
 type comparison struct{ older, newer *tx }
 
-// A candidate is a key that may differ between the states.
-type candidate struct {
+// A keyToCompare is a key that may differ between the states.
+type keyToCompare struct {
 	ikey      string
 	needsRead bool // the log does not tell its newer version
 }
@@ -54,33 +54,33 @@ func (t *tx) Compare(ctx context.Context, other engine.Tx, r engine.Range, visit
 	if goesBackInTime {
 		c = comparison{older: t, newer: from}
 	}
-	candidates, err := c.findCandidates(&r)
+	keys, err := c.keysToCompare(&r)
 	if err != nil {
 		return err
 	}
-	c.newer.startPrefetch(keysToRead(candidates))
+	c.newer.startPrefetch(keysToRead(keys))
 
-	for _, candidate := range candidates {
+	for _, key := range keys {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		before, now, err := c.versionsOf(candidate)
+		before, now, err := c.versionsOf(key)
 		if err != nil {
 			return err
 		}
 		if goesBackInTime {
 			before, now = now, before
 		}
-		if !visit(t.userKey(candidate.ikey), from.liveEntry(before), t.liveEntry(now)) {
+		if !visit(t.userKey(key.ikey), from.liveEntry(before), t.liveEntry(now)) {
 			break
 		}
 	}
 	return nil
 }
 
-// findCandidates returns the keys of a range that may differ, in the order of the range. It returns
+// keysToCompare returns the keys of a range that may differ, in the order of the range. It returns
 // engine.ErrUnsupported if two scans would cost less than looking at these keys.
-func (c comparison) findCandidates(r *engine.Range) ([]candidate, error) {
+func (c comparison) keysToCompare(r *engine.Range) ([]keyToCompare, error) {
 	newer := c.newer
 	span := newer.span(r)
 	if span.From >= span.To {
@@ -108,15 +108,15 @@ func (c comparison) findCandidates(r *engine.Range) ([]candidate, error) {
 		slices.Reverse(ikeys)
 	}
 
-	candidates := make([]candidate, len(ikeys))
+	keys := make([]keyToCompare, len(ikeys))
 	for i, ikey := range ikeys {
-		candidates[i] = candidate{ikey: ikey, needsRead: !c.logHasNewerVersion(ikey)}
+		keys[i] = keyToCompare{ikey: ikey, needsRead: !c.logHasNewerVersion(ikey)}
 	}
 	affordableReads := max(sample.Left/lookupCost, minIndexKeys)
-	if len(keysToRead(candidates)) > affordableReads {
+	if len(keysToRead(keys)) > affordableReads {
 		return nil, engine.ErrUnsupported
 	}
-	return candidates, nil
+	return keys, nil
 }
 
 // writtenOrEndedKeys returns the internal keys that were written after the older state, or have
@@ -147,23 +147,23 @@ func inOrder(a, b time.Time) (earlier, later time.Time) {
 }
 
 // logHasNewerVersion reports whether the log tells what the newer state has of a key: either a
-// later write has replaced that version, or the last write has ended by the time of that state.
+// later write has overwritten that version, or the key has ended by the time of that state.
 func (c comparison) logHasNewerVersion(ikey string) bool {
 	_, wasWrittenLater := c.newer.snapshotVersions[ikey]
 	return wasWrittenLater || c.older.hasEnded(ikey, c.newer.now)
 }
 
-func keysToRead(candidates []candidate) (ikeys []string) {
-	for _, candidate := range candidates {
-		if candidate.needsRead {
-			ikeys = append(ikeys, candidate.ikey)
+func keysToRead(keys []keyToCompare) (ikeys []string) {
+	for _, key := range keys {
+		if key.needsRead {
+			ikeys = append(ikeys, key.ikey)
 		}
 	}
 	return ikeys
 }
 
 // versionsOf returns the versions of a key in both states.
-func (c comparison) versionsOf(key candidate) (older, newer engine.Entry, err error) {
+func (c comparison) versionsOf(key keyToCompare) (older, newer engine.Entry, err error) {
 	newer, err = c.newerVersion(key)
 	if err != nil {
 		return engine.Entry{}, engine.Entry{}, err
@@ -176,7 +176,7 @@ func (c comparison) versionsOf(key candidate) (older, newer engine.Entry, err er
 }
 
 // newerVersion returns the version of a key in the newer state.
-func (c comparison) newerVersion(key candidate) (engine.Entry, error) {
+func (c comparison) newerVersion(key keyToCompare) (engine.Entry, error) {
 	if !key.needsRead {
 		if version, wasWrittenLater := c.newer.snapshotVersions[key.ikey]; wasWrittenLater {
 			return version, nil

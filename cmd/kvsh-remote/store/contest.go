@@ -19,7 +19,7 @@ const (
 	starvationTime = 3 * time.Second
 
 	// A write asks sooner, after earlyLosses tries and earlyTime, if the database has had no turn
-	// for TurnGap. Without that gap, a few distant clients would keep the other writers waiting
+	// for TurnGap. Otherwise a few distant clients would keep the other writers waiting
 	// most of the time.
 	earlyLosses = 3
 	earlyTime   = 200 * time.Millisecond

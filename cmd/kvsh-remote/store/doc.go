@@ -15,16 +15,22 @@
 //   - A version is what one commit has written to one key: a value, or the tombstone of a delete. A
 //     key has ended if it was deleted or has expired, and is live otherwise.
 //   - An internal key (ikey) is the name of a column family, NUL, and the user's key.
-//   - A Record is a transaction in the log. To trim the log is to remove its oldest records.
+//   - A Record is a transaction in the log. To trim the log is to remove its oldest records, and
+//     also the keys that had ended by some time. Head.Trimmed is that time.
 //   - The Head is the header of a database, which says where the log begins and ends.
 //   - The snapshot of a transaction is the state that it reads.
 //   - A Turn is a short, exclusive lease on the next commit. A Contest is the retry state of a
 //     write, and decides when it asks for a turn.
 //   - A store is replaced if its server has lost commits that the store has seen, as after a
-//     restart from an older copy of the data.
+//     restart with older data.
 //   - An erasure is a gap in the history of a key, where Forget has removed its values from the
 //     log.
-//   - Sync metadata is what package syncer stores for each key, in a reserved column family.
+//   - The proven time is a time that has passed even if the clock is wrong (retention.go).
+//   - Copies are databases that sync with each other. Sync metadata is what package syncer stores
+//     for each key, in a reserved column family, to decide which write wins.
+//   - A sync conflict arises when two copies write a key concurrently. Sync stores its description
+//     and the losing value as two keys in the reserved family history.ConflictFamily. A plain
+//     "conflict" is a change to a key that a transaction has read.
 //
 // # A commit
 //
@@ -46,8 +52,8 @@
 //     step 1. A transaction that was opened with begin fails instead.
 //  7. A client that keeps losing asks for a turn, during which the other writers wait. It asks
 //     after three lost tries and 200 ms if the database has had no turn for a second, and in any
-//     case after three seconds. Without that gap, a few far clients would pause the others most of
-//     the time. On Redis, a client also asks after a refusal that turned out to be no conflict.
+//     case after three seconds. Without that second, a few far clients would pause the others most
+//     of the time. On Redis, a client also asks after a refusal that turned out to be no conflict.
 //  8. The next commit ends the turn. If the client dies, the turn expires.
 //  9. If the answer to step 3 is lost, the client sends the same transaction again. If the first
 //     try has committed, its ID is among the missed commits, so it is not applied twice. If no
@@ -71,8 +77,8 @@
 // round trip (window.go). The store declines an answer that is much larger than expected.
 //
 // The commands log and history take old values, authors and messages from the log entries that were
-// read anyway. log --key reads the whole log, because a write that repairs a damaged value does not
-// lead to the earlier versions.
+// read anyway. log --key reads the whole log, because a write over a damaged version does not lead
+// to the earlier versions.
 //
 // For count, the server counts its newest state without the expired keys, and the client takes back
 // the commits after its snapshot. A diff of two revisions compares only two kinds of key: those
@@ -106,12 +112,12 @@
 //
 // A first sync writes the sync metadata of all keys in one transaction. So a restore puts only 64
 // KiB of a transaction's new sync metadata in the log, and the rest arrives only as versions. No
-// peer looks for it in the log, because the restored database has a new ID. If a sync has replaced
-// the metadata of a key, that change stays in the log, because earlier states need the old
-// metadata.
+// other copy looks for it in the log, because the restored database has a new ID. If a sync has
+// overwritten the metadata of a key, that change stays in the log, because earlier states need the
+// old metadata.
 //
 // A server does not store which copy of a synced database made a write. So a restore into a new
-// database adds sync metadata for the writes that were not synced yet, and these writes keep their
-// versions. In a database whose keys were all deleted, the restored keys count as new writes
-// instead.
+// database adds sync metadata for the writes that were not synced yet, and these writes win or lose
+// a later sync as they would have before. In a database whose keys were all deleted, the restored
+// keys count as new writes instead.
 package store

@@ -19,10 +19,11 @@ func (t *tx) Erasures() ([]engine.Erasure, error) {
 	return manifest.DecodeErasures(text), err
 }
 
-// gapsAfterErasing returns the gaps in the history that will end at this transaction, because it
-// has replaced a value that mustErase selects. Every such value has been replaced, if only by the
-// delete of Forget.
-func (r *Record) gapsAfterErasing(mustErase func(*engine.Entry) bool) (all []engine.Erasure) {
+// erasuresEndingHere returns the erasures that will end at this transaction, because it has
+// overwritten a value that mustErase selects. Every such value has been overwritten, if only by the
+// delete of Forget. An erasure has the first and the last revision that wrote an erased value, and
+// in End the revision from which the key is known again.
+func (r *Record) erasuresEndingHere(mustErase func(*engine.Entry) bool) (all []engine.Erasure) {
 	for _, c := range r.Changes {
 		family, key, _ := strings.Cut(c.Old.Key, "\x00")
 		if mustErase(&c.Old) && !engine.IsReserved(family) {

@@ -16,12 +16,13 @@ import (
 // keys in the same way, because they hold the losing values.
 
 // EachValue calls f with every value of some keys that the server has, and returns their number. That includes old values and
-// the losing values of conflicts.
+// the losing values of sync conflicts.
 func (s *Store) EachValue(ctx context.Context, family string, keys []string, f func(value []byte)) (int64, error) {
 	values := make(map[keyAtRev]bool)
 	count := func(e *engine.Entry) {
-		isRecord := strings.HasPrefix(e.Key, history.ConflictFamily+"\x00"+history.ConflictRecordPrefix)
-		if e.Rev > 0 && !e.Deleted && !isRecord && !values[keyAtRev{e.Key, e.Rev}] {
+		// The description of a sync conflict is not a value of the key.
+		isDescription := strings.HasPrefix(e.Key, history.ConflictFamily+"\x00"+history.ConflictRecordPrefix)
+		if e.Rev > 0 && !e.Deleted && !isDescription && !values[keyAtRev{e.Key, e.Rev}] {
 			f(e.Value)
 			values[keyAtRev{e.Key, e.Rev}] = true
 		}
@@ -50,8 +51,9 @@ func (s *Store) EachValue(ctx context.Context, family string, keys []string, f f
 	return int64(len(values)), err
 }
 
-// Forget deletes some keys and their conflicts, and erases their earlier values from the log. Values that others write after
-// the delete stay. If Forget is interrupted, calling it again finishes the job.
+// Forget deletes some keys and their sync conflicts, and erases their earlier values from the log.
+// Values that others write after the delete stay. If Forget is interrupted, calling it again
+// finishes the job.
 func (s *Store) Forget(ctx context.Context, family string, keys []string) error {
 	return s.forget(ctx, family, keys, false)
 }
@@ -73,9 +75,8 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 		return isValue && e.Rev <= deletedAt && belongsToKeys(e.Key) && !kept[keyAtRev{e.Key, e.Rev}]
 	}
 
-	// A concurrent Forget of other keys may rewrite a transaction from a copy that it has read
-	// earlier, and so bring back a value that this call has erased. So repeat until the log has no
-	// such value.
+	// A concurrent Forget of other keys may rewrite a record that it has read earlier, and so bring
+	// back a value that this call has erased. So repeat until the log has no such value.
 	for {
 		foundAny, err := s.eraseFromLog(ctx, mustErase)
 		if err != nil || !foundAny {
@@ -84,8 +85,8 @@ func (s *Store) forget(ctx context.Context, family string, keys []string, keepCu
 	}
 }
 
-// deleteCurrent deletes some keys and their conflicts. With keepCurrent, it spares the live values
-// of the keys themselves, and returns them in kept. rev is the revision after the delete.
+// deleteCurrent deletes some keys and their sync conflicts. With keepCurrent, it spares the live
+// values of the keys themselves, and returns them in kept. rev is the revision after the delete.
 func (s *Store) deleteCurrent(ctx context.Context, family string, keys []string, keepCurrent bool) (
 	rev engine.Rev, kept map[keyAtRev]bool, err error,
 ) {
@@ -111,10 +112,10 @@ func (s *Store) deleteCurrent(ctx context.Context, family string, keys []string,
 // mustErase selects. It reports whether there were any.
 func (s *Store) eraseFromLog(ctx context.Context, mustErase func(*engine.Entry) bool) (foundAny bool, err error) {
 	var rewritten []Record
-	var gaps []engine.Erasure
+	var erasures []engine.Erasure
 	tombstones := make(map[string]engine.Entry)
 	err = s.eachRecord(ctx, func(r *Record) {
-		gaps = append(gaps, r.gapsAfterErasing(mustErase)...)
+		erasures = append(erasures, r.erasuresEndingHere(mustErase)...)
 		if r.removeVersions(mustErase, tombstones) {
 			rewritten = append(rewritten, *r)
 		}
@@ -123,9 +124,9 @@ func (s *Store) eraseFromLog(ctx context.Context, mustErase func(*engine.Entry) 
 		return false, err
 	}
 
-	// The gaps in the history of the keys are recorded first, because after an interrupted rewrite
-	// the log no longer shows them.
-	if err := s.updateErasures(ctx, gaps, 0); err != nil {
+	// The erasures are stored first, because after an interrupted rewrite the log no longer shows
+	// them.
+	if err := s.updateErasures(ctx, erasures, 0); err != nil {
 		return true, err
 	}
 	return true, s.backend.Rewrite(ctx, rewritten)
@@ -141,8 +142,8 @@ func matchKeysAndConflicts(family string, keys []string) func(ikey string) bool 
 	}
 }
 
-// currentValues returns the newest versions of some keys and of their conflicts, unless they are deletes. That includes values
-// that have expired.
+// currentValues returns the newest versions of some keys and of their sync conflicts, unless they
+// are deletes. That includes values that have expired.
 func (t *tx) currentValues(family string, keys []string) ([]engine.Entry, error) {
 	var ikeys []string
 	for _, key := range keys {

@@ -23,7 +23,7 @@ func (t *tx) Earliest() (engine.Rev, error) {
 	// Each read of a key by name also brings the start of the log, which saves a round trip here.
 	knowsLogStart := t.fetched.first != 0
 	if knowsLogStart {
-		return t.store.earliest(t.ctx, Head{First: t.fetched.first, Trimmed: t.fetched.trimmed})
+		return t.store.earliest(t.ctx, Head{First: t.fetched.first, Trimmed: t.fetched.keysEndedBy})
 	}
 
 	head, err := t.store.backend.Head(t.ctx)
@@ -98,7 +98,8 @@ func (t *tx) VersionAt(family, key string, at engine.Rev) (engine.Entry, error) 
 		version = versions[0]
 	}
 
-	// A server does not store which copy of a synced database made a write, so it claims them all.
+	// A server does not store which copy of a synced database made a write, so it claims them all:
+	// the origin is always its own ID.
 	entry := publicEntry(version, false)
 	entry.Origin = t.id
 	return entry, nil

@@ -9,7 +9,9 @@ import (
 	"kvsh/engine"
 )
 
-// A FirstLocker is a Backend that can choose among several locks in one call.
+// A FirstLocker is a Backend that can choose among several locks in one call. Each candidate is the
+// name of a lock, together with an internal key. The lock is worth taking only while that key
+// exists.
 type FirstLocker interface {
 	// LockFirst takes the first candidates that are free and whose keys exist, for the time d. It takes at least one if it can, and
 	// at most n each time that the request is delivered. n is between 1 and the number of candidates. The result has the holder of
@@ -17,7 +19,10 @@ type FirstLocker interface {
 	LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) (holders []string, err error)
 }
 
-// LockFirst is the server's part of locks.Set.HoldFirst.
+// LockFirst takes up to n of the first candidates that are free, without waiting. It returns an
+// attempt for each candidate up to the last one that it took, or for all if it took none. An
+// attempt has the lock in Held, or names another holder in Busy, or is empty if the key does not
+// exist. locks.Set.HoldFirst calls it.
 func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n int) ([]locks.Attempt, error) {
 	for {
 		holder, begin := s.newHolder(), time.Now()

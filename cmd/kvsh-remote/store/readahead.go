@@ -28,9 +28,9 @@ const (
 	// others by itself.
 	maxOldVersionBytes = 2 * maxFetchedBytes
 
-	// maxCommitGap is how far apart two revisions may be for ReadCommits to fetch both in one call,
-	// with all commits between them.
-	maxCommitGap = 10
+	// maxCommitDistance is how far apart two revisions may be for ReadCommits to fetch both in one
+	// call, with all commits between them.
+	maxCommitDistance = 10
 )
 
 // ReadAhead implements history.Reader. It caches the snapshot's versions of some keys. Unlike with
@@ -137,11 +137,11 @@ func (s *Store) ReadCommits(ctx context.Context, revs []engine.Rev) (commits []e
 }
 
 // endOfCluster returns the last of some sorted revisions that is worth reading in one call with the
-// first. For 5, 9, 15, 40 and 41, that is 15, because the next gap exceeds maxCommitGap.
+// first. For 5, 9, 15, 40 and 41, that is 15, because 40 is too far from it.
 func endOfCluster(revs []engine.Rev) engine.Rev {
 	end := revs[0]
 	for _, rev := range revs[:min(len(revs), maxWindowCommits)] {
-		if rev-end > maxCommitGap {
+		if rev-end > maxCommitDistance {
 			break
 		}
 		end = rev

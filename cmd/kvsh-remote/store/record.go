@@ -25,9 +25,9 @@ func (r *Record) commit() engine.Commit {
 	return c
 }
 
-// withReplaced returns the record as Log and Follow yield it: with a way to look up the versions
-// that it has replaced, and with the stamp of the previous commit.
-func (r *Record) withReplaced(previous engine.Stamp) remote.Commit {
+// withOldVersions returns the record as Log and Follow yield it: with a way to look up the versions
+// that it has overwritten, and with the stamp of the previous commit.
+func (r *Record) withOldVersions(previous engine.Stamp) remote.Commit {
 	indexByKey := sync.OnceValue(func() map[string]int {
 		index := make(map[string]int, len(r.Changes))
 		for i, c := range r.Changes {
@@ -36,14 +36,14 @@ func (r *Record) withReplaced(previous engine.Stamp) remote.Commit {
 		return index
 	})
 
-	replaced := func(family, key string) engine.Entry {
+	oldVersion := func(family, key string) engine.Entry {
 		i := indexByKey()[internalKey(family, key)]
 		return publicEntry(r.Changes[i].Old, false)
 	}
-	return remote.Commit{Commit: r.commit(), Replaced: replaced, Previous: previous}
+	return remote.Commit{Commit: r.commit(), Replaced: oldVersion, Previous: previous}
 }
 
-// plainCommits leaves out the versions that the commits have replaced.
+// plainCommits leaves out the versions that the commits have overwritten.
 func plainCommits(commits iter.Seq2[remote.Commit, error]) iter.Seq2[engine.Commit, error] {
 	return func(yield func(engine.Commit, error) bool) {
 		commits(func(c remote.Commit, err error) bool { return yield(c.Commit, err) })

@@ -30,19 +30,21 @@ const (
 func (in *installation) addLog(image *transfer.Image, last engine.Commit) error {
 	hasHistory := last.Rev == image.Rev
 	if !hasHistory {
-		in.beginWithBaseState(last, restoredStateID)
+		in.beginWithBaseState(last, baseAfterRestoreID)
 		return nil
 	}
 
+	// The outline says where the history begins: Base is the state before the image's first commit.
 	outline := image.Outline
-	in.trimmed = outline.Expired
+	in.keysEndedBy = outline.Expired
 	if outline.Base == emptyRev {
 		return in.addWholeLog(image)
 	}
 
-	id := restoredStateID
-	if outline.IsTrimmed {
-		id = trimmedStateID
+	id := baseAfterRestoreID
+	isCutByTrim := outline.IsTrimmed
+	if isCutByTrim {
+		id = baseAfterTrimID
 	}
 	in.beginWithBaseState(engine.Commit{Rev: outline.Base, Stamp: outline.Stamp}, id)
 	return image.Log(in.addCommit)
@@ -57,7 +59,7 @@ func (in *installation) beginWithBaseState(c engine.Commit, id string) {
 
 	// The time must be positive, because firstLogged looks for a base state only in a trimmed log.
 	date := earlier(c.Stamp.Time(), in.store.options.Now())
-	in.trimmed = time.UnixMilli(max(in.trimmed.UnixMilli(), date.UnixMilli(), 1))
+	in.keysEndedBy = time.UnixMilli(max(in.keysEndedBy.UnixMilli(), date.UnixMilli(), 1))
 }
 
 // addWholeLog adds a log that begins with the empty database. Only such a log has an opening.
@@ -110,7 +112,7 @@ func (in *installation) sendOpening() error {
 
 // sendOpeningAsBaseState replaces the opening with the state after its last commit.
 func (in *installation) sendOpeningAsBaseState(last engine.Commit) error {
-	in.beginWithBaseState(last, restoredStateID)
+	in.beginWithBaseState(last, baseAfterRestoreID)
 	return in.sendOpening()
 }
 

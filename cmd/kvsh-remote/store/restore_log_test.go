@@ -27,7 +27,7 @@ func (s *pickyServer) Install(_ context.Context, step *Step) error {
 	var added []string
 	for _, r := range step.Records {
 		switch {
-		case r.ID == restoredStateID:
+		case r.ID == baseAfterRestoreID:
 			added = append(added, fmt.Sprint("state ", r.Rev))
 		case r.Rev == s.tooLarge:
 			return engine.ErrTooLarge

@@ -61,9 +61,10 @@ func (r *EncodedRecord) cost() int {
 	return len(r.Author) + len(r.Message) + len(r.Changes) + entryCost
 }
 
-// Restore creates the database, or starts an unfinished Restore again. The keys keep their
-// revisions and stamps. If the server cannot take the history of the image, the error is a
-// transfer.ErrPartialHistory, and the database still counts as new.
+// Restore creates the database, or starts an unfinished Restore again. The image is the content of
+// a backup: the newest versions, and perhaps the log. The keys keep their revisions and stamps. If
+// the server cannot take the history of the image, the error is a transfer.ErrPartialHistory, and
+// the database still counts as new.
 func (s *Store) Restore(ctx context.Context, image *transfer.Image) error {
 	if err := s.beginCall(ctx); err != nil {
 		return err
@@ -125,9 +126,10 @@ type installation struct {
 	lastStep string
 	head     Head
 
-	// first and trimmed say where the restored history begins. The last step puts them in the head.
-	first   engine.Rev
-	trimmed time.Time
+	// first and keysEndedBy say where the restored history begins. The last step stores them as
+	// Head.First and Head.Trimmed.
+	first       engine.Rev
+	keysEndedBy time.Time
 
 	// The current batch has not been sent yet.
 	versions []engine.Entry
@@ -175,7 +177,7 @@ func (in *installation) fill(image *transfer.Image, last engine.Commit) error {
 	return in.send(Step{
 		Settings: map[string]string{setting.Keep: image.Keep, identitySetting: image.Identity, erasedSetting: erasures},
 		Ends:     true,
-		Head:     Head{First: in.first, Newest: last.Rev, Stamp: last.Stamp, Trimmed: in.trimmed},
+		Head:     Head{First: in.first, Newest: last.Rev, Stamp: last.Stamp, Trimmed: in.keysEndedBy},
 	})
 }
 

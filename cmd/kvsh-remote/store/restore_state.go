@@ -8,13 +8,17 @@ import (
 
 // The log of a restored database may begin with a base state: a record that stands for the state of
 // the database at one revision. It has the revision and the stamp, but not the changes that led
-// there. Such a record has one of these IDs.
+// there. Its ID says why the earlier history is missing.
 const (
-	restoredStateID = "restored" // a restore or a repair has left out the earlier history
-	trimmedStateID  = "trimmed"  // the source had removed the earlier history on purpose
+	// baseAfterRestoreID means that a restore has left it out, or that the backup is of a damaged
+	// local database in which the command "kvsh repair" could not save it.
+	baseAfterRestoreID = "restored"
+
+	// baseAfterTrimID means that the source of the backup had trimmed it.
+	baseAfterTrimID = "trimmed"
 )
 
-func (r *Record) isBaseState() bool { return r.ID == restoredStateID || r.ID == trimmedStateID }
+func (r *Record) isBaseState() bool { return r.ID == baseAfterRestoreID || r.ID == baseAfterTrimID }
 
 // Log refuses to return the changes of a base state, so that no reader takes it for a transaction
 // that has changed nothing.

@@ -94,7 +94,7 @@ func (t *tx) Latest(from, to string, keysOnly bool) iter.Seq2[engine.Entry, erro
 	})
 }
 
-// includingExpired returns a copy of the transaction in which no key has expired yet.
+// includingExpired returns a clone of the transaction in which no key has expired yet.
 func (t *tx) includingExpired() *tx {
 	core := *t.txCore
 	core.now = time.Time{}
@@ -118,7 +118,7 @@ func compareEntries(a, b engine.Entry) int { return strings.Compare(a.Key, b.Key
 // A tombstoneMerger inserts sorted tombstones into a sorted stream of values.
 type tombstoneMerger struct {
 	pending []engine.Entry // the tombstones that have not been emitted yet
-	origin  uint64         // the Origin to give to every entry
+	origin  uint64         // the ID of the database, which every entry gets as its Origin
 	yield   func(engine.Entry) bool
 	stopped bool // yield has returned false
 }

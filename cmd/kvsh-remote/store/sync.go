@@ -44,10 +44,12 @@ func (s *Store) ForDryRun() syncer.Store {
 	return view
 }
 
-// partnersSetting holds the partner log as JSON. If two syncs update it at once, one update may be lost until its next sync.
+// partnersSetting lists the partners as JSON. A partner is a copy with which this database has
+// synced directly. If two syncs update the list at once, one update may be lost until its next
+// sync.
 const partnersSetting = "sync.partners"
 
-// RecordSync implements history.PartnerLog.
+// RecordSync implements history.PartnerLog. It stores the time of a sync that has just succeeded.
 func (s *Store) RecordSync(ctx context.Context, partner string) error {
 	if s.options.ReadOnly {
 		return engine.ErrReadOnly
@@ -64,7 +66,7 @@ func (s *Store) RecordSync(ctx context.Context, partner string) error {
 	return s.backend.SetSetting(ctx, partnersSetting, string(text))
 }
 
-// Partners implements history.PartnerLog. A log that cannot be parsed counts as empty.
+// Partners implements history.PartnerLog. A list that cannot be parsed counts as empty.
 func (s *Store) Partners(ctx context.Context) ([]history.Partner, error) {
 	text, err := s.backend.Setting(ctx, partnersSetting)
 	var partners []history.Partner

@@ -7,9 +7,9 @@ import (
 )
 
 // The server has only the newest version of each key. The previous version is in the log, in the
-// commit that has replaced it. So a tx (a transaction) that follows a key back in time would need a
-// round trip for each version. To save most of them, it caches a window: a range of consecutive
-// commits that ends with the one it needs.
+// commit that has overwritten it. So a tx (a transaction) that follows a key back in time would
+// need a round trip for each version. To save most of them, it caches a window: a range of
+// consecutive commits that ends with the one it needs.
 //
 // Like the readahead of a file system, the window grows while that pays off. This example follows a
 // key that was written at the revisions 9000, 8998, 8996, 8990 and 20:
@@ -43,10 +43,10 @@ type logWindow struct {
 	after, upTo engine.Rev
 	size        int // of the commits, in bytes
 
-	// commits has the commits without their writes. replaced has the old version of each key that
-	// they have written, by the key and the revision of the write.
-	commits  map[engine.Rev]engine.Commit
-	replaced map[keyAtRev]engine.Entry
+	// commits has the commits without their writes. overwritten has the old version of each key
+	// that they have written, by the key and the revision of the write.
+	commits     map[engine.Rev]engine.Commit
+	overwritten map[keyAtRev]engine.Entry
 
 	// lastUsed is the commit that was needed last.
 	lastUsed engine.Rev
@@ -70,8 +70,9 @@ type windowState struct {
 	readsSingleCommits bool
 }
 
-// versionBefore returns the version of an internal key that the commit rev has replaced. The caller
-// will never need the commit floor or earlier ones, so they are not read. rev must be after floor.
+// versionBefore returns the version of an internal key that the commit rev has overwritten. The
+// caller will never need the commit floor or earlier ones, so they are not read. rev must be after
+// floor.
 func (t *tx) versionBefore(ikey string, rev, floor engine.Rev) (engine.Entry, error) {
 	if !t.window.contains(rev) {
 		length := min(t.nextWindowLength(rev), rev-floor)
@@ -81,7 +82,7 @@ func (t *tx) versionBefore(ikey string, rev, floor engine.Rev) (engine.Entry, er
 	}
 	t.window.lastUsed = rev
 
-	old, isLogged := t.window.replaced[keyAtRev{ikey, rev}]
+	old, isLogged := t.window.overwritten[keyAtRev{ikey, rev}]
 	if !isLogged {
 		// Store.Forget has erased this write, and with it all earlier values.
 		return engine.Entry{Key: ikey, Deleted: true}, nil
@@ -143,10 +144,10 @@ func (t *tx) readWindow(after, upTo engine.Rev) error {
 	}
 
 	window := logWindow{
-		after:    after,
-		upTo:     upTo,
-		commits:  make(map[engine.Rev]engine.Commit),
-		replaced: make(map[keyAtRev]engine.Entry),
+		after:       after,
+		upTo:        upTo,
+		commits:     make(map[engine.Rev]engine.Commit),
+		overwritten: make(map[keyAtRev]engine.Entry),
 	}
 	err := t.store.scanLog(ctx, after, upTo, window.add)
 	t.logBytesRead += window.size
@@ -175,7 +176,7 @@ func (w *logWindow) add(r *Record) error {
 	w.commits[r.Rev] = r.Commit
 	w.size += len(r.Message) + entryCost
 	for _, change := range r.Changes {
-		w.replaced[keyAtRev{change.Old.Key, r.Rev}] = change.Old
+		w.overwritten[keyAtRev{change.Old.Key, r.Rev}] = change.Old
 		w.size += len(change.Old.Key) + change.Old.Size + change.New.Size + entryCost
 	}
 	return nil
