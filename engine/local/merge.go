@@ -266,6 +266,8 @@ func (m *merger) planStep(ctx context.Context, from []byte) (*stepPlan, error) {
 	// tombstone can go. The plan keeps all tombstones: they are small, and the lookups are slow.
 	retention.Bottom = func([]byte) bool { return false }
 	err := table.Each(ctx, table.Retained(p, retention), func(v *table.Version) error {
+		// This estimates the size of the output, where a version takes about VersionWeight bytes
+		// besides its key and value.
 		p.keptBytes += int64(len(v.Key) + v.Size + table.VersionWeight)
 		p.keepsValues = p.keepsValues || v.Size > 0
 		return nil

@@ -126,8 +126,8 @@ func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, rece
 		return min(beyond, newest)
 	}
 
-	// If the first commit beyond the gaps came after the repair, the state before it is exact
-	// enough, and a copy that has that state can continue.
+	// If the first commit beyond the gaps came after the repair, the state before it is the one
+	// that the repair has left. All later commits build on it, so a copy with that state can continue.
 	next, err := s.db.commitID(base, beyond)
 	if err == nil && next.origin == s.db.identity.Copy {
 		return beyond - 1
@@ -137,7 +137,7 @@ func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, rece
 
 // mustSkipGaps reports whether a stream that would start at after has to start beyond the gaps. A
 // repair puts an empty record in place of a lost one, so usually only a snapshot can take the
-// receiver across a gap in the log. That snapshot must be of an exact state.
+// receiver across a gap in the log. That snapshot must be of a state beyond the gap.
 func (s *sender) mustSkipGaps(gaps []engine.Gap, after, receiverRev engine.Rev) bool {
 	// Without answers, the receiver may have a copy although receiverRev is noCopy.
 	if s.readsAnswers {
