@@ -94,7 +94,7 @@
 // for a tenth as many keys.
 //
 // A write of more than 64 KB does not share its connection with reads, so the other clients of
-// serve do not wait behind it.
+// the command "kvsh serve", which all use one Store, do not wait behind it.
 //
 // # Backups of a server
 //

@@ -6,8 +6,9 @@ import (
 	"kvsh/engine"
 )
 
-// An outage is a series of tries that have all failed with the same ErrSoon. The calls of a process share it, so a worker with a
-// watch and many leases bothers the servers, and the user, no more than a single call does.
+// An outage is a series of tries that have all failed with the same ErrSoon. The calls of a process
+// share it. So a process that watches the log and renews many locks bothers the servers, and the
+// user, no more than a single call does.
 type outage struct {
 	err     error
 	lastTry time.Time
