@@ -16,7 +16,7 @@ type historyRefill struct {
 	history   *savedHistory
 	damage    []*Loss    // the losses that the history may help with
 	needed    []*Loss    // the losses that the log could not make up for
-	survived  *view.Base // the versions gathered so far, apart from the staged ones
+	gathered  *view.Base // the versions gathered so far, apart from the staged ones
 	watermark engine.Rev // the snapshot's sync watermark
 }
 
@@ -38,9 +38,9 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	}
 	r := historyRefill{
 		gatherer: g, history: h, damage: damage, needed: lost,
-		survived: g.tables.viewUnstaged(), watermark: watermark,
+		gathered: g.tables.viewUnstaged(), watermark: watermark,
 	}
-	defer r.survived.Release()
+	defer r.gathered.Release()
 
 	wasTrimmed := g.db.man.FirstReadable() > 0
 	if h.suppliesAllVersions() && wasTrimmed {
@@ -68,10 +68,10 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	return nil
 }
 
-// keptVersions returns the versions in the history, except those that a compaction of the database
+// retainedVersions returns the versions in the history, except those that a compaction of the database
 // would drop.
-func (r *historyRefill) keptVersions() table.Source {
-	all := r.survived.SelectAll()
+func (r *historyRefill) retainedVersions() table.Source {
+	all := r.gathered.SelectAll()
 	retention := all.Retention(r.options.now())
 	// Unnoted selects the deletes that must be kept because they have no sync metadata yet. Use the
 	// snapshot's sync watermark, because the database may have lost its own.
@@ -82,20 +82,20 @@ func (r *historyRefill) keptVersions() table.Source {
 // copyVersions adds the versions of the history that the database has lost. It returns the revision
 // after the last needed version that it may not take, or wholeHistory if there is none.
 func (r *historyRefill) copyVersions(add func(*table.Version) error) (afterExcluded engine.Rev, err error) {
-	iterators, err := r.survived.Sources(&table.Query{KeysOnly: true}, table.Newest)
+	iterators, err := r.gathered.Sources(&table.Query{KeysOnly: true}, table.Newest)
 	if err != nil {
 		return 0, err
 	}
-	survivors := newCursor(table.Merge(iterators, false))
-	defer survivors.Close()
+	known := newCursor(table.Merge(iterators, false))
+	defer known.Close()
 
-	err = table.Each(r.ctx, r.keptVersions(), func(v *table.Version) error {
-		survivor, err := survivors.seek(v.Key, v.Rev)
+	err = table.Each(r.ctx, r.retainedVersions(), func(v *table.Version) error {
+		existing, err := known.seek(v.Key, v.Rev)
 		if err != nil {
 			return err
 		}
-		hasSurvived := survivor != nil && survivor.Rev == v.Rev
-		if hasSurvived || !r.isInDamagedRange(v.Key) {
+		isGathered := existing != nil && existing.Rev == v.Rev
+		if isGathered || !r.isInDamagedRange(v.Key) {
 			return nil
 		}
 
@@ -119,19 +119,19 @@ func (r *historyRefill) isInDamagedRange(key []byte) bool {
 // old to be in the snapshot.
 func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) error {
 	historyStart := r.db.man.FirstReadable()
-	saved := newCursor(r.keptVersions())
+	saved := newCursor(r.retainedVersions())
 	defer saved.Close()
 
-	return scanState(r.ctx, r.survived, historyStart, func(survivor *table.Version) error {
-		mayHaveDeleted := func(l *Loss) bool { return l.First <= historyStart && l.mayHaveLostDeleteOf(survivor) }
-		if survivor.Rev == historyStart || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
+	return scanState(r.ctx, r.gathered, historyStart, func(existing *table.Version) error {
+		mayHaveDeleted := func(l *Loss) bool { return l.First <= historyStart && l.mayHaveLostDeleteOf(existing) }
+		if existing.Rev == historyStart || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
 			return nil
 		}
-		inHistory, err := saved.seek(survivor.Key, historyStart)
+		inHistory, err := saved.seek(existing.Key, historyStart)
 		if inHistory != nil || err != nil {
 			return err
 		}
-		return add(&table.Version{Key: survivor.Key, Rev: historyStart, Stamp: r.db.man.HistoryStamp, Deleted: true})
+		return add(&table.Version{Key: existing.Key, Rev: historyStart, Stamp: r.db.man.HistoryStamp, Deleted: true})
 	})
 }
 

@@ -16,6 +16,9 @@ import (
 //   - unproven: These states rely on a snapshot that may be from another timeline.
 //   - end: Transactions after this revision may be lost.
 //
+// In an engine.Gap, the field Inexact is set for the last three kinds, because none of them vouches
+// for its states. Unproven and OpenEnd tell them apart.
+//
 // The command snapshot save reports an earlier backup whose record is lost if it lies in a "state"
 // gap that reaches the repair's last revision, because that file may have a write that exists
 // nowhere else. An "unproven" gap alone is no reason for a report, because the user has accepted

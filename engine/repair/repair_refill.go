@@ -27,7 +27,7 @@ type refill struct {
 	*gatherer
 	snapshot *sourceSnapshot
 	needed   []*Loss    // the losses that the snapshot may help with
-	survived *view.Base // the versions that were gathered before this snapshot
+	gathered *view.Base // the versions that were gathered before this snapshot
 
 	// An earlier repair may have lost writes of these revisions, which the snapshot still has.
 	previouslyLostRevs revRanges
@@ -70,8 +70,8 @@ func (g *gatherer) refillFrom(s *sourceSnapshot) error {
 		return nil
 	}
 
-	r := refill{gatherer: g, snapshot: s, needed: needed, survived: g.tables.viewAll(), previouslyLostRevs: g.revsLostInEarlierRepairs(s)}
-	defer r.survived.Release()
+	r := refill{gatherer: g, snapshot: s, needed: needed, gathered: g.tables.viewAll(), previouslyLostRevs: g.revsLostInEarlierRepairs(s)}
+	defer r.gathered.Release()
 	if err := r.stageVersions(); err != nil {
 		return err
 	}
@@ -162,11 +162,11 @@ func (r *refill) copyVersions(add func(*table.Version) error) error {
 			return nil
 		}
 
-		survivor, hasSurvivor, err := r.survived.Get(v.Key, s.rev())
+		existing, hasExisting, err := r.gathered.Get(v.Key, s.rev())
 		if err != nil {
 			return err
 		}
-		if hasSurvivor && survivor.Rev >= v.Rev {
+		if hasExisting && existing.Rev >= v.Rev {
 			return nil
 		}
 
@@ -176,7 +176,7 @@ func (r *refill) copyVersions(add func(*table.Version) error) error {
 			r.assumed.addKey(v.Key, v.Rev)
 		}
 		if r.previouslyLostRevs.has(v.Rev) {
-			r.previouslyLost.add(v, &survivor)
+			r.previouslyLost.add(v, &existing)
 		}
 		return add(v)
 	})
@@ -227,22 +227,22 @@ func (g *gatherer) mayHaveExpired(v *table.Version) bool {
 // tombstones have no origin, which tells a sync that they are not new deletes.
 func (r *refill) addTombstones(add func(*table.Version) error) error {
 	s := r.snapshot
-	return scanState(r.ctx, r.survived, s.rev(), func(survivor *table.Version) error {
-		mayHaveDeleted := func(l *Loss) bool { return l.mayHaveLostDeleteOf(survivor) }
-		if survivor.Rev == s.rev() || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
+	return scanState(r.ctx, r.gathered, s.rev(), func(existing *table.Version) error {
+		mayHaveDeleted := func(l *Loss) bool { return l.mayHaveLostDeleteOf(existing) }
+		if existing.Rev == s.rev() || !slices.ContainsFunc(r.needed, mayHaveDeleted) {
 			return nil
 		}
-		isInSnapshot, err := s.Get(survivor.Key, s.rev(), new(table.Version))
+		isInSnapshot, err := s.Get(existing.Key, s.rev(), new(table.Version))
 		if isInSnapshot || err != nil {
 			return err
 		}
 
-		tombstone := &table.Version{Key: survivor.Key, Rev: s.rev(), Stamp: s.Info.SnapshotStamp, Deleted: true}
+		tombstone := &table.Version{Key: existing.Key, Rev: s.rev(), Stamp: s.Info.SnapshotStamp, Deleted: true}
 		if !s.isAncestor() {
 			r.assumed.addKey(tombstone.Key, tombstone.Rev)
 		}
-		if r.previouslyLostRevs.overlaps(survivor.Rev+1, s.rev()) && survivor.Live(r.now) {
-			r.previouslyLost.add(tombstone, survivor)
+		if r.previouslyLostRevs.overlaps(existing.Rev+1, s.rev()) && existing.Live(r.now) {
+			r.previouslyLost.add(tombstone, existing)
 		}
 		return add(tombstone)
 	})
@@ -258,15 +258,15 @@ func (r *refill) copyRecordedDeletes(add func(*table.Version) error) error {
 	saved := newCursor(unpack.Versions(r.ctx, s.Table))
 	defer saved.Close()
 
-	return scanState(r.ctx, r.survived, s.rev(), func(survivor *table.Version) error {
-		newest, err := saved.seek(survivor.Key, s.rev())
+	return scanState(r.ctx, r.gathered, s.rev(), func(existing *table.Version) error {
+		newest, err := saved.seek(existing.Key, s.rev())
 		if isUnreadableHistory(err) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		isNewer := newest != nil && newest.Rev > survivor.Rev
+		isNewer := newest != nil && newest.Rev > existing.Rev
 		if !isNewer || !r.isLostDelete(newest) {
 			return nil
 		}
@@ -275,7 +275,7 @@ func (r *refill) copyRecordedDeletes(add func(*table.Version) error) error {
 			r.assumed.addKey(newest.Key, newest.Rev)
 		}
 		if r.previouslyLostRevs.has(newest.Rev) {
-			r.previouslyLost.add(newest, survivor)
+			r.previouslyLost.add(newest, existing)
 		}
 		return add(newest)
 	})
@@ -304,18 +304,18 @@ func (g *gatherer) deleteAfterHistoryOnly(lost []*Loss) error {
 			continue
 		}
 
-		keys := refill{gatherer: g, snapshot: s, needed: lost, survived: g.tables.viewAll()}
+		keys := refill{gatherer: g, snapshot: s, needed: lost, gathered: g.tables.viewAll()}
 		err := g.tables.stageRun(keys.addTombstones)
-		keys.survived.Release()
+		keys.gathered.Release()
 		if err != nil {
 			return err
 		}
 
 		// The sync metadata of g.historyOnly will replace the staged metadata, but only the
 		// metadata in s says when those keys were deleted.
-		metadata := refill{gatherer: g, snapshot: s, survived: g.tables.viewUnstaged()}
+		metadata := refill{gatherer: g, snapshot: s, gathered: g.tables.viewUnstaged()}
 		err = g.tables.stageRun(metadata.addUpdatedSyncMetadata)
-		metadata.survived.Release()
+		metadata.gathered.Release()
 		if err != nil {
 			return err
 		}

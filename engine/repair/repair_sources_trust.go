@@ -156,9 +156,9 @@ func (g *gatherer) isFromReplica(s *sourceSnapshot) bool {
 	return isSameCopy(s.lastOrigin(g.ctx), g.db.man.Ident.Copy)
 }
 
-// hasOwnInexactGap reports whether the manifest of a snapshot has a gap with lost changes that the
-// database does not share. It looks only at gaps, so it is not the test for a lossy snapshot, which
-// is isLossy.
+// hasOwnInexactGap reports whether the manifest of a snapshot has a gap of the kind "state" or
+// "end" that the database does not share. It looks only at gaps, so it is not the test for a lossy
+// snapshot, which is isLossy.
 func (g *gatherer) hasOwnInexactGap(s *sourceSnapshot) bool {
 	return slices.ContainsFunc(unpack.SavedManifest(&s.Info).Gaps(), func(gap engine.Gap) bool {
 		isLoss := gap.Inexact && !gap.Unproven

@@ -151,7 +151,7 @@ func (s *sourceSnapshot) syncWatermark() (engine.Rev, error) {
 func (r *refill) addUpdatedSyncMetadata(add func(*table.Version) error) error {
 	s := r.snapshot
 	return table.Each(r.ctx, s.Iter(syncFamilyQuery()), func(saved *table.Version) error {
-		ours, hasOurs, err := r.survived.Get(saved.Key, s.rev())
+		ours, hasOurs, err := r.gathered.Get(saved.Key, s.rev())
 		if err != nil || !hasOurs {
 			return err
 		}

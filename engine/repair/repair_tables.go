@@ -69,7 +69,7 @@ func (g *gatherer) salvage(dir *vfs.Dir, name string, line manifest.TableLine) e
 type damagedTable struct {
 	*table.Damaged
 	line         manifest.TableLine
-	historyStart engine.Rev // the oldest revision of the retained history
+	historyStart engine.Rev // the oldest revision whose state is retained
 }
 
 // openDamagedTable opens a table, even if its file is missing. The caller must close it.
