@@ -270,8 +270,8 @@ func (a *applier) closeTables() {
 	}
 }
 
-// acknowledge tells the sender which revision is durable, unless answers is nil. A copy fsyncs
-// every commit, whatever its setting fsync is.
+// acknowledge tells the sender which revision is durable, unless answers is nil. A replica
+// fsyncs every commit, whatever its setting fsync is.
 func acknowledge(answers io.Writer, durable engine.Rev) error {
 	if answers == nil {
 		return nil

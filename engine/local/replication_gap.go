@@ -42,8 +42,9 @@ func (s *sender) repairInputs(ctx context.Context, base *view.Base, gaps []engin
 	return inputs, err
 }
 
-// hasUnloggedWrites reports whether the tables have a write after a revision that is in no record. The records up to lastLost are
-// empty. A delete that a repair has inferred has no origin, and its revision may be later.
+// hasUnloggedWrites reports whether the tables have a write after a revision that is in no record.
+// The records up to lastLost are empty. A repair also infers the delete of a key that a backup
+// lacks. Such a delete has no origin, and has the backup's revision, which may be after lastLost.
 func hasUnloggedWrites(ctx context.Context, base *view.Base, after, lastLost engine.Rev) (bool, error) {
 	sources, err := base.Sources(&table.Query{KeysOnly: true}, table.Newest)
 	if err != nil {

@@ -14,7 +14,7 @@ const (
 	baseCost = 512
 
 	// A key and its metadata are each named in their stored entry, in the log, and often in an
-	// index.
+	// index of the server, such as the sorted set of all keys on Redis.
 	nameCopies = 6
 
 	// A new value is in its stored entry and in the log. A replaced value is only in the log.
