@@ -29,8 +29,8 @@ const maxJoinSkip = 1024
 type join struct {
 	core *txCore
 
-	// includesDead makes the join find deletes and expired values too.
-	includesDead bool
+	// includesEnded makes the join find deletes and expired values too.
+	includesEnded bool
 
 	// source is the scan, which the first find opens. current is the version at which it stands, or
 	// nil if it has ended.
@@ -94,7 +94,7 @@ func (j *join) advanceTo(ikey []byte) error {
 func (j *join) seek(ikey []byte) (err error) {
 	j.close()
 	// With Ended, the scan also yields deletes and expired values.
-	j.source, err = j.core.openSource(&table.Query{Lo: bytes.Clone(ikey), Ended: j.includesDead, Skip: &j.skip})
+	j.source, err = j.core.openSource(&table.Query{Lo: bytes.Clone(ikey), Ended: j.includesEnded, Skip: &j.skip})
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (c *txCore) lookupInSequence(ikey []byte, at engine.Rev, dst *table.Version
 		return c.lookup(ikey, at, dst)
 	}
 
-	sequence.join.core, sequence.join.includesDead = c, true
+	sequence.join.core, sequence.join.includesEnded = c, true
 	v, err := sequence.join.find(ikey)
 	if err != nil {
 		// A lookup may still succeed: it retries if a merge has removed a table, and damage may

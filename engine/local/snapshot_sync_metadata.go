@@ -20,9 +20,9 @@ import (
 func (t *familyTx) pendingSyncMetadata(yield func(engine.Write, error) bool) {
 	err := t.runCatchingFaults(func(*txCore) error {
 		// EndedNotes yields the sync metadata ("notes") of the deleted and expired ("ended") keys.
-		// The metadata names this directory as the writer.
-		writerID := t.db.identity.Copy ^ t.db.Location()
-		syncer.EndedNotes(t, writerID, keepIn(t.base.Man))(yield)
+		// In a version vector, this directory needs an ID that a copy made with cp does not share.
+		vectorID := t.db.identity.Copy ^ t.db.Location()
+		syncer.EndedNotes(t, vectorID, keepIn(t.base.Man))(yield)
 		return nil
 	})
 	if err != nil {

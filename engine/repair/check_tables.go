@@ -64,7 +64,7 @@ func (c *checker) addUnopenableTable(line *manifest.TableLine, damage *engine.Co
 	c.addKeys(versions, !mayRepeatKeys)
 }
 
-// checkTables checks every table with current data.
+// checkTables checks every table in c.current.
 func (c *checker) checkTables() error {
 	var all []*table.Table
 	for i := range c.current {

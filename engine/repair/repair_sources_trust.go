@@ -21,8 +21,8 @@ import (
 // The damage may have destroyed the only commit that could identify an ancestor. So a snapshot that
 // nothing contradicts is assumed to be authoritative in two cases:
 //
-//   - It was saved from this database.
-//   - This database wrote its last commit, as it has in a replica, and MARK does not show the
+//   - It was saved from this copy.
+//   - This copy wrote its last commit, as it has in a replica, and MARK does not show the
 //     snapshot to be ahead. The replica must not have lost data in a repair of its own.
 //
 // A replica that has become a primary and has writes of its own fails the second test. So does a
