@@ -42,8 +42,8 @@ func (a acl) readOnly(info fs.FileInfo) acl {
 // withoutGroup returns the ACL without access for the group of the file.
 func (a acl) withoutGroup() acl { return a.withGroupAtMost(0) }
 
-// withGroupAtMost returns the ACL in which the group of the file has only those of its permissions
-// that are in limit, which is from 0 to 7.
+// withGroupAtMost returns the ACL with the permissions of the file's group masked by limit, which
+// is from 0 to 7.
 func (a acl) withGroupAtMost(limit fs.FileMode) acl {
 	return a.with(func(tag uint16, perm fs.FileMode) fs.FileMode {
 		if tag == aclGroup {

@@ -18,7 +18,7 @@ func (l loopback) roundTrip(ctx context.Context, _ op, frame []byte, _ bool) ([]
 }
 
 // overWire returns an end that passes every call to e through the wire encoding. Without extended,
-// the encoding is that of an older release, which has no version vectors.
+// it encodes as an older release does, without version vectors.
 func overWire(e end, extended bool) end {
 	return &remoteEnd{transport: loopback{end: e, features: features{extended: extended}}, extended: extended}
 }

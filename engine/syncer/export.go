@@ -104,8 +104,8 @@ func hasPendingVersion(k *keyState) bool {
 	return k.needsUpdate && !isDamaged
 }
 
-// pendingEntry returns the metadata of a key as an entry. It has the revision and the stamp of
-// lastSync, or those of the key's stored metadata if that is newer.
+// pendingEntry returns the metadata of a key as an entry. The entry takes its revision and stamp
+// from lastSync or from the key's stored metadata, whichever is newer.
 func pendingEntry(tx engine.Tx, k *keyState, keep time.Duration, lastSync engine.Entry) (engine.Entry, error) {
 	rev, stamp := lastSync.Rev, lastSync.Stamp
 	if k.metadataRev > lastSync.Rev {

@@ -43,7 +43,7 @@ type fieldFindings struct {
 	// These describe the values that sort as text.
 	placeholders int64
 	misordered   field.Tally  // the texts that look like dates, amounts or versions
-	widths       field.Widths // whether their digits line up, unlike those of $9 and $10
+	widths       field.Widths // whether their numbers differ in width, as in $9 and $10
 	evidence     textEvidence // the distinct texts
 
 	// textsAreBeyondLimit means that --limit would cut off every text even if it were read as a

@@ -10,7 +10,7 @@ import (
 )
 
 // A copy records a comparison only if it has the sender's state as of the sender's time.
-func TestCheckDigest(t *testing.T) {
+func TestCheckHash(t *testing.T) {
 	ctx := t.Context()
 	db := Memory(Options{})
 	defer db.Close()
