@@ -35,7 +35,7 @@ for file in scripts/backup/* scripts/restore-drill.sh scripts/backfill.sh comple
 	place "$file" "$docs/examples/${file##*/}"
 done
 # The pages that the README names lie where its links lead.
-for file in README.md CHANGELOG.md LICENSE CONTRIBUTING.md docs/*.md scripts/picture/session.svg; do
+for file in README.md CHANGELOG.md UPGRADING.md LICENSE CONTRIBUTING.md docs/*.md scripts/picture/session.svg; do
 	place "$file" "$docs/$file"
 done
 echo "$docs/FILES" >>"$prefix/$docs/FILES"

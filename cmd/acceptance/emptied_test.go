@@ -13,13 +13,13 @@ import (
 )
 
 // Up to 1.8.0, a path with LINK/.. could write the files of a new database over an existing one.
-// The commands in the changelog bring back its keys.
-func TestChangelogRecoversAnEmptiedDatabase(t *testing.T) {
-	changelog, err := os.ReadFile("../../CHANGELOG.md")
+// The commands in UPGRADING.md bring back its keys.
+func TestUpgradeStepsRecoverAnEmptiedDatabase(t *testing.T) {
+	page, err := os.ReadFile("../../UPGRADING.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps := regexp.MustCompile("mkdir c.kv [^`]*").Find(changelog)
+	steps := regexp.MustCompile("mkdir c.kv [^`]*").Find(page)
 
 	// Sixteen such writes fill several segments of the log, and are flushed to a table.
 	setLargeValues := func(t *testing.T, filler string) {

@@ -37,7 +37,7 @@ func readPage(t *testing.T, path string) page {
 // ownPaths are the pages and folders of the project. A packager's tree has more, such as vendor,
 // and the commands in other projects' pages must never run.
 var ownPaths = []string{
-	"CHANGELOG.md", "CONTRIBUTING.md", "README.md",
+	"CHANGELOG.md", "CONTRIBUTING.md", "README.md", "UPGRADING.md",
 	"cmd", "completions", "docs", "engine", "format", "man", "repl", "scripts",
 }
 
@@ -77,7 +77,7 @@ func TestOtherProjectsPagesAreLeftOut(t *testing.T) {
 			tree[name].Mode = fs.ModeDir
 		}
 	}
-	want := []string{"CHANGELOG.md", "CONTRIBUTING.md", "README.md", "docs/shell.md"}
+	want := []string{"CHANGELOG.md", "CONTRIBUTING.md", "README.md", "UPGRADING.md", "docs/shell.md"}
 	if got := ownFiles(t, tree, ".md"); !slices.Equal(got, want) {
 		t.Errorf("the pages are %q, want %q", got, want)
 	}
