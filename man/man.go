@@ -13,7 +13,7 @@ import (
 
 // Date stands in every page. It changes by hand, when a version is released,
 // so that a page written twice is the same.
-const Date = "2027-01-03"
+const Date = "2027-01-04"
 
 // A Page is what the man page of one command says.
 type Page struct {
