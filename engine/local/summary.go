@@ -14,7 +14,10 @@ import (
 	"kvsh/engine/view"
 )
 
-var _ view.Summarizer = (*familyTx)(nil)
+var (
+	_ view.Summarizer      = (*familyTx)(nil)
+	_ view.ReservedCounter = (*familyTx)(nil)
+)
 
 // Summarize implements view.Summarizer.
 func (t *familyTx) Summarize(rev engine.Rev, filter *view.KeyFilter, maxNames int) (sum view.Summary, err error) {
@@ -28,7 +31,7 @@ func (t *familyTx) Summarize(rev engine.Rev, filter *view.KeyFilter, maxNames in
 	return sum, err
 }
 
-// CountReserved implements view.Summarizer.
+// CountReserved implements view.ReservedCounter.
 func (t *familyTx) CountReserved(rev engine.Rev) (n int64, err error) {
 	db, err := t.db.withHistoryFrom(t.ctx, rev-1)
 	if err != nil {

@@ -31,7 +31,7 @@ func (c *checker) probe() error {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
 	defer db.Release()
-	if err := db.OpenAll(end.Rev); err != nil {
+	if err := db.OpenUpTo(end.Rev); err != nil {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
 

@@ -45,7 +45,10 @@ type Summarizer interface {
 	// A nil filter selects all writes outside the reserved families. Summarize then reads as little
 	// as it can, so it may not notice damage.
 	Summarize(rev engine.Rev, filter *KeyFilter, maxNames int) (Summary, error)
+}
 
+// A ReservedCounter is a transaction of a local database, like a Summarizer.
+type ReservedCounter interface {
 	// CountReserved counts the writes to reserved families in the tables of a large commit.
 	CountReserved(rev engine.Rev) (int64, error)
 }

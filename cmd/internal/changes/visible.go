@@ -53,8 +53,8 @@ func visiblePart(ctx context.Context, s *session.Session, store dbconn.Reader, r
 // 0 if the tables cannot be read, so that an intact log can still be listed.
 func countHidden(ctx context.Context, store dbconn.Reader, rev engine.Rev) (n int64) {
 	err := store.View(ctx, func(tx engine.Tx) (err error) {
-		if summarizer, ok := tx.(view.Summarizer); ok {
-			n, err = summarizer.CountReserved(rev)
+		if counter, ok := tx.(view.ReservedCounter); ok {
+			n, err = counter.CountReserved(rev)
 		}
 		return err
 	})
