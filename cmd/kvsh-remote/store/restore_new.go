@@ -96,6 +96,9 @@ func (s *Store) Restore(ctx context.Context, image *transfer.Image) error {
 	if err := in.fill(image, last); err != nil {
 		return in.abort(err, last, isCreated)
 	}
+
+	// The warning advises a compaction, which is of no use until the restore has ended.
+	s.checkSpaceAfter(ctx, in.totalKeys, in.totalSize)
 	return nil
 }
 
@@ -135,6 +138,9 @@ type installation struct {
 	versions []engine.Entry
 	records  []EncodedRecord
 	size     int // in bytes
+
+	// totalKeys and totalSize measure the earlier batches.
+	totalKeys, totalSize int
 }
 
 // send adds a step to the chain.
@@ -241,7 +247,8 @@ func (in *installation) makeRoom(size int) error {
 // flush sends the batch, in as many steps as the server requires.
 func (in *installation) flush() error {
 	versions, records := in.versions, in.records
-	defer in.store.checkSpaceAfter(in.ctx, len(versions)+len(records), in.size)
+	in.totalKeys += len(versions) + len(records)
+	in.totalSize += in.size
 	in.versions, in.records, in.size = nil, nil, 0
 
 	if err := sendInParts(versions, in.sendVersions, keyTooLarge); err != nil {
