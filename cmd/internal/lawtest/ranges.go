@@ -89,9 +89,9 @@ func (m *stackModel) mergeRange(first, last int) bool {
 	}
 	args := words("undo", "--merge", "--rev", fmt.Sprintf("%d..%d", from, to))
 	return m.undo("owner", args, func(record int, s *stack) bool {
-		valueAt := func(step int) string { return jsonText(m.states[step][record].value) }
+		valueAt := func(step int) string { return m.states[step][record].text }
 		before, left, now := valueAt(first-1), valueAt(last), valueAt(len(m.states)-1)
-		// The first two rules hold for any undo of a range.
+		// The first two rules hold for any undo of a range. They compare bytes, so the order of fields counts.
 		switch {
 		case before == left, before == now:
 			return false
@@ -105,7 +105,7 @@ func (m *stackModel) mergeRange(first, last int) bool {
 // isLastWrittenByUndo reports whether an undo has made the newest change to a record.
 func (m *stackModel) isLastWrittenByUndo(record int) bool {
 	step := len(m.states) - 1
-	for jsonText(m.states[step][record].value) == jsonText(m.states[step-1][record].value) {
+	for m.states[step][record].text == m.states[step-1][record].text {
 		step--
 	}
 	return isUndo(m.commands[step])

@@ -68,7 +68,8 @@ type object = map[string]any
 
 // A stackedRecord is the value of a record, and the stacks of its paths. The path "" is the whole record, and ".n.x" is a field.
 type stackedRecord struct {
-	value  any // nil if the record is missing
+	value  any    // nil if the record is missing
+	text   string // the value as it is stored, with its order of fields
 	stacks map[string]*stack
 }
 
@@ -177,6 +178,7 @@ func (m *stackModel) do(author, stdin string, args ...string) (result, []stacked
 	for i := range records {
 		records[i].stacks = map[string]*stack{}
 		if e, ok := stored.data[name{key: fmt.Sprint("r", i)}]; ok {
+			records[i].text = e.value
 			if err := json.Unmarshal([]byte(e.value), &records[i].value); err != nil {
 				m.t.Fatalf("r%d: %v", i, err)
 			}
