@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"syscall"
@@ -13,7 +14,9 @@ import (
 	"kvsh/engine/local"
 	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
+	"kvsh/engine/table"
 	"kvsh/engine/vfs"
+	"kvsh/engine/vfs/crashfs"
 )
 
 // A restoreDisk is a file system in memory with a snapshot that has history, and a place for a database.
@@ -102,6 +105,37 @@ func TestWriteAfterStoppedRestore(t *testing.T) {
 		must(t, d.restore(d.FS))
 		d.wantWorkingDatabase(step)
 	})
+}
+
+// The empty tables/ of a first attempt must not survive beside the folders of a second one, because
+// that is what a killed first write leaves.
+func TestPowerFailureInRepeatedRestore(t *testing.T) {
+	disk := crashfs.Mount(crashfs.NewDisk())
+	defer disk.Unmount()
+	target := vfs.At(disk, disk.Path()+"/a.kv")
+	must(t, vfs.WriteNew(disk, disk.Path()+"/a.kvs", snapshotOf(t, 3, []byte("v"))))
+	must(t, disk.Mkdir(disk.Path()+"/a.kv", 0o700))
+	must(t, manifest.MarkRestore(target))
+	must(t, manifest.MakeFolders(target, table.Dir))
+	must(t, target.SyncDir("."))
+	must(t, target.SyncDir(".."))
+
+	begun := disk.Ops()
+	_, err := backup.Restore(t.Context(), disk.Path()+"/a.kvs", disk.Path()+"/a.kv", backup.Options{FS: disk})
+	must(t, err)
+
+	history, r := disk.History(), rand.New(rand.NewPCG(1, 0))
+	for at := begun; at <= len(history.Ops) && !t.Failed(); at++ {
+		history.States(at, crashfs.Posix, crashfs.Effort{Cuts: 1, Random: 200}, r, func(s *crashfs.State) bool {
+			after := crashfs.Mount(s.Disk())
+			defer after.Unmount()
+			dir := vfs.At(after, after.Path()+"/a.kv")
+			if !manifest.Exists(dir) && !manifest.IsHalfRestored(dir) {
+				t.Errorf("after call %d, a write would create an empty database among %q", at, s.Disk().Paths())
+			}
+			return !t.Failed()
+		})
+	}
 }
 
 func TestOverrideOfStoppedRestore(t *testing.T) {

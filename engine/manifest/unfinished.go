@@ -47,7 +47,7 @@ func IsHalfRestored(dir *vfs.Dir) bool {
 
 // RemoveUnfinishedData removes the data in a directory that has UnfinishedFile and no manifest.
 // log/ goes first, so that a directory that IsHalfRestored stays so after a crash.
-// The user's files stay, and so do their folders.
+// The user's files stay, and so do their folders. The removal is durable when it returns.
 func RemoveUnfinishedData(dir *vfs.Dir) error {
 	if err := removeFolder(dir, log.Dir); err != nil {
 		return err
@@ -65,7 +65,10 @@ func RemoveUnfinishedData(dir *vfs.Dir) error {
 			return err
 		}
 	}
-	return nil
+
+	// Otherwise a power failure could bring back an emptied folder beside those of the next restore,
+	// and IsHalfRestored would take them for the folders of a first write.
+	return dir.SyncDir(".")
 }
 
 type overrideKey struct{}
