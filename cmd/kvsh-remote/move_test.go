@@ -297,7 +297,9 @@ func TestRestoreFillsEtcd(t *testing.T) {
 	t.Chdir(t.TempDir())
 	mustRunKvsh(t, randomRecords(search.Rand(t), 3000, 1000), "big.kv", "import", "--batch", "100")
 	for advice, flags := range map[string][]string{"and restore again": nil, "restore without --history": {"--history"}} {
-		url := "etcd://" + etcdtest.Start(t, 1, "--unsafe-no-fsync", "--quota-backend-bytes", "1000000").Hosts() + "/app"
+		// Without the batch limit, a quick restore can end before etcd has counted its writes.
+		cluster := etcdtest.Start(t, 1, "--unsafe-no-fsync", "--quota-backend-bytes", "1000000", "--backend-batch-limit", "1")
+		url := "etcd://" + cluster.Hosts() + "/app"
 		out := wantFailure(t, 3, advice, append([]string{url, "restore", "big.kv"}, flags...)...)
 		if !strings.Contains(out, "alarm disarm") || !strings.Contains(out, "raise --quota-backend-bytes") || strings.Contains(out, "--keep") {
 			t.Errorf("restore %q prints %q", flags, out)
