@@ -107,8 +107,8 @@ func TestWriteAfterStoppedRestore(t *testing.T) {
 	})
 }
 
-// The empty tables/ of a first attempt must not survive beside the folders of a second one, because
-// that is what a killed first write leaves.
+// A restore has stopped with an empty tables/. If the power fails during the next attempt, the directory
+// must still look like an interrupted restore, and not like an interrupted first write.
 func TestPowerFailureInRepeatedRestore(t *testing.T) {
 	disk := crashfs.Mount(crashfs.NewDisk())
 	defer disk.Unmount()

@@ -66,8 +66,8 @@ func RemoveUnfinishedData(dir *vfs.Dir) error {
 		}
 	}
 
-	// Otherwise a power failure could bring back an emptied folder beside those of the next restore,
-	// and IsHalfRestored would take them for the folders of a first write.
+	// Without this sync, an old, empty folder could reappear after a power failure during the next
+	// restore. IsHalfRestored might then mistake that restore for an interrupted first write.
 	return dir.SyncDir(".")
 }
 

@@ -47,7 +47,7 @@ type Summarizer interface {
 	Summarize(rev engine.Rev, filter *KeyFilter, maxNames int) (Summary, error)
 }
 
-// A ReservedCounter is a transaction of a local database, like a Summarizer.
+// A ReservedCounter counts writes to reserved families. Transactions on a local database implement it.
 type ReservedCounter interface {
 	// CountReserved counts the writes to reserved families in the tables of a large commit.
 	CountReserved(rev engine.Rev) (int64, error)
