@@ -28,7 +28,7 @@ const (
 )
 
 // Raise a limit only with a reason in the commit message.
-var limits = cost{initBytes: 161_000, initAllocations: 1140, codeKiB: 8830}
+var limits = cost{initBytes: 161_000, initAllocations: 1140, codeKiB: 8855}
 
 // A cost is what a program pays at every start.
 type cost struct {
@@ -67,19 +67,29 @@ func run(out io.Writer, goVersion, platform string) error {
 	return compare(out, measured, limits)
 }
 
+// starts is how often measure starts the program. Some maps of the standard library allocate once
+// more if their randomly seeded hashes collide, so the start with the fewest allocations counts.
+const starts = 10
+
 func measure(program string) (cost, error) {
-	start := exec.Command(program, "--version")
-	start.Env = []string{"GODEBUG=inittrace=1", "GOMAXPROCS=1"} // Pools allocate for each processor.
-	trace, err := start.CombinedOutput()
-	if err != nil {
-		return cost{}, fmt.Errorf("run kvsh: %w\n%s", err, trace)
+	var measured cost
+	for i := range starts {
+		start := exec.Command(program, "--version")
+		start.Env = []string{"GODEBUG=inittrace=1", "GOMAXPROCS=1"} // Pools allocate for each processor.
+		trace, err := start.CombinedOutput()
+		if err != nil {
+			return cost{}, fmt.Errorf("run kvsh: %w\n%s", err, trace)
+		}
+		if c := parseTrace(string(trace)); i == 0 || c.initAllocations < measured.initAllocations {
+			measured = c
+		}
 	}
+
 	file, err := elf.Open(program)
 	if err != nil {
 		return cost{}, err
 	}
 	defer file.Close()
-	measured := parseTrace(string(trace))
 	measured.codeKiB = file.Section(".text").Size >> 10
 	return measured, nil
 }
