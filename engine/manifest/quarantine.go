@@ -17,8 +17,8 @@ const (
 	// QuarantineDir keeps the bytes that recovery removes from the log, one file for each removal.
 	QuarantineDir = "quarantine"
 
-	// RepairLog has a line for each file in QuarantineDir. It says when, from where and why the
-	// bytes were removed.
+	// RepairLog has a line for each removal. It says when, from where and why the bytes were
+	// removed, and which file in QuarantineDir has them.
 	RepairLog = "repair.log"
 )
 
@@ -48,19 +48,34 @@ func Quarantine(dir *vfs.Dir, file string, offset int64, data []byte, reason str
 		return err
 	}
 
-	err = appendLine(dir, RepairLog, fmt.Sprintf("%s %s: %d bytes from byte %d of %s: %s",
-		now.UTC().Format(time.RFC3339), name, len(data), offset, file, strings.ReplaceAll(reason, "\n", " ")))
+	return logRemoval(dir, name, file, offset, data, reason, now)
+}
+
+// LogDiscarded is like Quarantine for bytes that are not worth keeping. It writes only the line.
+func LogDiscarded(dir *vfs.Dir, file string, offset int64, data []byte, reason string, now time.Time) error {
+	return logRemoval(dir, "discarded", file, offset, data, reason, now)
+}
+
+// logRemoval appends a durable line to RepairLog. keptAs says what has become of the bytes:
+//
+//	2027-01-04T11:51:40Z quarantine/00000000000000000001.68: 127 bytes from byte 68 of log/00000000000000000001: REASON
+func logRemoval(dir *vfs.Dir, keptAs, file string, offset int64, data []byte, reason string, now time.Time) error {
+	err := appendLine(dir, RepairLog, fmt.Sprintf("%s %s: %d bytes from byte %d of %s: %s",
+		now.UTC().Format(time.RFC3339), keptAs, len(data), offset, file, strings.ReplaceAll(reason, "\n", " ")))
 	if err != nil {
 		return err
 	}
 	return dir.SyncDir(".")
 }
 
-// A QuarantinedFile is a file in QuarantineDir. Time and Note are zero if RepairLog has no line about it.
+// A QuarantinedFile is a file in QuarantineDir. Only Name is set if RepairLog has no line about it.
 type QuarantinedFile struct {
 	Name string    // path below the database
 	Time time.Time // when Quarantine wrote it
 	Note string    // the reason that was passed to Quarantine
+
+	// LastCutFrom is the file that the bytes came from, unless more were removed from it later.
+	LastCutFrom string
 }
 
 // ListQuarantine returns the files in QuarantineDir, the oldest first.
@@ -70,18 +85,7 @@ func ListQuarantine(dir *vfs.Dir) (files []QuarantinedFile, err error) {
 		return nil, err
 	}
 
-	text, _ := ReadFile(dir, RepairLog) // the files can be read without it
-	logged := make(map[string]QuarantinedFile)
-	for line := range strings.Lines(string(text)) {
-		parts := strings.SplitN(strings.TrimSuffix(line, "\n"), ": ", 3)
-		if len(parts) < 3 {
-			continue
-		}
-		when, name, _ := strings.Cut(parts[0], " ")
-		moved, _ := time.Parse(time.RFC3339, when)
-		logged[name] = QuarantinedFile{Time: moved, Note: parts[2]}
-	}
-
+	logged := readRepairLog(dir)
 	for _, e := range entries {
 		if !e.Type().IsRegular() || strings.HasPrefix(e.Name(), ".") {
 			continue
@@ -93,6 +97,33 @@ func ListQuarantine(dir *vfs.Dir) (files []QuarantinedFile, err error) {
 	}
 	slices.SortStableFunc(files, func(a, b QuarantinedFile) int { return a.Time.Compare(b.Time) })
 	return files, nil
+}
+
+// readRepairLog returns what RepairLog says about each file, by its name. A name can be used again
+// once its file was deleted, so the last line about it counts.
+func readRepairLog(dir *vfs.Dir) map[string]QuarantinedFile {
+	text, _ := ReadFile(dir, RepairLog) // The files can be read without it.
+	logged := make(map[string]QuarantinedFile)
+	hasLaterCut := make(map[string]bool)
+	for _, line := range slices.Backward(strings.Split(string(text), "\n")) {
+		parts := strings.SplitN(line, ": ", 3)
+		if len(parts) < 3 {
+			continue
+		}
+		when, name, _ := strings.Cut(parts[0], " ")
+		_, source, _ := strings.Cut(parts[1], " of ")
+
+		file := QuarantinedFile{Note: parts[2]}
+		file.Time, _ = time.Parse(time.RFC3339, when)
+		if !hasLaterCut[source] {
+			file.LastCutFrom = source
+		}
+		hasLaterCut[source] = true
+		if _, isReused := logged[name]; !isReused {
+			logged[name] = file
+		}
+	}
+	return logged
 }
 
 // appendLine appends a line to a text file.

@@ -19,7 +19,7 @@ const (
 // TornAnswer returns whether the first transaction of the torn tail had been acknowledged.
 func (e *LogEnd) TornAnswer() Answer {
 	switch {
-	case e.isLeftover:
+	case e.isTailLeftover:
 		return MaybeAcknowledged
 	case e.Lost > e.End.Rev:
 		return Acknowledged

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -152,8 +154,8 @@ func (c *crashCase) completes(first engine.Rev, offset int64, then []byte) bool 
 }
 
 // If the log is truncated at any byte, the database opens without a repair as the state of the last
-// complete transaction that readers see. The remaining bytes are kept in quarantine/, and the
-// database can be written.
+// complete transaction that readers see. The remaining bytes are kept in quarantine/ unless they
+// are all zeros, and the database can be written.
 func TestLawTornTail(t *testing.T) {
 	c := newCrashCase(t)
 	search.Rounds(t, 200, func(t *testing.T, r *rand.Rand) {
@@ -207,12 +209,15 @@ func (c *crashCase) recovers(t *testing.T, img fixture.Image, whole, acked engin
 	}
 	if told := len(notices) > 0; told != (len(torn) > 0) {
 		t.Fatalf("%s: told %q, want %t", c.tag, notices, len(torn) > 0)
-	} else if told && !strings.Contains(notices[0], fmt.Sprintf("cut %d bytes", len(torn))) {
-		t.Fatalf("%s: told %q, want that %d bytes were cut", c.tag, notices, len(torn))
+	} else if want := cutPattern(whole, torn); told && !want.MatchString(notices[0]) {
+		t.Fatalf("%s: told %q, want %q", c.tag, notices, want)
 	}
-	kept := fixture.ReadImage(t, c.dir).Quarantined()
-	if len(torn) > 0 != (len(kept) == 1) || (len(torn) > 0 && !bytes.Equal(kept[0], torn)) {
-		t.Fatalf("%s: quarantine holds %q, want %q", c.tag, kept, torn)
+	var wantKept [][]byte
+	if !isAllZeros(torn) {
+		wantKept = [][]byte{torn}
+	}
+	if kept := fixture.ReadImage(t, c.dir).Quarantined(); !slices.EqualFunc(kept, wantKept, bytes.Equal) {
+		t.Fatalf("%s: quarantine holds %q, want %q", c.tag, kept, wantKept)
 	}
 	notices = nil
 	again := localtest.Open(t, c.dir, o)
@@ -226,6 +231,25 @@ func (c *crashCase) recovers(t *testing.T, img fixture.Image, whole, acked engin
 	if _, err := fixture.UpdateAll(again, next); err != nil || len(notices) > 0 {
 		t.Fatalf("%s: the second open: %v, told %q, want nothing", c.tag, err, notices)
 	}
+}
+
+func isAllZeros(data []byte) bool { return len(bytes.Trim(data, "\x00")) == 0 }
+
+// cutPattern returns what the notice must say about a torn tail after revision whole. The tail has
+// at most one complete record.
+func cutPattern(whole engine.Rev, torn []byte) *regexp.Regexp {
+	if isAllZeros(torn) {
+		return regexp.MustCompile(fmt.Sprintf("cut %d zero bytes after revision %d$", len(torn), whole))
+	}
+	pattern := fmt.Sprintf("cut %d bytes", len(torn))
+	switch first := log.Salvage(torn)[0]; {
+	case first.Bad != "":
+	case first.End == int64(len(torn)):
+		pattern = "cut off 1 transaction "
+	default:
+		pattern += "|cut off 2 transactions " // That depends on whether the second header can be read.
+	}
+	return regexp.MustCompile(pattern)
 }
 
 // If an acknowledged transaction is lost, reads and writes return an error with the file, the

@@ -21,6 +21,9 @@ type pieceChecker struct {
 	// lastRecord has the revision and the stamp of the last readable record.
 	lastRecord log.Position
 
+	// endsInDamage means that unreadable bytes follow that record.
+	endsInDamage bool
+
 	// keys has the internal keys of the user's writes in unflushed or damaged records.
 	keys map[string]struct{}
 
@@ -44,6 +47,7 @@ func (c *pieceChecker) checkPiece(p *log.Piece) error {
 		c.Records++
 		c.lastRecord = log.Position{Rev: p.Rec.Rev, Stamp: p.Rec.Stamp}
 	}
+	c.endsInDamage = p.Rec == nil && (c.endsInDamage || len(p.Raw) > 0)
 	return nil
 }
 
@@ -116,9 +120,9 @@ func (c *checker) setAcknowledged(before engine.Rev) {
 		if f.Acknowledged != AcknowledgedUnknown {
 			continue
 		}
-		isInLog := strings.HasPrefix(f.File, log.Dir+"/") || strings.HasPrefix(f.File, log.HistoryDir+"/")
+		isInSegment := strings.HasPrefix(f.File, log.Dir+"/") || strings.HasPrefix(f.File, log.HistoryDir+"/")
 		isEarlier := 0 < f.Rev && f.Rev < before
-		if isInLog && isEarlier {
+		if isInSegment && isEarlier {
 			f.Acknowledged = AcknowledgedYes
 		}
 	}
@@ -133,6 +137,8 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 	}
 	if c.isInTornTail(p) {
 		f.Acknowledged = AcknowledgedNo
+	} else if last := p.LastUnreadable(); last != 0 {
+		f.LastRev, f.Missing = last, len(p.Raw) == 0
 	}
 
 	eachReadableOperation(p, func(op *log.Operation) {
@@ -221,7 +227,7 @@ func isOneWholeRecord(p *log.Piece) bool {
 }
 
 // addLogFault adds a fault in the log to the report. If checkLogEnd has already reported the same
-// offset, it only adds the affected keys.
+// offset, it only adds the affected keys and revisions.
 func (c *checker) addLogFault(f Fault) {
 	for i := range c.Faults {
 		known := &c.Faults[i]
@@ -231,6 +237,8 @@ func (c *checker) addLogFault(f Fault) {
 			known.AtLeast = f.AtLeast
 			known.Unverified = f.Unverified
 			known.OnlyHistory = f.OnlyHistory
+			known.LastRev = f.LastRev
+			known.Missing = f.Missing
 			return
 		}
 	}

@@ -22,6 +22,7 @@ type Transaction struct {
 	Length   int64
 	Checksum uint32
 	Bad      string
+	LastRev  engine.Rev
 }
 
 // Clone returns a copy that shares no slice with t.
@@ -55,6 +56,7 @@ func (d *Decoder) Decode(t *Transaction, p *log.Piece) {
 	}
 	*t = Transaction{Rev: revOf(p), File: d.file, Offset: p.Before.Offset, Length: p.End - p.Before.Offset, Bad: p.Bad}
 	if p.Rec == nil {
+		t.LastRev = p.LastUnreadable()
 		for _, o := range log.GuessOperations(p.Raw) {
 			d.addOperation(t, &o)
 		}

@@ -1,0 +1,158 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"kvsh/engine"
+	"kvsh/engine/log"
+	"kvsh/engine/manifest"
+	"kvsh/engine/vfs"
+)
+
+// The torn tail is everything in log/ after LogEnd.End. A script commits many transactions with one
+// append, so the tail may have hundreds of complete records, and may continue in later segments.
+
+// A TailPart is the part of the torn tail that is in one segment.
+type TailPart struct {
+	Segment engine.Rev // the first revision of the segment
+	Offset  int64      // where the part begins in the segment
+	Data    []byte     // may be empty
+}
+
+// File returns the path of the segment below the directory of the database.
+func (p *TailPart) File() string { return segmentPath(log.Dir, p.Segment) }
+
+// ReadTail returns the parts of the torn tail in order. e.Torn must not be nil.
+func (e *LogEnd) ReadTail(dir *vfs.Dir) (tail []TailPart, err error) {
+	for _, first := range e.Firsts {
+		if first < e.End.Segment {
+			continue
+		}
+		part := TailPart{Segment: first}
+		if first == e.End.Segment {
+			part.Offset = e.End.Offset
+		}
+		part.Data, err = log.ReadSegmentFrom(dir, part.File(), part.Offset)
+		if err != nil {
+			return nil, err
+		}
+		tail = append(tail, part)
+	}
+	return tail, nil
+}
+
+// CountTransactions returns the number of transactions in a torn tail that a group commit has left:
+// complete records, and perhaps one after them that is cut short. For any other tail it returns 0.
+// That tail has no complete record, has damage that hides the number, or is of a newer state.
+func (e *LogEnd) CountTransactions(tail []TailPart) int {
+	if e.isTailLeftover {
+		return 0
+	}
+
+	var complete, cutShort int
+	for _, part := range tail {
+		for _, f := range log.Salvage(part.Data) {
+			hasHeader := f.Rev != 0
+			switch {
+			case f.Bad == "":
+				complete++
+			case f.Truncated && hasHeader:
+				cutShort++
+			default:
+				return 0
+			}
+		}
+	}
+	if complete == 0 {
+		return 0
+	}
+	return complete + cutShort
+}
+
+// MayDiscard reports whether recovery drops a torn tail instead of moving it to quarantine/. A
+// power failure can leave zeros in place of an append, and those give the user nothing to review.
+// But if the append may have been acknowledged, the file in quarantine/ is the record of that loss.
+func (e *LogEnd) MayDiscard(tail []TailPart) bool {
+	isNonzero := func(b byte) bool { return b != 0 }
+	hasContent := func(p TailPart) bool { return slices.ContainsFunc(p.Data, isNonzero) }
+	isAllZeros := sizeOf(tail) > 0 && !slices.ContainsFunc(tail, hasContent)
+	return isAllZeros && e.TornAnswer() == NeverAcknowledged
+}
+
+func sizeOf(tail []TailPart) (size int) {
+	for _, part := range tail {
+		size += len(part.Data)
+	}
+	return size
+}
+
+// cutTornTail removes the torn tail from the log. It begins with the last segment. So if it is
+// stopped by a crash, the log still has a torn tail, and the next writer continues.
+func (e *LogEnd) cutTornTail(dir *vfs.Dir, now time.Time, notify func(engine.Notice)) error {
+	tail, err := e.ReadTail(dir)
+	if err != nil {
+		return err
+	}
+	preserve := manifest.Quarantine
+	if e.MayDiscard(tail) {
+		preserve = manifest.LogDiscarded
+	}
+
+	// The note goes to repair.log, in the form that ParseNote expects.
+	note := e.Torn.Reason + "; " + string(e.TornAnswer())
+	for _, part := range slices.Backward(tail) {
+		if len(part.Data) > 0 {
+			if err := preserve(dir, part.File(), part.Offset, part.Data, note, now); err != nil {
+				return err
+			}
+		}
+		if err := e.removePart(dir, part); err != nil {
+			return err
+		}
+	}
+	e.Firsts = slices.DeleteFunc(e.Firsts, func(first engine.Rev) bool { return first > e.End.Segment })
+
+	notify(e.cutNotice(tail))
+	return log.SyncDirs(dir)
+}
+
+// removePart truncates the segment in which the log ends, or deletes a later segment.
+func (e *LogEnd) removePart(dir *vfs.Dir, part TailPart) error {
+	if part.Segment == e.End.Segment {
+		return log.Truncate(dir, log.Dir, e.End)
+	}
+	return dir.Remove(part.File())
+}
+
+// cutNotice says what cutTornTail has removed.
+func (e *LogEnd) cutNotice(tail []TailPart) engine.Notice {
+	file := segmentPath(log.Dir, e.End.Segment)
+	if e.MayDiscard(tail) {
+		return engine.Notice{Text: fmt.Sprintf("%s: cut %d zero bytes after revision %d", file, sizeOf(tail), e.End.Rev)}
+	}
+
+	var what string
+	switch count := e.CountTransactions(tail); {
+	case count == 1:
+		what = "off 1 transaction"
+	case count > 1:
+		what = fmt.Sprintf("off %s transactions", groupDigits(count))
+	case e.isTailLeftover:
+		what = fmt.Sprintf("%d bytes of a newer state", sizeOf(tail))
+	default:
+		what = fmt.Sprintf("%d bytes of an unfinished transaction", sizeOf(tail))
+	}
+	text := fmt.Sprintf("%s: cut %s after revision %d, %s", file, what, e.End.Rev, Kept)
+	return engine.Notice{Kind: engine.NoticeQuarantined, Text: text}
+}
+
+// groupDigits returns a count such as "1,024". The engine cannot use package format for that.
+func groupDigits(count int) string {
+	if count < 1000 {
+		return strconv.Itoa(count)
+	}
+	return fmt.Sprintf("%s,%03d", groupDigits(count/1000), count%1000)
+}
