@@ -180,7 +180,7 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("freed %s, %s left", format.HumanSize(before.Bytes-after.Bytes), format.HumanSize(after.Bytes))
+	text := fmt.Sprintf("freed %s; the database now takes %s", format.HumanSize(before.Bytes-after.Bytes), format.HumanSize(after.Bytes))
 	if after.Bytes > before.Bytes { // the current values are in a table now, and still in the history
 		text = fmt.Sprintf("freed nothing: the database grew from %s to %s", format.HumanSize(before.Bytes), format.HumanSize(after.Bytes))
 	}

@@ -118,7 +118,8 @@ func (w *CommitWriter) skipUnreadableChanges(r record, err error) error {
 	return nil
 }
 
-// reportUnreadable reports a damaged transaction, and the keys that it probably changed.
+// reportUnreadable reports a damaged place of the log, the revisions that it has destroyed, and the
+// keys that its first transaction probably changed.
 func (w *CommitWriter) reportUnreadable(r record) {
 	damage := &engine.CorruptError{File: r.File, Offset: r.Offset, Rev: r.Rev, Reason: r.Bad}
 	if w.writesRows() || w.request.Follow {
@@ -126,19 +127,44 @@ func (w *CommitWriter) reportUnreadable(r record) {
 	} else if w.firstDamage == nil {
 		w.firstDamage = damage // A note would only repeat the text below.
 	}
+
+	extent := DamageExtent(r.Rev, r.LastRev, r.Length == 0)
 	if w.writesRows() {
+		if extent != "" {
+			w.s.Note(extent)
+		}
 		return
 	}
 
 	text := fmt.Sprintf("rev %d cannot be read: %s at byte %d: %s", r.Rev, r.File, r.Offset, r.Bad)
 	if w.request.Oneline {
-		fmt.Fprintln(w.s.Data, terminal.Paint(&w.output, terminal.Red, cutToWidth(text, w.output.Width)))
-		return
+		text = cutToWidth(text, w.output.Width)
 	}
 	fmt.Fprintln(w.s.Data, terminal.Paint(&w.output, terminal.Red, text))
+	if extent != "" {
+		fmt.Fprintln(w.s.Data, "  "+terminal.Paint(&w.output, terminal.Red, extent))
+	}
+	if w.request.Oneline {
+		return
+	}
 	for i := range r.Writes {
 		fmt.Fprintln(w.s.Data, w.changeLine(&r.Writes[i])+"?")
 	}
+}
+
+// DamageExtent says which revisions the log has lost in one place. last is 0 if that is unknown.
+// The result is empty if there is nothing to add to a report that the first one is damaged.
+func DamageExtent(first, last engine.Rev, isMissing bool) string {
+	revisions := engine.Gap{First: first, Last: last}
+	switch {
+	case last == 0:
+		return ""
+	case isMissing:
+		return fmt.Sprintf("the log of %s is missing", revisions)
+	case last > first:
+		return fmt.Sprintf("%s cannot be read", revisions)
+	}
+	return ""
 }
 
 // reportDamage keeps the first error about damage for End, and reports later errors as notes. With

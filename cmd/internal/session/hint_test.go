@@ -7,12 +7,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/terminal"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
+	"kvsh/engine/vfs"
 )
 
 // databaseThatKeeps returns the path of a new database with the given history.keep.
@@ -56,4 +59,20 @@ func TestFullDiskHintSparesALongHistory(t *testing.T) {
 		check(keep+" on the other side", &exit.Error{Err: full, DB: path}, want)
 	}
 	check("a server whose settings are unknown", &exit.Error{Err: syscall.ENOMEM, DB: "redis://127.0.0.1/app"}, preview)
+}
+
+// compact --keep 0s also empties quarantine/, which may have the only copy of some writes.
+func TestFullDiskHintMentionsQuarantine(t *testing.T) {
+	s := NewSession(terminal.Streams{LookupEnv: func(string) (string, bool) { return "", false }})
+	s.Settings.DB = databaseThatKeeps(t, setting.DefaultKeep)
+	if what, _ := s.LastResortForSpace(); strings.Contains(what, "quarantine") {
+		t.Errorf("LastResortForSpace() = %q, although quarantine/ is empty", what)
+	}
+
+	if err := manifest.Quarantine(vfs.At(vfs.OS, s.Path()), "log/1", 0, []byte("cut"), "a test", time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	if what, _ := s.LastResortForSpace(); !strings.HasSuffix(what, ", and quarantine/") {
+		t.Errorf("LastResortForSpace() = %q, want it to name quarantine/", what)
+	}
 }

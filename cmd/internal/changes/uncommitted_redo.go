@@ -1,0 +1,236 @@
+package changes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+	"kvsh/engine/ospath"
+	"kvsh/engine/repair"
+	"kvsh/format"
+)
+
+// redoFile is the suggested name of a script that applies uncommitted writes.
+const redoFile = "redo.kvsh"
+
+// numberedRedoFile returns the suggested name of one of several such scripts.
+func numberedRedoFile(number string) string { return "redo" + number + ".kvsh" }
+
+// suggestRedo prints, for each file, the command that saves its writes as a script. The oldest file
+// comes first, so that running the scripts in that order leaves the newest values. The command must
+// name its file only if the database has several files with uncommitted bytes, readable or not.
+func suggestRedo(s *session.Session, all []uncommittedTx, hasSeveralFiles bool) {
+	withWrites := slices.DeleteFunc(slices.Clone(all), func(c uncommittedTx) bool { return len(c.Writes) == 0 })
+	files := filesOldestFirst(withWrites)
+	save := func(file []uncommittedTx, script string) notice.Command {
+		words := []string{"log", "--uncommitted"}
+		if hasSeveralFiles {
+			words = append(words, file[0].File)
+		}
+		return notice.Run(append(words, "-m", "kvsh")...).WithRedirect("> " + script)
+	}
+
+	switch len(files) {
+	case 0:
+	case 1:
+		s.Tell(notice.Note("to review and apply it, save it as commands", save(files[0], redoFile)))
+	default:
+		var commands []notice.Command
+		for i, file := range files {
+			commands = append(commands, save(file, numberedRedoFile(strconv.Itoa(i+1))))
+		}
+		s.Tell(notice.Note("to review and apply them in this order, save them as commands", commands...))
+	}
+}
+
+// writeRedoScript writes uncommitted transactions as commands that apply them to the database as it is now. Only a complete
+// transaction ends with commit.
+func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedTx) error {
+	if len(all) == 0 {
+		return nil
+	}
+
+	complete := true
+	err := s.DB.View(ctx, func(tx engine.Tx) error {
+		versions := func(family, key string) iter.Seq2[engine.Entry, error] {
+			return s.DB.Reader().Versions(ctx, family, key)
+		}
+		script := redoScript{out: s.Data, current: tx, versions: versions, keyExists: make(map[keyName]bool)}
+		for i, c := range all {
+			if err := script.writeTransaction(c); err != nil {
+				return err
+			}
+			if c.isComplete() {
+				continue
+			}
+			complete = false
+			if i+1 < len(all) {
+				fmt.Fprintln(s.Data, "rollback") // or the next commit would include these changes
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	script := redoFileOfOutput(s)
+	apply := notice.Run("-f", script)
+	if s.Origin == session.FromShell {
+		apply = notice.Written(".read " + format.Word([]byte(script)))
+	}
+	if !complete {
+		s.Alert(`a transaction is incomplete, so it has no "commit": add the missing changes and that line to apply it`)
+	}
+	s.Tell(notice.Note("review the commands, then run the file, for example", apply))
+	remnant := all[0].remnant
+	if remnant.Kind != repair.TornTail {
+		s.Note("when you no longer need it, you can delete " + ospath.Join(s.Path(), remnant.File))
+	}
+	return nil
+}
+
+// redoFileOfOutput returns the name of the file that gets the script. A program is not told where
+// sh has sent its output, so that file is recognized only under the names that suggestRedo gives.
+func redoFileOfOutput(s *session.Session) string {
+	if s.OutFile != "" {
+		return s.OutFile // The user has redirected the output at the prompt.
+	}
+	stdout, isFile := s.Out.(*os.File)
+	if !isFile {
+		return redoFile
+	}
+	output, err := stdout.Stat()
+	if err != nil {
+		return redoFile
+	}
+
+	names, _ := filepath.Glob(numberedRedoFile("*")) // The pattern is valid.
+	for _, name := range names {
+		if info, err := os.Stat(name); err == nil && os.SameFile(info, output) {
+			return name
+		}
+	}
+	return redoFile
+}
+
+// isComplete reports whether all changes of the transaction are known and verified.
+func (c uncommittedTx) isComplete() bool { return c.Bad == "" && c.Imported == 0 }
+
+// precedes reports whether a version was committed after the transaction was cut off. Revisions
+// alone do not show that: if 100 transactions were cut off together, the next commit gets the
+// revision that the first of them would have had, which is lower than that of the other 99.
+func (c uncommittedTx) precedes(version engine.Entry) bool {
+	return version.Rev >= c.Rev || version.Stamp > c.Stamp
+}
+
+// A redoScript writes the commands of uncommitted transactions.
+type redoScript struct {
+	out       io.Writer // a write error is reported when it is flushed
+	current   engine.Tx
+	versions  func(family, key string) iter.Seq2[engine.Entry, error]
+	keyExists map[keyName]bool // whether a key exists after the complete transactions so far, if they write it
+}
+
+func (r *redoScript) writeTransaction(c uncommittedTx) error {
+	fmt.Fprintf(r.out, "# NOT COMMITTED  %s\n", format.Safe(c.location()))
+	for _, fact := range c.facts() {
+		fmt.Fprintf(r.out, "# %s\n", fact)
+	}
+	fmt.Fprintln(r.out, "begin")
+	for i := range c.Writes {
+		if err := r.writeChange(c, &c.Writes[i]); err != nil {
+			return err
+		}
+	}
+	if c.Partial != nil {
+		fmt.Fprintf(r.out, "# The bytes end within the next change, which begins:\n# %s\n", commandOf(c.Partial))
+	}
+	switch {
+	case !c.isComplete():
+		fmt.Fprintln(r.out, "# INCOMPLETE: the transaction is left open, so these commands write nothing.")
+	case c.Message != "":
+		fmt.Fprintf(r.out, "commit -M %s\n", format.AppendQuote(nil, []byte(c.Message)))
+	default:
+		fmt.Fprintln(r.out, "commit")
+	}
+	return nil
+}
+
+func (r *redoScript) writeChange(c uncommittedTx, e *engine.Write) error {
+	if err := e.Check(); err != nil { // the bytes are damaged
+		fmt.Fprintf(r.out, "# not valid: %s\n", format.Safe(commandOf(e)))
+		return nil
+	}
+
+	entry, err := r.current.In(e.Family).Get(e.Key)
+	if err != nil && !errors.Is(err, engine.ErrNotFound) {
+		return err
+	}
+	key := keyName{e.Family, e.Key}
+	exists, known := r.keyExists[key]
+	if !known {
+		exists = err == nil
+	}
+
+	if err == nil && c.precedes(entry) {
+		fmt.Fprintf(r.out, "# The next line overwrites what revision %d has written since.\n", entry.Rev)
+	}
+	if err != nil && !e.Delete {
+		if err := r.markDeletion(c, e); err != nil {
+			return err
+		}
+	}
+
+	if e.Delete && !exists { // del would fail and discard the transaction
+		fmt.Fprint(r.out, "# already deleted: ")
+	}
+	fmt.Fprintln(r.out, commandOf(e))
+	if c.isComplete() {
+		r.keyExists[key] = !e.Delete
+	}
+	return nil
+}
+
+// markDeletion writes a comment if the key of e, which does not exist, was deleted after the transaction was cut off.
+func (r *redoScript) markDeletion(c uncommittedTx, e *engine.Write) error {
+	for latest, err := range r.versions(e.Family, e.Key) {
+		if err == nil && c.precedes(latest) {
+			fmt.Fprintf(r.out, "# The next line brings back a key that revision %d has deleted or let expire since.\n", latest.Rev)
+		}
+		return err
+	}
+	return nil
+}
+
+// commandOf returns the command that makes a change.
+func commandOf(e *engine.Write) string {
+	line := []byte("set ")
+	if e.Delete {
+		line = []byte("del --exact ")
+	}
+	if e.Family != "" {
+		line = fmt.Appendf(line, "--cf %s ", format.Word([]byte(e.Family)))
+	}
+	if !e.Expires.IsZero() {
+		line = fmt.Appendf(line, "--expires-at %s ", format.AppendTime(nil, e.Expires))
+	}
+	if strings.HasPrefix(e.Key, "-") { // quotes do not keep a key from being read as a flag
+		line = append(line, "-- "...)
+	}
+	line = format.AppendQuote(line, []byte(e.Key))
+	if !e.Delete {
+		line = format.AppendQuote(append(line, ' '), e.Value)
+	}
+	return string(line)
+}
