@@ -40,6 +40,29 @@ func Salvage(data []byte) (fragments []Fragment) {
 	return fragments
 }
 
+// CountRecords returns the number of intact records at the start of data, and the bytes after them.
+// Unlike Salvage, it decodes no operations, so its memory does not grow with a large transaction.
+func CountRecords(data []byte) (count int, rest []byte) {
+	for {
+		rec, size := recordAt(data)
+		if rec == nil {
+			return count, data
+		}
+		count++
+		data = data[size:]
+	}
+}
+
+// IsCutShort reports whether data is a record that has its header, but lacks its end.
+func IsCutShort(data []byte) bool {
+	n, length, _, err := parseFrame(data[:min(len(data), binary.MaxVarintLen64)])
+	if err != nil {
+		return false
+	}
+	record := data[n:]
+	return beginsLikeRecord(record) && recordHeaderSize <= len(record) && len(record) < length
+}
+
 // salvageFirst returns the fragment at the start of data, which is not empty.
 func salvageFirst(data []byte) Fragment {
 	n, length, short, err := parseFrame(data[:min(len(data), binary.MaxVarintLen64)])

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"slices"
 	"testing"
 
 	"kvsh/engine"
@@ -61,6 +62,7 @@ func FuzzSegment(f *testing.F) {
 	}
 	f.Add(all, 0)
 	f.Add(all, len(all)/2)
+	f.Add(all[:len(all)-1], 0)
 	f.Fuzz(func(t *testing.T, data []byte, raw int) {
 		data = bytes.Clone(data)
 		forgeSegment(data[:len(data)-min(max(raw, 0), len(data))])
@@ -89,5 +91,22 @@ func FuzzSegment(f *testing.F) {
 			t.Fatalf("scan of %d bytes ended at byte %d, revision %d of %d, with %v", len(data), whole, end.Rev, last, err)
 		}
 		searchRecord(data, 0, func(*Record) bool { return false })
+		checkCountAgreesWithSalvage(t, data)
 	})
+}
+
+func checkCountAgreesWithSalvage(t *testing.T, data []byte) {
+	fragments := Salvage(data)
+	wantCount, wantRest, wantCutShort := len(fragments), 0, false
+	if i := slices.IndexFunc(fragments, func(f Fragment) bool { return f.Bad != "" }); i >= 0 {
+		bad := fragments[i]
+		hasHeader := bad.Readable > bad.Offset
+		wantCount, wantRest, wantCutShort = i, len(data)-int(bad.Offset), bad.Truncated && hasHeader
+	}
+
+	count, rest := CountRecords(data)
+	if count != wantCount || len(rest) != wantRest || IsCutShort(rest) != wantCutShort {
+		t.Fatalf("CountRecords = %d and %d bytes, cut short: %t, want %d, %d, %t",
+			count, len(rest), IsCutShort(rest), wantCount, wantRest, wantCutShort)
+	}
 }

@@ -54,16 +54,14 @@ func (e *LogEnd) CountTransactions(tail []TailPart) int {
 
 	var complete, cutShort int
 	for _, part := range tail {
-		for _, f := range log.Salvage(part.Data) {
-			hasHeader := f.Rev != 0
-			switch {
-			case f.Bad == "":
-				complete++
-			case f.Truncated && hasHeader:
-				cutShort++
-			default:
-				return 0
-			}
+		count, rest := log.CountRecords(part.Data)
+		complete += count
+		switch {
+		case len(rest) == 0:
+		case log.IsCutShort(rest):
+			cutShort++
+		default:
+			return 0
 		}
 	}
 	if complete == 0 {

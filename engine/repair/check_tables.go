@@ -2,6 +2,7 @@ package repair
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -106,11 +107,7 @@ func (c *checker) verify(tables []*table.Table) {
 		wg.Go(func() {
 			for t := range work {
 				stopReadAhead := readAhead(c.dir, filepath.FromSlash(t.Name), t.Info.Size)
-				t.Verify(ctx, func(err error, part *table.Part) {
-					if c.ctx.Err() == nil {
-						c.addTableFault(t, err, part)
-					}
-				})
+				c.verifyTable(ctx, t)
 				stopReadAhead()
 				keys := t.UserKeys(ctx)
 				c.mu.Lock()
@@ -131,8 +128,26 @@ func (c *checker) verify(tables []*table.Table) {
 	wg.Wait()
 }
 
-// addTableFault reports an error that Table.Verify found. part is the damaged part, or nil.
-func (c *checker) addTableFault(t *table.Table, err error, part *table.Part) {
+// verifyTable reads every byte of a table, and reports its faults.
+func (c *checker) verifyTable(ctx context.Context, t *table.Table) {
+	// These are internal keys, because several column families can have the same names.
+	var previousRange [2]string
+	t.Verify(ctx, func(err error, part *table.Part) {
+		if c.ctx.Err() != nil {
+			return
+		}
+		f := tableFault(t, err, part)
+		if part != nil {
+			keyRange := [2]string{string(part.Lo), string(part.Hi)}
+			f.RepeatsKeys = keyRange == previousRange
+			previousRange = keyRange
+		}
+		c.addFault(f)
+	})
+}
+
+// tableFault describes an error that Table.Verify found. part is the damaged part, or nil.
+func tableFault(t *table.Table, err error, part *table.Part) Fault {
 	var bad *engine.CorruptError
 	if !errors.As(err, &bad) {
 		bad = &engine.CorruptError{File: t.Name, Reason: err.Error()}
@@ -150,7 +165,7 @@ func (c *checker) addTableFault(t *table.Table, err error, part *table.Part) {
 			f.Affected, f.AtMost = estimateKeys(&t.Info, part)
 		}
 	}
-	c.addFault(f)
+	return f
 }
 
 // estimateKeys returns the number of keys in a part of a table whose keys cannot be read, or 0 if
