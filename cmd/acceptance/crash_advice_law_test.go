@@ -100,6 +100,9 @@ func (c crashSite) followAdvice(commands []string, writesFirst bool) (orders str
 
 // After one kill or two, each command that log, check or the greeting prints works, both before and
 // after the next write. Together they bring back every complete transaction that was cut off.
+//
+// The one exception is a script that ends in an incomplete transaction. It exits with 2 until the
+// user has completed it.
 func TestLawAdviceAfterKillWorks(t *testing.T) {
 	search.Rounds(t, 12, func(t *testing.T, r *rand.Rand) {
 		c := newCrashSite(t)

@@ -67,7 +67,7 @@ func TestUncommittedOnelineAndLimit(t *testing.T) {
 	for _, state := range []string{"in the log", "in quarantine/"} {
 		t.Log(state)
 		c.wantScreen("log --uncommitted --oneline -n 2",
-			`\A! 1000  \S+ \S+  app  set order:999\n! INCOMPLETE 1001  \S+ \S+  app  0 keys\n`,
+			`\A! 1000  \S+ \S+  app  set order:999\n! INCOMPLETE 1001  \S+ \S+  app  set order:1000\n`,
 			`^--limit leaves out 998 more$`)
 		c.wantScreen("log --uncommitted --oneline", `\A!    2  .* set order:1\n`, `not --limit`)
 		c.wantStdout("log --uncommitted --oneline", `\Acomplete\tno\t\S+\t\d+\t2\t\S+\tapp\t\t1\torder:1\n(complete\t.*\n){998}incomplete\t.*\n\z`)
@@ -76,6 +76,8 @@ func TestUncommittedOnelineAndLimit(t *testing.T) {
 		c.piped("set second 2")
 	}
 	c.wantStderr("log --uncommitted -n 1", `^to end these notices, delete the files in quarantine/ once you have reviewed them\n\z`)
+	c.wantStderr("log --uncommitted -n 0", `not delete`)
+	c.wantStderr("log --uncommitted -m kvsh", `name one\nhint: .*\n.* > redo1.kvsh\n.* > redo2.kvsh\n\z`)
 
 	// A script is never a part of a file that the user is then allowed to delete.
 	file := c.files(manifest.QuarantineDir)[0]
@@ -94,6 +96,10 @@ func TestUncommittedLinesFitTheScreen(t *testing.T) {
 	c.wantScreen("log --uncommitted --oneline", `\A! 2  .{1,75}\n`, `not \x1b`)
 	c.cutLog(8)
 	c.wantScreen("log --uncommitted --oneline", `\A! INCOMPLETE 2  .{1,64}\n`, `not \x1b`)
+
+	// An incomplete transaction counts the changes that it had, even those that cannot be read.
+	c.cutLog(100)
+	c.wantStdout("log --uncommitted --oneline --json", `"changed":3,`, `not kkk|last`)
 }
 
 func TestNotesCountTheTornTail(t *testing.T) {
@@ -194,12 +200,15 @@ func TestRedoScriptMarksEveryLaterChange(t *testing.T) {
 	c := newCrashSite(t)
 	c.piped("set order:300 old")
 	c.kill(1, 300, 3)
+	c.wantStderr("log --uncommitted -m kvsh", `not overwrite`)
+
 	c.piped("set order:200 newer")
 	c.piped("del order:300")
 	c.wantStdout("log --uncommitted -m kvsh",
 		`^# The next line overwrites what revision 3 has written since.\nset "order:200" `,
 		`^# The next line brings back a key that revision 4 has deleted .*\nset "order:300" `,
 		`not (?s)(# The next line.*){3}`)
+	c.wantStderr("log --uncommitted -m kvsh", `^2 lines would overwrite a later change; search the script for "# The next line"$`)
 }
 
 func TestUnacknowledgedZerosLeaveNothingToReview(t *testing.T) {
@@ -253,6 +262,7 @@ func TestMissingSegmentIsReportedAsMissingRevisions(t *testing.T) {
 		}
 		first, last := firstOf(from), firstOf(to)-1
 		c.wantScreen("check", fmt.Sprintf(`^    the log of revisions %d to %d is missing$`, first, last),
+			`^    if you have the missing file, put it back into `+filepath.Dir(segments[from])+`/$`,
 			`not older copy|never acknowledged`, `not `+filepath.Base(segments[from]))
 		c.wantStdout("check --json", fmt.Sprintf(`"faults":\[{[^}]*"rev":%d,[^}]*"last_rev":%d,"missing":true}\]`, first, last))
 		c.wantScreen("log --oneline", fmt.Sprintf(`revisions %d to %d (is|are) missing`, first, last))
@@ -281,7 +291,7 @@ func TestBadSectorIsReportedWithAllItsRevisions(t *testing.T) {
 		if revs[0] == revs[1] {
 			extent = `not revisions`
 		}
-		for _, line := range []string{"check", "log", "log --oneline"} {
+		for _, line := range []string{"check", "log", "log --oneline", fmt.Sprint("log ..", revs[0]+1)} {
 			c.wantScreen(line, extent)
 		}
 		c.wantStderr("log", extent)
@@ -307,6 +317,21 @@ func TestKeysOfOneBlockCountOnce(t *testing.T) {
 	_, err := fmt.Sscan(succeed(t, "b.kv", "count"), &left)
 	c.must(err)
 	wantText(t, "check", errs, fmt.Sprintf(`damaged: %d of 400 keys affected`, 400-left))
+}
+
+// Blocks of different column families are different keys, although they have the same names.
+func TestSameKeysOfSeveralFamiliesAllCount(t *testing.T) {
+	c := newCrashSite(t)
+	const valueSize = 20_000 // so that a block has two keys
+	for _, family := range []string{"a", "b", "c", "d"} {
+		for _, key := range []string{"k1", "k2"} {
+			succeed(t, crashedDB, "set", "--cf", family, key, strings.Repeat("v", valueSize))
+		}
+	}
+	c.piped("compact --keep 0s")
+	table := c.files("tables")[0]
+	c.write(table, []byte(strings.ReplaceAll(string(c.read(table)), "vvvv", "vvv#")))
+	c.wantStderr("check", `damaged: 9 of 9 keys affected`)
 }
 
 func TestOnlyHistoryAdmitsThatReadsFail(t *testing.T) {

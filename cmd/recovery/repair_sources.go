@@ -185,7 +185,7 @@ func (set *sourceSet) momentToCopy(path string) times.Moment {
 
 // loadState returns the source for one state of a snapshot file or a database.
 func (set *sourceSet) loadState(path string, at times.Moment) (repairSource, error) {
-	file, err := set.snapshotOf(path, &backups.Request{At: at})
+	file, err := set.snapshotOf(path, &backups.Request{At: at, IsForRepair: true})
 	if errors.Is(err, backup.ErrNoSnapshot) {
 		const hint = "repair without it; if it is an export, then add the keys that are missing with import --on-conflict keep"
 		return repairSource{}, &exit.Error{Err: err, Hint: notice.Hint(hint, "repair")}

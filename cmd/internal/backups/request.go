@@ -27,6 +27,9 @@ type Request struct {
 	Latest   bool         // take the newest file with the name of the database, whatever its series
 	KeyFlags []string     // the flags that select keys, as they were typed; nil for a full restore
 
+	// IsForRepair means that the state is not restored, but is one of the sources of a repair.
+	IsForRepair bool
+
 	// Databases has the paths or URLs of the databases whose backups are wanted, in the order of
 	// preference.
 	Databases []string

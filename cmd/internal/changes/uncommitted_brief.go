@@ -79,14 +79,24 @@ func writeUncommittedOverviews(s *session.Session, list []uncommittedTx) error {
 	return rows.Close()
 }
 
-// overview describes the changes that can be read. The keys of an import are not in the log.
+// overview counts the changes that the transaction had, and names the keys that can be read. The
+// keys of an import are not in the log.
 func (c uncommittedTx) overview() overview {
-	if c.Imported > 0 || len(c.Writes) == 0 {
+	if c.Imported > 0 {
 		return overview{changed: c.Imported + int64(len(c.Writes))}
 	}
+
 	var sum summary
 	for i := range c.Writes {
 		sum.add(&c.Writes[i])
 	}
-	return sum.overview()
+	// The key of the last change is whole if a part of its value follows.
+	if c.Partial != nil && len(c.Partial.Value) > 0 {
+		sum.add(c.Partial)
+	}
+
+	o := sum.overview()
+	o.changed = max(o.changed, c.Changes)
+	o.hasSummary = sum.all.count > 0
+	return o
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"kvsh/cmd/internal/notice"
@@ -23,13 +22,13 @@ import (
 // redoFile is the suggested name of a script that applies uncommitted writes.
 const redoFile = "redo.kvsh"
 
-// numberedRedoFile returns the suggested name of one of several such scripts.
-func numberedRedoFile(number string) string { return "redo" + number + ".kvsh" }
-
-// suggestRedo prints, for each file, the command that saves its writes as a script. The oldest file
-// comes first, so that running the scripts in that order leaves the newest values. The command must
-// name its file only if the database has several files with uncommitted bytes, readable or not.
-func suggestRedo(s *session.Session, all []uncommittedTx, hasSeveralFiles bool) {
+// redoAdvice returns, for each file, the command that saves its writes as a script. The oldest file
+// comes first, so that running the scripts in that order leaves the newest values. The result is
+// zero if no write can be read.
+//
+// A command must name its file only if the database has several files with uncommitted bytes,
+// readable or not.
+func redoAdvice(all []uncommittedTx, hasSeveralFiles bool) notice.Notice {
 	withWrites := slices.DeleteFunc(slices.Clone(all), func(c uncommittedTx) bool { return len(c.Writes) == 0 })
 	files := filesOldestFirst(withWrites)
 	save := func(file []uncommittedTx, script string) notice.Command {
@@ -42,15 +41,15 @@ func suggestRedo(s *session.Session, all []uncommittedTx, hasSeveralFiles bool) 
 
 	switch len(files) {
 	case 0:
+		return notice.Notice{}
 	case 1:
-		s.Tell(notice.Note("to review and apply it, save it as commands", save(files[0], redoFile)))
-	default:
-		var commands []notice.Command
-		for i, file := range files {
-			commands = append(commands, save(file, numberedRedoFile(strconv.Itoa(i+1))))
-		}
-		s.Tell(notice.Note("to review and apply them in this order, save them as commands", commands...))
+		return notice.Note("to review and apply it, save it as commands", save(files[0], redoFile))
 	}
+	var commands []notice.Command
+	for i, file := range files {
+		commands = append(commands, save(file, fmt.Sprintf("redo%d.kvsh", i+1)))
+	}
+	return notice.Note("to review and apply them in this order, save them as commands", commands...)
 }
 
 // writeRedoScript writes uncommitted transactions as commands that apply them to the database as it is now. Only a complete
@@ -61,6 +60,7 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 	}
 
 	complete := true
+	var overwrites int64
 	err := s.DB.View(ctx, func(tx engine.Tx) error {
 		versions := func(family, key string) iter.Seq2[engine.Entry, error] {
 			return s.DB.Reader().Versions(ctx, family, key)
@@ -78,6 +78,7 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 				fmt.Fprintln(s.Data, "rollback") // or the next commit would include these changes
 			}
 		}
+		overwrites = script.overwrites
 		return nil
 	})
 	if err != nil {
@@ -92,6 +93,9 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 	if !complete {
 		s.Alert(`a transaction is incomplete, so it has no "commit": add the missing changes and that line to apply it`)
 	}
+	if overwrites > 0 {
+		s.Note(fmt.Sprintf("%s would overwrite a later change; search the script for %q", format.HumanPlural(overwrites, "line"), overwriteMark))
+	}
 	s.Tell(notice.Note("review the commands, then run the file, for example", apply))
 	remnant := all[0].remnant
 	if remnant.Kind != repair.TornTail {
@@ -101,7 +105,7 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 }
 
 // redoFileOfOutput returns the name of the file that gets the script. A program is not told where
-// sh has sent its output, so that file is recognized only under the names that suggestRedo gives.
+// sh has sent its output, so that file is found only among the scripts in the working directory.
 func redoFileOfOutput(s *session.Session) string {
 	if s.OutFile != "" {
 		return s.OutFile // The user has redirected the output at the prompt.
@@ -115,7 +119,7 @@ func redoFileOfOutput(s *session.Session) string {
 		return redoFile
 	}
 
-	names, _ := filepath.Glob(numberedRedoFile("*")) // The pattern is valid.
+	names, _ := filepath.Glob("*.kvsh") // The pattern is valid.
 	for _, name := range names {
 		if info, err := os.Stat(name); err == nil && os.SameFile(info, output) {
 			return name
@@ -140,6 +144,18 @@ type redoScript struct {
 	current   engine.Tx
 	versions  func(family, key string) iter.Seq2[engine.Entry, error]
 	keyExists map[keyName]bool // whether a key exists after the complete transactions so far, if they write it
+
+	// overwrites counts the lines that have a comment with overwriteMark.
+	overwrites int64
+}
+
+// overwriteMark begins the comment on a line that would overwrite a later change.
+const overwriteMark = "# The next line"
+
+// markOverwrite writes such a comment. effect completes its sentence.
+func (r *redoScript) markOverwrite(effect string) {
+	r.overwrites++
+	fmt.Fprintln(r.out, overwriteMark, effect)
 }
 
 func (r *redoScript) writeTransaction(c uncommittedTx) error {
@@ -184,7 +200,7 @@ func (r *redoScript) writeChange(c uncommittedTx, e *engine.Write) error {
 	}
 
 	if err == nil && c.precedes(entry) {
-		fmt.Fprintf(r.out, "# The next line overwrites what revision %d has written since.\n", entry.Rev)
+		r.markOverwrite(fmt.Sprintf("overwrites what revision %d has written since.", entry.Rev))
 	}
 	if err != nil && !e.Delete {
 		if err := r.markDeletion(c, e); err != nil {
@@ -206,7 +222,7 @@ func (r *redoScript) writeChange(c uncommittedTx, e *engine.Write) error {
 func (r *redoScript) markDeletion(c uncommittedTx, e *engine.Write) error {
 	for latest, err := range r.versions(e.Family, e.Key) {
 		if err == nil && c.precedes(latest) {
-			fmt.Fprintf(r.out, "# The next line brings back a key that revision %d has deleted or let expire since.\n", latest.Rev)
+			r.markOverwrite(fmt.Sprintf("brings back a key that revision %d has deleted or let expire since.", latest.Rev))
 		}
 		return err
 	}
