@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"kvsh/cmd/internal/exit"
+	"kvsh/engine"
+	"kvsh/engine/log"
 	"kvsh/scripts/search"
 )
 
@@ -158,5 +160,25 @@ func TestRedoCommandNamesItsFileBesideJunk(t *testing.T) {
 	c.kill(1, 3, 3)
 	if got := c.followAdvice(c.printedCommands(), true); got != "3" {
 		t.Errorf("the printed commands bring back %s orders, want 3", got)
+	}
+}
+
+// All scripts are saved before the first one runs, so none can know which keys will exist by its turn.
+func TestRedoOfSeveralFilesKeepsDeletes(t *testing.T) {
+	c := newCrashSite(t)
+	c.piped("set order:1 old")
+	deletes := func(key string) func(engine.Tx) error {
+		return func(tx engine.Tx) error { return tx.Delete(key) }
+	}
+
+	// The append continues in a second segment, which deletes a key that the first one has set.
+	fillsSegment := orderTransactions(2, 2, log.SegmentSize)[0]
+	c.killDuring(fillsSegment, deletes("order:2"), deletes("order:1"))
+
+	// The job runs again, and is killed after it has repeated one of the deletes.
+	c.killDuring(deletes("order:1"), orderTransactions(3, 3, 1)[0])
+
+	if got := c.followAdvice(c.printedCommands(), false); got != "1" {
+		t.Errorf("the printed commands leave %s orders, want only order:3", got)
 	}
 }

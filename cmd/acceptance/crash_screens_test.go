@@ -278,6 +278,21 @@ func TestMissingSegmentIsReportedAsMissingRevisions(t *testing.T) {
 	c.wantScreen("check", `^    the log of revisions 711 to \d+ is missing\n    a file after this one is gone, or this one was cut short$`)
 }
 
+// The only segment of log/ may have no revision that the tables lack, or none at all.
+func TestMissingFlushedSegmentGetsAdvice(t *testing.T) {
+	const advice = `^    if you have the missing file, put it back into log/$`
+	c := newCrashSite(t)
+	c.commitOrders(2, 1100, 10) // So many records are flushed at once.
+	segment := c.read(c.newestSegment())
+	c.must(os.Remove(filepath.Join(crashedDB, c.newestSegment())))
+	c.wantScreen("check", `^    the log of revisions 1 to 1100 is missing$`, advice)
+
+	c.write(log.Dir+"/"+log.SegmentName(1), segment)
+	succeed(t, crashedDB, "compact")
+	c.must(os.Remove(filepath.Join(crashedDB, c.newestSegment())))
+	c.wantScreen("check", `\Alog at byte 0, revision 1101$`, advice, `not the log of`)
+}
+
 func TestBadSectorIsReportedWithAllItsRevisions(t *testing.T) {
 	for _, revs := range [][2]int{{90, 98}, {195, 200}, {90, 90}} {
 		c := newCrashSite(t)

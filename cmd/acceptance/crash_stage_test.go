@@ -62,19 +62,16 @@ func (c crashSite) newestSegment() string {
 	return segments[len(segments)-1]
 }
 
-// commitOrders sets the keys order:FIRST to order:LAST with one fsync, as a script does. Each key
-// gets a transaction of its own, and a value of size bytes. commitOrders returns MARK as it was just
-// before the commit.
-func (c crashSite) commitOrders(first, last, size int) (mark []byte) {
+// commit runs transactions with one fsync, as a script does. It returns MARK as it was just before
+// their commit.
+func (c crashSite) commit(transactions ...func(engine.Tx) error) (mark []byte) {
 	c.t.Helper()
 	db, err := local.Open(crashedDB, local.Options{Author: "app"})
 	c.must(err)
 	c.must(db.UpdateGroup(c.t.Context(), func(g *local.Group) {
 		mark = c.read(log.MarkFile)
-		for n := first; n <= last; n++ {
-			_, err := g.Update(c.t.Context(), func(tx engine.Tx) error {
-				return tx.Set(fmt.Sprint("order:", n), bytes.Repeat([]byte("v"), size))
-			})
+		for _, transaction := range transactions {
+			_, err := g.Update(c.t.Context(), transaction)
 			c.must(err)
 		}
 	}))
@@ -82,14 +79,36 @@ func (c crashSite) commitOrders(first, last, size int) (mark []byte) {
 	return mark
 }
 
-// kill is like commitOrders, but the writer is killed before it acknowledges the orders. They must
-// be too few to cause a flush.
+// killDuring is like commit, but the writer is killed before it acknowledges the transactions. They
+// must be too few to cause a flush.
+func (c crashSite) killDuring(transactions ...func(engine.Tx) error) {
+	c.t.Helper()
+	c.write(log.MarkFile, c.commit(transactions...))
+
+	// No process starts within a millisecond. A commit that did could repeat one of the stamps.
+	time.Sleep(time.Millisecond)
+}
+
+// orderTransactions returns a transaction for each key from order:FIRST to order:LAST, which gives
+// it a value of size bytes.
+func orderTransactions(first, last, size int) (transactions []func(engine.Tx) error) {
+	for n := first; n <= last; n++ {
+		transactions = append(transactions, func(tx engine.Tx) error {
+			return tx.Set(fmt.Sprint("order:", n), bytes.Repeat([]byte("v"), size))
+		})
+	}
+	return transactions
+}
+
+func (c crashSite) commitOrders(first, last, size int) {
+	c.t.Helper()
+	c.commit(orderTransactions(first, last, size)...)
+}
+
+// kill leaves the files of a script that was killed while it was committing some orders.
 func (c crashSite) kill(first, last, size int) {
 	c.t.Helper()
-	c.write(log.MarkFile, c.commitOrders(first, last, size))
-
-	// No process starts within a millisecond. A commit that did could repeat the stamp of an order.
-	time.Sleep(time.Millisecond)
+	c.killDuring(orderTransactions(first, last, size)...)
 }
 
 // cutLog removes the last bytes of the newest segment, as far as it has them.

@@ -6,6 +6,7 @@ import (
 
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/terminal"
+	"kvsh/engine"
 	"kvsh/engine/repair"
 	"kvsh/engine/view"
 	"kvsh/format"
@@ -91,7 +92,8 @@ func (c uncommittedTx) overview() overview {
 		sum.add(&c.Writes[i])
 	}
 	// The key of the last change is whole if a part of its value follows.
-	if c.Partial != nil && len(c.Partial.Value) > 0 {
+	hasWholeKey := c.Partial != nil && len(c.Partial.Value) > 0
+	if hasWholeKey && !engine.IsReserved(c.Partial.Family) {
 		sum.add(c.Partial)
 	}
 

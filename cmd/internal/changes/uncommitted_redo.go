@@ -54,7 +54,7 @@ func redoAdvice(all []uncommittedTx, hasSeveralFiles bool) notice.Notice {
 
 // writeRedoScript writes uncommitted transactions as commands that apply them to the database as it is now. Only a complete
 // transaction ends with commit.
-func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedTx) error {
+func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedTx, hasSeveralFiles bool) error {
 	if len(all) == 0 {
 		return nil
 	}
@@ -65,7 +65,10 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 		versions := func(family, key string) iter.Seq2[engine.Entry, error] {
 			return s.DB.Reader().Versions(ctx, family, key)
 		}
-		script := redoScript{out: s.Data, current: tx, versions: versions, keyExists: make(map[keyName]bool)}
+		script := redoScript{
+			out: s.Data, current: tx, versions: versions,
+			keyExists: make(map[keyName]bool), isOneOfSeveral: hasSeveralFiles,
+		}
 		for i, c := range all {
 			if err := script.writeTransaction(c); err != nil {
 				return err
@@ -145,6 +148,9 @@ type redoScript struct {
 	versions  func(family, key string) iter.Seq2[engine.Entry, error]
 	keyExists map[keyName]bool // whether a key exists after the complete transactions so far, if they write it
 
+	// isOneOfSeveral means that the script of another file may run first, and create or delete keys.
+	isOneOfSeveral bool
+
 	// overwrites counts the lines that have a comment with overwriteMark.
 	overwrites int64
 }
@@ -208,10 +214,15 @@ func (r *redoScript) writeChange(c uncommittedTx, e *engine.Write) error {
 		}
 	}
 
-	if e.Delete && !exists { // del would fail and discard the transaction
-		fmt.Fprint(r.out, "# already deleted: ")
+	// A plain del of a missing key would fail, and discard the transaction.
+	switch {
+	case e.Delete && r.isOneOfSeveral:
+		fmt.Fprintln(r.out, commandOf(e, "--ignore-missing"))
+	case e.Delete && !exists:
+		fmt.Fprintln(r.out, "# already deleted: "+commandOf(e))
+	default:
+		fmt.Fprintln(r.out, commandOf(e))
 	}
-	fmt.Fprintln(r.out, commandOf(e))
 	if c.isComplete() {
 		r.keyExists[key] = !e.Delete
 	}
@@ -229,11 +240,14 @@ func (r *redoScript) markDeletion(c uncommittedTx, e *engine.Write) error {
 	return nil
 }
 
-// commandOf returns the command that makes a change.
-func commandOf(e *engine.Write) string {
+// commandOf returns the command that makes a change, with any further flags.
+func commandOf(e *engine.Write, flags ...string) string {
 	line := []byte("set ")
 	if e.Delete {
 		line = []byte("del --exact ")
+	}
+	for _, flag := range flags {
+		line = append(line, flag+" "...)
 	}
 	if e.Family != "" {
 		line = fmt.Appendf(line, "--cf %s ", format.Word([]byte(e.Family)))
