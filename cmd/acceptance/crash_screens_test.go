@@ -337,16 +337,14 @@ func TestKeysOfOneBlockCountOnce(t *testing.T) {
 // Blocks of different column families are different keys, although they have the same names.
 func TestSameKeysOfSeveralFamiliesAllCount(t *testing.T) {
 	c := newCrashSite(t)
-	const valueSize = 20_000 // so that a block has two keys
+	fillsBlock := strings.Repeat("v", 40_000)
 	for _, family := range []string{"a", "b", "c", "d"} {
-		for _, key := range []string{"k1", "k2"} {
-			succeed(t, crashedDB, "set", "--cf", family, key, strings.Repeat("v", valueSize))
-		}
+		succeed(t, crashedDB, "set", "--cf", family, "k", fillsBlock)
 	}
 	c.piped("compact --keep 0s")
 	table := c.files("tables")[0]
 	c.write(table, []byte(strings.ReplaceAll(string(c.read(table)), "vvvv", "vvv#")))
-	c.wantStderr("check", `damaged: 9 of 9 keys affected`)
+	c.wantStderr("check", `damaged: 4 of 5 keys affected`)
 }
 
 func TestOnlyHistoryAdmitsThatReadsFail(t *testing.T) {
