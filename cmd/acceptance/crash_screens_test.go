@@ -195,7 +195,7 @@ func TestNotesDoNotReadQuarantine(t *testing.T) {
 	}
 }
 
-// The next commit gets a lower revision than most of the transactions that were cut off.
+// A later commit is marked even if its revision is lower than the cut-off transaction's.
 func TestRedoScriptMarksEveryLaterChange(t *testing.T) {
 	c := newCrashSite(t)
 	c.piped("set order:300 old")

@@ -74,7 +74,7 @@ type QuarantinedFile struct {
 	Time time.Time // when Quarantine wrote it
 	Note string    // the reason that was passed to Quarantine
 
-	// LastCutFrom is the file that the bytes came from, unless more were removed from it later.
+	// LastCutFrom is the file that the bytes came from. It is empty if that file was cut again later.
 	LastCutFrom string
 }
 

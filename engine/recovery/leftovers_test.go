@@ -207,8 +207,8 @@ func (l *ledger) checkWhole(what string) {
 	}))
 }
 
-// If a file of log/, history/ or tables/ is away while others try to write, no committed
-// transaction is taken for an uncommitted one, and putting the file back cures the database.
+// Moving a file out of log/, history/ or tables/ does no lasting harm. Writers never mistake a
+// committed transaction for an uncommitted one, and the database is intact once the file is back.
 //
 // The law needs a MARK that covers the last commit. Without one, a log that lacks its newest
 // segment looks exactly like a log that has ended earlier.

@@ -44,9 +44,9 @@ func (e *LogEnd) ReadTail(dir *vfs.Dir) (tail []TailPart, err error) {
 	return tail, nil
 }
 
-// CountTransactions returns the number of transactions in a torn tail that a group commit has left:
-// complete records, and perhaps one after them that is cut short. For any other tail it returns 0.
-// That tail has no complete record, has damage that hides the number, or is of a newer state.
+// CountTransactions returns the number of transactions in a torn tail, including a last one that is
+// cut short. It returns 0 if the tail has no complete record, if damage hides the number, or if the
+// tail is left over from a newer state.
 func (e *LogEnd) CountTransactions(tail []TailPart) int {
 	if e.isTailLeftover {
 		return 0
@@ -94,16 +94,16 @@ func (e *LogEnd) cutTornTail(dir *vfs.Dir, now time.Time, notify func(engine.Not
 	if err != nil {
 		return err
 	}
-	preserve := manifest.Quarantine
+	recordRemoval := manifest.Quarantine
 	if e.MayDiscard(tail) {
-		preserve = manifest.LogDiscarded
+		recordRemoval = manifest.LogDiscarded
 	}
 
 	// The note goes to repair.log, in the form that ParseNote expects.
 	note := e.Torn.Reason + "; " + string(e.TornAnswer())
 	for _, part := range slices.Backward(tail) {
 		if len(part.Data) > 0 {
-			if err := preserve(dir, part.File(), part.Offset, part.Data, note, now); err != nil {
+			if err := recordRemoval(dir, part.File(), part.Offset, part.Data, note, now); err != nil {
 				return err
 			}
 		}

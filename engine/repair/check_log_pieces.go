@@ -43,11 +43,14 @@ func (c *pieceChecker) checkPiece(p *log.Piece) error {
 		c.checkRecord(p)
 	}
 
-	if p.Rec != nil {
+	switch {
+	case p.Rec != nil:
 		c.Records++
 		c.lastRecord = log.Position{Rev: p.Rec.Rev, Stamp: p.Rec.Stamp}
+		c.endsInDamage = false
+	case len(p.Raw) > 0:
+		c.endsInDamage = true
 	}
-	c.endsInDamage = p.Rec == nil && (c.endsInDamage || len(p.Raw) > 0)
 	return nil
 }
 
@@ -137,8 +140,9 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 	}
 	if c.isInTornTail(p) {
 		f.Acknowledged = AcknowledgedNo
-	} else if last := p.LastUnreadable(); last != 0 {
-		f.LastRev, f.Missing = last, len(p.Raw) == 0
+	} else {
+		f.LastRev = p.LastUnreadable()
+		f.Missing = f.LastRev != 0 && len(p.Raw) == 0
 	}
 
 	eachReadableOperation(p, func(op *log.Operation) {

@@ -80,8 +80,9 @@ func measure(program string) (cost, error) {
 		if err != nil {
 			return cost{}, fmt.Errorf("run kvsh: %w\n%s", err, trace)
 		}
-		if c := parseTrace(string(trace)); i == 0 || c.initAllocations < measured.initAllocations {
-			measured = c
+		thisStart := parseTrace(string(trace))
+		if i == 0 || thisStart.initAllocations < measured.initAllocations {
+			measured = thisStart
 		}
 	}
 

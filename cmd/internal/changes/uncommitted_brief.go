@@ -47,7 +47,7 @@ func unreadableText(bytes int64) string { return format.HumanPlural(bytes, "unre
 
 // writeUncommittedLines writes a line for each transaction, with the revision that it would have had.
 func (w *CommitWriter) writeUncommittedLines(list []uncommittedTx) {
-	// The history begins with its widest revision, but this list ends with it.
+	// Revisions grow down this list, so find the width of their column before the first line.
 	for _, c := range list {
 		if c.Bad == "" {
 			w.revWidth = max(w.revWidth, len(fmt.Sprint(c.Rev)))

@@ -135,8 +135,8 @@ func redoFileOfOutput(s *session.Session) string {
 func (c uncommittedTx) isComplete() bool { return c.Bad == "" && c.Imported == 0 }
 
 // precedes reports whether a version was committed after the transaction was cut off. Revisions
-// alone do not show that: if 100 transactions were cut off together, the next commit gets the
-// revision that the first of them would have had, which is lower than that of the other 99.
+// alone do not show that. If revisions 11 to 110 were cut off together, the next commit becomes
+// revision 11, although it is newer than all of them.
 func (c uncommittedTx) precedes(version engine.Entry) bool {
 	return version.Rev >= c.Rev || version.Stamp > c.Stamp
 }
