@@ -56,6 +56,12 @@ func (db *DB) setSetting(ctx context.Context, name, value string) error {
 		if err := storeSetting(next, Setting{Name: name, Value: value}); err != nil {
 			return err
 		}
+		// Before the first commit, even the default is stored. kvsh extends the history for some
+		// first imports, and must see that the user has chosen otherwise.
+		if name == setting.Keep && value == setting.DefaultKeep && db.writer.mark.Pos.Rev == 0 {
+			next.Set(name, value)
+		}
+
 		// The next commit opens the log again, because the settings fsync and replica decide when
 		// it is fsynced.
 		db.writer.closeLog()

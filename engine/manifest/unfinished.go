@@ -26,8 +26,14 @@ func MarkCopy(dir *vfs.Dir) error {
 	return vfs.WriteNew(dir, UnfinishedFile, []byte(copyMarker))
 }
 
-// IsHalfRestored reports whether a directory without a manifest was left by a restore. The caller
-// holds the write lock, so the restore is no longer running.
+// IsHalfCopied reports whether a directory without a manifest has the marker of MarkCopy.
+func IsHalfCopied(dir *vfs.Dir) bool {
+	marker, err := ReadFile(dir, UnfinishedFile)
+	return err == nil && string(marker) == copyMarker
+}
+
+// IsHalfRestored reports whether a directory without a manifest was left by a restore. Unless the
+// caller holds the write lock, that restore may still be running.
 func IsHalfRestored(dir *vfs.Dir) bool {
 	marker, err := ReadFile(dir, UnfinishedFile)
 	if err != nil || string(marker) == copyMarker {
