@@ -23,6 +23,7 @@ var pathUses = [][]string{
 	{"get b", "exists b", "list -v", "count", "tree", "grep 4", "stats", "hash", "diff 1", "sum --prefix n value"},
 	{"show b", "history n", "log", "info", "conflicts", "config history.keep 30d", "check"},
 	{"-d {new.kv/} set x 1", "-d {new.kv/} set y 2", "-d {old.kvs} get a", "-d {in.json} count", "-f {script}"},
+	{"init", "-d {new.kv/} init", "-d {new.kv/} init", "-d {new.kv/} count"},
 	{"import {in.json}", "export -o {out.json}", "-d {new.kv/} import {out.json}", "diff {peer.kv/}"},
 	{"snapshot save {new.kvs}", "snapshot verify {new.kvs}", "restore {new.kvs} --to {new.kv/}"},
 	{"snapshot save {backups/} --keep 1", "set c 3", "snapshot save {backups/} --keep 1", "restore {backups/} --to {new.kv/}"},

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/datafile"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
@@ -230,5 +231,5 @@ func mustKeepOldFile(ctx context.Context, s *session.Session, o exportOptions, t
 func isIrreplaceable(ctx context.Context, name string) bool {
 	_, err := secret.Source{File: name}.Load(ctx, io.Discard)
 	isIdentity := err == nil
-	return isIdentity || backups.HoldsSnapshot(name) || userfile.IsSQLite(name)
+	return isIdentity || backups.HoldsSnapshot(name) || datafile.IsSQLite(name)
 }

@@ -114,7 +114,7 @@ func warnIfAllReplaced(s *session.Session, r engine.LoadResult, w dbconn.WriteRe
 	s.Tell(warning)
 }
 
-// warnOfShortHistory warns a user who has created a database with one write, as lock suggests, and
+// warnOfShortHistory warns a user who has created a database with one write instead of init, and
 // now imports a feed: an input whose versions replace each other with --delete. The database lacks
 // the long history that the import would have given it. Only its second write can warn, so cron
 // mails the warning at most once.

@@ -37,7 +37,7 @@ func (f *loadedFile) checkDryRunTime(ctx context.Context, s *session.Session, t 
 	if t.IsZero() || !wouldCommit {
 		return nil
 	}
-	if !dbpath.IsDatabase(s.Path()) {
+	if !dbpath.IsDatabase(s.Path()) || s.DB.AcceptsArchive(ctx) {
 		return nil // a new database accepts any time
 	}
 	db, err := s.Files()

@@ -25,6 +25,9 @@ func checkLaws(t *testing.T, server string) {
 	t.Run("strict", func(t *testing.T) {
 		lawtest.CheckStrict(t, lawtest.Options{Program: cmd.Run, Sessions: 3, Server: server})
 	})
+	t.Run("init", func(t *testing.T) {
+		lawtest.CheckInit(t, lawtest.Options{Program: cmd.Run, Sessions: 1, Server: server})
+	})
 	t.Run("merge", func(t *testing.T) {
 		lawtest.CheckMerge(t, lawtest.Options{Program: cmd.Run, Sessions: 1, Server: server}, 10)
 	})

@@ -66,6 +66,13 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 		return err
 	}
 
+	// If CMD has begun a feed in a new database, the long history belongs to these changes.
+	if dbconn.HasFeedArchive(t.copyPath) {
+		if err := s.DB.StartArchive(ctx, dbconn.FeedArchive); err != nil {
+			return err
+		}
+	}
+
 	var conflicts map[dbconn.QueuedKey]bool
 	err = s.Change(session.WithoutPreview(ctx), func(tx engine.Tx) (err error) {
 		conflicts, err = applyAll(tx, each)

@@ -191,6 +191,12 @@ func (d Database) hasPathOf(b Backup) bool {
 	return own == other
 }
 
+// LostPredecessorIn is lostPredecessor for the backups in a directory.
+func (d Database) LostPredecessorIn(dir string) (Backup, bool) {
+	all, _ := listRecent(dir) // A missing or unreadable directory has no backups.
+	return d.lostPredecessor(all, d.SeriesIn(all))
+}
+
 // lostPredecessor returns the newest backup from this path that has another database ID. That
 // happens when a database is lost, and the next write creates an empty one in its place. own is the
 // result of SeriesIn.

@@ -68,6 +68,20 @@ func (d Database) LikelyBackups(all []Backup, source string) []Backup {
 	return filter(all, func(b Backup) bool { return b.Err == nil && strings.HasSuffix(b.Source, source) })
 }
 
+// NewestIn returns the newest snapshot in a directory. If it has snapshots of several databases,
+// those of the database at path come first.
+func NewestIn(dir, path string) (newest Backup, ok bool) {
+	all, _ := listRecent(dir) // A missing or unreadable directory has no backups.
+	readable := latestSavedFirst(all)
+	if len(readable) == 0 {
+		return Backup{}, false
+	}
+	if own := Identify(path).SeriesIn(all); own != nil {
+		return own[0], true
+	}
+	return readable[0], true
+}
+
 // NewestNearby returns the newest of the LikelyBackups that are Nearby, or one without a path.
 func NewestNearby(path, source string) Backup {
 	d := Identify(path)

@@ -51,23 +51,42 @@ func databaseHint(root *cobra.Command, line []string, resemblesCommand bool) (hi
 		return notice.Notice{}, false
 	case isDir:
 		return notice.Note("that is a directory; to use it as a database, pass -d", withFlag), true
-	case mayBeNewDatabase(word, next):
-		return notice.Note("use -d for a database whose name does not end in .kv", withFlag), true
 	}
-	return notice.Notice{}, false
+	return newDatabaseHint(line, next)
 }
 
-// mayBeNewDatabase reports whether a word that names no directory was probably meant as a database.
-// next is the word after it that is not a flag, or "". The word in "notes.db list" and "notes set"
-// was, but not in etcdctl's "member list".
-func mayBeNewDatabase(word, next string) bool {
-	spec := Lookup(next)
+// newDatabaseHint is databaseHint for a first word that names no directory and resembles no
+// command. next is the word after it that is not a flag, or "".
+func newDatabaseHint(line []string, next string) (hint notice.Notice, ok bool) {
+	word, spec := line[0], Lookup(next)
+	if next != "" && spec == nil {
+		return notice.Notice{}, false
+	}
+
 	hasExtension := strings.Index(word, ".") > 0
 	if hasExtension {
-		return next == "" || spec != nil
+		withFlag := notice.Fix(len(line), append([]string{"-d"}, line...)...)
+		return notice.Note("use -d for a database whose name does not end in .kv or .db", withFlag), true
 	}
-	wouldCreateIt := spec != nil && spec.Writes
-	return wouldCreateIt && !strings.ContainsAny(word, `.\`)
+	if strings.ContainsAny(word, `.\ `) {
+		return notice.Notice{}, false
+	}
+
+	// Unless a write follows, the word may as well be meant as a command.
+	text := "the name of a database ends in .kv or .db"
+	if spec == nil || !spec.Writes {
+		if looksLikeForeignCommand(word) {
+			return notice.Notice{}, false
+		}
+		text = helpListsCommands + "; " + text
+	}
+	return notice.Note(text, notice.Fix(len(line), append([]string{word + ".kv"}, line[1:]...)...)), true
+}
+
+// looksLikeForeignCommand reports whether a word is in capitals, as Redis' commands usually are, or
+// begins a command of etcdctl such as "member list".
+func looksLikeForeignCommand(word string) bool {
+	return word == strings.ToUpper(word) || slices.Contains([]string{"alarm", "lease", "member", "role", "user"}, word)
 }
 
 // CheckDatabaseOperand refuses a line such as "del token work.kv", which would change a key in a

@@ -1,14 +1,21 @@
 package dbconn
 
 import (
+	"context"
 	"fmt"
 
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
+	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
+	"kvsh/engine/vfs"
 )
 
-// An Archive says how long a directory that a command creates keeps its history. It has no effect on an existing database.
+// An Archive says how long a directory keeps its history if an import is its first write. Either
+// the import creates the directory with that setting (applyTo), or it finds one that init has
+// created, and changes the setting just before its commit (StartArchive).
 type Archive uint8
 
 const (
@@ -18,25 +25,105 @@ const (
 	SecretBackfillArchive                // forever, with a warning, because old passwords are kept too
 )
 
+// keep returns the value of history.keep.
+func (a Archive) keep() string {
+	if a == FeedArchive {
+		return "10y"
+	}
+	return "forever"
+}
+
+// describe says what the archive means for a database, which is the subject of the phrase.
+func (a Archive) describe() string {
+	howLong := "forever"
+	if a == FeedArchive {
+		howLong = "for 10 years"
+	}
+	text := fmt.Sprintf("keeps its history %s (%s)", howLong, setting.Keep)
+	if a == SecretBackfillArchive {
+		text += ", including old passwords"
+	}
+	return text
+}
+
 // applyTo sets history.keep in o, and mentions it in the notice that the database was created.
 func (a Archive) applyTo(o *local.Options) {
 	if a == NoArchive {
 		return
 	}
-	keep, howLong := "forever", "forever"
-	if a == FeedArchive {
-		keep, howLong = "10y", "for 10 years"
-	}
-	o.Settings = []local.Setting{{Name: setting.Keep, Value: keep}}
+	o.Settings = []local.Setting{{Name: setting.Keep, Value: a.keep()}}
 	notify := o.OnNotice
 	o.OnNotice = func(n engine.Notice) {
 		if n.Kind == engine.NoticeCreated {
-			n.Text += fmt.Sprintf(", which keeps its history %s (%s)", howLong, setting.Keep)
+			n.Text += ", which " + a.describe()
 			if a == SecretBackfillArchive {
 				n.Kind = engine.NoticeWarning
-				n.Text += ", including old passwords"
 			}
 		}
 		notify(n)
 	}
+}
+
+// AcceptsArchive reports whether the open database is a directory that has no commit yet, and for
+// which nobody has chosen history.keep.
+func (c *Conn) AcceptsArchive(ctx context.Context) bool {
+	db, isLocal := c.store.(*local.DB)
+	if !isLocal || dbpath.IsMemory(c.openedAs.Path) {
+		return false
+	}
+	keep, err := storedKeep(c.openedAs.Path)
+	return err == nil && keep == "" && IsUnwritten(ctx, db)
+}
+
+// StartArchive applies an archive to the open database if that AcceptsArchive. Call it just before
+// the write, which then tells the user. A dry run changes nothing.
+func (c *Conn) StartArchive(ctx context.Context, a Archive) error {
+	if a == NoArchive || c.options.DryRun || !c.AcceptsArchive(ctx) {
+		return nil
+	}
+	if err := c.store.SetSetting(ctx, setting.Keep, a.keep()); err != nil {
+		return err
+	}
+
+	text := c.openedAs.Path + " now " + a.describe()
+	if a == SecretBackfillArchive {
+		c.Hold(notice.Warning(text))
+	} else {
+		c.Hold(notice.Note(text))
+	}
+	return nil
+}
+
+// thenStartArchive returns the same writes, and starts the archive of the running command after the
+// last one. So input that turns out to be invalid leaves the setting alone.
+func (c *Conn) thenStartArchive(ctx context.Context, writes Writes) Writes {
+	if c.openedAs.Archive == NoArchive {
+		return writes
+	}
+	return func(yield func(engine.Write, error) bool) {
+		for w, err := range writes {
+			if !yield(w, err) || err != nil {
+				return
+			}
+		}
+		if err := c.StartArchive(ctx, c.openedAs.Archive); err != nil {
+			yield(engine.Write{}, err)
+		}
+	}
+}
+
+// HasFeedArchive reports whether the directory at path keeps its history as long as a feed's.
+func HasFeedArchive(path string) bool {
+	keep, _ := storedKeep(path) // A database that cannot be read has no archive to pass on.
+	feedKeep, _ := setting.Stored(setting.Keep, FeedArchive.keep())
+	return keep == feedKeep
+}
+
+// storedKeep returns history.keep as the manifest of a directory has it, or "" for the default.
+func storedKeep(path string) (string, error) {
+	man, err := manifest.Read(vfs.At(vfs.OS, path))
+	if err != nil {
+		return "", err
+	}
+	return man.Setting(setting.Keep, ""), nil
 }

@@ -45,6 +45,7 @@ func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (e
 	if err != nil {
 		return engine.LoadResult{}, WriteResult{}, err
 	}
+	writes = c.thenStartArchive(ctx, writes)
 	return c.loadNow(func() (engine.LoadResult, error) { return store.Load(ctx, writes, on) })
 }
 
@@ -60,6 +61,9 @@ func (c *Conn) UpdateLarge(
 	return c.loadNow(func() (engine.LoadResult, error) {
 		if server, ok := c.store.(remote.Store); ok {
 			return server.LoadComputed(ctx, compute)
+		}
+		if err := c.StartArchive(ctx, c.openedAs.Archive); err != nil {
+			return engine.LoadResult{}, err
 		}
 		return c.store.(*local.DB).UpdateLarge(ctx, read, compute, isInvolved)
 	})

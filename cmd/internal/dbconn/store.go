@@ -39,7 +39,7 @@ type OpenKey struct {
 	Background bool             // see local.Options
 	Author     string           // recorded in each commit
 	Table      datafile.Options // for a data file
-	Archive    Archive          // applies if the directory is created
+	Archive    Archive          // applies if this is the first write to a directory
 }
 
 // An Access says whether a command reads or writes.

@@ -1,6 +1,7 @@
 package dbconn
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -99,27 +100,65 @@ func (c *Conn) CheckStrict() error {
 	if err := c.Refusal(); err != nil {
 		return err
 	}
-	return c.CheckMayBeNew()
+	return c.checkHasDirectory()
 }
 
-// CheckMayBeNew returns an error if strict mode forbids creating the database or taking it for
-// empty, because its directory is missing. A server has nothing like an empty directory, so a
-// database there may always be new.
-func (c *Conn) CheckMayBeNew() error {
-	if !c.options.Strict || c.options.MayCreate {
-		return nil
-	}
-	isKnownToExist := c.group != nil || (c.tx != nil && c.tx.hasDirectory)
-	if isKnownToExist {
+// needsExistingDatabase reports whether strict mode has to look at the path of the database. A
+// group has the write lock, so its database exists.
+func (c *Conn) needsExistingDatabase() bool {
+	return c.options.Strict && !c.options.MayCreate && c.group == nil
+}
+
+// checkHasDirectory returns an error if strict mode forbids creating the database, because its
+// directory is missing. If the directory has other files, it is the engine that refuses the write.
+// A server has nothing like an empty directory, so a database there may always be created.
+func (c *Conn) checkHasDirectory() error {
+	if !c.needsExistingDatabase() || (c.tx != nil && c.tx.hasDirectory) {
 		return nil
 	}
 
 	key, _ := c.host.Key()
 	if err := dbpath.CheckOnDisk(key.Path); errors.Is(err, engine.ErrNoDatabase) {
-		return &exit.Error{Err: err, Hint: dbpath.NotCreatedHint(key.Path)}
+		return err
 	}
 	if c.tx != nil {
 		c.tx.hasDirectory = true
 	}
 	return nil
+}
+
+// CheckMayBeNew returns an error if strict mode forbids taking a missing database for an empty one.
+// That needs an empty directory. The parent of a database, or what is left of a restore, would make
+// every key seem unset.
+func (c *Conn) CheckMayBeNew() error {
+	if !c.needsExistingDatabase() || (c.tx != nil && c.tx.mayBeNew) {
+		return nil
+	}
+	if err := c.checkHasDirectory(); err != nil {
+		return err
+	}
+
+	key, _ := c.host.Key()
+	if dbpath.IsOccupied(key.Path) {
+		return dbpath.NoDatabase(key.Path)
+	}
+	if c.tx != nil {
+		c.tx.mayBeNew = true
+	}
+	return nil
+}
+
+// checkEmptyOutcome returns an error if strict mode does not accept the outcome of a write that has
+// changed nothing, such as a del that has not found its key. Such a write creates no database, so
+// it is in effect a read. Otherwise it returns err.
+func (c *Conn) checkEmptyOutcome(w WriteResult, err error) error {
+	hasFailed := err != nil && !exit.IsAnswer(err)
+	if !c.options.Strict || hasFailed {
+		return err
+	}
+	hasQueued := c.tx != nil && c.tx.Writes() > 0 // The commit will create the database, or fail.
+	if w.Rev > 0 || hasQueued {
+		return err
+	}
+	return cmp.Or(c.CheckMayBeNew(), err)
 }

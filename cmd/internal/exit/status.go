@@ -171,5 +171,6 @@ func CannotRun(name string, err error) error {
 	if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 		code = NoProgram
 	}
-	return &Error{Code: code, Err: fmt.Errorf("run %s: %w", quote.Word(name), err)}
+	text := fmt.Sprintf("run %s: %v", quote.Word(name), err)
+	return &Error{Code: code, Msg: text, Err: &fs.PathError{Op: "run", Path: name, Err: err}}
 }

@@ -74,6 +74,7 @@ var generators = map[string]source{
 	"sync":      {weight: 9, generate: fixed("sync", "--once", "{peer}")},
 	"rekey":     {weight: 2, generate: fixed("rekey", "--new-key"), isWhole: true},
 	"compact":   {weight: 2, generate: (*generator).compact, isWhole: true},
+	"init":      {weight: 1, generate: fixed("init"), isWhole: true},
 	"config":    {weight: 1, generate: fixed("config", "history.keep", "30d"), isWhole: true},
 	"snapshot":  {weight: 4, generate: (*generator).snapshot, isWhole: true, needsFiles: true},
 	"restore":   {weight: 8, generate: (*generator).restore, needsFiles: true},

@@ -170,7 +170,8 @@ func (w twins) step(s strictStep) error {
 
 // checkMissingDatabase runs a step in a copy of the world that has lost the database.
 func (w twins) checkMissingDatabase(s strictStep) error {
-	if w.strict.server != "" || s.commands[0][0] == "restore" {
+	isMeantToCreate := s.commands[0][0] == "restore" || s.commands[0][0] == "init"
+	if w.strict.server != "" || isMeantToCreate {
 		return nil
 	}
 	prepared, _ := w.strict.prepare(s.step)

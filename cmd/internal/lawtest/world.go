@@ -46,7 +46,7 @@ type invocation struct {
 }
 
 func (w *world) path(db int) string {
-	name := "ab"[db : db+1]
+	name := "abc"[db : db+1]
 	if w.server != "" {
 		return w.server + name
 	}

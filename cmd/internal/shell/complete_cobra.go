@@ -36,7 +36,7 @@ func answerCobra(ctx context.Context, s *session.Session, tree cmdline.Tree, arg
 	all, kind := candidatesOf(ctx, &s.Streams, tree, before, word)
 
 	directive := cobra.ShellCompDirectiveNoFileComp
-	needsExpansion := kind.IsPath() && startsAtHome(word[len(flag):])
+	needsExpansion := kind.IsPath() && session.StartsAtHome(word[len(flag):])
 	if kind == cmdline.Path || needsExpansion {
 		directive = cobra.ShellCompDirectiveDefault // The client completes files by itself.
 	}

@@ -17,7 +17,7 @@ import (
 // completePath is completeFiles for a word that may begin with ~/ at the prompt. It writes out the
 // home directory, because a name may need quotes, in which ~ is an ordinary character.
 func completePath(s *session.Session, word string, suffixes ...string) lookup {
-	if s.Origin != session.FromShell || !startsAtHome(word) {
+	if s.Origin != session.FromShell || !session.StartsAtHome(word) {
 		return completeFiles(word, suffixes...)
 	}
 

@@ -11,12 +11,14 @@ import (
 
 	"kvsh/cmd/internal/cmdline"
 	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/query"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/engine/backup"
 	"kvsh/format"
 )
 
@@ -186,8 +188,10 @@ func Greet(ctx context.Context, s *session.Session) {
 		s.Note("more than " + format.Plural(greetingKeys, "key") + `; run "count" for the number, or "tree" for an overview`)
 	case err == nil && keys > 0:
 		s.Note(format.Plural(keys, "key") + `; run "tree" for an overview`)
+	case errors.Is(err, engine.ErrNoDatabase) && !mayBeCreated(s.Path()), errors.Is(err, backup.ErrNoSnapshot):
+		s.Report(err)
 	case errors.Is(err, engine.ErrNoDatabase) && s.DB.CheckMayBeNew() != nil:
-		s.Note(s.Path() + " does not exist, and strict mode does not create it")
+		s.Note(s.Path() + ` does not exist; in strict mode, "init" creates it`)
 	case errors.Is(err, engine.ErrNoDatabase):
 		s.Note(s.Path() + " does not exist yet; the first write creates it")
 	case errors.Is(err, engine.ErrDamaged) && !s.Settings.ReadOnly:
@@ -202,6 +206,9 @@ func Greet(ctx context.Context, s *session.Session) {
 	}
 	s.NoteRemnants(s.Remnants(ctx))
 }
+
+// mayBeCreated reports whether a write could create a database at a path that has none.
+func mayBeCreated(path string) bool { return !dbpath.IsOccupied(path) && !session.StartsAtHome(path) }
 
 // familiesToGreet returns the named column families, or nil if they cannot be read quickly. On a server, each takes a round trip.
 func familiesToGreet(ctx context.Context, tx engine.Tx) []string {

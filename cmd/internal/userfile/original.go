@@ -125,18 +125,6 @@ func IsBinary(name string) bool {
 	return bytes.IndexByte(start, 0) >= 0
 }
 
-// IsSQLite reports whether a regular file is a database of sqlite3.
-func IsSQLite(name string) bool {
-	const magic = "SQLite format 3\x00"
-	f, err := os.Open(name)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	start, _ := bufio.NewReader(f).Peek(len(magic))
-	return string(start) == magic
-}
-
 // KeptPath returns the path at which ReplaceAndKeep keeps the file called name.
 func KeptPath(name string) string {
 	if target, err := filepath.EvalSymlinks(name); err == nil {

@@ -1,0 +1,43 @@
+package datafile
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"os"
+
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/format/files"
+)
+
+// IsSQLite reports whether name is a regular file that holds a database of sqlite3.
+func IsSQLite(name string) bool {
+	const magic = "SQLite format 3\x00"
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return false // Opening a named pipe could block.
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start, _ := bufio.NewReader(f).Peek(len(magic))
+	return string(start) == magic
+}
+
+// SQLiteError rewords the error of opening a file that IsSQLite as a database. Its hint is the
+// conversion that import would suggest.
+func SQLiteError(ctx context.Context, path string, openErr error) error {
+	tried := files.ImportOptions{Name: path}
+	command := importCommand(path)
+	_, err := readSample(ctx, tried)
+	if inputErr, ok := errors.AsType[*files.InputError](err); ok {
+		command = suggestedImport(tried, inputErr)
+	}
+	return &exit.Error{
+		Err:  openErr,
+		Msg:  path + " is a SQLite database, which kvsh cannot open",
+		Hint: notice.Note("to import a table into a new database", command),
+	}
+}

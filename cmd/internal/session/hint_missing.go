@@ -1,0 +1,107 @@
+package session
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/datafile"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/engine/ospath"
+)
+
+// This file has the hints for a path that leads to no database, or to nothing at all.
+
+// createAdvice introduces the command init. A restore comes first, because kvsh cannot tell a new
+// database from a lost one.
+const createAdvice = "if the path is right, restore a backup, or create an empty database"
+
+// missingDatabaseHint returns the hint for a path without a database. db is the database of the
+// command, which differs from path if that is an operand. usual is the hint of the error.
+func (s *Session) missingDatabaseHint(path, db string, usual notice.Notice) notice.Notice {
+	switch {
+	case dbpath.IsURL(path) && path == db:
+		return notice.Note(usual.Text+"; "+createAdvice, s.initCommand(path))
+	case dbpath.IsURL(path):
+		return usual
+	}
+
+	if newest, ok := backups.NewestIn(path, db); ok {
+		return s.snapshotDirectoryHint(path, newest.Path)
+	}
+	namesFile := backups.HasSuffix(path) || datafile.IsMissing(path)
+	if !usual.IsZero() || path != db || namesFile {
+		return usual
+	}
+
+	// init creates the parents of the default database, but of no other.
+	_, err := os.Stat(ospath.Parent(path))
+	if errors.Is(err, fs.ErrNotExist) && !s.UsesDefault() {
+		return notice.Hint("its parent directory is missing too; check the path and the mounts, or create the parent and run init")
+	}
+	return notice.Note(createAdvice, s.initCommand(path))
+}
+
+// initCommand returns the command that creates the database of the command, which is at path.
+func (s *Session) initCommand(path string) notice.Command {
+	if s.Origin == FromShell || s.UsesDefault() {
+		return notice.Run("init")
+	}
+	// Whoever reads the mail of a cron job has neither its working directory nor its KVSH_DB.
+	return notice.Sh("kvsh", dbpath.Absolute(path), "init")
+}
+
+// snapshotDirectoryHint is for reading a directory of snapshots as if it were a database. If the
+// line names that directory, the hint repeats the line with the newest snapshot in its place.
+func (s *Session) snapshotDirectoryHint(dir, newest string) notice.Notice {
+	line := s.Line
+	if s.Origin == FromArgs {
+		line = s.Args
+	}
+	at := slices.Index(line, dir)
+	if at < 0 {
+		return notice.Hint(describeSnapshotDirectory(newest))
+	}
+	fixed := slices.Concat([]string{newest}, line[at+1:])
+	return notice.Note("that is a directory of snapshots; to use the newest one", notice.Fix(len(fixed), fixed...))
+}
+
+// otherFilesHint is for a write to a directory that has other files.
+func (s *Session) otherFilesHint(dir string) notice.Notice {
+	hint := s.subdirectoryHint(ospath.Join(dir, "data.kv"))
+	if newest, ok := backups.NewestIn(dir, dir); ok {
+		hint.Text = describeSnapshotDirectory(newest.Path) + "; restore that, or " + hint.Text
+	}
+	return hint
+}
+
+func describeSnapshotDirectory(newest string) string {
+	return "that is a directory of snapshots, and the newest one is " + quote.Word(newest)
+}
+
+// lacksPathWithTilde reports whether err is about a missing path that begins with ~/.
+func lacksPathWithTilde(err error) bool {
+	if missing, ok := errors.AsType[*dbpath.MissingError](err); ok {
+		return StartsAtHome(missing.Path)
+	}
+	failed, ok := errors.AsType[*fs.PathError](err)
+	return ok && errors.Is(failed, fs.ErrNotExist) && StartsAtHome(failed.Path)
+}
+
+// StartsAtHome reports whether a path begins with a tilde that stands for the home directory.
+func StartsAtHome(path string) bool { return path == "~" || strings.HasPrefix(path, "~/") }
+
+// tildeHint advises the full path. $HOME would not help, because cron does not expand that either
+// in a line that sets a variable.
+func (s *Session) tildeHint() notice.Notice {
+	home := "your home directory"
+	if path := s.Getenv("HOME"); path != "" {
+		home = quote.ForSh(path)
+	}
+	return notice.Hint("the shell has not expanded the ~, as happens in quotes, after = and in a crontab; write " + home + " in its place")
+}

@@ -1,0 +1,115 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"kvsh/cmd/internal/cmdline"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
+	"kvsh/cmd/internal/session"
+	"kvsh/engine"
+)
+
+var InitSpec = cmdline.Spec{
+	Name:     "init",
+	Operands: []cmdline.Operand{{Name: "DB", Kind: cmdline.Path, Optional: true}},
+	Exits: cmdline.Exits{
+		exit.Yes:     "the database was created, or existed already",
+		exit.IO:      "the parent directory is missing, or a restore has not finished",
+		exit.Refused: "the directory has other files",
+	},
+	Output: cmdline.PrintsNothing,
+	Writes: true,
+	Build:  newInit,
+}
+
+func newInit(s *session.Session) *cobra.Command {
+	return &cobra.Command{
+		Short: "Create an empty database",
+		Long: `Creates a database without keys, so that a script can read, lock and back up
+before its first write. If the database exists, nothing changes. Outside strict
+mode, the first write creates a database too.
+
+Run init once, when you set things up. It cannot tell a new database from a lost
+one, so a job that runs it every time would carry on without its data. If there
+may be a backup, use restore instead.
+
+The name of a database ends in .kv or .db, or contains a /.`,
+		Example: "kvsh app.kv init\nkvsh inventory.db init",
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				if err := selectDatabase(s, args[0]); err != nil {
+					return err
+				}
+			}
+			return initDatabase(c.Context(), s)
+		},
+	}
+}
+
+// selectDatabase makes "kvsh init NAME", which is the order of git, mean "kvsh NAME init". It
+// refuses if the user's next command would not reach that database.
+func selectDatabase(s *session.Session, name string) error {
+	if s.Origin != session.FromArgs {
+		return exit.Usagef("a database can be named only on the command line").
+			WithHint("select it with .open, and then run init without a name")
+	}
+	if s.Settings.DB != "" && !dbpath.IsSame(s.Settings.DB, name) {
+		return exit.Usagef("two databases were given: %s and %s", quote.Word(s.Settings.DB), quote.Word(name))
+	}
+
+	if !session.NamesDatabase(name) {
+		e := exit.Usagef("%s is not the name of a database, which ends in .kv or .db, or contains a /", quote.Word(name))
+		if strings.Trim(name, ".") == "" {
+			name = "app" // Unlike a Git repository, a database needs a directory of its own.
+		}
+		e.Hint = notice.Note("", notice.Sh("kvsh", "init", name+".kv"))
+		return e
+	}
+	s.Settings.DB = name
+	return nil
+}
+
+// initDatabase creates the database of the session, unless it exists.
+func initDatabase(ctx context.Context, s *session.Session) error {
+	if s.DB.InRealTx() {
+		return exit.Usagef("not allowed inside a transaction")
+	}
+	if err := s.DB.CheckWritable(); err != nil {
+		return err
+	}
+
+	path := s.Path()
+	_, err := s.DB.OpenCurrent(ctx)
+	switch {
+	case err == nil && dbpath.IsSnapshot(path):
+		return engine.ErrReadOnly
+	case err == nil:
+		s.Note(path + " exists already")
+		return s.DB.FinishCreate(ctx)
+	case !errors.Is(err, engine.ErrNoDatabase):
+		return err
+	case s.Settings.DryRun:
+		return previewInit(s)
+	}
+	return s.DB.Create(ctx)
+}
+
+// previewInit is the dry run of init, for a database that does not exist.
+func previewInit(s *session.Session) error {
+	err := dbconn.CheckCreatable(s.Path())
+	wouldMakeParents := s.UsesDefault() && errors.Is(err, fs.ErrNotExist)
+	if err != nil && !wouldMakeParents {
+		return err
+	}
+	s.Note("dry run: would create " + s.Path())
+	return nil
+}

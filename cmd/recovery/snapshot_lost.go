@@ -1,0 +1,77 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"kvsh/cmd/internal/backups"
+	"kvsh/cmd/internal/dbconn"
+	"kvsh/cmd/internal/dbpath"
+	"kvsh/cmd/internal/exit"
+	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/session"
+	"kvsh/cmd/internal/userfile"
+	"kvsh/engine"
+	"kvsh/engine/ospath"
+)
+
+// This file has the errors of a backup job whose database is gone. The job has to fail, also if
+// init has put an empty database in its place, because that is how the loss is noticed.
+
+// withHintIfLost suggests a restore if err says that the database is missing, although dir has backups of it.
+func withHintIfLost(s *session.Session, err error, dir string) error {
+	if !errors.Is(err, engine.ErrNoDatabase) {
+		return err
+	}
+	all, _ := backups.List(dir)
+	own := backups.Identify(s.Path()).SeriesIn(all)
+	if own == nil {
+		return err
+	}
+	text, restore := "if it was moved, change the path in this job; otherwise, if its disk is mounted, it was lost; restore it", []string{"restore", dir}
+	if dbpath.IsURL(s.Path()) {
+		text = "if it was moved, change the URL in this job; otherwise the server has lost it; restore it"
+		if backups.HasHistory(own[0].Info) { // After a restore without the flag, this name could no longer take the history.
+			restore = append(restore, "--history")
+		}
+	}
+	// The hint names the database, because whoever reads the mail from cron lacks its KVSH_DB.
+	return &exit.Error{Err: err, DB: s.Path(), Hint: notice.Hint(text, restore...)}
+}
+
+// checkIsNoStandIn returns an error if db has never been written to, and has taken the place of a
+// database whose backups are in the target directory, or beside the target file. Its empty snapshot
+// would be the one that restore chooses, and would satisfy snapshot verify --max-age.
+func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, target string, isDir bool) error {
+	path := s.Path()
+	if userfile.IsStdout(target) || dbpath.IsSnapshot(path) || !dbconn.IsUnwritten(ctx, s.DB.Reader()) {
+		return nil
+	}
+
+	dir := target
+	if !isDir {
+		dir = ospath.Dir(target)
+	}
+	database, err := backups.Identify(path).WithLog(ctx, db)
+	if err != nil {
+		return err
+	}
+	predecessor, ok := database.LostPredecessorIn(dir)
+	if !ok {
+		return nil
+	}
+
+	// A server accepts a restore into a database without keys.
+	remedy := "remove the empty one, and restore"
+	if dbpath.IsURL(path) {
+		remedy = "restore it"
+	}
+	hint := "to start afresh, move the old snapshots to another directory; if that database was lost, " + remedy
+	return &exit.Error{
+		Code: exit.IO,
+		Msg:  fmt.Sprintf("nothing was saved: %s has never been written to, and %s is of an earlier database there", path, predecessor.Path),
+		DB:   path,
+		Hint: notice.Hint(hint, "restore", predecessor.Path),
+	}
+}
