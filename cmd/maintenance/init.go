@@ -3,7 +3,9 @@ package maintenance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/engine"
+	"kvsh/engine/ospath"
 )
 
 var InitSpec = cmdline.Spec{
@@ -50,7 +53,7 @@ The name of a database ends in .kv or .db, or contains a /.`,
 					return err
 				}
 			}
-			return initDatabase(c.Context(), s)
+			return withParentHint(initDatabase(c.Context(), s), s.Path())
 		},
 	}
 }
@@ -66,6 +69,10 @@ func selectDatabase(s *session.Session, name string) error {
 		return exit.Usagef("two databases were given: %s and %s", quote.Word(s.Settings.DB), quote.Word(name))
 	}
 
+	if dbpath.IsSSHTarget(name) {
+		return exit.Usagef("%s looks like HOST:PATH, but init does not use ssh", quote.Word(name)).
+			WithHint("send and sync --create create a database on another machine; for a local path with a colon, put ./ in front")
+	}
 	if !session.NamesDatabase(name) {
 		e := exit.Usagef("%s is not the name of a database, which ends in .kv or .db, or contains a /", quote.Word(name))
 		if strings.Trim(name, ".") == "" {
@@ -112,4 +119,17 @@ func previewInit(s *session.Session) error {
 	}
 	s.Note("dry run: would create " + s.Path())
 	return nil
+}
+
+// withParentHint adds a hint if init has failed because the parent directory is missing. Creating
+// that unasked would hide a disk that is not mounted.
+func withParentHint(err error, path string) error {
+	path = dbpath.Absolute(path)
+	parent := ospath.Dir(path)
+	_, parentErr := os.Stat(parent)
+	if !errors.Is(err, fs.ErrNotExist) || !errors.Is(parentErr, fs.ErrNotExist) {
+		return err
+	}
+	create := fmt.Sprintf("mkdir -p %s && kvsh init %s", quote.ForSh(parent), quote.ForSh(path))
+	return &exit.Error{Err: err, Hint: notice.Note("if the path is right and its disk is mounted, create the parent too", notice.Written(create))}
 }

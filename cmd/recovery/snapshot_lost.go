@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"kvsh/cmd/internal/backups"
-	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
+	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/userfile"
 	"kvsh/engine"
@@ -40,12 +41,11 @@ func withHintIfLost(s *session.Session, err error, dir string) error {
 	return &exit.Error{Err: err, DB: s.Path(), Hint: notice.Hint(text, restore...)}
 }
 
-// checkIsNoStandIn returns an error if db has never been written to, and has taken the place of a
-// database whose backups are in the target directory, or beside the target file. Its empty snapshot
-// would be the one that restore chooses, and would satisfy snapshot verify --max-age.
+// checkIsNoStandIn returns an error if db is fresh from init, and has taken the place of a database
+// whose backups are in the target directory, or beside the target file. Its empty snapshot would be
+// the one that restore chooses, and would satisfy snapshot verify --max-age.
 func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, target string, isDir bool) error {
-	path := s.Path()
-	if userfile.IsStdout(target) || dbpath.IsSnapshot(path) || !dbconn.IsUnwritten(ctx, s.DB.Reader()) {
+	if userfile.IsStdout(target) || !s.DB.IsFreshFromInit(ctx) {
 		return nil
 	}
 
@@ -53,25 +53,33 @@ func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, ta
 	if !isDir {
 		dir = ospath.Dir(target)
 	}
-	database, err := backups.Identify(path).WithLog(ctx, db)
+	database, err := backups.Identify(s.Path()).WithLog(ctx, db)
 	if err != nil {
 		return err
 	}
 	predecessor, ok := database.LostPredecessorIn(dir)
-	if !ok {
+	wasEmptyToo := predecessor.Keys == 0 && predecessor.Rev <= database.Rev
+	if !ok || wasEmptyToo {
 		return nil
 	}
+	return standInError(s.Path(), predecessor.Path)
+}
 
-	// A server accepts a restore into a database without keys.
-	remedy := "remove the empty one, and restore"
-	if dbpath.IsURL(path) {
-		remedy = "restore it"
+// standInError is the error of checkIsNoStandIn. Its hint may be read hours later, when the new
+// database has data, so the command removes nothing.
+func standInError(path, snapshot string) error {
+	restore := notice.Sh("kvsh", dbpath.Absolute(path), "restore", dbpath.Absolute(snapshot))
+
+	// A server takes a restore if the database has no keys, but a directory has to make way.
+	if !dbpath.IsURL(path) {
+		dir := dbpath.Absolute(path)
+		aside := dbpath.Name(dir) + "-empty-" + time.Now().UTC().Format("20060102T150405Z") + ".kv"
+		move := quote.Command([]string{"mv", dir, ospath.Join(ospath.Dir(dir), aside)}, false)
+		restore = notice.Written(move + " && " + quote.Command(restore.Words, false))
 	}
-	hint := "to start afresh, move the old snapshots to another directory; if that database was lost, " + remedy
 	return &exit.Error{
 		Code: exit.IO,
-		Msg:  fmt.Sprintf("nothing was saved: %s has never been written to, and %s is of an earlier database there", path, predecessor.Path),
-		DB:   path,
-		Hint: notice.Hint(hint, "restore", predecessor.Path),
+		Msg:  fmt.Sprintf("nothing was saved: %s has never been written to, and %s is of an earlier database at that path", path, snapshot),
+		Hint: notice.Note("to start afresh, move the old snapshots to another directory; if that database was lost, restore it", restore),
 	}
 }

@@ -4,7 +4,7 @@ package main
 var startMutants = []mutant{
 	{
 		name: "start: an empty stand-in is not backed up", promise: "restore finds the lost data", file: "cmd/recovery/snapshot_lost.go",
-		old: "LostPredecessorIn(dir)\n\tif !ok {", new: "LostPredecessorIn(dir)\n\tif !ok || true {",
+		old: "if !ok || wasEmptyToo {", new: "if !ok || wasEmptyToo || true {",
 		tests: "^TestScripts$/^init_after_loss$",
 	},
 	{
@@ -24,7 +24,7 @@ var startMutants = []mutant{
 	},
 	{
 		name: "start: an import keeps the chosen history.keep", promise: "history is kept no longer than asked", file: "cmd/internal/dbconn/archive.go",
-		old: `keep == "" &&`, new: `keep != "?" &&`,
+		old: `"") == "" &&`, new: `"") != "?" &&`,
 		tests: "^TestScripts$/^init_import$",
 	},
 }

@@ -35,10 +35,12 @@ func databaseHint(root *cobra.Command, line []string, resemblesCommand bool) (hi
 	// Even beside backup.kv, "kvsh backup" is meant as a command, because no other command follows.
 	next := CommandWord(root, rest)
 	isMeantAsCommand := resemblesCommand && !IsCommand(next)
-	lacksSuffix := dbpath.IsDatabase(word+".kv") && !dbpath.IsDatabase(word)
-	if lacksSuffix && !isMeantAsCommand {
-		fixed := append([]string{word + ".kv"}, rest...)
-		return notice.Note("the database is called "+quote.Word(fixed[0]), notice.Fix(len(line), fixed...)), true
+	for _, suffix := range []string{".kv", ".db"} {
+		lacksSuffix := dbpath.IsDatabase(word+suffix) && !dbpath.IsDatabase(word)
+		if lacksSuffix && !isMeantAsCommand {
+			fixed := append([]string{word + suffix}, rest...)
+			return notice.Note("the database is called "+quote.Word(fixed[0]), notice.Fix(len(line), fixed...)), true
+		}
 	}
 
 	info, err := os.Stat(word)

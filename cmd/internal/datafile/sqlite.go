@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 
+	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/format/files"
@@ -34,6 +35,13 @@ func SQLiteError(ctx context.Context, path string, openErr error) error {
 	_, err := readSample(ctx, tried)
 	if inputErr, ok := errors.AsType[*files.InputError](err); ok {
 		command = suggestedImport(tried, inputErr)
+	}
+
+	// The command names its database after the file. If that exists, the file was probably imported
+	// before, and its stale rows must not replace the newer values.
+	target := command.Words[1] // see importWords
+	if dbpath.IsDatabase(target) {
+		command.Words[1] = dbpath.Name(target) + "-imported.kv"
 	}
 	return &exit.Error{
 		Err:  openErr,

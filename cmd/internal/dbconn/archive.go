@@ -4,13 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/notice"
 	"kvsh/engine"
 	"kvsh/engine/local"
-	"kvsh/engine/manifest"
 	"kvsh/engine/setting"
-	"kvsh/engine/vfs"
 )
 
 // An Archive says how long a directory keeps its history if an import is its first write. Either
@@ -64,15 +61,11 @@ func (a Archive) applyTo(o *local.Options) {
 	}
 }
 
-// AcceptsArchive reports whether the open database is a directory that has no commit yet, and for
+// AcceptsArchive reports whether the open database is a directory that IsFreshFromInit, and for
 // which nobody has chosen history.keep.
 func (c *Conn) AcceptsArchive(ctx context.Context) bool {
-	db, isLocal := c.store.(*local.DB)
-	if !isLocal || dbpath.IsMemory(c.openedAs.Path) {
-		return false
-	}
-	keep, err := storedKeep(c.openedAs.Path)
-	return err == nil && keep == "" && IsUnwritten(ctx, db)
+	man, err := readManifest(c.openedAs.Path)
+	return err == nil && man.Setting(setting.Keep, "") == "" && c.IsFreshFromInit(ctx)
 }
 
 // StartArchive applies an archive to the open database if that AcceptsArchive. Call it just before
@@ -114,16 +107,7 @@ func (c *Conn) thenStartArchive(ctx context.Context, writes Writes) Writes {
 
 // HasFeedArchive reports whether the directory at path keeps its history as long as a feed's.
 func HasFeedArchive(path string) bool {
-	keep, _ := storedKeep(path) // A database that cannot be read has no archive to pass on.
-	feedKeep, _ := setting.Stored(setting.Keep, FeedArchive.keep())
-	return keep == feedKeep
-}
-
-// storedKeep returns history.keep as the manifest of a directory has it, or "" for the default.
-func storedKeep(path string) (string, error) {
-	man, err := manifest.Read(vfs.At(vfs.OS, path))
-	if err != nil {
-		return "", err
-	}
-	return man.Setting(setting.Keep, ""), nil
+	man, err := readManifest(path)
+	feedKeep, _ := setting.Stored(setting.Keep, FeedArchive.keep()) // That value is valid.
+	return err == nil && man.Setting(setting.Keep, "") == feedKeep
 }

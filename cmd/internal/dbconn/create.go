@@ -34,7 +34,7 @@ func (c *Conn) Create(ctx context.Context) error {
 	}
 
 	if db, isLocal := store.(*local.DB); isLocal {
-		_, err := db.ID(ctx) // This creates the database.
+		_, err := db.ID(manifest.WithInit(ctx)) // This creates the database.
 		return err
 	}
 	return store.Update(ctx, func(tx engine.Tx) error {
@@ -125,4 +125,23 @@ func IsUnwritten(ctx context.Context, r Reader) bool {
 		return err == nil
 	}
 	return false
+}
+
+// IsFreshFromInit reports whether the open database IsUnwritten, and was made by Create.
+func (c *Conn) IsFreshFromInit(ctx context.Context) bool {
+	if path := c.openedAs.Path; !dbpath.IsURL(path) {
+		man, err := readManifest(path)
+		if err != nil || !man.IsFromInit() {
+			return false
+		}
+	}
+	return IsUnwritten(ctx, c.store)
+}
+
+// readManifest returns the manifest of the directory at path.
+func readManifest(path string) (*manifest.Manifest, error) {
+	if err := dbpath.CheckHasFiles(path); err != nil {
+		return nil, err
+	}
+	return manifest.Read(vfs.At(vfs.OS, path))
 }

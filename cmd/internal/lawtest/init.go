@@ -55,6 +55,7 @@ var initExceptions = map[string]initException{
 	"log 1":        {afterInit: exit.No, reason: "there is no revision 1", isLocal: true},
 	"list --at 1":  {afterInit: exit.No, reason: "there is no revision 1", isLocal: true},
 	"list --at 0s": {afterInit: exit.No, reason: "a time selects a revision, and there is none", isLocal: true},
+	"diff 0s":      {afterInit: exit.Usage, reason: "a time selects a revision, and there is none", isLocal: true},
 	"log 1h":       {afterInit: exit.No, reason: "nothing was committed in that time", isLocal: true},
 
 	"import --time 2020-01-01 {dir}/in.csv": {afterDelete: exit.Refused, reason: "only a new database takes old versions", isLocal: true},

@@ -6,15 +6,17 @@ import (
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
-	"kvsh/cmd/internal/quote"
 	"kvsh/engine/local"
+	"kvsh/engine/manifest"
 	"kvsh/engine/repair"
+	"kvsh/engine/vfs"
 )
 
 // EmptyTargetError returns the refusal of a restore or a send to the directory at path, if the
 // database there has never been written to. Otherwise it returns nil. kvsh does not replace such a
-// database unasked, because a program may be about to write to it.
-func EmptyTargetError(ctx context.Context, path string) error {
+// database unasked, because a program may be about to write to it. name is how the message refers
+// to the directory.
+func EmptyTargetError(ctx context.Context, path, name string) error {
 	if !dbpath.IsDatabase(path) {
 		return nil
 	}
@@ -27,11 +29,14 @@ func EmptyTargetError(ctx context.Context, path string) error {
 		return nil
 	}
 
-	refusal := exit.Refusedf("%s exists, but is empty", quote.Word(path))
-	remnants, err := repair.Remnants(ctx, nil, path)
-	if err != nil || len(remnants) > 0 {
-		refusal.DB = path
-		return refusal.WithHint("move it away, and try again; to see its uncommitted writes", "log", "--uncommitted")
+	refusal := exit.Refusedf("the target %s exists, but is empty", name)
+	remnants, remnantsErr := repair.Remnants(ctx, nil, path)
+	otherFiles, filesErr := manifest.CheckPlain(vfs.At(vfs.OS, path))
+	switch {
+	case remnantsErr != nil || len(remnants) > 0:
+		return refusal.WithHint("move the target away, and try again; log --uncommitted shows its writes that were cut off")
+	case filesErr != nil || len(otherFiles) > 0:
+		return refusal.WithHint("move the target away, and try again; its directory also has files that are not kvsh's")
 	}
-	return refusal.WithHint("nothing has ever been written to it, so you can remove that directory, and try again")
+	return refusal.WithHint("nothing has ever been written to the target, so you can remove it, and try again")
 }

@@ -12,7 +12,9 @@ import (
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
+	"kvsh/engine/manifest"
 	"kvsh/engine/ospath"
+	"kvsh/engine/vfs"
 )
 
 // This file has the hints for a path that leads to no database, or to nothing at all.
@@ -37,6 +39,10 @@ func (s *Session) missingDatabaseHint(path, db string, usual notice.Notice) noti
 	namesFile := backups.HasSuffix(path) || datafile.IsMissing(path)
 	if !usual.IsZero() || path != db || namesFile {
 		return usual
+	}
+
+	if err := manifest.CheckLocation(vfs.OS, path); err != nil {
+		return notice.Hint(err.Error())
 	}
 
 	// init creates the parents of the default database, but of no other.

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode"
 
-	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
@@ -20,13 +19,7 @@ type SSHTarget struct {
 	isKnown bool   // an earlier sync has reached it, so it is not a mistyped local path
 }
 
-// IsSSHTarget reports whether a name has the form HOST:PATH. As in rsync and git, that means a colon before the first slash.
-func IsSSHTarget(name string) bool {
-	host, path, hasColon := strings.Cut(name, ":")
-	return hasColon && host != "" && !strings.Contains(host, "/") && !strings.HasPrefix(path, "//") && !dbpath.IsMemory(name)
-}
-
-// ParseSSHTarget splits a name for which IsSSHTarget is true. An IPv6 address is written in brackets.
+// ParseSSHTarget splits a name for which dbpath.IsSSHTarget is true. An IPv6 address is written in brackets.
 func ParseSSHTarget(name string) (SSHTarget, error) {
 	host, path, _ := strings.Cut(name, ":")
 	if user, rest, ok := strings.Cut(name, "["); ok && strings.Contains(host, "[") {

@@ -5,17 +5,6 @@ import (
 	"testing"
 )
 
-func TestIsSSHTarget(t *testing.T) {
-	for name, want := range map[string]bool{
-		"desk:notes.kv": true, "ada@desk:/srv/a:b.kv": true, "[::1]:notes.kv": true,
-		"notes.kv": false, "./a:b.kv": false, ":notes.kv": false, ":memory:": false, "redis://desk/0": false,
-	} {
-		if got := IsSSHTarget(name); got != want {
-			t.Errorf("IsSSHTarget(%q) = %v, want %v", name, got, want)
-		}
-	}
-}
-
 func TestParseSSHTarget(t *testing.T) {
 	for _, test := range []struct{ name, host, path string }{
 		{"ada@desk:a:b.kv", "ada@desk", "a:b.kv"},
