@@ -11,13 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"kvsh/cmd/internal/cmdline"
-	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
-	"kvsh/engine"
 	"kvsh/engine/ospath"
 )
 
@@ -53,7 +51,7 @@ The name of a database ends in .kv or .db, or contains a /.`,
 					return err
 				}
 			}
-			return withParentHint(initDatabase(c.Context(), s), s.Path())
+			return initDatabase(c.Context(), s)
 		},
 	}
 }
@@ -90,34 +88,19 @@ func initDatabase(ctx context.Context, s *session.Session) error {
 	if s.DB.InRealTx() {
 		return exit.Usagef("not allowed inside a transaction")
 	}
-	if err := s.DB.CheckWritable(); err != nil {
-		return err
-	}
 
-	path := s.Path()
-	_, err := s.DB.OpenCurrent(ctx)
+	existed, err := s.DB.Create(ctx)
+
+	// A dry run finds the parents of the default database missing, but init would create them.
+	wouldMakeParents := s.Settings.DryRun && s.UsesDefault() && errors.Is(err, fs.ErrNotExist)
 	switch {
-	case err == nil && dbpath.IsSnapshot(path):
-		return engine.ErrReadOnly
-	case err == nil:
-		s.Note(path + " exists already")
-		return s.DB.FinishCreate(ctx)
-	case !errors.Is(err, engine.ErrNoDatabase):
-		return err
+	case err != nil && !wouldMakeParents:
+		return withParentHint(err, s.Path())
+	case existed:
+		s.Note(s.Path() + " exists already")
 	case s.Settings.DryRun:
-		return previewInit(s)
+		s.Note("dry run: would create " + s.Path())
 	}
-	return s.DB.Create(ctx)
-}
-
-// previewInit is the dry run of init, for a database that does not exist.
-func previewInit(s *session.Session) error {
-	err := dbconn.CheckCreatable(s.Path())
-	wouldMakeParents := s.UsesDefault() && errors.Is(err, fs.ErrNotExist)
-	if err != nil && !wouldMakeParents {
-		return err
-	}
-	s.Note("dry run: would create " + s.Path())
 	return nil
 }
 

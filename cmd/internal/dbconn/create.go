@@ -23,10 +23,61 @@ const (
 	initKey    = "created"
 )
 
-// Create creates an empty database, unless another process has just done so. It refuses what a
-// first write refuses, except that strict mode needs no directory. There is no dry run; see
-// CheckCreatable.
-func (c *Conn) Create(ctx context.Context) error {
+// Create creates an empty database unless there is one, and reports which was the case. It refuses
+// what a first write refuses, except that strict mode needs no directory. A dry run gives the same
+// errors, as far as they are known without a write.
+func (c *Conn) Create(ctx context.Context) (existed bool, err error) {
+	key, _ := c.host.Key()
+	if key.Path == "" {
+		return false, dbpath.ErrNoName
+	}
+	if err := c.CheckWritable(); err != nil {
+		return false, err
+	}
+
+	err = c.acceptExisting(ctx, key)
+	switch {
+	case !errors.Is(err, engine.ErrNoDatabase):
+		return err == nil, err
+	case c.options.DryRun:
+		return false, checkCreatable(key.Path)
+	}
+	return false, c.createNew(ctx)
+}
+
+// acceptExisting returns nil if there is a database, and engine.ErrNoDatabase if there is none. It
+// does not ask the open store, which reads as empty if it was opened for a first write.
+func (c *Conn) acceptExisting(ctx context.Context, key OpenKey) error {
+	store, err := c.host.Open(key, ToRead)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	if dbpath.IsSnapshot(key.Path) {
+		return engine.ErrReadOnly
+	}
+
+	rev, err := engine.NewestRev(ctx, store)
+	isDirectory := dbpath.CheckHasFiles(key.Path) == nil
+	if err != nil || rev > 0 || !isDirectory || c.options.DryRun {
+		return err
+	}
+	return finishCreation(ctx, store, vfs.At(vfs.OS, key.Path))
+}
+
+// finishCreation completes a directory whose creation may have been killed in its last steps. Such
+// a database works, but it may have only the copy of MANIFEST, and may not survive a power failure.
+func finishCreation(ctx context.Context, store Store, dir *vfs.Dir) error {
+	if _, err := dir.Stat(manifest.File); errors.Is(err, fs.ErrNotExist) {
+		// Any writer replaces the file, even if it writes nothing.
+		return store.Update(ctx, func(engine.Tx) error { return nil })
+	}
+	_ = dir.SyncDir(".") // This fails on some read-only file systems, which need no sync.
+	return nil
+}
+
+// createNew creates the database, unless another process has just done so.
+func (c *Conn) createNew(ctx context.Context) error {
 	c.options.MayCreate = true
 	store, err := c.OpenDirect(ToWrite)
 	if err != nil {
@@ -53,26 +104,8 @@ func (c *Conn) Create(ctx context.Context) error {
 	})
 }
 
-// FinishCreate completes the open database if its creation was killed in the last steps. Such a
-// directory works, but it may lack MANIFEST, which has a copy, and may not survive a power failure.
-func (c *Conn) FinishCreate(ctx context.Context) error {
-	path := c.openedAs.Path
-	if c.options.DryRun || dbpath.CheckHasFiles(path) != nil || !IsUnwritten(ctx, c.store) {
-		return nil
-	}
-
-	dir := vfs.At(vfs.OS, path)
-	if _, err := dir.Stat(manifest.File); errors.Is(err, fs.ErrNotExist) {
-		// Any writer replaces the file, even if it writes nothing.
-		return c.store.Update(ctx, func(engine.Tx) error { return nil })
-	}
-	_ = dir.SyncDir(".") // This fails on some read-only file systems, which need no sync.
-	return nil
-}
-
-// CheckCreatable returns the error that Create would return for a path without a database, as far
-// as that is known without a write.
-func CheckCreatable(path string) error {
+// checkCreatable is the dry run of createNew.
+func checkCreatable(path string) error {
 	if dbpath.IsURL(path) {
 		return nil
 	}
