@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"kvsh/cmd/internal/backups"
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
 	"kvsh/cmd/internal/notice"
-	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/session"
 	"kvsh/cmd/internal/userfile"
 	"kvsh/engine"
@@ -65,21 +63,18 @@ func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, ta
 	return standInError(s.Path(), predecessor.Path)
 }
 
-// standInError is the error of checkIsNoStandIn. Its hint may be read hours later, when the new
-// database has data, so the command removes nothing.
+// standInError is the error of checkIsNoStandIn. Its hint may be read hours later, when the database
+// has data again. So the command only restores, which such a database refuses.
 func standInError(path, snapshot string) error {
-	restore := notice.Sh("kvsh", dbpath.Absolute(path), "restore", dbpath.Absolute(snapshot))
-
 	// A server takes a restore if the database has no keys, but a directory has to make way.
-	if !dbpath.IsURL(path) {
-		dir := dbpath.Absolute(path)
-		aside := dbpath.Name(dir) + "-empty-" + time.Now().UTC().Format("20060102T150405Z") + ".kv"
-		move := quote.Command([]string{"mv", dir, ospath.Join(ospath.Dir(dir), aside)}, false)
-		restore = notice.Written(move + " && " + quote.Command(restore.Words, false))
+	remedy := "move the empty one away, and restore"
+	if dbpath.IsURL(path) {
+		remedy = "restore it"
 	}
+	advice := "to start afresh, move the old snapshots to another directory; if that database was lost, " + remedy
 	return &exit.Error{
 		Code: exit.IO,
 		Msg:  fmt.Sprintf("nothing was saved: %s has never been written to, and %s is of an earlier database at that path", path, snapshot),
-		Hint: notice.Note("to start afresh, move the old snapshots to another directory; if that database was lost, restore it", restore),
+		Hint: notice.Note(advice, notice.Sh("kvsh", dbpath.Absolute(path), "restore", dbpath.Absolute(snapshot))),
 	}
 }

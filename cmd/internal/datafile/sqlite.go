@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 
 	"kvsh/cmd/internal/dbpath"
@@ -40,8 +41,8 @@ func SQLiteError(ctx context.Context, path string, openErr error) error {
 	// The command names its database after the file. If that exists, the file was probably imported
 	// before, and its stale rows must not replace the newer values.
 	target := command.Words[1] // see importWords
-	if dbpath.IsDatabase(target) {
-		command.Words[1] = dbpath.Name(target) + "-imported.kv"
+	for n := 2; dbpath.IsDatabase(command.Words[1]); n++ {
+		command.Words[1] = fmt.Sprintf("%s-%d.kv", dbpath.Name(target), n)
 	}
 	return &exit.Error{
 		Err:  openErr,

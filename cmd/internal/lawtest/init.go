@@ -25,7 +25,7 @@ var initLines = []string{
 	"mset a 1 b 2", "incr n", "del k", "del --ignore-missing k", "del --all", "del --prefix p", "del -w f=1",
 	"mv a b", "cp a b", "mv --prefix a b", "cp --prefix a b", "edit k -- echo v",
 	"begin", "commit", "rollback",
-	"lock l -- true", "memo --key m -- echo v", "work job:* -- true", "exec -- true", "try -- true",
+	"lock l -- true", "memo --key m -- echo v", "work job:* -- true", "exec * -- true", "try -- true",
 	"try -- kvsh set k v", "watch -n 1 --timeout 20ms", "serve -- true",
 	"import {dir}/in.csv", "import --delete {dir}/in.csv", "import --diff {dir}/in.csv",
 	"export", "export --format csv", "export -o {dir}/out.json",
