@@ -35,9 +35,11 @@ var initLines = []string{
 	"restore {dir}/peer.kvs", "restore {dir}/peer.kvs --all", "restore {dir}/peer.kvs --replace", "restore {dir}/peer.kvs --history",
 	"restore {self} --to {dir}/copy.kv", "restore {self} --history --to {dir}/copy.kv",
 	"sync --once {peer}", "sync --once --create {dir}/synced.kv", "conflicts", "send {dir}/replica.kv", "receive",
-	"init", "info", "check", "check --deep", "repair", "repair --to {dir}/repaired.kv", "rekey", "hash", "compact", "compact --keep 0s",
+	"init", "info", "check", "check --deep", "repair", "repair --to {dir}/repaired.kv", "rekey", "hash", "compact", erasesHistory,
 	"config", "config history.keep 30d",
 }
+
+const erasesHistory = "compact --keep 0s"
 
 // An initException is a line whose status shows that a database has never been written to.
 type initException struct {
@@ -88,6 +90,9 @@ func CheckInit(t *testing.T, o Options) {
 				if got != want {
 					t.Errorf("%s: exit status %d after init, but %d after del\n%s", line, got, want, pair.transcripts())
 					break
+				}
+				if line == erasesHistory {
+					break // Only the emptied database had a history to lose, and later lines may miss it.
 				}
 			}
 			pair.remove()
