@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"kvsh/cmd/internal/dbpath"
 	"kvsh/cmd/internal/exit"
@@ -31,12 +32,15 @@ func IsSQLite(name string) bool {
 // SQLiteError rewords the error of opening a file that IsSQLite as a database. Its hint is the
 // conversion that import would suggest.
 func SQLiteError(ctx context.Context, path string, openErr error) error {
-	tried := files.ImportOptions{Name: path}
-	command := importCommand(path)
-	_, err := readSample(ctx, tried)
-	if inputErr, ok := errors.AsType[*files.InputError](err); ok {
-		command = suggestedImport(tried, inputErr)
+	// The reader finds only a table with a plain name in the first page of the file.
+	advice := "to import a table into a new database, put its name in place of TABLE"
+	conversion := files.Suggestion{Convert: "sqlite3 -json %s 'select * from TABLE'", Flags: []string{"--number"}}
+	_, err := readSample(ctx, files.ImportOptions{Name: path})
+	if inputErr, ok := errors.AsType[*files.InputError](err); ok && len(inputErr.Suggestions) > 0 {
+		advice, conversion = "to import a table into a new database", inputErr.Suggestions[0]
 	}
+	command := notice.Sh(slices.Concat(importWords(path), conversion.Flags)...)
+	command.Source, _ = Conversion(conversion, path) // The output is JSON, whatever the name says.
 
 	// The command names its database after the file. If that exists, the file was probably imported
 	// before, and its stale rows must not replace the newer values.
@@ -47,6 +51,6 @@ func SQLiteError(ctx context.Context, path string, openErr error) error {
 	return &exit.Error{
 		Err:  openErr,
 		Msg:  path + " is a SQLite database, which kvsh cannot open",
-		Hint: notice.Note("to import a table into a new database", command),
+		Hint: notice.Note(advice, command),
 	}
 }
