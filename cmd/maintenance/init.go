@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -107,12 +106,10 @@ func initDatabase(ctx context.Context, s *session.Session) error {
 // withParentHint adds a hint if init has failed because the parent directory is missing. Creating
 // that unasked would hide a disk that is not mounted.
 func withParentHint(err error, path string) error {
-	path = dbpath.Absolute(path)
-	parent := ospath.Dir(path)
-	_, parentErr := os.Stat(parent)
-	if !errors.Is(err, fs.ErrNotExist) || !errors.Is(parentErr, fs.ErrNotExist) {
+	if !errors.Is(err, fs.ErrNotExist) || !dbpath.LacksParent(path) {
 		return err
 	}
-	create := fmt.Sprintf("mkdir -p %s && kvsh init %s", quote.ForSh(parent), quote.ForSh(path))
+	path = dbpath.Absolute(path)
+	create := fmt.Sprintf("mkdir -p %s && kvsh init %s", quote.ForSh(ospath.Dir(path)), quote.ForSh(path))
 	return &exit.Error{Err: err, Hint: notice.Note("if the path is right and its disk is mounted, create the parent too", notice.Written(create))}
 }

@@ -15,8 +15,8 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// This file has the errors of a backup job whose database is gone. The job has to fail, also if
-// init has put an empty database in its place, because that is how the loss is noticed.
+// This file has the errors of a backup job whose database is gone. The job must fail even if init
+// has put an empty database in its place, because the failure is how the user learns of the loss.
 
 // withHintIfLost suggests a restore if err says that the database is missing, although dir has backups of it.
 func withHintIfLost(s *session.Session, err error, dir string) error {
@@ -28,20 +28,23 @@ func withHintIfLost(s *session.Session, err error, dir string) error {
 	if own == nil {
 		return err
 	}
-	text, restore := "if it was moved, change the path in this job; otherwise, if its disk is mounted, it was lost; restore it", []string{"restore", dir}
+
+	text := "if it was moved, change the path in this job; otherwise, if its disk is mounted, it was lost; restore it"
+	restore := []string{"restore", dir}
 	if dbpath.IsURL(s.Path()) {
 		text = "if it was moved, change the URL in this job; otherwise the server has lost it; restore it"
 		if backups.HasHistory(own[0].Info) { // After a restore without the flag, this name could no longer take the history.
 			restore = append(restore, "--history")
 		}
 	}
-	// The hint names the database, because whoever reads the mail from cron lacks its KVSH_DB.
+	// The hint names the database, because the user may copy it from cron's mail into a shell where
+	// KVSH_DB is not set.
 	return &exit.Error{Err: err, DB: s.Path(), Hint: notice.Hint(text, restore...)}
 }
 
 // checkIsNoStandIn returns an error if db is fresh from init, and has taken the place of a database
-// whose backups are in the target directory, or beside the target file. Its empty snapshot would be
-// the one that restore chooses, and would satisfy snapshot verify --max-age.
+// whose backups are in the target directory, or beside the target file. Otherwise restore would
+// choose the empty snapshot, and snapshot verify --max-age would accept it.
 func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, target string, isDir bool) error {
 	if userfile.IsStdout(target) || !s.DB.IsFreshFromInit(ctx) {
 		return nil
@@ -63,8 +66,8 @@ func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, ta
 	return standInError(s.Path(), predecessor.Path)
 }
 
-// standInError is the error of checkIsNoStandIn. Its hint may be read hours later, when the database
-// has data again. So the command only restores, which such a database refuses.
+// standInError is the error of checkIsNoStandIn. Its hint may be read hours later, when the
+// database has data again. So it suggests only a plain restore, which never overwrites data.
 func standInError(path, snapshot string) error {
 	// A server takes a restore if the database has no keys, but a directory has to make way.
 	remedy := "move the empty one away, and restore"

@@ -56,9 +56,11 @@ func (db *DB) setSetting(ctx context.Context, name, value string) error {
 		if err := storeSetting(next, Setting{Name: name, Value: value}); err != nil {
 			return err
 		}
-		// Before the first commit, even the default is stored. kvsh extends the history for some
-		// first imports, and must see that the user has chosen otherwise.
-		if name == setting.Keep && value == setting.DefaultKeep && db.writer.mark.Pos.Rev == 0 {
+
+		// Before the first commit, history.keep is stored even if it has the default value. Some first
+		// imports extend the history, but only if the user has not set it.
+		isDefaultKeep := name == setting.Keep && value == setting.DefaultKeep
+		if isDefaultKeep && db.writer.mark.Pos.Rev == 0 {
 			next.Set(name, value)
 		}
 

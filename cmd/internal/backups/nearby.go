@@ -68,8 +68,8 @@ func (d Database) LikelyBackups(all []Backup, source string) []Backup {
 	return filter(all, func(b Backup) bool { return b.Err == nil && strings.HasSuffix(b.Source, source) })
 }
 
-// NewestIn returns the newest snapshot in a directory. If it has snapshots of several databases,
-// those of the database at path come first.
+// NewestIn returns the newest snapshot in dir that belongs to the database at path. If none belongs
+// to that database, it returns the newest snapshot of any database.
 func NewestIn(dir, path string) (newest Backup, ok bool) {
 	all, _ := listRecent(dir) // A missing or unreadable directory has no backups.
 	readable := latestSavedFirst(all)

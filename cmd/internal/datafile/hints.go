@@ -48,9 +48,12 @@ func importCommand(path string, flags ...string) notice.Command {
 }
 
 // importWords returns the words of importCommand that precede the flags.
-func importWords(path string) []string {
+func importWords(path string) []string { return []string{"kvsh", stemOf(path) + ".kv", "import"} }
+
+// stemOf returns the name of a file without its extensions, for use in the name of a database.
+func stemOf(path string) string {
 	stem, _, _ := strings.Cut(strings.TrimLeft(filepath.Base(path), ".-"), ".")
-	return []string{"kvsh", stem + ".kv", "import"}
+	return stem
 }
 
 // withImportHint adds an import command to the error of reading a file with the options in tried.

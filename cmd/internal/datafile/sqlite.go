@@ -39,18 +39,22 @@ func SQLiteError(ctx context.Context, path string, openErr error) error {
 	if inputErr, ok := errors.AsType[*files.InputError](err); ok && len(inputErr.Suggestions) > 0 {
 		advice, conversion = "to import a table into a new database", inputErr.Suggestions[0]
 	}
-	command := notice.Sh(slices.Concat(importWords(path), conversion.Flags)...)
-	command.Source, _ = Conversion(conversion, path) // The output is JSON, whatever the name says.
 
-	// The command names its database after the file. If that exists, the file was probably imported
-	// before, and its stale rows must not replace the newer values.
-	target := command.Words[1] // see importWords
-	for n := 2; dbpath.IsDatabase(command.Words[1]); n++ {
-		command.Words[1] = fmt.Sprintf("%s-%d.kv", dbpath.Name(target), n)
-	}
+	command := notice.Sh(slices.Concat([]string{"kvsh", unusedDatabaseFor(path), "import"}, conversion.Flags)...)
+	command.Source, _ = Conversion(conversion, path) // The output is JSON, whatever the name says.
 	return &exit.Error{
 		Err:  openErr,
 		Msg:  path + " is a SQLite database, which kvsh cannot open",
 		Hint: notice.Note(advice, command),
 	}
+}
+
+// unusedDatabaseFor names a new database after a file. If the obvious name is taken, the file was
+// probably imported before, and its stale rows must not replace the newer values in that database.
+func unusedDatabaseFor(path string) string {
+	name := stemOf(path) + ".kv"
+	for n := 2; dbpath.IsDatabase(name); n++ {
+		name = fmt.Sprintf("%s-%d.kv", stemOf(path), n)
+	}
+	return name
 }

@@ -23,9 +23,9 @@ const (
 	initKey    = "created"
 )
 
-// Create creates an empty database unless there is one, and reports which was the case. It refuses
-// what a first write refuses, except that strict mode needs no directory. A dry run gives the same
-// errors, as far as they are known without a write.
+// Create creates an empty database, or reports that the database already existed. It fails wherever
+// a first write would fail, except that it creates a missing directory in strict mode too. A dry run
+// returns the same errors, as far as they can be predicted without writing.
 func (c *Conn) Create(ctx context.Context) (existed bool, err error) {
 	key, _ := c.host.Key()
 	if key.Path == "" {
@@ -37,8 +37,10 @@ func (c *Conn) Create(ctx context.Context) (existed bool, err error) {
 
 	err = c.acceptExisting(ctx, key)
 	switch {
+	case err == nil:
+		return true, nil
 	case !errors.Is(err, engine.ErrNoDatabase):
-		return err == nil, err
+		return false, err
 	case c.options.DryRun:
 		return false, checkCreatable(key.Path)
 	}
@@ -58,9 +60,13 @@ func (c *Conn) acceptExisting(ctx context.Context, key OpenKey) error {
 	}
 
 	rev, err := engine.NewestRev(ctx, store)
-	isDirectory := dbpath.CheckHasFiles(key.Path) == nil
-	if err != nil || rev > 0 || !isDirectory || c.options.DryRun {
+	if err != nil {
 		return err
+	}
+	isDirectory := dbpath.CheckHasFiles(key.Path) == nil
+	mayBeUnfinished := isDirectory && rev == 0
+	if !mayBeUnfinished || c.options.DryRun {
+		return nil
 	}
 	return finishCreation(ctx, store, vfs.At(vfs.OS, key.Path))
 }
@@ -142,18 +148,19 @@ func checkWriteAccess(op, path, dir string) error {
 	return nil
 }
 
-// IsUnwritten reports whether a database exists, but has never been written to. Unlike one whose
-// keys were all deleted, it has no history either. After an error, it reports false.
+// IsUnwritten reports whether a database exists, but has never been written to. A database whose
+// keys were all deleted does not count. If the database cannot be read, IsUnwritten reports false.
 func IsUnwritten(ctx context.Context, r Reader) bool {
 	rev, err := NewestRev(ctx, r)
 	if err != nil {
 		return false
 	}
-	if _, isServer := r.(remote.Store); !isServer || rev != 1 {
+	_, isServer := r.(remote.Store)
+	if !isServer || rev != 1 {
 		return rev == 0
 	}
 
-	// The only commit on a server may be that of Create.
+	// The database is on a server and has one commit. If Create made it, initKey has a version.
 	for _, err := range r.Versions(ctx, initFamily, initKey) {
 		return err == nil
 	}

@@ -127,9 +127,9 @@ func (c *Conn) checkHasDirectory() error {
 	return nil
 }
 
-// CheckMayBeNew returns an error if strict mode forbids taking a missing database for an empty one.
-// That needs an empty directory. The parent of a database, or what is left of a restore, would make
-// every key seem unset.
+// CheckMayBeNew returns an error if strict mode forbids treating a missing database as empty. Strict
+// mode allows that only in an empty directory. Otherwise a wrong path or an interrupted restore
+// would make every key appear to be unset.
 func (c *Conn) CheckMayBeNew() error {
 	if !c.needsExistingDatabase() || (c.tx != nil && c.tx.mayBeNew) {
 		return nil
@@ -148,9 +148,9 @@ func (c *Conn) CheckMayBeNew() error {
 	return nil
 }
 
-// checkEmptyOutcome returns an error if strict mode does not accept the outcome of a write that has
-// changed nothing, such as a del that has not found its key. Such a write creates no database, so
-// it is in effect a read. Otherwise it returns err.
+// checkEmptyOutcome applies CheckMayBeNew to a write that has changed nothing, such as a del of a
+// missing key. Such a write creates no database, so it is in effect a read. err is the result of the
+// write, and is returned unless the check fails.
 func (c *Conn) checkEmptyOutcome(w WriteResult, err error) error {
 	hasFailed := err != nil && !exit.IsAnswer(err)
 	if !c.options.Strict || hasFailed {

@@ -1,6 +1,8 @@
 package dbpath
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 
 	"kvsh/cmd/internal/exit"
@@ -36,8 +38,8 @@ func NoDatabase(path string) error {
 }
 
 // IsOccupied reports whether path is a directory that has no database, but is not empty either: it
-// has other files, or a part of the data that a restore or a send was to bring. The files of an
-// unfinished init or first write do not count, because that database would begin empty.
+// has other files, or the partial data of an unfinished restore or send. The files of an unfinished
+// init or first write do not count, because that database would begin empty.
 func IsOccupied(path string) bool {
 	dir := vfs.At(vfs.OS, path)
 	if CheckHasFiles(path) != nil || manifest.Exists(dir) {
@@ -48,6 +50,12 @@ func IsOccupied(path string) bool {
 
 	// These tests take no lock, so they may have seen a database that was being created.
 	return isOccupied && !IsDatabase(path)
+}
+
+// LacksParent reports whether the parent directory of path is missing.
+func LacksParent(path string) bool {
+	_, err := os.Stat(ospath.Parent(path))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // IsUnfinished reports whether a command has begun to create a database at path, and has not finished.

@@ -3,7 +3,6 @@ package session
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
@@ -46,19 +45,19 @@ func (s *Session) missingDatabaseHint(path, db string, usual notice.Notice) noti
 	}
 
 	// init creates the parents of the default database, but of no other.
-	_, err := os.Stat(ospath.Parent(path))
-	if errors.Is(err, fs.ErrNotExist) && !s.UsesDefault() {
+	if dbpath.LacksParent(path) && !s.UsesDefault() {
 		return notice.Hint("its parent directory is missing too; check the path and the mounts, or create the parent and run init")
 	}
 	return notice.Note(createAdvice, s.initCommand(path))
 }
 
-// initCommand returns the command that creates the database of the command, which is at path.
+// initCommand returns the init command for the current database, which is at path.
 func (s *Session) initCommand(path string) notice.Command {
 	if s.Origin == FromShell || s.UsesDefault() {
 		return notice.Run("init")
 	}
-	// Whoever reads the mail of a cron job has neither its working directory nor its KVSH_DB.
+	// Use the absolute path, because the user may copy the command from cron's mail and run it in
+	// another directory, without KVSH_DB.
 	return notice.Sh("kvsh", dbpath.Absolute(path), "init")
 }
 
