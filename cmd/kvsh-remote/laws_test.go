@@ -2,12 +2,14 @@ package main
 
 import (
 	"testing"
+	"time"
 
 	"kvsh/cmd"
 	"kvsh/cmd/internal/dbconn"
 	"kvsh/cmd/internal/lawtest"
 	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/cmd/kvsh-remote/redistest"
+	"kvsh/engine"
 )
 
 func TestLawsOnRedis(t *testing.T) {
@@ -18,8 +20,16 @@ func TestLawsOnEtcd(t *testing.T) {
 	checkLaws(t, "etcd://"+etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts())
 }
 
+// openWithStoppedClock opens a store whose clock stands still until the command ends. With a
+// running clock, a TTL of 1 ms may run out before the commit, which then deletes the key instead.
+// Two runs of the same session would have different histories, and the laws could not compare them.
+func openWithStoppedClock(key dbconn.OpenKey, missing error, notify func(engine.Notice)) (engine.Store, error) {
+	openedAt := time.Now()
+	return openUsingClock(key, missing, notify, func() time.Time { return openedAt })
+}
+
 func checkLaws(t *testing.T, server string) {
-	dbconn.OpenURL = open
+	dbconn.OpenURL = openWithStoppedClock
 	defer func() { dbconn.OpenURL = nil }()
 	lawtest.Check(t, lawtest.Options{Program: cmd.Run, Sessions: 2, Server: server})
 	t.Run("strict", func(t *testing.T) {
