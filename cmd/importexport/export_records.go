@@ -9,13 +9,10 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"kvsh/cmd/internal/listing"
-	"kvsh/cmd/internal/notice"
 	"kvsh/cmd/internal/proc"
 	"kvsh/cmd/internal/query"
-	"kvsh/cmd/internal/query/glob"
 	"kvsh/cmd/internal/quote"
 	"kvsh/cmd/internal/secrets"
 	"kvsh/cmd/internal/session"
@@ -35,7 +32,7 @@ type recordExport struct {
 	format  files.Format
 	out     io.Writer
 
-	records       int
+	records       int64
 	expiring      int  // records with a TTL
 	formulas      int  // records that a spreadsheet would run
 	hasFields     bool // the first value of a CSV file is a JSON object
@@ -43,11 +40,11 @@ type recordExport struct {
 	isFamilyEmpty bool // the column family of --cf has no keys
 }
 
-// exportRecords writes each key with its whole value.
-func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f files.Format, w io.Writer) error {
+// exportRecords writes each key with its whole value, and returns the number of keys.
+func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f files.Format, w io.Writer) (int64, error) {
 	keys, err := o.Resolve(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 
 	// A progress line would be mixed up with an export to the terminal.
@@ -70,14 +67,14 @@ func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f f
 		err = s.Data.Flush() // if the reader is gone, the notices would be wrong
 	}
 	if err != nil {
-		return secrets.WithPlainEnvHint(ctx, s, &o.Selector, err)
+		return 0, secrets.WithPlainEnvHint(ctx, s, &o.Selector, err)
 	}
 
-	if x.records == 0 && !o.IsNamespace(ctx, s) {
-		x.explainEmpty()
+	if x.isFamilyEmpty {
+		s.Note(fmt.Sprintf("the column family %s has no keys; leave out --cf for the default one", quote.Word(s.Settings.Family)))
 	}
 	x.noteLimitations()
-	return nil
+	return x.records, nil
 }
 
 func isTerminal(s *session.Session, w io.Writer) bool {
@@ -183,22 +180,6 @@ func (x *recordExport) count(e *engine.Entry) {
 	}
 }
 
-// explainEmpty gives the likely reasons why no key was selected.
-func (x *recordExport) explainEmpty() {
-	s, o := x.s, x.options
-	if o.Pattern != "" && x.out == s.Data && !glob.HasWildcard(o.Pattern) {
-		text := fmt.Sprintf("%s is treated as a key pattern; -o %s writes a file", quote.Word(o.Pattern), quote.Word(asCSV(o.Pattern)))
-		if files.FormatOfName(o.Pattern).IsWritten() {
-			s.Tell(notice.Alert(text).AsDoubt()) // a nightly job would otherwise save nothing for months
-		} else {
-			s.Tell(notice.Tip(text))
-		}
-	}
-	if x.isFamilyEmpty {
-		s.Note(fmt.Sprintf("the column family %s has no keys; leave out --cf for the default one", quote.Word(s.Settings.Family)))
-	}
-}
-
 // noteLimitations says what the file leaves out, and what other programs may misread.
 func (x *recordExport) noteLimitations() {
 	s := x.s
@@ -215,12 +196,4 @@ func (x *recordExport) noteLimitations() {
 	if x.expiring > 0 && x.format == files.Env {
 		s.Note(fmt.Sprintf("keys that expire: %d; env cannot store TTLs, so the exported keys will not expire", x.expiring))
 	}
-}
-
-// asCSV replaces the suffix of a file name by .csv, unless the suffix is a known format.
-func asCSV(name string) string {
-	if files.FormatOfName(name).IsWritten() {
-		return name
-	}
-	return strings.TrimSuffix(name, filepath.Ext(name)) + ".csv"
 }

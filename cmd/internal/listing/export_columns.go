@@ -45,6 +45,7 @@ type exportColumns struct {
 	// isFieldOfValues has the names of the key columns that are also top-level fields of a value.
 	isFieldOfValues map[string]bool
 
+	keyCount       int64
 	secretCount    int64
 	expiringCount  int64
 	nonObjectCount int64
@@ -139,6 +140,7 @@ func newColumnSurvey(layout TableLayout, style rowStyle) *columnSurvey {
 
 // add takes an entry into account.
 func (c *columnSurvey) add(e *engine.Entry, shape *entryShape) error {
+	c.columns.keyCount++
 	if !shape.isObject {
 		c.columns.nonObjectCount++
 	}

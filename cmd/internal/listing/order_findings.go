@@ -28,6 +28,9 @@ type orderFindings struct {
 	readsValues bool
 	secretCount int64
 	unreadable  field.Tally
+
+	// skippedFields names the optional fields that had no effect, because no value has them.
+	skippedFields []string
 }
 
 // fieldFindings are the findings about one field.
@@ -112,20 +115,20 @@ func (o *orderFindings) observeUnselected(values []field.Value) {
 
 func (f *fieldFindings) existsAnywhere() bool { return f.exists || f.existsUnselected }
 
-// missingField returns the name of a field that no value has, or "" if there is none.
+// unseenFields returns the fields that no value has.
 //
 // --sort "City, State" may name one field or two, so the order has all three. Either the whole
 // argument must exist, or each of its parts.
-func (o *orderFindings) missingField() string {
+func (o *orderFindings) unseenFields() (unseen []sortField) {
 	for _, f := range o.fields {
 		if f.isWholeArgument || f.existsAnywhere() {
 			continue
 		}
 		if !o.isOneField(f.argument) {
-			return f.name
+			unseen = append(unseen, f.sortField)
 		}
 	}
-	return ""
+	return unseen
 }
 
 // isOneField reports whether a whole argument of --sort is the name of an existing field.

@@ -20,9 +20,13 @@ import (
 //
 // Each warning is an alert if the result is probably wrong. Otherwise it is a note, which -q hides.
 
-// warn tells the user about values that could not be read, and about each questionable field.
+// warn tells the user about values that could not be read, and about each skipped or questionable
+// field.
 func (o *orderFindings) warn(s *session.Session) {
 	query.NoteUnreadable(s, o.unreadable)
+	for _, name := range o.skippedFields {
+		s.Note(advice.UnseenFieldText(name))
+	}
 	for i := range o.fields {
 		o.warnOfTextOrder(s, &o.fields[i])
 		o.warnOfMixedClasses(s, &o.fields[i])
