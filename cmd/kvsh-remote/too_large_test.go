@@ -1,0 +1,48 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"kvsh/cmd/kvsh-remote/etcdtest"
+	"kvsh/cmd/kvsh-remote/redistest"
+)
+
+func TestLargeUndoOnRedis(t *testing.T) {
+	checkSplitHints(t, "redis://"+redistest.Start(t, "--appendonly", "no").Addr()+"/files", 17<<20)
+}
+
+func TestLargeUndoOnEtcd(t *testing.T) {
+	checkSplitHints(t, "etcd://"+etcdtest.Start(t, 1, "--unsafe-no-fsync").Hosts()+"/files", 220_000)
+}
+
+// checkSplitHints checks that an undo and a cp --prefix that are too large for a server say how to
+// split them, and that the parts work. Four values of valueSize bytes must be too large, and two
+// must fit.
+func checkSplitHints(t *testing.T, url string, valueSize int) {
+	wantHint := func(hint string, args ...string) {
+		t.Helper()
+		out, err := runKvsh("", append([]string{url}, args...)...)
+		if err == nil || !strings.Contains(out, hint) {
+			t.Errorf("%q = %v: %s\nwant the hint %q", args, err, out, hint)
+		}
+	}
+	keys := []string{"doc:a1", "doc:a2", "doc:b1", "doc:b2"}
+	for i, key := range keys {
+		mustRunKvsh(t, strings.Repeat(fmt.Sprint(i), valueSize), url, "set", "--file", "-", key)
+	}
+	before := mustRunKvsh(t, "", url, "hash")
+
+	wantHint("once for each longer --prefix", "cp", "--prefix", "doc:", "copy:")
+
+	mustRunKvsh(t, "", url, "del", "-y", "--prefix", "doc:")
+	wantHint("run undo --rev 5 once for each --prefix", "undo")
+	wantHint("run this command once for each --prefix", "undo", "--at", "4")
+	for _, prefix := range []string{"doc:a", "doc:b"} {
+		mustRunKvsh(t, "", url, "undo", "--rev", "5", "--prefix", prefix)
+	}
+	if after := mustRunKvsh(t, "", url, "hash"); after != before {
+		t.Errorf("after the parts, the hash is %s, want %s", after, before)
+	}
+}
