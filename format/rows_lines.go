@@ -3,6 +3,8 @@ package format
 import (
 	"bytes"
 	"fmt"
+	"unicode"
+	"unicode/utf8"
 
 	"kvsh/repl/words"
 )
@@ -21,7 +23,7 @@ func (e *lineRows) begin(dst []byte, _ [][]cell) []byte {
 	for i, c := range e.cols {
 		name := AppendTSV(nil, []byte(c.Name))
 		if len(bytes.TrimSpace(name)) < len(name) { // readers trim the blanks around a name
-			name = bytes.ReplaceAll(name, []byte(" "), []byte(`\x20`))
+			name = escapeSpaces(name)
 		}
 		if bytes.HasPrefix(name, []byte{'"'}) { // readers take this for a table in which every cell is quoted
 			name = append([]byte(`\x22`), name[1:]...)
@@ -68,15 +70,39 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 // uses CSV quoting.
 func looksQuoted(b []byte) bool { return b[0] == '"' && bytes.Contains(b[1:], []byte(`""`)) }
 
-// AppendTSV appends a field of TSV: \t \n \r \0 and \\ for those bytes, and \xHH for other controls, bytes that are not
-// UTF-8, and each byte of a rune that does not print. What is left is clean text on one line.
+// AppendTSV appends a field of TSV: \t \n \r \0 and \\ for those bytes, and \xHH for other controls,
+// bytes that are not UTF-8, and each byte of a rune that does not print. Unicode's spaces, such as
+// the no-break space, stay as they are. What is left is clean text on one line.
 func AppendTSV(dst, b []byte) []byte {
-	return words.Escape(dst, b, 0, '\\', func(dst, part []byte) []byte {
-		for _, c := range part {
-			dst = words.AppendEscapedByte(dst, c)
+	return words.Escape(dst, b, 0, '\\', func(dst, character []byte) []byte {
+		r, _ := utf8.DecodeRune(character)
+		if isSpace(r) {
+			return append(dst, character...)
 		}
-		return dst
+		return appendEscapedBytes(dst, character)
 	})
+}
+
+// isSpace reports whether r is a space of any width. A tab or a line separator is not.
+func isSpace(r rune) bool { return r == ' ' || (r >= utf8.RuneSelf && unicode.Is(unicode.Zs, r)) }
+
+func appendEscapedBytes(dst, b []byte) []byte {
+	for _, c := range b {
+		dst = words.AppendEscapedByte(dst, c)
+	}
+	return dst
+}
+
+// escapeSpaces returns a field of TSV with its spaces escaped too.
+func escapeSpaces(field []byte) (escaped []byte) {
+	for _, r := range string(field) {
+		if isSpace(r) {
+			escaped = appendEscapedBytes(escaped, []byte(string(r)))
+		} else {
+			escaped = utf8.AppendRune(escaped, r)
+		}
+	}
+	return escaped
 }
 
 // QuoteStart quotes b for a message, which names a thing and need not hold all of it.

@@ -37,7 +37,7 @@ func LooksLikeListing(j *codec.Job) bool {
 }
 
 // escapesMore reports whether line differs from ours only by escaping more characters beyond ASCII,
-// as a release with older Unicode tables does.
+// as a release with older Unicode tables does. Releases up to 1.10 also escape Unicode's spaces.
 func escapesMore(line, ours []byte) bool {
 	for _, c := range ours {
 		rest, ok := bytes.CutPrefix(line, []byte{c})
