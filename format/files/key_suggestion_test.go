@@ -16,10 +16,14 @@ func TestSuggestedKeyIdentifiesTheRow(t *testing.T) {
 		{"t.csv", "zip,name,E-Mail", "--key E-Mail | --number"},
 		{"t.csv", "sku,title,country_code", "--key sku | --number"},
 		{"t.csv", "order,customer_id,total", "--key order | --number"},
-		{"t.csv", "plate,customerId,total", "--key plate | --number"},
 		{"t.csv", "name,office_id,work_email", "--key work_email | --number"},
 		{"t.csv", "name,department_id,city", "--number | --key name"},
 		{"t.csv", "title,publisher_id,ISBN", "--key ISBN | --number"},
+
+		// A reference to another table comes after --number, and so does a first column whose name says nothing.
+		{"t.csv", "date,product_id,quantity", "--number | --key product_id"},
+		{"t.csv", "plate,customerId,total", "--number | --key plate"},
+		{"t.csv", "plate,color,total", "--number | --key plate"},
 
 		// The table's own identifier comes first, wherever it is.
 		{"t.csv", "email,name,id", "--key id | --number"},
@@ -43,6 +47,19 @@ func TestSuggestedKeyIdentifiesTheRow(t *testing.T) {
 		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{Name: test.name, Header: "1"})
 		if got := filetest.Ways(err); got != test.want {
 			t.Errorf("import of %s with %s suggests %s, want %s", test.name, test.header, got, test.want)
+		}
+	}
+}
+
+// In a few order lines, the product is unique only by chance.
+func TestSuggestedKeyIsNoReference(t *testing.T) {
+	for _, file := range []string{
+		"order_id,product_id,quantity\n1,31,2\n1,32,1\n2,40,5\n",
+		`[{"order_id":1,"product_id":31},{"order_id":1,"product_id":32}]`,
+	} {
+		_, err := filetest.Imported(t, strings.NewReader(file), files.ImportOptions{})
+		if got, want := filetest.Ways(err), "--number | --key product_id"; got != want {
+			t.Errorf("import of %q suggests %s, want %s", file, got, want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // identifies a row. It only orders suggestions, and never decides what an import stores.
 
 // A keyRank says how likely a field is to be the key. Lower is better, and the earlier field wins a
-// tie.
+// tie. From doubtfulKey on, --number is suggested before the field.
 type keyRank int
 
 const (
@@ -21,11 +21,15 @@ const (
 	genericID                    // id, uuid
 	namedLikeFile                // user_id in users.csv
 	ownID                        // user_id as the first field; email, sku, order_number
-	plausibleKey                 // work_email, or a first field with an unknown name
-	foreignKey                   // vendor_id after the first field
+	plausibleKey                 // work_email
+	doubtfulKey                  // a first field with an unknown name; product_id after the first field
 	lastResort                   // title as the first field; zip or country_code after it
 	unsuitable
 )
+
+// unnamedFirstColumn stands for an empty first cell in a header. pandas and R write their row
+// numbers in such a column.
+const unnamedFirstColumn = "column1"
 
 // These lists hold lower-case words of field names.
 var (
@@ -36,7 +40,7 @@ var (
 	}
 
 	// documents are usually the subject of a table that has their number.
-	documents = []string{"order", "invoice", "receipt", "ticket", "transaction", "serial"}
+	documents = []string{"order", "invoice", "receipt", "ticket", "transaction", "request", "serial"}
 
 	// people are usually the subject of a table that begins with a name and has their ID.
 	people = []string{"user", "customer", "employee", "student", "member", "patient", "person"}
@@ -53,10 +57,10 @@ var (
 		"parent", "manager", "owner", "author", "vendor", "supplier", "store", "row", "line", "week", "card",
 	}
 
-	// labels describe a record without identifying it. column1 is a first column without a name.
+	// labels describe a record without identifying it.
 	labels = []string{
 		"name", "title", "item", "description", "text", "comment", "subject", "message", "level", "address",
-		"color", "amount", "payment", "date", "day", "time", "datetime", "timestamp", "ts", "created", "column1",
+		"color", "amount", "payment", "date", "day", "time", "datetime", "timestamp", "ts", "created", unnamedFirstColumn,
 	}
 )
 
@@ -75,7 +79,8 @@ func rankKeys(file string, names []string) []keyRank {
 
 	ranks := make([]keyRank, len(names))
 	for i, f := range fields {
-		ranks[i] = t.rank(f, i == 0)
+		followsIndex := i == 1 && f.isID && names[0] == unnamedFirstColumn
+		ranks[i] = t.rank(f, i == 0 || followsIndex)
 	}
 	return ranks
 }
@@ -102,7 +107,7 @@ func (t keyContext) rank(f fieldName, isFirst bool) keyRank {
 	case f.hasAny(labels), f.hasAny(attributes):
 		return lastResort
 	}
-	return plausibleKey
+	return doubtfulKey
 }
 
 // rankID tells the table's own identifier from a reference to something else.
@@ -125,7 +130,7 @@ func (t keyContext) rankID(f fieldName, isFirst bool) keyRank {
 	case len(f.words) == 1, f.hasAny(naturalKeys), f.hasAny(documents), followsName && f.hasAny(people):
 		return ownID
 	}
-	return foreignKey
+	return doubtfulKey
 }
 
 // isFileAbout reports whether the name of the file has the plural of noun. The singular says less:
