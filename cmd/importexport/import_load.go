@@ -71,6 +71,7 @@ func loadFile(c *cobra.Command, s *session.Session, name string, o importOptions
 		return nil, explainOpenError(name, err)
 	}
 	defer in.Close()
+	o.IsLive = l.commitsBatches() && !isRegularFile(file)
 
 	l.encrypt, err = newImportEncrypter(c.Context(), s, o.Secret)
 	if err != nil {
@@ -89,6 +90,12 @@ func loadFile(c *cobra.Command, s *session.Session, name string, o importOptions
 		return nil, l.explainError(err)
 	}
 	return &l.loadedFile, nil
+}
+
+// isRegularFile reports whether file, which may be nil, is a regular file.
+func isRegularFile(file *os.File) bool {
+	info, err := file.Stat()
+	return err == nil && info.Mode().IsRegular()
 }
 
 // startReading detects the format of the file, and sets l.records and l.input.

@@ -48,6 +48,12 @@ import (
 // ErrNoKey. Secret keeps field names out of messages, because in a table without a header they are
 // values.
 //
+//	IsLive bool
+//
+// IsLive is set if the input may pause for any time, and the caller wants each record as soon as
+// its line has arrived. It takes effect only if Format is JSONL, and the input is uncompressed
+// UTF-8. Any other input is read ahead, because the guesses about it must not depend on timing.
+//
 //	KeepsNull      bool   // in JSONMap, null is the text null instead of an empty value
 //	FallbackFamily string // see Importer.ImpliedFamily
 type ImportOptions codec.Options

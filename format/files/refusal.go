@@ -60,7 +60,11 @@ func lacksOnlyKey(e *InputError) bool {
 // every row and field. It also adds the other problems that they solve or, if none works, the
 // problem that blocks them.
 func (m *Importer) testSuggestions(refusal *InputError) {
-	sample, isWhole := m.recording.finish()
+	// A live input may not deliver more for hours, and the user must hear of the error now.
+	if !m.job.In.IsLive {
+		m.recording.readOn()
+	}
+	sample, isWhole := m.recording.sample()
 	t := trials{options: m.givenOptions, givenKey: m.Key, sample: sample, isWhole: isWhole}
 	if t.isStrayByte(refusal) {
 		blameStrayByte(refusal)
@@ -124,15 +128,18 @@ func (r *recorder) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// finish reads on until trialSize bytes are recorded. It returns the recording, and whether that is
-// the whole input.
-func (r *recorder) finish() (sample []byte, isWhole bool) {
+// readOn reads until trialSize bytes are recorded.
+func (r *recorder) readOn() {
 	if !r.eof && r.size < trialSize {
 		// A read error only shortens the sample.
 		_, _ = io.CopyN(io.Discard, r, int64(trialSize-r.size))
 	}
-	sample = bytes.Join(r.chunks, nil)
-	return sample, r.eof && len(sample) == r.size
+}
+
+// sample returns the recording, and whether that is the whole input.
+func (r *recorder) sample() (text []byte, isWhole bool) {
+	text = bytes.Join(r.chunks, nil)
+	return text, r.eof && len(text) == r.size
 }
 
 // startsWithMarkup reports whether the input looks like HTML or XML.

@@ -18,6 +18,7 @@ type Options struct {
 	IsFeed, IsMerged, MayNumber, Secret bool
 
 	KeepsNull bool
+	IsLive    bool
 
 	FallbackFamily string
 }

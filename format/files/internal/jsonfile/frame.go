@@ -95,12 +95,16 @@ func (m *jsonReader) handleTrailer(line []byte) error {
 	if m.export.state != afterHeader {
 		return m.In.ErrorAt(0, "an end record without a header: the start of the file is missing")
 	}
+	countMatches := string(m.member("count")) == strconv.FormatInt(m.export.count, 10)
+	checksumMatches := m.export.checksum.matches(string(m.member("checksum")))
+
+	// This may move the window, into which the members point.
+	if err := m.In.Ensure(len(line) + 1); err != nil {
+		return err
+	}
 	if len(m.In.Window()) == len(line) {
 		return m.In.ErrorAt(len(line), "cut off: no line feed after the end record")
 	}
-
-	countMatches := string(m.member("count")) == strconv.FormatInt(m.export.count, 10)
-	checksumMatches := m.export.checksum.matches(string(m.member("checksum")))
 	if !countMatches || !checksumMatches {
 		return m.In.ErrorAt(0, "checksum mismatch: the records were modified after the export; "+
 			"remove the first and last lines to import them anyway")
