@@ -143,3 +143,27 @@ func TestScriptFsyncFails(t *testing.T) {
 		}
 	}
 }
+
+// A script that arrives faster than it runs gets all its answers before kvsh waits for more.
+func TestScriptAnswersAfterABurst(t *testing.T) {
+	d := startedDB(t)
+	c := d.command(t.Context())
+	in, _ := c.StdinPipe()
+	out, _ := c.StdoutPipe()
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	answers := bufio.NewReader(out)
+	for i, lines := range []int{20, 100, 700} {
+		io.WriteString(in, strings.Repeat("set k "+strings.Repeat("v", 2000)+"\n", lines)+"incr n\n")
+		if answer, err := answers.ReadString('\n'); answer != fmt.Sprintln(i+1) {
+			t.Errorf("after %d sets, the script printed %q, %v, want %d", lines, answer, err, i+1)
+		}
+		d.must(t, "", "--wait", "0s", "set", "other", "1")
+	}
+	in.Close()
+	if err := c.Wait(); err != nil {
+		t.Error(err)
+	}
+}
