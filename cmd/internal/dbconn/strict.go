@@ -91,8 +91,10 @@ func (c *Conn) EndCommand(err error) error {
 	return &exit.Error{Err: refusal, DiscardsTx: exit.DiscardsTx(err)}
 }
 
-// CheckStrict returns an error if strict mode refuses the writes of the running command. Every
-// write calls it, so a command needs to call it only before it changes something outside the database.
+// CheckStrict returns an error if strict mode refuses the writes of the running command, because of
+// a doubt or because they would create the database. Update, the loads that commit, and opening a
+// store ToWrite call it. Undo, a dry load and the commit of a transaction only ask for the Refusal.
+// A command calls CheckStrict itself before it changes something outside the database.
 func (c *Conn) CheckStrict() error {
 	if !c.options.Strict {
 		return nil
