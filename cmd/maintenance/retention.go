@@ -57,12 +57,16 @@ func (r retention) announce(ctx context.Context, s *session.Session, store dbcon
 	return nil
 }
 
-// announceSetting is announce for a new value of history.keep, which takes effect with later writes. Scripts hear of it
-// only if the value is ambiguous.
+// announceSetting is announce for a new value of history.keep, which takes effect with later
+// writes. Unless the value is ambiguous, only people hear of it, and only if it keeps less than the
+// current setting.
 func (r retention) announceSetting(ctx context.Context, s *session.Session) error {
 	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil || r.span == setting.Forever {
 		return err
+	}
+	if !r.isAmbiguous() && !r.isShorterThanSetting(ctx, store) {
+		return nil
 	}
 	old := r.describeOld(ctx, store)
 	if err := r.confirm(s, "let later writes remove "+old); err != nil {
@@ -74,6 +78,19 @@ func (r retention) announceSetting(ctx context.Context, s *session.Session) erro
 	}
 	s.Tell(n)
 	return nil
+}
+
+// isShorterThanSetting reports whether the retention may keep less than history.keep does now.
+func (r retention) isShorterThanSetting(ctx context.Context, store dbconn.Reader) bool {
+	// If the settings cannot be read, the attempt to change them reports that.
+	settings, _ := store.Settings(ctx)
+	for _, current := range settings {
+		if current.Name == setting.Keep {
+			span, err := setting.ParseKeep(current.Value)
+			return err != nil || r.span < span
+		}
+	}
+	return true
 }
 
 // confirm asks a user at a terminal whether an ambiguous retention is meant as minutes.

@@ -26,7 +26,7 @@ func mayBeDatabase(s *session.Session, word string) bool {
 
 // databaseHint returns the hint for a line whose first word was probably meant as the database. A
 // word that resemblesCommand needs stronger evidence.
-func databaseHint(root *cobra.Command, line []string, resemblesCommand bool) (hint notice.Notice, ok bool) {
+func databaseHint(s *session.Session, root *cobra.Command, line []string, resemblesCommand bool) (hint notice.Notice, ok bool) {
 	word, rest := line[0], line[1:]
 	if datafile.IsMissing(word) {
 		return notice.Hint("there is no file of that name either"), true
@@ -54,12 +54,12 @@ func databaseHint(root *cobra.Command, line []string, resemblesCommand bool) (hi
 	case isDir:
 		return notice.Note("that is a directory; to use it as a database, pass -d", withFlag), true
 	}
-	return newDatabaseHint(line, next)
+	return newDatabaseHint(s, line, next)
 }
 
 // newDatabaseHint is databaseHint for a first word that names no directory and resembles no
 // command. next is the word after it that is not a flag, or "".
-func newDatabaseHint(line []string, next string) (hint notice.Notice, ok bool) {
+func newDatabaseHint(s *session.Session, line []string, next string) (hint notice.Notice, ok bool) {
 	word, spec := line[0], Lookup(next)
 	if next != "" && spec == nil {
 		return notice.Notice{}, false
@@ -80,7 +80,7 @@ func newDatabaseHint(line []string, next string) (hint notice.Notice, ok bool) {
 		if looksLikeForeignCommand(word) {
 			return notice.Notice{}, false
 		}
-		text = helpListsCommands + "; " + text
+		text = helpListsCommands(s) + "; " + text
 	}
 	return notice.Note(text, notice.Fix(len(line), append([]string{word + ".kv"}, line[1:]...)...)), true
 }

@@ -18,7 +18,7 @@ import (
 // runParent is RunE for a command that only has other commands, such as snapshot.
 func runParent(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return UnknownCommand(c, args[0])
+		return unknownChild(c, args[0])
 	}
 	name := exit.CommandName(c)
 	return exit.Usagef("%s: a command is missing", name).

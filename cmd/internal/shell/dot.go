@@ -130,6 +130,7 @@ func WriteDotHelp(w io.Writer) {
 	for _, set := range session.ShellSettings() {
 		fmt.Fprintf(w, "  %-18s  %s\n", set.Name, set.About)
 	}
+	fmt.Fprint(w, "\n\"help\" lists the other commands, such as get and set.\n")
 }
 
 // openDatabase continues with another database. If that cannot be opened, the old one stays open.
@@ -185,9 +186,9 @@ func Greet(ctx context.Context, s *session.Session) {
 	case err == nil && !counted: // counting took too long, so keys is only a part
 		s.Note(`run "count" for the number of keys, or "tree" for an overview`)
 	case err == nil && keys > greetingKeys:
-		s.Note("more than " + format.Plural(greetingKeys, "key") + `; run "count" for the number, or "tree" for an overview`)
+		s.Note("more than " + format.HumanPlural(greetingKeys, "key") + `; run "count" for the number, or "tree" for an overview`)
 	case err == nil && keys > 0:
-		s.Note(format.Plural(keys, "key") + `; run "tree" for an overview`)
+		s.Note(format.HumanPlural(keys, "key") + `; run "tree" for an overview`)
 	case errors.Is(err, engine.ErrNoDatabase) && !mayBeCreated(s.Path()), errors.Is(err, backup.ErrNoSnapshot):
 		s.Report(err)
 	case errors.Is(err, engine.ErrNoDatabase) && s.DB.CheckMayBeNew() != nil:

@@ -93,7 +93,7 @@ func TestGreetingStopsCounting(t *testing.T) {
 	}
 	useStore(s, untimedStore{store})
 	Greet(t.Context(), s)
-	if got, want := errs.String(), "more than 100000 keys"; !strings.Contains(got, want) {
+	if got, want := errs.String(), "more than 100,000 keys"; !strings.Contains(got, want) {
 		t.Errorf("the greeting is %q, want %q", got, want)
 	}
 }
