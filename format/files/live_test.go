@@ -69,13 +69,25 @@ func TestLiveRecordIsYieldedBeforeTheNextRead(t *testing.T) {
 }
 
 func TestLiveRefusalDoesNotWait(t *testing.T) {
-	in := &trickle{pieces: []string{`{"id":"a"}` + "\n", `{"name":"b"}` + "\n", `{"id":"c"}` + "\n"}}
-	records, err := filetest.Imported(t, in, files.ImportOptions{Format: files.JSONL, IsLive: true, Key: "id"})
-	if len(records) != 1 || err == nil || in.delivered != 2 {
-		t.Errorf("the import read %d pieces and gave %d records and %v, want 2, 1 and an error", in.delivered, len(records), err)
+	// The number says how many lines, from the bad one on, it takes to be sure.
+	for bad, needed := range map[string]int{`{"name":"b"}`: 1, `oops`: 1, `{"id":"b","m":"cut`: 1, `{"id":"b",`: 2, `{"id":"b","m":[1`: 2} {
+		good := `{"id":"a"}` + "\n"
+		in := &trickle{pieces: []string{good, bad + "\n", good, good, good}}
+		records, err := filetest.Imported(t, in, files.ImportOptions{Format: files.JSONL, IsLive: true, Key: "id"})
+		if len(records) != 1 || err == nil || in.delivered != 1+needed {
+			t.Errorf("with %s, the import reads %d lines and gives %d records and %v, want %d, 1 and an error",
+				bad, in.delivered, len(records), err, 1+needed)
+		}
 	}
-	if got := filetest.Ways(err); got != "--number" {
-		t.Errorf("the import suggests %q, want --number", got)
+}
+
+// The few lines that have arrived cannot show that a field is unique.
+func TestLiveRefusalSuggestsNumbersFirst(t *testing.T) {
+	line := `{"id":1}` + "\n"
+	in := &trickle{pieces: []string{line + `{"id":2}` + "\n", line}}
+	_, err := filetest.Imported(t, in, files.ImportOptions{Format: files.JSONL, IsLive: true})
+	if got, want := filetest.Ways(err), "--number | --key id"; got != want {
+		t.Errorf("the import suggests %q, want %q", got, want)
 	}
 }
 
@@ -94,7 +106,8 @@ func TestPausesChangeNoRecord(t *testing.T) {
 			lines, export, compressed.String(), filetest.Wide(lines), filetest.Wide("\n" + lines), "\xff\xfe" + filetest.Wide(lines),
 			strings.ReplaceAll(lines, "\n", "\r"), strings.ReplaceAll(lines, "\n", "\r\r\n"),
 			strings.TrimSuffix(export, "\n"), strings.ReplaceAll(export, `,"count"`, ",\n\"count\""),
-			"```json\n" + lines + "```\n", lines + "``\n", lines + `{"key":`, lines + "oops\n", "", " \n",
+			"```json\n" + lines + "```\n", lines + "``\n", lines + `{"key":`, lines + "oops\n", lines + `{"key":"cut` + "\n" + lines, `{"key":"c",` + "\n" + lines,
+			"", " \n",
 			`{"host":"db","port":5432}` + "\n", `{"host":"db"}` + "\n\n" + `{"host":"web"}` + "\n",
 			"[\n" + strings.ReplaceAll(lines, "}\n", "},\n") + "\n12345\n]\n", "SQLite format 3\x00\n",
 		}

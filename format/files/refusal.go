@@ -65,7 +65,7 @@ func (m *Importer) testSuggestions(refusal *InputError) {
 		m.recording.readOn()
 	}
 	sample, isWhole := m.recording.sample()
-	t := trials{options: m.givenOptions, givenKey: m.Key, sample: sample, isWhole: isWhole}
+	t := trials{options: m.givenOptions, givenKey: m.Key, sample: sample, isWhole: isWhole, isLive: m.job.In.IsLive}
 	if t.isStrayByte(refusal) {
 		blameStrayByte(refusal)
 	}

@@ -58,3 +58,24 @@ func TestSourceTellsBadDataFromAFailingDisk(t *testing.T) {
 		}
 	}
 }
+
+// A reader parses the window again after each Fill, so a large record must take few of them.
+func TestLiveSourceDoublesALargeWindow(t *testing.T) {
+	line := strings.Repeat("x", 1023) + "\n"
+	var lines []io.Reader
+	for range 8 * ReadSize / len(line) {
+		lines = append(lines, strings.NewReader(line))
+	}
+	source := NewSource(io.MultiReader(lines...), "large.json")
+	source.IsLive = true
+
+	fills := 0
+	for ; !source.EOF; fills++ {
+		if err := source.Fill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if byLine := ReadSize / len(line); fills < byLine || fills > byLine+5 {
+		t.Errorf("the input took %d calls of Fill, want %d and a few more", fills, byLine)
+	}
+}
