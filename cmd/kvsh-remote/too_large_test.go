@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"kvsh/cmd/kvsh-remote/etcdtest"
 	"kvsh/cmd/kvsh-remote/redistest"
@@ -18,7 +19,7 @@ func TestLargeUndoOnEtcd(t *testing.T) {
 }
 
 // checkSplitHints checks that an undo and a cp --prefix that are too large for a server say how to
-// split them, and that the parts work. Four values of valueSize bytes must be too large, and two
+// split them, and that the parts of the undo work. Four values of valueSize bytes must be too large, and two
 // must fit.
 func checkSplitHints(t *testing.T, url string, valueSize int) {
 	wantHint := func(hint string, args ...string) {
@@ -34,11 +35,12 @@ func checkSplitHints(t *testing.T, url string, valueSize int) {
 	}
 	before := mustRunKvsh(t, "", url, "hash")
 
-	wantHint("once for each longer --prefix", "cp", "--prefix", "doc:", "copy:")
+	wantHint("each time: cp --prefix doc:X copy:X", "cp", "--prefix", "doc:", "copy:")
 
+	beforeDel := time.Now().Format(time.RFC3339Nano)
 	mustRunKvsh(t, "", url, "del", "-y", "--prefix", "doc:")
-	wantHint("run undo --rev 5 once for each --prefix", "undo")
-	wantHint("run this command once for each --prefix", "undo", "--at", "4")
+	wantHint("each time: undo --rev 5 --prefix X", "undo")
+	wantHint("each time: undo -f --at 4 --prefix doc:X", "undo", "-f", "--prefix", "doc:", "--at", beforeDel)
 	for _, prefix := range []string{"doc:a", "doc:b"} {
 		mustRunKvsh(t, "", url, "undo", "--rev", "5", "--prefix", prefix)
 	}
