@@ -24,8 +24,10 @@ import (
 // field.
 func (o *orderFindings) warn(s *session.Session) {
 	query.NoteUnreadable(s, o.unreadable)
+
+	// A script means its optional field, but a person may have mistyped it in the habit of jq.
 	for _, name := range o.skippedFields {
-		s.Note(advice.UnseenFieldText(name))
+		s.Tell(notice.Tip(advice.UnseenFieldText(name)))
 	}
 	for i := range o.fields {
 		o.warnOfTextOrder(s, &o.fields[i])
