@@ -54,6 +54,8 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 		case c.absent:
 		case e.header && len(c.b) > 0 && ((i == 0 && looksLikeHeader(e.cols, cells)) || looksQuoted(c.b)):
 			dst = AppendTSV(fmt.Appendf(dst, `\x%02x`, c.b[0]), c.b[1:])
+		case e.header && len(cells) == 1 && len(bytes.TrimSpace(c.b)) == 0: // readers skip a blank line
+			dst = append(dst, escapeSpaces(AppendTSV(nil, c.b))...)
 		case e.mode == TSV:
 			dst = AppendTSV(dst, c.b)
 		case e.mode == NUL && bytes.IndexByte(c.b, 0) >= 0:
