@@ -60,14 +60,17 @@ func (r retention) announce(ctx context.Context, s *session.Session, store dbcon
 // announceSetting is announce for a new value of history.keep, which takes effect with later
 // writes. Unless the value is ambiguous, only people hear of it, and only if it keeps less than the
 // current setting.
-func (r retention) announceSetting(ctx context.Context, s *session.Session) error {
+func (r retention) announceSetting(ctx context.Context, s *session.Session, db setting.Store) error {
 	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil || r.span == setting.Forever {
 		return err
 	}
-	if !r.isAmbiguous() && !r.isShorterThanSetting(ctx, store) {
+	current, err := setting.KeepOf(ctx, db)
+	keepsAsMuch := err == nil && r.span >= current
+	if keepsAsMuch && !r.isAmbiguous() {
 		return nil
 	}
+
 	old := r.describeOld(ctx, store)
 	if err := r.confirm(s, "let later writes remove "+old); err != nil {
 		return err
@@ -78,19 +81,6 @@ func (r retention) announceSetting(ctx context.Context, s *session.Session) erro
 	}
 	s.Tell(n)
 	return nil
-}
-
-// isShorterThanSetting reports whether the retention may keep less than history.keep does now.
-func (r retention) isShorterThanSetting(ctx context.Context, store dbconn.Reader) bool {
-	// If the settings cannot be read, the attempt to change them reports that.
-	settings, _ := store.Settings(ctx)
-	for _, current := range settings {
-		if current.Name == setting.Keep {
-			span, err := setting.ParseKeep(current.Value)
-			return err != nil || r.span < span
-		}
-	}
-	return true
 }
 
 // confirm asks a user at a terminal whether an ambiguous retention is meant as minutes.
