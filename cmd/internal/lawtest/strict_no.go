@@ -30,8 +30,15 @@ func CheckStrictNo(t *testing.T, o Options) {
 			}
 		}
 
-		for _, probe := range g.probes(p.emptyPeriod()) {
-			if err := p.checkStrictNo(probe); err != nil {
+		emptyPeriod := p.emptyPeriod()
+		for _, line := range certainNos {
+			probe := g.probe(fixed(strings.Fields(strings.ReplaceAll(line, "PERIOD", emptyPeriod))...))
+			if status, err := p.checkStrictNo(probe); err != nil || status != exit.No {
+				t.Fatalf("%s has status %d, want 1 without a violation: %v", line, status, err)
+			}
+		}
+		for _, probe := range g.randomProbes() {
+			if _, err := p.checkStrictNo(probe); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -41,7 +48,14 @@ func CheckStrictNo(t *testing.T, o Options) {
 // absentField is a field that no value of a session has.
 const absentField = "absent"
 
-// emptyPeriod returns a range of times that lies between two commits of the first database.
+// certainNos have status 1 in every session. PERIOD stands for the result of emptyPeriod.
+var certainNos = []string{
+	"get nothing", "exists nothing", "history nothing", "export --at 999", "undo --rev PERIOD", "log PERIOD",
+	"export --sort " + absentField + " -o {dir}/out.jsonl", "list --sort " + absentField, "del -y --prefix none",
+}
+
+// emptyPeriod returns a range of times that lies between two commits of the first database. The
+// second of them sets the key "last".
 func (p *play) emptyPeriod() string {
 	var ends [2]string
 	for i := range ends {
@@ -53,21 +67,19 @@ func (p *play) emptyPeriod() string {
 	return ends[0] + ".." + ends[1]
 }
 
-// probes returns a step in the first database for each command to try.
-func (g *generator) probes(emptyPeriod string) (steps []step) {
-	add := func(generate func(*generator) []string) {
-		g.step = step{id: 100 + len(steps), author: authors[0], files: map[string]string{}, form: inScript}
-		g.step.commands = [][]string{generate(g)}
-		steps = append(steps, g.step)
-	}
+// probe returns a step with one command, in the first database.
+func (g *generator) probe(generate func(*generator) []string) step {
+	g.step = step{id: max(g.step.id, 100) + 1, author: authors[0], files: map[string]string{}, form: inScript}
+	g.step.commands = [][]string{generate(g)}
+	return g.step
+}
 
+// randomProbes returns a use of each command that writes, and queries with random selections.
+func (g *generator) randomProbes() (steps []step) {
 	for _, name := range slices.Sorted(maps.Keys(generators)) {
 		if generate := generators[name].generate; generate != nil {
-			add(generate)
+			steps = append(steps, g.probe(generate))
 		}
-	}
-	for _, line := range []string{"get nothing", "exists nothing", "history nothing", "export last nothing", "undo --rev " + emptyPeriod, "log " + emptyPeriod} {
-		add(fixed(strings.Fields(line)...))
 	}
 
 	queries := []string{
@@ -78,24 +90,24 @@ func (g *generator) probes(emptyPeriod string) (steps []step) {
 		for _, field := range words("n", absentField) {
 			command := strings.Fields(strings.ReplaceAll(query, "FIELD", field))
 			selection := g.either(words("--prefix", "last"), words("--prefix", g.prefix()), words("--prefix", "none"), words("-w", "n>9"))
-			add(fixed(slices.Insert(command, 1, selection...)...))
+			steps = append(steps, g.probe(fixed(slices.Insert(command, 1, selection...)...)))
 		}
 	}
 	return steps
 }
 
 // checkStrictNo runs a command by itself to learn its status, and then as the first line of a
-// script.
-func (p *play) checkStrictNo(s step) error {
+// script. It skips a command that needs a snapshot if there is none.
+func (p *play) checkStrictNo(s step) (status int, err error) {
 	s, ok := p.prepare(s)
 	if !ok {
-		return nil
+		return exit.Yes, nil
 	}
 	shown := len(*p.transcript)
 
 	alone := p.clone()
 	defer alone.remove()
-	status := alone.execute(&s, inScript, invocation{}, "--strict").status
+	status = alone.execute(&s, inScript, invocation{}, "--strict").status
 	if status == exit.No {
 		isExempt := p.isExemptFromStrictNo(s.commands[0])
 		script := p.clone()
@@ -105,12 +117,12 @@ func (p *play) checkStrictNo(s step) error {
 
 		wentOn := script.invoke(invocation{args: words(script.path(0), "exists", "reached")}).status == exit.Yes
 		if wentOn != isExempt {
-			return p.violation("status 1 ends a strict script", fmt.Sprintf("going on is %v, want %v", wentOn, isExempt))
+			return status, p.violation("status 1 ends a strict script", fmt.Sprintf("going on is %v, want %v", wentOn, isExempt))
 		}
 	}
 
 	*p.transcript = (*p.transcript)[:shown]
-	return nil
+	return status, nil
 }
 
 // isExemptFromStrictNo reports whether a strict script should go on after a command with status 1.
