@@ -19,8 +19,8 @@ func TestLargeUndoOnEtcd(t *testing.T) {
 }
 
 // checkSplitHints checks that an undo and a cp --prefix that are too large for a server say how to
-// split them, and that the parts of the undo work. Four values of valueSize bytes must be too large, and two
-// must fit.
+// split them, and that the parts of the undo work. Four values of valueSize bytes must be too
+// large, and two must fit.
 func checkSplitHints(t *testing.T, url string, valueSize int) {
 	wantHint := func(hint string, args ...string) {
 		t.Helper()
@@ -35,12 +35,16 @@ func checkSplitHints(t *testing.T, url string, valueSize int) {
 	}
 	before := mustRunKvsh(t, "", url, "hash")
 
-	wantHint("each time: cp --prefix doc:X copy:X", "cp", "--prefix", "doc:", "copy:")
+	wantHint("to both prefixes: doc:X copy:X", "cp", "--prefix", "doc:", "copy:")
 
 	beforeDel := time.Now().Format(time.RFC3339Nano)
 	mustRunKvsh(t, "", url, "del", "-y", "--prefix", "doc:")
 	wantHint("each time: undo --rev 5 --prefix X", "undo")
 	wantHint("each time: undo -f --at 4 --prefix doc:X", "undo", "-f", "--prefix", "doc:", "--at", beforeDel)
+	mustRunKvsh(t, "", url, "--cf", "other", "set", "k", "v")
+	wantHint("each time: undo --rev 5..6 --prefix X", "undo", "2")
+	wantHint("--cf other", "--cf", "other", "undo", "2")
+	mustRunKvsh(t, "", url, "undo")
 	for _, prefix := range []string{"doc:a", "doc:b"} {
 		mustRunKvsh(t, "", url, "undo", "--rev", "5", "--prefix", prefix)
 	}
