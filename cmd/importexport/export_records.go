@@ -41,7 +41,7 @@ type recordExport struct {
 }
 
 // exportRecords writes each key with its whole value, and returns the number of keys.
-func exportRecords(ctx context.Context, s *session.Session, o *exportOptions, f files.Format, w io.Writer) (int64, error) {
+func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f files.Format, w io.Writer) (int64, error) {
 	keys, err := o.Resolve(ctx)
 	if err != nil {
 		return 0, err
@@ -55,7 +55,7 @@ func exportRecords(ctx context.Context, s *session.Session, o *exportOptions, f 
 	}
 
 	defer o.order.Close()
-	x := &recordExport{s: s, options: o, format: f, out: w}
+	x := &recordExport{s: s, options: &o, format: f, out: w}
 	err = s.DB.ViewAt(progress.Context(ctx), o.At, func(tx engine.Tx) error {
 		tx, err := o.order.Sorted(ctx, s, o.Filter(ctx, progress.Scanning(tx)), keys)
 		if err != nil {
