@@ -25,7 +25,8 @@ import (
 func (o *orderFindings) warn(s *session.Session) {
 	query.NoteUnreadable(s, o.unreadable)
 
-	// A script means its optional field, but a person may have mistyped it in the habit of jq.
+	// Only people hear of a skipped field. It may be a typo, because users of jq put a dot before
+	// every name.
 	for _, name := range o.skippedFields {
 		s.Tell(notice.Tip(advice.UnseenFieldText(name)))
 	}
