@@ -95,10 +95,11 @@ func (m *jsonReader) handleTrailer(line []byte) error {
 	if m.export.state != afterHeader {
 		return m.In.ErrorAt(0, "an end record without a header: the start of the file is missing")
 	}
+
 	countMatches := string(m.member("count")) == strconv.FormatInt(m.export.count, 10)
 	checksumMatches := m.export.checksum.matches(string(m.member("checksum")))
 
-	// This may move the window, into which the members point.
+	// Ensure may move the window, so the members must not be used after it.
 	if err := m.In.Ensure(len(line) + 1); err != nil {
 		return err
 	}
