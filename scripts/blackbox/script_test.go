@@ -4,6 +4,7 @@ package blackbox
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -30,6 +31,18 @@ func (d db) under(t *testing.T, wrapper []string, args ...string) *exec.Cmd {
 	c.Args = append(append(c.Args, program, "-d", string(d)), args...)
 	c.Env = environment(filepath.Dir(string(d)))
 	return c
+}
+
+// startScript starts the program with pipes for its script and for its answers.
+func (d db) startScript(t *testing.T) (c *exec.Cmd, in io.WriteCloser, answers *bufio.Reader) {
+	t.Helper()
+	c = d.command(t.Context())
+	in, inErr := c.StdinPipe()
+	out, outErr := c.StdoutPipe()
+	if err := errors.Join(inErr, outErr, c.Start()); err != nil {
+		t.Fatal(err)
+	}
+	return c, in, bufio.NewReader(out)
 }
 
 // A script needs far fewer fsyncs than it has writes, and prints nothing about a write before the fsync.
@@ -63,14 +76,9 @@ func TestScriptPrintsAfterFsync(t *testing.T) {
 // While a script waits for the rest of a line, the lines before it are committed and answered, and others can write.
 func TestScriptCommitsBeforeWaiting(t *testing.T) {
 	d := startedDB(t)
-	c := d.command(t.Context())
-	in, _ := c.StdinPipe()
-	out, _ := c.StdoutPipe()
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
+	c, in, answers := d.startScript(t)
 	io.WriteString(in, "set n 1\nincr n\nset last 'unfinished\n")
-	if line, err := bufio.NewReader(out).ReadString('\n'); line != "2\n" {
+	if line, err := answers.ReadString('\n'); line != "2\n" {
 		t.Errorf("the script printed %q, %v, want 2", line, err)
 	}
 	if got := d.must(t, "", "--wait", "0s", "incr", "n"); got != "3\n" {
@@ -147,14 +155,7 @@ func TestScriptFsyncFails(t *testing.T) {
 // A script that arrives faster than it runs gets all its answers before kvsh waits for more.
 func TestScriptAnswersAfterABurst(t *testing.T) {
 	d := startedDB(t)
-	c := d.command(t.Context())
-	in, _ := c.StdinPipe()
-	out, _ := c.StdoutPipe()
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
-
-	answers := bufio.NewReader(out)
+	c, in, answers := d.startScript(t)
 	for i, lines := range []int{20, 100, 700} {
 		io.WriteString(in, strings.Repeat("set k "+strings.Repeat("v", 2000)+"\n", lines)+"incr n\n")
 		if answer, err := answers.ReadString('\n'); answer != fmt.Sprintln(i+1) {
