@@ -27,8 +27,8 @@ func TestFit(t *testing.T) {
 
 // A segment that is only a little too long gets no ellipsis of its own.
 func TestEllipsesSaveRoom(t *testing.T) {
-	names := []string{"https://registry.npmjs.org/helper-validator-identifier/-/helper-7.25.9.tgz", "https://registry.npmjs.org/x"}
-	if got, want := Fit(names, 50)[0], "https://registry.npmjs.org/helper-vali…-7.25.9.tgz"; got != want {
+	names := []string{"https://mirror.example.org/helper-validator-identifier/-/helper-7.25.9.tgz", "https://mirror.example.org/x"}
+	if got, want := Fit(names, 50)[0], "https://mirror.example.org/helper-vali…-7.25.9.tgz"; got != want {
 		t.Errorf("Fit(%q, 50) begins with %q, want %q", names, got, want)
 	}
 }
