@@ -11,34 +11,45 @@ import (
 	"kvsh/engine/view"
 )
 
-// A fileAppender appends to a log in any file system. It writes the same bytes as the library tidwall/wal,
-// which can only write to a directory of the operating system.
+// A fileAppender is a log.Appender for any file system, such as the one in memory. It writes the
+// same bytes as the library tidwall/wal, which can only write to a directory of the operating
+// system.
+//
+// The log is a series of files called segments, each named after the revision of its first record.
+// When a segment reaches segmentSize, the next one is created at once, and is empty at first.
 type fileAppender struct {
 	fsys        vfs.FS
 	dir         string
-	fsync       bool
+	fsync       bool // whether Append fsyncs what it writes
 	segmentSize int64
-	end         log.Position
+	end         log.Position // where the next record goes
 }
 
-// openFileAppender returns the function that opens a log on fsys.
+// openFileAppender returns a value for Options.openAppender that opens a log on fsys. The log must
+// have at least one segment.
 func openFileAppender(fsys vfs.FS) func(dir string, fsync bool, segmentSize int64) (log.Appender, error) {
 	return func(dir string, fsync bool, segmentSize int64) (log.Appender, error) {
 		firsts, _, err := log.ListSegments(fsys, dir)
 		if err != nil {
 			return nil, err
 		}
+
+		// Find the end of the log by scanning its last segment.
 		last := view.AfterRev(firsts[len(firsts)-1] - 1)
 		end, err := log.Scan(log.SegmentsIn(fsys, dir), firsts, last, nil, func(*log.Record, log.Position) error { return nil })
 		return &fileAppender{fsys, dir, fsync, segmentSize, end}, err
 	}
 }
 
-// Append writes the records of a segment together, as the library does.
+// Append implements log.Appender. Like the library, it uses one write for all records that go to
+// the same segment.
 func (a *fileAppender) Append(_ engine.Rev, records [][]byte) error {
+	// The last segment may be too large already, since writers need not agree on the size.
 	if a.end.Offset > a.segmentSize {
 		a.end.Segment, a.end.Offset = a.end.Rev+1, 0
 	}
+
+	// b collects the frames that are to be written at start.
 	var b []byte
 	for start := a.end; len(records) > 0; records = records[1:] {
 		b = log.AppendFrame(b, records[0])
@@ -59,6 +70,7 @@ func (a *fileAppender) Append(_ engine.Rev, records [][]byte) error {
 	return nil
 }
 
+// write writes b at a position of the log, and creates the segment if it does not exist.
 func (a *fileAppender) write(at log.Position, b []byte) error {
 	f, err := a.fsys.OpenFile(ospath.Join(a.dir, log.SegmentName(at.Segment)), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -11,6 +11,11 @@ import (
 	"kvsh/engine/setting"
 )
 
+// A commit is normally dated by the clock. This file lets a caller give it an earlier date, for
+// example to import old data with its history. The date goes into the commit's engine.Stamp, which
+// consists of a time in milliseconds and, in the lowest 16 bits, a counter that orders the commits
+// within one millisecond.
+
 type commitTimeKey struct{}
 
 // WithCommitTime returns a context whose commits are dated t. Expiry still uses the clock. The caller must not pass a time
@@ -48,8 +53,10 @@ func (db *DB) CheckCommitTime(ctx context.Context, t time.Time) error {
 	})
 }
 
-// checkCommitTime keeps the dates of the log in order, because a step back would count as a correction of the clock and make
-// searches by time ambiguous. It also refuses a version that retention would remove at once.
+// checkCommitTime returns a *TooEarlyError if a commit cannot be dated t. The date must not be
+// before newest, the stamp of the previous commit, because a step back would count as a correction
+// of the clock and make searches by time ambiguous. Nor may it be so old that retention would
+// remove the commit at once.
 func checkCommitTime(man *manifest.Manifest, newest engine.Stamp, t, now time.Time) error {
 	if t.Before(newest.Time()) {
 		return &TooEarlyError{Time: t, Newest: newest.Time()}
@@ -60,7 +67,8 @@ func checkCommitTime(man *manifest.Manifest, newest engine.Stamp, t, now time.Ti
 	return nil
 }
 
-// nextStamp returns the stamp for the commit that follows newest.
+// nextStamp returns the stamp for the commit that follows newest. The stamp has the time of
+// WithCommitTime if ctx carries one, and is based on now otherwise.
 func nextStamp(ctx context.Context, man *manifest.Manifest, newest engine.Stamp, now time.Time) (engine.Stamp, error) {
 	t, isBackdated := ctx.Value(commitTimeKey{}).(time.Time)
 	if !isBackdated {

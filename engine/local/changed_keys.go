@@ -12,9 +12,16 @@ import (
 	"kvsh/engine/view"
 )
 
-// This file finds the keys that changed between two states, without reading all keys.
+// This file finds the keys that differ between two states of the database, without reading all
+// keys. Each write of a key is stored as a table.Version with the revision of its commit. A key can
+// differ only if it was written between the two revisions, or if it expired between the two times.
+// A view.Window selects such versions, and the tables that cannot have any are not read.
+//
+// ChangedKeys lists the written keys of all column families. Compare also looks up each key in both
+// states. Both are built on eachChanged.
 
-// ChangedKeys implements history.Tx.
+// ChangedKeys implements history.Tx. It calls f, in key order, for each key of any family that was
+// written after revision after and up to revision upTo.
 func (t *familyTx) ChangedKeys(after, upTo engine.Rev, f func(family, key string) (bool, error)) error {
 	window := view.Window{After: after, UpTo: upTo}
 	return t.eachChanged(t.ctx, &table.Query{KeysOnly: true}, window, func(v *table.Version) (bool, error) {
@@ -93,8 +100,9 @@ func (c *txCore) liveEntryAt(ikey []byte, key string, at readPoint) (*engine.Ent
 	return &entry, nil
 }
 
-// isComparable reports whether the transaction reads a committed state, and need not remember what
-// it reads.
+// isComparable reports whether Compare can be used with the transaction. The transaction must be
+// open and have no writes of its own. It must not come from Begin either, because Compare does not
+// record its reads for the detection of conflicts.
 func (t *familyTx) isComparable() bool {
 	isOpen := t.err == nil && !t.done
 	return isOpen && len(t.writes) == 0 && t.reads == nil
@@ -117,8 +125,9 @@ func (c *txCore) eachChanged(ctx context.Context, query *table.Query, window vie
 	})
 }
 
-// eachChangedInBase is one try of eachChanged, on the tables that the transaction knows of. It
-// returns the last key that it has visited, even with an error.
+// eachChangedInBase is one attempt of eachChanged, on the transaction's current base (its set of
+// tables, and the tail of the log). It returns the last key that it has visited, even with an
+// error.
 func (c *txCore) eachChangedInBase(
 	ctx context.Context, query *table.Query, window view.Window, visit changeVisitor,
 ) (lastKey []byte, err error) {
@@ -131,7 +140,8 @@ func (c *txCore) eachChangedInBase(
 		return nil, history.Gone(window.After, first, base.Man.HistoryStamp)
 	}
 
-	// The visitor may read keys, which can replace the base of the transaction.
+	// Keep these tables open. The visitor may read keys, which can move the transaction to a new
+	// base.
 	base.Retain()
 	defer base.Release()
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
@@ -148,6 +158,7 @@ func (c *txCore) eachChangedInBase(
 	src := table.Merge(sources, query.Reverse)
 	defer src.Close()
 
+	// The versions of a key arrive together, so lastKey tells whether the key was visited already.
 	for n := 1; src.Next(); n++ {
 		mayBeSlow := query.Match != nil || n%table.CheckEvery == 0
 		if mayBeSlow && ctx.Err() != nil {
@@ -168,12 +179,15 @@ func (c *txCore) eachChangedInBase(
 	return lastKey, src.Err()
 }
 
-// changedSources is view.Base.ChangedSources, but takes the keys of the flushed revisions from the
-// log if that saves a long scan. The tables are then searched only for keys that have expired.
+// changedSources returns iterators over the versions in a window, like view.Base.ChangedSources.
+// Tables are sorted by key, so finding the writes of a few revisions in them can take a long scan.
+// In that case it tries to take the keys of the flushed revisions from the log instead.
 func (db *DB) changedSources(
 	ctx context.Context, base *view.Base, query *table.Query, window view.Window,
 ) ([]table.Source, error) {
-	// An unpacked snapshot has the copy ID of the database that was saved, but has written nothing.
+	// KeysInLog trusts only the records that this copy of the database has written. An unpacked
+	// snapshot would pass that test wrongly, because it has the copy ID of the database that was
+	// saved.
 	if db.isUnpacked || base.VersionsToScan(window) < db.opts.sizes.longScan {
 		return base.ChangedSources(query, window)
 	}
@@ -182,6 +196,8 @@ func (db *DB) changedSources(
 		return base.ChangedSources(query, window)
 	}
 
+	// The log has supplied the flushed revisions. What remains are the later revisions, and the
+	// keys in the tables that have expired.
 	window.After = base.Man.Flushed.Rev
 	sources, err := base.ChangedSources(query, window)
 	if err != nil {

@@ -11,11 +11,26 @@ import (
 	"kvsh/engine/view"
 )
 
+// A deleted key stays in the tables as a tombstone until a merge drops it, and scans have to step
+// over it. In a queue, each search for the next job would read all finished jobs first. So MANIFEST
+// stores one dead range (manifest.DeadRange): a range of keys in which the tables have no live
+// value, and which scans skip. For example:
+//
+//	key    job1     job2     job3     job4  job5
+//	state  deleted  expired  deleted  live  deleted
+//	       [------- dead range -------)
+//
+// Each flush, which moves the tail of the log into the tables, computes the range anew. It picks a
+// deleted key, or the start of the previous range, and searches from there for the nearest live
+// keys. The search is bounded, so the range may be smaller than it could be, but it must not
+// contain a live key. All keys in this file are internal keys: the column family, NUL and the key.
+
 const (
 	// minDeadRange is how many neighbouring keys a flush must delete before it looks for a dead range.
 	minDeadRange = 256
 
-	// maxDeadRangeReads is how many versions a flush reads to find an end of the dead range. The next flush continues there.
+	// maxDeadRangeReads is how many versions a flush reads to find one end of the dead range. The
+	// next flush continues the search for the upper end.
 	maxDeadRangeReads = 1 << 20
 
 	// readsPerIngested is how many more versions a flush may read for each write of a large commit,
@@ -23,8 +38,9 @@ const (
 	readsPerIngested = 8
 )
 
-// deadRangeAfterFlush returns the dead range that the tables have once tail is flushed to them. If it
-// cannot find one, the result is empty, which only makes scans slower. It fails only if ctx ends.
+// deadRangeAfterFlush returns the dead range that the tables will have once tail is flushed to
+// them. If it cannot find one, even because of a read error, the result is empty, which only makes
+// scans slower. It fails only if ctx ends.
 func (db *DB) deadRangeAfterFlush(ctx context.Context, base *view.Base, tail *logTail) (manifest.DeadRange, error) {
 	ingested := db.ingestedTables(base, tail)
 	defer ingested.Release()
@@ -36,6 +52,7 @@ func (db *DB) deadRangeAfterFlush(ctx context.Context, base *view.Base, tail *lo
 		now:      db.opts.now().UnixMilli(),
 		maxReads: maxDeadRangeReads + readsPerIngested*tail.ingestedVersions(),
 	}
+
 	dead, err := finder.find()
 	if err != nil {
 		return manifest.DeadRange{}, ctx.Err()
@@ -59,13 +76,16 @@ type deadRangeFinder struct {
 	ctx      context.Context
 	base     *view.Base      // the tables before the flush
 	flushed  *table.Batch    // the versions that the flush adds from the log
-	ingested *view.Selection // the tables that the flush adds
+	ingested *view.Selection // the tables of large commits, which the flush adds too
 	now      int64           // Unix milliseconds
 	maxReads int64           // versions, for each end of the range
 }
 
-// find returns the dead range around a large delete, if the flush has one. Otherwise it extends the
-// previous dead range, unless the flush deletes many neighbouring keys elsewhere.
+// find chooses the dead range. In order of preference, it lies around:
+//
+//   - a large delete, whose tombstones are in ingested tables;
+//   - many neighbouring keys that the log deletes outside the previous dead range;
+//   - the previous dead range.
 func (f *deadRangeFinder) find() (dead manifest.DeadRange, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
 	dead, err = f.aroundLargeDelete()
@@ -84,7 +104,9 @@ func (f *deadRangeFinder) find() (dead manifest.DeadRange, err error) {
 	return f.around(deleted)
 }
 
-// updatePrevious returns the dead range from before the flush, with the end that it has afterwards.
+// updatePrevious returns the dead range from before the flush, with its end moved to the first key
+// that is live afterwards. The range may grow or shrink. A range that was computed for a later time
+// than f.now is dropped, because its keys may not have expired yet.
 func (f *deadRangeFinder) updatePrevious() (manifest.DeadRange, error) {
 	previous := f.base.Man.DeadRange()
 	if previous.IsEmpty() || previous.Now > f.now {
@@ -116,8 +138,9 @@ func (f *deadRangeFinder) aroundLargeDelete() (manifest.DeadRange, error) {
 		return dead, err
 	}
 
-	// Leave out the first versions. A dead range ends at its first live key, so a new key just before
-	// the deleted ones would otherwise leave the range empty.
+	// Start the range minDeadRange versions later, or give up if it has fewer. Later flushes end
+	// the range at its first live key, so a new key just before the deleted ones would otherwise
+	// leave it empty.
 	query := table.Query{Lo: []byte(dead.Lo), Hi: []byte(dead.Hi), KeysOnly: true}
 	src := table.Merge([]table.Source{f.ingested.Source(query), f.base.SelectAll().Source(query)}, false)
 	defer src.Close()
@@ -160,8 +183,12 @@ func (f *deadRangeFinder) middleOfLargeDelete() (string, error) {
 	return "", src.Err()
 }
 
-// middleOfDeletes returns a key in the middle of the longest list of neighbours that the flush deletes, or "" if that is short.
+// middleOfDeletes finds the longest stretch of flushed versions that lacks the newest version of
+// any key that was set, and returns the key in its middle. That is normally a deleted key, but
+// overwritten versions count too. It returns "" if no stretch is long enough; see minDeadRange.
 func (f *deadRangeFinder) middleOfDeletes() string {
+	// The versions are sorted by key, newest first. first is the index at which the current stretch
+	// begins.
 	first, longest, middle := 0, minDeadRange-1, ""
 	var v table.Version
 	for i := range f.flushed.Len() {
@@ -179,13 +206,16 @@ func (f *deadRangeFinder) middleOfDeletes() string {
 	return middle
 }
 
-// firstLiveKey returns the first key from lo on that readers find after the flush, or the end of all keys.
+// firstLiveKey returns the first key from lo on that is live after the flush, or afterAllKeys if
+// there is none. It may stop short of that key, as seekLive does.
 func (f *deadRangeFinder) firstLiveKey(lo string) (string, error) {
 	key, err := f.seekLive(&table.Query{Lo: []byte(lo), KeysOnly: true})
 	return cmp.Or(key, afterAllKeys), err
 }
 
-// afterLastLiveKey returns the key after the last one before hi that readers find after the flush.
+// afterLastLiveKey searches backward from hi for a key that is live after the flush, and returns
+// the smallest possible key after it. It returns "" if no key before hi is live. It may stop short,
+// as seekLive does.
 func (f *deadRangeFinder) afterLastLiveKey(hi string) (string, error) {
 	key, err := f.seekLive(&table.Query{Hi: []byte(hi), KeysOnly: true, Reverse: true})
 	if key != "" {
@@ -194,8 +224,8 @@ func (f *deadRangeFinder) afterLastLiveKey(hi string) (string, error) {
 	return key, err
 }
 
-// seekLive returns the first key of a range that readers find after the flush, or "". If that is too far away, it returns a key on
-// the way there.
+// seekLive returns the first key of a query that is live after the flush, or "" if there is none.
+// After f.maxReads versions it gives up, and returns the key that it has reached.
 func (f *deadRangeFinder) seekLive(query *table.Query) (string, error) {
 	sources := []table.Source{f.flushed.Source(query, table.Newest), f.ingested.Source(*query)}
 	sources = append(sources, f.base.LiveInTables(query, f.base.Man.Flushed.Rev, f.now)...)
@@ -212,13 +242,12 @@ func (f *deadRangeFinder) limited(src table.Source) *limitedSource {
 	return &limitedSource{Source: src, ctx: f.ctx, left: f.maxReads}
 }
 
-// A limitedSource ends after some versions. Then end is the key of the last one. It fails if its
-// context ends.
+// A limitedSource yields a limited number of versions of its Source. It fails if its context ends.
 type limitedSource struct {
 	table.Source
 	ctx  context.Context
-	left int64
-	end  string
+	left int64  // how many more versions it may yield
+	end  string // the last key, if the limit has stopped the source; otherwise ""
 }
 
 func (s *limitedSource) Next() bool {

@@ -13,22 +13,34 @@ import (
 	"kvsh/engine/view"
 )
 
-// An eraser copies a database without the values of some keys. It copies the tables first, where it
-// sees all versions of a key together, and then makes the same changes to the records of the log.
+// An eraser copies a database without the values of some keys, for Forget. It copies the tables
+// first, where it sees all versions of a key together, and then makes the same changes to the
+// records of the log. For each version of an erasable key, newest first, the first matching row
+// applies:
+//
+//	a delete (tombstone)                        copied
+//	a value written after upTo                  copied
+//	the live value at upTo, with forgetEarlier  copied
+//	a value older than a version in the copy    dropped, and recorded as an engine.Erasure
+//	a value with an expiry                      replaced by a delete with the same revision
+//	any other value                             dropped without a trace
+//
+// An erasure tells readers of old revisions that the value is unknown, not absent. None is recorded
+// for the reserved families, which hold kvsh's own data.
 type eraser struct {
 	ctx      context.Context
 	dir      *vfs.Dir // the directory of the copy
 	opts     *Options
 	identity manifest.Identity
 
-	// The values that the erasable keys got up to revision upTo are erased. The scope says whether
-	// that includes the values that are current at upTo.
+	// The values that were written to erasable keys up to revision upTo are erased. The scope says
+	// whether that includes the values that are current at upTo.
 	isErasable func(family, key string) bool
 	upTo       engine.Rev
 	scope      forgetScope
 
-	// copyTables makes these decisions, and copyRecords follows them. Both maps give the revision
-	// of a write by internal key.
+	// copyTables makes these decisions, and copyRecords follows them. Both maps lead from an
+	// internal key (the column family, NUL and the key) to the revision of a write.
 	keptValues    map[string]engine.Rev // the current values that forgetEarlier keeps
 	expiredWrites map[string]engine.Rev // the last writes that have expired, and become deletes
 
@@ -37,9 +49,12 @@ type eraser struct {
 	hasPlaceholder bool // whether a copied record is a placeholder for one that a repair lost
 }
 
-// copyDatabase copies tables and records, and returns the manifest of the copy.
+// copyDatabase copies the tables and the log of old to e.dir. It returns the manifest of the copy,
+// which the caller must write.
 func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
+
+	// Only the directory and the table cache of this DB are used. The cache is emptied at the end.
 	from := &DB{dir: old}
 	from.cache.Dir = old
 	defer from.cache.Keep(func(uint64) bool { return false })
@@ -61,7 +76,9 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 	}
 	man.SetErasures(append(man.Erasures(), e.erasures...))
 
-	// As in a flush, the commits of the tail must confirm the time, or no history would ever age.
+	// The tail of the old log is now in the tables. As in a flush, its commits must advance the
+	// proven time (engine.Passed), by which retention measures age. Otherwise no history would ever
+	// age.
 	tail, err := from.readTail(e.ctx, man, end.Rev, nil)
 	if err != nil {
 		return nil, err
@@ -76,14 +93,15 @@ func (e *eraser) copyDatabase(old *vfs.Dir) (man *manifest.Manifest, err error) 
 	return man, err
 }
 
-// erases reports whether the value that a key got at a revision must go.
+// erases reports whether the value that revision at wrote to a key must be erased.
 func (e *eraser) erases(ikey []byte, at engine.Rev) bool {
 	family, key := table.SplitKey(ikey)
 	isCovered := at <= e.upTo && e.isErasable(string(family), string(key))
 	return isCovered && at != e.keptValues[string(ikey)]
 }
 
-// copyTables writes all versions to one run of tables, except the values of the forgotten keys.
+// copyTables writes the versions in the old tables and in the tail of the log to one sorted run of
+// tables, except for the erased values. at is the newest revision.
 func (e *eraser) copyTables(base *view.Base, at engine.Rev) ([]manifest.TableLine, error) {
 	sources, err := base.Sources(&table.Query{}, at)
 	if err != nil {
@@ -134,8 +152,9 @@ func (c *versionCopier) add(v *table.Version) error {
 		return nil
 	}
 
-	// Other copies may have an earlier value, so they must still learn that the key has ended. The
-	// delete takes the place of the write, because a new delete would beat their later writes.
+	// The key ends by expiry and not by a delete. Other copies of the database may have an earlier
+	// value, so they must still learn that the key is gone. The delete keeps the revision and the
+	// stamp of the write, because a delete with a new stamp would win over their later writes.
 	c.expiredWrites[string(v.Key)] = v.Rev
 	return c.write(&table.Version{Key: v.Key, Rev: v.Rev, Stamp: v.Stamp, Origin: v.Origin, Deleted: true})
 }
@@ -170,6 +189,7 @@ func (e *eraser) recordErasure(v *table.Version, end engine.Rev) {
 		return
 	}
 
+	// The erasures of a key are consecutive and newest first, so the last entry is its oldest.
 	n := len(e.erasures)
 	isKeyAtLimit := n >= maxErasures && e.erasures[n-maxErasures].Key == erasure.Key
 	if isKeyAtLimit {
@@ -203,6 +223,8 @@ func (e *eraser) copyRecords(from *DB, man *manifest.Manifest) error {
 		encoded, lastSum = log.AppendRecord(encoded[:0], &copied, ops)
 		man.HistoryBytes += log.FrameSize(len(encoded))
 		for i := range ops {
+			// Tables that a record has added count as history too. Other operations have the size
+			// 0.
 			man.HistoryBytes += ops[i].Table.Size
 		}
 		return w.Add(r.Rev, encoded)
@@ -215,7 +237,8 @@ func (e *eraser) copyRecords(from *DB, man *manifest.Manifest) error {
 	return w.Finish()
 }
 
-// appendSurvivors appends the operations that the copy of a record has.
+// appendSurvivors appends the operations of r to ops, without the erased values. A write in
+// expiredWrites becomes a delete.
 func (e *eraser) appendSurvivors(ops []log.Operation, r *log.Record) ([]log.Operation, error) {
 	err := r.Each(func(op *log.Operation) error {
 		ikey := table.AppendKey(nil, op.Family, op.Key)

@@ -58,7 +58,8 @@ func (db *DB) initFsyncStatus() error {
 	w.fsyncsEachCommit = w.fsyncSetting() == setting.Always || isReplica(w.man)
 	w.mustCopySegments = durableRev(&w.mark, w.man) < w.mark.Pos.Rev
 
-	// After its own fsync, the next commit would declare the earlier records durable too.
+	// The next commit will record in MARK that the whole log is durable, so make that true for the
+	// earlier records first.
 	if w.mustCopySegments && w.fsyncsEachCommit {
 		return db.fsyncLog()
 	}

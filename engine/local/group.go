@@ -7,16 +7,16 @@ import (
 	"kvsh/engine"
 )
 
-// maxGroupTime is how long a Group takes transactions. It leaves time for the fsync, so that other writers wait no longer
-// than 50 ms on an ordinary disk.
+// maxGroupTime is the age at which a Group counts as full. It leaves time for the fsync, so that
+// other writers wait no longer than 50 ms on an ordinary disk.
 const maxGroupTime = 20 * time.Millisecond
 
 // A Group runs transactions that share one fsync. It is valid only inside the function passed to [DB.UpdateGroup], and only
 // one goroutine may use it.
 type Group struct {
 	db      *DB
-	commit  *commitGroup
-	began   time.Time // not Options.Now, which tests may stop
+	commit  *commitGroup // collects the records, see commit.go; nil once fn has returned
+	began   time.Time    // by the real clock, because tests may stop Options.Now
 	members []groupMember
 }
 
@@ -35,6 +35,8 @@ type groupMember struct {
 //
 // UpdateGroup does not create a database: if there is none, it returns engine.ErrNoDatabase.
 func (db *DB) UpdateGroup(ctx context.Context, fn func(*Group)) (err error) {
+	// If the database was replaced, try again on the new one, but only if fn has not started:
+	// unlike the function of Update, fn never runs twice. The result is in err.
 	_ = db.retryIfReplaced(func(db *DB) error {
 		started := false
 		err = db.updateGroup(ctx, func(g *Group) {
@@ -42,7 +44,7 @@ func (db *DB) UpdateGroup(ctx context.Context, fn func(*Group)) (err error) {
 			fn(g)
 		})
 		if started {
-			return nil // unlike the function of Update, fn never runs twice
+			return nil
 		}
 		return err
 	})

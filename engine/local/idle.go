@@ -6,13 +6,13 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A DB keeps the tables and segments of the last state that it has read open. If another process
-// removes them, their space is not free until they are closed. A DB that is in use notices that at
-// its next read. For an idle one, a timer does.
+// A DB caches the last state that it has read in db.base, and keeps the tables and segments of that
+// state open. If another process removes those files, their disk space is not freed until they are
+// closed. A DB that is in use notices the removal at its next read. For an idle DB, a timer checks.
 
 const idleCheckEvery = 2 * time.Second
 
-// startIdleTimer starts the timer. The caller holds mu, and has just set db.base.
+// startIdleTimer starts or restarts the timer. The caller holds mu, and has just set db.base.
 func (db *DB) startIdleTimer() {
 	hasRemovableFiles := db.opts.FS == vfs.OS && db.exists.Load() && !db.isSnapshot()
 	if !hasRemovableFiles {
@@ -41,16 +41,19 @@ func (db *DB) releaseIfStale() {
 	db.base.Release()
 	db.base = nil
 	db.invalidateBase()
-	db.cache.Keep(func(uint64) bool { return false })
+	db.cache.Keep(func(uint64) bool { return false }) // keep no table open
 }
 
-// isBaseStale reports whether db.base may have files that were removed. The caller holds mu.
+// isBaseStale reports whether some files of db.base may have been removed. An error counts as
+// stale. The caller holds mu.
 func (db *DB) isBaseStale() bool {
 	info, err := db.opts.FS.Stat(db.path)
 	if err != nil || !vfs.SameFile(info, db.dirInfo) {
 		return true
 	}
 
+	// The file MARK has the generation of MANIFEST, which changes when tables are removed. If MARK
+	// cannot be trusted, any change of the log counts.
 	probe, err := db.probeLog()
 	if err != nil {
 		return true

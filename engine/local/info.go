@@ -16,8 +16,9 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// Info describes a database: what MANIFEST and MARK say, and the sizes of the other files. If a file
-// is damaged, the fields that come from it are zero.
+// Info describes a database. It comes from MANIFEST, which has the identity and the settings, from
+// MARK, which has the newest commit, and from the sizes of the other files. If a file is damaged,
+// the fields that come from it are zero.
 type Info struct {
 	Database    string     // id in hex, the same in all copies
 	Source      string     // the backup name, see DB.Source; without MANIFEST, only the suffix that MARK provides
@@ -44,8 +45,9 @@ func (db *DB) Source() string {
 	return db.identity.Source()
 }
 
-// Place returns where the database is, as its backups say it. Copies of the directory have the same
-// backup name and another Place.
+// Place identifies the directory of the database on its disk, as its backups record it. A copy made
+// with cp has the same backup name but another Place. The result is zero for a snapshot, and for a
+// database that does not exist yet.
 func (db *DB) Place() (manifest.Place, error) {
 	db = db.active()
 	if !db.exists.Load() || db.isSnapshot() {
@@ -68,6 +70,7 @@ func InfoOf(fsys vfs.FS, dir string) (i Info, err error) {
 	return i, nil
 }
 
+// read fills i from the files in dir. A missing or damaged MANIFEST or MARK is not an error.
 func (i *Info) read(dir *vfs.Dir) error {
 	man, err := manifest.Find(dir)
 	switch {
@@ -84,11 +87,14 @@ func (i *Info) read(dir *vfs.Dir) error {
 		return err
 	}
 
+	// reason says why MARK cannot be used, and is empty if it can.
 	mark, reason, err := log.MarkOf(dir, man.Ident.Copy)
 	if err != nil {
 		return err
 	}
 	if i.Source == "" && mark.Copy != 0 {
+		// A backup name is the database ID in hex, followed by a suffix from the copy ID. MARK has
+		// only the copy ID, so cut off the rest.
 		id := manifest.Identity{Copy: mark.Copy}
 		i.Source = id.Source()[2*len(id.ID):]
 	}
@@ -107,6 +113,7 @@ func (i *Info) read(dir *vfs.Dir) error {
 			}
 		}
 		if folder == table.Dir {
+			// tables/ is the first folder, so nothing else has been counted yet.
 			i.TableBytes = i.Bytes
 		}
 	}

@@ -17,14 +17,25 @@ import (
 	"kvsh/engine/view"
 )
 
-// Tables are merged in runs. A run is a list of tables whose keys do not overlap. maintenance.go chooses the runs.
+// A run is a list of tables whose keys do not overlap. A merge combines several runs into a new
+// one, and drops the versions of keys that no readable revision needs. maintenance.go chooses the
+// runs. A merge that is meant to drop such versions from all runs is called a sweep.
 //
-// A merge works in steps, in the order of the keys, so a commit does only a limited part of it however large the runs are.
+// A merge works in steps, in the order of the keys, so a commit does only a limited part of it
+// however large the runs are. Each step is recorded in MANIFEST, from where any process can
+// continue. For example, after a step that ends at the key f:
+//
+//	old run 1  (a c e) g k    the keys in parentheses have moved, and are no longer read here
+//	old run 2  (b c f) m
+//	new run    a b c e f
+//
 // Each step does one of three things:
 //
-//   - It writes the next range of keys to a new table, and records that they have left the old runs (see stepPlan).
+//   - It writes the next range of keys to a new table, and records that they have left the old runs
+//     (see stepPlan).
 //   - It moves tables to the new run as they are, if there is nothing to merge or drop in them.
-//   - It moves some versions of a key that has too many for one step to a run of their own (see splitKey).
+//   - It moves some versions of a key that has too many for one step to a run of their own (see
+//     splitKey).
 
 // A merger does one step of a merge.
 type merger struct {
@@ -32,7 +43,7 @@ type merger struct {
 	base        *view.Base
 	merge       *manifest.Merge // which runs are merged, and into which run
 	inputs      *view.Selection // the tables that are left to merge
-	retention   table.Retention // the same for planning the step and for writing it
+	retention   table.Retention // which versions to keep; the same for planning and writing
 	maxBytes    int64           // limit for the bytes that the step writes
 	isSweep     bool            // the merge begins with this step, and it is a sweep
 	rewritesAll bool            // reuse no table, so that every block is read and verified
@@ -41,8 +52,9 @@ type merger struct {
 // maxTablesPerStep is how many tables a step may open in order to reuse or drop them.
 const maxTablesPerStep = 64
 
-// mergeStep continues the merge in progress, or begins the next one. It writes about size bytes. cost is the work that was
-// done, in bytes. It is 0 if there is nothing to merge.
+// mergeStep continues the merge in progress, or begins the next one. It writes about size bytes.
+// cost is the work that was done, in bytes, and is 0 if there is nothing to merge. The caller holds
+// the lock on tables/.
 func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error) {
 	base, _, err := db.reload()
 	if err != nil {
@@ -53,7 +65,8 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 	step := func(merge *manifest.Merge, isSweep bool) (int64, error) {
 		m := merger{db: db, base: base, merge: merge, maxBytes: size, isSweep: isSweep}
 		cost, err := m.step(ctx)
-		return max(cost, size/8, 1), err // replacing MANIFEST is work too
+		// Charge a minimum, because replacing MANIFEST is work too.
+		return max(cost, size/8, 1), err
 	}
 
 	if base.Man.Merge != nil {
@@ -66,7 +79,7 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 		}
 	}
 
-	// If a sweep cannot begin, small runs can perhaps be merged all the same.
+	// If a sweep has failed on damage or a full disk, a merge of small runs may still succeed.
 	if tier := nextTierMerge(base.Man, &db.opts.sizes); tier != nil {
 		return step(tier, false)
 	}
@@ -77,9 +90,9 @@ func (db *DB) mergeStep(ctx context.Context, size int64) (cost int64, err error)
 	return 0, err
 }
 
-// nextDecompression returns a merge of the run that has a compressed table, or nil. Older releases
-// restored a snapshot by adopting the file as it was. Everything else was written later, so only
-// the table with the oldest revision has to be opened.
+// nextDecompression returns a merge that rewrites the run with a compressed table, or nil if there
+// is none. Older releases restored a snapshot by adopting the compressed file as a table. All other
+// tables were written later, so only the table with the oldest revision has to be opened.
 func nextDecompression(base *view.Base) *manifest.Merge {
 	all := base.SelectAll()
 	tables := tablesOf(all, func(x, y *manifest.TableLine) int { return cmp.Compare(x.MinRev, y.MinRev) })
@@ -98,6 +111,8 @@ func (m *merger) step(ctx context.Context) (cost int64, err error) {
 	defer table.CatchFault(&err, debug.SetPanicOnFault(true))
 	m.inputs = m.base.Select(m.merge.Reads)
 	m.retention = m.inputs.Retention(m.db.opts.now())
+
+	// The range of the plan is empty if a reusable table or a hot key comes first.
 	plan, err := m.planStep(ctx, nil)
 	switch {
 	case err != nil:
@@ -107,15 +122,18 @@ func (m *merger) step(ctx context.Context) (cost int64, err error) {
 	case plan.lastKey == nil && plan.hotKey != nil:
 		return m.splitKey(ctx, plan.hotKey)
 	}
+
 	step := manifest.MergeStep{UpTo: string(plan.lastKey)}
 	if plan.isEnd {
 		step.UpTo = afterAllKeys
 	}
+	// Hi is exclusive, so append NUL to include the key UpTo.
 	src := m.inputs.Source(table.Query{Hi: append([]byte(step.UpTo), 0), KeysOnly: !plan.keepsValues})
 	return plan.cost(), m.write(ctx, table.Retained(src, m.retention), step)
 }
 
-// afterAllKeys is greater than every internal key, because the names of families are ASCII.
+// afterAllKeys is greater than every internal key, because such a key begins with the name of its
+// column family, which is ASCII.
 const afterAllKeys = "\xff"
 
 // write writes the versions of a step to a table, and records the step.
@@ -129,14 +147,17 @@ func (m *merger) write(ctx context.Context, src table.Source, step manifest.Merg
 	return m.recordStep(ctx, step, w.Rename)
 }
 
-// recordStep records a step in MANIFEST. renameTables gives the new tables their names.
+// recordStep records a step in MANIFEST. renameTables gives the new tables their final names, and
+// is called under the write lock.
 func (m *merger) recordStep(ctx context.Context, step manifest.MergeStep, renameTables func() error) error {
 	return m.db.changeManifest(ctx, func(next *manifest.Manifest) error {
+		// Changing the tables invalidates the dead range, a range of deleted keys that scans skip.
+		// Store it again, since a merge does not change which keys readers find.
 		deadRange := next.DeadRange()
 		if err := next.AdvanceMerge(m.base.Man, m.merge, step); err != nil {
 			return err
 		}
-		next.SetDeadRange(deadRange) // a merge keeps what readers find
+		next.SetDeadRange(deadRange)
 		if m.isSweep {
 			// Record the day of this sweep, and restart the count of trimmed bytes; see nextSweep.
 			next.UpdateUpkeep(func(status *manifest.Upkeep) { status.SweptAt, status.Trimmed = next.Passed().Seen, 0 })
@@ -156,6 +177,7 @@ func (m *merger) reuseTables(ctx context.Context, lazy *view.LazyTable) error {
 			return err
 		}
 		if next.lastKey != nil {
+			// Other keys come before the next reusable table, if there is one.
 			break
 		}
 		lazy = next.reusable
@@ -185,6 +207,8 @@ func isUnchangedByMerge(in *view.Selection, lazy *view.LazyTable, man *manifest.
 	if err != nil {
 		return false, err
 	}
+	// A table has nothing to drop if it holds one value for each key and none expires, or if all of
+	// its versions are newer than the oldest readable revision.
 	onlyLive := t.Info.Keys == t.Info.Entries && t.Info.Deletes == 0 && t.Info.Expiring == 0
 	if !onlyLive && lazy.Line.MinRev <= man.FirstReadable() {
 		return false, nil
@@ -205,6 +229,7 @@ func tablesOf(s *view.Selection, compare func(a, b *manifest.TableLine) int) (al
 // writeTable writes the versions of a source to one table, or to none if there are none. The caller must close the writer.
 func (db *DB) writeTable(ctx context.Context, src table.Source) (*manifest.RunWriter, error) {
 	w := db.newTableWriter(table.KindMerge)
+	// Never start a second table.
 	w.Size = math.MaxInt64
 	n := 0
 	err := table.Each(ctx, src, func(v *table.Version) error {
@@ -241,12 +266,12 @@ func tableCost(line *manifest.TableLine) int64 { return line.Ref.Size + line.Ref
 // A stepPlan is the range of keys that one step of a merge writes. A table of a run must have all versions of its keys, so a
 // step ends between two keys. It is planned before it is written, by reading only the keys.
 type stepPlan struct {
-	lastKey             []byte // the last key; nil: the range is empty
-	readCost, keptBytes int64  // the cost of its versions, and the bytes of those that are kept
-	keepsValues         bool   // false: the values need not be read
+	lastKey             []byte // the last key of the range; nil if the range is empty
+	readCost, keptBytes int64  // the cost of reading the range, and the size of the output
+	keepsValues         bool   // whether a kept version has a value that must be read
 
 	// At most one of these says what follows the range.
-	isEnd    bool            // nothing
+	isEnd    bool            // the end of the merge
 	hotKey   []byte          // a key whose versions are too much for one step
 	reusable *view.LazyTable // a table that need not be rewritten
 }
@@ -254,13 +279,14 @@ type stepPlan struct {
 // cost returns the work of the step. Half of the work for a version is to read it, and half is to write it.
 func (p *stepPlan) cost() int64 { return (p.readCost + p.keptBytes) / 2 }
 
-// planStep plans the step that begins at a key.
+// planStep plans the step that begins at the key from, or at the first unmerged key if from is nil.
 func (m *merger) planStep(ctx context.Context, from []byte) (*stepPlan, error) {
 	p := &stepPlanner{
 		Source:      m.inputs.Source(table.Query{Lo: from, KeysOnly: true}),
 		merger:      m,
 		tablesAhead: tablesOf(m.inputs, func(a, b *manifest.TableLine) int { return strings.Compare(a.First, b.First) }),
 	}
+
 	retention := m.retention
 	// Bottom reports whether no older version of a key exists outside the merge, so that its
 	// tombstone can go. The plan keeps all tombstones: they are small, and the lookups are slow.
@@ -278,14 +304,15 @@ func (m *merger) planStep(ctx context.Context, from []byte) (*stepPlan, error) {
 	return &p.stepPlan, err
 }
 
-// A stepPlanner yields the versions of its source until the plan is complete.
+// A stepPlanner is a table.Source that passes on the versions of the input, and ends where the step
+// must end. It fills in its stepPlan on the way.
 type stepPlanner struct {
 	table.Source
 	stepPlan
 	merger      *merger
 	tablesAhead []*view.LazyTable // the tables that begin after key, in order
 	key         []byte            // the current key
-	keyCost     int64             // of its versions so far
+	keyCost     int64             // the cost of the versions of key so far
 	err         error
 }
 
@@ -296,6 +323,7 @@ func (p *stepPlanner) Next() bool {
 	}
 
 	v := p.Cur()
+	// When a new key begins, the previous key is complete, and the step may end with it.
 	if !bytes.Equal(v.Key, p.key) {
 		if p.key != nil {
 			p.lastKey = append(p.lastKey[:0], p.key...)
@@ -308,10 +336,12 @@ func (p *stepPlanner) Next() bool {
 		}
 	}
 
+	// A key with a single version is never hot, however large that version is.
 	if p.keyCost > 0 && p.keyCost+costOf(v) > p.merger.db.opts.sizes.mergeStep {
 		p.hotKey = p.key
 		return false
 	}
+	// Stop when the budget is spent, but only after a complete key, so that the merge advances.
 	if p.lastKey != nil && p.cost() >= p.merger.maxBytes {
 		return false
 	}
@@ -321,7 +351,7 @@ func (p *stepPlanner) Next() bool {
 	return true
 }
 
-// findReusable sets p.reusable if such a table begins with the current key.
+// findReusable sets p.reusable if a table begins with the current key and need not be rewritten.
 func (p *stepPlanner) findReusable() {
 	for len(p.tablesAhead) > 0 && p.tablesAhead[0].Line.First <= string(p.key) {
 		lazy := p.tablesAhead[0]
@@ -352,9 +382,12 @@ func isHotKeyRun(line *manifest.TableLine, limits *sizes) bool {
 	return line.HasOneKey() && tableCost(line) >= limits.mergeStep/2
 }
 
-// splitKey moves a hot key out of the oldest tables that have it. All earlier keys must have been merged.
+// splitKey moves a hot key out of the oldest tables that have it, as many as fit into one step, and
+// returns the cost. All earlier keys must have been merged.
 func (m *merger) splitKey(ctx context.Context, ikey []byte) (cost int64, err error) {
-	var oldest engine.Rev // the oldest version that history needs
+	// The oldest version that history needs is the one that was current at the first readable
+	// revision.
+	var oldest engine.Rev
 	v, ok, err := m.base.Get(ikey, m.base.Man.FirstReadable())
 	if err != nil {
 		return 0, err
@@ -400,7 +433,8 @@ func hasID(ids ...uint64) func(*manifest.TableLine) bool {
 	return func(line *manifest.TableLine) bool { return slices.Contains(ids, line.Ref.ID) }
 }
 
-// neededCost returns the cost of the versions of one key in a table, from revision oldest on.
+// neededCost returns the cost of reading the versions of one key in a table, from revision oldest
+// on. key is a query that selects only that key.
 func neededCost(ctx context.Context, lazy *view.LazyTable, key table.Query, oldest engine.Rev) (cost int64, err error) {
 	if lazy.Line.MaxRev < oldest {
 		return 0, nil

@@ -17,11 +17,14 @@ func mountedName(path string) string {
 	if err != nil || stat.Attributes&unix.STATX_ATTR_MOUNT_ROOT == 0 {
 		return ""
 	}
-	mounts, _ := os.ReadFile("/proc/self/mountinfo") // without /proc, the name is not known
+
+	// Look up the mount by its ID. Without /proc, the name stays unknown.
+	mounts, _ := os.ReadFile("/proc/self/mountinfo")
 	id := strconv.FormatUint(stat.Mnt_id, 10)
 	for line := range strings.Lines(string(mounts)) {
 		fields := strings.SplitN(line, " ", 5) // mount ID, parent ID, device, mounted directory, the rest
 		if len(fields) == 5 && fields[0] == id {
+			// The kernel writes a space as an octal escape.
 			return strings.ReplaceAll(filepath.Base(fields[3]), `\040`, " ")
 		}
 	}

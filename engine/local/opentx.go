@@ -13,13 +13,19 @@ import (
 	"kvsh/engine/table"
 )
 
-// An openTx is a transaction between Begin and Commit. It records what it reads, and Commit checks
-// that for conflicts, see readSet.
+// An openTx is a transaction between Begin and Commit. It is optimistic: it reads the state from
+// the time of Begin without a lock, buffers its writes, and records its reads in a readSet.
+//
+// If there are writes, Commit takes the write lock and checks the commits since Begin against the
+// readSet. It returns engine.ErrConflict if one of them wrote a key that was read or a key in a
+// range that was scanned, if a value that was read has expired, or if the log no longer has those
+// commits. Otherwise the writes are committed like those of Update. A key that was written without
+// being read causes no conflict.
 type openTx struct{ *familyTx }
 
 var _ engine.OpenTx = (*openTx)(nil)
 
-// Begin implements Store. The transaction holds no lock until Commit.
+// Begin implements engine.Store. The transaction holds no lock until Commit.
 func (db *DB) Begin(ctx context.Context) (engine.OpenTx, error) {
 	core := &txCore{now: db.opts.now(), reads: newReadSet()}
 	err := db.retryIfReplaced(func(db *DB) error {
@@ -75,6 +81,7 @@ type replacedError struct{ err error }
 func (e *replacedError) Error() string   { return "the database was replaced meanwhile" }
 func (e *replacedError) Unwrap() []error { return []error{engine.ErrConflict, e.err} }
 
+// commit checks for conflicts and commits the writes. It does not end the transaction.
 func (t *openTx) commit(ctx context.Context) error {
 	if t.done {
 		return fmt.Errorf("transaction: %w", engine.ErrClosed)
@@ -98,6 +105,9 @@ func (t *openTx) commit(ctx context.Context) error {
 	if err := t.db.create(ctx); err != nil {
 		return err
 	}
+
+	// core is a new transaction on the newest state, under the write lock. It takes over the
+	// writes.
 	_, err = t.db.transact(ctx, func(core *txCore) error {
 		if err := t.checkConflicts(ctx, core); err != nil {
 			return err
@@ -117,6 +127,8 @@ func (t *openTx) checkConflicts(ctx context.Context, core *txCore) error {
 	if t.reads.firstExpiry <= core.now.UnixMilli() {
 		return engine.Errorf(engine.ErrConflict, "a key that the transaction read has expired")
 	}
+
+	// If the commits since Begin are no longer kept, a conflict cannot be ruled out.
 	touched, err := t.db.changedSince(ctx, core, t.logEnd, t.reads.hasRead)
 	if errors.Is(err, engine.ErrHistoryGone) {
 		return fmt.Errorf("%w (%w)", engine.ErrConflict, err)
@@ -138,7 +150,7 @@ func (t *openTx) checkConflicts(ctx context.Context, core *txCore) error {
 // changed any of them since then, the commit fails (optimistic concurrency control, Kung and
 // Robinson, 1981).
 type readSet struct {
-	keys        map[string]struct{} // internal keys
+	keys        map[string]struct{} // internal keys: the column family, NUL and the key
 	ranges      []*readRange
 	firstExpiry int64 // when the first of the versions that were read expires; Unix milliseconds
 }
@@ -147,7 +159,7 @@ func newReadSet() *readSet {
 	return &readSet{keys: make(map[string]struct{}), firstExpiry: math.MaxInt64}
 }
 
-// addKey records a key that was read. v is its value, if found is set.
+// addKey records that a key was read, even if it was missing. v is its version, if found is set.
 func (s *readSet) addKey(ikey []byte, v *table.Version, found bool) {
 	s.keys[string(ikey)] = struct{}{}
 	if found {
@@ -155,7 +167,8 @@ func (s *readSet) addKey(ikey []byte, v *table.Version, found bool) {
 	}
 }
 
-// addRange records that a whole range was read. The caller may narrow the result.
+// addRange records that a whole range was read. A scan that stops early narrows the range by
+// setting last in the result.
 func (s *readSet) addRange(query *table.Query) *readRange {
 	r := &readRange{query: *query}
 	s.ranges = append(s.ranges, r)
@@ -181,7 +194,7 @@ type readRange struct {
 	last  []byte // the last key that was read; nil: the whole range counts
 }
 
-// follow returns a function that advances r to each version before it calls f.
+// follow wraps f, the visitor of a scan, so that r always ends at the key being visited.
 func (r *readRange) follow(f func(*table.Version) bool) func(*table.Version) bool {
 	return func(v *table.Version) bool {
 		r.last = v.Key
@@ -189,6 +202,7 @@ func (r *readRange) follow(f func(*table.Version) bool) func(*table.Version) boo
 	}
 }
 
+// has reports whether a key lies in the part of the range that was read.
 func (r *readRange) has(ikey []byte) bool {
 	order := bytes.Compare(ikey, r.last)
 	if r.query.Reverse {
@@ -202,8 +216,10 @@ func (r *readRange) has(ikey []byte) bool {
 // database any more.
 var errOtherState = engine.Errorf(engine.ErrConflict, "the database was replaced during the transaction")
 
-// changedSince returns the first key that was written after a position in the log and for which match
-// returns true, or nil. That includes the writes of the commit group of core, which are not committed yet.
+// changedSince returns a key that was written after a position in the log and for which match
+// returns true, or nil if there is none. core must belong to a commit group, whose earlier writes
+// count too, although they are not committed yet. It returns errOtherState if it finds that the
+// position is not part of this log.
 func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position, match func(ikey []byte) bool) (found []byte, err error) {
 	start := core.group.start
 	isOtherCommit := start.Rev == after.Rev && !start.Matches(after)
@@ -220,6 +236,8 @@ func (db *DB) changedSince(ctx context.Context, core *txCore, after log.Position
 		return nil, nil
 	}
 
+	// Each record has the checksum of the previous one, which shows whether the first record really
+	// follows the commit that the caller has read.
 	err = db.eachWrite(ctx, after.Rev+1, start.Rev, func(r *log.Record, v *table.Version) error {
 		areChecksumsKnown := !after.NoSum && r.Prev != 0
 		if r.Rev == after.Rev+1 && areChecksumsKnown && r.Prev != after.Sum {

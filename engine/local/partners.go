@@ -17,15 +17,19 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// Each sync partner has its own JSON file, so syncs with different partners need no lock. The files are in manifest.LocksDir,
-// because the check of older releases warns about unknown names elsewhere. They cannot have a folder of their own there:
-// a replacement of the database makes a hard link to each entry.
+// A database remembers when it last synced with each partner. That is only informative, and is kept
+// outside the transactions. Each partner has its own JSON file, so syncs with different partners
+// need no lock.
+//
+// The files are in manifest.LocksDir, because the check command of older releases warns about
+// unknown names elsewhere. They cannot have a folder of their own there: a replacement of the
+// database makes a hard link to each entry, which is impossible for a folder.
 const (
 	partnerPrefix = ".partner-"
 	partnerExt    = ".json"
 )
 
-// RecordSync implements history.PartnerLog.
+// RecordSync implements history.PartnerLog. It records that a sync with partner has just succeeded.
 func (db *DB) RecordSync(ctx context.Context, partner string) error {
 	db = db.active()
 	done, err := db.beginCall(ctx)
@@ -39,6 +43,7 @@ func (db *DB) RecordSync(ctx context.Context, partner string) error {
 	if err := db.checkWritable(); err != nil {
 		return err
 	}
+
 	content, err := json.Marshal(history.Partner{Name: partner, LastSync: db.opts.now().UTC()})
 	if err != nil {
 		return err
@@ -46,6 +51,8 @@ func (db *DB) RecordSync(ctx context.Context, partner string) error {
 	if err := manifest.MakeFolders(db.dir, manifest.LocksDir); err != nil {
 		return err
 	}
+
+	// The name of a partner may be any text, so the file is named after its hash.
 	sum := sha256.Sum256([]byte(partner))
 	return vfs.Replace(db.dir, ospath.Join(manifest.LocksDir, partnerPrefix+hex.EncodeToString(sum[:8])+partnerExt), content)
 }

@@ -14,10 +14,12 @@ import (
 	"kvsh/engine/view"
 )
 
-// A record of the log has its writes inline or, for a large load, refers to tables that it ingests.
-// This file lists the writes of a record in either form.
+// A record of the log holds its writes inline or, for a large load, refers to tables that hold them
+// (it ingests the tables). This file lists the writes of a record in either form. An ingested table
+// may be merged away while its record is still kept. Its writes then have to be found in the
+// current tables, by their revision.
 
-// eachWrite calls f with every write of the revisions from one to another, including the keys of
+// eachWrite calls f with every write in an inclusive range of revisions, including the writes in
 // ingested tables. The slices of the version are valid only during the call.
 func (db *DB) eachWrite(ctx context.Context, from, to engine.Rev, f func(*log.Record, *table.Version) error) error {
 	return view.Records(ctx, db.dir, from, to, func(r *log.Record) error {
@@ -25,8 +27,8 @@ func (db *DB) eachWrite(ctx context.Context, from, to engine.Rev, f func(*log.Re
 	})
 }
 
-// eachWriteOf calls f with every write in a record, and with the writes that a query selects in the
-// tables that the record ingests. The query must be in forward order.
+// eachWriteOf calls f with the writes of one record. The query filters only the writes in ingested
+// tables: inline writes are all passed on. The query must be in forward order.
 func (db *DB) eachWriteOf(ctx context.Context, r *log.Record, query table.Query, f func(*table.Version) error) error {
 	query.Ctx = ctx
 	ingested := ingestCursor{db: db, record: r, unread: query}

@@ -16,17 +16,24 @@ import (
 	"kvsh/engine/view"
 )
 
-// An applier commits the transactions of a stream to one open copy.
+// An applier is the half of Receive that commits the transactions of a stream to an open replica,
+// here called the copy. replication_stream.go describes the parts of a stream.
+//
+// It collects complete transactions in a batch, which shares one fsync. The batch is committed when
+// it is full, when no more input is buffered, or when a hash, the end or an error arrives. Then the
+// applier acknowledges the newest revision to the sender. Each transaction keeps its revision and
+// its stamp, so the two logs stay comparable.
 type applier struct {
 	stream *streamReader
 	db     *DB
 	path   string     // the path that messages give for the copy
 	newest engine.Rev // the newest revision of db
 
-	// answers leads to the sender. It is nil if the sender is not to be told about this copy.
+	// answers takes the acknowledgments for the sender. It is nil if none are to be sent.
 	answers io.Writer
 
-	// awaitsHash means that the sender was asked for a hash, which has not arrived yet.
+	// awaitsHash means that the sender was asked for a hash of its keys and values, which has not
+	// arrived yet. See replication_verify.go.
 	awaitsHash bool
 
 	// A large transaction arrives in several parts, which largeTx collects in tables. It is nil
@@ -49,7 +56,8 @@ type receivedTx struct {
 // endOfStream is a revision that no stream reaches.
 const endOfStream engine.Rev = math.MaxUint64
 
-// applyUpTo reads and commits the transactions up to a revision, or to the end of the stream.
+// applyUpTo reads and commits the transactions up to revision goal, or to the end of the stream if
+// that comes first.
 func (a *applier) applyUpTo(ctx context.Context, goal engine.Rev) error {
 	defer func() {
 		a.largeTx.Close()
@@ -109,8 +117,8 @@ func (a *applier) applyHash(ctx context.Context, hash []byte) error {
 	return a.checkHash(ctx, hash)
 }
 
-// applyRecord takes in a part of a transaction. It commits the batch unless more can join it at
-// once.
+// applyRecord handles a part that holds a transaction, or a piece of one. It then commits the
+// batch, unless the batch has room and more input is waiting.
 func (a *applier) applyRecord(ctx context.Context, kind byte, content []byte, goal engine.Rev) error {
 	if err := a.addPart(kind, content); err != nil {
 		return a.commitAndFail(ctx, err)
@@ -139,6 +147,7 @@ func (a *applier) addPart(kind byte, content []byte) error {
 		return a.checkSameCommit()
 	}
 
+	// partMore means that more pieces follow. Such a transaction may not fit in memory.
 	if kind == partMore && a.largeTx == nil {
 		if err := manifest.MakeFolders(a.db.dir, table.Dir); err != nil {
 			return err
@@ -167,7 +176,8 @@ func (a *applier) addPart(kind byte, content []byte) error {
 
 // collectWrites checks the operations in the record, and adds them to t.table or t.ops.
 func (t *receivedTx) collectWrites() error {
-	// A table gets its revision when it is ingested.
+	// The versions in the table need no revision. They get it from the record that adds (ingests)
+	// the table.
 	noRev := log.Record{}
 	err := t.Each(func(op *log.Operation) error {
 		if !isValidInStream(op) {
@@ -186,8 +196,8 @@ func (t *receivedTx) collectWrites() error {
 	return err
 }
 
-// isValidInStream reports whether an operation writes a valid key. A sender never refers to its
-// tables.
+// isValidInStream reports whether an operation writes a valid key. A reference to a table is
+// invalid, because a sender transmits the table's writes instead.
 func isValidInStream(op *log.Operation) bool {
 	if op.Op == log.OpIngest {
 		return false
@@ -217,6 +227,7 @@ func (a *applier) commitBatch(ctx context.Context) error {
 		return err
 	}
 
+	// A flush lists the new tables in MANIFEST.
 	if hasIngested {
 		a.db.flushAndMaintain(ctx)
 	} else {
@@ -231,6 +242,8 @@ func (a *applier) addBatchTo(group *commitGroup) (hasIngested bool, err error) {
 		return false, err
 	}
 
+	// group.rev is the newest revision of the copy, read under the write lock. It may be ahead of
+	// a.newest.
 	for i := range a.batch {
 		tx := &a.batch[i]
 		switch {
@@ -279,6 +292,7 @@ func acknowledge(answers io.Writer, durable engine.Rev) error {
 	return writeAnswer(answers, durable)
 }
 
+// writeAnswer writes a revision and its CRC-32 to the sender.
 func writeAnswer(answers io.Writer, rev engine.Rev) error {
 	le := binary.LittleEndian
 	b := le.AppendUint64(nil, uint64(rev))

@@ -16,7 +16,8 @@ import (
 	"kvsh/engine/table"
 )
 
-// A streamReader reads and verifies the stream of a sender. replication_stream.go describes the
+// A streamReader reads and verifies the stream that Send writes. The stream is a header followed by
+// parts, each with a kind, a length and a running checksum. replication_stream.go describes the
 // format.
 type streamReader struct {
 	in  *bufio.Reader
@@ -24,10 +25,10 @@ type streamReader struct {
 
 	// These fields come from the header.
 	databaseID   [16]byte
-	readsAnswers bool
+	readsAnswers bool // whether the sender listens to the receiver
 
-	// last is the newest commit that has arrived completely. At first, it is the start of the
-	// stream.
+	// last is the newest commit that has arrived completely. At first, it is the commit after which
+	// the stream starts.
 	last commitID
 }
 
@@ -87,10 +88,12 @@ func (r *streamReader) parseRecord(kind byte, content []byte) (rec log.Record, e
 	return rec, nil
 }
 
-// mayBlock reports whether all input that has been buffered is used up.
+// mayBlock reports whether the buffered input is used up, so that the next read may wait for the
+// sender.
 func (r *streamReader) mayBlock() bool { return r.in.Buffered() == 0 }
 
-// readPart reads the next part. If the input ends before it does, the error is io.ErrUnexpectedEOF.
+// readPart reads the next part and verifies its checksum. The caller may keep content. If the input
+// ends before the part does, the error is io.ErrUnexpectedEOF.
 func (r *streamReader) readPart() (kind byte, content []byte, err error) {
 	head, err := r.readBytes(partHeadSize)
 	if err != nil {
@@ -113,8 +116,8 @@ func (r *streamReader) readPart() (kind byte, content []byte, err error) {
 	return head[0], content[:n], nil
 }
 
-// readBytes reads n bytes. n may be damaged, so readBytes does not allocate much more memory than
-// has arrived.
+// readBytes reads n bytes. n comes from the stream and may be damaged, so the buffer grows as the
+// data arrives and is not allocated in full at once.
 func (r *streamReader) readBytes(n int) ([]byte, error) {
 	b := make([]byte, 0, min(n, 2*sendSize))
 	for len(b) < n {
@@ -131,7 +134,8 @@ func (r *streamReader) readBytes(n int) ([]byte, error) {
 	return b, nil
 }
 
-// A snapshotReader reads the bytes of the snapshot in the stream.
+// A snapshotReader is an io.Reader of the snapshot at the start of a stream, which is spread over
+// any number of parts.
 type snapshotReader struct {
 	stream *streamReader
 	rest   []byte // the unread bytes of the current part
@@ -159,17 +163,24 @@ func (s *snapshotReader) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// fileEnds keeps the beginning and the end of a skipped snapshot, which is where its settings are.
+// A fileEnds keeps only the first and the last bytes of the file that is written to it. A receiver
+// that already has a copy skips the snapshot, but still needs the sender's settings, and the two
+// ends are enough to read those.
+//
+// If the sender knows that it can continue the copy, it sends the sender info in place of a
+// snapshot: its copy ID and its history.keep. A fileEnds then holds just those bytes.
 type fileEnds struct {
 	head, foot []byte
-	size       int64
+	size       int64 // the number of bytes written, including the dropped ones
 }
 
-// endSize is the number of bytes that fileEnds keeps of each end.
+// endSize is the number of bytes that fileEnds keeps of each end. It may keep more of the last
+// bytes.
 const endSize = 1 << 20
 
 func (f *fileEnds) Write(b []byte) (int, error) {
 	f.head = append(f.head, b[:min(len(b), endSize-len(f.head))]...)
+	// Let foot grow to twice the size before trimming it, so that few bytes have to be moved.
 	if len(f.foot) > 2*endSize {
 		f.foot = append(f.foot[:0], f.foot[len(f.foot)-endSize:]...)
 	}
@@ -178,6 +189,7 @@ func (f *fileEnds) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// ReadAt implements io.ReaderAt. A read of the dropped middle returns io.EOF.
 func (f *fileEnds) ReadAt(b []byte, offset int64) (int, error) {
 	footOffset := f.size - int64(len(f.foot))
 	if offset >= footOffset {
@@ -200,8 +212,8 @@ func (f *fileEnds) senderKeep() time.Duration {
 	return keepIn(backup.ManifestOf(&t.Info))
 }
 
-// senderID returns the copy ID that a sender writes in place of a snapshot if it knows of the
-// receiver's copy.
+// senderID returns the copy ID in the sender info. The result is meaningless if a real snapshot was
+// skipped.
 func (f *fileEnds) senderID() (copyID uint64, ok bool) {
 	if len(f.head) < senderIDSize {
 		return 0, false

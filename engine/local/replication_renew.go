@@ -18,13 +18,20 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A replica that has fallen behind the sender's history is replaced by a full copy, and kept under another name. If it was
-// merely behind, the new replica records that, and the next such replacement removes it. So one old replica stays.
+// A replica that has fallen behind the sender's history is renewed: a full copy replaces it, and
+// the old replica is kept under another name. This file keeps those old replicas from piling up. If
+// an old replica was merely behind, and so has nothing that the sender never had, its successor
+// records that. The next renewal then removes it:
 //
-// A sender that was rolled back in place, as by rsync or a disk snapshot, looks like one that has only moved on. So the keys
-// are compared too, before anything is removed.
+//	first renewal   B replaces A. A is kept, and B records that A was merely behind.
+//	second renewal  C replaces B. B is kept, and A is removed.
+//
+// A sender that was rolled back in place, as by rsync or a disk snapshot, looks like one that has
+// only moved on. So the keys of A and B are compared too, before A is removed. In any doubt, A
+// stays.
 
-// settingBehind holds the replicaIDAt of the replica that this one has replaced, if that was merely behind.
+// settingBehind is a hidden setting of a replica. It identifies the replica's predecessor (see
+// replicaIDAt), if that was merely behind.
 const settingBehind = "replica.behind"
 
 // replicaIDAt identifies a copy at one revision.
@@ -32,15 +39,18 @@ func replicaIDAt(man *manifest.Manifest, rev engine.Rev) string {
 	return fmt.Sprintf("%x.%x.%d", man.Ident.ID, man.Ident.Copy, rev)
 }
 
-// isMerelyBehind reports whether the sender of a snapshot has only moved on since it sent the replica old. A restore or a repair
-// gives the sender another copy ID, and cp gives it another place. Then the replica may have data that exists nowhere else.
+// isMerelyBehind reports whether a snapshot comes from the same sender as the replica old. If so,
+// that sender has only moved on since. A sender is identified by its copy ID, which a restore or a
+// repair changes, and by the place of its directory, which cp changes. After such a change, the
+// replica may have data that exists nowhere else.
 func isMerelyBehind(old, snapshot *manifest.Manifest) bool {
 	sender := old.Setting(manifest.SettingSender, "")
 	return sender != "" && sender == snapshot.Setting(manifest.SettingSender, "")
 }
 
-// removeOlderReplica removes the replica that the replaced one has recorded as merely behind. kept is the new path of the
-// replaced one. The new replica must be durable.
+// removeOlderReplica removes the predecessor of the replica that was just replaced (A in the
+// example above), if that is safe. kept is the new path of the replaced replica (B). The new
+// replica must be durable. A failure is not an error of the renewal.
 func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 	behindID := r.replacedMan.Setting(settingBehind, "")
 	if behindID == "" {
@@ -55,6 +65,8 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 			continue
 		}
 
+		// Inspect the directory through an open handle. With info, manifest.Remove can check that
+		// the path still leads to the same directory.
 		dir := vfs.At(fsys, path)
 		if dir.Hold() != nil {
 			continue
@@ -78,8 +90,9 @@ func (r *renewal) removeOlderReplica(ctx context.Context, kept string) {
 	}
 }
 
-// isDisposable reports whether the directory at path holds nothing but the replica with behindID,
-// which keeps history for a limited time, and no longer than the sender.
+// isDisposable reports whether the directory at path may be removed. It must hold the replica with
+// behindID and none of the user's files. That replica must keep its history for a limited time, and
+// no longer than the sender does.
 func (r *renewal) isDisposable(fsys vfs.FS, path, behindID string) bool {
 	man, err := manifest.Read(vfs.At(fsys, path))
 	if err != nil || !isReplica(man) {
@@ -88,6 +101,7 @@ func (r *renewal) isDisposable(fsys vfs.FS, path, behindID string) bool {
 	if keep, err := keepSetting(man); err != nil || keep == setting.Forever || keep > r.senderKeep {
 		return false
 	}
+
 	entries, err := fsys.ReadDir(path)
 	if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !manifest.IsOwn(e.Name()) }) {
 		return false
@@ -95,11 +109,13 @@ func (r *renewal) isDisposable(fsys vfs.FS, path, behindID string) bool {
 	if files, err := manifest.UserFiles(vfs.At(fsys, path)); err != nil || len(files) > 0 {
 		return false
 	}
+
 	info, err := InfoOf(fsys, path)
 	return err == nil && replicaIDAt(man, info.Rev) == behindID
 }
 
-// isSuperseded reports whether the replica at the path newer accounts for every key of the one at older.
+// isSuperseded opens the replicas at two paths, and reports whether newer accounts for every key of
+// older; see accountsFor. An error counts as false.
 func (r *renewal) isSuperseded(ctx context.Context, older, newer string) bool {
 	view := func(path string, fn func(engine.Tx) error) error {
 		db, err := Open(path, Options{ReadOnly: true, FS: r.opts.FS, Now: r.opts.Now})
@@ -108,6 +124,7 @@ func (r *renewal) isSuperseded(ctx context.Context, older, newer string) bool {
 		}
 		return errors.Join(db.View(ctx, fn), db.Close())
 	}
+
 	ok := false
 	err := view(older, func(olderTx engine.Tx) error {
 		return view(newer, func(newerTx engine.Tx) (err error) {
@@ -119,15 +136,20 @@ func (r *renewal) isSuperseded(ctx context.Context, older, newer string) bool {
 }
 
 // accountsFor reports whether each key of older is unchanged in newer, was overwritten later, or
-// was certainly deleted. Two histories that share a commit share all earlier ones. So a missing key
-// was deleted if a key that is at least as recent is unchanged. Otherwise a rollback may have lost
-// it.
+// was certainly deleted.
+//
+// A key that is missing in newer may have been deleted, or lost in a rollback. Two histories that
+// share a commit share all earlier ones. So if a key that was written no earlier is unchanged,
+// newer has seen the write of the missing key, and must have deleted it since.
 func accountsFor(newer, older engine.Tx) (bool, error) {
 	families, err := older.Families()
 	if err != nil {
 		return false, err
 	}
+
+	// These are the highest revisions among the unchanged keys, and among the missing keys.
 	var lastCommon, lastMissing engine.Rev
+	// Families leaves out the default family, whose name is empty.
 	for _, family := range append(families, "") {
 		newerFamily := newer.In(family)
 		for was, err := range older.In(family).Scan(engine.Range{KeysOnly: true}) {

@@ -24,7 +24,8 @@ import (
 // A sender that reads no answers knows nothing about the receiver, so its receiverRev is noCopy.
 
 // writeStart writes where the stream starts, and the snapshot if the receiver has no copy that the
-// history can continue. It returns that revision and the newest one.
+// history can continue. It returns the revision after which the transactions must follow, and the
+// sender's newest revision.
 func (s *sender) writeStart(ctx context.Context, receiverRev engine.Rev) (after, newest engine.Rev, err error) {
 	base, end, err := s.db.pinNewest()
 	if err != nil {
@@ -78,7 +79,7 @@ func (s *sender) earliestStart(ctx context.Context, base *view.Base, receiverRev
 
 // skipExpiring returns the revision at which a new copy begins. It leaves out history that
 // retention may remove within a week, so that the rest still exists when it is sent, even if the
-// snapshot takes hours. It never leaves out more than an eighth.
+// snapshot takes hours. It never leaves out more than an eighth of the kept revisions.
 func (s *sender) skipExpiring(ctx context.Context, base *view.Base, newest engine.Rev) engine.Rev {
 	const week = 7 * 24 * time.Hour
 	first := base.Man.FirstReadable()
@@ -87,14 +88,16 @@ func (s *sender) skipExpiring(ctx context.Context, base *view.Base, newest engin
 		return first
 	}
 
-	// Near the size limit, history is removed at any age.
+	// Near the size limit, history is removed at any age. Near means that growing by a quarter
+	// would exceed the limit.
 	eighth := first + (newest-first)/8
 	excess, err := s.db.excessHistory(base, base.Man.HistoryBytes/4)
 	if err == nil && excess > 0 {
 		return eighth
 	}
 
-	// Search only the oldest eighth: findTrimPoint ends at the flushed revision.
+	// Search only the oldest eighth. findTrimPoint ends at the flushed revision, so lower that
+	// revision in a copy of the manifest.
 	oldest := base.Man.Clone()
 	oldest.Flushed.Rev = min(oldest.Flushed.Rev, eighth)
 	goal := trimGoal{before: s.db.opts.now().Add(week - keep)}
@@ -106,8 +109,9 @@ func (s *sender) skipExpiring(ctx context.Context, base *view.Base, newest engin
 	return trimPoint.From - 1
 }
 
-// startBeyondGaps moves the start of the stream past the gaps of repairs, unless the receiver can
-// do without that.
+// startBeyondGaps returns the revision at which the stream starts. Without gaps, that would be the
+// revision after. If the receiver cannot get across the gaps, the start moves to their end or
+// beyond.
 func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, receiverRev, newest engine.Rev) engine.Rev {
 	if !s.mustSkipGaps(gaps, after, receiverRev) {
 		return after
@@ -117,7 +121,8 @@ func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, rece
 		return after
 	}
 
-	// In a one-way pipe the copy may exist already, and every run would warn.
+	// Warn only if the receiver answers. In a one-way pipe the copy may exist already, and every
+	// run would warn.
 	if s.readsAnswers && after < newest {
 		s.db.opts.warn(fmt.Sprintf("a repair has left a gap, so the history of the copy begins at revision %d; "+
 			"snapshot save --history saves all of it", min(beyond, newest)))
@@ -126,8 +131,10 @@ func (s *sender) startBeyondGaps(base *view.Base, gaps []engine.Gap, after, rece
 		return min(beyond, newest)
 	}
 
-	// If the first commit beyond the gaps came after the repair, the state before it is the one
-	// that the repair has left. All later commits build on it, so a copy with that state can continue.
+	// The repair has given the database its copy ID, so a commit with that origin came after the
+	// repair. If the first commit beyond the gaps is such a commit, the state before it is the one
+	// that the repair has left. All later commits build on it, so a copy with that state can
+	// continue.
 	next, err := s.db.commitID(base, beyond)
 	if err == nil && next.origin == s.db.identity.Copy {
 		return beyond - 1
@@ -153,6 +160,7 @@ func (s *sender) mustSkipGaps(gaps []engine.Gap, after, receiverRev engine.Rev) 
 		}
 	}
 
+	// Only gaps in the log count. An inexact gap concerns states, not records.
 	isCrossed := func(g engine.Gap) bool { return !g.Inexact && g.First > receiverRev && g.Last >= after }
 	return slices.ContainsFunc(gaps, isCrossed)
 }
@@ -181,7 +189,8 @@ func (s *sender) announceStart(ctx context.Context, base *view.Base, after, newe
 }
 
 // stampInCopies returns the stamp that a commit has in a copy that was made from a snapshot of its
-// revision.
+// revision. It can differ from the stamp in the log if a repair has made up the record; see
+// snapshotStamp.
 func (db *DB) stampInCopies(ctx context.Context, commit commitID) (stamp engine.Stamp, err error) {
 	err = db.viewCore(ctx, func(core *txCore) (err error) {
 		core.rev = commit.rev

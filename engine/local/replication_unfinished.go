@@ -9,15 +9,19 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// A new replica begins with the oldest state that the sender keeps, which is often empty, and then
-// receives the later transactions. If that is interrupted, it is a valid database that lacks most keys.
+// A new replica begins with one of the oldest states that the sender keeps, which is often empty,
+// and then receives the later transactions. If that is interrupted, the replica is a valid database
+// that lacks most keys. So its manifest records which revision it has to reach, and Open warns
+// until it has.
 
-// settingCompleteAt holds the revision that the sender had when it began the replica. The setting
-// alone proves nothing: it stays during a stream that never ends, and releases up to 1.5.0 do not
-// remove it.
+// settingCompleteAt is a hidden setting that holds the sender's newest revision when the replica
+// was begun. Its presence does not prove that the replica is unfinished: it stays during a stream
+// that never ends, and releases up to 1.5.0 do not remove it. So compare it with the replica's
+// revision.
 const settingCompleteAt = "replica.first"
 
-// setCompleteAt records in the manifest of a new replica which revision makes it complete.
+// setCompleteAt records in the manifest of a new replica which revision makes it complete. If the
+// replica has that revision already, it removes the setting.
 func setCompleteAt(man *manifest.Manifest, completeRev engine.Rev) {
 	text := ""
 	if completeRev > man.Flushed.Rev {
@@ -26,7 +30,8 @@ func setCompleteAt(man *manifest.Manifest, completeRev engine.Rev) {
 	man.Set(settingCompleteAt, text)
 }
 
-// completeAt returns the revision that makes a replica complete, or 0 if there is none.
+// completeAt returns the revision that makes a replica complete, or 0 if none is recorded. man may
+// be nil.
 func completeAt(man *manifest.Manifest) engine.Rev {
 	if man == nil || !isReplica(man) {
 		return 0
@@ -35,8 +40,9 @@ func completeAt(man *manifest.Manifest) engine.Rev {
 	return engine.Rev(completeRev)
 }
 
-// clearCompleteAt records that a whole stream has arrived. Even then the replica may be below the
-// recorded revision, if the sender has lost revisions since it began the replica.
+// clearCompleteAt removes the setting, after a whole stream has arrived. The replica then counts as
+// complete even if it is below the recorded revision, as happens if the sender has lost revisions
+// since it began the replica.
 func (db *DB) clearCompleteAt(ctx context.Context) error {
 	return db.active().changeManifest(ctx, func(next *manifest.Manifest) error {
 		next.Set(settingCompleteAt, "")
@@ -51,7 +57,8 @@ func (db *DB) warnIfUnfinished() {
 	if completeRev == 0 {
 		return
 	}
-	// After an error, the caller's first read reports it.
+
+	// Ignore an error, which the caller's first read will report.
 	if rev, _, err := db.Newest(context.Background()); err == nil && rev < completeRev {
 		db.opts.warn(fmt.Sprintf("%s is an unfinished replica, at revision %d of %d; "+
 			"send is still running, or must be run again", db.path, rev, completeRev))

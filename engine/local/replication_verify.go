@@ -14,10 +14,16 @@ import (
 	"kvsh/engine/view"
 )
 
-// A repair may lose keys without a revision that shows it. So Send and Receive compare the contents
-// too, once for each pair of databases. A repair gives a database another copy ID, and so makes a
-// new pair. The sender writes a stateHash, and the applier, which commits the stream to the copy,
-// checks it.
+// A replica can only be continued if it agrees with its sender, which is checked in two ways:
+//
+//   - checkSameCommit compares the stamp and the origin of a commit that both have. That finds
+//     histories that have diverged.
+//   - checkHash compares a hash of all keys and values. That finds keys that a repair has lost
+//     without changing any commit. The sender writes a stateHash, and the applier, which commits
+//     the stream to the copy, checks it.
+//
+// A hash reads the whole database, so the copy records a match, and does not check again for the
+// same pair of copy IDs. A repair gives a database another copy ID, and so makes a new pair.
 
 // settingCompared names the sender and the copy whose contents were last found to be equal.
 const settingCompared = "replica.compared"
@@ -84,8 +90,9 @@ func (a *applier) requestHash(senderID uint64) error {
 	return writeAnswer(a.answers, hashRequest)
 }
 
-// checkHash compares the copy with an encoded stateHash, and records it if they are equal. It
-// is no error if they cannot be compared. Nothing is recorded then, so the next stream tries again.
+// checkHash compares the copy with an encoded stateHash. If they are equal, it records that in
+// settingCompared. If they differ, it returns ErrNewCopy. It is no error if they cannot be
+// compared. Nothing is recorded then, so the next stream tries again.
 func (a *applier) checkHash(ctx context.Context, content []byte) error {
 	a.awaitsHash = false
 	senderLacksState := len(content) == 0
@@ -122,16 +129,20 @@ func (a *applier) checkHash(ctx context.Context, content []byte) error {
 	})
 }
 
-// checkSameCommit returns an error if the copy has another commit with the revision of a.stream.last.
+// checkSameCommit returns an error if the stream's last commit differs from the copy's commit with
+// the same revision. It returns nil if the copy does not have that revision yet, or no longer keeps
+// it.
 func (a *applier) checkSameCommit() error {
 	if a.stream.last.rev > a.newest {
 		return nil
 	}
+
 	base, _, err := a.db.pinNewest()
 	if err != nil {
 		return err
 	}
 	defer base.Release()
+
 	own, err := a.db.commitID(base, a.stream.last.rev)
 	if errors.Is(err, engine.ErrHistoryGone) {
 		return nil
@@ -146,7 +157,8 @@ func divergedError(path string, rev engine.Rev) error {
 	return fmt.Errorf("revision %d of %s is not in the source, because the source lost it or both were written to: %w", rev, path, ErrNewCopy)
 }
 
-// commitID returns the ID of the commit with a revision.
+// commitID returns the ID of the commit with a revision. If its record is no longer kept, the
+// manifest may still have its stamp. The origin is then 0.
 func (db *DB) commitID(base *view.Base, rev engine.Rev) (commitID, error) {
 	id := commitID{rev: rev}
 	err := view.Records(context.Background(), db.dir, rev, rev, func(r *log.Record) error {

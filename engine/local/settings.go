@@ -9,6 +9,9 @@ import (
 	"kvsh/engine/setting"
 )
 
+// Settings are named values in MANIFEST, so they apply to every process that opens the database.
+// Package setting defines the names, the valid values and the defaults.
+
 // Settings returns all settings of the database. Settings that were never set have their
 // default value.
 func (db *DB) Settings(ctx context.Context) ([]setting.Setting, error) {
@@ -52,20 +55,22 @@ func (db *DB) setSetting(ctx context.Context, name, value string) error {
 	if err := db.create(ctx); err != nil {
 		return err
 	}
+
 	return db.changeManifest(ctx, func(next *manifest.Manifest) error {
 		if err := storeSetting(next, Setting{Name: name, Value: value}); err != nil {
 			return err
 		}
 
-		// Before the first commit, history.keep is stored even if it has the default value. Some first
-		// imports extend the history, but only if the user has not set it.
+		// Defaults are normally not stored. But an import into a new database may extend
+		// history.keep unless the user has set it. So before the first commit, store even the
+		// default.
 		isDefaultKeep := name == setting.Keep && value == setting.DefaultKeep
 		if isDefaultKeep && db.writer.mark.Pos.Rev == 0 {
 			next.Set(name, value)
 		}
 
-		// The next commit opens the log again, because the settings fsync and replica decide when
-		// it is fsynced.
+		// The settings fsync and replica decide how the log is opened, so have the next commit open
+		// it again.
 		db.writer.closeLog()
 		return db.fsyncLog()
 	})
@@ -74,7 +79,7 @@ func (db *DB) setSetting(ctx context.Context, name, value string) error {
 // isReplica reports whether a database is a copy that only Receive may write.
 func isReplica(man *manifest.Manifest) bool { return man.Setting(setting.Replica, "off") == "on" }
 
-// storeSetting sets a setting in a manifest. Defaults are not stored.
+// storeSetting sets a setting in a manifest. A default value is stored by removing the setting.
 func storeSetting(man *manifest.Manifest, s Setting) (err error) {
 	s.Value, err = setting.Stored(s.Name, s.Value)
 	if err != nil {

@@ -14,6 +14,12 @@ import (
 	"kvsh/engine/view"
 )
 
+// An ordinary snapshot is a table with the state at one revision (see snapshot.go). A snapshot with
+// history has two more sections, from which a restore rebuilds the earlier states:
+//
+//	table.LogSection       the kept records of the log, with their authors and messages
+//	table.VersionsSection  the kept versions of keys that are not in the state
+
 // WriteSnapshotWithHistory is like WriteSnapshotFunc for the newest state, but also saves the kept history, and so values that were
 // overwritten or deleted. backup.Restore brings the history back, and Open and package repair can read it. Releases up to 1.0.0
 // refuse the file. Others can write, and trim the history, meanwhile.
@@ -30,7 +36,9 @@ func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, beg
 	if db.exists.Load() && db.isSnapshot() {
 		return info, engine.Errorf(engine.ErrUnsupported, "cannot save the history of a snapshot")
 	}
-	// A trim can get in the way only until the log is pinned. Nothing is written by then, so the snapshot can start again.
+
+	// Another process may trim the history before this one has opened (pinned) the segments of the
+	// log. Nothing is written by then, so the snapshot can start again.
 	const maxTries = 100
 	hasBegun := false
 	for range maxTries {
@@ -46,12 +54,14 @@ func (db *DB) WriteSnapshotWithHistoryAt(ctx context.Context, at engine.Rev, beg
 	return info, err
 }
 
-// copyWithHistory adds the state that the transaction reads, and the two sections of the history:
-// the records of the log, and the versions outside the state, each as a record with one write.
+// copyWithHistory writes the state that the transaction reads to w, followed by the two sections of
+// the history. Both sections are encoded as records of the log. Each version becomes a record with
+// one write.
 func (c *txCore) copyWithHistory(ctx context.Context, w *table.Writer, records *view.PinnedLog) error {
 	if err := c.copyVisible(ctx, w); err != nil {
 		return err
 	}
+
 	err := w.AddSection(table.LogSection, func(out io.Writer) error {
 		step := progress.Begin(ctx, progress.Progress{Doing: "write the log", Total: int64(c.rev - c.base.Man.FirstReadable())})
 		frames := log.FrameWriter{Out: out}
@@ -63,6 +73,7 @@ func (c *txCore) copyWithHistory(ctx context.Context, w *table.Writer, records *
 	if err != nil {
 		return err
 	}
+
 	return w.AddSection(table.VersionsSection, func(out io.Writer) error {
 		frames := log.FrameWriter{Out: out}
 		r := log.Record{Count: 1}
@@ -110,6 +121,8 @@ func (c *txCore) eachVersionOutsideState(ctx context.Context, f func(*table.Vers
 			return f(v)
 		}
 
+		// A visible version is in the state, unless copyVisible has saved updated sync metadata in
+		// its place.
 		_, isChangedInState, err := metadata.update(v)
 		if err != nil || !isChangedInState {
 			return err

@@ -10,18 +10,23 @@ import (
 	"kvsh/engine/table"
 )
 
-// Package syncer keeps metadata about each key in the family SyncFamily. It learns of a deleted or
-// expired key from the history, and then records that in the sync metadata of the key. A snapshot
-// may have no history, so it gets the sync metadata that the next sync would write.
+// Package syncer keeps metadata about each key in the column family SyncFamily. It learns of a
+// deleted or expired key from the history, and records that in the key's metadata at the next sync.
+//
+// A snapshot may have no history, and it has no tombstones. If it were restored with the old
+// metadata, a key that was deleted since the last sync would look lost, and other copies would
+// bring it back. So while a snapshot is written, a syncMetadataUpdater substitutes the metadata
+// that the next sync would write. The database itself does not change.
 
 // pendingSyncMetadata yields, in key order, the sync metadata that the next sync would write for
-// deleted and expired keys. It is meant for iter.Pull2, whose goroutine has to catch its own
-// faults.
+// deleted and expired keys. iter.Pull2 runs it in a goroutine of its own, so it has to catch the
+// faults of memory-mapped tables itself.
 func (t *familyTx) pendingSyncMetadata(yield func(engine.Write, error) bool) {
 	err := t.runCatchingFaults(func(*txCore) error {
-		// EndedNotes yields the sync metadata ("notes") of the deleted and expired ("ended") keys.
-		// In a version vector, this directory needs an ID that a copy made with cp does not share.
+		// The metadata names its writer by an ID that a copy made with cp must not share, so the ID
+		// includes the location of the directory.
 		vectorID := t.db.identity.Copy ^ t.db.Location()
+		// EndedNotes yields the metadata ("notes") of the deleted and expired ("ended") keys.
 		syncer.EndedNotes(t, vectorID, keepIn(t.base.Man))(yield)
 		return nil
 	})
@@ -46,8 +51,9 @@ func (c *txCore) newSyncMetadataUpdater(ctx context.Context) *syncMetadataUpdate
 	return &syncMetadataUpdater{next: next, stop: stop}
 }
 
-// update returns v, or a changed copy with new sync metadata. The copy keeps the revision and the
-// stamp, by which a repair recognizes the commit.
+// update returns v, or a changed copy if v is sync metadata with a pending write. The copy keeps
+// the revision and the stamp, by which a repair recognizes the commit. The keys of successive calls
+// must ascend.
 func (u *syncMetadataUpdater) update(v *table.Version) (_ *table.Version, isChanged bool, _ error) {
 	if u.isDone || !bytes.HasPrefix(v.Key, []byte(SyncFamily+"\x00")) {
 		return v, false, nil

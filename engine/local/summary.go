@@ -14,12 +14,20 @@ import (
 	"kvsh/engine/view"
 )
 
+// A large commit, such as an import, has no writes in its log record. The record refers to tables
+// that hold them: it ingests the tables. This file describes such a commit by its numbers of sets
+// and deletes and by its first few keys, if possible without reading the millions of others.
+//
+// Reserved column families hold kvsh's own data, such as sync metadata. A summary without a filter
+// leaves them out.
+
 var (
 	_ view.Summarizer      = (*familyTx)(nil)
 	_ view.ReservedCounter = (*familyTx)(nil)
 )
 
-// Summarize implements view.Summarizer.
+// Summarize implements view.Summarizer. It counts the writes of the large commit rev that filter
+// selects, and names up to maxNames sets and as many deletes. filter may be nil.
 func (t *familyTx) Summarize(rev engine.Rev, filter *view.KeyFilter, maxNames int) (sum view.Summary, err error) {
 	if t.db.isSnapshot() {
 		return sum, engine.ErrUnsupported
@@ -31,12 +39,14 @@ func (t *familyTx) Summarize(rev engine.Rev, filter *view.KeyFilter, maxNames in
 	return sum, err
 }
 
-// CountReserved implements view.ReservedCounter.
+// CountReserved implements view.ReservedCounter. It counts the writes to reserved families in the
+// tables that revision rev has ingested.
 func (t *familyTx) CountReserved(rev engine.Rev) (n int64, err error) {
 	db, err := t.db.withHistoryFrom(t.ctx, rev-1)
 	if err != nil {
 		return 0, err
 	}
+
 	count := func(*table.Version) error {
 		n++
 		return nil
@@ -68,6 +78,8 @@ func (c largeCommit) summarize(ctx context.Context, filter *view.KeyFilter, maxN
 	if filter != nil {
 		return c.scan(ctx, queryOfFilter(filter), maxNames)
 	}
+
+	// The tables know their totals, so only the reserved keys have to be counted one by one.
 	all, err := c.countAll(ctx)
 	if err != nil {
 		return view.Summary{}, err
@@ -129,7 +141,9 @@ func (c largeCommit) countAll(ctx context.Context) (view.Summary, error) {
 		return view.Summary{Sets: writes - deletes, Deletes: deletes}, err
 	}
 
-	// A forget or a repair can remove writes that the record still counts. Each makes a new copy.
+	// A table is gone, so the deletes have to be counted. The record has the total number of
+	// writes, but a forget or a repair may have removed some of them since. Both give the database
+	// a new copy ID, so trust the total only if this copy made the commit.
 	if c.record.Origin != c.db.identity.Copy {
 		return c.scan(ctx, table.Query{KeysOnly: true}, 0)
 	}
@@ -163,7 +177,7 @@ func writeWithoutValue(v *table.Version) engine.Write {
 	return engine.Write{Family: string(family), Key: string(key), Delete: v.Deleted}
 }
 
-// queryOfFilter returns the query for the keys of a filter, which may be nil.
+// queryOfFilter returns the query for the keys of a filter. A nil filter selects all keys.
 func queryOfFilter(filter *view.KeyFilter) table.Query {
 	if filter == nil {
 		return table.Query{}

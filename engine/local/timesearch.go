@@ -13,11 +13,16 @@ import (
 	"kvsh/engine/view"
 )
 
-// This file finds the revision that was current at a time. An engine.RevFinder decides that from the
-// stamps of the commits. The code here reads as few of them from the log as the finder needs. A
-// segment of the log is named after its first revision.
+// This file finds the revision that was current at a time. An engine.RevFinder decides that from
+// the stamps (commit times), which it gets in the order of the revisions. The code here reads as
+// few of them from the log as the finder needs.
+//
+// The log is a series of segments, each named after its first revision. Normally the stamps ascend,
+// so a binary search over the first records of the segments finds the right segment. If the clock
+// was set back, the time may occur more than once, and the first record of every segment is read.
 
-// revAt is RevAt for the state that core reads.
+// revAt returns the last revision that is dated at or before t, among the revisions that core can
+// read.
 func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev, error) {
 	first, begin, err := db.oldestReadable(core)
 	if err != nil {
@@ -55,8 +60,9 @@ func (db *DB) revAt(ctx context.Context, core *txCore, t time.Time) (engine.Rev,
 	return found, nil
 }
 
-// searchTime adds the commits after from and up to newest to a search for t. It reads the first
-// record of each segment, and the other records only if the search needs them.
+// searchTime passes the commits after from and up to newest to a finder that searches for t. It
+// goes from the first record of one segment to that of the next, and reads the records between them
+// only if the finder needs them.
 func (db *DB) searchTime(ctx context.Context, finder *engine.RevFinder, t time.Time, from, newest log.Position) error {
 	if from.Rev == newest.Rev {
 		return nil
@@ -110,8 +116,8 @@ func (db *DB) segmentsAround(t time.Time, segments []engine.Rev) ([]engine.Rev, 
 	return segments[start:end], nil
 }
 
-// addCommits brings a search from the revision after up to the revision last, whose stamp is known.
-// It reads the commits between them only if the finder needs them.
+// addCommits advances the finder from revision after to revision last, whose stamp is lastStamp. It
+// reads the commits between them only if the finder needs them.
 func (db *DB) addCommits(ctx context.Context, finder *engine.RevFinder, after, last engine.Rev, lastStamp engine.Stamp) error {
 	if !finder.Needs(lastStamp) {
 		finder.Add(last, lastStamp)

@@ -10,13 +10,15 @@ import (
 	"kvsh/engine/table"
 )
 
-// UpdateLarge commits any number of writes that depend on the state of the database. It has the isolation of Update and the
-// limited memory of Load, and never returns engine.ErrConflict.
+// UpdateLarge commits any number of writes that depend on the state of the database, such as the
+// deletes of all keys that match a pattern. It has the isolation of Update and the limited memory
+// of Load, and never returns engine.ErrConflict.
 //
-// read is the transaction of a running View of db. UpdateLarge calls compute with it, and prepares the commit without the
-// write lock. If others have meanwhile written a key for which isInvolved returns true, it calls compute again with the newest
-// state while it holds the lock. So neither function may wait for anything. isInvolved must return true for every key that
-// compute writes or depends on.
+// read is the transaction of a running View of db. UpdateLarge calls compute with it, and prepares
+// the commit without the write lock. If others have meanwhile written a key for which isInvolved
+// returns true, it calls compute again with the newest state while it holds the lock. So neither
+// function may wait for anything. isInvolved must return true for every key that compute writes or
+// depends on.
 func (db *DB) UpdateLarge(
 	ctx context.Context, read engine.Tx,
 	compute func(engine.Tx) iter.Seq2[engine.Write, error], isInvolved func(family, key string) bool,
@@ -25,7 +27,9 @@ func (db *DB) UpdateLarge(
 	if !ok {
 		return engine.LoadResult{}, engine.ErrUnsupported
 	}
-	db = reader.db // if the database has been replaced since, the commit fails
+
+	// Commit to the database that was read. If it has been replaced since, the commit fails.
+	db = reader.db
 	done, err := db.beginCall(ctx)
 	if err != nil {
 		return engine.LoadResult{}, err
@@ -35,10 +39,12 @@ func (db *DB) UpdateLarge(
 		return engine.LoadResult{}, err
 	}
 
+	// Prepare the writes without the lock. That fails with ErrUnavailable if other processes merge
+	// tables faster than compute reads them, in which case it is repeated under the lock.
 	u := largeUpdate{db: db, compute: compute}
 	defer u.discard()
 	err = u.prepare(ctx, reader.txCore)
-	lostTables := errors.Is(err, engine.ErrUnavailable) // other processes may merge tables faster than compute reads them
+	lostTables := errors.Is(err, engine.ErrUnavailable)
 	if err != nil && !lostTables {
 		return engine.LoadResult{}, err
 	}
@@ -49,6 +55,8 @@ func (db *DB) UpdateLarge(
 	if err := db.create(ctx); err != nil {
 		return engine.LoadResult{}, err
 	}
+
+	// Under the write lock, prepare the writes again if they are out of date, and commit them.
 	rev, err := db.transact(ctx, func(core *txCore) (err error) {
 		isStale := lostTables
 		if !isStale {
@@ -70,7 +78,8 @@ func (db *DB) UpdateLarge(
 	}
 
 	if u.tables != nil {
-		db.flushAndMaintain(ctx) // adds the tables to MANIFEST
+		// Only the log refers to the new tables so far. A flush adds them to MANIFEST.
+		db.flushAndMaintain(ctx)
 	}
 	u.load.result.Rev = rev
 	return u.load.result, nil
@@ -81,7 +90,7 @@ type largeUpdate struct {
 	db      *DB
 	compute func(engine.Tx) iter.Seq2[engine.Write, error]
 
-	load   loader
+	load   loader              // sorts the writes and counts the result; see load.go
 	items  []table.Version     // the prepared writes, if they fit in a record
 	tables *manifest.RunWriter // the prepared writes otherwise
 }
@@ -97,6 +106,9 @@ func (u *largeUpdate) prepare(ctx context.Context, core *txCore) (err error) {
 	if err := u.load.sortItems(ctx, u.compute(&familyTx{txCore: core, ctx: ctx})); err != nil {
 		return err
 	}
+
+	// As in a load, a small result will go into a record of the log, and a large one into new
+	// tables.
 	if u.load.bytes <= u.db.opts.sizes.smallLoad {
 		u.items, err = u.load.sortedItems(ctx)
 		return err

@@ -15,13 +15,14 @@ import (
 	"kvsh/engine/view"
 )
 
-// A merge deletes tables while others read, and a flush moves segments to history/. So a reader
-// that does not find a file reads MANIFEST again. If MANIFEST still lists the file, the database is
-// damaged.
+// Readers take no lock and open tables on demand, so a merge may delete a table before a reader
+// gets to it. The read then fails with view.ErrVanished. The same error results if the file was
+// lost. The difference is in MANIFEST: a merge removes a table from MANIFEST before it deletes the
+// file, so a missing file that is still listed means that the database is damaged.
 
-// explainMissing finds out why a read has returned view.ErrVanished. If a table of the database is
-// missing, it returns a *engine.CorruptError with its name. If another process has replaced
-// MANIFEST, it returns manifest.ErrManifestReplaced. It returns every other error unchanged.
+// explainMissing turns view.ErrVanished into a more precise error. If a table that the database
+// still needs is missing, it returns a *engine.CorruptError with the name. Otherwise it returns
+// manifest.ErrManifestReplaced. Any other cause, including nil, is returned unchanged.
 func (db *DB) explainMissing(cause error) error {
 	if !errors.Is(cause, view.ErrVanished) {
 		return cause
@@ -44,6 +45,9 @@ func (db *DB) explainMissing(cause error) error {
 		if !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
+
+		// Another merge may have deleted the file just now. It is damage only if MANIFEST is still
+		// the same.
 		latest, err := manifest.Read(db.dir)
 		if err == nil && latest.Generation == man.Generation {
 			return &engine.CorruptError{File: name, Reason: "missing"}
@@ -53,8 +57,8 @@ func (db *DB) explainMissing(cause error) error {
 	return manifest.ErrManifestReplaced
 }
 
-// tableFiles returns the files of the tables in a manifest, and of the tables that the log has
-// added up to a revision.
+// tableFiles returns the paths of the tables in use, with forward slashes. These are the tables in
+// man, and the tables that large commits have added in the unflushed log, up to revision upTo.
 func (db *DB) tableFiles(man *manifest.Manifest, upTo engine.Rev) (map[string]bool, error) {
 	files := make(map[string]bool)
 	for i := range man.Tables {

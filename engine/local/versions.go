@@ -11,6 +11,13 @@ import (
 	"kvsh/engine/view"
 )
 
+// A version is what one commit wrote to one key: a value or a delete. This file lists the versions
+// of a key, and looks up the version at a revision.
+//
+// The history begins at the oldest revision that can still be read. Trimming the history only moves
+// that beginning, so older versions stay in the files until a merge drops them or their segment of
+// the log is deleted. Versions hides them, and StoredVersions shows them.
+
 // A versionScope says how far back a list of versions goes.
 type versionScope int
 
@@ -36,6 +43,7 @@ func (db *DB) versions(ctx context.Context, family, key string, scope versionSco
 	return func(yield func(engine.Entry, error) bool) {
 		stopped := false
 		visit := func(v *table.Version) bool {
+			// The last argument leaves the value of a delete nil.
 			entry := entryOf(key, v, v.Deleted)
 			entry.Deleted = v.Deleted
 			stopped = !yield(entry, nil)
@@ -96,8 +104,9 @@ func (c *versionCursor) visitRest(ctx context.Context, visit func(*table.Version
 		c.below = v.Rev
 
 		if c.scope == versionsInHistory && v.Rev <= beginning {
-			// This version was current at the beginning of history, so the list ends with it.
-			// SeenAt returns the time of the stamp, or now if that is earlier.
+			// This version was current at the beginning of history, so the list ends with it. It is
+			// included only if it was a live value then. SeenAt returns the time of the stamp, or
+			// now if that is earlier.
 			if v.Live(man.HistoryStamp.SeenAt(c.core.now).UnixMilli()) {
 				visit(v)
 			}
@@ -131,7 +140,7 @@ func (c *versionCursor) open(ctx context.Context) (table.Source, error) {
 
 // trimmedVersions returns the sorted versions of a range in the records that are no longer part of
 // the history. Such records stay on the disk until their whole segment is removed, which may be
-// after a sweep has dropped them from the tables.
+// after a merge has dropped their versions from the tables.
 func (c *txCore) trimmedVersions(ctx context.Context, query *table.Query) (found []table.Version, err error) {
 	lastTrimmed := c.base.Man.FirstReadable()
 	if lastTrimmed == 0 || c.db.isSnapshot() {
@@ -168,7 +177,8 @@ func (c *txCore) trimmedVersions(ctx context.Context, query *table.Query) (found
 	return found, nil
 }
 
-// VersionAt implements history.Tx.
+// VersionAt implements history.Tx. It returns the version of a key at a revision, even if that is a
+// delete or has expired.
 func (t *familyTx) VersionAt(family, key string, at engine.Rev) (engine.Entry, error) {
 	v, err := t.versionAt(table.AppendKey(nil, family, key), at)
 

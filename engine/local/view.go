@@ -8,12 +8,16 @@ import (
 	"kvsh/engine/view"
 )
 
-// View implements Store. It takes no lock and writes nothing.
+// A view is a read-only transaction. It pins the DB's newest state (a view.Base: the tables, and
+// the part of the log that is not in a table yet), which keeps its files open. The base has the
+// versions of all kept revisions, so a view of the past uses the same base with a lower revision.
+
+// View implements engine.Store. It runs fn on the newest state, takes no lock and writes nothing.
 func (db *DB) View(ctx context.Context, fn func(engine.Tx) error) error {
 	return db.viewCore(ctx, func(core *txCore) error { return fn(core.tx(ctx)) })
 }
 
-// ViewAt implements Store. It takes no lock and writes nothing.
+// ViewAt implements engine.Store. It is like View for the state at a revision, or at engine.Newest.
 func (db *DB) ViewAt(ctx context.Context, at engine.Rev, fn func(engine.Tx) error) error {
 	return db.viewHistoryFrom(ctx, at, func(core *txCore) error {
 		if at != engine.Newest {
@@ -40,9 +44,10 @@ func (db *DB) viewCore(ctx context.Context, fn func(*txCore) error) error {
 	return core.runCatchingFaults(fn)
 }
 
-// beginCallAndPin registers a call and pins the newest committed state for it. Call db.calls.Done at the
-// end. beginCallAndPin does the same as beginCall and txCore.pinnedBase, but locks mu only once, because a View may
-// take no longer than one Get.
+// beginCallAndPin registers a call, so that Close waits for it, and pins the newest committed state
+// in core. If it succeeds, the caller must call db.calls.Done at the end. It does the same as
+// beginCall and txCore.pinnedBase, but locks mu only once, because a View may be as short as one
+// Get.
 func (db *DB) beginCallAndPin(ctx context.Context, core *txCore) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -58,15 +63,20 @@ func (db *DB) beginCallAndPin(ctx context.Context, core *txCore) error {
 	return nil
 }
 
-// rewindTo changes a transaction to read an earlier revision.
+// rewindTo makes a transaction read the state at revision at. It also sets the transaction's clock
+// back, so that keys that have expired since that commit are visible, unless a compaction may have
+// erased them; see manifest.Manifest.ExpiryTime.
 func (db *DB) rewindTo(core *txCore, at engine.Rev) error {
 	if at > core.rev {
 		return engine.Errorf(engine.ErrNotYet, "no revision %d yet; the newest is %d", at, core.rev)
 	}
+
+	// Revision 0 is the empty state, which needs no history.
 	first := core.base.Man.FirstReadable()
-	if at < first && at > 0 { // nothing was written up to revision 0
+	if at < first && at > 0 {
 		return history.Gone(at, first, core.base.Man.HistoryStamp)
 	}
+
 	stamp, err := db.stampOf(core.base, at)
 	if err != nil {
 		return err
@@ -89,7 +99,8 @@ func (db *DB) oldestReadable(core *txCore) (engine.Rev, engine.Stamp, error) {
 	return 1, stamp, err
 }
 
-// stampOf returns the stamp of a revision.
+// stampOf returns the stamp (commit time) of a revision. MANIFEST has the stamps of two revisions
+// whose records may be gone. The others come from the log.
 func (db *DB) stampOf(base *view.Base, rev engine.Rev) (engine.Stamp, error) {
 	switch rev {
 	case 0:

@@ -12,17 +12,20 @@ type fileWatch struct {
 	wake chan struct{} // receives a value after a change; one value is enough for several changes
 }
 
-// newFileWatch returns nil if the system has no inotify instance left.
+// newFileWatch returns a fileWatch that follows no file yet, or nil if the system has no inotify
+// instance left. The caller must close it.
 func newFileWatch() *fileWatch {
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
 	if err != nil {
 		return nil
 	}
 	notifier := &fileWatch{os.NewFile(uintptr(fd), "inotify"), make(chan struct{}, 1)}
+
+	// The content of the events does not matter. The goroutine ends when close makes Read fail.
 	go func() {
 		for b := make([]byte, 4096); ; {
 			if _, err := notifier.f.Read(b); err != nil {
-				return // closed
+				return
 			}
 			select {
 			case notifier.wake <- struct{}{}:
@@ -33,8 +36,8 @@ func newFileWatch() *fileWatch {
 	return notifier
 }
 
-// follow starts to report changes of the file that is at path now. It may be called again for the same
-// file. It returns false if that is not possible.
+// follow starts to report changes of the file that is at path now, and returns false if that is not
+// possible. It may be called again for the same file.
 func (n *fileWatch) follow(path string) bool {
 	conn, err := n.f.SyscallConn()
 	if err != nil {

@@ -2,7 +2,8 @@
 
 package local
 
-// A fileWatch does not exist on this system, so a watch reads MARK again and again.
+// A fileWatch reports changes of a file on Linux. On this system newFileWatch returns nil, so
+// DB.Watch polls for new commits instead.
 type fileWatch struct{ wake chan struct{} }
 
 func newFileWatch() *fileWatch          { return nil }
