@@ -6,10 +6,12 @@ import (
 	"time"
 )
 
-// An AmbiguousTimeError means that a time may mean several revisions, because the clock was set back near it.
+// An AmbiguousTimeError means that a search by time has several possible answers, because the clock
+// was set back near that time. For example, if revisions 1 to 3 are dated 10:00, 11:00 and 10:20,
+// each of them may have been the current one at 10:30. [RevFinder] has the rules.
 type AmbiguousTimeError struct {
-	At          time.Time
-	First, Last Rev // the candidates, inclusive
+	At          time.Time // the time that was searched for
+	First, Last Rev       // the revisions that may have been current then, inclusive
 }
 
 func (e *AmbiguousTimeError) Error() string {
@@ -23,6 +25,7 @@ func (e *AmbiguousTimeError) Error() string {
 // Unwrap returns ErrAmbiguousTime.
 func (e *AmbiguousTimeError) Unwrap() error { return ErrAmbiguousTime }
 
+// ambiguousTimeError is the type of ErrAmbiguousTime.
 type ambiguousTimeError struct{}
 
 func (ambiguousTimeError) Error() string { return "the clock was set back" }
@@ -30,8 +33,10 @@ func (ambiguousTimeError) Unwrap() error { return ErrUnsupported }
 
 type ambiguousTimeKey struct{}
 
-// OnDoubtfulTime returns a context in which a search by time calls report if the time may also mean another revision than
-// the result. A caller that is about to discard the revisions after the result should give up if some of them are candidates.
+// OnDoubtfulTime returns a context in which a search by time calls report if the time is ambiguous
+// because the clock was set back. That does not make the search fail: it still returns one
+// revision. A caller that is about to discard the revisions after that result should give up if
+// some of them are candidates.
 func OnDoubtfulTime(ctx context.Context, report func(*AmbiguousTimeError)) context.Context {
 	return context.WithValue(ctx, ambiguousTimeKey{}, report)
 }

@@ -1,7 +1,8 @@
 package engine
 
-// An Erasure records that forget has erased values of a key. A read of these revisions does not find the key, although it
-// existed: its value is unknown.
+// An Erasure records that the command forget has erased values of a key from the history. A read at
+// a revision from First up to, but not including, End does not find the key, although the key
+// existed. The Erasure lets a reader report the value as unknown instead of absent.
 type Erasure struct {
 	Family, Key string
 	First, Last Rev // the first and the last revision that wrote an erased value

@@ -2,20 +2,28 @@ package engine
 
 import "fmt"
 
-// A Gap is a range of revisions, including both ends, of which a repair has lost something.
+// A Gap is a range of revisions, including both ends, about which the repair of a damaged database
+// has lost information. The flags say what is in doubt:
+//
+//	Inexact  OpenEnd  Unproven  meaning
+//	-        -        -         the log records are lost
+//	set      -        -         the states may lack changes
+//	set      set      -         later transactions may be lost
+//	set      -        set       the states rely on a doubtful snapshot
 type Gap struct {
 	First, Last Rev
 
-	// Inexact means that the states at these revisions may lack changes. Otherwise the gap is in the log: it is not
-	// known when, by whom and why they were committed. A revision can be in a gap of each kind.
+	// Inexact means that the states at these revisions may lack changes. Otherwise the gap is in
+	// the log: it is not known when, by whom and why these revisions were committed. A revision can
+	// be in a gap of each kind.
 	Inexact bool
 
 	// OpenEnd means that the repair could not tell whether the log ended at Last. Later transactions may be lost, and
 	// their revisions are used again. Such a gap has one revision and is also Inexact.
 	OpenEnd bool
 
-	// Unproven means that these states include data that the repair took from a snapshot that may be from another
-	// history. Such a gap is also Inexact.
+	// Unproven means that the repair took data for these states from a snapshot that may come from
+	// a diverged copy of the database. Such a gap is also Inexact.
 	Unproven bool
 }
 

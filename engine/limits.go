@@ -13,7 +13,8 @@ const (
 	MaxMessageSize = 4096     // bytes in the message of a transaction
 )
 
-// These errors say which limit a transaction exceeded. Both are also an ErrTooLarge, and have the same message.
+// These errors tell a caller which limit a transaction has exceeded. Both match ErrTooLarge in
+// errors.Is, and both have its message.
 var (
 	// ErrTxTooLarge is returned for a transaction of more than MaxTxSize bytes. A Load has no such limit.
 	ErrTxTooLarge error = txTooLargeError{}
@@ -48,8 +49,8 @@ func CheckValue(value []byte) error {
 	return nil
 }
 
-// CheckFamily returns an error for a bad name of a column family. A name has 0 to 64 of
-// the characters A-Z a-z 0-9 _ - and dot.
+// CheckFamily returns an error if name is not valid for a column family. A name has 0 to 64 of the
+// characters A-Z a-z 0-9 _ - and dot. The empty name is the default family.
 func CheckFamily(name string) error {
 	if len(name) > MaxFamilySize {
 		return Errorf(ErrTooLarge, "the column family name is too large (%d bytes; the limit is %d)", len(name), MaxFamilySize)
@@ -64,5 +65,6 @@ func CheckFamily(name string) error {
 	return nil
 }
 
-// IsReserved reports whether a column family is for notes of the database itself. Its name begins with a dot.
+// IsReserved reports whether a column family is reserved for the database's own metadata, such as
+// ".sync" and ".undo". The name of such a family begins with a dot.
 func IsReserved(family string) bool { return strings.HasPrefix(family, ".") }

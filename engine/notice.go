@@ -1,6 +1,7 @@
 package engine
 
-// A Notice reports something that a store did or found, although the caller did not ask for it.
+// A Notice tells the caller about an event that is not an error and was not requested, such as the
+// creation of the database or the recovery from a crash.
 type Notice struct {
 	Kind NoticeKind // zero if the notice is of none of the kinds below
 	Text string     // one line for people; its wording may change

@@ -17,40 +17,47 @@ import "time"
 // suspended as soon as a commit contradicts it, and replaced if all commits contradict it for a
 // day.
 type Passed struct {
-	Until int64 // the bound, in Unix milliseconds; 0: there is none
-	Seen  int64 // the time of a commit, which becomes the bound when another commit is a day later
-	Doubt int64 // the earliest time of the commits since the last one that agreed with Until; 0: the last commit agreed
+	Until int64 // the bound, in Unix milliseconds; 0 if there is none yet
+	Seen  int64 // the time of a commit, which becomes the bound once another commit is a day later
+
+	// Doubt is 0 unless the latest commit contradicts the bound. It is then the earliest time among
+	// the commits since the last one that agreed with the bound.
+	Doubt int64
 }
 
 const day = 24 * 60 * 60 * 1000 // in milliseconds
 
-// Add tells p the stamp of the next commit.
+// Add updates p with the stamp of the next commit. Call it for the commits in order.
 func (p *Passed) Add(s Stamp) {
 	ms := s.millis()
 	if p.Contradicts(s) {
 		switch {
 		case p.Doubt == 0 || ms < p.Doubt:
+			// Suspend the bound. A Doubt of 0 would mean that there is no contradiction.
 			p.Doubt = max(ms, 1)
 		case ms >= p.Doubt+day:
+			// The commits have contradicted the bound for a day, so the bound was wrong.
 			*p = Passed{Until: p.Doubt, Seen: ms}
 		}
 		return
 	}
+
 	p.Doubt = 0
 	switch {
 	case ms >= p.Seen+day:
 		p.Until, p.Seen = max(p.Until, p.Seen), ms
-	case ms < p.Seen: // one of the two clocks was wrong
+	case ms < p.Seen:
+		// Either this clock or the clock that gave Seen was wrong. The earlier time is safer.
 		p.Seen = ms
 	}
 }
 
-// Contradicts reports whether a commit with the stamp s is earlier than the bound. Either its clock was late, or the bound
-// is wrong.
+// Contradicts reports whether a commit with the stamp s is dated before the bound. If so, either
+// the clock of that commit was slow, or the bound is wrong.
 func (p *Passed) Contradicts(s Stamp) bool { return s.millis() < p.Until }
 
-// Proven returns the time before which data may be erased. That is the start of 1970 if the last commit or the clock
-// contradicts the bound.
+// Proven returns the time before which data may be erased. If the last commit or now contradicts
+// the bound, Proven returns the start of 1970, so that nothing is erased by age.
 func (p Passed) Proven(now time.Time) time.Time {
 	if p.Doubt != 0 || p.Until > now.UnixMilli() {
 		return time.UnixMilli(0)

@@ -41,7 +41,8 @@ type RevFinder struct {
 	// predating is set while the added commits predate the database.
 	predating predatingCommits
 
-	// undecided is the last commit whose date is known only as a range that includes the time.
+	// undecided is the last commit whose date is known only as a range that includes the time (see
+	// dateRange), or 0 if there is none.
 	undecided Rev
 }
 
@@ -51,8 +52,9 @@ type timeMatch struct {
 	rev  Rev
 	date int64
 
-	// nextDate is the date of the commit after rev that counts as the first one after the time, or
-	// noDate if no commit has followed rev yet.
+	// nextDate is the date at which the clock is taken to have passed the time, or noDate if no
+	// commit has followed rev yet. It is the date of the commit after rev, unless a later commit
+	// has shown that date to be too late; see castsDoubtOnEarlierDates.
 	nextDate int64
 
 	// firstCandidate is the match from before the clock was set back and showed the time again.
@@ -100,8 +102,9 @@ func (f *RevFinder) Add(rev Rev, stamp Stamp) {
 	f.last, f.lastStamp, f.lastDate = rev, stamp, date
 }
 
-// Needs reports whether Add must be told of the commits between the last one and a later one with
-// the stamp next.
+// Needs reports whether the search needs the commits between the one added last and a later commit
+// with the stamp next. If it returns false, the caller may skip them, and add that later commit
+// directly.
 func (f *RevFinder) Needs(next Stamp) bool {
 	includesTime := f.isTimeBetween(f.lastDate, next.millis())
 	endsPredating := f.predates(f.lastDate) && !f.predates(next.millis())
@@ -129,8 +132,8 @@ func (f *RevFinder) Find(ctx context.Context) Rev {
 	return match.rev
 }
 
-// finalMatch returns the match if the clock of the reader counts as one more commit, which is after
-// the time. That reveals a clock that was set back after the newest commit.
+// finalMatch returns the match after treating the reader's clock as one more commit, made after the
+// time. That reveals a clock that was set back after the newest commit. It does not change f.
 func (f *RevFinder) finalMatch() timeMatch {
 	end := *f
 	end.skipPredating(f.now)

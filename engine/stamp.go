@@ -43,12 +43,17 @@ func (s Stamp) counter() uint16 { return uint16(s) }
 // Time returns the time of the stamp with millisecond precision.
 func (s Stamp) Time() time.Time { return time.UnixMilli(s.millis()) }
 
-// Next returns the stamp of a commit at now if the previous commit has the stamp s. If the clock was set
-// back by less than a minute, the new stamp keeps the time of s. Otherwise it has the new time, and counts
-// that the clock was set back.
+// Next returns the stamp of a commit at now if the previous commit has the stamp s. The result is
+// greater than s, whatever the clock shows:
 //
-// That count ends at 63. From then on a stamp is held: it keeps the time of s until the clock has caught up, and the
-// step of its counter says how far behind the clock was.
+//	the clock is             corrections  time      counter
+//	ahead of s               unchanged    now       0
+//	under a minute behind s  unchanged    as in s   plus 1
+//	further behind s         plus 1       now       0
+//
+// The count of corrections ends at 63. From then on, a stamp whose clock is not ahead is held: it
+// keeps the time of s until the clock has caught up, and the step of its counter says how far
+// behind the clock was.
 func (s Stamp) Next(now time.Time) Stamp {
 	ms := min(max(now.UnixMilli(), 0), stampTime)
 	corrections := s &^ (stampSetBack - 1)
@@ -116,8 +121,9 @@ func lagOfStep(step Stamp) int64 {
 	return int64(minutes * float64(time.Minute.Milliseconds()))
 }
 
-// clockRange returns between which times the clock was if s is held. previous is the stamp of the
-// commit before it. known is false if s is not held, or does not tell its lag.
+// clockRange returns bounds on the time that the clock showed when the held stamp s was made.
+// previous is the stamp of the commit before s. known is false if s is not held, or if its step
+// does not encode a lag.
 func (s Stamp) clockRange(previous Stamp) (earliest, latest Stamp, known bool) {
 	if !s.mayBeHeld() || !previous.isSaturated() {
 		return 0, 0, false

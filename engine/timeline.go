@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// The types in this file keep an older API working. They are thin wrappers around RevFinder, which
+// answers the question "which revision was current at this time?". The arguments and methods that
+// RevFinder has no use for are ignored, or return constants.
+
 // A Timeline finds the revision that a time selects.
 //
 // Deprecated: Use [RevFinder].
@@ -44,10 +48,10 @@ func (t *Timeline) Summary() string { return "" }
 //
 // Deprecated: Use [RevFinder].
 type TimeSearch struct {
-	At    time.Time
-	Now   time.Time
-	Begin Stamp // of the first commit
-	Found Rev   // 0: none yet
+	At    time.Time // the time to search for
+	Now   time.Time // the clock of the reader
+	Begin Stamp     // ignored; the first call of Add supplies the first stamp
+	Found Rev       // the result for the commits added so far; 0: none yet
 
 	finder RevFinder
 }
@@ -62,5 +66,6 @@ func (s *TimeSearch) Add(rev Rev, stamp Stamp) {
 	s.Found = s.finder.finalMatch().rev
 }
 
-// Needs reports whether Add must be told of the commits between two. s knows the first of the two.
+// Needs calls [RevFinder.Needs] with to. It ignores from, which is taken to be the stamp of the
+// commit that was added last.
 func (s *TimeSearch) Needs(from, to Stamp) bool { return s.finder.Needs(to) }
