@@ -27,16 +27,19 @@ import (
 // by one record.
 const SegmentSize = 256 << 10
 
-// An Appender appends records to the log. It is the only use of the library tidwall/wal, which
-// does not recover from damaged files or failed calls. So callers repair the end of the log
-// before they open an Appender, and stop using it after any error.
+// An Appender appends records to the log. It is the only use of the library tidwall/wal, which does
+// not recover from damaged files or failed calls. So a caller must repair the end of the log before
+// it opens an Appender (see package recovery). After any error it must stop using the Appender, and
+// can remove the failed records with RollBack.
 type Appender interface {
 	// Append writes records. The first one has revision first, and the others follow it. If
 	// the log was opened with sync, the records are on the disk when Append returns, but the
 	// names of new segments may not be.
 	Append(first engine.Rev, records [][]byte) error
+
 	// Last returns the revision of the last record.
 	Last() (engine.Rev, error)
+
 	// Close closes the files, and syncs nothing.
 	Close() error
 }
@@ -52,6 +55,7 @@ func OpenAppender(dir string, sync bool, segmentSize int64) (Appender, error) {
 		}
 		dir = ospath.Join(workDir, dir)
 	}
+
 	// Use new options for each call, because wal.Open keeps and changes them.
 	l, err := wal.Open(dir, &wal.Options{
 		NoSync:      !sync,
@@ -64,6 +68,7 @@ func OpenAppender(dir string, sync bool, segmentSize int64) (Appender, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	file, err := segmentFileOf(l)
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
@@ -76,15 +81,16 @@ type walAppender struct {
 	file reflect.Value // the private field in which log keeps its open segment
 }
 
-// segmentFileOf returns the private field sfile of the struct that l points to. The library offers no way
-// to close a log without syncing it. See walAppender.Close and TestWALHasSegmentFile.
+// segmentFileOf returns the private field sfile of the struct that l points to. The library offers
+// no way to close a log without syncing it. See walAppender.Close and TestWALHasSegmentFile.
 //
-// The field is an *os.File, except in the crash explorer, which replaces package os in the library.
+// The field is an *os.File, except in crash tests that replace package os in the library.
 func segmentFileOf(l any) (reflect.Value, error) {
 	field := reflect.ValueOf(l).Elem().FieldByName("sfile")
 	if !field.IsValid() || field.Kind() != reflect.Pointer || !field.Type().Implements(reflect.TypeFor[io.Closer]()) {
 		return reflect.Value{}, errors.New("this version of github.com/tidwall/wal has no field sfile that points to a file")
 	}
+	// reflect forbids Interface on an unexported field, so make a new Value at the same address.
 	return reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem(), nil
 }
 
@@ -104,8 +110,9 @@ func (a *walAppender) Last() (engine.Rev, error) {
 	return engine.Rev(n), err
 }
 
-// Close closes the file of the library itself. The Close of the library syncs first: that takes as long as a
-// commit, leaves the file open if it fails, and the error of the disk is then reported to nobody else.
+// Close closes the library's file directly, because wal.Log.Close would sync it first. That sync
+// takes as long as a commit, and leaves the file open if it fails. It could also swallow a disk
+// error, which the kernel may report to only one sync.
 func (a *walAppender) Close() error {
 	if a.file.IsNil() { // the library could not open the next segment
 		return nil
@@ -113,14 +120,19 @@ func (a *walAppender) Close() error {
 	return a.file.Interface().(io.Closer).Close()
 }
 
-// NextPosition returns where the log ends after a record of n bytes is appended at a position. The
-// library does not say where it wrote a record, so NextPosition applies the same rules for new
-// segments. Callers compare the result with the size of the file.
+// NextPosition returns where the log ends after a record of n bytes is appended at the position at.
+// The library does not say where it wrote a record, so NextPosition repeats its rules for starting
+// a new segment. Callers compare the result with the size of the file.
+//
+// Only Rev, Segment and Offset are advanced. Sum and Stamp still describe the previous record.
 func NextPosition(at Position, n int, segmentSize int64) (end Position) {
+	// The library starts a new segment before the record if the current one is over the limit.
 	start := at
 	if start.Offset > segmentSize {
 		start.Segment, start.Offset = at.Rev+1, 0
 	}
+
+	// It also starts a new, empty segment as soon as a record reaches the limit.
 	end = start
 	end.Rev++
 	end.Offset += FrameSize(n)
@@ -168,8 +180,8 @@ func SyncDirs(dir *vfs.Dir) error {
 	return dir.SyncDir(Dir)
 }
 
-// NotPlain returns the error for something that has the name of a file of the database, but is
-// a link, a device or another kind of file.
+// NotPlain returns the *engine.CorruptError for a directory entry that has the name of a file or
+// folder of the database, but the wrong type, such as a link or a device. kind is the type found.
 func NotPlain(name string, kind fs.FileMode) error {
 	what := "a special file"
 	switch {

@@ -6,15 +6,19 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A HistoryWriter fills history/ of a database that is being built. Call Add for each record in order, then Finish.
+// A HistoryWriter writes the older part of the log of a database that is being built, for example
+// by a restore or a repair. It collects records in memory, and writes each full segment as a new
+// file in the folder history/.
+//
+// Call Add for each record, in the order of the revisions, and then Finish.
 type HistoryWriter struct {
-	Dir *vfs.Dir // of the database; history/ must exist
+	Dir *vfs.Dir // the directory of the database; history/ must exist
 
-	segment []byte     // the frames that are not written yet
-	first   engine.Rev // of segment
+	segment []byte     // the contents of the current segment, which is not written yet
+	first   engine.Rev // the revision of its first record, which names the file
 }
 
-// Add appends the encoded record of a revision.
+// Add appends the encoded record of a revision. It copies the bytes.
 func (w *HistoryWriter) Add(rev engine.Rev, encoded []byte) error {
 	if len(w.segment) == 0 {
 		w.first = rev
@@ -26,7 +30,7 @@ func (w *HistoryWriter) Add(rev engine.Rev, encoded []byte) error {
 	return w.EndSegment()
 }
 
-// Finish makes all records durable.
+// Finish writes the last segment, and makes all segments and their names durable.
 func (w *HistoryWriter) Finish() error {
 	if err := w.EndSegment(); err != nil {
 		return err
@@ -34,7 +38,8 @@ func (w *HistoryWriter) Finish() error {
 	return w.Dir.SyncDir(HistoryDir)
 }
 
-// EndSegment writes the current segment, so that the next record begins a new one.
+// EndSegment writes and syncs the current segment, so that the next record begins a new one. It
+// does nothing if the segment is empty.
 func (w *HistoryWriter) EndSegment() error {
 	if len(w.segment) == 0 {
 		return nil

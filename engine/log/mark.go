@@ -44,18 +44,20 @@ const (
 	markVersion = 1
 )
 
-// A Mark is the content of MARK.
+// A Mark is the content of MARK, the commit watermark. A transaction is committed once MARK covers
+// its record. Pos is ahead of Durable while acknowledged records have not been synced.
 type Mark struct {
-	Copy       uint64     // the copy of the database that it belongs to
-	Boot       vfs.BootID // when and where it was written
-	Pos        Position   // after the last acknowledged record
-	Durable    engine.Rev // the records up to this one are on the disk
+	Copy       uint64     // the ID of the copy of the database, as in MANIFEST
+	Boot       vfs.BootID // the disk, and the boot of the machine, on which it was written
+	Pos        Position   // the position after the last acknowledged record
+	Durable    engine.Rev // the records up to this revision are known to be on the disk
 	SyncedAt   int64      // when Durable was set, in Unix milliseconds
-	Generation uint64     // of MANIFEST
+	Generation uint64     // the generation of MANIFEST when the mark was written
 }
 
-// Current reports whether the mark was written on this disk since the machine started. Then it
-// is exact, because there was no power failure since.
+// Current reports whether the mark was written on this disk since the machine last started. If so,
+// no power failure can have brought back an older mark, and the mark is exact. If boot is unknown
+// (zero), no mark is current.
 func (m *Mark) Current(boot vfs.BootID) bool { return boot != vfs.BootID{} && m.Boot == boot }
 
 // Encode returns the bytes of MARK.
@@ -82,7 +84,8 @@ func (m *Mark) Encode() [MarkSize]byte {
 	return b
 }
 
-// DecodeMark decodes what Mark.Encode returns. If that fails, reason says why.
+// DecodeMark decodes the result of Mark.Encode. reason is empty on success, and otherwise says what
+// is wrong with b.
 func DecodeMark(b []byte) (m Mark, reason string) {
 	le := binary.LittleEndian
 	switch {
@@ -112,7 +115,9 @@ func DecodeMark(b []byte) (m Mark, reason string) {
 	return m, ""
 }
 
-// MarkOf reads MARK of a database. If MARK cannot be used, reason says why.
+// MarkOf reads MARK of the database in dir, whose MANIFEST has the given copy ID. If MARK is
+// missing, damaged or from another copy, reason says so, and err is nil. A caller may use m only if
+// reason is empty and err is nil.
 func MarkOf(dir *vfs.Dir, copyID uint64) (m Mark, reason string, err error) {
 	f, err := OpenMark(dir, 0)
 	if f == nil || err != nil {
@@ -122,9 +127,10 @@ func MarkOf(dir *vfs.Dir, copyID uint64) (m Mark, reason string, err error) {
 	return ReadMark(f, copyID)
 }
 
-// ReadMark is MarkOf for an open file. A writer may be changing the file at the same time, so
-// ReadMark reads a bad one again.
+// ReadMark is MarkOf for an open file. A read can overlap a writer's update and return a mix of two
+// marks, so ReadMark tries three times before it reports a bad one.
 func ReadMark(f vfs.File, copyID uint64) (m Mark, reason string, err error) {
+	// The extra byte reveals a file that is too long.
 	var b [MarkSize + 1]byte
 	for range 3 {
 		n, e := f.ReadAt(b[:], 0)
@@ -153,7 +159,8 @@ type LiveMark struct {
 	tried bool
 }
 
-// Open maps MARK if the file system supports that. Only the first call tries.
+// Open maps MARK, which is open as f, if the file system supports that. Later calls do nothing,
+// even if the first one failed.
 func (l *LiveMark) Open(f vfs.File) {
 	if l.tried {
 		return
@@ -166,13 +173,16 @@ func (l *LiveMark) Open(f vfs.File) {
 	}
 }
 
-// Equals reports whether MARK equals raw now. If it returns false, read the file: a writer may be
-// changing it, or it may have been truncated.
+// Equals reports whether MARK still has the bytes raw. False does not prove that there is a new
+// commit, so the caller must then read the file: a writer may be in the middle of changing it, or
+// it may have been truncated.
 func (l *LiveMark) Equals(raw string) (same bool) {
 	if l.data == nil {
 		return false
 	}
-	// If the file was truncated, reading the memory causes a fault that would end the process.
+
+	// If the file was truncated, reading the memory causes a fault that would end the process. Turn
+	// the fault into a panic, and restore the previous setting on return.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if recover() != nil {
@@ -190,7 +200,8 @@ func (l *LiveMark) Close() {
 	}
 }
 
-// OpenMark opens MARK. If the file is missing, f and err are nil.
+// OpenMark opens MARK with the given flags of os.OpenFile. If the file is missing, both f and err
+// are nil.
 func OpenMark(dir *vfs.Dir, flag int) (f vfs.File, err error) {
 	f, err = dir.OpenFile(MarkFile, flag|vfs.NoFollow, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -199,8 +210,8 @@ func OpenMark(dir *vfs.Dir, flag int) (f vfs.File, err error) {
 	return f, err
 }
 
-// WriteMark overwrites MARK in place. If *f is nil, it first opens or creates the file, and sets
-// *f to it.
+// WriteMark overwrites MARK in place, and does not sync it. If *f is nil, WriteMark first opens or
+// creates the file and stores it in *f, for the caller to reuse and close.
 func WriteMark(dir *vfs.Dir, f *vfs.File, m *Mark) error {
 	if *f == nil {
 		created, err := dir.OpenFile(MarkFile, os.O_RDWR|os.O_CREATE|vfs.NoFollow, 0o600)

@@ -7,6 +7,16 @@ import (
 	"kvsh/engine"
 )
 
+// The functions in this file decode records that cannot be trusted, such as the torn end of the log
+// or a damaged place in it. Check and repair use them to tell the user which transactions and keys
+// are affected. They guess where Record.Parse would give up. See record.go for the format.
+//
+// A record that was cut off inside its third operation becomes this Fragment:
+//
+//	| length | header | op 1 | op 2 | beginning of op 3 |
+//	^        Record   Ops[0] Ops[1] ^ Partial           ^
+//	Offset                          Readable            End
+
 // A Fragment is what can be decoded of one record in bytes that may be truncated or damaged. Its slices point into those
 // bytes. Unless Bad is empty, no checksum covers them, and any field may be wrong.
 type Fragment struct {
@@ -16,8 +26,9 @@ type Fragment struct {
 	// Partial is the operation in which the bytes end, with as much of its key and value as is there, or nil.
 	Partial *Operation
 
-	hasPartialKey bool // the bytes end inside the key of Partial
+	hasPartialKey bool // the bytes end inside the key of Partial, so the key is incomplete
 
+	// These are offsets in the data that was given to Salvage.
 	Offset   int64 // where the fragment begins
 	Readable int64 // where the part that can be decoded ends
 	End      int64 // where the fragment ends
@@ -65,6 +76,7 @@ func IsCutShort(data []byte) bool {
 
 // salvageFirst returns the fragment at the start of data, which is not empty.
 func salvageFirst(data []byte) Fragment {
+	// If no record begins here, the fragment extends to the next intact record, or to the end.
 	n, length, short, err := parseFrame(data[:min(len(data), binary.MaxVarintLen64)])
 	if err != nil || !beginsLikeRecord(data[n:]) {
 		f := Fragment{Bad: "not a transaction", Truncated: short, End: int64(len(data))}
@@ -73,6 +85,9 @@ func salvageFirst(data []byte) Fragment {
 		}
 		return f
 	}
+
+	// Decode as much as possible without a checksum. If the record proves intact, use the verified
+	// header instead.
 	end := min(n+length, len(data))
 	f := decodeUnverified(data[:end], n)
 	f.End, f.Truncated = int64(end), end < n+length
@@ -93,7 +108,9 @@ func beginsLikeRecord(b []byte) bool {
 	return string(b[:n]) == recordMagic[:n]
 }
 
-// decodeUnverified decodes the record that begins at offset start of frame, up to the first byte that makes no sense.
+// decodeUnverified decodes the record that begins at offset start of frame, up to the first byte
+// that makes no sense. It does not verify the checksum. The result's Readable is an offset in
+// frame.
 func decodeUnverified(frame []byte, start int) (f Fragment) {
 	data, le := frame[start:], binary.LittleEndian
 	if len(data) < recordHeaderSize {
@@ -134,7 +151,9 @@ func decodeUnverified(frame []byte, start int) (f Fragment) {
 	return f
 }
 
-// partialOperation decodes an operation that extends past the end of b. It returns nil if b has no byte of the key.
+// partialOperation decodes an operation that extends past the end of b. It returns nil if the kind
+// is not a set or a delete, or if b ends before the first byte of the key. hasPartialKey means that
+// b ends inside the key.
 func partialOperation(b []byte) (_ *Operation, hasPartialKey bool) {
 	if len(b) < 2 || (Op(b[0]) != OpSet && Op(b[0]) != OpDelete && Op(b[0]) != OpSetExpiring) {
 		return nil, false
@@ -155,14 +174,17 @@ func partialOperation(b []byte) (_ *Operation, hasPartialKey bool) {
 	return &Operation{Op: op, Family: b[familyAt:familyEnd], Key: b[keyAt:valueAt], Value: b[valueAt:]}, keyEnd > len(b)
 }
 
-// GuessOperations decodes as many operations of a damaged record as it can, so that a message
-// can name keys. raw is Piece.Raw. The operations may be wrong.
+// GuessOperations decodes as many operations of a damaged record as it can, so that a message can
+// name keys. raw is the damaged frame, as in Piece.Raw. The operations may be wrong. Ingests and
+// operations with an invalid family name are left out.
 func GuessOperations(raw []byte) (ops []Operation) {
 	n, _, _, err := parseFrame(raw[:min(len(raw), binary.MaxVarintLen64)])
 	if err != nil || !beginsLikeRecord(raw[n:]) {
 		return nil
 	}
-	for _, o := range decodeUnverified(raw, n).Ops { // the length may be what is damaged, so read past it
+
+	// The length prefix may be the damaged part, so decode all of raw, whatever the prefix says.
+	for _, o := range decodeUnverified(raw, n).Ops {
 		if o.Op != OpIngest && engine.CheckFamily(string(o.Family)) == nil {
 			ops = append(ops, o)
 		}

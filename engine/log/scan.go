@@ -9,6 +9,15 @@ import (
 	"kvsh/engine/vfs"
 )
 
+// The log is a series of files called segments, each named after the revision of its first record.
+// A scan checks that the records form one chain: revisions are consecutive, and each record holds
+// the checksum of its predecessor. segmentScanner (in segment.go) checks the records of one file,
+// and a Scanner joins the files.
+//
+// Typically a scan starts at the last flushed revision, which MANIFEST records, and ends at the
+// last committed one, which the file MARK records. With the segments 1, 5 and 9, a scan from
+// revision 6 to 10 opens segment 5, skips records 5 and 6, and returns records 7 to 10.
+
 // A Scanner reads the records after a position, in order and from one segment to the next. It
 // stops at the first bytes that are not the next record, and reports them as a BadPlace.
 type Scanner struct {
@@ -33,7 +42,8 @@ type Scanner struct {
 	Buf []byte
 }
 
-// missingSegment is Scanner.index if no segment begins early enough to have the first record.
+// missingSegment is the value of Scanner.index if every segment begins after the first record that
+// the scan needs.
 const missingSegment = -1
 
 // NewScanner returns a scanner of the records after from. firsts are the first revisions of the
@@ -118,8 +128,9 @@ func (s *Scanner) Position() Position {
 	return s.resumeAt
 }
 
-// Piece returns the record that Next has just returned, with its place. folder is where its segment
-// was opened.
+// Piece returns the record that Next has just returned, together with its segment and offsets.
+// folder is the folder from which that segment was opened. The record is valid until the next call
+// of Next.
 func (s *Scanner) Piece(folder string) *Piece {
 	return &Piece{
 		Seg:    &Segment{Folder: folder, First: s.beforeRecord.Segment},
@@ -145,12 +156,14 @@ func (s *Scanner) hasLimit() bool { return s.limit != nil }
 // reachesLimit reports whether the scan is complete once it has read revision rev.
 func (s *Scanner) reachesLimit(rev engine.Rev) bool { return s.hasLimit() && rev >= s.limit.Rev }
 
-// contradictsStart reports whether the start has a different checksum for the revision of rec.
+// contradictsStart reports whether rec has the revision of the start position, but not its
+// checksum. The start position then belongs to a different history.
 func (s *Scanner) contradictsStart(rec *Record) bool {
 	return rec.Rev == s.start.Rev && !s.start.NoSum && rec.Sum != s.start.Sum
 }
 
-// needsSegment reports whether the scan must open another segment. None is open when it is called.
+// needsSegment reports whether the scan must open another segment. Call it only while no segment is
+// open.
 func (s *Scanner) needsSegment() bool {
 	if s.reachesLimit(s.resumeAt.Rev) {
 		return false
@@ -188,7 +201,8 @@ func (s *Scanner) finishSegment() error {
 
 	s.index++
 	if s.hasLimit() {
-		// Skip the segments that are left over from a newer state of the database.
+		// Skip segments that begin at a revision that was already read. They are left over from a
+		// newer state of the database, which somebody has overwritten with an older copy.
 		for s.index < len(s.firsts) && s.firsts[s.index] <= lastRead {
 			s.index++
 		}
@@ -222,8 +236,9 @@ func (s *Scanner) missingRecordsError(format string, rev engine.Rev) error {
 	return &BadPlace{At: s.resumeAt, Reason: fmt.Sprintf(format, rev), Missing: true}
 }
 
-// startOf returns the position at the start of a segment. reached is the position of the scan. If
-// the segment does not begin there, the checksum of the previous record is not known.
+// startOf returns the position at the start of the segment first. reached is the position that the
+// scan has reached. If the segment does not begin there, the checksum of the previous record is not
+// known, except for segment 1, whose first record has the predecessor checksum 0.
 func startOf(first engine.Rev, reached Position) Position {
 	start := Position{Rev: first - 1, Segment: first}
 	if first == reached.Rev+1 {
@@ -234,7 +249,7 @@ func startOf(first engine.Rev, reached Position) Position {
 	return start
 }
 
-// endOfFile stands for the size of a segment, as the offset at which a scan ends.
+// endOfFile is the end offset of a scan that reads the whole segment.
 const endOfFile = -1
 
 // endOf returns the offset at which to stop reading a segment. limit may be nil.

@@ -15,9 +15,16 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A segment is a file with records, one after the other. Its name is the revision of the first
-// one in 20 digits. New records go to the last segment of log/. When the tables hold every
-// record of a segment, it moves to history/. This file reads segments and never writes them.
+// A segment is one file of the log. It is a series of frames, each of which is a length followed by
+// the record of one commit (see record.go). Its name is the revision of its first record, in 20
+// digits. New records go to the last segment of log/. Once a flush has written every record of a
+// segment to the tables, the segment moves to history/:
+//
+//	history/00000000000000000001  revisions 1 to 4, which are also in the tables
+//	log/00000000000000000005      revisions 5 to 8
+//	log/00000000000000000009      revisions from 9 on; the next record goes here
+//
+// This file lists and reads segments, and never writes them.
 
 const (
 	Dir        = "log"     // folder of the segments with records that may not be in the tables yet
@@ -100,10 +107,10 @@ func AllSegments(dir *vfs.Dir) ([]engine.Rev, error) {
 
 // A Position is a place between two records of the log.
 type Position struct {
-	Rev     engine.Rev   // of the record before the position; 0 at the beginning
-	Sum     uint32       // checksum of that record
+	Rev     engine.Rev   // the revision of the record before the position; 0 at the beginning
+	Sum     uint32       // the checksum of that record
 	NoSum   bool         // Sum is not known: do not compare it with the next record
-	Stamp   engine.Stamp // of that record
+	Stamp   engine.Stamp // the commit time of that record
 	Segment engine.Rev   // first revision of the segment; 0: not known
 	Offset  int64        // in the segment, in bytes
 }
@@ -119,8 +126,9 @@ func (p Position) Matches(q Position) bool {
 // buffer. A scan reuses its buffer, because new memory costs page faults.
 const ScanBuffer = 64 << 10
 
-// A BadPlace is the error for bytes that are not the next record. They may be a torn tail, which
-// an interrupted write leaves, or damage. Only the caller can tell, by MARK and later records.
+// A BadPlace is the error for bytes that are not the next record. They may be a torn tail, which an
+// interrupted write leaves, or damage. Only the caller can tell which, from the commit watermark in
+// MARK and from later records. Package recovery does that.
 type BadPlace struct {
 	At     Position // after the last good record
 	Reason string
@@ -151,10 +159,10 @@ type segmentScanner struct {
 	f      vfs.File
 	At     Position // after the last record that was read
 	end    int64    // offset where the scan ends
-	wanted int64    // offset where it should end; after end if the file is too short
-	size   int64    // of the file
-	buf    []byte   // reused; may be nil
-	data   []byte   // the part of buf that is not yet parsed
+	wanted int64    // offset where the caller asked it to end; after end if the file is too short
+	size   int64    // size of the file
+	buf    []byte   // the read buffer, which grows as needed; may be nil
+	data   []byte   // the bytes in buf that were read but not yet parsed; they begin at At
 	Rec    Record   // the last record that was read
 }
 
@@ -188,6 +196,8 @@ func (s *segmentScanner) Next() (bool, error) {
 		return false, nil
 	}
 
+	// Read the length prefix, a varint of at most 10 bytes, and check that the record fits before
+	// s.end.
 	if err := s.fill(16); err != nil {
 		return false, err
 	}
@@ -208,6 +218,7 @@ func (s *segmentScanner) Next() (bool, error) {
 		return false, s.bad(fmt.Errorf("cut inside a record: want %d bytes, have %d", length, left-int64(n)))
 	}
 
+	// Read the record, and check that it continues the chain of revisions and checksums.
 	if err := s.fill(n + length); err != nil {
 		return false, err
 	}
@@ -223,8 +234,9 @@ func (s *segmentScanner) Next() (bool, error) {
 	}
 
 	s.data = s.data[n+length:]
-	// An empty record may replace a lost one. The next record then has the checksum of the lost
-	// one.
+
+	// A record without operations may stand in for one that was lost or erased. The next record
+	// still holds the checksum of the original, so NoSum turns that comparison off.
 	s.At.Rev, s.At.Sum, s.At.NoSum, s.At.Stamp = rec.Rev, rec.Sum, rec.Count == 0, rec.Stamp
 	s.At.Offset += int64(n + length)
 	return true, nil
@@ -239,7 +251,9 @@ func (s *segmentScanner) fill(n int) error {
 		return nil
 	}
 
-	// The buffer may be small, because a reader that follows the log gets a few bytes at a time.
+	// Move the unparsed bytes to the front of a buffer that is large enough. A new buffer is
+	// smaller than ScanBuffer if little is left to read, because a reader that follows the log gets
+	// only a few bytes at a time.
 	if need := max(n, int(min(unread, ScanBuffer)), 512); len(s.buf) < need {
 		grown := make([]byte, need)
 		copy(grown, s.data)
@@ -287,7 +301,8 @@ func FindRecord(fsys vfs.FS, path string, offset int64, after engine.Rev, accept
 	return searchRecord(data, after, accept) >= 0, nil
 }
 
-// searchRecord returns the offset in data of the frame that FindRecord looks for, or -1.
+// searchRecord returns the offset in data of the first frame whose record is intact, is newer than
+// revision after, and satisfies accept. It returns -1 if there is none.
 func searchRecord(data []byte, after engine.Rev, accept func(*Record) bool) int {
 	magic := []byte{recordMagic[0], recordMagic[1], recordVersion}
 	for at := 0; ; at++ {
@@ -296,6 +311,9 @@ func searchRecord(data []byte, after engine.Rev, accept func(*Record) bool) int 
 			return -1
 		}
 		at += i
+
+		// A record may begin here. Its length prefix would end just before it, and has at most 4
+		// bytes for a record of maxRecordSize, so try each size.
 		for n := 1; n <= min(4, at); n++ {
 			head, length, _, err := parseFrame(data[at-n : at])
 			if err != nil || head != n || length > len(data)-at {

@@ -7,14 +7,15 @@ import (
 	"slices"
 )
 
-// A FrameWriter writes records to a stream, framed as in a segment.
+// A FrameWriter writes records to a stream in the format of a segment: each record is preceded by
+// its length as a varint, and the two together are a frame. Snapshots store their history this way.
 type FrameWriter struct {
 	Out io.Writer
 
-	length, encoded []byte // reused
+	length, encoded []byte // scratch buffers for the two parts of a frame
 }
 
-// Add writes a record with the operations in r.Body.
+// Add encodes r, with the operations in r.Body, and writes it as one frame.
 func (w *FrameWriter) Add(r *Record) error {
 	w.encoded = r.AppendTo(w.encoded[:0])
 	w.length = binary.AppendUvarint(w.length[:0], uint64(len(w.encoded)))
@@ -25,10 +26,11 @@ func (w *FrameWriter) Add(r *Record) error {
 	return err
 }
 
-// A FrameReader reads the stream of a FrameWriter.
+// A FrameReader reads the stream of a FrameWriter. Unlike a Scanner, it does not check that each
+// record continues the previous one.
 type FrameReader struct {
 	Record  Record // the latest record; valid until the next call of Next
-	Encoded []byte // the bytes of Record
+	Encoded []byte // the bytes of Record; the next call of Next overwrites them
 
 	in *bufio.Reader
 }
@@ -40,18 +42,22 @@ func NewFrameReader(in io.Reader) *FrameReader {
 
 // Next reads the next record and verifies its checksum. It returns io.EOF only if the stream ends between two frames.
 func (r *FrameReader) Next() error {
-	head, err := r.in.Peek(binary.MaxVarintLen64) // every frame is longer than that
+	// Every frame is longer than the longest varint, so a short Peek means that the stream has
+	// ended.
+	head, err := r.in.Peek(binary.MaxVarintLen64)
 	if err == io.EOF && len(head) > 0 {
 		return io.ErrUnexpectedEOF
 	}
 	if err != nil {
 		return err
 	}
+
 	n, length, _, err := parseFrame(head)
 	if err != nil {
 		return err
 	}
 	_, _ = r.in.Discard(n) // Peek has buffered these bytes
+
 	r.Encoded = slices.Grow(r.Encoded[:0], length)[:length]
 	if _, err := io.ReadFull(r.in, r.Encoded); err != nil {
 		return err
