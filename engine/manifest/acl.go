@@ -7,9 +7,16 @@ import (
 	"slices"
 )
 
-// An acl is a POSIX access ACL as Linux stores it, or nil for a file that has none. After a version in 4 bytes, each entry has a
-// tag (2 bytes), the permissions (2 bytes) and a user or group ID (4 bytes), all little-endian. If a file has an ACL, the group
-// bits of its mode are the mask, which limits every entry except the owner's and that for others.
+// An acl is a POSIX access ACL as Linux stores it, or nil for a file that has none. It consists of
+// a 4-byte version, followed by entries of this form, in little-endian order:
+//
+//	offset  size  field
+//	0       2     tag: the kind of entry, such as aclOwner
+//	2       2     permissions: rwx, from 0 to 7
+//	4       4     user or group ID, for the entries that name one
+//
+// If a file has an ACL, the group bits of its mode are the mask, which limits every entry except
+// those for the owner and for others. No method changes its receiver.
 type acl []byte
 
 const (
@@ -20,7 +27,8 @@ const (
 	aclGroup = 0x04 // the tag of the entry for the group of the file
 )
 
-// with returns a copy of the ACL in which change has set the permissions of each entry, from 0 to 7.
+// with returns a copy of the ACL in which the permissions of each entry are replaced by the result
+// of change. The copy of a nil ACL is nil.
 func (a acl) with(change func(tag uint16, perm fs.FileMode) fs.FileMode) acl {
 	a = slices.Clone(a)
 	for i := aclHeaderSize; i+aclEntrySize <= len(a); i += aclEntrySize {
@@ -29,7 +37,9 @@ func (a acl) with(change func(tag uint16, perm fs.FileMode) fs.FileMode) acl {
 	return a
 }
 
-// readOnly returns the ACL for the file that info describes. Its owner keeps all permissions, and the others can at most read.
+// readOnly adapts the ACL to the new file that info describes. The owner gets the permissions that
+// info's mode gives it. Everybody else keeps only the permission to read, which for a folder
+// includes the permission to enter it.
 func (a acl) readOnly(info fs.FileInfo) acl {
 	return a.with(func(tag uint16, perm fs.FileMode) fs.FileMode {
 		if tag == aclOwner {
@@ -53,12 +63,16 @@ func (a acl) withGroupAtMost(limit fs.FileMode) acl {
 	})
 }
 
-// withEntriesOf returns the ACL with the entries of other for the users and groups that it lacks.
+// withEntriesOf returns a, plus the entries of other for users and groups that a does not list. If
+// either ACL is nil, it returns a.
 func (a acl) withEntriesOf(other acl) acl {
 	if len(a) < aclHeaderSize || len(other) < aclHeaderSize {
 		return a
 	}
-	compare := func(x, y []byte) int { // by tag and ID, as Linux requires
+
+	// Linux requires the entries to be sorted by tag and ID. The sort is stable, so where both ACLs
+	// have an entry, the entry of a comes first and survives CompactFunc.
+	compare := func(x, y []byte) int {
 		le := binary.LittleEndian
 		return cmp.Or(cmp.Compare(le.Uint16(x), le.Uint16(y)), cmp.Compare(le.Uint32(x[4:]), le.Uint32(y[4:])))
 	}

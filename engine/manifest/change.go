@@ -8,12 +8,22 @@ import (
 	"kvsh/engine/table"
 )
 
-// This file has the changes that flushes, merges and trims make to a Manifest. Its tables, each
-// described by a TableLine, are grouped into numbered runs, within which keys do not overlap.
+// This file has the changes that maintenance makes to a Manifest: a flush adds tables, a merge
+// rewrites them, and a trim deletes old history. The tables, each described by a TableLine, are
+// grouped into numbered runs, within which keys do not overlap.
 //
 // A merge moves the keys of some runs to a new run, in steps and in key order. A table whose first
 // keys have moved stays in its old run, and TableLine.Lower is then the last key that has moved.
-// Readers ignore the keys of the table up to that one.
+// Readers ignore the table's keys up to and including Lower. This step merges runs 1 and 2 into run
+// 3, up to the key m:
+//
+//	run  before          after
+//	1    [a..f] [g..t]   [g..t], Lower m
+//	2    [c..z]          [c..z], Lower m
+//	3                    [a..m]
+//
+// The tables are written before the write lock is taken, so each change checks that the manifest on
+// which the work was based still applies.
 
 // noneMoved is the TableLine.Lower of a table that still has all of its keys.
 const noneMoved = ""
@@ -22,8 +32,9 @@ const noneMoved = ""
 // the lock on tables/ prevents that. Nothing is lost.
 var ErrManifestReplaced = engine.Errorf(engine.ErrBusy, "another process changed the database")
 
-// Flush adds the tables that have the log between two positions. bytes is the size of its records
-// and of the tables they ingested.
+// Flush records a flush of the log records after from and up to end, and adds the tables that hold
+// them. bytes is the size of those records and of the tables that they ingested. Flush returns
+// ErrManifestReplaced if the last flushed revision is no longer from.Rev.
 func (m *Manifest) Flush(from, end log.Position, bytes int64, tables []TableLine) error {
 	if m.Flushed.Rev != from.Rev {
 		return ErrManifestReplaced
@@ -66,10 +77,10 @@ func (m *Manifest) Runs() map[uint64][]*TableLine {
 	return runs
 }
 
-// Reads reports whether a table is an input of the merge.
+// Reads reports whether a table is in one of the input runs of the merge.
 func (m *Merge) Reads(l *TableLine) bool { return slices.Contains(m.In, l.Run) }
 
-// HasOneKey reports whether all versions of the table are of the same key.
+// HasOneKey reports whether all versions in the table belong to the same key.
 func (l *TableLine) HasOneKey() bool { return l.First == l.Last }
 
 // IsPartlyMoved reports whether a merge has moved some keys of the table to another one.
@@ -77,13 +88,20 @@ func (l *TableLine) IsPartlyMoved() bool { return l.Lower != noneMoved && l.Lowe
 
 // A MergeStep says which versions a step of a merge has moved, and where they are now.
 type MergeStep struct {
-	UpTo   string      // the keys up to and including this one have moved
-	Only   []uint64    // if not nil, they have moved out of only these tables, and to a run of their own
-	Tables []TableLine // the tables that have them now
+	UpTo string // the keys up to and including this one have moved
+
+	// Only is nil for an ordinary step. A key with too many versions for one step moves out of a
+	// few tables at a time. Such a step lists their IDs here, and its output gets a run of its own.
+	Only []uint64
+
+	// Tables are the output of the step.
+	Tables []TableLine
 }
 
-// AdvanceMerge adds the tables of a step, and records that their keys have left the old runs. It removes the tables whose keys
-// have all moved, and ends the merge if none is left. seen is the manifest from which the step was made.
+// AdvanceMerge adds the tables of a step, and records that their keys have left the old runs. It
+// removes the tables whose keys have all moved, and ends the merge if no input table is left. seen
+// is the manifest on which the step was based. If its tables have changed since, other than by a
+// flush, AdvanceMerge returns ErrManifestReplaced.
 func (m *Manifest) AdvanceMerge(seen *Manifest, merge *Merge, step MergeStep) error {
 	if m.Flushed.Rev < seen.Flushed.Rev || !sameMerge(m, seen) {
 		return ErrManifestReplaced
@@ -98,6 +116,7 @@ func (m *Manifest) AdvanceMerge(seen *Manifest, merge *Merge, step MergeStep) er
 		return merge.Reads(t) && t.First <= upTo && (step.Only == nil || slices.Contains(step.Only, t.Ref.ID))
 	}
 
+	// Drop the input tables that the step has finished, and advance Lower in its other inputs.
 	m.Tables = slices.DeleteFunc(m.Tables, func(t TableLine) bool { return isSource(&t) && t.Last <= upTo })
 	for i := range m.Tables {
 		if isSource(&m.Tables[i]) {
@@ -115,8 +134,11 @@ func (m *Manifest) AdvanceMerge(seen *Manifest, merge *Merge, step MergeStep) er
 	return nil
 }
 
-// ReplaceTable puts tables with some of the versions of a table in its place. seen is the manifest from which they were
-// made. A merge in progress is given up as soon as no table depends on it, because it would take space.
+// ReplaceTable replaces the table with the given ID by tables that hold a subset of its versions,
+// in the same run. seen is the manifest on which they were based.
+//
+// It also abandons a merge in progress as soon as no table is partly moved, because continuing the
+// merge would take disk space.
 func (m *Manifest) ReplaceTable(seen *Manifest, id uint64, tables []TableLine) error {
 	i := slices.IndexFunc(m.Tables, func(t TableLine) bool { return t.Ref.ID == id })
 	if i < 0 || !sameMerge(m, seen) {
@@ -157,16 +179,21 @@ type HistoryCut struct {
 	More  bool         // the search was ended early, and later records may be ready to be deleted too
 }
 
-// TrimHistory removes old history from the manifest. seen is the manifest from which cut was
-// computed. If another process has removed history since then, TrimHistory ignores cut.
+// TrimHistory advances the start of the kept history to cut. It changes only the manifest, and
+// deletes no file. seen is the manifest from which cut was computed. If another process has removed
+// history since then, TrimHistory ignores cut.
 func (m *Manifest) TrimHistory(seen *Manifest, cut HistoryCut) {
 	if m.HistoryFrom == seen.HistoryFrom && cut.From > m.HistoryFrom {
 		m.HistoryFrom, m.HistoryStamp = cut.From, cut.Stamp
 		m.MarkTrimmed()
-		m.HistoryBytes = max(m.HistoryBytes-cut.Bytes, 0) // a repair may have made records larger
+		// The difference can be negative, because a repair may have made records larger.
+		m.HistoryBytes = max(m.HistoryBytes-cut.Bytes, 0)
 		m.UpdateUpkeep(func(u *Upkeep) { u.Trimmed, u.Trimming = u.Trimmed+cut.Bytes, cut.More })
 	}
-	m.SetErasures(m.Erasures()) // a repair or an older release may have removed history too
+
+	// Storing the erasures again drops those that lie before the kept history. Do that even if cut
+	// was ignored, because a repair or an older release may have removed history too.
+	m.SetErasures(m.Erasures())
 }
 
 // Set changes a setting. An empty value removes it.
@@ -185,7 +212,8 @@ func (m *Manifest) TableEntries() (n int64) {
 	return n
 }
 
-// Differs compares a line of MANIFEST with its table. It returns how they differ, or "".
+// Differs checks a line of the manifest man against i, the metadata in the table file. It returns a
+// description of the first mismatch, or "" if there is none.
 func (l *TableLine) Differs(i *table.Info, man *Manifest) string {
 	switch {
 	case i.Database != man.Ident.ID:

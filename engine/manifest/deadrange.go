@@ -5,15 +5,25 @@ import (
 	"hash/fnv"
 )
 
-// settingDeadRange is a setting in MANIFEST that users do not see: a DeadRange, after a checksum of the tables that have it. Version 0.1.0
-// keeps it as it is, also when it changes the tables. Then the checksum differs, and the dead range is ignored.
+// A deleted or expired key stays in the tables until a merge drops it, and a scan has to step over
+// it. In a queue, the search for the next job would step over all finished jobs. So MANIFEST
+// remembers one range that is known to hold no live key, and scans skip it.
+//
+// The range is valid only for the tables in which it was found. It is therefore stored with a
+// checksum of the list of tables, and is ignored if that checksum no longer matches. That also
+// makes it safe for version 0.1.0, which changes the tables but copies the setting unchanged.
+
+// settingDeadRange is the hidden setting that holds the checksum, followed by the DeadRange.
 const settingDeadRange = "gap"
 
-// A DeadRange is a range of internal keys in which readers of the newest state find nothing in the tables, such as the finished jobs
-// of a queue. So a command finds the next job without reading the others. The log may have newer keys there.
+// A DeadRange is a range of internal keys (see table.AppendKey) in which a reader of the newest
+// state finds no live key in the tables. The log may have newer keys in the range.
 type DeadRange struct {
-	Lo, Hi string // Hi is not part of the dead range
-	Now    int64  // the dead range is there for readers at this time or later, in Unix milliseconds
+	Lo, Hi string // Lo is inclusive, and Hi is exclusive
+
+	// Now is the earliest time of a reader for which the range is dead, in Unix milliseconds.
+	// Before that time, some of its keys may not have expired yet.
+	Now int64
 }
 
 // Has reports whether a key is in the dead range.
@@ -41,9 +51,11 @@ func (m *Manifest) DeadRange() (dead DeadRange) {
 	return dead
 }
 
-// SetDeadRange stores what DeadRange returns until the tables change.
+// SetDeadRange stores a dead range for the current tables, so call it after changing them. If the
+// range is empty or its keys are too long, it removes the stored range instead.
 func (m *Manifest) SetDeadRange(dead DeadRange) {
-	const most = 1024 // bytes of keys, because each command reads MANIFEST
+	// Limit the bytes of the two keys, because each command reads MANIFEST.
+	const most = 1024
 	if dead.IsEmpty() || len(dead.Lo)+len(dead.Hi) > most {
 		m.Set(settingDeadRange, "")
 		return
@@ -51,10 +63,12 @@ func (m *Manifest) SetDeadRange(dead DeadRange) {
 	m.Set(settingDeadRange, fmt.Sprintf("%016x %d %q %q", m.sumOfTables(), dead.Now, dead.Lo, dead.Hi))
 }
 
-// SameTables reports whether a dead range of seen is one of m.
+// SameTables reports whether the tables of m and of seen hold the same versions, judging by their
+// checksums. If so, a dead range that was found under seen is also valid for m.
 func (m *Manifest) SameTables(seen *Manifest) bool { return m.sumOfTables() == seen.sumOfTables() }
 
-// sumOfTables returns a checksum of what decides which versions the tables have.
+// sumOfTables returns a checksum of the fields that determine which versions are read from the
+// tables.
 func (m *Manifest) sumOfTables() uint64 {
 	h := fnv.New64a()
 	fmt.Fprint(h, m.Flushed.Rev)

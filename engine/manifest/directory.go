@@ -11,10 +11,16 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A user who can write to a directory above a database can rename the database at any time, and put a link or another
-// directory in its place. So a path that is used a second time is opened and compared with the directory that it led to before.
+// A user who can write to a directory above a database can rename the database at any time, and put
+// a link or another directory in its place. A process that used the path a second time would then
+// fill or delete the wrong directory.
+//
+// So Reopen and Remove take the parameter was, the result of an earlier Stat. They open the path,
+// check that it still leads to the same directory, and then work through the open directory. Reopen
+// can keep the directory open only on Linux; see vfs.Dir.Hold.
 
-// Reopen holds the directory at path. It returns engine.ErrShared if that is not the directory that was describes.
+// Reopen opens the directory at path with vfs.Dir.Hold, and the caller must release it. If the path
+// no longer leads to the directory described by was, Reopen returns engine.ErrShared.
 func Reopen(fsys vfs.FS, path string, was fs.FileInfo) (*vfs.Dir, error) {
 	dir := vfs.At(fsys, path)
 	if err := dir.Hold(); err != nil {
@@ -37,7 +43,8 @@ func ReopenRenamed(fsys vfs.FS, path string, open vfs.File) (*vfs.Dir, error) {
 	return Reopen(fsys, path, info)
 }
 
-// checkSame returns an error unless the directory in which stat looks up names is the one that was describes.
+// checkSame returns engine.ErrShared if an open directory is not the one described by was. stat
+// looks up names in the open directory, and path is only for the message.
 func checkSame(stat func(string) (fs.FileInfo, error), path string, was fs.FileInfo) error {
 	now, err := stat(".")
 	if err == nil && !vfs.SameFile(now, was) {
@@ -46,8 +53,8 @@ func checkSame(stat func(string) (fs.FileInfo, error), path string, was fs.FileI
 	return err
 }
 
-// Remove removes the directory at path and everything in it. It returns engine.ErrShared if that is not the directory that
-// was describes.
+// Remove removes the directory at path and everything in it. If the path no longer leads to the
+// directory described by was, Remove returns engine.ErrShared.
 func Remove(fsys vfs.FS, path string, was fs.FileInfo) error {
 	if fsys != vfs.OS {
 		return RemoveTree(fsys, path)
@@ -69,20 +76,27 @@ type Tree interface {
 	Remove(name string) error
 }
 
-// An openTree is a Tree that no link leads out of.
+// An openTree is a Tree below an open directory. os.Root keeps symbolic links from leading out of
+// it.
 type openTree struct{ root *os.Root }
 
 func (t openTree) ReadDir(name string) ([]fs.DirEntry, error) { return fs.ReadDir(t.root.FS(), name) }
 
 func (t openTree) Remove(name string) error {
-	if name == "." { // only its path can remove the directory itself, but rmdir never removes data
+	// The directory itself can only be removed by its path, which may lead elsewhere by now. That
+	// cannot destroy data, because rmdir removes only empty directories.
+	if name == "." {
 		return os.NewSyscallError("rmdir", syscall.Rmdir(t.root.Name()))
 	}
 	return t.root.Remove(name)
 }
 
-// RemoveTree removes a directory and everything in it. If there is none, it does nothing. A process that has the database
-// open may add and remove files meanwhile, until it notices that the database was replaced.
+// RemoveTree removes a directory and everything in it. If the directory does not exist, it does
+// nothing.
+//
+// A process that has the database open may add and remove files meanwhile, until it notices that
+// the database was replaced. So RemoveTree ignores files that vanish, and makes up to ten attempts
+// if new files appear.
 func RemoveTree(fsys Tree, dir string) (err error) {
 	for range 10 {
 		var entries []fs.DirEntry
@@ -97,10 +111,12 @@ func RemoveTree(fsys Tree, dir string) (err error) {
 				err = errors.Join(err, removeErr)
 			}
 		}
+
 		if err == nil {
 			err = fsys.Remove(dir)
 		}
-		if !errors.Is(err, fs.ErrExist) { // else there is a new file
+		// fs.ErrExist includes "directory not empty", which means that a new file has appeared.
+		if !errors.Is(err, fs.ErrExist) {
 			break
 		}
 	}

@@ -7,19 +7,26 @@ import (
 	"kvsh/engine"
 )
 
-// settingDiscarded is a hidden setting with a word for each restore that has led to the state of a
-// database, oldest first. A word has the stamp of the snapshot and a stamp for the restore itself.
-// The database lacks every commit between the two. Snapshots carry the setting along, so it
-// outlives the next restore, unlike a Restore.
+// A restore takes a database back to a snapshot, and so discards the commits that were made after
+// the snapshot. Backups of those commits may still exist. To recognize them, MANIFEST records the
+// range of commit timestamps (engine.Stamp) that each restore has discarded.
+//
+// For example, restoring a snapshot with the stamp 100 at the stamp 250 adds the word "100-250".
+// The database lacks every commit that is strictly between the two.
+
 const (
+	// settingDiscarded is a hidden setting with one such word for each restore, oldest first.
+	// Snapshots include it, so it survives the next restore, whereas a Restore describes only the
+	// latest one.
 	settingDiscarded = "restored.discarded"
 	discardedFormat  = "%d-%d"
 
-	// maxDiscarded bounds the setting of a database that is restored at every start.
+	// maxDiscarded is the number of words that are kept. Without a limit, the setting would grow
+	// forever in a database that is restored at every start.
 	maxDiscarded = 16
 )
 
-// AddDiscarded records that a restore leaves out the commits between two stamps.
+// AddDiscarded records that a restore leaves out the commits between two stamps, both exclusive.
 func (m *Manifest) AddDiscarded(after, before engine.Stamp) {
 	words := strings.Fields(m.Setting(settingDiscarded, ""))
 	words = append(words, fmt.Sprintf(discardedFormat, uint64(after), uint64(before)))

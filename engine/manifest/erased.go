@@ -10,8 +10,20 @@ import (
 	"kvsh/engine"
 )
 
-// settingErased is a setting in MANIFEST that users do not see. It has a line for each engine.Erasure. Older releases keep
-// it as it is, but do not add to it.
+// The command forget erases values of a key from the history. A read of an affected revision then
+// finds no key, which would look as if the key had not existed. So MANIFEST lists those revisions,
+// as one engine.Erasure for each range.
+//
+// The list is limited in size. Ranges of one key are merged to save space, first without loss, and
+// if necessary at the price of no longer knowing which revisions wrote the key. For example, with
+// ranges written as (First, Last, End):
+//
+//	erasures        (3, 3, 4) (4, 4, 7) (7, 7, 9)
+//	exact merge     (3, 4, 7) (7, 7, 9)
+//	inexact merge   (3, 7, 9)
+
+// settingErased is a hidden setting with a line for each engine.Erasure. Older releases preserve
+// it, but do not add to it.
 const (
 	settingErased = "erased"
 	erasureFormat = "%q %q %d %d %d\n"
@@ -20,17 +32,19 @@ const (
 // maxErasedBytes limits the size of settingErased, because every command reads MANIFEST. It is enough for about 2,000 keys.
 const maxErasedBytes = 64 << 10
 
-// Erasures returns what forget has erased of the kept history.
+// Erasures returns the recorded erasures of the kept history.
 func (m *Manifest) Erasures() []engine.Erasure { return DecodeErasures(m.Setting(settingErased, "")) }
 
-// SetErasures records the erasures of the kept history. If they are too many, the record stays as it was.
+// SetErasures replaces the recorded erasures, and drops those that end before the kept history. If
+// the rest exceeds maxErasedBytes, the setting is left unchanged.
 func (m *Manifest) SetErasures(all []engine.Erasure) {
 	if text, fits := EncodeErasures(all, m.FirstReadable()); fits {
 		m.Set(settingErased, text)
 	}
 }
 
-// DecodeErasures reads the result of EncodeErasures. A database on a server keeps the same text.
+// DecodeErasures parses the result of EncodeErasures, and skips malformed lines. It is exported
+// because a database on a server stores the same text.
 func DecodeErasures(text string) (all []engine.Erasure) {
 	for line := range strings.Lines(text) {
 		var e engine.Erasure
@@ -41,8 +55,9 @@ func DecodeErasures(text string) (all []engine.Erasure) {
 	return all
 }
 
-// EncodeErasures returns erasures as text. It leaves out those that hide no revision from first on. If the rest is too large, it
-// no longer records which revisions within a gap wrote the key. If that is too large as well, it returns false.
+// EncodeErasures returns erasures as text. It leaves out those that hide no revision from first on.
+// It tries the exact merge and then the inexact one, and returns false if neither result fits into
+// maxErasedBytes.
 func EncodeErasures(all []engine.Erasure, first engine.Rev) (string, bool) {
 	for _, isExact := range []bool{true, false} {
 		var text []byte
@@ -58,8 +73,9 @@ func EncodeErasures(all []engine.Erasure, first engine.Rev) (string, bool) {
 	return "", false
 }
 
-// mergeAdjacent sorts erasures, and joins the ranges of a key that have no known state between them. If isExact is set, it only
-// joins ranges whose writes have consecutive revisions. Undo can then tell which revisions did not write the key.
+// mergeAdjacent sorts erasures, and joins the ranges of a key that have no known state between
+// them. If isExact is set, it joins only ranges whose writes have consecutive revisions, so that
+// undo can still tell which revisions did not write the key.
 func mergeAdjacent(all []engine.Erasure, isExact bool) (merged []engine.Erasure) {
 	byKeyAndRev := func(a, b engine.Erasure) int {
 		return cmp.Or(cmp.Compare(a.Family, b.Family), cmp.Compare(a.Key, b.Key), cmp.Compare(a.First, b.First))
@@ -79,9 +95,12 @@ func mergeAdjacent(all []engine.Erasure, isExact bool) (merged []engine.Erasure)
 	return merged
 }
 
-// MayBeRewrittenSince reports whether the database may have been replaced by a copy after t, as forget does. A forget of very
-// many keys, or by a release up to 0.4.0, leaves no other trace.
+// MayBeRewrittenSince reports whether the database may have been replaced by a new copy after t, as
+// forget does. A forget of very many keys, or by a release up to 0.4.0, records no erasures, so the
+// age of the copy is its only trace.
 func (m *Manifest) MayBeRewrittenSince(t time.Time) bool {
+	// Created is rounded down to a second. Within that second, answer yes only if this copy has
+	// replaced another, which settingPlace shows by having two words.
 	hasPredecessor := strings.Contains(m.Setting(settingPlace, ""), " ")
 	return t.Before(m.Ident.Created) || (hasPredecessor && t.Before(m.RebuiltBefore()))
 }

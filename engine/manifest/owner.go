@@ -14,13 +14,18 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// CheckOwner returns an *engine.OwnerError if a file or directory belongs to another user. That
-// user could replace a folder of the database with a link while this process renames and removes
-// files there, and so choose which files it changes. If this process runs as root, the user could
-// become root. SQLite lets root write, and gives its journals to the owner of the database. That
-// is safe there, because SQLite renames nothing.
+// Only the owner of a database may write to it, and even root is refused. The owner could replace a
+// folder of the database with a link while another user's process renames and removes files there,
+// and so choose which files that process changes. If it runs as root, the owner could become root.
 //
-// FAT has no links, and its owner is only a mount option. There the permissions alone decide who may write.
+// SQLite lets root write, and gives its journals to the owner of the database. That is safe there,
+// because SQLite renames nothing.
+
+// CheckOwner returns an *engine.OwnerError if the file or directory at path, which info describes,
+// belongs to another user.
+//
+// FAT has no links, and its owner is only a mount option. There the permissions alone decide who
+// may write.
 func CheckOwner(path string, info fs.FileInfo) error {
 	// A file system in memory has no owners.
 	if of, ok := info.Sys().(*syscall.Stat_t); ok && int(of.Uid) != os.Geteuid() {
@@ -32,8 +37,10 @@ func CheckOwner(path string, info fs.FileInfo) error {
 	return nil
 }
 
-// MayWrite returns an *engine.OwnerError if a database belongs to another user, unless the files that this process creates
-// there belong to that user too. Some mounts show one owner for every file, such as NTFS and the shared folders of Docker Desktop.
+// MayWrite returns an *engine.OwnerError if the database in dir belongs to another user.
+//
+// Some mounts show one owner for every file, such as NTFS and the shared folders of Docker Desktop.
+// So MayWrite allows the write if a file that this process creates in dir gets that owner too.
 func MayWrite(dir *vfs.Dir) error {
 	info, err := dir.Stat(".")
 	if err != nil {
@@ -54,7 +61,8 @@ func MayWriteTo(dir *vfs.Dir, info fs.FileInfo) error {
 // probePrefix begins the name of the empty file that createsAsOwner may create for a moment.
 const probePrefix = ".owner-"
 
-// isProbeName reports whether createsAsOwner may have chosen a name.
+// isProbeName reports whether name has the form that createsAsOwner uses: probePrefix followed by
+// eight hex digits.
 func isProbeName(name string) bool {
 	digits, hasPrefix := strings.CutPrefix(name, probePrefix)
 	return hasPrefix && len(digits) == 8 && strings.TrimLeft(digits, "0123456789abcdef") == ""
@@ -63,8 +71,9 @@ func isProbeName(name string) bool {
 // lastProbed is the last directory for which createsAsOwner was true. It saves creating a file for every commit.
 var lastProbed atomic.Pointer[syscall.Stat_t]
 
-// createsAsOwner reports whether a file that this process creates in the directory at path shows the owner of the directory.
-// info describes the directory.
+// createsAsOwner reports whether a file that this process creates in the directory at path gets the
+// same owner as the directory, which info describes. It finds out by creating a probe file, and
+// returns false after any error.
 func createsAsOwner(path string, info fs.FileInfo) bool {
 	dir, last := info.Sys().(*syscall.Stat_t), lastProbed.Load()
 	if last != nil && last.Dev == dir.Dev && last.Ino == dir.Ino && last.Uid == dir.Uid {
@@ -80,13 +89,14 @@ func createsAsOwner(path string, info fs.FileInfo) bool {
 		return false
 	}
 
+	// Prefer a probe without a name, which leaves no trace if the process is killed.
 	f, err := createUnnamed(root)
 	if err != nil {
 		name := fmt.Sprintf("%s%08x", probePrefix, rand.Uint32())
 		if f, err = root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 			return false
 		}
-		defer root.Remove(name) // if it stays, everybody ignores it
+		defer root.Remove(name) // a probe that stays behind is ignored; see IsOwn
 	}
 	defer f.Close()
 

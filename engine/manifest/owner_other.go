@@ -7,4 +7,6 @@ import (
 	"os"
 )
 
+// createUnnamed always fails, because only Linux has O_TMPFILE. The caller falls back to a named
+// file.
 func createUnnamed(*os.Root) (*os.File, error) { return nil, errors.ErrUnsupported }

@@ -9,16 +9,23 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A copy of a database that was made with cp, tar or rsync has the same identity as the original, and after that both
-// can change. Only the directory tells them apart. So a backup says from which directory it is, and from which
-// Location.
+// A copy of a database that was made with cp, tar or rsync has the same Identity as the original,
+// and after that both can change. Only the directory tells them apart. So a backup records its
+// Place, which identifies the directory by its inode, and its Location (see provenance.go), which
+// identifies the host and path.
 
-// settingPlace is a setting that users do not see. In a snapshot, it is the Place of the database that was saved.
+// settingPlace is a hidden setting. In a snapshot, it is the Place of the database that was saved.
 //
-// In MANIFEST, it exists only after restore, repair or forget has replaced the directory with a new one. The new directory
-// has another inode, but must continue the backups of the old one. So the setting is "OWN INHERITED": the Place of the new
-// directory, and the Place that its backups go on naming. A copy made with cp has the setting too, but OWN is not the Place
-// of its directory, so it inherits nothing.
+// In MANIFEST, it matters after restore, repair or forget has replaced the directory with a new
+// one. The new directory has another inode, but must continue the backups of the old one. So the
+// setting is "OWN INHERITED": the Place of the new directory, and the Place that its backups go on
+// naming. A copy made with cp has the setting too, but OWN is not its Place, so it inherits
+// nothing:
+//
+//	directory            its Place  setting  PlaceOf
+//	the original         A          none     A
+//	after a repair       B          "B A"    A
+//	a cp of that         C          "B A"    C
 const settingPlace = "place"
 
 // A Place identifies a directory on its disk. The zero Place is unknown.
@@ -45,7 +52,8 @@ func PlaceIn(settings []Setting) (p Place) {
 	return p
 }
 
-// Saved reports whether a backup can be of the database at p, given the Place that the backup names and its date.
+// Saved reports whether a backup may have been saved from the directory p. named is the Place that
+// the backup records, and created is the backup's date.
 func (p Place) Saved(named Place, created time.Time) bool {
 	switch {
 	case p == Place{}:
@@ -62,7 +70,8 @@ func (p Place) Saved(named Place, created time.Time) bool {
 	return p.Inode == named.Inode && p.Born == named.Born
 }
 
-// PlaceOf returns the place of the database in dir, whose manifest is m.
+// PlaceOf returns the Place that backups of the database in dir record. m is its manifest. The
+// result is the inherited Place if the directory has replaced another, and otherwise its own.
 func (m *Manifest) PlaceOf(dir *vfs.Dir) Place {
 	here := placeOf(dir)
 	own, inherited, _ := strings.Cut(m.Setting(settingPlace, ""), " ")
@@ -72,6 +81,7 @@ func (m *Manifest) PlaceOf(dir *vfs.Dir) Place {
 	return here
 }
 
+// placeOf returns the directory's own Place, or the zero Place if it cannot be determined.
 func placeOf(dir *vfs.Dir) Place {
 	info, err := dir.Stat(".")
 	if err != nil {
@@ -81,6 +91,7 @@ func placeOf(dir *vfs.Dir) Place {
 	if !ok {
 		return Place{} // a file system in memory
 	}
+
 	place := Place{Inode: uint64(of.Ino), Born: vfs.BornAt(dir.SystemPath("."))}
 	if volume := vfs.VolumeOf(dir.SystemPath(".")); !volume.FAT && volume.Network == "" {
 		return place
@@ -91,8 +102,9 @@ func placeOf(dir *vfs.Dir) Place {
 	return place
 }
 
-// Replace makes m the manifest of a database in the directory fresh, which is about to replace the one that has the
-// manifest old and is in dir. The backups of the old one can be continued.
+// Replace prepares m, the manifest of the new database in fresh, to take over from the database in
+// dir, whose manifest is old. It gives m a successor identity and lets it inherit the old Place, so
+// that its backups continue the old series. It writes no file.
 func (m *Manifest) Replace(fresh *vfs.Dir, old *Manifest, dir *vfs.Dir, now time.Time) {
 	m.Ident = old.Ident.Successor(now)
 	m.Set(settingPlace, placeOf(fresh).String()+" "+old.PlaceOf(dir).String())

@@ -13,6 +13,11 @@ import (
 	"kvsh/engine/vfs"
 )
 
+// After a crash, recovery removes the bytes of an unfinished commit from the log. It keeps them in
+// quarantine, so that the user can still look at them. Quarantine creates a file that is named
+// after the source and the offset, such as quarantine/00000000000000000001.68, and appends a line
+// of explanation to repair.log.
+
 const (
 	// QuarantineDir keeps the bytes that recovery removes from the log, one file for each removal.
 	QuarantineDir = "quarantine"
@@ -22,13 +27,15 @@ const (
 	RepairLog = "repair.log"
 )
 
-// Quarantine writes bytes of a database file to a new file in QuarantineDir, and a line to
-// RepairLog. Both are durable when it returns. The caller then removes the bytes from the file.
+// Quarantine saves data, the bytes at the given offset of a file of the database, to a new file in
+// QuarantineDir, and appends a line to RepairLog. Both are durable when it returns. Only then may
+// the caller remove the bytes from the original file.
 func Quarantine(dir *vfs.Dir, file string, offset int64, data []byte, reason string, now time.Time) error {
 	if err := dir.Mkdir(QuarantineDir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 
+	// The same offset may be cut more than once. Later files get the suffixes .2, .3 and so on.
 	base := fmt.Sprintf("%s/%s.%d", QuarantineDir, filepath.Base(file), offset)
 	name := base
 	f, err := dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -56,7 +63,8 @@ func LogDiscarded(dir *vfs.Dir, file string, offset int64, data []byte, reason s
 	return logRemoval(dir, "discarded", file, offset, data, reason, now)
 }
 
-// logRemoval appends a durable line to RepairLog. keptAs says what has become of the bytes:
+// logRemoval appends a durable line to RepairLog. keptAs is the path of the quarantined file, or
+// "discarded". readRepairLog parses the line, which looks like this:
 //
 //	2027-01-04T11:51:40Z quarantine/00000000000000000001.68: 127 bytes from byte 68 of log/00000000000000000001: REASON
 func logRemoval(dir *vfs.Dir, keptAs, file string, offset int64, data []byte, reason string, now time.Time) error {
@@ -102,9 +110,12 @@ func ListQuarantine(dir *vfs.Dir) (files []QuarantinedFile, err error) {
 // readRepairLog returns what RepairLog says about each file, by its name. A name can be used again
 // once its file was deleted, so the last line about it counts.
 func readRepairLog(dir *vfs.Dir) map[string]QuarantinedFile {
-	text, _ := ReadFile(dir, RepairLog) // The files can be read without it.
+	// Ignore errors, because the quarantined files can be listed without their descriptions.
+	text, _ := ReadFile(dir, RepairLog)
 	logged := make(map[string]QuarantinedFile)
 	hasLaterCut := make(map[string]bool)
+
+	// Go from the newest line to the oldest. Each has the form "TIME NAME: ... of SOURCE: NOTE".
 	for _, line := range slices.Backward(strings.Split(string(text), "\n")) {
 		parts := strings.SplitN(line, ": ", 3)
 		if len(parts) < 3 {
@@ -126,7 +137,7 @@ func readRepairLog(dir *vfs.Dir) map[string]QuarantinedFile {
 	return logged
 }
 
-// appendLine appends a line to a text file.
+// appendLine appends a line to a text file, which it creates if necessary, and syncs the file.
 func appendLine(dir *vfs.Dir, name, line string) error {
 	f, err := dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|vfs.NoFollow, 0o600)
 	if err != nil {

@@ -7,21 +7,26 @@ import (
 	"kvsh/engine"
 )
 
-// settingRepairSources is a setting in MANIFEST that users do not see. It has a word for each RepairSource of the last repair.
-// Older releases keep it as it is.
+// settingRepairSources is a hidden setting with a word for each RepairSource of the last repair.
+// Older releases preserve it unchanged.
 const (
 	settingRepairSources = "repair.sources"
 	repairSourceFormat   = "%d.%d.%t"
 )
 
-// A RepairSource is the last commit of a copy whose values a repair has taken. A replica that still ends with this commit has no
-// current value that the repair has lost, whatever the gaps suggest.
+// A RepairSource identifies a backup or a replica from which a repair has taken values. It consists
+// of the revision and the timestamp of that copy's last commit.
+//
+// Replication uses it after a repair that has left gaps in the history. The gaps suggest that a
+// replica may have values that the repair has lost. But a replica that still ends with this commit
+// has no such current value.
 type RepairSource struct {
 	Rev   engine.Rev
 	Stamp engine.Stamp
 
-	// CanContinue means that the records after Rev, including the placeholders for lost ones, lead from the state of that copy to
-	// the repaired state. Otherwise a replica needs a full copy.
+	// CanContinue means that such a replica can catch up from the log: the records after Rev,
+	// including the empty placeholders for lost records, lead from its state to the repaired state.
+	// Otherwise it needs a full copy.
 	CanContinue bool
 }
 
@@ -36,7 +41,7 @@ func (m *Manifest) RepairSources() (sources []RepairSource) {
 	return sources
 }
 
-// SetRepairSources stores what RepairSources returns.
+// SetRepairSources replaces the recorded sources. An empty list removes the setting.
 func (m *Manifest) SetRepairSources(sources []RepairSource) {
 	var words []string
 	for _, s := range sources {

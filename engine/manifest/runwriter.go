@@ -13,12 +13,16 @@ import (
 )
 
 // MaxTableSize is the limit for the keys and values of a table, in bytes. With the metadata of the
-// versions, a file has at most 64 MiB. It is larger only if the versions of one key are larger,
-// because they are always in the same table.
+// versions, a file has at most 64 MiB. The older versions of its last key can exceed both limits,
+// because a RunWriter never splits the versions of one key between tables.
 const MaxTableSize = 40 << 20
 
-// A RunWriter writes a sorted run of versions to as many tables as necessary. Call Add for each
-// version, in the order of a table.Source, then Rename and Close.
+// A RunWriter writes a sorted run: a series of tables whose ranges of keys do not overlap. It
+// starts a new table whenever the current one is full.
+//
+// Call Add for each version, in the order of a table.Source (by key, and newest first), then Rename
+// and Close. The tables have temporary names until Rename. If Rename was not called, Close deletes
+// them.
 type RunWriter struct {
 	Dir      *vfs.Dir
 	Database [16]byte // the id of the database
@@ -29,13 +33,14 @@ type RunWriter struct {
 
 	Tables []TableLine // the finished tables
 
-	done []*table.Writer // they stay locked until Close, so that no other process removes them
+	done []*table.Writer // the finished tables, locked until Close so that no other process removes them
 	w    *table.Writer   // the current table; nil if there is none
 	last []byte          // the last key that was added
-	id   uint64          // of the last table; the ids ascend, because a record must list them in order
+	id   uint64          // the ID of the last table; 0 before the first
 }
 
-// IsFull reports whether the current table has no room for a version.
+// IsFull reports whether adding v would start a new table: v does not fit into the current one, and
+// is not a further version of the last key.
 func (r *RunWriter) IsFull(v *table.Version) bool {
 	return r.w != nil && r.w.Size()+int64(v.Size) > cmp.Or(r.Size, MaxTableSize) && string(r.last) != string(v.Key)
 }
@@ -47,6 +52,9 @@ func (r *RunWriter) Add(v *table.Version) (err error) {
 			return err
 		}
 	}
+
+	// Start a table. The IDs ascend from a random start, because a record must list its tables in
+	// that order. Clearing the top bit leaves room to count without overflow.
 	if r.w == nil {
 		if r.id++; r.id == 1 {
 			r.id = rand.Uint64() >> 1
@@ -57,11 +65,12 @@ func (r *RunWriter) Add(v *table.Version) (err error) {
 			return err
 		}
 	}
+
 	r.last = append(r.last[:0], v.Key...)
 	return r.w.Add(v)
 }
 
-// Finish completes and syncs the current table.
+// Finish completes and syncs the current table, if there is one. A later Add starts a new table.
 func (r *RunWriter) Finish() error {
 	if r.w == nil {
 		return nil

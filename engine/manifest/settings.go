@@ -6,19 +6,27 @@ import (
 	"kvsh/engine/setting"
 )
 
-// A Scope is a set of places to which a setting is carried over.
+// Besides the user's settings, such as fsync, MANIFEST has hidden settings, in which the engine
+// keeps its own state. Users do not see them, and a release preserves those that it does not know.
+//
+// When a database is copied or rewritten, some settings must be left behind. A setting may be wrong
+// for the new copy, or may reveal a key that was meant to be erased. The variable scopes lists
+// where each setting is carried over.
+
+// A Scope is a bit set of the kinds of copy to which a setting is carried over.
 type Scope uint8
 
 const (
 	InSnapshot   Scope = 1 << iota // a snapshot file, and a database that is restored from it
-	InReplica                      // the full copy with which send begins a replica
-	InClone                        // the copy that try works on
+	InReplica                      // the full copy with which the command send begins a replica
+	InClone                        // the temporary copy on which the command try runs
 	AfterErasure                   // the database after forget or compact --keep 0s
 
 	everywhere = InSnapshot | InReplica | InClone | AfterErasure
 )
 
-// scopes has a row for every setting. The hidden settings of other packages are spelled out.
+// scopes has a row for every setting. The hidden settings of other packages appear as string
+// literals. A scope of 0 means that the setting is never carried over.
 var scopes = [...]struct {
 	name  string
 	scope Scope
@@ -26,7 +34,7 @@ var scopes = [...]struct {
 	{setting.Fsync, everywhere},
 	{setting.Keep, everywhere},
 
-	// These settings only save work, and may name a key that has since been deleted.
+	// These settings are only optimizations, and may name a key that has since been deleted.
 	{settingDeadRange, InClone},
 	{"digest.next", 0},
 

@@ -10,15 +10,24 @@ import (
 	"kvsh/engine/vfs"
 )
 
+// While a restore or a copy is building a database, its directory has the marker UnfinishedFile and
+// no manifest. If the work is interrupted, the marker tells the next command what was going on.
+// That matters most for a restore: an ordinary write must not quietly create an empty database
+// where the user expects the restored data.
+//
+//	content of the marker  left by
+//	empty                  MarkRestore, or Create if it was killed while writing the file
+//	copyMarker             MarkCopy
+//	a manifest             Create, just before it renames the file to MANIFEST.copy
+
 // copyMarker is the content of UnfinishedFile while a replica or a repaired copy is being made.
-// A restore leaves the file empty.
 const copyMarker = "copy\n"
 
 // MarkRestore writes UnfinishedFile for a restore.
 func MarkRestore(dir *vfs.Dir) error { return vfs.WriteNew(dir, UnfinishedFile, nil) }
 
-// MarkCopy writes UnfinishedFile for a replica or a repaired copy. A directory that IsHalfRestored
-// stays so, because the copy may fail too.
+// MarkCopy writes UnfinishedFile for a replica or a repaired copy. If the directory is left from an
+// interrupted restore, it stays marked as such, because the copy may fail too.
 func MarkCopy(dir *vfs.Dir) error {
 	if IsHalfRestored(dir) {
 		return MarkRestore(dir)
@@ -39,10 +48,15 @@ func IsHalfRestored(dir *vfs.Dir) bool {
 	if err != nil || string(marker) == copyMarker {
 		return false
 	}
-	if man, err := Decode(UnfinishedFile, marker); err == nil { // Create has stopped at its last step
+
+	// Create has stopped at its last step. It was part of a restore if the manifest's latest
+	// restore has created this very copy.
+	if man, err := Decode(UnfinishedFile, marker); err == nil {
 		return ProvenanceIn(man.Settings).Restored.Copy == man.Ident.Copy
 	}
-	// A killed first write can leave an empty marker too, but only once its folders are durable.
+
+	// An ordinary first write that is killed in Create can leave an empty marker too, but only once
+	// its folders are durable, and without any data. So a missing folder, or data, means a restore.
 	for _, folder := range []string{log.Dir, log.HistoryDir, table.Dir} {
 		if _, err := dir.Stat(folder); errors.Is(err, fs.ErrNotExist) {
 			return true
@@ -51,16 +65,18 @@ func IsHalfRestored(dir *vfs.Dir) bool {
 	return hasData(dir)
 }
 
-// RemoveUnfinishedData removes the data in a directory that has UnfinishedFile and no manifest.
-// log/ goes first, so that a directory that IsHalfRestored stays so after a crash.
-// The user's files stay, and so do their folders. The removal is durable when it returns.
+// RemoveUnfinishedData removes the data in a directory that has UnfinishedFile and no manifest. The
+// user's files stay, and so do their folders. The removal is durable when it returns.
 func RemoveUnfinishedData(dir *vfs.Dir) error {
+	// Remove log/ first, and durably. If a crash interrupts the rest, the missing folder makes
+	// IsHalfRestored still recognize the restore.
 	if err := removeFolder(dir, log.Dir); err != nil {
 		return err
 	}
 	if err := dir.SyncDir("."); err != nil {
 		return err
 	}
+
 	for _, folder := range []string{table.Dir, log.HistoryDir} {
 		if err := removeFolder(dir, folder); err != nil {
 			return err
@@ -79,8 +95,9 @@ func RemoveUnfinishedData(dir *vfs.Dir) error {
 
 type overrideKey struct{}
 
-// WithRestoreOverride lets a write create a database in a directory that IsHalfRestored. It is for
-// writes that may bring all the data, such as an import.
+// WithRestoreOverride returns a context in which a write may create a database in a directory that
+// an interrupted restore has left. It is for writes that may supply all the data themselves, such
+// as an import.
 func WithRestoreOverride(ctx context.Context) context.Context {
 	return context.WithValue(ctx, overrideKey{}, true)
 }

@@ -18,15 +18,19 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A database may share its folders with other files, such as a service's log/app.log. Those must
-// survive every cleanup. A stray copy of a segment or table is not among them, because it has
-// values that the user may want to erase.
+// A database may share its folders with the user's files, and those must survive every cleanup. But
+// a stray copy of a segment or table does not count as the user's file, because it has values that
+// the user may want to erase. Such a copy is recognized by its name, or else by its first bytes:
+//
+//	log/app.log                    the user's file
+//	log/00000000000000000001.bak   a stray copy, by its name
+//	log/saved.gz                   a stray copy, if it unpacks to a segment or table
 
 // dataFolders are the folders of a database that hold values.
 var dataFolders = []string{log.Dir, log.HistoryDir, table.Dir, QuarantineDir}
 
-// dataName matches the names of segments, their quarantined parts, tables and temporary tables. It
-// allows for the usual suffixes of a copy. Under any other name, the content decides.
+// dataName matches the names of segments, their quarantined parts, tables and temporary tables,
+// with or without one of the usual suffixes of a copy.
 var dataName = sync.OnceValue(func() *regexp.Regexp {
 	const (
 		segment   = `\d{20}(\.\d+)*`
@@ -52,6 +56,7 @@ func hasDataFile(dir *vfs.Dir) bool {
 func IsUserFile(dir *vfs.Dir, folder string, e fs.DirEntry) bool {
 	path := ospath.Join(folder, e.Name())
 	if e.IsDir() {
+		// A subfolder is the user's, except for DraftDir in a directory without a manifest.
 		return path != DraftDir || Exists(dir)
 	}
 	if dataName().MatchString(e.Name()) || IsFinderFile(e.Name()) {
@@ -67,8 +72,8 @@ type UserFile struct {
 }
 
 // TargetHasUserFiles reports whether the user may have files in the folders of a directory that is
-// to become a database. A database gets its lock files after its manifest, so any file in locks/
-// counts.
+// to become a database. If a folder of data cannot be read, it assumes so. kvsh creates lock files
+// only after the manifest, so any file in locks/ counts as the user's.
 func TargetHasUserFiles(dir *vfs.Dir) bool {
 	files, err := UserFiles(dir)
 	locks, _ := dir.ReadDir(LocksDir)
@@ -91,8 +96,8 @@ func UserFiles(dir *vfs.Dir) (files []UserFile, err error) {
 	return files, nil
 }
 
-// DraftDir holds the state that a restore amends. It is gone before the new database has a
-// manifest.
+// DraftDir holds a scratch database while a restore edits the restored state (see package backup).
+// It is removed before the new database gets its manifest.
 const DraftDir = table.Dir + "/draft"
 
 // RemoveData removes the files with the values of a database, and leaves the user's files.
@@ -103,7 +108,8 @@ func RemoveData(dir *vfs.Dir) (err error) {
 	return err
 }
 
-// removeFolder removes a folder of a database. If the user has files there, it removes the rest.
+// removeFolder removes a folder of a database. If the user has files there, it keeps them and the
+// folder, and removes only the database's files.
 func removeFolder(dir *vfs.Dir, folder string) error {
 	entries, _ := dir.ReadDir(folder) // RemoveTree reports the error.
 	own := slices.DeleteFunc(slices.Clone(entries), func(e fs.DirEntry) bool { return IsUserFile(dir, folder, e) })
@@ -125,8 +131,8 @@ func removeFolder(dir *vfs.Dir, folder string) error {
 	return dir.SyncDir(folder)
 }
 
-// RemoveStrayCopies removes the copies of segments and tables in a folder and below it. It leaves a
-// whole database alone.
+// RemoveStrayCopies removes the copies of segments and tables in a folder and below it. It skips
+// any folder with a manifest or a MARK, which holds a database of its own.
 func RemoveStrayCopies(dir *vfs.Dir, folder string) error {
 	for _, name := range []string{File, CopyFile, log.MarkFile} {
 		if _, err := dir.Stat(ospath.Join(folder, name)); err == nil {
@@ -155,13 +161,15 @@ func isStrayCopy(dir *vfs.Dir, path string) bool {
 		return table.Kind(head[kindOffset]) != table.KindSnapshot
 	}
 
-	// The first record may be cut off, so no checksum helps. In text, its revision would be absurd.
+	// The first record may be cut off, so its checksum cannot be used. Test whether its revision is
+	// plausible instead: eight bytes of text would decode to a far greater number.
 	const maxRev = 1 << 40
 	records := log.Salvage(head)
 	return len(records) > 0 && records[0].Rev > 0 && records[0].Rev < maxRev
 }
 
-// readHead returns as much of the start of a file as it can read, after gunzip if that applies.
+// readHead returns up to 512 bytes from the start of a file, decompressed if the file is gzipped.
+// After an error, it returns the bytes that it could read, if any.
 func readHead(dir *vfs.Dir, path string) []byte {
 	f, err := dir.OpenFile(path, os.O_RDONLY|vfs.NoFollow, 0)
 	if err != nil {
