@@ -6,7 +6,9 @@ import (
 	"kvsh/engine/setting"
 )
 
-// An Answer says whether the writer of a transaction was told that it is committed.
+// An Answer says whether a transaction that recovery removes from the log was acknowledged, that
+// is, whether its writer was told that it is committed. It tells the user whether the removal has
+// lost a write that somebody relies on.
 type Answer string
 
 // The answers are stored in repair.log, so they must never change.
@@ -16,20 +18,27 @@ const (
 	MaybeAcknowledged Answer = "may have been acknowledged"
 )
 
-// TornAnswer returns whether the first transaction of the torn tail had been acknowledged.
+// TornAnswer returns whether the first transaction of the torn tail, the bytes after the last good
+// record, had been acknowledged.
 func (e *LogEnd) TornAnswer() Answer {
 	switch {
 	case e.isTailLeftover:
+		// The tail comes from a newer state of the database, which was overwritten with an older
+		// copy.
 		return MaybeAcknowledged
 	case e.Lost > e.End.Rev:
+		// The commit watermark in MARK is past the end of the log.
 		return Acknowledged
 	case e.Current || e.Man.Setting(setting.Fsync, setting.Always) == setting.Always:
-		return NeverAcknowledged // MARK is exact, or a writer syncs before it answers
+		// Either MARK is exact and does not cover the tail, or writers sync before they
+		// acknowledge, so that an acknowledged record could not have been torn.
+		return NeverAcknowledged
 	}
 	return MaybeAcknowledged
 }
 
-// ParseNote splits a note of repair.log into the reason and the answer. Older versions did not write the answer.
+// ParseNote splits a note of repair.log, which has the form "REASON; ANSWER". Older versions did
+// not write the answer, so a note without one gives MaybeAcknowledged.
 func ParseNote(note string) (reason string, answer Answer) {
 	for _, answer := range []Answer{Acknowledged, NeverAcknowledged, MaybeAcknowledged} {
 		if reason, ok := strings.CutSuffix(note, "; "+string(answer)); ok {

@@ -2,19 +2,25 @@
 //
 // Other programs should not use this package.
 //
-// A writer recovers the log before its first commit, and again if another process has written since. It
-// holds the lock. The log is in one of these states, which have the names of hashicorp/raft-wal:
+// A commit appends its record to the log, and then writes the new end of the log to the file MARK,
+// the commit watermark. Only then is it acknowledged. MARK is never synced, so it is exact only if
+// the machine has not restarted since it was written. Otherwise it may be older than the log.
+//
+// A writer recovers the log under the write lock, before its first commit, and again if another
+// process has written since. [Inspect] finds the log in one of these states, whose names come from
+// hashicorp/raft-wal, and [Recover] acts on the result:
 //
 //   - clean: the log ends where MARK says. There is nothing to do.
-//   - ahead: the machine has restarted, and there are complete records after the end in MARK. MARK may
-//     be older than the last acknowledged record. Recovery makes the records durable and keeps them. It
-//     does the same if MARK is damaged, or if a later record shows that MARK was replaced with an older one.
-//   - torn: the bytes after the last good record are no record, and nothing proves that
-//     they were ever acknowledged. Recovery moves them to quarantine/. If MARK is exact, that
-//     holds for everything after its end: no reader has seen it, so nobody may see it later.
-//   - damaged: bytes that had been acknowledged are damaged. Recovery changes nothing, and
-//     nobody can write.
+//   - ahead: the machine has restarted, and there are complete records after the end in MARK. They
+//     may have been acknowledged, so recovery makes them durable and keeps them. It does the same
+//     if MARK is damaged, or if a later record shows that MARK was replaced with an older one.
+//   - torn: the bytes after the last good record are not a record, and nothing proves that they
+//     were ever acknowledged. Recovery moves them to quarantine/. If MARK is exact, even complete
+//     records after its end count as torn: no reader has seen them, so they must not appear later.
+//   - damaged: acknowledged bytes cannot be read. Recovery changes nothing, and nobody can write.
 //
-// Damaged bytes had been acknowledged if MARK is past them, or if a complete record after them
-// has the flag that says that every earlier record was durable.
+// Bad bytes are known to have been acknowledged if MARK is past them, or if a complete record after
+// them has the flag that says that every earlier record was durable. After a restart, though,
+// records that were acknowledged but not yet durable count as lost, not as damaged; see
+// LogEnd.Lost.
 package recovery

@@ -12,8 +12,16 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// The torn tail is everything in log/ after LogEnd.End. A script commits many transactions with one
-// append, so the tail may have hundreds of complete records, and may continue in later segments.
+// The torn tail is everything in log/ after LogEnd.End, the end of the last record that recovery
+// keeps. Usually it is the remains of a commit whose writer crashed. Recovery moves it to
+// quarantine/, so that new records can follow directly after End.
+//
+// A script commits many transactions with one append, so the tail may have hundreds of complete
+// records, and may continue in later segments (the files of the log):
+//
+//	segment 1                        segment 9
+//	[ 1 .. 6 | 7  8 ]                [ 9  10  half of 11 ]
+//	         ^ End, first TailPart   second TailPart
 
 // A TailPart is the part of the torn tail that is in one segment.
 type TailPart struct {
@@ -87,8 +95,9 @@ func sizeOf(tail []TailPart) (size int) {
 	return size
 }
 
-// cutTornTail removes the torn tail from the log. It begins with the last segment. So if it is
-// stopped by a crash, the log still has a torn tail, and the next writer continues.
+// cutTornTail removes the torn tail from the log, and records each part before it removes it. It
+// begins with the last segment, so if a crash stops it, the log still has a torn tail, and the next
+// writer continues.
 func (e *LogEnd) cutTornTail(dir *vfs.Dir, now time.Time, notify func(engine.Notice)) error {
 	tail, err := e.ReadTail(dir)
 	if err != nil {
@@ -147,7 +156,8 @@ func (e *LogEnd) cutNotice(tail []TailPart) engine.Notice {
 	return engine.Notice{Kind: engine.NoticeQuarantined, Text: text}
 }
 
-// groupDigits returns a count such as "1,024". The engine cannot use package format for that.
+// groupDigits formats a count with thousands separators, as in "1,024". The engine may not import
+// package format, which would do that.
 func groupDigits(count int) string {
 	if count < 1000 {
 		return strconv.Itoa(count)
