@@ -14,7 +14,8 @@ import (
 // A Setting is one setting of a database.
 type Setting struct{ Name, Value string }
 
-// A Store has settings: a database in a directory or on a server.
+// A Store is a database whose settings can be read and changed. It may be in a directory or on a
+// server.
 type Store interface {
 	Settings(ctx context.Context) ([]Setting, error)
 	SetSetting(ctx context.Context, name, value string) error
@@ -22,23 +23,24 @@ type Store interface {
 
 // The names of the settings.
 const (
-	Fsync   = "fsync"
-	Keep    = "history.keep"
-	Replica = "replica" // on: only Receive may write
+	Fsync   = "fsync"        // when commits are synced to the disk
+	Keep    = "history.keep" // how long history is kept; see ParseKeep
+	Replica = "replica"      // "on" or "off"; if on, only replication may write to the database
 )
 
 // The values of Fsync.
 const (
-	Always   = "always"
-	Interval = "interval"
-	Never    = "never"
+	Always   = "always"   // before a commit is acknowledged
+	Interval = "interval" // a second after a commit, or when the database is closed
+	Never    = "never"    // not for commits; the operating system decides
 )
 
 // DefaultKeep is the default value of Keep.
 const DefaultKeep = "7d"
 
-// HistoryLimit is the size in bytes above which a directory trims its history earlier than Keep
-// says, provided that the history is also larger than the live data and Keep is not forever.
+// HistoryLimit is the size in bytes above which a database in a directory trims its history earlier
+// than Keep says, provided that the history is also larger than the live data and Keep is not
+// forever.
 const HistoryLimit = 1 << 30
 
 // Defaults lists every setting with its default value.
@@ -63,8 +65,17 @@ func Check(name, value string) (err error) {
 	return err
 }
 
-// Stored returns the text that the files have for the value of a setting. Its errors are those of Check. Version
-// 0.1.0 of kvsh reads the text too: it knows d and w only after a single number below 32768.
+// Stored validates the value of a setting with Check, and returns the text to store for it.
+//
+// Only values of Keep are converted. Version 0.1.0 of kvsh must be able to read the text too, and
+// beyond the syntax of time.ParseDuration, it knows only the units d and w, after a single number
+// below 32768 (15 bits):
+//
+//	value    stored as
+//	7d       7d
+//	6mo      180d
+//	1w2d     216h0m0s
+//	forever  the longest time.Duration, as text
 func Stored(name, value string) (string, error) {
 	if err := Check(name, value); err != nil || name != Keep {
 		return value, err
@@ -73,6 +84,7 @@ func Stored(name, value string) (string, error) {
 	if err != nil {
 		return value, err
 	}
+
 	_, err = strconv.ParseUint(value[:len(value)-1], 10, 15)
 	isSingleNumber := err == nil
 	hasMonthsOrYears := strings.Contains(value, "mo") || strings.Contains(value, "y")
@@ -85,7 +97,8 @@ func Stored(name, value string) (string, error) {
 	return value, nil
 }
 
-// Shown returns the value that a user has set. It is the opposite of Stored.
+// Shown returns the text to show to the user for a stored value. It turns the stored form of
+// "forever" back into that word, and leaves all other values as they are stored.
 func Shown(name, stored string) string {
 	if name == Keep && stored == Forever.String() {
 		return keepForever

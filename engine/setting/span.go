@@ -16,14 +16,19 @@ const Forever = time.Duration(math.MaxInt64)
 
 const day = 24 * time.Hour
 
-// keepForever is how users write Forever. MANIFEST has the same span as text that kvsh 0.1.0 can read.
+// keepForever is how users write Forever. It is stored as an ordinary duration; see Stored.
 const keepForever = "forever"
 
-// ParseSpan reads a time span: what time.ParseDuration reads, after years (y) of 365 days, months (mo) of 30
-// days, weeks (w) and days (d) of 24 hours. Examples are 90s, 1h30m, 7d, 6mo and 1w2d12h. It returns engine.ErrInvalid
-// for anything else, for a negative span, and for one that is longer than Forever.
+// ParseSpan parses a time span such as 90s, 1h30m, 7d, 6mo or 1w2d12h. A span consists of these
+// parts, in this order, and needs at least one of them:
+//
+//   - whole numbers of years (y, 365 days), months (mo, 30 days), weeks (w) and days (d, 24 hours)
+//   - a remainder in the syntax of time.ParseDuration, without a sign
+//
+// It returns engine.ErrInvalid for anything else, and for a span that is longer than Forever.
 func ParseSpan(text string) (time.Duration, error) {
 	bad := engine.Errorf(engine.ErrInvalid, "%q is not a time span like 12h or 7d, up to %dd", text, Forever/day)
+
 	total, rest := time.Duration(0), text
 	for _, unit := range []struct {
 		suffix string
@@ -39,6 +44,7 @@ func ParseSpan(text string) (time.Duration, error) {
 		}
 		total, rest = total+time.Duration(n)*unit.length, after
 	}
+
 	if rest == "" && text != "" {
 		return total, nil
 	}
@@ -57,7 +63,8 @@ func ParseKeep(text string) (time.Duration, error) {
 	return ParseSpan(text)
 }
 
-// KeepOf returns how long a store keeps its history.
+// KeepOf returns how long a store keeps its history. If the store does not list the setting, or its
+// settings cannot be read, the duration is Forever.
 func KeepOf(ctx context.Context, s Store) (time.Duration, error) {
 	all, err := s.Settings(ctx)
 	if i := slices.IndexFunc(all, func(s Setting) bool { return s.Name == Keep }); err == nil && i >= 0 {
