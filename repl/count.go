@@ -2,10 +2,11 @@ package repl
 
 import "strings"
 
-// A count is the number that Alt and digits give to the next command. Readline calls it the numeric
-// argument. The zero count means that none was typed.
+// A count is a number that the user types before a command, by holding Alt. Readline calls it the
+// numeric argument. For example, Alt-3 Ctrl-D deletes three characters, and Alt-minus Alt-D kills
+// the previous word instead of the next. The zero value means that no count was typed.
 type count struct {
-	n       int // at most maxViCount in either direction
+	n       int // from -maxViCount to maxViCount
 	isTyped bool
 }
 
@@ -17,7 +18,7 @@ func (c count) or(otherwise int) int {
 	return otherwise
 }
 
-// times returns how often a command runs, in whichever direction.
+// times returns how often a command runs: the absolute value of the count, or 1 if none was typed.
 func (c count) times() int { return max(c.or(1), -c.or(1)) }
 
 func (c count) isNegative() bool { return c.n < 0 }
@@ -48,8 +49,8 @@ func startsCount(key rune) bool { return key == keyAlt+'-' || isDigit(key-keyAlt
 
 func isDigit(key rune) bool { return key >= '0' && key <= '9' }
 
-// readCount reads the rest of a count that begins with typed, and then runs the next key with it.
-// Only the first digit needs Alt.
+// readCount shows typed, the beginning of a count, and waits for the next key. A digit, with or
+// without Alt, extends the count. Any other key is run with it.
 func (e *lineEditor) readCount(typed string) {
 	e.message = "(arg: " + typed + ")"
 	e.awaited = awaitedKey{use: func(key rune) bool {
@@ -60,10 +61,12 @@ func (e *lineEditor) readCount(typed string) {
 			e.readCount(typed + string(key))
 			return true
 		}
+
+		// Drop leading zeros, because parseCount follows vi, where a count cannot begin with 0.
 		digits, isNegative := strings.CutPrefix(typed, "-")
 		n, _ := parseCount([]rune(strings.TrimLeft(digits, "0")))
 		if isNegative {
-			n = -max(n, 1)
+			n = -max(n, 1) // a minus sign alone means -1
 		}
 		return e.runKey(key, count{n: n, isTyped: true})
 	}}

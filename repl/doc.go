@@ -1,14 +1,15 @@
 // Package repl reads command lines from a person at a terminal. It has the line editor and the loop
-// that calls it, and knows no command and no data. How a line is split into words is in package words.
+// that calls it, and knows nothing about commands or data. Package words splits a line into words.
 //
-// What happens to a key:
+// A key press travels through these stages, where "library" is github.com/chzyer/readline:
 //
 //	terminal -> input (poll, one reader) -> decoder (bytes to keys) -> library
 //	   ^                                                                  |
 //	   +-- screen (what differs) <- view (rows) <- lineEditor (keys) <----+
 //
-// Everything after the library happens in the goroutine that is in ReadLine. Signals and
-// completions arrive in the same way as keys. The screen is drawn when no input waits.
+// The stages after the library run in the goroutine that has called ReadLine. Signals and the
+// results of completion reach that goroutine as a virtual key, keyWake. The screen is drawn when no
+// input is waiting.
 //
 // Other programs should not use this package.
 package repl

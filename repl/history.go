@@ -21,14 +21,19 @@ const (
 	maxHistoryEntry = 64 << 10 // bytes of a command that goes to the file
 )
 
-// A history is the commands that were typed before, here and in other shells.
+// A history is a list of commands that were typed before, in this shell and in others. It is loaded
+// from a file that all shells share, and new commands are appended to that file.
 //
-// Its file has a line per command, oldest first; in it a newline is \n and a backslash is \\. A blank at the end means
-// that the command failed. Shells write to it one at a time, under a flock of the file.
+// The file has one line per command, oldest first. A newline in a command is written as \n, and a
+// backslash as \\. A space at the end of a line marks a command that failed. Shells read and write
+// the file under an exclusive flock.
+//
+// Commands that may contain a password stay in memory and are not saved: the Rejected ones, which
+// the shell did not understand, and the Withheld ones, which are known to have one (see Outcome).
 type history struct {
-	file     string // empty: the history is kept in memory
-	entries  []string
-	failed   map[string]bool // the commands that failed when they were last run, or were withheld
+	file     string          // empty: the history is kept in memory
+	entries  []string        // oldest first
+	failed   map[string]bool // the commands whose last run failed, or was rejected or withheld
 	rejected map[string]bool // the commands that were not understood when they were last run
 }
 
@@ -57,7 +62,7 @@ func openHistory(file string) (*history, error) {
 
 	decode := entryDecoder()
 	for line := range bytes.Lines(content) {
-		// Another shell is writing a line without a newline, or was killed while it did.
+		// Skip a last line that lacks its newline: its writer has not finished it.
 		text, isComplete := bytes.CutSuffix(line, []byte{'\n'})
 		if isComplete && len(text) > 0 {
 			text, failed := bytes.CutSuffix(text, []byte{' '})
@@ -69,7 +74,8 @@ func openHistory(file string) (*history, error) {
 	return h, nil
 }
 
-// openLocked opens the file, and waits while another shell writes to it. Closing the file ends the lock.
+// openLocked opens a file and locks it, waiting while another shell holds the lock. Closing the
+// file releases the lock.
 func openLocked(name string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(name, flag, 0o600)
 	if err != nil {
@@ -85,18 +91,20 @@ func openLocked(name string, flag int) (*os.File, error) {
 	return f, nil
 }
 
-// add adds a command that has been run, unless it equals the last one. A rejected or withheld
-// command is not written to the file. An error is only about the file: the command is in the
-// history anyway.
+// add records a command that has been run. A repeat of the last entry is not added again, but is
+// written to the file if its failure mark has changed. A rejected, withheld or oversized command is
+// not written. An error concerns only the file: the command is kept in memory anyway.
 func (h *history) add(entry string, outcome Outcome) error {
 	entry = strings.TrimRight(entry, " ")
 	if strings.TrimSpace(entry) == "" {
 		return nil
 	}
+
 	failedBefore := h.failed[entry]
 	isUnsaved := outcome == Rejected || outcome == Withheld
 	h.failed[entry] = outcome == Failed || isUnsaved
 	h.rejected[entry] = outcome == Rejected
+
 	isRepeat := len(h.entries) > 0 && h.entries[len(h.entries)-1] == entry
 	if isRepeat && h.failed[entry] == failedBefore {
 		return nil
@@ -104,6 +112,7 @@ func (h *history) add(entry string, outcome Outcome) error {
 	if !isRepeat {
 		h.entries = append(h.entries, entry)
 	}
+
 	if h.file == "" || len(entry) > maxHistoryEntry || isUnsaved {
 		return nil
 	}
@@ -141,7 +150,8 @@ func encodeEntry(entry string) string {
 // entryDecoder returns a replacer that reverses encodeEntry.
 func entryDecoder() *strings.Replacer { return strings.NewReplacer(`\\`, `\`, `\n`, "\n") }
 
-// appendHistory appends a line to the file. If the file is larger than maxBytes, it first drops the older half.
+// appendHistory appends a line to the file. If the file is larger than maxBytes, it first cuts the
+// file down to the whole lines within its last maxBytes/2 bytes.
 func appendHistory(name, line string, maxBytes int64) error {
 	f, err := openLocked(name, os.O_RDWR|os.O_CREATE)
 	if err != nil {
@@ -173,7 +183,7 @@ func appendHistory(name, line string, maxBytes int64) error {
 			return err
 		}
 		if last[0] != '\n' {
-			line = "\n" + line // a crash has cut the last one
+			line = "\n" + line // a crash has cut off the previous line
 		}
 	}
 
@@ -181,13 +191,14 @@ func appendHistory(name, line string, maxBytes int64) error {
 	return err
 }
 
-// Two more things are kept beside a history file, under its name with a suffix.
+// These suffixes are appended to the name of the history file to name its companions.
 const (
-	// scopesSuffix is a directory with one history file for each scope, see EditorOptions.Scope.
+	// scopesSuffix names a directory with one history file for each scope, such as a database.
+	// Suggestions come from these files; see EditorOptions.Scope.
 	scopesSuffix = ".d"
 
-	// erasedSuffix is a file that grows by a byte whenever commands are erased. It tells running editors to read the
-	// history again.
+	// erasedSuffix names a file that grows by a byte whenever commands are erased. Running editors
+	// check its size before each line, and read the history again if the size has changed.
 	erasedSuffix = ".erased"
 )
 
@@ -231,6 +242,7 @@ func (e *lineEditor) refreshHistory() {
 // DropCommands removes the commands for which unwanted returns true from the editor's memory. That
 // includes the unsaved commands, which EraseHistory cannot see.
 func (e *lineEditor) DropCommands(unwanted func(command string) bool) {
+	// Keep nextEntry, the index that Ctrl-O has chosen, pointing at the same entry.
 	beforeNext := e.history.entries[:min(e.nextEntry, len(e.history.entries))]
 	for _, entry := range beforeNext {
 		if unwanted(entry) {
@@ -241,8 +253,9 @@ func (e *lineEditor) DropCommands(unwanted func(command string) bool) {
 	e.suggestions.entries = slices.DeleteFunc(e.suggestions.entries, unwanted)
 }
 
-// SkipReload exempts the editor from one call of ReloadHistory. Any further call still reaches it.
-// The withheld commands stay, but the rejected ones go, because they may hold a misspelled secret.
+// SkipReload makes the editor ignore one call of ReloadHistory, for a caller that has already
+// updated the editor with DropCommands. Unlike a reload, this keeps the withheld commands. The
+// rejected commands are still dropped, because they may hold a misspelled secret.
 func (e *lineEditor) SkipReload() {
 	e.erasureCount++
 	e.DropCommands(func(command string) bool { return e.history.rejected[command] })
@@ -253,6 +266,7 @@ func (e *lineEditor) SkipReload() {
 func EraseHistory(historyFile string, unwanted func(command string) bool) (int, error) {
 	erased, err := eraseFrom(historyFile, unwanted)
 	total := erased
+
 	scopes, dirErr := os.ReadDir(historyFile + scopesSuffix)
 	if !errors.Is(dirErr, os.ErrNotExist) {
 		err = errors.Join(err, dirErr)
@@ -262,6 +276,7 @@ func EraseHistory(historyFile string, unwanted func(command string) bool) (int, 
 		total += n
 		err = errors.Join(err, scopeErr)
 	}
+
 	if total == 0 {
 		return 0, err
 	}
@@ -279,8 +294,8 @@ func ReloadHistory(historyFile string) error {
 	return errors.Join(err, f.Close())
 }
 
-// eraseFrom is EraseHistory for one file, which need not exist. It rewrites the file in place, because other editors
-// lock that very file.
+// eraseFrom is EraseHistory for one file, which need not exist. It rewrites the file in place
+// instead of replacing it, because the flock that other editors wait for belongs to this file.
 func eraseFrom(name string, unwanted func(command string) bool) (erased int, err error) {
 	f, err := openLocked(name, os.O_RDWR)
 	if errors.Is(err, os.ErrNotExist) {
@@ -289,6 +304,7 @@ func eraseFrom(name string, unwanted func(command string) bool) (erased int, err
 	if err != nil {
 		return 0, err
 	}
+
 	defer f.Close()
 	text, err := io.ReadAll(f)
 	if err != nil {

@@ -9,8 +9,10 @@ import (
 	"strings"
 )
 
-// NewPlainEditor returns the editor for a terminal that cannot move its cursor. It prints the prompt, reads a line of
-// any length, and sends no escape codes. Each of the signals cancels the line.
+// NewPlainEditor returns an Editor for a terminal that cannot move its cursor. It prints the
+// prompt, reads a line of any length, and sends no escape sequences. It keeps no history. If one of
+// the signals arrives during ReadLine and the process does not ignore it, that call returns
+// ErrInterrupt.
 func NewPlainEditor(in io.Reader, out io.Writer, signals ...os.Signal) Editor {
 	return &plainEditor{in: bufio.NewReader(in), out: out, signals: signals, lines: make(chan plainLine, 1)}
 }
@@ -19,8 +21,8 @@ type plainEditor struct {
 	in      *bufio.Reader
 	out     io.Writer
 	signals []os.Signal
-	lines   chan plainLine // what was read
-	reading bool           // a line that lines will get
+	lines   chan plainLine // receives the result of the background read
+	reading bool           // a background read has started, and its result has not been taken yet
 }
 
 type plainLine struct {
@@ -28,8 +30,9 @@ type plainLine struct {
 	err  error
 }
 
-// ReadLine reads a line in the background. After Ctrl-C, the next call gets the result of that read: the terminal has
-// dropped what was typed before.
+// ReadLine reads in a goroutine, because a blocked read cannot be cancelled. After Ctrl-C, that
+// read stays pending, and the next call takes over its result. The result does not include the
+// cancelled text, which the terminal has discarded.
 func (e *plainEditor) ReadLine(ctx context.Context, prompt string) (string, error) {
 	if err := ctx.Err(); err != nil {
 		return "", context.Cause(ctx)
@@ -69,7 +72,8 @@ func (e *plainEditor) ReadLine(ctx context.Context, prompt string) (string, erro
 		case line.err != io.EOF:
 		case line.text != "":
 			line.err = nil // the last line has no newline
-		default: // Ctrl-D: what the calling shell prints next begins a row
+		default:
+			// After Ctrl-D, end the prompt's row, so that the next output starts on a new one.
 			_, _ = io.WriteString(e.out, "\n")
 		}
 		return strings.TrimSuffix(strings.TrimSuffix(line.text, "\n"), "\r"), line.err

@@ -6,15 +6,19 @@ import (
 	"strings"
 )
 
-// A screen is the part of a terminal in which a line is edited. It knows what is shown there, and writes only the
-// difference, in one write.
+// A screen is the part of a terminal in which a line is edited. It remembers the rows that it has
+// drawn, so that draw can send only the rows that differ, in one write.
+//
+// The screen does not know where on the terminal its rows are. It counts them from the first row of
+// the prompt, and moves the cursor up and down by relative distances. Each line begins with
+// beginLine and ends with endLine, and any number of calls of draw come in between.
 type screen struct {
 	out          io.Writer
-	rows         []row // what is shown
-	cursorRow    int
+	rows         []row // the rows on the terminal; nil if nothing has been drawn
+	cursorRow    int   // an index into rows
 	cursorColumn int
-	width        int    // of the terminal when that was drawn
-	cursorShape  string // the code that set the shape of the cursor; empty: it has the user's shape
+	width        int    // the width of the terminal when rows were drawn
+	cursorShape  string // the code that set the cursor's shape; empty if it has the user's own shape
 }
 
 func (s *screen) write(b []byte) error {
@@ -25,7 +29,8 @@ func (s *screen) write(b []byte) error {
 	return err
 }
 
-// The codes that the screen uses. Terminals since the VT100 know them, but for the paste, which others ignore.
+// The control codes that the screen sends. Terminals since the VT100 know them, except for the two
+// that switch bracketed paste, which a terminal without that feature ignores.
 const (
 	eraseRow    = "\x1b[K" // from the cursor on
 	eraseBelow  = "\x1b[J" // from the cursor on
@@ -75,8 +80,8 @@ func appendRowMove(b []byte, rows int) []byte {
 	return b
 }
 
-// beginLine prepares the terminal for a line on a row of its own. If the output of a program did not end in a newline, a
-// mark shows where it ended.
+// beginLine moves to a row of its own for a new line, and turns on bracketed paste. If the
+// preceding output did not end in a newline, a % shows where it ended.
 func (s *screen) beginLine(width int, colors bool) error {
 	mark := "%"
 	if colors {
@@ -89,9 +94,12 @@ func (s *screen) beginLine(width int, colors bool) error {
 	return s.write([]byte(pastesOn + mark + blanks + "\r" + eraseBelow))
 }
 
+// draw changes the terminal to show f, which holds the rows and the cursor position from layOut.
 func (s *screen) draw(f frame) error {
 	var b []byte
 	currentRow := s.cursorRow // where the codes in b leave the cursor
+	// moveToRow moves to the start of a row, which may be one past the last. It creates that row
+	// with a newline, because the code for moving down does not scroll the terminal.
 	moveToRow := func(to int) {
 		last := max(len(s.rows)-1, 0)
 		if to > last {
@@ -104,6 +112,7 @@ func (s *screen) draw(f frame) error {
 		currentRow = to
 	}
 
+	// After a resize, the remembered rows may no longer match the terminal, so start afresh.
 	switch {
 	case len(s.rows) > f.height: // the window has shrunk, so the first rows have scrolled away
 		b = append(b, eraseScreen...)
@@ -117,12 +126,14 @@ func (s *screen) draw(f frame) error {
 		b = append(b, '\r')
 	}
 
+	// Rewrite the rows that differ, and erase any that are left over.
 	for i, r := range f.rows {
 		if i < len(s.rows) && s.rows[i] == r {
 			continue
 		}
 		moveToRow(i)
 		b = appendRow(b, r.text)
+		// After a full row the cursor is still on its last column, which eraseRow would clear.
 		if r.width < f.width {
 			b = append(b, eraseRow...)
 		}
@@ -144,8 +155,9 @@ func (s *screen) draw(f frame) error {
 	return s.write(b)
 }
 
-// appendRow appends the text of a row. Terminals disagree about the width of some characters, so a code moves the
-// cursor to the right column after each of them.
+// appendRow appends the text of a row. Terminals disagree about the width of some grapheme
+// clusters, such as joined emoji. After each of these, it moves the cursor to the column that the
+// layout expects, so that the rest of the row stays in place.
 func appendRow(b []byte, text string) []byte {
 	for column := 0; text != ""; {
 		if text[0] == '\x1b' { // a colour
@@ -161,15 +173,18 @@ func appendRow(b []byte, text string) []byte {
 			b = append(b, cluster...)
 			continue
 		}
-		b = append(b, strings.Repeat(" ", width)+strings.Repeat("\b", width)...) // a terminal may show less
+
+		// Blank the cluster's columns first, in case the terminal draws it narrower.
+		b = append(b, strings.Repeat(" ", width)+strings.Repeat("\b", width)...)
 		b = append(b, cluster+"\r"...)
 		b = appendCursorCode(b, column, cursorRight)
 	}
 	return b
 }
 
-// appendEraseAfterResize erases the text after the width of the terminal has changed. Rows that are wider than the terminal take more
-// rows now.
+// appendEraseAfterResize appends the codes that return to the first row and erase all rows, after
+// the terminal has changed to the given width. It assumes that the terminal has rewrapped the rows
+// that no longer fit, so the first row may be further up than cursorRow says.
 func (s *screen) appendEraseAfterResize(b []byte, width int) []byte {
 	up := s.cursorColumn / width
 	for _, r := range s.rows[:s.cursorRow] {
@@ -180,7 +195,8 @@ func (s *screen) appendEraseAfterResize(b []byte, width int) []byte {
 	return append(b, "\r"+eraseBelow...)
 }
 
-// endLine leaves the text on the screen, and moves the cursor to a new row.
+// endLine leaves the text on the terminal, prints note, and moves the cursor to a new row. It also
+// restores the cursor's shape and turns off bracketed paste.
 func (s *screen) endLine(note string) error {
 	b := appendRowMove(nil, len(s.rows)-1-s.cursorRow)
 	if s.cursorShape != "" {

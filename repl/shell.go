@@ -10,33 +10,39 @@ import (
 	"kvsh/repl/words"
 )
 
-// An Outcome says how a command has ended.
+// An Outcome says how a command has ended, which decides how the history treats it. A command that
+// is not saved to the history file still stays in memory, where the user can recall it.
 type Outcome uint8
 
 const (
 	Succeeded   Outcome = iota
-	Interrupted         // by Ctrl-C
-	Failed              // the history keeps it, but does not suggest it
-	Rejected            // it was not understood, so it may be a pasted password; the history keeps it only in memory
-	Quit                // it ends the loop
-	Withheld            // it was understood, but has a password; the history neither saves nor suggests it
+	Interrupted         // stopped by Ctrl-C
+	Failed              // saved in the history, but not suggested
+	Rejected            // not understood, so perhaps a pasted password; neither saved nor suggested
+	Quit                // ends the loop
+	Withheld            // understood, but has a password; neither saved nor suggested
 )
 
-// A Shell is the loop of the interactive shell.
+// A Shell is the loop of the interactive shell. It reads a source, splits it into commands and runs
+// them, and then adds the source to the history unless it is private. A source is the text that is
+// entered at once: a line, several lines joined by an open quote, or a pasted block.
+//
+// The Shell knows no command, and leaves the work to its callbacks. They are required unless their
+// comment allows nil.
 type Shell struct {
 	Editor Editor
 
 	// Prompt returns the prompt for the next line.
 	Prompt func() string
 
-	// Do runs one command and reports its errors itself. Unless it has succeeded, the commands after it, on its line or in the
-	// pasted block, are not run.
+	// Do runs one command of source, and reports any error to the user. If the outcome is not
+	// Succeeded, the remaining commands of source are skipped.
 	Do func(source string, c words.Command) Outcome
 
 	// Skipped reports the commands that were not run after a failure. rest is never empty.
 	Skipped func(source string, rest []words.Command)
 
-	// Syntax reports text that cannot be split.
+	// Syntax reports a syntax error in source to the user.
 	Syntax func(source string, err *words.SyntaxError)
 
 	// Accept sees all commands of a text before the first one runs. If it returns false, it has reported why, and none of them
@@ -46,7 +52,8 @@ type Shell struct {
 	// Private reports whether a text must stay out of the history. It may be nil.
 	Private func(source string) bool
 
-	// Leave is called at the end of the input, and after Ctrl-D. The loop ends if it returns true, or is nil.
+	// Leave is called after Ctrl-D and at the end of the input. The loop ends if Leave is nil or
+	// returns true.
 	Leave func() bool
 }
 
@@ -111,15 +118,18 @@ func (s *Shell) runSource(source string) Outcome {
 	commands, err := words.Split(nil, source, words.ShellGrammar)
 	var syntax *words.SyntaxError
 	if !errors.As(err, &syntax) {
+		// Also refuse sh syntax, such as && or $HOME, which would be taken for data.
 		syntax = words.FindShSyntax(source, commands)
 	}
 	if syntax != nil {
 		s.Syntax(source, syntax)
 		return Rejected
 	}
+
 	if s.Accept != nil && !s.Accept(source, commands) {
 		return Rejected
 	}
+
 	for i, c := range commands {
 		outcome := s.Do(source, c)
 		if outcome == Succeeded {
@@ -134,11 +144,13 @@ func (s *Shell) runSource(source string) Outcome {
 	return Succeeded
 }
 
-// Mark returns the line of a source that contains an offset, as a terminal shows it, and a line to print under it with
-// a mark at that place.
+// Mark points at a byte offset in source, for an error message. It returns the line that contains
+// the offset, with control characters made visible, and a second line that has a caret under that
+// place.
 func Mark(source string, offset int) (line, mark string) {
 	start := strings.LastIndexByte(source[:offset], '\n') + 1
 	line, _, _ = strings.Cut(source[start:], "\n")
+	// A canvas this wide never wraps, so its column is the width of the text.
 	c := canvas{width: 1 << 30}
 	c.write(source[start:offset], Plain)
 	column := c.column

@@ -33,36 +33,44 @@ func (r *rawMode) exit() error {
 	return readline.Restore(r.fd, state)
 }
 
-// withTerminalReleased restores the original mode of the terminal, runs fn, and draws the line again after the output of fn.
+// withTerminalReleased lends the terminal to fn. It leaves the line on the screen and restores the
+// terminal's original mode. After fn, it returns to raw mode and starts a new row, where the next
+// draw shows the line again.
 func (e *lineEditor) withTerminalReleased(fn func()) {
 	cursor := e.buffer.cursor
 	e.buffer.cursor = len(e.buffer.text)
 	e.draw(false)
 	_ = e.screen.endLine("")
 	e.buffer.cursor = cursor
+
 	_ = e.term.ExitRawMode()
 	fn()
 	_ = e.term.EnterRawMode()
+
 	_ = e.startNewRow()
 }
 
 // suspendTimeout is how long the process may take to stop itself.
 const suspendTimeout = 200 * time.Millisecond
 
-// suspend stops the process and its group until they are continued, as the terminal does for other programs at Ctrl-Z.
+// suspend handles Ctrl-Z: it stops the process group with SIGTSTP, and returns when the group is
+// continued. In raw mode, the terminal does not send that signal itself.
 func (e *lineEditor) suspend() {
 	e.withTerminalReleased(func() {
 		select {
 		case <-e.continued: // left over from an earlier suspension
 		default:
 		}
+
 		e.suspended.Store(true)
 		defer e.suspended.Store(false)
 		if err := unix.Kill(0, unix.SIGTSTP); err != nil {
 			return
 		}
-		// The signal may arrive in another thread a moment later, and the kernel ignores it in an orphaned process
-		// group, so the wait needs a timeout. The clock runs while the process is stopped. Therefore the timeout is
+
+		// Wait for SIGCONT, because the stop may take effect only a moment after Kill has returned.
+		// The wait needs a timeout, because the kernel ignores SIGTSTP in an orphaned process
+		// group. But the clock keeps running while the process is stopped, so the timeout is
 		// divided into steps: the stop uses up only one of them, and SIGCONT arrives in the next.
 		for range 10 {
 			select {
@@ -98,18 +106,19 @@ func (e *lineEditor) terminalSize() (width, height int) {
 	return width, height
 }
 
-// watchSignals passes signals to the goroutine that edits.
+// watchSignals runs in its own goroutine until Close, and passes SIGWINCH and SIGCONT on to the
+// goroutine that is reading a line.
 func (e *lineEditor) watchSignals() {
 	for s := range e.signals {
 		switch {
-		case s == unix.SIGWINCH: // a new width shows when the line is drawn
-		case e.suspended.Load():
+		case s == unix.SIGWINCH: // waking the editor is enough: it redraws at the new size
+		case e.suspended.Load(): // the SIGCONT that suspend is waiting for
 			select {
 			case e.continued <- struct{}{}:
 			default:
 			}
 			continue
-		default:
+		default: // a SIGCONT after another program has stopped the process
 			e.resumed.Store(true)
 		}
 		e.input.wake()

@@ -6,7 +6,17 @@ import (
 	"unicode/utf8"
 )
 
-// viText is a text split into grapheme clusters, which vi commands count. Positions are indexes of clusters.
+// This file computes where vi's motions lead and which text its operators (d, c and y) apply to. It
+// edits nothing; vi.go parses the commands and applies them. With the cursor on the b of ab:
+//
+//	text  set ab:cd "x y"
+//	dw         b            a motion: up to the next word, which is the colon
+//	dW         b:cd_        a big word ends only at a blank (shown as _)
+//	diw       ab            a text object: the word around the cursor
+//	di"              x y    a text object: the inside of the next quotes
+
+// A viText is a text split into grapheme clusters, which are the characters that vi commands count.
+// A position is an index into clusters, not a byte offset.
 type viText struct {
 	clusters []string
 	cursor   int
@@ -41,7 +51,8 @@ func (t *viText) at(position int) string {
 	return t.clusters[position]
 }
 
-// skip moves from a position in steps of 1 or -1 while the cluster there is wanted, at most to just outside the text.
+// skip moves from position in the direction step (1 or -1), and returns the first position whose
+// cluster is not wanted. If there is none, it returns the first position outside the text.
 func (t *viText) skip(position, step int, wanted func(cluster string) bool) int {
 	for t.at(position) != "" && wanted(t.at(position)) {
 		position += step
@@ -62,7 +73,8 @@ func (t *viText) lineStart() int { return t.skip(t.cursor-1, -1, isInLine) + 1 }
 
 func (t *viText) lineEnd() int { return t.skip(t.cursor, 1, isInLine) }
 
-// skipRun moves over the word or the blanks at a position. Punctuation forms words of its own, unless big is set.
+// skipRun returns the first position, in the direction step, past the word or the run of blanks at
+// position. Punctuation forms words of its own, unless big is set.
 func (t *viText) skipRun(position, step int, big bool) int {
 	first := t.at(position)
 	return t.skip(position, step, func(c string) bool {
@@ -82,7 +94,8 @@ func (t *viText) wordMotion(position int, key rune) int {
 	return min(t.skipRun(t.skip(position+1, 1, isBlank), 1, big), len(t.clusters)) - 1
 }
 
-// motion returns where a motion leads. If inclusive is set, an operator also applies to the character there.
+// motion returns the position to which the motion c leads. inclusive means that an operator also
+// applies to the character at that position. ok is false if c is not a motion or finds no target.
 func (v *viState) motion(t *viText, c viCommand) (to int, inclusive, ok bool) {
 	switch c.key {
 	case 'h':
@@ -110,7 +123,7 @@ func (v *viState) motion(t *viText, c viCommand) (to int, inclusive, ok bool) {
 		again := v.lastFind
 		again.count = c.count
 		if c.key == ',' {
-			again.key = swapCase(again.key)
+			again.key = swapCase(again.key) // f and F, like t and T, search in opposite directions
 		}
 		return t.findCharacter(again, true)
 	case '%':
@@ -120,13 +133,16 @@ func (v *viState) motion(t *viText, c viCommand) (to int, inclusive, ok bool) {
 	return 0, false, false
 }
 
-// findCharacter is motion for f, F, t and T. A repeated t or T passes the character that it stopped at.
+// findCharacter implements the motions f, F, t and T, which search the current line for c.argument.
+// repeated is set for ; and , so that a t or T does not find the character that it has already
+// stopped next to.
 func (t *viText) findCharacter(c viCommand, repeated bool) (to int, inclusive, ok bool) {
 	step, wanted := 1, string(c.argument)
 	if unicode.IsUpper(c.key) {
 		step = -1
 	}
 	stopsBefore := unicode.ToLower(c.key) == 't'
+
 	to = t.cursor
 	if repeated && stopsBefore {
 		to += step
@@ -159,14 +175,15 @@ func (t *viText) matchingBracket() (position int, ok bool) {
 	return t.findUnmatched(from-1, -1, i-1)
 }
 
-// findUnmatched returns the first position, from a position on, of the bracket brackets[i] without a partner on the way.
+// findUnmatched searches in the direction step for the bracket brackets[i], and skips nested pairs
+// of that kind. The search includes the position from.
 func (t *viText) findUnmatched(from, step, i int) (position int, ok bool) {
 	depth := 1
 	position = t.skip(from, step, func(c string) bool {
 		switch c {
 		case string(brackets[i]):
 			depth--
-		case string(brackets[i^1]):
+		case string(brackets[i^1]): // the other bracket of the pair
 			depth++
 		}
 		return depth > 0
@@ -187,13 +204,15 @@ func (v *viState) selection(t *viText, c viCommand) (first, last int, ok bool) {
 		return first, last, true
 	case c.key == 'i', c.key == 'a':
 		return t.textObject(c.argument, c.key == 'a')
-	case c.operator == 'c' && unicode.ToLower(c.key) == 'w' && !isBlank(t.at(t.cursor)): // cw keeps the blanks after the word
+	case c.operator == 'c' && unicode.ToLower(c.key) == 'w' && !isBlank(t.at(t.cursor)):
+		// Unlike dw, cw leaves the blanks after the word.
 		last = t.cursor
 		for range c.times() {
 			last = t.skipRun(t.skip(last, 1, isBlank), 1, c.key == 'W')
 		}
 		return t.cursor, last, true
 	}
+
 	to, inclusive, ok := v.motion(t, c)
 	first, last = min(t.cursor, to), max(t.cursor, to)
 	if inclusive {
@@ -202,8 +221,9 @@ func (v *viState) selection(t *viText, c viCommand) (first, last int, ok bool) {
 	return first, last, ok
 }
 
-// textObject returns the word, the quoted text or the text in brackets at the cursor. If around is set, it includes the
-// blanks beside the word, the quotes or the brackets.
+// textObject returns the range of the word, the quoted text or the text in brackets at the cursor.
+// kind is the key after i or a. If around is set, as it is for a, the range includes the quotes,
+// the brackets, or the blanks beside the word.
 func (t *viText) textObject(kind rune, around bool) (first, last int, ok bool) {
 	if kind == 'w' || kind == 'W' {
 		return t.wordObject(kind == 'W', around)
@@ -215,6 +235,8 @@ func (t *viText) textObject(kind rune, around bool) (first, last int, ok bool) {
 	return opening + 1, closing, ok
 }
 
+// wordObject is textObject for words. With around, a word includes the blanks after it, or else the
+// blanks before it, and a run of blanks includes the next word.
 func (t *viText) wordObject(big, around bool) (first, last int, ok bool) {
 	if t.at(t.cursor) == "" {
 		return 0, 0, false
@@ -233,7 +255,7 @@ func (t *viText) wordObject(big, around bool) (first, last int, ok bool) {
 // delimiters returns the positions of the brackets around the cursor, or of the quotes around or after it.
 func (t *viText) delimiters(kind rune) (opening, closing int, ok bool) {
 	if strings.ContainsRune(brackets, kind) {
-		i := strings.IndexRune(brackets, kind) &^ 1
+		i := strings.IndexRune(brackets, kind) &^ 1 // the index of the opening bracket
 		from := t.cursor
 		if t.at(from) == string(brackets[i+1]) {
 			from--
@@ -242,9 +264,13 @@ func (t *viText) delimiters(kind rune) (opening, closing int, ok bool) {
 		closing, closed := t.findUnmatched(opening+1, 1, i+1)
 		return opening, closing, opened && closed
 	}
+
 	if kind != '"' && kind != '\'' {
 		return 0, 0, false
 	}
+
+	// An opening quote looks like a closing one, so pair the quotes from the start of the text, and
+	// take the first pair that does not end before the cursor.
 	isNoQuote := func(c string) bool { return c != string(kind) }
 	for closing = -1; closing < t.cursor; {
 		opening = t.skip(closing+1, 1, isNoQuote)
