@@ -13,14 +13,21 @@ import (
 // minSegment is the fewest columns that a segment is shortened to: an ellipsis, and a wide character on each side of it.
 const minSegment = 5
 
-// slack is by how many columns a segment may exceed the shortened ones and stay whole. Another ellipsis would save too little.
+// slack is the number of columns by which a segment may exceed the shortened segments and still
+// stay whole. Another ellipsis would save too little.
 const slack = 10
 
-// Fit returns the names, each in at most width columns of a terminal. Each name is one line of printable text, and may be
-// indented or in quotes.
+// Fit returns the names, each shortened to at most width columns of a terminal. Each name must be
+// one line of printable text, and may be indented or in quotes.
 //
-// A name that is too wide is divided into segments wherever another name branches off from it, as in a radix tree. The
-// longest segments then lose their middle. That keeps both ends of the name, and the places where it differs from the others.
+// A name that is too wide is divided into segments wherever another name branches off from it, as
+// in a radix tree. The longest segments then lose their middle. That keeps both ends of the name,
+// and the places where it differs from the others. For example, in 50 columns and beside the name
+// https://mirror.example.org/x:
+//
+//	name      https://mirror.example.org/helper-validator-identifier/-/helper-7.25.9.tgz
+//	segments  [-------------------------][---------------------------------------------]
+//	result    https://mirror.example.org/helper-vali…-7.25.9.tgz
 func Fit(names []string, width int) []string {
 	fitted := slices.Clone(names)
 	var sorted []string
@@ -58,8 +65,11 @@ func sortNames(names []string) (sorted []string, shared []int) {
 	return sorted, shared
 }
 
-// branches returns the offsets, in ascending order, at which other names first differ from the name with the given index.
+// branches returns the byte offsets, in ascending order, at which other names first differ from the
+// sorted name with the given index. shared comes from sortNames.
 func branches(shared []int, index int) []int {
+	// The common prefix of two sorted names is the minimum of the shared lengths between them. So
+	// each new minimum on the way outward from index is a branch.
 	var before, after []int
 	for _, n := range slices.Backward(shared[:index]) {
 		if len(before) == 0 || n < before[len(before)-1] {
@@ -101,6 +111,7 @@ func fitSegments(segments []string, width int) string {
 		widths[i] = displaywidth.String(segment)
 	}
 
+	// Merge the first segments until all would fit if each were cut to minSegment.
 	areTooMany := func() bool {
 		sum := 0
 		for _, w := range widths {
@@ -114,13 +125,16 @@ func fitSegments(segments []string, width int) string {
 	}
 
 	longest := make([]int, len(segments)) // indexes of the segments, by descending width
-	room := width                         // for the segments that are shortened
+	room := width                         // the columns left for the segments that are shortened
 	for i := range longest {
 		longest[i] = i
 		room -= widths[i]
 	}
 	slices.SortStableFunc(longest, func(a, b int) int { return widths[b] - widths[a] })
 
+	// Choose the count longest segments for shortening, and divide the room evenly among them. Add
+	// another while their share is too small, or while the next segment is much longer than that
+	// share.
 	count, limit := 0, 0
 	for count < len(longest) && (limit < minSegment || widths[longest[count]] > limit+slack) {
 		room += widths[longest[count]]
