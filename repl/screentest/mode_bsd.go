@@ -4,5 +4,5 @@ package screentest
 
 import "golang.org/x/sys/unix"
 
-// getMode asks a terminal for its mode, setMode gives it another.
+// getMode and setMode are the ioctl requests that read and set a terminal's attributes (termios).
 const getMode, setMode = unix.TIOCGETA, unix.TIOCSETA

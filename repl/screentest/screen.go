@@ -9,24 +9,26 @@ import (
 	"github.com/clipperhouse/displaywidth"
 )
 
-// A Screen is what a terminal shows.
+// A Screen is a snapshot of the text and the cursor of an emulated terminal.
 type Screen struct {
-	Rows   []string // without the blanks at their ends
-	Cells  [][]Cell // the same, column by column
-	Row    int      // of the cursor, from 0
-	Column int
+	Rows   []string // the text of each row, without trailing spaces
+	Cells  [][]Cell // the same rows, with one cell per column
+	Row    int      // the cursor's row, from 0
+	Column int      // the cursor's column, from 0
 
-	// Unknown is the first sequence that no terminal is asked for here.
+	// Unknown is the first escape sequence that the emulator did not recognize, or "". The emulator
+	// knows few sequences on purpose, so that tests notice one that a real terminal might lack.
 	Unknown string
 }
 
 // A Cell is one column of a row.
 type Cell struct {
-	Text  string // a character with what combines with it; "" behind a wide one
-	Style string // parameters of the SGR sequence in force, such as "1;32"; "" plain
+	Text  string // one grapheme cluster; "" in the second column of a wide one
+	Style string // the parameters of the last SGR (colour) sequence, such as "1;32"; "" if plain
 }
 
-// String is the screen for a message, with the cursor as a bar.
+// String formats the screen for a test's failure message. It numbers the rows, omits empty ones,
+// and notes the position of the cursor.
 func (s Screen) String() string {
 	var b strings.Builder
 	for i, r := range s.Rows {
@@ -40,25 +42,25 @@ func (s Screen) String() string {
 	return b.String()
 }
 
-// Line is the row of the cursor.
+// Line returns the text of the cursor's row.
 func (s Screen) Line() string { return s.Rows[s.Row] }
 
-// Show is what a terminal of a size shows of output.
+// Show returns the screen that a blank terminal of the given size shows after it has received out.
 func Show(columns, rows int, out string) Screen {
 	e := newEmulator(columns, rows)
 	e.write(out)
 	return e.screen()
 }
 
-// An emulator is a terminal that knows the codes which a line editor needs. As
-// terminals do today it breaks rows anew when it becomes narrower.
+// An emulator is a minimal terminal: it interprets only the control codes that a line editor needs.
+// Like a modern terminal, it rewraps its rows when it becomes narrower. It has no scrollback.
 type emulator struct {
 	columns, height int
-	rows            [][]Cell
-	style           string // of what is written next
-	row, column     int
-	full            bool // the last column was written, the next character begins a row
-	unknown         string
+	rows            [][]Cell // height rows, each only as long as its content
+	style           string   // the style of the text that is written next
+	row, column     int      // the cursor
+	full            bool     // the last column has been written, so the next character wraps
+	unknown         string   // see Screen.Unknown
 }
 
 func newEmulator(columns, height int) *emulator {
@@ -69,7 +71,6 @@ func newEmulator(columns, height int) *emulator {
 	return e
 }
 
-// screen is what the emulator shows now.
 func (e *emulator) screen() Screen {
 	s := Screen{Cells: e.rows, Row: e.row, Column: e.column, Unknown: e.unknown}
 	for _, cells := range e.rows {
@@ -82,7 +83,7 @@ func (e *emulator) screen() Screen {
 	return s
 }
 
-// write shows output. It returns how much of it was whole.
+// write interprets a program's output, which must not end inside an escape sequence; see whole.
 func (e *emulator) write(out string) {
 	for out != "" {
 		switch c := out[0]; {
@@ -110,11 +111,13 @@ func (e *emulator) write(out string) {
 	}
 }
 
+// print writes text without control characters at the cursor, and wraps it at the right margin.
 func (e *emulator) print(text string) {
 	g := displaywidth.StringGraphemes(text)
 	for g.Next() {
 		w := g.Width()
-		// Marks of halfwidth kana have columns of their own.
+		// The sound marks of halfwidth kana belong to the cluster before them, but terminals give
+		// them a column of their own.
 		_, first := utf8.DecodeRuneInString(g.Value())
 		i := strings.IndexAny(g.Value()[first:], "\uff9e\uff9f")
 		switch {
@@ -125,6 +128,7 @@ func (e *emulator) print(text string) {
 			e.print(g.Value()[first+i:])
 			continue
 		}
+
 		if e.full || e.column+w > e.columns {
 			e.column = 0
 			e.down()
@@ -134,12 +138,15 @@ func (e *emulator) print(text string) {
 			e.cell(e.column+1, "")
 		}
 		e.column += w
+		// As in a real terminal, the cursor stays on the last column until another character
+		// arrives.
 		if e.full = e.column == e.columns; e.full {
 			e.column--
 		}
 	}
 }
 
+// cell sets a cell in the cursor's row, and pads the row with spaces up to it.
 func (e *emulator) cell(column int, text string) {
 	r := e.rows[e.row]
 	for len(r) <= column {
@@ -149,6 +156,7 @@ func (e *emulator) cell(column int, text string) {
 	e.rows[e.row] = r
 }
 
+// down moves the cursor down one row, or scrolls if it is on the last row.
 func (e *emulator) down() {
 	e.full = false
 	if e.row++; e.row == e.height {
@@ -157,12 +165,15 @@ func (e *emulator) down() {
 	}
 }
 
-// escape does what the sequence at the beginning of out says and returns its
-// length.
+// escape interprets the escape sequence at the start of out, and returns its length. It records a
+// sequence that it does not know. If that sequence is incomplete or does not begin with ESC [,
+// escape consumes all of out.
 func (e *emulator) escape(out string) int {
 	if len(out) > 1 && (out[1] == '=' || out[1] == '>') {
-		return 2 // how the keypad is to work
+		return 2 // selects the keypad mode, which does not affect the screen
 	}
+
+	// A control sequence is ESC [, parameters, and a final byte from 0x40 to 0x7e.
 	end := 2
 	for end < len(out) && (out[end] < 0x40 || out[end] > 0x7e) {
 		end++
@@ -171,18 +182,19 @@ func (e *emulator) escape(out string) int {
 		e.strange(out[:min(end, len(out))])
 		return len(out)
 	}
+
 	parameter, final := out[2:end], out[end]
 	n, _ := strconv.Atoi(parameter)
 	switch final {
-	case 'A':
+	case 'A': // cursor up
 		e.row, e.full = max(e.row-max(n, 1), 0), false
-	case 'B':
+	case 'B': // cursor down
 		e.row, e.full = min(e.row+max(n, 1), e.height-1), false
-	case 'C':
+	case 'C': // cursor right
 		e.column, e.full = min(e.column+max(n, 1), e.columns-1), false
-	case 'H':
+	case 'H': // cursor to the top left corner
 		e.row, e.column, e.full = 0, 0, false
-	case 'J':
+	case 'J': // erase from the cursor on or, with the parameter 2, the whole screen
 		e.erase(e.row, e.column)
 		from := e.row + 1
 		if n == 2 {
@@ -191,29 +203,31 @@ func (e *emulator) escape(out string) int {
 		for i := from; i < e.height; i++ {
 			e.erase(i, 0)
 		}
-	case 'K':
+	case 'K': // erase the rest of the row
 		e.erase(e.row, e.column)
-	case 'm':
+	case 'm': // set the style
 		e.style = strings.TrimPrefix(parameter, "0")
-	case 'h', 'l', 'q':
+	case 'h', 'l', 'q': // modes and the cursor's shape, which a Screen does not record
 	default:
 		e.strange(out[:end+1])
 	}
 	return end + 1
 }
 
+// erase clears a row from a column on.
 func (e *emulator) erase(row, column int) {
 	e.rows[row] = e.rows[row][:min(column, len(e.rows[row]))]
 }
 
+// strange records an unrecognized sequence, if it is the first.
 func (e *emulator) strange(sequence string) {
 	if e.unknown == "" {
 		e.unknown = sequence
 	}
 }
 
-// resize breaks the rows that are too wide now and scrolls so that the cursor
-// stays on the screen.
+// resize changes the size of the terminal. It wraps the rows that are now too wide, and scrolls so
+// that the cursor stays on the screen. It does not rejoin rows when the terminal becomes wider.
 func (e *emulator) resize(columns, height int) {
 	var rows [][]Cell
 	row, column := 0, e.column
@@ -228,6 +242,7 @@ func (e *emulator) resize(columns, height int) {
 		}
 		rows = append(rows, cells)
 	}
+
 	for len(rows) > height && row >= height {
 		rows, row = rows[1:], row-1
 	}
@@ -238,8 +253,8 @@ func (e *emulator) resize(columns, height int) {
 	*e = emulator{columns: columns, height: height, rows: rows, row: row, column: column, style: e.style, unknown: e.unknown}
 }
 
-// whole is how much of output can be shown: the last character, sequence or
-// cluster may still be on its way.
+// whole returns the length of out without an incomplete escape sequence or UTF-8 character at its
+// end. A read from a pseudo-terminal can end in the middle of either.
 func whole(out string) int {
 	if i := strings.LastIndexByte(out, '\x1b'); i >= 0 && len(out)-i < 16 {
 		rest := out[i+1:]
@@ -247,6 +262,7 @@ func whole(out string) int {
 			return i
 		}
 	}
+
 	for i := len(out) - 1; i >= max(len(out)-3, 0); i-- {
 		if utf8.RuneStart(out[i]) {
 			if !utf8.FullRuneInString(out[i:]) {

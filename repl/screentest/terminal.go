@@ -1,7 +1,17 @@
 //go:build unix
 
-// Package screentest is a terminal for tests: a pseudo-terminal and what a
-// person would see on it.
+// Package screentest is a terminal for tests: a pseudo-terminal and what a person would see on it.
+//
+// A test types keys and then waits for the screen that it expects, so it needs no sleeps:
+//
+//	term := screentest.Start(t, 80, 24, cmd)
+//	term.Type("get k")
+//	term.WaitLine("db> get k|") // the bar marks the cursor
+//	term.Finish("\r")
+//	term.WaitText("value")
+//
+// A line editor turns bracketed paste on when it begins a line, and off when the line ends. The
+// Terminal watches for those codes to tell one line from the next.
 //
 // Other programs should not use this package.
 package screentest
@@ -22,33 +32,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Patience is how long a screen may take to become as expected. It is long, for
-// machines that do other things too; nothing waits that long in a test that
-// passes.
+// Patience is how long a wait may take before the test fails. It is generous, to allow for busy
+// machines. A test that passes does not wait that long.
 const Patience = 3 * time.Minute
 
-// A Terminal is a pseudo-terminal with somebody in front of it.
+// A Terminal is a pseudo-terminal at which a test plays the user. It records the program's output,
+// and replays it through an emulator to compute the screen. Its methods fail the test on an error
+// or a timeout, so call them from the test's goroutine.
 type Terminal struct {
-	TTY *os.File // the side of the program; nil once a process has it
+	TTY *os.File // the program's side; Start closes it once the process has it
 
 	t       *testing.T
-	person  *os.File
+	person  *os.File   // the user's side (the master)
 	mu      sync.Mutex // guards all below
-	changed *sync.Cond
-	out     []byte // all that was written
-	sizes   []size // and what the size was, from where on
-	closed  bool   // nothing more comes
+	changed *sync.Cond // signalled after each read, and when a wait times out
+	out     []byte     // all output of the program
+	sizes   []size     // the initial size, and one entry for each Resize
+	closed  bool       // reading has failed, so no more output will arrive
 
-	// Of Finish: the line that was finished ends behind this place of out, which
-	// the program shows by letting the terminal mark pastes no more; -1 before.
+	// finished is the length of out at the latest call of Finish, or -1 before the first call. That
+	// line has ended once pastesOff appears after this offset.
 	finished int
 }
 
+// A size is the size of the terminal for the output from the offset from on.
 type size struct {
 	from, columns, rows int
 }
 
-// New opens a terminal of a size. It ends with the test.
+// New opens a terminal of the given size, and closes it when the test ends. It skips the test if
+// the system cannot open a pseudo-terminal.
 func New(t *testing.T, columns, rows int) *Terminal {
 	t.Helper()
 	blocking, tty, err := pty.Open()
@@ -59,6 +72,7 @@ func New(t *testing.T, columns, rows int) *Terminal {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	term := &Terminal{TTY: tty, t: t, person: person, sizes: []size{{0, columns, rows}}, finished: -1}
 	term.changed = sync.NewCond(&term.mu)
 	term.setSize(columns, rows)
@@ -70,13 +84,12 @@ func New(t *testing.T, columns, rows int) *Terminal {
 	return term
 }
 
-// Start starts a program at a terminal, as the leader of its session. It is
-// killed when the test ends.
+// Start starts p on a new terminal, and kills it when the test ends.
 func Start(t *testing.T, columns, rows int, p *exec.Cmd) *Terminal {
 	t.Helper()
 	term := New(t, columns, rows)
 	p.Stdin, p.Stdout, p.Stderr = term.TTY, term.TTY, term.TTY
-	// The leader of a session at the terminal, so that keys become signals.
+	// Make it the controlling terminal of a new session, so that keys such as Ctrl-C send signals.
 	p.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
@@ -89,8 +102,8 @@ func Start(t *testing.T, columns, rows int, p *exec.Cmd) *Terminal {
 	return term
 }
 
-// unblocked is a file that can be closed while it is read, which a terminal as
-// it is opened cannot.
+// unblocked closes f and returns a non-blocking duplicate. Unlike f, the duplicate can be closed
+// while a goroutine is reading it.
 func unblocked(f *os.File) (*os.File, error) {
 	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
@@ -109,7 +122,7 @@ func (term *Terminal) setSize(columns, rows int) {
 	})
 }
 
-// control asks the terminal for something, or tells it.
+// control calls do with the descriptor of the user's side, and fails the test if do fails.
 func (term *Terminal) control(do func(fd int) error) {
 	term.t.Helper()
 	conn, err := term.person.SyscallConn()
@@ -123,7 +136,7 @@ func (term *Terminal) control(do func(fd int) error) {
 	}
 }
 
-// read takes what the program writes.
+// read collects the program's output until the terminal is closed. It runs in its own goroutine.
 func (term *Terminal) read() {
 	buffer := make([]byte, 4096)
 	for {
@@ -139,20 +152,18 @@ func (term *Terminal) read() {
 	}
 }
 
-// Type types keys for a program that edits a line. It waits until the terminal
-// hands on every key as it is, and until the line before has come to its end if
-// that was typed with Finish. Any earlier the terminal might answer Ctrl-C and
-// others by itself, as it does while a command runs: see TypeNow.
+// Type types keys into a line editor. It first waits until the terminal is in raw mode and, after
+// Finish, until the next line has begun. Any earlier, the terminal itself might act on keys such as
+// Ctrl-C, as it does while a command runs. To type at such a time, use TypeNow.
 func (term *Terminal) Type(keys string) {
 	term.t.Helper()
 	term.await("a program that edits a line", func() bool { return term.lineBegun() && term.isRaw() })
 	term.TypeNow(keys)
 }
 
-// Finish types keys of which the last ends a line, as Enter does, or Ctrl-C. What
-// is waited for from now on counts only once the line has ended, so that nothing
-// which stood on the screen before is taken for it. The program must be one that
-// has pastes marked while it edits a line.
+// Finish is Type for keys of which the last ends the line, such as Enter or Ctrl-C. Later calls of
+// Wait ignore the screen until the line has ended, so that they do not match an earlier state. The
+// program must use bracketed paste while it edits a line.
 func (term *Terminal) Finish(keys string) {
 	term.t.Helper()
 	term.await("a program that edits a line", func() bool { return term.lineBegun() && term.isRaw() })
@@ -162,8 +173,8 @@ func (term *Terminal) Finish(keys string) {
 	term.TypeNow(keys)
 }
 
-// TypeNow types keys at once, whatever the terminal makes of them: for a command
-// that runs and does not edit a line, or to type ahead of what comes behind it.
+// TypeNow types keys at once, whatever the mode of the terminal. Use it for a running command that
+// does not edit a line, or to type ahead of the next prompt.
 func (term *Terminal) TypeNow(keys string) {
 	term.t.Helper()
 	if _, err := term.person.WriteString(keys); err != nil {
@@ -171,19 +182,19 @@ func (term *Terminal) TypeNow(keys string) {
 	}
 }
 
-// The codes by which a program has the terminal mark pastes, as line editors do
-// while they read, and not.
+// The codes that turn bracketed paste on and off.
 const (
 	pastesOn  = "\x1b[?2004h"
 	pastesOff = "\x1b[?2004l"
 )
 
-// lineEnded reports whether the line that Finish finished has come to its end.
+// lineEnded reports whether the line of the latest Finish, if any, has ended. term.mu must be held.
 func (term *Terminal) lineEnded() bool {
 	return term.finished < 0 || bytes.Contains(term.out[term.finished:], []byte(pastesOff))
 }
 
-// lineBegun reports whether there is another line behind that.
+// lineBegun reports whether a new line has begun since the latest Finish, or Finish has not been
+// called. term.mu must be held.
 func (term *Terminal) lineBegun() bool {
 	if term.finished < 0 {
 		return true
@@ -192,7 +203,7 @@ func (term *Terminal) lineBegun() bool {
 	return ended && bytes.Contains(after, []byte(pastesOn))
 }
 
-// isRaw reports whether the terminal hands on keys one by one.
+// isRaw reports whether the terminal passes on each key at once, rather than whole lines.
 func (term *Terminal) isRaw() bool {
 	raw := false
 	term.control(func(fd int) error {
@@ -203,10 +214,10 @@ func (term *Terminal) isRaw() bool {
 	return raw
 }
 
-// Hangup closes the terminal, as a window that is closed.
+// Hangup closes the terminal, as if the user had closed its window.
 func (term *Terminal) Hangup() { term.person.Close() }
 
-// Resize changes the size, which a program at the terminal is told by a signal.
+// Resize changes the size of the terminal, which sends SIGWINCH to a program begun by Start.
 func (term *Terminal) Resize(columns, rows int) {
 	term.t.Helper()
 	term.mu.Lock()
@@ -215,15 +226,16 @@ func (term *Terminal) Resize(columns, rows int) {
 	term.setSize(columns, rows)
 }
 
-// Output is everything that was written so far.
+// Output returns all output so far, including its escape sequences.
 func (term *Terminal) Output() string {
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	return string(term.out)
 }
 
-// Provoke types keys, waits until the program has answered them with more of
-// what it may have written before, and returns the output up to then.
+// Provoke types keys, waits for a new occurrence of answer in the output, and returns all output so
+// far. For example, a test can type an unbound key and wait for the bell, to be sure that the
+// program has handled the keys before it.
 func (term *Terminal) Provoke(keys, answer string) string {
 	term.t.Helper()
 	had := strings.Count(term.Output(), answer)
@@ -236,19 +248,20 @@ func (term *Terminal) Provoke(keys, answer string) string {
 	return out
 }
 
-// Screen is what is to be seen now.
+// Screen returns what the terminal shows now.
 func (term *Terminal) Screen() Screen {
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	return term.screen()
 }
 
+// screen replays all output and resizes through a new emulator. term.mu must be held.
 func (term *Terminal) screen() Screen {
 	e := newEmulator(term.sizes[0].columns, term.sizes[0].rows)
 	out := string(term.out[:whole(string(term.out))])
 	from := 0
 	for _, s := range term.sizes[1:] {
-		// The size may have changed while a sequence was on its way.
+		// If the resize fell inside an escape sequence or a character, apply it just before that.
 		to := max(whole(out[:min(s.from, len(out))]), from)
 		e.write(out[from:to])
 		e.resize(s.columns, s.rows)
@@ -258,8 +271,9 @@ func (term *Terminal) screen() Screen {
 	return e.screen()
 }
 
-// Wait waits until the screen is as it should be. what says how, for the
-// message.
+// Wait waits until ok accepts the screen, and returns that screen. what describes the expectation
+// for the failure message. Wait also fails the test if the program has sent an escape sequence that
+// the emulator does not know. ok runs under the lock, so it must not call methods of term.
 func (term *Terminal) Wait(what string, ok func(Screen) bool) Screen {
 	term.t.Helper()
 	var s Screen
@@ -276,8 +290,8 @@ func (term *Terminal) Wait(what string, ok func(Screen) bool) Screen {
 	return s
 }
 
-// await waits until something is so, which is asked under the lock, now and
-// whenever the program has written something.
+// await waits until so returns true. It calls so with term.mu held, at once and after each piece of
+// output. It fails the test if the output ends or Patience runs out first.
 func (term *Terminal) await(what string, so func() bool) {
 	term.t.Helper()
 	late := false
@@ -288,6 +302,7 @@ func (term *Terminal) await(what string, so func() bool) {
 		term.changed.Broadcast()
 	})
 	defer timer.Stop()
+
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	for !so() {
@@ -298,8 +313,8 @@ func (term *Terminal) await(what string, so func() bool) {
 	}
 }
 
-// WaitLine waits until the row of the cursor is a text and the cursor stands
-// behind its mark, the first | in it.
+// WaitLine waits until the cursor's row shows marked. The first | in marked is not part of the
+// text, but gives the position of the cursor. Without one, the cursor must be at the end.
 func (term *Terminal) WaitLine(marked string) Screen {
 	term.t.Helper()
 	before, after, _ := strings.Cut(marked, "|")
@@ -313,17 +328,17 @@ func (term *Terminal) WaitScreen(text string) Screen {
 	return term.Wait(text, func(s Screen) bool { return strings.TrimRight(strings.Join(s.Rows, "\n"), "\n") == text })
 }
 
-// WaitText waits until a text is to be seen.
+// WaitText waits until text appears anywhere on the screen.
 func (term *Terminal) WaitText(text string) Screen {
 	term.t.Helper()
 	return term.Wait(text, func(s Screen) bool { return strings.Contains(strings.Join(s.Rows, "\n"), text) })
 }
 
-// WaitOutput waits until something was written, seen or not.
+// WaitOutput waits until the raw output contains text, whether or not it is visible.
 func (term *Terminal) WaitOutput(text string) {
 	term.t.Helper()
 	term.Wait("output "+text, func(Screen) bool { return bytes.Contains(term.out, []byte(text)) })
 }
 
-// Width is how many columns a text takes.
+// Width returns the number of columns that text takes on a terminal.
 func Width(text string) int { return displaywidth.String(text) }
