@@ -11,7 +11,7 @@ import (
 
 // A Position is a place in a script.
 type Position struct {
-	Name   string // of the script, as messages show it
+	Name   string // the script's name, as messages show it
 	Line   int    // from 1
 	Column int    // in bytes, from 1
 }
@@ -40,7 +40,8 @@ func (c ScriptCommand) Position() Position { return c.source.position(c.Words[0]
 // Source returns the text that the offsets of the command's words refer to.
 func (c ScriptCommand) Source() string { return c.source.text }
 
-// source is the lines that one or more commands were split from.
+// A source is the text that is split in one go: one line of a script, and the following lines if a
+// quote or a JSON value continues in them.
 type source struct {
 	name string
 	line int // number of the first line, from 1
@@ -56,8 +57,9 @@ func (s source) position(offset int) Position {
 	}
 }
 
-// maxLineBytes is the limit for a line and those that an open quote joins to it, in bytes. It is enough for the longest
-// value with every byte escaped. Without a limit, input without a newline could take all memory.
+// maxLineBytes limits the size of a source. It allows for the largest value (32 MiB) with each byte
+// written as \xHH, and 1 MiB for the rest of the command. Without a limit, input that has no
+// newline could take all memory.
 const maxLineBytes = 128<<20 + 1<<20
 
 var errLineTooLong = &SyntaxError{Reason: "a line of more than 128 MiB"}
@@ -65,19 +67,19 @@ var errLineTooLong = &SyntaxError{Reason: "a line of more than 128 MiB"}
 // scriptBufferSize is how much of a script is read at once, in bytes.
 const scriptBufferSize = 64 << 10
 
-// A Script reads the commands of a script one after the other. It reads a line when all commands of the line before
-// were returned. A line may have maxLines bytes of any kind. If there is an error in a line, none of its commands is
-// returned.
+// A Script reads the commands of a script one at a time. It takes the next line only when all
+// commands of the previous line have been returned, so it can serve input that is still being
+// written. If a line has an error, none of its commands is returned.
 type Script struct {
 	in         *bufio.Reader
 	current    source
-	text       strings.Builder // of the source, so far
+	text       strings.Builder // the lines of the current source that have been read so far
 	lines      int             // the number of newlines in text
-	commands   []Command       // of the source; those before next were returned
+	commands   []Command       // the commands of the current source
 	words      [8]Word         // backing array for the words of commands
-	next       int
-	pendingErr error // the error in the current source, which Next returns once
-	readErr    error // why no more can be read
+	next       int             // the index in commands of the command that Next returns next
+	pendingErr error           // the error in the current source, which Next returns once
+	readErr    error           // set once the input has ended (io.EOF) or cannot be read further
 }
 
 // NewScript returns the script that r holds. Messages refer to it by name.
@@ -85,9 +87,12 @@ func NewScript(name string, r io.Reader) *Script {
 	return &Script{in: bufio.NewReaderSize(r, scriptBufferSize), current: source{name: name, line: 1}}
 }
 
-// Next returns the next command. Its words are valid until Next is called again. At the end, the error is io.EOF. If the
-// syntax is wrong, it is a *PositionError, and Next can be called again for the next line. Any other error is that of the
-// reader, and ends the script. After a syntax error, the command has a Source but no words.
+// Next returns the next command, whose Words are valid until the following call. The error is:
+//
+//   - io.EOF at the end of the script.
+//   - A *PositionError if a line has a syntax error. The command then has a Source but no words,
+//     and the following call continues after that source. A line that is too long ends the script.
+//   - Otherwise an error of the reader, which ends the script.
 func (s *Script) Next() (ScriptCommand, error) {
 	for {
 		if s.next < len(s.commands) {
@@ -109,11 +114,16 @@ func (s *Script) Next() (ScriptCommand, error) {
 func (s *Script) loadCommands() {
 	s.current.line += s.lines
 	s.lines, s.next = 0, 0
-	s.text.Reset() // words share the memory of the last one
+	// Reset does not reuse the memory, so the texts of earlier words stay valid.
+	s.text.Reset()
 	s.readLine()
+
 	split := splitter{src: s.text.String(), grammar: ScriptGrammar, commands: s.commands[:0], words: s.words[:0], script: s}
 	err := split.runScript()
 	s.commands, s.current.text = split.commands, split.src
+
+	// A failure to read takes precedence over a syntax error, which the missing text may have
+	// caused.
 	switch {
 	case s.readErr == errLineTooLong:
 		s.current.text, err = "", errLineTooLong // the line is too long to show
@@ -128,7 +138,8 @@ func (s *Script) loadCommands() {
 	}
 }
 
-// readLine adds the next line to the text. It reports whether there was any.
+// readLine appends the next line, with its newline, to s.text. It reports whether it has read
+// anything, and leaves an error in s.readErr.
 func (s *Script) readLine() bool {
 	before := s.text.Len()
 	for s.readErr == nil {
@@ -151,7 +162,8 @@ func (s *Script) readLine() bool {
 	return s.text.Len() > before
 }
 
-// A restReader reads the source of a splitter from a place on, and further lines after it.
+// A restReader reads the source of a splitter from an offset on, for the JSON decoder. At the end
+// of the source, it adds the next line of the script, if there is one.
 type restReader struct {
 	*splitter
 	offset int
