@@ -6,23 +6,33 @@ import (
 	"unicode/utf8"
 )
 
-// A Line is the line of a shell up to the cursor, split into words.
+// The completion scripts hand kvsh the command line as it was typed, so kvsh has to undo the
+// shell's quoting itself, without running anything. This file implements enough of the syntax of
+// bash, zsh and fish for that. Each of these lines ends at the cursor:
+//
+//	line                 Words        Word   Raw     flags that are true
+//	kvsh get 'my k       kvsh, get    my k   'my k   Known, Open()
+//	ls | kvsh get a\ b   kvsh, get    a b    a\ b    Known
+//	kvsh list > ou       kvsh, list   ou     ou      Known, File
+//	kvsh get $1          kvsh, get    $1     $1
+
+// A Line is the last command of a shell's line, up to the cursor, split into words.
 type Line struct {
-	Words []string // before the last one, without quotes
-	Word  string   // the last one, perhaps empty, as far as it is known
-	Raw   string   // the last one as it was typed
+	Words []string // the words before the last, unquoted and without redirections
+	Word  string   // the last word, unquoted; empty if the cursor is between words
+	Raw   string   // the last word as it was typed
 
 	File  bool // the last word is the target of a redirection
-	Known bool // the last word holds nothing that only the shell can expand
+	Known bool // Word has no $ or backquote that only the shell could expand
 
-	quote             quoting // at the cursor
+	quote             quoting // the quotes that are open at the cursor
 	endsWithBackslash bool    // Raw ends with a backslash that escapes nothing yet
 }
 
 // Open reports whether the cursor is within quotes.
 func (l *Line) Open() bool { return l.quote != unquoted }
 
-// quoting is what quotes the next character.
+// A quoting is a kind of quotes.
 type quoting uint8
 
 const (
@@ -32,22 +42,21 @@ const (
 	dollar           // $'
 )
 
-// A splitter reads a line.
+// A splitter reads a line from left to right, and builds a Line.
 type splitter struct {
 	text   string
-	at     int
-	fish   bool
+	at     int  // the offset in text of the next byte to read
+	fish   bool // use the rules of fish instead of those of bash and zsh
 	getenv func(string) string
 
 	line   Line
-	word   []byte
-	start  int  // of the word
-	inWord bool // there is one, perhaps empty
+	word   []byte // the current word so far, unquoted
+	start  int    // the offset of the current word in text
+	inWord bool   // a word has begun, though it may be empty, as after ""
 }
 
-// Split splits the text of one command, as it was typed in a shell, up to the
-// cursor. ~ and plain variables of the environment are expanded; what the shell
-// alone could expand stays as it is.
+// Split splits text, which is a line up to the cursor, by the rules of the named shell. It expands
+// ~ and simple variables such as $HOME, using getenv. Any other expansion is left as it was typed.
 func Split(shell, text string, getenv func(string) string) Line {
 	s := splitter{text: text, fish: shell == "fish", getenv: getenv}
 	s.begin()
@@ -59,13 +68,14 @@ func Split(shell, text string, getenv func(string) string) Line {
 	return l
 }
 
-// begin begins a word at the place where the line is read.
+// begin resets the state for a word that starts at s.at.
 func (s *splitter) begin() {
 	s.word, s.start, s.inWord = nil, s.at, false
 	s.line.Known, s.line.quote = true, unquoted
 }
 
-// end ends the word, if there is one.
+// end adds the current word, if any, to the line's Words. The target of a redirection is dropped
+// instead, because it is not an argument of the command.
 func (s *splitter) end() {
 	if s.inWord && !s.line.File {
 		s.line.Words = append(s.line.Words, string(s.word))
@@ -75,13 +85,14 @@ func (s *splitter) end() {
 	}
 }
 
-// next reads the next piece of the line.
+// next consumes one byte, or one escape or variable.
 func (s *splitter) next() {
 	c := s.text[s.at]
 	if s.line.quote != unquoted {
 		s.quotedByte(c)
 		return
 	}
+
 	switch c {
 	case ' ', '\t':
 		s.end()
@@ -89,14 +100,16 @@ func (s *splitter) next() {
 		s.begin()
 		return
 	case '<', '>':
+		// A number directly before the operator is a file descriptor, as in 2>, and not a word.
 		if _, err := strconv.Atoi(string(s.word)); s.inWord && err != nil {
-			s.end() // else it is the number of a descriptor
+			s.end()
 		}
 		s.at++
 		s.begin()
 		s.line.File = true
 		return
 	case '|', ';', '&', '\n', '(', ')':
+		// Another command begins, and only the last command matters.
 		s.at++
 		s.line = Line{}
 		s.begin()
@@ -206,6 +219,8 @@ func (s *splitter) readEscapeSequence(c byte) bool {
 		return true
 	}
 
+	// The remaining escapes take up to this many hexadecimal digits: \x is a byte, and \u and \U
+	// are characters.
 	digits := map[byte]int{'x': 2, 'X': 2, 'u': 4, 'U': 8}[c]
 	n := 0
 	for n < digits && s.at+1+n < len(s.text) && strings.IndexByte("0123456789abcdefABCDEF", s.text[s.at+1+n]) >= 0 {
@@ -228,18 +243,22 @@ func (s *splitter) readEscapeSequence(c byte) bool {
 	return true
 }
 
-// expand reads a variable of the environment. Whatever else a $ begins is for
-// the shell alone.
+// expand reads a $ or a backquote. It replaces $NAME and, except in fish, ${NAME} with the value of
+// that environment variable. For anything else, including a variable that is unset or empty, it
+// keeps the character and clears Known.
 func (s *splitter) expand() {
 	rest := s.text[s.at+1:]
 	braces := strings.HasPrefix(rest, "{") && !s.fish
 	if braces {
 		rest = rest[1:]
 	}
+
+	// Find the length of the name. Setting bit 0x20 converts an ASCII letter to lower case.
 	n := 0
 	for n < len(rest) && (rest[n] == '_' || ('a' <= rest[n]|0x20 && rest[n]|0x20 <= 'z') || (n > 0 && '0' <= rest[n] && rest[n] <= '9')) {
 		n++
 	}
+
 	value := s.getenv(rest[:n])
 	if s.text[s.at] == '`' || n == 0 || value == "" || (braces && !strings.HasPrefix(rest[n:], "}")) {
 		s.word = append(s.word, s.text[s.at])
@@ -247,6 +266,7 @@ func (s *splitter) expand() {
 		s.at++
 		return
 	}
+
 	s.word = append(s.word, value...)
 	s.at += 1 + n
 	if braces {
