@@ -1,6 +1,12 @@
-// Package man writes man pages. It knows roff and nothing of commands: the
-// caller says what a page holds. The pages beside it are written by
-// `make generate`.
+// Package man writes man pages. It knows roff and nothing about commands: the caller supplies the
+// content as a Page. The *.1 files in this directory are written by `make generate`.
+//
+// The output uses these roff macros and requests:
+//
+//	.TH        the title line             .SH        a section heading
+//	.PP        a new paragraph            .TP        a term, followed by its indented text
+//	.RS, .RE   begin and end an indent    .nf, .fi   begin and end verbatim lines
+//	.br        a line break               .sp        an empty line
 //
 // Other programs should not use this package.
 package man
@@ -11,11 +17,11 @@ import (
 	"strings"
 )
 
-// Date stands in every page. It changes by hand, when a version is released,
-// so that a page written twice is the same.
+// Date is the date on every page. It is updated by hand for a release, so that generating the pages
+// is reproducible.
 const Date = "2027-01-04"
 
-// A Page is what the man page of one command says.
+// A Page is the content of one man page.
 type Page struct {
 	Name     string // words of the command: "kvsh", "kvsh snapshot save"
 	Short    string // one line: what it does
@@ -45,7 +51,7 @@ func Literal(text string) string {
 	return "    " + strings.ReplaceAll(text, "\n", "\n    ")
 }
 
-// File is the name of the page's file: words joined by hyphens, in section 1.
+// File returns the name of the page's file, such as kvsh-snapshot-save.1.
 func (p Page) File() string { return strings.ReplaceAll(p.Name, " ", "-") + ".1" }
 
 // Roff returns the page in the man(7) macros of roff.
@@ -54,9 +60,10 @@ func (p Page) Roff() []byte {
 	name := strings.TrimSuffix(p.File(), ".1")
 	fmt.Fprintf(&b, ".\\\" Written by \"make generate\". Do not edit.\n")
 	fmt.Fprintf(&b, ".TH %s 1 %s kvsh\n", strings.ToUpper(name), Date)
-	// Words are not broken and lines not stretched: what is printed can be copied.
+	// Turn off hyphenation and justification, so that readers can copy commands from the page.
 	b.WriteString(".nh\n.ad l\n")
 	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escape(name), escape(p.Short))
+
 	for _, s := range p.Sections {
 		if s.Text == "" && len(s.Items) == 0 {
 			continue
@@ -77,7 +84,7 @@ func (p Page) Roff() []byte {
 func writeItem(b *bytes.Buffer, item Item) {
 	request := ".TP"
 	if item.Bullet {
-		request = ".TP 4"
+		request = ".TP 4" // indent the text by only four columns
 	}
 	fmt.Fprintf(b, "%s\n%s\n", request, escapeProse(item.Term))
 	for i, line := range strings.Split(item.Text, "\n") {
@@ -90,7 +97,8 @@ func writeItem(b *bytes.Buffer, item Item) {
 	}
 }
 
-// writeText writes paragraphs; one whose first line is indented stays as it is.
+// writeText writes the paragraphs of text. A paragraph whose first line is indented is kept
+// verbatim.
 func writeText(b *bytes.Buffer, text string) {
 	if text == "" {
 		return
@@ -110,8 +118,8 @@ func writeText(b *bytes.Buffer, text string) {
 	}
 }
 
-// writeLiteral writes lines that are printed as they are, indented, without
-// the indent they have in common.
+// writeLiteral writes lines as a verbatim, indented block. It first removes their common
+// indentation.
 func writeLiteral(b *bytes.Buffer, lines []string) {
 	indent := -1
 	for _, line := range lines {
@@ -119,6 +127,7 @@ func writeLiteral(b *bytes.Buffer, lines []string) {
 			indent = len(line) - len(rest)
 		}
 	}
+
 	b.WriteString(".RS 4\n.nf\n")
 	for _, line := range lines {
 		if strings.TrimSpace(line) == "" {
@@ -140,8 +149,9 @@ func escapeProse(s string) string {
 	return escape(before) + `\fB` + escape(code) + `\fR` + escapeProse(after)
 }
 
-// escape makes text stand for itself: no escapes, no requests at the start of
-// a line, and the hyphens, quotes and carets that a shell knows.
+// escape returns s as one line of roff that prints literally. It escapes backslashes, and a leading
+// dot, which would begin a request. It also escapes hyphens, quotes, carets and tildes, which roff
+// may replace with typographic characters that a shell does not understand.
 func escape(s string) string {
 	s = strings.NewReplacer(
 		`\`, `\e`,
