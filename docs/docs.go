@@ -37,7 +37,7 @@ var topicPages = []struct{ name, page string }{
 type Topic struct {
 	Name    string
 	Summary string // one line, capitalised, without a full stop
-	page    string
+	page    string // the name of the Markdown file
 	heading Block
 	body    []Block
 }
@@ -64,6 +64,7 @@ func Lookup(name string) (Topic, bool) {
 	return Topic{}, false
 }
 
+// readPage parses an embedded page, given its file name. It panics if there is no such page.
 func readPage(page string) []Block {
 	source, err := pages.ReadFile(page)
 	if err != nil {

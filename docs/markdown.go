@@ -28,9 +28,12 @@ type Block struct {
 	Rows   [][]string // Table: the cells, header first
 }
 
-// Parse splits a page into blocks. It supports the subset of GitHub Flavored Markdown that the manual uses: headings
-// marked with #, paragraphs, flat lists, tables, indented and fenced code, and comments on lines of their own. It is not
-// a library because those compile regular expressions when the program starts.
+// Parse splits a page into blocks. It supports the subset of GitHub Flavored Markdown that the
+// manual uses: headings marked with #, paragraphs, flat lists, tables, indented and fenced code,
+// and comments on lines of their own. Inline markup stays in the blocks' text; see Inline.
+//
+// kvsh has its own parser because Markdown libraries compile regular expressions when the program
+// starts.
 func Parse(page string) []Block {
 	var blocks []Block
 	lines := strings.Split(page, "\n")
@@ -57,6 +60,8 @@ func parseBlock(lines []string) (Block, int) {
 	case isFence(first):
 		n := span(lines, func(line string) bool { return !isFence(line) })
 		indent := first[:strings.Index(first, "`")]
+		// The text begins one line after the opening fence, and the block includes the closing
+		// fence.
 		return Block{Kind: Code, Line: 1, Text: unindent(lines[1:n], indent)}, n + 1
 	case strings.HasPrefix(first, codeIndent):
 		n := span(lines, func(line string) bool { return isBlank(line) || strings.HasPrefix(line, codeIndent) })
@@ -101,7 +106,7 @@ func continuesText(line string) bool {
 	return !isBlank(line) && !startsBlock
 }
 
-// headingLevel returns 0 if line is not a heading.
+// headingLevel returns the number of # signs that begin a heading, or 0 if line is not a heading.
 func headingLevel(line string) int {
 	title := strings.TrimLeft(line, "#")
 	if !strings.HasPrefix(title, " ") {
@@ -113,7 +118,7 @@ func headingLevel(line string) int {
 // bullet returns the list marker that begins line, or "" if there is none.
 func bullet(line string) string {
 	word, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-	isNumber := len(word) > 1 && len(word) <= 3 && strings.TrimLeft(word, "0123456789") == "."
+	isNumber := len(word) > 1 && len(word) <= 3 && strings.TrimLeft(word, "0123456789") == "." // "1." to "99."
 	if isNumber || word == "-" || word == "*" {
 		return word
 	}
@@ -131,7 +136,7 @@ func unindent(lines []string, indent string) string {
 // tableRows splits a table into cells, and drops the rule below the header. As on GitHub, every row gets as many cells
 // as the header has.
 func tableRows(lines []string) [][]string {
-	const escapedPipe = "\x00"
+	const escapedPipe = "\x00" // stands in for \| while a line is split at its pipes
 	var rows [][]string
 	for i, line := range lines {
 		if i == 1 {
@@ -150,7 +155,7 @@ func tableRows(lines []string) [][]string {
 	return rows
 }
 
-// Anchor returns the URL fragment that GitHub gives to a heading.
+// Anchor returns the URL fragment that GitHub gives to a heading: "Vi mode" becomes "vi-mode".
 func Anchor(heading string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -187,12 +192,15 @@ func cutInline(text string, link func(label, target string) string) (plain, rest
 			return text[1:2], text[2:]
 		}
 	case '*':
+		// Emphasis ends at a run of as many asterisks as began it. Text with a space at either end,
+		// as in a * b * c, is not emphasis.
 		inner := strings.TrimLeft(text, "*")
 		emphasised, rest, ok := strings.Cut(inner, text[:len(text)-len(inner)])
 		if ok && emphasised == strings.TrimSpace(emphasised) {
 			return Inline(emphasised, link), rest
 		}
 	case '[', '!':
+		// A link is [label](target), and an image is the same after a !.
 		inner, opens := strings.CutPrefix(strings.TrimPrefix(text, "!"), "[")
 		label, after, _ := strings.Cut(inner, "]")
 		target, rest, closes := strings.Cut(after, ")")

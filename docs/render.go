@@ -37,8 +37,9 @@ func (t Topic) Text(width int) string {
 	return b.String()
 }
 
-// ManSections renders the topic as sections of a man page. The first section has the given title, and each heading
-// starts another one.
+// ManSections renders the topic for a man page. Each block other than a heading becomes one
+// man.Section. The first has the given title, and a block after a heading has that heading as its
+// title. The others have no title, so they continue the section before them.
 func (t Topic) ManSections(title string) []man.Section {
 	var sections []man.Section
 	for _, block := range t.plainBlocks() {
@@ -89,23 +90,31 @@ func (t Topic) plainBlocks() []Block {
 	return blocks
 }
 
-// linkText spells out a link for a reader who cannot click on it. A link to another topic or guide becomes its help
-// command.
+// linkText spells out a link for a reader who cannot click on it. The label is followed by:
+//
+//	target                   addition
+//	a URL                    the URL
+//	a place in this topic    nothing
+//	another topic            kvsh help TOPIC
+//	another part of a guide  kvsh help GUIDE ANCHOR
+//	any other file           its path in the repository
 func (t Topic) linkText(label, target string) string {
 	if strings.Contains(target, "://") {
 		return label + " (" + target + ")"
 	}
+
 	page, anchor, _ := strings.Cut(target, "#")
 	page = cmp.Or(page, t.page)
 	for _, other := range append([]Topic{t}, Topics()...) {
 		switch {
-		case other.page != page || !other.hasAnchor(anchor):
+		case other.page != page || !other.hasAnchor(anchor): // the link does not lead into other
 		case other.Name == t.Name:
 			return label
 		default:
 			return label + " (`kvsh help " + other.Name + "`)"
 		}
 	}
+
 	for _, guide := range Guides() {
 		if guide.page == page {
 			return label + " (`kvsh help " + strings.TrimSpace(guide.Name+" "+anchor) + "`)"
@@ -138,6 +147,9 @@ func tableText(rows [][]string, width int) string {
 			widths[i] = max(widths[i], columns(cellText(cell, i)))
 		}
 	}
+
+	// The last column gets the room that is left after an indent of two spaces, and after the other
+	// columns with a gap of two spaces each.
 	room := width - 2
 	for _, w := range widths[:last] {
 		room -= w + 2
@@ -173,7 +185,8 @@ func cellText(cell string, column int) string {
 	return cell
 }
 
-// details returns the cells of a row after the first. If the table has several such columns, each cell is labelled.
+// details returns the non-empty cells of a row after the first. If the table has more than two
+// columns, each cell is labelled with its header, as in "default: auto".
 func details(header, row []string) []string {
 	var lines []string
 	for i := 1; i < len(row); i++ {
@@ -188,8 +201,8 @@ func details(header, row []string) []string {
 	return lines
 }
 
-// wrap fills lines of at most width columns with the words of text. The first line begins with prefix, and the others
-// are indented to match.
+// wrap fills lines of at most width columns with the words of text, but does not break a word that
+// is too long. The first line begins with prefix, and the others are indented to match.
 func wrap(prefix, text string, width int) string {
 	var b strings.Builder
 	line := prefix
