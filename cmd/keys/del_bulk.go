@@ -17,6 +17,16 @@ import (
 	"kvsh/format"
 )
 
+// A bulk deletion, such as del 'session:*', has three steps, which deleteSelected runs:
+//
+//	1. planDeletion counts the selected keys, and collects the first few for a preview.
+//	2. The user confirms. No lock is held meanwhile, so other processes may write.
+//	3. deletePlan.execute scans the selection again, and deletes the keys in one commit.
+//
+// Step 3 must not delete data that the user was not asked about. So the plan is "pinned" to the
+// revision that step 1 has read, and a key that was written after that revision is "spared": it is
+// kept, and the user is told. With -y, or inside a transaction, the plan is not pinned.
+
 // maxDeletesInMemory is the number of keys above which a deletion is streamed, if that is possible.
 const maxDeletesInMemory = 100_000
 
@@ -24,16 +34,19 @@ const maxDeletesInMemory = 100_000
 type deletePlan struct {
 	sel      *query.Selector
 	keyRange engine.Range
-	count    int64
+	count    int64 // the number of keys that were selected when the plan was made
 
 	// isPinned means that the user is asked about the state at pinnedRev. Keys that are written
-	// after that revision are spared. The revision means nothing outside pinnedStore.
+	// after that revision are spared. pinnedStore is the store that the revision belongs to, which
+	// a restore may replace while the user decides.
 	isPinned    bool
 	pinnedRev   engine.Rev
 	pinnedStore dbconn.Reader
 
-	// pinnedStamps has the keys of that state on a server, and is otherwise nil. After FLUSHALL,
-	// Redis uses the same revisions again, and a client that stays connected does not notice.
+	// pinnedStamps maps each key that was selected at pinnedRev to the timestamp of its last write.
+	// It is set only for a database on a server, where revisions alone are not enough: after
+	// FLUSHALL, Redis uses the same revisions again, and a client that stays connected does not
+	// notice.
 	pinnedStamps map[string]engine.Stamp
 }
 
@@ -56,7 +69,7 @@ type bulkDeletion struct {
 }
 
 // deleteSelected asks for confirmation, deletes the selected keys, and prints how many there were.
-// Unless mayBeEmpty is set, it answers "no" if there were none.
+// If there were none, it returns exit.ErrNothingSelected, unless mayBeEmpty is set.
 func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector, mayBeEmpty bool) error {
 	if err := s.DB.CheckWritable(); err != nil {
 		return err
@@ -78,6 +91,7 @@ func deleteSelected(ctx context.Context, s *session.Session, sel query.Selector,
 
 	result, err := plan.execute(ctx, s)
 	if plan.isPinned && s.DB.RefreshIfReplaced(err) {
+		// The user has confirmed the deletion of another database's keys, so start over.
 		s.Alert("the database was replaced after the confirmation prompt")
 		return deleteSelected(ctx, s, sel, mayBeEmpty)
 	}
@@ -140,8 +154,8 @@ func planDeletion(ctx context.Context, s *session.Session, sel *query.Selector) 
 	return plan, preview, err
 }
 
-// countDeletes counts the keys of a range, and adds them to p unless it is nil. It reads only as
-// many values as p can show.
+// countDeletes counts the keys of a range, and adds the first ones to the preview p, which may be
+// nil. It reads only as many values as p can show.
 func countDeletes(tx engine.Tx, r engine.Range, p *session.Preview, family string) (n int64, err error) {
 	if p == nil {
 		return tx.Count(r)
@@ -159,7 +173,9 @@ func countDeletes(tx engine.Tx, r engine.Range, p *session.Preview, family strin
 		p.Add(family, history.Difference{Key: e.Key, Old: &e})
 		n++
 		if n == int64(shown.Limit) {
-			break // Leave any refusal to the count, which sees the whole selection.
+			// Stop before the end of the scan, where a StrictFilter may refuse the selection. Leave
+			// that decision to Count, below, which sees the whole selection.
+			break
 		}
 	}
 
@@ -294,7 +310,8 @@ func noLongerMatches(ctx context.Context, where *query.Where, searched engine.Re
 	}
 }
 
-// deletions yields the writes that delete the keys of a range.
+// deletions yields a tombstone for each key of a range. The keys are borrowed from tx, and are
+// valid only until it ends.
 func deletions(tx engine.Tx, family string, r engine.Range) iter.Seq2[engine.Write, error] {
 	r.Borrow = true
 	return func(yield func(engine.Write, error) bool) {

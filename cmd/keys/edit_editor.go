@@ -14,7 +14,12 @@ import (
 	"kvsh/format"
 )
 
-// errUnchanged is the answer "no" of an edit that left the values as they were.
+// This file has the part of the edit command that runs the user's editor. The text of the values
+// goes into a draft, a file in a new temporary directory. What the user has typed cannot be
+// produced again, so if the result cannot be stored, the directory stays and a message names the
+// file.
+
+// errUnchanged is the result, with exit status 1, of an edit that left the values as they were.
 var errUnchanged = exit.AnswerNo("unchanged")
 
 // editByHand opens the values in the user's editor, and writes them if nobody else has changed them
@@ -58,6 +63,7 @@ func (e *edit) editByHand(ctx context.Context, entries []edits.Entry) error {
 		return err
 	}
 
+	// The write has succeeded. Point out a value that it has left as invalid JSON.
 	wasJSON := e.isSingleValue() && format.IsJSON(old)
 	if wasJSON && !format.IsJSON(entries[0].Value) {
 		e.s.Alert("edit: the new value is not valid JSON, but the old one was")
@@ -85,13 +91,15 @@ func (e *edit) editAndWrite(ctx context.Context, d draft, entries []edits.Entry)
 	if err := e.codec.Take(text, entries); err != nil {
 		return err
 	}
+	// A final newline that the editor has added does not count as a change.
 	if bytes.Equal(edits.WithoutNewline(text, d.old), d.old) {
 		return errUnchanged
 	}
 	return e.write(ctx, entries)
 }
 
-// refusesTypos reports whether a typo that breaks a JSON object stops the write.
+// refusesTypos reports whether a typo that breaks a JSON object stops the write. It does for a
+// single value that is edited at the interactive prompt, unless --force or -y is given.
 func (e *edit) refusesTypos() bool {
 	isOverridden := e.force || e.s.Settings.Yes
 	return e.s.IsTyped() && e.isSingleValue() && !isOverridden

@@ -19,6 +19,16 @@ import (
 	"kvsh/format/field"
 )
 
+// With "edit KEY -- CMD", nobody looks at the new values before they are stored. So this file runs
+// CMD, and checks its output for common accidents at two points:
+//
+//   - Before the write, setFromProgram refuses output that cannot be decoded, rounded integers
+//     unless --force is given, and empty output for a single value unless that value was empty
+//     already.
+//   - During the write, reviewOutput reports changes that may be deliberate, such as a JSON object
+//     that became a number. Most of these reports are doubts (see notice.Notice.IsDoubt): warnings
+//     that make strict mode refuse the command.
+
 // setFromProgram pipes the old values through the program, and sets the new Value of each entry.
 func (e *edit) setFromProgram(ctx context.Context, entries []edits.Entry) error {
 	name := e.program[0]
@@ -118,6 +128,9 @@ func (e *edit) reviewOutput(diffs []history.Difference) {
 	if e.codec.Parse && !e.force {
 		warnOfRespelledNumbers(e.s, diffs)
 	}
+
+	// The remaining doubts are never printed as warnings, so only strict mode needs them. It
+	// refuses the write for the first one.
 	if !e.s.Settings.Strict {
 		return
 	}
@@ -138,8 +151,8 @@ func (e *edit) reviewOutput(diffs []history.Difference) {
 	}
 }
 
-// doubtLostObjects raises a doubt if a write replaces a JSON object with something else, as a jq
-// filter does that has + instead of +=.
+// doubtLostObjects raises a doubt if a write replaces a JSON object with something else. For
+// example, jq '.n + 1' prints only the sum, where '.n += 1' prints the whole object.
 func doubtLostObjects(s *session.Session, diffs []history.Difference) {
 	var lost []history.Difference
 	for _, d := range diffs {
@@ -162,8 +175,9 @@ func doubtLostObjects(s *session.Session, diffs []history.Difference) {
 	s.TellAfterWrite(notice.Warning(text).WithUndo(notice.TakeBack).AsDoubt())
 }
 
-// warnOfRespelledNumbers names the keys in which a program has changed how a number is written, as
-// jq 1.6 and Python do with the version 3.10. The change is stored, because it may be deliberate.
+// warnOfRespelledNumbers names the keys in which a program has changed how a number is written. For
+// example, jq 1.6 and Python turn the version 3.10 into 3.1. The change is stored, because it may
+// be deliberate.
 func warnOfRespelledNumbers(s *session.Session, diffs []history.Difference) {
 	const maxNamed = 10
 	var named []string

@@ -17,14 +17,20 @@ import (
 	"kvsh/format/secret"
 )
 
-// A fieldFlag is the --field of get, set, incr and del: the path of one field in a JSON value. If it is empty, its
-// methods work on the whole value, so each command has one code path for both.
+// A fieldFlag is the --field of get, set, incr and del: the path of one field in a JSON value, such
+// as db.port or tags.0. If it is empty, the methods read, set, append, add and delete work on the
+// whole value, so each command has one code path for both cases.
+//
+// The methods that compute a new value take the key's current entry, old, and whether the key
+// exists. They return the whole new value, and leave the write to the caller. A secret (an
+// encrypted value) has no readable fields, and is refused if a field is named.
 type fieldFlag string
 
-// errNoField matches the answer "no" for a key that exists, but lacks the field.
+// errNoField is wrapped by the error for a key that exists, but lacks the field.
 var errNoField = errors.New("field not found")
 
-// notFound converts an error of package field for a command that needs the field to exist.
+// notFound converts an error of package field, for a command that needs the field to exist. A
+// missing field, or a value without fields, gives exit status 1, like a missing key.
 func (f fieldFlag) notFound(err error) error {
 	text := "no field " + quote.Word(string(f))
 	switch {
@@ -36,7 +42,8 @@ func (f fieldFlag) notFound(err error) error {
 	return &exit.Error{Code: exit.No, Msg: text, Err: errNoField}
 }
 
-// refusal converts an error of package field into a usage error.
+// refusal converts an error of package field into a usage error. If err is nil or already an
+// *exit.Error, it is returned unchanged.
 func (f fieldFlag) refusal(err error) error {
 	if e := (*exit.Error)(nil); err == nil || errors.As(err, &e) {
 		return err
@@ -62,7 +69,8 @@ func (f fieldFlag) read(value []byte, asJSON bool) ([]byte, error) {
 	return v.Text(), nil
 }
 
-// put changes the field in the value of old, or in an empty object if the key does not exist.
+// put returns the value of old with the field replaced by the JSON text that change returns. If the
+// key does not exist, put starts from an empty object. f must not be empty.
 func (f fieldFlag) put(old engine.Entry, exists bool, change func(field.Value) ([]byte, error)) ([]byte, error) {
 	if err := secret.Refuse(old.Value); err != nil {
 		return nil, err
@@ -74,7 +82,9 @@ func (f fieldFlag) put(old engine.Entry, exists bool, change func(field.Value) (
 	return value, f.refusal(err)
 }
 
-// set returns the value of old with the field replaced by text, which is JSON if isJSON is set and otherwise a string.
+// set returns the value of old with the field replaced by text, which is JSON if isJSON is set and
+// otherwise a string. It refuses to let a string replace a number, a boolean, an array or an
+// object, because the user has probably forgotten --parse.
 func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) ([]byte, error) {
 	if f == "" {
 		return text, nil
@@ -96,7 +106,8 @@ func (f fieldFlag) set(old engine.Entry, exists bool, text []byte, isJSON bool) 
 	})
 }
 
-// errSameType matches the refusal to replace a number with the text of a number, or a boolean with the text of a boolean.
+// errSameType is wrapped by the error of wouldBecomeString if the text would be right as JSON: it
+// spells a number for a field that is a number, or a boolean for a boolean.
 var errSameType = errors.New("the value has the type of the field")
 
 // wouldBecomeString returns the refusal to replace a field of another kind with the string text.
@@ -124,12 +135,15 @@ func (f fieldFlag) append(old engine.Entry, exists bool, text []byte, isJSON boo
 		if array.Kind != field.List {
 			return nil, exit.Usagef("field %s is %s, not an array", quote.Word(string(f)), array.Kind.Describe())
 		}
+
+		// Setting the index after the last element appends to the array.
 		length := len(slices.Collect(array.Elements()))
 		return fieldFlag(strconv.Itoa(length)).set(engine.Entry{Value: array.Raw}, true, text, isJSON)
 	})
 }
 
-// appendLine returns value with one more line. A JSON record may grow into JSON Lines, but any other text would ruin it.
+// appendLine returns value with one more line. If value is a JSON object or array, the line must be
+// one too, so that the result is JSON Lines. Any other text would ruin the value, and is refused.
 func appendLine(value, line []byte) ([]byte, error) {
 	switch {
 	case secret.Is(value):
@@ -180,12 +194,14 @@ func (f fieldFlag) add(old engine.Entry, exists bool, n int64) (value []byte, su
 		}
 		return strconv.AppendInt(nil, sum, 10), sum, err
 	}
+
 	value, err = f.put(old, exists, func(current field.Value) (text []byte, err error) {
 		number := trimNewline(current.Text())
 		switch {
 		case current.Kind == field.Missing || current.Kind == field.Null:
 			sum = n
-		case !field.IsNumber(number): // an identifier such as "007" would lose its zeros
+		case !field.IsNumber(number):
+			// ParseInt would accept an identifier such as "007", which would lose its zeros.
 			err = errNotInteger(current.Text())
 		default:
 			sum, err = addInteger(number, n)
@@ -201,7 +217,8 @@ func (f fieldFlag) add(old engine.Entry, exists bool, n int64) (value []byte, su
 	return value, sum, err
 }
 
-// delete removes the field from the value of e, or the whole key.
+// delete writes e back to tx without the field, and keeps its TTL. If f is empty, it deletes the
+// key.
 func (f fieldFlag) delete(tx engine.Tx, e engine.Entry) error {
 	if f == "" {
 		return tx.Delete(e.Key)

@@ -20,8 +20,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// This file raises the doubts about a new value. Outside strict mode, they are printed only if the
-// write succeeds.
+// A doubt is a notice that a command is probably not what the user meant (see
+// notice.Notice.IsDoubt). Strict mode refuses such a command. This file raises the doubts about a
+// new value. Outside strict mode, they are printed only if the write succeeds, and the silent ones
+// are not printed at all. For example:
+//
+//	set KEY -                  stores a dash, although stdin is a pipe      doubtOperands
+//	failing-job | set -i KEY   replaces a value with empty input            replacement.doubt
+//	set KEY "$(jq .typo f)"    replaces a JSON object with null (silent)    doubtLoss
+//	set --append KEY '{...}'   turns a JSON document into JSON Lines        warnOfAppend
 
 // doubtOperands raises the doubts about the KEY and VALUE of set. isPlain says that no word of the
 // line begins with a dash.
@@ -77,7 +84,8 @@ type replacement struct {
 // doubt raises a doubt if the new value looks like the output of a program that has failed. Call it
 // before tx writes the key. It reads the old value only if that can make a difference.
 func (r *replacement) doubt(ctx context.Context, s *session.Session, tx engine.Tx) error {
-	// No shell has expanded a value in the line of a kvsh script.
+	// A value in a line of a kvsh script is meant as it is written, because no shell has put the
+	// output of a program there.
 	isLiteral := s.Settings.InScript && !r.isInput
 	isEmptyInput := r.isInput && isBlank(r.value)
 	mayBeRefused := s.Settings.Strict && !isLiteral && !isJSONData(r.value)
@@ -105,8 +113,9 @@ func (r *replacement) doubt(ctx context.Context, s *session.Session, tx engine.T
 	return nil
 }
 
-// doubtLoss raises a doubt if an empty value replaces another one, or a value without JSON data
-// replaces a JSON object or array. It reports whether it has. Only strict mode shows these doubts.
+// doubtLoss raises a doubt if an empty value replaces a value that is not empty, or if a value
+// without JSON data replaces a JSON object or array. It reports whether it has raised one. name is
+// the key or field, as the message should show it. Only strict mode shows these doubts.
 func doubtLoss(s *session.Session, name string, old, value []byte) bool {
 	switch {
 	case isBlank(value) && !isBlank(old):
@@ -132,7 +141,8 @@ func isObjectOrArray(value []byte) bool {
 }
 
 // isJSONData reports whether a value is JSON Lines, or JSON other than the null that jq prints for
-// a missing field. A report in JSON Lines is a JSON object on the days when it has one record.
+// a missing field. JSON Lines count because a report with one record is also a JSON object, and the
+// next day's longer report must be able to replace it.
 func isJSONData(value []byte) bool {
 	value = bytes.TrimSpace(bytes.TrimPrefix(value, []byte("\ufeff")))
 	if json.Valid(value) {
@@ -153,7 +163,8 @@ func warnOfAppend(s *session.Session, path fieldFlag, old engine.Entry, text []b
 	case path == "" && isJSONDocument(old.Value):
 		warning = notice.Warning(quote.Word(old.Key) + " is no longer a single JSON value; -F FIELD appends to an array in an object").AsDoubt()
 	case path != "" && !s.Settings.Parse && isStringAmongOthers(path, old.Value, text):
-		// This is no doubt, because it depends on what earlier writes have put in the array.
+		// This warning is not a doubt. It depends on what earlier writes have put in the array, so
+		// strict mode could refuse a correct job on some later run.
 		warning = notice.Warning(fmt.Sprintf("field %s of %s gets a string after an element that is not one; --parse appends JSON",
 			quote.Word(string(path)), quote.Word(old.Key)))
 	default:
@@ -162,7 +173,8 @@ func warnOfAppend(s *session.Session, path fieldFlag, old engine.Entry, text []b
 	s.TellAfterWrite(warning.WithUndo("to revert this write"))
 }
 
-// isJSONDocument reports whether value is one JSON object or array, and does not look like the first line of JSON Lines.
+// isJSONDocument reports whether value is one JSON object or array. A single line that ends in a
+// newline does not count, because it looks like the first record of JSON Lines.
 func isJSONDocument(value []byte) bool {
 	return bytes.IndexByte(value, '\n') != len(value)-1 && isObjectOrArray(value)
 }
