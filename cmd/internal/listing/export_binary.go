@@ -10,12 +10,16 @@ import (
 	"kvsh/format/files"
 )
 
-// AnnounceBinary tells file about the binary records that it is going to get, if its header depends on them. It scans the
-// range in the column family of tx and in otherFamilies.
+// AnnounceBinary passes each record that is not UTF-8 to file.Expect, before the export begins. A
+// CSV file needs this extra scan, because its header must say which columns are in base64. For
+// other output, AnnounceBinary does nothing.
+//
+// It scans the range r in the column family of tx and in otherFamilies.
 func AnnounceBinary(ctx context.Context, s *session.Session, file *files.Exporter, tx engine.Tx, r engine.Range, otherFamilies []string) error {
 	if !file.NeedsLookahead() {
 		return nil
 	}
+
 	job := binaryJob(func(e *engine.Entry) { file.Expect(files.Record{Key: []byte(e.Key), Value: e.Value}) })
 	if err := query.Each(ctx, s, tx, r, job); err != nil {
 		return err

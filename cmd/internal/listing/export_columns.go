@@ -20,8 +20,20 @@ import (
 	"kvsh/format/secret"
 )
 
-// maxColumns is the most fields that a table is written with. It is the limit of Excel, less the
-// key.
+// The columns of a table export are found in one scan. Parallel workers (shapeFinder) reduce each
+// entry to an entryShape, and a columnSurvey combines the shapes in order.
+//
+// The hard part is the key. Import can join several columns into one key, and --key region,n asks
+// for these "parts" back. For keys such as eu:7, columnSurvey.result chooses the first form that
+// fits:
+//
+//	condition                                   columns for the key
+//	every value has its key's parts as fields   none, because these fields have columns
+//	every key splits, and both names are free   region and n, with the cells eu and 7
+//	otherwise                                   one, named "region,n", with the cell eu:7
+
+// maxColumns is the largest number of fields that a survey accepts. It is Excel's limit on columns,
+// less one for the key.
 const maxColumns = 16383
 
 // keyColumnHint is the advice if a key column has the name of a field.
@@ -42,7 +54,7 @@ type exportColumns struct {
 	fieldsArePaths bool
 	paths          map[string]string // See TableLayout.paths.
 
-	// isFieldOfValues has the names of the key columns that are also top-level fields of a value.
+	// isFieldOfValues is the set of key column names that some value also has as a top-level field.
 	isFieldOfValues map[string]bool
 
 	keyCount       int64
@@ -55,8 +67,9 @@ type exportColumns struct {
 // pathOf returns the path of the field in a column.
 func (x *exportColumns) pathOf(name string) string { return cmp.Or(x.paths[name], name) }
 
-// columnOrder returns the names of all columns, and the position of each key column. A key column
-// comes first, unless its name is among the fields and no value has such a field.
+// columnOrder returns the names of all columns, and the position of each key column. Key columns
+// come first by default. The user can place one elsewhere by naming it in --fields, unless a value
+// has a field of that name, which the name then refers to.
 func (x *exportColumns) columnOrder() (names []string, keyPositions []int) {
 	isPlacedByUser := func(name string) bool { return slices.Contains(x.fields, name) && !x.isFieldOfValues[name] }
 	leading := slices.DeleteFunc(slices.Clone(x.keyColumns), isPlacedByUser)
@@ -106,13 +119,14 @@ type columnSurvey struct {
 	style    rowStyle
 	keyParts []string // the names in layout.Key
 
-	// columns has everything but the key columns, which result chooses. discovered has the fields
-	// that the survey has added to it.
+	// columns is the result so far, without the key columns, which the method result chooses.
+	// discovered is the set of fields that the survey has added to columns.fields.
 	columns    exportColumns
 	discovered map[string]bool
 
-	// valuesHaveKey and keysSplit hold for every entry so far, if the key has several parts.
-	// whyNotSplit names the first key that did not split.
+	// valuesHaveKey and keysSplit say that entryShape.valueHasKey and keySplits were true for every
+	// entry so far. Both are false unless the key has several parts. whyNotSplit is a message that
+	// names the first key that did not split.
 	valuesHaveKey bool
 	keysSplit     bool
 	whyNotSplit   string
@@ -205,6 +219,7 @@ func (c *columnSurvey) result() (*exportColumns, error) {
 	canSplit, whyNotSplit := c.canSplitKeys()
 	switch {
 	case c.valuesHaveKey && layout.namesFields():
+		// The parts of the key are fields, so add those that --fields has left out.
 		isListed := func(name string) bool { return slices.Contains(layout.Fields, name) }
 		unlisted := slices.DeleteFunc(slices.Clone(c.keyParts), isListed)
 		columns.fields = slices.Concat(unlisted, layout.Fields)
@@ -237,7 +252,7 @@ func (c *columnSurvey) canSplitKeys() (ok bool, whyNot string) {
 type entryShape struct {
 	isObject           bool
 	isBinary           bool // The key or the value is not UTF-8.
-	hasOnlyKnownFields bool // Earlier entries have had all its fields.
+	hasOnlyKnownFields bool // The worker has seen all of the value's fields in earlier entries.
 
 	// These are set only if the key has several parts.
 	valueHasKey bool // The value has the parts of the key as fields.

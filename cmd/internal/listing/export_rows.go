@@ -17,6 +17,13 @@ import (
 	"kvsh/format/files"
 )
 
+// This file writes the rows of a table export, in one of two styles: writeRows gives every row the
+// same columns, and writeObjects gives each JSON object only the fields of its own value.
+//
+// Both use a query.EncodingJob. Encoders format entries on several goroutines, and one function
+// writes their output in order. If an entry arrives there without output, that function formats the
+// entry itself.
+
 // writeRows writes the entries with the same columns in every row.
 func (x *exportColumns) writeRows(
 	ctx context.Context, s *session.Session, tx engine.Tx, r engine.Range, out tableOutput,
@@ -50,6 +57,7 @@ func (x *exportColumns) writeRows(
 }
 
 // A rowWriter writes the rows of a table in order, while its encoders prepare them concurrently.
+// Only the goroutine of the scan may use cellsOf, hasRows and unseen.
 type rowWriter struct {
 	rows    *format.Rows
 	cellsOf func(*engine.Entry) []any
@@ -73,6 +81,7 @@ func (x *exportColumns) newRowWriter(out tableOutput, names []string, keyPositio
 		} else if x.fieldsArePaths {
 			w.unseen = append(w.unseen, i)
 		}
+		// A spreadsheet would evaluate the header's cells too.
 		w.countFormulas(&name)
 	}
 	w.rows = format.NewRows(out.w, out.options, columns...)
@@ -84,6 +93,7 @@ func (x *exportColumns) newRowWriter(out tableOutput, names []string, keyPositio
 func (w *rowWriter) newEncoder(cellsOf func(*engine.Entry) []any) query.Encoder {
 	encoder := w.rows.Encoder()
 	return func(dst []byte, e *engine.Entry) []byte {
+		// The encoder is not ready while the first rows still decide the layout.
 		if !encoder.Ready() {
 			return dst
 		}
@@ -96,8 +106,8 @@ func (w *rowWriter) newEncoder(cellsOf func(*engine.Entry) []any) query.Encoder 
 	}
 }
 
-// write writes the row of an entry. It uses an encoder's result only once every named field has
-// been seen, because until then it must look at the cells.
+// write writes the row of an entry. encoded is an encoder's output for it, and may be empty. While
+// a named field is still unseen, write ignores encoded, because it must look at the cells.
 func (w *rowWriter) write(e *engine.Entry, encoded []byte) error {
 	w.hasRows = true
 	isEncoded := len(encoded) > 0
@@ -159,7 +169,8 @@ func (x *exportColumns) cellFinder(names []string, keyPositions []int) func(*eng
 	}
 }
 
-// fieldFinder returns a function that finds the named fields of a value.
+// fieldFinder returns a function that finds the named fields of a value. Its result has an element
+// for each name, and is valid until its next call.
 func (x *exportColumns) fieldFinder(names []string) func(key string, value []byte) []field.Value {
 	if !x.fieldsArePaths {
 		return topLevelFinder(names)
@@ -235,6 +246,8 @@ func (x *exportColumns) objectEncoder() query.Encoder {
 	checker := field.NewColumns()
 	var key, object []byte
 	return func(dst []byte, e *engine.Entry) []byte {
+		// Each member of the key is followed by a comma. The last line removes a comma that is left
+		// over at the end.
 		dst = append(dst, '{')
 		if len(x.keyColumns) == 1 {
 			key = append(key[:0], e.Key...)

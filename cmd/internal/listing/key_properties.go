@@ -27,9 +27,10 @@ const (
 	keySize   = "\x00size"
 	keyExpiry = "\x00expires"
 	keyRev    = "\x00rev"
-	keyTime   = "\x00time" // of the last change
+	keyTime   = "\x00time" // the time of the key's last change
 
-	// These are the two parts of a key such as order:10, so that it sorts after order:2.
+	// The key order:10 has the stem "order:" and the number 10. Sorting by these two parts puts it
+	// after order:2.
 	keyStem   = "\x00stem"
 	keyNumber = "\x00number"
 )
@@ -51,7 +52,8 @@ func keyProperty(name string) string {
 }
 
 // ResolveKeyProperties makes size, expires and rev refer to those properties of the key, and
-// keyColumn to the key itself, unless a selected value has such a field. keyColumn may be empty.
+// keyColumn to the key itself, unless a selected value has such a field. keyColumn is the name that
+// a table export gives to the column of the keys, or "".
 func (o *Order) ResolveKeyProperties(ctx context.Context, s *session.Session, sel *query.Selector, keyColumn string) error {
 	for _, f := range o.fields {
 		query.NameFields(s, f.name)
@@ -89,9 +91,9 @@ func (o *Order) addKeyNumber() {
 	o.fields = slices.Insert(o.fields, stem+1, number)
 }
 
-// ResolveForLongListing replaces ResolveKeyProperties for a listing that shows the properties as
-// columns. For rev, age and time a field still takes precedence, because scripts rely on that
-// order.
+// ResolveForLongListing is called instead of ResolveKeyProperties for list --long, which shows the
+// properties as columns. For rev, age and time a field still takes precedence, because scripts rely
+// on that order.
 func (o *Order) ResolveForLongListing(ctx context.Context, s *session.Session, sel *query.Selector) error {
 	namesRev := false
 	for i, f := range o.fields {

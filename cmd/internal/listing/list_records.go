@@ -17,9 +17,10 @@ const recordSample = 10_000
 // data, as in a Redis hash.
 const maxRecordFields = 1000
 
-// AreRecords reports whether the selected values make a table: at least three quarters of them are
-// JSON objects, these objects share a field, and they fill at least a tenth of the cells. The other
-// values then get a column of their own.
+// AreRecords reports whether the selected values are alike enough for list -v to show them as a
+// table, with a column for each field. Judging by a sample, at least three quarters of them must be
+// JSON objects, and these objects must share a field and fill at least a tenth of the cells. Values
+// that are not objects then get a column of their own.
 func AreRecords(ctx context.Context, s *session.Session, sel *query.Selector, order *Order) (bool, error) {
 	limitToSample := func(r *engine.Range) {
 		// With an order, the limit applies after sorting, so any key may be shown.
@@ -38,7 +39,7 @@ func AreRecords(ctx context.Context, s *session.Session, sel *query.Selector, or
 type recordSurvey struct {
 	objects     int
 	nonObjects  int
-	filledCells int
+	filledCells int // the sum of the numbers of fields of all objects
 
 	allFields    map[string]bool // the fields that any object has
 	sharedFields []string        // the fields that every object has

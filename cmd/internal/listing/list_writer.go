@@ -11,6 +11,14 @@ import (
 )
 
 // A listWriter writes the rows of ListFields, and records why cells stay empty.
+//
+// Each row has the key, and then the cells for a list of names. A name is usually the path of a
+// field, but these names are reserved (see list.go and key_properties.go):
+//
+//	AllFields                   a column for each top-level field that is not named otherwise
+//	nameField                   the field called name or title, if there is one
+//	wholeValue                  the value as it is stored
+//	keySize, keyExpiry, keyRev  a property of the key
 type listWriter struct {
 	rows  *format.Rows
 	cells []any // a buffer for write
@@ -26,8 +34,8 @@ type listWriter struct {
 	unreadable field.Tally // values that only look like JSON objects
 }
 
-// newListWriter returns a writer for the key and the named columns. discovered is the result of
-// findAllFields or findNameField.
+// newListWriter returns a writer for the key and the named columns. discovered lists the fields
+// that AllFields or nameField stands for.
 func newListWriter(s *session.Session, names, discovered []string) *listWriter {
 	isNamed := func(name string) bool { return slices.Contains(names, name) }
 	others := slices.DeleteFunc(slices.Clone(discovered), isNamed)
@@ -38,6 +46,7 @@ func newListWriter(s *session.Session, names, discovered []string) *listWriter {
 		case AllFields:
 			columns = append(columns, otherColumns(others, isNamed(wholeValue))...)
 		case nameField:
+			// The user may have named the same field by its path, such as .name.
 			others = slices.DeleteFunc(others, func(name string) bool { return isNamed("." + name) })
 			if len(others) > 0 {
 				columns = append(columns, format.Column{Name: others[0], Kind: format.Field, Spare: true})

@@ -141,7 +141,8 @@ func (a amount) hasPlainNumber() bool {
 
 func hasOnlyDigitsAndSeparators(text string) bool { return strings.Trim(text, "0123456789,.") == "" }
 
-// areAllAbove reports whether every text with a digit certainly stands for more than a number.
+// areAllAbove reports whether every text that has a digit would certainly be greater than number,
+// if it were read as a number. For example, 16a is above 3.
 func (e *textEvidence) areAllAbove(number *field.SortKey) bool {
 	if e.isPartial {
 		return false

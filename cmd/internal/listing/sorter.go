@@ -10,13 +10,30 @@ import (
 	"kvsh/format/field"
 )
 
-// A sorter holds borrowed entries and their sort keys. Entries that tie stay in the order in which they were added.
+// This file sorts entries in memory by one or more fields. The entries do not move. Their parsed
+// sort keys are stored by field (keyColumn), and only small items that hold an entry's index are
+// rearranged.
+//
+// The algorithm is a radix sort, most significant digit first, because a comparison sort would
+// spend its time waiting for keys that are not in the cache. A "digit" is a 64-bit piece of a sort
+// key, such as eight bytes of a text; see field.SortKey.Digit. For a group of items, sortItems does
+// this:
+//
+//	1. Skip the leading fields in which all items of the group are equal.
+//	2. Copy the next digit of the first remaining field into the items, and sort by it.
+//	3. Recurse into each run of items that have the same digit.
+//
+// It falls back on comparing the keys if the group is small, or if the digits run out.
+
+// A sorter holds entries and their sort keys. The entries are borrowed from a transaction, and are
+// valid only until it ends. Entries that tie stay in the order in which they were added.
 type sorter struct {
 	entries chunkedList[compactEntry]
 	columns []keyColumn // one for each field of the order
 }
 
-// A compactEntry is the part of an entry that list can show. It takes little more than half the memory.
+// A compactEntry is the part of an engine.Entry that list can show. It takes little more than half
+// the memory.
 type compactEntry struct {
 	key     string
 	value   []byte
@@ -41,7 +58,8 @@ func (c *compactEntry) entry() engine.Entry {
 	return e
 }
 
-// A keyColumn holds the sort keys of one field. A field that no value has takes no memory.
+// A keyColumn holds the sort keys of one field, by the index of their entry. Empty keys at the
+// start are counted instead of stored, so a field that no value has takes no memory.
 type keyColumn struct {
 	direction    field.Direction
 	leadingEmpty int // how many entries at the start have an empty field
@@ -92,7 +110,7 @@ func (s *sorter) precedesEntry(fields []sortValue, index int) bool {
 	return false
 }
 
-// keepFirst sorts the entries and drops all but the first n.
+// keepFirst sorts the entries and drops all but the first n. s must have at least n entries.
 func (s *sorter) keepFirst(n int) {
 	kept := sorter{columns: make([]keyColumn, len(s.columns))}
 	for i := range s.columns {
@@ -114,7 +132,8 @@ func (s *sorter) firstEntries(n int) iter.Seq2[engine.Entry, error] {
 		items = items[:min(n, len(items))]
 	}
 	return func(yield func(engine.Entry, error) bool) {
-		// The entries are scattered over memory. Copying many in a tight loop lets the processor wait for all at once.
+		// The entries are scattered over memory. Copying 64 of them in a tight loop lets their
+		// cache misses overlap.
 		var next [64]compactEntry
 		for part := range slices.Chunk(items, len(next)) {
 			for i, it := range part {
@@ -131,8 +150,8 @@ func (s *sorter) firstEntries(n int) iter.Seq2[engine.Entry, error] {
 
 // A sortItem stands for an entry while it is sorted.
 type sortItem struct {
-	digit uint64 // of the sort key; see field.SortKey.Digit
-	index int
+	digit uint64 // the digit of the entry's sort key by which it is being sorted
+	index int    // the entry's position in sorter.entries
 }
 
 // sort returns the indexes of the entries in order.
@@ -146,13 +165,13 @@ func (s *sorter) sort() []sortItem {
 }
 
 const (
-	minRadixItems = 48 // fewer items are sorted by comparing them
-	maxDigits     = 32 // and so are texts that have this many digits in common
+	minRadixItems = 48 // Fewer items are sorted by comparing their keys.
+	maxDigits     = 32 // Texts with this many digits in common are also compared.
 )
 
-// sortItems sorts items that are in the order of their indexes, and whose keys in the first column agree in all digits
-// before the given one. It is a radix sort, most significant digit first: a comparison sort would spend its time waiting
-// for keys that are not in the cache. spare is scratch space of the same length as items.
+// sortItems sorts items by the given columns. The items must be in the order of their indexes, and
+// their keys in the first column must agree in all digits before the given one. spare is scratch
+// space of the same length as items.
 func sortItems(items, spare []sortItem, columns []keyColumn, digit int) {
 	for len(columns) > 0 && allEqual(items, &columns[0]) {
 		columns, digit = columns[1:], 0
@@ -185,6 +204,7 @@ func sortItems(items, spare []sortItem, columns []keyColumn, digit int) {
 	}
 }
 
+// allEqual reports whether all items tie in the column c.
 func allEqual(items []sortItem, c *keyColumn) bool {
 	if c.keys.len == 0 {
 		return true
@@ -197,7 +217,8 @@ func allEqual(items []sortItem, c *keyColumn) bool {
 	return true
 }
 
-// setDigits sets the digit of each item. It returns false if the keys have no such digit.
+// setDigits loads the given digit of its key in c into each item. It returns false if one of the
+// keys has no such digit.
 func setDigits(items []sortItem, c *keyColumn, digit int) bool {
 	for i := range items {
 		value, ok := c.at(items[i].index).Digit(digit, c.direction)
@@ -209,7 +230,8 @@ func setDigits(items []sortItem, c *keyColumn, digit int) bool {
 	return true
 }
 
-// sortByDigit is a stable counting sort for each byte in which the digits differ, from the lowest byte to the highest.
+// sortByDigit sorts items by their digit, and keeps ties in order. It runs a counting sort on each
+// byte of the digit, from the lowest to the highest, but skips the bytes in which all items agree.
 func sortByDigit(items, spare []sortItem) {
 	var differs uint64
 	for _, it := range items {
@@ -222,6 +244,8 @@ func sortByDigit(items, spare []sortItem) {
 			continue
 		}
 
+		// Count the items for each byte value b. Then turn next[b] into the position at which the
+		// next such item belongs.
 		var next [256]int
 		for _, it := range from {
 			next[byte(it.digit>>shift)]++
@@ -241,7 +265,8 @@ func sortByDigit(items, spare []sortItem) {
 	copy(items, from)
 }
 
-// A chunkedList is a list that grows without copying, so that it never needs twice its size.
+// A chunkedList is a list that grows by adding chunks. Unlike a large slice, it never needs memory
+// for two copies of its elements.
 type chunkedList[T any] struct {
 	chunks [][]T
 	len    int
@@ -251,7 +276,8 @@ const chunkLen = 1 << 12
 
 func (c *chunkedList[T]) add(v T) {
 	if c.len%chunkLen == 0 {
-		c.chunks = append(c.chunks, make([]T, 0, min(c.len, chunkLen))) // the first chunk grows as it is needed
+		// The first chunk starts empty and grows on demand, so that a short list stays small.
+		c.chunks = append(c.chunks, make([]T, 0, min(c.len, chunkLen)))
 	}
 	last := &c.chunks[len(c.chunks)-1]
 	*last = append(*last, v)

@@ -33,9 +33,9 @@ import (
 type spill struct {
 	sorter     *table.Sorter
 	directions []field.Direction
-	keysOnly   bool // nobody needs the values
-	maxValue   int  // larger values are read from the database again
-	count      uint64
+	keysOnly   bool   // the caller needs no values, so the records have none
+	maxValue   int    // a larger value is left out of its record, and read from the database again
+	count      uint64 // the serial number of the latest record
 	key, value []byte // buffers for a record
 }
 
@@ -45,7 +45,8 @@ const (
 	maxSpilledValue = 4 << 10  // bytes; it is worth a lookup to keep a larger value out of the files
 )
 
-// A spillError means that the entries must be sorted in memory after all.
+// A spillError means that the spill cannot be used, because its files cannot be written or a sort
+// key is too long. The entries must then be sorted in memory after all.
 type spillError struct{ error }
 
 // spillErrorOf wraps an error of the table.Sorter, which may be nil.
@@ -59,12 +60,15 @@ func spillErrorOf(err error) error {
 	return spillError{fmt.Errorf("cannot write to TMPDIR (%s): %w", os.TempDir(), err)}
 }
 
+// newSpill returns an empty spill for fields with the given directions. isOnServer says that the
+// database is on Redis or etcd.
 func newSpill(directions []field.Direction, keysOnly, isOnServer bool) *spill {
 	s := &spill{directions: directions, keysOnly: keysOnly, maxValue: maxSpilledValue}
 	s.sorter = table.NewSorter(vfs.OS, os.TempDir(), spillMemory)
 	s.sorter.Nameless = true
 	if isOnServer {
-		s.maxValue = engine.MaxValueSize / 2 // each lookup would be a round trip
+		// Keep far larger values in the records, because each lookup would be a round trip.
+		s.maxValue = engine.MaxValueSize / 2
 	}
 	return s
 }
@@ -80,6 +84,7 @@ func (s *spill) add(e compactEntry, keyOf func(column int) *field.SortKey) error
 	if len(s.key) > engine.MaxKeySize {
 		return spillError{errors.New("a field is longer than 64 KB")}
 	}
+
 	s.value = binary.LittleEndian.AppendUint64(s.value[:0], uint64(e.rev))
 	s.value = binary.LittleEndian.AppendUint64(s.value, uint64(e.stamp))
 	s.value = binary.LittleEndian.AppendUint32(s.value, uint32(len(e.value)))
@@ -88,6 +93,7 @@ func (s *spill) add(e compactEntry, keyOf func(column int) *field.SortKey) error
 	if !s.keysOnly && len(e.value) <= s.maxValue {
 		s.value = append(s.value, e.value...)
 	}
+	// A record has its own field for the expiry. false says that it is not a tombstone.
 	return spillErrorOf(s.sorter.Add(s.key, s.value, e.expires, false))
 }
 
@@ -102,8 +108,11 @@ func (s *spill) takeOver(ctx context.Context, from *sorter) error {
 			return err
 		}
 	}
+
 	*from = sorter{}
-	debug.FreeOSMemory() // otherwise the memory limit would stay raised until the next collection
+	// Collect the sorter's memory now. Otherwise the process's memory limit (package memlimit)
+	// would stay raised until the next garbage collection.
+	debug.FreeOSMemory()
 	return nil
 }
 
