@@ -11,10 +11,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// SecretOperand is ValueOperand for set --secret. Without VALUE or a file, or if VALUE is -, it prompts for the value or reads stdin.
+// SecretOperand is ValueOperand for set --secret, and returns the value before encryption. Without
+// VALUE or a file, or if VALUE is -, it prompts for the value or reads stdin. It refuses an empty
+// value.
 func SecretOperand(c *cobra.Command, s *session.Session, args []string, file string) ([]byte, error) {
 	isImplicit := len(args) == 1 && file == ""
-	if isImplicit && strings.Contains(args[0], "=") { // the secret would become the name of the key
+	if isImplicit && strings.Contains(args[0], "=") {
+		// In "set --secret token=abc", the secret would become part of the unencrypted key.
 		return nil, exit.CommandUsagef(c, "KEY contains =").WithHint("a space separates KEY and VALUE; if = is part of the key, add -i")
 	}
 
@@ -29,7 +32,8 @@ func SecretOperand(c *cobra.Command, s *session.Session, args []string, file str
 	if err != nil {
 		return nil, err
 	}
-	if len(value) == 0 || string(value) == "\n" { // most likely, a variable was unset, or the program before the pipe has failed
+	if len(value) == 0 || string(value) == "\n" {
+		// Most likely, a variable was unset, or the program before the pipe has failed.
 		source := cmp.Or(file, "the command line")
 		if file == "-" {
 			source = "stdin"
