@@ -15,7 +15,16 @@ import (
 	"kvsh/engine/history"
 )
 
-// A comparison finds the selected differences between two states, and writes them.
+// A comparison is one run of diff. It finds the selected differences between two states, and writes
+// them. The states depend on the command line:
+//
+//	command                  from                          to
+//	diff                     before the last transaction   after it
+//	diff, in a transaction   the newest state              that state with the queued writes
+//	diff --since --until     before the period             after it
+//	diff A [B]               A                             B, or the current state
+//
+// Each difference passes through add, which applies --where and --limit. finish ends the output.
 type comparison struct {
 	s       *session.Session
 	options *diffOptions
@@ -39,8 +48,8 @@ type comparison struct {
 
 	// These describe the result so far.
 	hasDifferences bool
-	written        int
-	isFinished     bool
+	written        int  // the number of differences written, for --limit
+	isFinished     bool // finish has been called
 }
 
 // diffSides writes the differences within keyRange, and reports whether there are any.
@@ -69,6 +78,8 @@ func (c *comparison) openOutput() (err error) {
 	return err
 }
 
+// countCommonRows lets the output tell whether a change that many keys share affects a whole table.
+// It may be called only during compareStates.
 func (c *comparison) countCommonRows(table changes.Table, limit int64) int64 {
 	return table.CountCommonRows(c.from, c.to, c.keyRange, limit)
 }
@@ -96,8 +107,8 @@ func (c *comparison) viewStates(ctx context.Context, fn func(from, to engine.Tx)
 	return changes.ViewSides(ctx, c.s, c.sides, fn)
 }
 
-// compareStates writes the differences of two states. It also finishes the output, because the
-// summary of shared changes reads the states again.
+// compareStates writes the differences of two states. It also finishes the output while the states
+// are still open, because ending the output may call countCommonRows.
 func (c *comparison) compareStates(ctx context.Context, from, to engine.Tx) error {
 	c.from, c.to = from, to
 
@@ -129,6 +140,7 @@ func (c *comparison) compareStates(ctx context.Context, from, to engine.Tx) erro
 
 // add writes a difference if it passes --where. It returns query.ErrEnough at the limit.
 func (c *comparison) add(family string, d history.Difference) error {
+	// --where tests the new value, or the old value of a deleted key.
 	newest := d.New
 	if newest == nil {
 		newest = d.Old
@@ -195,10 +207,11 @@ func (o *diffOptions) mayMeanRevisions(sides []changes.Side) bool {
 	return areNumbers && !namesStates
 }
 
-// warnOfNumericBounds warns that --from and --to take keys. If some key begins with a digit, the
-// user may well mean keys. It then warns only if the result is suspicious, and -q hides the
-// warning.
+// warnOfNumericBounds warns that --from and --to take keys, not revisions. If some key begins with
+// a digit, the user may well mean keys. It then warns only if isSuspicious is set, which means that
+// a diff without operands has found nothing, and -q hides the warning.
 func warnOfNumericBounds(s *session.Session, isSuspicious bool, states ...engine.Tx) {
+	// The keys that begin with a digit lie between "0" and the character after "9".
 	firstNumericKey := engine.Range{From: "0", To: string(rune('9' + 1)), Limit: 1}
 	hasNumericKeys := slices.ContainsFunc(states, func(tx engine.Tx) bool {
 		n, err := tx.In(s.Settings.Family).Count(firstNumericKey)
@@ -211,7 +224,7 @@ func warnOfNumericBounds(s *session.Session, isSuspicious bool, states ...engine
 }
 
 // warnOfErased warns of the compared keys that a state lacks only because forget has erased them,
-// and returns these keys.
+// and returns these keys. outcome is the part of the warning that says what diff does about them.
 func warnOfErased(s *session.Session, r engine.Range, state engine.Tx, outcome string) map[dbconn.QueuedKey]bool {
 	first, end := r.Bounds()
 	isCompared := func(family, key string) bool {

@@ -7,8 +7,8 @@ import (
 	"kvsh/cmd/internal/userfile"
 )
 
-// chooseFormats sets the Format of the sides that are unnamed data, from --format or else from
-// their texts.
+// chooseFormats sets the Format of each side that is unnamed data: an input, such as a pipe, whose
+// name reveals no format. It uses --format if that is given, and otherwise looks at the content.
 func (o *diffOptions) chooseFormats(sides []changes.Side) error {
 	var unnamed []*changes.Side
 	for i := range sides {
@@ -19,10 +19,14 @@ func (o *diffOptions) chooseFormats(sides []changes.Side) error {
 	if o.format == "" {
 		return detectFormats(unnamed, o.key)
 	}
-	if len(unnamed) == 0 && !o.patch { // --patch explains why it does not read a pipe
+
+	// With --patch, a pipe counts as data only if --key is given too. runDiff has a better hint for
+	// that case.
+	if len(unnamed) == 0 && !o.patch {
 		return exit.Usagef("--format names the format of a pipe, but none is compared").
 			WithHint("-m MODE chooses the output format, as in -m json")
 	}
+
 	f, err := userfile.ParseFormat(o.format)
 	for _, side := range unnamed {
 		side.Format = f
@@ -30,6 +34,8 @@ func (o *diffOptions) chooseFormats(sides []changes.Side) error {
 	return err
 }
 
+// detectFormats sets the Format of the sides from their content. It replaces each Input that it has
+// peeked at with a reader that starts over. key is the value of --key.
 func detectFormats(unnamed []*changes.Side, key string) (err error) {
 	texts := make([][]byte, len(unnamed))
 	for i, side := range unnamed {
@@ -38,9 +44,12 @@ func detectFormats(unnamed []*changes.Side, key string) (err error) {
 			return err
 		}
 		if texts[i] == nil {
-			break // One program may fill both pipes, and cannot begin the next until this one is read.
+			// The input is too large for Peek, so part of it is still unread. If one program fills
+			// both pipes, it cannot begin the next pipe yet, and peeking at that pipe would block.
+			break
 		}
 	}
+
 	for i, f := range datafile.ChooseFormats(texts, key) {
 		unnamed[i].Format = f
 	}

@@ -33,6 +33,7 @@ func noteNumericKey(ctx context.Context, s *session.Session, number string) {
 		return
 	}
 	commands := []notice.Command{notice.Run("redo"), notice.Run(s.UndoKey(number)...)}
+	// A dry run has written nothing, so there is nothing to redo.
 	if s.Settings.DryRun {
 		commands = commands[1:]
 	}
@@ -65,6 +66,7 @@ func noteOldName(ctx context.Context, s *session.Session, store dbconn.Reader, k
 // restorableSource returns the key that revision rev has renamed to target. It finds none if that
 // key was written again later, because undo KEY would revert the later write instead.
 func (r *renameSearch) restorableSource(ctx context.Context, target string, rev engine.Rev) (source string, found bool) {
+	// The first commit after rev-1 is rev itself.
 	for commit, err := range r.store.Watch(ctx, rev-1) {
 		if err == nil {
 			source, _ = r.likelySource(commit, target)
@@ -78,10 +80,11 @@ func (r *renameSearch) restorableSource(ctx context.Context, target string, rev 
 	return source, err == nil && last.Rev == rev
 }
 
+// undoOwnWrite is the advice for a user whose own write was not the last transaction.
 const undoOwnWrite = "undo KEY reverts the last change to one key"
 
-// warnOfOtherAuthor warns if the last transactions were not the user's own, and so probably not the
-// ones that were meant. Its hint names the revision of the undo, because redo works only until
+// warnOfOtherAuthor warns if one of the reverted revisions was not the user's own, and so probably
+// not meant. Its hint names undoRev, the revision of the undo, because redo works only until
 // somebody else writes.
 func warnOfOtherAuthor(ctx context.Context, s *session.Session, store dbconn.Reader, revs []engine.Rev, undoRev engine.Rev) {
 	for _, rev := range revs {
@@ -101,8 +104,8 @@ func otherAuthorWarning(s *session.Session, c engine.Commit) notice.Notice {
 	return notice.Warning(fmt.Sprintf("rev %d was written by %s, not by you (%s)", c.Rev, c.Author, s.Author()))
 }
 
-// noteRequeuedJob says if the reverted revisions include the result of a job, which a worker may
-// have recorded after the write that the user meant.
+// noteRequeuedJob tells the user if one of the reverted revisions is the commit with which a worker
+// took a job off its queue. The worker may have committed just after the write that the user meant.
 func noteRequeuedJob(ctx context.Context, s *session.Session, store dbconn.Reader, revs []engine.Rev) {
 	state := "is"
 	if s.Settings.DryRun {
@@ -117,7 +120,8 @@ func noteRequeuedJob(ctx context.Context, s *session.Session, store dbconn.Reade
 }
 
 // warnOfSkippedSync warns if undo has passed over a sync, which may be what the user wanted to
-// revert. rev is the revision of that sync, or 0 if there is none.
+// revert. rev is the revision of that sync, or 0 if there is none. If hasWritten is set, the undo
+// has reverted something else, so the advice begins with redo.
 func warnOfSkippedSync(s *session.Session, rev engine.Rev, hasWritten bool) {
 	if rev == 0 {
 		return

@@ -15,19 +15,31 @@ import (
 	"kvsh/format"
 )
 
+// An undo that counts back from the newest transaction can hit the wrong one, because other people
+// and programs write to the same database. This file has the checks that come before the write:
+//
+//	confirmOtherAuthor  asks at the prompt if a plain undo would revert someone else's write
+//	confirmCount        asks at the prompt before undo N, if N is at least 2
+//	revert              refuses in strict mode what confirmOtherAuthor asks about
+//
+// Each check uses a dry run to find out what the undo would do. Another commit may arrive after the
+// dry run, so the check then either pins the revision or makes sure that nothing was written.
+
 // isPlain reports whether an undo names nothing, and so reverts whatever was written last.
 func isPlain(o *history.UndoOptions) bool {
 	return o.Last == 0 && o.Rev == 0 && o.To == nil && o.Key == "" && o.Author == "" && !o.Again && !o.Redo
 }
 
-// revert is Conn.Undo with the doubt of strict mode about a plain undo of another author's write.
-// It chooses the revision first, so that it cannot revert a write that arrives after that check.
+// revert commits the undo. In strict mode, it refuses a plain undo of another author's write. It
+// then chooses the revision first, so that it cannot revert a write that arrives after that check.
+// o.Report must not be nil.
 func revert(ctx context.Context, s *session.Session, store dbconn.Reader, o history.UndoOptions) (
 	history.UndoResult, dbconn.WriteResult, error,
 ) {
 	if !s.Settings.Strict || !isPlain(&o) {
 		return s.DB.Undo(ctx, o)
 	}
+
 	var chosen history.UndoReport
 	_, _ = dbconn.DryUndo(ctx, store, history.UndoOptions{Report: &chosen}) // The undo itself reports the error.
 	if len(chosen.Revs) != 1 {
@@ -37,11 +49,12 @@ func revert(ctx context.Context, s *session.Session, store dbconn.Reader, o hist
 	o.Rev = chosen.Revs[0]
 	if commit, err := store.Commit(ctx, o.Rev); err == nil && s.IsByAnother(commit) {
 		hint := notice.Note(undoOwnWrite+"; to revert that revision anyway", notice.Run("undo", "--rev", fmt.Sprint(o.Rev)))
+		// A doubt is a notice that makes strict mode refuse the command; see notice.Notice.IsDoubt.
 		s.Tell(otherAuthorWarning(s, commit).AsDoubt(), hint.As(notice.KindHint))
 	}
 	result, w, err := s.DB.Undo(ctx, o)
 
-	// The caller's messages describe a plain undo.
+	// An undo with Rev set does not report its choice, but the caller's messages need it.
 	o.Report.Revs, o.Report.SkippedSync = chosen.Revs, chosen.SkippedSync
 	return result, w, err
 }
@@ -52,6 +65,7 @@ func confirmOtherAuthor(ctx context.Context, s *session.Session, store dbconn.Re
 	if !isPlain(o) || s.Origin != session.FromShell || s.AskUser == nil || s.Settings.Yes || s.Settings.DryRun {
 		return false, nil
 	}
+
 	preview := history.UndoOptions{Report: &history.UndoReport{}}
 	if _, err := dbconn.DryUndo(ctx, store, preview); err != nil || len(preview.Report.Revs) != 1 {
 		return false, nil // the undo itself reports the error
@@ -60,6 +74,7 @@ func confirmOtherAuthor(ctx context.Context, s *session.Session, store dbconn.Re
 	if err != nil || !s.IsByAnother(commit) {
 		return false, nil
 	}
+
 	o.Rev = commit.Rev
 	if err := s.Confirm(fmt.Sprintf("rev %d was written by %s, not by you; undo it", commit.Rev, commit.Author)); err != nil {
 		return false, &exit.Error{Err: err, Hint: notice.Hint(undoOwnWrite)}
@@ -95,6 +110,8 @@ func confirmCount(ctx context.Context, s *session.Session, store dbconn.Reader, 
 		return err
 	}
 
+	// A commit during the prompt would shift the N transactions. Hidden commits, which write only
+	// metadata, do not count.
 	current, err := dbconn.NewestRev(ctx, store)
 	if err != nil {
 		return err

@@ -15,7 +15,10 @@ import (
 	"kvsh/engine/repair"
 )
 
-// This file tells the user if a range to undo has more or fewer writes than it seems to have.
+// A range given to undo --rev may hold more or fewer writes than the user thinks. It may include
+// the good writes of other authors, or miss a transaction that log prints with the same second as
+// one of its ends. This file warns of both. The range is r.Rev to r.Through, both inclusive, and a
+// write is "selected" if it passes --author and the flags that limit the keys.
 
 // noteSeveralAuthors names the authors of the selected writes in a range, if there are several. The
 // writes of all but one may be good, and they cause no conflict because they are inside the range.
@@ -28,13 +31,15 @@ func noteSeveralAuthors(ctx context.Context, s *session.Session, r *undoRequest)
 	}
 }
 
-// warnOfSplitTimes warns if a range leaves out selected writes that log prints with the very time of
-// its start or its end. A time is an instant, so a range up to 08:00:05 excludes 08:00:05.2. If the
-// range is empty, r.Rev and r.Through are 0.
+// warnOfSplitTimes warns if a range leaves out selected writes that log prints with the very time
+// of its start or its end. A time is an instant, so a range up to 08:00:05 excludes 08:00:05.2,
+// which log also prints as 08:00:05. If the range is empty, r.Rev and r.Through are 0.
 func warnOfSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) {
 	if !slices.ContainsFunc(strings.Split(r.span, ".."), hasSeconds) {
 		return
 	}
+
+	// Resolve the range again with both ends widened to whole seconds, and look at what that adds.
 	whole, err := spanQuery{text: r.span, isExact: true, coversPrintedTimes: true}.resolve(ctx, s)
 	if err != nil {
 		return
@@ -51,13 +56,16 @@ func warnOfSplitTimes(ctx context.Context, s *session.Session, r *undoRequest) {
 }
 
 // authorsBetween returns the quoted and sorted names of the authors who have made selected writes
-// between two revisions, both inclusive. Every large transaction counts as having selected keys.
+// between two revisions, both inclusive. The log does not list the keys of a large transaction,
+// such as an import, so each of these counts as having selected keys.
 func (r *undoRequest) authorsBetween(ctx context.Context, s *session.Session, from, to engine.Rev) []string {
 	isSelected := func(w engine.Write) bool {
 		return r.Selects == nil || (w.Family == s.Settings.Family && r.Selects(w.Key))
 	}
 	authors := make(map[string]bool)
-	_ = changes.EachVisibleCommit(ctx, s, from, to, func(t *repair.Record) error { // the undo reports its own errors
+
+	// Ignore errors, because the undo itself reports those that matter.
+	_ = changes.EachVisibleCommit(ctx, s, from, to, func(t *repair.Record) error {
 		hasAuthor := r.Author == "" || t.Author == r.Author
 		hasKeys := t.Imported > 0 || slices.ContainsFunc(t.Writes, isSelected)
 		if hasAuthor && hasKeys {
