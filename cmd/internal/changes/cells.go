@@ -1,6 +1,6 @@
 package changes
 
-// OpName returns the command that stands for a change in the output.
+// OpName returns the name under which the output shows a write: "del" or "set".
 func OpName(isDelete bool) string {
 	if isDelete {
 		return "del"
@@ -8,7 +8,8 @@ func OpName(isDelete bool) string {
 	return "set"
 }
 
-// ValueCell returns the cell of a written value. After a delete, it is absent.
+// ValueCell returns a written value as a cell for format.Rows. For a delete it returns nil, which
+// is an absent cell and differs from an empty value.
 func ValueCell(isDelete bool, value []byte) any {
 	if isDelete {
 		return nil
@@ -16,7 +17,7 @@ func ValueCell(isDelete bool, value []byte) any {
 	return value
 }
 
-// OrAbsent returns the cell of a text. An empty text is an absent cell.
+// OrAbsent returns a text as a cell for format.Rows, or nil, the absent cell, if the text is empty.
 func OrAbsent(text string) any {
 	if text == "" {
 		return nil

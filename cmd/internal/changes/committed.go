@@ -12,6 +12,9 @@ import (
 	"kvsh/engine/history"
 )
 
+// The log of a local database stores only the new value of each write. To show a write as a change,
+// such as "set tea 3 -> 4", the functions here look up the version that it replaced in the history.
+
 // EachCommitted calls f with each change of a revision. Unlike a diff of two revisions, it omits the keys that have only expired.
 func EachCommitted(ctx context.Context, store dbconn.Reader, rev engine.Rev, f func(family string, d history.Difference) error) error {
 	return store.View(ctx, func(tx engine.Tx) error {
@@ -36,8 +39,8 @@ func EachCommitted(ctx context.Context, store dbconn.Reader, rev engine.Rev, f f
 	})
 }
 
-// replacedEntry returns the entry that a key had just before a revision, which was committed at a time. It is nil if the key did
-// not exist.
+// replacedEntry returns the entry that a key had just before revision rev, or nil if the key did
+// not exist. committed is the time of that revision, which decides whether the entry had expired.
 func replacedEntry(past history.Tx, family, key string, rev engine.Rev, committed time.Time) (*engine.Entry, error) {
 	old, err := past.VersionAt(family, key, rev-1)
 	if err != nil {
@@ -46,17 +49,20 @@ func replacedEntry(past history.Tx, family, key string, rev engine.Rev, committe
 	return Replaced(&old, committed), nil
 }
 
-// Unless people ask for one transaction alone, the log limits what it spends on a key.
+// These constants limit the time and the lines that log spends on one key. They do not apply if the
+// user has asked for one transaction alone.
 const (
 	maxComparedBytes = 64 << 10 // a larger value is not compared
 	maxLinesPerKey   = 10
 )
 
-// changeText returns a change of a transaction for people. If it has replaced a value, the text shows the difference as diff does.
+// changeText returns the write e of transaction r as text for people. If e has replaced another
+// value, the text shows the difference as diff does.
 func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write) string {
 	showsAll := w.showsAllChanges()
 	isCompared := func(value []byte) bool { return showsAll || len(value) <= maxComparedBytes }
 
+	// Find the replaced entry. old stays nil if there is nothing to compare.
 	var old *engine.Entry
 	switch {
 	case e.Delete || !isCompared(e.Value):
@@ -76,6 +82,8 @@ func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write
 		return w.changeLine(e)
 	}
 
+	// Reuse the layout of diff, but with "set" in place of its "~". Indent the other lines to
+	// match.
 	const lead, diffLead = "  set ", "~ "
 	indent := strings.Repeat(" ", len(lead)-len(diffLead))
 	narrow := w.output
@@ -85,6 +93,7 @@ func (w *CommitWriter) changeText(ctx context.Context, r record, e *engine.Write
 
 	written := e.Entry()
 	lines := ChangeLines(&narrow, e.Family, history.Difference{Key: e.Key, Old: old, New: &written})
+	// Do not cut off a single line, because the note that replaces it would take a line too.
 	if more := len(lines) - maxLinesPerKey; more > 1 && !showsAll {
 		lines = append(lines[:maxLinesPerKey], fmt.Sprintf("    … %d more lines%s", more, w.showAllHint(r.Rev)))
 	}

@@ -14,6 +14,16 @@ import (
 	"kvsh/engine/history"
 )
 
+// A key expires without a transaction, so two states can differ although nobody has written to it.
+// To show only what transactions did, a comparison has to take the expiries out:
+//
+//	between the two states           the states differ by   the transactions did
+//	k expires                        - k old                nothing
+//	k expires, and is set again      ~ k old -> new         + k new
+//	k is set before it would expire  ~ k old -> new         ~ k old -> new
+//
+// The last two cases differ only in the time of the first write to k, which Interval finds out.
+
 // Replaced returns the entry that a write has replaced, given the previous version of its key and
 // the time of its commit. It returns nil if that version is a delete or had expired, because the
 // write has then created the key.
@@ -28,7 +38,8 @@ func Replaced(previous *engine.Entry, committed time.Time) *engine.Entry {
 type Interval struct {
 	From, To engine.Tx
 
-	// If log is set, the first writes are read from it when the first one is needed.
+	// If log is set, firstWrite reads it once, when it is first needed, and caches the result in
+	// the other two fields. Otherwise firstWrite looks up the versions of a key in To.
 	log         iter.Seq2[remote.Commit, error]
 	firstWrites map[dbconn.QueuedKey]engine.Stamp
 	logErr      error
@@ -69,7 +80,8 @@ func (in *Interval) WithoutExpiry(family string, d history.Difference) (history.
 	return d, nil
 }
 
-// firstWrite returns the stamp of the first transaction of the interval that wrote a key.
+// firstWrite returns the stamp (the commit timestamp) of the first transaction of the interval that
+// wrote a key. isWritten is false if none did.
 func (in *Interval) firstWrite(k dbconn.QueuedKey) (stamp engine.Stamp, isWritten bool, err error) {
 	if in.log != nil {
 		if in.firstWrites == nil && in.logErr == nil {
@@ -78,12 +90,15 @@ func (in *Interval) firstWrite(k dbconn.QueuedKey) (stamp engine.Stamp, isWritte
 		stamp, isWritten = in.firstWrites[k]
 		return stamp, isWritten, in.logErr
 	}
+
 	past, ok := in.To.(history.Tx)
 	if !ok {
 		return 0, false, engine.ErrUnsupported
 	}
 
-	// Bisect the revisions, because a key such as a heartbeat has very many versions.
+	// Bisect the revisions instead of walking the versions, of which a key such as a heartbeat has
+	// very many. Any write before the earliest one found so far is in [low, high]. The first probe
+	// is at the end, which settles at once the case of a key that was not written.
 	low, high := in.From.Rev()+1, in.To.Rev()
 	for probe := high; low <= high; probe = low + (high-low)/2 {
 		v, err := past.VersionAt(k.Family, k.Key, probe)
@@ -103,6 +118,7 @@ func (in *Interval) firstWrite(k dbconn.QueuedKey) (stamp engine.Stamp, isWritte
 // readFirstWrites finds the first write of every key in in.log, which may run in either direction.
 func (in *Interval) readFirstWrites() (map[dbconn.QueuedKey]engine.Stamp, error) {
 	stamps := make(map[dbconn.QueuedKey]engine.Stamp)
+	// Count the commits, because a log that runs forward would wait for new ones after the last.
 	unread := in.To.Rev() - in.From.Rev()
 	for c, err := range in.log {
 		if err != nil {

@@ -50,6 +50,10 @@ type Folding struct {
 //	      order100 order120 order140
 //
 // Such a change is called folded. The JSON objects are regarded as the rows of a Table.
+//
+// A diff can be of any size, so the writer works in batches. write holds differences back, up to
+// maxPendingBytes. flush folds the changes that minFolded keys of the batch share, and prints the
+// rest of each difference. end prints the folds.
 type foldingWriter struct {
 	s      *session.Session
 	output format.Options
@@ -81,7 +85,7 @@ type pendingDifference struct {
 // A fold is a folded change with the keys that share it.
 type fold struct {
 	change   rowChange
-	table    Table
+	table    Table // the table of its keys, or a whole family if they are in several
 	keyCount int64
 	keyNames []string // the first maxNamedKeys keys, as they are printed
 }
@@ -97,7 +101,8 @@ func newFoldingWriter(s *session.Session, output format.Options, f Folding) *fol
 	}
 }
 
-// write queues a difference. To keep the keys in order, all differences wait behind a changed row.
+// write queues a difference. Only a changed row can be folded, so other differences are written at
+// once, unless a changed row is waiting before them. That keeps the keys in order.
 func (w *foldingWriter) write(family string, d history.Difference) error {
 	row := compareRows(&w.output, d)
 	if row.hasChanges() {
@@ -204,6 +209,7 @@ func (w *foldingWriter) writeUnfolded(d pendingDifference) error {
 			isAllHidden = false
 		}
 	}
+	// A new expiry is never folded, so it still needs a line.
 	if isAllHidden && d.Old.Expires.Equal(d.New.Expires) {
 		return nil
 	}
@@ -243,8 +249,10 @@ func (w *foldingWriter) end() error {
 	return nil
 }
 
-// heading describes a fold. If it changes a whole table and there are other tables, it names the
-// table.
+// heading returns the first line of a fold. If the fold changes a whole table and there are other
+// tables, the line names the table:
+//
+//	~ 25 keys: added field tax (in "order:*")
 func (w *foldingWriter) heading(f *fold) string {
 	heading := "~ " + format.HumanPlural(f.keyCount, "key") + ": " + f.change.text
 	if f.table.namespace == "" || !w.changesWholeTable(f) {
@@ -291,8 +299,8 @@ func (w *foldingWriter) changesWholeTable(f *fold) bool {
 	return false
 }
 
-// rowsOf returns how many rows of a table both sides have. The count is exact only up to the number
-// of changed rows.
+// rowsOf returns how many rows of a table both sides have. It stops counting just above the number
+// of changed rows, which is enough to tell whether a fold covers the table.
 func (w *foldingWriter) rowsOf(t Table) int64 {
 	if w.commonRows[t] == 0 {
 		w.commonRows[t] = w.CountCommonRows(t, w.changedRows+1)

@@ -12,6 +12,18 @@ import (
 	"kvsh/format/field"
 )
 
+// To print a change that many keys share only once ("folding", see foldingWriter), diff has to
+// recognize that two keys have changed in the same way. This file regards a JSON object as a row,
+// and reduces its difference to a list of comparable rowChanges:
+//
+//	old            new              rowChange
+//	{"n":1}        {"n":2}          n  1 -> 2
+//	{"n":1}        {"n":1,"a":7}    added field a
+//	{"n":1,"a":7}  {"a":7,"n":1}    fields reordered
+//
+// The value of an added or removed field is not part of the rowChange, so a new column is one
+// change for all rows, whatever it holds.
+
 // A rowChange is one change to a JSON object. It is equal for all keys that share the change.
 type rowChange struct {
 	kind changeKind
@@ -68,6 +80,7 @@ func compareRows(o *format.Options, d history.Difference) rowDiff {
 		return row
 	}
 
+	// The bytes differ, but no field does.
 	text := "only reformatted"
 	if !slices.Equal(memberNames(d.Old.Value), memberNames(d.New.Value)) {
 		text = "fields reordered"
@@ -77,6 +90,7 @@ func compareRows(o *format.Options, d history.Difference) rowDiff {
 
 // changeOfPart classifies and describes the difference in one field.
 func changeOfPart(p change.Part) rowChange {
+	// p.Name is a path such as items.0.price, in which a nested number is taken for an array index.
 	isIndex := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
 	nestedNames := strings.Split(p.Name, ".")[1:]
 	switch {
@@ -98,10 +112,11 @@ func changeOfPart(p change.Part) rowChange {
 type rename struct{ removal, addition rowChange }
 
 // findRenames pairs removed fields with added fields. As Git does for files, it sees a rename if
-// more than half of the content is the same. Empty cells do not count.
+// more than half of the content is the same: more than half of the rows that lose one field gain
+// the other with the same value. Rows in which the removed field was empty do not count.
 func findRenames(differences []pendingDifference) []rename {
-	filledCells := map[rowChange]int{}
-	sameCells := map[rename]int{}
+	filledCells := map[rowChange]int{} // by removal: the rows in which the field was not empty
+	sameCells := map[rename]int{}      // the rows in which both fields have the same value
 	for _, d := range differences {
 		additionsByValue := map[string][]rowChange{}
 		for _, c := range d.row.changes {
@@ -145,7 +160,8 @@ func memberNames(object []byte) (names []string) {
 }
 
 // hasMovedMembers reports whether the names in two objects, at any depth, seem to differ only in
-// their order.
+// their order. It is a cheap guess: the two lists of names differ, but have the same length in
+// bytes.
 func hasMovedMembers(a, b []byte) bool {
 	a, b = appendNames(nil, a), appendNames(nil, b)
 	return len(a) == len(b) && !bytes.Equal(a, b)

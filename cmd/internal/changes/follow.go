@@ -15,15 +15,26 @@ import (
 	"kvsh/engine/local"
 )
 
-// FollowCommits calls f with each transaction after a revision, and waits for more, until f returns query.ErrEnough. If a
-// server does not answer, it waits for the server too. If the database was replaced by one with the same history, as by
-// forget, it goes on there.
+// A follower, such as log -f or watch, reads each transaction as it is committed. It may run for
+// days, so follow outlasts two kinds of interruption, and resumes after the last transaction that
+// it has handled:
+//
+//   - A server is unavailable. follow tries again every second.
+//   - A local database is replaced by a new directory, as by forget or restore. follow continues
+//     there if the new database has the last commit that it saw, with the same stamp (commit
+//     timestamp). Otherwise the histories may differ, and it returns the error.
+
+// FollowCommits calls f with each transaction after a revision, and waits for more. It returns nil
+// when f returns query.ErrEnough. Any other error ends it too, except for the two interruptions
+// above.
 func FollowCommits(ctx context.Context, s *session.Session, store dbconn.Reader, after engine.Rev, f func(*engine.Commit) error) error {
 	return follow(ctx, s, store, after, func(_ dbconn.Reader, c *remote.Commit) error { return f(&c.Commit) })
 }
 
-// FollowUnerased is FollowCommits for a caller that hands out the values, see erasureGuard. If a forget interrupts the writes of
-// a transaction, f must return their error, and is then called again with the remaining writes.
+// FollowUnerased is FollowCommits for a caller that prints the values or passes them on. It
+// withholds the values that forget has erased meanwhile; see erasureGuard. If a forget interrupts
+// the writes of a transaction, f must return their error, and is then called again with the
+// remaining writes.
 func FollowUnerased(ctx context.Context, s *session.Session, store dbconn.Reader, after engine.Rev, f func(*engine.Commit) error) error {
 	guard := erasureGuard{path: s.Path()}
 	return follow(ctx, s, store, after, func(store dbconn.Reader, c *remote.Commit) error {
@@ -31,12 +42,17 @@ func FollowUnerased(ctx context.Context, s *session.Session, store dbconn.Reader
 	})
 }
 
-// follow is FollowCommits with the current store, and all that a server has sent. The commits of other stores have no Replaced.
+// follow implements FollowCommits. It also passes f the current store, which changes if the
+// database is replaced. The Replaced function of a commit is nil unless the commit is from a
+// server.
 func follow(
 	ctx context.Context, s *session.Session, store dbconn.Reader, after engine.Rev, f func(dbconn.Reader, *remote.Commit) error,
 ) error {
 	isWaitAnnounced := false
-	seen, stamp := after, stampOf(ctx, store, after) // a replacement must have this commit
+
+	// seen is the last commit that f was given, and after is the last one that f has finished. A
+	// replacement must have the former, and the follower resumes after the latter.
+	seen, stamp := after, stampOf(ctx, store, after)
 	watch := func() error {
 		for change, err := range commitsAfter(ctx, store, after) {
 			if err == nil {
@@ -82,6 +98,7 @@ func follow(
 	}
 }
 
+// commitsAfter yields the commits after a revision, oldest first, and waits for new ones.
 func commitsAfter(ctx context.Context, store dbconn.Reader, after engine.Rev) iter.Seq2[remote.Commit, error] {
 	if server, ok := store.(remote.Store); ok {
 		return server.Follow(ctx, after)

@@ -15,20 +15,26 @@ import (
 	"kvsh/engine/local"
 )
 
-// An erasureGuard keeps a follower that lags from printing values that it read before forget erased them.
+// An erasureGuard keeps a follower, such as log -f, from printing values that the forget command
+// has erased. A follower can lag, for example behind a full pipe, and then still holds values that
+// it read before the forget. So before each write, the guard asks the store about a forget if
+// enough time has passed:
 //
-// In a directory, forget replaces the database. The guard then returns engine.ErrReplaced, so that follow reads the transaction
-// again from the new files. A server rewrites its log in place and lists the erased values, which the guard leaves out.
+//   - In a directory, forget replaces the database. The guard then returns engine.ErrReplaced, so
+//     that follow reads the transaction again from the new files. The guard skips the writes that
+//     it has already passed on.
+//   - A server rewrites its log in place and lists the erased values, which the guard leaves out.
 type erasureGuard struct {
-	path string // of the database
+	path string // the path of the database, for errors
 
 	// lag is the time since the guard last asked the store about a forget.
 	lag lagTimer
 
-	erasures map[keyName][]engine.Erasure // on a server
+	erasures map[keyName][]engine.Erasure // the server's list, as it was last read
 	retryAt  time.Time                    // when to ask a server again that has not answered
 
-	// The last write that was passed on. The writes of a transaction in a directory are sorted, so it can resume after this one.
+	// lastRev and lastKey identify the last write that was passed on. The writes of a transaction
+	// in a directory are sorted, so the guard can resume after this write.
 	lastRev engine.Rev
 	lastKey keyName
 }
@@ -50,7 +56,8 @@ const (
 // Tests raise it for machines that stall.
 var ServerPatience = 2 * time.Second
 
-// handle guards the values of c, and calls use.
+// handle wraps c.Writes and c.Replaced so that they withhold erased values, and then calls use,
+// which reads c.
 func (g *erasureGuard) handle(ctx context.Context, store dbconn.Reader, c *remote.Commit, use func() error) error {
 	isOnServer := c.Replaced != nil
 	if isOnServer {
@@ -98,6 +105,8 @@ func (g *erasureGuard) checkServer(ctx context.Context, server dbconn.Reader) {
 	ctx, cancel := context.WithTimeout(ctx, ServerPatience)
 	defer cancel()
 	if err := server.View(ctx, g.readErasures); err != nil {
+		// Stop asking for a while, so that a server that hangs does not delay every change by
+		// ServerPatience.
 		g.retryAt = time.Now().Add(5 * ServerPatience)
 	}
 	g.lag.reset()
@@ -121,6 +130,7 @@ func (g *erasureGuard) isErased(name keyName, rev engine.Rev) bool {
 	return slices.ContainsFunc(g.erasures[name], func(e engine.Erasure) bool { return e.Hides(rev) })
 }
 
+// guardReplaced wraps remote.Commit.Replaced, so that an erased version looks like a deleted key.
 func (g *erasureGuard) guardReplaced(replaced func(family, key string) engine.Entry) func(family, key string) engine.Entry {
 	return func(family, key string) engine.Entry {
 		old := replaced(family, key)
@@ -131,6 +141,8 @@ func (g *erasureGuard) guardReplaced(replaced func(family, key string) engine.En
 	}
 }
 
+// guardWrites wraps the writes of revision rev. It checks for a forget before each write, and skips
+// the erased values and the writes that it passed on before the database was replaced.
 func (g *erasureGuard) guardWrites(
 	ctx context.Context, store dbconn.Reader, rev engine.Rev, writes iter.Seq2[engine.Write, error],
 ) iter.Seq2[engine.Write, error] {

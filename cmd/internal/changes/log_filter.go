@@ -16,7 +16,8 @@ import (
 	"kvsh/format/secret"
 )
 
-// A commitFilter decides which transactions and changes the flags of log select.
+// A commitFilter decides which transactions and changes the flags of log select. --author tests a
+// transaction. The flags for keys and --where test each change. --grep tests both.
 //
 // The heading of a transaction is its author and its message. If --grep matches the heading, every
 // change of the transaction passes --grep. A parameter called headingMatches says so, and is also
@@ -34,7 +35,7 @@ type commitFilter struct {
 	// keys lets the engine skip keys that cannot be selected. It is nil unless filtersKeys is true.
 	keys *view.KeyFilter
 
-	keyBuffer []byte
+	keyBuffer []byte // reused by selects, to pass a key as bytes without an allocation
 }
 
 func newCommitFilter(ctx context.Context, s *session.Session, o *CommitOptions) (commitFilter, error) {
@@ -105,6 +106,8 @@ func (f *commitFilter) selects(e *engine.Write, headingMatches bool) bool {
 	case f.filtersKeys() && e.Family != family:
 		return false
 	case family == "" && engine.IsReserved(e.Family):
+		// Reserved families hold metadata, such as that of sync. They are shown only if --cf names
+		// one.
 		return false
 	case !f.matchesWhere(e.Key, e.Value):
 		return false
@@ -117,6 +120,7 @@ func (f *commitFilter) selectsKey(key []byte) bool {
 	return !isOtherKey && (f.matchesKey == nil || f.matchesKey(key))
 }
 
+// grepsChange reports whether the key or the value matches --grep. It does not search ciphertext.
 func (f *commitFilter) grepsChange(key, value []byte) bool {
 	return f.search.Match(key) || (!secret.Is(value) && f.grepsValue(value))
 }
@@ -132,10 +136,11 @@ func (f *commitFilter) grepsValue(value []byte) bool {
 }
 
 // prefilter returns a test on the bytes of the log, which saves decoding most transactions in a
-// search. The test rejects only changes that writeRecord would not print. It is nil if every
-// transaction must be decoded.
+// search. The test rejects only changes that writeRecord would not print, and several goroutines
+// may call it at once. It is nil if every transaction must be decoded.
 func (f *commitFilter) prefilter(ctx context.Context) view.Filter {
-	// --field warns about each transaction up to the start of the history, so these must pass.
+	// --field warns of each transaction whose earlier values are no longer kept. So every
+	// transaction up to the start of the history must pass.
 	var passUpTo engine.Rev
 	if f.request.Field != "" {
 		start, ok := f.localHistoryStart(ctx)
@@ -145,7 +150,7 @@ func (f *commitFilter) prefilter(ctx context.Context) view.Filter {
 		passUpTo = start
 	}
 
-	// The warnings of --where also cover the values that --grep rejects.
+	// --where must also see the values that --grep rejects, because its warnings cover them.
 	canGrep := f.hasGrep() && f.request.Sel.Where == nil
 	author := []byte(f.request.Author)
 	return func(r *log.Record, o *log.Operation) bool {

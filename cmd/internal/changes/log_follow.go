@@ -18,6 +18,13 @@ import (
 	"kvsh/engine/view"
 )
 
+// Like tail -f, log -f prints a backlog of past transactions, oldest first, and then each new one.
+//
+// With a filter and --limit, the transactions of the backlog may lie far apart, and reading
+// everything between them again would be slow. So backlog first searches backward and plans a list
+// of ranges, which followRanges then reads forward. If -n 3 finds matches at revisions 12, 40 and
+// 5000 of 9000, the ranges are 12..40, 5000..5000, and an open range that begins near 9000.
+
 const (
 	// defaultBacklog is how many past transactions a follower looks at without a limit, as in tail -f.
 	defaultBacklog = 10
@@ -46,7 +53,8 @@ func (w *CommitWriter) FollowLast(ctx context.Context, store dbconn.Reader, newe
 // the future. A limit counts selected transactions, however old they are. Without a limit, the
 // follower does not search the history, so that it starts at once.
 //
-// Only the latest transactions are in the last range, so older damage cannot end the follower.
+// The last range reaches back over the latest transactions only. That matters because damage ends
+// the follower in this range, while it is merely reported in the others.
 func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRange, error) {
 	// The search runs backwards, so ranges[0] is the open range until the slice is reversed.
 	ranges := []revRange{{newest + 1, w.request.To}}
@@ -75,6 +83,8 @@ func (w *CommitWriter) backlog(ctx context.Context, newest engine.Rev) ([]revRan
 
 	shown := 0
 	err := eachRecord(ctx, w.s, searchFrom, newest, w.filter.prefilter(ctx), func(r record) error {
+		// If r is among the last limit revisions, extend the open range to it, even if it is not
+		// selected.
 		isAmongLatest := r.Rev+engine.Rev(limit) > newest
 		if isAmongLatest {
 			ranges[0].from = min(ranges[0].from, r.Rev)
@@ -147,6 +157,9 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 		inFiles  view.Transaction // the current commit, unless it is from a server
 		lookedUp time.Time        // when the history was last found to have the current commit
 	)
+
+	// An engine.Commit lacks details that log prints, such as the position for --raw. So decode
+	// each local record into inFiles as the engine reads it, just before the callback below runs.
 	observed := view.WithObserver(view.WithKeyFilter(ctx, w.filter.keys), func(p *log.Piece) {
 		decoder.Reset()
 		decoder.Decode(&inFiles, p)
@@ -161,7 +174,9 @@ func (w *CommitWriter) followRange(ctx context.Context, store dbconn.Reader, spa
 			}
 		}
 
-		// The open segment of a follower that lags outlives compact --keep 0s, which takes longer than this interval.
+		// A follower that lags can still read a log file that compact --keep 0s has deleted, and
+		// must not print its values. So check that the history still has the commit. Once a
+		// millisecond is enough, because compact takes longer than that.
 		if db, isLocal := store.(*local.DB); isLocal && time.Since(lookedUp) > time.Millisecond {
 			if _, err := db.Commit(ctx, c.Rev); errors.Is(err, engine.ErrHistoryGone) {
 				return err

@@ -12,12 +12,21 @@ import (
 	"kvsh/format"
 )
 
+// This file formats a transaction for log. Programs get rows: columnNames is the header, and cells
+// must return the same columns in the same order (except for --oneline and the last column of
+// --field, whose cells are made elsewhere). People get a heading, and a line for each change:
+//
+//	rev 2  2026-12-25 09:19:40  ada  tidy up
+//	  del a
+//	  set c 3
+
 // columnNames returns the columns of the output for programs.
 func (w *CommitWriter) columnNames() []string {
 	if w.request.Oneline {
 		columns := []string{"rev", "time", "author", "message", "changed", "keys"}
 
-		// Where cells have no names, programs count the columns, so none may be added.
+		// In a format such as CSV, scripts rely on the number of columns. So only the formats that
+		// name each cell, such as JSON, get this column.
 		if w.output.NamesCells() {
 			columns = append(columns, "deleted")
 		}
@@ -69,6 +78,7 @@ func (w *CommitWriter) cells(r record, e *engine.Write) []any {
 
 func (w *CommitWriter) writeHeading(r record) {
 	place := ""
+	// --raw adds FILE:OFFSET+LENGTH and the checksum of the record.
 	if w.request.Raw {
 		place = fmt.Sprintf("  %s:%d+%d  %08x", r.File, r.Offset, r.Length, r.Checksum)
 	}
@@ -91,6 +101,7 @@ func WriteHeading(w io.Writer, o *format.Options, c *engine.Commit, extra string
 		message = nil
 	}
 
+	// Wrap before coloring, so that the escape sequences do not count toward the width.
 	heading := strings.Join(format.Wrap(rev+rest, o.Width), "\n")
 	fmt.Fprintln(w, strings.Replace(heading, rev, terminal.Paint(o, terminal.Yellow, rev), 1))
 

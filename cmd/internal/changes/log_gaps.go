@@ -17,8 +17,20 @@ import (
 	"kvsh/format"
 )
 
-// WarnOfGaps warns if a repair has lost transactions of a span, unless the output shows the loss.
-// It ignores the part of the span that is beyond the limit.
+// This file reports three reasons why the output of log can be incomplete, so that the user does
+// not take a missing transaction for one that never happened:
+//
+//	reason                                          reported by
+//	retention has trimmed old transactions          ReportTrimmed, NoteHistoryStart
+//	a repair has lost transactions (a gap)          WarnOfGaps
+//	the log or the table of an import is damaged    reportUnreadable, skipUnreadableChanges
+//
+// After reporting damage, the listing usually continues. The first such error is saved for End to
+// return.
+
+// WarnOfGaps warns if a repair has lost transactions between two revisions, unless the output shows
+// the loss: a repair leaves an empty transaction in place of a lost record, and an unfiltered
+// listing includes it. If the limit was reached, the revisions that were not read are ignored.
 func (w *CommitWriter) WarnOfGaps(ctx context.Context, store dbconn.Reader, from, to engine.Rev) {
 	if w.isAtLimit() {
 		from = w.oldest
@@ -45,7 +57,8 @@ func (w *CommitWriter) ReportTrimmed(ctx context.Context, store dbconn.Reader) e
 	}
 	isTrimmed := firstState > 1
 
-	// The first state of the history can outlast its transaction, which is gone unless it was read.
+	// The state at firstState is kept, but the transaction that made it may be gone. Assume that it
+	// is, unless the listing has read it.
 	lastGone := min(w.oldest-1, firstState)
 	firstWanted := max(w.request.From, 1)
 	if !isTrimmed || lastGone < firstWanted {
@@ -77,7 +90,8 @@ func (w *CommitWriter) exceedsRetention(ctx context.Context, store dbconn.Reader
 	return err == nil && w.request.Age > keep
 }
 
-// NoteHistoryStart tells the user where history begins, if earlier revisions are gone.
+// NoteHistoryStart tells the user where history begins, if earlier revisions are gone. At
+// notice.LevelAlert, the notice is a warning.
 func NoteHistoryStart(ctx context.Context, s *session.Session, level notice.Level) error {
 	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil {
@@ -97,8 +111,9 @@ func NoteHistoryStart(ctx context.Context, s *session.Session, level notice.Leve
 	return err
 }
 
-// skipUnreadableChanges takes the result of eachWrite. If the log can continue with the next
-// transaction, it reports the error and returns nil.
+// skipUnreadableChanges handles the error that eachWrite has returned for r. If the log can
+// continue with the next transaction, it reports the error and returns nil. Otherwise it returns
+// the error.
 func (w *CommitWriter) skipUnreadableChanges(r record, err error) error {
 	if err == nil {
 		return nil
@@ -147,13 +162,15 @@ func (w *CommitWriter) reportUnreadable(r record) {
 	if w.request.Oneline {
 		return
 	}
+	// These writes were decoded from damaged bytes and may be wrong, hence the question mark.
 	for i := range r.Writes {
 		fmt.Fprintln(w.s.Data, w.changeLine(&r.Writes[i])+"?")
 	}
 }
 
 // DamageExtent says which revisions the log has lost in one place. last is 0 if that is unknown.
-// The result is empty if there is nothing to add to a report that the first one is damaged.
+// isMissing means that no file has these revisions, as opposed to damaged bytes. The result is
+// empty if there is nothing to add to a report that revision first is damaged.
 func DamageExtent(first, last engine.Rev, isMissing bool) string {
 	revisions := engine.Gap{First: first, Last: last}
 	switch {

@@ -9,8 +9,12 @@ import (
 	"kvsh/engine"
 )
 
-// showAllHint returns the end of a line that counts omitted changes. It names the command that shows all selected changes of
-// a revision, and is empty if that command cannot be displayed.
+// showAllHint returns the end of a line that counts omitted changes, as in
+//
+//	… 15 more: log --prefix user: 7 shows all
+//
+// The command repeats the current filters for the one revision, which lifts the limit on its
+// changes. The result is empty if that command cannot be displayed.
 func (w *CommitWriter) showAllHint(rev engine.Rev) string {
 	o, words := w.request, w.s.InFamily("log")
 	addFlag := func(name, value string) {
@@ -28,13 +32,15 @@ func (w *CommitWriter) showAllHint(rev engine.Rev) string {
 	words = append(words, o.Sel.Where.Flags()...)
 
 	operand := fmt.Sprint(rev)
-	if o.Sel.Pattern != "" { // log takes only one operand
+	// log takes only one operand. If the pattern needs it, flags must name the revision.
+	if o.Sel.Pattern != "" {
 		words = append(words, "--since", operand, "--until", operand)
 		operand = o.Sel.Pattern
 	}
 	if strings.HasPrefix(operand, "-") {
 		words = append(words, "--")
 	}
+
 	command := quote.Command(append(words, operand), w.s.Origin == session.FromShell)
 	if command == "" {
 		return ""

@@ -11,6 +11,15 @@ import (
 	"kvsh/engine/view"
 )
 
+// The log is read backward, which is the order in which log usually prints it. A script (-m kvsh)
+// needs the opposite order, and the history may be too large to reverse in memory. So a script
+// takes two passes:
+//
+//  1. replayBatches reads backward up to the limit, and only notes where to divide the revisions
+//     into batches of about replayBatchBytes.
+//  2. writeOldestFirst reads each batch again, beginning with the oldest, and reverses it in
+//     memory.
+
 // Span writes the selected transactions between two revisions. The newest comes first, except in a
 // script, which must be in commit order to reproduce the state. A limit selects the newest
 // transactions in both cases.
@@ -31,7 +40,8 @@ func (w *CommitWriter) writeNewestFirst(ctx context.Context, from, to engine.Rev
 		reportProgress(r.Rev)
 		err := w.writeRecord(ctx, r)
 
-		// The first screen must not wait until round trips or large commits have filled the buffer.
+		// A transaction from a server or a large one is slow to read. Flush after it, so that
+		// people do not wait for the first screen until the buffer is full.
 		isSlow := r.onServer != nil || r.Imported > 0
 		if isSlow && w.writesText() {
 			_ = w.s.Data.Flush() // The next flush returns the error again.
@@ -40,8 +50,7 @@ func (w *CommitWriter) writeNewestFirst(ctx context.Context, from, to engine.Rev
 	})
 }
 
-// writeOldestFirst writes transactions in commit order. Because eachRecord reads backward, it
-// divides them into batches, and reverses one batch at a time in memory.
+// writeOldestFirst writes transactions in commit order, one batch at a time.
 func (w *CommitWriter) writeOldestFirst(ctx context.Context, from, to engine.Rev, prefilter view.Filter) error {
 	batches, err := w.replayBatches(ctx, from, to)
 	if err != nil {
@@ -62,7 +71,8 @@ func (w *CommitWriter) writeOldestFirst(ctx context.Context, from, to engine.Rev
 		for _, r := range slices.Backward(records) {
 			reportProgress(r.Rev)
 
-			// The batches end at the limit, so only unselected transactions can follow ErrEnough.
+			// ErrEnough need not end the loop: the batches hold no more selected transactions than
+			// the limit allows.
 			err := w.writeRecord(ctx, record{Transaction: r})
 			if err != nil && !errors.Is(err, query.ErrEnough) {
 				return err
@@ -130,7 +140,8 @@ func (p *batchPlan) add(r record) {
 	}
 }
 
-// needsNewBatch reports whether a batch begins with rev. No revision may be in two batches.
+// needsNewBatch reports whether a batch begins with rev. No revision may be in two batches, so even
+// a full batch takes a record unless rev is older than every revision in it.
 func (p *batchPlan) needsNewBatch(rev engine.Rev) bool {
 	if len(p.batches) == 0 {
 		return true
@@ -143,8 +154,9 @@ func (p *batchPlan) lastBatch() *revRange { return &p.batches[len(p.batches)-1] 
 // A revRange is a range of revisions, including both ends.
 type revRange struct{ from, to engine.Rev }
 
-// countRevisions begins a step of the status line. Its result reports the revision that the step
-// has reached, in either direction.
+// countRevisions begins a step of the progress display, which doing names. Call the result with
+// each revision that the step reaches, in either direction. It counts the distance from the
+// previous revision, so skipped transactions count as progress too.
 func countRevisions(ctx context.Context, doing string) (reportProgress func(engine.Rev)) {
 	step := progress.Of(progress.Begin(ctx, progress.Progress{Doing: doing}))
 	var last engine.Rev

@@ -11,10 +11,17 @@ import (
 	"kvsh/engine/view"
 )
 
+// The changes of a transaction come from one of three places, which eachWrite hides from its
+// callers:
+//
+//	record.Writes    an ordinary transaction, as it is in the log
+//	record.unerased  log -f, which must leave out the values that forget has just erased
+//	table files      a large transaction, here called an import, of which the log has only the size
+
 // eachWrite calls f with each change of a transaction. It may leave out unselected keys.
 func (w *CommitWriter) eachWrite(ctx context.Context, r record, f func(*engine.Write) error) error {
-	// With -f, the record supplies its own writes. Looking up one key of an import is faster,
-	// though.
+	// With -f, r.unerased has all writes, even of an import. But with --key, it is faster to look
+	// up that one key of an import.
 	isFollowed := r.unerased != nil
 	canLookUp := r.Imported > 0 && w.request.Key != ""
 	if isFollowed && !canLookUp {
@@ -44,8 +51,8 @@ func eachOf(writes iter.Seq2[engine.Write, error], f func(*engine.Write) error) 
 	return nil
 }
 
-// eachImportedWrite calls f with each change of an import. An import writes directly to tables, so
-// the log has only the number of its changes. Unselected keys may be left out.
+// eachImportedWrite calls f with each change of the import at revision rev. Unselected keys may be
+// left out.
 func (w *CommitWriter) eachImportedWrite(ctx context.Context, rev engine.Rev, f func(*engine.Write) error) error {
 	if w.store == nil {
 		return engine.ErrUnavailable
@@ -67,7 +74,8 @@ func (w *CommitWriter) eachImportedWrite(ctx context.Context, rev engine.Rev, f 
 		}
 	}
 
-	// The import is the first commit after rev-1.
+	// A follower gets the writes of an import from its tables. So follow from rev-1, and stop after
+	// the first commit.
 	return FollowCommits(view.WithKeyFilter(ctx, w.filter.keys), w.s, w.store, rev-1, func(c *engine.Commit) error {
 		if err := eachOf(c.Writes, f); err != nil {
 			return err
@@ -77,7 +85,7 @@ func (w *CommitWriter) eachImportedWrite(ctx context.Context, rev engine.Rev, f 
 }
 
 // versionOfKey returns the version of the --key at a revision. It returns engine.ErrHistoryGone
-// unless the history begins before that revision, because a merge may otherwise have dropped a
+// unless the history begins before that revision, because compaction may otherwise have dropped a
 // delete or an expired value.
 func (w *CommitWriter) versionOfKey(ctx context.Context, rev engine.Rev) (version engine.Entry, err error) {
 	at := engine.Newest

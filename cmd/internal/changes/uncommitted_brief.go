@@ -12,8 +12,9 @@ import (
 	"kvsh/format"
 )
 
-// A killed script can leave a thousand uncommitted transactions. This file has the two short ways
-// to show them: a count within the history, and the line or row for each that --oneline prints.
+// A killed script can leave a thousand uncommitted transactions (see uncommitted.go). This file has
+// the two short ways to show them: a count within the history, and the line or row for each that
+// --oneline prints.
 
 // writeUncommittedCount writes the line that stands for the uncommitted transactions between two
 // commits. It names no cause and no time, because they may come from several crashes, or from none.
@@ -35,6 +36,7 @@ func (w *CommitWriter) writeUncommittedCount(group []uncommittedTx) {
 		count = "at least " + count
 	}
 
+	// If a writer was told that its commit had succeeded, the transaction counts as lost.
 	label := "! NOT COMMITTED"
 	wasAcknowledged := func(c uncommittedTx) bool { return c.remnant.Acknowledged == repair.AcknowledgedYes }
 	if slices.ContainsFunc(group, wasAcknowledged) {
@@ -91,13 +93,15 @@ func (c uncommittedTx) overview() overview {
 	for i := range c.Writes {
 		sum.add(&c.Writes[i])
 	}
-	// The key of the last change is whole if a part of its value follows.
+	// c.Partial is the change in which the bytes end. Its key is whole if a part of its value
+	// follows.
 	hasWholeKey := c.Partial != nil && len(c.Partial.Value) > 0
 	if hasWholeKey && !engine.IsReserved(c.Partial.Family) {
 		sum.add(c.Partial)
 	}
 
 	o := sum.overview()
+	// The header of the transaction also counts the changes that were cut off.
 	o.changed = max(o.changed, c.Changes)
 	o.hasSummary = sum.all.count > 0
 	return o

@@ -19,6 +19,19 @@ import (
 	"kvsh/format"
 )
 
+// log --uncommitted -m kvsh turns transactions that never became part of the database, for example
+// after a crash, into a script that the user can review and run:
+//
+//	# NOT COMMITTED  (where the transaction was found, and what is known about it)
+//	begin
+//	# The next line overwrites what revision 12 has written since.
+//	set "tea" "4"
+//	commit
+//
+// The database may have changed since, so a comment marks each line that would overwrite a later
+// change. An incomplete transaction gets no commit, so that running the script does not apply half
+// of it.
+
 // redoFile is the suggested name of a script that applies uncommitted writes.
 const redoFile = "redo.kvsh"
 
@@ -26,8 +39,8 @@ const redoFile = "redo.kvsh"
 // comes first, so that running the scripts in that order leaves the newest values. The result is
 // zero if no write can be read.
 //
-// A command must name its file only if the database has several files with uncommitted bytes,
-// readable or not.
+// hasSeveralFiles means that the database has several files with uncommitted bytes, readable or
+// not. Only then does a command have to name its file.
 func redoAdvice(all []uncommittedTx, hasSeveralFiles bool) notice.Notice {
 	withWrites := slices.DeleteFunc(slices.Clone(all), func(c uncommittedTx) bool { return len(c.Writes) == 0 })
 	files := filesOldestFirst(withWrites)
@@ -52,8 +65,8 @@ func redoAdvice(all []uncommittedTx, hasSeveralFiles bool) notice.Notice {
 	return notice.Note("to review and apply them in this order, save them as commands", commands...)
 }
 
-// writeRedoScript writes uncommitted transactions as commands that apply them to the database as it is now. Only a complete
-// transaction ends with commit.
+// writeRedoScript writes the script for the uncommitted transactions of one file, and then tells
+// the user how to run it.
 func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedTx, hasSeveralFiles bool) error {
 	if len(all) == 0 {
 		return nil
@@ -78,7 +91,8 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 			}
 			complete = false
 			if i+1 < len(all) {
-				fmt.Fprintln(s.Data, "rollback") // or the next commit would include these changes
+				// Without a rollback, the next commit would include these changes.
+				fmt.Fprintln(s.Data, "rollback")
 			}
 		}
 		overwrites = script.overwrites
@@ -107,8 +121,9 @@ func writeRedoScript(ctx context.Context, s *session.Session, all []uncommittedT
 	return nil
 }
 
-// redoFileOfOutput returns the name of the file that gets the script. A program is not told where
-// sh has sent its output, so that file is found only among the scripts in the working directory.
+// redoFileOfOutput returns the name of the file that gets the script, or redoFile if that is
+// unknown. A process is not told the name of the file to which sh has redirected its output, so the
+// function compares stdout with the scripts in the working directory.
 func redoFileOfOutput(s *session.Session) string {
 	if s.OutFile != "" {
 		return s.OutFile // The user has redirected the output at the prompt.
@@ -143,10 +158,13 @@ func (c uncommittedTx) precedes(version engine.Entry) bool {
 
 // A redoScript writes the commands of uncommitted transactions.
 type redoScript struct {
-	out       io.Writer // a write error is reported when it is flushed
-	current   engine.Tx
-	versions  func(family, key string) iter.Seq2[engine.Entry, error]
-	keyExists map[keyName]bool // whether a key exists after the complete transactions so far, if they write it
+	out      io.Writer // a write error is reported when it is flushed
+	current  engine.Tx // the state to which the script will be applied
+	versions func(family, key string) iter.Seq2[engine.Entry, error]
+
+	// keyExists has the keys that the complete transactions so far have written, and says whether
+	// each exists afterwards. For these keys, it overrides current.
+	keyExists map[keyName]bool
 
 	// isOneOfSeveral means that the script of another file may run first, and create or delete keys.
 	isOneOfSeveral bool
@@ -190,7 +208,8 @@ func (r *redoScript) writeTransaction(c uncommittedTx) error {
 }
 
 func (r *redoScript) writeChange(c uncommittedTx, e *engine.Write) error {
-	if err := e.Check(); err != nil { // the bytes are damaged
+	// Damaged bytes can decode to an invalid write. Show it only as a comment.
+	if err := e.Check(); err != nil {
 		fmt.Fprintf(r.out, "# not valid: %s\n", format.Safe(commandOf(e)))
 		return nil
 	}
@@ -205,6 +224,7 @@ func (r *redoScript) writeChange(c uncommittedTx, e *engine.Write) error {
 		exists = err == nil
 	}
 
+	// Here, err is nil if the key exists now, and otherwise engine.ErrNotFound.
 	if err == nil && c.precedes(entry) {
 		r.markOverwrite(fmt.Sprintf("overwrites what revision %d has written since.", entry.Rev))
 	}
@@ -231,6 +251,7 @@ func (r *redoScript) writeChange(c uncommittedTx, e *engine.Write) error {
 
 // markDeletion writes a comment if the key of e, which does not exist, was deleted after the transaction was cut off.
 func (r *redoScript) markDeletion(c uncommittedTx, e *engine.Write) error {
+	// Only the first version, which is the newest, is of interest.
 	for latest, err := range r.versions(e.Family, e.Key) {
 		if err == nil && c.precedes(latest) {
 			r.markOverwrite(fmt.Sprintf("brings back a key that revision %d has deleted or let expire since.", latest.Rev))
@@ -255,7 +276,8 @@ func commandOf(e *engine.Write, flags ...string) string {
 	if !e.Expires.IsZero() {
 		line = fmt.Appendf(line, "--expires-at %s ", format.AppendTime(nil, e.Expires))
 	}
-	if strings.HasPrefix(e.Key, "-") { // quotes do not keep a key from being read as a flag
+	// Quotes do not keep a key from being read as a flag.
+	if strings.HasPrefix(e.Key, "-") {
 		line = append(line, "-- "...)
 	}
 	line = format.AppendQuote(line, []byte(e.Key))

@@ -83,6 +83,8 @@ func LastVisibleRev(ctx context.Context, s *session.Session, from, to engine.Rev
 	if from > to || hasNoLog || isUnsyncedServer(ctx, s) {
 		return to
 	}
+
+	// Step back over the hidden revisions. If the log skips a revision, stop at the missing one.
 	last := to
 	_ = eachRecord(ctx, s, from, to, nil, func(r record) error {
 		_, isVisible := visiblePart(ctx, s, s.DB.Reader(), r)
