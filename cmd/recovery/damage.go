@@ -12,19 +12,31 @@ import (
 	"kvsh/format"
 )
 
-// This file has what check, repair and other commands say about a database that is damaged or may have lost the end of its log.
+// This file has the parts of a damage report that check and repair share: the search for a backup
+// that is newer than the database, and the count of affected keys.
+//
+// A newer backup matters because intact files can still be incomplete. If the log ends at revision
+// 90 and a backup of the same database has revision 100, then the directory is an incomplete or
+// older copy, or the two have diverged. No checksum can show that.
 
 // shownFaults limits how many damaged places are shown to a person.
 const shownFaults = 20
 
-// newerBackup returns the newest backup of the database that has a later revision than its log, or one without a path. It
-// looks among the given backups, and if there are none, beside the database and in backups/ there. If there is reason to
-// think that the database is an incomplete copy, the backups of the original count too.
+// newerBackup returns the newest backup of the session's database that has a later revision than
+// the database's log. The result has an empty Path if there is no such backup, or if the database
+// cannot be inspected.
+//
+// It searches given, or if given is empty, beside the database and in backups/ there. Normally only
+// the database's own series counts, which is the backups that were saved from it. mayBeCopy means
+// that the directory may be an incomplete copy of another one. If it has no series, the backups of
+// the original then count instead.
 func newerBackup(s *session.Session, given []backups.Backup, mayBeCopy bool) (newer backups.Backup) {
 	db := backups.Identify(s.Path())
+	// Source holds the database ID and the copy ID, without which no backup can be matched.
 	if db.Source == "" {
 		return newer
 	}
+
 	if len(given) == 0 {
 		given = db.Nearby()
 	}
@@ -33,7 +45,9 @@ func newerBackup(s *session.Session, given []backups.Backup, mayBeCopy bool) (ne
 	} else {
 		given = db.SeriesIn(given)
 	}
-	// Read the end of the log after the backups: other processes may be writing and saving.
+
+	// Read the end of the log after listing the backups. In the other order, a commit and a backup
+	// by other processes in between would make the database look outdated.
 	dir := vfs.At(vfs.OS, s.Path())
 	end, err := recovery.Inspect(dir, vfs.BootOf(dir))
 	if err != nil {
@@ -50,7 +64,8 @@ func newerBackup(s *session.Session, given []backups.Backup, mayBeCopy bool) (ne
 // behindError says that a backup is newer than the database, whose log ends at rev.
 func behindError(s *session.Session, newer backups.Backup, rev engine.Rev) *exit.Error {
 	return &exit.Error{
-		Code: exit.Damaged, // without engine.ErrDamaged, because no file is
+		// The error does not wrap engine.ErrDamaged, because no file is damaged.
+		Code: exit.Damaged,
 		Msg:  fmt.Sprintf("%s ends at revision %d, but its backup %s is newer: the database is an incomplete or older copy, or the two have diverged", s.Path(), rev, newer),
 	}
 }
@@ -64,8 +79,9 @@ type keyCount struct {
 	isOpen   bool // there may be more than max
 }
 
-// text says how many keys are affected. total is the number of keys in the database, an upper bound unless isExact, or 0
-// if it is unknown.
+// text says how many keys are affected, as in "up to 5 keys affected" or "5 of 200 keys affected".
+// total is the number of keys in the database, or 0 if that is unknown. Unless isExact is set,
+// total is only an upper bound.
 func (c keyCount) text(total int64, isExact bool) string {
 	switch {
 	case c.isOpen && c.min == 0:
@@ -77,6 +93,7 @@ func (c keyCount) text(total int64, isExact bool) string {
 	case total == 0:
 		return format.HumanPlural(c.max, "key") + " affected"
 	}
+
 	of := "of"
 	if !isExact {
 		of = "of at most"

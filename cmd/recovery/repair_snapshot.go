@@ -18,31 +18,42 @@ import (
 	"kvsh/format"
 )
 
-// This file has what is special about the repair of a snapshot file.
+// "kvsh FILE repair --to DB" copies the readable keys of a damaged snapshot file to a new database.
+// This file unpacks such a snapshot and words the outcome. There are two cases:
+//
+//   - The file can be opened, but some of its blocks are damaged. The losses can then be counted,
+//     as for a database.
+//   - The file cannot be opened, as when it is truncated. Such a repair is called a rescue. The
+//     number of lost keys is unknown, so the messages name the readable keys around each gap. The
+//     result has lost its settings, and gets a new database ID.
 
-// repairReadablePart is repair.To for a database, or for a snapshot in any encoding.
+// repairReadablePart calls repair.To for the session's database or snapshot. repair.To reads only
+// plain files, so a compressed or encrypted snapshot is first unpacked, up to the first damage.
 func repairReadablePart(ctx context.Context, s *session.Session, to string, o repair.Options) (*repair.Plan, error) {
 	path := s.Path()
 	if backups.EncodingOf(path) == backups.Plain {
 		return repair.To(ctx, path, to, o)
 	}
+
 	plain, notices, err := backups.UnpackReadable(ctx, path, os.TempDir(), s.Keys.ForSnapshots(ctx))
 	if err != nil {
 		return nil, err
 	}
 	defer plain.Close()
 	s.Tell(notices...)
+
 	plan, err := repair.To(ctx, plain.Path, to, o)
 	return plan, backups.WithPath(path, err)
 }
 
-// isRescue reports whether a plan is for a snapshot that cannot be opened, so that nothing says how many keys it had. Its last loss
-// stands for the end of the file.
+// isRescue reports whether a plan is for a snapshot that cannot be opened, so that its number of
+// keys is unknown. The last of the plan's losses then stands for the unreadable end of the file.
 func isRescue(s *session.Session, p *repair.Plan) bool {
 	return p.AtLeast && dbpath.IsSnapshot(s.Path())
 }
 
-// gapText describes a loss of a rescue other than the last one. The keys around the gap could be read.
+// gapText describes a loss of a rescue other than the last one. The bounds of its range are the
+// keys around the gap, which could be read.
 func gapText(l *repair.Loss) string {
 	from, to := l.Range()
 	fromFamily, toFamily := l.Families()
@@ -56,14 +67,17 @@ func gapText(l *repair.Loss) string {
 	return fmt.Sprintf("%s at byte %d: keys are missing%s", format.Safe(l.File), l.Offset, strings.Join(bounds, " and"))
 }
 
-// missingEndText describes the last loss of a rescue.
+// missingEndText describes the last loss of a rescue, whose range begins at the last key that could
+// be read.
 func missingEndText(l *repair.Loss) string {
 	key, _ := l.Range()
 	family, _ := l.Families()
 	switch {
 	case key == "":
 		return lossPlace(l) + ": no key can be read"
-	case engine.IsReserved(family): // These families sort between the default family and the user's.
+	case engine.IsReserved(family):
+		// kvsh's internal families begin with a dot. So they sort after the default family, and
+		// before any of the user's families whose name does not begin with "-".
 		return lossPlace(l) + ": any column families other than the default one are missing"
 	}
 	return lossPlace(l) + ": any keys after " + keyText(family, key) + " are missing, as are any later column families"
@@ -71,17 +85,20 @@ func missingEndText(l *repair.Loss) string {
 
 func keyText(family, key string) string { return strconv.Quote(key) + familiesText(family, family) }
 
-// snapshotLossError returns the result of a repair that could not read all of a snapshot.
+// snapshotLossError returns the error for a repair that has built the database to, but could not
+// read all of the snapshot. After a rescue, it also prints what the new database lacks.
 func snapshotLossError(ctx context.Context, s *session.Session, to string, p *repair.Plan) error {
 	keys, err := countAllKeys(ctx, to)
 	if err != nil {
 		return err
 	}
+
 	e := &exit.Error{Err: engine.ErrDamaged, Msg: fmt.Sprintf("recovered %s into %s; ", format.HumanPlural(keys, "key"), to)}
 	if !isRescue(s, p) {
 		e.Msg += lossCount(p) + " could not be recovered"
 		return e.WithHint("the damaged snapshot is unchanged")
 	}
+
 	e.Msg += "the file does not show how many it had"
 	if keys == 0 {
 		return e.WithHint("another snapshot may be intact")
@@ -93,13 +110,15 @@ func snapshotLossError(ctx context.Context, s *session.Session, to string, p *re
 	return e
 }
 
-// countAllKeys returns the number of keys in all column families of the database at path.
+// countAllKeys returns the number of keys in the database at path, in the default column family and
+// the user's other families.
 func countAllKeys(ctx context.Context, path string) (keys int64, err error) {
 	db, err := local.Open(path, local.Options{ReadOnly: true})
 	if err != nil {
 		return 0, err
 	}
 	defer db.Close()
+
 	err = db.View(ctx, func(tx engine.Tx) error {
 		families, err := tx.Families()
 		if err != nil {

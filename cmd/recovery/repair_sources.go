@@ -25,12 +25,24 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A sourceSet turns the paths of --from into the snapshots of a repair, and skips the sources that
-// turn out to be bad.
+// A source is a path that the user gives to repair --from: a snapshot file, a directory of
+// snapshots, or a copy of the database, such as a replica. Package engine/repair reads only plain
+// snapshots, which are neither compressed nor encrypted. So withSources works in three steps:
+//
+//   - load turns each source into plain snapshots, with temporary files where necessary. A file or
+//     a database goes into Options.From, all of which the repair uses. The snapshots of a directory
+//     are candidates in Options.AnyOf, from which the repair chooses.
+//   - dropUselessDirectories finds the directories that have nothing to offer.
+//   - runUntilAccepted runs the repair, and repeats it without any source that the repair rejects.
+//
+// A bad source is normally skipped with a warning; maySkip has the exceptions. If no source is
+// left, the command fails instead of repairing without one.
+
+// A sourceSet holds the sources of one repair, and tracks which of them are still usable.
 type sourceSet struct {
 	c      *cobra.Command
 	s      *session.Session
-	given  backups.RepairSources
+	given  backups.RepairSources // describes the sources for messages, and owns the temporary files
 	usable []repairSource
 
 	// firstErr is the error of the first skipped source. The repair fails with it if no source is
@@ -67,8 +79,8 @@ type sourceError interface {
 // A repairFunc plans or performs a repair from the given sources.
 type repairFunc func(repair.Options, *backups.RepairSources) error
 
-// withSources calls run with the snapshots at paths, except for the sources that have to be
-// skipped.
+// withSources adds the snapshots of the sources at paths to o, and calls run with the result. run
+// may be called several times. The temporary snapshots exist until withSources returns.
 func withSources(c *cobra.Command, s *session.Session, paths []string, o repair.Options, run repairFunc) error {
 	set := sourceSet{c: c, s: s, given: backups.RepairSources{Paths: paths}}
 	defer set.given.Remove()
@@ -92,9 +104,9 @@ func withSources(c *cobra.Command, s *session.Session, paths []string, o repair.
 	return set.runUntilAccepted(o, run)
 }
 
-// runUntilAccepted calls run, and calls it again without any source that it rejects. Only the
-// repair itself verifies a snapshot, and it changes nothing if it rejects one. Each retry has fewer
-// sources, so the loop ends.
+// runUntilAccepted calls run, and calls it again without any source that run rejects. A snapshot
+// may turn out to be bad only when the repair verifies it. Retrying is safe, because a repair that
+// rejects a snapshot changes nothing. Each retry has fewer sources, so the loop ends.
 func (set *sourceSet) runUntilAccepted(o repair.Options, run repairFunc) error {
 	for !set.hasSkippedAll() {
 		set.flushWarnings()
@@ -176,6 +188,8 @@ func (set *sourceSet) momentToCopy(path string) times.Moment {
 	}
 
 	isAhead := copied.Rev > damaged.Rev
+
+	// The oldest state that the copy can read is the one before HistoryFrom.
 	historyReachesBack := copied.HistoryFrom <= damaged.Rev+1
 	if isAhead && historyReachesBack {
 		return times.Moment{Rev: damaged.Rev}
@@ -214,13 +228,16 @@ func (set *sourceSet) loadDirectory(path string) (repairSource, error) {
 	return repairSource{path: path, candidates: found.AnyOf}, nil
 }
 
-// dropUselessDirectories drops the directories that the repair would pass over in silence, because
-// another one has candidates. It returns an error instead if the user accepts a loss; see maySkip.
+// dropUselessDirectories drops, with a warning, the directories that have no intact snapshot of
+// this database, provided that another directory has one. The repair gets the candidates of all
+// directories as one list, so it would pass over the useless ones in silence. With --accept-loss, a
+// useless directory is an error instead; see maySkip.
 func (set *sourceSet) dropUselessDirectories() error {
 	directories := slices.DeleteFunc(slices.Clone(set.usable), func(source repairSource) bool { return !source.isDirectory() })
 	if len(directories) < 2 {
 		return nil
 	}
+
 	useless := slices.DeleteFunc(slices.Clone(directories), set.hasIntactCandidate)
 	if err := set.c.Context().Err(); err != nil {
 		return err
@@ -299,8 +316,9 @@ func skippedSourceText(path string, cause error) string {
 	return fmt.Sprintf("skipped %s: %s", path, strings.TrimPrefix(exit.Message(cause), path+": "))
 }
 
-// snapshotOf returns a plain snapshot of the file or database at path. The snapshot of a database
-// includes its history, unless only the state can be copied.
+// snapshotOf returns the path of a plain snapshot of the file or database at path. The snapshot of
+// a database includes its history. If the history cannot be copied, the snapshot has only the
+// state, and the user gets a warning.
 func (set *sourceSet) snapshotOf(path string, request *backups.Request) (string, error) {
 	found, err := findSource(set.c, set.s, path, request, "")
 	if err != nil {
@@ -311,6 +329,7 @@ func (set *sourceSet) snapshotOf(path string, request *backups.Request) (string,
 		return set.given.FileOf(set.c.Context(), found)
 	}
 
+	// FileOf calls found.Copy, which copies only the state. Make it try the history first.
 	rev := cmp.Or(request.At.Rev, engine.Newest)
 	copyOnlyState := found.Copy
 	found.Copy = func(ctx context.Context, dir string) (*vfs.Unlinked, error) {

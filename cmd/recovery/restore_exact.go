@@ -42,6 +42,7 @@ func adviseExactState(ctx context.Context, s *session.Session, chosen backups.So
 	text := fmt.Sprintf("the snapshot has revision %d, but --at means revision %d; "+
 		"the history of %s still has exactly that state", chosen.Rev, rev, name)
 	command := append(request.Command(path), "--at", fmt.Sprint(rev))
+	// If the restore changes the session's own database, show the advice even with -q.
 	changesOwnDatabase := request.To == ""
 	s.Tell(notice.AlertIf(changesOwnDatabase, text, notice.Run(command...)))
 }

@@ -17,6 +17,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file has the last step of a full restore to a directory. backup.Restore creates a new
+// database. With --replace, backup.RestoreInPlace swaps the restored database in, and keeps the old
+// one under another name. Both read only a plain snapshot file, so any other source is first copied
+// to a temporary file.
+
 // An installJob creates or replaces a local database from a source that has passed all checks, and
 // reports the result.
 type installJob struct {
@@ -31,13 +36,14 @@ type installJob struct {
 // An installation describes a database that has been restored.
 type installation struct {
 	info    backup.Info
-	path    string // the path of the restored database
-	oldPath string // the new path of the replaced database, if there was one
-	marker  syncMarker
+	path    string     // the path of the restored database
+	oldPath string     // the new path of the replaced database, if there was one
+	marker  syncMarker // what the next sync will do; zero without --replace
 }
 
 // run installs the source at target, as the user who must own the database.
 func (j installJob) run(ctx context.Context, target string) error {
+	// The type installer explains dir and name.
 	install := func(snapshot, dir, name string, options backup.Options) error {
 		result, err := j.installSnapshot(ctx, snapshot, name, options)
 		if err != nil {
@@ -57,8 +63,9 @@ func (j installJob) run(ctx context.Context, target string) error {
 	})
 }
 
-// unpackDirectory returns where a restore to target keeps the unlinked plain copy of a snapshot.
-// That is beside the target, or inside it if it is a volume with a read-only parent.
+// unpackDirectory returns the directory in which a restore to target keeps the temporary plain copy
+// of a snapshot. That is the parent of target, or target itself if only target is writable, as for
+// a volume that is mounted in a read-only directory.
 func unpackDirectory(target string) string {
 	isWritable := func(dir string) bool { return unix.Access(dir+"/.", unix.W_OK) == nil }
 	parent := ospath.Dir(target)
@@ -90,6 +97,7 @@ func (j installJob) report(result *installation, dir string) {
 	s := j.session
 	path := ospath.Join(dir, result.path)
 	text := restoredText(path, result.info)
+
 	hasReplaced := result.oldPath != ""
 	if !hasReplaced {
 		if j.request.History || backups.HasHistory(result.info) {
@@ -114,6 +122,7 @@ func (j installJob) report(result *installation, dir string) {
 		s.Note(replaceLeavesHistory(j.source.Path, path))
 	}
 
+	// Suggest diff only if the marker has compared the two databases, and has found changed keys.
 	isOldKnownReadable := result.marker.marked > 0 && !result.marker.isDamaged
 	if isOldKnownReadable {
 		s.Tell(notice.Tip("to see which keys have changed", notice.Run("diff", oldPath)))

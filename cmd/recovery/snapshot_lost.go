@@ -15,8 +15,12 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// This file has the errors of a backup job whose database is gone. The job must fail even if init
-// has put an empty database in its place, because the failure is how the user learns of the loss.
+// This file has the errors of a backup job whose database is gone. The job must fail, because the
+// failure is how the user learns of the loss. There are two cases:
+//
+//   - The database is missing. Opening it fails, and withHintIfLost adds how to restore it.
+//   - The command init, perhaps in a startup script, has created an empty database in its place.
+//     Saving this stand-in would succeed, so checkIsNoStandIn refuses.
 
 // withHintIfLost suggests a restore if err says that the database is missing, although dir has backups of it.
 func withHintIfLost(s *session.Session, err error, dir string) error {
@@ -24,6 +28,7 @@ func withHintIfLost(s *session.Session, err error, dir string) error {
 		return err
 	}
 	all, _ := backups.List(dir)
+	// A missing database owns the backups that were last saved from its location, newest first.
 	own := backups.Identify(s.Path()).SeriesIn(all)
 	if own == nil {
 		return err
@@ -33,7 +38,8 @@ func withHintIfLost(s *session.Session, err error, dir string) error {
 	restore := []string{"restore", dir}
 	if dbpath.IsURL(s.Path()) {
 		text = "if it was moved, change the URL in this job; otherwise the server has lost it; restore it"
-		if backups.HasHistory(own[0].Info) { // After a restore without the flag, this name could no longer take the history.
+		// After a restore without --history, this name could no longer take the history.
+		if backups.HasHistory(own[0].Info) {
 			restore = append(restore, "--history")
 		}
 	}
@@ -43,8 +49,8 @@ func withHintIfLost(s *session.Session, err error, dir string) error {
 }
 
 // checkIsNoStandIn returns an error if db is fresh from init, and has taken the place of a database
-// whose backups are in the target directory, or beside the target file. Otherwise restore would
-// choose the empty snapshot, and snapshot verify --max-age would accept it.
+// whose backups are in the target directory, or beside the target file. If the empty database were
+// saved, restore would choose that snapshot, and snapshot verify --max-age would accept it.
 func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, target string, isDir bool) error {
 	if userfile.IsStdout(target) || !s.DB.IsFreshFromInit(ctx) {
 		return nil
@@ -58,6 +64,8 @@ func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, ta
 	if err != nil {
 		return err
 	}
+
+	// The predecessor is the newest backup from this path that has another database ID.
 	predecessor, ok := database.LostPredecessorIn(dir)
 	wasEmptyToo := predecessor.Keys == 0 && predecessor.Rev <= database.Rev
 	if !ok || wasEmptyToo {
@@ -66,10 +74,11 @@ func checkIsNoStandIn(ctx context.Context, s *session.Session, db backups.DB, ta
 	return standInError(s.Path(), predecessor.Path)
 }
 
-// standInError is the error of checkIsNoStandIn. Its hint may be read hours later, when the
-// database has data again. So it suggests only a plain restore, which never overwrites data.
+// standInError returns the error of checkIsNoStandIn for the database at path and the snapshot of
+// its predecessor. The hint may be read hours later, when the database has data again. So it
+// suggests only a plain restore, which never overwrites data.
 func standInError(path, snapshot string) error {
-	// A server takes a restore if the database has no keys, but a directory has to make way.
+	// A server accepts a restore if the database has no keys, but a directory must be moved away.
 	remedy := "move the empty one away, and restore"
 	if dbpath.IsURL(path) {
 		remedy = "restore it"

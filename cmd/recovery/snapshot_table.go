@@ -18,10 +18,18 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// snapshot ls and snapshot verify print the same table, with a row for each intact backup. They
+// differ in the backupCheck that they pass to listBackups.
+//
+// Two columns need explaining. The origin says whether a backup is of the database that the user
+// has named, or of another copy, history or database. The last run is the time of a later "snapshot
+// save" that wrote no file because nothing had changed.
+
 // A backupCheck returns the name under which a backup is listed, and an error unless it is intact.
 type backupCheck func(*backups.Backup) (name string, err error)
 
-// listBackups writes a row for each backup that passes check, and reports the others as errors.
+// listBackups writes a row for each backup that passes check, and prints an error for each of the
+// others. It returns one of those errors, marked as already printed, for the exit status.
 func listBackups(c *cobra.Command, s *session.Session, list []backups.Backup, check backupCheck) error {
 	table := newBackupTable(c.Context(), s, list)
 	var worstErr error
@@ -191,13 +199,15 @@ func hasHistoryCell(r backupRow) any {
 // It returns nil if the command line does not name a database, or if its identity cannot be read.
 func originFinder(ctx context.Context, s *session.Session, all []backups.Backup) func(*backups.Backup) backups.Origin {
 	database := backups.Identify(s.Path())
+	// Source holds the IDs of the database. A server's IDs are known only after it is opened.
 	isUnreadableDirectory := database.Source == "" && !dbpath.IsURL(s.Path())
 	if s.Settings.DB == "" || isUnreadableDirectory {
 		return nil
 	}
 
-	// Errors are ignored, because without the log, the snapshots' metadata decides. Only a server
-	// has to be reached to be identified.
+	// The log of the open database shows whether it descends from a snapshot. Errors are ignored,
+	// because without the log, the snapshots' metadata decides. But a server that cannot be reached
+	// stays unidentified.
 	db, err := openForBackup(ctx, s)
 	if err == nil {
 		database, _ = database.WithLog(ctx, db)

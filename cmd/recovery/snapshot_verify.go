@@ -21,6 +21,16 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// snapshot verify answers two questions for a monitoring job: are the backups intact, and with
+// --max-age, is there a recent one? verifyBackups collects the files (backupsAt), decrypts their
+// metadata (unlockForVerify), reads them (verifyAndList), and finally checks their age (checkAge).
+//
+// How far an encrypted snapshot can be verified depends on the private key:
+//
+//	encrypted by      with the key   without the key
+//	--encrypt-to      read in full   compared with its .sha256 file
+//	another program   read in full   left out, unless no file at that path is readable
+
 var snapshotVerifySpec = cmdline.Spec{
 	Name:     "verify",
 	Aliases:  []string{"check"},
@@ -61,8 +71,8 @@ snapshots in DIR needs a recent one.`,
 	return c
 }
 
-// verifyBackups verifies the backups at some paths. Unless maxAge is 0, it also checks that each
-// path has a recent backup.
+// verifyBackups verifies the backups at paths, each of which is a file or a directory. Unless
+// maxAge is 0, it also checks that each path has a recent backup.
 func verifyBackups(c *cobra.Command, s *session.Session, paths []string, maxAge time.Duration) error {
 	ctx := c.Context()
 	checksAge := maxAge > 0
@@ -81,6 +91,7 @@ func verifyBackups(c *cobra.Command, s *session.Session, paths []string, maxAge 
 		toVerify = append(toVerify, unlockForVerify(ctx, s, list, keys))
 	}
 
+	// The same pass tests whether the user can decrypt the secret values in the newest snapshots.
 	secrets := newNewestSecrets(s, toVerify)
 	fullyRead, firstErr := verifyAndList(c, s, slices.Concat(toVerify...), keys, secrets)
 
@@ -95,6 +106,7 @@ func verifyBackups(c *cobra.Command, s *session.Session, paths []string, maxAge 
 		return firstErr
 	}
 
+	// Call the backups intact only if none was left out, or verified by its checksum alone.
 	if fullyRead == len(slices.Concat(found...)) {
 		s.Tell(notice.Tip(intactText(fullyRead)))
 	}
@@ -122,9 +134,9 @@ func backupsAt(s *session.Session, path string, checksAge bool) ([]backups.Backu
 	return list, nil
 }
 
-// unlockForVerify decrypts the descriptions of encrypted backups. It leaves out the files that
-// cannot even be described without their key, unless no file is readable, because then nothing
-// would be verified.
+// unlockForVerify decrypts the metadata of encrypted backups. It leaves out the files whose
+// metadata cannot be read without a missing key. If no file is readable, it keeps them all, so that
+// they are reported as errors instead of nothing being verified. list must not be empty.
 func unlockForVerify(ctx context.Context, s *session.Session, list []backups.Backup, keys *backups.Keys) []backups.Backup {
 	// UnlockAll sorts the readable files first.
 	backups.UnlockAll(ctx, list, keys)
@@ -150,6 +162,7 @@ func verifyAndList(
 		ctx, end := s.WithProgress(c.Context(), "snapshot verify")
 		defer end()
 		err := secrets.verify(ctx, b, keys)
+		// Locked says why only the file's checksum could be compared.
 		if err == nil && b.Locked != nil {
 			decryptErrs = append(decryptErrs, errors.Unwrap(b.Locked))
 		}
@@ -167,13 +180,15 @@ func intactText(count int) string {
 	return fmt.Sprintf("the %d backups are intact", count)
 }
 
+// isDatabaseNamed reports whether the user has chosen a database, instead of using the default one.
 func isDatabaseNamed(s *session.Session) bool {
 	_, inEnvironment := s.LookupEnv("KVSH_DB")
 	return s.Settings.DB != "" || inEnvironment
 }
 
-// checkAge returns an error unless the intact backups in the file or directory from include a
-// current one. If the user has named a database, the backup must be of that database.
+// checkAge returns an error unless the intact backups in the file or directory from include one
+// that was current within maxAge. If the user has named a database, the backup must be of that
+// database.
 func checkAge(ctx context.Context, s *session.Session, from string, intact []backups.Backup, maxAge time.Duration) error {
 	s.Tell(backups.Divergences(intact)...)
 	if !isDatabaseNamed(s) {
@@ -195,8 +210,9 @@ func checkAge(ctx context.Context, s *session.Session, from string, intact []bac
 	return backups.CheckAgeOf(ctx, db, s.Path(), from, intact, maxAge)
 }
 
-// noteChecksumOnly says why some encrypted snapshots were not decrypted. That is normal on the
-// machine that saves them, but deserves a warning if the user has named a key.
+// noteChecksumOnly says how many encrypted snapshots were not decrypted, and gives the first of the
+// reasons. That is normal on the machine that saves them, which needs only the public key. It is a
+// warning if the user has named a private key in the environment.
 func noteChecksumOnly(s *session.Session, reasons []error) {
 	if len(reasons) == 0 {
 		return
