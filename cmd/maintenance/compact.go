@@ -22,6 +22,22 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// The command compact removes old history and frees its space. The store does the work. This file
+// announces what will be removed, and reports or estimates the result: in bytes for a local
+// database (compact), and in revisions for a server (compactServer).
+//
+// Removing history cannot be undone, and a clock may be wrong. So the flag --keep decides not only
+// how much history stays, but also whether the clock is trusted:
+//
+//	command             o.Keep   removes
+//	compact             nil      history older than the setting history.keep, by the confirmed time
+//	compact --keep 1d   24h      history older than a day, by the clock
+//	compact --keep 0s   0        every overwritten, deleted or expired value
+//
+// A time is confirmed by two commits at least a day apart; see engine.Passed. On an idle database,
+// a plain compact may therefore leave history that is old enough by the clock. This file calls that
+// history unconfirmed, and suggests the --keep that would remove it.
+
 var CompactSpec = cmdline.Spec{
 	Name:      "compact",
 	FlagHints: []cmdline.FlagHint{cmdline.DryRunHint()},
@@ -73,7 +89,8 @@ no longer reach the removed history. Snapshots and copies are not affected.`,
 	return c
 }
 
-// compactServer is compact for a server, which does not tell how many bytes a database takes.
+// compactServer compacts a database on a server. A server does not tell how many bytes a database
+// takes, so the report counts revisions.
 func compactServer(ctx context.Context, s *session.Session, o local.CompactOptions, keep retention) error {
 	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil {
@@ -87,6 +104,8 @@ func compactServer(ctx context.Context, s *session.Session, o local.CompactOptio
 		return engine.ErrReadOnly
 	}
 
+	// After an unfinished restore, the database answers with ErrRestoring. --keep 0s is still
+	// allowed then, and removes what the restore has left.
 	before, _, err := db.Beginning(ctx)
 	purgesUnfinished := errors.Is(err, engine.ErrRestoring) && o.Keep != nil && *o.Keep == 0
 	if err != nil && !purgesUnfinished {
@@ -125,18 +144,21 @@ func compactServer(ctx context.Context, s *session.Session, o local.CompactOptio
 	return nil
 }
 
-// adviseOfUnconfirmedRevisions is adviseOfUnconfirmed for a server.
+// adviseOfUnconfirmedRevisions suggests --keep if a server still has unconfirmed history.
 func adviseOfUnconfirmedRevisions(ctx context.Context, s *session.Session, db remote.Store) {
 	keep, ok := configuredRetention(ctx, db)
 	if !ok {
 		return
 	}
 	n, err := keep.countOld(ctx, db)
-	if err == nil && n > 1 { // the first revision holds the oldest state that is kept
+	// One old revision is expected, because it holds the oldest state that is kept.
+	if err == nil && n > 1 {
 		s.Tell(notice.Note("some history"+staysUnconfirmed(keep.text), notice.Run("compact", "--keep", keep.text)))
 	}
 }
 
+// compact compacts a local database. keep is the value of --keep, and is valid only if o.Keep is
+// set.
 func compact(ctx context.Context, s *session.Session, o local.CompactOptions, keep retention) error {
 	db, err := s.Files()
 	if err != nil {
@@ -163,7 +185,8 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 	}
 
 	compacting, end := s.WithProgress(ctx, "compact")
-	s.Locks().RemoveAllFree(compacting) // on a full disk, this makes room for the merge
+	// Remove the files of unheld locks first. On a full disk, that makes room for the merge.
+	s.Locks().RemoveAllFree(compacting)
 	err = db.Compact(compacting, o)
 	end()
 	if full, ok := errors.AsType[*local.SpaceError](err); ok {
@@ -181,9 +204,12 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 		return err
 	}
 	text := fmt.Sprintf("freed %s; the database now takes %s", format.HumanSize(before.Bytes-after.Bytes), format.HumanSize(after.Bytes))
-	if after.Bytes > before.Bytes { // the current values are in a table now, and still in the history
+	// The database can grow; see noteGrowth.
+	if after.Bytes > before.Bytes {
 		text = fmt.Sprintf("freed nothing: the database grew from %s to %s", format.HumanSize(before.Bytes), format.HumanSize(after.Bytes))
 	}
+
+	// Mention the retention period, which explains why old values still take space.
 	if o.Keep == nil {
 		settings, err := db.Settings(ctx)
 		if err != nil {
@@ -198,6 +224,7 @@ func compact(ctx context.Context, s *session.Session, o local.CompactOptions, ke
 			}
 		}
 	}
+
 	s.Note(text)
 	if o.Keep == nil {
 		adviseOfUnconfirmed(ctx, s, db, before.Bytes-after.Bytes)
@@ -211,7 +238,8 @@ func announceExpired(ctx context.Context, s *session.Session, db *local.DB) {
 		return
 	}
 	keys, _, err := db.Expired(ctx)
-	if err != nil || keys == 0 { // an error must not prevent the command that frees space
+	// Ignore errors, which must not prevent the command that frees space.
+	if err != nil || keys == 0 {
 		return
 	}
 	verb := "removing "
@@ -221,7 +249,8 @@ func announceExpired(ctx context.Context, s *session.Session, db *local.DB) {
 	s.Note(verb + format.HumanPlural(keys, "key") + " that had expired by " + time.Now().Format(time.DateTime))
 }
 
-// previewColumns are what this run would free, and what --keep 0s would. They have the same names in info.
+// previewColumns are the result of a dry run: the bytes that this run would free, and the bytes
+// that --keep 0s would free. The JSON of info uses the same names.
 var previewColumns = []format.Column{{Name: "reclaimable_bytes", Kind: format.Int}, {Name: "reclaimable_history_bytes", Kind: format.Int}}
 
 // previewCompact says how much space compact would free.
@@ -258,21 +287,25 @@ func previewCompact(ctx context.Context, s *session.Session, db *local.DB, o loc
 	return nil
 }
 
-// noteGrowth says so if compact would free a negative number of bytes. That happens when it copies values from the log to
-// a table while the history still needs the log.
+// noteGrowth tells the user that compact would make the database larger, if freed is negative. That
+// happens when compact copies values from the log to a table while the history still needs the log.
+// condition is a prefix for the message, and may be empty.
 func noteGrowth(s *session.Session, condition string, freed int64) {
 	if freed < 0 {
 		s.Note(condition + "the database would grow by about " + format.HumanSize(-freed))
 	}
 }
 
-// noRoomError says what helps if the disk is too full even for compact.
+// noRoomError returns the error for a disk that is too full even for compact. Its hint is the least
+// destructive remedy that may help: removing unconfirmed history, or else freeing space elsewhere,
+// with the removal of all history as a last resort.
 func noRoomError(ctx context.Context, s *session.Session, db *local.DB, full *local.SpaceError, o local.CompactOptions) error {
 	if o.Keep == nil {
 		if u := findUnconfirmed(ctx, db); u.bytes > 0 {
 			return &exit.Error{Err: full, Hint: notice.Hint(u.explain(), u.command()...)}
 		}
 	}
+
 	elsewhere := "free " + format.HumanSize(full.Need) + " elsewhere on this disk"
 	if o.Keep == nil || *o.Keep != 0 {
 		// Removing all history cannot be undone, so do not suggest it if it is known to free nothing.
@@ -285,8 +318,8 @@ func noRoomError(ctx context.Context, s *session.Session, db *local.DB, full *lo
 	return &exit.Error{Err: full, Hint: notice.Hint(elsewhere + ", or move the database to a larger one")}
 }
 
-// Unconfirmed history is older than history.keep by the clock, but compact leaves it until writes have confirmed the time.
-// With --keep, compact trusts the clock.
+// An unconfirmedHistory describes the history that is older than history.keep by the clock, but
+// that a plain compact leaves because no writes have confirmed the time.
 type unconfirmedHistory struct {
 	bytes int64
 	keep  string // history.keep, as a value for --keep
@@ -298,6 +331,8 @@ func findUnconfirmed(ctx context.Context, db *local.DB) unconfirmedHistory {
 	if !ok {
 		return unconfirmedHistory{}
 	}
+
+	// Compare an estimate that trusts the clock, as --keep does, with one that does not.
 	trusting, err := db.Reclaimable(ctx, local.CompactOptions{Keep: &keep.span})
 	if err != nil || trusting <= 0 {
 		return unconfirmedHistory{}
@@ -309,7 +344,8 @@ func findUnconfirmed(ctx context.Context, db *local.DB) unconfirmedHistory {
 	return unconfirmedHistory{trusting - max(guarded, 0), keep.text}
 }
 
-// configuredRetention returns the setting history.keep. ok is false if it cannot be read, or does not depend on the clock.
+// configuredRetention returns the setting history.keep. ok is false if the setting cannot be read,
+// or if it is 0 or forever, for which the clock does not matter.
 func configuredRetention(ctx context.Context, store setting.Store) (keep retention, ok bool) {
 	settings, err := store.Settings(ctx)
 	if err != nil {
@@ -325,19 +361,19 @@ func configuredRetention(ctx context.Context, store setting.Store) (keep retenti
 	return retention{span, text}, err == nil && span != 0 && span != setting.Forever
 }
 
-// explain says why the history stays. The command that removes it must follow.
+// explain says why the history stays. The text ends by introducing u.command, which must follow it.
 func (u unconfirmedHistory) explain() string {
 	return "about " + format.HumanSize(u.bytes) + staysUnconfirmed(u.keep)
 }
 
+// staysUnconfirmed completes a sentence whose subject is the unconfirmed history.
 func staysUnconfirmed(keep string) string {
 	return " is older than " + keep + ", but stays until two writes a day apart confirm the time; if the clock is right, remove it now"
 }
 
-// command returns the command that removes the history.
 func (u unconfirmedHistory) command() []string { return []string{"compact", "--keep", u.keep} }
 
-// adviseOfUnconfirmed tells of the unconfirmed history if there is more of it than compact has freed.
+// adviseOfUnconfirmed suggests --keep if there is more unconfirmed history than compact has freed.
 func adviseOfUnconfirmed(ctx context.Context, s *session.Session, db *local.DB, freed int64) {
 	if s.Settings.Quiet {
 		return

@@ -55,8 +55,9 @@ The name of a database ends in .kv or .db, or contains a /.`,
 	}
 }
 
-// selectDatabase makes "kvsh init NAME", which is the order of git, mean "kvsh NAME init". It
-// refuses if the user's next command would not reach that database.
+// selectDatabase makes name the session's database, so that "kvsh init NAME", in the style of git,
+// means the same as the usual "kvsh NAME init". It returns an error if a later "kvsh NAME ..."
+// would not reach that database, or if init does not come from kvsh's own arguments.
 func selectDatabase(s *session.Session, name string) error {
 	if s.Origin != session.FromArgs {
 		return exit.Usagef("a database can be named only on the command line").
@@ -73,7 +74,8 @@ func selectDatabase(s *session.Session, name string) error {
 	if !session.NamesDatabase(name) {
 		e := exit.Usagef("%s is not the name of a database, which ends in .kv or .db, or contains a /", quote.Word(name))
 		if strings.Trim(name, ".") == "" {
-			name = "app" // Unlike a Git repository, a database needs a directory of its own.
+			// Unlike a Git repository, a database needs a directory of its own, so "." will not do.
+			name = "app"
 		}
 		e.Hint = notice.Note("", notice.Sh("kvsh", "init", name+".kv"))
 		return e
@@ -84,13 +86,15 @@ func selectDatabase(s *session.Session, name string) error {
 
 // initDatabase creates the database of the session, unless it exists.
 func initDatabase(ctx context.Context, s *session.Session) error {
+	// The transaction in which --dry-run runs a script does not count.
 	if s.DB.InRealTx() {
 		return exit.Usagef("not allowed inside a transaction")
 	}
 
 	existed, err := s.DB.Create(ctx)
 
-	// A dry run finds the parents of the default database missing, but init would create them.
+	// If the user names no database, a real init creates the parents of the default one. A dry run
+	// does not, so it must not report them as missing.
 	wouldMakeParents := s.Settings.DryRun && s.UsesDefault() && errors.Is(err, fs.ErrNotExist)
 	switch {
 	case err != nil && !wouldMakeParents:
@@ -103,8 +107,8 @@ func initDatabase(ctx context.Context, s *session.Session) error {
 	return nil
 }
 
-// withParentHint adds a hint if init has failed because the parent directory is missing. Creating
-// that unasked would hide a disk that is not mounted.
+// withParentHint adds a hint if init has failed because the parent directory is missing. init does
+// not create the parent itself, because that would hide a disk that is not mounted.
 func withParentHint(err error, path string) error {
 	if !errors.Is(err, fs.ErrNotExist) || !dbpath.LacksParent(path) {
 		return err

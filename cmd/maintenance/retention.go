@@ -18,22 +18,29 @@ import (
 	"kvsh/format"
 )
 
+// compact --keep and config history.keep can both shorten the history, which cannot be undone. So
+// both announce how much history is affected before they act.
+//
+// One spelling is a trap. Here 6m means six minutes, but a user who knows the rules of snapshot
+// save --keep may mean six months. Such a value is called ambiguous, and a user at a terminal must
+// confirm it.
+
 // A retention is how long history is kept: a value of compact --keep or of the setting history.keep.
 type retention struct {
 	span time.Duration
 	text string // as the user typed it
 }
 
+// parseRetention parses a duration such as 7d, or "forever".
 func parseRetention(text string) (retention, error) {
-	span, err := setting.ParseKeep(text) // which also accepts "forever"
+	span, err := setting.ParseKeep(text)
 	if err != nil {
 		span, err = times.ParseDuration(text)
 	}
 	return retention{span, text}, err
 }
 
-// isAmbiguous reports whether the retention is written like 6m. That means minutes here, but months in the rules of
-// snapshot save.
+// isAmbiguous reports whether the retention is a positive whole number of minutes, written like 6m.
 func (r retention) isAmbiguous() bool {
 	number, ok := strings.CutSuffix(r.text, "m")
 	n, err := strconv.ParseUint(number, 10, 64)
@@ -57,9 +64,9 @@ func (r retention) announce(ctx context.Context, s *session.Session, store dbcon
 	return nil
 }
 
-// announceSetting is announce for a new value of history.keep, which takes effect with later
-// writes. Unless the value is ambiguous, only people hear of it, and only if it keeps less than the
-// current setting.
+// announceSetting is like announce for a new value of history.keep, which takes effect with later
+// writes. An ambiguous value is announced unless -q is set. Any other value is announced only at a
+// terminal, and only if it keeps less than the current setting.
 func (r retention) announceSetting(ctx context.Context, s *session.Session, db setting.Store) error {
 	store, err := s.DB.Open(dbconn.ToRead)
 	if err != nil || r.span == setting.Forever {
@@ -83,12 +90,15 @@ func (r retention) announceSetting(ctx context.Context, s *session.Session, db s
 	return nil
 }
 
-// confirm asks a user at a terminal whether an ambiguous retention is meant as minutes.
+// confirm explains an ambiguous retention, and asks the user whether to go on with action. If there
+// is nobody to ask, as in a script, the value stands as minutes.
 func (r retention) confirm(s *session.Session, action string) error {
 	if !r.isAmbiguous() {
 		return nil
 	}
-	isRound := r.span%(5*time.Minute) == 0 // 30m is probably meant as minutes, but 6m is not
+
+	// 30m is probably meant as minutes, but 6m is probably not, so 6m is explained even with -q.
+	isRound := r.span%(5*time.Minute) == 0
 	s.AlertIf(!isRound, fmt.Sprintf("%s means %s; for months, write %so", r.text, format.SpelledDuration(r.span), r.text))
 	if s.AskUser == nil {
 		return nil
@@ -96,8 +106,9 @@ func (r retention) confirm(s *session.Session, action string) error {
 	return s.Confirm(action)
 }
 
-// describeOld describes the history that the retention does not keep: "history older than 6 minutes (41 revisions)".
-// It leaves out the number if it cannot be determined, which must not prevent the command that frees space.
+// describeOld describes the history that the retention does not keep, as in "history older than 6
+// minutes (41 revisions)". If counting fails, it leaves out the number, because that failure must
+// not prevent the command that frees space.
 func (r retention) describeOld(ctx context.Context, store dbconn.Reader) string {
 	text := "history older than " + format.SpelledDuration(r.span)
 	if r.span == 0 {
@@ -112,24 +123,30 @@ func (r retention) describeOld(ctx context.Context, store dbconn.Reader) string 
 
 // countOld returns the number of revisions in the history that are older than the retention.
 func (r retention) countOld(ctx context.Context, store dbconn.Reader) (int64, error) {
+	// Find last, the newest revision that is old enough.
 	last, err := dbconn.NewestRev(ctx, store)
 	if err == nil && r.span > 0 {
 		last, err = store.RevAt(ctx, time.Now().Add(-r.span))
 	}
 	if lost, ok := errors.AsType[*history.LostTimeError](err); ok {
-		last, err = lost.Gap.Last, nil // they may all be old enough
+		// A repair has lost the dates of these revisions, so they may all be old enough.
+		last, err = lost.Gap.Last, nil
 	}
 	if errors.Is(err, engine.ErrHistoryGone) {
+		// The history begins after the cutoff, so nothing is old enough.
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
 	}
+
 	first, _, err := store.Beginning(ctx)
 	if err != nil || first > last {
 		return 0, err
 	}
-	// The first readable state is the newest removed revision, or revision 1 if none was removed.
+
+	// first is the oldest readable state. It does not count, because a local database has already
+	// removed that commit. The exception is revision 1, as long as its commit can still be read.
 	count := int64(last - first)
 	if first == 1 {
 		if _, err := store.Commit(ctx, first); err == nil {
