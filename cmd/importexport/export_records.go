@@ -64,7 +64,8 @@ func exportRecords(ctx context.Context, s *session.Session, o exportOptions, f f
 		return x.write(ctx, tx, keys)
 	})
 	if err == nil {
-		err = s.Data.Flush() // if the reader is gone, the notices would be wrong
+		// Detect a closed pipe before the notices, which would describe output that nobody got.
+		err = s.Data.Flush()
 	}
 	if err != nil {
 		return 0, secrets.WithPlainEnvHint(ctx, s, &o.Selector, err)
@@ -81,6 +82,7 @@ func isTerminal(s *session.Session, w io.Writer) bool {
 	return w == s.Data && s.OutTerminal && !s.Redirected
 }
 
+// isDump reports whether the format is the text dump of Berkeley DB or LMDB.
 func (x *recordExport) isDump() bool { return x.format == files.Dump || x.format == files.LMDB }
 
 // write writes the whole file: the current column family, and with --all the others.
@@ -110,6 +112,7 @@ func (x *recordExport) write(ctx context.Context, tx engine.Tx, keys engine.Rang
 		x.otherFamilies, families = len(families), nil
 	}
 
+	// No entry is kept after it is written, so the scan may reuse its buffers.
 	keys.Borrow = true
 
 	// A CSV header depends on whether any record is binary, which takes a scan of its own.
@@ -151,7 +154,8 @@ func (x *recordExport) writeFamily(ctx context.Context, file *files.Exporter, tx
 	record := &files.Record{Family: family}
 	return query.Each(ctx, x.s, tx, keys, query.EncodingJob(newEncoder, func(e *engine.Entry, encoded []byte) error {
 		x.count(e)
-		// Other goroutines encode records ahead of time, but not large ones, and not in every format.
+		// The workers of the scan encode records in advance. encoded is empty if the record is
+		// large, if the worker's buffer was full, or if the format cannot be encoded that way.
 		if len(encoded) > 0 {
 			return file.WriteEncoded(encoded)
 		}
@@ -159,7 +163,8 @@ func (x *recordExport) writeFamily(ctx context.Context, file *files.Exporter, tx
 	}))
 }
 
-// fillRecord sets r to an entry, apart from the column family, and returns r.
+// fillRecord copies an entry into r, and returns r. It leaves r.Family alone, and r.Value shares
+// the bytes of e.Value.
 func fillRecord(r *files.Record, e *engine.Entry) *files.Record {
 	r.Key, r.Value = append(r.Key[:0], e.Key...), e.Value
 	r.Rev, r.Time, r.Expires = uint64(e.Rev), e.Stamp.Time(), e.Expires

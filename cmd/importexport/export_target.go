@@ -31,7 +31,8 @@ type exportTarget struct {
 	// isStdout is true if the export goes to the command's output, and not to --output FILE.
 	isStdout bool
 
-	// name is the file of --output. With isStdout, it is the result of redirectedName.
+	// name is the file of --output. With isStdout, it is the file after > or >>, or "" if there is
+	// none whose name may choose the format; see redirectedName.
 	name string
 
 	format          files.Format
@@ -82,6 +83,8 @@ func chooseExportTarget(ctx context.Context, s *session.Session, o exportOptions
 	return t, nil
 }
 
+// tellOfDefaultFormat says that a named file gets JSON lines. That is a warning if its extension
+// promises another format, as .xlsx does.
 func tellOfDefaultFormat(s *session.Session, t exportTarget) {
 	switch {
 	case userfile.PromisesOtherFormat(t.name):
@@ -112,8 +115,8 @@ func chooseExportFormat(s *session.Session, o exportOptions, name string) (files
 	return formatOfOutputMode(s)
 }
 
-// fitsExtension reports whether format f is no surprise in a file whose extension suggests the
-// format named.
+// fitsExtension reports whether format f is no surprise in a file. named is the format that the
+// file's extension suggests.
 func fitsExtension(f, named files.Format) bool {
 	switch named {
 	case files.Unknown, files.YAML, files.TOML:
@@ -188,8 +191,9 @@ func warnOfAppending(s *session.Session, o exportOptions, t exportTarget) {
 	}
 }
 
-// mustKeepOldFile reports whether the target is an original, which an export must not destroy. Each
-// file has only one kept copy, so keeping an earlier export could overwrite the real original.
+// mustKeepOldFile reports whether the file that the export replaces is an original, which must be
+// kept at userfile.KeptPath. An earlier export should not be kept: each file has only one such
+// copy, so keeping the export could overwrite the copy of the real original.
 func mustKeepOldFile(ctx context.Context, s *session.Session, o exportOptions, t exportTarget) bool {
 	info, err := os.Stat(t.name)
 	if err != nil || !info.Mode().IsRegular() {
@@ -210,13 +214,14 @@ func mustKeepOldFile(ctx context.Context, s *session.Session, o exportOptions, t
 		return true
 	}
 
-	// An earlier export has replaced an irreplaceable file, and this one must not replace its copy.
+	// The copy that an earlier export has kept is irreplaceable, and must not be overwritten.
 	if isIrreplaceable(ctx, copyPath) {
 		return false
 	}
 
-	// If the user has chosen the format, a text file is taken for an earlier export when a copy
-	// exists, or when such an export can begin with any text and so could not be recognized.
+	// An env export or a table can begin with any text, so its content does not identify it. If the
+	// user has chosen the format, a text file is therefore taken for an earlier export when this
+	// export is of such a kind, or when a kept copy exists already.
 	isUnrecognizable := t.format == files.Env || o.writesTable()
 	mayBeEarlierExport := !t.isDefaultFormat && (hasCopy || isUnrecognizable)
 	if mayBeEarlierExport && !userfile.IsBinary(t.name) {

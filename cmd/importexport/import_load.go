@@ -25,6 +25,16 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// This file takes the input of an import to the database, as a pipeline of iterators:
+//
+//	files.Importer  parses the bytes into records
+//	importer.Input  turns each record into a write
+//	prepareWrites   encrypts the values for --secret, and gathers facts for later messages
+//
+// The writes then take one of two paths. A plain import streams them into the store (loadDirectly).
+// An import that must know what it changes, for --delete, --diff, a merge or the preview of a dry
+// run, first compares them with the database (comparedImport, in import_compare.go).
+
 // A loadedFile is the outcome of an import that has succeeded.
 type loadedFile struct {
 	start time.Time
@@ -71,6 +81,7 @@ func loadFile(c *cobra.Command, s *session.Session, name string, o importOptions
 		return nil, explainOpenError(name, err)
 	}
 	defer in.Close()
+	// A pipe may pause for any time, and a full batch should not wait for more input.
 	o.IsLive = l.commitsBatches() && !isRegularFile(file)
 
 	l.encrypt, err = newImportEncrypter(c.Context(), s, o.Secret)
@@ -148,10 +159,12 @@ func (l *fileLoader) prepareWrites() dbconn.Writes {
 	writes := l.encrypt.writes(ctx, l.input.Writes(), l.o.batch)
 
 	l.plain = plainKeys{}
+	// A file of kvsh commands may be a patch that stores plain text over secrets.
 	if l.records.Format == files.Kvsh {
 		writes = l.plain.record(writes)
 	}
 
+	// A key may recur in a later batch, unless the keys are row numbers.
 	if l.commitsBatches() && !l.o.Number {
 		writes = l.input.CountRepeats(ctx, writes, sortDirectory(l.s))
 	}
@@ -187,8 +200,8 @@ func (l *fileLoader) showsPreview() bool {
 // compare each batch with a state that lacks the earlier batches.
 func (l *fileLoader) commitsBatches() bool { return l.o.batch > 0 && !l.s.Settings.DryRun }
 
-// loadDirectly hands the writes to the store, all at once or in batches. latest describes the last
-// batch.
+// loadDirectly hands the writes to the store, all at once or in batches. total counts the keys of
+// all batches, and latest describes the commit of the last batch.
 func (l *fileLoader) loadDirectly(ctx context.Context, writes dbconn.Writes) (
 	total engine.LoadResult, latest dbconn.WriteResult, err error,
 ) {
@@ -230,7 +243,7 @@ func explainOpenError(name string, err error) error {
 	return &exit.Error{Err: err, Hint: notice.Hint(hint)}
 }
 
-// explainError adds an exit status or a hint to the error of load.
+// explainError adds an exit status or a hint to an error that l.load has returned.
 func (l *fileLoader) explainError(err error) error {
 	if errors.Is(err, errPreviewFailed) {
 		return err

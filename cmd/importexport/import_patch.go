@@ -15,14 +15,18 @@ import (
 	"kvsh/format/secret"
 )
 
-// plainKeys has the keys to which a patch gives plain text, by column family. An import stops at the first secret among them,
-// and its input may be a pipe, so the others can only be found if the keys were remembered.
+// A patch is a file of kvsh commands, such as the output of diff --patch. Importing one fails if it
+// would replace a secret (an encrypted value) with plain text. The error names only the first such
+// key. This file finds the others, so that the hint can show how to delete them all at once.
+
+// plainKeys holds the keys that a patch sets to plain text, by column family. The input may be a
+// pipe that cannot be read again, so the keys are remembered as they pass.
 type plainKeys map[string][]string
 
-// maxPlainKeys limits the memory of plainKeys.
+// maxPlainKeys limits the memory of plainKeys. Any further keys are missing from the hint.
 const maxPlainKeys = 100_000
 
-// record passes the writes on, and remembers their keys.
+// record yields the writes unchanged, and remembers the keys that they set to plain text.
 func (plain plainKeys) record(writes iter.Seq2[engine.Write, error]) iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		count := 0
@@ -39,7 +43,9 @@ func (plain plainKeys) record(writes iter.Seq2[engine.Write, error]) iter.Seq2[e
 	}
 }
 
-// withDeleteHint adds to the refusal of a patch the commands that delete the secrets in its way.
+// withDeleteHint adds a hint to refusal, the error of importing a patch. The hint has one del
+// command for each column family, which lists the remembered keys that hold secrets. If there are
+// none, or the database cannot be read, withDeleteHint returns refusal as it is.
 func (plain plainKeys) withDeleteHint(ctx context.Context, s *session.Session, refusal error) error {
 	var commands []notice.Command
 	err := s.DB.ViewCommitted(ctx, func(tx engine.Tx) error {
@@ -47,6 +53,7 @@ func (plain plainKeys) withDeleteHint(ctx context.Context, s *session.Session, r
 			var secrets []string
 			familyTx := tx.In(family)
 			for _, key := range prefetch.All(familyTx, plain[family]) {
+				// A key that is missing or unreadable is left out of the hint.
 				e, _ := familyTx.Get(key)
 				if secret.Is(e.Value) {
 					secrets = append(secrets, key)

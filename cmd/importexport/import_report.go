@@ -15,6 +15,10 @@ import (
 	"kvsh/format"
 )
 
+// This file prints the report of a successful import. It serves a person at a terminal as well as a
+// cron job, whose output is mailed and should be empty if nothing needs attention. So the level of
+// a notice matters: -q hides a note, but not an alert (see notice.Level).
+
 // report tells the user how the input was read, gives the warnings, and sums up the changes.
 func (f *loadedFile) report(ctx context.Context, s *session.Session, o *importOptions) error {
 	isUnattendedDiff := o.diff && !s.ErrTerminal
@@ -43,8 +47,9 @@ func (f *loadedFile) report(ctx context.Context, s *session.Session, o *importOp
 // reportUnchanged ends an unattended import with --diff that has changed nothing. It leaves out the
 // warnings, because cron would mail them after every run.
 func (f *loadedFile) reportUnchanged(s *session.Session) error {
-	// If a JSON input also has an empty array, the records may have moved from it to another.
 	reading, _ := f.records.Reading()
+	// If the records came from one array of a JSON object in which another array is empty, they may
+	// have moved from the empty array. The user should then see how the input was read.
 	if f.records.HasEmptyArray {
 		s.Note(reading + "; -q hides this line when nothing has changed")
 	}
@@ -70,6 +75,8 @@ func (f *loadedFile) reportReading(s *session.Session, o *importOptions) {
 	}
 
 	for _, warning := range f.records.TypedWarnings {
+		// An ambiguous warning rests on fields that a complete API response has too. It becomes an
+		// alert only if the import has deleted keys.
 		mayBeFalseAlarm := warning.IsAmbiguous && f.result.Deleted == 0
 		s.AlertIf(!f.records.Expects(warning) && !mayBeFalseAlarm, warning.Text)
 	}
@@ -114,10 +121,10 @@ func warnIfAllReplaced(s *session.Session, r engine.LoadResult, w dbconn.WriteRe
 	s.Tell(warning)
 }
 
-// warnOfShortHistory warns a user who has created a database with one write instead of init, and
-// now imports a feed: an input whose versions replace each other with --delete. The database lacks
-// the long history that the import would have given it. Only its second write can warn, so cron
-// mails the warning at most once.
+// warnOfShortHistory warns if a database has missed the long history of a feed, which is an input
+// that is imported again and again with --delete. A feed gets that history only if it is the first
+// write, so a user who has created the database with some other write instead of init does not get
+// it. Only the second write can warn, so cron mails the warning at most once.
 func warnOfShortHistory(ctx context.Context, s *session.Session, r engine.LoadResult, w dbconn.WriteResult) {
 	isSecondWrite := w.Rev == 2 && !w.Dry
 	isNewFeed := r.Deleted <= 1 && remainingKeys(r) == 0

@@ -7,7 +7,11 @@ import (
 	"kvsh/engine"
 )
 
-// An importScope holds the lowest and the highest key of the input of an import, by column family.
+// An importScope holds the lowest and the highest key of an import's input, by column family.
+//
+// An import that compares its input with a local database does so without the write lock. If
+// another process commits in the meantime, the scope tells whether the comparison has to be
+// repeated.
 type importScope map[string]*struct{ first, last string }
 
 // record yields the writes unchanged, and widens the scope to include them.
@@ -15,7 +19,8 @@ func (scope importScope) record(writes iter.Seq2[engine.Write, error]) iter.Seq2
 	return func(yield func(engine.Write, error) bool) {
 		for w, err := range writes {
 			keys := scope[w.Family]
-			switch { // the input reuses its bytes
+			// The keys are cloned, because the input reuses their bytes for the next write.
+			switch {
 			case err != nil:
 			case keys == nil:
 				key := strings.Clone(w.Key)
@@ -32,7 +37,9 @@ func (scope importScope) record(writes iter.Seq2[engine.Write, error]) iter.Seq2
 	}
 }
 
-// involves reports whether a write to a key may change what the import has to do.
+// involves reports whether another writer's change to a key may invalidate the comparison. With
+// --delete, that is any key that the import could delete. Otherwise it is any key within the scope,
+// even one that the input lacks.
 func (m *comparedImport) involves(family, key string) bool {
 	if m.o.Delete {
 		return family == m.o.Family && strings.HasPrefix(key, m.o.AddPrefix)

@@ -20,7 +20,7 @@ type importEncrypter struct {
 	// encrypter is nil without --secret.
 	encrypter *secrets.Encrypter
 
-	// keys has the keys whose values were encrypted.
+	// keys lists the keys whose values were encrypted, for notePlainText.
 	keys []dbconn.QueuedKey
 }
 
@@ -32,7 +32,9 @@ func newImportEncrypter(ctx context.Context, s *session.Session, enabled bool) (
 	return e, err
 }
 
-// writes returns the writes with their values encrypted. batch is the value of --batch.
+// writes returns the writes with their values encrypted, and stops after the first error. batch is
+// the value of --batch, or 0. The encrypter reads the input ahead, but not past the end of a batch,
+// whose commit must not wait for more input.
 func (e *importEncrypter) writes(ctx context.Context, plain dbconn.Writes, batch int) dbconn.Writes {
 	if e.encrypter == nil {
 		return plain
@@ -59,8 +61,8 @@ func (e *importEncrypter) encryptValue(ctx context.Context, w engine.Write) ([]b
 	return value, nil
 }
 
-// notePlainText tells the user which keys of the import are still stored as plain text, in a value
-// that --on-conflict has kept or in their history.
+// notePlainText tells the user which keys of the import can still be read as plain text: either
+// --on-conflict keep has left the old value in place, or an earlier version is in the history.
 func (e *importEncrypter) notePlainText(ctx context.Context, s *session.Session, result engine.LoadResult) {
 	var plain []string
 	encrypted := e.keys
