@@ -11,8 +11,12 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// LoadBatches calls load with n writes at a time, and adds up the results. The last batch may be empty. If a batch fails,
-// the earlier ones stay committed, and the error says so.
+// LoadBatches calls load with n writes at a time, and adds up the results. n must be positive, and
+// load must consume its whole batch unless it fails. If a batch fails, the earlier ones stay
+// committed, and the error says so.
+//
+// LoadBatches does not read ahead, so it learns of the end of the input only within a batch. The
+// last batch may therefore be empty.
 func LoadBatches(writes iter.Seq2[engine.Write, error], n int, load func(iter.Seq2[engine.Write, error]) (engine.LoadResult, error)) (
 	total engine.LoadResult, err error,
 ) {
@@ -49,9 +53,11 @@ func LoadBatches(writes iter.Seq2[engine.Write, error], n int, load func(iter.Se
 // repeatsMemory is how many bytes CountRepeats may use to sort the keys.
 const repeatsMemory = 8 << 20
 
-// CountRepeats passes the writes on, and counts those that repeat a key, for Notices. An import in
-// batches needs it, because a batch cannot tell a key of an earlier batch from an old key. Keys
-// that do not fit in memory go to temporary files in dir. If that fails, the import goes on.
+// CountRepeats yields the writes unchanged, and counts how many repeat an earlier key, for Notices.
+// An import in batches needs it, because a batch cannot tell a key that an earlier batch has
+// written from a key that existed before the import.
+//
+// Keys that do not fit in memory go to temporary files in dir. If that fails, the import goes on.
 func (in *Input) CountRepeats(ctx context.Context, writes iter.Seq2[engine.Write, error], dir string) iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		sorter := table.NewSorter(vfs.OS, dir, repeatsMemory)
@@ -61,6 +67,8 @@ func (in *Input) CountRepeats(ctx context.Context, writes iter.Seq2[engine.Write
 		var key []byte
 		var added int64
 		for w, err := range writes {
+			// In a log of changes, it is normal for a key to recur. Expired records have their own
+			// notice.
 			if !in.records.IsHistory() && !in.isExpired(w.Expires) {
 				key = table.AppendKey(key[:0], w.Family, w.Key)
 				_ = sorter.Add(key, nil, 0, false) // Finish returns the error too.

@@ -1,7 +1,12 @@
 // Package importer takes the records of a file to a database. It neither prints nor asks anything.
 //
-// An [Input] turns the records into writes, which a plain import loads at once or with [LoadBatches]. For --delete and --diff,
-// the writes become a [Sorted], and a merge join with the database gives a [Plan] of the changes. So does
-// --on-conflict merge, whose join sets the fields of each record in the stored object. [Convert] writes the
-// records to a temporary [Snapshot] instead, so that a data file can be opened as a database.
+// An [Input] turns the records into writes, which a plain import loads at once or with
+// [LoadBatches].
+//
+// An import with --delete, --diff or --on-conflict merge must first find out what it changes.
+// [Input.Sort] turns the writes into a [Sorted], and a merge join with the database gives a [Plan]
+// of the changes. For a merge, the join also sets the fields of each record in the stored object.
+//
+// [Convert] writes the records to a temporary [Snapshot] instead, so that a data file can be opened
+// as a database.
 package importer

@@ -14,16 +14,25 @@ import (
 	"kvsh/engine/table"
 )
 
-// join calls f with each change that the input makes to the state that tx reads. A change is only valid during the call.
+// This file finds the changes that an import makes, with a merge join: it walks through the sorted
+// input and the stored keys side by side, one column family at a time. joinFamily shows the cases.
+// The join only reads the database, and hands each change to a callback.
+
+// join calls f with each change that the input makes to the state that tx reads, and returns the
+// counts of added, changed and other keys. A change is valid only during the call.
 func (s *Sorted) join(ctx context.Context, tx engine.Tx, f changeFunc) (engine.LoadResult, error) {
 	input, err := s.sorter.Finish()
 	if err != nil {
 		return engine.LoadResult{}, err
 	}
 	defer input.Close()
+
 	j := mergeJoin{Sorted: s, tx: tx, input: input, yield: f, check: engine.ReplaceCheckOf(ctx)}
 	j.advance()
-	if s.o.Delete { // the input has no other family, but may be empty
+
+	// With Delete, all records are in this column family. It must be joined even if the input is
+	// empty, because its keys are then deleted.
+	if s.o.Delete {
 		if err := j.joinFamily(ctx, s.o.Family); err != nil {
 			return j.result, err
 		}
@@ -41,16 +50,18 @@ type mergeJoin struct {
 	*Sorted
 	tx     engine.Tx
 	yield  changeFunc
-	check  engine.ReplaceCheck
+	check  engine.ReplaceCheck // may refuse to replace a value, such as a secret
 	result engine.LoadResult
 
 	familyTx              engine.Tx // tx in the column family that is being compared
 	input                 table.Source
 	hasInput              bool // input has a current record, whose family and key follow
 	inputFamily, inputKey []byte
-	old, next             engine.Entry // of the key that is being compared
+	old, next             engine.Entry // the current key before and after the import
 }
 
+// advance moves to the next record of the input. It invalidates inputFamily and inputKey of the
+// previous record.
 func (j *mergeJoin) advance() {
 	j.hasInput = j.input.Next()
 	if j.hasInput {
@@ -91,7 +102,8 @@ func (j *mergeJoin) joinFamily(ctx context.Context, family string) error {
 			continue
 		}
 
-		// A key is not missing from the input if the rest of the input cannot be read.
+		// The stored key seems to be missing from the input. If the input has ended in an error,
+		// that proves nothing, and the key must not be deleted.
 		if !j.hasInput && j.input.Err() != nil {
 			return j.input.Err()
 		}
@@ -120,16 +132,20 @@ func (j *mergeJoin) deleteStored(family string, stored engine.Entry) error {
 	return j.yield(family, history.Difference{Key: stored.Key, Old: &j.old})
 }
 
-// storedEntries yields, in order, at least the entries of the current column family that the import can change.
+// storedEntries yields, in order, the entries of the current column family that the import can
+// change. It may also yield others.
 func (j *mergeJoin) storedEntries(family string) iter.Seq2[engine.Entry, error] {
 	switch {
 	case j.o.Delete:
 		return j.familyTx.Scan(engine.Range{Prefix: j.o.AddPrefix, Borrow: true})
 	case j.keys == nil:
+		// The range has no end, because joinFamily stops after the last record of the family.
 		return j.familyTx.Scan(engine.Range{From: string(j.inputKey), Borrow: true})
 	case len(j.keys[family]) > maxNamedKeys && !j.o.IsMerged:
+		// The server counts only the keys that match the range as read; see Sorted.keys.
 		return j.familyTx.Scan(rangeOf(j.keys[family]))
 	}
+
 	return func(yield func(engine.Entry, error) bool) {
 		for _, key := range prefetch.All(j.familyTx, j.keys[family]) {
 			e, err := j.familyTx.Get(key)
@@ -149,7 +165,9 @@ func rangeOf(keys []string) engine.Range {
 	return engine.Range{From: keys[0], To: keys[len(keys)-1] + "\x00", Match: isListed, Borrow: true}
 }
 
-// takeInput compares the current record of the input with the stored entry of its key, and moves on to the next record.
+// takeInput compares the current record of the input with the stored entry of its key, yields the
+// change if there is one, and moves on to the next record. stored is a tombstone if the key does
+// not exist.
 func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 	defer j.advance()
 	v := j.input.Cur()
@@ -165,6 +183,7 @@ func (j *mergeJoin) takeInput(family string, stored engine.Entry) error {
 		}
 	}
 
+	// Count applies the rule of --on-conflict, and fails if that rule forbids an existing key.
 	isChange, err := j.result.Count(j.o.OnConflict, now, &j.old, &j.next)
 	if isChange {
 		err = j.check.Run(now, &j.old, &j.next)

@@ -12,9 +12,20 @@ import (
 	"kvsh/format/field"
 )
 
-// The cells of a table have no types. In a merge, a cell takes the type of the field that it
-// replaces. If that field is a gap (missing or null), the cell takes the type that the field has in
-// other records, which the schema knows.
+// This file merges a row of a table, such as a CSV file, into a stored JSON object. Cells have no
+// types, so a cell takes the type of the field that it replaces. If that field is a gap (missing or
+// null), the cell takes the type that the field has in other records, which the schema (schema.go)
+// knows.
+//
+//	stored field  cell     result
+//	"Ada"         37       "37"
+//	36            37       37
+//	36            (empty)  null
+//	36            old      an error
+//	a gap         37       37 if other records have a number there, and otherwise "37"
+//
+// A column name with a dot is ambiguous: address.city may be a path to a nested field, or the name
+// of a top-level field. The stored records decide that too.
 
 // An inputTable describes the columns of an input that is a table.
 type inputTable struct {
@@ -51,8 +62,8 @@ func parentPaths(columns []string) map[string]bool {
 
 // A destination is the field of a stored object that a cell is written to.
 type destination struct {
-	column int
-	old    field.Value
+	column int         // an index into inputTable.columns
+	old    field.Value // the current value of the field, which may be missing
 
 	// isPath means that the name of the column, such as address.city, is read as a nested field.
 	isPath bool
@@ -113,8 +124,9 @@ func (f *storedFields) likelyDestination(column int) destination {
 	return destination{column: column, old: f.nested[column], isPath: true}
 }
 
-// settleDestination checks a likely destination against the other stored records. It learns the
-// schema only for a path or a gap, because any other field says all that assignCell needs.
+// settleDestination checks a likely destination against the other stored records, and returns the
+// final one. Learning the schema takes a scan, so it is done only for a path or a gap. An existing
+// top-level field that is not null already tells assignCell the place and the type.
 func (t *inputTable) settleDestination(tx engine.Tx, likely destination) (destination, error) {
 	if !likely.isPath && !isGap(likely.old) {
 		return likely, nil
@@ -130,9 +142,9 @@ func (t *inputTable) settleDestination(tx engine.Tx, likely destination) (destin
 	return likely, nil
 }
 
-// isFlattened reports whether a cell is empty because the row has the members of its field, old, in
-// other columns. Miller and pandas write both address and address.city if some other record has a
-// null or empty address.
+// isFlattened reports whether a cell is empty only because its field, old, is an object or array
+// whose members have columns of their own. Such a cell must not clear the field. Miller and pandas
+// write both address and address.city if some other record has a null or empty address.
 func (t *inputTable) isFlattened(column string, cell, old field.Value) bool {
 	hasMembers := old.Kind == field.Object || old.Kind == field.List
 	return hasMembers && cell.Empty() && t.parents[column]
@@ -156,7 +168,7 @@ func (m *merger) assignCell(key []byte, cell field.Value, dest destination) erro
 	return nil
 }
 
-// fillGap is assignCell for a field without a type. An empty cell leaves the gap as it is.
+// fillGap is assignCell for a field that is missing or null. An empty cell leaves the gap as it is.
 func (m *merger) fillGap(key []byte, cell field.Value, dest destination) {
 	text := cellText(cell)
 	if len(text) == 0 {
@@ -193,7 +205,8 @@ func cellText(v field.Value) []byte {
 	return v.Text()
 }
 
-// isUnchanged reports whether a cell spells the value of the field old, as export does or otherwise.
+// isUnchanged reports whether a cell spells the value that the field old already has. Besides the
+// spelling of export, it accepts other forms of the same number, and the words for null.
 func isUnchanged(cell, old field.Value) bool {
 	// A cell is null if the table has \N.
 	if cell.Kind == field.Null {
@@ -215,8 +228,8 @@ func isUnchanged(cell, old field.Value) bool {
 // count.
 func isNullWord(text []byte) bool { return string(text) == "null" || string(text) == "NULL" }
 
-// convert returns a cell as a JSON value of the given kind. If the cell does not fit, it returns
-// the cell as a string.
+// convert returns a cell as a JSON value of the given kind. An empty cell becomes null, unless the
+// kind is String. If the cell does not fit, convert returns it as a string, and fits is false.
 func convert(cell field.Value, kind field.Kind) (value []byte, fits bool) {
 	if kind == field.String || cell.Kind == field.Null {
 		return cell.Raw, true

@@ -13,18 +13,22 @@ import (
 // A changeFunc receives the change of one key.
 type changeFunc = func(family string, d history.Difference) error
 
-// maxPlanBytes is how many bytes of changes are kept in memory. More are found again by another join when they are needed.
+// maxPlanBytes is the size above which a plan stops keeping its changes in memory.
 const maxPlanBytes = 16 << 20
 
 // A Plan holds the changes that an import makes to one state of a database.
+//
+// A small plan keeps a copy of its changes. A large plan keeps only their counts, and finds the
+// changes again whenever they are needed, by repeating the join of the input with the database.
 type Plan struct {
 	Result  engine.LoadResult
 	IsLarge bool // the changes are not in memory, so Each and Writes have to read the database again
 	each    func(changeFunc) error
 }
 
-// Plan compares the input with the state that tx reads. It writes nothing. Unless mayBeLarge is set, the plan keeps all changes
-// in memory. A large plan is only valid as long as tx and s are.
+// Plan compares the input with the state that tx reads. It writes nothing. Unless mayBeLarge is
+// set, the plan keeps all changes in memory, whatever their size. A large plan is valid only as
+// long as tx and s are open.
 func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan, error) {
 	type familyChange struct {
 		family string
@@ -38,18 +42,21 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 
 	var err error
 	p.Result, err = s.join(ctx, tx, func(family string, d history.Difference) error {
-		const overhead = 300 // of a change in memory
+		const overhead = 300 // the bytes that a change takes besides its key and values
 		size += overhead + len(d.Key) + sizeOf(d.Old) + sizeOf(d.New)
 		p.IsLarge = mayBeLarge && size > maxPlanBytes
 		if p.IsLarge {
 			changes = nil
 			return nil
 		}
+
+		// The join reuses the memory of d after this call.
 		key := strings.Clone(d.Key)
 		changes = append(changes, familyChange{family, history.Difference{Key: key, Old: cloneEntry(key, d.Old), New: cloneEntry(key, d.New)}})
 		return nil
 	})
 	if err == nil && s.merger != nil {
+		// Only after the last row can a merge tell whether the table numbers array elements from 1.
 		err = s.merger.shifts.err()
 	}
 	if err != nil {
@@ -74,6 +81,7 @@ func (s *Sorted) Plan(ctx context.Context, tx engine.Tx, mayBeLarge bool) (*Plan
 // Each calls f with each change, in the order of column families and keys. A change is only valid during the call.
 func (p *Plan) Each(f func(family string, d history.Difference) error) error { return p.each(f) }
 
+// sizeOf returns the length of the value of e, which may be nil.
 func sizeOf(e *engine.Entry) int {
 	if e == nil {
 		return 0
@@ -81,6 +89,7 @@ func sizeOf(e *engine.Entry) int {
 	return len(e.Value)
 }
 
+// cloneEntry returns a deep copy of e, or nil if e is nil. key must already be a copy.
 func cloneEntry(key string, e *engine.Entry) *engine.Entry {
 	if e == nil {
 		return nil

@@ -8,12 +8,22 @@ import (
 	"kvsh/format/field"
 )
 
+// When a table is merged into stored JSON objects, some cells have no stored field to take their
+// type from, because the field is missing or null. A schema infers the types from the other stored
+// records. It also decides whether a column such as address.city is a path to a nested field, or
+// the name of a top-level field.
+//
+// A database may hold several kinds of records, so the schema tells them apart by namespace: the
+// part of a key up to its last separator, such as user: in user:7. A column takes the type of the
+// first value in the row's own namespace. Failing that, it takes the type of the first value in any
+// record that the schema has read, and failing that, it is text.
+
 const namespaceSeparators = ":/"
 
 // namespaceOf returns a key up to and including its last separator.
 func namespaceOf(key string) string { return key[:strings.LastIndexAny(key, namespaceSeparators)+1] }
 
-// maxNamespaces limits the memory of a schema. The rows in further namespaces take the types of the whole table.
+// maxNamespaces limits the memory of a schema. Rows in any further namespace get the overall types.
 const maxNamespaces = 1000
 
 // namespaces collects the namespaces of the keys of a table.
@@ -22,7 +32,7 @@ type namespaces struct {
 	common string // the longest namespace that contains all the keys
 }
 
-// add does not keep the bytes of key.
+// add records the namespace of a key. It does not keep the bytes of key.
 func (n *namespaces) add(key string) {
 	name := namespaceOf(key)
 	if n.names == nil {
@@ -31,13 +41,15 @@ func (n *namespaces) add(key string) {
 	if len(n.names) < maxNamespaces && !n.names[name] {
 		n.names[strings.Clone(name)] = true
 	}
+	// Drop names from the end of common until it contains this key too.
 	for !strings.HasPrefix(name, n.common) {
 		n.common = namespaceOf(n.common[:len(n.common)-1])
 	}
 }
 
-// prefix returns the prefix of the records that belong with the table. It ends before the first name that starts with a digit,
-// because such a name identifies one record, as in user:7:profile or 2026-01-31T08:00.
+// prefix returns the key prefix of the stored records from which the schema is learned. It is
+// n.common, cut before the first name that starts with a digit. Such a name identifies a single
+// record, as in user:7:profile or 2026-01-31T08:00, so user:7: becomes user:.
 func (n *namespaces) prefix() string {
 	rest := n.common
 	for rest != "" && (rest[0] < '0' || rest[0] > '9') {
@@ -46,15 +58,16 @@ func (n *namespaces) prefix() string {
 	return strings.TrimSuffix(n.common, rest)
 }
 
-// A schema is what the stored records say about the columns of a table: their types, and whether a dotted name is a path. Finding
-// that out takes a scan, so it is done only once a cell needs it.
+// A schema is what the stored records say about the columns of a table. Finding that out takes a
+// scan, so learn is called only once a cell needs it.
 type schema struct {
-	names     []string
-	prefix    string
+	names     []string              // the names of the columns
+	prefix    string                // the prefix of the keys that learn scans
 	dotted    map[int]*dottedColumn // by the index of the column
 	isLearned bool
 	isStored  []bool // for each column, whether some record has its field
 
+	// These hold the types by column: of all records read, and of each namespace of the input.
 	overall     []columnKinds
 	byNamespace map[string][]columnKinds
 
@@ -63,13 +76,14 @@ type schema struct {
 
 // A dottedColumn has a name such as address.city or Sepal.Length.
 type dottedColumn struct {
-	parent     string     // empty if the name cannot have one
-	parentKind field.Kind // of the first parent that is an object or an array
-	isReached  bool       // the name leads to a value as a path
+	parent     string     // the path of the object or array around the field; empty if there is none
+	parentKind field.Kind // Object or List, as first seen at parent; Missing until then
+	isReached  bool       // a record has a nested field at this path
 	isName     bool       // a record has a top-level field with this very name
 }
 
-// columnKinds has the type of the first value in a column, for both readings of its name.
+// columnKinds holds the type of the first non-null value of a column, both when its name is read as
+// a top-level field and when it is read as a path. Missing means that no such value has been seen.
 type columnKinds struct{ asName, asPath field.Kind }
 
 func newSchema(names []string, keys *namespaces) *schema {
@@ -89,10 +103,12 @@ func newSchema(names []string, keys *namespaces) *schema {
 	return s
 }
 
-// A pathReader returns one value for each column. They are valid until its next call.
+// A pathReader returns a nested field of doc for each column, which is Missing for a column without
+// a path. The values are valid until its next call.
 type pathReader func(doc []byte) []field.Value
 
-// newPathReader returns a reader of the path that pathOf gives each dotted column. It skips empty paths.
+// newPathReader returns a reader that looks up the path pathOf(column) for each dotted column. It
+// skips a column whose path is empty.
 func (s *schema) newPathReader(pathOf func(column int) string) pathReader {
 	var columns []int
 	var paths []string
@@ -118,10 +134,14 @@ func (s *schema) learn(tx engine.Tx) error {
 		return nil
 	}
 
+	// These readers are new ones, because the caller may still hold the results of s.nestedFields.
 	topLevel := field.NewColumns(s.names...)
 	nestedOf := s.newPathReader(func(i int) string { return s.names[i] })
 	parentsOf := s.newPathReader(func(i int) string { return s.dotted[i].parent })
+
+	// If all rows are directly under the prefix, records in deeper namespaces are ignored.
 	isOneNamespace := len(s.byNamespace) == 1 && s.byNamespace[s.prefix] != nil
+	// untyped counts the pairs of a namespace and a column that still lack a top-level type.
 	untyped := len(s.names) * len(s.byNamespace)
 
 	for e, err := range tx.Scan(engine.Range{Prefix: s.prefix, Borrow: true}) {
@@ -158,6 +178,7 @@ func (s *schema) learn(tx engine.Tx) error {
 	return nil
 }
 
+// learn takes in what one record has under the column's name, at its path, and at its parent.
 func (c *dottedColumn) learn(topLevel, nested, parent field.Value) {
 	c.isName = c.isName || topLevel.Kind != field.Missing
 	c.isReached = c.isReached || nested.Kind != field.Missing
@@ -166,7 +187,8 @@ func (c *dottedColumn) learn(topLevel, nested, parent field.Value) {
 	}
 }
 
-// learnKinds gives the columns without a type the types of one record. It returns how many top-level fields have got their type.
+// learnKinds fills in the types that kinds still lacks from the top-level and nested fields of one
+// record. It returns how many columns have gained a top-level type. kinds may be nil.
 func learnKinds(kinds []columnKinds, fields, nested []field.Value) (learned int) {
 	for i := range kinds {
 		k := &kinds[i]
@@ -181,7 +203,8 @@ func learnKinds(kinds []columnKinds, fields, nested []field.Value) (learned int)
 	return learned
 }
 
-// isPath reports whether records have the parent of a column, and none has a field of that very name.
+// isPath reports whether the name of a column is a path: some record has the nested field or its
+// parent, and no record has a top-level field of that very name.
 func (s *schema) isPath(column int) bool {
 	c := s.dotted[column]
 	if c == nil || c.isName {
@@ -193,7 +216,8 @@ func (s *schema) isPath(column int) bool {
 // isElement reports whether the parent of a dotted column is an array.
 func (s *schema) isElement(column int) bool { return s.dotted[column].parentKind == field.List }
 
-// kindOf returns the type of a column in the namespace of a key, or else in the whole table. Without either, it is String.
+// kindOf returns the type of a column for the row with the given key: its type in the key's
+// namespace, or else its overall type, or else String.
 func (s *schema) kindOf(key []byte, column int) field.Kind {
 	var own columnKinds
 	if kinds, ok := s.byNamespace[namespaceOf(string(key))]; ok {

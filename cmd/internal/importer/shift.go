@@ -11,28 +11,37 @@ import (
 	"kvsh/format/field"
 )
 
-// A shiftCheck recognizes a table that counts the elements of arrays from 1, as Miller does. Merging the columns tags.1 and tags.2
-// of such a table would turn ["a","b"] into ["a","a","b"].
+// A shiftCheck recognizes a table that counts the elements of arrays from 1, as the CSV tool Miller
+// does, while kvsh counts from 0. Merging such a table would shift each element by one place, and
+// turn ["a","b"] into ["a","a","b"]:
 //
-// A row shifts an array if it overwrites elements with their predecessors and also appends one. An ordinary edit can do that by
-// chance, so the rows vote.
+//	column  cell  stored element  predecessor  effect
+//	tags.1  a     b               a            overwrites an element with its predecessor
+//	tags.2  b     (none)          b            appends an element
+//
+// A row shifts an array if it does both of these things. An ordinary edit can do that by chance, so
+// the rows vote: call addRow for each row, and then err for the verdict.
 type shiftCheck struct {
 	arrays   []arrayVotes // the arrays that have no column for element 0
 	elements []elementColumn
 	paths    *field.Set // pathsPerElement paths for each of elements
 }
 
-// An elementColumn is one way to read the name of a column as a path through an array. The name sales.2025.1 has two, and only a
-// record can tell which is right.
+// An elementColumn is one way to read the name of a column as a path through an array. The name
+// sales.2025.1 has two, because either sales or sales.2025 may be the array, and only a record can
+// tell which. The fields are indexes into the table's columns and into shiftCheck.arrays.
 type elementColumn struct{ column, array int }
 
-// The column lines.2.sku needs the paths lines, lines.2, lines.2.sku and lines.1.sku.
+// pathsPerElement is how many paths are looked up for an elementColumn. For the column lines.2.sku,
+// they are the array (lines), the element (lines.2), the field that the cell overwrites
+// (lines.2.sku), and its predecessor (lines.1.sku).
 const pathsPerElement = 4
 
 // maxShiftDepth is how many names at the start of a column are searched for indexes. Without a
 // limit, the paths would take memory in proportion to the square of the column's length.
 const maxShiftDepth = 32
 
+// arrayVotes counts the rows that shift one array, and the rows that edit it in some other way.
 type arrayVotes struct {
 	path                   string
 	shiftedRows, otherRows int
@@ -41,11 +50,16 @@ type arrayVotes struct {
 
 // rowEvidence is what the cells of the current row do to one array.
 type rowEvidence struct {
+	// Of the cells for existing elements, shiftedCells overwrite the element with its predecessor,
+	// and otherCells differ from the predecessor.
 	shiftedCells, otherCells int
-	appends                  bool
-	appendsNew               bool // an appended element differs from the one that was last
+
+	appends    bool // a cell is for an element that does not exist yet
+	appendsNew bool // such a cell differs from its predecessor
 }
 
+// newShiftCheck finds the columns that may be array elements counted from 1. An array that has a
+// column for element 0, or for a field of that element, is not suspect.
 func newShiftCheck(columns []string) *shiftCheck {
 	s := &shiftCheck{}
 	named := parentPaths(columns)
@@ -102,10 +116,13 @@ func (s *shiftCheck) reset() {
 	}
 }
 
-// addRow counts the votes of a row that is merged into doc.
+// addRow counts the votes of a row, given its cells by column and the object doc that it is merged
+// into.
 func (s *shiftCheck) addRow(doc []byte, cells []field.Value) {
 	values := s.paths.Find("", doc)
-	lastColumn := -1 // Only the outermost array of a column counts.
+
+	// Only the outermost array of a column counts, and it comes first in s.elements.
+	lastColumn := -1
 	for i, e := range s.elements {
 		v := values[i*pathsPerElement:]
 		array, element, current, predecessor := v[0], v[1], v[2], v[3]
@@ -113,6 +130,7 @@ func (s *shiftCheck) addRow(doc []byte, cells []field.Value) {
 			continue
 		}
 		lastColumn = e.column
+
 		cell, row := cells[e.column], &s.arrays[e.array].row
 		switch {
 		case cell.Empty():
@@ -125,11 +143,13 @@ func (s *shiftCheck) addRow(doc []byte, cells []field.Value) {
 			row.shiftedCells++
 		}
 	}
+
 	for i := range s.arrays {
 		s.arrays[i].endRow()
 	}
 }
 
+// endRow turns the evidence of the current row into a vote. A row without clear evidence abstains.
 func (a *arrayVotes) endRow() {
 	switch {
 	case a.row.otherCells > a.row.shiftedCells:

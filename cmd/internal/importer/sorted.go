@@ -15,36 +15,44 @@ import (
 	"kvsh/format/files"
 )
 
-// compareMemory is what the sorter may use, in bytes. A large commit sorts its writes again, and needs the rest of the memory.
+// compareMemory is how many bytes the sorter may use. It leaves room for a large commit, which
+// sorts its writes again.
 const compareMemory = 48 << 20
 
-// maxNamedKeys is how many keys a comparison reads by name, because a scan needs fewer requests for a large input. A merge has no
-// such limit, because its file is usually a small part of the records.
+// maxNamedKeys is the most keys of a column family that a comparison on a server reads by name. For
+// more keys, a scan needs fewer requests. A merge reads by name whatever the number, because its
+// file usually covers a small part of the stored records.
 const maxNamedKeys = 1000
 
-// A Sorted is an input in the order of its keys, with the last write of each key. It can be compared with any number of states.
+// A Sorted is the input of an import in key order, with only the last write of each key. Its method
+// Plan compares it with a state of the database, and can be called again if that state changes.
 //
-// Its temporary files are mapped into memory, so a goroutine that uses it or its plans must defer table.CatchFault.
+// Its temporary files are mapped into memory, where a read error is a fault. So a goroutine that
+// uses a Sorted or its plans must defer table.CatchFault.
 type Sorted struct {
 	o      Options
 	sorter *table.Sorter
 
-	namespaces namespaces // only with IsMerged
-	merger     *merger    // nil without IsMerged
+	// These are used only for --on-conflict merge (Options.IsMerged). Otherwise merger is nil.
+	namespaces namespaces
+	merger     *merger
 
-	// keys has the keys of the input by column family, in order, if the comparison must depend on no others. On a server, a
-	// plain scan would conflict with the writers of the keys between them.
+	// keys lists the keys of the input in order, by column family. It is nil unless the database is
+	// on a server and Options.Delete is off. storedEntries then selects only these keys, because a
+	// plain scan would conflict with anyone who writes a key between them.
 	keys map[string][]string
 }
 
-// Sort reads all the writes. They come from in.Writes, possibly with encrypted values. It keeps what does not fit in memory
-// in temporary files in dir. With Options.Delete, it refuses an input that may be incomplete. The caller must close the result.
+// Sort reads all the writes and sorts them. They must come from in.Writes, though their values may
+// have been encrypted since. Writes that do not fit in memory go to temporary files in dir. With
+// Options.Delete, Sort refuses an input that may be incomplete. The caller must close the result.
 func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error], dir string) (*Sorted, error) {
 	s := &Sorted{o: in.o, sorter: table.NewSorter(vfs.OS, dir, compareMemory)}
 	s.sorter.Nameless = true
 	if in.o.IsOnServer && !in.o.Delete {
 		s.keys = map[string][]string{}
 	}
+
 	count, err := s.add(ctx, writes)
 	if err == nil && in.o.Delete {
 		err = checkComplete(in.records, count)
@@ -53,6 +61,7 @@ func (in *Input) Sort(ctx context.Context, writes iter.Seq2[engine.Write, error]
 		s.Close()
 		return nil, err
 	}
+
 	if in.o.IsMerged {
 		s.merger = newMerger(in.records, &s.namespaces, &in.additions)
 	}
@@ -90,7 +99,8 @@ func (s *Sorted) add(ctx context.Context, writes iter.Seq2[engine.Write, error])
 	return count, err
 }
 
-// checkComplete returns an error unless a key that is missing from the records is certain to be missing from the input.
+// checkComplete returns an error if the input shows signs of having lost records, whose keys
+// --delete would then delete. count is the number of records that set a key.
 func checkComplete(records *files.Importer, count int64) error {
 	if count == 0 && !records.MayBeEmpty {
 		return &exit.Error{Code: exit.BadInput, Msg: "the input has no records, so --delete would delete every key"}
