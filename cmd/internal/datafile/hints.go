@@ -16,9 +16,9 @@ import (
 
 // This file builds the hints about a data file. Most are import commands that the user can paste.
 
-// ImportCommand returns the shell command that imports a file with the keys that it has as a
-// database. It reads a sample to find out whether those are row numbers. If the sample does not
-// tell, the import will explain what it needs.
+// ImportCommand returns the shell command that imports a file under the same keys that the file has
+// when it is opened as a database. It reads a sample to find out whether the keys are row numbers.
+// If the sample does not tell, the command has no flags, and the import will explain what it needs.
 func ImportCommand(ctx context.Context, path string) notice.Command {
 	_, err := readSample(ctx, files.ImportOptions{Name: path, MayNumber: true})
 	if errors.Is(err, files.ErrNoKey) || suggestsNumbers(err) {
@@ -50,7 +50,8 @@ func importCommand(path string, flags ...string) notice.Command {
 // importWords returns the words of importCommand that precede the flags.
 func importWords(path string) []string { return []string{"kvsh", stemOf(path) + ".kv", "import"} }
 
-// stemOf returns the name of a file without its extensions, for use in the name of a database.
+// stemOf returns the name of a file without its extensions and any leading dots or dashes, for use
+// in the name of a database: orders for data/orders.csv.gz.
 func stemOf(path string) string {
 	stem, _, _ := strings.Cut(strings.TrimLeft(filepath.Base(path), ".-"), ".")
 	return stem
@@ -73,7 +74,8 @@ func withImportHint(err error, tried files.ImportOptions) error {
 	return &exit.Error{Err: err, Hint: hint}
 }
 
-// suggestedImport is like importCommand, with the flags that the reader suggests first.
+// suggestedImport returns the import command for the first suggestion in inputErr, if there is one.
+// Unless that suggestion chooses the keys, the command chooses them as tried did.
 func suggestedImport(tried files.ImportOptions, inputErr *files.InputError) notice.Command {
 	var suggestion files.Suggestion
 	if len(inputErr.Suggestions) > 0 {
@@ -107,8 +109,9 @@ func keyFlags(o files.ImportOptions) []string {
 	return nil
 }
 
-// Conversion returns the shell command that converts the file at path as s suggests, and the flags
-// that tell import the format of its output, if the name implies one and s names none.
+// Conversion returns the shell command that converts the file at path as s suggests. The output of
+// that command has no name to tell its format. So if path has an inner extension, as in a.csv.zst,
+// and s has no --format, formatFlags holds the --format flag for import.
 func Conversion(s files.Suggestion, path string) (source string, formatFlags []string) {
 	extension := filepath.Ext(path)
 	innerFormat := files.FormatOfName(strings.TrimSuffix(path, extension))
@@ -127,8 +130,8 @@ func Conversion(s files.Suggestion, path string) (source string, formatFlags []s
 	return fmt.Sprintf(template, quote.ForSh(path)), formatFlags
 }
 
-// needsKeyError returns the usage error for a table that is compared without --key. suggestsNumbers
-// must be true for refusal.
+// needsKeyError returns the usage error for a table that is compared without --key. The caller must
+// have checked suggestsNumbers(refusal), which ensures that refusal is a *files.InputError.
 func needsKeyError(refusal error) error {
 	inputErr, _ := errors.AsType[*files.InputError](refusal)
 	hint := "name the column that identifies a row with --key FIELD"

@@ -15,12 +15,20 @@ import (
 
 // Some files can be read in two ways. As pairs, each row is a key and a value: other columns are
 // dropped, and the last row with a key wins. As a table, the value is an object of the row's
-// columns. A file is read as pairs first, and this file decides whether the query needs the table
-// instead.
+// columns. For the header key,value,color and the row a,1,red:
+//
+//	reading               key        value
+//	pairs                 a          1
+//	table, by key column  a          {"value":"1","color":"red"}
+//	table, by row number  000000001  {"key":"a","value":"1","color":"red"}
+//
+// A file is read as pairs first, and fitToQuery decides whether the query needs a table instead.
+// "get a" does not, but "list -w color=red" does. The table's rows are numbered if the query needs
+// all of them and a key repeats, or if the file was only guessed to have keys and values.
 
 // These paths of fields have a special meaning, as field.Key and field.Whole do.
 const (
-	allFields = "*"
+	allFields = "*"    // every field of a value
 	keyColumn = ".key" // the field named key within a value, rather than the key of the entry
 )
 
@@ -81,7 +89,8 @@ func replaceWithTable(
 	pairs.Close()
 	table.Notices = append(table.Notices, notes...)
 
-	// Keep the facts about the pairs, because another query on this file may get pairs.
+	// These two fields tell the caller that the reading depends on the query, so that another query
+	// on this file may get the pairs.
 	table.HasLostRows = pairs.HasLostRows
 	table.ExtraColumns = pairs.ExtraColumns
 	return table
@@ -91,6 +100,7 @@ func (q query) names(fieldPath string) bool { return slices.Contains(q.fields, f
 
 // needsEveryRow reports whether q needs the rows that a later row with the same key would replace.
 func (q query) needsEveryRow(droppedColumns []string) bool {
+	// A query on the field "key" means the keys of the pairs, unless it also names the column .key.
 	queriesKeys := q.names(field.Key) && !q.names(keyColumn)
 	if q.use != UsesRows || queriesKeys {
 		return false
@@ -122,6 +132,8 @@ func (q query) reachesAny(columns []string) bool {
 	return slices.ContainsFunc(q.fields, func(fieldPath string) bool { return reachesColumn(fieldPath, columns) })
 }
 
+// reachesColumn reports whether a path names one of the columns, or a field inside one, as
+// address.city does for the column address. The path * reaches every column.
 func reachesColumn(fieldPath string, columns []string) bool {
 	unquoted := strings.ReplaceAll(strings.TrimPrefix(fieldPath, "."), `"`, "")
 	return slices.ContainsFunc(columns, func(column string) bool {
@@ -129,9 +141,9 @@ func reachesColumn(fieldPath string, columns []string) bool {
 	})
 }
 
-// findsFieldInValues reports whether a value in pairs itself has one of the fields of q. A column
-// must not displace such a field. It ignores a failure to read pairs, which the command will
-// report.
+// findsFieldInValues reports whether some value in pairs is JSON that has one of the fields of q.
+// The query then means that field, and not a column of the same name. It ignores a failure to read
+// pairs, which the command will report.
 func (q query) findsFieldInValues(ctx context.Context, pairs *importer.Snapshot) (found bool) {
 	if len(q.fields) == 0 {
 		return false

@@ -12,8 +12,9 @@ import (
 	"kvsh/format/files"
 )
 
-// A hint looks at no more than this many records of a file, and bytes after decompression. JSON
-// needs a larger sample, because its reader buffers up to 4 MiB to look for comments.
+// A sample is the start of a file, which is read to choose the flags for a hint. It has at most
+// sampleRecords records and sampleSize bytes, after decompression. JSON needs a larger sample,
+// because its reader buffers up to 4 MiB to look for comments.
 const (
 	sampleRecords  = 1000
 	sampleSize     = 1 << 20
@@ -36,6 +37,7 @@ func readSample(ctx context.Context, o files.ImportOptions) (records int, err er
 		sample.left = jsonSampleSize
 	}
 	extension := filepath.Ext(o.Name)
+	// The sampleReader reads from the decompressor, so that its limit counts uncompressed bytes.
 	if strings.EqualFold(extension, ".gz") {
 		o.Name = strings.TrimSuffix(o.Name, extension)
 		sample.in, err = gzip.NewReader(f)

@@ -8,8 +8,11 @@ import (
 	"kvsh/format/files"
 )
 
-// One more line in a settings file can change the format that is detected, and with it every key.
-// So this file chooses the formats of the unnamed inputs of a comparison together.
+// The inputs of a diff may be pipes, which have no names to tell their formats. If each were
+// detected by itself, one more line in a settings file could make one side TOML and the other INI,
+// and the diff would report differences that come only from the formats. So the formats are chosen
+// together: the caller gets the text of each input from Peek, and passes the texts to
+// ChooseFormats.
 
 // maxSettingsSize is the size in bytes of the largest input that may be settings. It is the limit
 // of the TOML reader.
@@ -25,8 +28,8 @@ func Peek(in io.Reader) (text []byte, rewound io.Reader, err error) {
 	return text, bytes.NewReader(text), err
 }
 
-// ChooseFormats returns an Options.Format for each unnamed input of a comparison. It takes their
-// texts from Peek, and Options.Key. files.Unknown leaves the choice to Convert.
+// ChooseFormats returns an Options.Format for each unnamed input of a comparison. texts are the
+// results of Peek, and key is Options.Key. files.Unknown leaves the choice to Convert.
 func ChooseFormats(texts [][]byte, key string) []files.Format {
 	formats := make([]files.Format, len(texts))
 	switch {
@@ -43,8 +46,9 @@ func ChooseFormats(texts [][]byte, key string) []files.Format {
 	return formats
 }
 
-// sharedFormat returns the format of one text if the other is valid in it too, but would be read in
-// another format by itself. Otherwise it returns files.Unknown.
+// sharedFormat returns a common format for two texts that would be read in different formats by
+// themselves. It is the format of one text, in which the other text is valid too. The result is
+// files.Unknown if there is no such format, or no need for one.
 func sharedFormat(a, b []byte) files.Format {
 	own := []files.Format{ownFormat(a), ownFormat(b)}
 	if own[0] == own[1] || slices.Contains(own, files.Unknown) {
@@ -59,10 +63,10 @@ func sharedFormat(a, b []byte) files.Format {
 }
 
 // ownFormat returns the format in which convertInput reads a text that is compared with another
-// input. It returns files.Unknown for an invalid text, and for JSON, which is never in doubt.
+// input. It returns files.Unknown for an invalid text, and for JSON, which is never ambiguous.
 func ownFormat(text []byte) files.Format {
 	in := io.NewSectionReader(bytes.NewReader(text), 0, int64(len(text)))
-	formats, _ := formatsToTry(in, files.Unknown, Options{ComparedWith: "-"}) // memory cannot fail
+	formats, _ := formatsToTry(in, files.Unknown, Options{ComparedWith: "-"}) // reading from memory cannot fail
 	if slices.Contains(formats, files.JSON) {
 		return files.Unknown
 	}
@@ -90,9 +94,10 @@ func readAs(text []byte, f files.Format) (used files.Format) {
 	return used
 }
 
-// comparesTOMLRecords reports whether a text is TOML with [[records]] that have the field key.
-// Detection would take it for INI or .env, which ignore the key and keep only the last record.
-// Records cannot be compared with plain settings, so beside those the text counts as settings too.
+// comparesTOMLRecords reports whether the texts are to be compared as lists of TOML records. That
+// needs a text with [[records]] that have the field key. Detection would take it for INI or .env,
+// which ignore the key and keep only the last record. But records cannot be compared with plain
+// settings, so the result is false if another text has plain settings.
 func comparesTOMLRecords(texts [][]byte, key string) bool {
 	hasRecords := func(text []byte) bool { return hasTableArray(text) && startsWithRecord(text, key) }
 	return slices.ContainsFunc(texts, hasRecords) && !slices.ContainsFunc(texts, isPlainSettings)

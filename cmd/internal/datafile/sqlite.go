@@ -29,10 +29,11 @@ func IsSQLite(name string) bool {
 	return string(start) == magic
 }
 
-// SQLiteError rewords the error of opening a file that IsSQLite as a database. Its hint is the
-// conversion that import would suggest.
+// SQLiteError rewords openErr, the error of opening a SQLite file (see IsSQLite) as a kvsh
+// database. Its hint is a command that pipes a table from sqlite3 into import.
 func SQLiteError(ctx context.Context, path string, openErr error) error {
-	// The reader finds only a table with a plain name in the first page of the file.
+	// Import refuses a SQLite file with a suggestion that names a table, but only if it finds a
+	// table with a plain name in the first page of the file. Otherwise the hint has a placeholder.
 	advice := "to import a table into a new database, put its name in place of TABLE"
 	conversion := files.Suggestion{Convert: "sqlite3 -json %s 'select * from TABLE'", Flags: []string{"--number"}}
 	_, err := readSample(ctx, files.ImportOptions{Name: path})
@@ -49,8 +50,9 @@ func SQLiteError(ctx context.Context, path string, openErr error) error {
 	}
 }
 
-// unusedDatabaseFor names a new database after a file. If the obvious name is taken, the file was
-// probably imported before, and its stale rows must not replace the newer values in that database.
+// unusedDatabaseFor returns a name for a new database, such as app.kv or app-2.kv for app.db. If
+// the obvious name is taken, the file was probably imported before, and its stale rows must not
+// replace the newer values in that database.
 func unusedDatabaseFor(path string) string {
 	name := stemOf(path) + ".kv"
 	for n := 2; dbpath.IsDatabase(name); n++ {
