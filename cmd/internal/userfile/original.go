@@ -34,8 +34,10 @@ const exportStart = `^(` +
 // promises, in a format that export does not write. It is false for an empty file and for an
 // export. It is true for a file that cannot be opened, because that may be an original.
 //
-// A table with one row looks like a user's JSON. It counts as an export only if a table is to
-// replace it, and it has the key column of that table, which is "" for numbered rows.
+// writesTable and keyColumn describe the export that is about to replace the file. They matter for
+// a file with one JSON object on a single line, which may be the user's own or an exported table of
+// one row. It counts as an export only if writesTable is set and the line has the field keyColumn.
+// keyColumn is "" for numbered rows, which need no such field.
 func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 	info, err := os.Stat(name)
 	hasContent := err == nil && info.Mode().IsRegular() && info.Size() > 0
@@ -45,7 +47,8 @@ func HasOtherFormat(name string, writesTable bool, keyColumn string) bool {
 	return !isExport(name, writesTable, keyColumn)
 }
 
-// isExport reports whether a file can be read, and begins as an export does.
+// isExport reports whether a file can be read, and begins as an export does. HasOtherFormat
+// describes the parameters.
 func isExport(name string, writesTable bool, keyColumn string) bool {
 	f, err := os.Open(name)
 	if err != nil {
@@ -87,7 +90,7 @@ func isExportedRow(line []byte, keyColumn string) bool {
 		return true
 	}
 
-	// The field is a member of its own, the start of a composite name, or a member in base64.
+	// The first key field can appear as "year":, as the start of "year,id":, or as "year_b64":.
 	firstField, _, _ := strings.Cut(keyColumn, ",")
 	for _, ending := range []string{`":`, `,`, `_b64":`} {
 		if bytes.Contains(line, []byte(`"`+firstField+ending)) {
@@ -135,9 +138,11 @@ func KeptPath(name string) string {
 
 func keptName(base string) string { return "." + base + ".before-export" }
 
-// keepOriginal gives a second name to a file that is about to be replaced, and returns that name. A
-// link takes no space, and has the same readers. As with sed -i.bak, the name is always the same, so
-// a job cannot pile up copies. It is hidden, so that a program that loads conf.d/* does not find it.
+// keepOriginal gives a second name to a file that is about to be replaced, and returns that name.
+// If it can, it uses a hard link, which takes no space and has the same permissions as the file.
+//
+// As with sed -i.bak, the name is always the same, so a job cannot pile up copies, and any earlier
+// copy is removed. The name is hidden, so that a program that loads conf.d/* does not find it.
 func keepOriginal(dir *os.Root, name string) (kept string, err error) {
 	kept = keptName(name)
 	if err := dir.Remove(kept); err != nil && !errors.Is(err, fs.ErrNotExist) {
