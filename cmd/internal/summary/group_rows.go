@@ -145,9 +145,9 @@ func (g *Grouping) newGroupTable(s *session.Session, groups []*field.Group) *gro
 
 // These widths are in columns of the terminal.
 const (
-	fullBarWidth    = 20 // of a format.Share of 1
+	fullBarWidth    = 20 // the bar that is drawn for a format.Share of 1
 	minBarWidth     = 6
-	statisticsWidth = 70 // of the rest of a row that has the sum, average, median and maximum
+	statisticsWidth = 70 // the rest of a row that has the sum, average, median and maximum
 )
 
 // scaleOfBars returns the measure that a full bar stands for. That is the largest measure, unless
@@ -168,10 +168,11 @@ func (t *groupTable) scaleOfBars(groups []*field.Group) float64 {
 		return largest
 	}
 	longestBar := min(max(screenWidth-statisticsWidth, minBarWidth), fullBarWidth)
+	// Raise the scale so that the largest measure gets a bar of only longestBar columns.
 	return largest * (fullBarWidth / float64(longestBar))
 }
 
-// lacksField reports whether a group has the keys whose field By is missing or empty.
+// lacksField reports whether group is the group of the keys whose field By is missing or empty.
 func lacksField(group *field.Group) bool { return group.Name == "" }
 
 func (t *groupTable) columns() []format.Column {
@@ -218,8 +219,8 @@ func (t *groupTable) nameCell(group *field.Group) any {
 	return textCell(group.Name)
 }
 
-// barCell returns the length of a bar as a share of a full bar, or nil for no bar. The keys without
-// the field get none, because theirs could dwarf all others.
+// barCell returns the length of a bar as a share of a full bar, or nil for no bar. The group of the
+// keys that lack the field gets no bar, because it could dwarf all the others.
 func (t *groupTable) barCell(group *field.Group) any {
 	if lacksField(group) {
 		return nil

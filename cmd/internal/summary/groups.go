@@ -30,8 +30,8 @@ type Grouping struct {
 	// have one, and otherwise the largest comes first.
 	SortBy string
 
-	// Limit is the most groups to print, or 0 for all. Reverse flips the order before Limit
-	// applies.
+	// Limit is the most groups to print, or 0 if --limit was not given. Reverse flips the order
+	// before Limit applies.
 	Limit   int
 	Reverse bool
 
@@ -84,6 +84,7 @@ func (g *Grouping) Job() query.Job[[]field.Value] {
 // planPairing finds the places where a value could have an array whose elements hold both fields.
 func (g *Grouping) planPairing() {
 	by, of := withLeadingDot(g.By), withLeadingDot(g.Of)
+	// Try each prefix of the path, the longest first. elementFields rejects the unsuitable ones.
 	for end := len(by) - 1; end > 0; end-- {
 		if inElement := elementFields(by, of, by[:end]); inElement != nil {
 			g.sharedPaths = append(g.sharedPaths, sharedPath{path: by[:end], inElement: inElement})
@@ -113,8 +114,8 @@ func elementFields(by, of, arrayPath string) *field.Set {
 	return field.NewSet(by, of)
 }
 
-// addEntry adds a key that has the fields by and of. atSharedPaths has its value at each shared
-// path.
+// addEntry adds an entry to the groups. by and of are its values at g.By and g.Of, and
+// atSharedPaths holds its value at each of g.sharedPaths.
 func (g *Grouping) addEntry(e *engine.Entry, by, of field.Value, atSharedPaths []field.Value) error {
 	g.Groups.NextKey()
 	g.OfSeen = g.OfSeen || of.Kind != field.Missing

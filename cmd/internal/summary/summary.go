@@ -13,8 +13,12 @@ import (
 	"kvsh/format/field"
 )
 
-// A Table writes a row for each field. In an overview, people see how the values of the field are
-// distributed. Every other table has statistics such as the median.
+// A Table prints the result of stats without --by: a row for each field of the values. In an
+// overview of all fields, people see how the values of each field are distributed. Programs, and
+// people who have named the fields, get statistics such as the median instead.
+//
+// An overview has a section for each pattern of keys, such as user:*. Call Begin and AddAll for
+// each section, or Add for each named field, and then Close. Write errors are reported by Close.
 type Table struct {
 	s                  *session.Session
 	rows               *format.Rows
@@ -27,7 +31,8 @@ type Table struct {
 // column, and leaves the columns without a cell empty.
 type row map[string]any
 
-// NewTable returns an overview of all fields, or, if named, a table of those that the user chose.
+// NewTable returns an empty table. named is true if the user has named the fields, and false for an
+// overview of all fields.
 func NewTable(s *session.Session, named bool) *Table {
 	t := &Table{s: s, drawsDistributions: !named && s.ForPeople()}
 	switch {
@@ -61,7 +66,8 @@ func (t *Table) write(r row) {
 	_ = t.rows.Row(cells...)
 }
 
-// Begin writes a heading for the keys of a pattern.
+// Begin starts the section for a pattern that matches the given number of keys. Only an overview
+// for people gets a heading.
 func (t *Table) Begin(pattern string, keys int64) {
 	t.keyCount = keys
 	if t.drawsDistributions {
@@ -69,7 +75,8 @@ func (t *Table) Begin(pattern string, keys int64) {
 	}
 }
 
-// AddAll writes the fields of the keys of a pattern. People see one line in place of a long tail of rare fields.
+// AddAll writes a row for each field of a section, except fields that are always empty. fields[i]
+// summarizes the field names[i]. People see one line in place of a long list of rare fields.
 func (t *Table) AddAll(pattern string, names []string, fields []*field.Summary) {
 	var collapsed map[*field.Summary]bool
 	if t.drawsDistributions {
@@ -157,7 +164,8 @@ func (t *Table) statisticsRow(pattern, name string, f *field.Summary) row {
 	return r
 }
 
-// timeCell returns the cell of a time of the field f, given in Unix milliseconds.
+// timeCell returns the cell for a time of the field f, given in Unix milliseconds. People see local
+// time, or only the date if no value of f has a time of day. Programs always get a full timestamp.
 func (t *Table) timeCell(f *field.Summary, ms float64) any {
 	switch forPeople := t.s.ForPeople(); {
 	case forPeople && f.HasOnlyDates():
@@ -170,6 +178,7 @@ func (t *Table) timeCell(f *field.Summary, ms float64) any {
 	return textCell(timeText(ms))
 }
 
+// Close ends the table, and returns any error from writing it.
 func (t *Table) Close() error { return t.rows.Close() }
 
 func (t *Table) numberCell(text string) any { return numberCell(t.s, text) }
@@ -205,6 +214,8 @@ func formatDistinctCount(n int64, exact bool) string {
 	if exact {
 		return format.HumanCount(n)
 	}
+
+	// Round an estimate to two significant digits.
 	unit := int64(1)
 	for n/unit >= 100 {
 		unit *= 10
@@ -212,7 +223,10 @@ func formatDistinctCount(n int64, exact bool) string {
 	return "~" + format.HumanCount((n+unit/2)/unit*unit)
 }
 
-// describeDistribution returns the distribution of the values of a field: bars, or the most frequent values.
+// describeDistribution sums up the values of a field in one cell. If they are all numbers or all
+// times, and more than six are distinct, that is a small histogram between the minimum and the
+// maximum. Other fields, including codes such as the postcode 01234, get their five most frequent
+// values.
 func describeDistribution(f *field.Summary) string {
 	distinct, _ := f.DistinctCount()
 	for _, n := range []*field.Numbers{&f.Numbers, &f.Times} {
@@ -242,7 +256,9 @@ func describeDistribution(f *field.Summary) string {
 	return strings.Join(parts, ", ")
 }
 
-// Bars draws numbers as bars. The largest is the last of the levels, and only 0 is the first.
+// Bars draws a sparkline with one character of levels for each number. levels goes from the lowest
+// bar to the highest. The largest number gets the highest bar, and only 0 gets the lowest. numbers
+// must not be empty or negative.
 func Bars[N int | int64](levels string, numbers []N) (bars string) {
 	glyphs, largest := []rune(levels), max(slices.Max(numbers), 1)
 	for _, n := range numbers {
