@@ -17,10 +17,18 @@ import (
 
 // The deep check reads the database as transactions do, and compares the results with the log and
 // with scans. So it finds what no checksum can: a bug that lost an entry when tables were written.
+//
+// A probe is one lookup of a key whose result is known in advance. The expected result is a version
+// (a single write of a key), which comes from a record of the log or from a scan. If the lookup
+// returns anything else, the check reports a fault.
 
-// probe looks up every version in the log and every live key, and verifies the results.
+// probe looks up every version in the retained log and every live key, and verifies the results.
+// Then it compares the tables with their digest.
 func (c *checker) probe() error {
 	c.ctx = progress.Begin(c.ctx, progress.Progress{Doing: "read"})
+
+	// MARK, the file that says where the log ends, is exact only if it was written since the
+	// machine started. Without an exact MARK, Load scans the log for its end.
 	var exactMark *log.Mark
 	boot := vfs.BootOf(c.dir)
 	if c.hasMark && c.mark.Current(boot) {
@@ -35,8 +43,9 @@ func (c *checker) probe() error {
 		return c.addIfDamage(err, AcknowledgedYes)
 	}
 
+	// The record of a large import (OpIngest) names a table instead of holding the writes.
 	ingested := table.Cache{Dir: c.dir}
-	defer ingested.Keep(func(uint64) bool { return false })
+	defer ingested.Keep(func(uint64) bool { return false }) // closes all tables
 	err = view.Records(c.ctx, c.dir, db.Man.HistoryFrom, end.Rev, func(r *log.Record) error {
 		return r.Each(func(o *log.Operation) error {
 			if o.Op == log.OpIngest {
@@ -59,13 +68,16 @@ func (c *checker) probe() error {
 	return c.addIfDamage(err, AcknowledgedYes)
 }
 
-// compareDigest sets Report.Digest. A digest that is behind can show a difference, but confirms nothing.
+// compareDigest sets Report.Digest. The digest in MANIFEST is a checksum of the keys at one
+// revision. If that revision is older than the last flush, a mismatch still counts, but a match
+// says nothing about the newer tables, and the result stays DigestUnknown.
 func (c *checker) compareDigest(db *view.Base) error {
 	c.Digest = DigestUnknown
 	want := digest.Stored(db.Man)
 	if want.Rev == 0 {
-		return nil
+		return nil // MANIFEST has no usable digest
 	}
+
 	got, err := digest.OfTables(c.ctx, db, want.Rev)
 	switch {
 	case err != nil:
@@ -98,6 +110,8 @@ func (c *checker) probeLive(db *view.Base, at engine.Rev) error {
 	if err != nil {
 		return err
 	}
+
+	// The time 0 makes the scan include the keys that have expired.
 	src := table.Visible(table.Merge(iterators, false), at, 0, false)
 	return table.Each(c.ctx, src, func(want *table.Version) error {
 		got, ok, err := db.Get(want.Key, at)

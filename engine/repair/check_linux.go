@@ -1,4 +1,5 @@
 package repair
 
-// isWriterKnown says whether manifest.CurrentWriter works on this system.
+// isWriterKnown says whether manifest.CurrentWriter can name the process that holds the write lock.
+// On Linux it can, so a check can tell a write in progress from an interrupted one.
 const isWriterKnown = true

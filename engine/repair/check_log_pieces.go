@@ -13,18 +13,28 @@ import (
 	"kvsh/engine/table"
 )
 
-// A pieceChecker checks the pieces of the log that log.Walk finds: records and damaged places.
+// A pieceChecker checks the pieces of the log that log.Walk finds: records and damaged places. It
+// must see them in the order of the log, because it compares each record with the previous one.
+//
+// A fault says whether the damaged commit was acknowledged to its writer, which decides whether the
+// database needs a repair. For a damaged place, the answer is:
+//
+//   - no, if the damage is in the torn tail: the unfinished write that crash recovery will cut off.
+//   - yes, if the revision was flushed to the tables, or if MARK covers it. MARK is the file that
+//     says where the last commit ended.
+//   - unknown otherwise, unless a later record shows that the commit was durable (setAcknowledged).
 type pieceChecker struct {
 	*checker
 	step context.Context // the step whose progress is reported
 
-	// lastRecord has the revision and the stamp of the last readable record.
+	// lastRecord has the revision and the stamp (the commit time) of the last readable record.
 	lastRecord log.Position
 
 	// endsInDamage means that unreadable bytes follow that record.
 	endsInDamage bool
 
-	// keys has the internal keys of the user's writes in unflushed or damaged records.
+	// keys has the internal keys (column family and key) of the user's writes in unflushed or
+	// damaged records. Their number goes into Report.Keys.
 	keys map[string]struct{}
 
 	// hasUnknownAck means that some fault may still be AcknowledgedUnknown.
@@ -65,6 +75,7 @@ func (c *pieceChecker) checkRecord(p *log.Piece) {
 	reason, isFaulty := c.findContradiction(r)
 	isUnflushed := c.hasManifest() && r.Rev > c.man.Flushed.Rev
 	mayBeUnflushed := isUnflushed || !c.hasManifest()
+
 	var faultKeys []string
 	err := r.Each(func(op *log.Operation) error {
 		if isUnflushed && op.Op == log.OpIngest {
@@ -151,6 +162,8 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 			f.addAffectedKey(op.Key)
 		}
 	})
+
+	// Without a valid record, no checksum confirms the keys, and the damage may hide more of them.
 	areKeysGuessed := p.Rec == nil
 	if areKeysGuessed && f.Acknowledged != AcknowledgedNo {
 		f.AtLeast = !isOneWholeRecord(p)
@@ -164,13 +177,15 @@ func (c *pieceChecker) addDamagedPiece(p *log.Piece) {
 }
 
 // endsInFlushedRecord reports whether the last record that a damaged piece may have destroyed is
-// known to be in the tables.
+// known to be in the tables. c.man must not be nil.
 func (c *checker) endsInFlushedRecord(p *log.Piece) bool {
 	if p.ResumesAt != 0 {
 		return p.ResumesAt <= c.man.Flushed.Rev+1
 	}
 
-	// Only MARK says where the log ended, and MARK may be out of date in a copy or after a restart.
+	// The damage extends to the end of the log. Only MARK says where the log ended, and MARK may be
+	// out of date in a copy or after a restart. So MARK counts only if the damage does not reach
+	// past the position that it names.
 	end := c.mark.Pos
 	isPastMark := p.Seg.First > end.Segment || (p.Seg.First == end.Segment && p.End > end.Offset)
 	return c.hasMark && !isPastMark && c.isFlushed(end.Rev)
@@ -219,7 +234,7 @@ func isUserWrite(o *log.Operation) bool {
 }
 
 // isOneWholeRecord reports whether a damaged piece of the log is a single record all of whose
-// operations can be decoded. Otherwise it had more keys than can be named.
+// operations can be decoded. Otherwise the piece may have had more keys than can be read from it.
 func isOneWholeRecord(p *log.Piece) bool {
 	fragments := log.Salvage(p.Raw)
 	if len(fragments) != 1 {
@@ -254,8 +269,8 @@ func (c *checker) isFlushed(rev engine.Rev) bool {
 	return c.hasManifest() && rev != 0 && rev <= c.man.Flushed.Rev
 }
 
-// addIngested lists a table that a record has added to the database and that is not in MANIFEST
-// yet.
+// addIngested adds the table of a large import to the tables that will be checked. The record r has
+// made that table part of the database, but MANIFEST does not list it before the next flush.
 func (c *checker) addIngested(r *log.Record, ref table.Ref) {
 	c.isReferenced[table.FileName(ref.ID)] = true
 	as := table.Assigned{Rev: r.Rev, Stamp: r.Stamp, Origin: r.Origin}

@@ -16,8 +16,17 @@ import (
 	"kvsh/engine/vfs"
 )
 
+// The tables are checked in two steps. pinTables opens the tables that MANIFEST lists before the
+// log is read, because a concurrent merge may delete their files at any time. checkTables runs
+// after the log has been read, and verifies these tables together with the tables of large imports
+// that only the log names.
+//
+// A table holds versions (single writes of keys), and a key may have several. A fault counts keys,
+// so if the keys themselves are unreadable, the number of versions serves as an upper bound.
+
 // pinTables opens the tables of MANIFEST, so that they stay readable if a merge removes them, and
-// lists them in c.current. If one has been removed already, it returns errCheckAgain.
+// lists them in c.current. If a table is missing and MANIFEST has changed since it was read,
+// pinTables returns errCheckAgain. Any other missing or damaged table is a fault.
 func (c *checker) pinTables() error {
 	if c.man == nil {
 		return nil
@@ -83,12 +92,16 @@ func (c *checker) checkTables() error {
 		}
 		defer t.Release()
 		all = append(all, t)
+
+		// c.current begins with the pinned tables, whose lines come from MANIFEST. The check has
+		// made up the other lines from records of the log, so a difference in them means nothing.
 		reason := line.Differs(&t.Info, c.man)
-		isInManifest := i < len(c.pinned) // The other tables are only in the log.
+		isInManifest := i < len(c.pinned)
 		if isInManifest && reason != "" {
 			c.addFault(Fault{File: manifest.File, Reason: t.Name + ": " + reason, Acknowledged: AcknowledgedYes})
 		}
 	}
+
 	c.verify(all)
 	return c.ctx.Err()
 }
@@ -109,6 +122,7 @@ func (c *checker) verify(tables []*table.Table) {
 				stopReadAhead := readAhead(c.dir, filepath.FromSlash(t.Name), t.Info.Size)
 				c.verifyTable(ctx, t)
 				stopReadAhead()
+
 				keys := t.UserKeys(ctx)
 				c.mu.Lock()
 				c.Files++
@@ -130,7 +144,8 @@ func (c *checker) verify(tables []*table.Table) {
 
 // verifyTable reads every byte of a table, and reports its faults.
 func (c *checker) verifyTable(ctx context.Context, t *table.Table) {
-	// These are internal keys, because several column families can have the same names.
+	// previousRange has the first and the last key of the previous damaged part. It uses internal
+	// keys, which include the column family, because two families can have keys of the same name.
 	var previousRange [2]string
 	t.Verify(ctx, func(err error, part *table.Part) {
 		if c.ctx.Err() != nil {
@@ -153,6 +168,7 @@ func tableFault(t *table.Table, err error, part *table.Part) Fault {
 		bad = &engine.CorruptError{File: t.Name, Reason: err.Error()}
 	}
 	f := Fault{File: bad.File, Offset: bad.Offset, Reason: bad.Reason, Acknowledged: AcknowledgedYes}
+
 	if part != nil {
 		from := part.Lo
 		if from == nil {
@@ -169,8 +185,9 @@ func tableFault(t *table.Table, err error, part *table.Part) Fault {
 }
 
 // estimateKeys returns the number of keys in a part of a table whose keys cannot be read, or 0 if
-// that is unknown. The index counts only the versions in a part. That is the number of its keys if
-// every key of the table has one version. The number is also exact if the part is the whole table.
+// that is unknown. The index counts only the versions in a part, so the result is an upper bound in
+// general. It is exact if every key of the table has one version, or if the part is the whole
+// table.
 func estimateKeys(info *table.Info, part *table.Part) (keys int64, isUpperBound bool) {
 	versions := max(part.Entries, 0) // Entries is negative if the index is damaged too.
 	hasRepeatedKeys := info.Keys < info.Entries
@@ -195,13 +212,15 @@ func (f *Fault) nameKeys(run *table.KeyRun) {
 	}
 }
 
-// readAhead reads a file into the page cache in large chunks, because reads through the memory mapping would fault it
-// in page by page. It runs in the background until stop is called.
+// readAhead reads a file into the page cache in chunks of 1 MiB, because reads through the memory
+// mapping would fault it in page by page. It runs in the background and ignores errors. The caller
+// must call stop once, which ends the reading and waits for it.
 func readAhead(fsys vfs.FS, path string, size int64) (stop func()) {
 	f, err := fsys.Open(path)
 	if err != nil {
 		return func() {}
 	}
+
 	quit, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)

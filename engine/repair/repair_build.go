@@ -18,17 +18,23 @@ import (
 	"kvsh/engine/view"
 )
 
-// A builder turns what a gatherer has collected into a database. It does not decide what is lost or which snapshot to trust.
+// A builder turns what a gatherer has collected into a database. It does not decide what is lost or
+// which snapshot to trust.
+//
+// The gatherer has already written the salvaged data to new tables. The builder adds the intact
+// tables, the log (repair_build_log.go) and MANIFEST, the file that lists the tables. MANIFEST also
+// records what the repair has lost, as ranges of revisions called gaps. If there are gaps, it also
+// lists the snapshots (sources) that the repair could use in full.
 type builder struct {
 	ctx  context.Context
 	fsys vfs.FS
 	now  func() time.Time
 
 	db     *damagedDB
-	tables *tableSet // none of them is staged
+	tables *tableSet // with no staged tables left
 	log    *keptLog
 
-	plan      *Plan             // what the user was promised
+	plan      *Plan             // the outcome that verify must confirm
 	plannedAt int64             // in Unix milliseconds, so that the same values have expired as in the plan
 	losses    []*Loss           // including those that the log or a snapshot has made up for
 	gaps      []engine.Gap      // of this repair and earlier ones
@@ -40,8 +46,9 @@ type builder struct {
 // The order of the steps matters. A directory becomes a database when it gets a manifest, so every file that the manifest
 // refers to must be durable first. A crash before that leaves a directory that nobody can mistake for a repaired database.
 func (b *builder) build() error {
-	// If the damage has destroyed the sync watermark, an old value could win the next sync, so the watermark is written again.
-	// This may add a table to b.tables.written, so it must come before the tables are listed.
+	// If the damage has destroyed the sync watermark (repair_sync_metadata.go), an old value could
+	// win the next sync, so the watermark is written again. This may add a table to
+	// b.tables.written, so it must come before the tables are listed.
 	if err := b.resetSyncWatermark(); err != nil {
 		return err
 	}
@@ -55,15 +62,19 @@ func (b *builder) build() error {
 	if err := b.writeHistory(man); err != nil {
 		return err
 	}
+
 	// The gaps let later readers of the history warn about the revisions that were lost.
 	man.SetGaps(b.gaps)
 	if err := b.recordSources(man); err != nil {
 		return err
 	}
+
 	// Replace writes no file. It gives man the identity of a successor to the damaged database.
 	man.Replace(b.tables.dir, b.db.man, b.db.dir, b.now())
+
 	// MANIFEST lists every repair that has lost data. That tells a repair of another copy that the
-	// keys which this copy lacks were not necessarily deleted.
+	// keys which this copy lacks were not necessarily deleted. If the newest state is exact, the
+	// entry has an empty range of revisions, which begins after the last one.
 	if b.plan.LossN > 0 {
 		first := b.plan.Rev + 1
 		if b.plan.InexactTo > b.plan.Rev {
@@ -71,6 +82,8 @@ func (b *builder) build() error {
 		}
 		man.AddLossMark(first)
 	}
+
+	// Create adds a checksum of the keys to man, and writes MANIFEST.
 	if err := digest.Create(b.ctx, b.tables.dir, man, vfs.BootOf(b.tables.dir)); err != nil {
 		return err
 	}
@@ -118,6 +131,7 @@ func (b *builder) verify() error {
 		if err != nil {
 			return err
 		}
+
 		hasValue, wantsValue := ok && v.Live(b.plannedAt), l.Left == LeftValue
 		isValueAsPlanned := hasValue == wantsValue && (!wantsValue || bytes.Equal(v.Value, l.Value))
 		if v.Rev != l.Rev || !isValueAsPlanned {
@@ -141,12 +155,14 @@ func linkOrCopy(from *vfs.Dir, path string, to *vfs.Dir, target string) error {
 	return vfs.Copy(in, to, target)
 }
 
-// After a repair with gaps, the command send refuses a replica that may have what was lost. That is
-// needless if the database was repaired from this very replica, so MANIFEST records the sources.
+// After a repair with gaps, the command send refuses to update a replica that may still hold the
+// lost data. That is needless if the database was repaired from this very replica, so MANIFEST
+// records the sources.
 
-// fullyUsedSources returns those replicas and snapshots with history from which the repair could
-// use every current value.
+// fullyUsedSources returns the sources from which the repair could use every current value. A
+// backup of this copy of the database counts only if the repair has also used its history.
 func (g *gatherer) fullyUsedSources() []*sourceSnapshot {
+	// The function returns true for a source that must be left out.
 	return slices.DeleteFunc(slices.Clone(g.snapshots), func(s *sourceSnapshot) bool {
 		at, end := s.position(), g.log.end
 		hasGivenHistory := slices.ContainsFunc(g.histories, func(h *savedHistory) bool { return h.sourceSnapshot == s })
@@ -158,6 +174,9 @@ func (g *gatherer) fullyUsedSources() []*sourceSnapshot {
 		case s.divergedAt != 0, s.hasForeignVersions:
 			return true
 		}
+
+		// The source is not authoritative, but no commit of it is known to differ. Its last commit
+		// must at least fit into the log, before the end.
 		isBeforeEnd := at.Rev < end.Rev && at.Stamp < end.Stamp
 		return !isBeforeEnd || !g.log.fits(at.Rev, at.Stamp)
 	})
@@ -182,26 +201,31 @@ func (b *builder) recordSources(man *manifest.Manifest) error {
 }
 
 // canReplicaCatchUp reports whether a replica that is at the last commit of s would reach the
-// repaired state by applying the later records of the repaired log, including the placeholders.
-// Otherwise it must be sent the whole database. MANIFEST stores the answer as
-// RepairSource.CanContinue.
+// repaired state by applying the later records of the repaired log. These include the placeholders:
+// empty records that stand in for lost ones. Otherwise the replica must be sent the whole database.
+// MANIFEST stores the answer as RepairSource.CanContinue.
 func (b *builder) canReplicaCatchUp(man *manifest.Manifest, s *sourceSnapshot) (bool, error) {
+	// The retained history must reach back to the replica's last commit, or begin right after it.
 	rev, gaps := s.Info.SnapshotRev, man.Gaps()
 	isBeginning := rev == man.FirstReadable() && s.Info.SnapshotStamp == man.HistoryStamp
 	if rev < man.HistoryFrom && !isBeginning {
 		return false, nil
 	}
+
+	// A gap that is not Inexact is a range of lost records.
 	isLaterPlaceholder := func(other engine.Rev) bool {
 		return other > rev && slices.ContainsFunc(gaps, func(gap engine.Gap) bool { return !gap.Inexact && gap.Has(other) })
 	}
 	if slices.ContainsFunc(man.Erasures(), func(e engine.Erasure) bool { return isLaterPlaceholder(e.End) }) {
 		return false, nil // The replica would keep an erased value.
 	}
+
 	repaired := b.tables.viewAll()
 	defer repaired.Release()
 
-	// A placeholder cannot deliver the writes of its revision that survive in the tables. Nor does any record have a delete that
-	// the repair has inferred from a snapshot. Such a delete has no origin.
+	// Look for a later change that no record would deliver to the replica: a write that survives in
+	// the tables although its record is now a placeholder, or a delete that the repair has inferred
+	// from a snapshot. Such a delete has no origin. ErrStop means that one was found.
 	err := scan(b.ctx, repaired, table.Query{KeysOnly: true}, func(v *table.Version) error {
 		isLaterInferred := v.Rev > rev && v.Deleted && v.Origin == 0
 		if isLaterPlaceholder(v.Rev) || isLaterInferred {
@@ -210,7 +234,8 @@ func (b *builder) canReplicaCatchUp(man *manifest.Manifest, s *sourceSnapshot) (
 		return nil
 	})
 	if err == nil && !s.isAuthoritative {
-		// The repair takes no deletes from such a snapshot, so the database may have more keys.
+		// The repair infers no deletes from a snapshot that is not authoritative, so the database
+		// may have keys at rev that the replica lacks and would never receive.
 		saved := newCursor(s.Iter(table.Query{KeysOnly: true}))
 		defer saved.Close()
 		err = scanState(b.ctx, repaired, rev, func(v *table.Version) error {
@@ -221,6 +246,7 @@ func (b *builder) canReplicaCatchUp(man *manifest.Manifest, s *sourceSnapshot) (
 			return err
 		})
 	}
+
 	if errors.Is(err, log.ErrStop) {
 		return false, nil
 	}

@@ -14,12 +14,20 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A logWriter writes the log of the repaired database, one record after another.
+// A logWriter writes the log of the repaired database, one record after another. The log is a
+// series of files called segments. The segments go to history/, the folder for records whose writes
+// are in the tables.
 //
 // The tables already have the values. The records are kept for the author, the message and the list
 // of writes of each commit. A log must have a record for every revision, and the stamps (commit
 // times) must increase. So a lost record that no snapshot supplies is replaced with an empty
-// placeholder, whose stamp fits between its neighbors.
+// placeholder, whose stamp fits between its neighbors:
+//
+//	revision  damaged log        snapshot           repaired log
+//	4         record, stamp 500                     the same record
+//	5         lost               record, stamp 600  the snapshot's record
+//	6         lost                                  placeholder, stamp 601
+//	7         record, stamp 900                     the same record
 type logWriter struct {
 	*builder
 	out     log.HistoryWriter
@@ -57,6 +65,7 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 	}
 	w.realCommits = b.realCommitsOfLostRecords(firstSupplied)
 	w.at = w.positionBefore(segments)
+
 	if segments[0].First > man.HistoryFrom {
 		// The oldest segments are gone, so the history now begins later than it did.
 		man.HistoryFrom, man.HistoryStamp = segments[0].First, w.at.Stamp
@@ -73,7 +82,9 @@ func (b *builder) writeHistory(man *manifest.Manifest) error {
 		}
 	}
 
-	if len(l.supplied) > 0 { // The next commit must continue the new chain of checksums.
+	// A record from a snapshot may have changed the checksums of the later records; see add. The
+	// next commit must continue the new chain.
+	if len(l.supplied) > 0 {
 		man.Flushed.Sum, man.Flushed.NoSum = w.at.Sum, w.at.NoSum
 	}
 	return w.out.Finish()
@@ -114,9 +125,10 @@ func (b *builder) realCommitsOfLostRecords(firstSupplied []log.Position) []log.P
 	return commits
 }
 
-// plausibleCommits returns the last commits of the snapshots that are not authoritative, as far as
-// their stamps fit between the known ones. It works on a clone of the known stamps, to which it
-// adds firstSupplied and each commit that it accepts, so that the results also fit each other.
+// plausibleCommits returns the last commits of the snapshots that are not authoritative (see
+// repair_sources_trust.go), provided that their stamps fit between the known stamps. It works on a
+// clone of the known stamps, to which it adds firstSupplied and each commit that it accepts, so
+// that the results also fit each other.
 func (b *builder) plausibleCommits(firstSupplied []log.Position) (commits []log.Position) {
 	known := *b.log
 	known.stamps = slices.Clone(known.stamps)
@@ -143,14 +155,16 @@ func (b *builder) plausibleCommits(firstSupplied []log.Position) (commits []log.
 func (w *logWriter) positionBefore(segments []*keptSegment) log.Position {
 	first := segments[0].First
 
-	// The first readable record has a known stamp. If there is none, the end of the log has.
+	// Start from the first readable record or, if there is none, from the end of the log.
 	known := w.log.end
 	i := slices.IndexFunc(segments, func(s *keptSegment) bool { return len(s.parts) > 0 })
 	if i >= 0 {
 		known = log.Position{Rev: segments[i].parts[0].first, Stamp: segments[i].parts[0].stamp}
 	}
+
 	// A snapshot that the user has supplied may give the stamp of an even earlier revision.
 	i = slices.IndexFunc(w.realCommits, func(p log.Position) bool { return p.Rev >= first && p.Rev < known.Rev })
+
 	if i >= 0 {
 		known = w.realCommits[i]
 	}
@@ -163,6 +177,7 @@ func (w *logWriter) writeSegment(s *keptSegment, end engine.Rev) (err error) {
 		w.at = s.parts[0].last
 		return linkOrCopy(w.db.dir, s.File(), w.tables.dir, s.File())
 	}
+
 	var data []byte
 	if len(s.parts) > 0 {
 		// Each part is a sequence of intact records. Unreadable sectors lie between the parts, so
@@ -172,6 +187,7 @@ func (w *logWriter) writeSegment(s *keptSegment, end engine.Rev) (err error) {
 			return err
 		}
 	}
+
 	for _, p := range s.parts {
 		if err := w.addLost(p.first - 1); err != nil {
 			return err
@@ -186,9 +202,10 @@ func (w *logWriter) writeSegment(s *keptSegment, end engine.Rev) (err error) {
 	return w.out.EndSegment()
 }
 
-// canReuseFile reports whether the repaired database can use the file of a segment as it is.
-// Segments in history/ are immutable, whereas a segment in log/ would change if somebody wrote to
-// the old database.
+// canReuseFile reports whether the repaired database can use the file of a segment as it is. The
+// file must consist of exactly the records up to revision end, and continue the chain of checksums.
+// It must also be in history/, where segments are immutable. A segment in log/ would change if
+// somebody wrote to the old database.
 func (w *logWriter) canReuseFile(s *keptSegment, end engine.Rev) bool {
 	if len(s.parts) != 1 || s.Folder != log.HistoryDir {
 		return false
@@ -234,7 +251,8 @@ func (w *logWriter) addLost(last engine.Rev) error {
 	return nil
 }
 
-// replacement returns the next record from a snapshot, or else a placeholder.
+// replacement returns the record of revision rev from a snapshot, or else a placeholder. The calls
+// must be in the order of the revisions.
 func (w *logWriter) replacement(rev engine.Rev) (*log.Record, error) {
 	for len(w.pendingRanges) > 0 && w.pendingRanges[0].last < rev {
 		w.pendingRanges = w.pendingRanges[1:]
@@ -242,6 +260,9 @@ func (w *logWriter) replacement(rev engine.Rev) (*log.Record, error) {
 	if len(w.pendingRanges) > 0 && w.pendingRanges[0].first <= rev {
 		return w.readers[w.pendingRanges[0].snapshot].SkipTo(rev)
 	}
+
+	// The placeholder gets the real stamp if that is known, and otherwise the earliest possible
+	// one.
 	r := &log.Record{Rev: rev, Stamp: w.at.Stamp + 1, Prev: w.at.Sum, Author: []byte("kvsh repair"), Message: []byte("lost")}
 	i := slices.IndexFunc(w.realCommits, func(p log.Position) bool { return p.Rev == rev })
 	if i >= 0 {
@@ -250,8 +271,10 @@ func (w *logWriter) replacement(rev engine.Rev) (*log.Record, error) {
 	return r, nil
 }
 
-// add writes a record, linked to the previous one. A replica encodes the same commits with other checksums, so one record from a
-// replica changes all later checksums. Readers do not compare the link after an empty record, so that link stays as it is.
+// add writes a record, and links it to the previous record by storing that record's checksum in it.
+// A replica encodes the same commits with other checksums, so one record from a replica changes all
+// later checksums. Readers do not verify the link that follows an empty record, so add leaves that
+// link unchanged.
 func (w *logWriter) add(r log.Record) error {
 	if !w.at.NoSum {
 		r.Prev = w.at.Sum

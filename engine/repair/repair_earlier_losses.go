@@ -12,11 +12,12 @@ import (
 	"kvsh/engine/view"
 )
 
-// A loss in a table is recovered if the log has all of its revisions, or if as many versions are
-// found as were lost. Both arguments need care if the database has been repaired before:
+// A Loss in a table is recovered if the log has all of its revisions, or if as many versions
+// (single writes of keys) are found elsewhere as were lost. Both arguments need care if the
+// database has been repaired before:
 //
-//   - The earlier repair may have inferred deletes from a snapshot that lacked some keys. No record
-//     has those tombstones, so the log is incomplete at their revision.
+//   - The earlier repair may have inferred deletes: it wrote tombstones for the keys that a
+//     snapshot lacked. No record has those tombstones, so the log is incomplete at their revision.
 //   - An old snapshot may have writes that the earlier repair lost. The damaged tables never had
 //     them, so they do not count as found. They also change keys that the new damage did not touch,
 //     so the plan names those keys in a warning.
@@ -24,8 +25,9 @@ import (
 // MANIFEST describes the earlier repairs with a manifest.LossMark each, and with gaps: ranges of
 // revisions whose states may lack changes (see lacksChanges).
 
-// inferredDeletes returns the revisions at which earlier repairs may have inferred deletes. The
-// state that a snapshot supplies ends a gap, so they are the revisions just after the gaps.
+// inferredDeletes returns the revisions at which earlier repairs may have inferred deletes. A
+// repair writes those tombstones at the revision of the snapshot, where the state is exact again.
+// So the result has the revision just after each gap.
 func (d *damagedDB) inferredDeletes() (revs []revRange) {
 	if d.usesOldRule(ignoresInferredDeletes) {
 		return nil
@@ -38,19 +40,22 @@ func (d *damagedDB) inferredDeletes() (revs []revRange) {
 	return revs
 }
 
-// revsLostInEarlierRepairs returns the revisions of which a snapshot may have writes that an
-// earlier repair of the database has lost.
+// revsLostInEarlierRepairs returns the revisions at which s may have writes that an earlier repair
+// of the database has lost. A repair changes the copy ID, so a snapshot with the current copy ID
+// was saved after the last repair, and has no such writes.
 func (g *gatherer) revsLostInEarlierRepairs(s *sourceSnapshot) (lost revRanges) {
 	if g.db.usesOldRule(countsPreviouslyLostWrites) || g.db.isFromCurrentCopyID(s) {
 		return nil
 	}
 
+	// A snapshot includes the MANIFEST of its copy. A repair that both manifests list has left the
+	// snapshot without those writes too.
 	saved := unpack.SavedManifest(&s.Info)
 	for _, repair := range repairsOnlyIn(g.db.man, saved) {
 		lost = append(lost, revRange{repair.First, min(repair.Last, s.rev())})
 	}
 
-	// Releases up to 1.3.0 record only gaps.
+	// Releases up to 1.3.0 record only gaps, and no LossMark.
 	for _, gap := range g.db.man.Gaps() {
 		if lacksChanges(gap) && gap.Has(s.rev()) {
 			lost = append(lost, revRange{gap.First, s.rev()})
@@ -65,7 +70,7 @@ type previouslyLostWrites struct {
 	writes   int64
 	removals int64 // how many of the writes delete their key, or let it expire
 
-	// byKey has at most maxLostKeys of the writes, by internal key.
+	// byKey has at most maxLostKeys of the writes, by internal key (column family and key).
 	byKey map[string]previouslyLostWrite
 }
 
@@ -102,8 +107,9 @@ func (g *gatherer) warnOfPreviouslyLostWrites() error {
 	writes := &g.previouslyLost
 	mayHaveMore := len(writes.byKey) == maxLostKeys
 	if g.plan.Digest == DigestMatches {
-		// The database had these versions all along. But a digest says nothing about keys with an
-		// expiry.
+		// The result matches the checksum of the keys from before the damage, so the database had
+		// these versions all along. But that checksum leaves out the keys with an expiry, so they
+		// stay in the warning.
 		maps.DeleteFunc(writes.byKey, func(_ string, write previouslyLostWrite) bool { return !write.hasExpiry })
 	}
 
@@ -122,7 +128,8 @@ func (g *gatherer) warnOfPreviouslyLostWrites() error {
 	return nil
 }
 
-// currentKeys returns the quoted names of the keys that have no later write, in sorted order.
+// currentKeys returns the quoted names of the keys in w whose write is their newest version in the
+// repaired database, in sorted order.
 func (w *previouslyLostWrites) currentKeys(repaired *view.Base) (names []string, err error) {
 	for _, ikey := range slices.Sorted(maps.Keys(w.byKey)) {
 		newest, _, err := repaired.Get([]byte(ikey), table.Newest)

@@ -10,17 +10,20 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// A snapshot with history has log records and old versions, besides the current versions. A repair
-// takes them under three rules:
+// A snapshot with history has log records and old versions, besides the current version of each
+// key. A repair takes them under three rules:
 //
-//  1. History is never evidence, or a snapshot could confirm itself. The current versions alone
-//     decide which commits are shared and what the user must accept. Only then does the repair take
-//     history, and only from authoritative snapshots.
-//  2. Nothing that the command forget has erased may come back. MANIFEST does not list every
-//     erasure, but forget gives the database a new copy ID, as restore and repair do. So the
-//     repair takes only history that was saved or written under the current copy ID.
-//  3. Nothing that was trimmed may come back. Only MANIFEST can tell trimmed history from lost
-//     history, so the repair takes no history if MANIFEST is lost.
+//	1. History is never evidence, or a snapshot could confirm itself. The current versions alone
+//	   decide which commits are shared and what the user must accept. Only then does the repair take
+//	   history, and only from authoritative snapshots, which count as a complete state of the
+//	   database (repair_sources_trust.go).
+//	2. Nothing that the command forget has erased may come back. MANIFEST does not list every
+//	   erasure, but forget gives the database a new copy ID, as restore and repair do. So the
+//	   repair takes only history that was saved or written under the current copy ID.
+//	3. Nothing that was trimmed (removed because of its age) may come back. Only MANIFEST can tell
+//	   trimmed history from lost history, so the repair takes no history if MANIFEST is lost.
+//
+// A gap is a range of revisions that a repair has left incomplete (repair_plan_gaps.go).
 
 // An UnusedHistory is a snapshot with history that the repaired database will lack.
 type UnusedHistory struct {
@@ -70,10 +73,12 @@ type recordRange struct {
 	snapshot *sourceSnapshot
 }
 
+// errOtherTimeline rejects the history of a snapshot whose commits differ from the database's. Its
+// text becomes UnusedHistory.Reason.
 var errOtherTimeline = errors.New("it contradicts the log of the database")
 
-// takeHistory takes lost versions and records from the snapshots. lost are the losses that the log
-// could not make up for.
+// takeHistory takes lost versions and records from the snapshots. lost has the losses that the log
+// could not make up for. A history that is unreadable or contradicts the log is skipped.
 func (g *gatherer) takeHistory(lost []*Loss) error {
 	for _, s := range g.allSources() {
 		if !s.Info.HasHistory() {
@@ -119,6 +124,7 @@ func (g *gatherer) takeHistoryOf(s *sourceSnapshot, lost []*Loss) error {
 	if isRestricted {
 		s.whyUnused = "it is from before the last forget, restore or repair, or from another copy"
 	}
+
 	h, err := g.usableHistory(s)
 	if err != nil {
 		return err
@@ -166,6 +172,7 @@ func (g *gatherer) usableHistory(s *sourceSnapshot) (*savedHistory, error) {
 	}
 	h.recordsFrom = max(h.intactFrom, saved.HistoryFrom, afterExcluded)
 
+	// The start of the snapshot's history is a limit only if the database retains older history.
 	h.versionsFrom = h.intactFrom
 	keepsLessHistory := saved.HistoryFrom > g.db.man.HistoryFrom
 	if keepsLessHistory {
@@ -202,7 +209,8 @@ func (g *gatherer) checkRecords(h *savedHistory) (afterExcluded engine.Rev, err 
 	return afterExcluded, err
 }
 
-// mayTake applies rule 2 to a record or a version.
+// mayTake reports whether rule 2 allows a record or a version of h. origin is the copy ID under
+// which it was written.
 func (g *gatherer) mayTake(h *savedHistory, rev engine.Rev, origin uint64) bool {
 	if g.db.isFromCurrentCopyID(h.sourceSnapshot) {
 		return true
@@ -210,8 +218,9 @@ func (g *gatherer) mayTake(h *savedHistory, rev engine.Rev, origin uint64) bool 
 	return origin == g.db.man.Ident.Copy && rev >= h.intactFrom
 }
 
-// contradicts reports whether a record cannot be this database's. That can happen if its snapshot
-// is only assumed to be authoritative.
+// contradicts reports whether a record cannot be this database's, because its stamp (its commit
+// time) differs from the known stamp of its revision, or does not fit into the log. That can happen
+// if its snapshot is only assumed to be authoritative.
 func (g *gatherer) contradicts(r *log.Record) bool {
 	if r.Origin == noOrigin {
 		// An earlier repair has made up the stamp of this placeholder.
@@ -246,7 +255,9 @@ func (g *gatherer) takeRecords(h *savedHistory) {
 	g.plan.LogGaps = remaining
 }
 
-// unusedHistory computes Plan.UnusedHistory from the rest of the plan.
+// unusedHistory computes Plan.UnusedHistory from the rest of the plan. It lists a snapshot if its
+// history was excluded although it covers a remaining gap, or if it has history that the database
+// had trimmed.
 func (g *gatherer) unusedHistory() (unused []UnusedHistory) {
 	lost := slices.DeleteFunc(g.gaps(), func(gap engine.Gap) bool { return gap.OpenEnd || gap.Unproven })
 	if g.db.lostManifest {
@@ -259,10 +270,12 @@ func (g *gatherer) unusedHistory() (unused []UnusedHistory) {
 			continue
 		}
 		saved := unpack.SavedManifest(&s.Info)
+		// A snapshot cannot fill a gap that its own manifest lists too.
 		couldFill := func(gap engine.Gap) bool {
 			overlaps := max(gap.First, saved.HistoryFrom, g.db.man.HistoryFrom) <= min(gap.Last, s.rev())
 			return overlaps && !slices.Contains(saved.Gaps(), gap)
 		}
+
 		isExcluded := s.whyUnused != ""
 		hasTrimmedHistory := saved.HistoryFrom <= min(g.db.man.FirstReadable(), s.rev())
 

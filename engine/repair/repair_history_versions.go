@@ -10,17 +10,26 @@ import (
 	"kvsh/engine/view"
 )
 
+// A snapshot with history has the old versions (single writes) of its keys, and not only the
+// current ones. This file copies the lost ones into the repaired database, so that reads of earlier
+// revisions are right again. repair_history.go decides which part of a history may be used.
+//
+// Suppose that key k was written at revisions 3, 6 and 9, that a damaged table had all three
+// versions, and that a backup was saved at revision 9. The backup's current value restores only the
+// version of revision 9. takeVersions adds the other two.
+
 // A historyRefill copies lost versions from the history of one snapshot.
 type historyRefill struct {
 	*gatherer
 	history   *savedHistory
 	damage    []*Loss    // the losses that the history may help with
 	needed    []*Loss    // the losses that the log could not make up for
-	gathered  *view.Base // the versions gathered so far, apart from the staged ones
-	watermark engine.Rev // the snapshot's sync watermark
+	gathered  *view.Base // the versions so far, except the staged ones (repair_staged.go)
+	watermark engine.Rev // the snapshot's sync watermark (repair_sync_metadata.go)
 }
 
 // takeVersions copies the lost versions that a history has, and narrows the losses accordingly.
+// lost has the losses that the log could not make up for.
 func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 	// Every table loss counts, even if the log has recovered it, because the log lacks the versions
 	// that an earlier repair has made up.
@@ -48,6 +57,7 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 			return err
 		}
 	}
+
 	var afterExcluded engine.Rev
 	err = g.tables.writeNewRun(func(add func(*table.Version) error) (err error) {
 		afterExcluded, err = r.copyVersions(add)
@@ -57,8 +67,8 @@ func (g *gatherer) takeVersions(h *savedHistory, lost []*Loss) error {
 		return err
 	}
 
-	// A loss that begins at h.versionsFrom or later leaves no inexact state up to the
-	// revision of the snapshot.
+	// The history has supplied every lost version from h.versionsFrom on. So a loss that begins
+	// there or later no longer affects any state up to the revision of the snapshot.
 	h.versionsFrom = max(h.versionsFrom, afterExcluded)
 	for _, l := range g.losses {
 		if !l.Unproven && h.versionsFrom <= l.firstAffectedRev() {
@@ -79,8 +89,9 @@ func (r *historyRefill) retainedVersions() table.Source {
 	return table.Retained(unpack.Versions(r.ctx, r.history.Table), retention)
 }
 
-// copyVersions adds the versions of the history that the database has lost. It returns the revision
-// after the last needed version that it may not take, or wholeHistory if there is none.
+// copyVersions adds the versions of the history that the database has lost. mayTake may exclude
+// some of them, because they could be values that the user has erased. copyVersions returns the
+// revision after the last needed version that was excluded, or wholeHistory if there is none.
 func (r *historyRefill) copyVersions(add func(*table.Version) error) (afterExcluded engine.Rev, err error) {
 	iterators, err := r.gathered.Sources(&table.Query{KeysOnly: true}, table.Newest)
 	if err != nil {
@@ -114,9 +125,10 @@ func (r *historyRefill) isInDamagedRange(key []byte) bool {
 	return slices.ContainsFunc(r.damage, func(l *Loss) bool { return l.Has(key) })
 }
 
-// addTrimmedTombstones deletes the keys that did not exist at the beginning of the retained history,
-// but have a surviving value from before it. The damage has then destroyed a tombstone that is too
-// old to be in the snapshot.
+// addTrimmedTombstones keeps old deletes in force. If a key has a surviving value from before the
+// retained history, but the snapshot has no version of it at the start of that history, the key was
+// gone by then. Its tombstone is too old to be in the snapshot. So if a loss may include that
+// tombstone, a new one is added at the start of the history.
 func (r *historyRefill) addTrimmedTombstones(add func(*table.Version) error) error {
 	historyStart := r.db.man.FirstReadable()
 	saved := newCursor(r.retainedVersions())
@@ -143,8 +155,9 @@ type cursor struct {
 
 func newCursor(src table.Source) *cursor { return &cursor{Source: src, hasCurrent: src.Next()} }
 
-// seek returns the newest version of a key up to a revision, or nil. The calls must be in the order
-// of a table.
+// seek returns the newest version of a key up to a revision, or nil. The cursor only moves forward,
+// so the calls must be in the order of a table: ascending by key, and descending by revision within
+// a key.
 func (c *cursor) seek(key []byte, rev engine.Rev) (*table.Version, error) {
 	for ; c.hasCurrent; c.hasCurrent = c.Next() {
 		v := c.Cur()

@@ -61,9 +61,9 @@ func isSameAs(v *table.Version) func(table.Version) bool {
 	return func(other table.Version) bool { return other.Rev == v.Rev && bytes.Equal(other.Key, v.Key) }
 }
 
-// countFoundIn counts v as found for the loss that had it, and reports whether it did. wasInTable
-// means that a table must have had v. Otherwise compaction may have dropped v, so it counts only
-// for a loss that names it.
+// countFoundIn counts v as found for the loss that it belongs to, and reports whether it did.
+// wasInTable means that v must have been in a table when the damage occurred. Otherwise compaction
+// may have dropped v before, so it counts only for a loss that lists it by key and revision.
 func countFoundIn(losses []*Loss, v *table.Version, wasInTable bool) bool {
 	owner := ownerOf(losses, v)
 	if owner == nil {
@@ -77,9 +77,9 @@ func countFoundIn(losses []*Loss, v *table.Version, wasInTable bool) bool {
 	return true
 }
 
-// ownerOf returns the loss that had v. It returns nil if there is none, or if v fits several
-// tables, as it can after a repair. Within a table the first loss wins, because salvage lists
-// single blocks before a range that encloses them.
+// ownerOf returns the loss that v belongs to. It returns nil if there is none, or if v fits losses
+// in several tables, as it can after an earlier repair. Within a table the first loss wins, because
+// salvage lists single blocks before a range that encloses them.
 func ownerOf(losses []*Loss, v *table.Version) *Loss {
 	var owner *Loss
 	isAmbiguous := false
@@ -89,7 +89,8 @@ func ownerOf(losses []*Loss, v *table.Version) *Loss {
 		}
 		switch {
 		case l.hasAllKeys, l.isImported:
-			// The loss names v, or its table is the one that the commit of v wrote.
+			// There is no doubt: either the loss lists v, or its table is a large import that holds
+			// the writes of the very commit that wrote v.
 			return l
 		case owner == nil:
 			owner = l
@@ -108,8 +109,9 @@ func (l *Loss) areAllVersionsFound() bool {
 	return l.isInTable() && !l.isLowerBound && l.found >= l.N
 }
 
-// flagPossiblyDeleted tells the losses that the repair has taken v, although a tombstone that
-// compaction has dropped may have deleted it.
+// flagPossiblyDeleted records that the repair has taken v, although its key may have been deleted
+// later by a tombstone that compaction has dropped. It sets mayReviveDeletedKey in each table loss
+// that may need v and whose keys are unreadable. See refill.isFullyRecovered for the effect.
 func flagPossiblyDeleted(losses []*Loss, v *table.Version) {
 	for _, l := range losses {
 		hasUnknownKeys := l.isInTable() && !l.hasAllKeys
@@ -119,7 +121,8 @@ func flagPossiblyDeleted(losses []*Loss, v *table.Version) {
 	}
 }
 
-// countAsLogged counts v, which a record has and no table does, for each loss that may have had it.
+// countAsLogged increments Loss.logged in each loss that may include v. The caller has found v in
+// the log, but in none of the remaining tables.
 func countAsLogged(losses []*Loss, v *table.Version) {
 	for _, l := range losses {
 		if l.mayHaveLostExactly(v) {
@@ -129,7 +132,8 @@ func countAsLogged(losses []*Loss, v *table.Version) {
 }
 
 // hasUnloggedVersions reports whether a table has lost more versions than the log could have
-// written to it. Then even a complete log does not recover the loss.
+// written to it. Then some of the lost versions are in no record, and even a complete log does not
+// recover the loss.
 func (g *gatherer) hasUnloggedVersions(l *Loss) bool {
 	if !l.isInTable() || g.db.usesOldRule(trustsCompleteLog) {
 		return false

@@ -13,14 +13,16 @@ import (
 	"kvsh/engine/table"
 )
 
-// If MANIFEST and its duplicate are lost, the repair reconstructs the list of tables from the files
-// in tables/. Some of them may be obsolete inputs of a merge, so a deleted key can come back unless
-// the log is complete.
+// MANIFEST is the file that lists the tables of a database. If it and its duplicate are lost, the
+// repair reconstructs the list from the files in tables/. Some of them may be obsolete inputs of a
+// merge, so a deleted key can come back unless the log is complete.
 //
 // A large import needs special care. It writes its table before its transaction has a revision, so
-// the revision and the stamp (a table.Assigned) are only in MANIFEST and in the record of the log.
+// the revision and the stamp, or commit time, are not in the table. They are only in MANIFEST and
+// in the record of the log, and a table.Assigned holds them.
 
-// unknownStamp is the stamp of an imported table if both its record and MANIFEST are lost.
+// unknownStamp is the stamp of an imported table if both its record and MANIFEST are lost. It is
+// earlier than any real stamp.
 const unknownStamp engine.Stamp = 1
 
 // reconstructManifest does the work of readManifest if MANIFEST is lost.
@@ -28,7 +30,9 @@ func (d *damagedDB) reconstructManifest(now time.Time) (err error) {
 	d.lostManifest = true
 	d.mark, d.hasMark = d.readMark()
 
-	// The database ID is unknown until a table or a snapshot supplies it.
+	// The database ID stays zero until a table supplies it, or recoverID sets it. The copy ID,
+	// which tells this copy of the database from others, is taken from the file MARK if that is
+	// intact.
 	d.man = &manifest.Manifest{Ident: manifest.NewIdentity(now), Generation: 1, HistoryFrom: 1}
 	d.man.Ident.ID = manifest.Identity{}.ID
 	if d.hasMark {
@@ -43,6 +47,7 @@ func (d *damagedDB) reconstructManifest(now time.Time) (err error) {
 	if err != nil {
 		return err
 	}
+
 	ids, err := d.listTableFiles()
 	if err != nil {
 		return err
@@ -95,7 +100,8 @@ type foundTable struct {
 	hasDatabase bool
 }
 
-// examineTable reads as much as it can of the description of a table, and gives it an unused run.
+// examineTable reads as much as it can of the description of a table. A run is a group of tables
+// whose keys do not overlap. The original runs are unknown, so the table gets a run of its own.
 func (d *damagedDB) examineTable(id uint64) foundTable {
 	found := foundTable{name: table.FileName(id)}
 	path, run := filepath.FromSlash(found.name), d.man.NextRun()

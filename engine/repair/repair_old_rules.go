@@ -1,7 +1,15 @@
 package repair
 
-// A release is an edition of kvsh that has its own way of counting a loss. Scripts may still
-// pass the number that it asked for.
+// A repair in place that loses data proceeds only if the user passes the size of the loss to
+// --accept-loss. Releases of kvsh have counted the same damage differently, and a script that
+// worked with an old release must keep working. So if the number is not the current one,
+// isLossAccepted plans the repair again as each earlier release would have, and compares the number
+// with those plans.
+//
+// The code that counts losses calls usesOldRule wherever the releases differ. doc.go defines the
+// terms that the rules below use, such as source, ancestor and authoritative.
+
+// A release is a version of kvsh that has its own way of counting a loss.
 type release int
 
 // The releases, newest first.
@@ -30,8 +38,9 @@ const (
 	skipsDigest                = release130 // The result is not compared with the digest.
 )
 
-// usesOldRule reports whether one of the rules above applies. It is false except in the dry runs
-// of isLossAccepted, which imitate an earlier release.
+// usesOldRule reports whether one of the rules above applies. It is false except in the dry runs of
+// isLossAccepted, which imitate an earlier release. An older release has a higher number, so a rule
+// applies to the last release that had it and to all releases before.
 func (d *damagedDB) usesOldRule(lastReleaseWithRule release) bool {
 	return d.release >= lastReleaseWithRule
 }
@@ -43,9 +52,11 @@ func (g *gatherer) isLossAccepted() (bool, error) {
 	if accepted == g.plan.LossN {
 		return true, nil
 	}
+	// An old rule never lets a loss pass without any consent.
 	if accepted == 0 {
 		return false, nil
 	}
+
 	for _, r := range []release{release130, release120} {
 		old := gathererFor(g.ctx, g.fsys, g.path, g.options, g.report)
 		old.db.release = r

@@ -15,8 +15,13 @@ import (
 	"kvsh/engine/view"
 )
 
-// A tableSet holds the tables of the repaired database while a repair collects them. The intact tables are still in the damaged
-// database, and the others are written to dir.
+// A tableSet holds the tables of the repaired database while a repair collects them. The intact
+// tables are still in the damaged database, and the others are written to dir.
+//
+// A table is a sorted file of versions (single writes of keys), and a manifest.TableLine describes
+// it. New tables are written a run at a time. A run is a group of tables whose keys do not overlap,
+// and has a number. The methods that write a run take a function fill, which must add the versions
+// in the order of a table: ascending by key, and descending by revision within a key.
 type tableSet struct {
 	man *manifest.Manifest // of the damaged database
 	dir *vfs.Dir           // the new database
@@ -24,7 +29,7 @@ type tableSet struct {
 
 	intact  []manifest.TableLine // tables that the repaired database takes over unchanged
 	written []manifest.TableLine // new tables
-	staged  []manifest.TableLine // new tables that are set aside until it is known what may stay, see adoptStaged
+	staged  []manifest.TableLine // new tables that are set aside until adoptStaged decides what stays
 
 	damagedCache  table.Cache // open tables of the damaged database
 	repairedCache table.Cache // open tables in dir
@@ -36,12 +41,13 @@ func newTableSet(damaged *vfs.Dir, man *manifest.Manifest, target *vfs.Dir, now 
 	return &tableSet{man: man, dir: target, now: now, damagedCache: table.Cache{Dir: damaged}, repairedCache: table.Cache{Dir: target}}
 }
 
+// close closes the open tables. It removes no file.
 func (t *tableSet) close() {
 	t.damagedCache.Keep(func(uint64) bool { return false })
 	t.repairedCache.Keep(func(uint64) bool { return false })
 }
 
-// writeRun writes the versions that fill adds to new tables with the given run number.
+// writeRun writes a run with the given number, and adds its tables to t.written.
 func (t *tableSet) writeRun(run uint64, fill func(add func(*table.Version) error) error) error {
 	tables, err := t.writeTables(run, fill)
 	t.written = append(t.written, tables...)
@@ -62,7 +68,8 @@ func (t *tableSet) stageRun(fill func(add func(*table.Version) error) error) err
 
 // writeAndStageRuns combines writeNewRun and stageRun, so that one pass over a table can fill both.
 func (t *tableSet) writeAndStageRuns(fill func(write, stage func(*table.Version) error) error) error {
-	// The staged run takes the next number, but nextRun does not see it until it is written.
+	// stageRun is about to take the number that nextRun returns. nextRun does not see that run
+	// until it is complete, so the other run needs the number after it.
 	writtenRun := t.nextRun() + 1
 	return t.stageRun(func(stage func(*table.Version) error) error {
 		return t.writeRun(writtenRun, func(write func(*table.Version) error) error { return fill(write, stage) })
@@ -119,14 +126,17 @@ func (t *tableSet) viewStaged() *view.Base { return t.viewOf(nil, t.staged) }
 // viewUnstaged is like viewAll, but leaves out the staged tables.
 func (t *tableSet) viewUnstaged() *view.Base { return t.viewOf(t.intact, t.written) }
 
-// viewOf is like viewAll for some tables of the damaged database and some new ones.
+// viewOf returns a view of some tables of the damaged database (intact) and some new tables
+// (written). The caller must release it.
 func (t *tableSet) viewOf(intact, written []manifest.TableLine) *view.Base {
 	runs := append(view.NewRuns(intact, &t.damagedCache), view.NewRuns(written, &t.repairedCache)...)
+	// A lookup stops as soon as the next run cannot have a newer version, so the newest run must
+	// come first.
 	slices.SortStableFunc(runs, func(a, b *view.Run) int { return cmp.Compare(b.MaxRev, a.MaxRev) })
 	return view.NewBase(t.man, runs, &t.damagedCache)
 }
 
-// scan calls f with every version in a range.
+// scan calls f with every version that the query selects, in the order of a table.
 func scan(ctx context.Context, tables *view.Base, o table.Query, f func(*table.Version) error) error {
 	iterators, err := tables.Sources(&o, table.Newest)
 	if err != nil {
@@ -135,7 +145,8 @@ func scan(ctx context.Context, tables *view.Base, o table.Query, f func(*table.V
 	return table.Each(ctx, table.Merge(iterators, false), f)
 }
 
-// scanState calls f with the newest version of each key up to a revision, unless it is a tombstone. The versions have no values.
+// scanState calls f with the newest version of each key up to a revision, unless that version is a
+// tombstone. It includes expired versions, and does not read the values.
 func scanState(ctx context.Context, tables *view.Base, rev engine.Rev, f func(*table.Version) error) error {
 	var key []byte
 	return scan(ctx, tables, table.Query{KeysOnly: true}, func(v *table.Version) error {

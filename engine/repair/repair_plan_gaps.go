@@ -8,16 +8,15 @@ import (
 	"kvsh/engine/view"
 )
 
-// A gap is a range of revisions whose history is incomplete after a repair. MANIFEST records four
-// kinds:
+// A gap is a range of revisions whose history is incomplete after a repair. The state at a revision
+// is the keys and values that a reader sees there. MANIFEST records four kinds of gap, as an
+// engine.Gap with these flags:
 //
-//   - log: The times, authors and messages of these revisions are lost.
-//   - state: The states at these revisions are inexact, which means that they may lack changes.
-//   - unproven: These states rely on a snapshot that may be from another timeline.
-//   - end: Transactions after this revision may be lost.
-//
-// In an engine.Gap, the field Inexact is set for the last three kinds, because none of them vouches
-// for its states. Unproven and OpenEnd tell them apart.
+//	kind      flags              meaning
+//	log       none               The times, authors and messages of these revisions are lost.
+//	state     Inexact            The states at these revisions may lack changes.
+//	unproven  Inexact, Unproven  These states rely on a snapshot of a copy that may have diverged.
+//	end       Inexact, OpenEnd   Transactions after this revision may be lost.
 //
 // The command snapshot save reports an earlier backup whose record is lost if it lies in a "state"
 // gap that reaches the repair's last revision, because that file may have a write that exists
@@ -34,7 +33,8 @@ func (p *Plan) addInexact(l *Loss) {
 	p.InexactTo = max(p.InexactTo, to)
 }
 
-// addLogGap adds revisions whose records are lost to the plan, even if their changes survive.
+// addLogGap adds revisions whose records are lost to the plan, even if their changes survive. It
+// leaves out the revisions before the retained history.
 func (g *gatherer) addLogGap(first, last engine.Rev) {
 	first = max(first, g.db.man.HistoryFrom)
 	if first <= last {
@@ -46,6 +46,7 @@ func (g *gatherer) addLogGap(first, last engine.Rev) {
 func (g *gatherer) lostBefore() engine.Rev {
 	first := g.log.firstState()
 	isOldStartKnown := !g.db.lostManifest && !g.db.isSnapshot
+	// A history that begins with the state at revision 1 does not count as shortened.
 	beginsLater := first > max(g.db.man.FirstReadable(), 1)
 	if !isOldStartKnown || !beginsLater {
 		return 0
@@ -55,9 +56,10 @@ func (g *gatherer) lostBefore() engine.Rev {
 
 // gaps returns the gaps in the history that this repair and earlier repairs have left.
 //
-// Only MANIFEST records them, so a snapshot without history has none. If MANIFEST and its duplicate
-// are lost, lost history cannot be told from trimmed history. A lost MARK leaves no gap if a write
-// has recreated it, or if there is nothing to repair.
+// Some losses leave no gap. Only MANIFEST records gaps, so a snapshot without history has none. If
+// MANIFEST and its duplicate are lost, lost history cannot be told from history that was removed
+// because of its age. The loss of MARK, the file that says where the log ends, leaves no "end" gap
+// if a write has recreated the file, or if there is nothing to repair.
 func (g *gatherer) gaps() []engine.Gap {
 	p := g.plan
 	gaps := slices.Concat(view.Gaps(g.ctx, g.db.dir, g.db.man), p.LogGaps, inexactStates(g.losses, p.Rev))
@@ -77,8 +79,9 @@ func (g *gatherer) gaps() []engine.Gap {
 }
 
 // inexactStates returns the sorted ranges of states that may lack changes, up to revision end. A
-// state that a snapshot has supplied separates two ranges. That is how a later backup can tell that
-// the earlier snapshots have no lost current data.
+// state that a snapshot has supplied is exact, so it ends a range. A later backup relies on that:
+// if the range ends before the last revision, the earlier snapshots hold no current value that was
+// lost.
 func inexactStates(losses []*Loss, end engine.Rev) []engine.Gap {
 	var gaps []engine.Gap
 	for _, l := range losses {

@@ -10,6 +10,20 @@ import (
 	"kvsh/engine/view"
 )
 
+// A plan tells the user what becomes of each key that a Loss affects. A key can have several
+// versions, one for each write. If its newest version is lost, it falls back to the newest one that
+// remains:
+//
+//	remaining version  LostKey.Left
+//	a live value       LeftValue
+//	a delete           LeftDeleted
+//	an expired value   LeftDeleted
+//	none               LeftAbsent
+//
+// If the damage to a table also hides the names of the lost keys, the plan lists the keys in the
+// damaged range that may be out of date. A key with no remaining version cannot be named then, and
+// Plan.Complete is false.
+
 // The values of LostKey.Left say what a key falls back to if its newest version is lost.
 const (
 	LeftValue   = "value"   // an older value
@@ -37,7 +51,7 @@ type lostKeyFinder struct {
 	*gatherer
 	repaired *view.Base         // all versions of the repaired database
 	survived *view.Base         // only the readable versions of the damaged database's tables
-	keys     map[string]LostKey // by internal key
+	keys     map[string]LostKey // by internal key (column family and key)
 }
 
 // newLostKeyFinder returns a finder. The caller must call releaseViews.
@@ -94,10 +108,12 @@ func (f *lostKeyFinder) addReadableKeys(l *Loss) error {
 	return nil
 }
 
-// addKeysInRange adds the keys in the range of a table's loss that are not certainly up to date.
+// addKeysInRange adds the keys in the damaged range of a table, except the keys that are certainly
+// up to date.
 func (f *lostKeyFinder) addKeysInRange(l *Loss) error {
 	var previousKey []byte
 	return scan(f.ctx, f.repaired, l.query(), func(v *table.Version) error {
+		// The scan yields the versions of each key from newest to oldest.
 		isOlderVersion := previousKey != nil && bytes.Equal(previousKey, v.Key)
 		if isOlderVersion {
 			return nil
@@ -112,8 +128,8 @@ func (f *lostKeyFinder) addKeysInRange(l *Loss) error {
 	})
 }
 
-// isUpToDate reports whether the newest version of a key in the repaired database was certainly its
-// newest version before a table's loss too.
+// isUpToDate reports whether the table loss l has certainly not changed the current value of a key.
+// newest is the newest version of that key in the repaired database.
 func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error) {
 	switch {
 	case f.db.lostManifest:
@@ -125,8 +141,9 @@ func (f *lostKeyFinder) isUpToDate(newest *table.Version, l *Loss) (bool, error)
 		return false, nil
 	}
 
-	// A version from a snapshot or from a record before the retained history may have been deleted
-	// since.
+	// The table has lost no newer version of this key. But a version from a snapshot, or from a
+	// record before the retained history, may have been deleted since. So the version is trusted
+	// only if it has survived in the database's own tables.
 	survivor, hasSurvivor, err := f.survived.Get(newest.Key, table.Newest)
 	return hasSurvivor && survivor.Rev == newest.Rev, err
 }

@@ -11,16 +11,19 @@ import (
 	"kvsh/engine/view"
 )
 
-// The refill phase makes up for the remaining losses with the current versions of the snapshots.
-// How much a snapshot can do depends on the trust that it has earned (repair_sources_trust.go):
+// The refill phase of a repair makes up for the remaining losses (see Loss) with the current
+// versions of the snapshots. A version is a single write of a key. How much a snapshot can do
+// depends on the trust that it has earned (repair_sources_trust.go):
 //
 //   - Every snapshot supplies values.
-//   - An authoritative snapshot has the entire state at one revision, so it also shows which
-//     keys were deleted.
+//   - An authoritative snapshot has the entire state at one revision, so it also shows which keys
+//     were deleted.
 //   - If the repair uses a snapshot beyond the last commit that it is known to share with this
-//     database, the user must accept this assumption as a loss (Loss.Unproven).
+//     database, the user must accept this assumption as a loss (Loss.Unproven). An ancestor is a
+//     snapshot that shares all of its commits, so it needs no assumption.
 //
-// The copied versions are staged in tables of their own (repair_staged.go).
+// The copied versions are staged: they go to tables of their own, until adoptStaged
+// (repair_staged.go) decides which of them stay.
 
 // A refill makes up for losses with the data of one snapshot.
 type refill struct {
@@ -49,6 +52,9 @@ func (g *gatherer) refillFromSnapshots() error {
 	if err := g.takeHistory(lost); err != nil {
 		return err
 	}
+
+	// g.historyOnly is an older snapshot that was chosen for its history alone. That history may
+	// have brought back keys that were deleted later.
 	isHistoryOnlyUsed := slices.ContainsFunc(g.histories, func(h *savedHistory) bool { return h.sourceSnapshot == g.historyOnly })
 	if isHistoryOnlyUsed {
 		if err := g.deleteAfterHistoryOnly(lost); err != nil {
@@ -79,10 +85,12 @@ func (g *gatherer) refillFrom(s *sourceSnapshot) error {
 	for _, l := range needed {
 		switch {
 		case s.isAuthoritativeAncestor():
+			// The snapshot is proven to be the state at its revision.
 			g.recoverLossAt(l, s.rev())
 		case r.isFullyRecovered(l):
 			l.setFullyRecovered()
 		case s.isAuthoritative:
+			// The snapshot is only assumed to be that state.
 			r.assumed.addLoss(l)
 			g.recoverLossAt(l, s.rev())
 		}
@@ -93,7 +101,8 @@ func (g *gatherer) refillFrom(s *sourceSnapshot) error {
 	return nil
 }
 
-// stageVersions stages the values of the snapshot, and the deletes that it reliably shows.
+// stageVersions stages the values of the snapshot, and the deletes that it reliably shows. A lossy
+// snapshot, whose copy has lost data itself, shows a delete only if its history has the tombstone.
 func (r *refill) stageVersions() error {
 	if err := r.tables.stageRun(r.copyVersions); err != nil {
 		return err
@@ -124,7 +133,8 @@ func (r *refill) isFullyRecovered(l *Loss) bool {
 }
 
 // recoverLossAt ends a loss at revision rev, whose state is known again. If the loss has later
-// revisions that the log lacks too, they become a new loss.
+// revisions that the log lacks too, they become a new loss. For example, if records 10 to 20 are
+// lost and a backup has the state at revision 15, the new loss has the records 16 to 20.
 func (g *gatherer) recoverLossAt(l *Loss, rev engine.Rev) {
 	firstMissing, lastMissing, hasLaterMissing := g.log.missingRange(rev+1, l.Last)
 	if l.File == manifest.File && hasLaterMissing {
@@ -150,7 +160,9 @@ func (l *Loss) remainder(first, last engine.Rev) *Loss {
 	return &rest
 }
 
-// copyVersions adds the versions of the snapshot that may be among the lost ones.
+// copyVersions adds the versions of the snapshot that may be among the lost ones. It skips a
+// version that cannot be this database's. It also skips a version if the repair already has the
+// same or a newer version of that key, up to the snapshot's revision.
 func (r *refill) copyVersions(add func(*table.Version) error) error {
 	s := r.snapshot
 	return table.Each(r.ctx, s.Iter(table.Query{}), func(v *table.Version) error {
@@ -190,6 +202,8 @@ func (r *refill) countAsFound(v *table.Version) {
 		return
 	}
 
+	// If compaction may have dropped v before the damage, the table did not necessarily have it,
+	// and counting it could hide the loss of another version.
 	mayBeReplaced := r.mayBeReplaced(v)
 	if mayBeReplaced {
 		flagPossiblyDeleted(r.needed, v)
@@ -223,8 +237,10 @@ func (g *gatherer) mayHaveExpired(v *table.Version) bool {
 }
 
 // addTombstones deletes the keys that the snapshot lacks, because they did not exist at its
-// revision. Otherwise an older version would come back if the original tombstone is lost. These
-// tombstones have no origin, which tells a sync that they are not new deletes.
+// revision. Otherwise an older version would come back if the original tombstone is lost. It
+// deletes a key only if one of the losses may include such a tombstone. The new tombstones have no
+// origin (the ID of the copy that wrote a version), which tells a sync that they are not new
+// deletes.
 func (r *refill) addTombstones(add func(*table.Version) error) error {
 	s := r.snapshot
 	return scanState(r.ctx, r.gathered, s.rev(), func(existing *table.Version) error {
@@ -252,7 +268,8 @@ func (r *refill) addTombstones(add func(*table.Version) error) error {
 func (l *Loss) mayHaveLostDeleteOf(v *table.Version) bool { return l.Has(v.Key) && l.Last > v.Rev }
 
 // copyRecordedDeletes takes the place of addTombstones for a snapshot that has lost data itself. A
-// missing key proves nothing then, so the history of the snapshot must have the delete.
+// missing key proves nothing then, so it copies only the tombstones that are in the snapshot's
+// history.
 func (r *refill) copyRecordedDeletes(add func(*table.Version) error) error {
 	s := r.snapshot
 	saved := newCursor(unpack.Versions(r.ctx, s.Table))
@@ -288,8 +305,9 @@ func (r *refill) isLostDelete(v *table.Version) bool {
 		return false
 	}
 
-	// The copy that was saved got a new copy ID in its repair, so mayBeOurs alone would take its
-	// own earlier deletes for ours.
+	// mayBeOurs recognizes the writes of the other copy by the snapshot's copy ID. But that copy
+	// got a new ID in its repair, so its earlier deletes would pass for ours. Require our origin
+	// too.
 	hasOurOrigin := isSameCopy(v.Origin, r.db.man.Ident.Copy)
 	isOurs := r.snapshot.isSharedAt(v.Rev) || (hasOurOrigin && r.mayBeOurs(r.snapshot, v))
 	return isOurs && anyMayNeed(r.needed, v)
@@ -311,8 +329,9 @@ func (g *gatherer) deleteAfterHistoryOnly(lost []*Loss) error {
 			return err
 		}
 
-		// The sync metadata of g.historyOnly will replace the staged metadata, but only the
-		// metadata in s says when those keys were deleted.
+		// adoptStaged will prefer the sync metadata of g.historyOnly to the staged metadata. But
+		// only the metadata in s says when those keys were deleted, so it is staged again as newer
+		// versions.
 		metadata := refill{gatherer: g, snapshot: s, gathered: g.tables.viewUnstaged()}
 		err = g.tables.stageRun(metadata.addUpdatedSyncMetadata)
 		metadata.gathered.Release()
@@ -326,7 +345,7 @@ func (g *gatherer) deleteAfterHistoryOnly(lost []*Loss) error {
 // An assumption describes the data that a refill has taken from commits of its snapshot that are
 // not known to be this database's.
 type assumption struct {
-	first engine.Rev      // the first revision that depends on the assumption
+	first engine.Rev      // the first revision that depends on the assumption; 0 if none does
 	keys  []table.Version // at most maxLostKeys affected keys; only Key is set
 }
 

@@ -78,7 +78,8 @@ func (g *gatherer) commitsOf(s *sourceSnapshot) (map[engine.Rev]engine.Stamp, er
 	return commits, nil
 }
 
-// setSharedCommits derives sharedUpTo and divergedAt from unsorted lists of revisions.
+// setSharedCommits derives sharedUpTo and divergedAt from unsorted lists of revisions. A commit
+// that looks shared does not count if an earlier one is known to differ.
 func (a *assessment) setSharedCommits(shared, different, probablyDifferent []engine.Rev) {
 	if len(different) > 0 {
 		a.divergedAt = slices.Min(different)
@@ -101,10 +102,10 @@ func (a *assessment) setSharedCommits(shared, different, probablyDifferent []eng
 func (a *assessment) mayShare(rev engine.Rev) bool { return !a.hasDiverged() || rev < a.divergedAt }
 
 // hasTraceOfCommit reports whether the database is known to have had a commit of which neither an
-// intact record nor a version survives.
+// intact record nor a version survives. The trace can be in the metadata files MANIFEST and MARK,
+// in the bytes of a damaged record, or in another snapshot whose commits are all shared.
 func (g *gatherer) hasTraceOfCommit(rev engine.Rev, stamp engine.Stamp) bool {
 	if g.db.namesCommit(rev, stamp) {
-		// MANIFEST or MARK names the commit.
 		return true
 	}
 	if wasWrittenWithStamp(g.evidence.damagedFrames[rev], stamp) {
@@ -155,11 +156,13 @@ func (g *gatherer) hasPlausibleHeader(rev engine.Rev) bool {
 	return header.Rev == rev && hasExpectedOrigin
 }
 
-// fitsChecksumChain reports whether the last commit of a snapshot is the one that the database has
-// lost at that revision. Each record has the checksum of its predecessor. So the function rebuilds
-// the lost record from the snapshot, and compares its checksum with what the next record expects.
+// fitsChecksumChain reports whether the last commit of a snapshot is the commit whose record the
+// database has lost at that revision. Each record has the checksum of its predecessor. So the
+// function rebuilds the lost record from the snapshot, and compares its checksum with the checksum
+// that the next record expects.
 //
-// A snapshot has neither deletes nor messages, so this works only for commits without them.
+// A snapshot has neither deletes nor messages, so this works only for commits without them. A
+// result of false therefore does not show that the commits differ.
 func (g *gatherer) fitsChecksumChain(s *sourceSnapshot) (bool, error) {
 	_, isKnown := g.evidence.stamps[s.rev()]
 	next, hasNext := g.evidence.neighbors[s.rev()+1]
@@ -173,7 +176,8 @@ func (g *gatherer) fitsChecksumChain(s *sourceSnapshot) (bool, error) {
 	}
 	record.Prev = g.evidence.neighbors[s.rev()-1].sum
 
-	// The snapshot has neither the author nor the flags, so they are guessed.
+	// The snapshot has neither the author nor the flags of the commit. Guess that the author was
+	// the same as in the next record, and try the flags with and without FlagAllDurable.
 	record.Author = next.author
 	for _, flags := range []byte{log.FlagAllDurable, 0} {
 		record.Flags = flags

@@ -13,13 +13,15 @@ import (
 // reads the log and the tables, and then compares each snapshot with it to find out whether both
 // have the same timeline (repair_sources_ancestry.go).
 type evidence struct {
-	// stamps come from intact records and from the versions in tables.
+	// stamps come from intact records and from the versions (single writes of keys) in tables.
 	stamps map[engine.Rev]engine.Stamp
 
-	// damagedFrames has the bytes of the log from the start of each damaged record.
+	// damagedFrames has the bytes of the log from the start of each damaged record, which may still
+	// contain its stamp.
 	damagedFrames map[engine.Rev][]byte
 
-	// neighbors has the intact records just before and just after the revision of each snapshot.
+	// neighbors has the intact records just before and just after the revision of each snapshot. If
+	// the record of that revision is lost, fitsChecksumChain uses them to recognize it.
 	neighbors map[engine.Rev]neighborRecord
 
 	// ancestorStamps come from the snapshots that are known to be on this database's timeline. A
@@ -44,7 +46,8 @@ func newEvidence() *evidence {
 	}
 }
 
-// addRecord adds an intact record of the log.
+// addRecord adds the stamp of an intact record. It also keeps the record as a neighbor if it is
+// next to the revision of one of the snapshots.
 func (e *evidence) addRecord(r *log.Record, snapshots []*sourceSnapshot) {
 	e.stamps[r.Rev] = r.Stamp
 	for _, s := range snapshots {
@@ -54,7 +57,8 @@ func (e *evidence) addRecord(r *log.Record, snapshots []*sourceSnapshot) {
 	}
 }
 
-// addDamaged adds a damaged piece of the log. It may hold several records.
+// addDamaged adds a damaged piece of the log. The piece begins with the record after the last
+// intact one, and may hold further records, whose revisions are read from their unverified headers.
 func (e *evidence) addDamaged(piece *log.Piece) {
 	first := piece.Before.Rev + 1
 	e.damagedFrames[first] = piece.Raw
@@ -65,7 +69,8 @@ func (e *evidence) addDamaged(piece *log.Piece) {
 	}
 }
 
-// addVersion adds the commit that wrote a version, unless its revision is known already.
+// addVersion adds the commit that wrote a version, unless its revision is known already, or the
+// repair has made up its stamp (see unknownStamp).
 func (e *evidence) addVersion(v *table.Version) {
 	_, isKnown := e.stamps[v.Rev]
 	if !isKnown && v.Stamp != unknownStamp {

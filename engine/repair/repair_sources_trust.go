@@ -10,7 +10,8 @@ import (
 	"kvsh/engine/table"
 )
 
-// A repair asks two questions about each snapshot:
+// A snapshot may come from another copy of the database, such as a replica, and that copy may have
+// been written to separately. So a repair asks two questions about each snapshot:
 //
 //   - How many commits does it share with the database? A commit that is also in the surviving
 //     files shows that both have the same timeline up to that revision. If that is its last commit,
@@ -22,15 +23,17 @@ import (
 // nothing contradicts is assumed to be authoritative in two cases:
 //
 //   - It was saved from this copy.
-//   - This copy wrote its last commit, as it has in a replica, and MARK does not show the
-//     snapshot to be ahead. The replica must not have lost data in a repair of its own.
+//   - This copy wrote its last commit, as is the case for a replica, and MARK (the file that says
+//     where the log ends) does not show the snapshot to be ahead. The replica must not have lost
+//     data in a repair of its own.
 //
 // A replica that has become a primary and has writes of its own fails the second test. So does a
-// snapshot that ends in a delete and has no log record of it, as a replica's backup without history
-// can.
+// snapshot that ends in a delete and has no log record of it, which can happen to a replica's
+// backup without history.
 //
-// A snapshot that is older than the retained history is never authoritative, because it may contain keys
-// that were deleted later. It can replace a damaged table only if the table's keys are readable.
+// A snapshot that is older than the retained history is never authoritative, because it may contain
+// keys that were deleted later. It can replace a damaged table only if the table's keys are
+// readable.
 //
 // First assess examines the snapshots one by one. Once the repair has chosen which of them to use,
 // assignRoles compares them with each other. It never changes an assessment.
@@ -72,7 +75,9 @@ func (s *sourceSnapshot) isAuthoritativeAncestor() bool {
 	return s.mayBeAuthoritative && s.isAncestor()
 }
 
-// assess verifies a snapshot and fills in its assessment.
+// assess verifies the checksums of a snapshot and fills in its assessment. If the database ID was
+// only guessed from the snapshots, it returns errOtherDatabase for a snapshot that neither shares a
+// commit with the database nor fits its log.
 func (g *gatherer) assess(s *sourceSnapshot) error {
 	if err := s.VerifyAll(g.ctx); err != nil {
 		return err
@@ -89,7 +94,7 @@ func (g *gatherer) assess(s *sourceSnapshot) error {
 	s.isLossy = g.isLossy(s)
 	s.mayBeAuthoritative = g.qualifiesAsAuthoritative(s, isPlausible)
 
-	// An interruption may have ended lastOrigin early, which does not report it.
+	// lastOrigin reports no errors, so a canceled context may have cut its search short unnoticed.
 	return g.ctx.Err()
 }
 
@@ -112,7 +117,7 @@ func (g *gatherer) qualifiesAsAuthoritative(s *sourceSnapshot, isPlausible bool)
 }
 
 // assignRoles decides the role of each chosen snapshot, and adds the last commit of each
-// authoritative one to the known commits of the log.
+// authoritative one to the known commits of the log. g.snapshots must be sorted oldest first.
 func (g *gatherer) assignRoles() {
 	var newestAncestor engine.Rev
 	for _, s := range g.snapshots {
@@ -156,9 +161,10 @@ func (g *gatherer) isFromReplica(s *sourceSnapshot) bool {
 	return isSameCopy(s.lastOrigin(g.ctx), g.db.man.Ident.Copy)
 }
 
-// hasOwnInexactGap reports whether the manifest of a snapshot has a gap of the kind "state" or
-// "end" that the database does not share. It looks only at gaps, so it is not the test for a lossy
-// snapshot, which is isLossy.
+// hasOwnInexactGap reports whether the manifest of a snapshot has a gap that the database does not
+// share, and that stands for lost changes or a lost end of the log (the kinds "state" and "end" in
+// repair_plan_gaps.go). It looks only at gaps, so it is not the test for a lossy snapshot, which is
+// isLossy.
 func (g *gatherer) hasOwnInexactGap(s *sourceSnapshot) bool {
 	return slices.ContainsFunc(unpack.SavedManifest(&s.Info).Gaps(), func(gap engine.Gap) bool {
 		isLoss := gap.Inexact && !gap.Unproven
@@ -191,8 +197,9 @@ func (s *sourceSnapshot) lastOrigin(ctx context.Context) uint64 {
 	return *s.cachedOrigin
 }
 
-// findLastOrigin searches the versions, and then the records. Damage leaves the origin unknown. It
-// is reported when the repair verifies the snapshot or takes its history.
+// findLastOrigin searches the versions, and then the records. If the snapshot is damaged, it may
+// return noOrigin without an error. The damage is reported when the repair verifies the snapshot or
+// takes its history.
 func (s *sourceSnapshot) findLastOrigin(ctx context.Context) uint64 {
 	found := uint64(noOrigin)
 	stopAtLastCommit := func(rev engine.Rev, origin uint64) error {

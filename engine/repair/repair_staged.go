@@ -9,10 +9,14 @@ import (
 	"kvsh/engine/view"
 )
 
-// The current versions of the snapshots are staged: they are written to tables of their own. All of
-// them count when the repair works out its losses. But some must stay out of the repaired database:
-// values that the command forget has erased, and synthetic versions whose originals a history has
-// supplied since.
+// A repair stages the current versions (single writes of keys) that it copies from snapshots: it
+// writes them to tables of their own. All of them count when the repair works out its losses. But
+// two kinds must stay out of the repaired database, and adoptStaged filters them out:
+//
+//   - Values that the user has erased with the command forget after the snapshot was saved.
+//   - Versions that the history of a snapshot has made redundant (see savedHistory). Suppose that a
+//     snapshot of revision 9 lacks key k, so the repair has made up a tombstone at revision 9. If
+//     the history then supplies the real delete at revision 7, the synthetic tombstone is dropped.
 
 // isSynthetic reports whether a repair may have made up v, in place of a change that it could only
 // infer. Such a version is a tombstone or sync metadata. An imported value whose origin was lost
@@ -37,7 +41,8 @@ func (g *gatherer) adoptStaged() error {
 
 	err := g.tables.writeNewRun(func(add func(*table.Version) error) error {
 		return scan(g.ctx, staged, table.Query{}, func(v *table.Version) error {
-			// A version with the current copy ID is newer than every forget.
+			// Origin is the copy ID under which v was written. Every forget changes the copy ID, so
+			// a version with the current one cannot have been erased.
 			if v.Origin != g.db.man.Ident.Copy && erased.has(v) {
 				return nil
 			}
@@ -54,8 +59,9 @@ func (g *gatherer) adoptStaged() error {
 	return g.tables.removeStaged()
 }
 
-// isRedundant reports whether a history has supplied a staged version, or the real change that a
-// synthetic version represents. all has both the staged and the unstaged versions.
+// isRedundant reports whether the staged version v can be dropped: either a history has supplied
+// the same version, or v is synthetic and a history has supplied the real change. all has both the
+// staged and the unstaged versions.
 func (g *gatherer) isRedundant(v *table.Version, unstaged, all *view.Base) (bool, error) {
 	other, hasOther, err := unstaged.Get(v.Key, v.Rev)
 	switch {
@@ -87,8 +93,9 @@ func (g *gatherer) isRedundantTombstone(tombstone *table.Version, all *view.Base
 	return previous.Expired(deletedAt.UnixMilli()) && slices.ContainsFunc(g.histories, coversTombstone), nil
 }
 
-// isRedundantSyncMetadata reports whether a synthetic version is the sync metadata of a delete that
-// a history has supplied. See addUpdatedSyncMetadata.
+// isRedundantSyncMetadata reports whether a synthetic version is sync metadata that is no longer
+// needed. addUpdatedSyncMetadata makes up such a version to stand in for a lost delete, so it is
+// redundant if a history has supplied every lost version up to its revision.
 func (g *gatherer) isRedundantSyncMetadata(v *table.Version) bool {
 	family, _ := table.SplitKey(v.Key)
 	hasEveryDelete := func(h *savedHistory) bool { return v.Rev <= h.rev() && h.suppliesAllVersions() }
@@ -121,7 +128,8 @@ func (index erasureIndex) has(v *table.Version) bool {
 	case v.Deleted:
 		return false
 	case string(family) == history.ConflictFamily:
-		// The commit that replaces a value also records its conflict.
+		// The commit that replaces a value also records its conflict. So a conflict from the
+		// revision of the first remaining version still holds an erased value.
 		return v.Rev <= index.byHash[history.ConflictHashIn(string(key))]
 	}
 	return v.Rev < index.byKey[string(v.Key)]

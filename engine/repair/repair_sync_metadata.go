@@ -45,8 +45,9 @@ func syncFamilyQuery() table.Query {
 }
 
 // resetSyncWatermark writes a new sync watermark if the damage may have destroyed the latest one.
-// Without it, a sync would date a value that has no metadata by the time it arrived, and an old
-// value could win over a newer one.
+// If a value was written after the watermark and has no metadata, a sync treats it as a new local
+// write, and dates it by the commit that stored it. So with too low a watermark, an old value that
+// came from a peer and has lost its metadata could win over a newer one.
 func (b *builder) resetSyncWatermark() error {
 	repaired := b.tables.viewAll()
 	defer repaired.Release()
@@ -61,15 +62,16 @@ func (b *builder) resetSyncWatermark() error {
 		return nil
 	}
 
-	// If only transactions after the end are lost, the database is exactly as it was at the end.
+	// A loss of transactions after the end does not count, because it leaves the database exactly
+	// as it was at the end.
 	losses := filterLosses(b.losses, func(l *Loss) bool { return !l.isFromEarlierRepair && l.First <= end.Rev })
 	isLost, err := b.mayHaveLostWatermark(repaired, surviving.Rev, losses)
 	if err != nil || !isLost {
 		return err
 	}
 
-	// The new watermark ends with the damage. A later write without metadata was made in this
-	// database, and must keep its time in order to win.
+	// The new watermark is the last damaged revision. A later write without metadata was made in
+	// this database, and must keep its time in order to win.
 	var lastLost engine.Rev
 	for _, l := range losses {
 		lastLost = max(lastLost, l.Last)
@@ -78,7 +80,8 @@ func (b *builder) resetSyncWatermark() error {
 }
 
 // mayHaveLostWatermark reports whether the losses may include a later sync watermark than the
-// surviving one. That was written at survivingRev, which is 0 if no watermark has survived.
+// surviving one. survivingRev is the revision that wrote the surviving watermark, or 0 if none has
+// survived.
 func (b *builder) mayHaveLostWatermark(repaired *view.Base, survivingRev engine.Rev, losses []*Loss) (bool, error) {
 	if b.db.isUnopenable && survivingRev == 0 {
 		// Nothing may be left of a truncated snapshot file to show that the database was synced.
@@ -105,6 +108,8 @@ func (b *builder) mayHaveLostWatermark(repaired *view.Base, survivingRev engine.
 	return false, err
 }
 
+// hasBoundInSyncFamily reports whether the first or the last key of a loss is in
+// history.SyncFamily.
 func hasBoundInSyncFamily(l *Loss) bool {
 	prefix := syncFamilyQuery().Lo
 	return bytes.HasPrefix(l.lo, prefix) || bytes.HasPrefix(l.hi, prefix)

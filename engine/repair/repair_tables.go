@@ -121,15 +121,20 @@ func (t *damagedTable) losses() (losses []*Loss) {
 	return t.appendLoss(losses, combined, t.partsOf(uncounted))
 }
 
-// partsOf returns the ranges of keys whose newest version may be in one of the spans.
+// partsOf returns the ranges of keys whose newest version may be in one of the spans. The keys
+// between these ranges were read, so the plan need not report them as out of date.
 func (t *damagedTable) partsOf(spans []table.Span) (parts []keyRange) {
-	// Without an index, a span begins at the last key that was read. Newer versions come first, so
-	// the newest version of that key is not in the span.
+	// Reason is set if the table cannot be opened, and so has no usable index. A span then begins
+	// at the last key that was read. Newer versions come first, so the newest version of that key
+	// is not in the span.
 	lacksIndex := t.Reason != ""
 
 	for i, span := range spans {
+		// If that key is also the last key of the table, no key can have its newest version in the
+		// span.
 		beginsAtLastKey := t.line.Last != unknownLastKey && string(span.Lo) == t.line.Last
 		isPastEnd := lacksIndex && beginsAtLastKey
+
 		// The first part always stays, because a loss without parts affects its whole range.
 		if isPastEnd && i > 0 {
 			continue
@@ -150,8 +155,9 @@ func (t *damagedTable) appendLoss(losses []*Loss, span table.Span, parts []keyRa
 	lastRev := t.line.MaxRev
 	if !keys.hasAllKeys {
 		// Compaction drops a tombstone together with the versions that it hides. So an old version
-		// from the log or from a snapshot is safe to use only if everything up to the start of the
-		// retained history is known too.
+		// from the log or from a snapshot is safe to use only if all later changes up to the start
+		// of the retained history are known too. The loss therefore extends at least to that
+		// revision.
 		lastRev = max(lastRev, t.historyStart)
 	}
 
