@@ -6,11 +6,16 @@ import (
 	"kvsh/engine/backup"
 )
 
-// A snapshot that was saved with --history also holds the states before its own. This file finds
-// such snapshots on either side of the chosen snapshot.
+// A snapshot that was saved with --history also holds the states before its own. After restore has
+// chosen a snapshot (choose.go), this file looks for such snapshots on either side of it. An older
+// one is worth a hint if the chosen snapshot has no history. A newer one may have the exact state
+// at --at.
+//
+// For example, if the directory has snapshots of the revisions 10 and 20, --at 15 chooses the
+// first. nextWithHistory finds the second, provided that its history reaches back to revision 15.
 
-// olderWithHistory returns the path of the newest snapshot before chosen that has history. It
-// returns "" if there is none, or if chosen has history itself.
+// olderWithHistory returns the path of the newest snapshot with history that precedes chosen in its
+// series. It returns "" if there is none, or if chosen has history itself.
 func (o *Request) olderWithHistory(chosen Backup, all []Backup) string {
 	if HasHistory(chosen.Info) {
 		return ""
@@ -34,9 +39,11 @@ func (o *Request) olderWithHistory(chosen Backup, all []Backup) string {
 	return ""
 }
 
-// nextWithHistory returns the first snapshot after --at, if there is only one series and the
-// history of that snapshot reaches back to --at. Otherwise it returns the zero Backup. isOldest
-// means that no file can have an earlier state.
+// nextWithHistory returns the first snapshot after --at, if the candidates form a single series and
+// the history of that snapshot reaches back to --at. Otherwise it returns the zero Backup.
+//
+// isOldest means that no candidate, readable or not, can have a state up to --at. The history of
+// next is then the only way to restore that state.
 func (o *Request) nextWithHistory(f choiceInput) (next Backup, isOldest bool) {
 	if o.At.IsNow() {
 		return Backup{}, false
@@ -72,6 +79,8 @@ func (o *Request) nextWithHistory(f choiceInput) (next Backup, isOldest bool) {
 
 // isInHistoryOf reports whether b has history that reaches back to --at.
 func (o *Request) isInHistoryOf(b Backup) bool {
+	// History.From is the first commit in the history, so the earliest state is one revision before
+	// it.
 	earliestState := Backup{Info: backup.Info{Rev: b.History.From - 1, Stamp: b.History.Stamp}}
 	return HasHistory(b.Info) && !o.isTooNew(earliestState)
 }

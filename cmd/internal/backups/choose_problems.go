@@ -11,6 +11,10 @@ import (
 // A problem keeps restore from choosing a snapshot, for example because the newest file is damaged.
 // Request.refusal turns it into an error message. The functions that check for a problem return nil
 // if there is none.
+//
+// Most of the checks in this file ask whether the user's data may have continued outside the newest
+// snapshot of the Series, which lists the backups of the database newest first. They compare
+// instances: an instance is one database directory at one host and path (instance.go).
 type problem struct {
 	reason reason
 
@@ -40,7 +44,8 @@ const (
 	serverRolledBack // file lacks writes that other has
 )
 
-// unreadableFile returns the file that the problem is about, if that cannot be read. p may be nil.
+// unreadableFile returns the first of the problem's two files that cannot be read, if there is one.
+// p may be nil.
 func (p *problem) unreadableFile() (Backup, bool) {
 	switch {
 	case p == nil:
@@ -93,9 +98,10 @@ func (o *Request) checkOtherInstances(d Database, own Series, all []Backup, t ti
 	if i := slices.IndexFunc(own, d.isAtLocationOf); i >= 0 {
 		last = own[i]
 	}
+
 	isStillHere := d.isSameInstance(last)
 	if isStillHere && !d.hasLog() {
-		return nil // The database is damaged, not gone.
+		return nil // The database is damaged, but it has neither moved nor been lost.
 	}
 
 	for _, b := range latestSavedFirst(all) {
@@ -116,7 +122,9 @@ func (o *Request) checkOtherInstances(d Database, own Series, all []Backup, t ti
 	return nil
 }
 
-// conflictBetweenCopies returns the problem with the snapshots of two concurrent copies.
+// conflictBetweenCopies returns the problem with the snapshots of two copies that were in use at
+// the same time. If the other copy stopped saving well before the last run, it may have been a
+// test.
 func conflictBetweenCopies(last, other Backup, t timeline) *problem {
 	otherInactivity := last.LastRun().Sub(t.periodOf(&other).end)
 	if otherInactivity > waitForDirectory {
@@ -125,8 +133,8 @@ func conflictBetweenCopies(last, other Backup, t timeline) *problem {
 	return &problem{reason: concurrentCopies, file: last, other: other}
 }
 
-// mayHaveMovedTo reports whether the database may have moved to where b was saved, after it saved
-// the snapshot last. In that case, last is stale.
+// mayHaveMovedTo reports whether d may have moved to the instance that saved b, after d saved the
+// snapshot last. Restoring last would then bring back stale data. own is the series of d.
 func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 	isNewer := b.Stamp > last.Stamp && b.Created.After(t.periodOf(&last).end)
 	if !isNewer || t.isConcurrentWithSeries(own, &b) {
@@ -151,13 +159,15 @@ func (d Database) mayHaveMovedTo(b, last Backup, own Series, t timeline) bool {
 		return false
 	}
 
+	// A write to d after the other instance began to save shows that d stayed in use. That does not
+	// rule out a move if both are the same directory.
 	wasWrittenSince := d.lastUse.After(t.periodOf(&b).start)
 	return !wasWrittenSince || sameDirectory(&d.Backup, &b)
 }
 
-// checkRollback returns a problem if a server has restarted from an old dump, and has since counted
-// past the revision of an earlier snapshot. The files alone then show no break, although
-// only that snapshot has the lost writes.
+// checkRollback returns a problem if a server has restarted from an old dump, and its revisions
+// have since passed the revision of an earlier snapshot. The files alone then look like one
+// unbroken history, although only that earlier snapshot has the lost writes.
 func (o *Request) checkRollback(d Database, own Series) *problem {
 	if !dbpath.IsURL(d.Path) || !d.hasLog() {
 		return nil

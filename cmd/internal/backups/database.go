@@ -13,13 +13,19 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A Database is the owner of a series. series.go explains the fields that identify it.
+// A Database describes a database for the purpose of finding its Series: the backups that belong to
+// it, in a directory that other databases and copies may share.
+//
+// The description is built in two steps. Identify reads the manifest, and works even if the
+// database is missing or damaged. WithLog adds what only an open database knows, above all whether
+// it descends from a given snapshot. series.go explains the identifying fields, such as Source and
+// Place, and doc.go defines the terms copy, clone and instance.
 type Database struct {
 	// Backup describes the database like a snapshot that is saved now, so that the two can be
 	// compared. Created is when the directory was created.
 	Backup
 
-	// gaps are the ranges of revisions of which repairs have lost something.
+	// gaps are the ranges of revisions in which repairs have lost something.
 	gaps []engine.Gap
 
 	// lossMarks identify the repairs in which the database has lost data.
@@ -28,8 +34,9 @@ type Database struct {
 	// man is the manifest of a directory, or nil if there is none to read.
 	man *manifest.Manifest
 
-	// WithLog sets these, as well as Rev and Stamp. follows returns nil if the database descends
-	// from the state of a snapshot; see local.DB.Follows.
+	// WithLog sets these, as well as Rev and Stamp. lastUse is the time of the last commit, or the
+	// present during a backup run. follows returns nil if the database descends from the state of a
+	// snapshot; see local.DB.Follows.
 	lastUse time.Time
 	follows func(*Backup) error
 }
@@ -41,8 +48,8 @@ func (d Database) isIdentified() bool { return d.Source != "" }
 // hasLog reports whether WithLog has succeeded, so that follows may be called.
 func (d Database) hasLog() bool { return d.follows != nil }
 
-// Identify describes the database at path, which need not exist. Of a database on a server, it
-// knows only the name and the location, and WithLog adds the rest.
+// Identify describes the database at path, which need not exist. For a database on a server, it
+// sets only the path, the name and the location, and WithLog adds the rest.
 func Identify(path string) (d Database) {
 	d.Path, d.Name = path, NameOf(path)
 	if path == "" || dbpath.IsSnapshot(path) {
@@ -72,7 +79,7 @@ func Identify(path string) (d Database) {
 }
 
 // WithLog adds the facts that only the open database knows. The result is valid until db is closed.
-// If db cannot be read, WithLog returns the error, and d as it is.
+// If db cannot be read, WithLog returns d unchanged, and the error.
 func (d Database) WithLog(ctx context.Context, db DB) (Database, error) {
 	rev, stamp, err := db.Newest(ctx)
 	if err != nil {
@@ -105,7 +112,8 @@ func (d Database) SeriesIn(all []Backup) Series {
 		return nil
 	}
 
-	// A clone's snapshots would pass for the database's own, so tell the timeline to keep them out.
+	// A clone's snapshots would pass for the database's own. Marking the clone as concurrent with
+	// the database keeps them out of the series.
 	t := timelineOf(all, d)
 	for _, b := range saved {
 		if d.isClone(&b) {
@@ -158,8 +166,9 @@ func (d Database) isClone(b *Backup) bool {
 	return hasDiverged || errors.Is(d.follows(b), backup.ErrOtherHistory)
 }
 
-// hasDiscarded reports whether the manifest says that a restore has left out the state of b. That
-// covers the restores after which no snapshot was saved to the directory of b.
+// hasDiscarded reports whether the manifest says that a restore has discarded the state of b. This
+// also detects a restore that the snapshots do not show, because none was saved to the directory of
+// b afterward.
 func (d Database) hasDiscarded(b *Backup) bool {
 	if d.man == nil || sameRestore(&d.Backup, b) {
 		return false
@@ -180,10 +189,10 @@ func (d Database) isSameInstance(b Backup) bool {
 	return here == b.instance()
 }
 
-// hasPathOf reports whether b was saved from the path of the database, on any host. If that is not
-// known, the name decides.
+// hasPathOf reports whether b was saved from the path of the database, on any host. If either path
+// is unknown, it compares the names instead.
 func (d Database) hasPathOf(b Backup) bool {
-	own, other := d.Provenance.Location.Path, b.Provenance.Location.Path
+	own, other := d.Provenance.Location.Path, b.Provenance.Location.Path // hashes of the paths
 	isPathUnknown := own == 0 || other == 0
 	if isPathUnknown {
 		return b.Name == d.Name
@@ -217,6 +226,7 @@ func (d Database) lostPredecessor(all []Backup, own Series) (Backup, bool) {
 			continue
 		}
 		// A database on another host counts only if it stopped saving before this one was created.
+		// The extra second allows for Created, which a manifest truncates to whole seconds.
 		if d.isAtLocationOf(b) || b.LastRun().Before(current.Created.Add(time.Second)) {
 			return b, true
 		}

@@ -23,6 +23,15 @@ import (
 	"filippo.io/age/armor"
 )
 
+// An encrypted snapshot is a file in the age format (age-encryption.org). Its header has one stanza
+// for each recipient, which holds the file key encrypted to that recipient. The payload follows in
+// chunks of 64 KiB. kvsh adds stanzas with cleartext metadata; see header_metadata.go.
+//
+// A decoder offers the plaintext in two ways. stream reads it in order. section gives the random
+// access that reading a snapshot in place needs, which works only without ASCII armor. If the file
+// has armor, or gzip inside, withPlaintext first converts it to a temporary age file that has
+// neither, so that no plaintext reaches the disk.
+
 var (
 	// ErrLocked means that a snapshot is encrypted and its key is not available.
 	ErrLocked = errors.New("cannot decrypt it")
@@ -45,13 +54,15 @@ func keysOf(identity age.Identity) *Keys {
 type decoder struct {
 	name              string // of the file, for errors
 	keys              *Keys
-	keepsReadablePart bool // damage ends the snapshot, and is not an error
+	keepsReadablePart bool // unpackToTemp stops at damage instead of failing
 
-	metadata *headerMetadata // nil if the header has none
-	damage   error           // what keepsReadablePart has tolerated
+	metadata *headerMetadata // set by Unwrap; nil if the header has none
+	damage   error           // the error that keepsReadablePart has suppressed
 }
 
-// Unwrap implements age.Identity.
+// Unwrap implements age.Identity. It first saves the metadata of the header in d.metadata, so that
+// this is available even without a key. Then it tries each of the keys. If none fits, or there are
+// none, the error is ErrLocked.
 func (d *decoder) Unwrap(stanzas []*age.Stanza) (fileKey []byte, err error) {
 	if d.metadata, err = findMetadata(stanzas); err != nil {
 		return nil, err
@@ -62,6 +73,7 @@ func (d *decoder) Unwrap(stanzas []*age.Stanza) (fileKey []byte, err error) {
 	case d.keys == nil:
 		return nil, d.locked(errors.New("the private key is needed"))
 	}
+
 	identities, err := d.keys.Load()
 	if err != nil {
 		return nil, d.locked(err)
@@ -74,12 +86,15 @@ func (d *decoder) Unwrap(stanzas []*age.Stanza) (fileKey []byte, err error) {
 	return nil, d.locked(fmt.Errorf("%w in %s", ErrOtherKey, d.keys.Source))
 }
 
+// locked returns an ErrLocked with the file's name and a cause. The name is in a wrapper of its
+// own, so that callers can remove it with errors.Unwrap.
 func (d *decoder) locked(cause error) error {
-	return fmt.Errorf("%s: %w", d.name, fmt.Errorf("%w: %w", ErrLocked, cause)) // errors.Unwrap removes the name
+	return fmt.Errorf("%s: %w", d.name, fmt.Errorf("%w: %w", ErrLocked, cause))
 }
 
-// classify turns an error of age into a *engine.CorruptError, unless its cause is outside the file. The plaintext before
-// offset is intact.
+// classify turns an error of age into a *engine.CorruptError. It leaves io.EOF alone, and the
+// errors that say nothing about the file's content: a missing key, a canceled context and an I/O
+// error. offset is how much of the plaintext is intact.
 func (d *decoder) classify(err error, offset int64) error {
 	switch {
 	case err == nil, err == io.EOF, errors.Is(err, ErrLocked), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded),
@@ -103,6 +118,7 @@ func (d *decoder) stream(in *bufio.Reader) (io.Reader, error) {
 	return &plaintextReader{decoder: d, r: plaintext}, d.classify(err, 0)
 }
 
+// A plaintextReader reads the plaintext in order, and passes the errors of age through classify.
 type plaintextReader struct {
 	*decoder
 	r      io.Reader
@@ -125,7 +141,7 @@ func (d *decoder) section(f *os.File) (*io.SectionReader, error) {
 	return io.NewSectionReader(&plaintextWindow{decoder: d, r: plaintext}, 0, size), d.classify(err, 0)
 }
 
-// windowSize is four chunks of age.
+// windowSize is the size of a plaintextWindow's buffer, which holds four of age's 64 KiB chunks.
 const windowSize = 256 << 10
 
 // A plaintextWindow serves small reads from a buffer, because age allocates 64 KiB for each call of its ReadAt.
@@ -156,6 +172,8 @@ func (w *plaintextWindow) moveTo(offset int64) error {
 	w.window = slices.Grow(w.window[:0], windowSize)[:windowSize]
 	n, err := w.r.ReadAt(w.window, w.start)
 	w.window = w.window[:n]
+
+	// The last window may be short. That is no error as long as it contains offset.
 	if err == io.EOF && offset < w.start+int64(n) {
 		return nil
 	}
@@ -201,7 +219,8 @@ func (d *decoder) withPlaintext(ctx context.Context, f *os.File, use func(*io.Se
 	return use(plaintext)
 }
 
-// reencrypt unpacks in to a temporary file that is encrypted with a throwaway key, and returns its plaintext.
+// reencrypt unpacks in to a temporary file that is encrypted with a throwaway key. It returns the
+// plaintext of that file, and the file, which the caller must close after reading.
 func (d *decoder) reencrypt(in io.Reader) (*io.SectionReader, *vfs.Unlinked, error) {
 	identity, err := secret.NewIdentity()
 	if err != nil {
@@ -217,6 +236,7 @@ func (d *decoder) reencrypt(in io.Reader) (*io.SectionReader, *vfs.Unlinked, err
 	if err != nil {
 		return nil, nil, err
 	}
+
 	again := &decoder{name: d.name, keys: keysOf(identity)}
 	plaintext, err := again.section(temp.File)
 	if err != nil {
@@ -261,7 +281,8 @@ func (r Recipients) Check() error {
 	return err
 }
 
-// Digest identifies the set of keys. It is "" if there are none.
+// Digest identifies the set of keys, regardless of their order and of duplicates. It is "" if there
+// are none.
 func (r Recipients) Digest() string {
 	if len(r) == 0 {
 		return ""

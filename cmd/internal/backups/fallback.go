@@ -19,13 +19,18 @@ import (
 //   - --keep counts it apart from the regular snapshots, so it never displaces one.
 //   - repair looks past it for a snapshot that has the history.
 //
-// The file is an ordinary snapshot without history. A line in the last-run file marks it.
+// The file is an ordinary snapshot without history. It is marked only by a line in the last-run
+// file, a hidden file beside the snapshots (lastrun.go). For notes-20261121T031700Z.kvs, the line
+// is:
+//
+//	stopgap 20261121T031700Z
 
 // DamagedHistory is a DB whose current values are intact, but whose history is not. A Job saves a
 // fallback snapshot of it.
 type DamagedHistory struct{ *local.DB }
 
-// Snapshot implements DB. It names the revision, because a snapshot of engine.Newest verifies the log.
+// Snapshot implements DB. It asks for the newest revision by its number, because a snapshot of
+// engine.Newest would verify the log, and fail at the damage.
 func (db DamagedHistory) Snapshot(ctx context.Context, path string) (backup.Info, error) {
 	newest, _, err := db.Newest(ctx)
 	if err != nil {
@@ -39,7 +44,7 @@ func (db DamagedHistory) WriteSnapshot(ctx context.Context, out io.Writer, at en
 	return db.WriteSnapshotFunc(ctx, at, func(backup.Info) (io.Writer, error) { return out, nil })
 }
 
-// WriteSnapshotFunc implements DB.
+// WriteSnapshotFunc implements DB. Like Snapshot, it replaces engine.Newest with a number.
 func (db DamagedHistory) WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error) {
 	newest, _, err := db.Newest(ctx)
 	if err != nil {
@@ -56,7 +61,7 @@ func (j Job) savesFallback() bool {
 	return ok
 }
 
-// saveFallback is saveAndPrune for a DamagedHistory. It removes only other fallback snapshots.
+// saveFallback is saveAndPrune for a DamagedHistory. It prunes only other fallback snapshots.
 func (r *jobRun) saveFallback(ctx context.Context) error {
 	all, err := listRecent(r.Dir)
 	if err != nil {
@@ -64,6 +69,7 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 	}
 	r.series = r.database.SeriesIn(all)
 	earlier := slices.Clone(r.series)
+
 	if r.hasCurrentValues(ctx) {
 		if !r.DryRun {
 			r.result = r.series[0].Info
@@ -71,9 +77,12 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 		r.notices.notef("nothing was written, because %s has the current values", r.series[0].Path)
 		return nil
 	}
+
+	// If the database and a snapshot have diverged, a person has to decide which state counts. The
+	// run still saves, but prunes nothing.
 	diverged := r.checkDescent(ctx)
 	if diverged != nil {
-		r.Keep = nil // a person has to decide which state counts
+		r.Keep = nil
 	}
 	if r.DryRun {
 		r.notices.notef("dry run: nothing was written; would save the current values to %s, but not the damaged history", r.Dir)
@@ -99,7 +108,7 @@ func (r *jobRun) saveFallback(ctx context.Context) error {
 	current.isFallback = true
 	r.series = slices.Insert(r.series, 0, current)
 	r.prune(path)
-	r.setFallback(path, true) // drops the lines of the pruned files
+	r.setFallback(path, true) // This second call drops the lines of the pruned files.
 	return diverged
 }
 
@@ -127,7 +136,8 @@ func fallbackLine(path string) string {
 	return fallbackPrefix + saved.Format(strings.TrimPrefix(TimeLayout, "-"))
 }
 
-// fallbacksAmong returns the set of those paths that are marked as fallback snapshots.
+// fallbacksAmong returns the paths that are marked as fallback snapshots, as a set. It reads each
+// last-run file once.
 func fallbacksAmong(paths []string) map[string]bool {
 	fallbacks := make(map[string]bool)
 	linesOf := make(map[string]map[string]bool) // by last-run file
@@ -152,7 +162,7 @@ func fallbacksAmong(paths []string) map[string]bool {
 }
 
 // setFallback records whether the snapshot at path, which need not exist yet, is a fallback
-// snapshot. It also drops the lines of the files that are gone.
+// snapshot. It also drops the marks of the files that are gone. A failure is only a warning.
 func (r *jobRun) setFallback(path string, isFallback bool) {
 	b := r.dir.withSystemPath(Backup{Info: backup.Info{Path: path}, Name: savedName(path)})
 	before := b.recordedRuns()
@@ -160,8 +170,10 @@ func (r *jobRun) setFallback(path string, isFallback bool) {
 	if !isFallback && !slices.ContainsFunc(before, isFallbackLine) {
 		return
 	}
+
 	paths, err := backupPaths(ospath.Dir(b.Path))
 	if err == nil {
+		// others has the line that would mark each of the other snapshots with this name.
 		others := make(map[string]bool)
 		for _, other := range paths {
 			if savedName(other) == b.Name {

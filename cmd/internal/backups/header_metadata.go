@@ -49,8 +49,8 @@ const provenanceType = "kvsh-provenance-v1"
 //	-> kvsh-history-v1 HISTORY CRC
 const historyType = "kvsh-history-v1"
 
-// UnknownKeys is the key count of an encrypted snapshot that has no checksum file and has not been
-// decrypted.
+// UnknownKeys is the key count of an encrypted snapshot that has not been decrypted, if no checksum
+// or info file (checksum.go) gives the count.
 const UnknownKeys = -1
 
 var errBadMetadata = errors.New("the label in the age header is corrupt")
@@ -61,7 +61,8 @@ type headerMetadata struct {
 	recipients  string // a digest of the age recipients
 }
 
-// stateArgs returns the arguments of the first stanza that follow from the content of the snapshot.
+// stateArgs returns the first five arguments of the first stanza, SOURCE to CREATED. They can be
+// checked against the decrypted snapshot.
 func stateArgs(i backup.Info) []string {
 	return []string{i.Source, i.Place.String(), fmt.Sprint(uint64(i.Rev)), fmt.Sprint(uint64(i.Stamp)), i.Created.UTC().Format(time.RFC3339Nano)}
 }
@@ -113,8 +114,8 @@ func findMetadata(stanzas []*age.Stanza) (*headerMetadata, error) {
 		return nil, errBadMetadata
 	}
 
-	// An argument that does not parse is caught below, because it is not formatted the same way
-	// again.
+	// Parse errors are ignored. Instead, each stanza is formatted again and compared with the
+	// original, which catches a malformed argument as well as a wrong CRC.
 	m := &headerMetadata{Info: backup.Info{Source: args[0], Keys: UnknownKeys}, recipients: args[5]}
 	_, _ = fmt.Sscanf(args[1], "%d.%d.%d", &m.Place.Inode, &m.Place.Born, &m.Place.Path)
 	rev, _ := strconv.ParseUint(args[2], 10, 64)
@@ -129,6 +130,7 @@ func findMetadata(stanzas []*age.Stanza) (*headerMetadata, error) {
 		return nil, err
 	}
 
+	// The files of release 0.3.0 have no provenance stanza.
 	i = slices.IndexFunc(stanzas, func(s *age.Stanza) bool { return s.Type == provenanceType })
 	if i < 0 {
 		return m, nil
@@ -160,18 +162,21 @@ func ReadHeaderMetadata(path string) (info backup.Info, recipients string, err e
 		return info, "", err
 	}
 
+	// d has no keys, so decrypting fails, but not before d.Unwrap has set d.metadata.
 	d := &decoder{name: filepath.Base(path)}
-	_, err = d.stream(bufio.NewReader(f)) // fails after the header, for lack of a key
-	sum, _ := readChecksum(path)          // the metadata is of use without it
+	_, err = d.stream(bufio.NewReader(f))
+	sum, _ := readChecksum(path) // The checksum file is optional.
 	switch {
 	case sum.hasComment && sum.size != file.Size():
 		reason := fmt.Sprintf("its %s file says that it had %d bytes", ChecksumSuffix, sum.size)
 		return info, "", &engine.CorruptError{File: d.name, Offset: min(sum.size, file.Size()), Reason: reason}
-	case sum.hasComment && d.metadata == nil && errors.Is(err, ErrLocked): // kvsh has written the file, so it had metadata
+	case sum.hasComment && d.metadata == nil && errors.Is(err, ErrLocked):
+		// The comment shows that kvsh has written the file, so the header must have had metadata.
 		return info, "", d.classify(errBadMetadata, 0)
 	case d.metadata == nil:
 		return info, "", err
 	case sum.isFromInfoFile && d.metadata.Provenance == manifest.Provenance{}:
+		// The releases that write an info file also write the provenance stanza.
 		return info, "", d.classify(errBadMetadata, 0)
 	}
 
@@ -199,8 +204,9 @@ type metadataRecipient struct {
 	fileKey  []byte
 }
 
-// WrapWithLabels implements age.RecipientWithLabels. age uses these labels to keep post-quantum and
-// classic recipients apart.
+// WrapWithLabels implements age.RecipientWithLabels. It returns the stanzas of the wrapped
+// recipient, followed by the metadata stanzas. It passes on that recipient's labels, with which age
+// keeps post-quantum and classic recipients apart.
 func (m *metadataRecipient) WrapWithLabels(fileKey []byte) (stanzas []*age.Stanza, properties []string, err error) {
 	m.fileKey = slices.Clone(fileKey)
 	if r, ok := m.Recipient.(age.RecipientWithLabels); ok {

@@ -11,6 +11,19 @@ import (
 	"kvsh/engine/manifest"
 )
 
+// Two copies of a database can save snapshots that look alike. Often only their timing shows
+// whether one copy replaced the other, or both ran side by side. So this file reconstructs a
+// timeline of when each instance (a database directory at one host and path) was in use, from its
+// backup runs:
+//
+//	             Mon  Tue  Wed  Thu  Fri  Sat
+//	instance A    x    x    x
+//	instance B                   x    x         may be A after a move or a restore
+//	instance C         x    x    x    x    x    concurrent with A and with B
+//
+// Concurrent instances never share a Series, which is the list of one database's backups. The
+// timeline ignores the times that can only come from a wrong clock.
+
 // An instance is one database directory at one host and path. A database that is moved, renamed or
 // restored goes from one instance to the next. Two instances that were in use at the same time are
 // concurrent: they hold two databases, however alike they look.
@@ -64,6 +77,7 @@ func (s *usePeriod) add(state *Backup, until time.Time) {
 
 // areSeparateCopies reports whether two overlapping periods come from two copies of a database that
 // ran side by side. A single copy can cause an overlap too, if its host name or its clock changes.
+// a is the period that starts first.
 func areSeparateCopies(a, b usePeriod) bool {
 	firstA, firstB := a.observations[0], b.observations[0]
 	switch {
@@ -88,8 +102,8 @@ func (s usePeriod) sawClockSetBack(since engine.Stamp) bool {
 	return slices.ContainsFunc(s.observations, func(o observation) bool { return o.Stamp.SetBackSince(since) })
 }
 
-// contradicts reports whether the instance had a state that does not continue a snapshot that the
-// other instance had saved by then.
+// contradicts reports whether the two periods cannot be one history: at some time, s had a state
+// that does not continue a snapshot that other had already saved.
 func (s usePeriod) contradicts(other usePeriod) bool {
 	for _, ours := range s.observations {
 		for _, theirs := range other.observations {
@@ -104,7 +118,7 @@ func (s usePeriod) contradicts(other usePeriod) bool {
 // A timeline knows when each instance was in use, and which instances were concurrent.
 type timeline struct {
 	periods    map[instance]usePeriod
-	concurrent map[instance][]instance
+	concurrent map[instance][]instance // symmetric: each pair is listed under both instances
 }
 
 // timelineOf returns the timeline of some backups, and of a database that may have been used since
@@ -221,7 +235,8 @@ func (b *Backup) earliestStartOfCopy() time.Time {
 }
 
 // looksLikeTestCopy reports whether b seems to come from a test copy, and not from the database
-// after a move. original is the last backup from the old instance.
+// after a move. Such a copy is at another host or path, and has saved just once, soon after the
+// original. original is the last backup from the old instance.
 func (t timeline) looksLikeTestCopy(b, original *Backup) bool {
 	isCopy := b.DatabaseID() == original.DatabaseID() && !sameDirectory(b, original)
 	isElsewhere := b.Provenance.Location != original.Provenance.Location
@@ -241,9 +256,9 @@ func (t timeline) looksLikeTestCopy(b, original *Backup) bool {
 	return savedSoonAfter && savedOnce && !b.isInRegularUse()
 }
 
-// mayBeRolledBack reports whether the disk may have been reset to an older image after it saved b,
-// and have come back under the host name and path of later. That looks like a clone, but b may
-// be the only file with the lost writes.
+// mayBeRolledBack reports whether the disk that saved b may then have been reset to an older image,
+// and have gone on to save the snapshot later under another host name or path. That looks like a
+// clone of the disk, but b may be the only file with the lost writes.
 func (t timeline) mayBeRolledBack(b, later *Backup) bool {
 	looksLikeClone := sameDirectory(later, b) && t.areConcurrent(b.instance(), later.instance())
 	stoppedEarlier := t.periodOf(b).end.Before(t.periodOf(later).start)

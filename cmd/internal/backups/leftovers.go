@@ -13,8 +13,16 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// While a snapshot is being saved, it is NAME.XXXXXXXX.tmp, and the process holds a file lock on
-// NAME.XXXXXXXX.lock.tmp.
+// A save that is killed can leave files in the backup directory, which the next run removes. For a
+// snapshot that was to be called NAME, they are:
+//
+//	NAME.XXXXXXXX.tmp          the unfinished snapshot; XXXXXXXX is a random hexadecimal tag
+//	NAME.XXXXXXXX.lock.tmp     the file on which the saving process holds a file lock
+//	NAME.sha256, .NAME.info    checksums of an encrypted snapshot, written before it is renamed
+//
+// A file lock ends with its process, so the lock tells a running save from a killed one. Other
+// programs may use the directory too, so a file is removed only if it seems to come from kvsh.
+
 const (
 	temporarySuffix = ".tmp"
 	lockSuffix      = ".lock" + temporarySuffix
@@ -29,6 +37,7 @@ func (r *jobRun) removeLeftovers() {
 			continue
 		}
 		err = errors.Join(err, os.Remove(path))
+		// Lock files and checksum files do not count in the summary of the run.
 		if strings.HasSuffix(path, temporarySuffix) && !strings.HasSuffix(path, lockSuffix) {
 			r.removed++
 		}
@@ -39,8 +48,10 @@ func (r *jobRun) removeLeftovers() {
 }
 
 // findLeftovers returns the temporary files of killed saves in dir, and the checksum files that
-// have outlived a snapshot of the database called name. A file comes before the one that identifies
-// it.
+// have outlived a snapshot of the database called name.
+//
+// The paths are in the order in which to remove them. A file that identifies another as a leftover,
+// such as a lock file, comes after that file.
 func findLeftovers(dir, name string) (paths []string, err error) {
 	entries, err := os.ReadDir(dir)
 	var locks, checksummed []string
@@ -83,7 +94,8 @@ func abandonedTarget(path string) (target string, ok bool) {
 	}
 	target, lock := strings.TrimSuffix(stem, tag), stem+lockSuffix
 
-	// Eight digits may be a date that another program has chosen, so they need more evidence.
+	// A tag without letters may be a date that another program has chosen. It counts only if there
+	// is a lock file, or if "snapshot save" has generated the final name.
 	looksRandom := strings.ContainsAny(tag, "abcdef")
 	isOurs := looksRandom || !isMissing(lock) || savedName(target) != ""
 	isInUse := IsLocked(lock) || IsLocked(path) // Early releases lock the file itself.
@@ -96,7 +108,8 @@ func isAbandonedLock(path string) bool {
 	return strings.HasSuffix(path, lockSuffix) && isFileUpTo(path, 1) && !IsLocked(path)
 }
 
-// snapshotOfChecksum reports whether path is a checksum file of kvsh, and returns its snapshot.
+// snapshotOfChecksum reports whether path is a checksum file or an info file of kvsh, and returns
+// the path of its snapshot.
 func snapshotOfChecksum(path string) (snapshot string, ok bool) {
 	if snapshot, ok := strings.CutSuffix(path, ChecksumSuffix); ok {
 		return snapshot, HasChecksum(snapshot)
@@ -117,8 +130,9 @@ func isFileUpTo(path string, size int64) bool {
 	return err == nil && info.Mode().IsRegular() && info.Size() <= size
 }
 
-// IsLocked reports whether a file exists, and a process may hold a file lock on it. It has
-// nothing to do with ErrLocked, which is about encryption.
+// IsLocked reports whether a process may hold a file lock on path. It returns false for a missing
+// file, and true if it cannot find out. It has nothing to do with ErrLocked, which is about
+// encryption.
 func IsLocked(path string) bool {
 	f, err := vfs.OS.Open(path)
 	if err != nil {

@@ -10,9 +10,15 @@ import (
 	"kvsh/engine/ospath"
 )
 
-// Nearby returns the backups beside the database and in backups/ there, sorted as by List.
-// If the path is a link, it looks beside the link and beside its target. To be quick, it leaves out
-// older compressed backups, unless it notices a damaged file.
+// kvsh sometimes mentions a backup although the user has named no backup directory, as in the
+// command info and in the hint for a damaged database. This file looks for a backup in the usual
+// places. For /srv/notes.kv, these are /srv and /srv/backups. The search is best effort, and treats
+// a directory that it cannot read as empty.
+
+// Nearby returns the backups of any database that are in the parent directory of d, or in its
+// subdirectory backups, sorted as by List. If the path of d is a link, it looks beside the link and
+// beside its target. To be quick, it leaves out older compressed backups, unless it notices a
+// damaged file with the name of d.
 func (d Database) Nearby() []Backup {
 	recent := d.listNearby(listRecent)
 	if slices.ContainsFunc(recent, func(b Backup) bool { return b.Name == d.Name && b.isDamaged() }) {
@@ -45,7 +51,7 @@ func (d Database) listNearby(listDir func(string) ([]Backup, error)) (all []Back
 			continue
 		}
 		seen = append(seen, info)
-		list, _ := listDir(dir) // A missing or unreadable directory has no backups.
+		list, _ := listDir(dir)
 		all = append(all, list...)
 	}
 
@@ -53,9 +59,12 @@ func (d Database) listNearby(listDir func(string) ([]Backup, error)) (all []Back
 	return all
 }
 
-// LikelyBackups is like SeriesIn, but for a database without a series, it returns the backups that
-// may be from before it was moved. source replaces d.Source if that is empty, and may be only the
-// end of the identifier.
+// LikelyBackups returns the series of d among all, like SeriesIn. If d has no series, it returns
+// the backups that may be from before a move: the backups with its Source (database ID and copy
+// ID), or with its name if the Source is unknown.
+//
+// source stands in for d.Source if that is empty. It may be just the end of a Source, which is all
+// that is known of a database without a manifest.
 func (d Database) LikelyBackups(all []Backup, source string) []Backup {
 	if own := d.SeriesIn(all); own != nil {
 		return own
@@ -71,7 +80,7 @@ func (d Database) LikelyBackups(all []Backup, source string) []Backup {
 // NewestIn returns the newest snapshot in dir that belongs to the database at path. If none belongs
 // to that database, it returns the newest snapshot of any database.
 func NewestIn(dir, path string) (newest Backup, ok bool) {
-	all, _ := listRecent(dir) // A missing or unreadable directory has no backups.
+	all, _ := listRecent(dir)
 	readable := latestSavedFirst(all)
 	if len(readable) == 0 {
 		return Backup{}, false
@@ -82,7 +91,8 @@ func NewestIn(dir, path string) (newest Backup, ok bool) {
 	return readable[0], true
 }
 
-// NewestNearby returns the newest of the LikelyBackups that are Nearby, or one without a path.
+// NewestNearby returns the newest nearby backup that is likely to be of the database at path, or
+// the zero Backup. LikelyBackups explains source.
 func NewestNearby(path, source string) Backup {
 	d := Identify(path)
 	likely := d.LikelyBackups(d.Nearby(), source)

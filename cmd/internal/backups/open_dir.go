@@ -10,27 +10,31 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// An openDir is the open directory of a Job. The job writes and removes files only through it,
-// because another user may be able to put a link in the place of the directory while the job runs.
+// An openDir is the backup directory of a Job, held open for the whole run. The job writes and
+// removes files only through it, because another user may be able to put a link in the place of the
+// directory while the job runs.
+//
+// A file therefore has two paths. The user's path, such as backups/notes.kvs, is for messages. The
+// system path leads through the open descriptor in /proc, and is for file operations. This needs
+// Linux and /proc. Elsewhere the directory is not held, and both paths are the same; see
+// vfs.Dir.Hold.
 type openDir struct{ *vfs.Dir }
 
-// withSystemPath returns b with a path that leads into the open directory. That path is not for
-// messages.
+// withSystemPath returns a copy of b that has the system path.
 func (d openDir) withSystemPath(b Backup) *Backup {
 	b.Path = d.SystemPath(filepath.Base(b.Path))
 	return &b
 }
 
-// save calls write with the form of path that leads into the open directory. The result and the
-// error have the path that the user knows.
+// save calls write with the system path for path. The result and the error have the user's path.
 func (d openDir) save(path string, write func(target string) (backup.Info, error)) (backup.Info, error) {
 	saved, err := write(d.SystemPath(filepath.Base(path)))
 	saved.Path = path
 	return saved, d.withUserPathsInText(err)
 }
 
-// withUserPathsInText is like WithUserPaths, but also changes the paths that are already part of a
-// message.
+// withUserPathsInText replaces the system paths in the message of err with the user's paths. Unlike
+// Dir.WithUserPaths, it also finds the paths that are already formatted into the text.
 func (d openDir) withUserPathsInText(err error) error {
 	if err == nil {
 		return nil

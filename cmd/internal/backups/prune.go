@@ -21,8 +21,9 @@ import (
 
 const day = 24 * time.Hour
 
-// A series may include snapshots from another directory or path. If that database is still in use,
-// its next backup will show it. So its snapshots are pruned only after this long without a backup.
+// A series may include snapshots from another directory or path. They may come from a database that
+// is still in use, which would show at its next backup run. So they are pruned only after that
+// directory or path has had no run for this long.
 const (
 	waitForDirectory = 2 * day  // another directory at this path, as before a restore
 	waitForPath      = 30 * day // this directory at another path, as before a move
@@ -56,7 +57,8 @@ type pruneGuard struct {
 	db         Database
 	otherHosts map[uint64]bool // the hosts in the series, other than the host of db
 
-	// These say when the backup job last ran for each directory and path in the series.
+	// These say when the backup job last ran for each directory and path in the series. The key of
+	// a directory is an instance without its host and path.
 	lastRunOfDirectory map[instance]time.Time
 	lastRunAtPath      map[uint64]time.Time
 
@@ -77,6 +79,8 @@ func (d Database) newPruneGuard(own Series) pruneGuard {
 		lastRunAtPath:      lastRuns(own, pathHashOf),
 		newestAtPath:       make(map[uint64]string),
 	}
+	// Go from the oldest snapshot to the newest, so that the newest of each path is the one left in
+	// the map.
 	for _, b := range slices.Backward(own) {
 		guard.newestAtPath[pathHashOf(&b)] = b.Path
 		host := hostHashOf(&b)
@@ -111,12 +115,13 @@ func (g pruneGuard) mayPrune(b Backup) bool {
 		path := pathHashOf(&b)
 		return b.Path != g.newestAtPath[path] && isInactive(g.lastRunAtPath[path], waitForPath)
 	}
+	// Both the directory and the path differ, so b may belong to another database.
 	return false
 }
 
 // mayBeFromClone reports whether b may come from a clone of the virtual machine, which has the same
-// directory on another host. If the series has a third host name, the names evidently mean nothing,
-// as in containers.
+// directory on another host. That is assumed only if the series has exactly one other host. With
+// three or more host names, the names evidently change all the time, as in containers.
 func (g pruneGuard) mayBeFromClone(b Backup) bool {
 	return len(g.otherHosts) == 1 && g.otherHosts[hostHashOf(&b)]
 }
@@ -132,8 +137,8 @@ func (b *Backup) isEncodedByUser() bool { return b.Encoding != Plain && b.Recipi
 // recentlyLostStateOf reports whether b has a state that a repair could not recover, and
 // waitAfterLoss has not passed yet.
 func (d Database) recentlyLostStateOf(b Backup) bool {
-	// A repair records the lost revisions twice. A later restore or repair may drop the gap along
-	// with the history, but it keeps the loss mark.
+	// A repair records the lost revisions twice: as a gap in the history, and as a loss mark. A
+	// later restore or repair may drop the gap along with the history, but it keeps the loss mark.
 	isInGap := slices.ContainsFunc(d.gaps, func(gap engine.Gap) bool {
 		// An Inexact gap may lack changes to the data. Any other gap lacks only the details of its
 		// commits: when, by whom and why they were made.
@@ -185,6 +190,8 @@ func (d Database) discardedByRestore(own Series) Series {
 func (d Database) spareRestoreEvidence(own, discarded, toPrune Series) Series {
 	stays := func(b Backup) bool { return !toPrune.has(&b) }
 	for _, b := range filter(discarded, stays) {
+		// b needs no evidence if the database's own last restore shows that it was discarded, or if
+		// --keep would not remove it anyway.
 		isKnownToDatabase := b.Stamp > d.Provenance.Restored.Stamp
 		if isKnownToDatabase || d.isManagedByUser(b) {
 			continue

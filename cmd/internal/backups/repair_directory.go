@@ -11,6 +11,13 @@ import (
 	"kvsh/engine/repair"
 )
 
+// This file implements "repair --from DIR". The engine chooses the best of the snapshots that it is
+// offered, but it reads only plain files. A plain file is offered as it is. A compressed or
+// encrypted file has to be unpacked, and then takes up temporary space until the repair ends.
+//
+// So the scan goes from the newest snapshot to the oldest, and skips a compressed or encrypted file
+// if it belongs to another database, or if a snapshot that was already added makes it redundant.
+
 // SkippedFormat is the warning about a damaged backup that a repair cannot use.
 const SkippedFormat = "skipped %s: it is damaged"
 
@@ -22,6 +29,9 @@ func (r *RepairSources) AddDirectory(ctx context.Context, database, dir string, 
 		return nil, err
 	}
 	UnlockAll(ctx, all, keys)
+
+	// If the database has a series (its own backups) here, leave out the readable files of other
+	// series.
 	d := Identify(database)
 	if own := d.SeriesIn(all); own != nil {
 		all = withUnreadable(all, d.Name, own)
@@ -136,7 +146,7 @@ func (s *directoryScan) canSkipDecompressing(b Backup) bool {
 }
 
 // makesRedundant reports whether b, if it is intact, is a later snapshot of the same job that gives
-// a repair as much as older does.
+// a repair as much as older does. If older cannot be read, only the names are compared.
 func (b *Backup) makesRedundant(older Backup) bool {
 	isLaterRun := b.Name == older.Name && older.isNamedBefore(*b) && !b.isFallback
 	if older.Err != nil {
@@ -179,8 +189,13 @@ func (d Database) makesEncryptedRedundant(newer, encrypted Backup) bool {
 	return sameSeries(&newer, &encrypted) && newer.Continues(encrypted)
 }
 
-// hasBetterHistory reports whether only b has history that a repair may take, and other has the
-// same revision or is a fallback snapshot, which was saved without its damaged history.
+// hasBetterHistory reports whether b is worth decrypting for its history, although the repair
+// already has the snapshot other. That requires two things:
+//
+//   - b has a history that the repair can use, which means one saved under the current copy ID of
+//     d, and other does not.
+//   - other has the same revision as b, or is a fallback snapshot, which was saved without its
+//     damaged history.
 func (d Database) hasBetterHistory(b, other Backup) bool {
 	isUsable := func(b Backup) bool { return HasHistory(b.Info) && b.History.Copy == d.History.Copy }
 	isComparable := b.Rev == other.Rev || other.isFallback

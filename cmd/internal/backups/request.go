@@ -71,8 +71,9 @@ func (o *Request) AtFlag() []string {
 	return nil
 }
 
-// collectChoiceInput finds the first wanted database that has a series among all. That database
-// stays open until the caller calls release, so that the choice can consult its log.
+// collectChoiceInput finds the first wanted database that has a series among all, the snapshots in
+// the directory. That database stays open until the caller calls release, so that Request.choose
+// can consult its log.
 func (o *Request) collectChoiceInput(all []Backup) (_ choiceInput, release func()) {
 	if o.Latest {
 		// --latest ignores the series, so it needs no database.
@@ -92,14 +93,16 @@ func (o *Request) collectChoiceInput(all []Backup) (_ choiceInput, release func(
 func releaseNothing() {}
 
 // wantedDatabases returns the paths whose backups are wanted, in the order of preference. That is
-// o.Databases, except that the default database gives way to a target of --to that has backups of
-// its own.
+// o.Databases, unless the user has named no database and the target of --to has backups of its own.
+// So "restore backups --to notes.kv" takes the backups of notes.kv if there are any, and otherwise
+// the backups of the default database.
 func (o *Request) wantedDatabases(all []Backup) []string {
 	if !o.UsesDefaultDB || o.Target == "" {
 		return o.Databases
 	}
 
-	// Tab completion adds a slash to the path, and a save then names its files differently.
+	// Tab completion adds a slash to the path, and a save then names its files differently. So try
+	// the target with and without a slash.
 	target := strings.TrimRight(o.Target, "/")
 	spellings := []string{o.Target, target, target + "/"}
 	hasNamedFiles := func(path string) bool { return slices.ContainsFunc(all, namedAfter(path)) }

@@ -13,6 +13,14 @@ import (
 	"kvsh/format"
 )
 
+// This file has the notes, warnings and errors of one run of "snapshot save DIR" (save.go). Most of
+// them explain why --keep has left a file, or point out a sign that the database has lost data
+// since an earlier snapshot.
+//
+// r.series lists the snapshots of the database, newest first, as they are after any saving and
+// pruning so far. The parameter named before describes the directory at the start of the run.
+// doc.go defines the terms copy and clone.
+
 // summarize tells the user the outcome of the save, and what pruning has removed and left.
 func (r *jobRun) summarize(outcome string, before inventory) {
 	summary := outcome
@@ -31,9 +39,9 @@ func (r *jobRun) summarize(outcome string, before inventory) {
 	r.warnOfLastHistory(r.series)
 }
 
-// warnOfLastHistory names the snapshots that --keep spares for their history. Every run does so,
-// because such a file may also hold a value that the user has erased since, and believes to be
-// pruned.
+// warnOfLastHistory names the snapshots that --keep spares because no later snapshot has their
+// history. The warning is repeated in every run: such a file may hold a value that the user has
+// since erased from the database, and the user expects --keep to remove it from the backups too.
 func (r *jobRun) warnOfLastHistory(series Series) {
 	if r.Keep == nil {
 		return
@@ -67,8 +75,9 @@ func (r *jobRun) countElsewhere(before inventory) (n int64) {
 	return n
 }
 
-// countWaiting returns how many snapshots are left only because the earlier copy that saved them
-// was still in use recently.
+// countWaiting returns how many snapshots are due for pruning, but come from an earlier directory
+// at this host and path, as before a restore. --keep waits until that directory has not saved for
+// waitForDirectory.
 func (r *jobRun) countWaiting() (n int64) {
 	if r.Keep == nil {
 		return 0
@@ -109,8 +118,8 @@ func (r *jobRun) adviseOnNewSnapshot(saved Backup, before inventory) {
 	noteEncryptionChange(&r.notices, saved, before.own)
 }
 
-// warnOfRestore warns, at the first save after a restore, if the database lacks changes that an
-// earlier snapshot has.
+// warnOfRestore warns if a restore has discarded changes that the previous snapshot has, so it
+// warns only at the first save after the restore. earlier is the series before the run.
 func (r *jobRun) warnOfRestore(earlier Series) {
 	discarded := r.database.discardedByRestore(earlier)
 	if len(discarded) > 0 && discarded[0].Path == earlier[0].Path {
@@ -119,14 +128,15 @@ func (r *jobRun) warnOfRestore(earlier Series) {
 	}
 }
 
-// rollbackWarning is about a snapshot that has diverged from a later state of the same
-// directory.
+// rollbackWarning is the format of the warning about a snapshot that has diverged from a later
+// state of the same directory. Its arguments are that snapshot, and the path with the later state.
 const rollbackWarning = "%s has changes that %s lacks: " +
 	"either the database was replaced with an older copy, or one of the two is a clone"
 
-// warnOfRollback warns if the previous snapshot has diverged from its directory. At the first
-// save from a host or path, a rollback looks the same as a new clone, so checkDescent does not see
-// that snapshot.
+// warnOfRollback warns if the database has diverged from the previous snapshot of its directory,
+// and that snapshot was saved from another host or path. At the first save from a new host or path,
+// a rollback looks the same as a new clone. The snapshot is then outside the series, so
+// checkDescent does not see it.
 func (r *jobRun) warnOfRollback(before inventory) {
 	d := r.database
 	saved := latestSavedFirst(before.all)
@@ -183,8 +193,9 @@ func SavedText(saved backup.Info, to Recipients) string {
 	return text
 }
 
-// noteEncryptionChange tells the user if the snapshot that was just saved is encrypted differently
-// from the earlier ones in its directory, which are sorted newest first.
+// noteEncryptionChange tells the user if the previous snapshot was encrypted, and the one that was
+// just saved is unencrypted or has other recipients. If the new snapshot is encrypted, it also says
+// how many unencrypted snapshots remain. earlier is sorted newest first.
 func noteEncryptionChange(n *Notices, saved Backup, earlier []Backup) {
 	earlier = filter(earlier, func(b Backup) bool { return b.Name == saved.Name })
 	if len(earlier) == 0 {

@@ -130,8 +130,8 @@ func (s *Server) checkNothingErased(ctx context.Context, snapshot *pendingSnapsh
 //
 // Suppose that a database is lost, a write creates it again, and the user then restores a backup
 // into it. Its log begins at revision 1 and so looks complete, but it lacks the history in the
-// backup. --keep would then prune that backup. To show that history is missing, the snapshot's
-// history begins after revision 1.
+// backup. "snapshot save --keep" would then prune that backup, the only file with that history. To
+// show that history is missing, the snapshot's history begins after revision 1.
 func (s *Server) historyBounds(ctx context.Context) (transfer.Outline, error) {
 	bounds, err := s.Outline(ctx)
 	if err != nil {

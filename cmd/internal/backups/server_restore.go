@@ -23,14 +23,25 @@ import (
 	"kvsh/engine/transfer"
 )
 
-// RestoreToServer verifies a plain snapshot, and restores it into the empty database at url. Like a restored directory, the
-// database continues the series of the snapshot, and has its settings. Only a new database also gets its sync metadata, its
-// revisions and its dates: where all keys had been deleted, the restored keys count as new writes, so that they win over those deletes.
+// This file restores a snapshot to a database on a Redis or etcd server. The target must have no
+// keys, unless an unfinished restore has left them. There are two cases:
 //
-// The sync metadata is the version of each key's last write, from which the command sync tells
-// which of two databases has the newer value, or that their writes conflict.
+//	target                  method   the restored keys                 history
+//	new                     create   keep their revisions and dates    restored on request
+//	all keys were deleted   refill   count as new writes               the target keeps its own
 //
-// With withHistory, the database gets every state in the snapshot, or the error is a transfer.ErrPartialHistory.
+// In the second case, the keys must be new writes in order to win over the deletes.
+//
+// Only a new database also gets the sync metadata. That is the version of each key's last write,
+// from which the command sync tells which of two databases has the newer value, or that their
+// writes conflict.
+
+// RestoreToServer verifies the plain snapshot at the path snapshot, and restores it into the empty
+// database at url. Like a restored directory, the database continues the series of the snapshot,
+// and has its settings.
+//
+// If withHistory is set, the database gets every state in the snapshot, or the error is a
+// transfer.ErrPartialHistory.
 func RestoreToServer(ctx context.Context, snapshot string, server ServerStore, url string, withHistory bool) (backup.Info, error) {
 	info, err := verifyUnmapped(ctx, snapshot)
 	if err != nil {
@@ -81,7 +92,7 @@ type serverRestore struct {
 	info     backup.Info
 	reader   *transfer.Reader
 	keep     string // the setting history.keep in the snapshot
-	identity string
+	identity string // the text of the serverIdentity that the database gets
 }
 
 // create restores into a new database.
@@ -120,16 +131,20 @@ type (
 	putCommit = func(engine.Commit, iter.Seq[transfer.Change]) error
 )
 
-// addPendingSyncMetadata handles a snapshot of a synced database with writes that were not synced
-// yet. The next sync would derive their versions from the copy that made them, which a server does
-// not record. Other versions would cause false conflicts. So this computes the metadata that sync
-// would write (package syncer calls it notes), and adds it to the keys that r.reader yields.
+// addPendingSyncMetadata adds the sync metadata for the writes in the snapshot that were not synced
+// yet. It does nothing if the database has never been synced.
+//
+// The next sync would derive the versions of those writes from the copy that made them, but a
+// server does not record that copy, and other versions would cause false conflicts. So this
+// computes the metadata that sync would write (package syncer calls it notes), and adds it to the
+// keys that r.reader yields. withTombstones includes the deletes in the snapshot's history.
 func (r *serverRestore) addPendingSyncMetadata(ctx context.Context, withTombstones bool) error {
 	db, err := local.Open(r.path, local.Options{ReadOnly: true, MustExist: true})
 	if err != nil {
 		return err
 	}
 	defer db.Close()
+
 	isSynced, err := syncer.IsSynced(ctx, db)
 	if err != nil || !isSynced {
 		return err
@@ -166,7 +181,8 @@ func (r *serverRestore) refill(ctx context.Context) error {
 	})
 }
 
-// liveUserKeysAnd selects the keys that have not expired, in the user's column families and in some reserved ones.
+// liveUserKeysAnd returns a filter for the keys that are neither deleted nor expired. It accepts
+// the user's column families, and those of kvsh's own families that are listed in reserved.
 func liveUserKeysAnd(reserved ...string) func(*engine.Entry) bool {
 	now := time.Now()
 	return func(e *engine.Entry) bool {
@@ -175,7 +191,7 @@ func liveUserKeysAnd(reserved ...string) func(*engine.Entry) bool {
 	}
 }
 
-// copyKeys passes the newest versions that are wanted to put.
+// copyKeys calls put with the newest version of each key that isWanted accepts.
 func (r *serverRestore) copyKeys(ctx context.Context, isWanted func(*engine.Entry) bool, put putEntry) error {
 	step := progress.Begin(ctx, progress.Progress{Doing: "write", Total: r.info.Keys})
 	isCounted := liveUserKeysAnd()
@@ -190,7 +206,8 @@ func (r *serverRestore) copyKeys(ctx context.Context, isWanted func(*engine.Entr
 	})
 }
 
-// extendRetention gives the database the history.keep of the snapshot, unless that would shorten the history that it has.
+// extendRetention sets the database's history.keep to the value in the snapshot, but only if that
+// is longer. A shorter one would cut the history that the database already has.
 func (r *serverRestore) extendRetention(ctx context.Context) error {
 	saved, savedErr := setting.ParseKeep(r.keep)
 	current, currentErr := setting.KeepOf(ctx, r.server)
@@ -202,11 +219,15 @@ func (r *serverRestore) extendRetention(ctx context.Context) error {
 
 // restoredIdentity returns the identity that makes the database at url a new copy of the database in a snapshot.
 func restoredIdentity(ctx context.Context, snapshot *table.Info, server ServerStore, url string) string {
-	text, syncID, _ := server.Identity(ctx) // an unfinished restore has no identity to read
+	// The error is ignored, because an unfinished restore has no identity to read.
+	text, syncID, _ := server.Identity(ctx)
 	previous := parseServerIdentity(text, syncID, url)
+
 	id := newServerIdentity(url)
 	id.ID = snapshot.Database
-	if id.ID == previous.ID { // the series goes on, even if the URL has changed
+	if id.ID == previous.ID {
+		// The database is restored over itself. Keeping its location continues its series, even if
+		// the URL has changed.
 		id.location = previous.location
 	}
 	id.restored = manifest.Restore{Stamp: snapshot.SnapshotStamp, Copy: id.Copy}

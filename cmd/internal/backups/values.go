@@ -13,8 +13,10 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// EachValue calls f with every key that a restore of the snapshot at path would have now, outside the reserved column families.
-// The arguments of f are valid only during the call. EachValue writes no decrypted data to any file.
+// EachValue calls f with each key and value that a restore of the snapshot at path would have now.
+// It skips deleted and expired keys, and the column families that kvsh reserves for itself. The
+// arguments of f are valid only during the call. keys decrypt an encrypted snapshot, and no
+// decrypted data is written to any file.
 func EachValue(ctx context.Context, path string, keys *Keys, f func(key, value []byte)) error {
 	return withContent(ctx, path, keys, func(content *io.SectionReader) error {
 		t, err := table.OpenReader(content, filepath.Base(path))
@@ -31,11 +33,14 @@ func EachValue(ctx context.Context, path string, keys *Keys, f func(key, value [
 }
 
 // WithValues returns a context under which verifying a snapshot also calls f as EachValue would.
+// That saves a second pass over the file.
 func WithValues(ctx context.Context, f func(key, value []byte)) context.Context {
 	return table.WithVisitor(ctx, valueVisitor(f))
 }
 
-// valueVisitor returns a function that takes the versions of a snapshot in order, and calls f with the values of EachValue.
+// valueVisitor returns a function that takes the versions of a snapshot, and calls f with the keys
+// and values that EachValue describes. The function must receive the versions in table order: by
+// key, and newest first for each key.
 func valueVisitor(f func(key, value []byte)) func(*table.Version) {
 	now := time.Now().UnixMilli()
 	var previous []byte
@@ -52,12 +57,14 @@ func valueVisitor(f func(key, value []byte)) func(*table.Version) {
 	}
 }
 
-// withContent calls use with the bytes of the snapshot in a file, which may be compressed or encrypted.
+// withContent calls use with the plain snapshot in the file at path, which may be compressed or
+// encrypted. The reader is valid only during the call.
 func withContent(ctx context.Context, path string, keys *Keys, use func(*io.SectionReader) error) error {
 	encoding := EncodingOf(path)
 	if encoding == Plain {
 		return withPlainContent(path, use)
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return err

@@ -18,7 +18,16 @@ import (
 	"filippo.io/age"
 )
 
-// A DB is an open database that can be backed up: a *local.DB, which documents the methods, or a *Server.
+// This file writes a single snapshot: Write to a stream, and Save to a file. Two choices combine.
+// The DB decides what the snapshot holds, such as the history, and the recipients and the file name
+// decide whether it is encrypted with age or compressed with gzip.
+//
+// Saving goes through a temporary file, which is synced, read back and verified before it gets its
+// name; see backup.SaveStream. A machine that saves encrypted snapshots needs no private key for
+// that, because encrypt keeps the key of the one file that it writes.
+
+// A DB is an open database that can be backed up. It is a *local.DB, a wrapper of one such as
+// WithHistory, or a *Server.
 type DB interface {
 	// Source returns the database ID and the copy ID, in the form of Backup.Source.
 	Source() string
@@ -28,6 +37,8 @@ type DB interface {
 	// is unrelated to the gaps that a repair records.
 	EndUnknown() bool
 
+	// Newest returns the revision and the timestamp of the last commit, and RevAt returns the
+	// revision that the database had at time t.
 	Newest(ctx context.Context) (engine.Rev, engine.Stamp, error)
 	RevAt(ctx context.Context, t time.Time) (engine.Rev, error)
 
@@ -36,6 +47,9 @@ type DB interface {
 	// engine.ErrHistoryGone for a revision that is too old, or engine.ErrNotYet for one too new.
 	Follows(ctx context.Context, rev engine.Rev, stamp engine.Stamp) error
 
+	// Snapshot saves the newest state in a new file, and verifies it. WriteSnapshot writes the
+	// state of a revision, which may be engine.Newest, to out. WriteSnapshotFunc does the same, but
+	// first passes a description of the snapshot to begin, which returns the writer.
 	Snapshot(ctx context.Context, path string) (backup.Info, error)
 	WriteSnapshot(ctx context.Context, out io.Writer, at engine.Rev) (backup.Info, error)
 	WriteSnapshotFunc(ctx context.Context, at engine.Rev, begin func(backup.Info) (io.Writer, error)) (backup.Info, error)
@@ -79,19 +93,26 @@ func Write(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Inf
 	return saved, err
 }
 
-// encrypt writes an encrypted snapshot of db to out. The keys that it returns decrypt only that snapshot.
+// encrypt writes an encrypted snapshot of db to out. It also returns keys that decrypt this
+// snapshot and no other, so that the caller can verify it.
 func encrypt(ctx context.Context, db DB, out io.Writer, to Recipients) (backup.Info, *Keys, error) {
 	var (
 		first     = &metadataRecipient{Recipient: to[0]}
 		counted   = &countingWriter{Writer: out}
 		plaintext io.WriteCloser
 	)
+
+	// The age header describes the snapshot (header_metadata.go), so encryption can begin only in
+	// the callback, once the revision is known.
 	saved, err := db.WriteSnapshotFunc(ctx, engine.Newest, func(info backup.Info) (_ io.Writer, err error) {
 		first.metadata = headerMetadata{Info: info, recipients: to.Digest()}
 		plaintext, err = age.Encrypt(counted, slices.Concat(Recipients{first}, to[1:])...)
 		return plaintext, err
 	})
-	if err == nil { // after an error, the missing last chunk shows the reader that the stream is incomplete
+
+	// Close writes the last chunk. After an error, leave it out, so that a reader sees that the
+	// stream is incomplete.
+	if err == nil {
 		err = plaintext.Close()
 	}
 	saved.Size = counted.n
@@ -135,7 +156,8 @@ func saveEncrypted(ctx context.Context, db DB, database, target string, to Recip
 		saved, keys, err = encrypt(ctx, db, io.MultiWriter(out, hash), to)
 		return err
 	}, func(temp string) error {
-		// age authenticates every byte, so the file that passes this is the file that was hashed.
+		// age authenticates every byte. So if the file on disk passes, it has the bytes that were
+		// hashed.
 		if _, err := Verify(ctx, temp, keys); err != nil {
 			return err
 		}
