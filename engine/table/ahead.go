@@ -2,28 +2,36 @@ package table
 
 import "runtime/debug"
 
+// A batch ends when it reaches either of these limits.
 const (
-	aheadCount = 2048    // versions of a batch
-	aheadBytes = 1 << 20 // a batch ends when its keys and values have this size
+	aheadCount = 2048    // versions
+	aheadBytes = 1 << 20 // bytes of keys and values
 )
 
-// An aheadSource reads another source in a goroutine of its own. So one processor reads and merges
-// versions, while another one writes them. There are two batches: one is filled while the caller
-// goes through the other.
+// An aheadSource reads another source in a goroutine of its own, so that one processor can read and
+// merge versions while another writes them. Two batches of versions circulate between the
+// goroutines: read fills one while the caller of Next consumes the other.
+//
+//	free --> read --> ready --> Next --> free
 type aheadSource struct {
 	src   Source
-	next  func()         // runs before a batch is filled; the caller has finished with all batches but the last
+	next  func()         // see readAhead
 	free  chan []Version // empty batches
-	ready chan []Version // filled ones; closed at the end of src
-	e     error          // of src; valid after ready is closed
+	ready chan []Version // filled batches; closed when read returns
+	e     error          // the error of src; valid after ready is closed
 
-	batch []Version // the caller goes through it
-	i     int       // index of the current version
+	batch []Version // the batch that the caller is consuming
+	i     int       // the index in batch of the current version
 
 	touched byte // stops the compiler from removing the reads in touch
 }
 
-// readAhead returns a source that yields the versions of src. The slices of src must be valid until it is closed.
+// readAhead returns a source that yields the versions of src, and takes over closing src. The
+// batches do not copy keys or values, so the slices of src must be valid until it is closed.
+//
+// The reading goroutine calls next before it fills a batch. By then the caller has finished with
+// all batches except the one that was filled last, so next may release the memory of the earlier
+// ones.
 func readAhead(src Source, next func()) Source {
 	s := &aheadSource{src: src, next: next, free: make(chan []Version, 2), ready: make(chan []Version, 2), i: -1}
 	s.free <- make([]Version, 0, aheadCount)
@@ -53,6 +61,8 @@ func (s *aheadSource) read() {
 }
 
 func (s *aheadSource) Next() bool {
+	// When the batch is used up, hand it back and wait for the next one. The last batch may be
+	// empty, and a nil batch means that ready is closed.
 	for s.i++; s.i >= len(s.batch); s.i = 0 {
 		if s.batch != nil {
 			s.free <- s.batch[:0]
@@ -67,8 +77,9 @@ func (s *aheadSource) Next() bool {
 	return true
 }
 
-// touch does for the next versions what arenaSource.touch does. The goroutine that has read them usually runs on another
-// processor, so they are not in the cache of this one.
+// touch reads a few bytes of each of the next versions, so that the processor loads them into its
+// cache together (see arenaSource.touch). The goroutine that filled the batch usually runs on
+// another processor, so the versions are not in this processor's cache yet.
 func (s *aheadSource) touch() {
 	sum := byte(0)
 	next := s.batch[s.i:min(s.i+touchAhead, len(s.batch))]
@@ -85,9 +96,10 @@ func (s *aheadSource) touch() {
 func (s *aheadSource) Cur() *Version { return &s.batch[s.i] }
 func (s *aheadSource) Err() error    { return s.e }
 
+// Close stops the reading goroutine, waits until it has closed ready, and then closes src.
 func (s *aheadSource) Close() {
 	close(s.free)
-	for range s.ready { // until read has returned
+	for range s.ready {
 	}
 	s.src.Close()
 }

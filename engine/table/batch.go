@@ -15,7 +15,9 @@ import (
 // no allocation and no pointer for each version.
 type Batch struct{ arena *arena }
 
-// In the arena of a batch, a trailer follows each record. Integers are little-endian:
+// A batch stores its versions as records in an arena (see sorter_arena.go). A record has a key, a
+// value, an expiry and a tombstone flag. The other fields of the Version follow it in a trailer, as
+// little-endian integers:
 //
 //	offset  size  field
 //	0       8     revision
@@ -29,7 +31,7 @@ const batchChunkSize = 64 << 10
 // NewBatch returns an empty batch.
 func NewBatch() *Batch { return &Batch{newArena(batchChunkSize)} }
 
-// Add adds a copy of v. Its value may be left out, if the batch is read only with Query.KeysOnly.
+// Add adds a copy of v. If the batch will be read only with Query.KeysOnly, v.Value may be nil.
 func (b *Batch) Add(v *Version) {
 	chunk := b.arena.reserve(v.Key, itemSize(len(v.Key), len(v.Value), v.Expires)+batchTrailerSize)
 	data := appendItem(*chunk, v.Key, v.Value, v.Expires, v.Deleted)
@@ -58,7 +60,8 @@ func (b *Batch) Load(i int, v *Version) {
 	v.Size = int(binary.LittleEndian.Uint32(trailer[24:]))
 }
 
-// search returns the index of the first version that is not before ikey at revision at, or Len.
+// search returns the index of the newest version of ikey with a revision of at most at. If there is
+// none, it returns the index of the first version of a greater key, or Len.
 func (b *Batch) search(ikey []byte, at engine.Rev) int {
 	return sort.Search(b.Len(), func(i int) bool {
 		if c := bytes.Compare(b.Key(i), ikey); c != 0 {
@@ -80,7 +83,7 @@ func (b *Batch) Get(ikey []byte, at engine.Rev) (v Version, ok bool) {
 	return v, true
 }
 
-// Source yields the versions that o selects and whose revision is at most at.
+// Source returns a source of the versions that o selects and whose revision is at most at.
 func (b *Batch) Source(o *Query, at engine.Rev) Source {
 	from, to := b.search(o.Lo, Newest), b.Len()
 	if o.Hi != nil {
@@ -89,6 +92,7 @@ func (b *Batch) Source(o *Query, at engine.Rev) Source {
 	if from >= to {
 		return FromSlice(nil, o.Reverse)
 	}
+
 	s := &batchSource{batch: b, match: o.Match, keysOnly: o.KeysOnly, at: at, i: from, stop: to, step: 1}
 	if o.Reverse {
 		s.i, s.stop, s.step = to-1, from-1, -1

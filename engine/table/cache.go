@@ -10,18 +10,21 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A Cache holds the open tables of a database. All readers of a table use the same [Table]. So no
-// part of it is verified twice.
+// A Cache holds the open tables of a database. All readers of a table share one [Table], which
+// remembers the parts that it has verified, so later reads need not verify them again. A Cache is
+// safe for concurrent use. It evicts nothing by itself; see Keep.
 type Cache struct {
 	Dir *vfs.Dir // the directory of the database
 
 	mu     sync.Mutex
-	tables map[uint64]*Table
+	tables map[uint64]*Table // by ID; the cache holds a reference to each
 }
 
 var errDigest = errors.New("is not the table that was written: its digest differs")
 
-// Open returns a table, and opens it if it is not in the cache. The caller must call Release.
+// Open returns the table that ref refers to. The caller must call Release. If the table is not in
+// the cache, Open opens it with the revision in as, and returns a *engine.CorruptError if its
+// digest (ID, size and checksum) differs from ref.
 func (c *Cache) Open(ref Ref, as Assigned) (*Table, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -29,6 +32,7 @@ func (c *Cache) Open(ref Ref, as Assigned) (*Table, error) {
 		t.Retain()
 		return t, nil
 	}
+
 	name := FileName(ref.ID)
 	t, err := Open(c.Dir, filepath.FromSlash(name), name, as)
 	if err != nil {
@@ -38,10 +42,11 @@ func (c *Cache) Open(ref Ref, as Assigned) (*Table, error) {
 		t.Release()
 		return nil, &engine.CorruptError{File: name, Reason: errDigest.Error()}
 	}
+
 	if c.tables == nil {
 		c.tables = make(map[uint64]*Table)
 	}
-	t.Retain() // for the cache
+	t.Retain() // the cache's own reference
 	c.tables[ref.ID] = t
 	return t, nil
 }

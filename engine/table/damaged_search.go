@@ -11,13 +11,19 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// If the header, the footer or the top index of a table is damaged, its blocks are found by
-// searching for the pages of the index. A page begins with the offsets of its blocks, which are
-// directly before the page and follow each other. Nothing else in a table looks like that.
+// The index of a table consists of pages, each of which directly follows the blocks that it
+// describes. Normally the top index says where the pages are (see table.go):
 //
-// The checksums of the pages are lost, so their keys and counts may be wrong. Only the contents of
-// a block are certain. A lost span therefore begins at the last key that was read before the
-// damage, and stays open until the search reads another key.
+//	header | block block block | page | block block | page | top index | ... | footer
+//
+// If the header, the footer or the top index is damaged, the pages are found by trying every
+// offset. A page lists the offsets of its blocks, which follow each other and end where the page
+// begins. Nothing else in a table looks like that.
+//
+// The checksums of the pages were in the top index, so the keys and counts in a page may be wrong.
+// Only the contents of a block are certain, because they must match the checksums in the page. A
+// lost Span therefore begins at the last key that was read before the damage. It stays open,
+// without an upper end, until the search reads another key.
 
 // A searchState is the progress of a search.
 type searchState struct {
@@ -29,7 +35,8 @@ type searchState struct {
 	firstOpenSpan int
 }
 
-// openSpanAt returns an open span for the damage at an offset.
+// openSpanAt returns a span for the damage at an offset. It begins at the last key that was found.
+// Once the span is in t.Lost, advanceSearch sets its end.
 func (t *Damaged) openSpanAt(offset int64) Span {
 	return Span{Lo: t.search.lastKey, Offset: offset, Entries: unknownEntries}
 }
@@ -47,7 +54,7 @@ func (t *Damaged) advanceSearch(v *Version) {
 func (t *Damaged) readBySearch(ctx context.Context, f func(*Version) error) error {
 	readPart := func(p *Part) error { return t.readPart(p, t.openSpanAt(p.offset), t.advanceSearch, f) }
 
-	readTo := int64(tableHeaderSize)
+	readTo := int64(tableHeaderSize) // the end of the header or of the last page
 	for {
 		page, found, err := t.nextPage(ctx, readTo)
 		if err != nil {
@@ -83,7 +90,7 @@ func (t *Table) nextPage(ctx context.Context, blocksFrom int64) (page indexPage,
 		if !isUnreadable {
 			return page, found, err
 		}
-		// Continue at the next page of memory.
+		// Continue at the next memory page, after the one that could not be read.
 		offset = (fault.Offset/vfs.PageSize + 1) * vfs.PageSize
 	}
 }
@@ -111,7 +118,8 @@ func (t *Table) scanForPage(ctx context.Context, offset, blocksFrom int64) (page
 // pageAt reads the page of the index at an offset. It returns false if there is none, or if its
 // blocks begin before the offset blocksFrom.
 func (t *Table) pageAt(offset, blocksFrom int64) (page indexPage, ok bool) {
-	// The first two fields rule out nearly every offset.
+	// A page begins with the number of its blocks and the offset of the first block. These two
+	// fields rule out nearly every offset.
 	raw := t.Data[offset:]
 	blockCount := int64(binary.LittleEndian.Uint32(raw))
 	firstBlockAt := binary.LittleEndian.Uint64(raw[countSize:])

@@ -6,18 +6,30 @@ import (
 	"kvsh/engine"
 )
 
-// A deadRange is a range of internal keys in which readers find nothing, such as the finished jobs of a queue. Without it, each scan
-// for the next job would read the deletes of all the others. A memtable remembers one dead range: the last that a scan has found.
+// A dead range is a range of internal keys in which a reader finds no live key, because all of them
+// are deleted or expired. The finished jobs of a queue are an example. Without a dead range, each
+// scan for the next job would read the tombstones of all earlier jobs:
+//
+//	job/0001 ... job/0900  job/0901 ... job/0950
+//	|-- deleted: dead ---| |------- live -------|
+//
+// A Memtable remembers one dead range, the latest that a forward scan has found before its first
+// result (RecordDeadRange). A later scan that begins inside the range starts at its end
+// (SkipDeadRange). Writing a value into the range shortens it, and commits that bypass the memtable
+// discard it (Passed).
+
+// A deadRange is valid for readers whose revision is at least rev and whose time is at least now.
+// Earlier readers may still find keys in it. The zero value is empty.
 type deadRange struct {
-	lo, hi []byte     // hi is not part of the dead range
-	rev    engine.Rev // for readers at this revision or a later one,
-	now    int64      // and at this time or later, in Unix milliseconds
+	lo, hi []byte // lo is inclusive, hi is exclusive
+	rev    engine.Rev
+	now    int64 // Unix milliseconds
 }
 
-// minDeadRange is how many versions a scan must have skipped for a dead range.
+// minDeadRange is how many versions a scan must have skipped before it records a dead range.
 const minDeadRange = 256
 
-// A deadRangeRecorder remembers the dead range before the first version that a scan yields.
+// A deadRangeRecorder stores in mem the dead range that the scan of query o finds.
 type deadRangeRecorder struct {
 	mem *Memtable
 	o   *Query
@@ -27,15 +39,16 @@ func (dead *deadRange) has(ikey []byte) bool {
 	return bytes.Compare(dead.lo, ikey) <= 0 && bytes.Compare(ikey, dead.hi) < 0
 }
 
-// shorten ends the dead range before a key that was written.
+// shorten makes the dead range end before ikey, if it contains that key. It does not copy ikey.
 func (dead *deadRange) shorten(ikey []byte) {
 	if dead.has(ikey) {
 		dead.hi = ikey
 	}
 }
 
-// SkipDeadRange returns where a reader at a revision and a time can begin to read the range of o, which is in forward order. That is
-// o.Lo, or the end of a dead range.
+// SkipDeadRange returns the key at which a forward scan of o can begin, for a reader at the given
+// revision and time. If o.Lo is in a dead range that is valid for this reader, the result is the
+// end of the dead range, but at most o.Hi. Otherwise it is o.Lo.
 func (m *Memtable) SkipDeadRange(o *Query, at engine.Rev, nowMillis int64) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -49,26 +62,35 @@ func (m *Memtable) SkipDeadRange(o *Query, at engine.Rev, nowMillis int64) []byt
 	}
 }
 
-// RecordDeadRange lets src remember a dead range in m. src must come from Visible, and must yield all that readers find in the range of o.
+// RecordDeadRange makes src store in m the dead range that it finds before its first version. src
+// must come from Visible, and must yield every live key in the range of o. RecordDeadRange does
+// nothing if the scan is in reverse, has no upper bound, or may leave out keys through Match or
+// Skip.
 func (m *Memtable) RecordDeadRange(src Source, o *Query) {
 	if s, ok := src.(*visible); ok && o.Match == nil && o.Skip == nil && o.Hi != nil {
 		s.recorder = deadRangeRecorder{m, o}
 	}
 }
 
-// record sets the dead range from the beginning of the range to a key, or to the end of the range if the key is nil.
+// record stores the dead range from the start of the query up to next, the first live key. If next
+// is nil, the scan has found no live key, and the whole range of the query is dead.
 func (r *deadRangeRecorder) record(next []byte, at engine.Rev, nowMillis int64) {
 	if next == nil {
 		next = r.o.Hi
 	}
+
 	r.mem.mu.Lock()
 	defer r.mem.mu.Unlock()
-	if at >= r.mem.newest { // otherwise a later commit may have written to the range
+
+	// A commit that is newer than the scan may have written to the range, so an outdated scan
+	// records nothing.
+	if at >= r.mem.newest {
 		r.mem.deadRange = deadRange{bytes.Clone(r.o.Lo), bytes.Clone(next), at, nowMillis}
 	}
 }
 
-// Passed tells m of commits that are not in m, up to revision rev. They may have written to the dead range.
+// Passed tells m that there are commits up to revision rev whose versions were not added to m. It
+// discards the dead range, because those commits may have written to it.
 func (m *Memtable) Passed(rev engine.Rev) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -9,10 +9,16 @@ import (
 // maxIKeySize is the length in bytes of the longest internal key.
 const maxIKeySize = engine.MaxFamilySize + 1 + engine.MaxKeySize
 
-// AppendKey appends the internal key of a key to dst: the name of the family, a NUL
-// byte, and the key. Names of families contain no NUL, so internal keys sort by family,
-// then by key. The default family has an empty name, so it comes first. All keys of a family
-// are in the range from its name plus 0x00 to its name plus 0x01.
+// AppendKey appends an internal key to dst. An internal key is the form in which tables and
+// memtables store a key: the name of its column family, a NUL byte, and the user's key.
+//
+//	family   key  internal key
+//	""       "a"  "\x00a"
+//	"users"  "a"  "users\x00a"
+//
+// Names of families contain no NUL, so internal keys sort by family, then by key. The default
+// family has an empty name, so it comes first. All keys of a family are in the range from its name
+// plus 0x00 to its name plus 0x01.
 func AppendKey[T string | []byte](dst []byte, family, key T) []byte {
 	dst = append(dst, family...)
 	dst = append(dst, 0)

@@ -14,8 +14,9 @@ import (
 type Overlay struct {
 	runs [][]*Version // oldest first
 
-	// dead holds no versions. It remembers the dead range of the transaction, which includes the keys that the
-	// transaction itself has deleted.
+	// dead holds no versions. It only remembers a range without live keys that scans can skip (see
+	// deadrange.go). The transaction needs a dead range of its own, because this range includes the
+	// keys that the transaction itself has deleted.
 	dead Memtable
 }
 
@@ -30,8 +31,12 @@ func (o *Overlay) Add(writes []*Version) {
 			o.dead.deadRange.shorten(w.Key)
 		}
 	}
+
 	slices.SortFunc(writes, compareVersions)
 	run := slices.CompactFunc(writes, func(a, b *Version) bool { return bytes.Equal(a.Key, b.Key) })
+
+	// Merge the new run with its predecessors until the run before it is at least twice as long.
+	// For example, adding 3 new keys to runs of 16 and 4 keys leaves runs of 16 and 7.
 	kept := len(o.runs)
 	for kept > 0 && len(o.runs[kept-1]) < 2*len(run) {
 		kept--
@@ -56,8 +61,9 @@ func mergeWrites(older, newer []*Version) []*Version {
 	return append(append(merged, older...), newer...)
 }
 
-// Over returns a source of the versions that the transaction sees at a time in Unix milliseconds. openCommitted returns
-// the versions that it would see without its writes. The writes have their values even if q.KeysOnly is set.
+// Over lays the writes over the committed data, and returns a source of the versions that the
+// transaction sees at the time nowMillis. openCommitted must return the versions that the
+// transaction would see without its writes. The writes have their values even if q.KeysOnly is set.
 func (o *Overlay) Over(openCommitted func(*Query) (Source, error), q *Query, nowMillis int64) (Source, error) {
 	rest := *q
 	if !q.Reverse {
@@ -67,6 +73,7 @@ func (o *Overlay) Over(openCommitted func(*Query) (Source, error), q *Query, now
 	if err != nil {
 		return nil, err
 	}
+
 	own := o.sources(&rest)
 	if len(own) == 0 {
 		return committed, nil
@@ -93,7 +100,8 @@ func (o *Overlay) sources(q *Query) (sources []Source) {
 
 // searchWrites returns the number of writes in a run that come before an internal key.
 func searchWrites(run []*Version, ikey []byte) int {
-	if len(run) == 0 || bytes.Compare(run[0].Key, ikey) >= 0 { // the end of a narrow range needs no search
+	// Skip the search in a common case: the upper end of a narrow range that contains no writes.
+	if len(run) == 0 || bytes.Compare(run[0].Key, ikey) >= 0 {
 		return 0
 	}
 	return sort.Search(len(run), func(i int) bool { return bytes.Compare(run[i].Key, ikey) >= 0 })

@@ -2,11 +2,15 @@ package table
 
 import "io"
 
-// OpenReader is like Open for a table that cannot be mapped, for example because it is decrypted as it is read. Only the
-// parts in use are in memory, and Data is nil. A part that r fails to deliver is reported as a checksum mismatch, so a
-// caller that needs the cause must record the errors of r.
+// OpenReader is like Open for a table that cannot be mapped, for example because it is decrypted as
+// it is read. Only the parts in use are in memory, and Data is nil.
 //
-// The table supports Info, UserKeys, Iter, Prefetch and Verify. Prefetch and Verify call r only in the goroutine of their caller.
+// Errors of r are not returned. The bytes that r fails to deliver are read as zeros, so the table
+// appears damaged, usually with a checksum mismatch. A caller that needs the cause must record the
+// errors of r.
+//
+// The table supports Info, UserKeys, Iter, Prefetch and Verify. Prefetch and Verify call r only in
+// the goroutine of their caller.
 func OpenReader(r *io.SectionReader, name string) (*Table, error) {
 	t := &Table{Name: name, reader: r, unmap: func() error { return nil }, adviseScan: func() {}}
 	t.refs.Store(1)
@@ -24,7 +28,7 @@ func (t *Table) size() int64 {
 	return int64(len(t.Data))
 }
 
-// bytesAt returns n bytes at an offset, which must be within the file.
+// bytesAt returns n bytes at an offset. They must lie within the file, and must not be modified.
 func (t *Table) bytesAt(offset, n int64) []byte {
 	if t.reader != nil {
 		return t.readAt(offset, n)
@@ -34,6 +38,6 @@ func (t *Table) bytesAt(offset, n int64) []byte {
 
 func (t *Table) readAt(offset, n int64) []byte {
 	b := make([]byte, n)
-	_, _ = t.reader.ReadAt(b, offset) // see OpenReader
+	_, _ = t.reader.ReadAt(b, offset) // OpenReader explains why the error is dropped
 	return b
 }

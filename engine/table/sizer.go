@@ -1,11 +1,12 @@
 package table
 
-// A Sizer computes how large a table with some versions would be, without reading their values. It ignores the few hundred
-// bytes that every table has.
+// A Sizer estimates how large an uncompressed table with some versions would be. It divides them
+// into blocks much as a Writer does, but needs only the sizes of their values. It ignores the few
+// hundred bytes that every table has. The zero value is ready to use.
 type Sizer struct {
-	block  blockBuilder // has no values
-	values int          // bytes of the values that belong to block
-	size   int64        // of the earlier blocks
+	block  blockBuilder // the current block, without its values
+	values int          // the total size of the values that block would have
+	size   int64        // the total size of the earlier blocks
 }
 
 // Add adds a version. The versions must come in the order of a Source.
@@ -13,9 +14,13 @@ func (s *Sizer) Add(v *Version) {
 	if s.block.weight()+s.values+len(v.Key)+v.Size+VersionWeight > max(tableBlockSize, minBlockKeys*len(v.Key)) {
 		s.endBlock()
 	}
+
 	withoutValue := *v
 	withoutValue.Value = nil
 	s.block.add(&withoutValue)
+
+	// Store where the value would really end, because the ends affect the size of the block's
+	// metadata.
 	s.values += v.Size
 	s.block.cols[colValueEnd][s.block.len()-1] = uint64(s.values)
 }
@@ -24,6 +29,7 @@ func (s *Sizer) endBlock() {
 	if s.block.len() == 0 {
 		return
 	}
+	// The index has an entry and a key for each block. Assume that this key has the average length.
 	bound := len(s.block.keys) / s.block.len()
 	s.size += int64(s.block.keyRunSize() + s.values + blockEntrySize + bound)
 	s.block.reset()

@@ -8,9 +8,14 @@ import (
 	"kvsh/engine"
 )
 
-// AddWrites adds all the writes. It first passes each one to accept, and stops at the first error of writes, ctx or accept.
+// AddWrites adds a copy of each write to the sorter, under its internal key. It first passes the
+// write to accept, which can reject it with an error. AddWrites stops at the first error of writes,
+// ctx, accept or the sorter, and returns it.
+//
+// If reading the writes causes a memory fault in a mapped table, that is returned as an error too.
 func (s *Sorter) AddWrites(ctx context.Context, writes iter.Seq2[engine.Write, error], accept func(engine.Write) error) (err error) {
 	defer CatchFault(&err, debug.SetPanicOnFault(true))
+
 	var ikey []byte
 	count := 0
 	for w, err := range writes {
@@ -24,6 +29,7 @@ func (s *Sorter) AddWrites(ctx context.Context, writes iter.Seq2[engine.Write, e
 			return err
 		}
 		count++
+
 		var expires int64
 		if !w.Expires.IsZero() {
 			expires = engine.ExpiryMillis(w.Expires)

@@ -12,26 +12,39 @@ import (
 	"kvsh/engine"
 )
 
-// A page of the index follows its blocks, so a truncated table ends with blocks that no page lists. A key run says how long its
-// block is, but only the page had the checksums and the codecs. These rules stand in for them:
+// This file salvages the end of a truncated table. A page of the index follows the blocks that it
+// describes (see table.go), so a truncated table ends with blocks that no page lists:
 //
-//   - Blocks are followed from the end of the last page, and never searched for. So a value that holds a table cannot pass for one.
-//   - A block must have valid keys in the right order. Reading ends at the first block that does not.
-//   - A value run must end where another block or the page begins. That also shows its codec. valuesAt has the exceptions.
-//   - A value is left out if a sector of its stored bytes is zero, because that is how a hole in a copy looks.
+//	header | block block block | page | block block blo
+//	         read by Each               read by EachUnverified
+//
+// A block is a key run followed by a value run (see block.go). The key run gives the uncompressed
+// length of both, but only the missing page had their checksums and said whether they are
+// compressed. These rules stand in for the page:
+//
+//   - Blocks are followed one by one from the end of the last page, and never searched for. So a
+//     value that holds a table cannot pass for a block.
+//   - A block must have valid keys in the right order. Reading ends at the first block that does
+//     not.
+//   - A value run must end where another block or the page begins. That also shows whether it is
+//     compressed. valuesAt has the exceptions.
+//   - A value is left out if a sector of its stored bytes is all zeros, because that is how a hole
+//     in a copy of the file looks.
 //
 // No rule notices a changed byte in a value.
 
 const (
 	sectorSize = 512
 
-	// No Writer exceeds these limits, even after a key of the maximum length.
+	// No Writer exceeds these limits. It ends a block at the latest when its weight reaches
+	// minBlockKeys*maxIKeySize, and a column of a key run takes at most 8 bytes per version.
 	maxBlockVersions = minBlockKeys * maxIKeySize / VersionWeight
 	maxKeyRunSize    = keyRunHeaderSize + maxBlockVersions*blockColumns*8 + minBlockKeys*maxIKeySize
 )
 
-// EachUnverified continues after Each with the blocks that follow the last page of the index. No checksum confirms their versions. It
-// updates Read and Lost. It does nothing if the table still has its footer.
+// EachUnverified calls f with the versions in the blocks that follow the last page of the index. No
+// checksum confirms these versions. It must be called after Each has succeeded, and updates Read
+// and Lost. It does nothing if the table still has its footer.
 func (t *Damaged) EachUnverified(ctx context.Context, f func(*Version) error) (err error) {
 	defer CatchFault(&err, debug.SetPanicOnFault(true))
 	if t.hasTopIndex || len(t.Data) <= tableHeaderSize || t.hasFooter() {
@@ -71,7 +84,8 @@ func (t *Damaged) followBlocksFrom(start int) blockFollower {
 	}
 }
 
-// unverifiedBlock calls f with the complete versions of a block, and adds those in a hole to t.Lost.
+// unverifiedBlock calls f with the versions of a block whose values are complete. If a value may
+// overlap a sector of zeros, its version is added to t.Lost instead.
 func (t *Damaged) unverifiedBlock(b *followedBlock, f func(*Version) error) error {
 	values := &b.values
 	hole := Span{Lo: t.search.lastKey, Offset: int64(values.off)}
@@ -80,10 +94,11 @@ func (t *Damaged) unverifiedBlock(b *followedBlock, f func(*Version) error) erro
 		var v Version
 		from, to := b.keys.load(i, t.as, &v)
 		if to > uint64(len(values.raw)) {
-			break
+			break // the file ends before the end of this value
 		}
 		t.advanceSearch(&v)
 
+		// In a compressed run, a hole may have affected any value.
 		mayBeInHole := hasHole && v.Size > 0
 		if mayBeInHole && (values.isCompressed || t.touchesZeroSector(values.off+int(from), values.off+int(to))) {
 			v.Key = t.search.lastKey
@@ -128,7 +143,8 @@ func (t *Table) touchesZeroSector(from, to int) bool {
 	return false
 }
 
-// hasFooter reports whether the file ends with its own footer. The footer of a table inside a value has another size.
+// hasFooter reports whether the file ends with its own footer. A file may also happen to end with
+// the footer of a table that is stored in a value, but that footer records another file size.
 func (t *Table) hasFooter() bool {
 	off := len(t.Data) - tableFooterSize
 	if _, err := t.readableEnd(off, len(t.Data)); err != nil {
@@ -138,7 +154,8 @@ func (t *Table) hasFooter() bool {
 	return string(foot[footerMagicAt:]) == FootMagic && binary.LittleEndian.Uint64(foot) == uint64(len(t.Data))
 }
 
-// MayBeSnapshot is false only if the header shows that the table is of another kind.
+// MayBeSnapshot reports whether the table may be a snapshot, and so may have compressed blocks. It
+// returns false only if an intact header shows another kind.
 func (t *Damaged) MayBeSnapshot() bool {
 	end, _ := t.readableEnd(0, min(tableHeaderSize, len(t.Data)))
 	hasHeader := end == tableHeaderSize && isIntactHeader(t.Data)
@@ -152,8 +169,8 @@ type blockFollower struct {
 	as              Assigned
 	mayBeCompressed bool
 
-	off    int     // of the next block
-	last   Version // of the previous block
+	off    int     // the offset of the next block
+	last   Version // the last version of the previous block
 	wasRaw bool    // the previous value run was not compressed
 }
 
@@ -166,7 +183,7 @@ type followedBlock struct {
 // A followedRun is a run, or the beginning of one.
 type followedRun struct {
 	raw          []byte
-	off, end     int // of the stored bytes
+	off, end     int // the range of the stored bytes in the file
 	isCompressed bool
 }
 
@@ -183,7 +200,8 @@ func (r *blockFollower) next() (b followedBlock, ok bool) {
 	return b, ok
 }
 
-// keysAt makes keys read the key run at an offset, and returns where the run ends.
+// keysAt makes keys read the key run at an offset, and returns where the run ends. It first tries
+// the bytes as they are, and then as a compressed run.
 func (r *blockFollower) keysAt(off int, keys *KeyRun) (end int, ok bool) {
 	if size, ok := keys.parsePrefix(r.data[off:]); ok {
 		return off + size, true
@@ -216,6 +234,8 @@ func isPlausible(v *Version) bool {
 	family, key := SplitKey(v.Key)
 	isKeyValid := engine.CheckFamily(string(family)) == nil && engine.CheckKey(string(key)) == nil
 	isSizeValid := v.Size <= engine.MaxValueSize && (!v.Deleted || v.Size == 0)
+	// A repair continues from the highest revision that it finds, so reject one that is absurdly
+	// high.
 	isRevValid := v.Rev > 0 && v.Rev < 1<<48
 	return isKeyValid && isSizeValid && isRevValid
 }
@@ -223,9 +243,10 @@ func isPlausible(v *Version) bool {
 // valuesAt returns the value run at an offset. Nothing says whether the run is compressed, so it
 // tries both readings, and prefers the one that ends where the next block or the page begins.
 //
-// Neither does if the file ends or is damaged soon after the run. A raw value can look like a
-// compressed run, and a damaged compressed run looks like a raw one. So the run is then accepted
-// only if it is stored like the previous one.
+// If the file ends or is damaged soon after the run, neither reading ends at such a boundary. The
+// bytes alone cannot decide then, because a raw value can look like a compressed run, and a damaged
+// compressed run looks like a raw one. So the run is accepted only if it is stored like the
+// previous one.
 func (r *blockFollower) valuesAt(off int, keys *KeyRun) (run followedRun, ok bool) {
 	size := int(keys.cols[colValueEnd].at(keys.N - 1))
 	inflated, err := r.inflate(off, size)
@@ -246,14 +267,16 @@ func (r *blockFollower) valuesAt(off int, keys *KeyRun) (run followedRun, ok boo
 		return inflated, !r.wasRaw && spansManyValues(keys, inflated.end-inflated.off)
 	}
 
-	// If anything other than the truncated next part follows, it may have overwritten the end of this
-	// run too.
+	// The run is raw, or it is compressed and damaged. Accept it only if the end of the file or a
+	// truncated block or page follows. Any other bytes are damage, which may have overwritten the
+	// end of this run too.
 	expectsRaw := r.wasRaw || !r.mayBeCompressed
 	return raw, expectsRaw && r.mayBeCutBoundary(raw.end)
 }
 
-// spansManyValues reports whether the first n bytes of a raw value run would include so many values that they cannot be the
-// beginning of one DEFLATE stream, neither by chance nor because the user compresses values.
+// spansManyValues guards against mistaking a truncated raw run for a truncated DEFLATE stream of n
+// bytes. It reports whether the first n bytes of a raw run would hold so many values that they
+// could not decode as one stream, either by chance or because the user stores compressed values.
 func spansManyValues(keys *KeyRun, n int) bool {
 	const minBytes, minValues = 256, 16
 	values := 0
@@ -266,7 +289,8 @@ func spansManyValues(keys *KeyRun, n int) bool {
 	return n >= minBytes && values >= minValues
 }
 
-// isBoundary reports whether a block begins at an offset, or the page, whose first entry has the offset of the first block.
+// isBoundary reports whether a block or the page of the index begins at an offset. The page is
+// recognized by its first entry, which holds the offset r.start.
 func (r *blockFollower) isBoundary(off int) bool {
 	rest := r.data[off:]
 	if len(rest) >= countSize+8 && binary.LittleEndian.Uint64(rest[countSize:]) == uint64(r.start) {
@@ -276,7 +300,8 @@ func (r *blockFollower) isBoundary(off int) bool {
 	return ok
 }
 
-// mayBeCutBoundary reports whether the file ends at an offset, or continues like a key run or a page.
+// mayBeCutBoundary is a weaker isBoundary for a block or page that is truncated. It reports whether
+// the file ends at an offset, or continues like the beginning of a key run or a page.
 func (r *blockFollower) mayBeCutBoundary(off int) bool {
 	rest := r.data[off:]
 	if len(rest) < countSize || startsWithCount(rest) {
@@ -288,18 +313,24 @@ func (r *blockFollower) mayBeCutBoundary(off int) bool {
 
 var errNotCompressed = errors.New("not a compressed run")
 
-// inflate decompresses a run of at most limit bytes. If the file ends in it, inflate returns its beginning and io.ErrUnexpectedEOF.
-// The only other error is errNotCompressed.
+// inflate decompresses the run at an offset, which may yield at most limit bytes. If the file ends
+// inside the run, inflate returns the beginning of the run and io.ErrUnexpectedEOF. The only other
+// error is errNotCompressed.
 func (r *blockFollower) inflate(off, limit int) (followedRun, error) {
 	if !r.mayBeCompressed {
 		return followedRun{}, errNotCompressed
 	}
+
+	// The inflater consumes no byte after the end of the stream, so the unread bytes show where the
+	// run ends.
 	stored := r.data[off:min(off+limit, len(r.data))]
-	in := bytes.NewReader(stored) // the inflater consumes no byte of it after the stream
+	in := bytes.NewReader(stored)
 	raw, err := io.ReadAll(io.LimitReader(newInflater(in), int64(limit)+1))
 	used := len(stored) - in.Len()
+
+	// A run is compressed only if that makes it shorter, so a stream of limit bytes is not a run.
 	isCorrupt := err != nil && err != io.ErrUnexpectedEOF
-	if isCorrupt || len(raw) > limit || used == limit { // A run is compressed only if that makes it shorter.
+	if isCorrupt || len(raw) > limit || used == limit {
 		return followedRun{}, errNotCompressed
 	}
 	return followedRun{raw: raw, off: off, end: off + used, isCompressed: true}, err

@@ -25,8 +25,8 @@ type tableVerifier struct {
 	report   func(error, *Part)
 	hasFault bool // report has been called
 
-	// part is the current part, or nil if nothing is left to check in it. index is the position of
-	// its next version.
+	// part is the current Part (normally one block, see walk.go), or nil if nothing is left to
+	// check in it. index is the position of its next version.
 	part  *Part
 	index int
 
@@ -88,7 +88,8 @@ func (v *tableVerifier) next() bool {
 		return false
 	}
 
-	// Count the version. This is done in place, because a call for each version would be slower.
+	// Count the version. These lines are not a function, because a call for each version would be
+	// slower.
 	if v.counted.Entries == 0 {
 		v.counted.First = current.Key
 	}
@@ -151,7 +152,8 @@ func (v *tableVerifier) faultIn(version *Version, keyOrder int, isNewFamily bool
 	return ""
 }
 
-// checkUpperBound reports a fault if the last version of the part sorts after its bound.
+// checkUpperBound reports a fault if the last version of the part sorts after its bound, the upper
+// limit that the index gives for the part.
 func (v *tableVerifier) checkUpperBound() {
 	keyOrder := bytes.Compare(v.previousKey, v.part.Hi)
 	isOlderVersionOfBound := keyOrder == 0 && uint64(v.previousRev) < v.part.hiRev
@@ -174,6 +176,8 @@ func (v *tableVerifier) checkProperties() {
 		return
 	}
 
+	// Parse the properties again, because t.Info may have assigned revisions in place of the stored
+	// ones.
 	t := v.table
 	stored := Info{Kind: t.Info.Kind, flags: t.Info.flags}
 	if err := stored.parse(t.bytesAt(t.PropOff, t.size()-tableFooterSize-t.PropOff)); err != nil {
