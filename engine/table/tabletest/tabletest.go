@@ -9,6 +9,17 @@ import (
 	"hash/crc32"
 )
 
+// The functions below use these fields, given by their offsets. Integers are little-endian. The top
+// index and a page both begin with a 4-byte count of their entries.
+//
+//	header       16 table ID, 60 checksum
+//	footer       0 file size, 8 table ID, 16 offset, 24 length and 32 checksum of the top index,
+//	             36 length and 40 checksum of the properties, 44 the header's checksum,
+//	             52 checksum, 56 magic
+//	page entry   0 offset, 8 length and 12 checksum of the page (in the top index)
+//	block entry  0 offset, 8 length of the keys, 16 length of the values,
+//	             24 checksum of the keys, 28 checksum of the values (in a page)
+
 const (
 	headerSize     = 64
 	footerSize     = 64
@@ -19,13 +30,15 @@ const (
 	footMagic = "\x89kvt\r\n\x1a\n"
 )
 
-// Forge corrects every checksum in the file of a damaged table. So a test reaches the code that
-// runs only if the checksums are correct. Forge skips parts that it cannot find.
+// Forge corrects the checksums in the file of a damaged table, so that a test reaches the code that
+// runs only if they are correct. It also restores the magic numbers, and the size and the ID in the
+// footer. It skips parts that it cannot find, and the history sections of a snapshot.
 func Forge(data []byte) {
 	size := len(data)
 	if size < headerSize+footerSize {
 		return
 	}
+
 	le, sum := binary.LittleEndian, crc32.ChecksumIEEE
 	copy(data, magic)
 	le.PutUint32(data[60:], sum(data[:60]))
@@ -34,12 +47,17 @@ func Forge(data []byte) {
 	le.PutUint64(foot, uint64(size))
 	le.PutUint64(foot[8:], le.Uint64(data[16:]))
 	le.PutUint32(foot[44:], le.Uint32(data[60:]))
+
+	// part returns n bytes of the file, or nil if a damaged offset or length points outside it.
 	part := func(off, n uint64) []byte {
 		if off > uint64(size) || n > uint64(size)-off {
 			return nil
 		}
 		return data[off:][:n]
 	}
+
+	// Each checksum is covered by the next level, so correct the blocks first, then their page, the
+	// top index and the footer.
 	topOff, topLen := le.Uint64(foot[16:]), le.Uint64(foot[24:])
 	top := part(topOff, topLen)
 	for i := 0; len(top) >= 4 && i < int(le.Uint32(top)) && len(top) >= 4+(i+1)*pageEntrySize; i++ {
@@ -54,6 +72,7 @@ func Forge(data []byte) {
 		}
 		le.PutUint32(e[12:], sum(page))
 	}
+
 	le.PutUint32(foot[32:], sum(top))
 	le.PutUint32(foot[40:], sum(part(topOff+topLen, uint64(le.Uint32(foot[36:])))))
 	le.PutUint32(foot[52:], sum(foot[:52]))
