@@ -6,8 +6,14 @@ import (
 	"kvsh/engine"
 )
 
-// The record of a large commit, such as an import, only refers to its tables. This file has what
-// the log command needs to ask a local database about such a commit without reading all of it.
+// The log record of a large commit, such as an import, does not contain its writes. It only refers
+// to the tables that hold them, which may be huge. With the types in this file, the log command
+// asks a local database about such a commit without reading all of it:
+//
+//   - A KeyFilter in the context limits the keys that Watch reads.
+//   - A Summarizer or a ReservedCounter counts writes instead of returning them.
+//
+// The reserved column families, whose names begin with a dot, hold kvsh's own data.
 
 // A KeyFilter selects keys of one column family.
 type KeyFilter struct {
@@ -37,7 +43,7 @@ type Summary struct {
 	First []engine.Write
 }
 
-// A Summarizer is a transaction of a local database.
+// A Summarizer describes large commits. Transactions on a local database implement it.
 type Summarizer interface {
 	// Summarize counts the selected writes of a large commit, and names up to maxNames of each kind.
 	// It returns an error if one of those writes is damaged.

@@ -15,6 +15,12 @@ import (
 	"kvsh/engine/vfs"
 )
 
+// The log has one record for each commit. It is a series of files called segments, each named after
+// its first revision. Segments start in log/, move to history/ once they have been flushed to
+// tables, and are deleted when retention ends. Readers take no lock, so a segment can move or
+// disappear during a read. RecordReader looks in both folders, and tells an expired segment from a
+// lost one.
+
 // Records calls f with the committed records from one revision to another, both included, in
 // order. They may be in log/ or history/. A record is valid only during the call. Records returns
 // engine.ErrHistoryGone if the first one is no longer kept.
@@ -28,7 +34,7 @@ func Records(ctx context.Context, dir *vfs.Dir, from, to engine.Rev, f func(*log
 type RecordReader struct {
 	Dir *vfs.Dir
 	At  log.Position // after the last record for which f returned nil
-	buf []byte       // reused
+	buf []byte       // the read buffer, kept between calls
 
 	// Observe, if not nil, is told where each record is in the files, just before f gets that record.
 	Observe func(*log.Piece)
@@ -38,8 +44,9 @@ type RecordReader struct {
 
 type observerKey struct{}
 
-// WithObserver returns a context with which the Watch of a local database sets RecordReader.Observe. A follower thereby learns
-// what engine.Commit leaves out, without reading the log again.
+// WithObserver returns a context that makes the Watch of a local database use observe as its
+// RecordReader.Observe. The caller of Watch thereby learns what engine.Commit leaves out, such as
+// the position of a record, without reading the log again.
 func WithObserver(ctx context.Context, observe func(*log.Piece)) context.Context {
 	return context.WithValue(ctx, observerKey{}, observe)
 }
@@ -50,7 +57,8 @@ func ObserverOf(ctx context.Context) func(*log.Piece) {
 	return observe
 }
 
-// AfterRev returns the position after a revision of which nothing else is known: a start for RecordReader.At.
+// AfterRev returns the position after a revision whose checksum and place in the files are unknown.
+// It is a starting point for RecordReader.At.
 func AfterRev(rev engine.Rev) log.Position { return log.Position{Rev: rev, NoSum: true} }
 
 // UpTo calls f with the next records, up to and including revision to. It ends at the first error of f.
@@ -58,11 +66,15 @@ func (r *RecordReader) UpTo(ctx context.Context, to engine.Rev, f func(*log.Reco
 	if r.At.Rev >= to {
 		return nil
 	}
-	if r.At.Segment != 0 { // a reader that follows the log needs only the segment where the last call ended
+
+	// A reader that follows the log usually needs only the segment where the last call ended. Try
+	// that segment first, and list the others only if it does not reach the revision to.
+	if r.At.Segment != 0 {
 		if _, err := r.scan(ctx, []engine.Rev{r.At.Segment}, to, f); err != nil || r.At.Rev >= to {
 			return err
 		}
 	}
+
 	switch firsts, err := log.AllSegments(r.Dir); {
 	case errors.Is(err, fs.ErrNotExist): // somebody has removed log/
 		return r.missing()
@@ -73,7 +85,9 @@ func (r *RecordReader) UpTo(ctx context.Context, to engine.Rev, f func(*log.Reco
 	}
 }
 
-// scan is UpTo for some segments. unread says why it could not read a record, and err is the error of f or ctx.
+// scan is UpTo for the segments that begin at the revisions in firsts. It keeps two kinds of errors
+// apart: unread says why a record could not be read, and err is the error of f or ctx. At most one
+// of them is set.
 func (r *RecordReader) scan(ctx context.Context, firsts []engine.Rev, to engine.Rev, f func(*log.Record) error) (unread, err error) {
 	in := log.Finder{Dir: r.Dir}
 	open := func(first engine.Rev) (vfs.File, error) {
@@ -109,7 +123,8 @@ func (r *RecordReader) scan(ctx context.Context, firsts []engine.Rev, to engine.
 	}
 }
 
-// whyUnread returns the error to report for an error of a scanner that was reading in folder.
+// whyUnread translates the error of a log.Scanner that was reading in folder. It returns nil for
+// nil.
 func (r *RecordReader) whyUnread(err error, folder string) error {
 	bad, isBad := errors.AsType[*log.BadPlace](err)
 	switch {
@@ -121,8 +136,10 @@ func (r *RecordReader) whyUnread(err error, folder string) error {
 	return err
 }
 
-// missing returns the error for the next record if its segment is missing: engine.ErrHistoryGone if MANIFEST says that
-// it is no longer kept, and otherwise a *engine.CorruptError. MANIFEST says so before the segment is deleted.
+// missing returns the error for the next record if its segment is missing. Retention updates
+// MANIFEST before it deletes a segment. So if MANIFEST says that the record is still kept, the
+// segment has been lost, and the result is a *engine.CorruptError. Otherwise, or if MANIFEST cannot
+// be read, the result wraps engine.ErrHistoryGone.
 func (r *RecordReader) missing() error {
 	from := r.At.Rev + 1
 	man, err := manifest.Read(r.Dir)
@@ -159,7 +176,8 @@ func WriteOf(v *table.Version) engine.Write {
 	return w
 }
 
-// CopyVersion returns a version with a copy of the value, which stays valid.
+// CopyVersion returns v with a copy of its value, which outlives the record or the table that v
+// came from. It does not copy the key.
 func CopyVersion(v table.Version) table.Version {
 	if !v.Deleted {
 		v.Value = append(make([]byte, 0, len(v.Value)), v.Value...)

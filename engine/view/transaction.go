@@ -9,20 +9,21 @@ import (
 	"kvsh/engine/log"
 )
 
-// A Transaction is a decoded piece of the log. It converts to repair.Record, its public form, which documents the fields.
+// A Transaction is a decoded log.Piece: the record of one commit, or a damaged place in the log. It
+// is converted to its public form, repair.Record, so both types must have the same fields.
 type Transaction struct {
-	Rev      engine.Rev
+	Rev      engine.Rev // if no record can be read, the revision that is expected there
 	Stamp    engine.Stamp
 	Author   string
 	Message  string
-	Writes   []engine.Write
-	Imported int64
-	File     string
+	Writes   []engine.Write // for a damaged place, a guess that may be wrong
+	Imported int64          // how many writes are in imported tables, and so not in Writes
+	File     string         // relative to the database: the segment, or its folder if it is missing
 	Offset   int64
 	Length   int64
 	Checksum uint32
-	Bad      string
-	LastRev  engine.Rev
+	Bad      string     // describes the damage; empty for an intact record
+	LastRev  engine.Rev // the last revision that the damage makes unreadable; 0 if unknown
 }
 
 // Clone returns a copy that shares no slice with t.
@@ -35,12 +36,15 @@ func (t *Transaction) Clone() *Transaction {
 	return &clone
 }
 
-// A Decoder turns pieces of the log into transactions, whose slices are valid until Reset. The zero value is ready to use.
+// A Decoder turns pieces of the log into transactions. To save allocations, the writes and values
+// of all transactions are slices of two shared buffers, and are valid until Reset. The zero value
+// is ready to use.
 type Decoder struct {
 	writes []engine.Write
 	values []byte
 
-	// The next transaction probably shares these with the last one.
+	// The next transaction probably has the same author and file as the last one, and can share
+	// these strings.
 	author  string
 	segment log.Segment
 	file    string
@@ -55,6 +59,8 @@ func (d *Decoder) Decode(t *Transaction, p *log.Piece) {
 		d.segment, d.file = *p.Seg, p.Seg.File()
 	}
 	*t = Transaction{Rev: revOf(p), File: d.file, Offset: p.Before.Offset, Length: p.End - p.Before.Offset, Bad: p.Bad}
+
+	// If no record can be read, salvage what the damaged bytes seem to contain.
 	if p.Rec == nil {
 		t.LastRev = p.LastUnreadable()
 		for _, o := range log.GuessOperations(p.Raw) {
@@ -62,9 +68,11 @@ func (d *Decoder) Decode(t *Transaction, p *log.Piece) {
 		}
 		return
 	}
+
 	c := CommitOf(p.Rec, d.author)
 	d.author = c.Author
 	t.Stamp, t.Author, t.Message, t.Checksum = c.Stamp, c.Author, c.Message, p.Rec.Sum
+
 	d.writes = slices.Grow(d.writes, p.Rec.Count)
 	d.values = slices.Grow(d.values, len(p.Rec.Body))
 	err := p.Rec.Each(func(o *log.Operation) error {
@@ -89,12 +97,16 @@ func (d *Decoder) addOperation(t *Transaction, o *log.Operation) {
 	if o.Expires != 0 {
 		w.Expires = time.UnixMilli(o.Expires)
 	}
+
+	// Slice t.Writes anew, because append may move d.writes. Clip keeps a caller's append from
+	// overwriting the next transaction.
 	first := len(d.writes) - len(t.Writes)
 	d.writes = append(d.writes, w)
 	t.Writes = slices.Clip(d.writes[first:])
 }
 
-// copyValue returns a copy that is never nil.
+// copyValue returns a copy of value in the shared buffer. An empty value yields an empty slice, not
+// nil.
 func (d *Decoder) copyValue(value []byte) []byte {
 	if len(value) == 0 {
 		return []byte{}
