@@ -7,18 +7,24 @@ import (
 	"kvsh/engine"
 )
 
-// An authorship records who committed each revision. It has a bitmap for each author in a block of revisions, so a few authors
-// take a few bytes per revision, however often they take turns.
+// An authorship records who committed each revision. It divides the revisions into blocks of 64,
+// and keeps a bitmap for each author who occurs in a block. So a few authors take a few bytes per
+// revision, however often they take turns. With first = 10:
+//
+//	revision   10   11   12   13
+//	author     ann  bot  bot  ann
+//	blocks[0]  {"ann", 0b1001}, {"bot", 0b0110}
 type authorship struct {
-	first  engine.Rev // of the first block
+	first  engine.Rev // the revision of bit 0 in the first block
 	blocks [][]authorBitmap
 }
 
 const revsPerBlock = 64
 
+// An authorBitmap says which revisions of one block an author has committed.
 type authorBitmap struct {
 	author string
-	revs   uint64
+	revs   uint64 // bit i stands for the block's first revision plus i
 }
 
 // locate returns the block of a revision, which must not be before a.first, and its bit in that block.
@@ -27,11 +33,13 @@ func (a *authorship) locate(rev engine.Rev) (block int, bit uint64) {
 	return int(offset / revsPerBlock), 1 << (offset % revsPerBlock)
 }
 
+// add records the author of a revision, which must not be before a.first.
 func (a *authorship) add(rev engine.Rev, author string) {
 	block, bit := a.locate(rev)
 	for len(a.blocks) <= block {
 		a.blocks = append(a.blocks, nil)
 	}
+
 	bitmaps := a.blocks[block]
 	i := slices.IndexFunc(bitmaps, func(b authorBitmap) bool { return b.author == author })
 	if i < 0 {
@@ -63,6 +71,7 @@ func (a *authorship) revsOf(author string) (revs []engine.Rev) {
 			if b.author != author {
 				continue
 			}
+			// Visit the set bits from the lowest up. rest &= rest - 1 clears the lowest.
 			for rest := b.revs; rest != 0; rest &= rest - 1 {
 				revs = append(revs, a.first+engine.Rev(block*revsPerBlock+bits.TrailingZeros64(rest)))
 			}

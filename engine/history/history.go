@@ -1,6 +1,12 @@
-// Package history works with the past states of a store. [Undo] reverts transactions, [Diff] compares two states, and
-// [Hash] identifies one. They work with the interfaces [Store] and [Tx], wherever the data is. A store can have more
-// methods that make them faster: see [Loader], [Comparer], [Lister] and [Reader].
+// Package history works with the past states of a store. [Undo] reverts transactions, [Diff]
+// compares two states, and [Hash] identifies one. They work with the interfaces [Store] and [Tx],
+// wherever the data is. A store can have more methods that make them faster: see [Loader],
+// [Comparer], [Lister] and [Reader].
+//
+// Commits are numbered from 1. That number is the revision, and the commit's timestamp is its
+// stamp. Each write or delete of a key adds a version of the key. The state at a revision consists
+// of the newest version of each key up to that revision. A store may discard old history, and a
+// read of a state that it no longer keeps fails with engine.ErrHistoryGone.
 package history
 
 import (
@@ -21,19 +27,20 @@ type Store interface {
 	Beginning(ctx context.Context) (engine.Rev, engine.Stamp, error)
 
 	// RevAt returns the last revision that is dated at or before t, see engine.RevFinder. It
-	// returns engine.ErrHistoryGone if t is before the beginning of history, and
-	// engine.ErrNotYet if t is in the future.
+	// returns engine.ErrHistoryGone if t is before the beginning of history, and engine.ErrNotYet
+	// if t is in the future.
 	//
-	// If the clock was set back near t, RevAt reports the other candidates, see engine.OnDoubtfulTime.
+	// If the clock was set back near t, several revisions may be meant. RevAt still returns one,
+	// and reports the others through ctx, see engine.OnDoubtfulTime.
 	RevAt(ctx context.Context, t time.Time) (engine.Rev, error)
 
 	// ViewTime runs fn on the state at time t. The revision is that of RevAt, and
 	// t decides which keys have expired. ViewTime returns the errors of RevAt.
 	ViewTime(ctx context.Context, t time.Time, fn func(engine.Tx) error) error
 
-	// Versions yields the versions of a key, newest first: those after Beginning, and the one that
-	// was current then. It reads only as many as the caller takes. It yields at most one error, as
-	// the last pair.
+	// Versions yields the versions of a key, newest first, down to the version that was current at
+	// Beginning. It reads only as many as the caller takes. It yields at most one error, as the
+	// last pair.
 	Versions(ctx context.Context, family, key string) iter.Seq2[engine.Entry, error]
 
 	// Commit returns when, by whom and why a revision was committed. Its Writes are nil. It returns
@@ -48,8 +55,8 @@ type Tx interface {
 	// Earliest returns the first revision that can be read. Revision 0 is the empty state before the first commit.
 	Earliest() (engine.Rev, error)
 
-	// ChangedKeys calls f for each key of any family that was changed after one revision, up to another one. The keys
-	// come in order. It stops if f returns false.
+	// ChangedKeys calls f for each key of any family that the revisions in (after, upTo] have
+	// changed, sorted by family and key. It stops if f returns false.
 	ChangedKeys(after, upTo engine.Rev, f func(family, key string) (bool, error)) error
 
 	// VersionAt returns the version of a key at a revision, even if it is a delete or has expired. Its Origin is set.
@@ -58,7 +65,8 @@ type Tx interface {
 	VersionAt(family, key string, at engine.Rev) (engine.Entry, error)
 }
 
-// A Loader is a Store that can commit any number of writes which depend on the state that they were made from.
+// A Loader is a Store that can commit any number of writes, on the condition that nobody has
+// committed since the state from which they were computed.
 type Loader interface {
 	// LoadIf is like Load with engine.Replace, but it returns engine.ErrConflict if newest is no longer
 	// the newest revision. Otherwise the new revision is the one after it.
@@ -67,30 +75,33 @@ type Loader interface {
 
 // A Comparer is a Tx that finds the differences to another state of its store without reading all keys.
 type Comparer interface {
-	// Compare calls f for each key of the range that was written between the two states or has expired, with its entries
-	// in the state that from reads, and in its own. An entry is nil if the key does not exist. The keys come in the order
-	// of the range. Compare stops if f returns false. It returns engine.ErrUnsupported if it cannot compare with from.
+	// Compare calls f for each key of the range that was written between the two states or has
+	// expired, in the order of the range. before is the key's entry in the state of from, and now
+	// its entry in the Comparer's state. An entry is nil if the key does not exist. Compare stops
+	// if f returns false. It returns engine.ErrUnsupported if it cannot compare with from.
 	Compare(ctx context.Context, from engine.Tx, r engine.Range, f func(key string, before, now *engine.Entry) bool) error
 }
 
 // A Lister is a Tx that lists the newest version of each key.
 type Lister interface {
-	// Latest yields the newest version of each key in all column families, from one internal key (inclusive) to another
-	// one (exclusive), without the writes of the transaction itself. An internal key is the family, NUL and the key, and
-	// so are the keys of the entries. It also yields expired values and deletes, but may leave out some deletes. The
-	// entries are only valid until the next one.
+	// Latest yields the newest version of each key in [from, to), across all column families. The
+	// bounds and the keys of the entries are internal keys: the family, NUL and the key.
+	//
+	// Latest ignores the writes of the transaction itself. It also yields expired values and
+	// tombstones, but may leave out some tombstones. An entry is valid only until the next one.
 	Latest(from, to string, keysOnly bool) iter.Seq2[engine.Entry, error]
 }
 
 // A Reader is a Tx that reads many keys faster at once, because its store is on a server.
 type Reader interface {
-	// ReadAhead reads the newest versions of some keys for VersionAt. A key is a family and a key in it.
+	// ReadAhead fetches the newest versions of some keys for later calls of VersionAt. Each element
+	// of keys is a {family, key} pair.
 	ReadAhead(keys [][2]string) error
 }
 
 // A FamilyLister is a Tx that can tell which transactions wrote to a column family without looking up each of their keys.
 type FamilyLister interface {
-	// RevsInFamily returns the revisions after one and up to another one that wrote to a family.
+	// RevsInFamily returns the revisions in (after, upTo] that wrote to a family.
 	RevsInFamily(family string, after, upTo engine.Rev) ([]engine.Rev, error)
 }
 
@@ -111,7 +122,7 @@ func LastVersion(tx engine.Tx, family, key string) (engine.Entry, error) {
 	return p.VersionAt(family, key, tx.Rev())
 }
 
-// Latest yields what Lister.Latest does. If tx is no Lister, the error is engine.ErrUnsupported.
+// Latest calls Lister.Latest. If tx is not a Lister, it yields engine.ErrUnsupported.
 func Latest(tx engine.Tx, from, to string, keysOnly bool) iter.Seq2[engine.Entry, error] {
 	if l, ok := tx.(Lister); ok {
 		return l.Latest(from, to, keysOnly)
@@ -130,11 +141,14 @@ func ReadAhead(tx engine.Tx, keys [][2]string) error {
 // clockTime formats a time for messages.
 func clockTime(t time.Time) string { return t.Local().Format(time.DateTime) }
 
-// Gone returns the error for a revision before the first one that can be read. begin is the stamp of that one.
+// Gone returns the error for a read at rev, which precedes the kept history. first is the first
+// revision that can be read, and begin is its stamp.
 func Gone(rev, first engine.Rev, begin engine.Stamp) error {
 	return goneBefore(fmt.Sprintf("revision %d", rev), first, begin)
 }
 
+// goneBefore is like Gone, but takes the requested revision or time as text. If the history begins
+// at revision 1, no state has been discarded, and the error is engine.ErrBeforeFirst.
 func goneBefore(what string, first engine.Rev, begin engine.Stamp) error {
 	if first == 1 {
 		return fmt.Errorf("%w at %s: revision 1 was committed at %s", engine.ErrBeforeFirst, what, clockTime(begin.Time()))
@@ -154,8 +168,8 @@ func NoStateAt(t, now time.Time, first engine.Rev, begin engine.Stamp) error {
 	return goneBefore(clockTime(t), first, begin)
 }
 
-// A LostTimeError means that the state at a time is not known, because the revisions of a gap may have been committed before
-// or after it.
+// A LostTimeError means that the state at a time is not known. A repair has lost the commit times
+// of the revisions in Gap, so they may have been committed before or after At.
 type LostTimeError struct {
 	At  time.Time
 	Gap engine.Gap

@@ -10,8 +10,15 @@ import (
 	"kvsh/engine"
 )
 
-// A merge reverts one author's changes to an object field by field. This file reads the versions of
-// the key, has a fieldUndo compute the new value, and turns the outcome into a keyPlan.
+// A merge is an undo that reverts one author's changes to an object field by field, so that the
+// later changes of others to other fields survive. This file connects two parts:
+//
+//   - author.go treats the value as a whole. It produces a keyPlan from the key's lineage, which is
+//     the list of its versions, with each undo linked to the version that it restored.
+//   - fields.go has the algorithm for fields, in the type fieldUndo.
+//
+// mergeFields reads the versions of the key, has a fieldUndo compute the new value, and updates the
+// keyPlan with the outcome.
 
 // A Format reads and changes the fields of objects, such as JSON objects. A nil value is a missing
 // key or field. The Format for JSON is [kvsh/format/change.JSON].
@@ -45,6 +52,8 @@ func (u *undo) mergeFields(tx Tx, h *keyHistory, plan keyPlan) (keyPlan, error) 
 
 	f := fieldUndo{undo: u, format: u.opts.Format, undos: u.undosIn(h.lineage)}
 	f.lastWriteBefore = make(map[objectAt]engine.Rev)
+	// topWrite is the newest write that is not the author's. A merge might have done nothing but
+	// restore older fields, so a write that may be a merge does not count as someone else's change.
 	if !plan.topWrite.mayBeMerge {
 		f.lastForeignWrite = plan.topWrite.rev
 	}
@@ -56,7 +65,7 @@ func (u *undo) mergeFields(tx Tx, h *keyHistory, plan keyPlan) (keyPlan, error) 
 }
 
 // readEntries reads each version in the lineage of a key. canMerge is false if they are too large,
-// or if forget has erased a value that the author replaced.
+// or if the command forget has erased a value that the author replaced.
 func (u *undo) readEntries(tx Tx, h *keyHistory) (entries []engine.Entry, canMerge bool, err error) {
 	size := 0
 	for _, v := range h.lineage {
@@ -121,12 +130,14 @@ func (f *fieldUndo) refinePlan(whole keyPlan, key string, merged []byte, entries
 	expires := whole.entry.Expires
 	isDeleted := merged == nil
 
-	// If the merged value equals the earlier version, use that version with its earlier layout.
+	// If the merged value differs from the planned version only in layout, keep that version, so
+	// that its layout is restored too.
 	if !f.format.Same(merged, whole.entry.Value) {
 		plan.entry = engine.Entry{Key: key, Value: merged, Size: len(merged), Expires: expires, Deleted: isDeleted}
 	}
 
 	plan.reverted = append(plan.reverted, f.revertedRevs...)
+	// Warn if someone else has written the key unchanged after a write that is reverted here.
 	repeat := f.lastRepeat(entries)
 	if len(f.revertedRevs) > 0 && slices.Min(f.revertedRevs) < repeat {
 		plan.repeatRev = repeat

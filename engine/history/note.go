@@ -159,7 +159,8 @@ func (u *undo) noteWrite(tx Tx) engine.Write {
 
 // scope returns the scope for the note of this undo.
 func (u *undo) scope(tx Tx) undoScope {
-	// The note is written among the keys, before it is known whether any key will be kept.
+	// The note is emitted in key order among the other writes, before it is known whether any key
+	// will be kept. So the undo counts as partial if that is merely possible.
 	mayKeepKeys := u.opts.KeepChanged && !u.opts.Force && u.result.UpTo < tx.Rev()
 	switch {
 	case u.opts.Key != "", u.opts.Author != "", u.mergesRange():

@@ -42,8 +42,9 @@ type UndoOptions struct {
 	// longer TTL.
 	Merge bool
 
-	// Format says how to read the fields of a value. Author uses it even without Merge, to look
-	// through an earlier merge. If it is nil, a key that was merged is kept whole.
+	// Format says how to read the fields of a value. Author uses it even without Merge, to find out
+	// which fields an earlier merge has reverted. If it is nil, a key that was merged is kept
+	// whole.
 	Format Format
 
 	// Note records in the same transaction that the commit is an undo, as kvsh undo always does.
@@ -109,17 +110,17 @@ type UndoReport struct {
 	// with the newest such write.
 	Kept []ChangedKey
 
-	// Erased has the keys that were left alone because forget has erased their earlier values.
-	// Their Rev is 0.
+	// Erased has the keys that were left alone because the command forget has erased their earlier
+	// values. Their Rev is 0.
 	Erased []ChangedKey
 
 	// KeptFields has, for keys of Kept that were merged, the paths of the fields in which a change
 	// to revert may remain. The empty path is the whole value.
 	KeptFields map[ChangedKey][][]string
 
-	// KeptTTL has the keys of Kept whose expiry is still as one of the writes to revert set it,
-	// with that expiry. It is zero if the write removed it. A key in which Merge has only kept a
-	// longer TTL is in Kept with Rev 0.
+	// KeptTTL maps a key of Kept to its expiry, if a write to revert has set that expiry and it
+	// stays. The zero time means that the write removed the expiry. A key in which Merge has only
+	// kept a longer TTL is in Kept with Rev 0.
 	KeptTTL map[ChangedKey]time.Time
 
 	// Deleted has the keys that would be in Kept, but that this Undo deletes: the version to which
@@ -165,6 +166,7 @@ type ChangedKey struct {
 // maxChanged is how many keys a ChangedError lists.
 const maxChanged = 100
 
+// Error names up to three keys, and counts the rest.
 func (e *ChangedError) Error() string {
 	var names []string
 	for _, k := range e.Keys[:min(len(e.Keys), 3)] {

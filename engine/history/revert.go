@@ -32,6 +32,7 @@ func (u *undo) revertKey(tx Tx, family, key string) (*engine.Write, error) {
 	if err != nil {
 		return nil, err
 	}
+	// If the command forget has erased the value to restore, before is not reliable.
 	if u.isUnknownAt(family, key, max(before.Rev, u.result.After)) {
 		u.leaveErased(family, key)
 		return nil, nil
@@ -45,8 +46,9 @@ func (u *undo) revertKey(tx Tx, family, key string) (*engine.Write, error) {
 		return nil, nil
 	}
 
-	// To a plain undo, an expired version is the same as a missing key. A merge must neither delete
-	// an object whose TTL has been renewed, nor overlook its fields.
+	// isRenewed means that the object to restore has expired, while the present object is live. A
+	// plain undo treats an expired version as a missing key, and would delete the object. A merge
+	// must keep the object and revert its fields.
 	isRenewed := isLiveObject(now, &newest) && looksLikeObject(before.Value) && !before.Live(now)
 	if isRenewed {
 		if u.opts.Merge {
@@ -93,8 +95,9 @@ func (u *undo) revertRewritten(tx Tx, family, key string, before, newest *engine
 	return nil, nil
 }
 
-// versionBefore returns the version of a key before the revisions to revert. A version that arrived
-// by sync between them stays, unless they were named as a range.
+// versionBefore returns the version of a key to restore, which normally is its version before the
+// range. But an undo of the last local commits must not revert what a sync wrote between them. So
+// if such a sync has written the key, the result is its newest synced version in the range.
 func (u *undo) versionBefore(tx Tx, family, key string) (engine.Entry, error) {
 	if len(u.synced) == 0 || u.mergesRange() {
 		return tx.VersionAt(family, key, u.result.After)
@@ -148,8 +151,9 @@ func (u *undo) restore(now time.Time, family, key string, before, newest engine.
 	return &write
 }
 
-// recordConflict records a key that revision rev has changed after the revisions to revert, as kept
-// or as a reason to refuse.
+// recordConflict records a key that revision rev has changed after the revisions to revert. With
+// KeepChanged or Merge, the key is reported as kept. Otherwise it makes the undo fail with a
+// ChangedError.
 func (u *undo) recordConflict(family, key string, rev engine.Rev) {
 	if u.opts.KeepChanged || u.opts.Merge {
 		u.report.Kept = append(u.report.Kept, ChangedKey{family, key, rev})

@@ -7,14 +7,23 @@ import (
 	"time"
 )
 
-// SyncFamily holds the sync metadata of package syncer. Each transaction that applies writes of
-// another store writes there too. All writes up to the revision in the first 8 bytes of NotedKey
-// have sync metadata. After that revision, nothing but the history says that a key was deleted.
-// Package syncer forgets a deletion after KeepEnds.
+// Package syncer keeps copies of a database in step, and stores its own records in two reserved
+// column families. This file declares the parts of their layout that other packages depend on: undo
+// must recognize the commits of a sync, compaction must keep the tombstones that sync has not seen,
+// and the command forget must erase the values that conflicts preserve.
+
 const (
+	// SyncFamily holds the sync metadata of package syncer. Each transaction that applies writes of
+	// another store writes there too.
 	SyncFamily = ".sync"
-	NotedKey   = "!"
-	KeepEnds   = 365 * 24 * time.Hour
+
+	// NotedKey is the key in SyncFamily that holds the sync watermark. Its value begins with a
+	// revision of 8 bytes, up to which all writes have sync metadata. After that revision, only the
+	// history says that a key was deleted.
+	NotedKey = "!"
+
+	// KeepEnds is the least time for which sync remembers that a key was deleted or has expired.
+	KeepEnds = 365 * 24 * time.Hour
 )
 
 // A Partner is another store that a store has synced with.
@@ -33,15 +42,20 @@ type PartnerLog interface {
 	Partners(ctx context.Context) ([]Partner, error)
 }
 
-// ConflictFamily holds the conflicts that package syncer has recorded. A conflict has two keys, one for its description and one
-// for the losing value. Each consists of a prefix, the [ConflictHash] of the key that the conflict is about, and the version
-// of the losing write. The layout is declared here because a store must find the losing values when it erases old values.
+// ConflictFamily holds the conflicts that package syncer has recorded. A conflict is a write that
+// lost to a concurrent write of the same key. It is stored under up to two keys:
+//
+//	ConflictRecordPrefix + hash + version   the description of the conflict
+//	ConflictValuePrefix  + hash + version   the losing value, if it is kept
+//
+// hash is the [ConflictHash] of the contested key, and version identifies the losing write.
 const (
 	ConflictFamily       = ".conflicts"
 	ConflictRecordPrefix = "r"
 	ConflictValuePrefix  = "v"
 )
 
+// conflictHashSize is the length of a ConflictHash in hex digits.
 const conflictHashSize = 32
 
 // ConflictHash returns the fixed-size name under which the conflicts of a key are stored.
@@ -58,8 +72,8 @@ func ConflictHashIn(conflictKey string) string {
 	return conflictKey[1 : 1+conflictHashSize]
 }
 
-// Erasable returns a function that reports whether a stored key holds a value of one of the given keys: it is one of these
-// keys, or it belongs to one of their conflicts.
+// Erasable returns a predicate for the stored keys to erase when the given keys of a family are
+// forgotten. It matches these keys themselves, and the keys of their conflicts.
 func Erasable(family string, keys []string) func(storedFamily, storedKey string) bool {
 	isKey, isHash := make(map[string]bool), make(map[string]bool)
 	for _, key := range keys {
