@@ -13,12 +13,16 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A draft is the state that RestoreInPlace is about to install. It is a set of tables in the
-// directory NAME.new, which has no manifest yet. So after a crash, the next replacement clears that
-// directory like any unfinished one.
+// A draft is the restored state that RestoreInPlace is about to install in place of the database
+// NAME. It is a set of tables in the directory NAME.new, which has no manifest yet. So after a
+// crash, the next replacement clears that directory like any unfinished one.
 //
-// Options.Amend can only write to a real database. If it asks for one, the tables move into a
-// scratch database inside NAME.new, and finalManifest takes them back.
+// Options.Amend lets the caller edit the draft, but it can only write to a real database. If it
+// asks for one, the tables move into a scratch database, and finalManifest takes them back:
+//
+//	after unpack         NAME.new/tables/
+//	after openScratch    NAME.new/tables/draft/tables/
+//	after finalManifest  NAME.new/tables/
 type draft struct {
 	Options
 	snapshot *table.Table
@@ -39,8 +43,9 @@ func (d *draft) unpack(ctx context.Context) error {
 	return err
 }
 
-// catchUp calls amend until a call is quick. Each call deals with the writes during the one before it, so little is left for the
-// last one, which writers have to wait for.
+// catchUp calls Amend until a call is quick, but at most five times. The old database still takes
+// writes, and each call deals with those that arrived during the previous call. That leaves little
+// work for the final call in inPlaceRestore.finish, which writers have to wait for.
 func (d *draft) catchUp(ctx context.Context) error {
 	const maxCalls, quick = 5, 100 * time.Millisecond
 	for range maxCalls {
@@ -80,7 +85,8 @@ func (d *draft) scratchDir() *vfs.Dir {
 	return scratch
 }
 
-// openScratch returns the path of a database that has the state. The first call creates it.
+// openScratch returns the path of the scratch database. The first call creates the database, and
+// moves the tables of the draft into it.
 func (d *draft) openScratch() (path string, err error) {
 	scratch := d.scratchDir()
 	if d.isInScratch {

@@ -21,10 +21,13 @@ import (
 // has locked. To replace a database, Replace provides a directory beside it, and then swaps the
 // two.
 
-// Receive creates a copy of a database at path from a snapshot that it reads from in. begin may
-// refuse the manifest of the copy or change it. If there is a database at path, Receive returns
-// engine.ErrExists, unless replace is set. Then the copy replaces the database, and kept is its new
-// path. Before that, Receive calls complete with the path where the copy was made.
+// Receive creates a copy of a database at path from a snapshot that it reads from in. It passes the
+// manifest of the copy to begin before writing it, and begin may change it or refuse it.
+//
+// If there is a database at path, Receive returns engine.ErrExists, unless replace is set. In that
+// case it builds the copy beside the database, calls complete with the path of the copy, and then
+// swaps the two. kept is the new path of the old database. If nothing is replaced, complete is not
+// called, and kept is empty.
 func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin func(*manifest.Manifest) error, complete func(path string) error, o Options) (kept string, err error) {
 	o.FS = vfs.OrOS(o.FS)
 	path = ospath.Clean(ResolveLinks(path))
@@ -34,7 +37,7 @@ func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin
 			if err := receiveInto(ctx, in, newDir, begin, o); err != nil {
 				return err
 			}
-			// complete may open the copy, which needs its lock.
+			// complete may open the copy and write to it, so release the copy's write lock.
 			unlock()
 			if err := complete(newDir.Path()); err != nil {
 				return err
@@ -53,8 +56,8 @@ func Receive(ctx context.Context, in io.Reader, path string, replace bool, begin
 	return "", receiveInto(ctx, in, dir, begin, o)
 }
 
-// receiveInto creates a database in a locked directory from the snapshot in a stream. It lets begin
-// see the manifest before it writes that.
+// receiveInto creates a database in a locked directory from the snapshot in a stream. It calls
+// begin before it writes the manifest.
 func receiveInto(ctx context.Context, in io.Reader, dir *vfs.Dir, begin func(*manifest.Manifest) error, o Options) error {
 	man, err := unpackStream(ctx, in, dir, o)
 	if err != nil {
@@ -102,9 +105,10 @@ func unpackStream(ctx context.Context, in io.Reader, dir *vfs.Dir, o Options) (*
 	return man, errors.Join(dir.Remove(temp), dir.SyncDir(table.Dir))
 }
 
-// forgetBootID clears the boot ID in the file MARK of a database that is about to be swapped in.
-// This process may be killed right after the swap, so the first writer must sync the parent
-// directory. The log is not empty, so recovery does that only if MARK has no boot ID.
+// forgetBootID clears the boot ID in MARK, the commit watermark file, of a database that is about
+// to be swapped in. This process may be killed right after the swap, before it has synced the
+// parent directory, so the first writer must sync it. When the log is not empty, as here, a
+// writer's recovery does that only if MARK has no boot ID.
 func forgetBootID(dir *vfs.Dir) {
 	file, _ := log.OpenMark(dir, os.O_RDWR)
 	if file == nil {

@@ -105,7 +105,7 @@ func (r *inPlaceRestore) finish(newDir *vfs.Dir) error {
 	}
 
 	// The history begins after the restored state. The commits between the snapshot and the restore
-	// are recorded as discarded, so that their backups can be recognized.
+	// are recorded as discarded, so that backups which contain them can be recognized.
 	man.HistoryFrom, man.HistoryStamp = man.Flushed.Rev+1, man.Flushed.Stamp
 	man.SetRestored(snapshotStamp)
 	man.AddDiscarded(snapshotStamp, restoredAt)
@@ -129,7 +129,8 @@ func newestPosition(ctx context.Context, dir *vfs.Dir) log.Position {
 		newest.Stamp = max(newest.Stamp, stamp)
 	}
 
-	// The manifest knows how far the tables reach, and the file MARK how far the log does.
+	// The manifest has the last revision in the tables, and the file MARK has the last acknowledged
+	// revision in the log.
 	if man, err := manifest.Read(dir); err == nil {
 		include(man.Flushed.Rev, man.Flushed.Stamp)
 	}
