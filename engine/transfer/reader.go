@@ -16,12 +16,22 @@ import (
 	"kvsh/engine/table"
 )
 
-// A Reader reads a verified snapshot for an Image. Call AddNote, Newest and Log in that order.
+// A Reader reads a verified snapshot in the form that a server needs, and so supplies the functions
+// of an Image. Call AddNote, Newest and Log in that order.
 //
 // A server stores each change with its old value, which the log of a snapshot lacks. Newest passes
-// over all versions by key, where old and new are adjacent, so it also collects the changes for Log.
+// over all versions by key, where old and new are adjacent, so it also collects the changes for
+// Log. It files each version under the revision that wrote it, and under the revision that replaced
+// it. Sorting by revision then brings the two versions of a change together (a@7 is the version of
+// key a at revision 7):
 //
-// Sync metadata is what package syncer stores about each key, in the family history.SyncFamily.
+//	Newest reads   Log reads
+//	a@7            revision 3: a@3
+//	a@3            revision 5: b@5
+//	b@5            revision 7: a@7, replacing a@3
+//
+// Sync metadata, also called a note, is what package syncer stores about each key, in the family
+// history.SyncFamily.
 type Reader struct {
 	snapshot    *table.Table
 	withHistory bool
@@ -45,7 +55,8 @@ func (r *Reader) Close() {
 	r.changes.close()
 }
 
-// CheckGaps returns an ErrPartialHistory if a gap affects a revision after base. A server cannot record gaps, and would present
+// CheckGaps returns an ErrPartialHistory if a gap, which is a range of revisions about which a
+// repair has lost information, reaches beyond base. A server cannot record gaps, and would present
 // those revisions as exact.
 func CheckGaps(gaps []engine.Gap, base engine.Rev) error {
 	for _, gap := range gaps {
@@ -56,7 +67,8 @@ func CheckGaps(gaps []engine.Gap, base engine.Rev) error {
 	return nil
 }
 
-// Outline describes the history. It returns the error of CheckGaps.
+// Outline says where the history begins. Without history, it begins at the snapshot's own revision.
+// The error comes from CheckGaps.
 func (r *Reader) Outline() (Outline, error) {
 	info := &r.snapshot.Info
 	man := unpack.SavedManifest(info)
@@ -72,12 +84,12 @@ func (r *Reader) Outline() (Outline, error) {
 // has for the same key.
 func (r *Reader) AddNote(note engine.Entry) error { return r.addedMetadata.add(VersionOf(&note)) }
 
-// Newest is Image.Newest. It includes expired values and, with the history, tombstones. It
-// also fills r.changes.
+// Newest calls put once for each key, in order, with its newest version. That includes expired
+// values and, with the history, tombstones. It also fills r.changes.
 func (r *Reader) Newest(ctx context.Context, put func(engine.Entry) error) error {
 	var (
 		key      []byte
-		newerRev engine.Rev // of the previous version, if that has the same key
+		newerRev engine.Rev // the revision that replaced the version being visited; 0 if none did
 	)
 	return table.Each(ctx, table.Merge([]table.Source{r.addedMetadata.sorted(), r.versions(ctx)}, false), func(v *table.Version) error {
 		if !bytes.Equal(v.Key, key) {
@@ -87,13 +99,14 @@ func (r *Reader) Newest(ctx context.Context, put func(engine.Entry) error) error
 			}
 		}
 
-		// v is the old value of the change that has replaced it, and the new value of its own.
+		// v is the old value of the change at newerRev, and the new value of the change at v.Rev.
 		err := cmp.Or(r.addToChange(newerRev, *v), r.addToChange(v.Rev, *v))
 		newerRev = v.Rev
 		return err
 	})
 }
 
+// versions returns the snapshot's versions by key, and newest first within a key.
 func (r *Reader) versions(ctx context.Context) table.Source {
 	if r.withHistory {
 		return unpack.Versions(ctx, r.snapshot)
@@ -110,7 +123,8 @@ func (r *Reader) addToChange(rev engine.Rev, v table.Version) error {
 	return r.changes.add(v)
 }
 
-// Log is Image.Log.
+// Log calls put with each transaction of the history and its changes, in order. Without history, it
+// does nothing. All transactions share one cursor, so put must read the changes before it returns.
 func (r *Reader) Log(ctx context.Context, put func(engine.Commit, iter.Seq[Change]) error) error {
 	if !r.withHistory {
 		return nil
@@ -120,6 +134,7 @@ func (r *Reader) Log(ctx context.Context, put func(engine.Commit, iter.Seq[Chang
 	cursor := changeCursor{Source: r.changes.sorted()}
 	defer cursor.Close()
 	cursor.hasMore = cursor.Next()
+
 	return unpack.EachRecord(ctx, r.snapshot, func(record *log.Record, _ []byte) error {
 		progress.Add(step, 1)
 		c := engine.Commit{Rev: record.Rev, Stamp: record.Stamp, Author: string(record.Author), Message: string(record.Message)}
@@ -148,7 +163,8 @@ type changeCursor struct {
 // with a full comparison. The limit is not zero, because undo recognizes a sync by its metadata.
 const maxOptionalBytes = 64 << 10
 
-// changesOf yields the changes of a transaction. It skips what is left of earlier ones.
+// changesOf yields the changes of a transaction. It skips any changes of earlier transactions that
+// their consumer has not read, and the optional changes beyond maxOptionalBytes.
 func (c *changeCursor) changesOf(record *log.Record) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
 		isBackdated := backdatedMetadata(record)
@@ -173,7 +189,8 @@ func (c *changeCursor) changesOf(record *log.Record) iter.Seq[Change] {
 	}
 }
 
-// take returns the current change, and moves to the next one.
+// take returns the current change, and moves to the next one. A change consists of the new version,
+// followed under the same sort key by the old version, if there is one.
 func (c *changeCursor) take() (change Change) {
 	key := c.Cur().Key
 	change.New = entryOf(key[revSize:], c.Cur())

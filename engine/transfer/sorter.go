@@ -17,17 +17,27 @@ var runBytes = 8 << 20
 const (
 	versionCost = 128 // about how many bytes a version takes in memory besides its key and value
 
-	// A merge holds one version of each run in memory, so values of more than maxInlineValue bytes are stored outside the runs.
+	// A value of more than maxInlineValue bytes gets a part of the spool for itself, and its
+	// version holds the number of that part as its Value. Size stays the true size, and so tells
+	// the two cases apart. This limits the memory of the merge, which holds one version of each
+	// run.
 	maxInlineValue = 32 << 10
 )
 
-// A sorter is an external merge sort for versions. The zero value is ready for use. table.Sorter cannot do this job, because it
-// maps its runs into memory, and so must store them in plain text.
+// A sorter is an external merge sort for versions. It collects them in memory, and whenever they
+// reach runBytes, it sorts them and writes them out as a run. In the end, it merges the runs with
+// the versions that are still in memory.
+//
+// The runs go to a spool, an encrypted temporary file of numbered parts. table.Sorter cannot do
+// this job, because it maps its runs into memory, and so must store them in plain text.
+//
+// The zero value is ready for use. Call add for each version, read the result of sorted, and call
+// close.
 type sorter struct {
 	spool   spool
 	runs    []int           // the parts of spool that are runs
-	pending []table.Version // in place of a large value, a version has the number of its part
-	size    int             // of pending, in bytes
+	pending []table.Version // the versions that are not in a run yet
+	size    int             // the approximate memory that pending takes, in bytes
 }
 
 // add adds a copy of a version. Of several versions with the same key and revision, one is kept.
@@ -42,11 +52,14 @@ func (s *sorter) add(v table.Version) error {
 	} else {
 		v.Value = bytes.Clone(v.Value)
 	}
+
 	s.pending = append(s.pending, v)
 	s.size += len(v.Key) + len(v.Value) + versionCost
 	if s.size < runBytes {
 		return nil
 	}
+
+	// The memory is full, so write pending as a run.
 	s.sortPending()
 	run, err := s.spool.add(func(w *bufio.Writer) {
 		for i := range s.pending {
@@ -58,6 +71,7 @@ func (s *sorter) add(v table.Version) error {
 	return err
 }
 
+// sortPending sorts s.pending, and removes duplicates.
 func (s *sorter) sortPending() {
 	table.Sort(s.pending)
 	s.pending = slices.CompactFunc(s.pending, func(a, b table.Version) bool { return a.Rev == b.Rev && bytes.Equal(a.Key, b.Key) })
@@ -75,7 +89,8 @@ func (s *sorter) sorted() table.Source {
 
 func (s *sorter) close() { s.spool.close() }
 
-// appendVersion appends a version as it is in a run: eight uvarints, the key and the value.
+// appendVersion appends a version in the encoding of a run: eight uvarints, the key and the value.
+// runReader.Next decodes it.
 func appendVersion(dst []byte, v *table.Version) []byte {
 	var deleted uint64
 	if v.Deleted {
@@ -106,6 +121,8 @@ func (r *runReader) Next() bool {
 	if _, err := r.in.Peek(1); err == io.EOF {
 		return false
 	}
+
+	// The calls of number are evaluated from left to right, in the order of appendVersion.
 	keySize, valueSize := r.number(), r.number()
 	r.cur = table.Version{
 		Size: int(r.number()), Rev: engine.Rev(r.number()), Stamp: engine.Stamp(r.number()), Origin: r.number(),
@@ -114,12 +131,14 @@ func (r *runReader) Next() bool {
 	if r.err != nil {
 		return false
 	}
+
 	data := make([]byte, keySize+valueSize)
 	_, r.err = io.ReadFull(r.in, data)
 	r.cur.Key, r.cur.Value = data[:keySize], data[keySize:]
 	return r.err == nil
 }
 
+// number reads a uvarint. After an error, which it stores in r.err, it reads nothing more.
 func (r *runReader) number() (n uint64) {
 	if r.err == nil {
 		n, r.err = binary.ReadUvarint(r.in)
@@ -127,7 +146,8 @@ func (r *runReader) number() (n uint64) {
 	return n
 }
 
-// A valueLoader gives the versions of a source their large values back.
+// A valueLoader is a table.Source that replaces the part number in a version with the large value
+// that the spool holds for it; see maxInlineValue.
 type valueLoader struct {
 	table.Source
 	spool *spool

@@ -12,32 +12,42 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A spool is an unlinked file in TMPDIR that consists of numbered parts. They are encrypted with AES-CTR, under a random key that
-// exists only in memory. The zero value is ready for use, and creates the file when it gets its first part.
+// A spool is an append-only temporary file in TMPDIR. It consists of parts, which are numbered from
+// 0, written once, and can be read independently of each other.
+//
+// The file is unlinked, and the parts are encrypted with AES-CTR under a random key that exists
+// only in memory. So no readable data reaches the disk, even if the process is killed.
+//
+// The zero value is ready for use, and creates the file when it gets its first part. A spool is not
+// safe for concurrent use.
 type spool struct {
 	file    *vfs.Unlinked
 	block   cipher.Block
-	offsets []int64 // where each part begins, and where the last one ends
+	offsets []int64 // part i is at [offsets[i], offsets[i+1])
 }
 
-// add appends what fill writes as a new part, and returns its number. fill need not check for errors.
+// add appends the bytes that fill writes as a new part, and returns its number. fill need not check
+// for errors, because a bufio.Writer keeps the first one and Flush returns it.
 func (s *spool) add(fill func(*bufio.Writer)) (part int, err error) {
 	if s.file == nil {
 		if err := s.create(); err != nil {
 			return 0, err
 		}
 	}
+
 	part = len(s.offsets) - 1
 	w := bufio.NewWriterSize(cipher.StreamWriter{S: s.keystream(part), W: s.file}, 32<<10)
 	fill(w)
 	if err := w.Flush(); err != nil {
 		return 0, err
 	}
+
 	end, err := s.file.Seek(0, io.SeekCurrent)
 	s.offsets = append(s.offsets, end)
 	return part, err
 }
 
+// create chooses an AES-256 key, and creates the empty file.
 func (s *spool) create() (err error) {
 	key := make([]byte, 32)
 	rand.Read(key)
@@ -56,7 +66,8 @@ func (s *spool) open(part int) io.Reader {
 	return cipher.StreamReader{S: s.keystream(part), R: io.NewSectionReader(s.file, begin, end-begin)}
 }
 
-// keystream puts the number of the part into the upper half of the counter, so that no two parts share any of it.
+// keystream returns the cipher stream of a part. CTR mode must not use a counter value twice with
+// one key, so the upper 64 bits of the counter are the number of the part.
 func (s *spool) keystream(part int) cipher.Stream {
 	counter := make([]byte, aes.BlockSize)
 	binary.BigEndian.PutUint64(counter, uint64(part))
