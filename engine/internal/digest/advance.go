@@ -33,16 +33,16 @@ type Progress struct {
 
 func (p Progress) hasPartial() bool { return p.partial.Rev != 0 }
 
-// maxCatchUp limits how many flushed versions Advance is willing to begin on, if the digest is
-// missing or an older release has left it behind. A larger database gets its digest from a
-// compaction.
+// maxCatchUp limits the work that Advance takes on if the digest is missing, or if an older release
+// has left it behind. If the tables with newer changes hold more versions than this, Advance does
+// not begin, and the database gets its digest from a compaction.
 const maxCatchUp = 1 << 20
 
 var errDeadline = errors.New("the digest is out of time")
 
 // Advance returns the digest of the target revision, or the progress toward it at the deadline. It
 // begins with the progress that is stored in the manifest of tables. unflushed, if not nil, returns
-// a source with the versions that the tables lack.
+// a source with the versions that are only in the log so far.
 //
 // If Advance cannot read what it needs, it returns the newest complete digest that it has. That
 // digest is still true of its own revision.

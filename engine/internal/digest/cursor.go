@@ -42,7 +42,8 @@ func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 		return nil, nil
 	}
 
-	// Account for the skips of the previous lookup, and move past its result.
+	// Count a long skip in the previous lookup as a block read. Then start the scan if this is the
+	// first lookup, or move past the previous result.
 	if c.skip.Skipped >= maxSteps {
 		c.blockReads++
 	}
@@ -75,8 +76,9 @@ func (c *stateCursor) find(ikey []byte) (*table.Version, error) {
 	return nil, c.scan.Err()
 }
 
-// isSeekCheaper reports whether find should stop stepping. Each sorted run of tables may first skip
-// ahead within the block that it has read already.
+// isSeekCheaper reports whether find should seek after so many steps toward one key. That is so
+// once it has passed maxSteps versions, counting the skipped ones. But it first allows a step for
+// each sorted run of tables, so that each can skip ahead within the block that it has read already.
 func (c *stateCursor) isSeekCheaper(steps int) bool {
 	return steps > len(c.tables.Runs) && steps+c.skip.Skipped >= maxSteps
 }

@@ -1,22 +1,25 @@
-// Package digest sums up the keys of a state in a few bytes, so that a repair can compare its result with what the database had.
+// Package digest sums up the keys of a state in a few bytes, so that a repair can compare its
+// result with what the database had. It knows nothing of how a repair works out its losses, so that
+// the two cannot share a mistake.
 //
-// It knows nothing of how a repair works out its losses, so that the two cannot share a mistake.
+// A digest is the number of keys at one revision, and the sum of a 64-bit hash of each key's
+// family, name, revision and commit timestamp. Values are not hashed. Because it is a sum, it can
+// be updated one key at a time. It is stored in MANIFEST, as the hidden setting "digest", together
+// with the ID of this copy of the database. It is kept up to date as follows:
 //
-// The hidden setting digest holds the copy number, a revision, the number of keys in that state, and
-// the sum of a 64-bit hash of each key's family, name, revision and stamp. No merge changes it.
-//
-//   - A commit or a read leaves the digest alone.
+//   - A commit, a read or a merge of tables leaves the digest alone.
 //   - A flush adds each key's new version and subtracts its old one, see [Advance]. It reads only
 //     keys, and spends at most 50 ms for every 1,024 versions. It stores unfinished work as
-//     digest.next, and each later commit continues for 50 ms.
+//     digest.next, and each later commit continues that work for 50 ms.
 //   - The commands restore, receive, forget, repair and compact compute the digest from all keys.
 //   - A flush that meets damage, or a flush by an older release, leaves the digest at its revision.
 //     The next flush catches up, unless that means reading more than 1,048,576 flushed versions.
-//   - A restore, forget or repair by an older release changes the copy number, so the digest is
+//   - A restore, forget or repair by an older release changes the copy ID, so the digest is
 //     ignored.
 //   - On a full disk, compact drops the digest if MANIFEST has no room to grow.
 //
-// A digest that is behind is still true of its revision. It can show a loss, but confirms nothing.
+// A digest that is behind is still true of its revision. It can show that a repair has lost keys,
+// but cannot confirm that the result is complete.
 package digest
 
 import (
@@ -37,10 +40,11 @@ import (
 type Digest struct {
 	Rev  engine.Rev
 	Keys int64
-	Sum  uint64 // of the hashes of their versions, modulo 2^64
+	Sum  uint64 // the sum of the hashes of the keys' versions, modulo 2^64
 }
 
-// Add adds the version that a key has in the state.
+// Add counts v, which must be its key's current version at d.Rev. It ignores a tombstone, and the
+// keys that a Digest leaves out.
 func (d *Digest) Add(v *table.Version) { d.replace(nil, v) }
 
 // replace adds v in place of an older version of its key, which is nil if there was none.
@@ -59,14 +63,20 @@ func (d *Digest) replace(old, v *table.Version) {
 // covers reports whether a version counts toward a digest.
 func covers(v *table.Version) bool { return !v.Deleted && v.Expires == 0 && !IsReserved(v) }
 
-// IsReserved is engine.IsReserved for the family of a version, with which its internal key begins.
+// IsReserved reports whether a version is in a reserved column family, as engine.IsReserved does.
+// An internal key begins with its family, so the first byte decides.
 func IsReserved(v *table.Version) bool { return v.Key[0] == '.' }
 
-// hashVersion and hashKey are part of the file format, see kvsh-format(5). Other functions would need another setting.
+// hashVersion returns the hash that a version adds to a digest, given the hashKey of its key.
+//
+// Both functions are part of the file format, see kvsh-format(5). A digest with other hash
+// functions would have to be stored under another setting.
 func hashVersion(keyHash uint64, v *table.Version) uint64 {
 	return mix(keyHash ^ (mix(uint64(v.Rev)) + uint64(v.Stamp)))
 }
 
+// hashKey hashes an internal key. It reads whole words as little-endian, but the remaining 0 to 7
+// bytes as big-endian, as the format specifies.
 func hashKey(key []byte) uint64 {
 	h := mix(uint64(len(key)))
 	for ; len(key) >= 8; key = key[8:] {
@@ -86,13 +96,14 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// A Builder computes the digest of revision Rev from versions in the order of a table.Source.
+// A Builder computes a digest from a stream of versions. Set Rev, and then call Visit in the order
+// of a table.Source: by key, and newest first.
 type Builder struct {
 	Digest
-	key []byte // of the last version that was added
+	key []byte // the last key that was added, whose older versions are skipped
 }
 
-// Visit adds a version if it is the one that its key has at the revision. It does not keep v.
+// Visit adds v if it is the newest version of its key up to b.Rev. It does not keep v.
 func (b *Builder) Visit(v *table.Version) {
 	if v.Rev > b.Rev || bytes.Equal(v.Key, b.key) {
 		return
@@ -101,7 +112,8 @@ func (b *Builder) Visit(v *table.Version) {
 	b.Add(v)
 }
 
-// Of computes the digest of a revision from all versions in src, which it closes. They need no values.
+// Of computes the digest of revision at from all versions in src, which it closes. src may leave
+// out the values.
 func Of(ctx context.Context, src table.Source, at engine.Rev) (Digest, error) {
 	b := Builder{Digest: Digest{Rev: at}}
 	err := table.Each(ctx, src, func(v *table.Version) error {

@@ -10,18 +10,28 @@ import (
 	"kvsh/engine/view"
 )
 
-// Users do not see these settings of MANIFEST. Older releases keep them as they are. They stay true when those releases flush or merge,
-// because they name their revisions. Whatever changes a past state also changes the number of the copy.
+// A digest is stored in MANIFEST as a hidden setting, which users do not see. A second setting
+// holds unfinished work toward the digest of a later revision (see Progress):
+//
+//	digest       COPY REV KEYS SUM
+//	digest.next  COPY REV LATER-REV KEYS SUM "RESUME-KEY"
+//
+// COPY is the ID of this copy of the database. Older releases preserve both settings without
+// updating them, so the settings are validated when they are read. They stay true after a flush or
+// a merge by such a release, because they name their revisions. Whatever changes a past state also
+// changes the copy ID, which invalidates them.
+
 const (
-	settingDigest = "digest"      // the number of the copy, and Progress.Digest
-	settingNext   = "digest.next" // the number of the copy, the revision of Progress.Digest, Progress.partial and Progress.resumeKey
+	settingDigest = "digest"
+	settingNext   = "digest.next"
 
 	digestFormat = "%016x %d %d %016x"
 	nextFormat   = "%016x %d %d %d %016x %q"
 )
 
-// Stored returns the digest in a manifest. It may be of an earlier revision than the flushed one. The result is zero if there is none,
-// if it is of another copy, or if the tables no longer have its state.
+// Stored returns the digest in a manifest. Its revision may be earlier than the last flushed one.
+// The result is zero if there is no digest, if it belongs to another copy, or if the tables no
+// longer have the state at its revision.
 func Stored(man *manifest.Manifest) (d Digest) {
 	var copyNumber uint64
 	_, err := fmt.Sscanf(man.Setting(settingDigest, ""), digestFormat, &copyNumber, &d.Rev, &d.Keys, &d.Sum)
@@ -32,13 +42,16 @@ func Stored(man *manifest.Manifest) (d Digest) {
 	return d
 }
 
-// Store puts a digest in a manifest that has its final identity. The zero Digest removes it.
+// Store puts a digest in a manifest, and drops any unfinished work. The zero Digest removes the
+// setting. man must already have its final copy ID.
 func Store(man *manifest.Manifest, d Digest) { Progress{Digest: d}.Store(man) }
 
 // IsCatchingUp reports whether Advance has run out of time, and has left work for another call.
 func IsCatchingUp(man *manifest.Manifest) bool { return man.Setting(settingNext, "") != "" }
 
-// storedProgress returns what Progress.Store has stored, as far as it is still valid.
+// storedProgress returns the Progress in a manifest. It drops the unfinished work if that belongs
+// to another copy, did not start from the stored digest, or leads to a revision that the tables do
+// not have.
 func storedProgress(man *manifest.Manifest) Progress {
 	done := Progress{Digest: Stored(man)}
 	p, from := done, Digest{}
@@ -51,7 +64,8 @@ func storedProgress(man *manifest.Manifest) Progress {
 	return p
 }
 
-// Store puts the digest and the unfinished work in a manifest that has its final identity.
+// Store puts the digest and the unfinished work in a manifest, which must already have its final
+// copy ID. It removes the setting for either if p has none.
 func (p Progress) Store(man *manifest.Manifest) {
 	var digest, next string
 	if p.Rev != 0 {
@@ -64,12 +78,15 @@ func (p Progress) Store(man *manifest.Manifest) {
 	man.Set(settingNext, next)
 }
 
-// Create is manifest.Create for a database that begins with tables. It adds their digest to man, if it can read them.
+// Create is manifest.Create for a database that begins with tables. It first computes their digest
+// and stores it in man. If the tables cannot be read, the database is created without a digest.
 func Create(ctx context.Context, dir *vfs.Dir, man *manifest.Manifest, boot vfs.BootID) error {
 	cache := table.Cache{Dir: dir}
+	// Keeping no table closes them all.
 	defer cache.Keep(func(uint64) bool { return false })
 	b := view.NewBase(man, view.NewRuns(man.Tables, &cache), &cache)
 	defer b.Release()
+
 	d, err := OfTables(ctx, b, man.Flushed.Rev)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -77,6 +94,7 @@ func Create(ctx context.Context, dir *vfs.Dir, man *manifest.Manifest, boot vfs.
 		}
 		d = Digest{}
 	}
+
 	Store(man, d)
 	return manifest.Create(dir, man, boot)
 }
