@@ -10,20 +10,32 @@ import (
 )
 
 // A pipeline is full with this many jobs or bytes, so its memory does not depend on the number of
-// processors. A low GOMEMLIMIT shrinks both, because even a small job may need a megabyte, for a
-// compressor or for the transactions of a segment.
+// processors. A low GOMEMLIMIT shrinks both limits. The number of jobs matters because even a small
+// job may need a megabyte, for a compressor or for the transactions of a log segment.
 const (
 	MaxJobs  = 32
 	MaxBytes = 16 << 20
 )
 
 // A Pipeline runs jobs on all processors, and returns their results in the order in which they were
-// added. Only one goroutine may use it. That goroutine must take a result whenever the pipeline is
-// full, and call Stop at the end.
+// added. Only one goroutine may use it. Add does not enforce the limits, so that goroutine must
+// take a result whenever the pipeline is full, and call Stop at the end:
+//
+//	p := pipeline.New[[]byte](true)
+//	defer p.Stop()
+//	for _, block := range blocks {
+//		for p.IsFull() {
+//			write(p.Take())
+//		}
+//		p.Add(len(block), func() []byte { return compress(block) })
+//	}
+//	for !p.IsEmpty() {
+//		write(p.Take())
+//	}
 type Pipeline[T any] struct {
-	isParallel bool // if it is not set, Add runs the job itself
-	jobs       []job[T]
-	bytes      int // of all jobs
+	isParallel bool     // if it is not set, Add runs the job itself
+	jobs       []job[T] // the jobs whose results have not been taken, oldest first
+	bytes      int      // the total size of jobs
 
 	maxJobs, maxBytes int
 }
@@ -33,7 +45,8 @@ type job[T any] struct {
 	result func() T // waits for the job, or runs it if its goroutine has not started yet
 }
 
-// New returns an empty pipeline. Unless the jobs are worth a goroutine, they run one at a time.
+// New returns an empty pipeline. If isWorthGoroutine is false, or there is only one processor, Add
+// runs each job itself, and the pipeline is full with one job.
 func New[T any](isWorthGoroutine bool) Pipeline[T] {
 	return Pipeline[T]{
 		isParallel: isWorthGoroutine && runtime.GOMAXPROCS(0) > 1,
@@ -57,7 +70,7 @@ func (p *Pipeline[T]) IsFull() bool {
 }
 
 // Add starts a job that handles the given number of bytes. If work reads a mapped file, it must
-// catch its own faults.
+// catch memory faults itself, because debug.SetPanicOnFault applies only to one goroutine.
 func (p *Pipeline[T]) Add(bytes int, work func() T) {
 	j := job[T]{bytes: bytes, result: sync.OnceValue(work)}
 	p.jobs = append(p.jobs, j)
@@ -69,7 +82,8 @@ func (p *Pipeline[T]) Add(bytes int, work func() T) {
 	}
 }
 
-// finish returns when the job has ended. If the job panics, so does every later call of result.
+// finish runs the job or waits for it, and suppresses its panic. The panic is not lost, because
+// sync.OnceValue repeats it in every later call of result.
 func (j job[T]) finish() {
 	defer func() { _ = recover() }()
 	j.result()
