@@ -11,16 +11,25 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// An FS keeps its directories in memory, and the contents of all its files in one unlinked file. So it needs only one descriptor,
-// and even a kill leaves nothing behind. It is meant for files that are written one after another, and never reuses space.
+// An FS keeps its directories in memory, and the contents of all its files in one unlinked file. So
+// it needs only one descriptor, and even a kill leaves no data behind.
+//
+// Each file is one contiguous extent of the unlinked file. Only the last extent can grow in place,
+// so any other file is copied to the end when it grows:
+//
+//	write a, then b   [a][b]
+//	append to a       [ ][b][a..]
+//
+// Space is never reused, not even after a file is removed. So an FS is meant for files that are
+// written one after another.
 type FS struct {
-	vfs.FS // has an empty file for each name
+	vfs.FS // an in-memory file system with an empty placeholder for each file
 
-	disk *vfs.Unlinked
+	disk *vfs.Unlinked // holds the extents
 
 	mu      sync.Mutex      // guards the fields below, and every extent
-	extents map[any]*extent // by the FileInfo.Sys of the empty file
-	end     int64           // of the last extent
+	extents map[any]*extent // by the placeholder's FileInfo.Sys, which identifies it across renames
+	end     int64           // the size of disk
 }
 
 // An extent is the part of the unlinked file that holds one file. It begins at a page boundary, so that it can be mapped.
@@ -35,7 +44,7 @@ func New(dir string) (*FS, error) {
 	return &FS{FS: vfs.NewMemory(), disk: disk, extents: make(map[any]*extent)}, nil
 }
 
-// Close frees the space, as soon as no file is mapped.
+// Close closes the unlinked file. The system frees its space once no file of the FS is mapped.
 func (s *FS) Close() error { return s.disk.Close() }
 
 func (s *FS) Open(name string) (vfs.File, error) { return s.OpenFile(name, os.O_RDONLY, 0) }
@@ -49,6 +58,7 @@ func (s *FS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error)
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.extentOf(info)
@@ -72,7 +82,8 @@ func (s *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 	return entries, err
 }
 
-// extentOf returns the extent of a file. The caller holds mu.
+// extentOf returns the extent of a placeholder, and creates an empty one if there is none yet. The
+// caller holds mu.
 func (s *FS) extentOf(info fs.FileInfo) *extent {
 	if s.extents[info.Sys()] == nil {
 		s.extents[info.Sys()] = new(extent)
@@ -80,7 +91,7 @@ func (s *FS) extentOf(info fs.FileInfo) *extent {
 	return s.extents[info.Sys()]
 }
 
-// withSize adds the real size to the result of a Stat of an empty file.
+// withSize takes the results of Stat for a placeholder, and fills in the size of its extent.
 func (s *FS) withSize(info fs.FileInfo, err error) (fs.FileInfo, error) {
 	if err != nil {
 		return nil, err
@@ -97,12 +108,14 @@ type sizedInfo struct {
 
 func (i sizedInfo) Size() int64 { return i.size }
 
-// resize sets the size of an extent. Only the last extent can grow in place, so any other moves to the end. The caller holds mu.
+// resize sets the size of an extent. The caller holds mu.
 func (s *FS) resize(e *extent, size int64) error {
 	if size <= e.size {
 		e.size = size
 		return nil
 	}
+
+	// Unless the extent is the last one, move it to the first page boundary after the end.
 	if e.offset+e.size != s.end {
 		page := int64(os.Getpagesize())
 		offset := (s.end + page - 1) / page * page
@@ -115,7 +128,8 @@ func (s *FS) resize(e *extent, size int64) error {
 	return s.disk.Truncate(s.end)
 }
 
-// A file is an open file of an FS. The embedded empty file provides the lock, and a Sync that does nothing.
+// A file is an open file of an FS. The embedded placeholder provides the lock, and a Sync that does
+// nothing.
 type file struct {
 	vfs.File
 	*extent
