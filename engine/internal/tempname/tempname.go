@@ -1,5 +1,9 @@
-// Package tempname names the temporary files that are unlinked as soon as they have been created.
-// A kill in between leaves an empty file, which must not keep a database out of its directory.
+// Package tempname names the temporary files that are unlinked as soon as they have been created. A
+// name has the form .kvsh-DIGITS.tmp.
+//
+// A process that is killed between the two steps leaves an empty file behind. kvsh refuses to
+// create a database in a directory with unknown files, so it must be able to recognize such a
+// leftover.
 package tempname
 
 import (
