@@ -13,14 +13,16 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// State durably writes the state in a snapshot to tables/ of a new database, and reads the tables
-// back. A visitor from table.WithVisitor gets the versions as they are read back, in order.
+// State durably writes the state in a snapshot to tables/ of a new database, reads the tables back,
+// and returns their entries for the manifest. A visitor from table.WithVisitor gets the versions as
+// they are read back, in order.
 //
-// The caller must have called VerifyChecksums. State makes the other checks of VerifyAll while it
-// copies, so it may leave tables behind when it refuses the snapshot.
+// The caller must have called the snapshot's VerifyChecksums. State makes the other checks of
+// VerifyAll while it copies, so it may leave tables behind when it refuses the snapshot.
 //
-// A snapshot is itself a table and could be copied as it is. But it is compressed, so every lookup in the restored
-// database would have to inflate a block, which takes about fifty times as long as the lookup itself.
+// A snapshot is itself a table and could be copied as it is. But it is compressed, so every lookup
+// in the restored database would have to inflate a block, which takes about fifty times as long as
+// the lookup itself.
 func State(ctx context.Context, snapshot *table.Table, dir *vfs.Dir, now time.Time) ([]manifest.TableLine, error) {
 	return writeVersions(ctx, snapshot.Prefetch(), &snapshot.Info, dir, now)
 }
@@ -35,7 +37,8 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 	defer w.close()
 
 	work := progress.Progress{Doing: "copy"}
-	if !snapshot.HasHistory() { // the file does not say how many versions its history has
+	// With history, the total is unknown, because Entries counts only the versions of the state.
+	if !snapshot.HasHistory() {
 		work.Total = int64(snapshot.Entries)
 	}
 	step := progress.Begin(ctx, work)
@@ -58,11 +61,17 @@ func writeVersions(ctx context.Context, src table.Source, snapshot *table.Info, 
 	return w.tables, install(ctx, w.current)
 }
 
-// A tableCopier writes a run of tables. It reads each one back while it fills the next.
+// A tableCopier writes a sorted run, which is a series of tables whose keys do not overlap. It
+// installs each full table in the background while it fills the next:
+//
+//	caller      fill 1   fill 2      fill 3      install 3
+//	background           install 1   install 2
+//
+// After the last add, the caller must call endTable, and install the last table itself.
 type tableCopier struct {
-	blank      manifest.RunWriter       // copied for each table
-	current    *manifest.RunWriter      // of the table that is being filled
-	tables     []manifest.TableLine     // the complete ones
+	blank      manifest.RunWriter       // the template for the writer of each table
+	current    *manifest.RunWriter      // writes the table that is being filled
+	tables     []manifest.TableLine     // the complete tables
 	installing pipeline.Pipeline[error] // has at most one job, so a visitor gets the versions in order
 }
 
@@ -70,6 +79,7 @@ func newTableCopier(blank manifest.RunWriter) *tableCopier {
 	return &tableCopier{blank: blank, current: new(blank), installing: pipeline.New[error](true)}
 }
 
+// add appends a version to the run, and first starts a new table if the current one is full.
 func (c *tableCopier) add(ctx context.Context, v *table.Version) error {
 	if c.current.IsFull(v) {
 		if err := c.endTable(); err != nil {
@@ -77,14 +87,17 @@ func (c *tableCopier) add(ctx context.Context, v *table.Version) error {
 		}
 		full := c.current
 		c.current = new(c.blank)
-		quiet := progress.With(ctx, func(progress.Progress) {}) // The current step is still the copy.
+		// Mute the progress of the installation, because the user is still shown the progress of
+		// the copy.
+		quiet := progress.With(ctx, func(progress.Progress) {})
 		c.installing.Add(0, func() error { return install(quiet, full) })
 	}
 	return c.current.Add(v)
 }
 
 // endTable completes and syncs the current table, and waits until the previous one is installed.
-// Only one table grows at a time, because a scratch.FS would otherwise have to move them.
+// Only one table grows at a time, because the target may be a scratch.FS, which has to move a file
+// that grows after a later file was written.
 func (c *tableCopier) endTable() error {
 	if err := c.current.Finish(); err != nil {
 		return err
@@ -117,6 +130,7 @@ func readBack(ctx context.Context, dir *vfs.Dir, tables []manifest.TableLine) er
 		size += line.Ref.Size
 	}
 	ctx = progress.Begin(ctx, progress.Progress{Doing: "verify", Total: size, Bytes: true})
+
 	cache := table.Cache{Dir: dir}
 	for _, line := range tables {
 		t, err := cache.Open(line.Ref, line.As)
@@ -125,6 +139,7 @@ func readBack(ctx context.Context, dir *vfs.Dir, tables []manifest.TableLine) er
 		}
 		t.Verify(ctx, func(fault error, _ *table.Part) { err = cmp.Or(err, fault) })
 		t.Release()
+		// Drop the table from the cache too, which closes it.
 		cache.Keep(func(uint64) bool { return false })
 		if err != nil {
 			return err
