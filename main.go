@@ -1,7 +1,7 @@
 //go:build unix
 
-// Most commands end within milliseconds: the number of processors is asked for
-// once, at the start, and not followed by a goroutine of its own.
+// Most commands end within milliseconds, so the runtime reads the number of processors once, at the
+// start, and starts no goroutine to keep GOMAXPROCS up to date.
 //
 //go:debug updatemaxprocs=0
 
