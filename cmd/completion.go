@@ -20,7 +20,10 @@ var completionSpec = cmdline.Spec{
 	Build:    newCompletion,
 }
 
-// The help recommends eval for bash, because "source <(...)" has no effect in the bash 3.2 that ships with macOS.
+// newCompletion builds the completion command.
+//
+// Its help recommends eval for bash, because "source <(...)" has no effect in the bash 3.2 that
+// ships with macOS.
 func newCompletion(s *session.Session) *cobra.Command {
 	return &cobra.Command{
 		Short: "Print a tab completion script for bash, zsh or fish",

@@ -36,6 +36,8 @@ func newVersion(s *session.Session) *cobra.Command {
 	}
 }
 
+// version prints the version of kvsh. Structured output, such as --json, also has the commit, the
+// version of Go and the platform.
 func version(s *session.Session) error {
 	version, commit := cmp.Or(Version, lastRelease+"+devel"), ""
 	if info, ok := debug.ReadBuildInfo(); ok {
@@ -45,5 +47,6 @@ func version(s *session.Session) error {
 			}
 		}
 	}
+
 	return s.Result("kvsh "+version, session.Columns("version", "commit", "go", "platform"), version, commit, runtime.Version(), runtime.GOOS+"/"+runtime.GOARCH)
 }
