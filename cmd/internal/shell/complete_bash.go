@@ -17,10 +17,19 @@ import (
 	"kvsh/repl"
 )
 
-// These values of COMP_TYPE mean that bash inserts the candidates, one after the other or all.
+// bash does less for a completion than zsh and fish do, so answerBash has more work:
+//
+//   - bash replaces only the end of a word. A colon is normally in COMP_WORDBREAKS, so to complete
+//     user:a to user:ada, the answer must be "ada". The rest, "user:", is called the kept part.
+//   - bash inserts a candidate as it is, so kvsh has to quote it.
+//   - bash has no place for the note that describes a candidate.
+//
+// For the request and the headers of the answer, see tabWord.
+
+// With these values of COMP_TYPE, bash inserts the candidates instead of listing them.
 const (
-	bashMenu   = "37"
-	bashInsert = "42"
+	bashMenu   = "37" // '%': one after the other
+	bashInsert = "42" // '*': all at once
 )
 
 // defaultBashColumns is the width of the terminal if bash does not know it.
@@ -95,8 +104,9 @@ func answerBash(
 // word.
 func isSolePartial(all []repl.Candidate) bool { return len(all) == 1 && all[0].Partial }
 
-// keepQuoteOpen replaces a sole partial candidate with its continuations, such as the keys in a
-// level. After a single answer, bash would close the quote, and the user could not type on.
+// keepQuoteOpen replaces a sole partial candidate, such as user:, with its continuations, such as
+// user:1 and user:2. Given a single candidate, bash would close the quote, and the user could not
+// go on typing the word.
 func keepQuoteOpen(
 	ctx context.Context, s *terminal.Streams, tree cmdline.Tree, line *completions.Line, all []repl.Candidate,
 ) []repl.Candidate {
@@ -128,8 +138,8 @@ func bashReplacements(line *completions.Line, kept string, candidates []repl.Can
 	return texts
 }
 
-// writeBash writes the header, and the replacement for each candidate. bash has no place for notes,
-// so a note is a part of the text, and is added only if bash merely lists the candidates.
+// writeBash writes the header, and the replacement for each candidate. A note has to be a part of
+// the text, so it is added only if bash merely lists the candidates.
 func writeBash(w io.Writer, req bashRequest, answer tabAnswer, replacements []string) {
 	isListed := len(answer.candidates) > 1 && !req.insertsCandidates
 	widest := 0
@@ -158,6 +168,7 @@ func writeBash(w io.Writer, req bashRequest, answer tabAnswer, replacements []st
 func withNote(text, note string, noteColumn, columns int) string {
 	width := format.Width(text)
 	padding := strings.Repeat(" ", max(noteColumn-width, 0))
+	// Leave room for the parentheses, and keep the last column free.
 	room := columns - width - len(padding) - len("  ()") - 1
 	if format.Width(note) > room {
 		note = format.Cut(note, max(room-1, 0)) + "…"

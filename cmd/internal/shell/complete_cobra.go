@@ -25,7 +25,8 @@ func isCobraRequest(args []string) bool {
 }
 
 // answerCobra writes a line for each candidate, with its description after a tab, and then a colon
-// and a cobra.ShellCompDirective. The protocol has no escapes, so some keys cannot be offered.
+// and a cobra.ShellCompDirective. The protocol has no escapes, so a candidate is left out if it
+// contains a tab or a line break, or is not valid UTF-8.
 func answerCobra(ctx context.Context, s *session.Session, tree cmdline.Tree, args []string) {
 	wantsDescriptions := args[0] == cobra.ShellCompRequestCmd
 	before, word := args[1:], ""
@@ -57,8 +58,9 @@ func answerCobra(ctx context.Context, s *session.Session, tree cmdline.Tree, arg
 	fmt.Fprintf(s.Data, ":%d\n", directive)
 }
 
-// attachedFlag returns the "--mode=" of a word such as --mode=json, which clients do not replace.
-// It returns "" for any other word, including a key that only looks like a flag.
+// attachedFlag returns the "--mode=" of a word such as --mode=json. Clients replace only the value,
+// so that prefix must be removed from the candidates. It returns "" for any other word, including a
+// key that only looks like a flag.
 func attachedFlag(s *session.Session, tree cmdline.Tree, before []string, word string) string {
 	name, _, hasValue := strings.Cut(word, "=")
 	if !hasValue || !strings.HasPrefix(name, "-") {

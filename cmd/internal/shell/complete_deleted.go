@@ -9,12 +9,16 @@ import (
 	"kvsh/engine/history"
 )
 
-// withDeleted is a transaction whose scans also yield the keys that were deleted or have expired, as far as the store
-// still knows them. It serves only what Tab needs: the entries have no values, and a reverse scan yields live keys only.
+// A withDeleted is a transaction whose scans also yield the keys that were deleted or have expired,
+// as far as the store still knows them. Tab uses it for commands such as history, whose key need
+// not exist any more. On a server, the scans add only the expired keys.
+//
+// It implements only what Tab needs: the entries have no values, and a reverse scan yields live
+// keys only.
 type withDeleted struct {
 	engine.Tx // a history.Lister
 	ctx       context.Context
-	family    string
+	family    string // the column family to scan
 }
 
 // includeDeleted returns tx as a withDeleted, or unchanged if its store cannot list deleted keys.
@@ -34,7 +38,10 @@ func (t withDeleted) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 		return t.Tx.Scan(r)
 	}
 
-	start := t.family + "\x00" // of the internal keys of the family
+	// history.Latest spans all column families, and its keys have the form FAMILY NUL KEY.
+	// Translate the bounds to that form. A range without an upper bound ends after the family's
+	// last key.
+	start := t.family + "\x00"
 	from, to := r.Bounds()
 	from, to = start+from, start+to
 	if to == start {
@@ -44,7 +51,7 @@ func (t withDeleted) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 	return func(yield func(engine.Entry, error) bool) {
 		yielded := 0
 		var key []byte
-		for e, err := range history.Latest(t.Tx, from, to, true) {
+		for e, err := range history.Latest(t.Tx, from, to, true) { // keys only
 			if err == nil {
 				err = t.ctx.Err()
 			}

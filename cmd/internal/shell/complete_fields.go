@@ -16,6 +16,11 @@ import (
 	"kvsh/repl"
 )
 
+// A field is a named part of a structured value, such as a member of a JSON object. A database has
+// no schema, so Tab learns the fields from a sample of the values. It samples each kind of key (see
+// query.Kind) separately, so that thousands of order: keys do not hide the fields of the user:
+// keys.
+
 // To find fields, Tab reads sampledValues values for each of the first sampledPrefixes prefixes,
 // such as user: and order:.
 const (
@@ -27,7 +32,7 @@ const (
 // key.
 const offeredFieldValues = 20
 
-// comparisonChars are the characters that make up the operator of a test.
+// comparisonChars are the characters that make up the operator of a test, as in age>=30.
 const comparisonChars = "=<>!"
 
 // completeFields completes the name of a field, or the last one in a list with commas. If isTest is
@@ -95,6 +100,7 @@ type fieldWord struct {
 	inValue   bool // The word ends in the value, which may still be empty.
 }
 
+// parseFieldWord splits word. isTest is as for completeFields.
 func parseFieldWord(word string, isTest bool) fieldWord {
 	last := word
 	if isTest {
@@ -175,7 +181,7 @@ func distinctMatches(all []repl.Candidate, prefix string, hasPrefix func(text, p
 	return found
 }
 
-// sampleKinds returns the kinds of keys in a range, each with the fields of its first values.
+// sampleKinds returns the kinds of keys in a range, each with the fields of a sample of its values.
 func sampleKinds(tx engine.Tx, r engine.Range) ([]*query.Kind, error) {
 	kinds, err := query.Kinds(tx, r)
 	if err != nil {
@@ -186,7 +192,9 @@ func sampleKinds(tx engine.Tx, r engine.Range) ([]*query.Kind, error) {
 	r.Borrow = true
 	for _, kind := range kinds {
 		r.Prefix = kind.Prefix
-		// If some key has no prefix, one kind has all the keys, so it may span many prefixes.
+		// If query.Kinds cannot tell kinds apart, as when a key has no prefix, it returns one kind
+		// for all keys. That kind may span many prefixes, so take a sample from each of the first
+		// few.
 		for range sampledPrefixes {
 			lastKey, err := addSamples(tx, r, kind)
 			if err != nil {

@@ -14,8 +14,9 @@ import (
 	"kvsh/repl/words"
 )
 
-// completePath is completeFiles for a word that may begin with ~/ at the prompt. It writes out the
-// home directory, because a name may need quotes, in which ~ is an ordinary character.
+// completePath is completeFiles for a word that may begin with ~/ at the prompt. The candidates
+// have the home directory in place of ~, because a name may need quotes, and ~ is not expanded in
+// quotes.
 func completePath(s *session.Session, word string, suffixes ...string) lookup {
 	if s.Origin != session.FromShell || !session.StartsAtHome(word) {
 		return completeFiles(word, suffixes...)
@@ -30,8 +31,8 @@ func completePath(s *session.Session, word string, suffixes ...string) lookup {
 			return found
 		}
 
-		// The editor inserts a common prefix only if it continues the typed word, so offer it as
-		// the one candidate.
+		// The editor inserts a common prefix only if it continues the typed word, and these
+		// candidates do not begin with ~. So offer their common prefix as the only candidate.
 		common := words.Shared([]string{all[0].Text, cmp.Or(found.Greatest, all[len(all)-1].Text)})
 		if len(common) > len(path) {
 			return repl.Completion{Candidates: []repl.Candidate{{Text: common, Partial: true}}}
@@ -40,8 +41,8 @@ func completePath(s *session.Session, word string, suffixes ...string) lookup {
 	}
 }
 
-// completeFiles completes the name of a file with one of the suffixes, one directory at a time. The
-// suffix "" matches all files.
+// completeFiles completes a path, one directory at a time. It offers directories, and the files
+// that have one of the suffixes. The suffix "" matches all files.
 func completeFiles(word string, suffixes ...string) lookup {
 	typedDir, base := filepath.Split(word)
 	dir := cmp.Or(typedDir, ".")

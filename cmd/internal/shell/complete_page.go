@@ -16,18 +16,25 @@ const (
 	sampleKeys    = 100       // what etcd returns in its first round trip
 )
 
-// A keyPage holds all keys with a prefix, so that Tab need not ask a server once for each name. It is a transaction only as far as
-// Tab needs one: it has Get, Count and Scan, which ignores Range.Match.
+// A keyPage is an in-memory copy of the keys with a prefix. Completing a key takes a small read for
+// each candidate (see complete_levels.go), and on a server each read would be a round trip. So Tab
+// fetches the keys once, and runs the same code on the page.
+//
+// A keyPage is an engine.Tx only as far as Tab needs one: it has Get, Count and Scan. The last two
+// ignore Range.Match.
 type keyPage struct {
-	engine.Tx
-	prefix  string
-	entries []engine.Entry // sorted, and without values
-	size    int            // of all values
-	values  map[string][]byte
+	engine.Tx // the source of the keys
+	prefix    string
+	entries   []engine.Entry    // sorted, and without values
+	size      int               // the total size of the values, in bytes
+	values    map[string][]byte // nil unless readValues has fetched them
 }
 
-// readKeyPage reads the keys with a prefix. It returns nil if there are too many, or if they cannot be read. sendsValues says
-// that the server sends the values even if only keys are wanted. It then reads a sample first, and gives up if that is large.
+// readKeyPage reads the keys with a prefix. It returns nil if there are more than maxPageKeys, or
+// if they cannot be read.
+//
+// sendsValues says that the server sends the values even if only keys are wanted. readKeyPage then
+// reads sampleKeys keys first, and gives up if more may follow and the values so far are too large.
 func readKeyPage(tx engine.Tx, prefix string, sendsValues bool) *keyPage {
 	page := &keyPage{Tx: tx, prefix: prefix}
 	if sendsValues {
@@ -39,6 +46,7 @@ func readKeyPage(tx engine.Tx, prefix string, sendsValues bool) *keyPage {
 			return nil
 		}
 	}
+
 	if err := page.readUpTo(maxPageKeys + 1); err != nil || len(page.entries) > maxPageKeys {
 		return nil
 	}
@@ -61,7 +69,8 @@ func (p *keyPage) readUpTo(total int) error {
 	return nil
 }
 
-// complete returns the next level of the keys. live is the transaction from which values are read.
+// complete returns the candidates that continue the page's prefix, with their notes. If showsValues
+// is set, it reads the values for those notes from live.
 func (p *keyPage) complete(live engine.Tx, showsValues bool) (repl.Completion, error) {
 	if showsValues {
 		p.readValues(live)
@@ -86,6 +95,7 @@ func (p *keyPage) readValues(tx engine.Tx) {
 	}
 }
 
+// Get returns engine.ErrNotFound for a key whose value readValues has not fetched.
 func (p *keyPage) Get(key string) (engine.Entry, error) {
 	value, ok := p.values[key]
 	if !ok {
@@ -106,18 +116,20 @@ func (p *keyPage) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 	}
 }
 
-// within returns the entries of a range, in its order.
+// within returns the entries that a scan of r yields. The result may share memory with p.entries.
 func (p *keyPage) within(r engine.Range) []engine.Entry {
 	entries := p.entries
 	indexOf := func(key string) int {
 		i, _ := slices.BinarySearchFunc(entries, key, func(e engine.Entry, key string) int { return strings.Compare(e.Key, key) })
 		return i
 	}
+
 	first, end := r.Bounds()
 	entries = entries[indexOf(first):]
 	if end != "" {
 		entries = entries[:indexOf(end)]
 	}
+
 	if r.Reverse {
 		entries = slices.Clone(entries)
 		slices.Reverse(entries)

@@ -16,7 +16,9 @@ import (
 // completePrograms completes the name of a program in the directories of path, a value of PATH.
 func completePrograms(path, word string) lookup {
 	return func(context.Context) (found repl.Completion) {
-		files := map[string][]string{} // by name
+		// Collect the paths of the matching files by name. One name can occur in several
+		// directories.
+		files := map[string][]string{}
 		for _, dir := range filepath.SplitList(path) {
 			dir = cmp.Or(dir, ".")
 			entries, _ := os.ReadDir(dir) // PATH often names directories that do not exist
@@ -26,6 +28,8 @@ func completePrograms(path, word string) lookup {
 				}
 			}
 		}
+
+		// Offer a name if one of its files is executable.
 		names := slices.Sorted(maps.Keys(files))
 		for _, name := range names {
 			if len(found.Candidates) == completionLimit {

@@ -26,7 +26,8 @@ const (
 	revisionsRead  = 1000
 )
 
-// completeRevisions completes a revision. It offers the newest, with their time and first change.
+// completeRevisions completes a revision, which is the number of a commit. It offers the newest
+// revisions, each with its time and a summary as the note.
 func completeRevisions(s *session.Session, word string) lookup {
 	if dbpath.IsSnapshot(s.Path()) {
 		// Its log would have to be unpacked, which is too slow for Tab.
@@ -70,10 +71,12 @@ func recentRevisions(ctx context.Context, s *session.Session, newest engine.Rev,
 	return found
 }
 
-// divergingRevision returns an older revision that begins with word, but not with the further
-// digits that all of the offered revisions share. It returns "" if they share none. As the bound of
-// the omitted candidates, it keeps the prompt and other shells from inserting those digits: 280 to
-// 289 share 28, which is itself an old revision.
+// divergingRevision returns the value for repl.Completion.Greatest that keeps Tab from inserting
+// digits that only the newest revisions share. For example, 280 to 289 share 28, but the user may
+// want revision 150, and 28 is itself an old revision.
+//
+// The result is an older revision that begins with word, but not with those further digits. It is
+// "" if the offered revisions share no further digits.
 func divergingRevision(word string, offered []repl.Candidate) string {
 	texts := candidateTexts(offered)
 	switch {
@@ -89,7 +92,7 @@ func divergingRevision(word string, offered []repl.Candidate) string {
 	return strconv.FormatUint(rounded-1, 10)
 }
 
-// noteWidth is the width of a key in a note, in columns.
+// noteWidth is the most columns that a key or a message takes in the note of a candidate.
 const noteWidth = 24
 
 // revisionNote returns the time of a transaction, and its message or first change.
@@ -113,6 +116,7 @@ func commitSummary(r *repair.Record) string {
 		return format.Cut(format.Safe(firstLine), noteWidth)
 	}
 	if len(r.Writes) == 0 {
+		// The record of a bulk import does not list its writes.
 		return "import"
 	}
 

@@ -13,7 +13,9 @@ import (
 	"kvsh/repl"
 )
 
-// keysContaining returns the keys that contain a text, ignoring case. It stops at the deadline.
+// keysContaining returns the keys that contain a text, ignoring case. Tab falls back on it if no
+// key begins with the word. It stops at the deadline or at completionLimit keys, and then marks the
+// result as incomplete.
 func keysContaining(ctx context.Context, tx engine.Tx, text string, deadline time.Time) (found repl.Completion) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -28,19 +30,27 @@ func keysContaining(ctx context.Context, tx engine.Tx, text string, deadline tim
 	return found
 }
 
-// containsFold returns a function that reports whether a key contains a text, ignoring case.
+// containsFold returns a function that reports whether a key contains text, which must not be
+// empty. It ignores case, unless text is not valid UTF-8.
 func containsFold(text string) func(key []byte) bool {
 	if !utf8.ValidString(text) {
 		exact := []byte(text)
 		return func(key []byte) bool { return bytes.Contains(key, exact) }
 	}
+
 	lower := []byte(strings.Map(fold, text))
 	containsFolded := func(key []byte) bool { return bytes.Contains(bytes.Map(fold, key), lower) }
 	if !isASCII(lower) {
 		return containsFolded
 	}
-	hasVariants := bytes.ContainsAny(lower, "iks") // İ, ı, ſ and the Kelvin sign fold to ASCII
-	// An ASCII text is compared in place, so that many more keys can be searched before the deadline.
+
+	// İ, ı, ſ and the Kelvin sign fold to i, s and k, so a text with one of those letters can also
+	// match characters outside ASCII. Only containsFolded finds such a match.
+	hasVariants := bytes.ContainsAny(lower, "iks")
+
+	// An ASCII text is compared in place, so that many more keys can be searched before the
+	// deadline. Comparing the first and the last byte, with the lower-case bit set, rules out most
+	// positions.
 	const caseBit = 'a' - 'A'
 	first, last := lower[0]|caseBit, lower[len(lower)-1]|caseBit
 	return func(key []byte) bool {

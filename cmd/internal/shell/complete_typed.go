@@ -14,11 +14,18 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Classify returns the style of each word of a command.
+// The line editor calls Classify and HintAfter while the user types. Classify gives the colors of
+// the words, and HintAfter the placeholder for what is still to be typed, such as KEY after "get ".
+// Neither reads the database.
+
+// Classify returns the style of each word of a command. The command may be in the spelling of
+// another program; see Translate.
 func Classify(root *cobra.Command, typed []string) []repl.Style {
 	line := Translate(root, typed)
 	ofLine := classify(root, line)
-	// A translation replaces the first words, so the two lines are matched from their ends.
+
+	// A translation replaces the first words, so the two lines are matched from their ends. A word
+	// that was replaced is shown as a valid command.
 	styles := make([]repl.Style, len(typed))
 	for i, word := range typed {
 		j := i + len(line) - len(typed)
@@ -32,18 +39,21 @@ func Classify(root *cobra.Command, typed []string) []repl.Style {
 
 // classify is Classify for a command in kvsh's own spelling.
 func classify(root *cobra.Command, typed []string) []repl.Style {
-	ofPrompt := slices.Concat(DotCommandNames(), ExitWords, []string{ClearWord, "!"})
+	ofPrompt := slices.Concat(DotCommandNames(), ExitWords, []string{ClearWord, "!"}) // commands that cobra does not know
 	styles := make([]repl.Style, len(typed))
 	l := cmdline.Parse(root, typed)
+
 	for i, word := range typed {
 		_, notNumber := strconv.ParseFloat(word, 64)
 		switch {
 		case l.Roles[i] == cmdline.AsCommand, i == 0 && slices.Contains(ofPrompt, word):
 			styles[i] = repl.CommandOK
 		case i == 0 && cmdline.RunsRespelled(word):
+			// The prompt runs this command of another program, but root does not know its operands.
 			styles[i] = repl.CommandOK
 			return styles
 		case l.Command == root && l.Roles[i] == cmdline.AsOperand && word == l.Operands[0] && !IsDotCommand(typed):
+			// The word stands where the command belongs, and names none.
 			styles[i] = repl.Unknown
 			return styles
 		case l.Roles[i] == cmdline.AsFlag && cmdline.FindFlag(l.Command, word) != nil:
@@ -57,7 +67,9 @@ func classify(root *cobra.Command, typed []string) []repl.Style {
 	return styles
 }
 
-// HintAfter returns the operands that are still missing in the last command of a text, as the help names them.
+// HintAfter returns the placeholder to show after the text typed so far, or "". That is normally
+// the operands that the last command still lacks, as its help names them. It can also be the value
+// of a flag, the choice of subcommands, or a reminder that a quote is open.
 func HintAfter(root *cobra.Command, text string) string {
 	var syntax *words.SyntaxError
 	if strings.HasSuffix(text, "\n") {

@@ -9,14 +9,15 @@ import (
 // windowKeys is how many keys a keyWindow reads at a time.
 const windowKeys = 32
 
-// A keyWindow is a transaction for the hundreds of tiny scans and counts of one Tab, which move
-// forward through the keys with a prefix. Starting a scan costs as much as reading dozens of keys,
-// so it reads ahead and answers from memory where it can.
+// A keyWindow wraps a transaction with a read-ahead cache of keys. One press of Tab makes hundreds
+// of tiny scans and counts, which move forward through the keys with a prefix. Starting a scan
+// costs as much as reading dozens of keys, so the window reads windowKeys keys at a time, and
+// answers from memory where it can. Other requests go to the transaction.
 type keyWindow struct {
 	engine.Tx
-	page     keyPage // all keys from the key from up to, but not including, the key to
+	page     keyPage // all keys with the prefix in the range [from, to)
 	from, to string  // to is empty if the page has no upper bound
-	isFilled bool
+	isFilled bool    // page, from and to are valid
 }
 
 func newKeyWindow(tx engine.Tx, prefix string) *keyWindow {
@@ -46,15 +47,19 @@ func (w *keyWindow) moveTo(r engine.Range) bool {
 	if w.covers(r) {
 		return true
 	}
+
 	first, _ := r.Bounds()
 	ahead := engine.Range{Prefix: w.page.prefix, From: first, KeysOnly: true, Limit: windowKeys}
 	w.page.entries, w.isFilled = w.page.entries[:0], false
 	for e, err := range w.Tx.Scan(ahead) {
 		if err != nil {
-			return false // The range itself may end before the damage.
+			// Leave r to the transaction, because r may end before the place that cannot be read.
+			return false
 		}
 		w.page.entries = append(w.page.entries, e)
 	}
+
+	// A full window ends just after its last key. Otherwise the scan has found all remaining keys.
 	w.from, w.to, w.isFilled = first, "", true
 	if len(w.page.entries) == windowKeys {
 		w.to = w.page.entries[windowKeys-1].Key + "\x00"

@@ -13,7 +13,13 @@ import (
 	"kvsh/repl/words"
 )
 
-// loadStdinFile replaces the script on stdin with its text if that text is complete, so that the script can run again.
+// After a conflict, --atomic runs its scripts again only if they are self-contained: their text can
+// be read a second time, and each line depends only on its words, the database and regular files,
+// and has no effect besides its writes and its output. cmdline.IsSelfContained decides that for one
+// line. This file checks whole scripts before they run, including the files that they .read.
+
+// loadStdinFile reads a script on stdin into memory, so that it can run more than once, and
+// replaces its element of scripts. It does nothing if more text may still arrive; see isComplete.
 func loadStdinFile(s *session.Session, scripts []session.Script) error {
 	for i, sc := range scripts {
 		if !sc.File || sc.Name != "-" || s.StdinFile == nil {
@@ -38,8 +44,9 @@ func isComplete(f *os.File) bool {
 	if err != nil || info.Mode()&os.ModeNamedPipe == 0 {
 		return err == nil && info.Mode().IsRegular()
 	}
+
 	pipe := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLIN}}
-	_, err = unix.Poll(pipe, 0)
+	_, err = unix.Poll(pipe, 0) // A timeout of 0 does not wait.
 	return err == nil && pipe[0].Revents&unix.POLLHUP != 0
 }
 
@@ -61,8 +68,8 @@ type containmentCheck struct {
 	writes      bool // one of the lines so far can write
 }
 
-// script reports whether all lines of a script are self-contained. depth is the nesting of .read. A script with a syntax
-// error does not count, since it will not be committed.
+// script reports whether all lines of a script are self-contained. depth is the nesting of .read.
+// It returns false for a script with a syntax error, which will not be committed anyway.
 func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	if depth > maxReadDepth || (sc.File && !cmdline.CanReadAgain(sc.Name)) {
 		return false
@@ -72,6 +79,7 @@ func (c *containmentCheck) script(sc session.Script, depth int) bool {
 		return false
 	}
 	defer in.Close()
+
 	var line []string
 	for text := words.NewScript(name, in); ; {
 		command, err := text.Next()
@@ -85,10 +93,11 @@ func (c *containmentCheck) script(sc session.Script, depth int) bool {
 	}
 }
 
+// line reports whether one command is self-contained, and updates c.writes.
 func (c *containmentCheck) line(line []string, depth int) bool {
 	if IsDotCommand(line) {
 		d := findDotCommand(line[0])
-		if d != nil && d.run == nil && len(line) == 2 { // .read
+		if d != nil && d.run == nil && len(line) == 2 { // The line is .read FILE.
 			return c.script(session.Script{Name: line[1], File: true}, depth+1)
 		}
 		return d != nil && d.selfContained

@@ -22,13 +22,18 @@ import (
 	"kvsh/format"
 )
 
-// A DotCommand is a dot-command. It has no flags. Scripts can use it too, for example to choose the output mode.
+// A DotCommand is a command such as .open or .set that controls the session, as in sqlite3. It is
+// not a cobra command, and has no flags. Scripts can use it too, for example to choose the output
+// mode.
 type DotCommand struct {
-	Usage string // its name and the words that may follow
+	Usage string // the name and the operands, optional ones in brackets; RunDotCommand parses it
 	Short string
-	run   func(ctx context.Context, s *session.Session, args []string) error // nil: .read, which the loop does
 
-	selfContained bool // as in cmdline.Spec
+	// run is nil for .read, which the caller of RunDotCommand implements.
+	run func(ctx context.Context, s *session.Session, args []string) error
+
+	// selfContained allows --atomic to run the command again after a conflict; see contained.go.
+	selfContained bool
 }
 
 // DotCommands returns all dot-commands, in the order of .help.
@@ -50,6 +55,7 @@ func (d *DotCommand) Name() string { return strings.Fields(d.Usage)[0] }
 // ErrQuit ends the shell, or the script that contains .quit.
 var ErrQuit = errors.New("quit")
 
+// IsDotCommand reports whether the first word begins with a dot, even if no such command exists.
 func IsDotCommand(words []string) bool { return len(words) > 0 && strings.HasPrefix(words[0], ".") }
 
 func DotCommandNames() []string {
@@ -69,7 +75,8 @@ func findDotCommand(name string) *DotCommand {
 	return &DotCommands()[i]
 }
 
-// RunDotCommand runs a dot-command. Its settings hold from the next line on. read runs the commands of a file.
+// RunDotCommand checks the operands of a dot-command and runs it. A setting that it changes stays
+// in effect for the following lines. For .read, it calls read to run the commands of the file.
 func RunDotCommand(ctx context.Context, s *session.Session, words []string, read func(file string) error) error {
 	d, args := findDotCommand(words[0]), words[1:]
 	if d == nil {
@@ -91,6 +98,7 @@ func RunDotCommand(ctx context.Context, s *session.Session, words []string, read
 		return d.run(ctx, s, args)
 	}
 
+	// The command is .read. Its file may write, so leaving the pager must not stop it.
 	s.OutlastPager()
 	err := read(args[0])
 	switch {
@@ -133,7 +141,7 @@ func WriteDotHelp(w io.Writer) {
 	fmt.Fprint(w, "\n\"help\" lists the other commands, such as get and set.\n")
 }
 
-// openDatabase continues with another database. If that cannot be opened, the old one stays open.
+// openDatabase implements .open. If the new database cannot be opened, the old one stays open.
 func openDatabase(ctx context.Context, s *session.Session, args []string) error {
 	switch {
 	case args[0] == "":
@@ -141,14 +149,18 @@ func openDatabase(ctx context.Context, s *session.Session, args []string) error 
 	case s.DB.InTx():
 		return exit.Refusedf(".open: a transaction is open").WithHint("run commit or rollback first")
 	}
+
 	key := dbconn.OpenKey{Path: s.Database(args[0]), ReadOnly: s.IsReadOnlyByChoice(), Wait: s.Settings.EngineWait(), Author: s.Author()}
 	if err := s.DB.Switch(key); err != nil {
 		return fmt.Errorf(".open %s: %w", quote.Word(args[0]), err)
 	}
 	s.Settings.DB, s.Settings.ReadOnly, s.Settings.Family = args[0], key.ReadOnly, ""
 	s.Settings.IsFamilyStale = false
+
 	if s.PipeDB != "" {
-		// The pipe of a .read gets the database that is open at its first output, however short.
+		// This .open is in a file whose output is piped, as in .read FILE | CMD. CMD gets the
+		// database that is open at the first output, so flush any buffered output before changing
+		// PipeDB.
 		_ = s.Data.Flush() // The next flush returns the error again.
 		s.PipeDB = s.Path()
 	}
@@ -171,9 +183,11 @@ func Greet(ctx context.Context, s *session.Session) {
 	keys, counted := int64(0), false
 	var families []string
 	err := s.DB.View(ctx, func(tx engine.Tx) error {
-		if _, err := tx.Get("\x00"); !errors.Is(err, engine.ErrNotFound) { // any key: the end of the log is read for it
+		// Reading any key makes the store read the end of its log, which reveals damage there.
+		if _, err := tx.Get("\x00"); !errors.Is(err, engine.ErrNotFound) {
 			return err
 		}
+
 		families = familiesToGreet(ctx, tx)
 		ctx, stop := context.WithTimeout(ctx, GreetingTimeLimit)
 		defer stop()

@@ -46,7 +46,10 @@ func (r *Runner) preparePipe(s *session.Session, args []string, program string) 
 }
 
 // printsPlainValue reports whether a line prints a value or a report, as opposed to keys or rows.
-// mode is the output mode of the shell. Changing this list would send existing pipes to another database.
+// mode is the output mode of the shell, which the line's flags override.
+//
+// The result decides which database a pipe gets (see preparePipe), so changing the lists below
+// would send the pipes that users already have to another database.
 func printsPlainValue(line *cmdline.Line, args []string, mode format.Mode) bool {
 	if named, err := format.ParseMode(line.Values["mode"]); err == nil {
 		mode = named
@@ -72,7 +75,7 @@ func printsPlainValue(line *cmdline.Line, args []string, mode format.Mode) bool 
 	return false
 }
 
-// textTools take the word kvsh as data, and do not run it.
+// textTools are programs that treat their arguments as data, so echo kvsh del k starts no kvsh.
 var textTools = []string{"echo", "printf", "grep", "egrep", "fgrep", "rg", "sed", "awk", "jq", "tee", "cat", "sort", "less"}
 
 // checkDryRunPipe returns an error if this shell is a dry run, and the text after a | starts a kvsh
@@ -91,12 +94,13 @@ func (r *Runner) checkDryRunPipe(s *session.Session, text string) error {
 // remoteTools run their arguments on another machine or in a container, without KVSH_DB.
 var remoteTools = []string{"ssh", "docker", "podman", "kubectl"}
 
-// textRunner matches the parts of a line of sh that run the output of textTools as commands.
+// textRunner matches a pipe into a shell, as in echo kvsh del k | sh, and awk's system(. In such a
+// line, the arguments of textTools may be run as commands after all.
 var textRunner = search.Lazy(`\|\s*(\S*/)?(ba|da|z)?sh(\s+-[esux]+)*\s*($|[|;)>])|\bsystem\(`)
 
-// checkPipeDatabase returns an error if the text after a | gets a database other than the open one,
-// and starts a kvsh that may write to it without naming it. The user probably means the open
-// database, as in list -d archive.kv | xargs kvsh del.
+// checkPipeDatabase examines text, the line of sh after a |, which gets db as KVSH_DB. It returns
+// an error if db is not the open database, and text starts a kvsh that may write to db without
+// naming it. The user probably means the open database, as in list -d archive.kv | xargs kvsh del.
 func (r *Runner) checkPipeDatabase(s *session.Session, text, db string) error {
 	piped, open := quote.HidePasswords(db), quote.HidePasswords(s.Path())
 	if dbpath.IsSame(piped, open) {

@@ -16,8 +16,8 @@ import (
 	"kvsh/repl/words"
 )
 
-// reportCommandError prints the error of c, a command of the input source. In a longer input, it
-// marks the word that is wrong.
+// reportCommandError prints the error of c, which is one of the commands in the typed text source.
+// If source has several commands or lines, it also shows the line with a mark below the wrong word.
 func reportCommandError(s *session.Session, source string, c words.Command, err error) {
 	excerpt := ""
 	if offset, ok := wrongWord(c, err); ok && !isSingleCommand(source) {
@@ -88,8 +88,9 @@ func markedExcerpt(s *terminal.Streams, source string, offset int) string {
 	return indent + line + "\n" + indent + mark + "\n"
 }
 
-// wrongWord returns the offset of the word that an error is about. ok is false if the error is not
-// about a word, or could be about several.
+// wrongWord returns the offset, in the typed text, of the word of c that an error is about. That is
+// the word in exit.Error.Word, or else a word that the message quotes. ok is false if the error is
+// not about a word, or could be about several.
 func wrongWord(c words.Command, err error) (offset int, ok bool) {
 	usage := exit.FindError(err, func(e *exit.Error) bool { return e.Code == exit.Usage })
 	if usage == nil && !errors.Is(err, engine.ErrInvalid) {

@@ -11,9 +11,21 @@ import (
 	"kvsh/repl/words"
 )
 
-// guardLaterLines handles a failure with --keep-going. If c was to select a database or a column
-// family, or to begin a transaction, the commands that follow must not write as if it had not been
-// there. It returns the error to report.
+// With --keep-going, a script continues after a failed line. That is dangerous if the line was
+// meant to change where or how the later lines write. guardLaterLines keeps such writes from
+// happening:
+//
+//	failed line    consequence
+//	.set cf NAME   writes are refused, unless they have --cf
+//	begin          writes outside a transaction are refused, until commit or rollback
+//	begin -d DB    the script ends
+//	.open DB       the session has no database, or the script ends; see leaveDatabase
+//
+// The failed line may be malformed, so the functions here recognize these commands loosely, without
+// parsing their flags.
+
+// guardLaterLines is called when c has failed with err under --keep-going. It returns the error to
+// report.
 func guardLaterLines(s *session.Session, c words.ScriptCommand, err error) error {
 	commands := failedCommands(c)
 	if slices.ContainsFunc(commands, isSetFamily) {
@@ -32,8 +44,9 @@ func guardLaterLines(s *session.Session, c words.ScriptCommand, err error) error
 	return err
 }
 
-// failedCommands returns the words of c. After a syntax error, it returns those of all skipped
-// commands, with quotes taken for spaces. No command is empty.
+// failedCommands returns the words of c as a list of one command. After a syntax error, c has no
+// words. It then splits the skipped text into commands roughly, treating quotes as spaces. Each
+// returned command has at least one word.
 func failedCommands(c words.ScriptCommand) (commands [][]string) {
 	if len(c.Words) > 0 {
 		return [][]string{c.Texts(nil)}

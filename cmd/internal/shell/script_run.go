@@ -30,8 +30,10 @@ type scriptRun struct {
 	conflict   error // The conflict that a transaction was lost to.
 	answer     error // The latest answer, unless a command has succeeded since.
 
-	// failedTransfer names the first cp or mv that found no key, with its position. wentOn says
-	// that another command has run after it, and strictWouldEnd that strict mode would prevent that.
+	// These fields serve a note at the end of the scripts, since the lines after a cp or mv may
+	// rely on its success. failedTransfer names the first cp or mv that found no key, with its
+	// position. wentOn says that another command has run after it, and strictWouldEnd that strict
+	// mode would have stopped the script there.
 	failedTransfer string
 	wentOn         bool
 	strictWouldEnd bool
@@ -127,8 +129,9 @@ func (r *Runner) scriptCommand(ctx context.Context, s *session.Session, c words.
 	return nil
 }
 
-// explainCutValue replaces the error of a script's command that is really the rest of a value. The
-// first part has run by then.
+// explainCutValue replaces the error of c if c is really the rest of a value that an unquoted
+// semicolon has cut, as in set dsn Server=db;Database=shop. By then the set has run, with the first
+// part of the value.
 func (r *Runner) explainCutValue(s *session.Session, c words.ScriptCommand, err error) error {
 	if exit.Status(err) != exit.Usage || !r.isRestOfWord(s, c.Source(), c.Command) {
 		return err
@@ -186,8 +189,8 @@ func endsAllScripts(ctx context.Context, err error) bool {
 // abandonScript tells the user what becomes of the open transaction of a script that err ends. It
 // ends the transaction if err demands that.
 func abandonScript(s *session.Session, err error) {
-	// kvsh prints nothing for such an error. It may come from a program that has said nothing
-	// either.
+	// Session.Report prints nothing for an error that is marked as reported. Such an error may come
+	// from a program that has printed nothing either.
 	isUnexplained := exit.IsReported(err)
 
 	switch {
@@ -228,7 +231,8 @@ func describeTransfer(c words.ScriptCommand) string {
 // maxReadDepth limits how deeply .read can be nested, so that a file that reads itself is an error.
 const maxReadDepth = 16
 
-// read runs the commands of a file. An open transaction stays open.
+// read runs the commands of a file, for .read and for the rc file. A transaction that is open at
+// the end of the file stays open.
 func (r *Runner) read(ctx context.Context, s *session.Session, file string) error {
 	if s.FilesRead == maxReadDepth {
 		return exit.Usagef(".read %s: scripts are nested %d levels deep", quote.Word(file), maxReadDepth)

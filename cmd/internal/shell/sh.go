@@ -6,23 +6,29 @@ import (
 	"kvsh/cmd/internal/query/search"
 )
 
-// The parts of a line of sh.
+// These regular expressions approximate the syntax of sh, well enough to find the programs that a
+// line starts; see writeSearch. \x60 is a backquote.
 const (
-	shQuoted       = `\\.|'[^']*'|"(?:[^"\\]|\\.)*"`
-	shSubstitution = `\$\([^()]*\)|\x60[^\x60]*\x60`
+	shQuoted       = `\\.|'[^']*'|"(?:[^"\\]|\\.)*"` // \c, '…' or "…"
+	shSubstitution = `\$\([^()]*\)|\x60[^\x60]*\x60` // a command in backquotes, or $(…) without nesting
 	shWord         = `(?:` + shQuoted + `|` + shSubstitution + `|[^\s;&|()<>'"\\])+`
 	shRedirection  = `\d*[<>]+&?\s*` + shWord
 )
 
 var (
+	// shTokens matches a comment, a redirection, a word (group 1) or an operator (group 2).
 	shTokens        = search.Lazy(`#[^\n]*|` + shRedirection + `|(` + shWord + `)|([;&|()\n])`)
 	shQuotes        = search.Lazy(shQuoted)
 	shSubstitutions = search.Lazy(shSubstitution)
 )
 
-// shPrograms returns the unquoted words of each simple command in a line of sh, without comments and
-// redirections. Unlike shCommands, it knows the operators of sh, so it never takes the flag of one
-// program for another's. A command substitution is a command of its own, and leaves a $ in its word.
+// shPrograms returns the unquoted words of each simple command in a line of sh, without comments
+// and redirections. A command substitution is a command of its own, and leaves a $ in its word:
+//
+//	sort -u >out | kvsh del "$(cat k)"    [sort -u] [cat k] [kvsh del $]
+//
+// Unlike shCommands, it knows the operators of sh, so it never takes the flag of one program for
+// another's.
 func shPrograms(text string) (programs [][]string) {
 	var current []string
 	for _, token := range shTokens().FindAllStringSubmatch(text, -1) {

@@ -37,7 +37,8 @@ func (r *Runner) acceptSemicolons(s *session.Session, source string, commands []
 	return false
 }
 
-// nearCommand returns the start of a hint for the case that c is a mistyped command, or "".
+// nearCommand returns the start of a hint that names the command which the first word of c
+// resembles, or "" if there is none.
 func (r *Runner) nearCommand(s *session.Session, c words.Command) string {
 	if meant := cmdline.GuessCommand(r.Tree(s, nil), c.Words[0].Text); meant != "" {
 		return "the nearest command is " + quote.Word(meant) + "; "
@@ -59,7 +60,8 @@ func (r *Runner) isRestOfWord(s *session.Session, source string, c words.Command
 }
 
 // isJoinedBySemicolon reports whether only semicolons separate w from an unquoted word before it,
-// as in a;b. If w is a parameter, spaces may follow them, as in text/html; charset=utf-8.
+// as in a;b. If w has the form NAME=VALUE, spaces may follow the semicolons, as in text/html;
+// charset=utf-8.
 func isJoinedBySemicolon(source string, w words.Word) bool {
 	before := source[:w.Start]
 	if strings.Contains(w.Text, "=") {
@@ -74,7 +76,7 @@ func endsInUnquotedWord(text string) bool {
 }
 
 // startsWithCommand reports whether the first word of a line is a command, a dot command or kvsh,
-// in either case.
+// ignoring case.
 func startsWithCommand(line string) bool {
 	word, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(line)), " ")
 	return word == "kvsh" || cmdline.IsCommand(word) || findDotCommand(word) != nil
@@ -124,8 +126,9 @@ func (r *Runner) continuesCommand(s *session.Session, previous, c words.Command)
 		return false
 	}
 
-	// A lone --help is a valid line. It is refused only after a write that the user may have meant
-	// to ask about. A user who has typed the value to store is past that point.
+	// A lone --help is a valid line. Refuse it only if the previous command would write, because
+	// the user may have meant to ask about that command instead of running it. Commands that store
+	// a value are exempt: a user who has typed the value means to store it.
 	if hasFlag(&line, rest, "help") {
 		writes := start.Spec().Writes && !onlyPrints(&start, before) && !isSwitchedOn(&start, before, "dry-run")
 		return writes && start.Spec().Operand(1).Kind != cmdline.Value
@@ -204,8 +207,8 @@ func (r redirection) joinedToLast(args []string) []string {
 	return joined
 }
 
-// printsData reports whether a command with so many operands can print data without being asked to
-// by a flag. name is only needed for dot commands, which have no declaration.
+// printsData reports whether a command with the given number of operands can print data without
+// being asked to by a flag. name is only needed for dot commands, which have no Spec.
 func printsData(spec *cmdline.Spec, name string, operands int) bool {
 	switch {
 	case spec.Output == cmdline.PrintsNothing, name == ".open", name == ".quit":
@@ -227,8 +230,10 @@ func hasFlag(l *cmdline.Line, line []string, names ...string) bool {
 	return false
 }
 
-// checkPipe returns an error if the text after a |, all of which goes to sh, has a command that
-// seems to be meant for this prompt and would silently do something else there.
+// checkPipe examines program, the text after a |, all of which goes to sh. It returns an error if a
+// command in it seems to be meant for this prompt, and would silently do something else in sh. That
+// is a set of a key, or a kvsh that names no database while this session has a transaction, a
+// column family or read-only mode, which that kvsh would ignore.
 func checkPipe(s *session.Session, program string) error {
 	hasState := s.DB.InTx() || s.Settings.Family != "" || s.Settings.ReadOnly
 	for _, line := range shCommands(program) {
