@@ -37,9 +37,10 @@ func NoDatabase(path string) error {
 	return e
 }
 
-// IsOccupied reports whether path is a directory that has no database, but is not empty either: it
-// has other files, or the partial data of an unfinished restore or send. The files of an unfinished
-// init or first write do not count, because that database would begin empty.
+// IsOccupied reports whether path is a directory that has no database, but is not empty either, so
+// that a write will not create a database in it. It has other files, or the partial data of an
+// unfinished restore or send. The files of an unfinished init or first write do not count, because
+// that database would begin empty.
 func IsOccupied(path string) bool {
 	dir := vfs.At(vfs.OS, path)
 	if CheckHasFiles(path) != nil || manifest.Exists(dir) {
@@ -48,7 +49,8 @@ func IsOccupied(path string) bool {
 	foreign, _ := manifest.CheckPlain(dir) // Opening the database reports any error.
 	isOccupied := len(foreign) > 0 || manifest.IsHalfRestored(dir) || manifest.IsHalfCopied(dir)
 
-	// These tests take no lock, so they may have seen a database that was being created.
+	// These tests take no lock, so they may have seen the files of a database that another process
+	// was creating. Check once more that there is no database.
 	return isOccupied && !IsDatabase(path)
 }
 
