@@ -1,7 +1,12 @@
 package notice
 
-// A Command is a command that a notice suggests. It is a list of words, because quoting depends on whether the user is at
-// the kvsh prompt or in sh.
+// A Command is a command that a notice suggests. It is a list of words, because its quoting and its
+// beginning depend on whether the user is at the kvsh prompt or in sh. For a user who has run "kvsh
+// a.kv get usr:1" in sh, Session.Spell prints:
+//
+//	Run("list")         kvsh a.kv list
+//	Fix(1, "user:1")    kvsh a.kv get user:1
+//	Sh("ls", "a.kv")    ls a.kv
 type Command struct {
 	Words []string
 	Base  Base
@@ -29,7 +34,8 @@ const (
 // Run returns a command for the current database.
 func Run(words ...string) Command { return Command{Words: words} }
 
-// Fix returns the line that is running, with its last cut words replaced by tail.
+// Fix returns a corrected form of the line that is running: its last cut words are replaced by
+// tail.
 func Fix(cut int, tail ...string) Command { return Command{Base: OnLine, Cut: cut, Words: tail} }
 
 // Respell returns the line that is running, with the value of a flag replaced by a better one.
@@ -40,7 +46,8 @@ func Respell(value, better string) Command {
 // Sh returns a command for sh.
 func Sh(words ...string) Command { return Command{Base: InSh, Words: words} }
 
-// Written returns a command that is more than a list of words, such as two commands joined by &&.
+// Written returns a command that is printed exactly as line. Use it for more than a list of words,
+// such as two commands joined by &&.
 func Written(line string) Command { return Command{Base: AsWritten, Words: []string{line}} }
 
 // WithLabel returns c as an alternative that label introduces.
