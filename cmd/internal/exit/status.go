@@ -109,8 +109,10 @@ func Status(err error) int {
 	return IO
 }
 
-// EndingSignal returns the signal that the process should terminate itself with after err, or 0. It returns 0 for a
-// child process that exited normally, whatever its status.
+// EndingSignal returns the signal with which the process should kill itself after err, or 0. A
+// calling shell can tell death by a signal from an exit status such as 130, and may stop its script
+// for the former. The result is 0 if err comes from a child process that exited normally, whatever
+// its status.
 func EndingSignal(err error) syscall.Signal {
 	switch code := Status(err); code {
 	case HungUp, Interrupted, ClosedPipe, Terminated:
