@@ -8,9 +8,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// IsSelfContained reports whether a line depends only on its words, the database and regular files, and has no effect besides
-// its writes to the transaction and its output. Such a line reads no stdin, runs no program, writes no file and waits for
-// nothing. writes reports whether the command can write. allCommands returns the tree of commands, which only a line with flags needs.
+// IsSelfContained reports whether a line depends only on its words, the database and regular files,
+// and has no effect besides its writes to the transaction and its output. Such a line reads no
+// stdin, runs no program, writes no file and waits for nothing. It is therefore safe to run it
+// under the write lock, or to run it a second time.
+//
+// writes reports whether the command of a self-contained line can write. allCommands returns the
+// tree of all commands, and is called only for a line with flags. words must not be empty.
 func IsSelfContained(words []string, allCommands func() *cobra.Command) (contained, writes bool) {
 	spec, operands := Lookup(words[0]), words[1:]
 	if slices.ContainsFunc(words, mayBeFlag) {
@@ -25,8 +29,10 @@ func IsSelfContained(words []string, allCommands func() *cobra.Command) (contain
 	if spec == nil || !spec.SelfContained {
 		return false, false
 	}
+
+	// A file operand must be a regular file. If the line omits it, the command reads stdin.
 	for i, operand := range spec.Operands {
-		isMissing := i >= len(operands) // which stands for stdin
+		isMissing := i >= len(operands)
 		if operand.Kind == Path && (isMissing || !CanReadAgain(operands[i])) {
 			return false, false
 		}
@@ -34,7 +40,9 @@ func IsSelfContained(words []string, allCommands func() *cobra.Command) (contain
 	return true, spec.Writes
 }
 
-// hasExternalFlag reports whether a flag keeps the line from being self-contained. The flags must come first in words.
+// hasExternalFlag reports whether a flag keeps the line from being self-contained: the flag is
+// declared External, or it names a file that cannot be read again. words are the words from which l
+// was parsed, as arranged by FlagsFirst.
 func (l *Line) hasExternalFlag(words []string) bool {
 	spec := l.Spec()
 	for i, word := range words {
@@ -57,8 +65,9 @@ func (l *Line) hasExternalFlag(words []string) bool {
 	return false
 }
 
-// CanReadAgain reports whether path is a regular file that is read from the start each time it is opened. On macOS, that is
-// not so for the names of open descriptors.
+// CanReadAgain reports whether path is a regular file that is read from the start each time it is
+// opened. The names of open descriptors, such as /dev/stdin, do not qualify, because on macOS they
+// continue at the descriptor's offset.
 func CanReadAgain(path string) bool {
 	if path == "-" || path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") {
 		return false

@@ -12,8 +12,10 @@ import (
 	"kvsh/engine"
 )
 
-// Go's tools take a long flag with one dash. The flag library would read -dry-run as -d with the database ry-run, so kvsh
-// refuses that spelling. Accepting it would let del "$name" delete every key if the name is -all.
+// Go's tools accept a long flag with one dash, as in -dry-run. The flag library would read that
+// word as -d with the database "ry-run", so kvsh refuses the line and shows the right spelling. It
+// does not accept the spelling instead, because del "$name" would then delete every key if the name
+// is -all.
 
 // A oneDashFlag is a word that spells a long flag with one dash.
 type oneDashFlag struct {
@@ -34,7 +36,9 @@ func findOneDashFlags(root *cobra.Command, words []string) (found []oneDashFlag)
 
 	line := Parse(root, words)
 	command := line.Command
-	if command.DisableFlagParsing { // The command is unknown, or is really the value of a flag, as in -mode json.
+	// Only the placeholder for an unknown command disables flag parsing. The unknown word may
+	// really be the value of a flag, as in -mode json.
+	if command.DisableFlagParsing {
 		command = root
 	}
 
@@ -69,9 +73,11 @@ func spellsLongFlag(c *cobra.Command, word string) bool {
 	return mayBeOneDashFlag(word) && FindFlag(c, "-"+word) != nil && !isCompleteCluster
 }
 
-// CheckDashes calls run, unless a long flag among the words has one dash. If that word has another
-// reading, CheckDashes calls run after all. Should run refuse the line, as it does for
-// set k -ttl 5m v, the hint names the flag too.
+// CheckDashes calls run, unless one of the words is a long flag with one dash. In that case it
+// returns a usage error.
+//
+// If all such words have another valid reading, the line runs after all. Should it then fail with a
+// usage error or find no database, as set k -ttl 5m v does, the error gets a hint about the dashes.
 func CheckDashes(root *cobra.Command, words []string, run func() error) error {
 	found := findOneDashFlags(root, words)
 	if len(found) == 0 {

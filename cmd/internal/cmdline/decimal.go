@@ -24,6 +24,8 @@ func (v decimalValue) Set(text string) error {
 	if digits == "" || strings.Trim(digits, "0123456789") != "" {
 		return v.Value.Set(text)
 	}
+
+	// Strip the leading zeros, but keep the sign, and one digit if the number is zero.
 	sign := strings.TrimSuffix(text, digits)
 	return v.Value.Set(sign + cmp.Or(strings.TrimLeft(digits, "0"), "0"))
 }

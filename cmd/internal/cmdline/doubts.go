@@ -15,12 +15,22 @@ import (
 	"kvsh/repl/words"
 )
 
-// This file raises the doubts about lines that are valid, but whose flags or operands are probably
-// not read as the user meant.
+// A line can be valid and still not be read as the user meant, often because a shell variable was
+// empty. This file detects such lines and raises a doubt: a notice that strict mode turns into a
+// refusal of the command (see notice.Notice.IsDoubt). Outside strict mode, the command runs.
+//
+//	line                          how it is read              detected by
+//	mset a --json                 --json is the value of a    DoubtFlagsAsData
+//	mset host=db port=80          the key is host=db          DoubtAssignments
+//	set -M $empty --dry-run k v   --dry-run is the message    DoubtSwallowedFlags
+//	list --prefix a --prefix b    only --prefix b applies     WarnOfRepeatedFlags
 
-// DoubtOperand raises n as a doubt about an operand of set or mset, unless the line says that it is
-// meant: with --, or with quotes around the value of a set. The scripts that export and diff write
-// quote every value, so they run in strict mode whatever the data is.
+// DoubtOperand raises n as a doubt about an operand of set or mset. n is printed only after the
+// write has succeeded.
+//
+// n is an ordinary notice instead of a doubt if the line shows that the operand is intended: the
+// line has --, or the value of a set is quoted in a script or at the prompt. The scripts that
+// export and diff write quote every value, so they run in strict mode whatever the data is.
 func DoubtOperand(s *session.Session, c *cobra.Command, n notice.Notice) {
 	isQuotedValue := func(w words.Word) bool { return w.Quoted && w.Text == c.Flags().Arg(1) }
 	isQuoted := SpecOf(c).Literals == SecondIsValue && slices.ContainsFunc(s.Written, isQuotedValue)
@@ -43,8 +53,9 @@ func DoubtFlagsAsData(s *session.Session, c *cobra.Command, operands []string) {
 	}
 }
 
-// DoubtAssignments raises a doubt about a line such as "mset host=db port=80". Outside strict mode,
-// only the prompt prints it. It repeats no word, because any may hold a password.
+// DoubtAssignments raises a doubt about a line such as "mset host=db port=80", whose first two
+// operands look like assignments. Outside strict mode, it is printed only for a line typed at the
+// prompt. Its text repeats no operand, because any of them may hold a password.
 func DoubtAssignments(s *session.Session, c *cobra.Command, pairs []string) {
 	if !s.IsTyped() && !s.Settings.Strict {
 		return
@@ -57,6 +68,9 @@ func DoubtAssignments(s *session.Session, c *cobra.Command, pairs []string) {
 	if !s.IsTyped() {
 		n.Level = notice.LevelSilent
 	}
+
+	// A key with a ? after its first =, such as url=http://host/?id=1, may be meant as it is. It
+	// gets the notice, but strict mode does not refuse it.
 	if isURL := strings.Contains(pairs[0], "?"); isURL {
 		s.TellAfterWrite(n)
 		return
@@ -64,8 +78,10 @@ func DoubtAssignments(s *session.Session, c *cobra.Command, pairs []string) {
 	DoubtOperand(s, c, n)
 }
 
+// isAssignment reports whether a word has the form NAME=VALUE, with a NAME that needs no quotes.
+// Trailing equals signs do not count, because base64 ends in them.
 func isAssignment(word string) bool {
-	name, _, ok := strings.Cut(strings.TrimRight(word, "="), "=") // base64 ends in =
+	name, _, ok := strings.Cut(strings.TrimRight(word, "="), "=")
 	return ok && words.IsBare(name)
 }
 
@@ -84,7 +100,8 @@ func DoubtSwallowedFlags(s *session.Session, c *cobra.Command) (found bool) {
 // and --sort -n.
 var flagsWithDashValues = []string{"suffix", "contains", "regex", "sort"}
 
-// doubtIfSwallowed is DoubtSwallowedFlags for one word, which follows the words before.
+// doubtIfSwallowed raises the doubt of DoubtSwallowedFlags for one word, and reports whether it has
+// done so. before holds the preceding words of the line, and must not be empty.
 func doubtIfSwallowed(s *session.Session, c *cobra.Command, before []string, word string) bool {
 	if !strings.HasPrefix(before[len(before)-1], "-") || !SpellsFlag(c, word) {
 		return false
@@ -98,7 +115,8 @@ func doubtIfSwallowed(s *session.Session, c *cobra.Command, before []string, wor
 		return false
 	}
 
-	// The two words may also be data, or belong to a program.
+	// Check that the previous word really is a flag that awaits its value. It could also be data,
+	// or an argument of a program.
 	line := Parse(c.Root(), before)
 	isPastFlags := len(line.Operands) > 0 && line.Spec().Literals != NoLiterals
 	if line.Flag == nil || isPastFlags {
@@ -126,24 +144,32 @@ var selectingFlags = []string{
 // keyMatchingFlags are the selecting flags that users repeat in the hope of getting the keys of both values, as with grep -e.
 var keyMatchingFlags = []string{"prefix", "suffix", "contains", "regex"}
 
-// WarnOfRepeatedFlags makes the selecting flags of c warn when a second value replaces the first, because the user may
-// expect both to apply. It is not an error, since scripts rely on the last value to override a default. For the
-// same reason, -q hides the warning of a read, except for keyMatchingFlags. A warning that -q does not hide is a doubt.
+// WarnOfRepeatedFlags makes the selecting flags of c warn when a second value replaces the first,
+// because the user may expect both to apply. That is not an error, since scripts rely on the last
+// value to override a default.
+//
+// For the same reason, the warning is usually one that -q hides. It is an alert and a doubt only if
+// the command writes or always runs a program, or if the flag is one of keyMatchingFlags.
 func (spec *Spec) WarnOfRepeatedFlags(s *session.Session, c *cobra.Command) {
 	hasEffects := spec.Writes || spec.Program == RunsProgram
-	var warnings []notice.Notice // they wait until all flags are parsed, because -q may come last
+
+	// The warnings wait until all flags have been parsed, because -q may come last.
+	var warnings []notice.Notice
 	c.PreRun = func(*cobra.Command, []string) { s.Tell(warnings...) }
-	if reset := c.PostRun; reset != nil { // see Reusable
+	// A Reusable command serves many lines, so its PostRun must drop the warnings too.
+	if reset := c.PostRun; reset != nil {
 		c.PostRun = func(c *cobra.Command, args []string) {
 			warnings = nil
 			reset(c, args)
 		}
 	}
+
 	for _, name := range selectingFlags {
 		f := c.Flags().Lookup(name)
 		if f == nil || f.Name != name { // An alias, such as --rev of get, must not warn a second time.
 			continue
 		}
+		// Wrap only a flag that requires a value, and is not meant to be repeated.
 		if f.NoOptDefVal == "" && !spec.Flag(f).Repeats {
 			isAlert := hasEffects || slices.Contains(keyMatchingFlags, name)
 			warn := func(text string) {
@@ -154,7 +180,8 @@ func (spec *Spec) WarnOfRepeatedFlags(s *session.Session, c *cobra.Command) {
 	}
 }
 
-// A singleValue is the value of a flag that warns when it is replaced.
+// A singleValue wraps the value of a flag, and warns when the flag is set again to a different
+// text.
 type singleValue struct {
 	pflag.Value
 	flag     *pflag.Flag

@@ -11,9 +11,10 @@ import (
 // Flags that plainly have no meaning for a command, such as --no-color for set, are not declared.
 type Ignored struct {
 	Flag    string // the long name: cf, dry-run or readonly
-	Instead string // what the command does instead
+	Instead string // what the command does instead, as the warning says it
 
-	// Matters reports whether ignoring the flag changes what this line writes or runs. If it is nil, that is always so.
+	// Matters reports whether ignoring the flag changes what this line writes or runs. There is a
+	// warning only if it does. A nil Matters stands for true.
 	Matters func(c *cobra.Command, s *session.Session) bool
 }
 
@@ -35,12 +36,14 @@ func (ignored Ignored) isSet(set *session.Settings) bool {
 	panic("no setting for the ignored flag --" + ignored.Flag)
 }
 
-// IgnoredOnLine declares a flag that the command honors as a setting of the whole session, but not on its own line.
+// IgnoredOnLine declares a flag that the command honors as a setting of the whole session, but
+// ignores when it is given on the command's own line, as in "begin --dry-run".
 func IgnoredOnLine(flag, instead string) Ignored {
 	return Ignored{flag, instead, func(c *cobra.Command, _ *session.Session) bool { return c.Flags().Changed(flag) }}
 }
 
-// HasProgram is an Ignored.Matters for a command whose program is optional.
+// HasProgram reports whether the line has --, which introduces a program to run. It serves as
+// Ignored.Matters for a command whose program is optional.
 func HasProgram(c *cobra.Command, _ *session.Session) bool { return c.ArgsLenAtDash() >= 0 }
 
 // warnOfIgnoredFlags warns of each global flag that is set and that the command ignores.

@@ -18,21 +18,34 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// mayBeDatabase reports whether the first word of a line can be a database. That is so only in the
-// arguments of the process, and only if they name no other.
+// The database is named before the command, as in "kvsh shop.kv list", and is recognized by its
+// form, such as a slash or the suffix .kv (see session.NamesDatabase). This file explains the two
+// ways to get that wrong. The name lacks that form, and so is taken for an unknown command. Or it
+// follows the command, and is taken for a key:
+//
+//	typed                    circumstance          suggested
+//	kvsh shop list           shop.kv exists        kvsh shop.kv list
+//	kvsh data list           data is a database    kvsh -d data list
+//	kvsh todo set a 1        todo does not exist   kvsh todo.kv set a 1
+//	kvsh del token shop.kv   shop.kv exists        kvsh shop.kv del token
+
+// mayBeDatabase reports whether the first word of a line could have been meant as the database.
+// That is possible only in the arguments of the process, and only if they name no other database.
 func mayBeDatabase(s *session.Session, word string) bool {
 	return s.Origin == session.FromArgs && s.Settings.DB == "" && word != "kvsh"
 }
 
-// databaseHint returns the hint for a line whose first word was probably meant as the database. A
-// word that resemblesCommand needs stronger evidence.
+// databaseHint returns the hint for a line whose first word is no command, if that word was
+// probably meant as the database. resemblesCommand says that the word could also be a misspelled or
+// foreign command. It then takes stronger evidence, such as an existing database of that name.
 func databaseHint(s *session.Session, root *cobra.Command, line []string, resemblesCommand bool) (hint notice.Notice, ok bool) {
 	word, rest := line[0], line[1:]
 	if datafile.IsMissing(word) {
 		return notice.Hint("there is no file of that name either"), true
 	}
 
-	// Even beside backup.kv, "kvsh backup" is meant as a command, because no other command follows.
+	// Look for a database whose suffix was left out. But even if backup.kv exists, "kvsh backup" is
+	// meant as a command, because no other command follows.
 	next := CommandWord(root, rest)
 	isMeantAsCommand := resemblesCommand && !IsCommand(next)
 	for _, suffix := range []string{".kv", ".db"} {
@@ -57,8 +70,9 @@ func databaseHint(s *session.Session, root *cobra.Command, line []string, resemb
 	return newDatabaseHint(s, line, next)
 }
 
-// newDatabaseHint is databaseHint for a first word that names no directory and resembles no
-// command. next is the word after it that is not a flag, or "".
+// newDatabaseHint suggests how to name a new database, for a first word that is no directory and
+// resembles no command. next is the following word that is not a flag, or "". There is a hint only
+// if next is a command or is missing.
 func newDatabaseHint(s *session.Session, line []string, next string) (hint notice.Notice, ok bool) {
 	word, spec := line[0], Lookup(next)
 	if next != "" && spec == nil {
@@ -92,8 +106,11 @@ func looksLikeForeignCommand(word string) bool {
 }
 
 // CheckDatabaseOperand refuses a line such as "del token work.kv", which would change a key in a
-// database that the user has not named. An operand after --, or one that is a key too, is no
-// mistake. NoteDatabaseOperand then shows the correct line.
+// database that the user has not named. It applies to writing commands that take a list of keys,
+// but not to mset.
+//
+// An operand that names a database is accepted if it follows --, or if it is or was a key too.
+// After a refusal, NoteDatabaseOperand shows the correct line.
 func CheckDatabaseOperand(s *session.Session, c *cobra.Command, operands []string) error {
 	spec := SpecOf(c)
 	changesKeys := spec.Writes && spec.Program == NoProgram && spec.Literals == NoLiterals && spec.Operand(1).Repeats
@@ -104,7 +121,7 @@ func CheckDatabaseOperand(s *session.Session, c *cobra.Command, operands []strin
 		operands = operands[:end]
 	}
 
-	var other string
+	var other string // an operand that names a database other than the current one
 	for _, word := range operands {
 		if !isDatabaseOperand(word) || dbpath.IsSame(word, s.Path()) {
 			continue
@@ -140,9 +157,13 @@ func mayHaveBeenKey(s *session.Session, key string) bool {
 	return false
 }
 
-// NoteDatabaseOperand tells the user that an operand, which was taken for a key or pattern, is the
-// name of a database here. Many programs expect the database after the command. It says nothing if
-// the line names a database.
+// NoteDatabaseOperand tells the user if an operand, which was taken for a key or pattern, is the
+// name of an existing database or snapshot. Many other programs expect the database after the
+// command. It says nothing if the line names a database, or if the command takes paths or a
+// program.
+//
+// line is args in parsed form, and err is the result of its command. If there is a note, err is
+// reported first, and is returned as an error that has been reported.
 func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err error) error {
 	spec := line.Spec()
 	isPath := func(o Operand) bool { return o.Kind.IsPath() }
@@ -163,8 +184,8 @@ func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err erro
 		fixed = []string{"kvsh", "-d", database}
 	}
 
-	// The hint moves the operand only if the command can do without it, unlike "set last_saved
-	// shop.kv".
+	// Suggest the whole corrected line only if the command is complete without that operand. In
+	// "set last_saved shop.kv", it is not.
 	others := slices.Delete(slices.Clone(line.Operands), at, at+1)
 	needed, _ := spec.OperandCount()
 	isSurplus := len(others) >= needed && line.Command.Args(line.Command, others) == nil
@@ -173,7 +194,6 @@ func NoteDatabaseOperand(s *session.Session, line *Line, args []string, err erro
 		fixed = slices.Concat(fixed, args[:argAt], args[argAt+1:])
 	}
 
-	// The error of the command comes before the note.
 	if err != nil {
 		s.Report(err)
 		err = exit.Reported(err)

@@ -23,8 +23,8 @@ type FlagHint struct {
 }
 
 // DryRunHint is for the commands on which users try the -n of rsync, make and git clean. It is a
-// function because the compiler then builds the Specs that have it, which would otherwise be copied
-// at every start.
+// function rather than a variable, so that the compiler can initialize the Specs that use it
+// statically. They would otherwise be copied at every start.
 func DryRunHint() FlagHint {
 	return FlagHint{Flags: []string{"n"}, Text: "--dry-run shows what would change"}
 }
@@ -33,7 +33,9 @@ func DryRunHint() FlagHint {
 // keys.
 var SelectionFlags = []string{"w", "where", "prefix", "regex", "suffix", "contains"}
 
-// UnknownFlagHint returns the hint about a flag that a command does not have, or "".
+// UnknownFlagHint returns the hint about a flag that c does not have, or "". dashes is "-" or "--",
+// and name is the rest of the flag. The command's own FlagHints come first. If nothing more
+// specific fits, the hint lists the flags of the command.
 func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
 	spec := SpecOf(c)
 	for _, hint := range spec.FlagHints {
@@ -46,7 +48,8 @@ func UnknownFlagHint(c *cobra.Command, dashes, name string) string {
 		return hint.Text
 	}
 
-	// The parser has collected the operands before the flag. A surplus one may be a program.
+	// The parser has collected the operands before the flag. If there is a surplus one, it may be a
+	// program, and the flag may be meant for that program.
 	needed, _ := spec.OperandCount()
 	mayBeForProgram := c.Flags().NArg() > needed
 	near := guessFlag(c, dashes, name)

@@ -19,8 +19,12 @@ import (
 // maxComparedKeys limits how many keys SuggestSimilarKey reads.
 const maxComparedKeys = 10_000
 
-// SuggestSimilarKey adds a hint to err, the error about a missing key: the key that was probably
-// meant. It returns nil if there is none.
+// SuggestSimilarKey wraps err, the error about a missing key, with a hint that names the key that
+// was probably meant. typed holds the operands that were given as keys, at least one. The result is
+// nil, not err, if there is no hint.
+//
+// It searches only if the results go to a terminal. A data file whose keys are row numbers always
+// gets a hint that says so.
 func SuggestSimilarKey(s *session.Session, tx engine.Tx, typed []string, err error) error {
 	if datafile.Is(s.Path()) && hasKey(tx, datafile.FirstRow) {
 		return &exit.Error{Err: err, Hint: rowNumberHint(s.Running, s.Path(), typed[0])}
@@ -47,11 +51,12 @@ func rowNumberHint(ctx context.Context, path, value string) notice.Notice {
 	return notice.Note(text, ways...)
 }
 
-// similarKey looks for the typed words as one key, joined by spaces and without curly quotes. The
-// key may also have other capitals, or the leading zeros of import --number.
+// similarKey looks for a key that equals the typed words, joined by spaces and without curly quotes
+// around them. The key may differ in case, or have the leading zeros that import --number adds.
 func similarKey(tx engine.Tx, typed []string) (key string, ok bool) {
 	text := strings.Trim(strings.Join(typed, " "), curlyQuotes)
 
+	// Pad the number at the end to the width of a row number: row:7 becomes row:000000007.
 	prefix := strings.TrimRight(text, "0123456789")
 	digits := text[len(prefix):]
 	zeros := strings.Repeat("0", max(len(datafile.FirstRow)-len(digits), 0))
@@ -73,8 +78,12 @@ func hasKey(tx engine.Tx, key string) bool {
 	return err == nil
 }
 
-// SuggestDeletedKey adds a hint to err, the error about a missing key: the command that restores
-// the key. It returns nil if the key was never deleted.
+// SuggestDeletedKey wraps err, the error about a missing key, with a hint that shows how to undo
+// the deletion of the key. The result is nil, not err, unless the newest version of the key is a
+// deletion and the results go to a terminal.
+//
+// If it needs the history in a script whose lines share a commit, it returns dbconn.ErrLeavesGroup,
+// so that the line runs again after that commit.
 func SuggestDeletedKey(ctx context.Context, s *session.Session, key string, err error) error {
 	if !s.OutTerminal || s.Redirected {
 		return nil
@@ -83,6 +92,7 @@ func SuggestDeletedKey(ctx context.Context, s *session.Session, key string, err 
 		// A snapshot has no undo, and a hint is not worth unpacking its history.
 		return nil
 	}
+
 	// The history has only committed versions.
 	if err := s.DB.LeaveGroup(); err != nil {
 		return err

@@ -15,12 +15,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// sqlStatement matches the start of a query or a change in SQL. Redis has a SELECT too, but without FROM.
+// sqlStatement matches the start of a SELECT, INSERT, UPDATE or DELETE. A SELECT must have a FROM,
+// which tells it from the SELECT of Redis.
 var sqlStatement = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)^\s*(select\s.*\bfrom\b|insert\s+(or\s+\w+\s+)?into\s|update\s+\S+\s+set\s|delete\s+from\s)`)
 })
 
-// sqlHint returns the hint for a statement of SQL. A query can run on a copy of the data, but a change cannot.
+// sqlHint returns the hint for a statement that sqlStatement matches. For a SELECT, it also shows
+// how to export the data to sqlite3. That would not help a statement that writes, which would
+// change only the copy.
 func sqlHint(statement string) notice.Notice {
 	const noSQL = `kvsh has no SQL; "help queries" shows how to select keys and values`
 	if !strings.EqualFold(strings.Fields(statement)[0], "select") {
@@ -30,15 +33,18 @@ func sqlHint(statement string) notice.Notice {
 	return notice.Note(noSQL, export.WithLabel("to query with SQL, export a table to sqlite3"))
 }
 
-// unquotedFormula matches a line in which "and" or "or" follows the argument of --where.
+// unquotedFormula matches a line in which "and" or "or" follows the argument of --where, as in -w
+// n>5 and n<9. Such a condition should have been quoted as a whole.
 var unquotedFormula = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\s(-w|--where)\s+("[^"]*"|[^\s'"]+)\s+(?i:and|or)\s`)
 })
 
 const quoteCondition = `put the whole condition in double quotes, as in -w "n>5 and city='Rome'"`
 
-// ExplainSQL returns err, with another hint if it is a syntax error in a line that is SQL or has an unquoted formula. The usual
-// correction would fail too.
+// ExplainSQL improves the error for a line that could not be split into words. A words.SyntaxError
+// may suggest a corrected line, but that line would fail too if it is SQL, or if it has a --where
+// condition that is only partly quoted. ExplainSQL then replaces the suggestion with a hint, which
+// modifies err. Any other error is returned unchanged.
 func ExplainSQL(err error) error {
 	e, ok := errors.AsType[*words.SyntaxError](err)
 	switch {
@@ -52,7 +58,8 @@ func ExplainSQL(err error) error {
 	return err
 }
 
-// WithFormulaHint adds a hint to the error about extra operands if they are the rest of a formula that lacks its quotes.
+// WithFormulaHint adds a hint to e, the error about surplus operands, if they seem to be the rest
+// of an unquoted --where condition: the line has that flag, and an operand is "and" or "or".
 func WithFormulaHint(e *exit.Error, c *cobra.Command, operands []string) *exit.Error {
 	isJoiner := func(word string) bool { return strings.EqualFold(word, "and") || strings.EqualFold(word, "or") }
 	if c.Flags().Changed("where") && slices.ContainsFunc(operands, isJoiner) {

@@ -15,6 +15,13 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// This file checks the operands and flags of a line, and words the usage errors. AddChecks installs
+// the checks that every command gets. FlagError and FrontFlagError replace the messages of pflag
+// with kvsh's own, and add hints.
+//
+// A "program" is the CMD in a line such as "lock NAME -- CMD…": the words after -- that the command
+// runs as a child process.
+
 // runParent is RunE for a command that only has other commands, such as snapshot.
 func runParent(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
@@ -25,7 +32,7 @@ func runParent(c *cobra.Command, args []string) error {
 		WithHint("usage: " + name + " " + strings.Join(ChildNames(c), "|") + " …")
 }
 
-// OperandRange checks the number of operands. max < 0 means no limit.
+// OperandRange returns a check that a command has from min to max operands. max < 0 means no limit.
 func OperandRange(min, max int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		switch {
@@ -54,8 +61,13 @@ func checkDeclared(c *cobra.Command, args []string) error {
 	return OperandsBeforeProgram(least, most, spec.Program == RunsProgram)(c, args)
 }
 
-// AddChecks makes a command reject empty words and, unless the command has a check of its own, operands
-// that it does not declare. It sets up the guard for secrets, and adds the name of the command to its errors.
+// AddChecks wraps the Args and RunE of c with what all commands share, and returns c:
+//
+//   - Empty operands and flags are rejected; see CheckNotEmpty.
+//   - The operands are checked against the Spec, unless c has an Args of its own.
+//   - The context gets the guard that keeps plain text from replacing a secret, unless the Spec has
+//     ReplacesSecrets.
+//   - An error of RunE gets the name of the command.
 func AddChecks(c *cobra.Command) *cobra.Command {
 	args, run := c.Args, c.RunE
 	if args == nil {
@@ -67,6 +79,7 @@ func AddChecks(c *cobra.Command) *cobra.Command {
 		}
 		return args(c, words)
 	}
+
 	c.RunE = func(c *cobra.Command, words []string) error {
 		if SpecOf(c).ReplacesSecrets {
 			c.SetContext(dbconn.Unguarded(c.Context()))
@@ -81,8 +94,9 @@ func AddChecks(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// CheckNotEmpty returns an error for an empty operand or flag. Most often, it comes from a variable that is not set: del -y
-// --prefix "$UNSET" must not delete all keys. Only values and the words of CMD may be empty.
+// CheckNotEmpty returns an error for an empty operand or string flag. Most often, it comes from a
+// variable that is not set: del -y --prefix "$UNSET" must not delete all keys. Only values and the
+// words of a program may be empty.
 func CheckNotEmpty(c *cobra.Command, words []string) error {
 	spec := SpecOf(c)
 	if spec.Program != NoProgram {
@@ -93,6 +107,7 @@ func CheckNotEmpty(c *cobra.Command, words []string) error {
 			return exit.CommandUsagef(c, "%s is empty", operandName(c, i))
 		}
 	}
+
 	empty := ""
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		isEmpty := f.Changed && f.Value.Type() == "string" && f.Value.String() == ""
@@ -122,7 +137,9 @@ func ExtraWordError(c *cobra.Command, word string) *exit.Error {
 	return e
 }
 
-// FrontFlagError rewrites the error of the library about a flag before the command. Other errors stay as they are.
+// FrontFlagError is FlagError for the result of executing root with words. Cobra returns the error
+// about a flag before the command just as pflag has worded it. Any other error, including nil, is
+// returned unchanged.
 func FrontFlagError(root *cobra.Command, words []string, err error) error {
 	var (
 		missing *pflag.NotExistError
@@ -134,6 +151,7 @@ func FrontFlagError(root *cobra.Command, words []string, err error) error {
 	if !isMissing && !errors.As(err, &noValue) && !errors.As(err, &invalid) && !errors.As(err, &syntax) {
 		return err
 	}
+
 	c := root
 	if word := CommandWord(root, words); word != "" {
 		if found, _, findErr := root.Find([]string{word}); findErr == nil {
@@ -143,7 +161,9 @@ func FrontFlagError(root *cobra.Command, words []string, err error) error {
 	if !isMissing || c.HasSubCommands() {
 		return FlagError(c, err)
 	}
-	// The word that was taken for the command may be the value of the unknown flag.
+
+	// The word that was taken for the command may be the value of the unknown flag, so blame the
+	// root instead of that command.
 	e := FlagError(root, err).(*exit.Error)
 	if guessFlag(root, dashesOf(missing.GetSpecifiedShortnames()), missing.GetSpecifiedName()) == "" {
 		e.Hint.Text = `only global flags can come before the command; "help --all" lists them`
@@ -151,8 +171,9 @@ func FrontFlagError(root *cobra.Command, words []string, err error) error {
 	return e
 }
 
-// mayBeKey reports whether a group of unknown short flags is more likely a key, such as the ID
-// -wXa3TqLm0E. A lower-case word is more likely a long flag that lacks a dash.
+// mayBeKey reports whether a word that pflag took for unknown short flags is more likely a key,
+// such as the ID -wXa3TqLm0E. group is that word without its dash, from the first unknown flag on.
+// A word of lower-case letters is more likely a long flag that lacks a dash.
 func mayBeKey(c *cobra.Command, group string) bool {
 	const minLength = 8
 	kind := SpecOf(c).Operand(c.Flags().NArg()).Kind
@@ -162,7 +183,8 @@ func mayBeKey(c *cobra.Command, group string) bool {
 	return expectsKey && !looksLikeFlag
 }
 
-// FlagError rewrites an error of the library about a flag.
+// FlagError turns an error of pflag about a flag of c into a usage error in kvsh's words, with a
+// hint if there is one. The result is always an *exit.Error.
 func FlagError(c *cobra.Command, err error) error {
 	var (
 		missing *pflag.NotExistError
@@ -180,18 +202,22 @@ func FlagError(c *cobra.Command, err error) error {
 		if mayBeKey(c, missing.GetSpecifiedShortnames()) {
 			return e.WithHint("put -- before a key that starts with a dash")
 		}
+		// A number, as in git log -2, is probably meant as the limit.
 		_, notNumber := strconv.Atoi(missing.GetSpecifiedShortnames())
-		if notNumber == nil && c.Flags().Lookup("limit") != nil { // as in git log -2
+		if notNumber == nil && c.Flags().Lookup("limit") != nil {
 			e.Hint.Text = "did you mean -n " + missing.GetSpecifiedShortnames() + "?"
 		}
 		return e
 	case errors.As(err, &noValue):
 		return exit.CommandUsagef(c, "a value for %s%s is missing", dashesOf(noValue.GetSpecifiedShortnames()), noValue.GetSpecifiedName())
 	case errors.As(err, &invalid):
+		// kvsh's own flag parsers return an *exit.Error that says what is wrong. Any other failure
+		// is reported as a bad number.
 		var e *exit.Error
 		if errors.As(invalid.Unwrap(), &e) {
 			err = fmt.Errorf("--%s: %w", invalid.GetFlag().Name, e)
-			if c.HasParent() { // messages begin with kvsh anyway
+			// The name of the root is left out, because every message begins with it anyway.
+			if c.HasParent() {
 				err = exit.WithCommand(exit.CommandName(c), err)
 			}
 			return &exit.Error{Err: err, Word: invalid.GetValue()}
@@ -203,7 +229,8 @@ func FlagError(c *cobra.Command, err error) error {
 	return exit.CommandUsagef(c, "%v", err)
 }
 
-// dashesOf returns the dashes of a flag in a group of short flags, or of a long flag, which is in no group.
+// dashesOf returns the dashes of the flag in an error of pflag. group is the error's
+// GetSpecifiedShortnames, which is empty for a long flag.
 func dashesOf(group string) string {
 	if group != "" {
 		return "-"
@@ -211,7 +238,7 @@ func dashesOf(group string) string {
 	return "--"
 }
 
-// OptionalOperand returns the operand of a command that takes at most one. Without an operand, it returns another text.
+// OptionalOperand returns args[0], or the given default if args is empty.
 func OptionalOperand(args []string, otherwise string) string {
 	if len(args) == 0 {
 		return otherwise
@@ -233,11 +260,14 @@ func SplitProgram(c *cobra.Command, args []string) (operands, program []string) 
 	return args[:at], args[at:]
 }
 
-// OperandsBeforeProgram checks the number of operands before --. With must, a program has to follow.
+// OperandsBeforeProgram is OperandRange for a command that can run a program: it counts only the
+// operands before --. If must is set, the program is required.
 func OperandsBeforeProgram(min, max int, must bool) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		before, program := SplitProgram(c, args)
 		if err := OperandRange(min, max)(c, before); err != nil {
+			// If the line has surplus operands but neither -- nor flags, they are probably the
+			// program.
 			var e *exit.Error
 			if max >= 0 && len(args) > max && c.ArgsLenAtDash() < 0 && c.Flags().NFlag() == 0 && errors.As(err, &e) {
 				e.Hint = notice.Note("put -- before the program", notice.Fix(len(args)-max, append([]string{"--"}, args[max:]...)...))
