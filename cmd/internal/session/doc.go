@@ -4,19 +4,19 @@
 //
 // # Context values
 //
-// These values travel in the context.Context, so they change a commit without appearing in its
-// arguments:
+// Some values that affect a commit travel in the context.Context, so they do not appear in the
+// arguments of any call. These functions set them:
 //
 //   - engine.WithMessage gives the commit a message.
-//   - engine.WithStampAfter makes its stamp later than the given one, and so the stamps of all
-//     later commits too.
-//   - local.WithCommitTime backdates it, as for import --time. The commit fails if the time is
-//     before the newest revision or older than history.keep.
+//   - engine.WithStampAfter makes the commit's stamp (its hybrid logical clock time) later than the
+//     given one, and so the stamps of all later commits too.
+//   - local.WithCommitTime backdates the commit, as for import --time. The commit fails if the time
+//     is before the newest revision or older than history.keep.
 //   - engine.WithReplaceCheck makes a bulk load call a function for each value that it would
 //     replace. The load writes nothing if the function fails.
 //   - dbconn.GuardLoads sets a replace check that refuses to replace a secret with plain text.
 //   - dbconn.Unguarded lets both transactions and bulk loads replace a secret with plain text.
-//   - manifest.WithRestoreOverride lets it create a database where a restore was interrupted.
+//   - manifest.WithRestoreOverride lets a write create a database where a restore was interrupted.
 //   - WithoutPreview keeps a dry run from printing its changes.
 //   - syncer.WithEquivalence keeps sync from recording a conflict between values that can stand in
 //     for each other, such as two encryptions of one text.
@@ -25,9 +25,10 @@
 //
 //   - remote.WithOverwrite says that the transaction need not run again if a key expires, or if
 //     someone changes a key that it overwrites anyway.
-//   - store.asRestore lets it pass the check that refuses a database with an unfinished restore.
-//   - store.Store.deliver records whether it was sent again, and so may have been executed without
-//     an answer.
+//   - store.asRestore lets a call pass the check that refuses a database with an unfinished
+//     restore.
+//   - store.Store.deliver records whether a request was sent again, and so may have been executed
+//     without an answer.
 //
 // The other context values change nothing that is written:
 //

@@ -25,10 +25,14 @@ func EmptyTargetError(ctx context.Context, path, name string) error {
 		return nil
 	}
 	defer db.Close()
+	// If the database cannot tell where its log should end, it may have lost writes, and only look
+	// empty.
 	if !dbconn.IsUnwritten(ctx, db) || db.EndUnknown() {
 		return nil
 	}
 
+	// Advise removing the directory only if it is certain to hold nothing else: no uncommitted
+	// writes, and no files of other programs.
 	refusal := exit.Refusedf("the target %s exists, but is empty", name)
 	remnants, remnantsErr := repair.Remnants(ctx, nil, path)
 	otherFiles, filesErr := manifest.CheckPlain(vfs.At(vfs.OS, path))

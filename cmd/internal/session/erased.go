@@ -19,10 +19,11 @@ func KeyName(family, key string) string {
 	return family + "/" + format.Word([]byte(key))
 }
 
-// MaxNames is how many keys or revisions a message names.
+// MaxNames is the largest number of keys or revisions that a message lists.
 const MaxNames = 10
 
-// JoinFirst joins up to MaxNames names, which are the first of total, and says how many more there are.
+// JoinFirst joins the first MaxNames names with commas, and counts the rest, as in "a, b and 7
+// more". total is the length of the whole list, of which names may be only the beginning.
 func JoinFirst(names []string, total int64) string {
 	names = names[:min(len(names), MaxNames)]
 	text := strings.Join(names, ", ")
@@ -32,8 +33,13 @@ func JoinFirst(names []string, total int64) string {
 	return text
 }
 
-// WarnOfErased warns of the selected keys whose values in the state that tx reads were erased by forget, and returns these keys.
-// outcome says what the command does about them. If isSelected is nil, all keys are selected.
+// WarnOfErased is for a command that reads a past state through tx. If the command forget has
+// erased the values that some keys had in that state, WarnOfErased warns of these keys and returns
+// them.
+//
+// It considers only the keys for which isSelected is true, or all keys if isSelected is nil.
+// outcome completes the warning with what the command does about them, as in "restore leaves them
+// alone".
 func (s *Session) WarnOfErased(tx engine.Tx, isSelected func(family, key string) bool, outcome string) map[dbconn.QueuedKey]bool {
 	erasures, _ := history.Erasures(tx) // the caller's own read reports the error
 	erased := make(map[dbconn.QueuedKey]bool)
@@ -44,6 +50,7 @@ func (s *Session) WarnOfErased(tx engine.Tx, isSelected func(family, key string)
 			names = append(names, KeyName(e.Family, e.Key))
 		}
 	}
+
 	if len(names) > 0 {
 		slices.Sort(names)
 		list := JoinFirst(slices.Compact(names), int64(len(erased)))

@@ -18,12 +18,13 @@ import (
 
 // This file has the hints for a path that leads to no database, or to nothing at all.
 
-// createAdvice introduces the command init. A restore comes first, because kvsh cannot tell a new
-// database from a lost one.
+// createAdvice introduces a suggested init command. It mentions a restore first, because kvsh
+// cannot tell a database that was never created from one that was lost.
 const createAdvice = "if the path is right, restore a backup, or create an empty database"
 
-// missingDatabaseHint returns the hint for a path without a database. db is the database of the
-// command, which differs from path if that is an operand. usual is the hint of the error.
+// missingDatabaseHint returns the hint for a path where no database exists. db is the database that
+// the command runs on. It differs from path if the missing database is an operand, and init is then
+// not suggested. usual is the hint that the error carries, and may be zero.
 func (s *Session) missingDatabaseHint(path, db string, usual notice.Notice) notice.Notice {
 	switch {
 	case dbpath.IsURL(path) && path == db:
@@ -61,8 +62,9 @@ func (s *Session) initCommand(path string) notice.Command {
 	return notice.Sh("kvsh", dbpath.Absolute(path), "init")
 }
 
-// snapshotDirectoryHint is for reading a directory of snapshots as if it were a database. If the
-// line names that directory, the hint repeats the line with the newest snapshot in its place.
+// snapshotDirectoryHint returns the hint for reading dir, a directory of snapshots, as if it were a
+// database. newest is the path of its newest snapshot. If the line names dir, the hint repeats the
+// line with newest in its place.
 func (s *Session) snapshotDirectoryHint(dir, newest string) notice.Notice {
 	line := s.Line
 	if s.Origin == FromArgs {
@@ -76,7 +78,8 @@ func (s *Session) snapshotDirectoryHint(dir, newest string) notice.Notice {
 	return notice.Note("that is a directory of snapshots; to use the newest one", notice.Fix(len(fixed), fixed...))
 }
 
-// otherFilesHint is for a write to a directory that has other files.
+// otherFilesHint returns the hint for a write that would create a database in a directory that
+// already holds other files.
 func (s *Session) otherFilesHint(dir string) notice.Notice {
 	hint := s.subdirectoryHint(ospath.Join(dir, "data.kv"))
 	if newest, ok := backups.NewestIn(dir, dir); ok {
@@ -101,8 +104,8 @@ func lacksPathWithTilde(err error) bool {
 // StartsAtHome reports whether a path begins with a tilde that stands for the home directory.
 func StartsAtHome(path string) bool { return path == "~" || strings.HasPrefix(path, "~/") }
 
-// tildeHint advises the full path. $HOME would not help, because cron does not expand that either
-// in a line that sets a variable.
+// tildeHint returns the hint for a path whose ~ the shell has not expanded. It advises the full
+// path rather than $HOME, because cron does not expand $HOME either in a line that sets a variable.
 func (s *Session) tildeHint() notice.Notice {
 	home := "your home directory"
 	if path := s.Getenv("HOME"); path != "" {

@@ -10,9 +10,13 @@ import (
 	"kvsh/cmd/internal/dbconn"
 )
 
-// A Host gives a dbconn.Conn what it needs from the session.
+// A Host implements dbconn.Host. Through it, the connection asks the session which database the
+// running command wants and how to open it, without knowing about flags or the terminal.
 type Host struct{ *Session }
 
+// Key describes the store that the running command wants. The connection reopens its store if the
+// key has changed. anyTable lets it ignore a change of key.Table, which matters only for a data
+// file whose rows are read differently for different queries.
 func (h Host) Key() (key dbconn.OpenKey, anyTable bool) {
 	set := &h.Settings
 	return dbconn.OpenKey{
@@ -26,6 +30,8 @@ func (h Host) Key() (key dbconn.OpenKey, anyTable bool) {
 	}, !h.dependsOnQuery
 }
 
+// Open opens the store for key. At the prompt, it also records the state of the file for
+// RereadChangedFile.
 func (h Host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error) {
 	if want == dbconn.ToWrite {
 		if err := h.MakeParents(); err != nil {
@@ -45,8 +51,9 @@ func (h Host) Open(key dbconn.OpenKey, want dbconn.Access) (dbconn.Store, error)
 	return store, err
 }
 
-// RereadChangedFile makes the next command open the database again if it is a data file or a
-// snapshot that has changed. A transaction keeps the state in which it began.
+// RereadChangedFile closes the store if it is a data file or a snapshot that has changed since it
+// was opened, so that the next command opens it again. It does nothing inside a transaction, which
+// keeps the state in which it began.
 func (s *Session) RereadChangedFile() {
 	opened := s.openedFile
 	if opened == nil || !opened.Mode().IsRegular() || s.DB.InTx() {
@@ -63,6 +70,8 @@ func (s *Session) RereadChangedFile() {
 	}
 }
 
+// Previewer returns the function that shows the changes of a dry run. It returns nil if no person
+// is watching, or if ctx comes from WithoutPreview.
 func (h Host) Previewer(ctx context.Context) func(dbconn.Changes) error {
 	p := h.previewIfWatched()
 	if p == nil || ctx.Value(noPreviewKey{}) != nil {
@@ -71,6 +80,7 @@ func (h Host) Previewer(ctx context.Context) func(dbconn.Changes) error {
 	return func(each dbconn.Changes) error { return p.showChanges(ctx, each) }
 }
 
+// HoldSignals keeps a signal from ending the process during the commit that follows.
 func (h Host) HoldSignals() {
 	if h.Signals != nil {
 		h.Signals.Hold()

@@ -8,7 +8,9 @@ func (s *Session) Locks() locks.Set {
 	return locks.Set{Path: s.Path(), Server: server, Note: s.warnOfNetwork}
 }
 
-// RealLocks is like Locks, but under try it returns the locks of the real database, because a program's actions are real there too.
+// RealLocks is like Locks, except in a program that the command try runs on a temporary copy of the
+// database. There it returns the locks of the original database, because the actions that a lock
+// protects are real even under try.
 func (s *Session) RealLocks() locks.Set {
 	set := s.Locks()
 	if s.TriedCopy() != "" {

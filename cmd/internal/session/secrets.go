@@ -16,6 +16,10 @@ import (
 	"kvsh/format/secret"
 )
 
+// A secret is a value that is stored encrypted. Encrypting a key's value, or changing the
+// encryption key, does not alter the earlier versions in the history, so they may still expose it.
+// This file finds such versions, and tells the user how to erase them with the command forget.
+
 // NotePlainVersions tells the user which of the keys, which have just become secrets, still have plain text in their history.
 func (s *Session) NotePlainVersions(ctx context.Context, keys []dbconn.QueuedKey) {
 	s.NoteExposedVersions(ctx, notice.LevelAlert, keys, "in plain text", func(value []byte) bool { return !secret.Is(value) })
@@ -24,8 +28,9 @@ func (s *Session) NotePlainVersions(ctx context.Context, keys []dbconn.QueuedKey
 // maxNamedKeys limits the keys in the commands that NoteExposedVersions prints.
 const maxNamedKeys = 1000
 
-// NoteExposedVersions prints the commands that erase the earlier values of those keys that have an exposed one. how says in
-// what way they are exposed.
+// NoteExposedVersions finds the keys that have a version for which isExposed is true, and prints
+// the commands that erase their earlier values, one for each column family. how completes the
+// message "the history still has KEY", as in "in plain text".
 func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, keys []dbconn.QueuedKey, how string, isExposed func(value []byte) bool) {
 	if s.DB.Reader() == nil || len(keys) == 0 {
 		return
@@ -34,6 +39,7 @@ func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, k
 	if len(exposed) == 0 {
 		return
 	}
+
 	text := fmt.Sprintf("the history still has %s %s; to erase the earlier values", quote.Word(exposed[0].Key), how)
 	if len(exposed) > 1 {
 		text = fmt.Sprintf("the history still has %s %s; to erase the earlier values", format.Plural(int64(len(exposed)), "key"), how)
@@ -42,6 +48,7 @@ func (s *Session) NoteExposedVersions(ctx context.Context, level notice.Level, k
 		exposed = exposed[:maxNamedKeys]
 		text += fmt.Sprintf(" of the first %d", maxNamedKeys)
 	}
+
 	byFamily := make(map[string][]string)
 	for _, k := range exposed {
 		byFamily[k.Family] = append(byFamily[k.Family], k.Key)
@@ -61,16 +68,20 @@ func (s *Session) ForgetEarlierCommand(family string, keys []string) notice.Comm
 // keysWithVersion returns the keys that have a matching value in their history.
 func keysWithVersion(ctx context.Context, store dbconn.Reader, keys []dbconn.QueuedKey, matches func(value []byte) bool) (found []dbconn.QueuedKey) {
 	isFound := func(i int) bool { return hasVersion(ctx, store, keys[i], matches) }
+
+	// A server can check all keys in one call. If that fails, check each key alone, so that damage
+	// to one does not hide the others.
 	if server, ok := store.(remote.Store); ok {
 		names := make([][2]string, len(keys))
 		for i, k := range keys {
 			names[i] = [2]string{k.Family, k.Key}
 		}
 		had, err := server.HadValue(ctx, names, matches)
-		if err == nil { // Otherwise each key is tried alone, so that damage to one does not hide the others.
+		if err == nil {
 			isFound = func(i int) bool { return had[i] }
 		}
 	}
+
 	for i, k := range keys {
 		if isFound(i) {
 			found = append(found, k)
@@ -79,6 +90,7 @@ func keysWithVersion(ctx context.Context, store dbconn.Reader, keys []dbconn.Que
 	return found
 }
 
+// hasVersion reports whether any readable version of a key has a matching value.
 func hasVersion(ctx context.Context, store dbconn.Reader, k dbconn.QueuedKey, matches func(value []byte) bool) bool {
 	versions := store.Versions
 	if db, ok := store.(*local.DB); ok {

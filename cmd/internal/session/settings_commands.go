@@ -17,6 +17,10 @@ import (
 	"kvsh/repl"
 )
 
+// kvsh has two kinds of settings. A shell setting, such as the output mode, lasts for one session
+// and is changed with .set. A database setting, such as history.keep, is stored in the database and
+// is changed with config. This file implements .set, and has the parts that config shares with it.
+
 // A ShellSetting is a setting that .set can show and change.
 type ShellSetting struct {
 	Name  string
@@ -123,6 +127,7 @@ func SetShellSetting(_ context.Context, s *Session, args []string) error {
 		}
 		return WriteSettings(s, settings)
 	}
+
 	set := FindShellSetting(args[0])
 	switch {
 	case set == nil:
@@ -134,6 +139,8 @@ func SetShellSetting(_ context.Context, s *Session, args []string) error {
 	return exit.WithCommand(".set "+set.Name, set.set(s, args[1]))
 }
 
+// badWord returns a usage error that gives the reason, followed by the offending word. hint may be
+// "".
 func badWord(reason, word, hint string) error {
 	return &exit.Error{Code: exit.Usage, Msg: reason + " " + quote.Word(word), Hint: notice.Hint(hint), Word: word}
 }
@@ -169,5 +176,6 @@ func (s *Session) Keymap() string {
 	return s.Settings.Keymap
 }
 
-// HistoryScope identifies the open database in the command history, wherever the shell was started.
+// HistoryScope returns the name under which the prompt's command history records the current
+// database. A path is made absolute, so the name does not depend on where the shell was started.
 func (s *Session) HistoryScope() string { return s.absolutePath() }

@@ -5,7 +5,9 @@ import (
 	"strings"
 )
 
-// strictVariable is the environment variable that turns strict mode on.
+// strictVariable is the environment variable that turns strict mode on. In strict mode, a command
+// is refused if it raises a doubt: a notice that the line is probably not what the user meant. See
+// notice.Notice.IsDoubt.
 const strictVariable = "KVSH_STRICT"
 
 // ReadStrictVariable sets strict mode as the environment says. An unknown value turns it on, which
@@ -15,7 +17,8 @@ func (s *Session) ReadStrictVariable() {
 	s.Settings.Strict = !slices.Contains([]string{"", "0", "false", "off", "no"}, value)
 }
 
-// strictEnvironment returns the variables that turn strict mode on or off for a program.
+// strictEnvironment returns the variables that turn strict mode on or off for a child program.
+// Turning it off takes a variable only if the child would otherwise inherit one.
 func (s *Session) strictEnvironment(isStrict bool) []string {
 	switch {
 	case isStrict:
@@ -26,8 +29,10 @@ func (s *Session) strictEnvironment(isStrict bool) []string {
 	return nil
 }
 
-// CheckDoubts calls tell to find out whether strict mode refuses the command, and returns that
-// refusal. Nothing that tell passes to Tell is printed. Outside strict mode, tell is not called.
+// CheckDoubts lets a command find out in advance whether strict mode refuses it. It calls tell,
+// which raises any doubts through Tell, and returns the resulting refusal or nil. Nothing that tell
+// passes to Tell is printed, and its changes to s.Settings are discarded. Outside strict mode, tell
+// is not called.
 func (s *Session) CheckDoubts(tell func()) error {
 	if !s.DB.RefusesDoubts() {
 		return nil

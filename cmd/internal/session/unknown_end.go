@@ -12,7 +12,13 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// IsEndUnknown reports whether the database has lost MARK, like repair.Report.EndUnknown but without a check.
+// The file MARK of a database records up to which record the log has been acknowledged (see
+// log.MarkFile). Without it, the end of the log is unknown: a log that has lost its last commits
+// looks just like a complete one.
+
+// IsEndUnknown reports whether the MARK of the database at path is missing, damaged or from another
+// copy. It is like repair.Report.EndUnknown, but does not check the whole database. If an error
+// prevents it from finding out, it returns false.
 func IsEndUnknown(path string) bool {
 	if dbpath.CheckHasFiles(path) != nil {
 		return false
@@ -43,5 +49,6 @@ func (s *Session) WarnOfUnknownEnd(ctx context.Context, path string) error {
 	return err
 }
 
-// EndUnknownAdvice says what follows from the loss of MARK, for a log that ends at rev, and what to do about it.
+// EndUnknownAdvice returns the warning about a lost MARK for a log that ends at rev, with advice on
+// what to do.
 func EndUnknownAdvice(rev engine.Rev) string { return dbconn.EndUnknownText(rev) + dbconn.CompareHint }

@@ -11,7 +11,7 @@ import (
 	"kvsh/engine"
 )
 
-// Change calls DB.Update and then Acknowledge.
+// Change runs fn as a write with DB.Update, and tells the user the outcome with Acknowledge.
 func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 	w, err := s.DB.Update(ctx, fn)
 	if err != nil {
@@ -20,8 +20,12 @@ func (s *Session) Change(ctx context.Context, fn func(engine.Tx) error) error {
 	return s.Acknowledge(w)
 }
 
-// Acknowledge tells the user the outcome of a write. At the prompt, it does so even if the output is redirected. Otherwise, a
-// program that fails after a | would make it look as if nothing had been written.
+// Acknowledge tells the user the outcome of a write: that it was a dry run, that it is queued in
+// the open transaction, or its revision. The last two are noted only if stdout is a terminal, but
+// --rev prints the revision as a result anywhere.
+//
+// At the prompt, the note appears even if the output is redirected. Otherwise, a program that fails
+// after a | would make it look as if nothing had been written.
 func (s *Session) Acknowledge(w dbconn.WriteResult) error {
 	if offer := s.Settings.undoOffer; offer != nil && s.DB.Commits() == offer.commitsBefore+1 && s.CanUndo(w) {
 		s.Tell(notice.Alert(notice.TakeBack, undoCommand(w)))
@@ -57,14 +61,16 @@ func (s *Session) TellOfWrite(n notice.Notice, w dbconn.WriteResult) {
 	s.Tell(n)
 }
 
-// An undoOffer records a call of OfferUndo.
+// An undoOffer records a call of OfferUndo, with the number of commits that the session had made by
+// then.
 type undoOffer struct{ commitsBefore int64 }
 
-// OfferUndo makes Acknowledge name the undo, provided that the command commits exactly once. Call
-// it after a warning that has to come before the write.
+// OfferUndo makes Acknowledge print the command that undoes the write, provided that the running
+// command commits exactly once. Call it after a warning that has to come before the write, when the
+// revision to undo is not yet known.
 func (s *Session) OfferUndo() { s.Settings.undoOffer = &undoOffer{commitsBefore: s.DB.Commits()} }
 
-// CanUndo reports whether w has been committed to the real database.
+// CanUndo reports whether w has been committed to the real database, and not to a copy made by try.
 func (s *Session) CanUndo(w dbconn.WriteResult) bool {
 	return w.Rev != 0 && !w.Dry && !w.Queued && s.TriedCopy() == ""
 }
@@ -79,9 +85,12 @@ func DoNotRepeat(err error) error {
 	return &exit.Error{Err: err, Hint: notice.Hint("the change is in the database: do not repeat it")}
 }
 
-// ConditionError adapts the error from a conditional write, or about an empty selection. With -q, a negative answer is
-// reported only through the exit status. Other errors are still printed. So is such an answer inside a transaction, because
-// it determines what happens to the other writes.
+// ConditionError adapts the error from a conditional write, or about an empty selection. With -q,
+// it marks a negative answer, such as a false condition, as reported, so that only the exit status
+// shows it.
+//
+// Other errors, including conflicts, are still printed. So is a negative answer inside a
+// transaction, because it determines what happens to the other writes.
 func (s *Session) ConditionError(err error) error {
 	if s.Settings.Quiet && !s.DB.InRealTx() && exit.IsAnswer(err) && !errors.Is(err, engine.ErrConflict) {
 		return exit.Reported(err)
