@@ -12,6 +12,17 @@ import (
 	"kvsh/cmd/internal/exit"
 )
 
+// The results of a command can go to another program in two ways: the user pipes them with |, or
+// they overflow the screen and go to the user's pager. Both are a Filter, and the type pager in
+// pager.go feeds either kind. They differ in these respects:
+//
+//	                  piped program                   user's pager
+//	starts            on the first output             when the output outgrows the screen
+//	without output    runs if the command completes   does not run
+//
+// This file has Through, which runs a command with a Filter, and the methods with which that
+// command can ask about its pager or influence it.
+
 // A Filter is a shell command that receives the results of a command.
 type Filter struct {
 	Command   string
@@ -20,13 +31,15 @@ type Filter struct {
 	Env       func() []string // returns its environment when it starts
 }
 
-// Through calls run with its results sent to a filter.
+// Through calls run with its results sent to a filter, and waits until the filter's program has
+// exited. It is not an error if that program stops reading early.
 func (t *Terminal) Through(ctx context.Context, f Filter, run func() error) error {
 	p := t.newPager(ctx, f)
 	t.pager = p
 	t.Data.Reset(p)
 
 	err := run()
+	// The notes that were held back while the pager ran may describe only a part of the result.
 	if p.wasLeft(err) && p.notes.Len() > 0 {
 		fmt.Fprintln(&p.notes, "the output was stopped early, so this may not cover all rows")
 	}
@@ -80,8 +93,9 @@ func (t *Terminal) AllowScrolling() {
 	}
 }
 
-// ScrollSideways is called before output that is wider than the screen. It reports whether the user
-// will be able to scroll it, and starts the pager for that.
+// ScrollSideways is called before output that is wider than the screen. If AllowScrolling has
+// permitted it, it starts the pager, and reports whether the user will be able to scroll the
+// output.
 func (t *Terminal) ScrollSideways() bool {
 	if t.pager == nil || !t.pager.mayScroll {
 		return false
@@ -123,9 +137,9 @@ func (t *Terminal) HasShown(err error) bool {
 	return err == nil || (t.pager != nil && t.pager.wasLeft(err))
 }
 
-// RestartPaging separates the lines of a script, each of which gets its own pager, as in psql. It
-// waits until the user has left the current pager, so that a later line neither loses its output
-// there nor holds a lock meanwhile.
+// RestartPaging is called between the lines of a script, so that under .read at the prompt each
+// line gets its own pager, as in psql. It waits until the user has left the current pager.
+// Otherwise a later line could lose its output in that pager, or hold a lock while the user reads.
 func (t *Terminal) RestartPaging() {
 	if t.isPaging() {
 		t.StopPaging()

@@ -14,10 +14,12 @@ type heldPart struct {
 	isNote bool
 }
 
-// An OutputHold collects everything that is written to Data and Notes.
+// An OutputHold collects everything that is written to a Terminal's Data and Notes, in order. It is
+// for commands whose output must not be seen until their writes have been committed. The caller
+// gets the output with Take, calls End, and then either prints it with PrintHeld or drops it.
 type OutputHold struct {
 	terminal *Terminal
-	data     *bufio.Writer // the terminal's own writers
+	data     *bufio.Writer // data and notes are the terminal's own writers, which End restores
 	notes    io.Writer
 	held     HeldOutput
 }
@@ -29,7 +31,7 @@ func (t *Terminal) HoldOutput() *OutputHold {
 	return h
 }
 
-// Take returns the output since the last call.
+// Take returns the output that has been collected since the last call. Call it before End.
 func (h *OutputHold) Take() HeldOutput {
 	_ = h.terminal.Data.Flush() // a holdWriter cannot fail
 	held := h.held
@@ -40,6 +42,7 @@ func (h *OutputHold) Take() HeldOutput {
 // End sends further output to the user again.
 func (h *OutputHold) End() { h.terminal.Data, h.terminal.Notes = h.data, h.notes }
 
+// A holdWriter stands in for Notes, or for the writer behind Data, while output is held.
 type holdWriter struct {
 	*OutputHold
 	isNote bool
@@ -47,7 +50,8 @@ type holdWriter struct {
 
 func (w holdWriter) Write(b []byte) (int, error) {
 	if w.isNote {
-		_ = w.terminal.Data.Flush() // preserves the order
+		// Collect the buffered results first, so that the note stays after them.
+		_ = w.terminal.Data.Flush()
 	}
 	w.held = append(w.held, heldPart{bytes.Clone(b), w.isNote})
 	return len(b), nil
@@ -57,7 +61,7 @@ func (w holdWriter) Write(b []byte) (int, error) {
 func (t *Terminal) PrintHeld(held HeldOutput) error {
 	for _, part := range held {
 		if part.isNote {
-			_, _ = t.Notes.Write(part.text) // as for any note
+			_, _ = t.Notes.Write(part.text) // A failure to print a note is ignored, as everywhere.
 		} else if _, err := t.Data.Write(part.text); err != nil {
 			return err
 		}

@@ -6,12 +6,13 @@ import (
 	"os/exec"
 )
 
-// These are parts of the variable LESS. In it, a $ ends the argument of the previous option, and -+
-// resets an option.
+// kvsh passes options to less through the variable LESS, which lessOptions builds from these parts.
+// In that variable, a $ ends the argument of the previous option, and -+ resets an option.
 const (
 	// lessDefaults quits if the output fits (F) or on Ctrl-C (K), shows colors (R), and leaves the
 	// output on the screen (X). Its prompt (Ps) names the keys, for users who do not know less. The
-	// less of BusyBox takes every capital M or S for an option, even in the prompt, and S cuts lines.
+	// prompt must contain no capital M or S, because the less of BusyBox takes them for options
+	// even there, and S cuts lines.
 	lessDefaults = `FRXKPs?e(END):space\: more., q\: back$`
 
 	// lessBasics has F, R and X alone, to precede the user's own options.
@@ -28,8 +29,8 @@ const (
 	lessNoWrap = " $ -S -+E"
 )
 
-// lessOptions returns the value of LESS for the program, which may be less under any name. Later
-// options override earlier ones.
+// lessOptions returns the value of LESS for the program. Every program gets it, because it may be
+// less under another name. Later options override earlier ones.
 func (p *pager) lessOptions(reason startReason) string {
 	options := p.Getenv("LESS")
 	hasOwnOptions := options != ""
@@ -39,6 +40,8 @@ func (p *pager) lessOptions(reason startReason) string {
 		options = lessBasics + options
 	}
 
+	// If the pager starts for a note or for wide output, the rows may fit on the screen, and F
+	// would then make less quit at once.
 	if reason != forRows {
 		options += lessStayOpen
 	}

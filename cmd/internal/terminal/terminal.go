@@ -12,11 +12,16 @@ import (
 )
 
 // A Terminal holds the streams that the commands of a session read and write.
+//
+// A command writes its results to Data, and everything else to Notes. Data is buffered, and
+// normally goes to stdout. For the duration of one command, Through points it at a pager or a piped
+// program, and ToFile at a file. Notes goes to stderr. A write to Notes flushes Data first, so that
+// the two appear in order.
 type Terminal struct {
 	Streams
 
 	Data       *bufio.Writer    // results
-	Notes      io.Writer        // notes and errors; flushes Data, then writes to Err
+	Notes      io.Writer        // notes and errors
 	Redirected bool             // the results of this command go to a file or program
 	OutFile    string           // the name of that file if it is a regular one, or ""
 	Appends    bool             // the results are appended to OutFile
@@ -27,19 +32,20 @@ type Terminal struct {
 
 	StdinFile     *os.File                                       // stdin for child processes; nil if stdin is not a file
 	StdinIsScript bool                                           // stdin holds the script, so commands must not read it
-	Running       context.Context                                // the process's context, including --timeout; cancels reads of In
+	Running       context.Context                                // the process's context with --timeout; cancels reads of In
 	AskUser       func(prompt string) (answer string, err error) // nil if nobody can be asked
 	Recall        Recall                                         // nil without a prompt that recalls commands
 }
 
-// A Recall is the command history in the memory of this process's prompt. The editor of
-// repl.NewEditor implements it, and documents the methods.
+// A Recall is the command history that the prompt of this process keeps in memory. The editor that
+// repl.NewEditor returns implements it, and documents the methods.
 type Recall interface {
 	DropCommands(unwanted func(command string) bool)
 	SkipReload()
 }
 
-// New returns a Terminal for the streams.
+// New returns a Terminal for the streams. It wraps In, so that a read flushes Data first and can be
+// interrupted.
 func New(streams Streams) *Terminal {
 	t := &Terminal{Streams: streams, Running: context.Background()}
 	t.Data, t.Notes = bufio.NewWriterSize(t.dataOut(), 64<<10), notesWriter{t}
