@@ -8,8 +8,10 @@ import (
 	"kvsh/format/field"
 )
 
-// Before a warning blames the name of a field, it looks for that field in the database. The
-// functions in this file read the range of keys of a Selector, and ignore its --where and --limit.
+// A scan may miss a field that exists, because --limit or the pager has ended it early, or --where
+// has rejected the values with the field. So before a warning blames the name of a field, it looks
+// for that field in the database. The functions in this file read the range of keys of a Selector,
+// and ignore its --where and --limit.
 
 // A presence says whether any value has a field.
 type presence uint8

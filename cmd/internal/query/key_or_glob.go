@@ -11,9 +11,10 @@ import (
 	"kvsh/engine"
 )
 
-// A word such as job[1] can be both a glob and the name of a key. del prefers the key, while a
-// PATTERN is always a glob. This file warns where the two readings select different keys. The
-// warnings depend on the data, so they are not doubts.
+// A word such as job[1] can be both the name of a key and a glob, which here matches job1. del
+// prefers the key, while the PATTERN operand of a command is always a glob. This file warns where
+// the two readings select different keys. The warnings depend on the data, so strict mode does not
+// refuse a command because of them (see notice.Notice.IsDoubt).
 
 // warnIfPatternIsKey warns if the pattern is also a key, unless it matches exactly that key.
 func (sel *Selector) warnIfPatternIsKey(ctx context.Context, s *session.Session) {
@@ -27,6 +28,7 @@ func (sel *Selector) warnIfPatternIsKey(ctx context.Context, s *session.Session)
 		return
 	}
 
+	// No key sorts between word and word+"\x00", so this range can hold only the key itself.
 	named := Selector{From: word, To: word + "\x00", At: sel.At}
 	isKey := false
 	for range named.firstEntries(ctx, s, 1) {
@@ -38,8 +40,9 @@ func (sel *Selector) warnIfPatternIsKey(ctx context.Context, s *session.Session)
 }
 
 // WarnIfKeyIsPattern warns if an operand that del has taken for a key matches other keys as a glob.
-// A job may delete such a key on purpose, so -q hides the warning unless -y suggests a bulk delete.
-// hasSelection says that the line has a flag such as --limit, which excludes --exact.
+// A scheduled job may delete such a key on purpose, so -q hides the warning unless -y suggests a
+// bulk delete. hasSelection says that the line has a flag such as --limit. Such a flag cannot be
+// combined with --exact, so the warning then suggests escaping the key.
 func WarnIfKeyIsPattern(ctx context.Context, s *session.Session, key string, hasSelection bool) {
 	if s.Settings.Quiet && !s.Settings.Yes {
 		return
@@ -66,10 +69,14 @@ func (sel *Selector) otherMatch(ctx context.Context, s *session.Session) (other 
 	if err != nil || s.DB.Reader() == nil {
 		return ""
 	}
+
+	// Apply the pattern here and not in the engine, so that the limit counts the keys that are
+	// tested, and not the keys that match.
 	matches := r.Match
 	r.Match, r.Limit, r.KeysOnly = nil, maxKeys, true
 
-	_ = past.View(ctx, s.DB.Reader(), sel.At, func(tx engine.Tx) error { // An error costs only the warning.
+	// Ignore errors, which cost only the warning.
+	_ = past.View(ctx, s.DB.Reader(), sel.At, func(tx engine.Tx) error {
 		for e, err := range s.DB.Family(tx).Scan(r) {
 			if err != nil {
 				return err

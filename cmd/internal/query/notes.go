@@ -17,7 +17,8 @@ import (
 
 // This file has the remarks with which commands explain an empty or incomplete result.
 
-// NoteNoMatch tells a person that no value met the conditions, unless a warning will give a better
+// NoteNoMatch tells a person at a terminal that no value has satisfied --where. It prints nothing
+// if a tested field is missing from all values, because the warning about that field gives a better
 // reason.
 func (sel *Selector) NoteNoMatch(s *session.Session) {
 	if sel.Where != nil && !slices.ContainsFunc(sel.Where.tree.Tests, sel.Where.lacksField) {
@@ -25,13 +26,15 @@ func (sel *Selector) NoteNoMatch(s *session.Session) {
 	}
 }
 
-// NotePatternReadAsKey explains a pattern without wildcards, for a query that has found no key to
-// look into. Such a pattern is probably a part of a flag that lacks quotes, or a word of SQL, as in
-// --sort area desc.
+// NotePatternReadAsKey explains that a pattern without wildcards was taken as the name of a key.
+// Call it if a query has found no key whose value it could examine. Such a pattern is probably a
+// part of a flag's value that lacks quotes, or a word of SQL, as in --sort area desc. The SQL words
+// asc and desc are reported even with -q, and strict mode refuses them.
 func (sel *Selector) NotePatternReadAsKey(s *session.Session) {
 	if sel.Pattern == "" || glob.HasWildcard(sel.Pattern) {
 		return
 	}
+
 	text := quote.Word(sel.Pattern) + " was read as the name of a key, and selects nothing"
 	isDesc := strings.EqualFold(sel.Pattern, "desc")
 	if isDesc {
@@ -41,8 +44,8 @@ func (sel *Selector) NotePatternReadAsKey(s *session.Session) {
 	s.Tell(notice.AlertIf(isSQL, text).DoubtIf(isSQL))
 }
 
-// RequireKeys returns the answer "no", after a remark, if Scan has selected no key. Call it before
-// blaming a field.
+// RequireKeys prints a note and returns exit.ErrNothingSelected if Scan or Run has selected no key.
+// Call it before reporting that no value has a field, which would be misleading without any values.
 func (sel *Selector) RequireKeys(ctx context.Context, s *session.Session) error {
 	if sel.found {
 		return nil
@@ -53,7 +56,8 @@ func (sel *Selector) RequireKeys(ctx context.Context, s *session.Session) error 
 }
 
 // NoteSkipped reports the values of a field that were left out of a result because they are not of
-// the given class.
+// the given class, such as numbers. -q hides the note unless some of the values may hold a number,
+// as "$90" does.
 func NoteSkipped(s *session.Session, name string, class field.Class, skipped field.Tally) {
 	if skipped.N > 0 {
 		s.AlertIf(skipped.MayHoldNumbers(), advice.SkippedText(name, class, skipped))

@@ -13,15 +13,24 @@ import (
 	"kvsh/format/secret"
 )
 
-// This file spreads a scan over all cores without changing its results.
+// This file spreads a scan over all cores without changing its results. Unless the calling
+// goroutine handles an entry by itself (see useDirectly), the entry goes through three stages:
 //
-// The calling goroutine reads the entries and collects them in batches. For each batch, a worker tests --where and does
-// the part of the job that depends on one entry alone, such as parsing JSON. The calling goroutine then takes the
-// batches back in the order of the scan, and does everything that depends on that order: it adds up, keeps the first
-// example for a warning, counts towards the limit, and writes. An error takes its turn too, so a scan that stops early
-// never reports damage that it has only read ahead into.
+//	add        calling goroutine  reads the entries, and collects them in batches
+//	prepare    a worker           tests --where, and does the part of the job that depends on
+//	                              one entry alone, such as parsing JSON
+//	useOldest  calling goroutine  takes the batches back in the order of the scan
+//
+// The last stage does everything that depends on that order: it adds up, keeps the first example
+// for a warning, counts towards the limit, and writes. An error is reported only after the entries
+// before it have been used. So a scan that stops early never reports damage that it has only read
+// ahead into.
+//
+// Borrowed entries may point into memory-mapped files, where a disk error shows as a memory fault.
+// Such a fault is ordered like any other error; see catchFault.
 
-// A Job is what a command does with the entries of a scan. T is what a worker finds out about one entry.
+// A Job is what a command does with the entries of a scan. T is the result that a worker computes
+// for one entry, such as its parsed fields.
 type Job[T any] struct {
 	// NewWorker is called on the goroutine of the scan, once for each worker. It may be nil. The context ends when the
 	// results of the worker are no longer needed.
@@ -36,11 +45,15 @@ type Job[T any] struct {
 // are never used. The results need only stay valid until its next call.
 type Worker[T any] func(entries []*engine.Entry, results []T)
 
-// The weight of an entry is the length of its key and value, plus entryWeight.
+// The size of a batch is measured as a weight, in bytes. The weight of an entry is the length of
+// its key and value, plus entryWeight.
 const (
-	entryWeight   = 128
-	batchWeight   = 256 << 10
-	directBatches = 4 // so much is done without workers, so that short scans start none
+	entryWeight = 128
+	batchWeight = 256 << 10 // a batch goes to a worker once it weighs this much
+
+	// The calling goroutine handles this many batches' worth of entries by itself, so that a short
+	// scan starts no workers.
+	directBatches = 4
 
 	// These limit how far the scan reads ahead.
 	batchesPerCore   = 4
@@ -60,37 +73,42 @@ func WithBatchWeight(ctx context.Context, weight int) context.Context {
 type pipeline[T any] struct {
 	job    Job[T]
 	where  *Where // nil: all entries are selected
-	limit  int    // of selected entries; 0: none
+	limit  int    // the most entries to pass to job.Use; 0: no limit
 	serial bool   // never read ahead or start workers
 
-	skippedSecrets *bool // if not nil, secrets are skipped, and this is set when one has its turn
+	// If skippedSecrets is not nil, secrets (encrypted values) are left out. It is set to true when
+	// a secret would have been used, and not when one has only been read ahead.
+	skippedSecrets *bool
 
 	ctx         context.Context
 	batchWeight int
 	window      int // the most batches that may be pending
 	used        int // entries that were passed to job.Use
 
-	direct       *batch[T] // for the entries that the calling goroutine handles by itself, one at a time
-	directWeight int       // of these entries
+	// direct holds one entry at a time, which the calling goroutine handles by itself. directWeight
+	// is the total weight of such entries at the start of the scan.
+	direct       *batch[T]
+	directWeight int
 
 	workerCtx     context.Context // nil before the first worker
 	stopWorkers   context.CancelFunc
-	filling       *batch[T]
+	filling       *batch[T]   // collects the entries that are being read; may be nil
 	pending       []*batch[T] // handed to workers, oldest first
 	pendingWeight int
-	free          []*batch[T]
+	free          []*batch[T] // used batches, ready to be filled again
 }
 
-// A batch is a run of consecutive entries, and the worker that handles them.
+// A batch is a run of consecutive entries, and the worker that handles them. Batches are reused.
+// Between submit and the receive from done, a batch belongs to its worker's goroutine.
 type batch[T any] struct {
 	ctx     context.Context
-	machine *eval.Machine // tests --where, and collects the observations of this batch; or nil
+	machine *eval.Machine // tests --where, and gathers evidence for warnings; may be nil
 	worker  Worker[T]
 
 	entries  []engine.Entry
 	weight   int
 	selected []*engine.Entry // point into entries
-	results  []T             // for selected
+	results  []T             // one for each of selected
 	faulted  bool            // the worker could not read the memory of an entry
 	done     chan struct{}   // receives when the worker has finished
 }
@@ -117,13 +135,15 @@ func (b *batch[T]) prepare() {
 	}
 }
 
-// run runs the job. No worker is running when it returns or panics, so the transaction may then unmap its tables.
+// run runs the job on the entries. No worker is running when it returns or panics, so the
+// transaction may then unmap the files that the entries point into.
 func (p *pipeline[T]) run(ctx context.Context, entries iter.Seq2[engine.Entry, error]) error {
 	cores := runtime.GOMAXPROCS(0)
 	p.ctx, p.window, p.batchWeight = ctx, min(batchesPerCore*cores, maxBatches), batchWeight
 	if weight, ok := ctx.Value(batchWeightKey{}).(int); ok {
 		p.batchWeight = weight
 	}
+
 	p.serial = p.serial || cores == 1 || (p.where == nil && p.job.NewWorker == nil)
 	p.direct = p.newBatch(ctx)
 	if p.where != nil {
@@ -131,6 +151,8 @@ func (p *pipeline[T]) run(ctx context.Context, entries iter.Seq2[engine.Entry, e
 	}
 	defer p.stop()
 
+	// err is from the job or the context, and readErr is from the scan. After a fault, adding tells
+	// whether it happened while using an entry or while reading the next one.
 	var err, readErr error
 	adding := false
 	fault := catchFault(func() {
@@ -147,7 +169,10 @@ func (p *pipeline[T]) run(ctx context.Context, entries iter.Seq2[engine.Entry, e
 			}
 		}
 	})
-	if err == nil && !adding { // the entries before a failed read come first
+
+	// Use the remaining entries even if a read has failed, because they come before the failure. If
+	// the job has enough by then, the failure does not matter.
+	if err == nil && !adding {
 		err = p.drain()
 	}
 	switch {
@@ -161,7 +186,8 @@ func (p *pipeline[T]) run(ctx context.Context, entries iter.Seq2[engine.Entry, e
 	return readErr
 }
 
-// add takes the next entry of the scan.
+// add takes the next entry of the scan. It may use earlier entries too, and returns the error of
+// the job, if any.
 func (p *pipeline[T]) add(e *engine.Entry) error {
 	if p.serial {
 		return p.useDirectly(e)
@@ -171,6 +197,7 @@ func (p *pipeline[T]) add(e *engine.Entry) error {
 		p.directWeight += weight
 		return p.useDirectly(e)
 	}
+
 	if p.filling == nil {
 		p.filling = p.emptyBatch()
 	}
@@ -180,6 +207,8 @@ func (p *pipeline[T]) add(e *engine.Entry) error {
 		return nil
 	}
 	p.submit()
+
+	// Use the batches that are finished already, and wait for more if the scan is too far ahead.
 	for len(p.pending) >= p.window || p.pendingWeight > maxPendingWeight || (len(p.pending) > 0 && len(p.pending[0].done) > 0) {
 		if err := p.useOldest(); err != nil {
 			return err
@@ -199,6 +228,7 @@ func (p *pipeline[T]) useDirectly(e *engine.Entry) error {
 	return p.use(b.selected[0], &b.results[0])
 }
 
+// use passes a selected entry to the job. It returns ErrEnough once the limit is reached.
 func (p *pipeline[T]) use(e *engine.Entry, result *T) error {
 	if p.skippedSecrets != nil && secret.Is(e.Value) {
 		*p.skippedSecrets = true
@@ -212,12 +242,14 @@ func (p *pipeline[T]) use(e *engine.Entry, result *T) error {
 	return err
 }
 
+// emptyBatch returns a free batch, or else creates one with its own worker and machine.
 func (p *pipeline[T]) emptyBatch() *batch[T] {
 	if last := len(p.free) - 1; last >= 0 {
 		b := p.free[last]
 		p.free = p.free[:last]
 		return b
 	}
+
 	if p.workerCtx == nil {
 		p.workerCtx, p.stopWorkers = context.WithCancel(p.ctx)
 	}
@@ -243,11 +275,15 @@ func (p *pipeline[T]) useOldest() error {
 	b := p.pending[0]
 	<-b.done
 	p.pending, p.pendingWeight = slices.Delete(p.pending, 0, 1), p.pendingWeight-b.weight
-	if err := p.ctx.Err(); err != nil { // searches give up when the context ends, so the results may be wrong
+
+	// Globs and regular expressions give up when the context ends, so the results may be wrong.
+	if err := p.ctx.Err(); err != nil {
 		return err
 	}
 
-	if b.faulted { // meet the fault again at its place in the scan, after the entries before it
+	// Redo a faulted batch on this goroutine. The entries before the unreadable one are then used,
+	// and the fault happens again at its place in the scan.
+	if b.faulted {
 		for i := range b.entries {
 			if err := p.useDirectly(&b.entries[i]); err != nil {
 				return err
@@ -266,15 +302,17 @@ func (p *pipeline[T]) useOldest() error {
 		p.where.observed().Merge(&b.machine.Seen)
 	}
 
-	clear(b.entries) // let go of values that are not in a mapped file
+	// Drop the references, so that values on the heap can be freed while the batch is idle.
+	clear(b.entries)
 	clear(b.results)
 	b.entries, b.weight = b.entries[:0], 0
 	p.free = append(p.free, b)
 	return nil
 }
 
-// testUpTo tests the entries of a batch again, up to the last one that was used. The observations
-// of the worker cannot serve, because warnings must not count the entries after that one.
+// testUpTo tests the entries of a batch again, up to and including last, at which the job has
+// stopped. That gives the command's own machine the evidence for its warnings. The evidence that
+// the worker has gathered cannot be merged instead, because it also counts the entries after last.
 func (p *pipeline[T]) testUpTo(b *batch[T], last *engine.Entry) {
 	isSelected := p.where.Tester(p.ctx)
 	for i := range b.entries {
@@ -309,12 +347,13 @@ func (p *pipeline[T]) stop() {
 	}
 }
 
-// catchFault calls f. If f reads a part of a mapped file that the disk cannot deliver, catchFault returns the value of
-// the panic. Other panics continue.
+// catchFault calls f. If f reads a part of a mapped file that the disk cannot deliver, catchFault
+// returns the value of the resulting panic, and otherwise nil. Other panics continue.
 func catchFault(f func()) (fault any) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		fault = recover()
+		// The runtime's error for a memory fault has an Addr method.
 		if _, isFault := fault.(interface{ Addr() uintptr }); fault != nil && !isFault {
 			panic(fault)
 		}

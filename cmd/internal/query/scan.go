@@ -11,16 +11,27 @@ import (
 	"kvsh/format/field"
 )
 
-// ErrEnough ends a scan without an error.
+// A command describes its work on the selected entries as a Job, which parallel.go runs on all
+// cores. The functions that run a job differ in how much the caller provides:
+//
+//	Run, Scan  a Selector; they open the transaction and show the progress
+//	Each       a transaction and a range
+//	EachOf     the entries themselves
+//
+// The second half of this file builds the common kinds of jobs.
+
+// ErrEnough is an error that a job returns to end a scan early. The scan then succeeds.
 var ErrEnough = errors.New("enough")
 
-// Scan calls f with the selected entries until f returns ErrEnough. It is Run for a job without workers of its own.
+// Scan calls f with each selected entry, in order, until f returns an error. It is Run for a job
+// that has no work to do in parallel.
 func Scan(ctx context.Context, s *session.Session, command string, sel *Selector, f func(*engine.Entry) error, change ...func(*engine.Range)) error {
 	return Run(ctx, s, command, sel, EntryJob(f), change...)
 }
 
-// Run runs a job on the selected entries, and shows a person how many were read. The entries are borrowed, as
-// engine.Range says. change may change the range that is read.
+// Run runs a job on the entries that sel selects, in the state of sel.At. command labels the
+// progress display. Each function in change may adjust the range before it is read. The entries are
+// borrowed: see engine.Range.Borrow.
 func Run[T any](ctx context.Context, s *session.Session, command string, sel *Selector, job Job[T], change ...func(*engine.Range)) error {
 	r, err := sel.Resolve(ctx)
 	if err != nil {
@@ -30,6 +41,8 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 	for _, f := range change {
 		f(&r)
 	}
+
+	// Record what the notes and warnings after the scan need to know about the selected entries.
 	use := job.Use
 	job.Use = func(e *engine.Entry, result *T) error {
 		sel.found = true
@@ -38,6 +51,7 @@ func Run[T any](ctx context.Context, s *session.Session, command string, sel *Se
 		}
 		return use(e, result)
 	}
+
 	p := s.StartProgress(command)
 	defer p.End()
 	return s.DB.ViewAt(p.Context(ctx), sel.At, func(tx engine.Tx) error {
@@ -61,7 +75,8 @@ func Each[T any](ctx context.Context, s *session.Session, tx engine.Tx, r engine
 		tx, p.where, p.limit = filtered.Tx, filtered.where, r.Limit
 		r.Limit, r.KeysOnly = 0, false // the conditions need the values
 	}
-	if plain, ok := tx.(*plainTx); ok { // its own Scan would also report secrets that were only read ahead
+	// The Scan of a plainTx would also report secrets that were only read ahead.
+	if plain, ok := tx.(*plainTx); ok {
 		tx, p.skippedSecrets, p.limit = plain.Tx, plain.skipped, r.Limit
 		r.Limit = 0
 	}
@@ -92,11 +107,13 @@ func EntryJob(use func(*engine.Entry) error) Job[struct{}] {
 	return Job[struct{}]{Use: func(e *engine.Entry, _ *struct{}) error { return use(e) }}
 }
 
-// FieldJob returns a job that calls use with each entry and its named fields.
+// FieldJob returns a job that calls use with each entry and its fields, in the order of names. The
+// workers do the parsing. The slice of fields is valid only during the call.
 func FieldJob(names []string, use func(e *engine.Entry, fields []field.Value) error) Job[[]field.Value] {
 	return Job[[]field.Value]{
 		NewWorker: func(context.Context) Worker[[]field.Value] {
 			set := field.NewSet(names...)
+			// Find reuses its result, so the fields of the whole batch are copied into all.
 			var all []field.Value
 			return func(entries []*engine.Entry, results [][]field.Value) {
 				clear(all)
@@ -128,10 +145,13 @@ func SummaryJob(names []string, use func(e *engine.Entry, fields []field.Value) 
 // An Encoder appends the output for an entry to dst. It may append nothing, to leave the entry to the job.
 type Encoder func(dst []byte, e *engine.Entry) []byte
 
-// maxEncoded limits the output that a worker holds: it encodes no larger value, and stops once it has this many bytes.
+// maxEncoded limits the output that a worker holds. The worker skips values of this size or more,
+// and skips the rest of a batch once it has encoded this many bytes.
 const maxEncoded = 1 << 20
 
-// EncodingJob returns a job that calls use with each entry and its output. If that is empty, use must encode the entry.
+// EncodingJob returns a job whose workers encode the entries for output. Each worker gets its own
+// Encoder from newEncoder. The job calls use with each entry and its encoding, which is valid only
+// during the call. If the encoding is empty, use must encode the entry itself.
 func EncodingJob(newEncoder func() Encoder, use func(e *engine.Entry, encoded []byte) error) Job[[]byte] {
 	return Job[[]byte]{
 		NewWorker: func(context.Context) Worker[[]byte] {

@@ -12,8 +12,9 @@ import (
 
 const skippedSecretsNote = "secrets were skipped"
 
-// SkipSecrets makes Scan and Filter leave out secrets, as --where does, and makes the command say so. It is for commands that
-// analyze values.
+// SkipSecrets makes Scan and Filter leave out secrets (encrypted values), as --where does. It is
+// for commands that analyze values. It wraps c.RunE, which must be set already, so that the command
+// ends with a note if it has skipped any.
 func (sel *Selector) SkipSecrets(s *session.Session, c *cobra.Command) {
 	sel.skipSecrets = true
 	run := c.RunE
@@ -32,9 +33,10 @@ type plainTx struct {
 	skipped *bool // set when a scan meets a secret
 }
 
+// Scan applies r.Limit itself, so that secrets do not count towards it.
 func (t *plainTx) Scan(r engine.Range) iter.Seq2[engine.Entry, error] {
 	limit := r.Limit
-	r.Limit = 0 // secrets do not count
+	r.Limit = 0
 	return func(yield func(engine.Entry, error) bool) {
 		n := 0
 		for e, err := range t.Tx.Scan(r) {
