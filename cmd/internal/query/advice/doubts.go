@@ -15,7 +15,15 @@ import (
 )
 
 // A field.Doubt is a reason why one comparison may not be what the user meant, such as "NA" against
-// a number. This file turns the doubts that a test has met during a scan into problems.
+// a number. During a scan, package eval counts the values with each doubt in a field.Tally, which
+// also keeps one of them as an example. This file turns the tallies of a test into problems, by
+// answering three questions about each doubt:
+//
+//	deservesWarning  Is it worth a message, now that all values are known?
+//	provesMistake    Is it so suspicious that the message is printed even with -q?
+//	describeDoubt    What does the message say?
+//
+// A test is one comparison of --where, such as total>5, and its terms are its operands.
 
 // doubtProblems returns a problem for each doubt of a test that deserves a warning.
 func doubtProblems(tree *syntax.Tree, test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
@@ -46,16 +54,19 @@ func deservesWarning(test *syntax.Test, seen *eval.TestObservations, doubt field
 		// age=NA is right if some ages are NA. title>=M is right even if one film is called 300.
 		return !someTermMatched && affectsMostValues
 	case field.YearOrNumber:
+		// In created>2025, the year is compared as a number. That is suspicious only if the field
+		// seems to hold Unix times.
 		return affectsMostValues || namesTime(test.Field)
 	case field.Brackets:
-		// [bot] is taken to be the set of a glob, unless some value contains these very brackets.
+		// The brackets in [bot] are taken to be meant as the set of a glob, unless some value
+		// contains these very brackets.
 		return slices.ContainsFunc(test.Terms, func(term *syntax.Term) bool { return seen.Terms[term.ID].BracketsMatched })
 	}
 	return true
 }
 
-// provesMistake reports whether a doubt is more than a correct query meets on ordinary data. Only
-// then is its warning printed with -q.
+// provesMistake reports whether a doubt points to a mistake, as opposed to something that a correct
+// query meets in ordinary data. Only then is its warning printed with -q.
 func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.Doubt) bool {
 	doubtful := seen.Doubtful[doubt]
 	switch doubt {
@@ -74,7 +85,7 @@ func provesMistake(test *syntax.Test, seen *eval.TestObservations, doubt field.D
 		isUnmatched := func(term *syntax.Term) bool { return !seen.Terms[term.ID].Matched }
 		return slices.ContainsFunc(test.Terms, isUnmatched)
 	case field.LetterCase, field.OtherElement:
-		// These tests have their documented meaning.
+		// The test behaves as documented, so a correct query can have these doubts.
 		return false
 	}
 	return true
@@ -131,6 +142,8 @@ func describeDoubt(tree *syntax.Tree, test *syntax.Test, doubt field.Doubt, t fi
 	return p
 }
 
+// describeIncomparable returns the text and the hint for values that could not be compared with the
+// operand of a test, as "NA" cannot with a number.
 func describeIncomparable(test *syntax.Test, t field.Tally) Problem {
 	p, example := Problem{Text: format.HumanPlural(t.N, "value") + " cannot be compared"}, Example(t)
 	switch class := test.Terms[0].Operand.Class(); {
@@ -148,6 +161,7 @@ func describeIncomparable(test *syntax.Test, t field.Tally) Problem {
 		p.Text += example
 		p.Hint = "write a number like 1200.5, or a time like 2026-11-03 or -7d; another -w can leave these values out"
 	}
+
 	if !field.IsNumber([]byte(t.Text)) {
 		p.Hint = cmp.Or(ConversionHint(t), p.Hint)
 	}
@@ -158,9 +172,12 @@ func describeIncomparable(test *syntax.Test, t field.Tally) Problem {
 // of items.sku is true if any element satisfies it. So different elements may satisfy two tests,
 // and "sum items.price -w items.sku=tea" also adds the elements that are not tea.
 func describeElements(tree *syntax.Tree, test *syntax.Test, t field.Tally) Problem {
+	// Package eval records this doubt under the first test of an array. That test may lead through
+	// several nested arrays, of which the innermost comes last.
 	arrays := slices.DeleteFunc(tree.SharedArrays(), func(a *syntax.SharedArray) bool { return a.Tests[0] != test })
 	innermost := arrays[len(arrays)-1]
 	other := innermost.OtherField()
+
 	p := Problem{
 		Text: fmt.Sprintf("%s is also taken from elements that fail this test, which changes the answer for %s, such as %s",
 			quote.Word(other), format.HumanPlural(t.N, "key"), quote.Word(t.Key)),
@@ -172,7 +189,7 @@ func describeElements(tree *syntax.Tree, test *syntax.Test, t field.Tally) Probl
 	return p
 }
 
-// Example returns the end of a message that shows the example of a tally.
+// Example returns the end of a message, which quotes the example value of a tally and its key.
 func Example(t field.Tally) string {
 	intro := ", such as "
 	if t.N == 1 {
@@ -193,14 +210,15 @@ var (
 	timeOfDay   = search.Lazy(`^\d\d?:\d\d\b`)
 )
 
-// IsUnsortableTime reports whether the example of a tally is an eval.UnsortableTime.
+// IsUnsortableTime reports whether the example of a tally is a date or time that does not sort
+// correctly as text, such as 01/31/26. See eval.UnsortableTime.
 func IsUnsortableTime(t field.Tally) bool { return eval.UnsortableTime().MatchString(t.Text) }
 
 // IsTimeOfDay reports whether the example of a tally is a time such as 9:30.
 func IsTimeOfDay(t field.Tally) bool { return timeOfDay().MatchString(t.Text) }
 
-// ConversionHint points to the recipe that converts dates, times of day and amounts, if the example of a tally is one. Otherwise it
-// returns "".
+// ConversionHint returns a hint on how to convert the values of a tally, if its example is a date
+// with slashes, a time of day or an amount. Otherwise it returns "".
 func ConversionHint(t field.Tally) string {
 	const recipe = `see "US dates, times and amounts" in "kvsh help queries"`
 	switch {

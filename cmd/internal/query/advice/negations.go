@@ -9,8 +9,13 @@ import (
 	"kvsh/format/field"
 )
 
-// This file finds the slips that make != select the very values that it was meant to leave out.
-// They are never unsafe, because the condition is valid, and a released script may rely on it.
+// This file finds two slips that make != select the very values that it was meant to leave out:
+//
+//	status!=Open                  also selects "open"
+//	status!=open or status!=paid  selects every value
+//
+// Their problems are never marked IsUnsafe, which would make a command such as del refuse. The
+// condition is valid, and a script written for an earlier release may rely on it.
 
 // OtherCase returns a problem for each negation that has selected a value only because of its
 // letter case, as status!=Open selects "open".
@@ -32,6 +37,8 @@ func AlwaysTrue(tree *syntax.Tree, observed *eval.Observations) []Problem {
 	return alwaysTrue(&tree.Formula, observed)
 }
 
+// alwaysTrue checks f and all formulas within it. In an "or", it compares each negation with the
+// first negation of the same field. If no value can equal an operand of both, none can fail both.
 func alwaysTrue(f *syntax.Formula, observed *eval.Observations) (all []Problem) {
 	firstByField := map[string]*syntax.Test{}
 	for i := range f.Parts {
@@ -56,7 +63,8 @@ func alwaysTrue(f *syntax.Formula, observed *eval.Observations) (all []Problem) 
 }
 
 // negatesSingleValues reports whether a test is != or "not in" with a short list, and its field has
-// values, but no arrays. An array can fail two such tests at once.
+// values, but no arrays. Arrays are excluded because ["open","paid"] fails both status!=open and
+// status!=paid.
 func negatesSingleValues(test *syntax.Test, seen *eval.TestObservations) bool {
 	return test.ExcludesFewValues() && seen.Filled > 0 && !seen.ArraySeen
 }
@@ -68,6 +76,7 @@ func mayShareValue(a, b *syntax.Test) bool {
 	})
 }
 
+// mayOverlap reports whether one value may equal both terms. It assumes so if either is a glob.
 func mayOverlap(x, y *syntax.Term) bool {
 	if x.Text == y.Text || x.Glob != nil || y.Glob != nil {
 		return true

@@ -13,14 +13,22 @@ import (
 	"kvsh/format/field"
 )
 
-// This file explains operands that are valid in kvsh, but mean something else in another language.
+// This file explains conditions that are valid in kvsh, but mean something else in SQL or another
+// language:
 //
-//	email <> lower(email)  compares with a text           del, edit and work refuse
-//	total <> price * qty   is a glob                      del, edit and work refuse
-//	score = '?'            is a glob                      a warning, since this is documented
-//	age <> 30              selects keys without an age    a warning, since this is documented
+//	condition              in kvsh, it                  consequence
+//	email <> lower(email)  compares with a text         del, edit and work refuse
+//	total <> price * qty   compares with a glob         del, edit and work refuse
+//	score = '?'            compares with a glob         a warning, since this is documented
+//	age <> 30              selects keys without an age  a warning, since this is documented
+//
+// operandProblems finds conditions like the first two, and SQLDifferences finds the last two. A
+// test is one comparison, and a term is one of its operands. The parser has recorded what else each
+// term may mean (see syntax/readings.go), and the scan has observed which of these readings fit the
+// data.
 
-// operandProblems returns a problem for each term that no value equals, if it has a misreading.
+// operandProblems returns a problem for each term that no value equals, if misreading can explain
+// it. A term that equals some value is taken to be meant as it is written.
 func operandProblems(test *syntax.Test, seen *eval.TestObservations) (all []Problem) {
 	// After =, a term that no value equals selects nothing. After any other operator it may
 	// select keys by mistake, so del, edit and work must refuse.
@@ -71,7 +79,8 @@ func meantAsExpression(test *syntax.Test, seen *eval.TestObservations, term *syn
 		if test.IsAlsoFormula {
 			p = p.withParenthesesHint(test)
 		}
-		// In a list, the other items have selected keys without the second test, even after =.
+		// In a list, the other items may have selected keys that the intended second test would
+		// have rejected. So this is unsafe even after =.
 		p.IsUnsafe = len(test.Terms) > 1
 
 	case callsFunctionOfField(test, seen, term):
@@ -206,14 +215,18 @@ func callsFunctionOfField(test *syntax.Test, seen *eval.TestObservations, term *
 	if test.IsProduct && 2*seen.Numbers <= seen.Filled {
 		return false
 	}
-	isTestedField := func(name string) bool { // SQL ignores case and allows a table, as in users.EMAIL
+
+	// SQL ignores the case of a column, and allows a table before it, as in users.EMAIL.
+	isTestedField := func(name string) bool {
 		_, column, hasTable := strings.Cut(name, ".")
 		return strings.EqualFold(name, test.Field) || (hasTable && strings.EqualFold(column, test.Field))
 	}
 	return term.Text == test.Expression && (seen.ExpressionFieldSeen || slices.ContainsFunc(test.ExpressionNames, isTestedField))
 }
 
-// SQLDifferences returns the documented rules that have selected other keys than SQL would.
+// SQLDifferences returns a problem wherever one of two documented rules of kvsh has selected other
+// keys than SQL would: an operand in single quotes can be a glob, and an empty field satisfies a
+// negation.
 func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Problem) {
 	for i, test := range tree.Tests {
 		seen := &observed.Tests[i]
@@ -229,6 +242,7 @@ func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Probl
 				}.about(test))
 			}
 		}
+
 		selectsEmpty := seen.SelectedEmpty > 0 && HasKnownField(tree, observed, test)
 		if selectsEmpty && !testsForEmpty(tree, test.Field) {
 			all = append(all, Problem{
@@ -241,18 +255,21 @@ func SQLDifferences(tree *syntax.Tree, observed *eval.Observations) (all []Probl
 	return all
 }
 
-// testsForEmpty reports whether the tree says what to do if the named field is empty.
+// testsForEmpty reports whether some test compares the named field with an empty operand, as "is
+// null" does. That shows that the user has thought of empty fields.
 func testsForEmpty(tree *syntax.Tree, name string) bool {
 	isEmpty := func(term *syntax.Term) bool { return term.Operand.Class() == field.EmptyClass }
 	return slices.ContainsFunc(tree.Tests, func(test *syntax.Test) bool { return test.Field == name && slices.ContainsFunc(test.Terms, isEmpty) })
 }
 
 // withEmptyFields returns a formula that selects the same keys as a negation, but says that empty
-// fields are meant. Without its parentheses, its "or" would override an "and" beside it.
+// fields are meant: (age<>30 or age is null). Without its parentheses, its "or" would override an
+// "and" beside it.
 func withEmptyFields(test *syntax.Test, seen *eval.TestObservations) string {
 	name, text := test.InFormula()
 	either := fmt.Sprintf("(%s or %s is null)", text, name)
 	if seen.RejectedNull {
+		// "is null" would add values that the negation has rejected, such as ["a",null] for <>a.
 		return fmt.Sprintf("(%s and %s)", text, either)
 	}
 	return either

@@ -10,6 +10,14 @@ import (
 	"kvsh/format/field"
 )
 
+// A time is compared as text if the operand is a word, or if kvsh can read the format of neither
+// the value nor the operand. The result may then have nothing to do with time: due<today is true
+// for 2100-01-01, because digits sort before letters. A worker would run such a job too early. This
+// file lets the worker detect that for one job at a time, without waiting for the end of a scan.
+//
+// A test is one comparison of --where, and its terms are its operands. It "orders" values if its
+// operator is <, <=, >, >= or between.
+
 const bareNowHint = "now is only a word; for the present, write now()"
 
 // hasBareNow reports whether a test orders values by the word now, which probably means the present.
@@ -23,32 +31,40 @@ func ordersByWord(test *syntax.Test, word string) bool {
 	return test.Orders() && (isWord(test.Terms[0]) || isWord(test.Terms[0].UpperBound))
 }
 
-// OrdersTimeAsText reports whether the outcome of a test for a value rests on the alphabetical
-// order of a time, in which 2100-01-01 comes before the word "today".
+// OrdersTimeAsText reports whether o, the outcome of a test for a stored value, rests on the
+// alphabetical order of a time. seen has the observations about the values tested so far.
 func OrdersTimeAsText(test *syntax.Test, seen *eval.TestObservations, o eval.Outcome, value []byte) bool {
 	if !test.Orders() {
 		return false
 	}
+
+	// The words now and today show that the user means times, so any number or date counts.
 	if hasBareNow(test) || ordersByWord(test, "today") {
 		if text := field.GetOne(value, test.Field).Text(); field.IsNumber(text) || eval.LooksLikeDate(text) {
 			return true
 		}
 	}
+
 	switch o.Doubt {
 	case field.TextOrder:
+		// The value has a form that kvsh does not order, such as 01/31/26. Amounts and versions
+		// have this doubt too, but are not times.
 		return eval.LooksLikeDate(o.Value.Text())
 	case field.AsText:
+		// A number or a time was compared with a word.
 		_, isTime := field.TimeOf(o.Value)
 		if hasBareNow(test) || deservesWarning(test, seen, field.AsText) {
 			return isTime
 		}
-		// Most values are words. So a number is more likely an ID than a Unix time, and double quotes say that text is meant.
+		// Most values are words, or the operand has matched one. So a number is more likely an ID
+		// than a Unix time, and double quotes say that text is meant.
 		return isTime && !field.IsNumber(o.Value.Text()) && test.Terms[0].Quoting != field.DoubleQuoted
 	}
 	return false
 }
 
-// SkippedJob says that a worker has skipped a key because of OrdersTimeAsText.
+// SkippedJob returns the warning that a worker has skipped a key for which OrdersTimeAsText is
+// true.
 func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 	hint := "compare with a time like 2026-11-03, -7d or now(); if text is meant, put it in double quotes"
 	if o.Doubt == field.TextOrder {
@@ -61,7 +77,8 @@ func SkippedJob(test *syntax.Test, o eval.Outcome, key string) Problem {
 	return Problem{Text: "skipping jobs whose time would be compared as text, such as " + quote.Word(key), Hint: hint}.about(test)
 }
 
-// HasMisreadTime reports whether a date could not be read, or was compared with the word now.
+// HasMisreadTime reports whether a test has compared times with the bare word now, or has compared
+// a time operand with a value that looks like a date or a number but cannot be read as a time.
 func HasMisreadTime(test *syntax.Test, seen *eval.TestObservations) bool {
 	if hasBareNow(test) {
 		return seen.Doubtful[field.AsText].N > 0 && deservesWarning(test, seen, field.AsText)
