@@ -11,7 +11,10 @@ import (
 
 // A field.Doubt is a reason why the outcome of a test may not be what the user meant. For example,
 // price>5 is false for "$90", with the doubt Incomparable. This file counts the doubts that could
-// have changed whether an entry is selected.
+// have changed whether an entry is selected. In "price>5 and city=Rome", the doubt about "$90" is
+// counted for an entry in Rome, but not for an entry in Oslo, which fails either way.
+//
+// The functions here work on the latest entry: the one whose outcomes are in Machine.Outcomes.
 
 // hasDoubt reports whether any test has a doubt for the latest entry.
 func (m *Machine) hasDoubt() bool {
@@ -46,8 +49,9 @@ func (m *Machine) countDoubts(key string, isSelected bool) {
 
 // tallyDoubtful adds the value that the doubt of o is about to the tally for a warning.
 func (seen *TestObservations) tallyDoubtful(test *syntax.Test, key string, o *Outcome) {
-	// As its example, a tally prefers a value that looks numeric, such as $90, to a placeholder
-	// such as NA. It would miss a date with as many letters as the output of date(1).
+	// A tally keeps one example, and prefers a value that looks numeric, such as $90, to a
+	// placeholder such as NA. A date with many letters, like the output of date(1), would not look
+	// numeric to it, so such a date is marked as numeric here.
 	tally := &seen.Doubtful[o.Doubt]
 	if !tally.MayHoldNumbers() && isUnparsedDate(test, o) {
 		tally.Merge(numericTallyOf(key, o.Value))
@@ -73,7 +77,8 @@ func numericTallyOf(key string, v field.Value) field.Tally {
 	return tally
 }
 
-// differsInWidth reports whether the numbers in text fail to line up with a term or its upper bound.
+// differsInWidth reports whether the numbers in text fail to line up with a term or its upper
+// bound, as in $9 and $10. Their order as text may then differ from their order as numbers.
 func differsInWidth(text []byte, term *syntax.Term) bool {
 	for bound := term; bound != nil; bound = bound.UpperBound {
 		if field.WidthsDiffer(text, []byte(bound.Text)) {
@@ -83,8 +88,9 @@ func differsInWidth(text []byte, term *syntax.Term) bool {
 	return false
 }
 
-// countEmptyFields counts the tests that are to blame if f is true, but would be false in SQL, where
-// an empty field fails a negation.
+// countEmptyFields checks whether f is true only because an empty field passes a negation such as
+// age<>30, which it would fail in SQL. If so, it increments SelectedEmpty for the tests
+// responsible.
 func (m *Machine) countEmptyFields(f *syntax.Formula) {
 	if f.Holds(m.isTrueInSQL) || !f.Holds(m.isTrue) {
 		return
@@ -169,8 +175,8 @@ func LooksLikeDate(text []byte) bool {
 // yearOrClock matches a year such as 2026, or a time of day such as 8:00 or 8 pm.
 var yearOrClock = search.Lazy(`\b(19|20)\d\d\b|\b\d\d?(:\d\d|\s?[ap]m\b)`)
 
-// UnsortableTime matches a date or time that does not begin with its largest unit. Such texts are
-// out of order even if they all have the same width.
+// UnsortableTime matches a date or time that does not begin with its largest unit, or that uses am
+// and pm. Such texts are out of order even if they all have the same width.
 var UnsortableTime = search.Lazy(strings.Join([]string{
 	`^\d\d?/\d\d?/\d\d`,                // 01/31/26
 	`^\d\d?[.-]\d\d?[.-](19|20)\d\d\b`, // 31.01.2026

@@ -7,10 +7,11 @@ import (
 	"kvsh/format/field"
 )
 
-// An Outcome is the result of a test for one entry.
+// An Outcome is the result of a test, such as total>100, for one entry. Beside true or false, it
+// may have a doubt: a reason why the result may not be what the user meant (see field.Doubt).
 //
-// A test compares each element of its field with each of its terms. The outcome is taken from the
-// comparison that ranks highest:
+// A test compares each element of its field with each of its terms, or operands. The outcome is
+// taken from the comparison that ranks highest:
 //
 //  1. any match without a doubt
 //  2. the first match with a doubt
@@ -32,7 +33,8 @@ type Outcome struct {
 	isRisky bool
 }
 
-// isCertain reports whether the outcome has no doubt, other than the documented EmptyField.
+// isCertain reports whether the outcome has no doubt. EmptyField does not count as one, because it
+// only marks a documented difference from SQL.
 func (o *Outcome) isCertain() bool { return o.Doubt == field.NoDoubt || o.Doubt == field.EmptyField }
 
 // reset makes o a mismatch without a doubt.
@@ -48,7 +50,8 @@ func (o *Outcome) addCertainMatch() {
 	o.Doubt = field.NoDoubt
 }
 
-// addDoubtful merges a comparison of v with a term into o, given that it has a doubt.
+// addDoubtful merges a comparison that has a doubt into o, by the ranking above. passes says
+// whether v has matched the term.
 func (o *Outcome) addDoubtful(term *syntax.Term, v field.Value, passes bool, doubt field.Doubt) {
 	if !o.isRisky {
 		o.isRisky = !clearlyDiffers(term, v, doubt)
