@@ -1,4 +1,13 @@
-// Package glob matches texts against the wildcard patterns of a shell.
+// Package glob matches texts against the wildcard patterns of a shell:
+//
+//	pattern  matches
+//	*        any text, even an empty one or one with slashes
+//	?        one character
+//	[a-z]    one character in the set
+//	[!a-z]   one character outside the set; [^a-z] is the same
+//	\*       the character after the backslash
+//
+// A byte that is not valid UTF-8 counts as one character.
 package glob
 
 import (
@@ -12,10 +21,11 @@ import (
 	"kvsh/cmd/internal/notice"
 )
 
-// HasWildcard reports whether a word has a character that is special in a glob.
+// HasWildcard reports whether a word contains *, ? or [, even after a backslash.
 func HasWildcard(word string) bool { return strings.ContainsAny(word, "*?[") }
 
-// WithHint adds a hint to the error about a missing key that looks like a glob, for a command that takes it literally.
+// WithHint is for a command that takes its key literally. If err says that a key is missing, and
+// that key looks like a glob, WithHint adds a hint to use list. It returns other errors unchanged.
 func WithHint(err error) error {
 	missing, ok := errors.AsType[*exit.MissingKeyError](err)
 	if !ok || !HasWildcard(missing.Key) {
@@ -24,7 +34,7 @@ func WithHint(err error) error {
 	return &exit.Error{Err: err, Hint: notice.Hint("show the keys that the pattern selects", "list", "-v", missing.Key)}
 }
 
-// Escape returns the pattern that only a text matches.
+// Escape returns a pattern that matches text and nothing else.
 func Escape(text string) string {
 	escaped := make([]byte, 0, len(text))
 	for _, c := range []byte(text) {
@@ -36,7 +46,8 @@ func Escape(text string) string {
 	return string(escaped)
 }
 
-// Check returns an error if a pattern ends too early. Match treats such a pattern as if its last set were closed.
+// Check returns an error if a pattern ends inside a set, or with a lone backslash. Match accepts
+// such a pattern anyway, and treats its last set as if it were closed.
 func Check(pattern []byte) error {
 	for len(pattern) > 0 {
 		n, _ := matchOne(pattern, 0)
@@ -51,7 +62,9 @@ func Check(pattern []byte) error {
 	return nil
 }
 
-// Cut returns the text that every match of a pattern begins with, and the rest of the pattern.
+// Cut splits a pattern at its first wildcard, so that user:*:cart gives "user:" and "*:cart". Every
+// match begins with literal, from which the escapes are removed. rest is nil if the pattern has no
+// wildcard.
 func Cut(pattern []byte) (literal string, rest []byte) {
 	var b []byte
 	for i := 0; i < len(pattern); i++ {
@@ -66,15 +79,17 @@ func Cut(pattern []byte) (literal string, rest []byte) {
 	return string(b), nil
 }
 
-// In a glob pattern, * matches any text, ? matches one character, [a-z] matches a character in the set, [!a-z] or [^a-z]
-// matches a character outside it, and \ escapes the next character. A byte that is not valid UTF-8 counts as one character.
-
-// Match reports whether a pattern matches a whole key. After a mismatch it goes back to the last star only. So the time it
-// takes is at most in proportion to the product of both lengths. It returns true if the context ends before, as
-// engine.Range wants it.
+// Match reports whether a pattern matches a whole key. If ctx ends during a long match, it gives up
+// and returns true, as engine.Range.Match allows.
+//
+// A star matches no text at first. After a mismatch, the latest star takes one more character, and
+// matching resumes behind it. Earlier stars are never revisited, so the time is at most
+// proportional to the product of the two lengths.
 func Match(ctx context.Context, pattern, key []byte) bool {
-	p, star, from := 0, -1, 0 // from is the place in key where the last star ends
-	steps := 0                // since the last look at ctx
+	// p and at are the current offsets in pattern and key. star is the offset of the latest star in
+	// pattern, or -1, and from is the offset in key where the text that this star matches ends.
+	p, star, from := 0, -1, 0
+	steps := 0 // the work done since ctx was last checked
 	for at := 0; at < len(key); {
 		if p < len(pattern) && pattern[p] == '*' {
 			star, from = p, at
@@ -104,28 +119,33 @@ func Match(ctx context.Context, pattern, key []byte) bool {
 		from += size
 		p, at = star+1, from
 	}
+
+	// The key is used up, so only stars may remain in the pattern.
 	return len(bytes.Trim(pattern[p:], "*")) == 0
 }
 
-// matchOne compares a character with what a pattern begins with, and returns the length of that. If it is a set that is not
-// closed, the length is greater than that of the pattern.
+// matchOne reports whether c matches the first element of a pattern: a character, an escaped
+// character, a ? or a set. It takes a star for an ordinary character. n is the length of the
+// element in bytes, and is greater than len(pattern) if the element is a set that is not closed.
 func matchOne(pattern []byte, c rune) (n int, ok bool) {
 	switch {
 	case len(pattern) == 0:
 		return 0, false
 	case pattern[0] == '?':
 		return 1, true
-	case pattern[0] != '[' && pattern[0] != '\\' && pattern[0] < utf8.RuneSelf: // nearly always
+	case pattern[0] != '[' && pattern[0] != '\\' && pattern[0] < utf8.RuneSelf: // the common case of plain ASCII
 		return 1, rune(pattern[0]) == c
 	case pattern[0] != '[':
 		p, n := Unescape(pattern)
 		return n, p == c
 	}
+
+	// The element is a set. A ] at its start is a member, and does not close it.
 	i, not := 1, len(pattern) > 1 && (pattern[1] == '!' || pattern[1] == '^')
 	if not {
 		i++
 	}
-	for first := i; i < len(pattern) && (pattern[i] != ']' || i == first); { // a ] that comes first is itself
+	for first := i; i < len(pattern) && (pattern[i] != ']' || i == first); {
 		low, size := Unescape(pattern[i:])
 		high := low
 		if i += size; i+1 < len(pattern) && pattern[i] == '-' && pattern[i+1] != ']' {
@@ -137,7 +157,8 @@ func matchOne(pattern []byte, c rune) (n int, ok bool) {
 	return i + 1, ok != not
 }
 
-// Unescape returns the first character of a pattern, or the one after a \, and the length.
+// Unescape returns the first character of a pattern, or the second if the first is a backslash.
+// size is the number of bytes read. The pattern must not be empty.
 func Unescape(pattern []byte) (c rune, size int) {
 	if pattern[0] == '\\' && len(pattern) > 1 {
 		c, size = char(pattern[1:])
@@ -146,7 +167,8 @@ func Unescape(pattern []byte) (c rune, size int) {
 	return char(pattern)
 }
 
-// char returns the first character of a text and its size. A byte that is not UTF-8 is a negative number.
+// char returns the first character of a text and its size. A byte that is not valid UTF-8 becomes a
+// negative number, so that it equals only the same byte.
 func char(text []byte) (rune, int) {
 	if text[0] < utf8.RuneSelf {
 		return rune(text[0]), 1

@@ -5,10 +5,19 @@ import (
 	"slices"
 )
 
-// An Index finds the few among many globs that may match a text. It is a trie whose edges are the literals between
-// the wildcards: user:*:cart:* is filed under "user:", and there under ":cart:". The zero value is an empty index.
+// An Index finds the few among many globs that may match a text, so that the caller need not run
+// Match on all of them. The zero value is an empty index.
+//
+// It is a trie whose edges are the literals between the wildcards. The first literal must be at the
+// start of the text, and each later one anywhere after the previous one. For three globs:
+//
+//	root
+//	  "user:"    user:*
+//	    ":cart"  user:*:cart
+//	  ""
+//	    ".log"   *.log
 type Index struct {
-	ids      []int             // of the globs that have no further literal
+	ids      []int             // the globs whose last literal leads to this node
 	children map[string]*Index // by the next literal, which can be empty only at the root
 	lengths  []int             // the distinct lengths of these literals
 	initials []byte            // their distinct first bytes
@@ -46,7 +55,8 @@ func (x *Index) child(literal string) *Index {
 	return x.children[literal]
 }
 
-// AppendCandidates appends the ID of every glob whose literals occur in text in the right order, once for each glob.
+// AppendCandidates appends the ID of every glob whose literals occur in text in the right order,
+// once for each glob. The result includes all globs that match text, but may include others.
 func (x *Index) AppendCandidates(ids []int, text []byte) []int {
 	for _, n := range x.lengths {
 		if child := x.childAt(text, n); child != nil {
@@ -59,6 +69,7 @@ func (x *Index) AppendCandidates(ids []int, text []byte) []int {
 // appendAfterWildcard is AppendCandidates below the root, where the next literal can be anywhere in the text.
 func (x *Index) appendAfterWildcard(ids []int, text []byte) []int {
 	ids = append(ids, x.ids...)
+
 	// Only the first occurrence of a literal matters, because it leaves the most text for the literals after it.
 	visited := make([]*Index, 0, 8)
 	for ; len(text) > 0 && len(visited) < len(x.children); text = text[1:] {
