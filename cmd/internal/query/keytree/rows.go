@@ -10,6 +10,19 @@ import (
 	"kvsh/cmd/internal/query/glob"
 )
 
+// This file turns a Tree into the rows that the tree command prints. A row is a glob with a number
+// of keys. For the keys user:1:mail, user:2:mail, user:2:name and app:log:level, the rows are:
+//
+//	Pattern        Level  Keys
+//	user:*         1      3
+//	user:*:mail    2      2
+//	user:*:name    2      1
+//	app:log:level  1      1
+//
+// A * within a pattern stands for folded names, which one node counts together: here the IDs 1 and
+// 2. A namespace with a single child that has all its keys shares a row with that child, as app:
+// does. The kind of a name says which separator ends it, if any. See tree.go for folding and kinds.
+
 // A TreeRow is one line in the output of the tree command.
 type TreeRow struct {
 	*Namespace
@@ -116,8 +129,10 @@ func dominantNames(named map[string]*Namespace) (names []string) {
 	return names
 }
 
-// foldSplitIDs counts the folded namespaces of a kind among the folded keys of n, if n itself ends
-// in the other separator. Their separator is then most likely part of an ID, like a slash in base64.
+// foldSplitIDs handles IDs that contain a separator, like the slashes in base64. Below token:, some
+// such IDs look like folded keys, and others like folded namespaces that end in a slash. If n has
+// both, and does not itself end in the separator of kind, the namespaces are counted among the
+// keys.
 func (t *Tree) foldSplitIDs(n *Namespace, kind int) {
 	wholeIDs, splitIDs := n.children[keyKind].folded, n.children[kind].folded
 	if wholeIDs == nil || splitIDs == nil {
@@ -198,8 +213,9 @@ func MatchCounter(ctx context.Context, rows []*TreeRow) func(key string) {
 	}
 }
 
-// LargestRows returns up to limit rows with the most keys, in their old order, and how many it left
-// out. A parent has more keys than its children, so it stays too.
+// LargestRows returns the limit rows that have the most keys, in their original order, and how many
+// it left out. A parent has more keys than each of its children, so no row loses its parent. The
+// result reuses the memory of rows.
 func LargestRows(rows []TreeRow, limit int) (shown []TreeRow, hidden int) {
 	if len(rows) <= limit {
 		return rows, 0
