@@ -11,32 +11,49 @@ import (
 	"unicode/utf8"
 )
 
-// A prefilter is a set of words of which every match of a regular expression contains one. Looking for the words is 10
-// to 50 times as fast as package regexp, which has no fast path for alternatives or for ignoring case.
-type prefilter struct {
-	words []word // nil: nothing is known
-	whole bool   // every match is one of the words
-	exact bool   // and every occurrence of a word is a match
+// Looking for a few fixed words is 10 to 50 times as fast as package regexp, which has no fast path
+// for alternatives or for ignoring case. So this file finds words that a text must contain in order
+// to match. It derives them from the syntax tree of the expression, from the leaves up:
+//
+//	expression      words          whole  exact
+//	(?i)error|warn  error, warn    yes    yes
+//	colou?r         colour, color  yes    yes
+//	timeout.*db     timeout        no     no
+//	[a-z]+          (none)
+//
+// A text without any of the words cannot match, apart from the exception at prefilter.rare. If the
+// prefilter is exact, a text with one of the words does match, and the expression need not run.
 
-	// rare are the case variants that the words cannot express, because they are longer than the letter that they stand
-	// for: the Kelvin sign for k, the long s for s. For a text with one of these, the words prove nothing.
+// A prefilter is a set of words, such that every match of an expression contains one of them. The
+// zero prefilter says nothing about the matches.
+type prefilter struct {
+	words []word // nil if no such set is known
+	whole bool   // every match is one of the words, and does not merely contain one
+	exact bool   // in addition, every occurrence of a word is a match
+
+	// rare has the case variants that the words cannot express, because they take more bytes than
+	// the letter that they stand for: the Kelvin sign for k, the long s for s. A text with one of
+	// these may match even though it has none of the words.
 	rare [][]byte
 }
 
-// A word is a text in which some bits are ignored, such as the bit that tells A from a.
+// A word is a byte string that is compared with some bits ignored, such as the bit 0x20 that tells
+// A from a. A byte b matches at index i if b|ignored[i] == text[i].
 type word struct {
 	text    string // with the ignored bits set
-	ignored string // for each byte of text
+	ignored string // the mask of ignored bits for each byte of text
 }
 
+// These limits keep a prefilter small enough to be fast.
 const (
-	maxWords      = 256
-	maxProduct    = 16 // the most words that joining two sets of alternatives may make
-	maxWordLength = 64
-	maxClassRunes = 10
+	maxWords      = 256 // for a set of alternatives
+	maxProduct    = 16  // for multiplying two sets of alternatives; see join
+	maxWordLength = 64  // in bytes
+	maxClassRunes = 10  // a larger character class gives no words
 )
 
-// newPrefilter returns the prefilter of a simplified expression, or nil if it has none.
+// newPrefilter returns the prefilter of an expression that has been through Regexp.Simplify. It
+// returns nil if there are no words, or if one of them is empty and so occurs in every text.
 func newPrefilter(re *syntax.Regexp) *prefilter {
 	var a analysis
 	f := a.of(re)
@@ -49,9 +66,11 @@ func newPrefilter(re *syntax.Regexp) *prefilter {
 	return &f
 }
 
-// An analysis finds the words of an expression.
+// An analysis finds the words of an expression, and collects the runes for prefilter.rare on the
+// way.
 type analysis struct{ rare []rune }
 
+// of returns the prefilter of re, which is the zero prefilter for operators such as *, . and ^.
 func (a *analysis) of(re *syntax.Regexp) prefilter {
 	var parts []prefilter
 	switch re.Op {
@@ -60,6 +79,7 @@ func (a *analysis) of(re *syntax.Regexp) prefilter {
 	case syntax.OpCapture:
 		return a.of(re.Sub[0])
 	case syntax.OpPlus:
+		// A match of x+ contains a match of x, but may be longer.
 		return prefilter{words: a.of(re.Sub[0]).words}
 	case syntax.OpQuest:
 		return anyOf([]prefilter{a.of(re.Sub[0]), emptyWord()})
@@ -68,7 +88,9 @@ func (a *analysis) of(re *syntax.Regexp) prefilter {
 			parts = append(parts, a.ofRune(r, re.Flags&syntax.FoldCase != 0))
 		}
 		return sequence(parts)
-	case syntax.OpCharClass: // the parser has already added the other cases
+	case syntax.OpCharClass:
+		// re.Rune has pairs of bounds. If case is ignored, the parser has already added the other
+		// cases.
 		for i := 0; i < len(re.Rune); i += 2 {
 			for r := re.Rune[i]; r <= re.Rune[i+1]; r++ {
 				if len(parts) == maxClassRunes {
@@ -90,11 +112,14 @@ func (a *analysis) of(re *syntax.Regexp) prefilter {
 	return prefilter{}
 }
 
+// emptyWord returns the prefilter of an expression that matches only the empty text.
 func emptyWord() prefilter { return prefilter{words: []word{{}}, whole: true, exact: true} }
 
-// ofRune returns the word for a character, in any case if fold is set.
+// ofRune returns the prefilter for one character. If fold is set, its word matches the other cases
+// of the character too.
 func (a *analysis) ofRune(r rune, fold bool) prefilter {
-	if r == utf8.RuneError || !utf8.ValidRune(r) { // U+FFFD also matches every byte that is not UTF-8
+	// In package regexp, U+FFFD also matches every byte that is not valid UTF-8.
+	if r == utf8.RuneError || !utf8.ValidRune(r) {
 		return prefilter{}
 	}
 
@@ -103,6 +128,8 @@ func (a *analysis) ofRune(r rune, fold bool) prefilter {
 		cases = append(cases, other)
 	}
 
+	// Ignore each bit in which two cases differ. covered counts the cases that the word can
+	// express.
 	text := utf8.AppendRune(nil, slices.Min(cases))
 	ignored, covered := make([]byte, len(text)), 0
 	for _, c := range cases {
@@ -116,6 +143,8 @@ func (a *analysis) ofRune(r rune, fold bool) prefilter {
 		}
 	}
 
+	// With n bits ignored, the word matches 2^n byte strings. It is exact only if all of them are
+	// cases of r. That holds for A and a, but not for cases that differ in two bits.
 	matched := 1
 	for i, mask := range ignored {
 		text[i] |= mask
@@ -137,8 +166,9 @@ func anyOf(parts []prefilter) prefilter {
 	return all
 }
 
-// sequence returns the prefilter for parts that follow each other. It joins neighbors into longer words where it can,
-// and otherwise chooses the most selective run of parts.
+// sequence returns the prefilter for parts that follow each other. It joins neighbors into longer
+// words where it can. If that leaves several runs of parts, a match must contain a word of each
+// run, so the words of the most selective run will do.
 func sequence(parts []prefilter) prefilter {
 	var best prefilter
 	run, broken := emptyWord(), false
@@ -155,11 +185,13 @@ func sequence(parts []prefilter) prefilter {
 	return run
 }
 
-// join returns the prefilter for a followed by b, unless it would have too many or too long words.
+// join returns the prefilter for a followed by b, which has each word of a followed by each word of
+// b. It fails if a or b is not whole, or if the words would be too many or too long.
 func join(a, b prefilter) (joined prefilter, ok bool) {
 	if !a.whole || !b.whole || len(a.words)*len(b.words) > max(maxProduct, len(a.words), len(b.words)) {
 		return joined, false
 	}
+
 	joined = prefilter{whole: true, exact: a.exact && b.exact}
 	for _, first := range a.words {
 		for _, second := range b.words {
@@ -172,7 +204,9 @@ func join(a, b prefilter) (joined prefilter, ok bool) {
 	return joined, true
 }
 
-// moreSelective prefers words of at least four bytes, then fewer words, then longer words.
+// moreSelective returns the prefilter that is likely to rule out more texts. It compares the
+// lengths of their shortest words, counting at most four bytes, and prefers the longer. A tie goes
+// to the prefilter with fewer words, and then to the greater full length of the shortest word.
 func moreSelective(a, b prefilter) prefilter {
 	x, y := a.shortest(), b.shortest()
 	if cmp.Or(cmp.Compare(min(x, 4), min(y, 4)), cmp.Compare(len(b.words), len(a.words)), cmp.Compare(x, y)) < 0 {
@@ -189,7 +223,7 @@ func (f *prefilter) shortest() int {
 	return len(slices.MinFunc(f.words, func(a, b word) int { return len(a.text) - len(b.text) }).text)
 }
 
-// hasRare reports whether text has a character for which the words prove nothing.
+// hasRare reports whether text contains a character of f.rare.
 func (f *prefilter) hasRare(text []byte) bool {
 	for _, r := range f.rare {
 		if bytes.IndexByte(text, r[0]) >= 0 && bytes.Contains(text, r) {
@@ -199,12 +233,12 @@ func (f *prefilter) hasRare(text []byte) bool {
 	return false
 }
 
-// isIn reports whether text contains w, which is not empty. It tests eight places at once for the first and the last
-// byte of w.
+// isIn reports whether text contains w, which must not be empty. It tests eight starting offsets at
+// once for the first and the last byte of w, and compares all of w only where both match.
 func (w *word) isIn(text []byte) bool {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	last := len(w.text) - 1
-	places := len(text) - last
+	places := len(text) - last // the number of offsets at which w could start
 	if places < 8 {
 		for i := range places {
 			if w.begins(text[i:]) {
@@ -213,12 +247,19 @@ func (w *word) isIn(text []byte) bool {
 		}
 		return false
 	}
+
+	// Multiplying by ones repeats a byte in all eight bytes of a uint64.
 	head, headIgnored := ones*uint64(w.text[0]), ones*uint64(w.ignored[0])
 	tail, tailIgnored := ones*uint64(w.text[last]), ones*uint64(w.ignored[last])
 	for next := 0; next < places; next += 8 {
+		// The last round overlaps the previous one, so as not to read past the end. Byte k of
+		// differs is zero if both ends of w match for a start at i+k.
 		i := min(next, places-8)
 		differs := (binary.LittleEndian.Uint64(text[i:i+8]) | headIgnored) ^ head
 		differs |= (binary.LittleEndian.Uint64(text[i+last:i+last+8]) | tailIgnored) ^ tail
+
+		// zeros has the high bit of each zero byte of differs. A borrow may set other high bits
+		// too, but begins rejects those offsets.
 		for zeros := (differs - ones) &^ differs & highs; zeros != 0; zeros &= zeros - 1 {
 			if w.begins(text[i+bits.TrailingZeros64(zeros)/8:]) {
 				return true

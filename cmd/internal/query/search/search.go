@@ -9,14 +9,21 @@ import (
 	"unicode/utf8"
 )
 
-// A Search is a regular expression whose search ends with a context. A search in one long text can take hours, and
-// package regexp only stops at the end of the text.
+// A Search is a regular expression whose matching can be canceled by a context.
+//
+// Package regexp stops only at the end of the text, which can take hours for a long text and a
+// large expression. So if the worst case exceeds quickSearch steps, a Search passes the text
+// through a searchReader, which reports the end of the text once the context has ended. Match also
+// tries a prefilter first: a set of words of which a match must contain one (see prefilter.go).
+//
+// Of the methods of the embedded Regexp, only Match and FindIndex have versions that can be
+// canceled.
 type Search struct {
 	*regexp.Regexp
 	ctx  context.Context
-	size int // instructions of the expression: how many steps each character takes at most
+	size int // the number of compiled instructions, which bounds the steps for each character
 
-	filter *prefilter // nil: none
+	filter *prefilter // nil if the expression has no prefilter
 }
 
 // NewSearch returns a Search that ends with ctx.
@@ -26,7 +33,9 @@ func NewSearch(ctx context.Context, re *regexp.Regexp) *Search {
 		tree = tree.Simplify()
 		if program, err := syntax.Compile(tree); err == nil {
 			s.size = len(program.Inst)
-			if program.StartCond()&syntax.EmptyBeginText == 0 { // an anchored search is quick to fail as it is
+			// An expression that is anchored at the start of the text fails quickly without a
+			// prefilter.
+			if program.StartCond()&syntax.EmptyBeginText == 0 {
 				s.filter = newPrefilter(tree)
 			}
 		}
@@ -56,20 +65,25 @@ func (s *Search) hasWord(text []byte) bool {
 	return false
 }
 
-// quickSearch is the number of steps that take at most a few milliseconds.
+// quickSearch is a number of steps that takes at most a few milliseconds. That much work may be
+// done without checking the context.
 const quickSearch = 1 << 18
 
-// Match reports whether a text has a match. It returns true if the context has ended, as engine.Range wants it.
+// Match reports whether a text has a match. If the context has ended, it returns true, as
+// engine.Range.Match allows.
 func (s *Search) Match(text []byte) bool {
 	if s.ctx.Err() != nil {
 		return true
 	}
+
+	// The prefilter can often give the answer by itself.
 	if s.filter != nil {
 		hasWord := s.hasWord(text)
 		if (hasWord && s.filter.exact) || (!hasWord && !s.filter.hasRare(text)) {
 			return hasWord
 		}
 	}
+
 	if len(text)*s.size <= quickSearch {
 		return s.Regexp.Match(text)
 	}
@@ -77,6 +91,8 @@ func (s *Search) Match(text []byte) bool {
 	return (r != nil && s.MatchReader(r)) || s.ctx.Err() != nil
 }
 
+// FindIndex is like Regexp.FindIndex. If the context ends during the search, the result may be
+// wrong.
 func (s *Search) FindIndex(text []byte) []int {
 	if len(text)*s.size <= quickSearch {
 		return s.Regexp.FindIndex(text)
@@ -85,6 +101,8 @@ func (s *Search) FindIndex(text []byte) []int {
 	if r == nil {
 		return nil
 	}
+
+	// The reader may skip the start of the text, and the offsets of the match are relative to it.
 	start := len(text) - len(r.rest)
 	at := s.FindReaderIndex(r)
 	for i := range at {
@@ -93,8 +111,9 @@ func (s *Search) FindIndex(text []byte) []int {
 	return at
 }
 
-// reader returns a reader that begins one character before the first possible match, or nil. The expression may look at
-// that character, as \b does.
+// reader returns a reader of text that skips ahead to the first occurrence of the expression's
+// literal prefix, or nil if there is no occurrence and so no match. The reader begins one character
+// earlier, because the expression may look at that character, as \b does.
 func (s *Search) reader(text []byte) *searchReader {
 	prefix, _ := s.LiteralPrefix()
 	at := bytes.Index(text, []byte(prefix))
@@ -105,11 +124,11 @@ func (s *Search) reader(text []byte) *searchReader {
 	return &searchReader{s: s, rest: text[at-before:]}
 }
 
-// A searchReader reads a text until the context ends.
+// A searchReader is an io.RuneReader for a text. It returns io.EOF early if the context ends.
 type searchReader struct {
 	s     *Search
 	rest  []byte
-	steps int // since the last look at the context
+	steps int // the worst-case work since the context was last checked
 }
 
 func (r *searchReader) ReadRune() (rune, int, error) {
