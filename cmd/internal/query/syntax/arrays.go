@@ -7,18 +7,26 @@ import (
 )
 
 // A SharedArray is a path that different fields of a query have in common, as items.sku and
-// items.price have items. It matters only for values in which it is an array.
+// items.price have items. It matters only for values in which that path is an array.
+//
+// A test is true if any element of an array satisfies it. So "items.sku=tea and items.price>5"
+// selects an order with cheap tea and an expensive pot, which the user may not expect. Package eval
+// uses the shared arrays to detect such cases for a warning.
 type SharedArray struct {
 	Path     string
-	Tests    []*Test
-	Position map[*Test]int // in Tests
-	Fields   []string      // of the tests, followed by the aggregated fields
+	Tests    []*Test       // the tests of fields below Path
+	Position map[*Test]int // the index of each test in Tests
+	Fields   []string      // the field of each test, followed by the aggregated fields below Path
 }
 
-// SharedArrays returns the paths that are shared by different fields, at least one of which is tested.
+// SharedArrays returns the paths that are shared by different fields, at least one of which is
+// tested. The others may be fields that the command adds up or summarizes (Tree.Aggregated).
 func (tree *Tree) SharedArrays() (all []*SharedArray) {
 	byPath := map[string]*SharedArray{}
-	add := func(name string, test *Test) { // test is nil for an aggregated field
+
+	// add files a field under each prefix of its path that could be an array. test is nil for an
+	// aggregated field.
+	add := func(name string, test *Test) {
 		for i := 1; i < len(name); i++ {
 			if _, ok := field.InElements(name, name[:i]); !ok {
 				continue
@@ -34,6 +42,7 @@ func (tree *Tree) SharedArrays() (all []*SharedArray) {
 			a.Fields = append(a.Fields, name)
 		}
 	}
+
 	for _, test := range tree.Tests {
 		add(test.Field, test)
 	}

@@ -10,30 +10,40 @@ import (
 	"kvsh/format/field"
 )
 
-// setLike completes a test with like or ilike. As in PostgreSQL, % matches any text, _ matches one
-// character, and a backslash escapes the next character.
+// setLike completes a test with like or ilike, by translating its operand into globs. As in
+// PostgreSQL, % matches any text, _ matches one character, and a backslash escapes the next
+// character. ignoresCase is set for ilike.
 func (test *Test) setLike(operand string, ignoresCase bool) error {
 	pattern, quoting := unquote(operand)
 	backslashes := len(pattern) - len(strings.TrimRight(pattern, `\`))
 	if backslashes%2 == 1 {
 		return exit.Usagef("%s: the pattern ends with a backslash", quote.Word(test.Text)).WithHint(`write \\ for the backslash itself`)
 	}
+
+	// Even like gets a caseless glob, with which a scan detects that case alone decides a result.
 	term := &Term{Text: pattern, Quoting: quoting, Operand: field.NewOperand(pattern, field.DoubleQuoted)}
 	term.CaselessGlob = likeGlob(pattern, true)
 	if !ignoresCase {
 		term.Glob = likeGlob(pattern, false)
 	}
+
+	// For a warning, record the pattern that the user may have meant: with % in place of *, and
+	// without curly quotes around it.
 	if meant := strings.ReplaceAll(strings.Trim(pattern, curlyQuotes), "*", "%"); meant != pattern && !strings.Contains(pattern, `\`) {
 		term.AsPattern = &Term{Text: meant, Glob: likeGlob(meant, ignoresCase)}
 	}
+
 	test.Operator, test.Terms = "like", []*Term{term}
+
+	// Also for a warning: in "name like nickname", the pattern may be meant as another field.
 	if quoting == field.Bare && pattern != test.Field && !strings.Contains(pattern, "%") {
 		test.OperandField = pattern
 	}
 	return nil
 }
 
-// likeGlob translates a pattern of like into a glob.
+// likeGlob translates a pattern of like into a glob, so that A_% becomes A?*. If ignoresCase is
+// set, each letter becomes the set of its cases: [Aa]?*. The result is never nil.
 func likeGlob(pattern string, ignoresCase bool) []byte {
 	translated := []byte{}
 	for rest := []byte(pattern); len(rest) > 0; {
@@ -51,7 +61,8 @@ func likeGlob(pattern string, ignoresCase bool) []byte {
 			translated = append(translated, set+"]"...)
 		case strings.ContainsRune("*?[", rune(rest[0])):
 			translated = append(translated, '\\', rest[0])
-		default: // globs have the same escapes
+		default:
+			// Copy the character with its backslash, if any, because globs have the same escapes.
 			translated = append(translated, rest[:size]...)
 		}
 		rest = rest[size:]

@@ -14,7 +14,8 @@ import (
 	"kvsh/format/field"
 )
 
-// This file parses formulas. Keywords have any case.
+// This file parses formulas: arguments of --where that may join several tests, such as "total>100
+// and (city=Rome or city is null)". Keywords are not case-sensitive.
 //
 //	formula     = conjunction { "or" conjunction }
 //	conjunction = factor { "and" factor }
@@ -30,21 +31,25 @@ import (
 // A name or an operand is one word, or is quoted. An operand may also be now(). The parser only
 // finds where each begins and ends. The functions in operands.go interpret them, so a test means
 // the same in a formula as it does alone.
+//
+// An argument that does not fit this grammar may still be a single test with spaces in it, such as
+// "city=New York". ambiguity.go decides that, from the state that the parser is left in.
 
 // maxDepth limits the nesting of parentheses.
 const maxDepth = 100
 
-// A parser reads a formula by recursive descent. After a syntax error, it consumes no more text.
+// A parser reads a formula by recursive descent. Its methods do not return syntax errors. They set
+// failed instead, after which no method consumes any more text.
 type parser struct {
 	rest  string // the unread text, which never begins with white space
 	now   time.Time
-	depth int
+	depth int // the number of open parentheses
 
-	tests        []*Test
-	firstOperand string // of the first test, with its quotes; "" if that test is "is null"
-	lastFactor   string // the text from the start of the latest factor
-	failed       bool   // the text is not a complete formula
-	err          error  // the first error in a well-formed test, or too deep a nesting
+	tests        []*Test // the tests read so far; an element may be nil if err is set
+	firstOperand string  // the first operand of the first test, with its quotes; "" for "is null"
+	lastFactor   string  // the text from the start of the latest factor
+	failed       bool    // the text is not a complete formula
+	err          error   // the first error in a well-formed test, or too deep a nesting
 }
 
 func (p *parser) parse(text string) Formula {
@@ -54,12 +59,14 @@ func (p *parser) parse(text string) Formula {
 	return f
 }
 
-// LastTest returns the end of an unfinished argument of --where, from the start of the test that is being typed.
+// LastTest returns the test that is being typed at the end of an unfinished argument of --where,
+// for tab completion. For "a=1 and b", that is "b".
 func LastTest(text string) string {
 	var p parser
 	p.parse(text)
 	if p.lastFactor == "" && strings.TrimRightFunc(text, unicode.IsLetter) != text {
-		return text // "and" or "or" still needs a space
+		// The text ends in "and" or "or", and the next test does not begin before a space follows.
+		return text
 	}
 	return p.lastFactor
 }
@@ -84,6 +91,7 @@ func (p *parser) factor() Formula {
 	if !p.symbol("(") {
 		return p.test()
 	}
+
 	p.depth++
 	if p.isTooDeep() {
 		p.failed, p.err = true, exit.Usagef("parentheses are nested more than %d levels deep", maxDepth)
@@ -110,6 +118,7 @@ func (p *parser) test() Formula {
 
 // predicate reads the part of a test that follows the name. start is the text from the name on.
 func (p *parser) predicate(start, name string) (*Test, error) {
+	// p.symbol consumes the operator that it finds.
 	if i := slices.IndexFunc(operators, p.symbol); i >= 0 {
 		operand := p.operand()
 		return parseComparison(p.since(start), name, operators[i], operand, p.now)
@@ -146,7 +155,8 @@ func (p *parser) predicate(start, name string) (*Test, error) {
 	return test, test.setLike(pattern, ignoresCase)
 }
 
-// list reads the list after "in". One operand needs parentheses, or "Death in Venice" would be a test.
+// list reads the list after "in", and returns its text. A single operand needs parentheses, unless
+// it is a number in brackets. Otherwise "Death in Venice" would be a test.
 func (p *parser) list() string {
 	start := p.rest
 	isEnclosed := p.symbol("(")
@@ -156,18 +166,21 @@ func (p *parser) list() string {
 		p.operand()
 		hasComma = true
 	}
+
 	if isEnclosed {
 		p.require(p.symbol(")"))
 	}
 	if !isEnclosed && !hasComma {
 		p.require(isNumberInBrackets(first))
 		if len(p.tests) == 0 {
+			// Let ambiguity.go see the number, and not a word that begins with a bracket.
 			p.firstOperand = strings.Trim(first, "[]")
 		}
 	}
 	return p.since(start)
 }
 
+// operand consumes an operand, and returns it with its quotes.
 func (p *parser) operand() string {
 	operand := p.token(operandLength(p.rest))
 	if len(p.tests) == 0 && p.firstOperand == "" {
@@ -197,13 +210,13 @@ func (p *parser) token(n int) string {
 	return token
 }
 
-// require records a syntax error unless ok is true, and reports whether the text is still free of them.
+// require records a syntax error unless ok is true. It reports whether there has been none so far.
 func (p *parser) require(ok bool) bool {
 	p.failed = p.failed || !ok
 	return !p.failed
 }
 
-// since returns the text that has been consumed since start was the unread text.
+// since returns the text that has been consumed after start, which is an earlier value of p.rest.
 func (p *parser) since(start string) string { return strings.TrimSpace(start[:len(start)-len(p.rest)]) }
 
 func (p *parser) syntaxError(text string) error {
@@ -238,7 +251,9 @@ func operandLength(text string) int {
 		return n
 	}
 	word := text[:wordLength(text, `()",;=<>`)]
-	if strings.Contains(word, "&&") || strings.Contains(word, "||") { // these do not join tests, but must not pass for text either
+	// && and || do not join tests. But the user probably expects them to, so they must not pass as
+	// part of an operand either.
+	if strings.Contains(word, "&&") || strings.Contains(word, "||") {
 		return 0
 	}
 	return len(word)
@@ -256,18 +271,22 @@ func wordLength(text, delimiters string) int {
 	return n
 }
 
-// InFormula returns the name and the text of a negation as a formula needs them. A test that stands alone may have spaces without
-// quotes, as in "home town<>New York".
+// InFormula returns the field name and the text of a negated test, spelled so that a hint can use
+// them in a formula. A test that stands alone may have spaces without quotes, which a formula does
+// not allow. So home town<>New York becomes "home town" not in ('New York').
 func (test *Test) InFormula() (name, text string) {
 	var p parser
 	p.parse(test.Text)
 	if !p.failed && len(p.tests) == 1 {
 		return test.Field, strings.TrimSpace(test.Text)
 	}
+
+	// Quote each name of the path separately, so that its dots remain separators.
 	name = test.Field
 	if nameLength(name) < len(name) {
 		name = `"` + strings.ReplaceAll(name, ".", `"."`) + `"`
 	}
+
 	var operands []string
 	for _, term := range test.Terms {
 		switch {
