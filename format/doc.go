@@ -1,20 +1,31 @@
-// Package format turns keys, values and rows into bytes for people and programs. It knows no database, no command and
-// no terminal: Options tell it what it must know of them. Files of records are written and read by format/files.
+// Package format turns keys, values and rows into bytes for people and programs. It knows nothing
+// about databases, commands or terminals: the caller describes the output in Options. Files of
+// records are written and read by format/files.
+//
+// A command declares its Columns, creates a Rows, and passes it one row at a time. The Mode, which
+// the user chooses with -m, decides whether the rows become an aligned table, JSON, CSV and so on.
+// WriteValue, WriteNumber, WriteResult and WriteReport write a single result.
 //
 // # Promises
 //
-// Outside mode pretty, nothing is shortened, replaced or dropped: the bytes of a key or value can be restored from the
-// output. Two modes pay for that. nul refuses data that holds a NUL, with ErrNUL, and raw writes bytes as they are, so
-// that only the reader can know where an item ends if items may hold line feeds.
+// The modes for programs do not shorten, replace or drop data, so the bytes of a key or value can
+// be restored from output that goes to a pipe or a file. (Options.Parse is an exception: it drops
+// the white space in JSON values, and writes the values Ada and "Ada" alike.) Two modes have a
+// limitation. Mode nul refuses data that contains a NUL, with ErrNUL. Mode raw writes bytes as they
+// are, so it does not show where an item ends if items may contain line feeds. The modes for people
+// (pretty, table, markdown and vertical) make no such promise.
 //
-// The modes pretty, vertical, jsonl, json, tsv and kvsh, and the functions Quote, Word and Safe, never let a control byte, an
-// escape sequence, invalid UTF-8 or a rune that reorders or hides text through to the terminal; the colours of pretty
-// are the only escape sequences, and only where Options.Color asks for them.
+// The modes pretty, vertical, jsonl, json, tsv and kvsh, and the functions Quote, Word and Safe,
+// protect the terminal from the data. They escape control bytes, escape sequences, invalid UTF-8
+// and runes that reorder or hide text. (A single value in mode pretty keeps its lines and tabs; see
+// WriteValue.) The only escape sequences that the package adds are colours, and only if
+// Options.Color is set.
 //
-// Rows of any number are written in bounded memory: modes that need to see data before they begin, to align it, hold a
-// bounded sample of rows.
+// Any number of rows can be written in bounded memory. A mode that must see data before it begins,
+// to align it, holds only a bounded sample of rows.
 //
-// Nothing here runs before main: a command that prints nothing pays nothing.
+// Only a few small variables are initialized before main, so the package does not noticeably slow
+// down a command that prints nothing.
 //
 // Other programs should not use this package.
 package format

@@ -7,12 +7,19 @@ import (
 	"sync"
 )
 
-// codeVariables are the variables through which a value makes a program run other code. They name a program, a library, a
-// package source or a configuration file, or hold options that can name one. A value from a database must not get there by
-// chance, since others may write to the database. A * matches any text.
+// Mode Env and the command exec turn keys into environment variables. Other people may be able to
+// write to the database, and a key such as PATH or LD_PRELOAD would let them run code as the user.
+// This file recognizes such variables. CheckEnv (rows_script.go) refuses them unless the user has
+// named the key.
+
+// codeVariables returns patterns for the variables whose value can make a program run other code.
+// Such a variable names a program, a library, a package source or a configuration file, or holds
+// options that can name one. A * matches any text. The wildcards are narrow, because .env files
+// keep tokens under the same prefixes, as in CARGO_REGISTRY_TOKEN.
 //
-// Wildcards are narrow, because .env files keep tokens under the same prefixes, as in CARGO_REGISTRY_TOKEN. The second
-// paragraph has the variables that shells interpret; an assignment to a numeric one is evaluated as an expression.
+// The paragraphs of the list are for loaders and system libraries, shells, editors and desktop
+// programs, build tools, language runtimes, and other tools. Numeric shell variables such as RANDOM
+// are included because a shell evaluates an assignment to them as an expression.
 var codeVariables = sync.OnceValue(func() []string {
 	return strings.Fields(`
 	LD_PRELOAD* LD_AUDIT* LD_LIBRARY_PATH* LD_LIBMAP* LD_32_* LD_ORIGIN_PATH LD_RUN_PATH LDR_PRELOAD* DYLD_* _RLD* LIBPATH SHLIB_PATH
@@ -75,12 +82,14 @@ func runsCode(name, value string) bool {
 	})
 }
 
-// isEverydaySetting reports whether one of the codeVariables is used as .env files commonly use it, as in ENV=production.
+// isEverydaySetting reports whether one of the codeVariables has a harmless value that is common in
+// .env files, as in ENV=production.
 func isEverydaySetting(name, value string) bool {
 	switch name {
 	case "UID", "GID", "PERIOD", "BAUD":
 		return strings.Trim(value, "0123456789") == ""
-	case "ENV": // for sh, a file name that is expanded first
+	case "ENV":
+		// sh expands ENV and reads the file of that name, so accept only a plain word.
 		return IsEnvName(value)
 	case "BROWSER":
 		return value == "none"

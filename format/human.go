@@ -15,7 +15,8 @@ func HumanSize(n int64) string {
 		return strconv.FormatInt(n, 10) + " B"
 	}
 	f, unit := float64(n)/1024, 0
-	for math.Abs(f) >= 1023.95 { // which one decimal would round up to 1024.0
+	// From 1023.95 on, a number would be printed as 1024.0, so it takes the next unit.
+	for math.Abs(f) >= 1023.95 {
 		f /= 1024
 		unit++
 	}
@@ -25,7 +26,8 @@ func HumanSize(n int64) string {
 // HumanCount returns a number for people, in groups of three digits: "1,500,000".
 func HumanCount(n int64) string { return HumanNumber(strconv.FormatInt(n, 10)) }
 
-// HumanNumber is HumanCount for the text of a number, which may have a fraction or an exponent.
+// HumanNumber is HumanCount for the text of a number, which may have a fraction. A number with an
+// exponent is returned unchanged.
 func HumanNumber(text string) string {
 	whole, rest, _ := strings.Cut(text, ".")
 	if strings.ContainsAny(text, "eE") {
@@ -40,10 +42,11 @@ func HumanNumber(text string) string {
 	return whole
 }
 
-// barWidth is how many columns of a terminal the bar of everything takes.
+// barWidth is the width of a bar for 100%, in columns of a terminal.
 const barWidth = 20
 
-// bar returns a bar for a share in millionths. What is more than nothing can be seen.
+// bar draws a share, given in millionths, as a bar. The length is rounded to an eighth of a column,
+// but any positive share gets at least one eighth.
 func bar(share int64) string {
 	const eighths = " ▏▎▍▌▋▊▉"
 	n := (share*barWidth*8 + 500_000) / 1_000_000
@@ -57,11 +60,13 @@ func bar(share int64) string {
 	return s
 }
 
-// HumanDuration returns a duration for people, in its two greatest units: "0s", "250ms", "59s", "2h 5m", "3d", "1y
-// 40d". It cuts, never rounds up, so a key that is shown to live "1h" lives at least that long. A year has 365 days.
+// HumanDuration returns a duration for people, in its largest unit and the next smaller one: "0s",
+// "250ms", "59s", "2h 5m", "3d", "1y 40d". It rounds down, so a key whose TTL is shown as "1h"
+// lives at least that long. A year has 365 days.
 func HumanDuration(d time.Duration) string {
 	if d < 0 {
-		return "-" + HumanDuration(max(-d, 0)) // the least duration has no opposite
+		// Negating math.MinInt64 overflows, so max prevents an endless recursion.
+		return "-" + HumanDuration(max(-d, 0))
 	}
 	if d < time.Second {
 		if d < time.Millisecond {
@@ -90,12 +95,13 @@ func HumanDuration(d time.Duration) string {
 	return "0s"
 }
 
-// HumanAge returns how long before now a moment was, in one unit: "now", "3m", "2d". A moment in the future, which
-// another clock may have made, is "in 3m".
+// HumanAge returns how long before now t was, in one unit: "now", "3m", "2d". A time in the future,
+// such as a timestamp from a clock that is ahead, is shown as "in 3m".
 func HumanAge(now, t time.Time) string {
 	d := now.Sub(t)
 	switch {
-	case d == math.MinInt64: // A Duration ends at 292 years, but an expiry does not.
+	case d == math.MinInt64:
+		// Sub has saturated. A Duration ends at 292 years, but an expiry can be further away.
 		const secondsPerYear = 365 * 24 * 60 * 60
 		return fmt.Sprintf("in %dy", (t.Unix()-now.Unix())/secondsPerYear)
 	case d <= -time.Second:
@@ -106,13 +112,14 @@ func HumanAge(now, t time.Time) string {
 	return oneUnit(d)
 }
 
-// oneUnit is d, a second or more, in its greatest unit.
+// oneUnit formats d, which is at least a second, in its largest unit.
 func oneUnit(d time.Duration) string {
 	first, _, _ := strings.Cut(HumanDuration(d), " ")
 	return first
 }
 
-// Plural is a number with a noun in the form that fits it.
+// Plural returns a number and a noun, such as "1 key", "2 keys" or "2 entries". Apart from -ry,
+// which becomes -ries, it only adds an s.
 func Plural(n int64, noun string) string {
 	if n == 1 {
 		return "1 " + noun

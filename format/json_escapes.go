@@ -38,9 +38,12 @@ func ReadableLine(text []byte) []byte { return resolveEscapes(text, true) }
 // check that the value is JSON, which is best left until the search has found something.
 func Unescaped(text []byte) []byte { return resolveEscapes(text, false) }
 
+// resolveEscapes replaces the optional escapes in text by their characters. If onlyVisible is set,
+// it keeps the escapes of characters that a terminal would not show as themselves. It returns text
+// itself if there are no optional escapes.
 func resolveEscapes(text []byte, onlyVisible bool) []byte {
 	var resolved []byte
-	copied := 0 // the bytes of text that resolved stands for
+	copied := 0 // text[:copied] has been converted into resolved
 	for at := 0; at < len(text); {
 		n := bytes.IndexByte(text[at:], '\\')
 		if n < 0 {
@@ -49,6 +52,8 @@ func resolveEscapes(text []byte, onlyVisible bool) []byte {
 		at += n
 		r, size := optionalEscape(text[at:])
 		if size == 0 {
+			// Skip the escaped character too, so that the second half of \\ does not begin an
+			// escape.
 			at += len(`\\`)
 			continue
 		}
@@ -88,7 +93,8 @@ func optionalEscape(text []byte) (r rune, size int) {
 	return r, size
 }
 
-// escapedUnit returns the number in the \u escape that text begins with, or 0.
+// escapedUnit returns the UTF-16 code unit of the \u escape that text begins with, or 0 if there is
+// no such escape.
 func escapedUnit(text []byte) rune {
 	if len(text) < len(`\u0000`) || text[0] != '\\' || text[1] != 'u' {
 		return 0
@@ -100,9 +106,9 @@ func escapedUnit(text []byte) rune {
 	return rune(unit[0])<<8 | rune(unit[1])
 }
 
-// isVisibleBetween reports whether a terminal shows r as itself between two texts, of which the
-// second may begin with an escape. That depends on the neighbors for the joiners in emoji and in
-// Persian words.
+// isVisibleBetween reports whether a terminal shows r as itself between the texts before and after.
+// The neighbors matter for the joiners in emoji and in Persian words, which have a visible effect
+// only in some places. The text after r may still begin with an escape.
 func isVisibleBetween(before []byte, r rune, after []byte) bool {
 	if words.IsPrintable(r) {
 		return true

@@ -26,7 +26,8 @@ func AppendJSON(dst, b []byte) []byte {
 	specialBytes := words.StopsAt('"', '\\')
 	sinceQuote := 0
 	for len(b) >= chunkSize && sinceQuote < longRun {
-		// The lowest bit that In sets is in the first special byte. For name":"A, plainSize is 4.
+		// specialBytes.In returns a mask whose lowest set bit lies in the first byte that needs
+		// attention, or 0 if all eight bytes are plain. For the chunk name":"A, plainSize is 4.
 		chunk := binary.LittleEndian.Uint64(b)
 		plainSize := bits.TrailingZeros64(specialBytes.In(chunk)) / 8
 
@@ -51,8 +52,9 @@ func AppendJSON(dst, b []byte) []byte {
 	return append(dst, '"')
 }
 
-// AppendEmbedded appends valid JSON on one line. Characters that a terminal would not show as
-// themselves can only be in its strings, where they are escaped.
+// AppendEmbedded appends text, which must be valid JSON, without its white space, so that it can be
+// part of a line of JSON output. Any character that a terminal would not show as itself is then
+// inside a string, where it can be replaced by an escape.
 func AppendEmbedded(dst, text []byte) []byte {
 	return words.Escape(dst, field.Compact(text), 0, 0, escapeJSON)
 }
@@ -67,6 +69,7 @@ func escapeJSON(dst, character []byte) []byte {
 	}
 
 	const hex = "0123456789abcdef"
+	// Any other character becomes \uXXXX, or two such escapes if it needs a surrogate pair.
 	r, _ := utf8.DecodeRune(character)
 	for _, unit := range utf16.AppendRune(make([]uint16, 0, 2), r) {
 		dst = append(dst, '\\', 'u', hex[unit>>12], hex[unit>>8&15], hex[unit>>4&15], hex[unit&15])

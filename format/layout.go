@@ -53,18 +53,18 @@ type layout struct {
 	// shown has the columns that fit has chosen for the latest sample, from left to right.
 	shown []*layoutColumn
 
-	// maxHidden is the highest number of columns that a reader has missed in any sample.
+	// maxHidden is the highest number of columns that were left out of any sample; see countHidden.
 	maxHidden int
 }
 
 // A layoutColumn is a Column with its measurements.
 type layoutColumn struct {
 	Column
-	index      int  // of its cell in a row
+	index      int  // the position of its cell in a row
 	isFirstKey bool // it is the first column that identifies the rows
 
 	// These fields sum up the samples so far.
-	fullWidth int // of the widest cell or the heading
+	fullWidth int // the width of the widest cell or of the heading
 	hasCells  bool
 	contents  cellCounts
 
@@ -79,7 +79,8 @@ func newLayout(o Options, cols []Column) *layout {
 		maxWidth:       max(o.Width, unlimitedWidth),
 		startScrolling: o.Scroll,
 
-		// A program may depend on the alignment of any other output.
+		// Only mode Pretty on a terminal does this, because a program may depend on the alignment
+		// of any other output.
 		allowsPlaceholders: o.Terminal && o.ForPeople(),
 	}
 	firstKey := slices.IndexFunc(cols, Column.isKey)
@@ -95,6 +96,8 @@ func (l *layout) hasWidthLimit() bool { return l.maxWidth != unlimitedWidth }
 func (l *layout) fit(sample [][]cell) {
 	l.markDifferences(sample)
 
+	// If columns would be lost, ask the caller to let the reader scroll sideways, and lay the
+	// sample out again with more width.
 	shown := l.chooseColumns(sample)
 	canScrollInstead := l.startScrolling != nil && l.countHidden(shown) > 0
 	if canScrollInstead && l.startScrolling() {
@@ -223,6 +226,7 @@ func (l *layout) narrow(shown []*layoutColumn, limits minWidths) (fits bool) {
 	for _, column := range l.columns {
 		column.width = column.fullWidth
 	}
+	// Take the excess away one character at a time, each from the column that is then the widest.
 	for range l.excessWidth(shown) {
 		widest, ok := widestNarrowable(shown, limits)
 		if !ok {
@@ -313,8 +317,9 @@ func (l *layout) abbreviateKeys(sample [][]cell) {
 	l.previousKey = keys[len(keys)-1]
 }
 
-// withSpareColumn gives the free width to the spare column, if the table has one. The first sample
-// decides whether that column is worth showing, so that the headings need not be repeated.
+// withSpareColumn gives the free width to the spare column (see Column.Spare), if the table has
+// one. The first sample decides whether that column is worth showing, so that the headings need not
+// be repeated.
 func (l *layout) withSpareColumn(shown []*layoutColumn) []*layoutColumn {
 	last := l.columns[len(l.columns)-1]
 	room := -l.excessWidth(shown) - len(gap)

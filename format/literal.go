@@ -4,7 +4,17 @@ import (
 	"kvsh/repl/words"
 )
 
-// Quote returns b in double quotes: one line that is safe on a terminal. As a word of a kvsh line, it means b.
+// Keys and values can hold any bytes, including escape sequences that a terminal would obey. These
+// functions make them safe to print. Quote and Word return a word in the syntax of the kvsh shell
+// (package words), which the user can paste into a command. Safe is only for reading:
+//
+//	input    Quote     Word      Safe
+//	user:1   "user:1"  user:1    user:1
+//	a b      "a b"     "a b"     a b
+//	a<LF>b   "a\nb"    "a\nb"    a\nb
+
+// Quote returns b in double quotes, as one line that is safe on a terminal. The kvsh shell reads
+// the result back as b.
 func Quote(b []byte) string { return string(AppendQuote(nil, b)) }
 
 // AppendQuote appends the word that Quote returns to dst.
@@ -12,8 +22,8 @@ func AppendQuote(dst, b []byte) []byte {
 	return append(words.AppendEscaped(append(dst, '"'), b, true), '"')
 }
 
-// Word returns b bare if it can be one word of a kvsh line so, and else as Quote does. It is quoted too if it begins
-// with -, which could be read as a flag.
+// Word is like Quote, but leaves out the quotes if the kvsh shell does not need them. It keeps them
+// if b begins with -, which looks like a flag.
 func Word(b []byte) string {
 	if isBare(b) {
 		return string(b)
@@ -23,8 +33,9 @@ func Word(b []byte) string {
 
 func isBare(b []byte) bool { return words.IsBare(b) && b[0] != '-' }
 
-// Safe returns s with everything escaped that must not reach a terminal, newlines included. Quotes and backslashes
-// stay: the result is for reading.
+// Safe returns s with escapes for the characters that must not reach a terminal, including
+// newlines. It does not escape quotes and backslashes, so the result cannot always be converted
+// back to s.
 func Safe(s string) string {
 	if words.IsPlain(s) {
 		return s

@@ -8,7 +8,12 @@ import (
 	"kvsh/format/field"
 )
 
-// WriteResult writes a result of one row, or its text in the modes without columns.
+// The functions here write a command's single result, such as a count or a status report. The
+// result is plain text by default, but becomes a row with named columns if the user asks for a mode
+// such as JSON or CSV.
+
+// WriteResult writes the cells as one row if the mode has named columns. Otherwise it writes text
+// and a line feed.
 func WriteResult(w io.Writer, o Options, text string, columns []Column, cells ...any) error {
 	if o.HasColumns() {
 		return WriteRow(w, o, columns, cells...)
@@ -17,7 +22,8 @@ func WriteResult(w io.Writer, o Options, text string, columns []Column, cells ..
 	return err
 }
 
-// WriteNumber writes a result that is a single number.
+// WriteNumber writes a result that is a single number. name is its column in the modes that show
+// one.
 func WriteNumber(w io.Writer, o Options, name string, n int64) error {
 	switch o.Mode {
 	case Auto, Raw, Pretty:
@@ -27,8 +33,9 @@ func WriteNumber(w io.Writer, o Options, name string, n int64) error {
 	return WriteRow(w, o, []Column{{Name: name, Kind: Int}}, n)
 }
 
-// WriteReport writes a result that is a struct with JSON tags. The JSON modes write it as one object on one line. The
-// other modes with columns write a row with the name and the value of each field. The rest call writeText.
+// WriteReport writes a result that is a struct with JSON tags. The JSON modes write it as one
+// object on one line. The other modes with columns write one row for each field, with its name and
+// its value. In the remaining modes, WriteReport calls writeText.
 func WriteReport(w io.Writer, o Options, report any, writeText func() error) error {
 	if !o.HasColumns() {
 		return writeText()
@@ -43,6 +50,7 @@ func WriteReport(w io.Writer, o Options, report any, writeText func() error) err
 		return err
 	}
 
+	// Take the fields from the JSON, so that every mode shows the same names in the same order.
 	var columns []Column
 	var cells []any
 	field.Members(object, func(quotedName, value []byte) {
@@ -51,7 +59,8 @@ func WriteReport(w io.Writer, o Options, report any, writeText func() error) err
 		cells = append(cells, field.Value{Kind: field.KindOf(value[0]), Raw: value})
 	})
 
-	if o.Mode == Vertical { // it already puts each field on a line
+	// Mode Vertical puts each cell on a line with its name, so a single row is enough.
+	if o.Mode == Vertical {
 		return WriteRow(w, o, columns, cells...)
 	}
 	rows := NewRows(w, o, Column{Name: "name", Kind: Text}, Column{Name: "value", Kind: Field})
@@ -61,17 +70,18 @@ func WriteReport(w io.Writer, o Options, report any, writeText func() error) err
 	return rows.Close()
 }
 
-// A Tally says how much of some rows people were shown.
+// A Tally says how many rows and columns a table for people had, and what did not fit the terminal.
 type Tally struct {
 	Rows          int64
-	Columns       int
+	Columns       int  // including the hidden columns
 	HiddenColumns int  // the columns that did not fit
 	Shortened     bool // a cell did not fit
 
-	knowsVertical bool // as in Options
+	knowsVertical bool // Options.KnowsVertical
 }
 
-// Omissions returns what is missing from the screen and how to see it, or "".
+// Omissions returns a note such as "3 of 8 columns; -m vertical shows all". It returns "" if
+// nothing was left out.
 func (t Tally) Omissions() string {
 	var missing, advice string
 	switch {

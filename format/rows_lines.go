@@ -9,23 +9,37 @@ import (
 	"kvsh/repl/words"
 )
 
-// lineRows are the modes in which a row is its cells with something after each: raw, TSV and NUL.
+// This file writes the three modes that need no quoting, in which a separator follows each cell:
+//
+//	mode  after a cell             bytes of a cell
+//	Raw   tab, or LF for the last  unchanged
+//	TSV   tab, or LF for the last  with backslash escapes; see AppendTSV
+//	NUL   NUL                      unchanged; a NUL among them is an error
+//
+// TSV with a header is meant to be imported again. It therefore gets a few more escapes, which keep
+// an importer from trimming a name, skipping a row, or mistaking the file for one with CSV quoting.
+
+// lineRows is the encoder (see rows.go) of the modes Raw, TSV and NUL.
 type lineRows struct {
 	mode   Mode
 	cols   []Column
-	header bool
+	header bool // begin with the names of the columns; only for TSV
 }
 
+// begin appends the header, if there is one.
 func (e *lineRows) begin(dst []byte, _ [][]cell) []byte {
 	if !e.header {
 		return dst
 	}
+
 	for i, c := range e.cols {
 		name := AppendTSV(nil, []byte(c.Name))
-		if len(bytes.TrimSpace(name)) < len(name) { // readers trim the blanks around a name
+		if len(bytes.TrimSpace(name)) < len(name) {
+			// An importer would trim the spaces around the name.
 			name = escapeSpaces(name)
 		}
-		if bytes.HasPrefix(name, []byte{'"'}) { // readers take this for a table in which every cell is quoted
+		if bytes.HasPrefix(name, []byte{'"'}) {
+			// An importer would conclude that every cell of the table is quoted.
 			name = append([]byte(`\x22`), name[1:]...)
 		}
 		dst = append(dst, name...)
@@ -34,7 +48,7 @@ func (e *lineRows) begin(dst []byte, _ [][]cell) []byte {
 	return dst
 }
 
-// appendAfter appends what stands after cell i of a row.
+// appendAfter appends the separator that follows cell i of a row.
 func (e *lineRows) appendAfter(dst []byte, i int) []byte {
 	switch {
 	case e.mode == NUL:
@@ -53,8 +67,11 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 			dst = c.appendPlain(dst)
 		case c.absent:
 		case e.header && len(c.b) > 0 && ((i == 0 && looksLikeHeader(e.cols, cells)) || looksQuoted(c.b)):
+			// Escape the first byte, so that the row is not taken for a repeated header, nor the
+			// cell for a quoted one.
 			dst = AppendTSV(fmt.Appendf(dst, `\x%02x`, c.b[0]), c.b[1:])
-		case e.header && len(cells) == 1 && len(bytes.TrimSpace(c.b)) == 0: // readers skip a blank line
+		case e.header && len(cells) == 1 && len(bytes.TrimSpace(c.b)) == 0:
+			// An importer would skip a line of only spaces.
 			dst = append(dst, escapeSpaces(AppendTSV(nil, c.b))...)
 		case e.mode == TSV:
 			dst = AppendTSV(dst, c.b)
@@ -72,9 +89,10 @@ func (e *lineRows) row(dst []byte, cells []cell) ([]byte, error) {
 // uses CSV quoting.
 func looksQuoted(b []byte) bool { return b[0] == '"' && bytes.Contains(b[1:], []byte(`""`)) }
 
-// AppendTSV appends a field of TSV: \t \n \r \0 and \\ for those bytes, and \xHH for other controls,
-// bytes that are not UTF-8, and each byte of a rune that does not print. Unicode's spaces, such as
-// the no-break space, stay as they are. What is left is clean text on one line.
+// AppendTSV appends b as a field of TSV, which is printable text on one line. It writes \t, \n, \r,
+// \0 and \\ for those bytes. It writes \xHH for other control bytes, for bytes that are not UTF-8,
+// and for each byte of a rune that does not print. Unicode's spaces, such as the no-break space,
+// stay as they are.
 func AppendTSV(dst, b []byte) []byte {
 	return words.Escape(dst, b, 0, '\\', func(dst, character []byte) []byte {
 		r, _ := utf8.DecodeRune(character)
@@ -107,7 +125,8 @@ func escapeSpaces(field []byte) (escaped []byte) {
 	return escaped
 }
 
-// QuoteStart quotes b for a message, which names a thing and need not hold all of it.
+// QuoteStart quotes the first 64 bytes of b, to identify a key or value in a message. An ellipsis
+// follows if b is longer.
 func QuoteStart(b []byte) string {
 	const most = 64
 	if len(b) <= most {

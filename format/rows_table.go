@@ -8,8 +8,21 @@ import (
 	"github.com/olekukonko/tablewriter"
 )
 
+// This file writes the modes Table and Markdown:
+//
+//	+--------+-------+
+//	| key    | value |     | key    | value |
+//	+--------+-------+     |--------|-------|
+//	| user:1 | Ada   |     | user:1 | Ada   |
+//	+--------+-------+
+//
+// Rows (rows.go) passes the rows to begin in batches, called samples. A layout (layout.go) chooses
+// the columns and their widths, as in mode Pretty, and package tablewriter draws the sample. The
+// bottom border is held back, so that the next sample can continue the same table.
+
 const (
-	// tableSampleRows is how many rows are laid out together. Most results fit, and so have the same widths throughout.
+	// tableSampleRows is the most rows in a sample. Most results fit in one sample, and so have the
+	// same widths throughout.
 	tableSampleRows = 10_000
 
 	// maxPadding is the widest that a column is padded. A wider cell sticks out of its column, so that one large value
@@ -17,14 +30,13 @@ const (
 	maxPadding = 200
 )
 
-// tableRows writes the modes Table and Markdown. It decides what each cell shows, as mode Pretty does, and lets
-// tablewriter draw one sample of rows at a time.
+// tableRows is the encoder of the modes Table and Markdown.
 type tableRows struct {
 	pretty   *prettyRows // for the headings and for the tally of what is left out
-	layout   *layout     // of pretty
+	layout   *layout     // the same as pretty.layout
 	markdown bool
 	shown    []*layoutColumn // the columns that were drawn last
-	widths   []int           // of those columns
+	widths   []int           // the widths of those columns
 	bottom   []byte          // the border that ends the rows so far, not written yet
 }
 
@@ -39,8 +51,9 @@ func newTableRows(mode Mode, o Options, cols []Column) *tableRows {
 	return t
 }
 
-// begin draws the rows. They continue the table if its columns still fit. Otherwise a new table begins, except in
-// Markdown, where columns need not line up.
+// begin draws a whole sample. The rows continue the previous table if they have the same columns
+// and widths, and otherwise begin a new table. In Markdown the widths may differ, because its
+// columns need not line up.
 func (t *tableRows) begin(dst []byte, rows [][]cell) []byte {
 	if len(rows) == 0 {
 		return dst
@@ -48,6 +61,9 @@ func (t *tableRows) begin(dst []byte, rows [][]cell) []byte {
 
 	t.layout.fit(rows)
 	texts := t.texts(rows)
+
+	// On a terminal of known width, the layout decides the widths. Otherwise a column is as wide as
+	// its texts need, and at least as wide as in the previous sample.
 	widths := make([]int, len(t.layout.shown))
 	sameColumns := slices.Equal(t.shown, t.layout.shown)
 	if sameColumns {
@@ -70,6 +86,7 @@ func (t *tableRows) begin(dst []byte, rows [][]cell) []byte {
 
 	drawn := t.draw(texts, !continues)
 	if !t.markdown {
+		// Hold back the last line, which is the bottom border.
 		lastLine := bytes.LastIndexByte(drawn[:len(drawn)-1], '\n') + 1
 		drawn, t.bottom = drawn[:lastLine], drawn[lastLine:]
 	}
@@ -83,7 +100,7 @@ func (t *tableRows) end(dst []byte) []byte { return append(dst, t.bottom...) }
 
 func (t *tableRows) tally() Tally { return t.pretty.tally() }
 
-// texts returns the headings, and then the texts of each row.
+// texts returns the texts of the cells to draw, shortened and escaped. Row 0 has the headings.
 func (t *tableRows) texts(rows [][]cell) [][]string {
 	texts := make([][]string, 1+len(rows))
 	for _, column := range t.layout.shown {
@@ -108,16 +125,18 @@ func (t *tableRows) escape(text string) string {
 	return text
 }
 
-// paddedWidth returns the width that a text asks of its column.
+// paddedWidth returns the width that a text needs in its column, up to the limit on padding.
 func (t *tableRows) paddedWidth(text string) int {
 	return min(Width(text), max(maxPadding, t.layout.maxWidth))
 }
 
-// draw returns the table that tablewriter draws of the headings and rows in texts.
+// draw renders texts with tablewriter, and may modify texts. It skips the headings in row 0 unless
+// withHeadings is set.
 //
-// The library measures some emoji differently from terminals, and pads a column to its widest cell. A cell for which
-// either matters is drawn as a placeholder of the right width, a NUL and filler, and put in afterwards. Texts contain no
-// NUL, because control characters are escaped.
+// The library measures some emoji differently from terminals, and would pad a column to its widest
+// cell, however wide that is. So a cell that the library would get wrong is drawn as a placeholder
+// of the right width: a NUL, which has no width, followed by x's. The real text is substituted
+// afterwards. No text contains a NUL, because control characters have been escaped.
 func (t *tableRows) draw(texts [][]string, withHeadings bool) []byte {
 	if !withHeadings {
 		texts = texts[1:]
@@ -158,6 +177,7 @@ func (t *tableRows) draw(texts [][]string, withHeadings bool) []byte {
 	w.AppendBulk(texts)
 	w.Render()
 
+	// Substitute the real texts for the placeholders, which appear in the same order.
 	var drawn []byte
 	rest := out.Bytes()
 	for _, text := range replaced {
@@ -177,9 +197,11 @@ func escapeMarkdown(text string) string {
 		switch text[i] {
 		case '\\', '|', '`', '*', '~', '[', ']', '<', '>', '&', '$':
 			isMarkup = true
-		case '_': // within a word, as in user_id, it is plain text
+		case '_':
+			// An underscore within a word, as in user_id, is plain text.
 			isMarkup = i == 0 || i == len(text)-1 || !isAlphanumeric(text[i-1]) || !isAlphanumeric(text[i+1])
 		case ':':
+			// This case and the next keep https://… and www.… from becoming links.
 			isMarkup = strings.HasPrefix(text[i:], "://")
 		case '.':
 			isMarkup = strings.HasSuffix(text[:i], "www")

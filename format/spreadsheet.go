@@ -15,8 +15,9 @@ import (
 // SheetMark precedes a text in a sheet that a spreadsheet would otherwise convert, as in '007.
 const SheetMark = '\''
 
-// SheetName returns the name of a column of a sheet without its mark. Older sheets mark only the
-// first name, so a mark that the name would not have needed belongs to it.
+// SheetName returns the name of a column of a sheet without its SheetMark. wasFirst says that it is
+// the first column, whose name is always marked. Older sheets mark no other name, so if a later
+// name begins with an apostrophe that it would not have needed, the apostrophe is part of the name.
 func SheetName(written string, wasFirst bool) string {
 	name, isMarked := strings.CutPrefix(written, string(SheetMark))
 	if isMarked && (wasFirst || needsMark([]byte(name))) {
@@ -25,7 +26,8 @@ func SheetName(written string, wasFirst bool) string {
 	return written
 }
 
-// needsMark reports whether a spreadsheet might not keep a field as text.
+// needsMark reports whether a spreadsheet might not keep a field as text. It errs on the safe side:
+// any field that does not begin with a letter counts.
 func needsMark(b []byte) bool {
 	if len(b) == 0 {
 		return false
