@@ -23,13 +23,14 @@ type Assignment struct {
 	// Value must be valid JSON.
 	Value []byte
 
-	// IsElement means that the parent of the field is an array, in case it has to be created.
+	// IsElement says that the parent of the field should be an array rather than an object, if it
+	// is missing or null and has to be created.
 	IsElement bool
 }
 
 // AppendAssigned appends doc to dst with the assignments applied. Unlike a Put for each of them, it
-// copies doc only once. A field keeps its spelling if the new value is the Same. An assignment to a
-// field takes effect before the assignments to paths within it.
+// copies doc only once. A field keeps its spelling, such as 1.50, if Same finds the new value
+// equal. An assignment to a field takes effect before the assignments to paths within it.
 func AppendAssigned(dst, doc []byte, assignments []Assignment) ([]byte, error) {
 	root, err := rootOf(doc)
 	if err != nil {
@@ -106,7 +107,7 @@ func (c *container) addSlot(s slot) {
 	c.slots = append(c.slots, s)
 }
 
-// assign records an assignment in the slot with which its path begins, and creates that if
+// assign records an assignment in the slot with which its path begins. It adds that slot if
 // necessary.
 func (c *container) assign(a Assignment) error {
 	name, rest := a.Field, ""

@@ -9,7 +9,16 @@ import (
 	"time"
 )
 
-// A bucketNamer appends the name of the range of numbers, or the period of time, that contains s.
+// When keys are grouped by a field that holds times, or many different numbers, Groups (groups.go)
+// puts the values into buckets. This file chooses the buckets, and names the bucket of each value.
+// Values with the same name form a group.
+//
+// Numbers fall into ranges of one round width. The integers from 3 to 47, for example, get the
+// ranges 0–4, 5–9 and so on up to 45–49. A few very large numbers do not widen the ranges, but
+// share the last one; see Numbers.BulkEnd. Times fall into calendar periods, such as the day
+// 2026-03-05.
+
+// A bucketNamer appends the name of the range or period that contains s, a parsed number or time.
 type bucketNamer func(dst []byte, s *scalar) []byte
 
 // The size of the buckets is chosen so that the values span no more than about this many.
@@ -29,8 +38,8 @@ const (
 	maxExactBound = 1e15
 )
 
-// rangeNamer returns a bucketNamer for the numbers that n describes. It returns nil if a float64
-// cannot tell their ranges apart.
+// rangeNamer returns a bucketNamer for the numbers that n describes. integers says that none of
+// them has a fraction. It returns nil if a float64 cannot tell their ranges apart.
 func rangeNamer(n *Numbers, integers bool) bucketNamer {
 	bulkEnd := n.BulkEnd()
 	if !canDivide(n.Min, bulkEnd) {
@@ -94,7 +103,8 @@ func rangeName(low, high rangeBound, integers bool) string {
 	return low.text + "–<" + high.text
 }
 
-// Bounds returns the two numbers in the name of a range.
+// Bounds returns the two numbers in the name of a range. If the name is a single number, it returns
+// that number twice.
 func Bounds(name string) (low, high string) {
 	low, high, ok := strings.Cut(name, "–")
 	if !ok {
@@ -159,7 +169,8 @@ func periodNamer(times *Numbers) bucketNamer {
 	return func(dst []byte, s *scalar) []byte { return s.time.Local().AppendFormat(dst, layout) }
 }
 
-// periodLayout returns the time layout of the shortest period of which a span has not too many.
+// periodLayout returns the time layout that names the periods. It chooses the shortest period that
+// divides the span into fewer than maxPeriods parts, or else years.
 func periodLayout(spanMillis float64) string {
 	const day = 24 * time.Hour
 	fits := func(period time.Duration) bool { return spanMillis/float64(period.Milliseconds()) < maxPeriods }

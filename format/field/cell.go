@@ -5,23 +5,27 @@ import (
 	"strconv"
 )
 
-// A Cell says what a value holds, for a program whose columns have types. It is finer than a Class, because such a program
-// has only 64 bits for a number, and forgets how the number was spelled.
+// A Cell classifies a value for a database whose columns have types. An export to SQL uses the
+// cells of a column to choose its type.
+//
+// A Cell makes finer distinctions than a Class (compare.go), which decides how kvsh compares
+// values. The reason is that such a database has only 64 bits for a number, and forgets how the
+// number was spelled: stored as an integer, the postcode 01234 would come back as 1234.
 type Cell uint8
 
 // The kinds of cells.
 const (
-	EmptyCell       Cell = iota
-	IntegerCell          // an int64 in its only plain spelling, which a float64 can hold too
-	LongIntegerCell      // like IntegerCell, but a float64 might round it
-	FloatCell            // any other number that a float64 can hold, such as 1.5, 1e3 or -0
-	PlusCell             // a number with a plus sign, which may be a gain or a phone number
-	CodeCell             // digits that a number would not preserve: 01234, or an integer beyond 64 bits
-	BoolCell             // true or false in JSON
-	BoolTextCell         // the text true or false, in any case
-	PlaceholderCell      // what tables write for an unknown number, such as NA
-	AmountCell           // a number that is formatted for people, such as 1,200, $5 or 45%
-	TextCell             // anything else, including arrays and objects
+	EmptyCell       Cell = iota // missing, null, "" or []
+	IntegerCell                 // a plain integer of up to 15 digits, which a float64 holds exactly
+	LongIntegerCell             // a longer plain integer that fits an int64; a float64 might round it
+	FloatCell                   // any other number in the range of a float64, such as 1.5, 1e3 or -0
+	PlusCell                    // a number with a plus sign, which may be a gain or a phone number
+	CodeCell                    // digits that a number would not preserve: 01234, or an integer beyond 64 bits
+	BoolCell                    // true or false in JSON
+	BoolTextCell                // the text true or false, in any case
+	PlaceholderCell             // what tables write for an unknown number, such as NA
+	AmountCell                  // a number that is formatted for people, such as 1,200, $5 or 45%
+	TextCell                    // anything else, including arrays and objects
 
 	CellCount // the number of kinds
 )
@@ -34,11 +38,14 @@ func CellOf(v Value) Cell {
 	if v.Empty() {
 		return EmptyCell
 	}
+
 	var d decimal
 	switch text := v.Text(); {
 	case v.Kind == Bool:
 		return BoolCell
 	case d.parse(text):
+		// Only text can be an identifier. A JSON number such as 0e8 is a number however it is
+		// spelled.
 		d.isIdentifier = d.isIdentifier && v.Kind != Number
 		return d.cell()
 	case isPlaceholder(text):
@@ -53,7 +60,7 @@ func CellOf(v Value) Cell {
 }
 
 // isAmount reports whether text would be a number without its padding, commas, currency symbol and
-// percent sign. Unlike looksNumeric, it is false of dates, times and versions.
+// percent sign. Unlike looksNumeric (tally.go), it rejects dates, times and versions.
 func isAmount(text []byte) bool {
 	digits := bytes.TrimLeft(text, " +-$€£¥")
 	if len(digits) == 0 || !isDigit(digits[0]) {
@@ -63,9 +70,11 @@ func isAmount(text []byte) bool {
 	return IsNumber(bytes.ReplaceAll(digits, []byte(","), nil))
 }
 
+// cell classifies a parsed number. For an integer, d.point is the number of its digits.
 func (d *decimal) cell() Cell {
 	switch {
 	case d.text[0] == '+':
+		// A number such as +0123 would lose more than its sign.
 		if CellOf(Value{Kind: Text, Raw: d.text[1:]}) == CodeCell {
 			return CodeCell
 		}

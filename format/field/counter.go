@@ -6,26 +6,40 @@ import (
 	"slices"
 )
 
-// A counter counts how often texts occur, and forgets the rare ones when it is pruned. This is the lossy counting of Manku
-// and Motwani. In a field of unique values every text is added and soon forgotten, so the counter has its own hash
-// table, which does not allocate for each text as a map would. The zero counter is empty.
+// A counter finds the most frequent texts in a stream without remembering all of them. It uses the
+// lossy counting of Manku and Motwani: whenever the counter grows too large, its owner calls prune,
+// which forgets the rare texts.
+//
+// After n prunings, a text that the counter does not know has been counted at most n times. If that
+// text is added again, its entry records n as the most occurrences that it may have missed. A count
+// is therefore a lower bound, and count+missed is an upper bound.
+//
+// In a field of unique values, every text is added and soon forgotten. So the counter has its own
+// hash table, which does not allocate for each text as a map would. The zero counter is empty.
 type counter struct {
-	entries  []frequency
-	texts    []byte  // the texts of the entries, concatenated
-	slots    []int32 // open addressing with linear probing: 1 + an index in entries, or 0; at most half are used
-	prunings int64
+	entries []frequency
+	texts   []byte // the texts of the entries, concatenated
+
+	// slots is the hash table, with open addressing and linear probing. A slot holds 1 + an index
+	// in entries, or 0 if it is free. The length is a power of two, and at most half of the slots
+	// are used.
+	slots []int32
+
+	prunings int64 // the number of calls of prune
 }
 
-// A frequency says that a text occurred count times, and up to missed times more before it was last forgotten.
+// A frequency says that a text has occurred count times since it was added, and up to missed times
+// before that.
 type frequency struct {
 	hash          uint64
 	count, missed int64
-	start, end    int32 // in counter.texts
+	start, end    int32 // the offsets of the text in counter.texts
 }
 
 func (c *counter) textOf(f *frequency) []byte { return c.texts[f.start:f.end] }
 
-// increment counts a text with the hash h, and returns false if the text is not known.
+// increment counts another occurrence of a known text, whose hash is h. If the text is not known,
+// it changes nothing and returns false.
 func (c *counter) increment(text []byte, h uint64) bool {
 	if len(c.slots) == 0 {
 		return false
@@ -63,7 +77,7 @@ func (c *counter) addSlot(entry int) {
 	c.slots[i] = int32(entry + 1)
 }
 
-// resize replaces the hash table by one that suits the number of entries.
+// resize rebuilds the hash table with more than twice as many slots as there are entries.
 func (c *counter) resize() {
 	c.slots = make([]int32, 2<<bits.Len(uint(len(c.entries))))
 	for i := range c.entries {
@@ -71,12 +85,14 @@ func (c *counter) resize() {
 	}
 }
 
-// prune forgets the rarest texts.
+// prune forgets each text whose upper bound does not exceed the new number of prunings.
 func (c *counter) prune() {
 	c.prunings++
 	all := c.entries
 	c.entries = c.entries[:0]
 	clear(c.slots)
+
+	// Compact the entries and their texts in place, and enter them in the hash table again.
 	var end int32
 	for _, f := range all {
 		if f.count+f.missed > c.prunings {

@@ -11,13 +11,23 @@ func IsNumber(text []byte) bool {
 	return len(text) > 0 && text[0] <= '9' && numberEnd(text, 0) == len(text)
 }
 
-// A decimal is an exact number of any length. Its value is 0.DIGITS × 10^point, where DIGITS is head followed by tail,
-// without leading or trailing zeros. Zero has no digits. All slices point into the parsed text.
+// A decimal is an exact number of any length. Unlike a float64, it can tell two IDs of 20 digits
+// apart. It needs no memory of its own, because its slices point into the parsed text.
+//
+// Its value is 0.DIGITS × 10^point. DIGITS are the significant digits, without leading or trailing
+// zeros. They come in two slices, because the decimal point of the text may lie between them:
+//
+//	text   head  tail  point  scale
+//	120    12          3      0
+//	1.50   1     5     1      2
+//	0.007        7     -2     3
+//	1e-3   1           -2     3
+//	0                  0      0
 type decimal struct {
 	text       []byte
 	head, tail []byte
 	point      int
-	scale      int // decimal places as written: 2 for 1.50, 3 for 1e-3
+	scale      int // the number of decimal places as written
 	negative   bool
 
 	// isIdentifier marks a spelling that identifies something rather than measuring it, such as the
@@ -34,6 +44,8 @@ func (d *decimal) parse(text []byte) bool {
 	if len(text) == 0 || text[0] > '9' {
 		return false
 	}
+
+	// Split the text into its sign, the digits before and after the point, and the exponent.
 	start := 0
 	if text[0] == '-' || text[0] == '+' {
 		start = 1
@@ -48,12 +60,15 @@ func (d *decimal) parse(text []byte) bool {
 	if !ok || len(head)+len(tail) == 0 {
 		return false
 	}
+
+	// Record what depends on the spelling, before the zeros are trimmed.
 	d.text, d.negative = text, text[0] == '-'
 	d.scale = max(len(tail)-exponent, 0)
 	zeroThenExponent := len(text) > 2 && end == 1 && text[0] == '0' && isDigit(text[2])
 	hasLeadingZero := len(head) > 1 && head[0] == '0'
 	d.isIdentifier = text[0] == '+' || hasLeadingZero || zeroThenExponent
 
+	// Normalize, so that equal numbers have the same digits and the same point.
 	head = trimLeadingZeros(head)
 	d.point = len(head) + exponent
 	if len(head) == 0 {
@@ -72,7 +87,8 @@ func (d *decimal) parse(text []byte) bool {
 	return true
 }
 
-// parseExponent parses the end of a number, which is empty or like e-7.
+// parseExponent parses the text after the digits of a number, which must be empty or an exponent
+// such as e-7 or E12.
 func parseExponent(text []byte) (exponent int, ok bool) {
 	if len(text) == 0 {
 		return 0, true
@@ -103,6 +119,7 @@ func trimTrailingZeros(digits []byte) []byte {
 // digits returns the number of significant digits.
 func (d *decimal) digits() int { return len(d.head) + len(d.tail) }
 
+// digit returns significant digit i as an ASCII character.
 func (d *decimal) digit(i int) byte {
 	if i < len(d.head) {
 		return d.head[i]
@@ -128,6 +145,8 @@ func (d *decimal) compare(e *decimal) int {
 	if sign != e.sign() {
 		return cmp.Compare(sign, e.sign())
 	}
+
+	// The first digit is never 0, so the number with the higher point has the larger magnitude.
 	if d.point != e.point {
 		return sign * cmp.Compare(d.point, e.point)
 	}
@@ -150,7 +169,7 @@ func compareNumbers(a, b []byte) int {
 
 const (
 	floatDigits = 15 // a float64 holds every integer of this many digits
-	intDigits   = 18 // and so does an int64
+	intDigits   = 18 // an int64 holds every integer of this many digits
 )
 
 // powersOfTen has every power of ten that fits an int64.
@@ -195,10 +214,13 @@ func (d *decimal) appendCanonical(dst []byte) []byte {
 	if d.negative {
 		dst = append(dst, '-')
 	}
+
 	point, exponent := d.point, 0
 	if point < -maxPadding || point > d.digits()+maxPadding {
 		point, exponent = 1, point-1
 	}
+
+	// Write the digits, with zeros between them and the point if the point lies outside them.
 	if point <= 0 {
 		dst = append(append(dst, "0."...), strings.Repeat("0", -point)...)
 	}

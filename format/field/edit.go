@@ -9,8 +9,15 @@ import (
 	"strings"
 )
 
-// Put, Delete and Omit change fields of a JSON object or array. They splice the text, so every other byte stays as it is,
-// including white space, the order of names and the spelling of numbers.
+// Put, Delete and Omit change fields of a JSON object or array. They splice the text, so every
+// other byte stays as it is, including white space, the order of names and the spelling of numbers.
+//
+// Put and Delete first call locate, which follows the path as far as it exists. In {"a":{"b":1}},
+// the path a.c.d ends at the object {"b":1}, with .a walked and .c.d left. Put then creates the
+// rest, which gives {"a":{"b":1,"c":{"d":…}}}. Delete returns ErrMissing.
+//
+// path.go defines the syntax of paths, in which each name follows a dot. It also defines span and
+// member, which hold offsets into the document.
 
 // A pathEnd is the deepest existing value that a path reaches in a document.
 type pathEnd struct {
@@ -19,12 +26,14 @@ type pathEnd struct {
 	rest   string // the rest of the path; empty if the value is the field itself
 }
 
-// locate follows a path as far as it exists. It does not cross arrays, because a change applies to one value.
+// locate follows a path as far as it exists. Unlike Get, it enters an array only by an index,
+// because a change applies to a single value.
 func locate(doc []byte, path string) (pathEnd, error) {
 	root, err := rootOf(doc)
 	if err != nil {
 		return pathEnd{}, err
 	}
+
 	path = withDot(path)
 	r := resolver{doc: doc}
 	if r.resolve(root, path) {
@@ -33,9 +42,12 @@ func locate(doc []byte, path string) (pathEnd, error) {
 	if strings.HasSuffix(path, ".") {
 		return pathEnd{}, errEmptyName
 	}
+
+	// The field does not exist, so descend one member at a time.
 	p := pathEnd{span: root, rest: path}
 	for isContainer(doc[p.start]) {
-		// A member with dots in its name is only in the way if the path could continue inside it.
+		// Prefer the longest name, but pass over a name with dots unless its value is a container.
+		// So the member "a.b":1 does not keep Put from creating a.b.c.
 		_, afterFirstName := cutName(p.rest)
 		steps := appendSteps(nil, doc, p.start, p.rest)
 		i := slices.IndexFunc(steps, func(s step) bool { return isContainer(doc[s.start]) || s.rest == afterFirstName })
@@ -57,6 +69,7 @@ func (p pathEnd) crossesArray(doc []byte) bool {
 	return arrayIndex(name) < 0
 }
 
+// describe names the value at p in an error message.
 func (p pathEnd) describe() string {
 	if p.walked == "" {
 		return "the value"
@@ -77,9 +90,9 @@ func (p pathEnd) errNoElement(index string, count int) error {
 	return fmt.Errorf("%s has no element %s; the index %d appends to it", p.describe(), index, count)
 }
 
-// Put returns a copy of doc in which a field has the JSON text that change returns. The argument of change is the
-// current field, which may be Missing. Objects on the path that are missing or null are created, and the index after
-// the last element of an array appends to it.
+// Put returns a copy of doc in which a field is set to the JSON text that change returns. change
+// receives the current field, which may be Missing. Put creates the objects on the path that are
+// missing or null. The index after the last element of an array appends to it.
 func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byte, error) {
 	p, err := locate(doc, path)
 	if err != nil {
@@ -106,6 +119,8 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 		return nil, err
 	}
 
+	// Either add a member to a container, or replace the value at p. That value is the field
+	// itself, or a null in place of a missing object.
 	if len(names) > 0 && isContainer(doc[p.start]) {
 		doc, err = appendMember(doc, p, names[0], wrapInObjects(names[1:], value))
 	} else {
@@ -115,20 +130,23 @@ func Put(doc []byte, path string, change func(old Value) ([]byte, error)) ([]byt
 		return nil, err
 	}
 
+	// The document and the new value are valid JSON, so only their combined depth can be wrong.
 	if _, err := rootOf(doc); err != nil {
 		return nil, fmt.Errorf("the value would be nested more than %d levels deep", maxDepth)
 	}
 	return doc, nil
 }
 
-// namesToCreate splits the part of a path that does not exist yet. It refuses the syntax of other languages, which would
-// end up in the names.
+// namesToCreate splits the part of a path that does not exist yet into names. It refuses the path
+// syntax of other languages, such as a[0], which would otherwise become part of a member's name.
 func namesToCreate(path string) (names []string, err error) {
 	for path != "" {
 		name, rest, isQuoted := cutQuotedName(path)
 		if !isQuoted {
 			name, rest = cutName(path)
 		}
+
+		// A name in double quotes may contain anything, so only the other names are checked.
 		switch {
 		case isQuoted:
 		case name == "":
@@ -181,15 +199,16 @@ func appendMember(doc []byte, p pathEnd, name string, value []byte) ([]byte, err
 	if isArray && arrayIndex(name) != count {
 		return nil, p.errNoElement(name, count)
 	}
+
 	at := max(last.end, p.start+1)
 	leadIn := layoutOf(doc, last, isArray).appendLeadIn(nil, count, name)
 	return slices.Concat(doc[:at], leadIn, value, doc[at:]), nil
 }
 
-// A layout is the punctuation and white space of a member.
+// A layout is the white space and punctuation of an existing member, which a new member imitates.
 type layout struct {
-	indent, colon []byte
-	isElement     bool
+	indent, colon []byte // the text before the member, and between its name and value
+	isElement     bool   // the member is in an array, so it has no name
 }
 
 // layoutOf returns the layout of a member, or a compact layout for the zero member.
@@ -227,8 +246,10 @@ func Delete(doc []byte, path string) ([]byte, error) {
 	return without(doc, []int{p.start}), nil
 }
 
-// Omit returns doc without the fields that Get would find at the paths, and sets found[i] if paths[i] names any. All
-// paths refer to the original doc, so their order does not matter. If doc has no fields, the error is ErrNotJSON.
+// Omit returns a copy of doc without the fields that Get would find at the paths. It sets found[i]
+// if paths[i] names any field, and leaves the other elements of found alone. All paths refer to the
+// original doc, so their order does not matter. If doc is not a JSON object or array, the error is
+// ErrNotJSON.
 func Omit(doc []byte, paths []string, found []bool) ([]byte, error) {
 	root, err := rootOf(doc)
 	if err != nil {
@@ -240,6 +261,7 @@ func Omit(doc []byte, paths []string, found []bool) ([]byte, error) {
 			found[i] = true
 		}
 	}
+
 	starts := make([]int, len(r.found))
 	for i, s := range r.found {
 		starts[i] = s.start
@@ -255,15 +277,19 @@ func without(doc []byte, starts []int) []byte {
 	return appendWithout(result, doc, span{start: open, end: len(doc)}, starts)
 }
 
-// appendWithout appends the value at s to dst, apart from the members at any depth whose values begin at starts.
+// appendWithout appends the value at s to dst. It leaves out the members, at any depth, whose
+// values begin at an offset in starts.
 func appendWithout(dst, doc []byte, s span, starts []int) []byte {
+	// A value with nothing to remove is copied whole.
 	next, _ := slices.BinarySearch(starts, s.start)
 	if next == len(starts) || starts[next] >= s.end {
 		return append(dst, doc[s.start:s.end]...)
 	}
 
+	// If an object has a name twice, starts lists only the last member. Remove the earlier members
+	// too, or one of them would become the field.
 	var members []member
-	var removedNames [][]byte // an earlier member with the same name would take the place of the removed one
+	var removedNames [][]byte
 	isRemoved := func(m member) bool {
 		_, isNamed := slices.BinarySearch(starts, m.value)
 		return isNamed || slices.ContainsFunc(removedNames, func(name []byte) bool { return bytes.Equal(name, m.name(doc)) })
@@ -275,7 +301,8 @@ func appendWithout(dst, doc []byte, s span, starts []int) []byte {
 		}
 	})
 
-	// Each member that stays keeps the separator before it, except the first, which takes the place of the old first.
+	// Each remaining member keeps the comma and white space before it. The first remaining member
+	// must have no comma, so it gets the white space that followed the opening bracket.
 	dst = append(dst, doc[s.start])
 	separator, isFirst := doc[s.start+1:members[0].start], true
 	for i, m := range members {

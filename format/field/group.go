@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// A Group is the keys whose values in a field are equal, or fall into the same range or period. There can be a million
-// groups, so the struct is kept small.
+// A Group stands for the keys whose values in a field are equal, or fall into the same range or
+// period. It is one row of "stats --by". Groups (groups.go) creates and sorts them. There can be a
+// million groups, so the struct is kept small.
 type Group struct {
-	Name string // the value, range or period; "": the field is empty
-	Keys int64  // how many keys there are
+	Name string // the value, range or period; "" for the keys whose field is empty
+	Keys int64  // the number of keys in the group
 
-	// AddNumber sets these. A Numbers takes more memory than the texts of a few numbers, so a group
-	// begins with the texts.
+	// These hold the numbers given to AddNumber. A Numbers takes more memory than the texts of a
+	// few numbers, so a group collects texts until they would exceed maxNumberTexts.
 	numberTexts string // each followed by a space; used while numbers is nil
 	numbers     *Numbers
 
-	// Groups keeps its own records here.
-	lastPair int64   // the serial number of the pair that was added last
-	weight   float64 // set by All
+	// These fields belong to Groups.
+	lastPair int64   // Groups.currentPair at the latest Groups.Add to this group
+	weight   float64 // the figure by which Groups.All sorts
 
 	// setOrder sets these. They are the SortKey of the first value, without its text.
 	approximate float64
@@ -43,6 +44,7 @@ func (g *Group) AddNumber(v Value) bool {
 	if !d.parse(v.Text()) || !d.canBeAdded() {
 		return false
 	}
+
 	if g.numbers == nil && len(g.numberTexts)+len(d.text) < maxNumberTexts {
 		g.numberTexts += string(d.text) + " "
 		return true
@@ -66,7 +68,9 @@ func (g *Group) Numbers() *Numbers {
 	return numbers
 }
 
-// Spelling returns the value as it is stored if that is always the same, such as 3.10 for 3.1, and otherwise the name.
+// Spelling returns the name of the group as people should see it. If all strings in the group spell
+// its number in the same way, that is their spelling, such as 3.10 for the name 3.1. A day or a
+// month is also shown as it is stored. In other cases the result is Name.
 func (g *Group) Spelling() string {
 	if g.hasOtherSpellings {
 		return g.Name
@@ -105,8 +109,9 @@ func (g *Group) nameAfterDate(date *scalar) {
 	g.Name = InZoneOfDate(date.time).Format(time.RFC3339)
 }
 
-// InZoneOfDate returns the start of a local date in the time zone in which it is printed. That is
-// UTC, as for any time, except east of Greenwich, where UTC would name the day before.
+// InZoneOfDate returns start, the beginning of a local date, in the time zone in which it should be
+// printed. That is UTC, as for any time, unless UTC would show the day before, as it does east of
+// Greenwich.
 func InZoneOfDate(start time.Time) time.Time {
 	if start.Day() != start.UTC().Day() {
 		return start
@@ -119,12 +124,13 @@ func (g *Group) setOrder(key SortKey) {
 	g.class, g.nanos, g.approximate = key.Class, key.nanos, key.approximate
 }
 
-// compare gives the natural order of groups.
+// compare orders groups as their values would sort. If the rounded sort keys tie, the names decide.
 func (g *Group) compare(other *Group) int {
 	a := SortKey{Class: g.class, nanos: g.nanos, approximate: g.approximate}
 	b := SortKey{Class: other.class, nanos: other.nanos, approximate: other.approximate}
 	order := a.Compare(&b, Ascending)
-	if order == 0 && g.class == NumberClass { // ranges never tie, so both names are numbers
+	if order == 0 && g.class == NumberClass {
+		// Two different ranges never tie, so both names are single numbers.
 		order = compareNumbers([]byte(g.Name), []byte(other.Name))
 	}
 	if order == 0 {

@@ -9,11 +9,13 @@ import (
 	"strings"
 )
 
-// Groups puts keys into groups by a field. A group stands for one value, or for a bucket of values:
-// a range of numbers or a period of time.
+// Groups puts keys into groups by a field, for "stats --by". A group stands for one value, or for a
+// bucket of values: a range of numbers or a period of time (buckets.go). The caller scans the keys
+// twice. The first scan fills a Summary, from which NewGroups chooses the kind of groups.
 //
-// For each key, call NextKey, and then Add with each value of the field. A caller that also adds up
-// another field calls NextPair before each pair of the two fields. All returns the result.
+// In the second scan, call NextKey for each key, and then Add with each value of the field. A
+// caller that also adds up another field, as in "stats total --by city", calls NextPair before each
+// pair of a city and a total. All returns the result.
 type Groups struct {
 	// Ordered means that the groups have a natural order, because they are numbers or times.
 	Ordered bool
@@ -214,9 +216,9 @@ func (g *Groups) newGroup(name []byte) (*Group, error) {
 	return group, nil
 }
 
-// All returns the groups, the heaviest first, or in their natural order if weight is nil. reverse
-// flips that order. Either way, groups that weigh -Inf because they have no numbers follow the
-// others, and the keys without the field come last. Add must not be called afterwards.
+// All returns the groups in descending order of weight, or in their natural order if weight is nil.
+// reverse flips that order. Either way, groups that weigh -Inf because they have no numbers follow
+// the others, and the keys without the field come last. Add must not be called afterwards.
 func (g *Groups) All(weight func(*Group) float64, reverse bool) []*Group {
 	g.byName = nil
 	if len(g.all) > maxGroups/2 {

@@ -8,8 +8,12 @@ import (
 	"strings"
 )
 
-// This file scans JSON text. A function whose name ends in End takes the offset at which a token starts. It returns the
-// offset after the token, or -1 if the token is not valid.
+// This file scans the tokens of JSON text in place, without decoding them. The reader (reader.go)
+// builds on it to scan objects and arrays.
+//
+// A function whose name ends in End takes the offset at which a token starts. It returns the offset
+// after the token, or -1 if the token is not valid. The expression c|0x20 converts an ASCII letter
+// to lower case.
 
 // maxDepth is how deeply objects and arrays may be nested, as in encoding/json.
 const maxDepth = 10_000
@@ -25,8 +29,9 @@ func Parse(text []byte) Value {
 	return Value{KindOf(text[start]), text[start:end]}
 }
 
-// Members calls visit with each member of an object, in order and as written: names are quoted, and may repeat. It returns
-// false if text is not a JSON object, possibly after it has visited some members. It accepts the same texts as
+// Members calls visit with each member of an object, in order. Names and values are passed as they
+// are written, so a name has its quotes and may occur twice. Members returns false if text is not a
+// JSON object, possibly after it has visited some members. It accepts the same objects as
 // encoding/json, and is several times as fast.
 func Members(text []byte, visit func(name, value []byte)) bool {
 	r := reader{text: text}
@@ -109,7 +114,8 @@ func after(text []byte, i int, c byte) int {
 	return -1
 }
 
-// nameEnd scans a member name and its colon. It returns the offset after the name and the offset of the value.
+// nameEnd scans a member name and its colon. It returns the offset after the name and the offset of
+// the value, or -1 for both.
 func nameEnd(text []byte, i int) (end, valueStart int) {
 	if after(text, i, '"') < 0 {
 		return -1, -1
@@ -125,7 +131,8 @@ func nameEnd(text []byte, i int) (end, valueStart int) {
 	return end, skip(text, afterColon)
 }
 
-// The lowest and the highest bit of each byte in a word.
+// These masks have the lowest and the highest bit of each byte in a word. So lowBits*c has the byte
+// c in all eight places.
 const (
 	lowBits  = 0x0101010101010101
 	highBits = 0x8080808080808080
@@ -137,10 +144,13 @@ func stringEnd(text []byte, i int) int {
 	for {
 		for i+8 <= len(text) {
 			word := binary.LittleEndian.Uint64(text[i:])
-			// These are zero in each byte that is a quote or a backslash.
+			// quotes is zero in each byte where word has a quote, and backslashes likewise.
 			quotes := word ^ lowBits*'"'
 			backslashes := word ^ lowBits*'\\'
-			// (x - n) &^ x sets the high bit of the first byte of x that is less than n.
+
+			// (x - lowBits*n) &^ x sets the high bit of the first byte of x that is less than n,
+			// and of no byte before it. With n = 1 it finds a zero byte, and with n = ' ' a control
+			// character.
 			special := (quotes-lowBits)&^quotes | (backslashes-lowBits)&^backslashes | (word-lowBits*' ')&^word
 			if special&highBits != 0 {
 				i += bits.TrailingZeros64(special&highBits) / 8
@@ -149,6 +159,7 @@ func stringEnd(text []byte, i int) int {
 			i += 8
 		}
 
+		// Here i is at a special byte, or fewer than eight bytes remain.
 		switch {
 		case i >= len(text) || text[i] < ' ':
 			return -1

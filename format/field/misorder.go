@@ -6,6 +6,15 @@ import (
 	"strings"
 )
 
+// A value that is neither a number nor a time is ordered as text, byte by byte. That surprises the
+// user if the text holds numbers: $10 sorts before $9, and 1.10.0 before 1.9.0. This file has the
+// heuristics that decide whether to warn about such an order. They do not change the order.
+//
+//   - Misorders recognizes a text that looks like a date, an amount or a version.
+//   - digitsLineUp and WidthsDiffer check whether the numbers in two texts are aligned. If they
+//     are, as in $10 and $25, the order as text is usually right.
+//   - areIDs recognizes hashes and similar IDs, which contain digits but need no warning.
+
 // Misorders reports whether text looks like a date, an amount or a version whose order as text is not its real order:
 // 1/10/2014, Mar 5 2026, 08:00 PM, 999,282, $50, 12% or v10.0.0. Texts that begin with a year, or with a two-digit hour of
 // the 24-hour clock, order well as they are.
@@ -15,6 +24,7 @@ func Misorders(text []byte) bool {
 		return digitsEnd(rest, 0) > 0
 	}
 
+	// Find the first number, after any sign, currency symbol or version prefix such as v or ^.
 	number := bytes.TrimLeft(text, "+-($€£¥ vV^~")
 	digits := digitsEnd(number, 0)
 	if digits == 0 {
@@ -28,6 +38,7 @@ func Misorders(text []byte) bool {
 		return true
 	}
 
+	// Without a unit, the number must be followed by a separator and another number or a month.
 	if len(rest) < 2 {
 		return false
 	}
@@ -81,6 +92,8 @@ func WidthsDiffer(a, b []byte) bool {
 		startA, widthA := nextNumber(a)
 		startB, widthB := nextNumber(b)
 		if widthA == 0 || widthB == 0 {
+			// One text has no more numbers. Three more digits in the other may be a group of
+			// thousands, as in $10 and $10,000.
 			return !isFirst && max(widthA, widthB) == len("000")
 		}
 		if startA != startB || widthA != widthB {
@@ -90,18 +103,22 @@ func WidthsDiffer(a, b []byte) bool {
 	}
 }
 
-// Widths finds out whether WidthsDiffer holds for any two of many values.
+// Widths looks among many values for two whose numbers fail to line up; see WidthsDiffer. It
+// compares each value only with the longest value before it. The zero Widths is ready to use.
 type Widths struct {
-	Differ  bool
-	longest []byte // of the values that have a number
+	Differ  bool   // two such values have been found
+	longest []byte // the longest value so far that has a number near its start
 }
 
 // Add compares a value with the earlier values.
 func (w *Widths) Add(v Value) {
-	const maxPrefix = len(`"September 1`) // after a longer prefix, a number is part of ordinary text
+	// Ignore a value whose first digit comes later than in a date. Its number is part of ordinary
+	// text.
+	const maxPrefix = len(`"September 1`)
 	if w.Differ || !slices.ContainsFunc(v.Raw[:min(len(v.Raw), maxPrefix)], isDigit) {
 		return
 	}
+
 	text := v.Text()
 	w.Differ = WidthsDiffer(w.longest, text)
 	if len(text) > len(w.longest) {
@@ -118,7 +135,8 @@ func nextNumber(text []byte) (start, width int) {
 	return start, digitsEnd(text, start) - start
 }
 
-// The least lengths of an ID, and of an ID that is too long to be a counter, so that its prefix also makes a range.
+// An ID has at least minIDLength characters. From minLongIDLength on, a value is too long to be a
+// counter, so it counts as an ID even beside a shorter operand, which may be a prefix of such IDs.
 const (
 	minIDLength     = 8
 	minLongIDLength = 20
@@ -129,12 +147,15 @@ func areIDs(value, operand []byte) bool {
 	if isUUID(value) && isUUID(operand) {
 		return true
 	}
+
 	isAsLong := len(value) == len(operand) && len(value) >= minIDLength
 	isLonger := len(value) > len(operand) && len(value) >= minLongIDLength
 	if (!isAsLong && !isLonger) || !isAlphanumeric(operand) || !isAlphanumeric(value) {
 		return false
 	}
-	return !hasOnlyWords(operand) || !hasOnlyWords(value) // one hash can look like a size by chance
+
+	// A hash can look like a size by chance, so it is enough that one of the two does not.
+	return !hasOnlyWords(operand) || !hasOnlyWords(value)
 }
 
 func isUUID(text []byte) bool {
@@ -165,6 +186,7 @@ var unitWords = []string{
 func hasOnlyWords(text []byte) bool {
 	words := bytes.FieldsFunc(text, func(r rune) bool { return !isLetter(r) })
 	if len(words) == 1 && len(bytes.Trim(words[0], "abcdefABCDEF")) > 0 {
+		// A single word that is not hexadecimal, such as beta or KiB, need not be in unitWords.
 		return true
 	}
 	for _, word := range words {

@@ -28,7 +28,8 @@ var ErrMissing = errors.New("no such field")
 
 var errEmptyName = errors.New("a name in the path is empty")
 
-// Get returns a field. A path that crosses an array without an index gives the field of all its elements.
+// Get returns the field of doc at path. A path that crosses an array without an index collects the
+// field from all elements that have it, and returns an array if there are several.
 func Get(doc []byte, path string) (Value, error) {
 	root, err := rootOf(doc)
 	if err != nil {
@@ -64,8 +65,8 @@ func InElements(path, arrayPath string) (rest string, ok bool) {
 	return rest, arrayIndex(name) < 0
 }
 
-// Parent returns the path of the object or array that holds a field. It returns "" for a top-level
-// field, and if the last name is empty.
+// Parent returns the path of the object or array that holds a field, such as .a.b for a.b.c. It
+// returns "" for a top-level field, and if the last name is empty.
 func Parent(path string) string {
 	path = withDot(path)
 	last := path
@@ -78,7 +79,7 @@ func Parent(path string) string {
 	return strings.TrimSuffix(path, last)
 }
 
-// withDot converts a path from the user, in which the first dot is optional.
+// withDot converts a path from the user, in which the first dot is optional, to the internal form.
 func withDot(path string) string { return "." + strings.TrimPrefix(path, ".") }
 
 // A span is the position of a JSON value in a document.
@@ -101,7 +102,8 @@ func rootOf(doc []byte) (span, error) {
 // trimByteOrderMark removes the mark that Windows programs write before a JSON object or array.
 func trimByteOrderMark(doc []byte) []byte {
 	const mark = "\xef\xbb\xbf"
-	if len(doc) < len(mark) || string(doc[:len(mark)]) != mark { // unlike bytes.CutPrefix, this needs no call
+	// Unlike bytes.CutPrefix, this comparison compiles to code without a function call.
+	if len(doc) < len(mark) || string(doc[:len(mark)]) != mark {
 		return doc
 	}
 	text := doc[len(mark):]
@@ -115,12 +117,13 @@ func trimByteOrderMark(doc []byte) []byte {
 // A resolver finds the values that a path names in valid JSON.
 type resolver struct {
 	doc           []byte
-	crossesArrays bool // a path may continue in all elements of an array
-	found         []span
-	index         *memberIndex // may be nil
+	crossesArrays bool         // a path may continue in all elements of an array
+	found         []span       // the results of all calls of resolve so far
+	index         *memberIndex // a cache that saves repeated scans; may be nil
 }
 
-// resolve appends the values that path names below the value at from to r.found, and reports whether there are any.
+// resolve follows path from the value at from. It appends the values that it reaches to r.found,
+// and reports whether there are any.
 func (r *resolver) resolve(from span, path string) bool {
 	if path == "" {
 		r.found = append(r.found, from)
@@ -129,12 +132,16 @@ func (r *resolver) resolve(from span, path string) bool {
 	if !isContainer(r.doc[from.start]) {
 		return false
 	}
+
+	// Try each member with which the path can begin, and backtrack if the rest is not found in it.
 	var buffer [2]step
 	for _, s := range r.index.appendSteps(buffer[:0], r.doc, from.start, path) {
 		if r.resolve(s.span, s.rest) {
 			return true
 		}
 	}
+
+	// No member fits. In an array, look for the whole path in each element that is an object.
 	before := len(r.found)
 	if r.crossesArrays && r.doc[from.start] == '[' {
 		eachMember(r.doc, from.start, func(element member) {
@@ -162,7 +169,8 @@ func (r *resolver) value() Value {
 
 func (s span) valueIn(doc []byte) Value { return Value{KindOf(doc[s.start]), doc[s.start:s.end]} }
 
-// A step is a member or element with which a path can begin.
+// A step is a member or element with which a path can begin. For the path .a.b.c, an object can
+// offer a step into its member "a.b", with the rest .c, and a step into "a", with the rest .b.c.
 type step struct {
 	span
 	rest string // the path below it
@@ -199,6 +207,7 @@ func appendSteps(steps []step, doc []byte, i int, path string) []step {
 			return
 		}
 
+		// Insert s by descending rank. A step of equal rank has the same name, and s replaces it.
 		at := 0
 		for at < len(steps) && steps[at].rank > s.rank {
 			at++
@@ -213,8 +222,9 @@ func appendSteps(steps []step, doc []byte, i int, path string) []step {
 	return steps
 }
 
-// firstNames yields the member names with which a path can begin, each with the rest of the path. It is for callers that
-// look names up, and has the same order as appendSteps.
+// firstNames yields the member names with which a path can begin, each with the rest of the path.
+// For .a.b.c they are "a.b.c", "a.b" and "a". It is for callers that look names up instead of
+// scanning an object, and has the same order as appendSteps.
 func firstNames(path string) iter.Seq2[string, string] {
 	return func(yield func(name, rest string) bool) {
 		for end := len(path); end > 0; end = strings.LastIndexByte(path[:end], '.') {
@@ -272,11 +282,12 @@ func arrayIndex(name string) int {
 }
 
 // A member is a field of an object or an element of an array, given as offsets into the document.
+// An element has no name, so its first three offsets are equal.
 type member struct {
-	start   int // of the name, or of the element
-	nameEnd int
-	value   int
-	end     int
+	start   int // the opening quote of the name
+	nameEnd int // after the closing quote of the name
+	value   int // the first byte of the value
+	end     int // after the value
 }
 
 // eachMember calls f with the members of the object or array at offset i of a valid document.

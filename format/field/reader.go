@@ -1,10 +1,17 @@
 package field
 
-// A reader validates a JSON text and finds the wanted fields in it, in a single pass. It accepts the same texts as
-// encoding/json.
+// A reader validates a JSON text and finds the wanted fields in it, in a single pass and without
+// decoding their values. It accepts the same texts as encoding/json. Set, Learner and Columns
+// (set.go) each use one reader for many stored values.
 //
-// The methods that read a value take its offset in the text and the number of objects and arrays around it. They return
-// the offset after the value, or -1 if it is not valid JSON.
+// The wanted fields form a tree of fieldNodes below root. Each value of a wanted field is recorded
+// in matches when it ends, so the members of an object precede the object. For example, if root has
+// the children a and c, then {"a":1,"b":2,"c":[3]} gives the matches 1 and [3]. A reader without a
+// tree only validates.
+//
+// The methods that read a value take its offset in the text and its depth, which is the number of
+// objects and arrays around it. For readObject and readArray, the depth includes the value itself.
+// They all return the offset after the value, or -1 if it is not valid JSON.
 type reader struct {
 	text    []byte
 	root    fieldNode
@@ -67,7 +74,8 @@ func (r *reader) readValue(start int, node *fieldNode, depth int) (end int) {
 	return end
 }
 
-// readObject reads an object whose members are the children of parent. parent may be nil.
+// readObject reads the object at offset i, and looks its members up among the children of parent.
+// If parent is nil, the object is only validated. The depth of a top-level object is 1.
 func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 	if parent != nil {
 		parent.nextChild = 0
@@ -82,6 +90,8 @@ func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 	text := r.text
 	i++
 	for position := 0; ; position++ {
+		// Advance to the value of the next member, and find its node. If the text up to the value
+		// is the same as in an earlier object, neither parsing nor a lookup is needed.
 		var child *fieldNode
 		prefix := parent.prefixAt(position, text[i:])
 		if prefix != nil {
@@ -112,10 +122,12 @@ func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 			i = valueStart
 		}
 
+		// Note where a wanted value begins, in case its name occurs again.
 		switch {
 		case child != nil:
 			isRepeated := child.lastObject == object
-			if isRepeated && !r.keepsRepeats { // the last occurrence of a name wins
+			if isRepeated && !r.keepsRepeats {
+				// The last occurrence of a name wins.
 				r.dropMatches(child)
 			}
 			child.lastObject = object
@@ -124,8 +136,9 @@ func (r *reader) readObject(i int, parent *fieldNode, depth int) int {
 			r.skippedField = true
 		}
 
+		// Read the value. An unwanted string is the most common case, so it bypasses readValue.
 		isUnwantedString := child == nil && i < len(text) && text[i] == '"'
-		if isUnwantedString { // the most common case, so it is worth saving a call
+		if isUnwantedString {
 			i = stringEnd(text, i)
 		} else {
 			i = r.readValue(i, child, depth)
@@ -146,7 +159,8 @@ func (r *reader) childNamed(parent *fieldNode, quoted []byte) *fieldNode {
 	return child
 }
 
-// dropMatches removes the matches within the earlier value of a field whose name is repeated in the current object.
+// dropMatches is called when a name occurs again in the current object. It removes the matches for
+// the earlier value of that field, and for the fields nested in that value.
 func (r *reader) dropMatches(repeated *fieldNode) {
 	first := len(r.matches)
 	for first > 0 && int(r.matches[first-1].start) >= repeated.valueStart {
@@ -190,7 +204,7 @@ type fieldNode struct {
 	children  []*fieldNode
 	byName    map[string]*fieldNode // the children, once there are minChildrenForMap
 	nextChild int                   // the child to try first, because most objects have their members in the same order
-	prefixes  []memberPrefix        // from the most recent objects, by the position of the member
+	prefixes  []memberPrefix        // a cache, indexed by the position of a member in its object
 
 	lastObject uint64 // serial number of the last object that had this field
 	valueStart int    // offset of the field's value in that object
@@ -225,7 +239,10 @@ func (n *fieldNode) addChild(name string) *fieldNode {
 	}
 	child = &fieldNode{name: name, parent: n}
 	n.children = append(n.children, child)
-	n.prefixes = n.prefixes[:0] // a cached prefix may say that this member is not wanted
+
+	// Empty the cache, because a cached prefix may say that this member is not wanted.
+	n.prefixes = n.prefixes[:0]
+
 	switch {
 	case n.byName != nil:
 		n.byName[name] = child

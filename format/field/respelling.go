@@ -6,14 +6,20 @@ import (
 )
 
 // FindRespelling compares a JSON value before and after a change, and returns a number that is now
-// written differently, as the version 3.10 is after a program has read it as a float64. Numbers are
-// matched by their member names and values, so the members may have moved. Strings do not count.
+// written differently. A program such as jq 1.6 reads each number as a float64 and prints it anew,
+// so it turns {"version":3.10} into {"version":3.1}. FindRespelling then returns 3.10 and 3.1, so
+// that the user can be warned.
+//
+// Numbers are matched by their member names and float64 values, so the members may have moved.
+// Numbers in strings do not count. numbersIn and jsonNumber are in rounding.go.
 func FindRespelling(before, after []byte) (old, current string, ok bool) {
 	type place struct {
 		name  string
 		float float64
 	}
 	placeOf := func(n *jsonNumber) place { return place{string(n.name), n.nearest()} }
+
+	// Collect the numbers whose spelling a program might change. Most values have none.
 	atRisk := make(map[place]string)
 	for n := range numbersIn([][]byte{before}) {
 		if n.mayBeRespelled() {
@@ -24,7 +30,8 @@ func FindRespelling(before, after []byte) (old, current string, ok bool) {
 		return "", "", false
 	}
 
-	// An array can hold both 3.1 and 3.10, so the spellings have to be counted.
+	// An array can hold both 3.1 and 3.10, so it is not enough to find the new spelling. gained
+	// counts by how much each spelling has become more frequent.
 	type spelling struct{ name, text string }
 	gained := make(map[spelling]int)
 	count := func(value []byte, step int) {
@@ -37,10 +44,12 @@ func FindRespelling(before, after []byte) (old, current string, ok bool) {
 	count(before, -1)
 	count(after, +1)
 
+	// Look for a spelling that was gained while the old spelling at the same place was lost.
 	for n := range numbersIn([][]byte{after}) {
 		name, old, current := string(n.name), atRisk[placeOf(n)], string(n.text)
 		isReplaced := gained[spelling{name, old}] < 0 && gained[spelling{name, current}] > 0
-		// Neighboring long integers share a float64. FindRounding deals with them.
+		// Neighboring long integers share a float64. A change from one to another is not a
+		// respelling, and is left to FindRounding.
 		isOtherInteger := isInteger(old) && !SameNumber([]byte(old), n.text)
 		if isReplaced && !isOtherInteger {
 			return old, current, true
@@ -55,6 +64,7 @@ func (n *jsonNumber) mayBeRespelled() bool {
 		return false
 	}
 	x := n.nearest()
+	// Programs differ in the magnitude at which they switch to an exponent.
 	mayGetExponent := math.Abs(x) < 1e-4 || math.Abs(x) >= 1e15
 	return mayGetExponent || string(n.text) != strconv.FormatFloat(x, 'f', -1, 64)
 }

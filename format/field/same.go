@@ -2,8 +2,9 @@ package field
 
 import "bytes"
 
-// Same reports whether two JSON values differ only in white space, or are one string or number in
-// two spellings.
+// Same reports whether two JSON values differ only in white space, or are the same string or number
+// in two spellings, such as 1.5 and 1.50. Inside an object or array, spelling and order do matter.
+// Both values must be valid JSON without surrounding white space.
 func Same(a, b []byte) bool {
 	kind := KindOf(a[0])
 	switch {

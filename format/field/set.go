@@ -1,24 +1,34 @@
 package field
 
+// This file has three ways to read the fields of many stored values. Each embeds a reader
+// (reader.go), which validates a JSON object and records the wanted members in a single pass.
+//
+//	Set      finds given paths, such as a.b or tags.0
+//	Learner  finds all fields, and gives each new one a number
+//	Columns  finds given top-level members by their exact names
+//
+// The Values that they return may point into the text that was read.
+
 // A Set reads a fixed list of fields from many values. Use it from one goroutine.
 //
-// Its reader finds the top-level members at which the paths start while it validates a value. The resolver continues from
-// there.
+// While it validates a value, the reader finds the top-level members at which the paths start. The
+// resolver (path.go) then follows the rest of each path within its member.
 type Set struct {
 	reader
 	resolver resolver
 	fields   []setField
-	found    []Value
+	found    []Value // the result of Find, which is reused
 }
 
 // A setField is one of the fields of a Set.
 type setField struct {
-	name   string // as the user wrote it
-	path   string
+	name   string      // as the user wrote it
+	path   string      // the name with a leading dot
 	starts []pathStart // in order of preference
 }
 
-// A pathStart is a top-level member, and the rest of a path below it.
+// A pathStart is a top-level member, and the rest of a path below it. Names may contain dots, so
+// the path .a.b has two starts: the member "a.b", and the member "a" with the rest .b.
 type pathStart struct {
 	member *fieldNode
 	rest   string
@@ -27,10 +37,12 @@ type pathStart struct {
 // minIndexedPaths is the number of nested paths from which a Set uses a memberIndex. A few scans cost less than the index.
 const minIndexedPaths = 16
 
-// NewSet returns a Set for the given paths, which may include Key and Whole.
+// NewSet returns a Set for the given paths. They may include the special names Key, for the key of
+// an entry, and Whole, for a value that is not a JSON object.
 func NewSet(names ...string) *Set {
 	s := &Set{found: make([]Value, len(names)), resolver: resolver{crossesArrays: true}}
 	s.keepsRepeats = true
+
 	nestedPaths := 0
 	for _, name := range names {
 		f := setField{name: name, path: withDot(name)}
@@ -44,22 +56,27 @@ func NewSet(names ...string) *Set {
 		}
 		s.fields = append(s.fields, f)
 	}
+
 	if nestedPaths >= minIndexedPaths {
 		s.resolver.index = newMemberIndex()
 	}
 	return s
 }
 
-// Find returns the fields in the order of their names. They are valid until the next call.
+// Find returns the fields of an entry, in the order of the names given to NewSet. A field that the
+// entry lacks has the kind Missing. The result is valid until the next call.
 func (s *Set) Find(key string, value []byte) []Value {
 	if s.resolver.index != nil {
 		s.resolver.index.reset()
 	}
+
+	// If only the key is wanted, do not touch the value. After a sort, that would be a cache miss.
 	isObject := false
-	if len(s.root.children) > 0 { // otherwise leave the value alone: after a sort, touching it is a cache miss
+	if len(s.root.children) > 0 {
 		value = trimByteOrderMark(value)
 		isObject = s.read(value)
 	}
+
 	for i := range s.fields {
 		f := &s.fields[i]
 		switch {
@@ -79,13 +96,15 @@ func (s *Set) Find(key string, value []byte) []Value {
 // findInObject returns a field of the object that was read last.
 func (s *Set) findInObject(f *setField) Value {
 	for _, start := range f.starts {
-		i := len(s.matches) - 1 // of a repeated name, the last member counts
+		// Search backwards, because the last member counts if a name is repeated.
+		i := len(s.matches) - 1
 		for i >= 0 && s.matches[i].fieldNode != start.member {
 			i--
 		}
 		if i < 0 {
 			continue
 		}
+
 		m := s.matches[i]
 		if start.rest == "" {
 			return s.valueOf(m)
@@ -106,7 +125,10 @@ func findInOtherValue(value []byte, path string) Value {
 		v, _ := Get(value, path)
 		return v
 	}
-	// An object starts with a quoted name. Python prints it in single quotes. Templates such as {{name}} have none.
+
+	// A value that begins like an object but is not valid JSON is reported as unreadable, by a
+	// Missing field that keeps the text; see Value.IsUnreadable. It must have a name in double
+	// quotes, or in single quotes as Python prints it. A template such as {{name}} is plain text.
 	if after(value, start, '{') > 0 {
 		name := skip(value, start+1)
 		if after(value, name, '"') > 0 || after(value, name, '\'') > 0 {
@@ -116,7 +138,9 @@ func findInOtherValue(value []byte, path string) Value {
 	return Value{}
 }
 
-// A Learner discovers the fields of values, apart from those inside arrays. Use it from one goroutine.
+// A Learner discovers the fields of values, apart from those inside arrays. It numbers the fields
+// from 0 in the order in which it meets them, and names a nested field by its path, such as
+// address.city. Use it from one goroutine.
 type Learner struct {
 	reader
 	names     []string
@@ -156,6 +180,7 @@ func (l *Learner) add(parent *fieldNode, name string) *fieldNode {
 	case parent != &l.root:
 		name = l.names[parent.index] + "." + name
 	case name == Key:
+		// The dot tells a member named "key" from the key of the entry.
 		name = "." + name
 	}
 	l.names = append(l.names, name)
@@ -167,13 +192,16 @@ func (l *Learner) add(parent *fieldNode, name string) *fieldNode {
 func (l *Learner) Each(value []byte, f func(number int, v Value)) {
 	value = trimByteOrderMark(value)
 	if !l.read(value) {
+		// A value that is not an object is the single field Whole. That field is added even beyond
+		// MaxFields, or such values would not show at all.
 		child := l.root.child([]byte(Whole))
 		if child == nil {
-			child = l.add(&l.root, Whole) // even beyond MaxFields, or these values would not show at all
+			child = l.add(&l.root, Whole)
 		}
 		f(child.index, Parse(value).Line(Whole))
 		return
 	}
+
 	for _, m := range l.matches {
 		v := l.valueOf(m)
 		if v.Kind != Object || len(m.children) == 0 {
@@ -194,7 +222,9 @@ type Columns struct {
 
 // NewColumns returns the columns with the given names.
 func NewColumns(names ...string) *Columns {
-	c := &Columns{reader: reader{keepsRepeats: true}} // in Find, the later match replaces the earlier one
+	// The reader need not drop repeated names, because Find lets a later match replace an earlier
+	// one.
+	c := &Columns{reader: reader{keepsRepeats: true}}
 	for _, name := range names {
 		c.add(name)
 	}

@@ -7,24 +7,30 @@ import (
 	"strings"
 )
 
-// A Sum adds numbers without rounding: 0.1 and 0.2 make 0.3. The zero Sum is empty.
+// A Sum adds decimal numbers without rounding, so 0.1 and 0.2 make 0.3. The zero Sum is empty.
+//
+// It keeps the total as an integer count of units, where a unit is 10^-scale, and scale is the most
+// decimal places that any number has had. After 1.5, the total is 15 with scale 1. Adding 0.25
+// first rescales that to 150, and gives 175 with scale 2.
 type Sum struct {
 	N int64 // how many numbers were added
 
-	// The total is (small + large) / 10^scale. Most sums never need large.
+	// The total is (small + large) / 10^scale. Numbers are added to small, which is moved to large
+	// before it can overflow. Most sums never need large, which then stays nil.
 	scale int
 	small int64
 	large *big.Int
 }
 
-// A Sum takes every number that a float64 can hold. The limits keep a hash like 12e45678 from becoming an integer of
-// 45,000 digits.
+// These limits on a single number admit the whole range of a float64. They keep a hash such as
+// 12e45678, which has the syntax of a number, from becoming an integer of 45,000 digits.
 const (
-	maxIntegerDigits = 309
-	maxScale         = 400
-	maxNumberLength  = 1000
+	maxIntegerDigits = 309  // as in math.MaxFloat64
+	maxScale         = 400  // decimal places
+	maxNumberLength  = 1000 // bytes of text
 )
 
+// canBeAdded reports whether d, a parsed number (decimal.go), is within the limits of a Sum.
 func (d *decimal) canBeAdded() bool {
 	if len(d.text) > maxNumberLength || d.scale > maxScale {
 		return false
@@ -47,7 +53,10 @@ func (s *Sum) add(d *decimal) {
 	if d.scale > s.scale {
 		s.rescale(d.scale)
 	}
-	shift := d.point - d.digits() + s.scale // d is its mantissa × 10^shift units
+
+	// d is mantissa × 10^shift units. If that has at most 18 digits, it can be added to any int64
+	// in the inner half of the range without overflow.
+	shift := d.point - d.digits() + s.scale
 	if d.digits()+shift <= intDigits {
 		if s.small > math.MaxInt64/2 || s.small < math.MinInt64/2 {
 			s.spill()
@@ -55,6 +64,8 @@ func (s *Sum) add(d *decimal) {
 		s.small += d.mantissa() * powersOfTen[shift]
 		return
 	}
+
+	// The number of units may not fit an int64.
 	var units big.Int
 	if d.digits() <= intDigits {
 		units.SetInt64(d.mantissa())
@@ -108,6 +119,8 @@ func (s *Sum) String() string {
 	if s.scale == 0 {
 		return units
 	}
+
+	// Insert the decimal point, after padding with zeros so that a digit precedes it.
 	digits, negative := strings.CutPrefix(units, "-")
 	digits = strings.Repeat("0", max(s.scale+1-len(digits), 0)) + digits
 	text := digits[:len(digits)-s.scale] + "." + digits[len(digits)-s.scale:]

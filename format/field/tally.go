@@ -6,13 +6,19 @@ import (
 	"unicode/utf8"
 )
 
-// A Tally counts values that the user should hear about, and keeps the most alarming as an
-// example: the first unreadable value, or else the first that looks numeric, or else the first.
+// A Tally counts values for a warning, such as the values that a sum has skipped, and keeps one of
+// them as an example. It chooses the value that most likely points to a wrong result:
+//
+//   - the first unreadable value, which looks like a JSON object but is not valid, or else
+//   - the first value that looks numeric, such as $90, or else
+//   - the first value.
 type Tally struct {
 	N         int64
-	Key, Text string // of the example; cut off if they are long
+	Key, Text string // the example and its key, each cut off after maxTextLength bytes
 
-	IsUnreadable bool // see Value.IsUnreadable; Text is then the whole value
+	// IsUnreadable means that the example is unreadable; see Value.IsUnreadable. Text then comes
+	// from the whole stored value instead of one field.
+	IsUnreadable bool
 
 	// IsFigure means that the example looks numeric. It is probably a number or a time, such as
 	// 13,5 or $90, rather than a placeholder such as NA.
@@ -40,7 +46,7 @@ func (t *Tally) Merge(later Tally) {
 	t.N = total
 }
 
-// prefers reports whether a later value makes a better example.
+// prefers reports whether a later value with the given properties should replace the example.
 func (t *Tally) prefers(isUnreadable, isNumeric bool) bool {
 	switch {
 	case isUnreadable:
@@ -74,10 +80,12 @@ func looksNumeric(text []byte) bool {
 	return hasDigit
 }
 
-// A Mix counts the values of each class that is not empty.
+// A Mix has a Tally for each Class of values: numbers, times and texts. Empty values are not
+// counted.
 type Mix [EmptyClass]Tally
 
-// Except returns the total of all classes but one.
+// Except returns the total of all classes but one. With EmptyClass, it returns the total of all
+// values.
 func (m *Mix) Except(class Class) (others Tally) {
 	for c, t := range m {
 		if Class(c) != class {
