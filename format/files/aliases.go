@@ -9,8 +9,9 @@ import (
 	"kvsh/format/files/internal/tables"
 )
 
-// The packages below this one declare these names. Because go doc does not follow an alias, each
-// comment lists the fields and methods. TestCommentsListMembers keeps the lists complete.
+// This file re-exports names that the internal packages declare, so that callers need only package
+// files. Because go doc does not follow an alias, the comment on each type lists its fields and
+// methods. TestCommentsListMembers keeps the lists complete.
 
 // The size limits of a record, which match the limits of the database.
 const (
@@ -69,7 +70,7 @@ type Suggestion = codec.Suggestion
 //
 //	Kind        WarningKind
 //	Text        string
-//	IsAmbiguous bool // it rests only on fields that complete responses have too, such as item_count
+//	IsAmbiguous bool // the only evidence is a field that complete API responses have too, such as item_count
 type Warning = codec.Warning
 
 // A WarningKind is an int that says what a Warning is about.
@@ -94,8 +95,8 @@ func HasRedisFiles(dir string) bool { return redisfile.HasParts(dir) }
 // wrong data if it were imported alone.
 func IsRedisPart(name string) bool { return redisfile.IsPart(name) }
 
-// EmptyPatch is a script without changes. It is not empty, so that import can tell it from the
-// output of a program that has failed.
+// EmptyPatch is a kvsh script that makes no changes. Its text is not empty, so that import can tell
+// it from the empty output of a program that has failed.
 const EmptyPatch = dumps.EmptyPatch
 
 // An SQLTable encodes a script for sqlite3 that creates one table with typed columns. The script
@@ -136,13 +137,13 @@ func NewSQLTable(name string, columns []SQLColumn) *SQLTable { return dumps.NewS
 // earlier one only in case gets a suffix, as in name and Name_2.
 func SQLColumnNames(names []string) []string { return dumps.SQLColumnNames(names) }
 
-// A TableGuard passes on an exported table, and makes sure that import can read it back. If import
-// would read other cells, the guard writes the table with more quoting. If that does not help
-// either, Misreading says so.
+// A TableGuard is a writer that sits between a table export and its destination, and checks that
+// import can read the table back. If import would read different cells, the guard writes the table
+// with more quoting. If that does not help either, Misreading describes the problem.
 //
 //	Write(p []byte) (int, error) // takes the next part of the table, which may end anywhere
 //	Close() error                // writes the rest of the table, and leaves the underlying writer open
-//	Misreading() *Misreading     // nil if the table comes back; final after Close
+//	Misreading() *Misreading     // nil if the table reads back correctly; final after Close
 type TableGuard = tables.Guard
 
 // A Misreading describes an exported table that import would not read back as it is.

@@ -12,10 +12,13 @@ import (
 	"kvsh/format/files/internal/tables"
 )
 
-// ImportOptions control how a file is read. It is a struct with these fields:
+// ImportOptions control how a file is read. The struct is declared in an internal package, so its
+// fields are listed here:
 //
 //	Name   string // file name, for messages and format detection; empty for standard input
 //	Format Format // if Unknown, it is detected from the name and the first bytes
+//
+// These fields select the key and the value:
 //
 //	Key, Value string
 //	Number     bool
@@ -37,16 +40,20 @@ import (
 //	SkipUnsupported, SkipStreams bool
 //
 // SkipStreams skips the Redis values that have no JSON form or are too large, which are otherwise
-// an error. SkipUnsupported also skips all values that are not strings. Both count them in Skipped.
+// an error. SkipUnsupported also skips all values that are not strings. Both count the skipped
+// values in Importer.Skipped.
 //
 //	IsFeed, IsMerged, MayNumber, Secret bool
 //
-// IsFeed is set if the input replaces an earlier version of itself. It may then be empty, its keys
-// must identify the same record in every version, and a server may send an error page in its place.
-// IsMerged is set if the records are merged into stored ones. A short row then has no fields for
-// the cells that it lacks. MayNumber is set if the caller falls back to Number by itself; see
-// ErrNoKey. Secret keeps field names out of messages, because in a table without a header they are
-// values.
+// IsFeed is set if the input is a feed, which replaces an earlier version of itself (import
+// --delete). A feed may be empty, its keys must identify the same record in every version, and a
+// server may send an error page in its place.
+//
+// IsMerged is set if the records are merged into stored records (--on-conflict merge). A short row
+// then has no fields for the cells that it lacks.
+//
+// MayNumber is set if the caller falls back to Number by itself; see ErrNoKey. Secret keeps field
+// names out of messages, because in a table without a header they are values.
 //
 //	IsLive bool
 //
@@ -99,7 +106,8 @@ func separatorNamed(name string) string {
 	return name
 }
 
-// with returns a copy of o with the flags of a suggestion applied.
+// with returns a copy of o with the flags of a Suggestion applied, such as {"--key", "id"}. The
+// flags come from this package and its readers, not from the user, so they are not validated.
 func (o ImportOptions) with(flags []string) ImportOptions {
 	for name, value := range eachFlag(flags) {
 		switch name {
@@ -151,8 +159,8 @@ func isBooleanFlag(name string) bool {
 	return slices.Contains([]string{"--number", "--ragged", "--skip-streams", "--skip-unsupported"}, name)
 }
 
-// addFlags merges the flags of two suggestions. It returns false if the second contradicts the
-// first or adds nothing to it.
+// addFlags merges the flags of two suggestions. It returns false if the second adds nothing to the
+// first, or contradicts it: by another value for the same flag, or by --key against --number.
 func addFlags(first, second []string) ([]string, bool) {
 	have := maps.Collect(eachFlag(first))
 	_, hasKey := have["--key"]

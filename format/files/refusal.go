@@ -10,11 +10,16 @@ import (
 	"kvsh/format/files/internal/tables"
 )
 
-// A refusal is the InputError with which an import rejects its input. This file completes it before
-// it leaves the package, and keeps the recording of the input that this requires.
+// A refusal is the InputError with which an import rejects its input. The reader that creates it
+// suggests flags without knowing whether they work. Before the refusal leaves the package,
+// explainRefusal adds what detection knows about the input, and has the suggestions tested by trial
+// imports (see trials.go).
+//
+// The input may be a pipe, which cannot be read twice. So a recorder keeps a copy of its start, and
+// the trials read that copy.
 
-// ErrNoKey replaces the InputError about records without a key if MayNumber is set. This saves the
-// trials.
+// ErrNoKey replaces the InputError about records without a key if ImportOptions.MayNumber is set.
+// The caller will retry with Number, so no time is spent on testing suggestions.
 var ErrNoKey = errors.New("the records have no key")
 
 // explainRefusal completes the error of an import, or replaces it with a better explanation.
@@ -50,17 +55,20 @@ func (m *Importer) explainRefusal(err error) error {
 	return err
 }
 
-// lacksOnlyKey reports whether the suggestions begin with key columns and a plain --number.
+// lacksOnlyKey reports whether the only problem in e seems to be that no key was chosen. The sign
+// is that its suggestions begin with any number of key columns, followed by --number alone.
 func lacksOnlyKey(e *InputError) bool {
 	i := slices.IndexFunc(e.Suggestions, func(s Suggestion) bool { return !codec.IsKeyColumn(s) })
 	return i >= 0 && slices.Equal(e.Suggestions[i].Flags, []string{"--number"})
 }
 
-// testSuggestions replaces the suggestions in a refusal with suggestions that are known to keep
-// every row and field. It also adds the other problems that they solve or, if none works, the
-// problem that blocks them.
+// testSuggestions replaces the suggestions in a refusal with suggestions that keep every row and
+// field of the recording, followed by those that cannot be tested. It sets refusal.Others to the
+// further problems that the first suggestion solves or, if none works, to the problem that blocks
+// them.
 func (m *Importer) testSuggestions(refusal *InputError) {
-	// A live input may not deliver more for hours, and the user must hear of the error now.
+	// Record more of the input for the trials, unless it is live. A live input may not deliver more
+	// for hours, and the user must hear of the error now.
 	if !m.job.In.IsLive {
 		m.recording.readOn()
 	}
@@ -98,7 +106,7 @@ func (m *Importer) testSuggestions(refusal *InputError) {
 	refusal.Others = slices.DeleteFunc(refusal.Others, isRedundant)
 }
 
-// A recorder is a reader that keeps a copy of the first trialSize bytes.
+// A recorder is a reader that keeps a copy of what it reads, until it has at least trialSize bytes.
 type recorder struct {
 	r      io.Reader
 	chunks [][]byte
@@ -128,7 +136,8 @@ func (r *recorder) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readOn reads until trialSize bytes are recorded.
+// readOn reads until trialSize bytes are recorded, or the input ends. The import loses those bytes,
+// so call it only after the import has failed.
 func (r *recorder) readOn() {
 	if !r.eof && r.size < trialSize {
 		// A read error only shortens the sample.
