@@ -12,8 +12,13 @@ type ExportOptions struct {
 	Terminal  bool      // the file is for a terminal: control bytes are shown as escapes
 }
 
-// An Encoder writes the records of one format.
+// An Encoder writes a file in one format. The caller passes each record to Write, and then calls
+// End.
 type Encoder interface {
+	// Write adds a record. It must not retain the bytes of r.
 	Write(r *Record) error
+
+	// End writes whatever is still held back, and the trailer if the format has one. The caller
+	// flushes the underlying writer.
 	End() error
 }

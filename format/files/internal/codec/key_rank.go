@@ -9,8 +9,15 @@ import (
 	"kvsh/format/field"
 )
 
-// In a small table, most columns are unique by chance. This file judges by their names which column
-// identifies a row. It only orders suggestions, and never decides what an import stores.
+// When a table has no field named key, the error suggests fields for --key. In a small table, most
+// columns are unique by chance, so this file ranks the fields by their names and positions instead.
+// For example, a file users.csv with the header name,zip,user_id gets these ranks:
+//
+//	name     lastResort     a label, although it comes first
+//	zip      lastResort     many records share a postcode
+//	user_id  namedLikeFile  so it is suggested first
+//
+// The ranks only select and order suggestions. They never decide what an import stores.
 
 // A keyRank says how likely a field is to be the key. Lower is better, and the earlier field wins a
 // tie. From doubtfulKey on, --number is suggested before the field.
@@ -24,7 +31,7 @@ const (
 	plausibleKey                 // work_email
 	doubtfulKey                  // a first field with an unknown name; product_id after the first field
 	lastResort                   // title as the first field; zip or country_code after it
-	unsuitable
+	unsuitable                   // never suggested
 )
 
 // unnamedFirstColumn stands for an empty first cell in a header. pandas and R write their row
@@ -79,6 +86,7 @@ func rankKeys(file string, names []string) []keyRank {
 
 	ranks := make([]keyRank, len(names))
 	for i, f := range fields {
+		// An ID right after a column of row numbers counts as the first field.
 		followsIndex := i == 1 && f.isID && names[0] == unnamedFirstColumn
 		ranks[i] = t.rank(f, i == 0 || followsIndex)
 	}
@@ -87,11 +95,12 @@ func rankKeys(file string, names []string) []keyRank {
 
 // A keyContext holds the facts about a table that affect the rank of its fields.
 type keyContext struct {
-	fileWords   []string
+	fileWords   []string // the words in the name of the file
 	first       fieldName
-	listsPeople bool
+	listsPeople bool // some field is an email address or part of a person's name
 }
 
+// rank returns the rank of a field. isFirst says that it counts as the table's first field.
 func (t keyContext) rank(f fieldName, isFirst bool) keyRank {
 	switch {
 	case IsIDName(f.text):
@@ -110,7 +119,8 @@ func (t keyContext) rank(f fieldName, isFirst bool) keyRank {
 	return doubtfulKey
 }
 
-// rankID tells the table's own identifier from a reference to something else.
+// rankID ranks a field that is named like an ID. It distinguishes the table's own identifier, such
+// as order_id in a table of orders, from a reference to something else, such as product_id there.
 func (t keyContext) rankID(f fieldName, isFirst bool) keyRank {
 	isShared := f.hasAny(postcodes) || f.hasAny(attributes)
 	extendsFirst := slices.Contains(t.first.words, f.subject) // as in country,country_code
@@ -155,7 +165,8 @@ func parseFieldName(name string) fieldName {
 		return f
 	}
 
-	// A bare "No." counts the rows, and a house number or a line number identifies nothing.
+	// A name such as order_no is an ID. A bare "No." only counts the rows, and a house number or a
+	// line number identifies nothing.
 	endsInNumber := n > 1 && slices.Contains([]string{"number", "no", "nr", "ref"}, f.words[n-1])
 	f.isID = field.NamesID(name) || field.NamesID(f.words[n-1]) || (endsInNumber && !f.hasAny(attributes))
 	f.subject = f.words[max(n-2, 0)]
@@ -176,6 +187,8 @@ func (f fieldName) isKeyIfFirst() bool {
 	return f.isOneOf(documents) || f.isOneOf([]string{"phone", "phonenumber"})
 }
 
+// isEmail reports whether the name ends in "email" or "email address", ignoring case and
+// separators.
 func (f fieldName) isEmail() bool {
 	return strings.HasSuffix(strings.TrimSuffix(strings.Join(f.words, ""), "address"), "email")
 }

@@ -2,19 +2,25 @@ package codec
 
 import "cmp"
 
-// Options is the declaration of files.ImportOptions, which documents the fields.
+// Options control an import. They are declared here so that the readers of the formats can use
+// them. Callers know the type as files.ImportOptions, which documents the fields in full.
 type Options struct {
-	Name   string
-	Format Format // readers ignore it: the table of formats has already chosen them
+	Name   string // the file name; empty for standard input
+	Format Format // has already selected the reader, so readers ignore it
 
+	// These name the key and value fields, or ask for the record number as the key.
 	Key, Value string
 	Number     bool
 
+	// These describe the dialect of a table, and the encoding of a text. "" means detect.
 	Separator, Quotes, Header, Encoding string
 	Ragged                              bool
 
+	// These skip Redis values instead of converting or refusing them.
 	SkipUnsupported, SkipStreams bool
 
+	// These say what the caller does with the records: replace an earlier import, merge them into
+	// stored records, retry with Number if there is no key, or store them as secrets.
 	IsFeed, IsMerged, MayNumber, Secret bool
 
 	KeepsNull bool
@@ -27,7 +33,7 @@ type Options struct {
 // export.
 func (o *Options) SelectsFields() bool { return o.Key != "" || o.Value != "" || o.Number }
 
-// MakesObjects reports whether the value of a record is an object of its fields.
+// MakesObjects reports whether the value of a record is a JSON object built from its fields.
 func (o *Options) MakesObjects() bool { return o.SelectsFields() && o.Value == "" }
 
 // KeyName returns the name of the key field.
@@ -37,8 +43,9 @@ func (o *Options) KeyName() string { return cmp.Or(o.Key, "key") }
 // is a field of Options.
 type Format uint8
 
-// DescribeFormat looks a format up in that table. Package files sets it when it is initialized, as
-// the formats of package image register themselves.
+// DescribeFormat returns the name of a format, and whether it can be exported. This package cannot
+// import package files, so that package sets the variable in its init function, much as image
+// formats register themselves with package image.
 var DescribeFormat func(Format) (name string, isWritten bool)
 
 func (f Format) String() string {

@@ -6,8 +6,13 @@ import (
 	"kvsh/format"
 )
 
-// A Report collects what a reader has found, assumed and left out. Its clauses make the line of
-// files.Importer.Reading.
+// A Report collects what a reader has found, assumed and left out. After the import,
+// files.Importer.Reading joins its clauses into one line for the user:
+//
+//	read as CSV: comma, header in line 1 (id, name), Excel quotes, key = id
+//
+// A reader adds a clause with Assume or, if a wrong assumption would damage the data, with Guess.
+// Data that is missing from the records is counted in Skipped or DroppedFields, or gets a Warning.
 type Report struct {
 	Clauses     []string
 	IsUncertain bool // a guess has changed bytes or skipped lines
@@ -20,13 +25,16 @@ type Report struct {
 	MayBeEmpty    bool             // the input is complete even if it has no records
 	IsOwnExport   bool             // the input has the header of an export
 
-	// PossibleColumns is the result of files.Importer.PossibleColumns.
+	// PossibleColumns is set if the reader has only guessed that the input consists of keys and
+	// values. It holds the field names that the input may have instead; see
+	// files.Importer.PossibleColumns.
 	PossibleColumns []string
 
 	// SuggestKeys suggests other keys for the current record. It is nil if the format has no fields.
 	SuggestKeys func() []Suggestion
 
-	// Findings points to the facts that only one family of formats knows, in a type of that family.
+	// Findings points to further facts that are specific to the reader, such as a tables.Findings.
+	// It may be nil. Use FindingsOf to read it.
 	Findings any
 }
 
@@ -72,8 +80,9 @@ func (r *Report) UseAsExpiry(name string) {
 	}
 }
 
-// AssumeLog records that the records are replayed as a log. That is a guess unless they have the
-// times that log prints.
+// AssumeLog notes that the records are replayed as changes, because they look like the output of
+// the log command. That counts as a guess unless hasOwnTime says that their times are in the format
+// that log prints.
 func (r *Report) AssumeLog(hasOwnTime bool) {
 	r.Assume("replayed as a log (--key key stores the records instead)")
 	r.IsUncertain = r.IsUncertain || !hasOwnTime
@@ -84,15 +93,16 @@ func (r *Report) AssumeLog(hasOwnTime bool) {
 type Warning struct {
 	Kind        WarningKind
 	Text        string
-	IsAmbiguous bool // it rests only on fields that complete responses have too, such as item_count
+	IsAmbiguous bool // the only evidence is a field that complete API responses have too, such as item_count
 }
 
-// A WarningKind says what a Warning is about. A warning needs a kind of its own only if Expects or a caller treats it specially.
+// A WarningKind says what a Warning is about. A warning needs a kind of its own only if
+// files.Importer.Expects or a caller treats it specially.
 type WarningKind int
 
 const (
 	OtherWarning       WarningKind = iota
-	FieldsLeftOut                  // lists DroppedFields
+	FieldsLeftOut                  // lists Report.DroppedFields
 	KeysLeftOut                    // lists the Redis keys that cannot be stored
 	IncompleteResponse             // the response of an API has further pages, or reports a failure
 )

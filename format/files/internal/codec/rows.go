@@ -6,16 +6,22 @@ import (
 	"kvsh/format"
 )
 
-// A RowsEncoder writes the formats that are also output modes (json, csv, tsv, env and kvsh), and the records of jsonl.
-// The columns are key, value and expires, then cf if there are column families, then rev and time for JSON.
+// A RowsEncoder adapts format.Rows, with which commands print their results, to the Encoder
+// interface. It writes the formats json, csv, tsv, env and kvsh, and the records of jsonl. Each
+// record becomes a row with these columns:
+//
+//	key, value, expires  always
+//	cf                   if the export names column families, and always in the format kvsh
+//	rev, time            in json and jsonl
 type RowsEncoder struct {
 	rows     *format.Rows
 	isJSON   bool
-	families bool
-	cells    []any
+	families bool  // the rows have the column cf
+	cells    []any // reused by cellsOf
 }
 
-// NewRows returns an encoder for a mode of output. isSheet protects the cells of CSV from spreadsheets.
+// NewRows returns an encoder that writes records to w in an output mode. If isSheet is set, CSV
+// cells are marked so that a spreadsheet does not convert them to numbers or dates.
 func NewRows(w io.Writer, mode format.Mode, o ExportOptions, isSheet bool) *RowsEncoder {
 	e := &RowsEncoder{isJSON: mode == format.JSON || mode == format.JSONL, families: o.Families || mode == format.Kvsh}
 	columns := []format.Column{{Name: "key"}, {Name: "value"}, {Name: "expires", Kind: format.Time}}
@@ -25,6 +31,7 @@ func NewRows(w io.Writer, mode format.Mode, o ExportOptions, isSheet bool) *Rows
 	if e.isJSON {
 		columns = append(columns, format.Column{Name: "rev", Kind: format.Int}, format.Column{Name: "time", Kind: format.Time})
 	}
+
 	options := format.Options{Mode: mode, Header: true, Terminal: o.Terminal, CRLF: true, Sheet: isSheet, Dotenv: true, EnvPrefix: o.EnvPrefix}
 	e.rows = format.NewRows(w, options, columns...)
 	return e
@@ -34,7 +41,8 @@ func (e *RowsEncoder) Write(r *Record) error {
 	return e.rows.Row(e.cellsOf(r)...)
 }
 
-// cellsOf returns the cells of a record. They point into r, and are valid until the next call.
+// cellsOf returns the cells of a record. They point into r, and are valid until the next call. A
+// cell is nil for the value of a delete, the default column family, and an unknown revision.
 func (e *RowsEncoder) cellsOf(r *Record) []any {
 	e.cells = append(e.cells[:0], &r.Key, &r.Value, &r.Expires)
 	if r.Delete {
@@ -58,16 +66,17 @@ func (e *RowsEncoder) cellsOf(r *Record) []any {
 // NeedsLookahead reports whether each record that is not UTF-8 must first be passed to Expect.
 func (e *RowsEncoder) NeedsLookahead() bool { return e.rows.NeedsLookahead() }
 
-// Expect announces a later record, so that a CSV header has the columns for it.
+// Expect announces a later record, so that a CSV header gets the base64 columns that it needs.
 func (e *RowsEncoder) Expect(r *Record) { e.rows.Expect(e.cellsOf(r)...) }
 
-// Fork returns a function that encodes records for WriteEncoded on another goroutine.
+// Fork returns a function that encodes records for WriteEncoded, and may run on another goroutine.
+// Each goroutine needs its own function. If it appends nothing to dst, pass the record to Write.
 func (e *RowsEncoder) Fork() func(dst []byte, r *Record) []byte {
 	own, encoder := RowsEncoder{isJSON: e.isJSON, families: e.families}, e.rows.Encoder()
 	return func(dst []byte, r *Record) []byte { return encoder.Append(dst, own.cellsOf(r)...) }
 }
 
-// WriteEncoded writes a record that a function of Fork has encoded.
+// WriteEncoded writes a record that was encoded by a function that Fork returned.
 func (e *RowsEncoder) WriteEncoded(record []byte) error { return e.rows.WriteEncoded(record) }
 
 // Flush writes the buffered records, but not the end of the file.

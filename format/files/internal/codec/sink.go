@@ -9,23 +9,29 @@ import (
 	"kvsh/format"
 )
 
-// A Sink holds the consumer of the records, and what it remembers about the records that it has passed on.
+// A Sink receives the records that the reader of a format has parsed. It checks them against the
+// limits of the database, and passes them on to Yield. It also keeps the state that spans records,
+// such as the counter for --number.
 type Sink struct {
-	Yield         func(Record, error) bool
+	// Yield takes the next record, and returns false to stop the import. The bytes of the record
+	// are valid only during the call.
+	Yield func(Record, error) bool
+
 	HasRecords    bool // a record was yielded
 	NamesFamilies bool // the input has a cf column, or a record outside the default column family
 
 	in         *Source            // for the positions of errors
 	family     string             // the most recent column family name, already validated
 	keyBuffer  []byte             // holds the key of a numbered record
-	lastNumber int64              // records that were given a number
+	lastNumber int64              // the number of the last numbered record
 	revisions  map[KeyHash]uint64 // the latest revision seen for each key, if the input is a log
 }
 
 // ErrStopped tells a reader that the caller has stopped iterating.
 var ErrStopped = errors.New("stopped")
 
-// Emit validates a record and yields it to the caller. at is the record's offset in the window, for errors.
+// Emit validates a record and passes it to Yield. It returns ErrStopped if Yield returns false. at
+// is the record's offset in the window of the Source, which positions an error.
 func (s *Sink) Emit(at int, r Record) error {
 	switch {
 	case len(r.Key) == 0:
@@ -35,6 +41,7 @@ func (s *Sink) Emit(at int, r Record) error {
 	case len(r.Value) > MaxValueSize:
 		return s.in.ErrorAt(at, fmt.Sprintf("value of %d bytes, the limit is %d", len(r.Value), MaxValueSize))
 	}
+
 	if r.Family != s.family {
 		const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
 		if len(r.Family) > 64 || strings.Trim(r.Family, letters) != "" {
@@ -43,6 +50,7 @@ func (s *Sink) Emit(at int, r Record) error {
 		}
 		s.family, s.NamesFamilies = r.Family, true
 	}
+
 	s.HasRecords = true
 	if !s.Yield(r, nil) {
 		return ErrStopped
@@ -76,10 +84,12 @@ func (s *Sink) InternFamily(text []byte) string {
 	return string(text)
 }
 
-// A numbered key is padded to nine digits, so that the keys sort in file order.
+// maxRecordNumber is the largest number with nine digits. Numbered keys are padded to that length,
+// so that they sort in file order.
 const maxRecordNumber = 999_999_999
 
-// NextNumber returns the key of the next numbered record.
+// NextNumber returns the key of the next numbered record, beginning with 000000001. The key is
+// valid until the next call.
 func (s *Sink) NextNumber() ([]byte, error) {
 	if s.lastNumber == maxRecordNumber {
 		return nil, s.in.LineError(fmt.Sprintf("--number supports at most %d records", maxRecordNumber))
