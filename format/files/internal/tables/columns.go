@@ -13,6 +13,15 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// Once the header is known, each column gets a role: key, value, metadata or extra. If the options
+// select fields (--key, --value or --number), they name the key and value columns. Otherwise the
+// columns must be named as in a kvsh export. For the header name,key,value,ttl:
+//
+//	options                   key   value                    metadata  dropped
+//	none                      key   value                    ttl       name
+//	--key name                name  JSON object of the rest
+//	--key name --value value  name  value                              key, ttl
+
 // A column is the zero-based position of a field in each row of a table.
 type column int
 
@@ -59,7 +68,7 @@ func (p columnPair) decode(fields [][]byte, buf *[]byte) (data []byte, ok bool) 
 
 // columns holds the column names of a table and the role of each column.
 type columns struct {
-	names   []string
+	names   []string        // unique, in the order of the table
 	isTaken map[string]bool // names, as a set
 	unnamed []bool          // whether each column had no name, and is named after its position
 	renamed []string        // the new names of columns that had a duplicate name
@@ -112,8 +121,9 @@ func (t *Reader) setColumns(names ...string) error {
 	return nil
 }
 
-// mustBeUnique reports whether a duplicate of name is refused, because it names the single key
-// column, the value column or a column of an export.
+// mustBeUnique reports whether a second column with this name is an error instead of being renamed.
+// That is so for the single key column, the value column and, if the options select no fields, the
+// columns of an export.
 func mustBeUnique(name string, o *codec.Options) bool {
 	isKey := !o.Number && strings.EqualFold(name, o.KeyName())
 	isValue := strings.EqualFold(name, o.Value)
@@ -143,8 +153,8 @@ func (c *columns) addUnnamed() {
 // NumberedColumn returns the default name of the column with zero-based index i.
 func NumberedColumn(i int) string { return "column" + strconv.Itoa(i+1) }
 
-// claimName reserves a name for the next column. It appends the number of that column until no
-// other column has the name.
+// claimName reserves a unique name for the next column, and returns it. While the name is taken, it
+// appends the 1-based number of that column, so a second "price" in column 3 becomes price_3.
 func (c *columns) claimName(name string) string {
 	for c.isTaken[name] {
 		name += "_" + strconv.Itoa(len(c.names)+1)
@@ -167,6 +177,7 @@ func (c *columns) assignRoles(o *codec.Options) {
 		for name := range strings.SplitSeq(o.Key, ",") {
 			c.keyParts = append(c.keyParts, c.find(name))
 		}
+		// The whole name may also exist only as NAME_b64. Use that column if a part is missing.
 		if c.key.base64.exists() && slices.Contains(c.keyParts, noColumn) {
 			c.keyParts = nil
 		}
@@ -181,7 +192,8 @@ func (c *columns) assignRoles(o *codec.Options) {
 	c.extra = c.withoutRole()
 }
 
-// assignExportRoles finds the columns of a kvsh export, and the columns that get and log add.
+// assignExportRoles finds the columns of a kvsh export, and the metadata columns that the commands
+// get and log print.
 func (c *columns) assignExportRoles() {
 	c.value = c.findPair("value")
 	c.family = c.find("cf")
@@ -250,7 +262,8 @@ func (c *columns) hasRequired(o *codec.Options) bool {
 	return c.hasKey(o) && hasValue
 }
 
-// lastRequired returns the last column that every row must reach, or noColumn.
+// lastRequired returns the rightmost key or value column, or noColumn. A row that ends before it is
+// refused, whereas other short rows are padded. The parts of a composite key do not count.
 func (c *columns) lastRequired() column {
 	return max(c.key.plain, c.key.base64, c.value.plain, c.value.base64)
 }
@@ -292,12 +305,13 @@ func (t *Reader) namesRequiredColumns(at int) bool {
 }
 
 // cellNames returns the cells of the current row as column names. The row starts at offset at in
-// the window.
+// the window. It trims spaces and, in a sheet (see sheet.go), removes the marks that protect the
+// names.
 func (t *Reader) cellNames(at int) []string {
 	marked := t.markedColumn(t.fields)
 	isSheet := marked.exists()
-	// In a merge, the names must match the stored fields, even if a spreadsheet has dropped the
-	// quotes that protected their spaces.
+	// When a sheet is merged into stored records, its names must match the stored fields exactly.
+	// So their spaces are kept, even if a spreadsheet has dropped the quotes that protected them.
 	keepsSpaces := isSheet && t.Opt.IsMerged
 
 	names := make([]string, len(t.fields))

@@ -10,22 +10,31 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// LooksLikeListing reports whether the input is exactly what list -v could print: lines of an escaped key, a tab and an
-// escaped value, in the order of the keys. Such an input has no header, whatever its keys and values look like.
+// Package files calls these functions before it reads a table, mostly to choose the format. The
+// window is the buffered start of the input. None of the functions consumes any of it.
+
+// LooksLikeListing reports whether the window is exactly what list -v could print: lines of an
+// escaped key, a tab and an escaped value, in ascending order of the keys. Such an input has no
+// header, whatever its keys and values look like. The result is false if the options contradict
+// that reading.
 func LooksLikeListing(j *codec.Job) bool {
 	if j.Opt.SelectsFields() || (j.Opt.Header != "" && j.Opt.Header != "no") || (j.Opt.Separator != "" && j.Opt.Separator != "\t") {
 		return false
 	}
+
 	r := row{dialect: dialect{separator: '\t', backslashes: true}}
 	var previous, reencoded []byte
 	for line := range bytes.Lines(j.In.Window()) {
 		_, isFinal, fault := r.split(line)
 		if !isFinal && !j.In.EOF {
+			// The window ends inside this line.
 			break
 		}
 		if fault != nil || len(r.fields) != 2 || bytes.Compare(previous, r.fields[0]) >= 0 {
 			return false
 		}
+
+		// Escape the fields again as list -v would. The result must be the original line.
 		reencoded = append(format.AppendTSV(reencoded[:0], r.fields[0]), '\t')
 		reencoded = append(format.AppendTSV(reencoded, r.fields[1]), '\n')
 		if !bytes.Equal(reencoded, line) && !escapesMore(line, reencoded) {
@@ -36,8 +45,9 @@ func LooksLikeListing(j *codec.Job) bool {
 	return previous != nil
 }
 
-// escapesMore reports whether line differs from ours only by escaping more characters beyond ASCII,
-// as a release with older Unicode tables does. Releases up to 1.10 also escape Unicode's spaces.
+// escapesMore reports whether line differs from ours, which is the same line as this release
+// escapes it, only by writing more non-ASCII bytes as \xHH. A release with older Unicode tables
+// does that. Releases up to 1.10 also escape Unicode's spaces.
 func escapesMore(line, ours []byte) bool {
 	for _, c := range ours {
 		rest, ok := bytes.CutPrefix(line, []byte{c})
@@ -52,14 +62,18 @@ func escapesMore(line, ours []byte) bool {
 	return len(line) == 0
 }
 
-// Detect reports whether the content or the options indicate a table, and whether tabs separate its fields.
+// Detect reports whether the content or the options indicate a table, and whether tabs separate its
+// fields. text is the window of j without a byte order mark.
 func Detect(j *codec.Job, text []byte) (isTable, hasTabs bool) {
+	// A table that is drawn with borders counts, so that the Reader can explain why it is refused.
 	if tableBorder().Match(text) {
 		return true, false
 	}
+
 	t := NewReader(j, Origin{})
 	separator, err := t.detectSeparator()
-	isAmbiguous := err != nil // it is a table all the same, and its reader reports the error
+	// If two separators tie, the input is a table all the same. Its Reader will report the error.
+	isAmbiguous := err != nil
 	hasTableOptions := j.Opt.Separator != "" || j.Opt.SelectsFields()
 	hasColumns := func(quotes bool) bool { return t.sampleWith(dialect{separator: separator, quotes: quotes}).width > 1 }
 	return isAmbiguous || hasTableOptions || hasColumns(false) || hasColumns(true), separator == '\t'

@@ -9,15 +9,26 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// Nothing in a table that export --key writes names its dialect, and the same bytes can be two
-// different tables: kvsh's TSV with a stray quote is also Python's TSV with a cell of several
-// lines. No reader can be right about both, so the writer has to avoid such bytes.
+// A table that export --key writes does not name its dialect, and the same bytes can be two
+// different tables. These lines are two rows in kvsh's TSV, where quotes are literal, but one row
+// with a multi-line cell in Python's TSV:
+//
+//	a<tab>"x
+//	b<tab>y"
+//
+// No reader can be right about both, so the writer has to avoid such bytes.
 
-// A Guard passes on an exported table, and makes sure that import can read it back. It gives the
-// head of the table, which is the header and the rows from which the dialect is detected, to
-// import's own reader. If the cells come back, at once or with the flags of a hint, no byte
-// changes. Otherwise the guard writes the same cells with more quoting. If that does not help
-// either, Misreading says so.
+// A Guard is a writer that sits between a table export and its destination, and checks that import
+// can read the table back. It holds back the head of the table, which is the header and the rows
+// from which import detects the dialect, and imports it as a test:
+//
+//   - If import finds the exported cells, at once or with flags that its error suggests, the guard
+//     keeps the exporter's quoting, except for the one quote that quotedRuns may escape in TSV.
+//   - Otherwise it writes the same cells with more quoting; see requoter.
+//   - If that does not help either, it writes the table as in the first case, and Misreading
+//     reports the problem.
+//
+// A Guard buffers its input, so the caller must call Close.
 type Guard struct {
 	// These fields never change.
 	w              io.Writer
@@ -45,8 +56,9 @@ const (
 	// phases.
 	awaitingHead guardPhase = iota
 
-	// awaitingQuoting is like passing, for TSV of one column in which no row has decided the
-	// quoting style yet. The rows that decide it are read back too.
+	// awaitingQuoting is like passing, for TSV of one column that has had no escape or leading
+	// quote yet. Import chooses the quoting style at the first such row, so the guard tests that
+	// row too.
 	awaitingQuoting
 
 	// passing means that rows are written as they are, except for the one quote that quotedRuns may
@@ -57,8 +69,9 @@ const (
 	requoting
 )
 
-// headSize is the number of bytes that are read back, rounded up to whole rows. Import detects the
-// dialect in its first read.
+// headSize is the minimum size of the head in bytes, unless the table is smaller. It matches the
+// first read of an import, from which the dialect is detected. Write also collects later rows into
+// batches of this size.
 const headSize = codec.ReadSize
 
 // A Misreading describes an exported table that import would not read back as it is.
@@ -72,24 +85,27 @@ type Outcome int
 
 const (
 	ReturnsAtOnce   Outcome = iota // import finds the exported cells
-	returnsByHint                  // import refuses the table, but has a hint that works
-	MisreadAloud                   // import warns, or refuses the table and has no hint that works
+	returnsByHint                  // import refuses the table, but suggests flags that work
+	MisreadAloud                   // import warns, or refuses the table and suggests nothing that works
 	MisreadSilently                // import finds other cells, and does not warn
 )
 
 func (o Outcome) isMisread() bool { return o >= MisreadAloud }
 
-// An ImportFunc imports text with the given flags, and compares the names and cells that the reader
-// finds with want. It also returns the hints of a refusal. The format is given as an option or,
-// with byName, by the name of the file.
+// An ImportFunc imports text with the given flags, and compares the cells that the reader finds
+// with want, which holds the header and then the rows. If the import is refused, it also returns
+// the suggestions of the error. If byName is set, the import must tell the format from a file name.
+// Otherwise the format is given as an option.
 type ImportFunc func(text []byte, byName bool, flags []string, want [][]string) (Outcome, []codec.Suggestion)
 
-// NewGuard returns a guard for a table of CSV or TSV.
+// NewGuard returns a guard that writes a table of kind CSV or TSV to w. isSheet says that the table
+// is CSV for spreadsheets, which has a byte order mark and may have format.SheetMark before a cell.
 func NewGuard(w io.Writer, k Kind, isSheet bool, importOnce ImportFunc) *Guard {
 	return &Guard{w: w, dialect: exportDialect(k), isTSV: k == TSV, isSheet: isSheet, importOnce: importOnce}
 }
 
-// Misreading returns nil if the table comes back. It is final after Close.
+// Misreading describes how import would misread the table, or returns nil if the rows that were
+// tested read back correctly. The result is final after Close.
 func (g *Guard) Misreading() *Misreading {
 	if g.misreading == nil && g.hasEmptyRow {
 		return &Misreading{}
@@ -136,6 +152,7 @@ func (g *Guard) endOfRows(text []byte) int {
 
 	// In CSV, a line feed after an odd number of quotes is part of a cell.
 	quotes := bytes.Count(text[:end], quoteMark)
+	// Step back one line at a time until the number of quotes is even.
 	for quotes%2 == 1 {
 		lineStart := bytes.LastIndexByte(text[:end-1], '\n') + 1
 		quotes -= bytes.Count(text[lineStart:end], quoteMark)
@@ -205,8 +222,9 @@ func (g *Guard) processHead(head []byte, isWholeTable bool) (text []byte, next g
 	return text, passing
 }
 
-// checkLateRows reads back rows from beyond the head, as if they directly followed the header. It
-// takes them both as they were exported and as they will be written.
+// checkLateRows tests rows from beyond the head, as if they directly followed the header. exported
+// is the rows as the exporter wrote them, which gives the expected cells. written is the same rows
+// as the guard will write them.
 func (g *Guard) checkLateRows(exported, written []byte) {
 	want, hasEmptyRow := g.cellsOf(slices.Concat(g.header, exported))
 	g.hasEmptyRow = g.hasEmptyRow || hasEmptyRow
@@ -223,8 +241,8 @@ func hasQuoting(lines []byte) bool {
 	return lines[0] == '"' || bytes.Contains(lines, []byte("\n\"")) || bytes.IndexByte(lines, '\\') >= 0
 }
 
-// readBack imports text, whose format may be known from an option or from the name of the file. It
-// returns the worse outcome.
+// readBack imports text twice, with its format given by an option and by a file name. It compares
+// the cells with want, and returns the worse outcome.
 func (g *Guard) readBack(text []byte, want [][]string) (worst Outcome) {
 	for _, byName := range []bool{false, true} {
 		result, hints := g.importOnce(text, byName, nil, want)
@@ -240,8 +258,9 @@ func (g *Guard) readBack(text []byte, want [][]string) (worst Outcome) {
 	return worst
 }
 
-// describeMisreading finds out whether text, which import has misread, yields the cells in want if
-// flags spell out its dialect.
+// describeMisreading returns the Misreading for a text that import has misread with the given
+// outcome. It includes flags that spell out the dialect, if they make import find the cells in
+// want.
 func (g *Guard) describeMisreading(text []byte, want [][]string, outcome Outcome) *Misreading {
 	separator := ","
 	if g.isTSV {

@@ -10,8 +10,15 @@ import (
 )
 
 // If no row of a table names the required columns, the reader guesses. The candidate for the header
-// is the first row with more than half as many cells as the fullest row, and the rows above it are
-// titles. If the candidate looks like a record, the table has neither a header nor titles.
+// is the first row with more than half as many filled cells as the fullest row, and the rows above
+// it are titles:
+//
+//	Sales in 2026   1 of 3 cells: a title
+//	id,name,price   3 of 3 cells: the candidate
+//	1,tea,2
+//
+// judgeRow, in shape.go, then compares the candidate with the rows below it. If the candidate looks
+// like a record, the table has neither a header nor titles.
 
 // A candidate is the leading row that is most likely to be the header.
 type candidate struct {
@@ -44,14 +51,19 @@ func (t *Reader) guessHeader(search *headerSearch) error {
 	return t.refuseCandidate(c, search)
 }
 
+// findCandidate picks the candidate among the rows that the search has passed over, and judges it.
+// The fullest row always qualifies, so there is a candidate.
 func (t *Reader) findCandidate(search *headerSearch) candidate {
 	i := slices.IndexFunc(search.rows, func(r leadingRow) bool {
 		isMostlyFilled := r.filled == search.maxFilled || 2*r.filled > search.maxFilled
+		// A header of full width may have one empty cell, such as the cell above a column of row
+		// names.
 		lacksOneName := r.width >= search.maxFilled && r.filled == r.width-1
 		return isMostlyFilled || lacksOneName
 	})
 
 	c := candidate{leadingRow: search.rows[i], isBelowTitle: i > 0, isLast: i == len(search.rows)-1}
+	// A listing, which is the output of list -v, has no header.
 	if t.IsListing {
 		c.verdict = likelyRecord
 	} else {
@@ -64,11 +76,14 @@ func (t *Reader) findCandidate(search *headerSearch) candidate {
 // unless the first is a well-known header.
 func (t *Reader) assumePairs(c candidate) error {
 	cells := t.trimmedCellsAt(c.at)
-	// A number shows that the row is a record.
+	// Offer the cells to the caller as possible column names, unless a number shows that the row is
+	// a record.
 	if !slices.ContainsFunc(cells, isNumber) {
 		t.Report.PossibleColumns = cells
 	}
 
+	// Two common column names above further rows may be a header. Skip the row only if it is a
+	// well-known header. Otherwise keep it as a record, and let the report mention the doubt.
 	if !c.isLast && areTwoCommonNames(cells) {
 		if !c.isBelowTitle && isPairHeader(cells) {
 			return t.readHeader(c.at, nameAsPair)
@@ -100,12 +115,13 @@ func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
 		return err
 	}
 	names := t.cellNames(c.at)
-	// Spreadsheets leave empty cells at the end.
+	// Drop the empty cells that spreadsheets leave at the end of a row.
 	width := max(c.width, 2)
 	if len(names) > width {
 		names = names[:width]
 	}
 
+	// Treat the candidate as the header, so that the error has its line number and lists its cells.
 	t.In.Consume(c.at)
 	if err := t.setColumns(names...); err != nil {
 		return err
@@ -123,8 +139,10 @@ func (t *Reader) refuseCandidate(c candidate, search *headerSearch) error {
 	return t.suggestTab(e, startsWithOneColumn)
 }
 
-// suggestHeader adds --header to the suggestions of e as far as the candidate is in doubt. The
-// candidate is at the start of the window, and names are its cells.
+// suggestHeader adjusts the suggestions of e to the doubts about the candidate, which is at the
+// start of the window and has the cells in names. If the candidate is below a title or looks like a
+// record, each suggestion gets --header LINE. If the candidate may be a record, --header no is
+// suggested too, and comes first if that is the likelier reading.
 func (t *Reader) suggestHeader(e *codec.InputError, c candidate, names []string) {
 	if c.isBelowTitle || c.verdict == likelyRecord {
 		line := strconv.FormatInt(t.In.LineNumber(), 10)

@@ -10,11 +10,19 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// Two kinds of table have rows that seem wider than their header: a TSV file of one column with commas in its cells, and a
-// table of R, whose header has no cell above the row names. The reader guesses neither, but its errors suggest both.
+// Two kinds of table have rows that seem wider than their header. One is a table of a single column
+// whose cells contain a separator, such as a TSV file with commas in its cells. The other is a
+// table written by R, whose header has no cell above the row names:
+//
+//	name,age
+//	r1,Ann,30
+//	r2,Bob,31
+//
+// The reader guesses neither. This file adds suggestions for both to its errors.
 
-// suggestTab adds --separator tab to an error about a TSV file in which detection has not settled on the tab. A table of one
-// column has no tab to detect. The suggestion comes first if the header seems to have one column.
+// suggestTab adds --separator tab to an error about a TSV file for which detection has not chosen
+// the tab, as happens if the file has one column and so contains no tab. It returns e. The
+// suggestion comes first if hasOneColumn says that the header seems to have one column.
 func (t *Reader) suggestTab(e *codec.InputError, hasOneColumn bool) *codec.InputError {
 	if !t.overlooksTab() {
 		return e
@@ -27,14 +35,17 @@ func (t *Reader) suggestTab(e *codec.InputError, hasOneColumn bool) *codec.Input
 	return codec.Suggest(e, tab)
 }
 
-// suggestOneColumn adds a suggestion to an error about a table whose title may be the header of its
-// only column. It comes second, so that the limit on suggestions does not hide it.
+// suggestOneColumn adds oneColumnSuggestion to an error if the line that was taken for a title may
+// be the header of the table's only column. It is inserted second, because an error shows only its
+// first few suggestions.
 func (t *Reader) suggestOneColumn(e *codec.InputError) {
 	if t.mayBeOneColumn && !t.overlooksTab() {
 		e.Suggestions = slices.Insert(e.Suggestions, min(1, len(e.Suggestions)), oneColumnSuggestion())
 	}
 }
 
+// oneColumnSuggestion suggests the comma as the separator, which leaves the rows whole if they were
+// split only at another character.
 func oneColumnSuggestion() codec.Suggestion {
 	return codec.Suggestion{Text: "if the table has one column", Flags: []string{"--separator", ","}}
 }
@@ -44,8 +55,10 @@ func (t *Reader) overlooksTab() bool {
 	return t.Kind == TSV && t.Opt.Separator == "" && t.separator != '\t'
 }
 
-// isHeaderOneShort reports whether the window starts with a header, and every other row of the sample has one more cell.
-// R's read.table takes the first column of such a table for row names. A single long row is more likely to have a stray separator.
+// isHeaderOneShort reports whether the window (the buffered input) starts with a header, and every
+// other row of the sample has one more cell. R's read.table takes the first column of such a table
+// for row names. There must be at least two such rows, because a single long row is more likely to
+// have a stray separator.
 func (t *Reader) isHeaderOneShort() bool {
 	header := row{dialect: t.dialect}
 	header.split(t.In.Window())
@@ -56,9 +69,13 @@ func (t *Reader) isHeaderOneShort() bool {
 // rowNamesSuggestion returns a conversion that gives the header an empty first cell, as R's write.csv does.
 func (t *Reader) rowNamesSuggestion() codec.Suggestion {
 	cell, headerLine := string(t.separator), t.header.line
-	if bytes.HasPrefix(t.header.text, quoteMark) { // A quoted first name is what shows that a TSV file has Excel quotes.
+	// If the header is quoted, quote the new cell too. A quoted first name is the sign by which the
+	// reader recognizes Excel quotes in a TSV file.
+	if bytes.HasPrefix(t.header.text, quoteMark) {
 		cell = `""` + cell
 	}
+
+	// edit has the same effect as the awk command below, so that the suggestion can be tested.
 	edit := func(text []byte) []byte {
 		at := 0
 		for range headerLine - 1 {
@@ -66,7 +83,9 @@ func (t *Reader) rowNamesSuggestion() codec.Suggestion {
 		}
 		return slices.Concat(text[:at], []byte(cell), text[at:])
 	}
-	// Octal escapes protect the separator from the shell, and from the formatting of Convert.
+
+	// Write ' and % as octal escapes. The first would end the shell's quoting, and the second is
+	// special in Convert, which is a format string.
 	literal := strings.NewReplacer("'", `\047`, "%", `\045`).Replace(strconv.Quote(cell))
 	return codec.WithEdit(codec.Suggestion{
 		Text:    "if the first column has no name, as in R's tables (if it is the last, use --ragged)",

@@ -11,6 +11,17 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// This file splits the text of one row into fields, in a dialect that the caller has chosen. The
+// dialects differ mainly in their quoting style:
+//
+//	style      written by         text       field
+//	double     Excel (RFC 4180)   "a ""b"""  a "b"
+//	backslash  kvsh, psql, MySQL  a\\b       a\b
+//	both       R's write.table    "a \"b\""  a "b"
+//	none                          "a\b"      "a\b"
+//
+// A field without escapes is a slice of the text, so most rows are split without copying.
+
 // A dialect describes how the fields of a table are separated, quoted and escaped.
 type dialect struct {
 	separator   byte
@@ -23,8 +34,8 @@ type dialect struct {
 // A quotingStyle is a value of --quotes.
 type quotingStyle struct {
 	name  string
-	title string // for Importer.Reading
-	when  string // for suggestions
+	title string // its name in the line that tells the user how the table was read
+	when  string // the text of a suggestion to use it
 }
 
 // The names of the quoting styles.
@@ -77,7 +88,8 @@ const (
 	maxColumns = 100_000
 )
 
-// A row splits the text of a row into fields.
+// A row is a parser for the rows of a table, and holds the fields of the row that it has split
+// last. The fields are valid until the next call of split, provided that the text does not change.
 type row struct {
 	dialect
 	fields    [][]byte // slices of the text or of unescaped; nil for NULL
@@ -110,14 +122,16 @@ func (r *row) split(text []byte) (size int, isFinal bool, fault *syntaxError) {
 		}
 		r.starts = append(r.starts, pos)
 
-		// Both kinds of field are handled here, because a further call per field slows imports down.
+		// Quoted and unquoted fields are both handled inline, because a further call per field
+		// slows imports down.
 		if r.quotes && pos < len(text) && text[pos] == '"' {
 			fieldSize, reason := r.readQuoted(text[pos:])
 			if reason != "" {
 				return 0, reason != codec.FaultOpenQuote, &syntaxError{reason, pos}
 			}
 			pos += fieldSize
-			if pos > lineEnd { // the field has line feeds
+			// If the field contains line feeds, the row continues on a later line.
+			if pos > lineEnd {
 				lineEnd = r.find(text, pos, '\n')
 			}
 			if r.skipsTabs {
@@ -185,9 +199,13 @@ func (r *row) find(text []byte, from int, c byte) int {
 }
 
 // readQuoted adds the quoted field at the start of text to r.fields, and returns its length
-// including the quotes.
+// including the quotes. fault is the reason why the field is invalid, or "".
 func (r *row) readQuoted(text []byte) (n int, fault string) {
 	start := len(r.unescaped)
+
+	// Each iteration takes the text up to the next quote, which either closes the field or is the
+	// first half of a doubled quote. n starts after the opening quote, and n++ skips the second
+	// half.
 	for n = 1; ; n++ {
 		i := r.find(text, n, '"')
 		if i == len(text) {
@@ -198,6 +216,7 @@ func (r *row) readQuoted(text []byte) (n int, fault string) {
 
 		isLast := n == len(text) || text[n] != '"'
 		if isLast && len(r.unescaped) == start && (!r.backslashes || bytes.IndexByte(part, '\\') < 0) {
+			// The field has no escapes, so it needs no copy.
 			r.fields = append(r.fields, part)
 			return n, ""
 		}
@@ -236,7 +255,8 @@ func (r *row) unescape(field []byte) (_ []byte, ok bool) {
 // nullField is how psql and MySQL write NULL.
 const nullField = `\N`
 
-// appendUnescaped decodes the backslash escapes that kvsh, psql and MySQL write, and appends the result to dst.
+// appendUnescaped decodes the backslash escapes that kvsh, psql and MySQL write, and appends the
+// result to dst. ok is false if an escape is unknown or incomplete.
 func appendUnescaped(dst, field []byte) (_ []byte, ok bool) {
 	for {
 		i := bytes.IndexByte(field, '\\')
@@ -259,6 +279,7 @@ func appendUnescaped(dst, field []byte) (_ []byte, ok bool) {
 			continue
 		}
 
+		// The only remaining escape is \xHH.
 		if c != 'x' || len(field) < 3 {
 			return dst, false
 		}

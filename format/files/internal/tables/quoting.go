@@ -7,12 +7,18 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// The quoting style of a table says what quotes and backslashes mean. Many tables read the same in
-// every style, so the reader chooses only when it meets text that depends on the style. It then
-// takes a sample from that point, which may be far into the file.
+// The quoting style of a table says what quotes and backslashes mean. The styles are double
+// (Excel's quotes), backslash (escapes such as \t), both and none; see parser.go. The style
+// matters: C:\temp is a path in the style double, but contains a tab in the style backslash.
+//
+// Many tables read the same in every style, so the reader chooses only when it meets text that
+// depends on the style. It then takes a sample from that point, which may be far into the file. It
+// parses the sample in each style, and prefers a style that a field proves, or that gives rows of
+// more regular width (see sample, in dialect.go). A choice that remains a guess is reported to the
+// user.
 //
 // Below, a listing is the output of list -v, a sheet is an export for spreadsheets, and a foreign
-// table comes from a program other than kvsh.
+// table comes from a program other than kvsh. A merge is an import that updates stored records.
 
 // A quotingPhase says how far the choice of the quoting style has come. It only ever advances.
 type quotingPhase uint8
@@ -65,6 +71,8 @@ func (t *Reader) needsQuotingChoice(text []byte) bool {
 	return t.quoting.phase == quotingUndecided && t.dependsOnQuoting(text)
 }
 
+// dependsOnQuoting reports whether text has a backslash or, in TSV, a quote. With other separators,
+// a quote alone is taken to mean what it does in RFC 4180.
 func (t *Reader) dependsOnQuoting(text []byte) bool {
 	return bytes.IndexByte(text, '\\') >= 0 || (t.separator == '\t' && bytes.IndexByte(text, '"') >= 0)
 }
@@ -85,6 +93,8 @@ func (t *Reader) chooseQuoting() error {
 	return nil
 }
 
+// detectQuoting applies the rules for the kind of table. It may read more input, but does not
+// change the dialect of t.
 func (t *Reader) detectQuoting() (quotingChoice, error) {
 	isOwnListing := t.IsListing && (t.FormatGiven || !t.mayBeForeign)
 	switch {
@@ -101,8 +111,8 @@ func (t *Reader) detectQuoting() (quotingChoice, error) {
 	}
 }
 
-// csvQuoting chooses for a table whose separator is not a tab. It takes the first style that
-// applies:
+// csvQuoting chooses the style of a table whose separator is not a tab. It takes the first style
+// that applies:
 //
 //	both       a field is specific to it, or its rows are more regular than with double, and no
 //	           less than with backslash
@@ -126,15 +136,16 @@ func (t *Reader) csvQuoting() quotingChoice {
 		return settledChoice(backslash.dialect, t.hasUnprovenEscapes(backslash))
 	}
 
-	// A single column may really be TSV, whose escapes this style leaves undecoded.
+	// A table of one column may really be TSV. The style double would leave its escapes undecoded,
+	// so the choice is then a guess.
 	hasOneColumn := double.width == 1 && len(t.cols.names) <= 1
 	mayBeValidTSV := hasOneColumn && t.mayBeTSV() && backslash.isValid()
 	isGuess := mayBeValidTSV && t.mayHaveEscapes()
 	return settledChoice(double.dialect, isGuess)
 }
 
-// sheetQuoting chooses for a sheet that was saved with tabs. It takes Excel's style, which is a
-// guess if the sheet may have escapes, as Miller writes them.
+// sheetQuoting chooses the style of a sheet that was saved with tabs. It takes Excel's style. That
+// is a guess if the sheet may have backslash escapes, as the CSV tool Miller writes them.
 func (t *Reader) sheetQuoting() quotingChoice {
 	isGuess := t.mayHaveEscapes() && !t.looksForeign()
 	return settledChoice(t.withQuoting(styleDouble), isGuess)
@@ -194,8 +205,9 @@ func settledChoice(d dialect, isGuess bool) quotingChoice {
 	return quotingChoice{d, quotingState{phase: quotingSettled, isGuess: isGuess}}
 }
 
-// tsvChoice returns a choice of d. It will be reviewed if d changes no field of the sample, unless
-// --format tsv has asked for its escapes.
+// tsvChoice returns a choice of d. If d changes no field of the sample, the sample is no evidence
+// for d, so reviewQuoting will look again later. The exception is a style with escapes that
+// --format tsv has asked for.
 func (t *Reader) tsvChoice(d dialect) quotingChoice {
 	isRequested := d.backslashes && t.isTSVRequested()
 	if isRequested || t.readsDifferently(d, d.withQuoting(styleNone)) {
@@ -215,6 +227,7 @@ func (t *Reader) reviewQuoting() error {
 
 	chosen := t.sampleWith(t.dialect)
 	literal := t.sampleWith(t.withQuoting(styleNone))
+	// The style is a guess if no field proves it, and literal text gives rows that are as regular.
 	if !chosen.isConclusive && literal.regularity() >= chosen.regularity() {
 		t.quoting.isGuess = true
 	}
@@ -280,8 +293,8 @@ func (t *Reader) ambiguousQuotingError(plausible []dialect) error {
 }
 
 // mayBeTSV reports whether a table of one column, which has no separator to go by, may be TSV. If
-// no name or option says so, that takes a certain escape, because a list of names such as CORP\tom
-// is more likely.
+// no file name or option says so, the table must have a backslash that can only be an escape.
+// Otherwise a list of names such as CORP\tom is more likely.
 func (t *Reader) mayBeTSV() bool {
 	if t.Opt.Separator != "" {
 		return false
@@ -300,8 +313,8 @@ func (t *Reader) mayHaveEscapes() bool {
 	return t.readsDifferently(t.withQuoting(styleNone), t.withQuoting(styleBackslash))
 }
 
-// hasUnprovenEscapes reports whether decoding backslashes has changed s, although nothing in it
-// must be an escape.
+// hasUnprovenEscapes reports whether decoding backslashes has changed a field of s, although no
+// field proves that they are escapes.
 func (t *Reader) hasUnprovenEscapes(s sample) bool {
 	literal := s.dialect
 	literal.backslashes = false

@@ -11,9 +11,17 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// This file converts the current row of a Reader to a record. There are two ways to do so. If the
-// options select fields (--key, --value or --number), they say which columns to use. Otherwise the
-// columns must be named as in an export.
+// This file converts the current row of a Reader to a record. If the options select fields (--key,
+// --value or --number), they say which columns to use, and emitSelected builds the record. For the
+// row 7,Ann below the header id,name:
+//
+//	options                key        value
+//	--key id               7          {"name":"Ann"}
+//	--key id --value name  7          Ann
+//	--key id,name          7:Ann      {"id":"7","name":"Ann"}
+//	--number               000000001  {"id":"7","name":"Ann"}
+//
+// Otherwise the columns must be named as in an export, and emitWithMetadata builds the record.
 
 // recordBuffers holds the memory that is reused from one record to the next.
 type recordBuffers struct {
@@ -34,6 +42,7 @@ func (t *Reader) importRow() error {
 		}
 	}
 	if t.isSheet {
+		// Remove the marks that kept a spreadsheet from converting the cells, as in '007.
 		for i := range t.fields {
 			t.fields[i] = bytes.TrimPrefix(t.fields[i], []byte{format.SheetMark})
 		}
@@ -76,7 +85,8 @@ func (t *Reader) fitRow() error {
 		t.cols.addUnnamed()
 	}
 
-	// Spreadsheets leave out empty fields at the end.
+	// Spreadsheets leave out empty fields at the end. Pad with empty cells, because nil would mean
+	// NULL. An error about such a cell points at the start of the row.
 	for len(t.fields) < len(t.cols.names) {
 		t.fields = append(t.fields, []byte{})
 		t.starts = append(t.starts, t.starts[0])
@@ -101,7 +111,8 @@ func (t *Reader) decodeBase64(r *codec.Record) error {
 	return nil
 }
 
-// emitWithMetadata completes r from the other columns that export, get and log print, and emits it.
+// emitWithMetadata completes r from the other columns that the commands export, get and log print,
+// and emits it.
 func (t *Reader) emitWithMetadata(r *codec.Record) error {
 	cols := &t.cols
 	mayBeFromGet := cols.time.exists() && !cols.isLog()
@@ -113,7 +124,7 @@ func (t *Reader) emitWithMetadata(r *codec.Record) error {
 		r.Family = t.Out.InternFamily(t.fields[cols.family])
 	}
 
-	// The last expiry that is filled in wins.
+	// If several expiry columns are filled, the rightmost wins, and the others count as dropped.
 	for i, col := range slices.Backward(cols.expiries) {
 		if !t.isFilled(col) {
 			continue
@@ -206,9 +217,10 @@ func (t *Reader) decodeKeyPart(col column) []byte {
 	return part
 }
 
-// objectFields returns the current row without the empty cells of unnamed columns at its end. Other
-// empty cells are kept, so that later cells stay in place. A merge takes at most the cellCount
-// cells that the row had before it was padded.
+// objectFields returns the cells of the current row that go into its JSON object. It leaves out the
+// empty cells of unnamed columns at the end. Other empty cells are kept, so that later cells stay
+// in place. When merging into stored records, it returns at most the cellCount cells that the row
+// had before it was padded, so that padding does not overwrite stored fields.
 func (t *Reader) objectFields(cellCount int) [][]byte {
 	width := len(t.fields)
 	for width > 0 && t.cols.unnamed[width-1] && len(t.fields[width-1]) == 0 {
@@ -222,8 +234,8 @@ func (t *Reader) objectFields(cellCount int) [][]byte {
 
 // encodeObject returns the fields as a JSON object, without the key column.
 func (t *Reader) encodeObject(fields [][]byte) ([]byte, error) {
-	// Valid UTF-8 stays valid when it is split at an ASCII separator, unless escapes add bytes to
-	// it.
+	// The cells need no check for UTF-8 if the whole window has passed one. Splitting at an ASCII
+	// separator keeps the text valid, but an escape such as \xff may not.
 	isKnownValid := t.checked.isSimple && !t.backslashes && t.separator < utf8.RuneSelf
 
 	object := append(t.buf.value[:0], '{')
@@ -252,6 +264,7 @@ func (t *Reader) emitRow(r *codec.Record) error {
 		return t.rowError("empty key")
 	}
 
+	// The parser returns nil for \N, which is NULL in the output of psql and MySQL.
 	if r.Value == nil && t.cols.value.plain.exists() {
 		t.seen.nullValues++
 	}

@@ -11,14 +11,19 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// After an import, one line tells the user how the table was read. This file collects the facts for
-// that line from each row, and turns them into clauses at the end.
+// After an import, one line tells the user how the table was read:
+//
+//	read as CSV: comma, header in line 1 (id, name), Excel quotes, 2 short rows padded
+//
+// observeRow collects the facts for that line from each row, and describe turns them into clauses
+// at the end. Report.Assume adds a plain clause. Report.Guess also marks the import as uncertain,
+// and is for an assumption that damages the data if it is wrong.
 
 // Findings are the facts that only the reader of tables adds to a report.
 type Findings struct {
 	Columns          []string // the fields that the values can have
 	IsCutOff         bool     // the last row, and no other, has fewer fields than the header
-	IsHeaderUnproven bool     // the header is only text above more text
+	IsHeaderUnproven bool     // the header is a guess, and no column of figures confirms it
 	MayEndInTotal    bool     // the last row has a label such as Total
 }
 
@@ -79,6 +84,8 @@ func (t *Reader) observeRow(text []byte) {
 		return
 	}
 	isShort := len(t.fields) < t.header.width()
+	// Each row overwrites IsCutOff, so it stays true only if the first short row is also the last
+	// row.
 	t.found.IsCutOff = isShort && seen.shortRows == 0
 	if isShort {
 		t.countShortRow()
@@ -290,6 +297,7 @@ func (t *Reader) quoteCells(cells ...string) string {
 	}
 	var shown []string
 	for _, cell := range cells[:min(len(cells), maxCells)] {
+		// Cut a huge cell in bytes first, with a wide margin, and then to its width on the screen.
 		cell = format.Safe(cell[:min(len(cell), 16*maxWidth)])
 		if format.Width(cell) > maxWidth {
 			cell = format.Cut(cell, maxWidth-1) + "…"

@@ -7,8 +7,13 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// This file has the two ways in which a Guard changes the bytes of a table without changing its
-// cells.
+// A Guard (see guard.go) checks that import would detect the right dialect in an exported table.
+// This file has the two ways in which it changes the bytes of the table without changing its cells:
+//
+//	            format  exported  written
+//	requoter    CSV     a;b       "a;b"
+//	requoter    TSV     "a        \x22a
+//	quotedRuns  TSV     a""b      a"\x22b    if an earlier cell has opened a quote
 
 var (
 	quoteMark    = []byte{'"'}
@@ -16,16 +21,16 @@ var (
 )
 
 // A requoter rewrites exported rows so that they suggest no other dialect. In TSV, it escapes a
-// quote at the start of a cell. In CSV, it quotes the cells that have another separator, or could
-// be a code fence.
+// quote at the start of a cell. In CSV, it quotes the cells that contain another possible
+// separator, or a backquote, which could pass for a Markdown code fence.
 type requoter struct {
 	row       row    // splits rows in the dialect of the export
 	oldHeader []byte // the header as the exporter wrote it
 	newHeader []byte // the header after requoting
 }
 
-// newRequoter returns a requoter for the rows below a header. The header of a sheet begins with a
-// byte order mark.
+// newRequoter returns a requoter for the rows below a header. If isSheet is set, the table is an
+// export for spreadsheets, and header begins with a byte order mark.
 func newRequoter(d dialect, header []byte, isSheet bool) *requoter {
 	var mark []byte
 	if isSheet {
@@ -47,8 +52,8 @@ func (q *requoter) requote(rows []byte) []byte {
 
 		rowStart := len(out)
 		out = q.appendRow(out, rows[:n])
-		// Import skips an exact copy of the header, so a record with the same cells keeps its old
-		// quoting.
+		// Import skips a row that is an exact copy of the header. So a record with the same cells
+		// as the header keeps its old quoting, which sets it apart from the new header.
 		if bytes.Equal(out[rowStart:], q.newHeader) {
 			out = append(out[:rowStart], q.oldHeader...)
 		}
@@ -87,16 +92,18 @@ func (q *requoter) appendField(dst, field []byte) []byte {
 	return append(dst, field...)
 }
 
-// quotedRuns follows a TSV export as a reader of Excel's dialect would. For that reader, a cell
-// that begins with an unpaired quote opens a quoted field. If the next quote is doubled, however
-// many lines later, import takes it for proof of Excel's dialect, and joins the lines.
+// quotedRuns tracks how a reader of Excel's dialect would parse a TSV export, in which quotes are
+// really literal. For that reader, a cell that begins with an unpaired quote opens a quoted field.
+// If the next quote is doubled, however many lines later, import takes it for proof of Excel's
+// dialect, and joins the lines into one row.
 type quotedRuns struct {
 	isOpen    bool // the reader is inside a quoted field
 	isRefuted bool // the reader has met a syntax error, which rules out its dialect
 }
 
-// breakJoin returns the next complete lines, with the second half of such a doubled quote escaped.
-// That refutes Excel's dialect, so it happens at most once in a table.
+// breakJoin takes the next complete lines of the export, and returns them with the second half of
+// such a doubled quote escaped. That is a syntax error in Excel's dialect and rules it out, so at
+// most one quote in a table is changed.
 func (q *quotedRuns) breakJoin(lines []byte) []byte {
 	isCellBoundary := func(c byte) bool { return c == '\t' || c == '\n' }
 	for at := 0; !q.isRefuted; at++ {

@@ -17,11 +17,12 @@ import (
 const faultNoNewline = "cut off: no line feed at the end"
 
 // rowError returns the error for a row that cannot become a record with the current options. It
-// suggests other keys.
+// suggests other keys, unless the table is a kvsh export.
 func (t *Reader) rowError(reason string) *codec.InputError {
 	if t.isExport {
 		return t.In.LineError(reason)
 	}
+	// The row may be a title, if it lies above a row that could be the header.
 	if t.In.LineNumber() < t.possibleHeader.lineBelowTitle {
 		line := strconv.FormatInt(t.possibleHeader.lineBelowTitle, 10)
 		skipTitle := codec.Suggestion{Text: "if line " + line + " is the header", Flags: []string{"--header", line}}
@@ -41,7 +42,8 @@ func (t *Reader) otherKeySuggestions() []codec.Suggestion {
 	return t.keySuggestions(names, t.Opt.KeyName())
 }
 
-// keySuggestions is like Options.KeySuggestions, but each suggestion also selects the header.
+// keySuggestions is like codec.Options.KeySuggestions, but each suggestion begins with the --header
+// flags that keep the current choice of header.
 func (t *Reader) keySuggestions(names []string, want string) []codec.Suggestion {
 	suggestions := t.Opt.KeySuggestions(names, want)
 	for i := range suggestions {
@@ -72,6 +74,8 @@ func (t *Reader) longRowSuggestions() (suggestions []codec.Suggestion) {
 	if t.cols.isSingle() && t.separator != ',' && !t.overlooksTab() {
 		suggestions = append(suggestions, oneColumnSuggestion())
 	}
+	// If the header is one cell short of the other rows, the first column probably holds R's row
+	// names.
 	if t.header.lacksFirstName {
 		// --ragged would put each cell under the name of the next column.
 		return append(suggestions, t.rowNamesSuggestion())
@@ -81,6 +85,7 @@ func (t *Reader) longRowSuggestions() (suggestions []codec.Suggestion) {
 	if t.Opt.MakesObjects() {
 		return append(suggestions, ragged)
 	}
+	// Extra fields survive only in a value that is a JSON object, so a key must be chosen too.
 	for _, key := range t.keySuggestions(t.cols.names, "key") {
 		key.Text = ragged.Text + ", and " + key.Text
 		key.Flags = slices.Concat(ragged.Flags, key.Flags)
@@ -107,12 +112,14 @@ func (t *Reader) base64Error(pair columnPair) error {
 	return t.In.ErrorAt(t.starts[pair.base64], "bad base64, or the column without _b64 is filled too")
 }
 
-// quotingError returns the error for a row that cannot be parsed. It suggests a quoting style under
+// quotingError returns the error for a row that cannot be parsed. fault is the reason, and at is
+// its offset in the buffered input. Unless --quotes was given, it suggests a quoting style under
 // which the row has the expected number of fields, if there is one.
 func (t *Reader) quotingError(at int, fault string) error {
 	styles := []string{styleBoth, styleNone, styleBackslash}
 	if t.assumesOwnEscapes() {
-		// An export has no bad escapes, unless a spreadsheet has made it from CSV.
+		// kvsh writes no invalid escapes. So this is probably a CSV export that a spreadsheet has
+		// saved as TSV, in Excel's style.
 		styles = []string{styleDouble}
 	}
 
@@ -141,6 +148,7 @@ func (t *Reader) rowEncodingError(text []byte) error {
 	e := t.In.EncodingError()
 	hasControlBytes := slices.ContainsFunc(text, func(c byte) bool { return c < '\t' })
 	if hasControlBytes || t.mayBeOldExport(text) || t.hasMultibyteText() {
+		// EncodingError suggests windows-1252 and then bytes.
 		slices.Reverse(e.Suggestions)
 	}
 	return e

@@ -9,6 +9,15 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// This file judges whether a row is a header or a record, by comparing each of its cells with the
+// cells below it. Each column may cast a vote:
+//
+//	top cell    cells below          vote
+//	price       1.50, 0.90           header: text above numbers
+//	17          anything             record: a number is no column name
+//	1990-01-31  1985-06-01           record: the same pattern of digits and punctuation
+//	Ann         Bob, Eve             none: words can be either
+
 // A shape is the pattern of a cell, in which each run of letters is "a" and each run of digits is
 // "0". For example, "AB-123" has the shape "a-0". A column name usually has a different shape from
 // the cells below it, and a record does not.
@@ -34,17 +43,19 @@ type rowVerdict uint8
 const (
 	likelyRecord rowVerdict = iota
 	likelyHeader
-	obviousHeader // a column of figures has a different kind of text at its top
+	obviousHeader // a header that has a name above a column of figures
 )
 
-// judgeRow decides whether the row at offset at in the window is a record or a header. Each column
-// may cast a vote, and a tie makes the row a record. If no column votes, a two-column TSV row is a
-// record unless its first cell is a name such as id.
+// judgeRow decides whether the row at offset at in the window (the buffered input) is a record or a
+// header. The majority of votes decides, and a tie makes the row a record.
+//
+// If no column votes, the row is a header, with one exception. In a two-column TSV file whose
+// fields the options do not select, it is a record unless its first cell is a name such as id.
 func (t *Reader) judgeRow(at int) rowVerdict {
 	shapes, firstCell := t.sampleShapes(at)
 
-	// Two settings can easily be one string and one number, so a narrow table needs more evidence
-	// for a header.
+	// minBelow is the number of cells that a column needs below the row to vote for a header. Two
+	// settings can easily be one string and one number, so a narrow table needs more evidence.
 	minBelow := 1
 	if len(shapes) <= 2 {
 		minBelow = 2
@@ -197,6 +208,7 @@ func parseDecimal(text []byte) (n float64, ok bool) {
 		return 0, false
 	}
 
+	// The result is digits/scale. scale has the sign, and a factor of 10 for each decimal place.
 	scale := 1.0
 	text, isNegative := bytes.CutPrefix(text, []byte("-"))
 	if isNegative {

@@ -7,14 +7,24 @@ import (
 	"kvsh/format"
 )
 
-// An exported sheet is recognized by the mark before the name of its first column, which is usually the key. By the time that it is
-// merged back, the user may have moved that column, or saved the sheet with tabs.
+// A sheet is CSV that kvsh has exported for a spreadsheet. Cells that the spreadsheet might convert
+// begin with an apostrophe (format.SheetMark), which the reader must remove again:
+//
+//	'id,name
+//	'007,Ann
+//
+// The mark before the name of the first column, which is usually the key, identifies the table as a
+// sheet. A sheet may be edited and then merged back into the database (--on-conflict merge). By
+// then, the user may have moved that column, or saved the sheet with tabs.
 
 // markedColumn returns the column whose mark shows that a header belongs to a sheet, or noColumn.
 func (t *Reader) markedColumn(header [][]byte) column {
 	if len(header) == 0 {
 		return noColumn
 	}
+
+	// In a merge, a marked key column counts wherever it is. The key may be composite, as in --key
+	// a,b, or be one column with a comma in its name.
 	if t.Opt.IsMerged {
 		var c columns
 		for _, name := range header {
@@ -27,13 +37,16 @@ func (t *Reader) markedColumn(header [][]byte) column {
 			}
 		}
 	}
+
+	// Otherwise only a mark in the first column counts, and not in a TSV file.
 	if t.Kind != TSV && bytes.HasPrefix(header[0], []byte{format.SheetMark}) {
 		return 0
 	}
 	return noColumn
 }
 
-// isMergedSheet reports whether the table is a sheet that is merged. It may be called before the header has been read.
+// isMergedSheet reports whether the table is a sheet that is being merged back. It may be called
+// before the header has been read, and then examines the next row.
 func (t *Reader) isMergedSheet() bool {
 	if !t.Opt.IsMerged {
 		return false
