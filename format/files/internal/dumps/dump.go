@@ -10,10 +10,10 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// Dump is the text format written by Berkeley DB's db_dump and LMDB's mdb_dump, and read by db_load and mdb_load. A
-// header is followed by one line for each key and each value, consisting of a space and hexadecimal digits. Each column
-// family becomes a database with its own header. If there are several, the default family is named (default), because
-// db_load requires either all databases or none to be named. Expiry times are not exported.
+// This file implements the text format that Berkeley DB's db_dump and LMDB's mdb_dump write, and
+// that db_load and mdb_load read. A dump is a series of databases. Each has a header, and then one
+// line for each key and each value, consisting of a space and hexadecimal digits. Here the key "a"
+// has the value "1":
 //
 //	VERSION=3
 //	format=bytevalue
@@ -24,8 +24,13 @@ import (
 //	 31
 //	DATA=END
 //
-// The reader also accepts format=print, in which printable bytes are literal and other bytes are written as \HH.
-// Truncation is detected unless it falls between two databases.
+// Each column family becomes a database. If there are several, the default family is named
+// (default), because db_load requires either all databases or none to be named. Expiry times are
+// not exported.
+//
+// The reader also accepts format=print, in which printable bytes are literal and other bytes are
+// written as \HH. Truncation is detected unless it falls between two databases.
+
 const (
 	dumpVersion   = "VERSION=3"
 	dumpHeaderEnd = "HEADER=END"
@@ -33,7 +38,7 @@ const (
 
 	maxHeaderLines = 1000 // real headers have about ten
 
-	dumpDefault = "(default)" // no column family can have this name
+	dumpDefault = "(default)" // stands for the default column family; not a valid family name
 
 	// LMDB does not grow its map automatically, so mdb_load stops at 1 MiB unless the dump sets a size. The size
 	// reserves address space, not disk space.
@@ -42,11 +47,14 @@ const (
 	lmdbMaxKey = 511 // bytes
 )
 
+// A dumpEncoder writes a dump. It begins a new database whenever the column family changes.
 type dumpEncoder struct {
 	w      *bufio.Writer
 	isOpen bool   // a database has been started and not yet ended
 	family string // the column family of the open database
 
+	// isLMDB selects the variant for mdb_load. hasNames means that records may name their column
+	// family, so the database of the default family needs a name too.
 	isLMDB, hasNames bool
 }
 
@@ -100,15 +108,17 @@ func (e *dumpEncoder) End() error {
 	return err
 }
 
+// A dumpReader imports a dump. It reuses the buffers key, value and last for all records.
 type dumpReader struct {
 	*codec.Job
-	isPrint          bool // format=print, else bytevalue
-	family           string
-	key, value, last []byte // last is the previous key
+	isPrint          bool   // format=print, else bytevalue
+	family           string // the column family of the current database
+	key, value, last []byte // last is the previous key in this database, or nil
 }
 
-// StartsDump reports whether text begins as a dump does. The first line alone may be a
-// setting. A header that is cut off counts, so that it is not imported as settings.
+// StartsDump reports whether text begins like a dump. The line VERSION=3 alone is not enough,
+// because a .env file may begin with it too. A dump that is cut off within its format line does
+// count, so that it is refused instead of being imported as settings.
 func StartsDump(text []byte, _ *codec.Job) bool {
 	first, rest, _ := bytes.Cut(text, codec.LineFeed)
 	if string(bytes.TrimSpace(first)) != dumpVersion {
@@ -124,6 +134,7 @@ func StartsDump(text []byte, _ *codec.Job) bool {
 // ReadDump reads a dump of Berkeley DB or LMDB.
 func ReadDump(j *codec.Job) error { return (&dumpReader{Job: j}).read() }
 
+// read imports the databases of the dump, of which there must be at least one.
 func (m *dumpReader) read() error {
 	for hasAny := false; ; hasAny = true {
 		line, err := m.next()
@@ -135,6 +146,7 @@ func (m *dumpReader) read() error {
 		case string(line) != dumpVersion:
 			return m.In.ErrorAt(0, "expected "+dumpVersion+" at the start of the dump")
 		}
+
 		m.In.Consume(len(line) + 1)
 		if err := m.header(); err != nil {
 			return err
@@ -159,7 +171,7 @@ func (m *dumpReader) next() ([]byte, error) {
 	return nil, nil
 }
 
-// header reads the lines up to HEADER=END.
+// header reads the lines up to HEADER=END, and sets m.isPrint and m.family.
 func (m *dumpReader) header() error {
 	m.isPrint, m.family, m.last = false, "", nil
 	isLMDB := false
@@ -197,8 +209,9 @@ func (m *dumpReader) header() error {
 				m.family = ""
 			}
 		case "mapsize":
-			isLMDB = true
+			isLMDB = true // only LMDB has this setting
 		}
+
 		if !hasText {
 			fault = "the header is cut off: no " + dumpHeaderEnd
 		}
@@ -209,7 +222,8 @@ func (m *dumpReader) header() error {
 	}
 }
 
-// data reads the lines up to DATA=END.
+// data imports the alternating key and value lines up to DATA=END. A dump may list several values
+// for a key by repeating the key. That is an error, because kvsh could keep only one of them.
 func (m *dumpReader) data() error {
 	for isValue := false; ; isValue = !isValue {
 		line, err := m.next()
@@ -238,7 +252,7 @@ func (m *dumpReader) data() error {
 			if err := m.Out.Emit(1, codec.Record{Family: m.family, Key: m.key, Value: m.value}); err != nil {
 				return err
 			}
-			m.last, m.key = m.key, m.last
+			m.last, m.key = m.key, m.last // swap the buffers instead of copying the key
 		} else if m.last != nil && bytes.Equal(m.key, m.last) {
 			return m.In.ErrorAt(1, "the key "+format.QuoteStart(m.key)+" has several values here")
 		}
@@ -252,12 +266,15 @@ func (m *dumpReader) decode(dst, text []byte) (_ []byte, ok bool) {
 		dst, err := hex.AppendDecode(dst, text)
 		return dst, err == nil
 	}
+
 	for {
 		i := bytes.IndexByte(text, '\\')
 		if i < 0 {
 			return append(dst, text...), true
 		}
 		dst, text = append(dst, text[:i]...), text[i+1:]
+
+		// A backslash is followed by a second backslash, or by two hexadecimal digits.
 		if bytes.HasPrefix(text, []byte{'\\'}) {
 			dst, text = append(dst, '\\'), text[1:]
 			continue

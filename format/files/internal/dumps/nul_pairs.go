@@ -30,15 +30,19 @@ func ReadNUL(j *codec.Job) error {
 	return nil
 }
 
-// LooksLikeNUL reports whether the input starts with NUL-terminated text, as a file in that format does.
+// LooksLikeNUL reports whether the input may be in the format of ReadNUL. It must begin with a
+// non-empty UTF-8 key and a NUL byte. If the whole input is already buffered, it must end in a NUL
+// byte too.
 func LooksLikeNUL(in *codec.Source) bool {
 	key, _, found := bytes.Cut(in.Window(), []byte{0})
 	return found && len(key) > 0 && utf8.Valid(key) && (!in.EOF || bytes.HasSuffix(in.Window(), []byte{0}))
 }
 
-// LooksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0 prints them. The format NUL would
-// make one variable the value of another.
+// LooksLikeEnviron reports whether every NUL-terminated string in text is NAME=VALUE, as env -0
+// prints them. ReadNUL must not be suggested for such an input, because it would take the first
+// variable for a key and the second for its value.
 func LooksLikeEnviron(text []byte) bool {
+	// Ignore the bytes after the last NUL, because text may be only the start of the input.
 	complete := text[:max(bytes.LastIndexByte(text, 0), 0)]
 	for variable := range bytes.SplitSeq(complete, []byte{0}) {
 		if bytes.IndexByte(variable, '=') < 1 {

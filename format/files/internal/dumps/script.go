@@ -12,8 +12,8 @@ import (
 	"kvsh/repl/words"
 )
 
-// EmptyPatch is a script without changes. It is not empty, so that import can tell it from the output of a program that
-// has failed.
+// EmptyPatch is the script that stands for no changes. It has a comment line, so that import can
+// tell it from the empty output of a program that has failed.
 const EmptyPatch = "# kvsh: no changes\n"
 
 // ReadScript reads a script of set and del commands, which kvsh can also run directly. An export has one command per line:
@@ -25,8 +25,11 @@ const EmptyPatch = "# kvsh: no changes\n"
 // The reader accepts these commands and flags in any syntax that is valid in a script. Truncation between two commands
 // cannot be detected.
 func ReadScript(j *codec.Job) error {
+	// The script parser takes over the whole input. So j.In no longer tracks the position, and must
+	// be given the line and column that its errors report.
 	script := words.NewScript("", j.In.Rest())
 	j.In.Consume(len(j.In.Window()))
+
 	for {
 		c, err := script.Next()
 		var bad *words.PositionError
@@ -39,6 +42,7 @@ func ReadScript(j *codec.Job) error {
 		case err != nil:
 			return j.In.ReadError(errors.Unwrap(err))
 		}
+
 		at := c.Position()
 		j.In.SetPosition(at.Line, at.Column)
 		if err := scriptCommand(j, c.Words); err != nil {
@@ -47,7 +51,7 @@ func ReadScript(j *codec.Job) error {
 	}
 }
 
-// scriptCommand imports one set or del command.
+// scriptCommand imports one set or del command. c has its words, beginning with the command's name.
 func scriptCommand(j *codec.Job, c []words.Word) error {
 	usage, operands := "expected set [--cf NAME] [--expires-at TIME] KEY VALUE", 2
 	r := codec.Record{Delete: c[0].Text == "del"}
@@ -57,6 +61,7 @@ func scriptCommand(j *codec.Job, c []words.Word) error {
 		return j.In.ErrorAt(0, "only set and del commands can be imported")
 	}
 
+	// Parse the flags. Each takes a value, as --name=value or as --name value.
 	c = c[1:]
 	for len(c) > 0 && strings.HasPrefix(c[0].Text, "-") {
 		name, text, hasText := strings.Cut(c[0].Text, "=")
@@ -95,7 +100,9 @@ func scriptCommand(j *codec.Job, c []words.Word) error {
 	return j.Out.Emit(0, r)
 }
 
-// StartsScript reports whether text is an EmptyPatch, or begins with a command and the options do not suggest a table.
+// StartsScript reports whether text is an EmptyPatch, or begins with set or del after any comments.
+// A command does not count if the user has selected fields (--key, --value or --number), because
+// the input is then more likely a table.
 func StartsScript(text []byte, j *codec.Job) bool {
 	line := codec.FirstContentLine(text, "#")
 	isCommand := bytes.HasPrefix(line, []byte("set ")) || bytes.HasPrefix(line, []byte("del "))

@@ -12,15 +12,20 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// SQL is a single transaction of statements for sqlite3. The reader accepts only the encoder's own output.
+// The SQL format is a single transaction of statements for sqlite3, with one row for each record:
 //
 //	BEGIN;
 //	CREATE TABLE IF NOT EXISTS kv (key, value, …, PRIMARY KEY (cf, key));
 //	INSERT OR REPLACE INTO kv VALUES ('a','1','2026-12-01T00:00:00.000Z','',912,'2026-11-20T17:30:00.000Z');
 //	COMMIT;
 //
-// Keys and values are stored as TEXT if they are UTF-8, so that "where key = 'a'" finds them, and as blobs otherwise. A
-// truncated file has no COMMIT, so sqlite3 rolls all of it back.
+// Keys and values are stored as TEXT if they are UTF-8 without NUL bytes, so that "where key = 'a'"
+// finds them, and as blobs otherwise. A truncated file has no COMMIT, so sqlite3 rolls all of it
+// back.
+//
+// The reader is not an SQL parser. It accepts only statements in the form that the encoder writes.
+
+// An sqlEncoder writes one INSERT statement for each record.
 type sqlEncoder struct{ w *bufio.Writer }
 
 const sqlHeader = `BEGIN;
@@ -63,7 +68,8 @@ func (e sqlEncoder) End() error {
 	return err
 }
 
-// appendSQL appends b as a string literal, or as a blob if sqlite3 cannot store it as text.
+// appendSQL appends b as an SQL literal: a string if b is UTF-8 without NUL bytes, and otherwise a
+// blob.
 func appendSQL(dst, b []byte) []byte {
 	switch {
 	case !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0:
@@ -74,6 +80,8 @@ func appendSQL(dst, b []byte) []byte {
 	return append(append(append(dst, '\''), bytes.ReplaceAll(b, []byte(`'`), []byte(`''`))...), '\'')
 }
 
+// appendSQLHexText appends an expression of type TEXT that spells text in hexadecimal, so that
+// sqlite3 preserves every byte.
 func appendSQLHexText(dst, text []byte) []byte {
 	return append(hex.AppendEncode(append(dst, "CAST(X'"...), text), "' AS TEXT)"...)
 }
@@ -85,10 +93,10 @@ func appendSQLTime(dst []byte, t time.Time) []byte {
 	return append(format.AppendTime(append(dst, '\''), t), '\'')
 }
 
-// StartsSQL reports whether text begins as the encoder's output does.
+// StartsSQL reports whether text begins with the header that NewSQL writes.
 func StartsSQL(text []byte, _ *codec.Job) bool { return bytes.HasPrefix(text, []byte(sqlHeader)) }
 
-// ReadSQL reads the encoder's output.
+// ReadSQL imports the output of NewSQL. It ignores the columns rev and time.
 func ReadSQL(j *codec.Job) error {
 	if !bytes.HasPrefix(j.In.Window(), []byte(sqlHeader)) {
 		return j.In.ErrorAt(0, "only SQL that export has written can be imported; load other SQL into sqlite3, and import the database")
@@ -103,6 +111,8 @@ func ReadSQL(j *codec.Job) error {
 			return nil
 		}
 
+		// Read more input until the window (the buffered part of the input) has the whole
+		// statement.
 		cells, n := splitInsert(j.In.Window())
 		for n == 0 && !j.In.EOF && bytes.HasPrefix(j.In.Window(), []byte(sqlInsert)) {
 			if err := j.In.Fill(); err != nil {
@@ -110,6 +120,8 @@ func ReadSQL(j *codec.Job) error {
 			}
 			cells, n = splitInsert(j.In.Window())
 		}
+
+		// The cells are the columns of sqlHeader: key, value, expires, cf, rev and time.
 		if len(cells) != 6 {
 			return j.In.LineError("cut off, or not a statement that export writes")
 		}
@@ -125,8 +137,9 @@ func ReadSQL(j *codec.Job) error {
 	}
 }
 
-// splitInsert parses the INSERT statement at the start of text and returns its values and its length. The length is 0
-// if the statement is incomplete. Numbers and NULL are returned as nil.
+// splitInsert parses the INSERT statement at the start of text and returns its values and its
+// length. The length is 0 if the statement is incomplete or malformed. Numbers and NULL are
+// returned as nil.
 func splitInsert(text []byte) (cells [][]byte, n int) {
 	rest, ok := bytes.CutPrefix(text, []byte(sqlInsert))
 	for ok {
@@ -144,8 +157,10 @@ func splitInsert(text []byte) (cells [][]byte, n int) {
 	return nil, 0
 }
 
-// cutSQL decodes the value that text begins with.
+// cutSQL decodes the SQL value at the start of text, and returns the text after it. ok is false if
+// a string or blob is incomplete or invalid.
 func cutSQL(text []byte) (value, rest []byte, ok bool) {
+	// Try the two hexadecimal forms, each given by the text before and after its digits.
 	for _, blob := range [][2]string{{"X'", "'"}, {"CAST(X'", "' AS TEXT)"}} {
 		digits, isBlob := bytes.CutPrefix(text, []byte(blob[0]))
 		if isBlob {
@@ -154,10 +169,14 @@ func cutSQL(text []byte) (value, rest []byte, ok bool) {
 			return value, rest, ok && err == nil
 		}
 	}
+
+	// An unquoted value is NULL or a revision number. Neither is needed, so skip its characters.
 	if !bytes.HasPrefix(text, []byte{'\''}) {
 		return nil, bytes.TrimLeft(text, "NUL0123456789"), true
 	}
-	for rest = text; ; value = append(value, '\'') { // a quote inside the string is written twice
+
+	// In a string, a quote is written twice. Each iteration copies the text up to the next quote.
+	for rest = text; ; value = append(value, '\'') {
 		var part []byte
 		part, rest, ok = bytes.Cut(rest[1:], []byte{'\''})
 		value = append(value, part...)

@@ -32,10 +32,11 @@ type SQLTable struct {
 // SQLTableHeader is the start of the script of an SQLTable.
 const SQLTableHeader = ".bail on\n-- A typed table from kvsh, for sqlite3.\n"
 
-// MaxSQLColumns is the default of SQLITE_MAX_COLUMN.
+// MaxSQLColumns is the most columns that SQLite allows in a table by default (SQLITE_MAX_COLUMN).
 const MaxSQLColumns = 2000
 
-// An SQLType is the declared type of a column. SQLite needs one, because it orders every text after every number.
+// An SQLType is the declared type of a column. It matters for comparisons, because SQLite orders
+// every text after every number.
 type SQLType string
 
 // The types of columns.
@@ -93,7 +94,8 @@ func (t *SQLTable) AppendRow(dst []byte, cells []field.Value) []byte {
 	return append(dst, ");\n"...)
 }
 
-// appendSQLText is like appendSQL, but a NUL character does not make the text a blob.
+// appendSQLText is like appendSQL, but UTF-8 text with a NUL character stays text instead of
+// becoming a blob.
 func appendSQLText(dst, text []byte) []byte {
 	if bytes.IndexByte(text, 0) >= 0 && utf8.Valid(text) {
 		return appendSQLHexText(dst, text)
@@ -101,7 +103,8 @@ func appendSQLText(dst, text []byte) []byte {
 	return appendSQL(dst, text)
 }
 
-// appendSQLNumber appends a cell of a numeric column. Anything but a number or a boolean becomes NULL.
+// appendSQLNumber appends a cell of a numeric column. A number keeps its spelling, a boolean
+// becomes 0 or 1, and anything else becomes NULL.
 func appendSQLNumber(dst []byte, cell field.Value) []byte {
 	switch field.CellOf(cell) {
 	case field.IntegerCell, field.LongIntegerCell, field.FloatCell, field.PlusCell:
@@ -113,10 +116,15 @@ func appendSQLNumber(dst []byte, cell field.Value) []byte {
 	return append(dst, "NULL"...)
 }
 
-// SQLColumnNames returns names that SQLite accepts in one table. A name that differs from an earlier one only in case gets a
-// suffix, as in name and Name_2. A suffix never takes the name of another column.
+// SQLColumnNames makes names unique under SQLite's rules, which ignore case. A name that collides
+// with an earlier one gets a numeric suffix. The suffix is chosen so that it does not take the name
+// of another column:
+//
+//	name, Name          become  name, Name_2
+//	name, Name, name_2  become  name, Name_3, name_2
 func SQLColumnNames(names []string) []string {
 	owners := map[string]int{} // the column that keeps each folded name
+	// claim reserves a name for a column if it is free, and reports whether the column owns it.
 	claim := func(name string, column int) bool {
 		folded := foldSQLName(name)
 		if _, isTaken := owners[folded]; !isTaken {
@@ -124,9 +132,12 @@ func SQLColumnNames(names []string) []string {
 		}
 		return owners[folded] == column
 	}
+
+	// Reserve all original names before any suffix is chosen.
 	for i, name := range names {
 		claim(name, i)
 	}
+
 	unique := make([]string, len(names))
 	for i, name := range names {
 		unique[i] = withoutNUL(name)
@@ -140,7 +151,8 @@ func SQLColumnNames(names []string) []string {
 // withoutNUL replaces the only character that a name in SQLite cannot contain.
 func withoutNUL(name string) string { return strings.ReplaceAll(name, "\x00", "_") }
 
-// foldSQLName returns a name as SQLite compares it, which ignores the case of ASCII letters only.
+// foldSQLName converts the ASCII letters of a name to lower case. SQLite ignores the case of only
+// those letters when it compares names.
 func foldSQLName(name string) string {
 	folded := []byte(name)
 	for i, c := range folded {
@@ -151,7 +163,9 @@ func foldSQLName(name string) string {
 	return string(folded)
 }
 
+// quoteSQLName returns name as a quoted SQL identifier.
 func quoteSQLName(name string) string {
-	name = strings.ReplaceAll(name, "\r\n", "\r\r\n") // sqlite3 strips one CR at the end of each line
+	// sqlite3 strips one CR at the end of each line, so add a spare one.
+	name = strings.ReplaceAll(name, "\r\n", "\r\r\n")
 	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 }
