@@ -11,8 +11,16 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// An exportFrame tracks the header and the trailer around the records of a JSONL export, which are
-// described at jsonlEncoder. Messages call the trailer the end record.
+// A JSONL export frames its records with a header and a trailer (see writer.go):
+//
+//	{"kvsh":"export","version":1,…}
+//	{"key":"a","value":"1",…}
+//	{"kvsh":"end","count":1,"checksum":"…"}
+//
+// This file verifies the frame while the records are read, so that a truncated or edited export is
+// refused. Error messages call the trailer the end record.
+
+// An exportFrame tracks the reader's progress through one export.
 type exportFrame struct {
 	state frameState
 
@@ -39,7 +47,8 @@ const (
 	trailerMarker = `"` + jsonlEnd + `"`
 )
 
-// frameMarker returns the JSON value of the current object's first member if it is named "kvsh".
+// frameMarker returns the JSON value of the current object's first member if it is named "kvsh",
+// and otherwise "".
 func (m *jsonReader) frameMarker() string {
 	if len(m.members) == 0 || m.members[0].name != "kvsh" {
 		return ""
@@ -99,7 +108,8 @@ func (m *jsonReader) handleTrailer(line []byte) error {
 	countMatches := string(m.member("count")) == strconv.FormatInt(m.export.count, 10)
 	checksumMatches := m.export.checksum.matches(string(m.member("checksum")))
 
-	// Ensure may move the window, so the members must not be used after it.
+	// The trailer must end in a line feed. Ensure may move the window (the buffered input) into
+	// which the members point, so they must not be used after it.
 	if err := m.In.Ensure(len(line) + 1); err != nil {
 		return err
 	}
@@ -116,11 +126,12 @@ func (m *jsonReader) handleTrailer(line []byte) error {
 	return nil
 }
 
-// A checksum covers the records of an export in two spellings, either of which may match. Which
-// characters export escapes depends on the release, and on the Unicode tables of Go.
+// A checksum is the CRC-32 of the record lines of an export. It is computed for two spellings of
+// the lines, and either may match the trailer. The canonical spelling alone would not do, because
+// which characters export escapes depends on the release, and on the Unicode tables of Go.
 type checksum struct {
-	asRead     uint32 // matches an untouched export of any build
-	asExported uint32 // matches an export that another program has respelled
+	asRead     uint32 // of the lines as they are; matches an untouched export of any build
+	asExported uint32 // of the lines as this build would write them; see jsonReader.asExported
 }
 
 func (c *checksum) add(asRead, asExported []byte) {
@@ -130,6 +141,7 @@ func (c *checksum) add(asRead, asExported []byte) {
 	c.asRead, c.asExported = addLine(c.asRead, asRead), addLine(c.asExported, asExported)
 }
 
+// matches reports whether quoted, the JSON string in the trailer, equals either sum.
 func (c *checksum) matches(quoted string) bool {
 	return quoted == fmt.Sprintf(`"%08x"`, c.asRead) || quoted == fmt.Sprintf(`"%08x"`, c.asExported)
 }

@@ -12,6 +12,13 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// The reader does not decode an object into Go values. It splits the object into members, whose
+// values stay raw JSON text, and decodes only the values that it needs. The values point into the
+// input buffer, so they are valid only until more input is read.
+//
+// Parsing is stricter than encoding/json, which would silently change the user's data. It refuses
+// duplicate names and invalid UTF-8, and unquote refuses unpaired surrogates.
+
 // A member is one name and value of a JSON object. The value is raw JSON text.
 type member struct {
 	name  string
@@ -82,11 +89,13 @@ func (m *jsonReader) decodeNewName(quoted []byte) (string, error) {
 	return internName(name), nil
 }
 
-// parse validates an object and splits it into members, unless isSplit says that this has been done.
+// parse makes object the current object: it validates the text and splits it into m.members.
+// isSplit means that split has already succeeded for this text.
 func (m *jsonReader) parse(object []byte, isSplit bool) error {
 	m.object = object
 	isObject := isSplit || m.split(object)
 	if !isObject && !json.Valid(object) {
+		// Let encoding/json describe the syntax error. Its Offset is just past the offending byte.
 		var bad *json.SyntaxError
 		err := json.Unmarshal(object, new(json.RawMessage))
 		at := 0
@@ -138,15 +147,15 @@ func namesOf(members []member) []string {
 	return names
 }
 
-// isDuplicate reports whether the current object already has a member with this name. It switches to a map for large
-// objects, so that parsing stays linear.
+// isDuplicate reports whether the current object already has a member with this name. It switches
+// to a map for large objects, so that parsing stays linear.
 func (m *jsonReader) isDuplicate(name []byte) bool {
 	const few = 32
 	if len(m.members) < few {
 		return m.member(string(name)) != nil
 	}
 
-	// The map has the names of the first len(m.seen) members. Add the rest.
+	// m.seen has the names of the first len(m.seen) members. Add the rest.
 	for _, earlier := range m.members[len(m.seen):] {
 		m.seen[earlier.name] = true
 	}
@@ -180,7 +189,7 @@ func (m *jsonReader) has(name string) bool {
 	return value != nil && string(value) != "null"
 }
 
-// unquote decodes a JSON string.
+// unquote decodes a JSON string. If the string has no escapes, the result points into quoted.
 func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	if bytes.IndexByte(quoted, '\\') < 0 {
 		return quoted[1 : len(quoted)-1], nil
@@ -189,7 +198,9 @@ func (m *jsonReader) unquote(quoted []byte) ([]byte, error) {
 	if err := json.Unmarshal(quoted, &text); err != nil {
 		return nil, m.In.ErrorAt(0, "bad JSON: "+err.Error())
 	}
-	// Package json silently replaces an unpaired surrogate with U+FFFD, which would change the user's data.
+
+	// Package json silently replaces an unpaired surrogate with U+FFFD, which would change the
+	// user's data. Detect that by counting U+FFFD in the result, and in the input with its escapes.
 	const replacement = "\ufffd"
 	n := strings.Count(text, replacement)
 	if n > 0 && n > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`)) {

@@ -14,14 +14,17 @@ import (
 //
 //	{"items": [...], "total": 250, "has_more": true}
 //
-// The name of each other member suggests its role; see wrapper.go.
+// A user who imports only the first page would silently miss the other records. So this file looks
+// for signs of further pages and of failure in the other members of each wrapper, and turns them
+// into a warning. The name of a member suggests its role, such as nextRole for has_more; see
+// meaningOf in wrapper.go.
 
-// pages collects the signs that the wrappers of an API response do not hold all its records. Any page can report a failure.
-// Only the last page can tell whether more records follow.
+// pages sums up the wrappers of an input. Any page can report a failure, but only the last page can
+// tell whether more records follow.
 type pages struct {
-	count   int64
-	records int64  // in all pages
-	failure string // the path of a member that reports a failure
+	count   int64  // the number of pages so far
+	records int64  // the number of records in those pages
+	failure string // the path of a member that reports a failure, or ""
 	latest  page
 }
 
@@ -33,11 +36,12 @@ type page struct {
 	total, pageCount announcedCount
 }
 
-// An announcedCount is the highest number that the members with one role hold.
+// An announcedCount is the number of records or pages that a wrapper announces. If several members
+// announce one, the highest counts.
 type announcedCount struct {
 	n           int64
-	path        string
-	unambiguous int64 // the highest number under a name that has no other meaning
+	path        string // the member that holds n
+	unambiguous int64  // the highest number under a name that has no other meaning
 }
 
 func (c *announcedCount) add(path string, f member) {
@@ -63,8 +67,10 @@ func (m *jsonReader) addPage(list recordList) {
 	for range (field.Value{Kind: field.List, Raw: list.array}).Elements() {
 		m.found.pages.records++
 	}
-	// The records may themselves be a list named errors. But if the wrapper also has a member named data, as in GraphQL and
-	// JSON:API, that list reports a failure.
+
+	// The list of records is not inspected, because it may itself have a name such as errors. But
+	// beside a member named data, as in GraphQL and JSON:API, such a list does report a failure, so
+	// it is inspected after all.
 	recordsPath := list.path
 	if m.member("data") != nil && list.path[0] != "data" {
 		recordsPath = nil
@@ -99,7 +105,7 @@ func groupsMembers(f member, r role) bool {
 	return f.value[0] == '{' && r != failureRole && r != nextRole
 }
 
-// addSign records what a member of the latest page says. Its name has the role r.
+// addSign records what the member f at path says about the latest page. Its name has the role r.
 func (p *pages) addSign(f member, r role, path string) {
 	if isEmptyOrOK(f.value) {
 		// Only two roles say something by such a value, as in "ok": false and "has_more": false.
@@ -124,7 +130,8 @@ func (p *pages) addSign(f member, r role, path string) {
 	case totalRole:
 		p.latest.total.add(path, f)
 
-		// A member named "count" may cover only this page.
+		// A member named "count" may cover only this page, so it cannot prove that all records are
+		// there.
 		isOfAllPages := strings.HasPrefix(plainName(f), "total")
 		if isOfAllPages && countIn(f.value) == p.records {
 			p.latest.reachesTotal = true
@@ -155,7 +162,9 @@ func (p *pages) warning() string {
 	return ""
 }
 
-// isClearlyIncomplete reports whether there would be a warning even without the cursor and the ambiguous counts.
+// isClearlyIncomplete reports whether there would be a warning even without the weak signs: a
+// cursor, which some APIs also send with the last page, and counts whose names may mean something
+// else.
 func (p *pages) isClearlyIncomplete() bool {
 	certain := *p
 	latest := &certain.latest
@@ -166,6 +175,7 @@ func (p *pages) isClearlyIncomplete() bool {
 // isEmptyOrOK reports whether a JSON value is null, false, zero or empty, or a word for success.
 func isEmptyOrOK(value []byte) bool {
 	if len(value) > len(`"success"`) {
+		// The value is too long for any word below, so avoid copying it.
 		return isEmptyArray(value)
 	}
 	switch strings.ToLower(string(value)) {

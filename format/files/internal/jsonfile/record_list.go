@@ -70,7 +70,9 @@ func (m *jsonReader) membersOf(object []byte) (members []member) {
 	return members
 }
 
-// unwrap imports the records in a list of the current object.
+// unwrap imports the records in a list of the current object, which is their wrapper. It first
+// checks that the wrapper is not itself a record (keyless.go), and looks in it for signs of further
+// pages (pages.go). emitElements must come last, because it replaces the current object.
 func (m *jsonReader) unwrap(list recordList) error {
 	if err := m.admitPage(list); err != nil {
 		return err
@@ -81,8 +83,9 @@ func (m *jsonReader) unwrap(list recordList) error {
 	return m.emitElements(list.array)
 }
 
-// reportChosenList tells the user where the records were found. The choice is only a guess if the
-// wrapper has another array, which another version of the input may fill.
+// reportChosenList tells the user where the records were found. The choice is reported as a guess
+// if the wrapper has another list of objects, or an empty array at the same depth, because a later
+// version of the input may have its records there.
 func (m *jsonReader) reportChosenList(list recordList) {
 	if !m.found.HasEmptyArray {
 		isAtSameDepth := func(path []string) bool { return len(path) == len(list.path) }
@@ -99,7 +102,7 @@ func (m *jsonReader) reportChosenList(list recordList) {
 }
 
 // countWrapperFields walks from the current object down to list, and counts every field beside that
-// path as dropped.
+// path as dropped. In the example at recordList, it counts "total".
 func (m *jsonReader) countWrapperFields(list recordList) {
 	object, members := m.object, m.members
 	prefix := ""
@@ -122,9 +125,10 @@ func (m *jsonReader) countWrapperFields(list recordList) {
 	}
 }
 
-// noteParentKeys records the key fields of an object around the records, if it has them. It may
-// then be the record that the user wants, with a list of its children. The paths of its fields
-// begin with prefix.
+// noteParentKeys records the key fields of an object around the records, if it has them. Such an
+// object may be the record that the user wants, and the list only its children; see
+// Findings.MayLoseParent. prefix is the path of the object with a final dot, or "" at the top
+// level.
 func (m *jsonReader) noteParentKeys(prefix string, object []byte, members []member) {
 	var paths []string
 	for _, name := range m.keyFields(object, members) {

@@ -12,6 +12,16 @@ import (
 
 // With --key, --value or --number, the user selects the fields of a record. The key is made of one
 // or more key fields, or is the number of the record. The value is one field, or else an object.
+// For {"id":7,"city":"Oslo"}:
+//
+//	flags                   key        value
+//	--key id                7          {"city":"Oslo"}
+//	--key id --value city   7          Oslo
+//	--key city,id           Oslo:7     {"id":7,"city":"Oslo"}
+//	--number                000000001  {"id":7,"city":"Oslo"}
+//
+// A field may be given as a path, such as metadata.name. It may also be stored in base64 under its
+// name with the suffix _b64, as an export does for bytes that are not UTF-8.
 
 // emitSelected imports an object using the key and value fields that the options select. isOnly is
 // true if the file contains nothing but this object.
@@ -39,8 +49,9 @@ func (m *jsonReader) emitNumbered(isOnly bool) error {
 	return m.emitRecord(nil, isOnly)
 }
 
-// handleKeyless handles an object that lacks a key field. It must wrap a list of records that have
-// the key, or be an empty version of a feed (see feed.go).
+// handleKeyless handles an object that lacks a key field. The object is accepted if it wraps
+// exactly one list of records that have the key, or if it is an empty response in an import with
+// --delete (see feed.go).
 func (m *jsonReader) handleKeyless(isOnly bool) error {
 	if !m.isNested {
 		lists := m.listsWithKey()
@@ -65,7 +76,7 @@ func (m *jsonReader) handleKeyless(isOnly bool) error {
 	return missingKey
 }
 
-// emitRecord imports the current object as one record. With --number, it has no key fields.
+// emitRecord imports the current object as one record. keyFields is nil with --number.
 func (m *jsonReader) emitRecord(keyFields []string, isOnly bool) error {
 	if err := m.admitRecord(keyFields); err != nil {
 		return err
@@ -128,7 +139,8 @@ func (m *jsonReader) countUnselectedFields(keyFields []string) {
 	}
 }
 
-// isFieldOrBase64 reports whether f is the named field or its base64 variant.
+// isFieldOrBase64 reports whether f is the named field, or its _b64 variant in an object where the
+// named field is missing or null.
 func (m *jsonReader) isFieldOrBase64(f member, name string) bool {
 	base, isBase64 := strings.CutSuffix(f.name, "_b64")
 	return f.name == name || (isBase64 && base == name && !m.has(name))
@@ -179,8 +191,8 @@ func (m *jsonReader) buildKey(names []string) (key []byte, err error) {
 	return codec.JoinKey(nil, parts), nil
 }
 
-// selectedBytes returns the contents of a field that an option names, or of its _b64 variant, or
-// nil.
+// selectedBytes returns the contents of a field that an option names, or of its _b64 variant. It
+// returns nil if the object has neither, and an error if the field is null.
 func (m *jsonReader) selectedBytes(name string) ([]byte, error) {
 	value := m.fieldValue(name)
 	isInBase64 := string(value) == "null" && m.has(name+"_b64")
@@ -190,7 +202,8 @@ func (m *jsonReader) selectedBytes(name string) ([]byte, error) {
 	return m.requiredText(name, value)
 }
 
-// fieldValue returns the JSON text of a member or nested field of the current object, or nil.
+// fieldValue returns the JSON text of a member or nested field of the current object, or nil. It
+// removes a MongoDB wrapper from the value.
 func (m *jsonReader) fieldValue(name string) []byte {
 	value := m.member(name)
 	if value == nil {
@@ -203,6 +216,7 @@ func (m *jsonReader) fieldValue(name string) []byte {
 // It ignores paths that lead into an array of records, so that a wrapper is not mistaken for a
 // record.
 func nestedField(object []byte, path string) []byte {
+	// A name without a dot or quotes is not a path.
 	if !strings.ContainsAny(path, `."`) {
 		return nil
 	}
@@ -215,7 +229,9 @@ func unwrapMongo(value []byte) []byte {
 	if !bytes.HasPrefix(value, []byte{'{'}) {
 		return value
 	}
-	// Do not decode a large object in vain. The name must begin with $, which may be escaped.
+
+	// Do not decode a large object in vain. A wrapper's only name begins with $, which may be
+	// escaped.
 	inside := bytes.TrimSpace(value[1:])
 	if !bytes.HasPrefix(inside, []byte(`"$`)) && !bytes.HasPrefix(inside, []byte(`"\u0024`)) {
 		return value

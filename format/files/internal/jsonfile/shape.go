@@ -9,6 +9,12 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// Some key-value stores export JSON that resembles a kvsh export, but has its values in base64.
+// This file recognizes their records by their fields, so that the values are decoded. For example,
+// convertToExport rewrites this record of Consul:
+//
+//	{"key":"a","flags":0,"value":"MQ=="}   becomes   {"value_b64":"MQ==","key":"a"}
+
 // A jsonShape says which program has written a JSON object. It matters only if no option selects
 // the key or the value.
 //
@@ -80,7 +86,8 @@ func (m *jsonReader) hasTypedValue() bool {
 	})
 }
 
-// hasOnlyFields reports whether every field of the object is one of names, ignoring case.
+// hasOnlyFields reports whether every field of the current object is one of names, ignoring case.
+// The names must be in lower case.
 func (m *jsonReader) hasOnlyFields(names ...string) bool {
 	for _, f := range m.members {
 		if !slices.Contains(names, strings.ToLower(f.name)) {
@@ -105,13 +112,14 @@ func (m *jsonReader) emitEtcdResponse() error {
 // convertToExport rewrites the current object, a record from another program, so that it looks like
 // a kvsh export. Members that mean something to the user stay, so that they are reported as dropped.
 func (m *jsonReader) convertToExport(from jsonShape) {
-	// The shape of an etcd record is certain only inside a response.
+	// Another program could use the same fields as Consul or etcd, so decoding them is reported as
+	// a guess. An etcd record inside an etcd response leaves no doubt.
 	isLoneEtcdRecord := from == etcdRecord && !m.isNested
 	if from == consulRecord || isLoneEtcdRecord {
 		m.Report.Guess("records of Consul or etcd (--key key --value value keeps them as they are)")
 	}
 
-	// An empty value may be null or missing.
+	// These programs may write an empty value as null, or omit it, so start with an empty value.
 	converted := []member{{"value_b64", []byte(`""`)}}
 	for _, f := range m.members {
 		f.name = strings.ToLower(f.name)

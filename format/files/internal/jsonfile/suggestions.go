@@ -11,9 +11,16 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// This file explains why an object cannot be imported, and suggests flags with which it can.
+// This file explains why an object cannot be imported, and suggests flags with which it can, such
+// as --key id or --number. Two kinds of objects need care:
+//
+//   - A wrapper, such as {"total":2,"users":[…]}, holds the records in a list. The error should
+//     describe the fields of those records, not the fields of the wrapper.
+//   - An object that may be an empty page of an import with --delete gets no suggestion for its
+//     key; see mayWrapEmptyList in feed.go.
 
-// missingField returns the error for an object that lacks the required field want.
+// missingField returns the error for the current object, which lacks the key or value field want.
+// isOnly is true if the file contains nothing but this object.
 func (m *jsonReader) missingField(want string, isOnly bool) *codec.InputError {
 	lists := m.recordLists(m.members, nil)
 	if len(lists) == 1 && m.mayBeFirstWrapper() {
@@ -38,7 +45,8 @@ func (m *jsonReader) mayBeFirstWrapper() bool {
 func (m *jsonReader) missingFieldOfWrapper(list recordList, want string, isOnly bool) *codec.InputError {
 	wrapperFields, recordFields := namesOf(m.members), namesOf(list.first)
 
-	// A key field that the wrapper has too would make the wrapper the only record.
+	// Do not suggest a key field that the wrapper has too, because the wrapper would then be
+	// imported as the only record.
 	suggestions := slices.DeleteFunc(m.fieldSuggestions(list.first, want), func(s codec.Suggestion) bool {
 		return selectsKey(s) && slices.Contains(wrapperFields, suggestedKey(s))
 	})
@@ -108,8 +116,9 @@ func (m *jsonReader) wrappedPath(f member) string {
 	return path
 }
 
-// noteWrappedKey says how to take the named key fields out of their wrappers, if they have any.
-// Unwrapping them without being asked would rename the keys of earlier imports.
+// noteWrappedKey tells the user if a key field wraps a scalar, as in "id":{"S":"u1"}, and names the
+// --key that selects the scalar. The scalar is not selected automatically, because the keys would
+// then differ from the keys of earlier imports.
 func (m *jsonReader) noteWrappedKey(names []string) {
 	var paths []string
 	for _, name := range names {
@@ -126,8 +135,8 @@ func (m *jsonReader) hasID() bool {
 }
 
 // fieldSuggestions is like Options.KeySuggestions, for the members of an object. It never suggests
-// an object or a list as the key, because that would turn it into a string. If an object only wraps
-// a scalar, it suggests the path to the scalar instead.
+// an object or a list as the key, because its JSON text would become the key. If an object only
+// wraps a scalar, it suggests the path to the scalar instead.
 func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Suggestion {
 	isComposite := map[string]bool{}
 	wrappedPaths := map[string]string{}
@@ -148,7 +157,7 @@ func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Sug
 		suggestions = append(suggestions, s)
 	}
 
-	// A pair of fields comes last, because it drops the other fields.
+	// A pair such as --key Name --value Value comes last, because it drops the other fields.
 	key, value, isPair := pairFields(namesOf(members))
 	if isPair && !isComposite[key] && !m.Opt.SelectsFields() {
 		suggestions = append(suggestions, codec.Suggestion{
@@ -157,6 +166,8 @@ func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Sug
 		})
 	}
 
+	// Offer nested fields as keys, ahead of --number. They do not help if the value is missing, and
+	// --secret keeps field names out of messages.
 	if want == m.Opt.Value || m.Opt.Secret {
 		return suggestions
 	}
@@ -164,7 +175,8 @@ func (m *jsonReader) fieldSuggestions(members []member, want string) []codec.Sug
 	return slices.Insert(suggestions, beforeNumber, m.nestedKeySuggestions(members)...)
 }
 
-// nestedKeySuggestions suggests the paths of nested fields that could be the key.
+// nestedKeySuggestions suggests the paths of likely key fields one level down, such as
+// metadata.name.
 func (m *jsonReader) nestedKeySuggestions(members []member) (suggestions []codec.Suggestion) {
 	for _, outer := range members {
 		for _, inner := range m.membersOf(outer.value) {

@@ -7,15 +7,21 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// An API wraps its records in an object whose other members describe the response. No standard names those members, so kvsh knows
-// only the usual names.
+// An API wraps its records in an object, the wrapper, whose other members describe the response:
+//
+//	{"items":[…],"total_count":250,"has_more":true,"error":null}
+//
+// No standard names those members, so this file guesses their roles from the usual names: here
+// totalRole, nextRole and failureRole. pages.go uses the roles to warn of an incomplete response.
+// feed.go uses them to tell an empty response from an error in a feed, the input of import
+// --delete.
 
 // A role is what a member of a wrapper says about the response.
 type role uint8
 
 const (
 	unknownRole   role = iota
-	failureRole        // the request, or a part of it, has failed
+	failureRole        // whether the request, or a part of it, has failed
 	successRole        // whether the request has succeeded
 	codeRole           // a number that may be an HTTP status
 	nextRole           // whether more records follow, or where
@@ -27,17 +33,28 @@ const (
 
 // A meaning describes the members whose names match a pattern.
 type meaning struct {
-	role         role
-	isDiagnostic bool // an empty array in such a member is not an empty list of records
-	objectCounts bool // an object there rules out an empty feed, even {}, which is how JavaScript serializes an error
-	isAmbiguous  bool // the name may also count something else, such as the goods in a cart or the pages of a book
-	pattern      func() *regexp.Regexp
+	role role
+
+	// isDiagnostic marks members such as "warnings", whose empty array is not a list of records.
+	isDiagnostic bool
+
+	// objectCounts means that any object in such a member shows that the response is not simply
+	// empty. That includes {}, which is how JavaScript serializes an error.
+	objectCounts bool
+
+	// isAmbiguous means that the name may also count something else, such as the goods in a cart or
+	// the pages of a book.
+	isAmbiguous bool
+
+	// pattern matches the result of plainName.
+	pattern func() *regexp.Regexp
 }
 
-// meanings matches names in lower case and without punctuation. The first match wins.
+// meanings is searched in order, and the first match wins. So next_update is neutral, although it
+// begins with "next".
 //
-// The table is complete. Do not extend it: every name means something else in some API, so each addition refuses or warns about a
-// feed that works today.
+// The table is complete. Do not extend it: every name means something else in some API, so each
+// addition refuses or warns about a feed that works today.
 var meanings = []meaning{
 	{role: failureRole, isDiagnostic: true, objectCounts: true, pattern: codec.LazyRegexp(`error`)},
 	{role: failureRole, isDiagnostic: true, pattern: codec.LazyRegexp(`exception|failure`)},
@@ -60,9 +77,11 @@ var meanings = []meaning{
 
 var punctuation = strings.NewReplacer("_", "", "-", "", "@", "")
 
+// plainName returns the name of f in lower case and without "_", "-" or "@", so that has_more and
+// hasMore both become hasmore.
 func plainName(f member) string { return punctuation.Replace(strings.ToLower(f.name)) }
 
-// meaningOf returns the zero meaning for an unknown name.
+// meaningOf looks up the name of f in meanings. It returns the zero meaning for an unknown name.
 func meaningOf(f member) meaning {
 	name := plainName(f)
 	for _, m := range meanings {

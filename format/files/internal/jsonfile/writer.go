@@ -10,28 +10,28 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// JSONL has one object per line. An export starts with a header that says where the records came from, and ends with a
-// trailer that counts them:
+// A jsonlEncoder writes an export with one object per line. The export starts with a header that
+// says where the records came from, and ends with a trailer that counts them:
 //
 //	{"kvsh":"export","version":1,"database":"notes.kv","rev":913,"time":"2026-11-21T08:00:00.000Z"}
 //	{"key":"a","value":"1","rev":912,"time":"2026-11-20T17:30:00.000Z"}
 //	{"key":"b","value_b64":"/w==","expires":"2026-12-01T00:00:00.000Z","cf":"pictures","rev":913,"time":…}
 //	{"kvsh":"end","count":2,"checksum":"9ae0daaf"}
 //
-// A key or value that is not UTF-8 is base64-encoded in key_b64 or value_b64 instead. The checksum is the CRC-32 (IEEE)
-// of the lines between the header and the trailer. A file with a header must have a trailer, so a truncated export is
-// always rejected. Files from other programs have neither.
+// A key or value that is not UTF-8 is base64-encoded in key_b64 or value_b64 instead. The checksum
+// is the CRC-32 (IEEE) of the lines between the header and the trailer. A file with a header must
+// have a trailer, so a truncated export is always rejected. Files from other programs have neither.
 type jsonlEncoder struct {
-	*codec.RowsEncoder
-	w     io.Writer
-	sum   interface{ Sum32() uint32 }
-	count int64
+	*codec.RowsEncoder // writes the records to both w and sum
+	w                  io.Writer
+	sum                interface{ Sum32() uint32 }
+	count              int64
 }
 
 const (
 	jsonlVersion = 1
-	jsonlHeader  = "export"
-	jsonlEnd     = "end"
+	jsonlHeader  = "export" // the value of the member "kvsh" in the header
+	jsonlEnd     = "end"    // the value of the member "kvsh" in the trailer
 )
 
 // NewJSON returns an encoder of an array of objects.
@@ -48,6 +48,7 @@ func NewJSONL(w *bufio.Writer, o codec.ExportOptions) codec.Encoder {
 		{Name: "rev", Kind: format.Int},
 		{Name: "time", Kind: format.Time},
 	}, jsonlHeader, jsonlVersion, o.Database, o.Rev, o.Time)
+
 	sum := crc32.NewIEEE()
 	return &jsonlEncoder{RowsEncoder: codec.NewRows(io.MultiWriter(w, sum), format.JSONL, o, false), w: w, sum: sum}
 }
@@ -57,11 +58,13 @@ func (e *jsonlEncoder) Write(r *codec.Record) error {
 	return e.RowsEncoder.Write(r)
 }
 
+// WriteEncoded writes one record that a function from RowsEncoder.Fork has encoded.
 func (e *jsonlEncoder) WriteEncoded(record []byte) error {
 	e.count++
 	return e.RowsEncoder.WriteEncoded(record)
 }
 
+// End flushes the records, which completes the checksum, and then writes the trailer.
 func (e *jsonlEncoder) End() error {
 	if err := e.RowsEncoder.End(); err != nil {
 		return err
