@@ -22,14 +22,17 @@ func OpenParts(dir string) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	all := &multiFile{}
 	var readers []io.Reader
 	for line := range bytes.Lines(manifest) {
+		// A file name may be quoted and contain spaces, so it ends at the last " seq ".
 		name, isFile := bytes.CutPrefix(line, []byte("file "))
 		i := bytes.LastIndex(name, []byte(" seq "))
 		if !isFile || i < 0 || bytes.Contains(name[i:], []byte(" type h")) {
 			continue
 		}
+
 		file, err := os.Open(ospath.Join(dir, filepath.Base(strings.Trim(string(name[:i]), `"`))))
 		if err != nil {
 			all.Close()
@@ -37,10 +40,12 @@ func OpenParts(dir string) (io.ReadCloser, error) {
 		}
 		all.files, readers = append(all.files, file), append(readers, file)
 	}
+
 	all.Reader = io.MultiReader(readers...)
 	return all, nil
 }
 
+// A multiFile reads several files as one stream, and closes them all.
 type multiFile struct {
 	io.Reader
 	files []*os.File
@@ -61,10 +66,11 @@ func IsPart(name string) bool {
 	return strings.Contains(base, ".incr.aof") || (strings.Contains(base, ".base.") && HasParts(ospath.Dir(name)))
 }
 
-// HasParts reports whether OpenParts can open a directory.
+// HasParts reports whether dir has the manifest of a multi-part append-only file.
 func HasParts(dir string) bool { return redisManifest(dir) != "" }
 
-// redisManifest returns the path of the manifest in dir, or "" if there is none.
+// redisManifest returns the path of the manifest in dir, or "" if there is none or dir is
+// unreadable.
 func redisManifest(dir string) string {
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {

@@ -33,17 +33,22 @@ import (
 // An element is an item of a list or set, a field of a hash, or a member of a sorted set.
 type element struct {
 	name    []byte
-	value   []byte  // of a hash field
-	expires int64   // of a hash field, in Unix milliseconds; 0 or less if it never expires
-	score   float64 // in a sorted set
+	value   []byte  // the value of a hash field
+	expires int64   // the expiry of a hash field, in Unix milliseconds; 0 or less means never
+	score   float64 // the score of a member of a sorted set
 }
 
 // A collectionEncoding says how a value type stores its elements. See rdbSaveObject in rdb.c of Redis and Valkey.
 type collectionEncoding struct {
-	// parts lists what is stored for each element:
+	// parts has a letter for each part that is stored for an element, in order:
 	//
-	//	n name   v value   t score as text   d score as a binary double
-	//	e expiry in Unix milliseconds   r expiry relative to the earliest one, plus 1   x expiry in 8 bytes
+	//	n  the name
+	//	v  the value
+	//	t  the score, as text
+	//	d  the score, as a binary double
+	//	e  the expiry in Unix milliseconds, as a packed item
+	//	x  the expiry in Unix milliseconds, in 8 bytes
+	//	r  the expiry relative to the earliest one, plus 1; 0 means none
 	parts string
 
 	hasEarliestExpiry bool // the value starts with the earliest expiry of a field, in 8 bytes
@@ -59,39 +64,39 @@ type collectionEncoding struct {
 // collectionEncodingOf returns the encoding of a value type, or false if it has no JSON form.
 func collectionEncodingOf(code byte, isValkey bool) (e collectionEncoding, ok bool) {
 	switch code {
-	case 1, 2:
+	case 1, 2: // list, set
 		e = collectionEncoding{parts: "n"}
-	case 3:
+	case 3: // sorted set
 		e = collectionEncoding{parts: "nt"}
-	case 4:
+	case 4: // hash
 		e = collectionEncoding{parts: "nv"}
-	case 5:
+	case 5: // sorted set
 		e = collectionEncoding{parts: "nd"}
-	case 10:
+	case 10: // list
 		e = collectionEncoding{parts: "n", unpack: unpackZiplist}
-	case 11:
+	case 11: // set of integers
 		e = collectionEncoding{parts: "n", unpack: unpackIntset}
-	case 12:
+	case 12: // sorted set
 		e = collectionEncoding{parts: "nt", unpack: unpackZiplist}
-	case 13:
+	case 13: // hash
 		e = collectionEncoding{parts: "nv", unpack: unpackZiplist}
-	case 14:
+	case 14: // list
 		e = collectionEncoding{parts: "n", unpack: unpackZiplist, hasNodes: true}
-	case 16:
+	case 16: // hash
 		e = collectionEncoding{parts: "nv", unpack: unpackListpack}
-	case 17:
+	case 17: // sorted set
 		e = collectionEncoding{parts: "nt", unpack: unpackListpack}
-	case 18:
+	case 18: // list
 		e = collectionEncoding{parts: "n", unpack: unpackListpack, hasNodes: true, hasNodeTypes: true}
-	case 20:
+	case 20: // set
 		e = collectionEncoding{parts: "n", unpack: unpackListpack}
-	case 22:
+	case 22: // hash with field expiries; Redis uses this code for another layout
 		if isValkey {
 			e = collectionEncoding{parts: "nvx"}
 		}
-	case 24:
+	case 24: // hash with field expiries
 		e = collectionEncoding{parts: "rnv", hasEarliestExpiry: true}
-	case 25:
+	case 25: // hash with field expiries
 		e = collectionEncoding{parts: "nve", hasEarliestExpiry: true, unpack: unpackListpack}
 	}
 	return e, e.parts != ""
@@ -112,6 +117,7 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 		return err
 	}
 
+	// Sort sets, sorted sets and large hashes. Lists and packed hashes keep their order.
 	switch {
 	case typeName == "zset":
 		slices.SortFunc(c.elements, func(a, b element) int { return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.name, b.name)) })
@@ -119,6 +125,8 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 		slices.SortFunc(c.elements, func(a, b element) int { return bytes.Compare(a.name, b.name) })
 	}
 
+	// Drop the hash fields that have expired. JSON cannot hold the expiries of the others, so those
+	// expiries are reported as skipped.
 	now := time.Now().UnixMilli()
 	c.elements = slices.DeleteFunc(c.elements, func(e element) bool { return e.expires > 0 && e.expires <= now })
 	for _, e := range c.elements {
@@ -138,6 +146,7 @@ func (m *redisReader) importCollection(typeName string, e collectionEncoding, ex
 	return m.Set(m.key, redis.Value{Bytes: m.value, Expires: expires})
 }
 
+// collectionsClause tells the user, in the summary of the import, how collections were stored.
 const collectionsClause = "hashes, lists and sets as JSON"
 
 // readCollection reads the elements of a value into c.
@@ -149,9 +158,11 @@ func (m *redisReader) readCollection(c *collection) error {
 		}
 		c.earliestExpiry = int64(n)
 	}
+
 	if c.unpack != nil && !c.hasNodes {
 		return m.readNode(c)
 	}
+
 	count, err := m.readLength()
 	for ; count > 0 && err == nil; count-- {
 		if c.hasNodes {
@@ -194,7 +205,8 @@ func (m *redisReader) readElement(c *collection) (err error) {
 	return m.addElement(c, e)
 }
 
-// readTextScore reads a score as Redis 3 and earlier saved it: a length byte and the digits.
+// readTextScore reads a score as Redis 3 and earlier saved it: a length byte and the digits. The
+// lengths 253, 254 and 255 stand for NaN, +Inf and -Inf, and have no digits.
 func (m *redisReader) readTextScore() (float64, error) {
 	length, err := m.readBytes(1)
 	if err != nil {
@@ -214,10 +226,11 @@ func (m *redisReader) readTextScore() (float64, error) {
 	return score, nil
 }
 
-// readNode reads a string of packed elements.
+// readNode reads a string of packed elements into c. The string is either the whole value, or one
+// node of a quicklist.
 func (m *redisReader) readNode(c *collection) error {
 	if c.hasNodeTypes {
-		const plainNode = 1 // one large element
+		const plainNode = 1 // the node is one large element that is not packed
 		nodeType, err := m.readLength()
 		if err != nil {
 			return err
@@ -236,6 +249,7 @@ func (m *redisReader) readNode(c *collection) error {
 		return m.damagedCollection()
 	}
 
+	// The items are a flat list, such as name, value, name, value.
 	for group := range slices.Chunk(items, len(c.parts)) {
 		var e element
 		for i, part := range c.parts {
@@ -260,6 +274,8 @@ func (m *redisReader) readNode(c *collection) error {
 	return nil
 }
 
+// addElement adds e to c. Once the collection is too large to be stored, it drops further elements,
+// so that a huge value can be skipped without holding all of it in memory.
 func (m *redisReader) addElement(c *collection, e element) error {
 	c.size += len(`"",`) + len(e.name) + len(e.value)
 	if c.size > codec.MaxValueSize {
@@ -277,6 +293,7 @@ func (m *redisReader) damagedCollection() error {
 func (m *redisReader) appendCollection(dst []byte, typeName string, elements []element) []byte {
 	hasValues := typeName == "hash" || typeName == "zset"
 	hasBinaryName := slices.ContainsFunc(elements, func(e element) bool { return !utf8.Valid(e.name) })
+	// Choose the punctuation for ["a"], [["a",1]] or {"a":1}.
 	open, beforeName, afterName, afterValue, end := "[", "", "", "", "]"
 	switch {
 	case hasValues && hasBinaryName:
@@ -304,10 +321,12 @@ func (m *redisReader) appendCollection(dst []byte, typeName string, elements []e
 	return append(dst, end...)
 }
 
+// appendRedisString appends text as a JSON string, or as {"base64":…} if it is not UTF-8.
 func (m *redisReader) appendRedisString(dst, text []byte) []byte {
 	if utf8.Valid(text) {
 		return format.AppendJSON(dst, text)
 	}
+	// Add the general clause first, so that the summary has the two clauses in this order.
 	m.Report.Assume(collectionsClause)
 	m.Report.Assume(`binary elements as {"base64":…}`)
 	dst = append(dst, `{"base64":"`...)

@@ -9,10 +9,15 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// This file decodes the primitives of an RDB dump: bytes, lengths and strings.
+// This file decodes the primitives of an RDB dump (rdb.go): bytes, lengths and strings. All of them
+// are read through readBytes, which keeps the checksum of the dump up to date.
+//
+// A string is stored in one of three forms: as a length and its bytes, as a small integer that
+// stands for its decimal text, or compressed with LZF. It is read in two steps, header and body, so
+// that a string that is too large can be refused or skipped before it is loaded.
 
-// crcTable returns the table for the Jones polynomial, in the reversed form that package crc64
-// expects.
+// crcTable returns the table for Redis's CRC-64, which uses the Jones polynomial. The polynomial is
+// in the reversed form that package crc64 expects.
 var crcTable = sync.OnceValue(func() *crc64.Table { return crc64.MakeTable(0x95ac9329ac4bc9b5) })
 
 // readBytes consumes the next n bytes and adds them to the checksum. The result is valid until the
@@ -73,7 +78,8 @@ const (
 	specialEncoding = 0b1100_0000
 )
 
-// The special encodings 0, 1 and 2 are integers of 1, 2 and 4 bytes. The last one is compression.
+// lzfEncoding is the special encoding of a compressed string. The encodings 0, 1 and 2 are integers
+// of 1, 2 and 4 bytes.
 const lzfEncoding = 3
 
 // readLength reads a length, a count, or another number that is stored like them.
@@ -145,8 +151,9 @@ func (m *redisReader) readKey(dst []byte) ([]byte, error) {
 	return m.readStringBody(dst, h)
 }
 
-// readValueString appends the next string, which is a value or a part of one, to dst. If the string
-// is too long for a value, skipTooLarge decides whether it is skipped.
+// readValueString appends the next string, which is a value or a part of one, to dst. A string that
+// is too long for a value is an error, unless an option allows skipping it. Then dst is returned
+// unchanged and m.isTooLarge is set.
 func (m *redisReader) readValueString(dst []byte) ([]byte, error) {
 	h, err := m.readStringHeader()
 	if err != nil {
@@ -181,6 +188,7 @@ func (m *redisReader) readStringHeader() (stringHeader, error) {
 		return stringHeader{form: integerString, storedSize: 1 << n, size: 1 << n}, nil
 	}
 
+	// A compressed string has its size before and after decompression.
 	storedSize, err := m.readLength()
 	if err != nil {
 		return stringHeader{}, err

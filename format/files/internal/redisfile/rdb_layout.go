@@ -2,6 +2,11 @@ package redisfile
 
 import "fmt"
 
+// An item in an RDB dump (rdb.go) does not state its size. To skip a value that is not imported,
+// such as a stream, the reader must therefore step through its structure. This file describes each
+// structure with a short pattern, and skipLayout interprets the patterns. For example, "(ss)" is a
+// count followed by that many pairs of strings, which is how a large hash is stored.
+
 // An rdbLayout describes the data of a value type or an opcode just well enough to skip it.
 type rdbLayout struct {
 	// typeName names a value type for the user. It is empty for an opcode.
@@ -19,7 +24,8 @@ type rdbLayout struct {
 	parts string
 }
 
-// rdbLayouts has the layouts of Redis by their codes. A type has one code for each of its encodings.
+// rdbLayouts maps the type codes and opcodes of Redis to their layouts. A type has one code for
+// each of its encodings. A type with a lone "s" is a small collection packed into one string.
 var rdbLayouts = map[byte]rdbLayout{
 	1:  {"list", "(s)"},
 	10: {"list", "s"},
@@ -44,6 +50,8 @@ var rdbLayouts = map[byte]rdbLayout{
 	24: {"hash", "8(nss)"},
 	25: {"hash", "8s"},
 
+	// A stream has its entries, some counters, and then its consumer groups. Each group has its
+	// pending entries and its consumers. "88" is an entry ID of 16 bytes.
 	15: {"stream", "(ss)nnn(snn(88 8n)(s8(88)))"},
 	19: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s8(88)))"},
 	21: {"stream", "(ss)nnnnnnnn(snnn(88 8n)(s88(88)))"},
@@ -55,13 +63,13 @@ var rdbLayouts = map[byte]rdbLayout{
 
 	// These opcodes hold functions, metadata and eviction statistics.
 	243: {parts: "(4m)"},
-	244: {parts: "nnn"},
-	245: {parts: "s"},
-	247: {parts: "nnnm"},
-	248: {parts: "n"},
-	249: {parts: "1"},
-	250: {parts: "ss"},
-	251: {parts: "nn"},
+	244: {parts: "nnn"},  // the sizes of a cluster slot
+	245: {parts: "s"},    // a library of functions
+	247: {parts: "nnnm"}, // auxiliary data of a module
+	248: {parts: "n"},    // the idle time of the next key
+	249: {parts: "1"},    // the access frequency of the next key
+	250: {parts: "ss"},   // a name and a value, such as redis-ver
+	251: {parts: "nn"},   // the sizes of a database's hash tables
 }
 
 // The codes in this range do not mean the same in Valkey as in Redis.
@@ -161,7 +169,8 @@ func (m *redisReader) skipTextScore() error {
 	return m.discard(uint64(length))
 }
 
-// skipArray skips an array: a count, a flag that may announce one more number, and the elements.
+// skipArray skips a value of the Redis type array. It consists of a count, a flag, one more number
+// if the flag is 1, and the elements.
 func (m *redisReader) skipArray() error {
 	count, err := m.readLength()
 	if err != nil {

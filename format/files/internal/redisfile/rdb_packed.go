@@ -23,7 +23,7 @@ const endOfPack = 0xff
 //	0xf1 to 0xf4          an integer of 2, 3, 4 or 8 bytes
 func unpackListpack(packed []byte) (items [][]byte, ok bool) {
 	p := packReader{rest: packed}
-	p.take(6)
+	p.take(6) // the total size (4 bytes) and the number of items (2)
 
 	for !p.failed {
 		before := len(p.rest)
@@ -48,7 +48,9 @@ func unpackListpack(packed []byte) (items [][]byte, ok bool) {
 		}
 		items = append(items, item)
 
-		// The length has 7 bits in each byte. Some servers put a zero byte before a length whose bits are all set.
+		// Skip the item's trailing length, which lets Redis walk backward. It has 7 bits in each
+		// byte, so its size follows from the size of the item. Some servers put an extra zero byte
+		// before a length whose bits are all set.
 		lengthSize := (bits.Len(uint(before-len(p.rest))) + 6) / 7
 		if p.next() == 0 {
 			lengthSize++
@@ -68,9 +70,10 @@ func unpackListpack(packed []byte) (items [][]byte, ok bool) {
 //	0xf1 to 0xfd                  the integers 0 to 12
 func unpackZiplist(packed []byte) (items [][]byte, ok bool) {
 	p := packReader{rest: packed}
-	p.take(10)
+	p.take(10) // the total size (4 bytes), the offset of the last item (4) and their number (2)
 
 	for !p.failed {
+		// Skip the length of the previous item, unless the list ends here.
 		switch p.next() {
 		case endOfPack:
 			return items, len(p.rest) == 0
@@ -100,7 +103,8 @@ func unpackZiplist(packed []byte) (items [][]byte, ok bool) {
 	return nil, false
 }
 
-// unpackIntset reads an intset: the size of an integer and their count, in 4 bytes each, and the integers.
+// unpackIntset reads an intset: the size of each integer (4 bytes), their count (4 bytes), and then
+// the integers.
 func unpackIntset(packed []byte) (items [][]byte, ok bool) {
 	p := packReader{rest: packed}
 	size := littleEndian(p.take(4))

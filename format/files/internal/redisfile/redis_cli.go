@@ -9,14 +9,16 @@ import (
 	"kvsh/format/redis"
 )
 
-// A seed file for redis-cli has one command per line, such as HSET user:1 name Ann. kvsh cannot import it, and recognizes it
-// only to explain a refusal, or to warn if it passes for a table.
+// A seed file is a script for redis-cli with one command per line, such as HSET user:1 name Ann.
+// kvsh cannot import it. It recognizes such a file only to explain why it is refused, or to warn if
+// the file was read as a table.
 
 // otherSeedCommands are the usual commands of a seed file that package redis does not implement.
 const otherSeedCommands = `HSET HMSET HSETNX HINCRBY HDEL LPUSH RPUSH SADD ZADD ZINCRBY XADD GEOADD PFADD SETBIT
 	SELECT FLUSHDB FLUSHALL MULTI EXEC JSON.SET FT.CREATE FT.SUGADD TS.CREATE TS.ADD BF.ADD`
 
-// LooksLikeCLI reports whether most of the first lines of text are Redis commands that write.
+// LooksLikeCLI reports whether text seems to be a seed file: most of its first lines, apart from
+// blank lines and comments, begin with a Redis command that a seed file would use.
 func LooksLikeCLI(text []byte) bool {
 	const maxLines = 20
 	lines, commands, hasValues := 0, 0, false
@@ -28,7 +30,9 @@ func LooksLikeCLI(text []byte) bool {
 		name, arguments, _ := bytes.Cut(line, []byte(" "))
 		if isSeedCommand(string(name)) {
 			commands++
-			hasValues = hasValues || (len(arguments) > 0 && !bytes.EqualFold(name, []byte("SELECT"))) // SQL has SELECT too
+			// Require at least one command with arguments. SELECT does not count, because SQL has
+			// it too.
+			hasValues = hasValues || (len(arguments) > 0 && !bytes.EqualFold(name, []byte("SELECT")))
 		}
 		lines++
 		if lines == maxLines {
@@ -38,9 +42,11 @@ func LooksLikeCLI(text []byte) bool {
 	return hasValues && commands > lines/2
 }
 
+// isSeedCommand reports whether word is a string command that writes, or one of otherSeedCommands.
+// A word in mixed case does not count, because it is probably prose, as in "Set the table".
 func isSeedCommand(word string) bool {
 	name := strings.ToUpper(word)
-	if word != name && word != strings.ToLower(word) { // prose, such as "Set the table"
+	if word != name && word != strings.ToLower(word) {
 		return false
 	}
 	if c, ok := redis.Find(name); ok {
