@@ -13,35 +13,50 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// Env is the format of .env files. Quotes and comments follow the rules of sh, but nothing is expanded or executed:
+// This file reads .env files. Quotes and comments follow the rules of sh, but nothing is expanded
+// or executed. Such files are also written for dotenv libraries, which have looser rules. So each
+// value has two readings (envSetting): as a shell word after quote removal, and as literal text up
+// to a comment. isLiteral chooses between them:
 //
-//	# a comment
-//	export PORT=8080        # another one
-//	HOST="local host"       with \" \\ \$ for " \ $
-//	NAME='it'\''s'
+//	line                       value         reading
+//	export PORT=8080 # web     8080          shell word
+//	HOST="a \"b\" c"           a "b" c       shell word
+//	NAME='it'\''s'             it's          shell word
+//	TITLE=two words            two words     literal, because it is not one word
+//	DIR=C:\temp                C:\temp       literal, because sh would mangle the path
+//	DATA={"a":1}               {"a":1}       literal, because sh would mangle the JSON
 //
-// An unquoted value that sh would not read as one word, such as two words or it's, is taken literally up to a comment,
-// as dotenv libraries do. The same applies to JSON and Windows paths, which sh would mangle. sh and dotenv disagree
-// about \n inside double quotes, so the user must choose its meaning. Importer.Reading says how many settings sh would read
-// differently, and Importer.Warnings names those that have lost characters which dotenv would keep.
+// sh and dotenv disagree about \n inside double quotes, so the user must choose its meaning with
+// --quotes. The import also reports how many settings sh would read differently, and warns of
+// settings that have lost characters which dotenv would keep.
 //
-// The output of bash's export -p is in this format too, with declare -x in place of export. Only lines that begin with one of those
-// commands have $'…' decoded, because elsewhere it may be part of a password.
+// The output of bash's export -p is in this format too, with declare -x in place of export. Only
+// lines that begin with one of those commands have $'…' decoded, because elsewhere it may be part
+// of a password.
+
+// An envReader imports a .env file, and counts the settings that the user should be told about.
 type envReader struct {
 	*codec.Job
 	variables          int64 // values with a $ that sh would expand
 	differsFromSh      int64 // settings that sh would read differently for another reason
 	firstDifferingLine int64 // the line number of the first such setting
 
-	commented          int64 // unquoted values that end at a comment, which is a mistake in the output of env
+	commented          int64 // unquoted values cut at a #, which is wrong if the file is the output of env
 	firstCommentedLine int64
 	unset              int64 // variables that bash lists although they have no value
 
 	stripped int64    // settings that have lost quotes or backslashes which dotenv would keep
-	examples []string // the names of the first few
+	examples []string // the names of the first few of those settings
 
-	// literalUntil is the file offset of the text that has made the latest value literal. Final
-	// backslashes join the lines before it, so their unquoted values would run into that text too.
+	// literalUntil keeps parsing linear when final backslashes join many lines into one word:
+	//
+	//	A=1\
+	//	B=2\
+	//	C=3 x
+	//
+	// A is literal, because its word runs into the space in the third line. literalUntil is then
+	// the file offset of that space. An unquoted value on a line that ends before it, such as B,
+	// would run into the same space, and is taken literally without being parsed.
 	literalUntil int64
 }
 
@@ -75,6 +90,9 @@ func cutSetting(line []byte) (name []byte, value int) {
 	name, rest, found := bytes.Cut(line, []byte{'='})
 	value = len(line) - len(bytes.TrimLeft(rest, " \t"))
 	name, _ = cutExport(name)
+
+	// A name consists of letters, digits and "_.-". Of these, the digits, "." and "-" sort at or
+	// below '9', and must not come first.
 	isOther := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.-", r)
 	}
@@ -94,6 +112,7 @@ func (m *envReader) read() error {
 		case err != nil:
 			return err
 		case len(line) == 0 && !ended:
+			// The file has ended.
 			m.Report.AssumeCounted(m.variables, "value", "with a $ not expanded")
 			m.Report.AssumeCounted(m.commented, "value", fmt.Sprintf("ended by a # comment (first in line %d)", m.firstCommentedLine))
 			m.Report.AssumeCounted(m.unset, "unset variable", "ignored")
@@ -101,6 +120,7 @@ func (m *envReader) read() error {
 			m.warnOfStripped()
 			return nil
 		}
+
 		n := len(line)
 		text := bytes.TrimSpace(line)
 		if len(text) > 0 && text[0] != '#' {
@@ -113,8 +133,9 @@ func (m *envReader) read() error {
 	}
 }
 
-// importSetting imports the setting at the start of the window, whose first line is line. It returns the offset of the end of
-// the setting's last line.
+// importSetting imports the setting at the start of the window, the buffered part of the input.
+// line is its first line, but quotes or backslashes may continue it. n is the offset in the window
+// of the end of its last line.
 func (m *envReader) importSetting(line []byte) (n int, err error) {
 	key, start := cutSetting(line)
 	if key == nil && bareExport().Match(bytes.TrimSpace(line)) {
@@ -136,8 +157,11 @@ func (m *envReader) importSetting(line []byte) (n int, err error) {
 	} else if err := m.readWord(&s); err != nil {
 		return 0, err
 	}
+
 	if m.isLiteral(&s) {
-		if !s.isExported { // The next lines would read $'…' differently.
+		// An exported line has $'…' decoded and the next lines may not, so its parse does not
+		// predict theirs.
+		if !s.isExported {
 			m.literalUntil = max(m.literalUntil, m.In.Offset+int64(s.start+s.word.literalAt))
 		}
 		m.countLiteral(&s)
@@ -167,6 +191,7 @@ type envSetting struct {
 
 // newEnvSetting returns what the first line says about a setting whose value begins at offset start.
 func newEnvSetting(line, key []byte, start int) envSetting {
+	// A # begins a comment only after white space.
 	plain := line[start:]
 	for i := start; i < len(line); i++ {
 		if line[i] == '#' && (line[i-1] == ' ' || line[i-1] == '\t') {
@@ -174,11 +199,13 @@ func newEnvSetting(line, key []byte, start int) envSetting {
 			break
 		}
 	}
+
 	s := envSetting{key: bytes.Clone(key), plain: bytes.Clone(bytes.TrimSpace(plain)), start: start, end: len(line)}
 	s.isQuoted = start < len(line) && (line[start] == '"' || line[start] == '\'')
 	s.isPlainCut = start+len(plain) < len(line)
 	_, s.isExported = cutExport(line)
 
+	// sh takes a line such as a.b=1 or A = 1 for a command.
 	isShellName := !bytes.ContainsAny(key, ".-")
 	hasSpacedEquals := len(s.plain) > 0 && !bytes.HasSuffix(line[:start], []byte(string(key)+"="))
 	s.isAssignment = isShellName && !hasSpacedEquals
@@ -193,6 +220,7 @@ func (m *envReader) readWord(s *envSetting) error {
 		s.word.hasComment = s.isPlainCut
 		return nil
 	}
+
 	for {
 		s.word = splitWord(m.In.Window()[s.start:], s.isExported)
 		s.end = s.start + s.word.end
@@ -208,7 +236,7 @@ func (m *envReader) readWord(s *envSetting) error {
 	}
 }
 
-// isLiteral reports whether a value is taken as it stands, without quote removal.
+// isLiteral reports whether a value is taken as it stands (s.plain), without quote removal.
 func (m *envReader) isLiteral(s *envSetting) bool {
 	switch {
 	case s.isQuoted:
@@ -222,7 +250,8 @@ func (m *envReader) isLiteral(s *envSetting) bool {
 	return s.word.escapesLetter || json.Valid(s.plain)
 }
 
-// unquotedValue returns the value after quote removal. Where sh and dotenv disagree, the user must have chosen between them.
+// unquotedValue returns the value after quote removal. If sh and dotenv disagree about it, the user
+// must have chosen: --quotes none selects sh, and any other --quotes selects dotenv.
 func (m *envReader) unquotedValue(s *envSetting) ([]byte, error) {
 	w := &s.word
 	switch {
@@ -261,7 +290,9 @@ func (m *envReader) countUnquoted(s *envSetting, value []byte) {
 	if s.word.hasComment && !isQuoted {
 		m.countComment()
 	}
-	// dotenv removes only the quotes around a whole value.
+
+	// dotenv removes only the quotes around a whole value, so it would keep any other quotes, and
+	// any backslashes outside quotes.
 	if s.word.hasInnerQuotes || (!isQuoted && !bytes.Equal(value, s.plain)) {
 		m.stripped++
 		if len(m.examples) < maxExamples {
@@ -286,7 +317,8 @@ func (m *envReader) countDifferenceFromSh() {
 	m.firstDifferingLine = cmp.Or(m.firstDifferingLine, m.In.LineNumber())
 }
 
-// warnOfStripped names the settings that sh and dotenv read differently. It never shows a value, which may be a password.
+// warnOfStripped warns of the settings that have lost quotes or backslashes which dotenv would
+// keep. It never shows a value, which may be a password.
 func (m *envReader) warnOfStripped() {
 	if m.stripped == 0 {
 		return
@@ -302,15 +334,15 @@ func (m *envReader) warnOfStripped() {
 type shellWord struct {
 	shell  []byte // as sh reads it
 	dotenv []byte // the same, but with \n, \r and \t in double quotes as control characters
-	end    int    // offset of the end of the word's last line, before the line feed
+	end    int    // the offset of the end of the word's last line, before the line feed
 
 	escape, meaning string // for the error: the last \n, \r or \t in double quotes, and its meaning, such as "a tab"
 
-	fault   string // why the text is not a single word
-	faultAt int
+	fault   string // why the text is not a single word, or ""
+	faultAt int    // the offset for that error
 
-	// literalAt is the offset of the last reason to take an unquoted word literally, or 0. Nothing
-	// after the first quoted line feed counts, even if that is escaped.
+	// literalAt is the offset of the last text that makes an unquoted word literal, or 0. It is the
+	// source of envReader.literalUntil.
 	literalAt        int
 	joinsQuotedLines bool // a backslash continues a line inside quotes
 
@@ -318,17 +350,21 @@ type shellWord struct {
 	isExpanded     bool // sh would expand a ~, or run a command in backquotes
 	hasQuotedLines bool // quotes span several lines
 	hasInnerQuotes bool // the word has quotes where a program that writes for sh would not put them, as in 'a'b'c' or 'a''b'
-	escapesLetter  bool // an unquoted backslash precedes a character that needs no escaping
+	escapesLetter  bool // an unquoted backslash precedes a letter, digit or dot, as in a Windows path
 	isDollarQuoted bool // the word begins with $'…', which was decoded
 	hasComment     bool // a comment follows the word
 }
 
-// continuesWord reports whether the text after a closing quote goes on with plain text, or with the same quote.
+// continuesWord reports whether rest, the text after a closing quote, goes on with plain text or
+// with the same quote. A backslash or the other kind of quote does not count, because programs use
+// those to write a quote inside a quoted value.
 func continuesWord(rest []byte, quote byte) bool {
 	return len(rest) > 0 && (rest[0] == quote || strings.IndexByte(" \t\r\n\\\"'", rest[0]) < 0)
 }
 
-// splitWord parses the word at the start of text, and any comment after it.
+// splitWord parses the shell word at the start of text, and any comment after it. The word ends at
+// unquoted white space or a shell operator. Offsets in the result are relative to text.
+// decodesDollarQuotes enables bash's $'…'.
 func splitWord(text []byte, decodesDollarQuotes bool) (w shellWord) {
 	var quote byte // the open quote, or 0
 	i := 0
@@ -341,12 +377,13 @@ func splitWord(text []byte, decodesDollarQuotes bool) (w shellWord) {
 				continue
 			}
 		}
+
 		switch c := text[i]; {
 		case quote != 0 && c == quote:
 			quote = 0
 			w.hasInnerQuotes = w.hasInnerQuotes || continuesWord(text[i+1:], c)
 		case quote == 0 && (c == '"' || c == '\''):
-			quote, w.faultAt = c, i
+			quote, w.faultAt = c, i // an unclosed quote is reported here
 		case startsEscape(text[i:], quote):
 			i++
 			w.addEscaped(text, i, quote)
@@ -371,6 +408,8 @@ func splitWord(text []byte, decodesDollarQuotes bool) (w shellWord) {
 	return w
 }
 
+// markLiteral sets w.literalAt, unless the word has already had a line feed inside quotes, even an
+// escaped one.
 func (w *shellWord) markLiteral(at int) {
 	if !w.hasQuotedLines && !w.joinsQuotedLines {
 		w.literalAt = at
@@ -422,9 +461,9 @@ func (w *shellWord) addEscaped(text []byte, i int, quote byte) {
 			w.markLiteral(i)
 		}
 		w.add(c)
-	case strings.IndexByte("\\\"$`", c) >= 0:
+	case strings.IndexByte("\\\"$`", c) >= 0: // the escapes of sh in double quotes
 		w.add(c)
-	case control >= 0:
+	case control >= 0: // only dotenv decodes these
 		w.shell, w.dotenv = append(w.shell, '\\', c), append(w.dotenv, "\n\r\t"[control])
 		w.escape, w.meaning = `\`+string(c), []string{"a line feed", "a carriage return", "a tab"}[control]
 	default:

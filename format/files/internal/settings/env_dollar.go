@@ -9,6 +9,9 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
+// bash's export -p prints a value with control characters in ANSI-C quotes, such as $'one\ntwo'.
+// This file decodes those quotes for the .env reader.
+
 // decodeDollarQuotes decodes the $'…' at the start of text as bash does, and returns its length in text. The length is 0 if text
 // does not start with such a string, or if the string has an unknown escape or does not end in its line.
 func decodeDollarQuotes(text []byte) (decoded []byte, length int) {
@@ -33,7 +36,9 @@ func decodeDollarQuotes(text []byte) (decoded []byte, length int) {
 	return nil, 0
 }
 
-// dollarEscape matches what may follow a backslash in $'…'.
+// dollarEscape matches what may follow a backslash in $'…': a letter or a quoted character as in C,
+// a byte in octal or hexadecimal (\101, \x41), a code point (\u00e9, \U0001f600), or a control
+// character (\cA).
 var dollarEscape = codec.LazyRegexp(
 	`^(?:[abeEfnrtv\\'"?]|[0-7]{1,3}|x[[:xdigit:]]{1,2}|u[[:xdigit:]]{1,4}|U[[:xdigit:]]{1,8}|c[A-Za-z])`)
 
@@ -44,7 +49,7 @@ func appendDollarEscape(dst []byte, escape string) []byte {
 	}
 	switch escape[0] {
 	case 'c':
-		return append(dst, escape[1]&0x1f)
+		return append(dst, escape[1]&0x1f) // \cA and \ca are both Control-A, the byte 1
 	case 'x':
 		code, _ := strconv.ParseUint(escape[1:], 16, 32)
 		return append(dst, byte(code))
@@ -52,6 +57,8 @@ func appendDollarEscape(dst []byte, escape string) []byte {
 		code, _ := strconv.ParseUint(escape[1:], 16, 32)
 		return utf8.AppendRune(dst, rune(code))
 	}
+
+	// The remaining escapes are octal.
 	code, _ := strconv.ParseUint(escape, 8, 32)
 	return append(dst, byte(code))
 }

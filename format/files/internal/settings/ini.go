@@ -74,7 +74,7 @@ type iniReader struct {
 type iniSetting struct {
 	key, value []byte
 	hasValue   bool // the name is followed by = or :, even if the value is empty
-	indent     int  // of its first line
+	indent     int  // the indentation of its first line, in bytes
 }
 
 // A lineCount counts lines of one kind, and remembers the number of the first.
@@ -123,8 +123,9 @@ func (r *iniReader) continueValue(text []byte) {
 	value := r.pending.value
 	r.joinedLines.add(r.In.LineNumber())
 
-	// Git reads an indented NAME=VALUE as a setting of its own. But a value with an empty first line
-	// is how Python programs write a list.
+	// Git reads an indented NAME=VALUE as a setting of its own, so joining it may be wrong. There
+	// is no such doubt if the value has an empty first line, which is how Python programs write a
+	// list.
 	name, _ := cutSetting(text)
 	looksLikeSetting := name != nil
 	isList := len(value) == 0 || value[0] == '\n'
@@ -233,9 +234,9 @@ func startsINIEntry(text []byte) bool {
 // sectionLine matches a line that may be the header of a section, anywhere in a text.
 var sectionLine = codec.LazyRegexp(`(?m)^[ \t]*\[.+\][ \t]*(?:[#;].*)?\r?$`)
 
-// SuggestINI adds --format ini to e if text has a section. Detection recognizes only a file that
-// begins with a section. TOML comes first, because most TOML also passes for INI, but would keep
-// its quotes.
+// SuggestINI adds the suggestions --format toml and --format ini to e if text has a section header
+// anywhere. Detection misses such a file unless it begins with the header. TOML is suggested first,
+// because most TOML also passes for INI, but its values would then keep their quotes.
 func SuggestINI(text []byte, e *codec.InputError) *codec.InputError {
 	if sectionLine().Match(text) {
 		codec.Suggest(e,

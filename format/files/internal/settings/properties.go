@@ -25,6 +25,8 @@ const propertyBlanks = " \t\f"
 // A setting that is not UTF-8 is read as ISO 8859-1, the original encoding of the format.
 func ReadProperties(j *codec.Job) error {
 	var setting []byte // the current setting, with its continuation lines joined
+	// latin1 counts the settings that were decoded from ISO 8859-1. windowsPathLine is the first
+	// line that seems to have a Windows path, whose backslashes would be taken for escapes, or 0.
 	var latin1, windowsPathLine int64
 	for {
 		line, n, err := propertyLine(j)
@@ -36,7 +38,7 @@ func ReadProperties(j *codec.Job) error {
 		isComment := len(setting) == 0 && len(line) > 0 && (line[0] == '#' || line[0] == '!')
 		switch {
 		case isComment:
-		case codec.IsEscaped(line):
+		case codec.IsEscaped(line): // a final backslash continues the setting
 			setting = append(setting, line[:len(line)-1]...)
 		case len(setting)+len(line) > 0:
 			setting = append(setting, line...)
@@ -56,6 +58,8 @@ func ReadProperties(j *codec.Job) error {
 		if len(setting) > codec.MaxRecordText {
 			return j.In.LineError("a record of more than 128 MiB")
 		}
+
+		// At the end of the file, report the guesses.
 		if n == 0 {
 			j.Report.GuessCounted(latin1, "setting", "decoded from ISO 8859-1")
 			if windowsPathLine > 0 {
@@ -67,7 +71,8 @@ func ReadProperties(j *codec.Job) error {
 	}
 }
 
-// propertyLine returns the first line of the window, and its length including the LF, CR or CRLF that ends it.
+// propertyLine returns the next line without consuming it. n is its length including the LF, CR or
+// CRLF that ends it, and is 0 only at the end of the file.
 func propertyLine(j *codec.Job) (line []byte, n int, err error) {
 	for {
 		text := j.In.Window()
@@ -76,6 +81,8 @@ func propertyLine(j *codec.Job) (line []byte, n int, err error) {
 		case i >= 0 && bytes.HasPrefix(text[i:], []byte("\r\n")):
 			return text[:i], i + 2, nil
 		case i >= 0 && (i+1 < len(text) || j.In.EOF):
+			// The terminator is not the last byte read so far, or nothing follows. So it cannot be
+			// the first half of a CRLF.
 			return text[:i], i + 1, nil
 		case j.In.EOF:
 			return text, len(text), nil
@@ -86,7 +93,10 @@ func propertyLine(j *codec.Job) (line []byte, n int, err error) {
 	}
 }
 
+// emitProperty splits a setting, whose lines have been joined, into its key and value, and emits
+// them.
 func emitProperty(j *codec.Job, setting []byte) error {
+	// The key ends at the first =, : or white space that is not escaped.
 	end := 0
 	for end < len(setting) && strings.IndexByte("=:"+propertyBlanks, setting[end]) < 0 {
 		if setting[end] == '\\' {
@@ -95,10 +105,13 @@ func emitProperty(j *codec.Job, setting []byte) error {
 		end++
 	}
 	end = min(end, len(setting))
+
+	// The separator is white space with at most one = or : in it.
 	rest := bytes.TrimLeft(setting[end:], propertyBlanks)
 	if len(rest) > 0 && (rest[0] == '=' || rest[0] == ':') {
 		rest = bytes.TrimLeft(rest[1:], propertyBlanks)
 	}
+
 	key, isKey := unescapeProperty(setting[:end])
 	value, isValue := unescapeProperty(rest)
 	if !isKey || !isValue {
@@ -116,6 +129,7 @@ func unescapeProperty(text []byte) (b []byte, ok bool) {
 			return b, true
 		}
 
+		// Apart from \t, \n, \r, \f and \u, an escaped character stands for itself.
 		if after[0] != 'u' {
 			c := after[0]
 			i := strings.IndexByte("tnrf", c)
@@ -126,6 +140,7 @@ func unescapeProperty(text []byte) (b []byte, ok bool) {
 			continue
 		}
 
+		// \uXXXX is a UTF-16 code unit, so a surrogate must be followed by its other half.
 		var r rune
 		r, text, ok = cutCodeUnit(text[len(before):])
 		if ok && utf16.IsSurrogate(r) {
@@ -150,6 +165,7 @@ func cutCodeUnit(text []byte) (unit rune, rest []byte, ok bool) {
 	return rune(n), text[6:], err == nil
 }
 
+// fromLatin1 converts ISO 8859-1 to UTF-8.
 func fromLatin1(text []byte) (b []byte) {
 	for _, c := range text {
 		b = utf8.AppendRune(b, rune(c))
