@@ -2,12 +2,13 @@ package tomlfile
 
 import "runtime/debug"
 
-// A table can be continued anywhere, so the whole file becomes a tree, which can take 170 times as
-// much memory as the text. These limits keep an import below 256 MB.
+// A TOML table can be continued anywhere in the file, so the file cannot be streamed. It becomes a
+// tree, which can take 170 times as much memory as the text. These limits keep an import below 256
+// MB.
 const (
-	maxSize   = 8 << 20 // bytes
-	smallSize = 1 << 20 // bytes up to which a file may have any number of items
-	maxItems  = 500_000
+	maxSize   = 8 << 20 // the size limit of a file, in bytes
+	smallSize = 1 << 20 // a file of up to so many bytes may have any number of items
+	maxItems  = 500_000 // the limit for a larger file; see countItems
 )
 
 // exceededLimit says why text is too large to be parsed, or returns "".
@@ -21,15 +22,17 @@ func exceededLimit(text []byte) string {
 	return ""
 }
 
-// freeGarbage ends a step that has read size bytes. After a large step, the collector would let the
-// heap grow to twice the size of data that is no longer needed.
+// freeGarbage forces a garbage collection after a step that has processed size bytes, if that is
+// more than smallSize. Otherwise the collector would let the heap grow to twice the size of data
+// that is no longer needed.
 func freeGarbage(size int) {
 	if size > smallSize {
 		debug.FreeOSMemory()
 	}
 }
 
-// countItems counts the names and the array elements in text. Each part of a dotted name counts.
+// countItems estimates the number of nodes in the tree of text, without parsing it. It counts names
+// and array elements, and each part of a dotted name. For example, a.b = [1, 2] has four items.
 func countItems(text []byte) (n int) {
 	var at position
 	var previous byte // the last token, apart from comments and line feeds
@@ -37,7 +40,7 @@ func countItems(text []byte) (n int) {
 		if token != '#' && token != '\n' {
 			followsSeparator := previous == '[' || previous == ','
 			startsElement := at.inArray() && followsSeparator && token != ']'
-			endsHeader := token == ']' && previous != ']'
+			endsHeader := token == ']' && previous != ']' // count [[a]] only once
 			endsName := !at.inValue && (token == '=' || token == '.' || endsHeader)
 			if startsElement || endsName {
 				n++

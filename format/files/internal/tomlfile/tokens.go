@@ -7,12 +7,16 @@ import (
 	"kvsh/format/files/internal/codec"
 )
 
-// The library's parser holds a whole expression in memory, and one array can fill the file. So a
-// text is measured by a scan that builds nothing. The scan checks no syntax: it needs to be right
-// only up to the first error, where the parser stops.
+// This file scans TOML without building anything, so that countItems can measure a text before it
+// is parsed. The parser of go-toml cannot do that job, because it holds a whole expression in
+// memory, and one array can fill the file.
+//
+// The scan checks no syntax. It needs to be right only up to the first error, where the parser
+// stops.
 
-// tokens yields the bytes of text, except for white space within a line. Of a string or a comment,
-// it yields only the first byte.
+// tokens yields the bytes of text, except for white space within a line. A string or a comment is
+// one token, represented by its first byte. For example, the line a = "x" # note yields a, =, " and
+// #.
 func tokens(text []byte) iter.Seq[byte] {
 	return func(yield func(byte) bool) {
 		for rest := text; len(rest) > 0; rest = rest[tokenLength(rest):] {
@@ -48,17 +52,18 @@ func stringLength(text []byte) int {
 		case text[i] == '\\' && quote == '"':
 			i++
 		case bytes.HasPrefix(text[i:], delimiter):
-			// A multi-line string may end with quotes of its own.
+			// A multi-line string may end with quotes of its own, as in """a"""", so skip them all.
 			return len(text) - len(bytes.TrimLeft(text[i:], string(quote)))
 		}
 	}
 	return len(text)
 }
 
-// A position is the state of a scan between two tokens. The zero value is the start of a text.
+// A position tells whether a scan is in a name or in a value. It is the state between two tokens,
+// and its zero value is the start of a text.
 type position struct {
-	inValue  bool   // otherwise it is in a name or a header, or before one
-	brackets []byte // the opening brackets of the arrays and inline tables around it
+	inValue  bool   // false in a name or a table header, or before one
+	brackets []byte // the opening brackets of the enclosing arrays and inline tables
 }
 
 func (p *position) inArray() bool { return bytes.HasSuffix(p.brackets, []byte{'['}) }
@@ -70,10 +75,13 @@ func (p *position) advance(token byte) {
 	case '=':
 		p.inValue = true
 	case ',':
+		// A value follows in an array, but a name follows in an inline table.
 		p.inValue = p.inArray()
 	case '\n':
+		// A line feed ends a value, unless a bracket is still open.
 		p.inValue = p.inValue && depth > 0
 	case '[', '{':
+		// Outside a value, a bracket belongs to a table header, and is not tracked.
 		if p.inValue {
 			p.brackets = append(p.brackets, token)
 			p.inValue = p.inArray()

@@ -12,12 +12,16 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// The library's parser checks the syntax, and its decoder checks each date and time. The decoder is
-// not given the whole file, because it compares each name with all earlier ones, which takes
-// quadratic time. So the tree finds the names that are defined twice. TestAgreesWithDecoder holds
-// it to the decoder's verdict.
+// This file builds a tree from TOML and writes the tree as JSON. The parser of go-toml checks the
+// syntax and yields one expression at a time: a header, which selects the current table
+// (builder.open), or a pair, which is added to that table (builder.assign).
+//
+// The library also has a decoder, but it compares each name with all earlier ones, which takes
+// quadratic time. So the decoder only checks dates and times, and the tree itself enforces TOML's
+// rules against defining a name twice; see kind. TestAgreesWithDecoder checks that both accept the
+// same files.
 
-// maxDepth is the depth to which JSON may be nested.
+// maxDepth limits the nesting of tables and arrays. It is the depth to which JSON may be nested.
 const maxDepth = 10_000
 
 // A node is a table, an array or a scalar.
@@ -46,10 +50,11 @@ const (
 // A builder turns the expressions of a file into a tree.
 type builder struct {
 	parser  unstable.Parser
-	fields  map[fieldName]*node // of all tables, because a map for each would take much more memory
+	fields  map[fieldName]*node // the fields of all tables; a map for each would take much more memory
 	scratch []byte              // reused for each scalar
 }
 
+// A fieldName identifies a field by its table and its name.
 type fieldName struct {
 	table *node
 	name  string
@@ -61,15 +66,18 @@ func parse(text []byte) (*node, error) {
 	b.parser.Reset(text)
 	root := &node{kind: headerTable}
 	table := root
-	longest := 0 // The parser keeps the buffer of its longest expression until the end.
+
+	// The parser keeps the buffer of its longest expression, which becomes garbage only at the end.
+	longest := 0
 	defer func() { freeGarbage(longest) }()
+
 	for b.parser.NextExpression() {
 		var err error
 		expression := b.parser.Expression()
 		if expression.Kind == unstable.KeyValue {
 			size := int(expression.Raw.Length)
 			longest = max(longest, size)
-			freeGarbage(size) // The parser has outgrown many buffers.
+			freeGarbage(size) // release the buffers that the parser has outgrown
 			err = b.assign(table, expression)
 		} else {
 			table, err = b.open(root, expression)
@@ -87,6 +95,9 @@ func (b *builder) open(root *node, header *unstable.Node) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// [[a]] appends a table to the array a. [a] defines a table, which so far may exist only as the
+	// prefix of another header.
 	isElement := header.Kind == unstable.ArrayTable
 	switch {
 	case isElement && (n.kind == undefined || n.kind == tableArray):
@@ -133,7 +144,10 @@ func (b *builder) walk(table *node, expression *unstable.Node) (n *node, key *un
 	return n, key, nil
 }
 
-// enter returns the table that n stands for before a dot, or nil if TOML does not allow n there.
+// enter returns the table in which to look up the next part of a dotted key, where n is the part
+// before the dot. It returns nil if TOML does not allow n to be extended. isHeader tells a header,
+// [n.b], from a pair, n.b = 1. A header may pass through more kinds of tables, and refers to the
+// latest element of an array of tables.
 func (n *node) enter(isHeader bool) *node {
 	switch {
 	case n.kind == undefined && isHeader:
@@ -166,7 +180,7 @@ func (n *node) add(name string) *node {
 	return child
 }
 
-// define gives n a value. key is the nearest name, for errors.
+// define gives n a value, including any nested values. key is the nearest name, for errors.
 func (b *builder) define(n *node, key, value *unstable.Node) (err error) {
 	switch value.Kind {
 	case unstable.InlineTable:
@@ -187,7 +201,7 @@ func (b *builder) define(n *node, key, value *unstable.Node) (err error) {
 }
 
 // scalarJSON returns a scalar as JSON. A number is not converted, so it may have any number of
-// digits.
+// digits. A date, or a number in a spelling that JSON lacks, becomes a string.
 func (b *builder) scalarJSON(value *unstable.Node) (string, error) {
 	switch value.Kind {
 	case unstable.Bool, unstable.Integer, unstable.Float:
@@ -214,6 +228,8 @@ func (b *builder) checkTime(value *unstable.Node) error {
 	case unstable.LocalDateTime:
 		return new(toml.LocalDateTime).UnmarshalText(value.Data)
 	}
+
+	// The decoder needs a document, so make one with a single pair.
 	b.scratch = append(append(b.scratch[:0], "A="...), value.Data...)
 	return toml.Unmarshal(b.scratch, new(struct{ A time.Time }))
 }
