@@ -11,28 +11,36 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// writtenNullError refuses a feed in which a key is null or ~. The file is not cut off, but a
-// program may print null for a value that it has failed to get.
+// writtenNullError returns the error for a top-level field whose value is written as null or ~, in
+// the input of import --delete. Unlike a missing value, this is no sign of truncation. It is
+// refused because a program may print null for a value that it has failed to get.
 func (c *yamlConverter) writtenNullError(key *yaml.Node) error {
 	reason := "--delete refuses null for " + format.QuoteStart([]byte(key.Value)) + `; write "" if an empty value is meant`
 	e := &codec.InputError{Name: c.Opt.Name, Line: int64(key.Line), Reason: reason}
+	// Columns count from 1, so the column of the first field gives the indentation of all of them.
 	return codec.Suggest(e, emptyNullsSuggestion(c.mapRoot.Content[0].Column-1))
 }
 
-// emptyNullsSuggestion suggests replacing null by "" in the top-level fields, which are indented by
-// so many spaces. A nested null stays, even in a list that is not indented.
+// emptyNullsSuggestion suggests a sed command that replaces null with "" in the top-level fields,
+// which are indented by indent spaces. A nested null stays, even in a list that is not indented.
 func emptyNullsSuggestion(indent int) codec.Suggestion {
 	const (
+		// A name extends to the first ": ". It cannot begin like a comment or a list element.
 		name = `-*[^ #-]([^:]|:[^ ])*`
 		null = `(null|Null|NULL|~)`
 		end  = `([[:space:]]*$| +#)`
 	)
+	// Group 1 is the text before the null, and group 4 is the end of the line or the start of a
+	// comment.
 	pattern := `^(` + strings.Repeat(" ", indent) + name + `: +)` + null + end
 	suggestion := codec.Suggestion{
 		Text:    "if each top-level null is an empty value",
 		Convert: `sed -E 's/` + pattern + `/\1""\4/' < %s`,
 		Flags:   []string{"--format", "yaml"},
 	}
+
+	// Attach the same edit as a Go function, so that the suggestion can be tested without running
+	// sed.
 	return codec.WithEdit(suggestion, func(text []byte) (edited []byte) {
 		nullField := regexp.MustCompile(pattern)
 		for line := range bytes.Lines(text) {
