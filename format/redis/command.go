@@ -6,22 +6,25 @@ import (
 	"strings"
 )
 
-// A Space has the strings that the commands read and change. If a key is set with an expiry in the past, a server deletes
-// it, and an import keeps it for the commands that follow, as Redis does when it reads a file.
+// A Space is the keyspace that the commands read and change. It holds only strings.
+//
+// If a key is set with an expiry in the past, the Space decides what happens. A server deletes the
+// key. An import keeps it for the commands that follow, as Redis does when it reads a file.
 type Space interface {
-	Get(key []byte) (Value, error) // the zero Value if there is no key
+	Get(key []byte) (Value, error) // returns the zero Value if the key does not exist
 	Set(key []byte, v Value) error
 	Delete(key []byte) (existed bool, err error)
 }
 
-// A Value is a string and when it expires.
+// A Value is the content of a key and its expiry.
 type Value struct {
 	Exists  bool
 	Bytes   []byte
-	Expires int64 // Unix time in milliseconds; 0: never
+	Expires int64 // Unix time in milliseconds, or 0 if the key never expires
 }
 
-// An Error is the answer to a bad command. It begins with a code, as clients expect it.
+// An Error is the reply to an invalid command. It begins with a code such as ERR, as clients
+// expect.
 type Error string
 
 func (e Error) Error() string { return string(e) }
@@ -34,16 +37,16 @@ const (
 	errTooLong Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 )
 
-// A Command is a command on strings.
+// A Command describes a Redis command on strings. Find returns one, and Call.Run runs it.
 type Command struct {
-	Name   string
-	Words  int // that it has, with the name; if negative, it has at least -Words
-	Writes bool
+	Name   string // in upper case
+	Words  int    // the number of words, including the name; -n means at least n
+	Writes bool   // the command may change keys
 	run    func(*Call)
 }
 
-// Find returns the command with a name in capital letters. It is a switch, because a map would be built whenever a
-// program starts.
+// Find returns the command with the given name, which must be in upper case. It uses a switch,
+// because a map would have to be built whenever the program starts.
 func Find(name string) (c Command, ok bool) {
 	switch name {
 	case "GET":
@@ -100,7 +103,8 @@ func Find(name string) (c Command, ok bool) {
 	return c, c.run != nil
 }
 
-// CheckWords returns an error if a command has too many or too few words.
+// CheckWords returns an error if the named command has too many or too few words. want has the
+// meaning of Command.Words, and words is the actual number.
 func CheckWords(name string, want, words int) error {
 	if words == want || (want < 0 && words >= -want) {
 		return nil
@@ -112,20 +116,24 @@ func wrongWords(name string) Error {
 	return Error("ERR wrong number of arguments for '" + strings.ToLower(name) + "' command")
 }
 
-// A Call is a command that runs. If a step fails, the later ones change nothing.
+// A Call is one execution of a command. The caller fills in the exported fields and calls Run.
+//
+// A Call remembers its first error. After that, load, store and remove do nothing, so the code of a
+// command need not check each step.
 type Call struct {
 	Space    Space
-	Words    [][]byte
-	Now      int64 // Unix time in milliseconds
-	Reply    *Reply
-	MaxValue int // bytes
+	Words    [][]byte // the command's name and its arguments
+	Now      int64    // Unix time in milliseconds, for relative expiries
+	Reply    *Reply   // the reply is appended to it
+	MaxValue int      // the longest value that APPEND and SETRANGE may produce, in bytes
 
-	name string
-	err  error
+	name string // Command.Name, which tells apart commands that share a method
+	err  error  // the first error
 }
 
-// Run runs a command. It returns an Error if the command is wrong, and any other error if the space has failed. Then
-// there is no answer in Reply, but some keys may have been set.
+// Run runs cmd and appends its reply to c.Reply. It returns an Error if the command is invalid, and
+// passes on any error of the Space. After an error, c.Reply is as it was before, but some keys may
+// already have been changed.
 func (c *Call) Run(cmd Command) error {
 	c.name, c.err = cmd.Name, CheckWords(cmd.Name, cmd.Words, len(c.Words))
 	begin := len(c.Reply.Buf)
@@ -138,7 +146,7 @@ func (c *Call) Run(cmd Command) error {
 	return c.err
 }
 
-// fail ends the command with an error, unless it has already failed.
+// fail records err, unless the command has already failed.
 func (c *Call) fail(err error) {
 	if c.err == nil {
 		c.err = err
@@ -165,6 +173,7 @@ func (c *Call) remove(key []byte) (existed bool) {
 	return existed
 }
 
+// integer parses an integer. If the text is invalid, it fails the command.
 func (c *Call) integer(text []byte) int64 {
 	n, ok := Integer(text)
 	if !ok {
@@ -173,38 +182,45 @@ func (c *Call) integer(text []byte) int64 {
 	return n
 }
 
-// Integer reads a number of 64 bits. Redis knows one way to write each number: no plus sign, no zeros before it.
+// Integer parses a 64-bit integer as Redis does. Only the canonical spelling is valid, so a plus
+// sign or leading zeros are refused.
 func Integer(text []byte) (n int64, ok bool) {
-	if len(text) > 20 {
+	if len(text) > 20 { // the length of math.MinInt64 in decimal
 		return 0, false
 	}
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	return n, err == nil && strconv.FormatInt(n, 10) == string(text)
 }
 
-// moment reads a time. EX and EXAT are in seconds, PX and PXAT in milliseconds. EX and PX are from now.
+// moment parses an expiry and returns it in Unix milliseconds. If the expiry is invalid or would
+// overflow, it fails the command. unit is named as in the options of SET: EX and EXAT are in
+// seconds, and PX and PXAT in milliseconds. EX and PX count from now, and the others are Unix
+// times.
 func (c *Call) moment(unit string, text []byte) int64 {
 	n := c.integer(text)
 	invalid := Error("ERR invalid expire time in '" + strings.ToLower(c.name) + "' command")
-	if n <= 0 && !strings.Contains(c.name, "EXPIRE") { // EXPIRE with a time in the past deletes the key
+
+	// Only the EXPIRE commands accept zero or a negative time, which makes the key expire at once.
+	if n <= 0 && !strings.Contains(c.name, "EXPIRE") {
 		c.fail(invalid)
 	}
-	if unit[0] == 'E' {
+
+	if unit[0] == 'E' { // EX or EXAT
 		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
 			c.fail(invalid)
 		}
 		n *= 1000
 	}
-	if len(unit) == 2 {
+	if len(unit) == 2 { // EX or PX
 		if n > math.MaxInt64-c.Now {
 			c.fail(invalid)
 		}
 		n += c.Now
 	}
-	return max(n, 1) // 0 would be never
+	return max(n, 1) // 0 would mean that the key never expires
 }
 
-// value answers with a value, or that there is none.
+// value replies with the bytes of v, or with null if the key does not exist.
 func (c *Call) value(v Value) {
 	if v.Exists {
 		c.Reply.Bulk(v.Bytes)

@@ -1,5 +1,8 @@
-// Package redis implements the string commands of the Redis protocol. A server runs the commands on a database, and an
-// import runs them on what an append-only file has set so far.
+// Package redis implements the string commands of the Redis protocol. A server runs the commands on
+// a database, and an import runs them on the keys that an append-only file has set so far.
+//
+// A Parser splits the input into commands, Find looks a command up, and a Call runs it against a
+// Space and appends the result to a Reply.
 //
 // Other programs should not use this package.
 package redis
@@ -11,31 +14,37 @@ import (
 	"strconv"
 )
 
-// A Parser splits a stream into commands. A command is an array of strings:
+// A Parser splits a stream into commands. A command is an array of strings, called words. The array
+// begins with * and the number of words, and each word with $ and its length. This is SET a 1:
 //
 //	*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n
 //
-// https://redis.io/docs/latest/develop/reference/protocol-spec/
+// The caller buffers the input, and must set all three limits. See
+// https://redis.io/docs/latest/develop/reference/protocol-spec/.
 type Parser struct {
-	MaxWords int // of a command, with its name
-	MaxWord  int // bytes of a word
-	MaxSize  int // bytes of a command
+	MaxWords int // the most words in a command, including its name
+	MaxWord  int // the most bytes in a word
+	MaxSize  int // the most bytes in a command
 
-	// The command so far, so that Next looks at no byte twice.
-	at    int   // the length of what was parsed
-	left  int   // words still to come; 0: no command has begun
-	size  int   // of the next word, if known is set
-	known bool  // the size of the next word was read
-	ends  []int // where each word begins and ends
+	// These fields hold the progress through an incomplete command, so that Next can resume. They
+	// are offsets and not slices, so the caller may move the text between calls.
+	at    int   // the number of bytes parsed
+	left  int   // the number of words still to come, or 0 if no command has begun
+	size  int   // the length of the next word, if known is set
+	known bool  // the length line of the next word has been read
+	ends  []int // two offsets for each finished word: its start and its end
 }
 
-// A ProtocolError says what is wrong with a stream that is no sequence of commands.
+// A ProtocolError reports input that is not a valid command, or that exceeds a limit of the Parser.
 type ProtocolError string
 
 func (e ProtocolError) Error() string { return "Protocol error: " + string(e) }
 
-// Next returns the command that text begins with, and its length. The words point into text. A command may have no words.
-// If it is incomplete, the length is 0. Then call Next again with the same text and more after it.
+// Next returns the words of the command at the start of text, and the command's length in bytes.
+// The words point into text. An array with a count of zero or less is a command without words.
+//
+// If the command is incomplete, the length is 0. The caller must then call Next again with the same
+// text and more after it.
 func (p *Parser) Next(text []byte) (words [][]byte, length int, err error) {
 	if p.left == 0 {
 		n, ok, err := p.number(text, '*', math.MinInt, p.MaxWords)
@@ -76,26 +85,29 @@ func (p *Parser) Next(text []byte) (words [][]byte, length int, err error) {
 	return words, p.end(), nil
 }
 
-// Memory returns how many bytes the parser keeps beside the text.
+// Memory returns the size in bytes of the parser's own buffer, which does not include the text.
 func (p *Parser) Memory() int { return 8 * cap(p.ends) }
 
-// At returns how much of an incomplete or wrong command is right.
+// At returns how many bytes of an incomplete or invalid command have been parsed. After an error,
+// it is the position to report.
 func (p *Parser) At() int { return p.at }
 
 // end prepares for the next command, and returns the length of this one.
 func (p *Parser) end() int {
 	n := p.at
 	p.at, p.ends = 0, p.ends[:0]
+	// Do not keep a large buffer because of one command with many words.
 	if cap(p.ends) > 1<<10 {
 		p.ends = nil
 	}
 	return n
 }
 
-// maxNumber is the length of the longest line with a number, in bytes.
+// maxNumber is the size limit of a line such as "$123\r\n", in bytes.
 const maxNumber = 24
 
-// number reads a line of a mark and a number in a range. ok is false if the line is incomplete.
+// number parses the line at p.at and advances past it. The line must consist of the byte mark and a
+// number from least to most. ok is false, without an error, if the line is incomplete.
 func (p *Parser) number(text []byte, mark byte, least, most int) (n int, ok bool, err error) {
 	rest := text[p.at:min(len(text), p.at+maxNumber)]
 	if len(rest) == 0 {
@@ -104,35 +116,39 @@ func (p *Parser) number(text []byte, mark byte, least, most int) (n int, ok bool
 	if rest[0] != mark {
 		return 0, false, ProtocolError("expected '" + string(mark) + "', got '" + string(rest[:1]) + "'")
 	}
+
 	line, _, ok := bytes.Cut(rest, []byte("\r\n"))
 	if !ok && len(rest) < maxNumber {
 		return 0, false, nil
 	}
 	if n, err = strconv.Atoi(string(line[1:])); err != nil || !ok || n < least || n > most {
+		// Redis calls a string a bulk, and an array a multibulk.
 		what := "bulk"
 		if mark == '*' {
 			what = "multibulk"
 		}
 		return 0, false, ProtocolError("invalid " + what + " length")
 	}
+
 	p.at += len(line) + 2
 	return n, true, nil
 }
 
-// A Reply is what a server answers, in version 2 or 3 of the protocol.
+// A Reply encodes a server's replies. Each method appends one value, or the start of one, to Buf.
 type Reply struct {
 	Buf []byte
-	V3  bool
+	V3  bool // use version 3 of the protocol (RESP3) instead of version 2
 }
 
+// head appends a line with a type byte and a number, such as "*3\r\n".
 func (r *Reply) head(kind byte, n int64) {
 	r.Buf = append(strconv.AppendInt(append(r.Buf, kind), n, 10), '\r', '\n')
 }
 
-// Int answers with a number.
+// Int appends an integer.
 func (r *Reply) Int(n int64) { r.head(':', n) }
 
-// Bool answers 1 or 0.
+// Bool appends the integer 1 or 0.
 func (r *Reply) Bool(is bool) {
 	if is {
 		r.Int(1)
@@ -141,10 +157,11 @@ func (r *Reply) Bool(is bool) {
 	}
 }
 
-// Array begins an array of n values.
+// Array begins an array. The caller must append its n values.
 func (r *Reply) Array(n int) { r.head('*', int64(n)) }
 
-// Map begins a map of n pairs.
+// Map begins a map. The caller must append its n keys and values, alternating. Version 2 has no
+// maps, and uses a flat array instead.
 func (r *Reply) Map(n int) {
 	if r.V3 {
 		r.head('%', int64(n))
@@ -153,7 +170,7 @@ func (r *Reply) Map(n int) {
 	}
 }
 
-// Bulk answers with a string of any bytes.
+// Bulk appends a string that may hold any bytes.
 func (r *Reply) Bulk(b []byte) {
 	r.head('$', int64(len(b)))
 	r.Buf = append(append(r.Buf, b...), '\r', '\n')
@@ -162,12 +179,14 @@ func (r *Reply) Bulk(b []byte) {
 // Text is Bulk for a string.
 func (r *Reply) Text(s string) { r.Bulk([]byte(s)) }
 
-// Status answers with a word such as OK.
+// Status appends a simple string, such as OK.
 func (r *Reply) Status(s string) { r.line('+', s) }
 
-// Error answers with an error. It begins with a code in capital letters.
+// Error appends an error. s must begin with a code in upper case, such as ERR.
 func (r *Reply) Error(s string) { r.line('-', s) }
 
+// line appends a type byte and s as one line. It replaces any CR or LF in s with a space, because
+// they would end the reply early.
 func (r *Reply) line(kind byte, s string) {
 	r.Buf = append(append(r.Buf, kind), s...)
 	for i, c := range r.Buf[len(r.Buf)-len(s):] {
@@ -178,12 +197,13 @@ func (r *Reply) line(kind byte, s string) {
 	r.Buf = append(r.Buf, '\r', '\n')
 }
 
-// Null answers that there is no value.
+// Null appends the reply for a missing string.
 func (r *Reply) Null() { r.null("$-1\r\n") }
 
-// NullArray answers that there is no array.
+// NullArray appends the reply for a missing array.
 func (r *Reply) NullArray() { r.null("*-1\r\n") }
 
+// null appends v2, the spelling of a null in version 2. Version 3 has one null for all types.
 func (r *Reply) null(v2 string) {
 	if r.V3 {
 		v2 = "_\r\n"

@@ -47,6 +47,7 @@ func (c *Call) getRange() {
 // byteRange returns the bytes from first to last, inclusive. A negative index counts from the end.
 // As in Redis, an index before the start means the first byte.
 func byteRange(value []byte, first, last int64) []byte {
+	// Check this first, because clamping could turn a reversed range into the first byte.
 	if first < 0 && first > last {
 		return nil
 	}
@@ -178,8 +179,8 @@ func parseOptions(words [][]byte, allowed ...string) (options, error) {
 	return o, nil
 }
 
-// optionName returns a word in upper case. Of a long word, which may be huge, it copies only enough
-// to tell it from every option.
+// optionName returns a word in upper case. A word may be huge, so it converts only enough bytes to
+// tell the word from every option.
 func optionName(word []byte) string {
 	const maxSize = len("KEEPTTL") + 1
 	return strings.ToUpper(string(word[:min(len(word), maxSize)]))
@@ -338,8 +339,8 @@ func (c *Call) add(amount int64) {
 	c.Reply.Int(sum)
 }
 
-// Redis calculates with the 80-bit floating-point numbers of Intel processors. These limits give
-// the same results.
+// For INCRBYFLOAT, Redis calculates with the 80-bit floating-point numbers of Intel processors.
+// These limits make a big.Float give the same results.
 const (
 	mantissaBits = 64
 	maxExponent  = 16384
