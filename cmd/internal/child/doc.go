@@ -1,15 +1,18 @@
-// Package child owns the programs that commands such as exec, lock and work run, and the processes that those start.
+// Package child starts and stops the programs that commands such as exec, lock and work run. A
+// program and its descendants are together called a run.
 //
-// Each program is the child of a keeper, a second kvsh process that does nothing else. On Linux the keeper is a subreaper, so
-// the descendants of the program stay below it even if their parents exit. It can therefore tell when the last one has ended.
-// The keeper also holds the run's lock file, and stops the run if kvsh is killed.
+// Each program is the child of a keeper, a second kvsh process that does nothing else. On Linux the
+// keeper is a subreaper, so the descendants of the program stay below it even if their parents
+// exit. It can therefore tell when the last one has ended. The keeper also holds the run's lock
+// file, and stops the run if kvsh is killed.
 //
-// Stopping follows systemd's KillMode=mixed: a signal goes to the program alone, and only SIGKILL goes to all processes.
-// What the program leaves behind gets SIGTERM to keep two runs from overlapping, that is, if a program under a lock was stopped
-// or will be retried.
+// Stopping follows systemd's KillMode=mixed: a signal goes to the program alone, and only SIGKILL
+// goes to all processes. If a program under a lock was stopped or will be retried, the processes
+// that it leaves behind get SIGTERM, so that two runs do not overlap.
 //
-// A timeout follows timeout(1) instead: all processes get SIGTERM at once. Those that ignore SIGHUP, as under nohup, are spared
-// unless a lock covers them. A process that starts a session of its own is a daemon, and is never signaled.
+// A timeout follows timeout(1) instead: all processes get SIGTERM at once. Processes that ignore
+// SIGHUP, as under nohup, are spared unless a lock covers them. A process that starts a session of
+// its own is a daemon, and is never signaled.
 //
 //	start.go    starts a program, in a new or reused keeper
 //	run.go      waits for a program, and decides about the processes that it leaves behind
@@ -19,7 +22,7 @@
 //	keptrun.go  how a keeper signals the processes of a run
 //	orphans.go  the order in which a keeper terminates what a program has left behind
 //	pipes.go    tells the pipes that carry data from the pipes that carry messages
-//	guess.go    tells a step from a logger, on systems that do not show pipes
+//	guess.go    guesses the roles of processes, on systems that do not show pipes
 //	message.go  the protocol between kvsh and a keeper
 //	tree*.go    finds the processes of a run
 //	mask*.go    finds out which signals a process ignores
@@ -38,6 +41,7 @@
 // there, and filters such as sed count as loggers. There, a consumer other than kvsh can still
 // commit partial input if a script around it traps SIGTERM.
 //
-// On macOS, on FreeBSD and with cgo, Go lacks AllThreadsSyscall, so a program's exit can overtake a
-// signal to its process group. Rarely, work then deletes a stopped job that exited with 0.
+// On macOS, on FreeBSD and with cgo, Go lacks AllThreadsSyscall, so kvsh can learn of a program's
+// exit before it learns of the signal to the process group that caused it. Rarely, work then
+// deletes a stopped job that exited with 0.
 package child

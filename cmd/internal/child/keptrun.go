@@ -35,19 +35,20 @@ type keptRun struct {
 	// sent one.
 	isStopped bool
 
-	// leftovers is the policy for the remaining members. Under terminateLeftovers, they have
-	// patience after the exit of the program to end by themselves.
+	// leftovers is the policy for the remaining members. Under terminateLeftovers, patience is how
+	// long after the exit of the program they may take to end by themselves.
 	leftovers leftoverPolicy
 	patience  time.Duration
 
-	// sentToGroup has the signals that the keeper has received, presumably together with its whole
-	// process group, and that kvsh has not passed on yet.
+	// sentToGroup is the set of signals that the keeper has received, presumably together with its
+	// whole process group, and that kvsh has not yet ordered it to pass on.
 	sentToGroup map[syscall.Signal]bool
 
 	// terminated says when each process was sent SIGTERM.
 	terminated map[int]time.Time
 
-	// logs has the pipes that loggers read, and lastFed says when each logger last had a writer.
+	// logs is the set of pipes that loggers read, and lastFed says when each logger last had a
+	// writer.
 	logs    logPipes
 	lastFed map[int]time.Time
 
@@ -114,15 +115,17 @@ func (p leftoverPolicy) endsThem() bool { return p >= terminateLeftovers }
 // escalate sets the policy of the run, unless it has a more severe one.
 func (r *keptRun) escalate(policy leftoverPolicy) { r.leftovers = max(r.leftovers, policy) }
 
-// cleanUpAfter has the leftovers terminated once patience has passed since the program exited.
+// cleanUpAfter arranges for the leftovers to get SIGTERM once patience has passed since the program
+// exited.
 func (r *keptRun) cleanUpAfter(patience time.Duration) {
 	r.patience = patience
 	r.escalate(terminateLeftovers)
 }
 
-// killAll has all members killed when the keeper next advances the run.
+// killAll arranges for all members to get SIGKILL in the next call of keeper.advance.
 func (r *keptRun) killAll() {
-	// A program that is still running may be waiting for a process under nohup.
+	// A program that is still running may be waiting for a process under nohup, so such processes
+	// are no longer spared.
 	if !r.hasExited {
 		r.sparesNohup = false
 	}
@@ -140,11 +143,13 @@ func (r *keptRun) forward(sig syscall.Signal) {
 	}
 }
 
-// stop sends the program a signal that stops the run. The program decides about its children.
+// stop sends the program a signal that stops the run. The program is normally left to stop its own
+// children.
 func (r *keptRun) stop(sig syscall.Signal) {
 	r.isStopped = true
 
-	// On some systems, this is the last chance to find the children of the program.
+	// On systems where the keeper does not adopt orphans, this is the last chance to find the
+	// children of the program.
 	members := r.currentMembers()
 	r.logs.discover(members, r.program)
 

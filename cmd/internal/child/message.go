@@ -10,24 +10,38 @@ import (
 	"time"
 )
 
-// A message passes between kvsh and a keeper, over a Unix socket that is the keeper's stdin. The format may only be
-// extended, because on macOS and FreeBSD a running kvsh 0.4.0 starts the upgraded executable as its keeper.
+// Start runs a program through a keeper, a second kvsh process that supervises the program and its
+// descendants (the run); see keeper.go. kvsh and the keeper talk over a Unix socket that is the
+// keeper's stdin. kvsh sends orders, and the keeper sends reports. For example, if a program
+// succeeds but leaves a process behind:
+//
+//	kvsh                     keeper
+//	orderStart, launch  -->
+//	                    <--  reportStarted
+//	                    <--  reportExited
+//	orderLeave          -->
+//
+// The protocol may only be extended, because on macOS and FreeBSD a running kvsh 0.4.0 starts the
+// upgraded executable as its keeper.
+
+// A message is an order or a report. It is encoded as follows:
 //
 //	offset  size  field
 //	0       1     kind
 //	1       4     value, little-endian
-//	5       -     only after orderStart: a launch of value bytes
+//	5       -     only for orderStart: an encoded launch, whose size is value
 type message struct {
 	kind   kind
 	value  int
-	launch *launch // of orderStart
+	launch *launch // nil unless kind is orderStart
 }
 
 const headerSize = 5
 
+// A kind says what a message means, and how its value is used.
 type kind byte
 
-// kvsh sends the orders, and the keeper sends the reports.
+// The numbers of these constants are part of the protocol, so a new kind goes at the end.
 const (
 	orderStart   kind = iota // start a program
 	orderForward             // send the signal in value to the program, unless its process group has received it
@@ -53,7 +67,7 @@ type launch struct {
 	args, env    []string
 	files        []int         // descriptors of stdin, stdout, stderr and, optionally, a lock file
 	inheritsLock bool          // the program gets the lock file too
-	programOnly  bool          // if kvsh dies, what the program leaves behind may live on
+	programOnly  bool          // if kvsh dies, the processes that outlive the program may live on
 	killDelay    time.Duration // between SIGTERM and SIGKILL if kvsh dies; 0: no SIGKILL
 }
 
@@ -68,8 +82,14 @@ const (
 	flagProgramOnly
 )
 
-// encode returns killDelay (8 bytes), the number of arguments (4) and the flags (1), followed by the path, the arguments
-// and the environment with NULs between them. The files travel as ancillary data.
+// encode returns the launch without its files, which travel as ancillary data. The numbers are
+// little-endian:
+//
+//	offset  size  field
+//	0       8     killDelay, in nanoseconds
+//	8       4     the number of arguments
+//	12      1     flags
+//	13      -     the path, the arguments and the environment, separated by NULs
 func (l *launch) encode() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(l.killDelay))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(l.args)))
@@ -80,6 +100,7 @@ func (l *launch) encode() []byte {
 	if l.programOnly {
 		b[12] |= flagProgramOnly
 	}
+
 	b = append(b, l.path...)
 	for _, texts := range [][]string{l.args, l.env} {
 		for _, text := range texts {
@@ -89,6 +110,7 @@ func (l *launch) encode() []byte {
 	return b
 }
 
+// decodeLaunch is the inverse of encode. It does not validate b, which comes from kvsh itself.
 func decodeLaunch(b []byte, files []int) *launch {
 	texts := strings.Split(string(b[13:]), "\x00")
 	envStart := 1 + binary.LittleEndian.Uint32(b[8:])
@@ -105,7 +127,8 @@ type link struct {
 	messages chan message // closed when either end closes the socket
 }
 
-// newLink starts to receive messages from a copy of the socket f.
+// newLink starts a goroutine that receives messages from the socket f. The link uses a duplicate of
+// f, so the caller may close f.
 func newLink(f *os.File) (*link, error) {
 	conn, err := net.FileConn(f)
 	if err != nil {
@@ -116,6 +139,7 @@ func newLink(f *os.File) (*link, error) {
 		conn.Close()
 		return nil, syscall.ENOTSOCK
 	}
+
 	l := &link{socket: socket, messages: make(chan message)}
 	go func() {
 		defer close(l.messages)
@@ -130,9 +154,11 @@ func newLink(f *os.File) (*link, error) {
 	return l, nil
 }
 
-// send sends a message without a launch. It can fail only if the other process has died, which closes l.messages.
+// send sends a message without a launch. It ignores errors: a write can fail only if the other
+// process has died, and the caller learns of that when l.messages is closed.
 func (l *link) send(k kind, value int) { _, _ = l.socket.Write(header(k, value)) }
 
+// sendLaunch sends orderStart. The descriptors of the launch are attached to the header.
 func (l *link) sendLaunch(launch *launch) error {
 	body := launch.encode()
 	_, _, err := l.socket.WriteMsgUnix(header(orderStart, len(body)), syscall.UnixRights(launch.files...), nil)
@@ -146,7 +172,10 @@ func header(k kind, value int) []byte {
 	return binary.LittleEndian.AppendUint32([]byte{byte(k)}, uint32(value))
 }
 
+// receive waits for the next message. For orderStart, the receiver must close the descriptors in
+// the launch.
 func (l *link) receive() (message, error) {
+	// rights receives the ancillary data, in which a descriptor takes 4 bytes.
 	head, rights := make([]byte, headerSize), make([]byte, syscall.CmsgSpace(4*maxFiles))
 	n, rightsSize, _, _, err := l.socket.ReadMsgUnix(head, rights)
 	if err != nil {

@@ -2,6 +2,16 @@ package child
 
 import "slices"
 
+// Before a run (a program and its descendants) is stopped, its pipes are divided into two classes:
+//
+//	exec > >(tee log)        a log pipe, which carries messages; tee is a logger
+//	pg_dump | kvsh import    a data pipe; kvsh is a consumer
+//
+// A logger gets SIGTERM last, so that the script can still write while it cleans up. A consumer
+// gets it first, so that it does not commit partial input. orphans.go applies this order. In the
+// functions below, members are the processes of the run, and program is the process ID of the
+// program.
+
 // plumbing describes the pipes of a process. Each string identifies a pipe, or is noPipe.
 type plumbing struct {
 	stdin, stdout, stderr string
@@ -25,9 +35,9 @@ func (p plumbing) pipesFrom(writer plumbing) []string {
 	return pipes
 }
 
-// logPipes is the set of pipes that carry messages rather than data: the stdout of the program, as
-// after exec > >(tee log), the stderr of any process, and the stdout of a process that reads one of
-// these.
+// logPipes is the set of pipes that carry messages rather than data. These are the stdout of the
+// program, as after exec > >(tee log), the stderr of any process, and the stdout of a process whose
+// stdin is a log pipe.
 type logPipes map[string]bool
 
 func (logs logPipes) isLog(pipe string) bool { return logs[pipe] }
@@ -57,8 +67,10 @@ func (logs logPipes) discover(members []process, program int) {
 	}
 }
 
-// logsOfSurvivors returns the log pipes of the program and of the processes that may outlive
-// SIGTERM. Nobody needs the reader of any other pipe, and behind 2>&1 it may well be a consumer.
+// logsOfSurvivors returns the log pipes that are still needed after SIGTERM has gone to all
+// members. It ignores the stderr of a process that the signal kills outright, except for the
+// program. Nobody needs the reader of such a pipe, and after 2>&1 that reader may well be a
+// consumer.
 func logsOfSurvivors(members []process, program int) logPipes {
 	members = slices.Clone(members)
 	for i, p := range members {
@@ -71,7 +83,8 @@ func logsOfSurvivors(members []process, program int) logPipes {
 	return logs
 }
 
-// isLogger reports whether a timeout leaves p for last. needed is the result of logsOfSurvivors.
+// isLogger reports whether p counts as a logger, which a timeout signals last. needed is the result
+// of logsOfSurvivors.
 func (p process) isLogger(needed logPipes, members []process, program int) bool {
 	// kvsh never counts as a logger, because an import would commit its partial input.
 	if p.pid == program || p.isKvsh() {
@@ -81,8 +94,9 @@ func (p process) isLogger(needed logPipes, members []process, program int) bool 
 		return true
 	}
 
-	// The program may also feed a logger through a FIFO, or through a pipe that it has set aside
-	// while it runs a redirected function.
+	// Well-known loggers are also recognized by name. The program may feed them through a FIFO,
+	// which shows up as noPipe, or through a pipe that it has moved to another descriptor while it
+	// runs a redirected function.
 	if p.name != "tee" && p.name != "logger" {
 		return false
 	}

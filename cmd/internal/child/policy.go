@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// A Policy says how a run is stopped. The table reactions says which signals stop it. A second
-// SIGTERM kills all processes of the run, and a third one ends kvsh. At a deadline, all processes
-// get SIGTERM. The policies differ in when SIGKILL follows:
+// A Policy says how a run, that is, a program and its descendants, is stopped. The table reactions
+// says which signals stop it. A second SIGTERM kills all processes of the run, and a third one ends
+// kvsh. At a deadline, all processes get SIGTERM. The program also gets SIGTERM if kvsh loses the
+// lease of its lock on a server. The policies differ in when SIGKILL follows:
 //
 //	             after SIGINT  after SIGTERM or SIGHUP  after a deadline  after a lost lease
 //	Ordinary     never         grace                    grace             leaseGrace
@@ -32,23 +33,23 @@ const (
 // grace is how long processes may take to exit after they have been told to. Tests change it.
 var grace = 10 * time.Second
 
-// leaseGrace is the grace if a lease is no longer renewed. A store gives up on a lease 10 seconds
-// before it expires. Tests raise it.
+// leaseGrace replaces grace if a lease is no longer renewed. A store gives up on a lease 10 seconds
+// before it expires, so SIGKILL comes while the lock is still held. Tests raise it.
 var leaseGrace = 5 * time.Second
 
 const (
 	// settleTime is how long the processes that a stopped program leaves behind may take to end by
-	// themselves, before they get SIGTERM. After a mere failure nobody is in a hurry, so a logger
-	// or an alert gets the whole grace period.
+	// themselves, before they get SIGTERM. If the program has failed without being stopped, there
+	// is no hurry, so a logger or an alert gets the whole grace period instead.
 	settleTime = 2 * time.Second
 
-	// repeatDelay is how long after a signal another one counts as a second signal. timeout and a
-	// closing terminal send theirs twice: to kvsh and to its process group.
+	// repeatDelay is the time within which a repeated signal does not count as a second signal.
+	// timeout(1) and a closing terminal send their signal twice: to kvsh and to its process group.
 	repeatDelay = 500 * time.Millisecond
 
-	// groupDelay is how long kvsh holds a signal back, in case its sender goes on to signal the
-	// whole process group, as timeout and systemd do. The processes would then get it twice. No
-	// lock or result depends on this delay.
+	// groupDelay is how long kvsh waits before it passes a signal on, in case the sender goes on to
+	// signal the whole process group, as timeout(1) and systemd do. Without the delay, the program
+	// would get the signal twice. No lock or result depends on this delay.
 	groupDelay = 100 * time.Millisecond
 )
 
@@ -82,8 +83,10 @@ const (
 	mayStop
 )
 
-// reactions holds the reaction to each signal under each policy. A job gets no signal that does not
-// stop it, because it would fail if it died of one. A worker also has its own use for SIGUSR1.
+// reactions holds the reaction to each signal under each policy. A signal that is not listed has
+// the zero value, ignore. Under Job, only the signals that stop the run are passed on, because a
+// job that died of another signal would count as failed. The work command also has its own use for
+// SIGUSR1.
 var reactions = [...][Transparent + 1]reaction{
 	syscall.SIGHUP:   {Ordinary: stop, Patient: stop, Job: stop, Transparent: forward},
 	syscall.SIGINT:   {Ordinary: stop, Patient: stop, Job: stop, Transparent: forward},

@@ -48,8 +48,9 @@ func SharedOutput(
 
 	switch {
 	case t.Redirected:
-		// The results go to a file or a program, which only t.Data leads to. That buffer passes to
-		// the programs. Every message flushes t.Data, so the terminal gets a dummy.
+		// The results go to a file or a program, which can be reached only through t.Data. So the
+		// programs take over that buffer. Every message of kvsh flushes t.Data, so t gets a dummy
+		// buffer meanwhile.
 		t.Data = bufio.NewWriter(io.Discard)
 		stdout = shared.newMerger(flushingWriter{originalData}, nil)
 	case isStderrMerged && isSameFile(t.Out, t.Err):
@@ -145,8 +146,9 @@ func (m *merger) adopt(r *relay) error {
 	return err
 }
 
-// close ends the relays of daemons. A daemon would die of SIGPIPE once kvsh has exited, so cat takes
-// over its pipe. That needs a file for cat to write to. Without one, close waits for the daemons.
+// close ends the relays of daemons. A daemon that wrote to its pipe after kvsh has exited would die
+// of SIGPIPE, so a cat process takes over the pipe. That needs a file for cat to write to. Without
+// a file, close waits until the daemons have closed their pipes or ctx ends.
 func (m *merger) close(ctx context.Context) (err error) {
 	for _, r := range m.daemonRelays {
 		if m.file == nil {

@@ -21,47 +21,59 @@ import (
 	"kvsh/cmd/internal/terminal"
 )
 
+// Start does not fork the program itself. It takes a keeper, a second kvsh process that supervises
+// one program at a time (see keeper.go), and sends it the arguments, the environment and the open
+// files. The keeper forks the program, and reports back over a socket:
+//
+//	kvsh (Run) <--socket--> keeper --> program --> descendants of the program
+//
+// The program and its descendants are called a run. When all of them have ended, the keeper exits,
+// or waits in a Pool for the next program.
+
 // A Command describes a program to run.
 type Command struct {
 	Words []string  // the program and its arguments
 	Env   []string  // added to the environment of kvsh
-	DB    string    // the value of KVSH_DB; empty for the session's database
+	DB    string    // the value of KVSH_DB; if empty, a session fills in its own database
 	Stdin io.Reader // a file, or a reader that never blocks; nil: /dev/null
 
-	// Stdout and Stderr default to the terminal's. Unless one is a file or comes from SharedOutput, Wait returns only when
-	// all processes have closed it.
+	// Stdout and Stderr default to the streams of the terminal. A writer that is not a file is fed
+	// through a pipe. Unless the writer comes from SharedOutput, Wait then also waits until all
+	// processes have closed that pipe, or the context ends.
 	Stdout, Stderr io.Writer
 
-	// IsImplied says that kvsh has chosen the program, which is then not run from a relative entry
-	// of PATH. A program that the user names is run from there, as by env.
+	// IsImplied says that kvsh has chosen the program, as it chooses ssh. Such a program is not run
+	// from a relative entry of PATH. A program that the user names is run from there, as by env.
 	IsImplied bool
 
 	Policy    Policy
-	WillRetry bool          // if the program fails, it is run again, so what it leaves behind has to end
+	WillRetry bool          // if the program fails, it is run again, so its descendants have to end
 	IsWrapper bool          // the program is a sh -c that kvsh has put around the user's command, and passes no signal on
 	Lock      *Lock         // may be nil
 	Pool      *Pool         // nil: the program gets a new keeper
 	Started   func(pid int) // called once the program has started; may be nil
 
-	// Notice tells the user if the run has been stopped or has failed, but is slow to end. It may be nil. Name is what the
-	// notice calls the run, if not by its program.
+	// Notice tells the user if the run has been stopped or has failed, but is slow to end. It may
+	// be nil. Name is what the notice calls the run, and defaults to Words[0].
 	Notice func(text string)
 	Name   string
 }
 
-// A Lock is a lock that must be held for as long as a run lasts. If the program is stopped, the run lasts until the processes
-// that it has left behind have ended too. If it fails, they get the grace period to end by themselves.
+// A Lock is a lock that must be held for as long as a run lasts. If the program is stopped, the run
+// lasts until the processes that it has left behind have ended too. If the program fails, those
+// processes get the grace period to end by themselves.
 type Lock struct {
 	File      *os.File        // the keeper holds it, so it stays locked if kvsh is killed; may be nil
 	Inherited bool            // the program gets File too
 	Lease     context.Context // for a lock on a server: ends if the lock is lost; may be nil
 
-	// ProgramOnly ends the run when the program exits. What it leaves behind lives on, without the lock, unless
-	// the run has timed out.
+	// ProgramOnly ends the run when the program exits. The processes that it leaves behind live on
+	// without the lock, with the exceptions in Run.mustEndUnlockedLeftovers, such as a timeout.
 	ProgramOnly bool
 
-	// Outlived is called if the run ends while processes of the program remain. It may be nil. If it is set, the processes get
-	// settleTime to end after a success, as the logger of a script does.
+	// Outlived is called if the run stops waiting for processes that have outlived the program. It
+	// may be nil. If it is set, the run waits for up to settleTime even after a success, so that a
+	// script's logger, which is about to exit, is not reported.
 	Outlived func()
 }
 
@@ -91,6 +103,7 @@ func (c *Command) resolve() (path string, env []string, err error) {
 	if errors.Is(err, exec.ErrDot) && !c.IsImplied {
 		err = nil
 	}
+
 	hasNUL := func(text string) bool { return strings.Contains(text, "\x00") }
 	if slices.ContainsFunc(c.Words, hasNUL) || slices.ContainsFunc(c.Env, hasNUL) {
 		err = syscall.EINVAL
@@ -98,8 +111,10 @@ func (c *Command) resolve() (path string, env []string, err error) {
 	if err != nil {
 		return "", nil, exit.CannotRun(c.Words[0], err)
 	}
+
+	// exec.Cmd is used only for Environ, which keeps the last value of a duplicate variable.
 	program := exec.Cmd{Env: slices.Concat(os.Environ(), c.Env, []string{"KVSH_DB=" + c.DB})}
-	return path, program.Environ(), nil // without duplicates
+	return path, program.Environ(), nil
 }
 
 // Replace replaces kvsh with the program, which gets the standard streams of the process. It returns only if that fails.
@@ -111,7 +126,8 @@ func Replace(c Command) error {
 	return exit.CannotRun(c.Words[0], syscall.Exec(path, c.Words, env))
 }
 
-// Start starts a program with the streams of t. The caller must call Wait or Finish. When ctx ends, the run is stopped.
+// Start starts a program with the streams of t. The caller must call Wait or Finish. When ctx ends,
+// the run is stopped.
 func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 	if err := t.FlushOutput(); err != nil {
 		return nil, err
@@ -127,6 +143,7 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 	c.Stdout, c.Stderr = cmp.Or(c.Stdout, t.Out), cmp.Or(c.Stderr, t.Err)
 	c.Lock = cmp.Or(c.Lock, &Lock{ProgramOnly: true})
 
+	// Take over the signals before the program starts, so that none is missed.
 	r := &Run{command: c, terminal: t, ctx: ctx, signals: make(chan os.Signal, 16), received: map[syscall.Signal]time.Time{}}
 	notify(r.signals, c.Policy.signals()...)
 	r.countAsSupervised(1)
@@ -139,7 +156,8 @@ func Start(ctx context.Context, t *terminal.Terminal, c Command) (*Run, error) {
 	r.streams.closeEnds()
 	if err != nil {
 		r.releaseSignals()
-		_ = r.streams.finish(ctx) // nothing was written
+		// There is no output, and so no write error to report.
+		_ = r.streams.finish(ctx)
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 
@@ -169,6 +187,8 @@ func (r *Run) countAsSupervised(delta int32) {
 	}
 }
 
+// start completes l with the files and the settings of the run, and has a keeper launch it. It
+// returns the process ID of the program.
 func (r *Run) start(l *launch) (pid int, err error) {
 	c := &r.command
 	for _, f := range r.streams.files {
@@ -179,7 +199,8 @@ func (r *Run) start(l *launch) (pid int, err error) {
 	}
 	l.programOnly, l.killDelay = c.Lock.ProgramOnly, c.Policy.grace()
 	if c.Lock.Lease != nil {
-		l.killDelay = leaseGrace // only kvsh renews it
+		// Only kvsh renews the lease. If kvsh dies, the run must end before the lease expires.
+		l.killDelay = leaseGrace
 	}
 
 	r.keeper, err = c.Pool.take()
@@ -188,7 +209,8 @@ func (r *Run) start(l *launch) (pid int, err error) {
 	}
 	if err := r.keeper.sendLaunch(l); err != nil {
 		r.keeper.close()
-		return 0, fmt.Errorf("pass the program to the process that supervises it: %v", err) // a wrapped EPIPE would mean stdout
+		// Do not wrap err: callers would take an EPIPE to mean that stdout was closed.
+		return 0, fmt.Errorf("pass the program to the process that supervises it: %v", err)
 	}
 
 	m, keeperLives := <-r.keeper.messages
@@ -203,8 +225,8 @@ func (r *Run) start(l *launch) (pid int, err error) {
 	return m.value, nil
 }
 
-// A Pool reuses the keepers of runs that have ended, because starting a keeper costs more than a short job does. The zero
-// value is ready to use, and is safe for concurrent use.
+// A Pool reuses the keepers of runs that have ended, because starting a keeper costs more than a
+// short job does. The zero value is ready to use, and runs may share it concurrently.
 type Pool struct {
 	mu   sync.Mutex
 	idle []*keeperProcess
@@ -218,6 +240,7 @@ func (p *Pool) Close() {
 	p.idle = nil
 }
 
+// put keeps an idle keeper for the next run. If p is nil, it ends the keeper.
 func (p *Pool) put(k *keeperProcess) {
 	if p == nil {
 		k.close()
@@ -228,6 +251,7 @@ func (p *Pool) put(k *keeperProcess) {
 	p.idle = append(p.idle, k)
 }
 
+// take returns an idle keeper, or starts a new one. p may be nil.
 func (p *Pool) take() (*keeperProcess, error) {
 	if p == nil {
 		return startKeeper()
@@ -238,7 +262,8 @@ func (p *Pool) take() (*keeperProcess, error) {
 		k := p.idle[len(p.idle)-1]
 		p.idle = p.idle[:len(p.idle)-1]
 		select {
-		case <-k.messages: // an idle keeper sends nothing, so it was killed
+		case <-k.messages:
+			// An idle keeper sends nothing, so the channel is closed: the keeper was killed.
 			k.close()
 		default:
 			return k, nil
@@ -253,12 +278,14 @@ type keeperProcess struct {
 	process *exec.Cmd
 }
 
+// startKeeper runs the executable of kvsh again, as a keeper, and connects to it.
 func startKeeper() (*keeperProcess, error) {
 	self, isCopy, err := executable()
 	if isCopy {
 		defer os.Remove(self)
 	}
-	if err != nil { // as in a chroot without /proc
+	if err != nil {
+		// The executable cannot be located, as in a chroot without /proc. Look it up by its name.
 		self, err = execpath.Find(os.Args[0])
 	}
 	if err != nil {
@@ -276,7 +303,8 @@ func startKeeper() (*keeperProcess, error) {
 		return nil, err
 	}
 
-	// The socket is stdin, because descriptor 3 and the following may be the user's, which the program inherits.
+	// The socket is the keeper's stdin. Descriptors from 3 on may have been opened by the user, and
+	// the program has to inherit them.
 	process := &exec.Cmd{Path: self, Args: []string{"keeper", keeperFlag}, Env: append(os.Environ(), "GOMAXPROCS=1"), Stdin: theirs}
 	if err := process.Start(); err != nil {
 		l.socket.Close()
@@ -285,8 +313,10 @@ func startKeeper() (*keeperProcess, error) {
 	return &keeperProcess{l, process}, nil
 }
 
+// socketPair returns two connected Unix sockets that are closed on exec.
 func socketPair() (a, b *os.File, err error) {
-	syscall.ForkLock.RLock() // macOS has no SOCK_CLOEXEC
+	// macOS has no SOCK_CLOEXEC, so no fork may happen until CloseOnExec has been called.
+	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -306,6 +336,7 @@ func (k *keeperProcess) leave() {
 // close makes a keeper exit, and waits for that. The keeper must be idle or dead, or have been ordered to leave.
 func (k *keeperProcess) close() {
 	k.socket.Close()
+	// Discard pending reports, so that the goroutine that receives them can return.
 	for range k.messages {
 	}
 	_ = k.process.Wait()

@@ -10,8 +10,16 @@ import (
 	"kvsh/cmd/internal/proc"
 )
 
-// A run is stopped in one of two ways. interrupt passes on a signal that kvsh has received, and
-// terminate sends SIGTERM for any other reason. Policy says when SIGKILL follows.
+// This file stops a run, which is a program and its descendants. The methods are called from the
+// event loop in Run.supervise. They send no signal to the run themselves, but give orders to the
+// keeper, the process that supervises the program. There are two ways to stop:
+//
+//	interrupt  passes on a signal that kvsh has received, after groupDelay
+//	terminate  orders SIGTERM at once, for any other reason, such as a deadline or a lost lease
+//
+// Policy says when SIGKILL follows. The Ctrl-C that stops a run can be seen three times, in any
+// order: it ends the context (onCancel), it arrives on r.signals (onSignal), and the keeper, which
+// is in the same process group, reports it (onKeeperSignal). Only onCancel calls interrupt for it.
 
 // onCancel stops the run because its context has ended.
 func (r *Run) onCancel(cause error) {
@@ -20,6 +28,7 @@ func (r *Run) onCancel(cause error) {
 	case isSignal:
 		r.interrupt(cause, syscall.Signal(sig))
 	case errors.Is(cause, context.Canceled):
+		// This is the cause after Ctrl-C; see proc.CauseOf.
 		r.interrupt(cause, syscall.SIGINT)
 	case errors.Is(cause, context.DeadlineExceeded):
 		r.hasTimedOut = true
@@ -29,7 +38,8 @@ func (r *Run) onCancel(cause error) {
 	}
 }
 
-// onOverdue times the run out one grace period after its deadline, unless the context has done so.
+// onOverdue is called one grace period after the deadline. If a signal has ended the context before
+// the deadline could, onOverdue times the run out.
 func (r *Run) onOverdue() {
 	if !r.hasTimedOut {
 		r.isOverdue = true
@@ -57,6 +67,7 @@ func (r *Run) onStopSignal(sig syscall.Signal) {
 	isFirst := len(r.received) == 0
 	previous, isRepeated := r.received[sig]
 	if isRepeated && time.Since(previous) < repeatDelay {
+		// This is the same signal again, sent to both kvsh and its process group.
 		return
 	}
 	r.received[sig] = time.Now()
@@ -78,8 +89,9 @@ func (r *Run) onStopSignal(sig syscall.Signal) {
 	}
 }
 
-// killsIfRepeated reports whether sig can only mean stop. A server may take SIGHUP as a request to
-// reload, and an interactive program has its own use for Ctrl-C.
+// killsIfRepeated reports whether a second sig orders SIGKILL, which it does if sig can only mean
+// stop. A server may take SIGHUP as a request to reload, and an interactive program has its own use
+// for Ctrl-C.
 func (r *Run) killsIfRepeated(sig syscall.Signal) bool {
 	if sig == syscall.SIGINT {
 		return r.command.Policy == Job || r.hasExited
@@ -101,7 +113,7 @@ func (r *Run) onKeeperSignal(sig syscall.Signal) {
 	}
 }
 
-// raise lets sig stop kvsh itself.
+// raise lets sig stop kvsh itself, as if kvsh had received it; see proc.SignalWatcher.Raise.
 func (r *Run) raise(sig syscall.Signal) {
 	if r.terminal.Signals != nil {
 		r.terminal.Signals.Raise(sig)
@@ -141,8 +153,9 @@ func (r *Run) passOnSignals() {
 	r.heldBack = nil
 }
 
-// onSurvived withdraws a stop by SIGHUP or SIGQUIT, which the program has outlived by the grace
-// period.
+// onSurvived is called if the run is still going one grace period after a SIGHUP or SIGQUIT that
+// the policy allows the program to survive. The run then no longer counts as stopped, unless it is
+// expected to end for another reason.
 func (r *Run) onSurvived() {
 	isSurvivable := r.isStoppedBy(syscall.SIGHUP) || r.isStoppedBy(syscall.SIGQUIT)
 	if isSurvivable && !r.isEnding {
@@ -174,8 +187,9 @@ func (r *Run) markStopped(cause error) {
 	}
 }
 
-// cutWaitShort takes the place of a stop if the program has ended by itself and its leftovers may
-// live on. It ends the wait for them, except for a job, which may be run again.
+// cutWaitShort takes the place of a stop if the program has ended by itself, and its leftovers (the
+// processes that outlive it) may live on. The run stops waiting for them. Under the policy Job it
+// keeps waiting, because the job may be run again.
 func (r *Run) cutWaitShort() {
 	if r.command.Policy != Job {
 		r.timers.leave = time.After(0)

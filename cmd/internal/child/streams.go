@@ -12,6 +12,14 @@ import (
 	"time"
 )
 
+// The standard streams of a program must be files, but a Command may name other readers and
+// writers. For such a stream, the program gets one end of a pipe, and a goroutine of kvsh copies
+// between the other end and the stream. For output, that goroutine belongs to a relay.
+//
+// A process that outlives the program can keep an output pipe open indefinitely. So there are two
+// ways to collect the last output: finish waits for the end of the pipe, and catchUp copies only
+// the bytes that are in the pipe already.
+
 const (
 	// maxLine limits the memory for an unfinished line. A longer line is written in pieces.
 	maxLine = 64 << 20
@@ -20,16 +28,19 @@ const (
 	maxPipeSize = 1 << 20
 )
 
-// A relay copies what a program writes to a pipe.
+// A relay copies the output of a program from a pipe to w. With wholeLines, it holds back an
+// unfinished line, so that the lines of programs that share w are not mixed up.
 type relay struct {
 	pipe       *os.File
 	w          io.Writer
 	wholeLines bool
 
-	paused  chan struct{} // closed when the copying goroutine has returned; the fields below belong to that goroutine until then
-	partial []byte        // the start of a line
-	isOver  bool          // the pipe is closed
-	err     error
+	// paused is closed when the copying goroutine has returned. Until then, the other fields of
+	// this group belong to that goroutine.
+	paused  chan struct{}
+	partial []byte // the unfinished line that is held back
+	isOver  bool   // the pipe is closed
+	err     error  // the first error from w
 }
 
 // newRelay returns a running relay to w, and the end of its pipe for the program.
@@ -45,6 +56,7 @@ func newRelay(w io.Writer, wholeLines bool) (*relay, *os.File, error) {
 
 var buffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
+// resume starts the copying goroutine, which must not be running.
 func (r *relay) resume() {
 	r.paused = make(chan struct{})
 	go func() {
@@ -63,7 +75,8 @@ func (r *relay) hasStopped() bool {
 	}
 }
 
-// copyFrom copies until the relay is over or read returns os.ErrDeadlineExceeded.
+// copyFrom copies from read to r.w. At the end of the input or after an error, it closes the relay.
+// But if read returns os.ErrDeadlineExceeded, it returns and leaves the relay open.
 func (r *relay) copyFrom(read func([]byte) (int, error)) {
 	buffer := buffers.Get().(*[32 << 10]byte)
 	defer buffers.Put(buffer)
@@ -74,11 +87,14 @@ func (r *relay) copyFrom(read func([]byte) (int, error)) {
 		}
 		r.write(buffer[:n])
 		if err != nil || r.err != nil {
-			r.close() // if w has failed, the program gets EPIPE
+			// If r.w has failed, closing the pipe passes the failure on to the program as EPIPE.
+			r.close()
 		}
 	}
 }
 
+// write passes b on to r.w. With wholeLines, it keeps the bytes after the last newline in
+// r.partial.
 func (r *relay) write(b []byte) {
 	end := len(b)
 	if r.wholeLines && len(r.partial) < maxLine {
@@ -104,17 +120,22 @@ func (r *relay) close() {
 	r.isOver = true
 }
 
-// catchUp copies what the pipe holds now, and pauses the relay. It does not wait for processes that keep the pipe open.
+// catchUp copies the bytes that the pipe holds now, including an unfinished line, and leaves the
+// relay paused. It does not wait for processes that keep the pipe open.
 func (r *relay) catchUp() {
+	// An expired deadline interrupts the read of the copying goroutine, which then returns.
 	_ = r.pipe.SetReadDeadline(time.Now())
 	<-r.paused
 	_ = r.pipe.SetReadDeadline(time.Time{})
+
+	// The pipe is non-blocking, so a raw read fails if it is empty, where r.pipe.Read would wait.
 	raw, _ := r.pipe.SyscallConn()
 	total := 0
 	r.copyFrom(func(b []byte) (n int, err error) {
-		_ = raw.Control(func(fd uintptr) { n, err = syscall.Read(int(fd), b) }) // the pipe is non-blocking
+		_ = raw.Control(func(fd uintptr) { n, err = syscall.Read(int(fd), b) })
 		switch {
-		case err != nil || total > maxPipeSize: // it is empty, or a daemon keeps filling it
+		case err != nil || total > maxPipeSize:
+			// The pipe is empty, or a daemon keeps filling it.
 			return 0, os.ErrDeadlineExceeded
 		case n == 0:
 			return 0, io.EOF
@@ -125,7 +146,8 @@ func (r *relay) catchUp() {
 	r.flush()
 }
 
-// finish waits until no process has the pipe open, or until ctx is done.
+// finish waits until no process has the pipe open, or until ctx is done. It returns the first error
+// from r.w.
 func (r *relay) finish(ctx context.Context) error {
 	select {
 	case <-r.paused:
@@ -136,10 +158,11 @@ func (r *relay) finish(ctx context.Context) error {
 	return r.err
 }
 
-// streams are the stdin, stdout and stderr of a program, with a pipe in place of each that is not a file.
+// streams holds the stdin, stdout and stderr of a program. Call open, then closeEnds once the
+// program has started or failed to, and finally finish.
 type streams struct {
 	files     [standardFiles]*os.File
-	ends      []*os.File                    // opened for the program; kvsh closes them once it has started
+	ends      []*os.File                    // the program's ends of pipes, and /dev/null
 	finishers []func(context.Context) error // to call when the run is over
 }
 
@@ -153,13 +176,15 @@ func (s *streams) open(c *Command) (err error) {
 		return err
 	}
 	if c.Stderr == c.Stdout {
-		s.files[2] = s.files[1] // one pipe keeps the order of the lines
+		// A single pipe for both streams keeps their lines in order.
+		s.files[2] = s.files[1]
 		return nil
 	}
 	s.files[2], err = s.output(c.Stderr)
 	return err
 }
 
+// input returns a file from which the program can read r. A nil r stands for /dev/null.
 func (s *streams) input(r io.Reader) (*os.File, error) {
 	if f, ok := r.(*os.File); ok {
 		return f, nil
@@ -169,17 +194,20 @@ func (s *streams) input(r io.Reader) (*os.File, error) {
 		s.ends = append(s.ends, null)
 		return null, err
 	}
+
 	end, pipe, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	var copying sync.WaitGroup
 	copying.Go(func() {
-		_, _ = io.Copy(pipe, r) // the program need not read it
+		// Errors are ignored, because the program need not read its input.
+		_, _ = io.Copy(pipe, r)
 		pipe.Close()
 	})
 	s.ends = append(s.ends, end)
 	s.finishers = append(s.finishers, func(context.Context) error {
+		// Closing the pipe ends a write that is blocked because nobody reads.
 		pipe.Close()
 		copying.Wait()
 		return nil
@@ -187,15 +215,20 @@ func (s *streams) input(r io.Reader) (*os.File, error) {
 	return end, nil
 }
 
+// output returns a file through which the program can write to w.
 func (s *streams) output(w io.Writer) (*os.File, error) {
 	if f, ok := w.(*os.File); ok {
 		return f, nil
 	}
+
 	m, isMerged := w.(*merger)
 	r, end, err := newRelay(w, isMerged && m.wholeLines)
 	if err != nil {
 		return nil, err
 	}
+
+	// A merger (see SharedOutput) outlasts the run, so it takes the relay over instead of waiting
+	// for the end of the pipe.
 	finish := r.finish
 	if isMerged {
 		finish = func(context.Context) error { return m.adopt(r) }

@@ -12,45 +12,57 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// These are the Linux versions of the functions with which a keeper, the process that supervises a
+// program, keeps track of the program's descendants. They read /proc. tree_other.go has the
+// versions for other systems.
+
 // adoptsOrphans is true if a descendant whose parent exits becomes a child of the keeper.
 const adoptsOrphans = true
 
-// seesPipes is true if the plumbing of a process is known rather than guessed.
+// seesPipes is true if the pipes of a process are known rather than guessed.
 const seesPipes = true
 
+// becomeKeeper makes this process adopt its orphaned descendants, and renames it. The new name does
+// not contain "kvsh", so the keeper survives pkill -9 kvsh and can still stop the program.
 func becomeKeeper() {
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-	_ = os.WriteFile("/proc/self/comm", []byte("keeper"), 0) // without "kvsh", so that it survives pkill -9 kvsh
+	_ = os.WriteFile("/proc/self/comm", []byte("keeper"), 0)
 }
 
-// programAttributes has the program terminated if its keeper is killed.
+// programAttributes makes the kernel send the program SIGTERM if its keeper is killed.
 func programAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 }
 
-// executable returns a path to the running executable, which works even after an upgrade has replaced the file.
+// executable returns a path to the running executable, which works even after an upgrade has
+// replaced the file. Linux therefore needs no temporary copy, and isCopy is always false.
 func executable() (path string, isCopy bool, err error) {
 	const self = "/proc/self/exe"
 	_, err = os.Stat(self)
 	return self, false, err
 }
 
-// listProcesses returns at least the descendants of this process, including zombies.
+// listProcesses returns at least the descendants of this process, including zombies. It returns nil
+// if /proc cannot be used.
 func listProcesses() []process {
-	// A /proc of another PID namespace, as after unshare --pid, has other numbers for the processes.
+	// If /proc belongs to another PID namespace, as after unshare --pid, its process IDs are
+	// useless.
 	self, _ := os.Readlink("/proc/self")
 	if self != strconv.Itoa(os.Getpid()) {
 		return nil
 	}
+
 	var table []process
 	for _, dir := range candidates(self) {
-		// "PID (NAME) STATE PARENT GROUP SESSION …", where NAME can contain anything.
+		// The format is "PID (NAME) STATE PARENT GROUP SESSION …". NAME can contain anything, so
+		// parse the text after the last ')'. If the process is gone, Sscan fails.
 		stat, _ := os.ReadFile(dir + "/stat")
 		fields := filepath.Base(dir) + string(stat[bytes.LastIndexByte(stat, ')')+1:])
 		p, state := process{}, ""
 		if _, err := fmt.Sscan(fields, &p.pid, &state, &p.parent, &p.group, &p.session); err != nil {
 			continue
 		}
+
 		status, _ := os.ReadFile(dir + "/status")
 		p.plumbing = plumbingOf(dir)
 		_, _ = fmt.Sscanf(string(status), "Name: %s", &p.name)
@@ -60,6 +72,8 @@ func listProcesses() []process {
 	return table
 }
 
+// plumbingOf returns the anonymous pipes of the process whose directory in /proc is dir. A pipe is
+// identified by the target of its link, such as "pipe:[1234]", which is the same for both ends.
 func plumbingOf(dir string) (p plumbing) {
 	pipes := map[string]string{}
 	descriptors, _ := os.ReadDir(dir + "/fd")
@@ -69,7 +83,9 @@ func plumbingOf(dir string) (p plumbing) {
 			continue
 		}
 		pipes[fd.Name()] = file
-		switch link, err := fd.Info(); { // the permissions of the link show how the file was opened
+
+		// The link has the owner's write permission if the descriptor is open for writing.
+		switch link, err := fd.Info(); {
 		case err != nil:
 		case link.Mode()&0o200 != 0:
 			p.writes = append(p.writes, file)
@@ -88,6 +104,9 @@ func candidates(pid string) []string {
 		all, _ := filepath.Glob("/proc/[0-9]*")
 		return all
 	}
+
+	// Each thread has its own list of children. The loop also visits the directories that it
+	// appends, and the result leaves out the first, which belongs to pid itself.
 	dirs := []string{"/proc/" + pid}
 	for i := 0; i < len(dirs); i++ {
 		lists, _ := filepath.Glob(dirs[i] + "/task/*/children")

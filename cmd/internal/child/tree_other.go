@@ -14,24 +14,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// adoptsOrphans is false because orphans become children of init here. The keeper knows only those that it has seen while
-// their parents were alive.
+// Outside Linux, a keeper (the process that supervises a program) learns about the program's
+// descendants from ps(1), which does not show their pipes. tree_linux.go has the Linux versions of
+// these declarations.
+
+// adoptsOrphans is false because a process whose parent exits becomes a child of init here. The
+// keeper knows only the orphans that it has seen while their parents were alive.
 const adoptsOrphans = false
 
+// seesPipes is false because the pipes of a process are only guessed; see guessPlumbing.
 const seesPipes = false
 
 func becomeKeeper() {}
 
 func programAttributes() *syscall.SysProcAttr { return nil }
 
-// ownFile is the running executable, or nil. It is opened at the start, because an upgrade may remove or replace it.
+// ownFile is the running executable, or nil if it cannot be opened. It is opened when the process
+// starts, because an upgrade may remove or replace the file later.
 var ownFile = func() *os.File {
 	path, _ := os.Executable()
 	f, _ := os.Open(path)
 	return f
 }()
 
-// executable returns a path to the running executable. After an upgrade, that is a temporary copy, which the caller removes.
+// executable returns a path to the running executable, from which a keeper can be started. If an
+// upgrade has replaced or removed the file, the path names a temporary copy of ownFile. isCopy is
+// then true, and the caller must remove the copy.
 func executable() (path string, isCopy bool, err error) {
 	path, err = os.Executable()
 	running, statErr := ownFile.Stat()
@@ -39,7 +47,10 @@ func executable() (path string, isCopy bool, err error) {
 	if statErr != nil || os.SameFile(running, installed) {
 		return path, false, err
 	}
-	syscall.ForkLock.RLock() // a file cannot be executed while another child has it open for writing
+
+	// A child that is forked meanwhile would inherit the copy while it is open for writing, and a
+	// file cannot be executed in that state.
+	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	f, err := os.CreateTemp("", "keeper-")
 	if err != nil {
@@ -55,7 +66,9 @@ func executable() (path string, isCopy bool, err error) {
 // loggers are programs through which scripts commonly send their messages.
 var loggers = []string{"tee", "logger", "ts"}
 
-// guessPlumbing assumes that loggers and filters read the messages of all other programs, because ps does not show pipes.
+// guessPlumbing returns imaginary pipes for the program with the given name. It assumes a single
+// pipe to which all other programs write their messages, and from which the loggers and the
+// filters, such as sed, read.
 func guessPlumbing(name string) plumbing {
 	const pipe = "log"
 	if slices.Contains(loggers, name) || slices.Contains(filters, name) {
@@ -75,7 +88,8 @@ func listProcesses() []process {
 		p.plumbing = guessPlumbing(p.name)
 		var err error
 		p.session, err = unix.Getsid(p.pid)
-		if err == nil { // otherwise it has exited, as ps itself has
+		// Getsid fails if the process has exited meanwhile, as ps itself has.
+		if err == nil {
 			table = append(table, p)
 		}
 	}
