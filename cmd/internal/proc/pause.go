@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Pause waits for d. It returns the error of ctx if that ends first.
+// Pause waits for d. If ctx ends first, it returns ctx.Err().
 func Pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

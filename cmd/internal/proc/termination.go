@@ -35,12 +35,14 @@ func (e SignalError) Error() string {
 // DieOf ends the process by a signal. The shell that runs it then knows that a signal has ended the
 // command, and ends its script too. DieOf returns if the signal cannot end the process.
 func DieOf(sig syscall.Signal) {
-	// The kernel does not deliver such signals to process 1, which kvsh may be in a container.
+	// The kernel drops a signal to process 1 unless it has a handler, and kvsh may be process 1 in
+	// a container.
 	if os.Getpid() == 1 {
 		return
 	}
 
-	// After SIGQUIT, Go would print its stacks and exit with 2.
+	// After SIGQUIT, Go would print its stacks and exit with 2. Exit with the status that a shell
+	// reports for the signal instead.
 	if sig == syscall.SIGQUIT {
 		syscall.Exit(128 + int(sig))
 	}
