@@ -27,6 +27,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// memo caches the stdout of a program in a key. It uses double-checked locking, so that concurrent
+// callers do not all run the program:
+//
+//	1. printOutput reads the key without a lock, and on a hit prints its value.
+//	2. On a miss, runOrAwait takes a lock for that key, and reads the key again.
+//	3. If it is still missing, runAndCache runs the program, and stores the output after a success.
+
 var MemoSpec = cmdline.Spec{
 	Name:    "memo",
 	Program: cmdline.RunsProgram,
@@ -63,7 +70,8 @@ kvsh memo --ttl 1d --key outdated -- npm outdated`,
 				return exit.CommandUsagef(c, "--ttl must be positive")
 			}
 			if m.wait = s.Settings.Wait; !c.Flags().Changed("wait") {
-				m.wait = math.MaxInt64 // CMD may take long
+				// Wait without a limit, because another process may take long to run CMD.
+				m.wait = math.MaxInt64
 			}
 			return m.printOutput(c.Context())
 		},
@@ -78,8 +86,8 @@ type memo struct {
 	s       *session.Session
 	program []string
 	key     string
-	ttl     time.Duration // 0: for ever
-	wait    time.Duration // for another process that runs the program
+	ttl     time.Duration // how long the output stays cached; 0 means no limit
+	wait    time.Duration // how long to wait for another process that runs the program
 }
 
 // printOutput prints the cached output, or else runs the program.
@@ -105,7 +113,8 @@ func (m *memo) printOutput(ctx context.Context) error {
 	return err
 }
 
-// readCache returns the output of an earlier run, or engine.ErrNotFound.
+// readCache returns the output of an earlier run, or engine.ErrNotFound. It fails if the key holds
+// a secret.
 func (m *memo) readCache(ctx context.Context) (output []byte, err error) {
 	err = m.s.DB.View(ctx, func(tx engine.Tx) error {
 		e, err := tx.Get(m.key)
@@ -113,7 +122,8 @@ func (m *memo) readCache(ctx context.Context) (output []byte, err error) {
 			return fmt.Errorf("key %s: %w", quote.Word(m.key), err)
 		}
 		if m.ttl > 0 && e.Stamp > 0 && tx.Now().Sub(e.Stamp.Time()) >= m.ttl {
-			return engine.ErrNotFound // it was kept with a longer --ttl
+			// The output was stored with a longer --ttl or none, and is too old for this call.
+			return engine.ErrNotFound
 		}
 		output = e.Value
 		return err
@@ -129,7 +139,8 @@ func (m *memo) runOrAwait(ctx context.Context) (hasRun bool, cached []byte, err 
 		return false, nil, err
 	}
 
-	// A program that reads stdin must fail, because the key does not depend on the input.
+	// The cache key does not depend on the input, so a program that reads stdin must fail. Its
+	// stdin is therefore a file that is open only for writing.
 	unreadable, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		return false, nil, err
@@ -146,7 +157,8 @@ func (m *memo) runOrAwait(ctx context.Context) (hasRun bool, cached []byte, err 
 	}
 	defer lock.Release()
 	if lock.File != nil {
-		defer os.Remove(lock.File.Name()) // there may be as many files as keys
+		// Remove the lock file, or one would remain for each key.
+		defer os.Remove(lock.File.Name())
 	}
 
 	cached, err = m.readCache(ctx)
@@ -177,13 +189,14 @@ func (m *memo) lockKey(ctx context.Context) (*locks.Held, error) {
 	return lock, nil
 }
 
-// runAndCache runs the program, and stores its output if it succeeds. If the output cannot be
-// stored, that is no error, because it has been printed.
+// runAndCache runs the program, and stores its output if it succeeds. A failure to store the output
+// is only noted, because the output has already been printed.
 func (m *memo) runAndCache(ctx context.Context, command child.Command) error {
 	stdout := &outputRecorder{terminal: m.s.Terminal}
 	command.Stdout = stdout
 	restoreBefore := m.s.LastRestore()
 	err := m.s.RunProgram(ctx, command)
+	// The user has probably piped input to memo, and expected CMD to read it.
 	if m.isStdinPipe() && len(stdout.recorded) == 0 {
 		m.s.Note("memo: CMD cannot read stdin")
 	}
@@ -217,8 +230,9 @@ func (m *memo) writeCache(ctx context.Context, output []byte) error {
 	return err
 }
 
-// warnOfRestore warns that the cached output may come from data that a restore has replaced. The output stays cached, because
-// a program that itself restores would otherwise do so at every call.
+// warnOfRestore warns that the cached output may come from data that a restore has replaced. The
+// output stays cached. Otherwise a program that itself restores the database would never be cached,
+// and would restore it again at every call.
 func (m *memo) warnOfRestore() {
 	del := append(m.s.InFamily("del", "--exact"), "--", m.key)
 	text := "the database was restored while CMD ran; if the cached output depends on the old data, delete " + quote.Word(m.key)

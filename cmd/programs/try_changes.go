@@ -22,11 +22,22 @@ import (
 	"kvsh/format/secret"
 )
 
+// This is the second half of the command try. The user's program, CMD, has run on a private copy of
+// the database (see trial), and its changes are the differences between the copy's initial and
+// final states. The changes are computed again for each pass over them:
+//
+//	showChanges  lists them, so that the user can approve them
+//	applyAll     makes them in the real database, in one transaction
+//	savePatch    after a conflict, saves the other changes to a file
+//
+// A change conflicts if the key in the real database is no longer in the state from which CMD
+// started; see edits.Apply. After a conflict, nothing is applied.
+
 // A changeWalk calls a function for each change that CMD has made, with its column family.
 type changeWalk func(func(family string, d history.Difference) error) error
 
-// changesBetween returns the walk over the differences of two states. A key that has merely expired
-// is no change.
+// changesBetween returns a walk over the differences between two states, in all column families. A
+// key that has merely expired does not count as a change.
 func changesBetween(ctx context.Context, before, after engine.Tx) changeWalk {
 	return func(visit func(string, history.Difference) error) error {
 		visitUnlessExpired := func(family string, d history.Difference) error {
@@ -66,7 +77,8 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 		return err
 	}
 
-	// If CMD has begun a feed in a new database, the long history belongs to these changes.
+	// If CMD has run import --delete on a new database, the copy may now keep its history for
+	// longer (see dbconn.Archive). The real database then needs that setting too.
 	if dbconn.HasFeedArchive(t.copyPath) {
 		if err := s.DB.StartArchive(ctx, dbconn.FeedArchive); err != nil {
 			return err
@@ -78,7 +90,7 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 		conflicts, err = applyAll(tx, each)
 		return err
 	})
-	// Check again, because the question may have been open for a long time.
+	// Check for a restore again, because the user may have taken a long time to answer.
 	warnIfRestored(s, restore)
 
 	isPartialConflict := errors.Is(err, edits.ErrChanged) && int64(len(conflicts)) != shown.count
@@ -91,11 +103,12 @@ func (t *trial) review(ctx context.Context, before, after engine.Tx) error {
 // A changeSummary describes the changes that showChanges has listed.
 type changeSummary struct {
 	count   int64
-	outside families.OutsideKeys
+	outside families.OutsideKeys // the changed keys outside the column family of --cf
 }
 
-// showChanges lists the changes of a run as notices, because stdout belongs to CMD. Unlike a
-// preview, it lists every change, since CMD may not make the same ones again.
+// showChanges lists the changes that CMD has made during run. It prints them as notices, because
+// stdout belongs to CMD. Unlike the preview of a dry run, it lists every change, since CMD may not
+// make the same ones again.
 func showChanges(s *session.Session, each changeWalk, run changes.Interval) (changeSummary, error) {
 	options := s.Options()
 	summary := changeSummary{outside: families.OutsideKeys{}}
@@ -118,8 +131,8 @@ func showChanges(s *session.Session, each changeWalk, run changes.Interval) (cha
 	return summary, err
 }
 
-// noteDirectWrites tells the user if the real database has changed since a revision, while the copy
-// has not.
+// noteDirectWrites is called if CMD has not changed the copy, which was made at the revision since.
+// If the real database has changed, it tells the user that CMD may have bypassed the copy.
 func noteDirectWrites(ctx context.Context, s *session.Session, since engine.Rev) {
 	_ = s.DB.View(ctx, func(now engine.Tx) error {
 		if now.Rev() != since {
@@ -141,8 +154,8 @@ func warnIfRestored(s *session.Session, earlier manifest.Restore) manifest.Resto
 	return latest
 }
 
-// applyAll makes the changes in tx. If others have changed some of the keys, it returns those keys,
-// and an edits.ErrChanged that names all of them.
+// applyAll makes the changes in tx. If other processes have changed some of the keys, it returns
+// those keys, and an edits.ErrChanged that names all of them. The caller must then discard tx.
 func applyAll(tx engine.Tx, each changeWalk) (conflicts map[dbconn.QueuedKey]bool, err error) {
 	conflicts = map[dbconn.QueuedKey]bool{}
 	var names []string
@@ -152,6 +165,7 @@ func applyAll(tx engine.Tx, each changeWalk) (conflicts map[dbconn.QueuedKey]boo
 			return fmt.Errorf("%s: %w", quote.Word(d.Key), err)
 		}
 		if isExpired {
+			// An expiry is not a conflict, so expect the key to be absent.
 			d.Old = nil
 		}
 
