@@ -9,16 +9,23 @@ import (
 	"kvsh/engine"
 )
 
-// With a test such as due<now(), time adds jobs to a queue. The queue tests all values as of one instant, Queue.now, and keeps this
-// invariant for the keys that were written up to Queue.rev:
+// With a condition such as --where 'due<now()', a key can become a job without being written, just
+// because time passes. To avoid scanning the database again and again, a Queue remembers the
+// earliest due times in an agenda. The agenda has a limited size, so it leaves out the jobs that
+// are due at or after a certain time, its horizon.
 //
-//   - a key that is selected at Queue.now has been queued;
-//   - a key that falls due after Queue.now, but before the horizon, is on the agenda;
-//   - any other key is forgotten, until the scan that follows the horizon.
+// The queue tests all values as of one instant, Queue.now. It keeps this invariant for the keys
+// that were written up to the revision Queue.rev:
 //
-// Queue.now never reaches the horizon. So that scan can tell exactly which jobs are new: those that are not selected at Queue.now.
+//   - A key that is selected at Queue.now has been queued.
+//   - A key that falls due after Queue.now, but before the horizon, is on the agenda.
+//   - Any other key is forgotten, until passHorizon scans the database again.
+//
+// Queue.now never reaches the horizon. So that scan can tell exactly which jobs are new: the jobs
+// that are selected at the time of the scan, but not at Queue.now.
 
-// agendaSize is how many future jobs a queue keeps when it has twice as many. Tests shrink it.
+// agendaSize limits an agenda. When the agenda exceeds twice this many jobs, it is cut back to at
+// most this many. Tests shrink it.
 var agendaSize = 1000
 
 // maxSleep limits one wait for a due time, because a timer notices neither a suspend nor a correction of the clock.
@@ -32,16 +39,19 @@ type futureJob struct {
 
 func compareDueTimes(a, b futureJob) int { return a.due.Compare(b.due) }
 
-// An agenda holds the future jobs that are due before its horizon. A job that is deleted or rewritten stays until its time.
+// An agenda holds the future jobs that are due before its horizon, in no particular order. A job
+// whose key is deleted or rewritten stays on the agenda until its due time.
 type agenda struct {
 	jobs     []futureJob
-	earliest time.Time // of the due times and the horizon; zero if there are none
+	earliest time.Time // the minimum of the due times and the horizon; zero if there are none
 	horizon  time.Time // zero if no job has been left out
 }
 
 func (a *agenda) covers(t time.Time) bool { return a.horizon.IsZero() || t.Before(a.horizon) }
 
-// add remembers a job, unless it has no due time or is beyond the horizon. It brings the horizon closer if there are too many.
+// add remembers a job, unless it has no due time or the agenda does not cover that time. If there
+// are then too many jobs, add drops the latest ones. For example, if agendaSize is 2 and five jobs
+// are due at 1, 2, 3, 4 and 5 o'clock, two of them stay and the horizon becomes 3 o'clock.
 func (a *agenda) add(j futureJob) {
 	if j.due.IsZero() || !a.covers(j.due) {
 		return
@@ -57,11 +67,14 @@ func (a *agenda) add(j futureJob) {
 	}
 }
 
-// takeDue removes the jobs that are due at a time before the horizon, and returns them, oldest write first.
+// takeDue removes the jobs that are due at now, and returns them, oldest write first. now must be
+// before the horizon.
 func (a *agenda) takeDue(now time.Time) (due []job) {
 	if a.earliest.IsZero() || now.Before(a.earliest) {
 		return nil
 	}
+
+	// Filter the jobs in place. add computes earliest again.
 	all := a.jobs
 	*a = agenda{jobs: all[:0], earliest: a.horizon, horizon: a.horizon}
 	for _, j := range all {
@@ -111,7 +124,8 @@ func (q *Queue) dueTimer() <-chan time.Time {
 	return time.After(min(q.agenda.earliest.Sub(q.clock()), maxSleep))
 }
 
-// passHorizon reads the queue again if the agenda has run out. No job may be ready, because it could be queued a second time.
+// passHorizon scans the database again if the clock has reached the horizon. It must be called only
+// while q.ready() is 0, because a job that is ready could be queued a second time.
 func (q *Queue) passHorizon(ctx context.Context) error {
 	if q.agenda.covers(q.clock()) {
 		return nil
@@ -121,11 +135,16 @@ func (q *Queue) passHorizon(ctx context.Context) error {
 	return err
 }
 
-// scanDeadlines is scan for a queue with deadlines. If it succeeds, it replaces the agenda and moves q.now to the present. With
-// onlyForgotten, it leaves out the jobs that have been queued, and those that the watch has yet to deliver.
+// scanDeadlines is like scan, for a queue that awaits due times. It returns the jobs that are
+// selected at present, and the revision that it read. If it succeeds, it replaces the agenda and
+// moves q.now to the present. With onlyForgotten, it leaves out the jobs that have been queued, and
+// the jobs that the watch has yet to deliver.
 func (q *Queue) scanDeadlines(ctx context.Context, onlyForgotten bool) (jobs []job, rev engine.Rev, err error) {
 	keys := q.keys
 	keys.KeysOnly = false
+
+	// During the scan, now() in the conditions stands for the present. wasQueued sets it back to
+	// q.now for a moment, because a key that is selected at that time has been queued already.
 	now := q.clock()
 	q.deadlines.SetNow(now)
 	defer func() { q.deadlines.SetNow(q.now) }()

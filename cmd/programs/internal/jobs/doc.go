@@ -1,9 +1,11 @@
-// Package jobs runs the keys of a database as a job queue, which any number of workers can share. A job is locked while its
-// program runs, and is deleted or marked as failed afterwards, so it runs at least once.
+// Package jobs runs the keys of a database as a job queue, which any number of workers can share. A
+// job is locked while its program runs, and is deleted or marked as failed afterwards, so it runs
+// at least once.
 //
 //	queue.go     the jobs that a worker knows of, oldest first
+//	agenda.go    the jobs that fall due later
 //	worker.go    the loop of a worker
-//	totals.go    its totals and its progress
+//	totals.go    the totals and the progress of a worker
 //	job.go       one job from its lock to the end of its last try
 //	result.go    the commit that deletes the job or marks it as failed
 //	server.go    the same steps for several jobs at once, to save round trips

@@ -26,8 +26,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// jobLockPrefix begins the name of the lock of a job. It differs from the lock that "lock KEY"
-// takes, so a job may use that.
+// jobLockPrefix begins the name of the lock of a job. That lock differs from the one that "kvsh
+// lock KEY" takes, so the program of a job can run that command for its own key.
 const jobLockPrefix = ".job-"
 
 func (q *Queue) lockName(key string) string { return jobLockPrefix + locks.Digest(q.family, key) }
@@ -70,8 +70,8 @@ var errJobTimeout = fmt.Errorf("job: %w", context.DeadlineExceeded)
 type claim struct {
 	job
 
-	// lock is nil unless this worker holds the lock. If another process or a stray does, busy names
-	// the holder.
+	// lock is nil unless this worker holds the lock. If another process or a stray holds it, busy
+	// is the error that names the holder.
 	lock *locks.Held
 	busy error
 
@@ -109,7 +109,8 @@ func (w *Worker) take(ctx context.Context, j job) error {
 	}
 
 	err = w.tryLock(ctx, c)
-	// A value that was written since the timeout has not had its turn, so it does not fail.
+	// Fail a job whose lock is stuck. But if the key was written since the timeout, the new value
+	// has not been tried yet, and must not fail.
 	if j.isStuck(c.busy) && c.seen.entry.Rev == j.timedOutRev {
 		return w.reject(ctx, c, fmt.Errorf("%v, and is still %v", w.timeoutFailure(), c.busy))
 	}
@@ -118,8 +119,8 @@ func (w *Worker) take(ctx context.Context, j job) error {
 		return err
 	}
 
-	// The program inherits the lock, which then covers the processes that its keeper cannot account
-	// for.
+	// The program inherits the lock file, so that the lock also covers strays that package child
+	// cannot keep track of.
 	c.lock.Inherited = true
 	w.queue.backoff = minLockPoll
 	return w.start(ctx, c)
@@ -138,8 +139,9 @@ func (w *Worker) tryLock(ctx context.Context, c *claim) error {
 	})
 }
 
-// isStuck reports whether a try that has timed out has kept the lock of the job for too long, as
-// its daemon would for ever. A lock that was taken after that try belongs to another worker.
+// isStuck reports whether a stray of a try that has timed out has kept the job locked for
+// strayGrace. A daemon would do so for ever. busy is the error from the attempt to lock the job. If
+// the lock was taken after the timeout, it belongs to another worker, and the job is not stuck.
 func (j job) isStuck(busy error) bool {
 	holder, ok := errors.AsType[*engine.BusyError](busy)
 	if !ok || holder.Since.IsZero() {
@@ -185,6 +187,8 @@ func (w *Worker) readKey(tx engine.Tx, j job) (keyState, error) {
 	}
 
 	state := keyState{entry: entry, readRev: tx.Rev(), isGone: isGone}
+	// Find out for the totals whether the job has failed in another worker. An entry under
+	// FailedPrefix that is not newer than the job is from an earlier failure.
 	if isGone && !w.Follow {
 		moved, err := tx.Get(FailedPrefix + j.key)
 		if err == nil && moved.Rev > j.rev {
@@ -240,7 +244,8 @@ func (w *Worker) launch(ctx context.Context, c *claim) error {
 			// The job is to blame, not the program.
 			return w.reject(ctx, c, err)
 		}
-		// The keeper may have started the program, and died before it could report that.
+		// The keeper (the process that supervises the program) may have started the program, and
+		// died before it could report that.
 		c.result.MayHaveStrays = true
 		w.giveUp(c)
 		return err
@@ -310,7 +315,7 @@ func (w *Worker) finish(ctx context.Context, c *claim) error {
 	case c.result.Failure == nil:
 		return w.commit(ctx, c)
 	case w.isFinishing && exit.Status(c.result.Failure) == killedByFinishSignal:
-		// The signal was sent to the whole process group.
+		// finishSignal was sent to the whole process group, so the job is not to blame.
 		w.note(quote.Word(c.key) + " stays in the queue, because it got SIGUSR1 too; " +
 			"send it to the process ID of the worker")
 		w.giveUp(c)
@@ -342,7 +347,8 @@ func (w *Worker) scheduleRetry(c *claim) {
 
 // retry starts the next try of a job after its delay.
 func (w *Worker) retry(ctx context.Context, c *claim) error {
-	// Strays keep the lock file until they have ended, so a new lock waits for them.
+	// The next try must not overlap with a stray. On a local database, strays hold the inherited
+	// lock until they end, so releasing the lock and taking it again waits for them.
 	mustLockAgain := c.lock.Lost() != nil || c.result.MayHaveStrays
 	if mustLockAgain || w.accepting.Err() != nil {
 		w.giveUp(c)
@@ -371,9 +377,10 @@ func (w *Worker) giveUp(c *claim) {
 	w.release(c)
 }
 
-// release frees the lock of a job and removes its file. A daemon that has inherited the lock keeps
-// only the removed file, and so blocks nobody. But a stray may be a part of the job, so it keeps
-// the job locked, as under flock(1).
+// release frees the lock of a job, if c holds it. Normally it also removes the lock file, so a
+// daemon that has inherited the lock holds only a removed file, and blocks nobody. But a stray may
+// still be doing the job's work. If there may be strays, the file is removed only if it is free, so
+// they keep the job locked, as under flock(1).
 func (w *Worker) release(c *claim) {
 	if c.lock == nil {
 		return

@@ -45,13 +45,14 @@ type Database interface {
 // A job is a key that waits to be run.
 type job struct {
 	key   string
-	rev   engine.Rev // that had written the key when the job was queued
-	tries int        // failed so far in this worker
+	rev   engine.Rev // the revision that had last written the key when the job was queued
+	tries int        // the number of tries that have failed in this worker
 
 	timedOutAt  time.Time  // when the last try that timed out in this worker ended; zero if none has
-	timedOutRev engine.Rev // of the value that this try was given
+	timedOutRev engine.Rev // the revision of the value that this try was given
 }
 
+// compareJobs orders jobs oldest write first, and the jobs of one commit by key.
 func compareJobs(a, b job) int {
 	if a.rev != b.rev {
 		return cmp.Compare(a.rev, b.rev)
@@ -59,8 +60,17 @@ func compareJobs(a, b job) int {
 	return strings.Compare(a.key, b.key)
 }
 
-// A Queue is one worker's list of the selected keys, oldest first. It is read once, so taking a job costs the same however
-// many are waiting. It may therefore be stale: the worker reads each key again before it runs the job.
+// A Queue is one worker's list of the selected keys, oldest first. It is read once, so taking a job
+// costs the same however many are waiting. It may therefore be stale: the worker reads each key
+// again before it runs the job.
+//
+// A queued job is in one of three lists:
+//
+//	waiting  The worker has not looked at the job yet. Load and the watch add jobs here.
+//	locked   Another process held the job's lock. retryLocked moves such jobs to due.
+//	due      The job gets another turn: it was locked, or the worker has put it back.
+//
+// pop takes from due first, and then from waiting. A Queue is not safe for concurrent use.
 type Queue struct {
 	db           Database
 	family       string
@@ -69,18 +79,18 @@ type Queue struct {
 	selectsKey   func(key string) bool
 	selectsValue func(key string, value []byte) bool
 
-	rev     engine.Rev    // the jobs written up to this revision have been queued
-	waiting []job         // not looked at yet
-	locked  []job         // another process held their locks
-	due     []job         // were locked, and go before waiting
-	backoff time.Duration // of polling the locked jobs
+	rev     engine.Rev // the jobs written up to this revision have been queued
+	waiting []job
+	locked  []job
+	due     []job
+	backoff time.Duration // the current delay between two polls of the locked jobs
 
-	deadlines query.Deadlines  // nil unless the queue awaits them; see agenda.go
+	deadlines query.Deadlines  // the tests such as due<now(); nil without AwaitDeadlines
 	clock     func() time.Time // tests replace it
-	now       time.Time        // for which now() stands in the deadlines
-	agenda    agenda
+	now       time.Time        // the time for which now() stands in the deadlines
+	agenda    agenda           // the jobs that fall due later; see agenda.go
 
-	restore manifest.Restore // the latest one before Load
+	restore manifest.Restore // the latest restore of the database before Load
 }
 
 // A killed worker announces nothing, so the locks of other processes are polled, with exponential backoff.
@@ -100,7 +110,13 @@ func NewQueue(ctx context.Context, db Database, family string, sel *query.Select
 	if err != nil {
 		return nil, err
 	}
+
+	// With Borrow, a key is valid only until its transaction ends, so it has to be cloned before it
+	// is queued.
 	keys.KeysOnly, keys.Borrow = true, true
+
+	// Failed jobs are selected only if the prefix asks for them, so that '*' does not run them
+	// again.
 	withFailed := strings.HasPrefix(keys.Prefix, FailedPrefix)
 	return &Queue{
 		db: db, family: family, sel: sel, keys: keys, backoff: minLockPoll, clock: wallClock,
@@ -127,8 +143,8 @@ func (q *Queue) Load(ctx context.Context) (err error) {
 // SelectWith replaces the test of --where from now on. Each job must pass it just before it runs.
 func (q *Queue) SelectWith(test func(key string, value []byte) bool) { q.selectsValue = test }
 
-// wasRestored reports whether the database was restored since Load. Restored jobs keep their old revisions, so neither the
-// watch nor catchUp finds them.
+// wasRestored reports whether the database was restored since Load. Restored jobs keep their old
+// revisions, so neither the watch nor catchUp finds them.
 func (q *Queue) wasRestored() bool { return q.db.LastRestore().IsNewSince(q.restore) }
 
 // catchUp adds the jobs that the watch has not delivered yet.
@@ -140,7 +156,7 @@ func (q *Queue) catchUp(ctx context.Context) error {
 	return err
 }
 
-// add queues the jobs of an arrival, unless catchUp has done so.
+// add queues the jobs of an arrival, unless a scan has already covered its revision.
 func (q *Queue) add(a arrival) {
 	if a.rev > q.rev {
 		q.waiting, q.rev = append(q.waiting, a.jobs...), a.rev
@@ -168,7 +184,8 @@ func (q *Queue) scan(ctx context.Context, after engine.Rev) (jobs []job, rev eng
 // ready returns the number of jobs that pop can return now.
 func (q *Queue) ready() int { return len(q.due) + len(q.waiting) }
 
-// Keys returns the keys of the jobs that no worker has looked at yet, in the order in which they would run.
+// Keys returns the keys of the jobs that this worker has not looked at yet, in the order in which
+// they would run.
 func (q *Queue) Keys() []string {
 	keys := make([]string, len(q.waiting))
 	for i, j := range q.waiting {
@@ -192,6 +209,7 @@ func (q *Queue) peek(n int) []job {
 	return slices.Concat(due, q.waiting[:min(n-len(due), len(q.waiting))])
 }
 
+// pop removes the next job and returns it. ready must not be 0.
 func (q *Queue) pop() job {
 	from := &q.waiting
 	if len(q.due) > 0 {
@@ -210,7 +228,7 @@ func (q *Queue) pollTimer() <-chan time.Time {
 	return time.After(q.backoff + time.Duration(len(q.locked))*perLockPoll)
 }
 
-// retryLocked makes the locked jobs due.
+// retryLocked gives the locked jobs another turn, and doubles the delay before the next poll.
 func (q *Queue) retryLocked() {
 	q.due, q.locked = append(q.due, q.locked...), nil
 	slices.SortFunc(q.due, compareJobs)
@@ -224,12 +242,14 @@ type arrival struct {
 	err  error
 }
 
-// watch sends the jobs that are written after Load, until ctx ends or it has sent an error. It leaves --where to the
-// worker, because the test is not safe for concurrent use.
+// watch starts a goroutine that sends the jobs that are written after q.rev, until ctx ends or it
+// has sent an error. It filters by key only. The worker applies --where, because that test is not
+// safe for concurrent use.
 func (q *Queue) watch(ctx context.Context) <-chan arrival {
 	ahead := 0
 	if q.server() != nil {
-		ahead = locks.MaxCandidates // One call can then lock the jobs of many commits.
+		// Let arrivals pile up, so that one call to the server can lock the jobs of many commits.
+		ahead = locks.MaxCandidates
 	}
 	arrivals := make(chan arrival, ahead)
 	commits := q.db.Watch(ctx, q.rev)

@@ -17,6 +17,17 @@ import (
 	"kvsh/engine/manifest"
 )
 
+// When the last try of a job has ended, the worker records the result in the database, while it
+// still holds the job's lock (see claim). settle reads the key again in the same transaction:
+//
+//	the key      the program  effect
+//	unchanged    succeeded    the key is deleted
+//	unchanged    failed       the key is normally renamed to failed:KEY; see moveToFailed
+//	rewritten    either       the key stays, because its new value has not been run
+//	gone         either       none
+//
+// If the result cannot be recorded, the job stays in the queue and may run again.
+
 // recordGrace is how long a worker that was told to stop still waits for a server, to record the
 // result of a job.
 const recordGrace = 5 * time.Second
@@ -74,13 +85,14 @@ type receipt struct {
 type moveStep int
 
 const (
-	wholeMove moveStep = iota
-	copyOnly
-	deleteOnly
+	wholeMove  moveStep = iota // Write the new key and delete the old one.
+	copyOnly                   // Write the new key.
+	deleteOnly                 // Delete the old key.
 )
 
 // commit deletes a job that has succeeded or moves one that has failed, and releases the claim. On
-// a server, the other slots do not wait for that.
+// a server, a worker with several slots does that in the background, so that its other jobs need
+// not wait.
 func (w *Worker) commit(ctx context.Context, c *claim) error {
 	update := w.queue.db.ConcurrentUpdate()
 	if update == nil || w.Slots == 1 {
@@ -133,7 +145,7 @@ func moveInSteps(record func(moveStep) (receipt, error)) (receipt, error) {
 func (w *Worker) record(ctx, recordCtx context.Context, c *claim, step moveStep) (receipt, error) {
 	var rec receipt
 	write := func(tx engine.Tx) (err error) {
-		// The write lock keeps another restore from coming before the commit.
+		// The transaction holds the write lock, so no restore can come between this and the commit.
 		rec.restore = w.queue.db.LastRestore()
 		rec.settlement, err = c.settle(tx, step)
 		if rec.fate == keyDeleted {
@@ -193,6 +205,7 @@ func moveToFailed(tx engine.Tx, key string, entry *engine.Entry, step moveStep) 
 	settled := settlement{fate: keyMoved}
 	switch {
 	case strings.HasPrefix(key, FailedPrefix):
+		// A failed job that has failed again stays where it is.
 		return settled, nil
 	case engine.CheckKey(FailedPrefix+key) != nil:
 		return settlement{fate: keyTooLong}, nil
@@ -211,7 +224,8 @@ func moveToFailed(tx engine.Tx, key string, entry *engine.Entry, step moveStep) 
 	case step == wholeMove:
 		return settled, errors.Join(moved.Apply(tx), tx.Delete(key))
 	case hasEarlier && earlier.Same(entry):
-		// A second copy may not fit, because the commit also holds the value that it replaces.
+		// The copy exists already. Writing it again may be too large for the server, because the
+		// commit also holds the value that it replaces.
 		return settled, nil
 	}
 	return settled, moved.Apply(tx)
@@ -254,14 +268,16 @@ func (w *Worker) count(c *claim, settled settlement) {
 	}
 }
 
-// warnIfDiscarded warns if a job was deleted from a restored database that lacks commits made while
-// the job ran. The job does not run again by itself, because its effects outside the database would
-// happen twice.
+// warnIfDiscarded warns if a restore has discarded commits that were made while a successful job
+// ran. The job's own writes may be among them, and yet the job has been deleted as done. It does
+// not run again by itself, because its effects outside the database would happen twice.
 func (w *Worker) warnIfDiscarded(c *claim, rec receipt) {
 	if rec.deletedAt == 0 || !rec.restore.IsNewSince(c.restoreAtStart) {
 		return
 	}
-	// A restore takes the revision after the last one of the old database.
+
+	// A restore takes the revision after the last one of the old database. If that directly follows
+	// the read of the job, the job has committed nothing that could be lost.
 	hadNoCommits := rec.restore.Rev == c.seen.readRev+1
 	if hadNoCommits {
 		return

@@ -12,11 +12,17 @@ import (
 	"kvsh/engine"
 )
 
-// On a server, round trips decide how fast a queue drains. So one call locks the jobs for all free slots, a second call reads them,
-// and their results are committed in the background. Each job still has its own lock and its own revision.
+// If the database is on a server (Redis or etcd), round trips decide how fast a queue drains. So
+// this file has batched versions of the steps in job.go and result.go:
 //
-// These shortcuts keep to the open store. If one fails, the worker repeats the step through its Database, which can open the store
-// again.
+//	lockOldest          locks the jobs for up to maxClaims free slots in one call
+//	readAll             reads their keys in one transaction
+//	launchAll           starts their programs
+//	commitInBackground  records a result while the worker goes on
+//
+// Each job still has its own lock and its own commit. The batched read and the background commit
+// use the store that is open at the time. If one of them fails, the worker repeats the step through
+// its Database, which can open the store again.
 
 // server returns the store that is open now, or nil if it is not on a server.
 func (q *Queue) server() remote.Store {
@@ -25,17 +31,18 @@ func (q *Queue) server() remote.Store {
 }
 
 const (
-	maxClaims         = 16        // jobs that one call locks
-	maxCandidateBytes = 128 << 10 // of the keys in one call, because etcd limits the size of a request
-	maxRecorders      = 32        // results that are being committed at once
+	maxClaims         = 16        // the most jobs that one call locks
+	maxCandidateBytes = 128 << 10 // for the keys in one call, because etcd limits the size of a request
+	maxRecorders      = 32        // the most results that are being committed at once
 )
 
 // serverState is the part of a Worker that is used only on a server.
 type serverState struct {
-	// hasRivals says that the server has passed over a job, so it needs more jobs to choose from.
+	// hasRivals says that the server has passed over a job, usually because another worker had
+	// locked it. From then on, lockOldest offers the server more jobs than it wants to lock.
 	hasRivals bool
 
-	// recorders is a semaphore for maxRecorders.
+	// recorders is a semaphore that limits the background commits to maxRecorders.
 	recorders chan struct{}
 
 	// lastRecorded is when commitInBackground last succeeded.
@@ -122,8 +129,9 @@ func (w *Worker) giveUpAll(claims []*claim) {
 // isToldToStop reports whether a signal has arrived since the worker last looked at its events.
 func (w *Worker) isToldToStop() bool { return w.hasPendingSignal() || w.accepting.Err() != nil }
 
-// lockOldest removes the jobs that the server has locked from the queue, and returns their claims. The jobs that the server has
-// passed over are among them, without a lock.
+// lockOldest offers the oldest jobs to the server, which locks the first ones that are free. It
+// removes these jobs from the queue, and returns their claims. The jobs that the server has passed
+// over are removed and returned too, as claims without a lock.
 func (w *Worker) lockOldest(ctx context.Context) ([]*claim, error) {
 	q := w.queue
 	wanted := min(w.room(), maxClaims)
@@ -131,11 +139,13 @@ func (w *Worker) lockOldest(ctx context.Context) ([]*claim, error) {
 	if w.hasRivals {
 		offered = locks.MaxCandidates
 	}
+
 	var attempts []locks.Attempt
 	err := w.persist(ctx, func() (err error) {
 		attempts, err = q.db.Locks().HoldFirst(ctx, q.candidates(offered), wanted)
 		return err
 	})
+
 	claims := make([]*claim, len(attempts))
 	for i, a := range attempts {
 		claims[i] = &claim{job: q.pop(), lock: a.Held, busy: a.Busy}
@@ -144,7 +154,9 @@ func (w *Worker) lockOldest(ctx context.Context) ([]*claim, error) {
 	return claims, err
 }
 
-// candidates returns the locks of up to n jobs that pop would return next. It stops at a key that is queued twice.
+// candidates returns the locks of up to n jobs that pop would return next. It stops early once the
+// keys exceed maxCandidateBytes, or at a key that is queued twice, because HoldFirst needs distinct
+// names.
 func (q *Queue) candidates(n int) (all []locks.Candidate) {
 	size := 0
 	for _, j := range q.peek(n) {
@@ -157,15 +169,17 @@ func (q *Queue) candidates(n int) (all []locks.Candidate) {
 	return all
 }
 
-// readAll reads the entries of some claims in one transaction.
+// readAll reads the keys of the claims in one transaction, and sets their field seen.
 func (w *Worker) readAll(ctx context.Context, claims []*claim) error {
 	var keys []string
 	for _, c := range claims {
 		keys = append(keys, c.key)
 		if c.lock == nil && !w.Follow {
+			// The job may be gone, in which case readKey looks for it among the failed jobs.
 			keys = append(keys, FailedPrefix+c.key)
 		}
 	}
+
 	read := func(tx engine.Tx) error {
 		tx = tx.In(w.queue.family)
 		prefetch.Keys(tx, keys)
@@ -178,6 +192,8 @@ func (w *Worker) readAll(ctx context.Context, claims []*claim) error {
 		}
 		return nil
 	}
+
+	// ViewLazily saves a round trip. After any error, fall back to an ordinary View.
 	if w.queue.server().ViewLazily(ctx, read) == nil {
 		return nil
 	}
@@ -189,10 +205,14 @@ type recording struct {
 	*claim
 	settled settlement
 	err     error
-	isFinal bool // it has succeeded or recordGrace is over, and the lock is released
+
+	// isFinal says that the commit has succeeded, or that a stopped worker has given up on it (see
+	// awaitGrace). The lock has then been released. Otherwise, finishRecording tries again.
+	isFinal bool
 }
 
-// commitInBackground begins to commit the result of a job, which keeps its slot and its lock until that has succeeded.
+// commitInBackground commits the result of a job in a goroutine, which sends the outcome on
+// w.events.recorded. The job keeps its slot and its lock meanwhile.
 func (w *Worker) commitInBackground(ctx context.Context, update UpdateFunc, c *claim) {
 	w.running++
 	ctx, stop := w.recordingContext(ctx, c)
@@ -207,6 +227,7 @@ func (w *Worker) commitInBackground(ctx context.Context, update UpdateFunc, c *c
 		if err == nil {
 			w.lastRecorded.Store(new(time.Now()))
 		}
+
 		r := recording{claim: c, settled: settled, err: err, isFinal: err == nil || ctx.Err() != nil}
 		if r.isFinal {
 			c.lock.Release()
@@ -216,8 +237,9 @@ func (w *Worker) commitInBackground(ctx context.Context, update UpdateFunc, c *c
 	}()
 }
 
-// awaitGrace returns when ctx ends, or when the server has accepted no result for recordGrace. The commits of many jobs may have to
-// go one by one, so each of them gives the others more time.
+// awaitGrace limits how long a stopped worker waits for a commit. It returns when ctx ends, or when
+// the server has accepted no result for recordGrace. The results of many jobs may have to be
+// committed one by one, so each success extends the wait for the others.
 func (w *Worker) awaitGrace(ctx context.Context) {
 	for left := recordGrace; left > 0; {
 		select {
@@ -233,7 +255,7 @@ func (w *Worker) awaitGrace(ctx context.Context) {
 	}
 }
 
-// finishRecording completes what commitInBackground has begun.
+// finishRecording handles the outcome of commitInBackground, in the worker's loop.
 func (w *Worker) finishRecording(ctx context.Context, r recording) error {
 	switch {
 	case r.err == nil:

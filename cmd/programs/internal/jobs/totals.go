@@ -13,20 +13,22 @@ import (
 	"kvsh/format"
 )
 
-// totals counts the jobs that have had their turn.
+// totals counts the jobs that have had their turn in a worker. Several workers can share a queue,
+// so a job that this worker has queued may be run by another.
 type totals struct {
 	// This worker has run these jobs.
 	done, failed int64
 
-	// These jobs had left the queue when their turn came. A job is gone unless it is known to have
-	// failed in another worker.
+	// These jobs had left the queue when their turn came. failedElsewhere counts the jobs that are
+	// known to have failed in another worker. gone counts the rest, which have succeeded elsewhere,
+	// expired or been deleted.
 	failedElsewhere, gone int64
 
 	firstFailure failure
 }
 
-// A failure is a job whose last try has failed. If it ran in this worker, outcome is set. Otherwise
-// rev is the commit whose message has the outcome.
+// A failure is a job whose last try has failed. If it ran in this worker, outcome describes the
+// failure. Otherwise outcome is empty, and the description is in the message of the commit rev.
 type failure struct {
 	key     string
 	outcome string
@@ -115,5 +117,6 @@ func (w *Worker) showProgress(began time.Time) {
 		estimate := time.Duration(float64(time.Since(began)) / float64(finished) * float64(left))
 		text += ", " + format.HumanDuration(max(estimate.Round(time.Second), time.Second)) + " left"
 	}
-	w.Line.Say(text + " ") // The prompt of a job may follow.
+	// The space separates the text from a prompt that a job may print on the same line.
+	w.Line.Say(text + " ")
 }

@@ -45,7 +45,8 @@ type Worker struct {
 	// limit.
 	Wait time.Duration
 
-	// Command returns the program that is given a job. It fails if the key contains a NUL.
+	// Command builds the program for a job from the words of the Template, and from the job's key,
+	// value and revision. It fails if the key contains a NUL. Start starts that program.
 	Command func(words []string, rev engine.Rev, job *engine.Write) (child.Command, error)
 	Start   func(context.Context, child.Command) (*child.Run, error)
 
@@ -74,8 +75,8 @@ type Worker struct {
 	// the commit of its result.
 	running int
 
-	// accepting ends when no more programs are to be started: the worker has failed with err, or it
-	// isFinishing because finishSignal has arrived.
+	// accepting ends when no more programs are to be started: the context of Run has ended, the
+	// worker has failed with err, or finishSignal has arrived, which sets isFinishing.
 	accepting   context.Context
 	err         error
 	isFinishing bool
@@ -249,7 +250,8 @@ func (w *Worker) nextIntake(ctx context.Context, hasRoom bool) intake {
 	case q.ready() == 0:
 		return intake{arrivals: w.events.arrivals, jobDue: q.dueTimer(), canceled: ctx.Done()}
 	case w.hasPendingSignal():
-		// A select chooses at random, and no job may start after finishSignal.
+		// No job may start after finishSignal. A select chooses among ready channels at random, so
+		// offer no job until the signal has been handled.
 		return intake{}
 	}
 	return intake{jobReady: closedChannel()}
@@ -299,8 +301,9 @@ func (w *Worker) refill(ctx context.Context) error {
 	return nil
 }
 
-// reload reads the whole queue again. A draining worker takes the jobs of only one restore, because
-// two jobs that restore each other would otherwise run for ever.
+// reload reads the whole queue again. A draining worker picks up the restored jobs of only one
+// restore. Otherwise, two jobs that each restore a backup which contains the other would run for
+// ever.
 func (w *Worker) reload(ctx context.Context) error {
 	if !w.Drain || !w.queue.wasRestored() {
 		return w.queue.Load(ctx)
@@ -313,8 +316,9 @@ func (w *Worker) reload(ctx context.Context) error {
 	return err
 }
 
-// watchAgain recovers from the error of a watch, if a new scan finds the jobs that the watch has
-// missed.
+// watchAgain handles err, which has ended the watch. If the error is recoverable, it reloads the
+// queue to find the jobs that the watch has missed, and starts a new watch. Otherwise it returns
+// err.
 func (w *Worker) watchAgain(ctx context.Context, err error) error {
 	isRecoverable := errors.Is(err, engine.ErrHistoryGone) ||
 		errors.Is(err, engine.ErrUnavailable) ||
