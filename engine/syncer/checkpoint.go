@@ -8,8 +8,15 @@ import (
 	"kvsh/engine"
 )
 
-// A checkpoint records the positions at which two stores were in sync. The first end stores it in syncFamily, as big-endian
-// numbers of 8 bytes: the stamp, the store ID and the revision of each position, and then the time.
+// A checkpoint lets a sync continue where the last sync of the same two stores ended, so that it
+// compares only the keys that have changed since. The first of the two ends (the sides of a sync;
+// see end.go) stores one checkpoint for each partner, in its reserved family syncFamily.
+//
+// A checkpoint is only an optimization. If it is missing, or names a commit that a store no longer
+// has, the sync compares the metadata of all keys. An old checkpoint merely means more changes to
+// compare, so not every round saves a new one.
+
+// A checkpoint records the positions (commits) at which two stores were in sync.
 type checkpoint struct {
 	positions [2]position
 	clock     int64 // the earlier of the two stores' clocks, in Unix milliseconds
@@ -17,6 +24,8 @@ type checkpoint struct {
 
 const checkpointSize = 7 * 8
 
+// encode returns the checkpoint as it is stored: seven big-endian numbers of 8 bytes. They are the
+// stamp, the store ID and the revision of each position, and then the clock.
 func (c *checkpoint) encode() []byte {
 	b := make([]byte, 0, checkpointSize)
 	for _, p := range c.positions {
@@ -31,6 +40,7 @@ func decodeCheckpoint(b []byte) (c checkpoint, ok bool) {
 	if len(b) != checkpointSize {
 		return checkpoint{}, false
 	}
+
 	number := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 	for i := range c.positions {
 		c.positions[i] = position{stamp: engine.Stamp(number(3 * i)), storeID: number(3*i + 1), rev: engine.Rev(number(3*i + 2))}
@@ -45,7 +55,8 @@ func checkpointItem(id string, value []byte) item {
 	return item{keyedMetadata: keyedMetadata{keyRef: keyRef{id: id}}, value: value}
 }
 
-// checkpointID returns the key of the checkpoint for a partner. A sync of one family has a checkpoint of its own.
+// checkpointID returns the key of the checkpoint for a partner: "@ID", or "@ID/FAMILY" for a sync
+// that is limited to one family.
 func (x *exchange) checkpointID(partnerID uint64) string {
 	id := "@" + strconv.FormatUint(partnerID, 16)
 	if x.scope != "" {
@@ -54,7 +65,8 @@ func (x *exchange) checkpointID(partnerID uint64) string {
 	return id
 }
 
-// resumeFromCheckpoint reads the checkpoint of an earlier sync of the two ends, if there is one.
+// resumeFromCheckpoint sets x.saved and x.synced from the checkpoint of an earlier sync of the two
+// ends. If there is no checkpoint, it changes nothing.
 func (x *exchange) resumeFromCheckpoint(ctx context.Context) error {
 	partnerID, err := x.ends[1].identify(ctx)
 	if err != nil {
@@ -64,6 +76,7 @@ func (x *exchange) resumeFromCheckpoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	saved, ok := decodeCheckpoint(items[0].value)
 	if !ok {
 		return nil
@@ -76,7 +89,8 @@ func (x *exchange) resumeFromCheckpoint(ctx context.Context) error {
 	return nil
 }
 
-// isCheckpointDue reports whether either store has moved far enough from the checkpoint to make a new one worth a commit.
+// isCheckpointDue reports whether either store has moved so far past the checkpoint that saving a
+// new one is worth a commit.
 func (x *exchange) isCheckpointDue() bool {
 	for i, saved := range x.saved.positions {
 		if x.synced[i].rev > saved.rev+engine.Rev(checkpointEvery) {
@@ -86,16 +100,20 @@ func (x *exchange) isCheckpointDue() bool {
 	return false
 }
 
+// saveCheckpoint stores x.synced as the new checkpoint, unless neither store has any commit.
 func (x *exchange) saveCheckpoint(ctx context.Context) error {
 	first, second := &x.synced[0], &x.synced[1]
 	if first.rev == 0 && second.rev == 0 {
 		return nil
 	}
+
 	x.saved = checkpoint{positions: [2]position{first.position, second.position}, clock: min(first.clock, second.clock)}
 	result, err := x.ends[0].put(ctx, []item{checkpointItem(x.checkpointID(second.storeID), x.saved.encode())})
 	if err != nil {
 		return err
 	}
+
+	// Saving the checkpoint was a commit itself, which must not count as a change to sync.
 	first.position = result.position
 	return nil
 }

@@ -36,7 +36,8 @@ const (
 // classifyConflict reports what is discarded when winner wins over loser. Both items must have been
 // read with their values.
 func (s *storeState) classifyConflict(winner, loser *item) conflictKind {
-	// If the write was destroyed, the key has at most an older value that the damage has exposed.
+	// If damage has destroyed the losing write, its store holds at most an older value of the key,
+	// and replacing that value discards no change.
 	isRealWrite := loser.hasVersion() && !loser.isWriteDestroyed()
 	if !isRealWrite || winner.descendsFrom(&loser.metadata) {
 		return noConflict

@@ -11,9 +11,13 @@ import (
 )
 
 // Two writes of a key can look like a conflict by their sync metadata and values, although no
-// change is discarded. This file recognizes two such cases in the history of the store. In both,
-// local is the state of the key in this store, and other is the write of another copy. If the
-// history cannot tell, the conflict stands.
+// change is discarded. This file recognizes two such cases in the history of the store:
+//
+//   - One write has replaced the other before either got metadata (isAncestorInHistory).
+//   - Both sides have only written an old integer again (isUnchanged).
+//
+// Throughout, local is the state of the key in this store, and other is the write of another copy.
+// If the history cannot tell, the conflict stands.
 
 // isAncestorInHistory reports whether the history shows that the local write replaced other,
 // although its metadata does not say so. For example:
@@ -40,6 +44,8 @@ func (s *storeEnd) isAncestorInHistory(ctx context.Context, tx engine.Tx, local 
 		return false, ignoreHistoryGone(err)
 	}
 
+	// If the history has no write of the key at that revision, the command forget may have erased
+	// it.
 	if entry.Rev != other.rev {
 		return s.hasErased(ctx, tx, local.keyName(), &other.metadata)
 	}
@@ -104,15 +110,16 @@ func (s *storeEnd) cachedErasures(tx engine.Tx) ([]engine.Erasure, error) {
 // maxLookBack is how many earlier metadata entries isUnchanged examines.
 const maxLookBack = 8
 
-// isUnchanged reports whether a key still has the value of the last version that the writer of
-// other had seen. If so, two writes of one integer have only repeated the old value, which is not a
-// lost increment.
+// isUnchanged reports whether the local value of a key equals the value of the last version that
+// the writer of other had seen. If so, two concurrent writes of that integer have only repeated the
+// old value, and no increment is lost.
 func isUnchanged(tx engine.Tx, local *keyState, other *metadata) (bool, error) {
 	past, hasHistory := tx.(history.Tx)
 	if !hasHistory {
 		return false, nil
 	}
 
+	// Go back through the metadata of the key, one write at a time, to the common ancestor.
 	family, key := local.split()
 	rev := local.latest.rev
 	for i := 0; i < maxLookBack && rev > 1; i++ {

@@ -9,9 +9,13 @@ import (
 	"kvsh/engine/history"
 )
 
-// This file serves programs that copy a synced store into another kind of store. They need the sync
-// metadata that each key should have, which holds its version. The keyState of a key has that
-// metadata even if the key was written after the last sync, and so has none stored yet.
+// This file serves programs that copy a synced store into another kind of store. The copy needs the
+// sync metadata of each key, which holds the version that decides whether the key wins in a later
+// sync. A key that was written after the last sync has no such metadata stored yet, so the
+// functions here take the metadata from its keyState, which computes it.
+//
+// Export is for a copy that numbers its revisions anew, and PendingNotes for a copy that keeps
+// them.
 
 // Export calls put for each key of a synced store, with the writes that recreate the key and its
 // sync metadata in a store that numbers its revisions differently. The writes of one call must be
@@ -35,6 +39,7 @@ func Export(ctx context.Context, from Store, put func(...engine.Write) error) er
 // exportKey calls put with the value of a key, if it has one, and with its metadata.
 func exportKey(tx engine.Tx, k *keyState, keep time.Duration, put func(...engine.Write) error) error {
 	meta := keyedMetadata{keyRef: k.clone(), metadata: k.metadata}
+	// In the copy, the value and its metadata are written by the same commit.
 	meta.rev = thisCommit
 	metadataWrite := meta.asWrite(tx.Now(), keep)
 
@@ -55,10 +60,11 @@ func exportKey(tx engine.Tx, k *keyState, keep time.Duration, put func(...engine
 	return put(engine.Write{Family: family, Key: key, Value: entry.Value, Expires: entry.Expires}, metadataWrite)
 }
 
-// PendingNotes calls put with the sync metadata that the next sync of a store would write, dated as
-// if an earlier sync had written it. A copy that keeps the revisions of the writes, but not the IDs
-// of the stores that committed them, needs these entries. Without them, it would give other
-// versions to the writes that were not synced yet, which causes false conflicts.
+// PendingNotes calls put with the sync metadata entries ("notes") that the next sync of a store
+// would write, dated as if an earlier sync had written them. A copy needs these entries if it keeps
+// the revisions of the writes, but not the IDs of the stores that committed them. Without the
+// entries, it would give other versions to the writes that were not synced yet, which causes false
+// conflicts.
 //
 // Only the implementation of a store needs PendingNotes. The keys of the entries consist of the
 // family, NUL and the key.

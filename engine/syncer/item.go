@@ -12,10 +12,19 @@ import (
 	"kvsh/engine/setting"
 )
 
+// For each key of the user, a synced store keeps one entry of sync metadata, which describes the
+// latest write of that key (see the type metadata). This file defines how such an entry is named,
+// how it is encoded, and how long it is kept. The types build on each other:
+//
+//	keyRef          names a key and its metadata entry
+//	keyedMetadata   adds the metadata
+//	item            adds the value and the author, for sending the write to another store
+
 // syncFamily holds the sync metadata, the sync watermark and the checkpoints.
 const syncFamily = history.SyncFamily
 
-// watermarkKey is the key in syncFamily that holds the sync watermark.
+// watermarkKey is the key in syncFamily that holds the sync watermark, the revision up to which
+// every write has metadata.
 const watermarkKey = history.NotedKey
 
 // minRetention is the least time for which a store remembers that a key was deleted or has expired.
@@ -85,6 +94,7 @@ type item struct {
 // exists reports whether the item has a value that has not expired at now.
 func (x *item) exists(now int64) bool { return !x.noValue && x.isLive(now) }
 
+// metadataHeaderSize is the size of the fields with fixed offsets; see encode.
 const metadataHeaderSize = 17
 
 // encode returns the metadata as it is stored. Integers are big-endian. The entries of release
@@ -110,6 +120,7 @@ func (meta *keyedMetadata) encode() []byte {
 	} else {
 		b = append(b, meta.vector...)
 	}
+
 	trailerStart, trailerEnd := len(b), len(b)
 	for _, field := range []uint64{uint64(meta.rev), uint64(meta.expires), uint64(meta.priorStamp), uint64(meta.destroyedStamp)} {
 		b = binary.AppendUvarint(b, field)
@@ -127,18 +138,22 @@ func decodeMetadata(e *engine.Entry) keyedMetadata {
 	if len(e.Value) < metadataHeaderSize || e.Deleted {
 		return meta
 	}
+
 	header, body := e.Value[:metadataHeaderSize], e.Value[metadataHeaderSize:]
 	meta.metadataRev = e.Rev
 	meta.stamp = engine.Stamp(binary.BigEndian.Uint64(header)) & timeMask
 	meta.tieBreaker = binary.BigEndian.Uint64(header[8:])
 	meta.deleted = header[16] == 1
 
+	// An entry of release 0.1.0 has no trailer. Its body is empty or, for a hashed id, is exactly
+	// the name that has this hash.
 	hasNoTrailer := len(body) == 0
 	if meta.isHashed() && len(body) > 0 {
 		meta.name = string(body)
 		hasNoTrailer = refOf(meta.name).id == meta.id
 	}
-	if hasNoTrailer { // release 0.1.0 did not record what the writer had seen, so assume every earlier write
+	if hasNoTrailer {
+		// That release did not record what the writer had seen, so assume every earlier write.
 		meta.rev, meta.priorStamp = e.Rev, meta.stamp-1
 		return meta
 	}
@@ -150,6 +165,8 @@ func decodeMetadata(e *engine.Entry) keyedMetadata {
 	} else {
 		meta.vector = packedVector(body[:trailerStart])
 	}
+
+	// The fields that encode has left out stay zero. A malformed uvarint skips one byte.
 	trailer := body[trailerStart:trailerEnd]
 	var fields [4]uint64
 	for i := 0; i < len(fields) && len(trailer) > 0; i++ {
@@ -173,7 +190,8 @@ const retentionMargin = 30 * 24 * time.Hour
 // adding the retention to it may overflow.
 const lastDate = 253402300799999
 
-// retentionOf returns how long a store with the setting history.keep remembers tombstones and conflicts.
+// retentionOf returns how long a store remembers tombstones and conflicts, given its setting
+// history.keep. The result leaves room to add retentionMargin without overflow.
 func retentionOf(keep time.Duration) time.Duration {
 	return min(max(keep, minRetention), setting.Forever-retentionMargin)
 }

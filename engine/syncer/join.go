@@ -9,6 +9,19 @@ import (
 	"kvsh/engine/history"
 )
 
+// To examine every key of a store, a sync has to pair each key with its sync metadata, which is
+// stored in another family under the id "=FAMILY\x00KEY". Keys and ids sort alike, so forEachKey
+// does a merge join of two scans instead of one lookup for each key. This example leaves out the
+// families:
+//
+//	scan of the keys   scan of the metadata   the key is
+//	a                  =a                     visited with its metadata
+//	b                                         visited without metadata
+//	                   =c                     unpaired; it may have been deleted
+//	a very long key    #HASH                  unpaired in both scans, because a hash sorts elsewhere
+//
+// The unpaired keys are looked up by name and visited later, so the visits are not in key order.
+
 // forEachKey calls visit with the state of every key that has a write or sync metadata, until visit
 // returns false. The state is valid only during the call, and may lack the value. A long key, whose
 // metadata id is a hash, may be visited twice.
@@ -39,9 +52,7 @@ type keyJoin struct {
 	tx     engine.Tx
 	cursor metadataCursor
 
-	// unpaired collects the keys that the join cannot pair, which are looked up in batches. They
-	// are long keys, whose metadata sorts by hash, and deleted keys that the scan of the keys
-	// leaves out.
+	// unpaired collects the keys that the join cannot pair, which are looked up in batches.
 	unpaired []keyRef
 
 	visit   func(*keyState) bool
@@ -130,7 +141,8 @@ func (c *metadataCursor) advance() {
 	c.hasEntry = ok && c.err == nil
 }
 
-// name returns the family and key of the current entry, unless its id is a hash.
+// name returns the family, NUL and the key of the current entry. For a hashed id, the result is
+// meaningless.
 func (c *metadataCursor) name() string { return c.current.id[len("="):] }
 
 // isAt reports whether the cursor is at the metadata of a key.

@@ -14,10 +14,22 @@ import (
 	"kvsh/engine/vfs"
 )
 
-// A queuedKey names a write that one end should get from the other. A dry run and a restore also
-// use it to sort metadata.
+// A sync may have to send more keys than fit in memory, and must send them in commit order although
+// it finds them in key order. A keyQueue sorts them. A short queue is a slice. Once it reaches
+// maxPendingKeys, its keys move to a table.Sorter, an external sort that can use temporary files.
+//
+// The sorter takes database entries, so a queuedKey is disguised as one:
+//
+//	field of queuedKey   part of the entry
+//	rev                  the column family, as revDigits hexadecimal digits
+//	id                   the key
+//	encodedMetadata      the value
+//	mayConflict          the tombstone flag
+
+// A queuedKey names a write that one side of a sync should get from the other. A dry run and a
+// restore also use it to sort sync metadata.
 type queuedKey struct {
-	id              string
+	id              string     // the id of the key's sync metadata; see keyRef
 	rev             engine.Rev // the revision that holds the write in the sending store
 	mayConflict     bool       // the write may be part of a conflict
 	encodedMetadata string     // empty unless the key is from queuedMetadata
@@ -33,12 +45,13 @@ func (k *queuedKey) keyedMetadata() keyedMetadata {
 	return decodeMetadata(&engine.Entry{Key: k.id, Value: []byte(k.encodedMetadata)})
 }
 
-// requestsFor returns the read requests for as many keys as fit in one call.
+// requestsFor returns the read requests for as many of the first keys as fit in one call.
 func requestsFor(queued []queuedKey) []readRequest {
 	requests := make([]readRequest, min(len(queued), maxKeys))
 	size := 0
 	for i := range requests {
-		if size > maxBytes { // The answer repeats the ids, so it could not hold more either.
+		if size > maxBytes {
+			// The answer repeats the ids, so it would have no room for further keys either.
 			return requests[:i]
 		}
 		size += len(queued[i].id)
@@ -54,16 +67,18 @@ var (
 )
 
 // A keyQueue returns keys in the order of their revisions and then their ids, so that the writes of
-// a transaction travel together. Its memory does not grow with the number of keys.
+// a transaction travel together. Its memory does not grow with the number of keys, unless inMemory
+// is set. The zero keyQueue is empty and ready for use.
 //
-// Call add any number of times, then sort, then peek and drop until peek returns nothing. Finally call reset.
+// Call add any number of times, then sort, then peek and drop until peek returns nothing. Finally
+// call reset.
 type keyQueue struct {
 	pending  []queuedKey // before sort, the keys that the sorter does not have; afterwards, the front of the queue
 	inMemory bool        // never use a sorter
 	byID     bool        // ignore the revisions
 
 	sorter *table.Sorter // nil for a short queue
-	sorted table.Source  // the keys behind pending; nil if there are none
+	sorted table.Source  // the keys that follow pending; nil if there are none
 	err    error         // from the sorter; peek returns it
 }
 
@@ -75,8 +90,10 @@ func (q *keyQueue) add(k queuedKey) {
 	if len(q.pending) < maxPendingKeys || q.inMemory {
 		return
 	}
+
 	if q.sorter == nil {
-		if !canCreateTempFile() { // for example in a read-only container
+		if !canCreateTempFile() {
+			// This happens in a read-only container, for example.
 			q.inMemory = true
 			return
 		}
@@ -97,11 +114,11 @@ func canCreateTempFile() bool {
 	return os.Remove(f.Name()) == nil
 }
 
-// revDigits is the length of a revision in hexadecimal. In the sorter, a queuedKey has its revision
-// in place of a column family, its id as the key, its metadata as the value, and a tombstone if
-// mayConflict is set.
+// revDigits is the length of a revision in hexadecimal. With a fixed length, the text sorts like
+// the number.
 const revDigits = 16
 
+// moveToSorter empties q.pending into the sorter. It keeps the first error in q.err.
 func (q *keyQueue) moveToSorter() {
 	var rev string
 	var key []byte
@@ -129,8 +146,8 @@ func (q *keyQueue) sort() {
 // errSort begins the error of a queue whose temporary files have failed.
 var errSort = errors.New("sort the keys to sync")
 
-// peek returns the front of the queue: either all keys, or more than fit in one call, so that the
-// caller can tell whether the last transaction of the call is complete.
+// peek returns the front of the queue: either all remaining keys, or more than maxKeys of them. A
+// call takes at most maxKeys, so the extra key shows whether the call would split a transaction.
 func (q *keyQueue) peek() ([]queuedKey, error) {
 	for q.sorted != nil && q.err == nil && len(q.pending) <= maxKeys {
 		if !q.sorted.Next() {
@@ -138,12 +155,14 @@ func (q *keyQueue) peek() ([]queuedKey, error) {
 			q.closeSorted()
 			break
 		}
+
 		v := q.sorted.Cur()
 		digits, id := table.SplitKey(v.Key)
 		rev, err := strconv.ParseUint(string(digits), 16, 64)
 		k := queuedKey{id: string(id), rev: engine.Rev(rev), mayConflict: v.Deleted, encodedMetadata: string(v.Value)}
 		q.pending, q.err = append(q.pending, k), err
 	}
+
 	if q.err != nil {
 		return nil, fmt.Errorf("%w in %s: %w", errSort, os.TempDir(), q.err)
 	}

@@ -8,10 +8,22 @@ import (
 	"kvsh/engine/history"
 )
 
+// Each round of a sync begins with two questions about a store, which one pass over the recent
+// commits in its log answers:
+//
+//   - Which keys have users written after the sync watermark, the revision up to which every write
+//     has sync metadata? These keys need new metadata.
+//   - Which metadata has changed since the last round? These keys must be compared with the other
+//     store.
+//
+// Other programs keep committing meanwhile, so a scan can be continued (resume, extendTo). If the
+// commits are gone or have too many keys, the scan fails with errLogUnusable, and the caller falls
+// back on examining all keys.
+
 // A logScan collects the keys and the sync metadata that recent commits have written.
 type logScan struct {
 	// The scan lists the user's keys that were written after writesAfter, and the metadata that was
-	// written after metadataAfter. If that is never, it lists no metadata.
+	// written after metadataAfter. If metadataAfter is the constant never, it lists no metadata.
 	writesAfter   engine.Rev
 	metadataAfter engine.Rev
 
@@ -33,7 +45,8 @@ const never = ^engine.Rev(0)
 
 func (l *logScan) listsMetadata() bool { return l.metadataAfter != never }
 
-// errLogUnusable means that the commits to scan are no longer kept, or have more changes than fit in one answer.
+// errLogUnusable means that the commits to scan are no longer kept, that they change more keys than
+// maxKeys and maxBytes allow, or that the store was repaired or rolled back during the scan.
 var errLogUnusable = errors.New("too many changes to read from the log")
 
 func unusableIfGone(err error) error {
@@ -55,10 +68,12 @@ func (l *logScan) resume(ctx context.Context, s Store, upTo engine.Rev) error {
 	if l.upTo >= upTo {
 		return nil
 	}
+
 	for commit, err := range s.Watch(ctx, l.upTo) {
 		if err != nil {
 			return unusableIfGone(err)
 		}
+
 		author := originalAuthor(&commit)
 		for w, err := range commit.Writes {
 			if err != nil {
@@ -69,6 +84,7 @@ func (l *logScan) resume(ctx context.Context, s Store, upTo engine.Rev) error {
 				return err
 			}
 		}
+
 		if commit.Rev >= upTo {
 			l.upTo = upTo
 			return nil
@@ -77,17 +93,22 @@ func (l *logScan) resume(ctx context.Context, s Store, upTo engine.Rev) error {
 	return ctx.Err()
 }
 
-// extendTo continues the scan up to the revision that a running Update reads. In a directory, that
-// revision may become durable only together with the running Update, so that Watch would wait for
-// it forever.
+// extendTo continues the scan up to the revision that tx, a running Update, reads. If the store is
+// in a directory, that revision may become durable only when tx commits, and Watch would wait for
+// it forever. So extendTo asks tx for the changed keys instead.
 func (l *logScan) extendTo(ctx context.Context, s Store, tx engine.Tx) error {
 	if l.upTo == tx.Rev() {
 		return nil
 	}
+
+	// A server has to use Watch: after ChangedKeys, a write to any of the listed keys would abort
+	// tx.
 	past, ok := tx.(history.Tx)
-	if !ok || isOnServer(tx) { // On a server, ChangedKeys would make a write to any of those keys abort tx.
+	if !ok || isOnServer(tx) {
 		return l.resume(ctx, s, tx.Rev())
 	}
+
+	// ChangedKeys tells neither the revision nor the author of a write.
 	err := past.ChangedKeys(l.upTo, tx.Rev(), func(family, key string) (bool, error) {
 		return true, l.add(family, key, tx.Rev(), "")
 	})
@@ -97,7 +118,7 @@ func (l *logScan) extendTo(ctx context.Context, s Store, tx engine.Tx) error {
 	return unusableIfGone(err)
 }
 
-// add collects one write.
+// add collects one write. It returns errLogUnusable once the scan has grown too large.
 func (l *logScan) add(family, key string, rev engine.Rev, author string) error {
 	if family == syncFamily && isMetadataID(key) && rev > l.metadataAfter {
 		l.changedMetadata[key] = true
@@ -111,6 +132,7 @@ func (l *logScan) add(family, key string, rev engine.Rev, author string) error {
 			l.size += len(key)
 		}
 	}
+
 	if len(l.authors) > maxKeys || len(l.changedMetadata) > maxKeys || l.size > maxBytes {
 		return errLogUnusable
 	}

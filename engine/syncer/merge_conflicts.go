@@ -10,6 +10,14 @@ import (
 	"kvsh/engine/history"
 )
 
+// A merge applies the writes of another copy to this store, in one transaction (merge.go). This
+// file maintains the conflict records in that transaction. A conflict is a write that lost to a
+// concurrent write of the same key; see Conflict for the record.
+//
+//   - scanConflicts runs first, and counts the existing records.
+//   - recordConflict adds a record, and the losing value, when two writes turn out to conflict.
+//   - clearResolved removes a record when the user has restored its losing write in another copy.
+
 // A verdict says which of two writes of a key has the greater version.
 type verdict int
 
@@ -26,7 +34,8 @@ func (v verdict) rank(incoming, local *item) (winner, loser *item) {
 	return incoming, local
 }
 
-// A loserPolicy says whether the losing value of a conflict is stored beside its record.
+// A loserPolicy says whether the losing value of a conflict is stored beside its record. The value
+// is dropped only if the store refuses the transaction as too large otherwise.
 type loserPolicy int
 
 const (
@@ -48,8 +57,8 @@ func (c conflictStatus) outcomeFor(ref keyRef) outcome {
 	return outcome{keyRef: ref, conflict: c != conflictAbsent, unrecorded: c == conflictUnrecorded}
 }
 
-// recordConflict checks whether the incoming and the local write conflict. If so, it writes a
-// record.
+// recordConflict checks whether the incoming and the local write conflict, given that v names the
+// winner. If so, it writes a record, unless the store already has MaxConflicts of them.
 func (m *merge) recordConflict(incoming *item, local *keyState, v verdict) (conflictStatus, error) {
 	winner, loser := v.rank(incoming, &local.item)
 	kind := m.state.classifyConflictIn(m.ctx, winner, loser)
@@ -137,7 +146,8 @@ func (m *merge) scanConflicts() error {
 }
 
 // clearResolved removes the conflicts whose losing write an incoming write repeats. Such a write
-// means that someone has resolved the conflict with Take in another copy.
+// means that someone has resolved the conflict with Take in another copy. The record of a lost
+// increment stays, because its winner and loser have the same value.
 func (m *merge) clearResolved(incoming *item) error {
 	family, key := incoming.split()
 	if len(m.hasConflicts) == 0 || !m.hasConflicts[history.ConflictHash(family, key)] {

@@ -15,7 +15,17 @@ import (
 	"kvsh/engine"
 )
 
-// A NoAnswerError means that the program behind a pipe is not "kvsh DB sync --stdio". Got is the start of its output.
+// A store on another machine is synced through a pipe, typically the standard input and output of
+// "ssh HOST kvsh DB sync --stdio". The process that runs SyncPipe is the client, and the process
+// that runs Serve is the responder. The client has these layers:
+//
+//	remoteEnd       turns each method call of the sync into a frame (remote.go, frame.go)
+//	pipeTransport   sends the frame, and waits for the frame that answers it
+//	pipe            delimits frames in the byte stream; the responder uses it too
+//	watchdog        closes the connection if it stays silent (watchdog.go)
+
+// A NoAnswerError means that the program behind a pipe does not answer as the command "kvsh DB sync
+// --stdio" would. Got is the start of its output.
 type NoAnswerError struct{ Got string }
 
 func (e *NoAnswerError) Error() string {
@@ -38,7 +48,8 @@ func (e *SilenceError) Error() string {
 
 func (e *SilenceError) Unwrap() error { return engine.ErrUnavailable }
 
-// A pipe is one side of a connection. It reads and writes frames.
+// A pipe is one side of a connection. It reads and writes frames. Several goroutines may write, but
+// only one may read.
 type pipe struct {
 	in      *bufio.Reader
 	out     io.Writer
@@ -48,9 +59,12 @@ type pipe struct {
 // maxBanner is how many bytes a login script may print before the responder's magic line.
 const maxBanner = 64 << 10
 
-// openPipe exchanges the magic line with the other side. It skips up to maxSkipped bytes before that line, and returns them.
+// openPipe exchanges the magic line, with which both sides begin. It skips up to maxSkipped bytes
+// before the other side's line, and returns them.
 func openPipe(in io.Reader, out io.Writer, maxSkipped int) (p *pipe, skipped string, err error) {
-	_, writeErr := io.WriteString(out, magic) // if this fails, read on: the other side's output may say why
+	// If the write fails, read on, because the other side's output may say why.
+	_, writeErr := io.WriteString(out, magic)
+
 	p = &pipe{in: bufio.NewReaderSize(in, 1<<16), out: out}
 	var got []byte
 	for !bytes.HasSuffix(got, []byte(magic)) {
@@ -63,6 +77,7 @@ func openPipe(in io.Reader, out io.Writer, maxSkipped int) (p *pipe, skipped str
 		}
 		got = append(got, c)
 	}
+
 	if writeErr != nil {
 		return nil, "", &NoAnswerError{}
 	}
@@ -79,7 +94,7 @@ func (p *pipe) write(frame []byte) error {
 	return err
 }
 
-// read returns the next frame. The announced length may be wrong, so the buffer grows only as the bytes arrive.
+// read returns the next frame, in a new buffer.
 func (p *pipe) read() ([]byte, error) {
 	size, err := binary.ReadUvarint(p.in)
 	if err != nil {
@@ -88,6 +103,9 @@ func (p *pipe) read() ([]byte, error) {
 	if size > uint64(maxFrame) {
 		return nil, &NoAnswerError{"a frame that is too long"}
 	}
+
+	// The announced size may be wrong, so grow the buffer only as the bytes arrive. Each step
+	// copies the bytes so far, and fills the rest of the larger buffer.
 	frame := []byte{}
 	for len(frame) < int(size) {
 		grown := make([]byte, min(4*len(frame)+64<<10, int(size)))
@@ -107,20 +125,27 @@ type pipeTransport struct {
 	close    func() error
 }
 
+// roundTrip sends the frame of a call and returns the frame of its answer. After an error, the
+// connection is closed.
 func (t *pipeTransport) roundTrip(ctx context.Context, o op, frame []byte, hasHeartbeats bool) ([]byte, error) {
-	if hasHeartbeats || o == opWait || o == opID { // every release answers these two calls promptly
+	// A long silence is normal only for a responder without heartbeats, and even such a responder
+	// answers opWait and opID promptly.
+	if hasHeartbeats || o == opWait || o == opID {
 		t.watchdog.start(silenceLimit)
 	} else {
 		t.watchdog.start(oldResponderLimit)
 	}
 	defer t.watchdog.stop()
+
 	if err := t.pipe.write(frame); err != nil {
 		return nil, t.disconnect(ctx)
 	}
 	if o == opWait {
+		// If ctx ends, opStop makes the responder answer at once, and the connection stays usable.
 		unregister := context.AfterFunc(ctx, func() { _ = t.pipe.write(encodeCall(call{op: opStop}, false)) })
 		defer unregister()
 	}
+
 	for {
 		answer, err := t.pipe.read()
 		if err != nil {
@@ -143,11 +168,15 @@ func (t *pipeTransport) disconnect(ctx context.Context) error {
 
 // SyncPipe is like Sync, but the second store is in another process, which runs Serve. dial
 // connects to that process, and the connection's Close method should report why it ended. If create
-// is set, the responder creates a missing store. SyncPipe uses only the first store that o.Reopen
-// returns.
+// is set, the responder creates a missing store.
+//
+// The first connection is tried only once. After a later temporary error, a continuous sync calls
+// o.Reopen and dials again. It ignores the second of the two stores that o.Reopen returns.
 func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, error), create bool, o Options) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
+	// hangUp closes the current connection. connect replaces it for each new connection.
 	hangUp := func() error { return nil }
 	defer func() { hangUp() }()
 
@@ -157,12 +186,14 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 			return [2]end{}, err
 		}
 		closeOnce := sync.OnceValue(conn.Close)
-		unregister := context.AfterFunc(ctx, func() { closeOnce() }) // unblocks a pending read or write
+		// Closing the connection is what unblocks a pending read or write when ctx ends.
+		unregister := context.AfterFunc(ctx, func() { closeOnce() })
 		hangUp = func() error {
 			unregister()
 			return closeOnce()
 		}
 
+		// Wait for the responder's magic line, but only for as long as a login may take.
 		guarded := newWatchdog(conn, closeOnce)
 		guarded.start(cmp.Or(o.LoginTime, silenceLimit))
 		p, banner, err := openPipe(guarded, guarded, maxBanner)
@@ -185,7 +216,9 @@ func SyncPipe(ctx context.Context, a Store, dial func() (io.ReadWriteCloser, err
 			create:    create && !dryRun,
 			dryRun:    dryRun,
 		}
-		create = false // a store that disappears later is not created again
+
+		// If the store disappears later, a new connection must not create it again.
+		create = false
 		return [2]end{here, there}, nil
 	}
 

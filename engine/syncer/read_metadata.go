@@ -84,7 +84,8 @@ func sumPeerRanges(tx engine.Tx, peerSums []rangeChecksum) ([]rangeChecksum, err
 // An entryHasher hashes metadata entries. It reuses one buffer for all of them.
 type entryHasher struct{ buf []byte }
 
-// addTo adds the id and the version of an entry to a checksum.
+// addTo adds the id and the version of an entry to a checksum. The rest of the metadata is left
+// out, because fields such as the revision differ between stores that hold the same write.
 func (h *entryHasher) addTo(sum *rangeChecksum, meta *keyedMetadata) {
 	h.buf = append(h.buf[:0], meta.id...)
 	h.buf = binary.BigEndian.AppendUint64(h.buf, uint64(meta.stamp))

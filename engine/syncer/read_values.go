@@ -66,8 +66,9 @@ func refsOf(keys []requestedKey) []keyRef {
 // readItems reads the writes for the first requests in one transaction, and stores nothing.
 //
 // It makes two passes, so that a server's log is read only once for all the keys that have changed.
-// Each pass continues until its own items reach maxBytes. Any request that a pass leaves out
-// therefore lies behind the point at which the result is truncated.
+// Each pass stops when its own items reach maxBytes, and leaves the items of its later requests
+// empty. Those items lie after the point at which the result is truncated, so they are not
+// returned.
 func (s *storeEnd) readItems(ctx context.Context, requests []readRequest) (readResult, error) {
 	refs := convertAll(requests, func(r *readRequest) keyRef { return r.keyRef })
 	var result readResult
@@ -126,9 +127,10 @@ func (s *storeEnd) readFromHistory(tx engine.Tx, state *storeState, changed []re
 	})
 }
 
-// asksForLoser reports whether a request is for a write that loses at the other end. The wire has
-// no such flag, but the order of the calls tells: every release reads the losers of the second end
-// before it puts anything there, and the winners that may conflict afterwards.
+// asksForLoser reports whether a request is for a write that loses at the other end. A request that
+// has come through a pipe has no isLoser flag, but the order of the calls tells: every release
+// reads the losers of the second end before it puts anything there, and reads the winners that may
+// conflict afterwards.
 func (s *storeEnd) asksForLoser(r *readRequest) bool {
 	isLoserByOrder := r.mayConflict && !s.hasReceived
 	return r.isLoser || isLoserByOrder
@@ -151,6 +153,7 @@ func (s *storeEnd) itemOf(tx engine.Tx, k *keyState) item {
 	}
 
 	write.authorRev = findAuthorRev(tx, k)
+	// At the start of the round, a scan of the log has noted who last wrote each recent key.
 	isCoveredByLogScan := write.authorRev == k.rev && k.rev <= s.reportedUpTo
 	if isCoveredByLogScan {
 		write.author = s.recentAuthors[k.id]

@@ -6,6 +6,12 @@ import (
 	"kvsh/engine"
 )
 
+// This file is the RPC layer of a sync with a store in another process. In the client, each method
+// of remoteEnd packs its arguments into tuples, sends them as one call, and unpacks the answer. In
+// the other process, the responder, dispatch does the reverse and calls the same method on the real
+// store. The interface end documents the methods, wire.go defines the packing, and frame.go the
+// bytes.
+
 // A transport carries the frames of a remoteEnd to a responder.
 type transport interface {
 	// roundTrip sends the frame of a call and returns the frame of its answer. hasHeartbeats says
@@ -13,23 +19,28 @@ type transport interface {
 	roundTrip(ctx context.Context, o op, frame []byte, hasHeartbeats bool) ([]byte, error)
 }
 
-// A remoteEnd is the end for a store in another process. dispatch is its counterpart there.
+// A remoteEnd is the end (one side of a sync) for a store in another process. It makes one call at
+// a time.
 type remoteEnd struct {
 	transport transport
 	create    bool // ask the responder to create the store
-	dryRun    bool
+	dryRun    bool // ask the responder not to write
 	extended  bool // the responder has accepted the protocol extensions
 }
 
+// call sends one call and returns the tuples of its answer. It checks their number, so that the
+// callers can index the tuples that their op requires.
 func (r *remoteEnd) call(ctx context.Context, o op, args []tuple) ([]tuple, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+
 	c := call{op: o, args: args}
 	frame, err := r.transport.roundTrip(ctx, o, encodeCall(c, r.extended), r.extended)
 	if err != nil {
 		return nil, err
 	}
+
 	results, err := decodeAnswer(frame)
 	if err == nil && !c.hasValidLength(len(results)) {
 		return nil, noAnswer(frame)
@@ -47,6 +58,7 @@ func (r *remoteEnd) identify(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	responder := unpackIdentity(&results[0])
 	r.extended = responder.extended
 	if r.dryRun && !responder.dryRun {
@@ -99,7 +111,9 @@ func (r *remoteEnd) recordSync(ctx context.Context, partner string) error {
 	return err
 }
 
-// dispatch runs a call from a remoteEnd on e. accepted are the features of the connection.
+// dispatch runs a call from a remoteEnd on e, and returns the packed results. accepted is the set
+// of features that the answer to opID confirms. A call with an unknown op or the wrong number of
+// arguments fails with engine.ErrUnsupported.
 func dispatch(ctx context.Context, e end, accepted features, c call) ([]tuple, error) {
 	switch {
 	case c.op == opID:

@@ -11,9 +11,21 @@ import (
 	"kvsh/engine/history"
 )
 
+// When a restored snapshot replaces a synced store, the next sync must spread the restored values
+// instead of undoing them. Which write wins a sync is decided by the version in the sync metadata
+// of its key. So the restored store gets this metadata:
+//
+//	old store   restored store   metadata
+//	"a"         "a"              the version from the old store
+//	"a"         "b"              an override
+//	"a"         no value         an override that is a tombstone
+//	no value    "b"              an override
+//
+// An override is metadata with a new version, which beats the version in the old store.
+
 // A restoreDiff compares a restored store with the old store that it replaces, and collects the
-// sync metadata that the restored store needs. A key that differs gets an override: metadata with a
-// new version, which beats the version in the old store.
+// sync metadata that the restored store needs. It performs one step of a Restore, and updates its
+// own copy of that Restore.
 type restoreDiff struct {
 	Restore
 
@@ -32,6 +44,8 @@ type restoreDiff struct {
 // run compares the keys that were written since the last step, or all keys.
 func (d *restoreDiff) run(ctx context.Context, old Store) (err error) {
 	d.stamp = engine.Stamp(0).Next(time.Now())
+
+	// stateIn reads through the transaction that it is given, so this storeEnd needs no store.
 	end := storeEnd{writer: d.writer}
 	d.oldState, err = end.stateIn(d.old)
 	if err != nil {
@@ -88,7 +102,8 @@ func visitKeys(state *storeState, tx engine.Tx, visit func(*keyState) error) err
 	return errors.Join(visitErr, scanErr)
 }
 
-// compareAgain compares keys that an earlier step may have overridden.
+// compareAgain compares the keys that were written to the old store since the last step. An earlier
+// step may already have overridden and counted them.
 func (d *restoreDiff) compareAgain(refs keySet) error {
 	for _, ref := range refs {
 		old, err := d.oldState.readKey(d.old, ref)
@@ -178,7 +193,8 @@ func (d *restoreDiff) newOverride(old, restored *keyState) metadata {
 	return override
 }
 
-// count adds delta to the counters that include an override.
+// count adds delta to the number of changed keys and, if the override is a tombstone, to the number
+// of deleted keys.
 func (d *restoreDiff) count(override *metadata, delta int) {
 	d.changedKeys += delta
 	if override.deleted {

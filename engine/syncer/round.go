@@ -46,7 +46,8 @@ func (s *storeEnd) beginRound(ctx context.Context, since status) (roundStart, er
 		return roundStart{}, err
 	}
 
-	// What the store has refused so far must not split the transactions that this round merges.
+	// Forget the batch sizes that the store has refused so far. They must not split the
+	// transactions that this round merges.
 	s.batchLimit = noBatchLimit
 
 	if !changes.isKnown {
@@ -117,7 +118,7 @@ func (s *storeEnd) catchUpFromLog(ctx context.Context, state *storeState, change
 		return changeList{isKnown: false}, nil
 	}
 
-	// The keys that users have written got their metadata after the scan had passed.
+	// setReadPoint has stored the metadata of the written keys after the scan, so add them here.
 	for id := range scan.writtenKeys {
 		scan.changedMetadata[id] = true
 	}

@@ -75,9 +75,9 @@ func (s *storeEnd) updateMetadata(ctx context.Context, refs []keyRef, upTo engin
 	return s.inBatches(convertAll(refs, (*keyRef).cost), s.metadataBatchSize(), updateBatch)
 }
 
-// metadataPerCommit limits the metadata entries that one transaction stores on a server. Beside
-// another sync, the transaction may be able to commit only while the other programs wait for it,
-// and they do not wait long.
+// metadataPerCommit limits the metadata entries that one transaction stores on a server. If a
+// second sync runs on the same store, the transaction may be able to commit only during a turn, a
+// short lease for which the server makes the other writers wait. So the transaction must be small.
 const metadataPerCommit = 500
 
 // metadataBatchSize returns how many metadata entries one transaction should store.

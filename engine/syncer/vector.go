@@ -7,6 +7,21 @@ import (
 	"kvsh/engine"
 )
 
+// Versions say which of two writes of a key wins, but not whether the winner's writer had seen the
+// loser. If it had not, the writes are concurrent, and may conflict. The version vector in the sync
+// metadata answers that question. For example, with two copies A and B, and writes named by their
+// stamps (times):
+//
+//	event                         write   ancestors    losers
+//	A creates the key; both sync  10
+//	A overwrites it               20      10
+//	B overwrites it too           30      10
+//	they sync, and 30 wins        30      10           20
+//	A overwrites it again         40      30, 20, 10
+//
+// 20 is not among the ancestors of 30, so these two are concurrent. 40 is concurrent with neither.
+// To keep the metadata small, long lists of writes are combined into ranges; see span.
+
 // A versionVector records which writes of a key the writer of a version had seen. Unlike a plain
 // version vector, it also lists the most recent ancestors one by one. The list keeps the answer
 // exact when a copy is rolled back and continues under the same writer number, which a plain
@@ -79,12 +94,13 @@ func vectorOf(meta *metadata) versionVector {
 // isFirstWrite reports whether the writer of meta had seen no earlier write of the key.
 func (meta *metadata) isFirstWrite() bool { return meta.priorStamp == noStamp }
 
-// hasKnownStamp reports whether meta describes a write with a real stamp. That is not so for empty
-// metadata, or after the write or its original metadata was destroyed.
+// hasKnownStamp reports whether meta describes a write with a real stamp. It is false for empty
+// metadata, and after damage has destroyed the write or its original metadata.
 func (meta *metadata) hasKnownStamp() bool { return meta.stamp > unknownStamp }
 
-// implicitParent is the most common ancestor: the first write of the key, made by the same copy. It
-// takes no space in the stored metadata.
+// implicitParent returns the ancestor that a vector with a writer but no stored ancestors implies:
+// the first write of the key, made by the same copy. This is the most common case, so setParent
+// leaves it out of the stored metadata.
 func (meta *metadata) implicitParent() span {
 	return singleWrite(meta.priorStamp, unknownWriter, meta.tieBreaker)
 }
@@ -141,8 +157,8 @@ func (meta *metadata) addRemoteLoser(loser metadata) {
 	meta.addLoser(&loser)
 }
 
-// clearLocalKnowledge removes the part of the version vector that belongs to the copy that meta
-// came from.
+// clearLocalKnowledge prepares metadata from another copy for use in this one. It removes the
+// writes that only that copy has met, and that the writer of meta had not seen.
 func (meta *metadata) clearLocalKnowledge() {
 	if !meta.vector.hasSpans() {
 		return
@@ -230,6 +246,7 @@ func compactSpans(spans []span) []span {
 	// Beginning with the oldest spans, combine the spans of each writer until few enough are left.
 	for older := len(kept) - 1; older > 0 && len(kept) > exactSpans; older-- {
 		if newer, ok := lastSpanOf(kept[older].writer, kept[:older]); ok {
+			// The newer span becomes a range that reaches back over the older span.
 			kept[newer].first = min(kept[newer].first, kept[older].first)
 			kept = slices.Delete(kept, older, older+1)
 		}

@@ -7,17 +7,24 @@ import (
 	"kvsh/engine"
 )
 
-// A packedVector is a versionVector as it is stored and sent. The empty vector is the empty string.
+// A packedVector is a versionVector, the record of which writes a writer had seen, as it is stored
+// and sent. The empty vector is the empty string. Any other vector is:
 //
 //	size     field
 //	4        writer, big-endian
 //	uvarint  number of ancestors; left out if no spans follow
-//	-        the ancestors and then the losers, up to the end
+//	-        the spans of the ancestors and then of the losers, up to the end
 //
-// A span is the difference between its last stamp and the last stamp of the previous span (varint),
-// its length (uvarint), its writer and its tie-breaker. A writer or tie-breaker is one byte: an
-// index into the numbers seen so far, which begin with 0 and the writer of the version vector. The
-// index after the last one introduces a new number in 4 bytes.
+// A span, which is a set of writes, is:
+//
+//	varint   its last stamp, minus the last stamp of the previous span (or 0)
+//	uvarint  its last stamp minus its first stamp
+//	1 or 5   its writer
+//	1 or 5   its tie-breaker
+//
+// Writers and tie-breakers often repeat, so each is one byte: an index into a list of the numbers
+// seen so far. The list begins with 0 and the writer of the vector. An index just past its end is
+// followed by a new number in 4 bytes, big-endian, which is appended to the list.
 type packedVector string
 
 const writerSize = 4
@@ -89,6 +96,7 @@ func (p packedVector) unpack() versionVector {
 	if d.failed {
 		return versionVector{}
 	}
+
 	previous := engine.Stamp(0)
 	for i := uint64(0); i < maxPackedSpans && len(d.rest) > 0; i++ {
 		s := span{last: previous + engine.Stamp(d.varint())}

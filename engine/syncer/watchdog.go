@@ -9,13 +9,22 @@ import (
 // Limits for a silent connection.
 const (
 	heartbeatEvery = 10 * time.Second // Serve sends an empty frame this often, even while it works on a call
-	silenceLimit   = 45 * time.Second // more than twice maxWait
 
-	// An older release sends no heartbeats, and may work on one call for minutes.
+	// silenceLimit is how long the client waits for any byte during a call. It is more than twice
+	// maxWait, after which the other side answers a pending opWait.
+	silenceLimit = 45 * time.Second
+
+	// oldResponderLimit replaces silenceLimit for most calls if the other side is an older release,
+	// which sends no heartbeats and may work on one call for minutes.
 	oldResponderLimit = 10 * time.Minute
 )
 
-// A watchdog wraps a connection, and closes it if no byte moves for too long during a call.
+// A watchdog wraps the connection to another process, and closes it if no byte moves for too long.
+// That unblocks a Read or Write which would otherwise hang on a dead connection.
+//
+// The watchdog is armed only between start and stop, which the client calls around each call of the
+// sync protocol. Every completed read and every written chunk restarts the timer. After an I/O
+// error, silence tells whether the watchdog was the cause.
 type watchdog struct {
 	conn    io.ReadWriter
 	timer   *time.Timer
@@ -23,8 +32,11 @@ type watchdog struct {
 	expired atomic.Int64 // the limit that was exceeded, or 0
 }
 
+// newWatchdog returns a watchdog that is not armed. When a limit is exceeded, it calls hangUp,
+// which must close conn, on another goroutine.
 func newWatchdog(conn io.ReadWriter, hangUp func() error) *watchdog {
 	w := &watchdog{conn: conn}
+	// The hour is a placeholder: the timer is stopped at once, and start sets the real limit.
 	w.timer = time.AfterFunc(time.Hour, func() {
 		limit := w.limit.Load()
 		if limit != 0 {
@@ -61,7 +73,8 @@ func (w *watchdog) Read(b []byte) (int, error) {
 	return w.conn.Read(b)
 }
 
-// writeChunk is small enough that a slow connection is not taken for a dead one.
+// writeChunk is how many bytes Write sends between two restarts of the timer. It is small enough
+// that a slow connection is not taken for a dead one.
 const writeChunk = 64 << 10
 
 func (w *watchdog) Write(b []byte) (written int, err error) {
