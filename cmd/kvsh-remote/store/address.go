@@ -10,7 +10,9 @@ import (
 	"kvsh/engine"
 )
 
-// An Address names a database on servers: SCHEME://[USER@]HOST[:PORT][,HOST[:PORT]...]/NAME[?OPTION=VALUE&...]
+// An Address names a database on one or more servers. It is the parsed form of
+//
+//	SCHEME://[USER@]HOST[:PORT][,HOST[:PORT]...]/NAME[?OPTION=VALUE&...]
 type Address struct {
 	Scheme  string
 	User    string
@@ -19,8 +21,9 @@ type Address struct {
 	Options url.Values
 }
 
-// ParseAddress reads an address. A host without a port gets defaultPort. options are the names of
-// the options that are allowed.
+// ParseAddress parses an address. A host without a port gets defaultPort. options are the names of
+// the options that are allowed. An address with a password is refused, so a caller that accepts
+// passwords must call CutPassword first.
 func ParseAddress(address, defaultPort string, options ...string) (*Address, error) {
 	scheme, userinfo, hostList, rest := cutAuthority(address)
 	if strings.Contains(userinfo, ":") {
@@ -61,7 +64,9 @@ func parseHosts(list, defaultPort string) (hosts []string, ok bool) {
 	return hosts, true
 }
 
-// CutPassword removes the password from an address.
+// CutPassword removes the password from an address, and returns it with its percent escapes
+// decoded. If there is no password, or an escape is invalid, it returns the address unchanged and
+// "".
 func CutPassword(address string) (without, password string) {
 	scheme, user, hosts, rest := cutAuthority(address)
 	user, escaped, found := strings.Cut(user, ":")
@@ -97,8 +102,9 @@ func cutAuthority(address string) (scheme, userinfo, hosts, rest string) {
 	return scheme, userinfo, hosts, rest
 }
 
-// endsInPassword reports whether an apparent authority stops in the middle of a password. It cannot
-// be a list of hosts if it has no host before its last colon, or no port after it.
+// endsInPassword reports whether an apparent authority stops in the middle of a password, as "jo:a"
+// does. It assumes so if the text cannot be a list of hosts, because no host precedes its last
+// colon or no port follows that colon.
 func endsInPassword(authority string) bool {
 	before, after, hasColon := cutLast(authority, ":")
 	isPasswordComplete := strings.Contains(after, "@")

@@ -10,14 +10,18 @@ import (
 	"kvsh/engine/transfer"
 )
 
-// This file has what a backup reads from a server: the identity of the database, its keys at one
-// revision, and its log. Other clients may go on writing meanwhile.
+// This file provides what a backup reads from a server: the identity of the database, its keys at
+// one revision, and its log. Other clients may go on writing meanwhile.
+//
+// The server has only the newest version of each key. Its log has the old and the new version of
+// each write, so a backup takes the keys that have changed since its revision from there; see dump.
+// Keys are internal keys: the name of the column family, NUL, and the key.
 
 // identitySetting is a setting that users do not see. It records which database a backup belongs to.
 const identitySetting = "identity"
 
-// Identity returns the text of SetIdentity and the ID that sync has given to the database. Either may be zero. Unlike ID, it
-// never writes.
+// Identity returns the text that SetIdentity has stored, or "", and the ID that sync has given to
+// the database, or 0. Unlike Store.ID, it never writes.
 func (s *Store) Identity(ctx context.Context) (text string, syncID uint64, err error) {
 	err = s.view(ctx, func(_ *tx, head Head) error {
 		syncID = head.ID
@@ -89,10 +93,12 @@ func (s *Store) Outline(ctx context.Context) (o transfer.Outline, err error) {
 	return o, err
 }
 
-// EachCommit calls f with the transactions after one revision, up to another one.
+// EachCommit calls f with each transaction in the revisions (after, upTo], in order. It stops at
+// the first error.
 func (s *Store) EachCommit(ctx context.Context, after, upTo engine.Rev, f func(engine.Commit, []transfer.Change) error) error {
 	return s.view(ctx, func(*tx, Head) (err error) {
-		for err == nil && after < upTo { // etcd counts the whole range for each page, so the ranges are kept short.
+		// etcd counts the whole range for each page that it returns, so keep the ranges short.
+		for err == nil && after < upTo {
 			err = s.scanLog(ctx, after, min(after+pageKeys, upTo), func(r *Record) error {
 				changes := make([]transfer.Change, len(r.Changes))
 				for i, c := range r.Changes {
@@ -106,7 +112,7 @@ func (s *Store) EachCommit(ctx context.Context, after, upTo engine.Rev, f func(e
 	})
 }
 
-// Erasures returns what Forget has erased of the kept history.
+// Erasures returns the gaps that Forget has left in the history that is still kept.
 func (s *Store) Erasures(ctx context.Context) ([]engine.Erasure, error) {
 	return s.newTx(ctx).Erasures()
 }
@@ -114,7 +120,8 @@ func (s *Store) Erasures(ctx context.Context) ([]engine.Erasure, error) {
 // allKeys is the span of all internal keys.
 var allKeys = Span{"\x00", "\xff"}
 
-// maxHeldBytes limits the overwritten values that a dump keeps in memory. It reads the others from the log a second time.
+// maxHeldBytes limits the overwritten values that a dump keeps in memory. The dump reads any
+// further values from the log a second time when it needs them.
 var maxHeldBytes = 16 << 20
 
 // entryCost is about how much memory an entry takes besides its key and value, in bytes.
@@ -122,6 +129,10 @@ const entryCost = 128
 
 // A dump reads all keys at one revision, page by page. A scan returns only the newest versions, so
 // after each scan the dump reads the log for the versions that others have overwritten meanwhile.
+//
+// For example, a dump of revision 10 has reached the key "f" when revision 11 overwrites "c" and
+// deletes "m". The dump has passed "c", and ignores that change. It saves the old version of "m" in
+// changed, and merges it into the page that covers "m".
 type dump struct {
 	*tx
 	rest      Span          // the keys that have not been read yet
@@ -135,7 +146,7 @@ type dump struct {
 type dumpVersion struct {
 	key           string
 	entry         *engine.Entry // nil if it is only in the log
-	overwrittenAt engine.Rev
+	overwrittenAt engine.Rev    // the commit whose record in the log has the entry
 }
 
 func compareKeys(a, b dumpVersion) int { return strings.Compare(a.key, b.key) }
@@ -197,7 +208,7 @@ func (d *dump) advancePast(span Span, scanned Page) {
 	d.rest.From = span.To
 	if scanned.Left > 0 {
 		last := scanned.Entries[len(scanned.Entries)-1]
-		d.rest.From = last.Key + "\x00"
+		d.rest.From = last.Key + "\x00" // the smallest key after last.Key
 	}
 	d.narrow(scanned)
 }
@@ -220,9 +231,9 @@ func (d *dump) takeChangedBefore(end string) []dumpVersion {
 // maxSpanKeys is how many keys a span may have before a dump narrows it. Tests lower it.
 var maxSpanKeys = 30 * pageKeys
 
-// narrow chooses the prefix for the scan after a page. etcd counts all keys of the span for each page, so scanning to the end of
-// the database every time would take quadratic time. The prefix grows by a byte while it has too many keys, and shrinks when they
-// have been read.
+// narrow chooses the prefix for the scan after a page. etcd counts all keys of the span for each
+// page, so scanning to the end of the database every time would take quadratic time. The prefix
+// grows by a byte while too many keys have it, and shrinks once all these keys have been read.
 func (d *dump) narrow(p Page) {
 	for !strings.HasPrefix(d.rest.From, d.prefix) {
 		d.prefix = d.prefix[:len(d.prefix)-1]
@@ -230,8 +241,11 @@ func (d *dump) narrow(p Page) {
 	if p.Left <= maxSpanKeys {
 		return
 	}
+
+	// Lengthen the prefix only if all keys of the page begin with the longer prefix. A prefix with
+	// less than a page of keys would only add round trips.
 	longer := d.rest.From[:len(d.prefix)+1]
-	if strings.HasPrefix(p.Entries[0].Key, longer) { // A prefix with less than a page would only add round trips.
+	if strings.HasPrefix(p.Entries[0].Key, longer) {
 		d.prefix = longer
 	}
 }
@@ -243,10 +257,14 @@ func (d *dump) readChanges(upTo engine.Rev) error {
 	err := d.store.scanLog(d.ctx, d.logReadTo, upTo, func(r *Record) error {
 		for _, c := range r.Changes {
 			old := c.Old
+			// Skip the old version if it is deleted or missing, was written after the dump's
+			// revision, or belongs to a key that the dump has passed.
 			if old.Deleted || old.Rev > d.rev || old.Key < d.rest.From {
 				continue
 			}
-			old.Key = strings.Clone(old.Key) // it is a part of the whole record
+
+			// Without the clone, the key would keep the whole record in memory.
+			old.Key = strings.Clone(old.Key)
 			v := dumpVersion{key: old.Key, overwrittenAt: r.Rev}
 			if size := old.Size + entryCost; d.heldBytes+size <= maxHeldBytes {
 				v.entry = &old
@@ -263,6 +281,7 @@ func (d *dump) readChanges(upTo engine.Rev) error {
 	return err
 }
 
+// entryOf returns the entry of a version, and reads it from the log if the dump has not kept it.
 func (d *dump) entryOf(v dumpVersion) (e engine.Entry, err error) {
 	if v.entry != nil {
 		e = *v.entry

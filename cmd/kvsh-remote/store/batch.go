@@ -7,16 +7,18 @@ import (
 	"kvsh/engine"
 )
 
-// A restore sends its keys in batches of this size. etcd accepts requests of 1.5 MiB, and gets each
-// write twice: as the newest version, and in the log.
+// A restore sends its keys in batches of up to this size, unless a single item is larger. etcd
+// accepts requests of 1.5 MiB, and receives each write twice: as the newest version, and in the
+// log.
 const (
 	batchKeys  = 1000
 	batchBytes = 512 << 10
 )
 
-// sendInParts sends a batch. If the server finds it too large, sendInParts halves it as often as
-// necessary, and sends the parts in order. It calls tooLarge with an item that is too large by
-// itself, and stops at the first error.
+// sendInParts sends a batch. If send fails with engine.ErrTooLarge, sendInParts halves the batch as
+// often as necessary, and sends the parts in order. For an item that is too large by itself,
+// tooLarge supplies the error. sendInParts stops at the first error, and does not take back the
+// parts that it has sent.
 func sendInParts[T any](batch []T, send func([]T) error, tooLarge func(T) error) error {
 	if len(batch) == 0 {
 		return nil
@@ -38,6 +40,7 @@ func sendInParts[T any](batch []T, send func([]T) error, tooLarge func(T) error)
 
 // keyTooLarge returns the error for an entry that the server does not accept even by itself.
 func keyTooLarge(e engine.Entry) error {
+	// e.Key is the name of the column family, NUL, and the user's key.
 	_, key, _ := strings.Cut(e.Key, "\x00")
 	return engine.Errorf(engine.ErrTooLarge, "key %q is too large for the server (%d bytes)", key, e.Size)
 }

@@ -13,8 +13,15 @@ import (
 	"kvsh/engine"
 )
 
-// Certificates returns the settings of TLS. The variables KVSH_TLS_CACERT, KVSH_TLS_CERT and KVSH_TLS_KEY name files in PEM. If
-// one is not set, variables with other prefixes count, such as ETCDCTL_CACERT. The key can be in the file of the certificate.
+// Certificates returns the TLS configuration of a client. It reads the PEM files that these
+// environment variables name:
+//
+//	KVSH_TLS_CACERT   the authorities to trust, in place of the system's
+//	KVSH_TLS_CERT     the client's certificate
+//	KVSH_TLS_KEY      the client's private key, unless it is in the file of the certificate
+//
+// others are further prefixes, which are tried in order for a variable that is not set. For
+// example, with "ETCDCTL_", ETCDCTL_CACERT stands in for KVSH_TLS_CACERT.
 func Certificates(others ...string) (*tls.Config, error) {
 	find := func(name string) (variable, file string) {
 		for _, prefix := range append([]string{"KVSH_TLS_"}, others...) {
@@ -49,17 +56,24 @@ func Certificates(others ...string) (*tls.Config, error) {
 	return c, nil
 }
 
-// NoTLS returns why a server refuses to use TLS with this client, or nil. err is why the first request failed: if a server
-// refuses after the handshake, that may only say that the request could not be written.
+// NoTLS finds out whether TLS is the reason why the first request on a connection has failed with
+// err, which must not be nil. It returns the TLS error, or nil if it finds none.
+//
+// A server may reject the client's certificate after the client has finished its handshake, and err
+// may then say only that the request could not be written. So NoTLS connects again, sends nothing,
+// and waits for the server's alert.
 func NoTLS(server string, c *tls.Config, err error) error {
+	// crypto/tls has no exported type for most of its errors, so go by their text.
 	if strings.Contains(err.Error(), "tls: ") {
 		return err
 	}
+
 	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: Patience}, "tcp", server, c)
 	if err != nil {
 		return nil
 	}
 	defer conn.Close()
+
 	_ = conn.SetReadDeadline(time.Now().Add(Patience))
 	if _, err = conn.Read(make([]byte, 1)); err != nil && strings.Contains(err.Error(), "tls: ") {
 		return err

@@ -27,7 +27,8 @@ import (
 // A key has ended if it was deleted or has expired. An internal key (ikey) is the name of the
 // column family, NUL, and the key.
 
-// lookupCost is about how many keys of two scans cost as much as reading one key by name.
+// lookupCost is the cost of reading one key by name, relative to the cost of a key in the scans of
+// both states. It is an estimate.
 const lookupCost = 4
 
 // A comparison is a pair of states in the same column family, ordered by revision.
@@ -36,7 +37,7 @@ type comparison struct{ older, newer *tx }
 // A keyToCompare is a key that may differ between the states.
 type keyToCompare struct {
 	ikey      string
-	needsRead bool // the log does not tell its newer version
+	needsRead bool // its newer version must be read from the server
 }
 
 // Compare implements history.Comparer. It calls visit for each key of the range that may differ,
@@ -146,8 +147,9 @@ func inOrder(a, b time.Time) (earlier, later time.Time) {
 	return a, b
 }
 
-// logHasNewerVersion reports whether the log tells what the newer state has of a key: either a
-// later write has overwritten that version, or the key has ended by the time of that state.
+// logHasNewerVersion reports whether the log alone determines the version of a key in the newer
+// state: either a later write has overwritten that version, or the key has ended by the time of
+// that state.
 func (c comparison) logHasNewerVersion(ikey string) bool {
 	_, wasWrittenLater := c.newer.snapshotVersions[ikey]
 	return wasWrittenLater || c.older.hasEnded(ikey, c.newer.now)

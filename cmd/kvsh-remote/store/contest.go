@@ -78,7 +78,8 @@ func (c *Contest) TellIfSlow(cause error) {
 	}
 }
 
-// end releases a turn that no commit has used. The caller may go on to ask the user, and nobody should wait for that.
+// end releases a turn that no commit has used, even if ctx has ended. The caller may go on to
+// prompt the user, and the other writers should not have to wait meanwhile.
 func (c *Contest) end(ctx context.Context) {
 	if c.Turn == nil {
 		return

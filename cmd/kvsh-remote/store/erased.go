@@ -9,8 +9,15 @@ import (
 	"kvsh/engine/manifest"
 )
 
-// erasedSetting is a setting that users do not see. It lists what Forget has erased, because in the log an erased value looks
-// like a key that did not exist, and undo would delete the key. Releases up to 1.0.0 ignore the setting.
+// Store.Forget erases the values of a key from the server's log. The log then looks as if the key
+// had not existed, so an undo would delete the key. To prevent that, the database keeps a list of
+// erasures (engine.Erasure): the ranges of revisions in which the state of a key is unknown.
+//
+// For example, if revision 5 has set a key and Forget deletes it in revision 9, the erasure has
+// First 5, Last 5 and End 9. It hides the revisions 5 to 8.
+
+// erasedSetting is the setting that holds the list. Users do not see it, and releases up to 1.0.0
+// ignore it.
 const erasedSetting = "erased"
 
 // Erasures implements history.Erasures.
@@ -19,10 +26,9 @@ func (t *tx) Erasures() ([]engine.Erasure, error) {
 	return manifest.DecodeErasures(text), err
 }
 
-// erasuresEndingHere returns the erasures that will end at this transaction, because it has
-// overwritten a value that mustErase selects. Every such value has been overwritten, if only by the
-// delete of Forget. An erasure has the first and the last revision that wrote an erased value, and
-// in End the revision from which the key is known again.
+// erasuresEndingHere returns an erasure for each value that r has overwritten and that mustErase
+// selects, except in reserved column families. Looking at overwritten values suffices, because
+// every value to erase has been overwritten, if only by the delete of Forget.
 func (r *Record) erasuresEndingHere(mustErase func(*engine.Entry) bool) (all []engine.Erasure) {
 	for _, c := range r.Changes {
 		family, key, _ := strings.Cut(c.Old.Key, "\x00")
@@ -33,14 +39,18 @@ func (r *Record) erasuresEndingHere(mustErase func(*engine.Entry) bool) (all []e
 	return all
 }
 
-// updateErasures adds to the list of erasures, and drops those that hide no revision from first on.
-// As in a local database, a list that would become too long stays as it is.
+// updateErasures adds to the list of erasures, and drops the erasures that hide only revisions
+// before first. As in a local database, a list that would become too long stays as it is. If the
+// backend cannot compare and swap a setting, updateErasures does nothing.
 func (s *Store) updateErasures(ctx context.Context, added []engine.Erasure, first engine.Rev) error {
 	b, ok := unguarded(s.backend).(SettingSwapper)
 	if !ok {
 		return nil
 	}
-	for { // Another client may win the swap, so the loop ends only when it reads a list that needs no change.
+
+	// SwapSetting does not say whether another client has won the swap. So repeat until the stored
+	// list needs no change.
+	for {
 		old, err := s.backend.Setting(ctx, erasedSetting)
 		if err != nil {
 			return err
@@ -57,7 +67,8 @@ func (s *Store) updateErasures(ctx context.Context, added []engine.Erasure, firs
 
 // trimErasures drops the erasures that are older than the log, and with them the names of their keys.
 func (s *Store) trimErasures(ctx context.Context) error {
-	head, err := s.backend.Head(ctx) // The server may have trimmed less than it was asked to.
+	// Ask where the log begins, because the server may have trimmed less than it was asked to.
+	head, err := s.backend.Head(ctx)
 	if err != nil {
 		return err
 	}

@@ -15,9 +15,11 @@ import (
 // Forget deletes the keys, and then rewrites these records. It treats the sync conflicts of the
 // keys in the same way, because they hold the losing values.
 
-// EachValue calls f with every value of some keys that the server has, and returns their number. That includes old values and
-// the losing values of sync conflicts.
+// EachValue calls f with every value that the server still has of some keys, and returns the number
+// of these values. That includes old values and the losing values of sync conflicts.
 func (s *Store) EachValue(ctx context.Context, family string, keys []string, f func(value []byte)) (int64, error) {
+	// A version can turn up three times: as the current one, and in the log as the new and as the
+	// old version of a change. It counts only once.
 	values := make(map[keyAtRev]bool)
 	count := func(e *engine.Entry) {
 		// The description of a sync conflict is not a value of the key.
@@ -159,6 +161,7 @@ func (t *tx) currentValues(family string, keys []string) ([]engine.Entry, error)
 			ikeys = append(ikeys, history.ConflictFamily+"\x00"+name)
 		}
 	}
+
 	versions, err := t.versions(ikeys)
 	var values []engine.Entry
 	for _, e := range versions {
@@ -191,9 +194,11 @@ func (s *Store) eachRecord(ctx context.Context, f func(*Record)) error {
 }
 
 // removeVersions removes the versions that mustErase selects from a transaction, as if they had
-// never been written. It reports whether there were any. tombstones collects the last delete before
-// the erased values of each key. That delete takes their place, so that the history of the key
-// still leads to it, as in a local database.
+// never been written. It reports whether there were any.
+//
+// The caller passes the records in order, with the same tombstones map. That map collects the last
+// delete before the erased values of each key. The delete takes their place as the old version of
+// the next change, so that the history of the key still leads to it, as in a local database.
 func (r *Record) removeVersions(mustErase func(*engine.Entry) bool, tombstones map[string]engine.Entry) bool {
 	var kept []Change
 	found := false

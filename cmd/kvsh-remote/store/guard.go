@@ -44,6 +44,7 @@ func (g *guard) Head(ctx context.Context) (Head, error) {
 		return Head{}, err
 	}
 
+	// Read fetches First after Newest, so a trim in between can move First past Newest.
 	wasTrimmedDuringRead := head.First > head.Newest
 	if wasTrimmedDuringRead {
 		return g.Backend.Head(ctx)
@@ -59,6 +60,8 @@ func (g *guard) Read(ctx context.Context, keys []string, need Need) (Head, []eng
 	}
 	marker, versions := found[0], found[1:]
 
+	// A database without commits has no restore to wait for, and the restore itself must get
+	// through.
 	if head.Newest == emptyRev || isRestore(ctx) {
 		return head, versions, nil
 	}

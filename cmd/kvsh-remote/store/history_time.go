@@ -17,7 +17,7 @@ import (
 // beforeHistory is the result of a search for a time before the first commit in the log.
 const beforeHistory engine.Rev = 0
 
-// RevAt implements history.Store.
+// RevAt implements history.Store. It returns the revision that was current at a time.
 func (s *Store) RevAt(ctx context.Context, at time.Time) (rev engine.Rev, err error) {
 	err = s.ViewTime(ctx, at, func(tx engine.Tx) error {
 		rev = tx.Rev()
@@ -51,6 +51,8 @@ func (s *Store) findRevision(ctx context.Context, head Head, at, now time.Time) 
 		return 0, history.NoStateAt(at, now, head.First, first.Stamp)
 	}
 
+	// The stamps show whether a clock may have been set back by a minute or more since the first
+	// commit. If the newest commit is dated that far in the future, some clock is wrong too.
 	search := s.searchOrderedLog
 	isNewestInFuture := head.Stamp.Time().Sub(now) >= time.Minute
 	if head.Stamp.SetBackSince(first.Stamp) || isNewestInFuture {

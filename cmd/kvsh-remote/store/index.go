@@ -8,6 +8,12 @@ import (
 	"kvsh/engine"
 )
 
+// A server keeps an index of its keys, and an index of the times at which keys end, by a delete or
+// by expiring. With them, a count (count.go) and a diff (compare.go) need not download every key.
+// An index is not always cheaper than a scan, though. So the caller first scans a few keys, and
+// derives from that Page how much work the index may do (indexLimit). In this file,
+// engine.ErrUnsupported means that the caller has to scan.
+
 // An Indexer is a Backend that answers from its indexes of keys and of expiries, without a scan. Both methods describe the newest
 // state, and return its revision. They return engine.ErrUnsupported if they would have to look at more than limit keys.
 type Indexer interface {
@@ -19,11 +25,15 @@ type Indexer interface {
 	Ended(ctx context.Context, after, upTo time.Time, limit int) (keys []string, newest engine.Rev, err error)
 }
 
-// The bounds of an Indexer's limit. Fewer keys cost less than a round trip, and more would stop the other clients of Redis.
+// These are the bounds of an Indexer's limit. Fewer keys cost less than a round trip. More keys
+// would block Redis, and with it all other clients, for too long.
 const minIndexKeys, maxIndexKeys = roundTripBytes / entryCost, 20_000
 
-// indexLimit returns how many keys of an index cost about half as much as the rest of a scan that begins with this page.
+// indexLimit returns the limit for an Indexer, given the first page of a scan. It is the number of
+// index keys that cost about half as much as the rest of that scan, within the bounds above.
 func (p *Page) indexLimit() int {
+	// A key of the index counts as entryCost bytes, so a scanned entry costs as much as weight
+	// keys.
 	weight := p.entryBytes() / entryCost
 	return min(max(p.Left*weight/2, minIndexKeys), maxIndexKeys)
 }
@@ -37,7 +47,8 @@ func (p *Page) entryBytes() int {
 	return size / max(len(p.Entries), 1)
 }
 
-// indexer returns nil if the transaction has to scan. One that may commit must learn when the keys that it has read expire.
+// indexer returns the backend's Indexer, or nil if the transaction has to scan. A transaction that
+// may commit always scans, because it must learn when the keys that it has read expire.
 func (t *tx) indexer() Indexer {
 	onlyReads := t.readOnly && len(t.writes) == 0
 	if !onlyReads || t.usable() != nil || t.Rev() == 0 {

@@ -13,9 +13,10 @@ import (
 // name of a lock, together with an internal key. The lock is worth taking only while that key
 // exists.
 type FirstLocker interface {
-	// LockFirst takes the first candidates that are free and whose keys exist, for the time d. It takes at least one if it can, and
-	// at most n each time that the request is delivered. n is between 1 and the number of candidates. The result has the holder of
-	// each lock afterwards, or "".
+	// LockFirst takes the first candidates that are free and whose keys exist, for the time d. It
+	// takes at least one if it can, and at most n each time that the request is delivered, so a
+	// resent request may take more. n is between 1 and the number of candidates. holders[i] is the
+	// holder of candidates[i] afterwards, or "" if that lock is free.
 	LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) (holders []string, err error)
 }
 
@@ -31,13 +32,18 @@ func (s *Store) LockFirst(ctx context.Context, candidates []locks.Candidate, n i
 			return nil, err
 		}
 
+		// The locks are leases (lock.go). If the answer took so long that too little may be left of
+		// them, free them all and ask again.
 		isFresh := isFreshLease(begin)
 		attempts := make([]locks.Attempt, len(candidates))
 		end, taken := len(candidates), 0
-		var surplus []string // A request that was sent twice may have taken more than n.
+		// surplus has the locks to give back. A request that was sent twice may have taken more
+		// than n.
+		var surplus []string
+
 		for i, c := range candidates {
 			switch {
-			case holders[i] == "":
+			case holders[i] == "": // nobody holds it, so the attempt stays empty
 			case holders[i] != holder:
 				attempts[i].Busy = busyError(holders[i])
 			case taken == n || !isFresh:

@@ -6,9 +6,11 @@ import (
 	"kvsh/engine"
 )
 
-// An outage is a series of tries that have all failed with the same ErrSoon. The calls of a process
-// share it. So a process that watches the log and renews many locks bothers the servers, and the
-// user, no more than a single call does.
+// An outage is a series of tries that have all failed with the same ErrSoon, as while the servers
+// elect a new leader. The concurrent calls of Connection.Repeat share it through their Connection,
+// and a call skips its try if another call has just failed in the same way. So a process that
+// watches the log and renews many locks bothers the servers, and the user, no more than a single
+// call does.
 type outage struct {
 	err     error
 	lastTry time.Time
@@ -16,7 +18,9 @@ type outage struct {
 	isTold  bool // the user has been told
 }
 
-// outageOf returns the current outage if it has the same message as err, and otherwise an empty one.
+// outageOf returns the current outage if it has the same message as err, and otherwise an empty
+// one. Waiting calls try again after slowPause at most, so an outage counts as over if it has had
+// no failed try for twice that time.
 func (c *Connection) outageOf(err error) outage {
 	o, _ := c.outage.Load().(outage)
 	if o.err == nil || err == nil || o.err.Error() != err.Error() || time.Since(o.lastTry) > 2*slowPause {

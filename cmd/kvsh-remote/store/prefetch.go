@@ -6,6 +6,13 @@ import (
 	"kvsh/engine"
 )
 
+// A command that reads many keys by name would need a round trip for each. So it announces them
+// with Prefetch, and the transaction loads them in batches into its cache, t.fetched (read.go). To
+// limit memory, it loads only about prefetchBytes at a time. The other keys stay pending until a
+// read reaches one of them, and resumePrefetch then loads the next portion.
+//
+// An internal key (ikey) is the name of the column family, NUL, and the key.
+
 // prefetchBytes is about how far a transaction fetches ahead of its reads.
 const prefetchBytes = 8 << 20
 
@@ -46,6 +53,8 @@ func (t *tx) Prefetch(keys []string) {
 func (t *tx) startPrefetch(ikeys []string) {
 	pending, err := t.fetchAhead(ikeys)
 	t.prefetch.pending = pending
+	// Drop an error that only some of the keys may have caused, such as a damaged version. A read
+	// of those keys will run into it again.
 	if isAboutServer(err) && t.ctx.Err() == nil {
 		t.prefetch.err = err
 	}
@@ -86,7 +95,7 @@ func (t *tx) resumePrefetch(ikey string) {
 		return
 	}
 
-	// Unlike a write, a read rarely returns to a key, so the earlier keys need not stay cached.
+	// A read-only transaction rarely returns to a key, so the earlier keys need not stay cached.
 	if t.readOnly {
 		t.fetched.reset()
 	}

@@ -9,6 +9,11 @@ import (
 	"kvsh/engine"
 )
 
+// This file converts a Record, a transaction in the server's log, into the commits that callers
+// see. A Record has the old and the new version of each key, and its keys begin with the column
+// family and NUL. An engine.Commit has only the new versions, as writes. A remote.Commit offers the
+// old versions too.
+
 // commit returns the record as Watch yields it.
 func (r *Record) commit() engine.Commit {
 	c := r.Commit
@@ -28,6 +33,8 @@ func (r *Record) commit() engine.Commit {
 // withOldVersions returns the record as Log and Follow yield it: with a way to look up the versions
 // that it has overwritten, and with the stamp of the previous commit.
 func (r *Record) withOldVersions(previous engine.Stamp) remote.Commit {
+	// The index is built on the first lookup, so a caller that needs no old version does not pay
+	// for it.
 	indexByKey := sync.OnceValue(func() map[string]int {
 		index := make(map[string]int, len(r.Changes))
 		for i, c := range r.Changes {
@@ -36,6 +43,7 @@ func (r *Record) withOldVersions(previous engine.Stamp) remote.Commit {
 		return index
 	})
 
+	// The key must be one that the record has written.
 	oldVersion := func(family, key string) engine.Entry {
 		i := indexByKey()[internalKey(family, key)]
 		return publicEntry(r.Changes[i].Old, false)

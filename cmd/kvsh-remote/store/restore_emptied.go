@@ -7,6 +7,17 @@ import (
 	"kvsh/engine"
 )
 
+// A database whose keys were all deleted still has its history, so a restore into it uses ordinary
+// transactions:
+//
+//	1. begin writes the marker UnfinishedKey, which keeps other clients out (guard.go).
+//	2. deleteLeftovers deletes the keys of an earlier restore that was interrupted.
+//	3. put and flush commit the keys of the backup in batches.
+//	4. A last commit deletes the marker.
+//
+// Each of these commits must directly follow the previous one. Otherwise another process has
+// written meanwhile, or a failover has lost a batch, and the restore fails with ErrInterleaved.
+
 // Refill restores into a database whose keys were all deleted, or starts an unfinished Refill
 // again. fill calls put with the newest version of each key, as transfer.Image.Newest does. The
 // database keeps its history, so the keys are committed as new writes.
@@ -15,10 +26,12 @@ func (s *Store) Refill(ctx context.Context, fill func(put func(engine.Entry) err
 		return err
 	}
 	defer s.activeCalls.Done()
+
 	r := &refill{store: s, ctx: asRestore(ctx)}
 	if err := r.begin(); err != nil {
 		return err
 	}
+
 	err := r.deleteLeftovers()
 	if err == nil {
 		err = fill(r.put)
@@ -36,7 +49,7 @@ func (s *Store) Refill(ctx context.Context, fill func(put func(engine.Entry) err
 type refill struct {
 	store *Store
 	ctx   context.Context
-	rev   engine.Rev // of its last transaction
+	rev   engine.Rev // the revision of its latest commit
 
 	batch []engine.Entry // the writes that have not been committed yet
 	size  int            // of batch, in bytes
@@ -52,6 +65,7 @@ func (r *refill) begin() (err error) {
 		if mode != intoEmptied {
 			return ErrInterleaved
 		}
+		// With all keys counted as read, a concurrent write to any key is a conflict.
 		t.reads.add(allKeys, nil)
 		t.writes[UnfinishedKey] = mode.marker()
 		return nil
@@ -68,6 +82,8 @@ func (r *refill) deleteLeftovers() error {
 		}
 		for _, e := range p.Entries {
 			rest.From = e.Key + "\x00"
+			// The internal key begins with its column family. Reserved families stay, and with them
+			// the marker.
 			if engine.IsReserved(e.Key) {
 				continue
 			}
@@ -81,6 +97,7 @@ func (r *refill) deleteLeftovers() error {
 	}
 }
 
+// put adds a write to the batch. If the batch is full, put commits it first.
 func (r *refill) put(e engine.Entry) error {
 	size := len(e.Key) + e.Size + writeCost
 	if len(r.batch) == batchKeys || r.size+size > batchBytes {
@@ -88,6 +105,8 @@ func (r *refill) put(e engine.Entry) error {
 			return err
 		}
 	}
+
+	// The commit gives the entry a new revision and stamp.
 	e.Rev, e.Stamp = 0, 0
 	r.batch, r.size = append(r.batch, e), r.size+size
 	return nil
@@ -99,6 +118,8 @@ func (r *refill) flush() error {
 	return sendInParts(batch, r.commit, keyTooLarge)
 }
 
+// commit writes a batch as one transaction. It returns ErrInterleaved if the database is no longer
+// at revision r.rev, or if another write gets in before the commit.
 func (r *refill) commit(batch []engine.Entry) error {
 	rev, err := r.store.tryOnce(r.ctx, func(t *tx) error {
 		if t.Rev() != r.rev {

@@ -11,11 +11,15 @@ import (
 	"kvsh/engine/transfer"
 )
 
-// A restore into a new database copies the log commit by commit, and fails at a commit that is too
-// large for the server. The exception is the opening of the log: the commits up to the first one
-// with user data. The states before that commit have only sync metadata, so the history can do
-// without them, and begin with the state after it. To keep that choice, the restore holds back the
-// records of the opening, for as long as they fit in one batch.
+// A restore into a new database (an installation, see restore_new.go) copies the log of a backup
+// commit by commit. If earlier history is missing, the log begins with a base state: a record
+// without changes that stands for the state at one revision (restore_state.go).
+//
+// The restore fails at a commit that is too large for the server. The exception is the opening of
+// the log: the commits up to the first one with user data. The states before that commit have only
+// sync metadata, so the history can do without them, and begin with a base state at that commit. To
+// keep that choice, the restore holds back the records of the opening, for as long as they fit in
+// one batch.
 
 // The limits for the encoded changes of one transaction, in bytes.
 const (
@@ -28,6 +32,7 @@ const (
 
 // addLog adds the history of an image, which ends with the commit last.
 func (in *installation) addLog(image *transfer.Image, last engine.Commit) error {
+	// For an image without history, lastCommitOf has made up a commit with a later revision.
 	hasHistory := last.Rev == image.Rev
 	if !hasHistory {
 		in.beginWithBaseState(last, baseAfterRestoreID)
@@ -84,7 +89,9 @@ func (in *installation) addCommit(c engine.Commit, changes iter.Seq[transfer.Cha
 	return in.addRecord(encoded.record)
 }
 
-// addOpeningCommit adds a commit of the opening. If that is the last one, it sends the opening.
+// addOpeningCommit adds a commit of the opening. The opening ends with a commit that has user data,
+// is too large, or does not fit in the batch. addOpeningCommit then sends the opening, or a base
+// state in its place, and reports isLast.
 func (in *installation) addOpeningCommit(c engine.Commit, changes iter.Seq[transfer.Change]) (isLast bool, err error) {
 	encoded, fits := encodeCommit(c, changes)
 	if !fits {
@@ -141,6 +148,7 @@ func encodeCommit(c engine.Commit, changes iter.Seq[transfer.Change]) (encoded e
 		encoded.hasUserData = encoded.hasUserData || !change.IsSyncMetadata()
 	}
 
+	// A backup has no transaction IDs, so the record gets a placeholder.
 	encoded.record = EncodedRecord{Commit: c, ID: "-", Changes: text.String()}
 	return encoded, true
 }

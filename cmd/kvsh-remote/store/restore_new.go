@@ -158,6 +158,7 @@ func (in *installation) send(step Step) error {
 func (in *installation) clear(rev engine.Rev, stamp engine.Stamp) error {
 	marker := intoNew.marker()
 	marker.Rev, marker.Stamp = rev, stamp
+	// A First beyond Newest says that the log is empty.
 	head := Head{First: rev + 1, Newest: rev, Stamp: stamp}
 	return in.send(Step{Clears: true, Versions: []engine.Entry{marker}, Head: head})
 }
@@ -198,7 +199,8 @@ func (in *installation) abort(cause error, last engine.Commit, isCreated bool) e
 		}
 	}
 
-	// Other databases need the room. If this fails, the next restore or compact frees it.
+	// Remove the partial data, because other databases on the server need the room. If this fails,
+	// the next restore or compact frees it.
 	if isRefused || errors.Is(cause, ErrFull) {
 		_ = in.clear(last.Rev, last.Stamp)
 	}

@@ -11,7 +11,19 @@ import (
 	"kvsh/engine/progress"
 )
 
-// pageKeys is how many keys one call reads.
+// A transaction (tx) scans the state at one revision, its snapshot, but the server returns only the
+// newest versions. So a walker builds each page from three layers, each of which overrides the one
+// before it:
+//
+//	1. The newest versions, from Backend.Scan.
+//	2. The snapshot's version of each key that was written later. tx.catchUp collects these from
+//	   the server's log. They bring back keys that were deleted since, and hide new keys.
+//	3. The transaction's own writes.
+//
+// Spans consist of internal keys (ikey): the name of the column family, NUL, and the key. A key is
+// live if it is not deleted and has not expired.
+
+// pageKeys is how many keys a scan, or another read in bulk, usually asks for in one call.
 const pageKeys = 1000
 
 // Scan implements engine.Tx.
@@ -66,8 +78,8 @@ func (t *tx) firstKey(s Span) (ikey string, found bool, err error) {
 // Latest yields the last write of each internal key in a span, including expired values and
 // tombstones, as a transaction of a local.DB does.
 //
-// Finding the tombstones means reading all of them, so Latest leaves them out if the span
-// begins within a column family. Sync needs them only when it scans the whole database.
+// Finding the tombstones means reading all of them, so Latest leaves them out if the span begins
+// within a column family. Sync needs them only when it scans the whole database.
 func (t *tx) Latest(from, to string, keysOnly bool) iter.Seq2[engine.Entry, error] {
 	return seqWithError(func(yield func(engine.Entry) bool) error {
 		if err := t.begin(); err != nil {
@@ -158,7 +170,7 @@ func (t *tx) walk(span Span, options *engine.Range, visit func(*engine.Entry) bo
 		return err
 	}
 
-	// If visit panics, the whole span counts.
+	// Record the read on the way out. If visit panics, the whole span counts as read.
 	traversed := span
 	defer func() { t.reads.add(traversed, options.Match) }()
 
@@ -235,9 +247,9 @@ func (w *walker) fetchPage(span Span) (Page, error) {
 	return page, t.catchUp(page.Newest)
 }
 
-// pageLimit returns how many keys to ask for. A walk with a limit asks only for the keys that it
-// lacks. Its pages grow while their keys turn out to have expired, or to be newer than the
-// snapshot.
+// pageLimit returns how many keys to ask for. A walk with a limit and without a filter asks only
+// for the keys that it still lacks. It asks for more the more keys it has had to skip, such as
+// expired keys and keys that are newer than the snapshot.
 func (w *walker) pageLimit() int {
 	if w.options.Limit <= 0 || w.options.Match != nil {
 		return pageKeys

@@ -9,18 +9,20 @@ import (
 )
 
 // A database on a server has only one setting that users see: history.keep (setting.Keep), which
-// says how long the log is kept. The other settings of a local database are a matter of the server.
+// says how long the log is kept. The other settings of a local database do not apply, because the
+// server's own configuration decides those matters.
 
 var _ setting.Store = (*Store)(nil)
 
-// Settings implements setting.Store.
+// Settings implements setting.Store. It lists history.keep, with its default if it was never set.
 func (s *Store) Settings(ctx context.Context) ([]setting.Setting, error) {
 	stored, err := s.backend.Setting(ctx, setting.Keep)
 	shown := setting.Shown(setting.Keep, cmp.Or(stored, setting.DefaultKeep))
 	return []setting.Setting{{Name: setting.Keep, Value: shown}}, err
 }
 
-// SetSetting implements setting.Store.
+// SetSetting implements setting.Store. For a valid setting other than history.keep, it returns
+// engine.ErrUnsupported.
 func (s *Store) SetSetting(ctx context.Context, name, value string) error {
 	stored, err := setting.Stored(name, value)
 	if err != nil {

@@ -13,13 +13,17 @@ import (
 	"kvsh/engine/syncer"
 )
 
+// This file provides what package syncer needs to sync a database on a server with other copies of
+// it: an ID for this copy, a view for dry runs, and the list of the copies that it has synced with.
+
 var (
 	_ syncer.Store         = (*Store)(nil)
 	_ history.PartnerLog   = (*Store)(nil)
 	_ history.FamilyLister = (*tx)(nil)
 )
 
-// ID implements syncer.Store.
+// ID implements syncer.Store. It returns the random number that identifies this copy. If the
+// database has none yet, ID stores one, except in a dry run.
 func (s *Store) ID(ctx context.Context) (uint64, error) {
 	if err := s.beginCall(ctx); err != nil {
 		return 0, err
@@ -40,13 +44,13 @@ func (s *Store) ID(ctx context.Context) (uint64, error) {
 func (s *Store) ForDryRun() syncer.Store {
 	view := New(s.backend, s.options)
 	view.options.ReadOnly = true
-	view.placeholderID = rand.Uint64() | 1
+	view.placeholderID = rand.Uint64() | 1 // never 0, which means no dry run
 	return view
 }
 
 // partnersSetting lists the partners as JSON. A partner is a copy with which this database has
-// synced directly. If two syncs update the list at once, one update may be lost until its next
-// sync.
+// synced directly. If two syncs update the list at once, one partner's entry may stay missing or
+// out of date until that partner syncs again.
 const partnersSetting = "sync.partners"
 
 // RecordSync implements history.PartnerLog. It stores the time of a sync that has just succeeded.
@@ -54,6 +58,7 @@ func (s *Store) RecordSync(ctx context.Context, partner string) error {
 	if s.options.ReadOnly {
 		return engine.ErrReadOnly
 	}
+
 	partners, err := s.Partners(ctx)
 	if err != nil {
 		return err
@@ -76,7 +81,8 @@ func (s *Store) Partners(ctx context.Context) ([]history.Partner, error) {
 	return partners, nil
 }
 
-// RevsInFamily implements history.FamilyLister.
+// RevsInFamily implements history.FamilyLister. It returns the revisions in (after, upTo] that have
+// written to a column family.
 func (t *tx) RevsInFamily(family string, after, upTo engine.Rev) ([]engine.Rev, error) {
 	var revs []engine.Rev
 	prefix := family + "\x00"

@@ -105,6 +105,8 @@ func (s *windowState) nextWindowLength(rev engine.Rev) engine.Rev {
 		return 1
 	}
 
+	// Grow the window, but only to the length that fits targetWindowBytes if its commits are as
+	// large as the current ones.
 	length := int(current.upTo - current.after)
 	fittingLength := length * targetWindowBytes / current.size
 	return engine.Rev(max(1, min(windowGrowth*length, fittingLength, maxWindowCommits)))

@@ -8,9 +8,13 @@ import (
 	"kvsh/engine"
 )
 
-// writeCost is what a write takes besides its key and value, in bytes.
+// writeCost is the overhead in bytes that a write counts toward size limits, besides its key and
+// value.
 const writeCost = 32
 
+// write buffers a value or a tombstone for a key of the transaction's column family. The server
+// sees it only at the commit. It replaces an earlier write of the same key, which then no longer
+// counts toward the size of the transaction.
 func (t *tx) write(key string, e engine.Entry) error {
 	if err := errors.Join(t.usable(), engine.CheckKey(key)); err != nil {
 		return err
@@ -21,6 +25,7 @@ func (t *tx) write(key string, e engine.Entry) error {
 	if t.readOnly {
 		return engine.ErrReadOnly
 	}
+
 	e.Key = internalKey(t.family, key)
 	size := t.writeBytes + len(e.Key) + e.Size + writeCost
 	if old, ok := t.writes[e.Key]; ok {
@@ -29,6 +34,7 @@ func (t *tx) write(key string, e engine.Entry) error {
 	if size > engine.MaxTxSize {
 		return engine.Errorf(engine.ErrTxTooLarge, "the transaction is too large (the limit is %d MiB)", engine.MaxTxSize>>20)
 	}
+
 	t.writeBytes, t.writes[e.Key] = size, e
 	if len(t.writes) > maxKeys {
 		return errTooLargeForServer
@@ -42,6 +48,7 @@ func (t *tx) SetExpiring(key string, value []byte, at time.Time) error {
 	return t.set(key, value, time.UnixMilli(engine.ExpiryMillis(at)))
 }
 
+// set buffers a copy of a value. If expires is the zero time, the value never expires.
 func (t *tx) set(key string, value []byte, expires time.Time) error {
 	if err := engine.CheckValue(value); err != nil {
 		return err
