@@ -15,7 +15,8 @@ import (
 	"time"
 )
 
-// Certificate writes a certificate for 127.0.0.1 that is its own authority, and its key. Servers and clients can use the same.
+// Certificate writes a self-signed certificate for 127.0.0.1 and its private key to temporary PEM
+// files. The certificate can serve as the authority, as the server's and as the client's.
 func Certificate(t testing.TB) (certFile, keyFile string) {
 	t.Helper()
 	return CertificateFor(t, "127.0.0.1")
@@ -28,6 +29,7 @@ func CertificateFor(t testing.TB, host string) (certFile, keyFile string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
@@ -39,6 +41,7 @@ func CertificateFor(t testing.TB, host string) (certFile, keyFile string) {
 	} else {
 		c.DNSNames = []string{host}
 	}
+
 	signed, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -47,6 +50,7 @@ func CertificateFor(t testing.TB, host string) (certFile, keyFile string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	write := func(name, kind string, bytes []byte) string {
 		file := filepath.Join(dir, name)
@@ -58,8 +62,10 @@ func CertificateFor(t testing.TB, host string) (certFile, keyFile string) {
 	return write("cert.pem", "CERTIFICATE", signed), write("key.pem", "PRIVATE KEY", secret)
 }
 
-// Certificates checks that a server that asks for a certificate gets the one that the variables name, and what errors say without
-// them. set writes to a database there.
+// Certificates checks a client against a server that requires client certificates. A write must
+// succeed if the KVSH_TLS_ variables name the files cert and key. Without the authority, or without
+// the client's certificate, the error must name the server and the variables to set. set has to
+// connect anew and write to a database on that server.
 func Certificates(t *testing.T, cert, key, server string, set func() error) {
 	t.Helper()
 	for _, c := range []struct{ authority, cert, key, want string }{

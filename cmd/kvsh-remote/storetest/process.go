@@ -15,19 +15,21 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
-// Limit is how long a test waits for something that always happens, unless there is a fault.
+// Limit is the timeout for events that are certain to happen unless there is a bug.
 const Limit = 10 * time.Minute
 
+// A busy test machine can be slow to connect, which must not count as a server that is gone.
 func init() { store.Patience = 15 * time.Second }
 
-// A Process is a server of a test.
+// A Process is a server, such as Redis or etcd, that a test runs as a child process, and can kill,
+// pause and restart. Set Args after NewProcess, and then call Start and Await.
 type Process struct {
 	T    testing.TB
 	Port int
 	Args []string // the program and its arguments
 	Data string   // the directory of its data
 	cmd  *exec.Cmd
-	log  string
+	log  string // the file that receives its output
 }
 
 // NewProcess returns a process that does not run yet. It is killed at the end of the test.
@@ -38,8 +40,9 @@ func NewProcess(t testing.TB) *Process {
 	return p
 }
 
-// Servers get ports from firstPort on. These and their bus ports lie below the ephemeral ports, so that the kernel cannot hand
-// one to another socket before the server has started, or while it restarts.
+// Servers get ports from firstPort on. These ports, and the ports of their Redis cluster buses, lie
+// below the ephemeral ports. So the kernel cannot hand one to another socket before the server has
+// started, or while it restarts.
 const (
 	firstPort, portCount = 11_000, 10_000
 	busOffset            = 10_000 // from the port of a Redis server to its cluster bus
@@ -52,6 +55,7 @@ var portsTried atomic.Int64
 func FreePort(t testing.TB) int {
 	t.Helper()
 	for range portCount {
+		// The process ID makes concurrent test processes start at different ports.
 		port := firstPort + (100*os.Getpid()+int(portsTried.Add(1)))%portCount
 		// Holding the UDP port of the same number keeps the tests in other processes away.
 		claim, err := net.ListenPacket("udp", fmt.Sprint("127.0.0.1:", port))
@@ -74,6 +78,7 @@ func isFree(port int) bool {
 }
 
 // RefusingPort returns a port that refuses connections, and that nobody else gets during the test.
+// It binds a socket to the port, but does not listen.
 func RefusingPort(t testing.TB) int {
 	t.Helper()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
@@ -92,7 +97,7 @@ func RefusingPort(t testing.TB) int {
 // Addr returns the address of the server, such as 127.0.0.1:6379.
 func (p *Process) Addr() string { return fmt.Sprintf("127.0.0.1:%d", p.Port) }
 
-// Start starts the process.
+// Start starts the process, but does not wait until it accepts connections; see Await.
 func (p *Process) Start() {
 	p.T.Helper()
 	log, err := os.Create(p.log)
@@ -127,7 +132,7 @@ func (p *Process) Restart() {
 	p.Await()
 }
 
-// Kill is kill -9.
+// Kill sends SIGKILL, and waits for the process to exit. It does nothing before the first Start.
 func (p *Process) Kill() {
 	if p.cmd != nil {
 		_ = p.cmd.Process.Kill()
@@ -138,7 +143,7 @@ func (p *Process) Kill() {
 // Signal sends a signal. After SIGSTOP, the process accepts connections and does not answer.
 func (p *Process) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// Lose removes all data. The process must not run.
+// Lose removes all data of the server. The process must not be running.
 func (p *Process) Lose() {
 	p.T.Helper()
 	if err := os.RemoveAll(p.Data); err != nil {

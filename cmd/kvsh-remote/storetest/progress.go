@@ -10,10 +10,11 @@ import (
 	"kvsh/engine/progress"
 )
 
-// Progress checks that a long scan says how many keys it reads, forwards and backwards.
+// Progress checks that a scan of many pages reports its progress, in both directions. The total
+// must be known from the first key on, and the last report must count all keys. s must be empty.
 func Progress(t *testing.T, s *store.Store) {
 	t.Helper()
-	const keys, most = 12_000, 2000 // most of a transaction
+	const keys, most = 12_000, 2000 // most is the number of keys in one transaction
 	for from := 0; from < keys; from += most {
 		err := s.Update(t.Context(), func(tx engine.Tx) (err error) {
 			for i := range most {
@@ -25,6 +26,8 @@ func Progress(t *testing.T, s *store.Store) {
 			t.Fatal(err)
 		}
 	}
+
+	// The range leaves out the first 100 keys, which must not count toward the total.
 	for _, reverse := range []bool{false, true} {
 		var last progress.Progress
 		ctx := progress.With(t.Context(), func(p progress.Progress) { last = p })

@@ -10,18 +10,24 @@ import (
 	"kvsh/scripts/search"
 )
 
-// A Relay is an address that leads to a server, as the name of a service does. It can lead new connections to another one.
+// A Relay is a TCP proxy between the clients of a test and a server. Clients connect to Addr. The
+// relay counts their traffic, and can simulate events in the network:
+//
+//	LeadTo       the address now leads to another server, as the name of a service can
+//	Silence      the open connections stop delivering, but are not closed
+//	HoldUpload   one connection stalls in the middle of a request
+//	loses        connections break after the server has answered, so the answer is lost
 type Relay struct {
-	breaks func() bool // decides which pieces are lost
+	breaks func() bool // decides whether a read from the server is lost
 
 	Addr             string
-	server           atomic.Pointer[string]
-	silenced         atomic.Int64 // how many connections were silenced, and all before them
-	accepted         atomic.Int64
+	server           atomic.Pointer[string] // where new connections lead
+	silenced         atomic.Int64           // the connections up to this number are silenced
+	accepted         atomic.Int64           // the number of the latest connection, from 1
 	trips, bytesSent atomic.Int64
 	bytesReceived    atomic.Int64
-	hold             atomic.Pointer[func()] // is called after each read from a client
-	loses            atomic.Bool            // one connection in three breaks when an answer comes
+	hold             atomic.Pointer[func()] // if set, it is called after each read from a client
+	loses            atomic.Bool            // on new connections, a third of the answers are lost
 }
 
 // NewRelay starts a relay to the server at an address.
@@ -34,6 +40,7 @@ func NewRelay(t testing.TB, server string) *Relay {
 	t.Cleanup(func() { l.Close() })
 	r := &Relay{Addr: l.Addr().String(), breaks: OneInThree(t)}
 	r.LeadTo(server)
+
 	go func() {
 		for {
 			client, err := l.Accept()
@@ -54,7 +61,8 @@ func NewRelay(t testing.TB, server string) *Relay {
 	return r
 }
 
-// pass copies what comes from one end of connection n to the other. With loses, it breaks off at one piece in three.
+// pass copies one direction of connection number n, and then closes the destination. If loses is
+// set, each read has one chance in three of being dropped, which ends the connection.
 func (r *Relay) pass(to, from net.Conn, n int64, loses bool) {
 	defer to.Close()
 	b := make([]byte, 64<<10)
@@ -90,7 +98,8 @@ func (r *Relay) Connections() int { return int(r.accepted.Load()) }
 // LeadTo leads new connections to another server.
 func (r *Relay) LeadTo(server string) { r.server.Store(&server) }
 
-// Silence lets nothing pass any more on the connections that exist. They stay open, as after a firewall has forgotten them.
+// Silence discards all further data on the existing connections. They stay open, as after a
+// firewall has forgotten them. New connections work.
 func (r *Relay) Silence() { r.silenced.Store(r.accepted.Load()) }
 
 // Trips returns how many round trips Redis clients have made. Pipelined requests count once.
@@ -102,7 +111,9 @@ func (r *Relay) BytesSent() int { return int(r.bytesSent.Load()) }
 // Bytes returns how many bytes the clients have sent and received.
 func (r *Relay) Bytes() int { return r.BytesSent() + int(r.bytesReceived.Load()) }
 
-// HoldUpload stops a connection once the clients have sent n more bytes, and then closes held. The other connections go on.
+// HoldUpload waits in the background until the clients have sent more than n further bytes. It then
+// stalls the connection that has crossed the limit, and closes held. That connection goes on after
+// release. The other connections are not affected.
 func (r *Relay) HoldUpload(n int) (held <-chan struct{}, release func()) {
 	stopped, released, limit := make(chan struct{}), make(chan struct{}), r.BytesSent()+n
 	r.hold.Store(new(func() {
@@ -114,7 +125,9 @@ func (r *Relay) HoldUpload(n int) (held <-chan struct{}, release func()) {
 	return stopped, func() { close(released) }
 }
 
-// A meteredConn is a connection to a client that counts its requests.
+// A meteredConn is the relay's connection to a client. It counts bytes and round trips. A round
+// trip begins with the first data that the client sends, and again with its first data after an
+// answer.
 type meteredConn struct {
 	net.Conn
 	relay        *Relay

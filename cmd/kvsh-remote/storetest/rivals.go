@@ -11,7 +11,7 @@ import (
 	"kvsh/engine"
 )
 
-// Keys returns n keys with a prefix.
+// Keys returns n keys that consist of a prefix and a number, such as k0, k1 and k2.
 func Keys(prefix string, n int) []string {
 	keys := make([]string, n)
 	for i := range keys {
@@ -34,7 +34,8 @@ func Replace(tx engine.Tx, keys ...string) error {
 	return nil
 }
 
-// Set writes a key. It may be called from any goroutine.
+// Set writes a value, formatted as by fmt.Print, to a key. It reports a failure with t.Errorf, so
+// it may be called from any goroutine.
 func Set(t testing.TB, db engine.Store, key string, value any) {
 	t.Helper()
 	if err := engine.Set(t.Context(), db, key, fmt.Append(nil, value)); err != nil {
@@ -47,6 +48,8 @@ func Set(t testing.TB, db engine.Store, key string, value any) {
 func Prefetch(t *testing.T, db *store.Store) {
 	t.Helper()
 	const key = "12 a" // It looks like a length and a key.
+	// Another write overtakes the transaction. That is a conflict if the transaction reads the key,
+	// but not if it only prefetches it.
 	for isRead, want := range map[bool]error{false: nil, true: engine.ErrConflict} {
 		Set(t, db, key, "before")
 		tx, err := db.Begin(t.Context())
@@ -66,11 +69,14 @@ func Prefetch(t *testing.T, db *store.Store) {
 	}
 }
 
-// Trips checks how many round trips and bytes reads and writes take. trips and bytes return their numbers so far, and a commit of
-// one key may take commitTrips.
+// Trips checks that typical reads and writes stay within a budget of round trips and bytes. trips
+// and bytes return the totals so far. commitTrips is how many round trips the backend may take to
+// commit one key.
 func Trips(t *testing.T, db *store.Store, trips, bytes func() int, commitTrips int) {
 	t.Helper()
 	ctx := t.Context()
+
+	// Build a history up to revision 302, in which the value of the counter is its revision.
 	first, err := engine.NewestRev(ctx, db)
 	if err != nil {
 		t.Fatal(err)
@@ -78,6 +84,7 @@ func Trips(t *testing.T, db *store.Store, trips, bytes func() int, commitTrips i
 	for rev := first + 1; rev <= 302; rev++ {
 		Set(t, db, "counter", rev)
 	}
+
 	check := func(name string, limit, maxBytes int, run func() error) {
 		before, bytesBefore := trips(), bytes()
 		if err := run(); err != nil || trips()-before > limit {
@@ -87,6 +94,7 @@ func Trips(t *testing.T, db *store.Store, trips, bytes func() int, commitTrips i
 			t.Errorf("%s takes %d bytes, want at most %d", name, size, maxBytes)
 		}
 	}
+
 	check("a new key", 1+commitTrips, 2000, func() error {
 		return db.Update(ctx, func(tx engine.Tx) error { return Replace(tx, "a") })
 	})
@@ -99,6 +107,8 @@ func Trips(t *testing.T, db *store.Store, trips, bytes func() int, commitTrips i
 	check("100 keys", 5, 50_000, func() error {
 		return db.Update(ctx, func(tx engine.Tx) error { return Replace(tx, Keys("k", 100)...) })
 	})
+
+	// An old version may cost bytes in proportion to its age, but only a few round trips.
 	for _, rev := range []engine.Rev{2, 150, 299} {
 		check("an old version", 12, 20_000+300*int(302-rev), func() error {
 			return db.ViewAt(ctx, rev, func(tx engine.Tx) error {

@@ -1,4 +1,6 @@
-// Package storetest has the tests that every store on a server must pass.
+// Package storetest has the tests that every store on a server must pass. The tests of the Redis
+// and etcd backends call them, each with its own server. The package also has the tools to run such
+// a server (Process), and to measure and disturb the traffic to it (Relay).
 //
 // Other programs should not use this package.
 package storetest
@@ -17,7 +19,8 @@ import (
 	"kvsh/engine/history"
 )
 
-// Open opens a database with the function of a backend, and closes it at the end of the test.
+// Open opens the database at an address with a backend's open function, and closes it at the end of
+// the test. wait is how long calls wait for a failover.
 func Open(t testing.TB, open func(string, store.Connection) (store.Backend, error), address string, wait time.Duration, o store.Options) *store.Store {
 	t.Helper()
 	b, err := open(address, store.Connection{Wait: wait})
@@ -29,8 +32,14 @@ func Open(t testing.TB, open func(string, store.Connection) (store.Backend, erro
 	return db
 }
 
-// Outcomes checks what is left after trouble, while several programs write: every write that was acknowledged, and none that
-// was reported as failed. One with an unknown outcome may be there or not. Several programs also count in one key.
+// Outcomes checks that Update reports the truth about its commit while servers fail. Several
+// clients write in a loop while trouble runs, which may kill servers, for example. Each transaction
+// adds a key of its own, and increments a shared counter. Afterwards:
+//
+//	Update has returned             the key and the increment
+//	nil                             must exist
+//	engine.ErrUnknownOutcome        may or may not exist
+//	another engine.ErrUnavailable   must not exist
 func Outcomes(t *testing.T, open func() engine.Store, trouble func()) {
 	t.Helper()
 	const writers = 8
@@ -42,11 +51,13 @@ func Outcomes(t *testing.T, open func() engine.Store, trouble func()) {
 		outcomes                   = map[string]error{}
 		committed, unknown, failed int
 	)
+
 	for w := range writers {
 		db := open()
 		wg.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				key := fmt.Sprintf("%d:%d", w, i)
+				// ctx only ends the loop. It must not interrupt a write.
 				err := db.Update(context.WithoutCancel(ctx), func(tx engine.Tx) error {
 					n, err := tx.Get("n")
 					if err != nil && !errors.Is(err, engine.ErrNotFound) {
@@ -55,6 +66,7 @@ func Outcomes(t *testing.T, open func() engine.Store, trouble func()) {
 					count, _ := strconv.Atoi(string(n.Value))
 					return errors.Join(tx.Set("n", []byte(strconv.Itoa(count+1))), tx.Set(key, nil))
 				})
+
 				mu.Lock()
 				outcomes[key] = err
 				switch {
@@ -71,10 +83,12 @@ func Outcomes(t *testing.T, open func() engine.Store, trouble func()) {
 			}
 		})
 	}
+
 	trouble()
 	cancel()
 	wg.Wait()
 	t.Logf("%d writes: %d committed, %d unknown, %d failed", len(outcomes), committed, unknown, failed)
+
 	err := open().View(t.Context(), func(tx engine.Tx) error {
 		for key, err := range outcomes {
 			if _, missing := tx.Get(key); !errors.Is(err, engine.ErrUnknownOutcome) && (err == nil) != (missing == nil) {
@@ -92,8 +106,9 @@ func Outcomes(t *testing.T, open func() engine.Store, trouble func()) {
 	}
 }
 
-// Keep checks that the log, deletes and expired keys are kept as long as the setting history.keep says, and the states from then on can be
-// read.
+// Keep checks that the log, tombstones and expired keys are kept for as long as the setting
+// history.keep says, and that the states within that period can be read. open returns a new
+// database that uses the given clock.
 func Keep(t *testing.T, open func(now func() time.Time) *store.Store) {
 	t.Helper()
 	now := time.Now().Add(-5 * time.Hour)
@@ -105,6 +120,7 @@ func Keep(t *testing.T, open func(now func() time.Time) *store.Store) {
 			t.Fatal(err)
 		}
 	}
+
 	update(func(tx engine.Tx) error {
 		return errors.Join(tx.Set("stays", nil), tx.Set("deleted", nil), tx.SetExpiring("expired", nil, now.Add(time.Minute)))
 	})
@@ -117,7 +133,10 @@ func Keep(t *testing.T, open func(now func() time.Time) *store.Store) {
 	if err := s.SetSetting(ctx, "history.keep", "2h"); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 298 { // one each minute
+
+	// Commit once a minute up to revision 300. Every 100th commit trims, so the history then begins
+	// 120 commits earlier.
+	for i := range 298 {
 		now = now.Add(time.Minute)
 		update(func(tx engine.Tx) error { return tx.Set("n", []byte(fmt.Sprint(i))) })
 	}
@@ -128,6 +147,7 @@ func Keep(t *testing.T, open func(now func() time.Time) *store.Store) {
 	if _, err := old.Get("deleted"); !errors.Is(err, engine.ErrHistoryGone) {
 		t.Errorf("Get() in a transaction that is older than the log = %v, want ErrHistoryGone", err)
 	}
+
 	for rev, want := range map[engine.Rev]error{0: nil, 1: engine.ErrHistoryGone, 179: engine.ErrHistoryGone, 180: nil, 300: nil} {
 		err := s.ViewAt(ctx, rev, func(tx engine.Tx) error {
 			n, err := tx.Count(engine.Range{})
@@ -140,6 +160,8 @@ func Keep(t *testing.T, open func(now func() time.Time) *store.Store) {
 			t.Errorf("ViewAt(%d) = %v, want %v", rev, err, want)
 		}
 	}
+
+	// The trim has removed the tombstone and the expired key, so they have no version.
 	err = s.View(ctx, func(tx engine.Tx) error {
 		for key, want := range map[string]engine.Rev{"stays": 1, "deleted": 0, "expired": 0} {
 			if e, err := history.LastVersion(tx, "", key); e.Rev != want || err != nil {
@@ -151,7 +173,9 @@ func Keep(t *testing.T, open func(now func() time.Time) *store.Store) {
 	if err != nil {
 		t.Error(err)
 	}
-	now = now.Add(40 * 24 * time.Hour) // a clock that is wrong removes nothing
+
+	// A client whose clock is far ahead of the server's must not remove anything.
+	now = now.Add(40 * 24 * time.Hour)
 	for range 100 {
 		update(func(tx engine.Tx) error { return tx.Set("n", nil) })
 	}
@@ -160,7 +184,9 @@ func Keep(t *testing.T, open func(now func() time.Time) *store.Store) {
 	}
 }
 
-// LostAnswers checks that a commit whose answer is lost is repeated, but does not count twice.
+// LostAnswers checks that a commit whose answer is lost is sent again, but is applied only once.
+// The writers reach the server through a Relay that loses answers. open connects to the same new
+// database through the given address.
 func LostAnswers(t *testing.T, server string, open func(addr string) *store.Store) {
 	t.Helper()
 	const writers, each = 4, 25
@@ -173,8 +199,10 @@ func LostAnswers(t *testing.T, server string, open func(addr string) *store.Stor
 			for i := range each {
 				set := func() error { return engine.Set(t.Context(), db, fmt.Sprint(w), []byte(fmt.Sprint(i))) }
 				err := set()
+				// On a busy machine, a call can time out before any answer arrives. This error
+				// promises that nothing was written, so repeating the write is safe.
 				for errors.Is(err, engine.ErrUnavailable) && !errors.Is(err, engine.ErrUnknownOutcome) {
-					err = set() // on a busy machine the time can be over before an answer arrives, and then nothing was written
+					err = set()
 				}
 				if err != nil {
 					t.Errorf("Set() = %v", err)
@@ -183,6 +211,7 @@ func LostAnswers(t *testing.T, server string, open func(addr string) *store.Stor
 		})
 	}
 	wg.Wait()
+
 	err := open(server).View(t.Context(), func(tx engine.Tx) error {
 		if tx.Rev() != writers*each {
 			t.Errorf("%d commits made %d revisions", writers*each, tx.Rev())
@@ -212,6 +241,8 @@ func Tombstones(t *testing.T, s *store.Store) {
 			t.Fatal(err)
 		}
 	}
+
+	// Write all keys, and delete nine in ten of them.
 	isKept := func(i int) bool { return i%10 == 5 }
 	for from := 0; from < keys; from += batch {
 		update(from, from+batch, func(tx engine.Tx, i int) error { return tx.SetExpiring(name(i), nil, tx.Now().Add(time.Hour)) })
@@ -222,7 +253,9 @@ func Tombstones(t *testing.T, s *store.Store) {
 			return tx.Delete(name(i))
 		})
 	}
+
 	err := s.View(ctx, func(tx engine.Tx) error {
+		// This delete comes after the snapshot, so the scan must still list key 5 as a value.
 		update(5, 6, func(later engine.Tx, i int) error { return later.Delete(name(i)) })
 		i := 0
 		for e, err := range history.Latest(tx, "", "\xff", true) {
