@@ -10,9 +10,14 @@ import (
 	"kvsh/engine/setting"
 )
 
-// An Archive says how long a directory keeps its history if an import is its first write. Either
-// the import creates the directory with that setting (applyTo), or it finds one that init has
-// created, and changes the setting just before its commit (StartArchive).
+// An Archive says how long a database in a directory keeps its history if an import is its first
+// write. Two kinds of import need more than the default. A feed is a recurring import that mirrors
+// its input (import --delete, unless the input may have passwords), and a backfill imports old
+// versions under their own dates (import --time).
+//
+// Either the import creates the directory with the setting history.keep (applyTo), or it finds a
+// directory that kvsh init has created, and changes the setting just before its commit
+// (StartArchive).
 type Archive uint8
 
 const (
@@ -30,7 +35,8 @@ func (a Archive) keep() string {
 	return "forever"
 }
 
-// describe says what the archive means for a database, which is the subject of the phrase.
+// describe returns the predicate of a sentence about a database with this archive, such as "keeps
+// its history forever (history.keep)".
 func (a Archive) describe() string {
 	howLong := "forever"
 	if a == FeedArchive {
@@ -61,15 +67,16 @@ func (a Archive) applyTo(o *local.Options) {
 	}
 }
 
-// AcceptsArchive reports whether the open database is a directory that IsFreshFromInit, and for
-// which nobody has chosen history.keep.
+// AcceptsArchive reports whether an archive may be applied to the open database. That requires a
+// directory that init has created, that has never been written to, and whose history.keep is unset.
 func (c *Conn) AcceptsArchive(ctx context.Context) bool {
 	man, err := readManifest(c.openedAs.Path)
 	return err == nil && man.Setting(setting.Keep, "") == "" && c.IsFreshFromInit(ctx)
 }
 
-// StartArchive applies an archive to the open database if that AcceptsArchive. Call it just before
-// the write, which then tells the user. A dry run changes nothing.
+// StartArchive sets history.keep in the open database, if AcceptsArchive allows it. Call it just
+// before the write: the notice about the new setting is held until that write has succeeded. A dry
+// run changes nothing.
 func (c *Conn) StartArchive(ctx context.Context, a Archive) error {
 	if a == NoArchive || c.options.DryRun || !c.AcceptsArchive(ctx) {
 		return nil
@@ -105,7 +112,8 @@ func (c *Conn) thenStartArchive(ctx context.Context, writes Writes) Writes {
 	}
 }
 
-// HasFeedArchive reports whether the directory at path keeps its history as long as a feed's.
+// HasFeedArchive reports whether the database in the directory at path has the history.keep of a
+// FeedArchive.
 func HasFeedArchive(path string) bool {
 	man, err := readManifest(path)
 	feedKeep, _ := setting.Stored(setting.Keep, FeedArchive.keep()) // That value is valid.

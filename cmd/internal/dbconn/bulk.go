@@ -14,11 +14,19 @@ import (
 	"kvsh/engine/local"
 )
 
-// These writes may be too large for Update, which keeps a transaction in memory. They take the same
-// routes, but cannot join a group, and a dry run only counts the changes. The context must come
-// from GuardLoads or Unguarded. A command must raise its doubts before such a write begins.
+// This file has the writes that may be too large for Update, which keeps a transaction in memory.
+// Like Update, a load joins the open transaction if there is one. It differs in these ways:
+//
+//   - It cannot join a group, in which the lines of a script share one fsync (group.go).
+//   - A dry run only counts the changes.
+//   - Its context must come from GuardLoads or Unguarded, which decide whether plain text may
+//     replace a secret.
+//   - A command must raise its doubts, the warnings that strict mode turns into a refusal
+//     (strict.go), before the load begins.
 
-// Past either limit, mv and cp write to a database in a directory with a bulk load, which needs only bounded memory.
+// BulkWrites and BulkBytes limit the number and the size of the writes that mv and cp make with
+// Update. Past either limit, they write to a database in a directory with a bulk load, which needs
+// only bounded memory.
 const (
 	BulkWrites = 100_000
 	BulkBytes  = engine.MaxTxSize / 2
@@ -27,7 +35,8 @@ const (
 // Writes is a sequence of writes, each of which names its column family.
 type Writes = iter.Seq2[engine.Write, error]
 
-// CanStream reports whether a bulk write needs only bounded memory. The store must be open.
+// CanStream reports whether a bulk write needs only bounded memory, because the store is local and
+// no transaction is open. The store must be open.
 func (c *Conn) CanStream() bool {
 	_, isLocal := c.store.(*local.DB)
 	return isLocal && c.tx == nil
@@ -38,9 +47,11 @@ func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (e
 	switch {
 	case c.tx != nil:
 		return c.loadInTx(ctx, writes, on)
-	case c.options.DryRun: // Unlike a dry Update, this is allowed with --readonly.
+	case c.options.DryRun:
+		// Unlike a dry Update, a dry load is allowed with --readonly.
 		return c.loadDry(ctx, writes, on)
 	}
+
 	store, err := c.OpenDirect(ToWrite)
 	if err != nil {
 		return engine.LoadResult{}, WriteResult{}, err
@@ -49,8 +60,10 @@ func (c *Conn) Load(ctx context.Context, writes Writes, on engine.OnConflict) (e
 	return c.loadNow(func() (engine.LoadResult, error) { return store.Load(ctx, writes, on) })
 }
 
-// UpdateLarge is like Load with engine.Replace, for writes that depend on the database. read is the
-// transaction of a running View. local.DB.UpdateLarge describes the other arguments.
+// UpdateLarge is like Load with engine.Replace, for writes that depend on the database. compute
+// returns the writes for a given state, and read is the transaction of a running View. compute may
+// be called again if another writer interferes. isInvolved must report true for every key that
+// compute writes or depends on; see local.DB.UpdateLarge.
 func (c *Conn) UpdateLarge(
 	ctx context.Context, read engine.Tx,
 	compute func(engine.Tx) Writes, isInvolved func(family, key string) bool,
@@ -69,8 +82,9 @@ func (c *Conn) UpdateLarge(
 	})
 }
 
-// LoadSparing is like Load with engine.Replace, but leaves some keys alone, as local.DB.LoadSparing
-// describes. It requires CanStream, and has no dry run.
+// LoadSparing is like Load with engine.Replace, but leaves an existing key alone if spares returns
+// true for its entry; see local.DB.LoadSparing. It returns engine.ErrUnsupported in a dry run, or
+// if CanStream is false.
 func (c *Conn) LoadSparing(ctx context.Context, writes Writes, spares func(engine.Entry) (bool, error)) (engine.LoadResult, WriteResult, error) {
 	if !c.CanStream() || c.options.DryRun {
 		return engine.LoadResult{}, WriteResult{}, engine.ErrUnsupported
@@ -105,11 +119,13 @@ func (c *Conn) Undo(ctx context.Context, o history.UndoOptions) (history.UndoRes
 	return result, w, err
 }
 
-// loadNow calls load, which commits, and records the commit.
+// loadNow checks that the command may write, and calls load, which commits. After a success, it
+// counts the commit if a key has changed, and prints the held notices.
 func (c *Conn) loadNow(load func() (engine.LoadResult, error)) (engine.LoadResult, WriteResult, error) {
 	if err := cmp.Or(c.CheckWritable(), c.LeaveGroup(), c.CheckStrict()); err != nil {
 		return engine.LoadResult{}, WriteResult{}, err
 	}
+
 	counts, err := load()
 	if err == nil && counts.Added+counts.Changed+counts.Deleted > 0 {
 		c.commits.Add(1)

@@ -3,14 +3,16 @@ package dbconn
 import "time"
 
 // A txClock measures how long a transaction has been open. The engine's time stands still in a
-// transaction, so that its reads are repeatable, but a TTL has to count from its command.
+// transaction, so that its reads are repeatable. But a TTL has to count from its command: "set
+// --ttl 10s", typed a minute after begin, expires 70 seconds after the transaction's time.
 type txClock struct {
 	now   func() time.Time
 	began time.Time
-	age   time.Duration // at the latest tick
+	age   time.Duration // the elapsed time at the latest tick
 }
 
-// clockTick is the least step of a txClock. It lets the lines of a quick script share one time.
+// clockTick is the smallest step by which a txClock advances. It lets the lines of a quick script
+// share one time.
 const clockTick = 100 * time.Millisecond
 
 func (c *Conn) startClock() txClock {
@@ -22,7 +24,8 @@ func (c *Conn) startClock() txClock {
 	return txClock{now: now, began: now().Round(0)}
 }
 
-// Age returns what to add to the time of t to get the time of the running command. t may be nil.
+// Age returns how long t has been open, in steps of at least clockTick. Add it to the time of the
+// transaction to get the time of the running command. The age of a nil Tx is 0.
 func (t *Tx) Age() time.Duration {
 	if t == nil {
 		return 0

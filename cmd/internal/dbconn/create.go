@@ -16,16 +16,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A database on a server exists from its first commit. Create commits the deletion of this key. Its
-// column family is reserved, so the log does not show that commit.
+// A database on a server exists only from its first commit. To make that commit without adding
+// data, Create sets and deletes the key initKey. initFamily is a reserved column family, so the log
+// does not show the commit.
 const (
 	initFamily = ".init"
 	initKey    = "created"
 )
 
-// Create creates an empty database, or reports that the database already existed. It fails wherever
-// a first write would fail, except that it creates a missing directory in strict mode too. A dry run
-// returns the same errors, as far as they can be predicted without writing.
+// Create implements kvsh init. It creates an empty database, or reports that the database already
+// existed. It fails wherever a first write would fail, except that it creates a missing directory
+// in strict mode too. A dry run returns the same errors, as far as they can be predicted without
+// writing.
 func (c *Conn) Create(ctx context.Context) (existed bool, err error) {
 	key, _ := c.host.Key()
 	if key.Path == "" {
@@ -47,8 +49,11 @@ func (c *Conn) Create(ctx context.Context) (existed bool, err error) {
 	return false, c.createNew(ctx)
 }
 
-// acceptExisting returns nil if there is a database, and engine.ErrNoDatabase if there is none. It
-// does not ask the open store, which reads as empty if it was opened for a first write.
+// acceptExisting returns nil if there is a database, and engine.ErrNoDatabase if there is none.
+// Except in a dry run, it completes a directory whose creation was interrupted.
+//
+// It opens a store of its own. The Conn's store may have been opened for a first write, and would
+// then present a missing database as an empty one.
 func (c *Conn) acceptExisting(ctx context.Context, key OpenKey) error {
 	store, err := c.host.Open(key, ToRead)
 	if err != nil {
@@ -72,10 +77,11 @@ func (c *Conn) acceptExisting(ctx context.Context, key OpenKey) error {
 }
 
 // finishCreation completes a directory whose creation may have been killed in its last steps. Such
-// a database works, but it may have only the copy of MANIFEST, and may not survive a power failure.
+// a database works, but it may have only the spare copy of the file MANIFEST, and may not survive a
+// power failure.
 func finishCreation(ctx context.Context, store Store, dir *vfs.Dir) error {
 	if _, err := dir.Stat(manifest.File); errors.Is(err, fs.ErrNotExist) {
-		// Any writer replaces the file, even if it writes nothing.
+		// Any write transaction restores MANIFEST, even an empty one.
 		return store.Update(ctx, func(engine.Tx) error { return nil })
 	}
 	_ = dir.SyncDir(".") // This fails on some read-only file systems, which need no sync.
@@ -101,6 +107,7 @@ func (c *Conn) createNew(ctx context.Context) error {
 			return err
 		}
 		if tx.Rev() > 0 {
+			// Another process has already made the first commit.
 			return nil
 		}
 		if err := tx.Set(initKey, nil); err != nil {
@@ -110,13 +117,13 @@ func (c *Conn) createNew(ctx context.Context) error {
 	})
 }
 
-// checkCreatable is the dry run of createNew.
+// checkCreatable is the dry run of createNew. It accepts any URL without asking the server.
 func checkCreatable(path string) error {
 	if dbpath.IsURL(path) {
 		return nil
 	}
 
-	// Open looks for other files and for the parent directory, and creates nothing.
+	// Open fails if the directory holds other files or has no parent. It creates nothing.
 	db, err := local.Open(path, local.Options{})
 	if err != nil {
 		return err
@@ -167,7 +174,8 @@ func IsUnwritten(ctx context.Context, r Reader) bool {
 	return false
 }
 
-// IsFreshFromInit reports whether the open database IsUnwritten, and was made by Create.
+// IsFreshFromInit reports whether Create made the open database, and nothing has been written to it
+// since.
 func (c *Conn) IsFreshFromInit(ctx context.Context) bool {
 	if path := c.openedAs.Path; !dbpath.IsURL(path) {
 		man, err := readManifest(path)

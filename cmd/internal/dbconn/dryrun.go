@@ -11,6 +11,11 @@ import (
 	"kvsh/engine/history"
 )
 
+// In a dry run, Update executes a write in a real transaction, and then rolls it back. For the
+// preview, a recordingTx notes which keys the command writes, and CompareKeys compares their
+// entries in the transaction with the committed ones. So a write that leaves a key as it was is not
+// shown.
+
 // Changes calls f with each change that a write would make, sorted by family and key.
 type Changes func(f func(family string, d history.Difference) error) error
 
@@ -25,11 +30,13 @@ func (c *Conn) updateDry(ctx context.Context, fn writeFunc) (WriteResult, error)
 		return WriteResult{}, err
 	}
 	defer tx.Rollback()
+
 	w := WriteResult{Rev: tx.Rev(), Dry: true}
 	show := c.host.Previewer(ctx)
 	if show == nil {
 		return w, c.attempt(ctx, fn, c.Family(tx))
 	}
+
 	recorded := recordingTx{Tx: tx, written: map[QueuedKey]bool{}}
 	if err := c.attempt(ctx, fn, c.Family(recorded)); err != nil {
 		return w, err
@@ -50,7 +57,8 @@ func changesOf(ctx context.Context, store Reader, tx engine.Tx, keys []QueuedKey
 	return func(f func(string, history.Difference) error) error { return CompareKeys(ctx, store, tx, keys, f) }
 }
 
-// CompareKeys calls f for each of the keys that differs between the newest state of the store and tx.
+// CompareKeys calls f for each of the keys whose value or expiry differs between the newest state
+// of the store (Old) and tx (New). It stops at the first error.
 func CompareKeys(ctx context.Context, store Reader, tx engine.Tx, keys []QueuedKey, f func(family string, d history.Difference) error) error {
 	return store.View(ctx, func(newest engine.Tx) error {
 		for _, k := range Prefetched(keys, newest, tx.WithContext(ctx)) {
@@ -74,7 +82,7 @@ func CompareKeys(ctx context.Context, store Reader, tx engine.Tx, keys []QueuedK
 type recordingTx struct {
 	engine.Tx
 	family  string
-	written map[QueuedKey]bool
+	written map[QueuedKey]bool // shared with the views that In and WithContext return
 }
 
 func (tx recordingTx) In(family string) engine.Tx {

@@ -11,8 +11,18 @@ import (
 	"kvsh/format/secret"
 )
 
-// Plain text never replaces a secret unless a command opts out. Update checks each write of a transaction, and the engine
-// checks a bulk load. Only serve has its own guard, because its clients do not write through a Conn.
+// A secret is an encrypted value (see package secret). Plain text never replaces one unless a
+// command opts out with Unguarded. Update enforces that by giving the command a guardedTx, and the
+// engine checks a bulk load. Only serve has a guard of its own, because its clients do not write
+// through a Conn.
+//
+// To check a write, a guardedTx needs the old value of the key. The first of these rules applies:
+//
+//	the new value is a secret                 no check is needed
+//	Get has just found no secret there        no second read is needed
+//	no transaction is open across commands    read the key in the command's transaction
+//	the open transaction has written the key  read the key in that transaction
+//	otherwise                                 read the newest committed state (checkCommitted)
 
 type unguardedKey struct{}
 
@@ -48,11 +58,12 @@ type guardedTx struct {
 	ctx    context.Context
 	family string
 
-	plainKey string // the command has just read this key and found no secret, so a write needs no second read
+	// plainKey is the last key in which Get found no secret. The next Set or SetExpiring clears it.
+	plainKey string
 
 	// These fields are used only inside an open transaction, see checkCommitted.
-	announced []string         // by Prefetch, and not checked yet
-	verdicts  map[string]error // the results of refuseSecret for the keys that were checked last
+	announced []string         // the keys of the last Prefetch, if they have not been checked yet
+	verdicts  map[string]error // the results of refuseSecret for the last batch of announced keys
 }
 
 func (tx *guardedTx) In(family string) engine.Tx {
@@ -90,6 +101,7 @@ func (tx *guardedTx) SetExpiring(key string, value []byte, at time.Time) error {
 	return tx.Tx.SetExpiring(key, value, at)
 }
 
+// check returns an *OverwriteError if writing value to key would replace a secret with plain text.
 func (tx *guardedTx) check(key string, value []byte) error {
 	isKnownPlain := key == tx.plainKey
 	tx.plainKey = ""
@@ -102,8 +114,11 @@ func (tx *guardedTx) check(key string, value []byte) error {
 	return tx.checkCommitted(key)
 }
 
-// checkCommitted looks for a secret in the newest state. If the open transaction read the key instead, its commit would conflict
-// with any other write of that key. The announced keys are checked in the same view, to save round trips.
+// checkCommitted is refuseSecret on the newest committed state. Reading the key through the open
+// transaction instead would make its commit conflict with any other write of that key.
+//
+// If key was announced by Prefetch, all the announced keys are checked at once and the results are
+// cached, which saves round trips to a server.
 func (tx *guardedTx) checkCommitted(key string) error {
 	if verdict, ok := tx.verdicts[key]; ok {
 		return verdict
@@ -112,13 +127,15 @@ func (tx *guardedTx) checkCommitted(key string) error {
 		tx.announced = nil
 		return tx.conn.ViewCommitted(tx.ctx, func(committed engine.Tx) error { return refuseSecret(committed.In(tx.family), key) })
 	}
+
 	keys := tx.announced
 	tx.announced, tx.verdicts = nil, make(map[string]error, len(keys))
 	return tx.conn.ViewCommitted(tx.ctx, func(committed engine.Tx) error {
 		committed = committed.In(tx.family)
 		for _, k := range prefetch.All(committed, keys) {
 			err := refuseSecret(committed, k)
-			if errors.Is(err, engine.ErrUnavailable) { // Each further key would wait for the server again.
+			// Give up if the server is down, or each further key would wait for it again.
+			if errors.Is(err, engine.ErrUnavailable) {
 				return err
 			}
 			tx.verdicts[k] = err
@@ -127,12 +144,14 @@ func (tx *guardedTx) checkCommitted(key string) error {
 	})
 }
 
+// refuseSecret returns an *OverwriteError if key holds a secret in tx. A missing key may be
+// written, and so may a key whose value is damaged.
 func refuseSecret(tx engine.Tx, key string) error {
 	old, err := tx.Get(key)
 	switch {
 	case err == nil && secret.Is(old.Value):
 		return &OverwriteError{Key: key}
-	case errors.Is(err, engine.ErrNotFound), errors.Is(err, engine.ErrDamaged): // a damaged value can be overwritten
+	case errors.Is(err, engine.ErrNotFound), errors.Is(err, engine.ErrDamaged):
 		return nil
 	}
 	return err
@@ -158,7 +177,8 @@ func (c *Conn) ValueToReplace(ctx context.Context, tx engine.Tx, key string) (va
 	return value, err
 }
 
-// HasSecret reports whether one of the keys is known to hold a secret.
+// HasSecret reports whether one of the keys holds a secret, taking the writes of the open
+// transaction into account. A key that cannot be read counts as holding none.
 func (c *Conn) HasSecret(ctx context.Context, keys []string) (found bool) {
 	_ = c.ViewCommitted(ctx, func(tx engine.Tx) error {
 		for _, key := range prefetch.All(tx, keys) {

@@ -12,7 +12,8 @@ import (
 	"kvsh/engine"
 )
 
-// A QueuedKey is a key that the open transaction sets or deletes.
+// A QueuedKey is a key together with its column family, typically one that the open transaction
+// sets or deletes.
 type QueuedKey struct{ Family, Key string }
 
 func sortedKeys(keys map[QueuedKey]bool) []QueuedKey {
@@ -21,11 +22,12 @@ func sortedKeys(keys map[QueuedKey]bool) []QueuedKey {
 	})
 }
 
-// Prefetched is prefetch.All for keys of several column families, which will be read in each of the transactions. The keys of
-// one family should be adjacent.
+// Prefetched iterates over keys, and announces them in batches to each of txs before it yields
+// them, so that a server can fetch a batch in one round trip (see package prefetch). A batch has
+// only one column family, so the keys of a family should be adjacent.
 func Prefetched(keys []QueuedKey, txs ...engine.Tx) iter.Seq2[int, QueuedKey] {
 	return func(yield func(int, QueuedKey) bool) {
-		announced := 0
+		announced := 0 // the number of keys that have been announced
 		for i, k := range keys {
 			if i == announced {
 				batch := firstBatch(keys[i:])
@@ -41,7 +43,7 @@ func Prefetched(keys []QueuedKey, txs ...engine.Tx) iter.Seq2[int, QueuedKey] {
 	}
 }
 
-// firstBatch returns as many of the first keys as can be announced together.
+// firstBatch returns the leading keys that are in the same column family, up to prefetch.BatchSize.
 func firstBatch(keys []QueuedKey) (batch []string) {
 	for _, k := range keys {
 		if k.Family != keys[0].Family || len(batch) == prefetch.BatchSize {

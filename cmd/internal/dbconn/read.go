@@ -17,8 +17,10 @@ import (
 // A Reader is a Store without the methods that write.
 type Reader = past.Reader
 
-// NewestRev is engine.NewestRev for a Reader. Like the next three functions, it hands the store to
-// a function of the engine that asks for more than it uses.
+// NewestRev is engine.NewestRev for a Reader.
+//
+// It and the next three functions wrap engine functions that take a whole engine.Store, but do not
+// write here. r must also be an engine.Store, as the Reader of a Conn is.
 func NewestRev(ctx context.Context, r Reader) (engine.Rev, error) {
 	return engine.NewestRev(ctx, r.(engine.Store))
 }
@@ -39,7 +41,8 @@ func DryUndo(ctx context.Context, r Reader, o history.UndoOptions) (history.Undo
 	return history.Undo(ctx, r.(engine.Store), o)
 }
 
-// View runs fn on the open transaction, or on the newest state.
+// View runs fn in the current column family. fn sees the uncommitted writes of the open transaction
+// or group if there is one, and otherwise the newest committed state.
 func (c *Conn) View(ctx context.Context, fn func(engine.Tx) error) error {
 	read := func(tx engine.Tx) error { return fn(c.Family(tx)) }
 	switch {
@@ -50,7 +53,7 @@ func (c *Conn) View(ctx context.Context, fn func(engine.Tx) error) error {
 		}
 		return read(c.tx.WithContext(ctx))
 	case c.group != nil:
-		_, err := c.group(ctx, read) // sees the uncommitted writes of the group
+		_, err := c.group(ctx, read)
 		return err
 	}
 	return c.transact(ctx, ToRead, read)
@@ -92,8 +95,9 @@ func (c *Conn) Family(tx engine.Tx) engine.Tx {
 	return tx.In(c.options.Family)
 }
 
-// WarnIfEndUnknown warns if the open database has lost MARK, so that its newest state may be out of date. It checks only
-// once for each store.
+// WarnIfEndUnknown warns if the open database has lost MARK, the file that holds the commit
+// watermark. Without MARK, the engine cannot tell whether the log has lost its last transactions,
+// so the newest state may be out of date. Each store is checked only once.
 func (c *Conn) WarnIfEndUnknown(ctx context.Context) {
 	db, ok := c.store.(*local.DB)
 	if !ok || c.store == c.endChecked {
@@ -103,12 +107,13 @@ func (c *Conn) WarnIfEndUnknown(ctx context.Context) {
 	if !db.EndUnknown() {
 		return
 	}
-	if rev, _, err := db.Newest(ctx); err == nil { // otherwise the read reports the damage
+	// If Newest fails, the read that follows reports the damage.
+	if rev, _, err := db.Newest(ctx); err == nil {
 		c.host.Warn(EndUnknownText(rev) + CompareHint)
 	}
 }
 
-// EndUnknownText says what follows from the loss of MARK, for a log that ends at rev.
+// EndUnknownText returns the warning about the loss of MARK, for a log that ends at rev.
 func EndUnknownText(rev engine.Rev) string {
 	return fmt.Sprintf("MARK cannot be read, so a loss of transactions after revision %d cannot be ruled out", rev)
 }

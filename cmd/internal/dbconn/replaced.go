@@ -19,9 +19,11 @@ func (c *Conn) isReplaced() bool {
 	return c.store != nil && c.store.Replaced()
 }
 
-// Refresh makes the next Open reopen the database if it has been replaced. A group has checked that when it took the lock.
+// Refresh makes the next Open reopen the database if it has been replaced. It does nothing in a
+// group of writes (see WithGroup), which made that check when it took the write lock.
 func (c *Conn) Refresh() {
 	if c.group == nil && c.isReplaced() {
+		// The zero key matches no key that a command can ask for.
 		c.openedAs = OpenKey{}
 	}
 }
@@ -42,7 +44,8 @@ func (c *Conn) Reopen() (Store, error) {
 	return c.OpenDirect(ToRead)
 }
 
-// OpenCurrent is like Open(ToRead), but first finds out whether a store that is already open has been replaced.
+// OpenCurrent is like Open(ToRead), but first runs an empty View, which reopens the store if its
+// database has been replaced.
 func (c *Conn) OpenCurrent(ctx context.Context) (Reader, error) {
 	if err := c.View(ctx, func(engine.Tx) error { return nil }); err != nil {
 		return nil, err
@@ -87,7 +90,8 @@ func (c *Conn) transact(ctx context.Context, want Access, fn func(engine.Tx) err
 	}
 }
 
-// begin starts a transaction on the store that open returns.
+// begin starts a transaction on the store that open returns. If that store has been replaced, begin
+// calls open again, until it succeeds, fails for another reason, or ctx ends.
 func (c *Conn) begin(ctx context.Context, open func() (Store, error)) (engine.OpenTx, error) {
 	for retries := 0; ; retries++ {
 		store, err := open()

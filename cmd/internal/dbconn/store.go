@@ -35,10 +35,10 @@ type Store interface {
 type OpenKey struct {
 	Path       string
 	ReadOnly   bool
-	Wait       time.Duration
-	Background bool             // see local.Options
+	Wait       time.Duration    // how long a write waits for another writer
+	Background bool             // flush the log to tables in the background; see local.Options
 	Author     string           // recorded in each commit
-	Table      datafile.Options // for a data file
+	Table      datafile.Options // how to read a data file, such as a CSV file, as a database
 	Archive    Archive          // applies if this is the first write to a directory
 }
 
@@ -62,6 +62,7 @@ func OpenStore(key OpenKey, want Access, notify func(engine.Notice)) (Store, err
 	if dbpath.IsURL(key.Path) {
 		return openURL(key, want, notify)
 	}
+
 	o := local.Options{
 		MustExist: want == ToRead, ReadOnly: key.ReadOnly, Wait: key.Wait, OnNotice: notify, Author: key.Author,
 		Background: key.Background,
@@ -77,16 +78,20 @@ func OpenStore(key OpenKey, want Access, notify func(engine.Notice)) (Store, err
 	return db, nil
 }
 
-// OpenURL opens a database on a server. Only kvsh-remote sets it, because linking the network code would slow down
-// every start of kvsh. If missing is not nil, it is the error returned for reading a database that does not exist.
+// OpenURL opens a database on a server. It is nil in kvsh, because linking the network code would
+// slow down every start. Only the companion program kvsh-remote sets it. If missing is not nil, it
+// is the error returned for reading a database that does not exist.
 var OpenURL func(key OpenKey, missing error, notify func(engine.Notice)) (engine.Store, error)
 
-// URLPassword is the password that kvsh-remote took out of KVSH_DB, if KVSH_PASSWORD has another one.
+// URLPassword is the password from the URL in KVSH_DB, if KVSH_PASSWORD is set to a different one.
+// Only kvsh-remote sets it.
 var URLPassword string
 
 // remoteProgram is the program that sets OpenURL.
 const remoteProgram = "kvsh-remote"
 
+// openURL calls OpenURL. In a program that lacks it, openURL returns an error that tells the user
+// how to reach the server.
 func openURL(key OpenKey, want Access, notify func(engine.Notice)) (Store, error) {
 	if OpenURL != nil {
 		var missing error
@@ -99,6 +104,7 @@ func openURL(key OpenKey, want Access, notify func(engine.Notice)) (Store, error
 		}
 		return store.(Store), nil
 	}
+
 	if FindRemote() != "" {
 		hint := "kvsh " + format.Safe(quote.ForSh(key.Path))
 		if quote.HasPassword(key.Path) {

@@ -11,8 +11,11 @@ import (
 	"kvsh/engine"
 )
 
-// Strict mode refuses a command that has raised a doubt (see notice.Notice.IsDoubt). The Conn holds
-// the doubts of the running command, and every route of a write asks for the Refusal before it
+// A doubt is a notice that the command line is probably not what the user meant, such as a filter
+// on a misspelled field (see notice.Notice.IsDoubt). Normally it does not stop the command. Strict
+// mode refuses the command, with exit status 6. It also refuses to create a database by accident.
+//
+// The Conn holds the doubts of the running command, and every write asks for the Refusal before it
 // commits. So does the session, before it asks the user, starts a program or replaces a file.
 // EndCommand refuses a command that has done none of these things, such as a read.
 //
@@ -21,8 +24,8 @@ import (
 
 // A commandState is what a Conn knows about the running command.
 type commandState struct {
-	held       []notice.Notice
-	isUnderway bool // it is too late to refuse the command
+	held       []notice.Notice // see Hold
+	isUnderway bool            // it is too late to refuse the command
 }
 
 // Hold keeps notices until the next write of the running command has succeeded, and then prints
@@ -73,6 +76,7 @@ func refusalOf(notices []notice.Notice) error {
 		return nil
 	}
 	e := exit.Refusedf("refused in strict mode: %s", notices[i].Unlabeled())
+	// A hint directly after the doubt belongs to it.
 	if rest := notices[i+1:]; len(rest) > 0 && rest[0].Kind == notice.KindHint {
 		e.Hint = notice.Note(rest[0].Unlabeled(), rest[0].Commands...)
 		return e
@@ -80,8 +84,9 @@ func refusalOf(notices []notice.Notice) error {
 	return e.WithHint("if the line is right, put --strict=false before the command")
 }
 
-// EndCommand returns the result of a command that has returned err, and forgets its notices. A
-// refusal outranks a success and a negative answer.
+// EndCommand returns the final result of a command that has returned err, and drops its held
+// notices. A refusal replaces a success or a negative answer, such as a missing key, but not a
+// failure.
 func (c *Conn) EndCommand(err error) error {
 	refusal := c.Refusal()
 	c.command = commandState{}
@@ -105,8 +110,8 @@ func (c *Conn) CheckStrict() error {
 	return c.checkHasDirectory()
 }
 
-// needsExistingDatabase reports whether strict mode has to look at the path of the database. A
-// group has the write lock, so its database exists.
+// needsExistingDatabase reports whether strict mode has to check the path of the database. A group
+// of writes needs no check: it holds the write lock, so its database exists.
 func (c *Conn) needsExistingDatabase() bool {
 	return c.options.Strict && !c.options.MayCreate && c.group == nil
 }
@@ -158,7 +163,9 @@ func (c *Conn) checkEmptyOutcome(w WriteResult, err error) error {
 	if !c.options.Strict || hasFailed {
 		return err
 	}
-	hasQueued := c.tx != nil && c.tx.Writes() > 0 // The commit will create the database, or fail.
+
+	// If writes are queued, their commit will create the database, or fail.
+	hasQueued := c.tx != nil && c.tx.Writes() > 0
 	if w.Rev > 0 || hasQueued {
 		return err
 	}
