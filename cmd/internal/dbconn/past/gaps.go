@@ -9,6 +9,17 @@ import (
 	"kvsh/engine/local"
 )
 
+// When repair cannot recover everything in a damaged database, it records a gap: a range of
+// revisions about which something was lost (see engine.Gap). The functions here warn a user who
+// reads that part of the history. A gap's flags say what is wrong:
+//
+//	no flag    the log records are lost, which said when, by whom and why each commit was made
+//	Inexact    changes may be lost, so the states at these revisions may be wrong
+//	OpenEnd    transactions after the gap may be lost (implies Inexact)
+//	Unproven   the states came from a snapshot that may have diverged (implies Inexact)
+//
+// Only a local database has gaps.
+
 // gapsOf returns the gaps that repairs have left in a store's history. It ignores errors, because the caller's own read
 // will report them.
 func gapsOf(ctx context.Context, store Reader) []engine.Gap {
@@ -20,7 +31,9 @@ func gapsOf(ctx context.Context, store Reader) []engine.Gap {
 	return gaps
 }
 
-// WarnOfLoss warns if the state at any of the revisions depends on data that a repair lost.
+// WarnOfLoss warns if the state at any of the revisions depends on data that a repair lost. It
+// prints only the most serious warning: a state that may be wrong, else one that may be out of
+// date, else one whose time is unknown.
 func WarnOfLoss(ctx context.Context, user Warner, store Reader, revs ...engine.Rev) {
 	warning := ""
 	for _, gap := range gapsOf(ctx, store) {
@@ -60,8 +73,8 @@ func WarnOfLostRecords(ctx context.Context, user Warner, store Reader, from, to 
 	}
 }
 
-// hasUnseenLossFrom reports whether a gap may lack transactions at or after revision from, without
-// a listing of the log showing that.
+// hasUnseenLossFrom reports whether a gap may have lost transactions at or after revision from, and
+// a listing of the log would not reveal that by itself.
 func hasUnseenLossFrom(ctx context.Context, store Reader, gap engine.Gap, from engine.Rev, listsPlaceholders bool) bool {
 	switch {
 	case gap.OpenEnd:
@@ -73,7 +86,7 @@ func hasUnseenLossFrom(ctx context.Context, store Reader, gap engine.Gap, from e
 	case gap.Unproven:
 		return true
 	case gap.Inexact:
-		// Such a gap is in the states, and not in the log.
+		// This gap affects only the states. The log records are a matter for a separate gap.
 		return false
 	}
 	// A gap in the log has placeholders, unless it precedes the start of the history.
