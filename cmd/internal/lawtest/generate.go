@@ -10,10 +10,22 @@ import (
 	"strings"
 )
 
-// A step is one or more commands, the form in which they run, and the files that they read.
+// This file generates the random sessions of Check. A session is a list of steps, each of which
+// runs kvsh commands on one of two databases. It picks its keys from a set of only three to five,
+// so that its commands keep meeting each other's data. A session stays valid when steps are left
+// out, so a failing one can be shrunk.
 //
-// Words may hold {dir}, {self}, {peer}, {snapshot} or {rev:N}, the revision after step N. They are filled in when the step runs, so
-// a session stays valid when other steps are left out.
+// The methods of generator that are named after a command, such as set and del, return the words of
+// one random use of that command.
+
+// A step is one or more commands, the form in which they run, and the files that they read. Their
+// words may hold placeholders, which are filled in when the step runs:
+//
+//	{dir}       the directory with the input files
+//	{self}      the database of the step
+//	{peer}      the other database
+//	{snapshot}  the newest snapshot of the step's database
+//	{rev:N}     the revision after step N
 type step struct {
 	id       int
 	db       int // 0 or 1
@@ -21,9 +33,9 @@ type step struct {
 	family   string
 	commands [][]string
 	form     form
-	files    map[string]string
-	seed     uint64 // for the choices that the laws make
-	hasRival bool   // the step is also tried beside a second writer
+	files    map[string]string // the contents of the input files, by name
+	seed     uint64            // for the choices that the laws make
+	hasRival bool              // the step is also tried beside a second writer
 }
 
 // A form is a way to run commands. All forms should have the same effect.
@@ -44,9 +56,9 @@ const expiredSoon = "1ms"
 
 // A source generates the uses of one command.
 type source struct {
-	weight     int
+	weight     int // how often the command is chosen, relative to the others
 	generate   func(*generator) []string
-	form       form // if it is set, the command is a way to run several everyday commands
+	form       form // if set, the step is several everyday commands in this form, and generate is nil
 	isEveryday bool // the command is a plain transaction on keys
 	needsFiles bool // the command does not work on a server
 	isWhole    bool // the command is about the whole database, so it gets no --cf
@@ -87,6 +99,7 @@ func fixed(words ...string) func(*generator) []string {
 	return func(*generator) []string { return words }
 }
 
+// These are the pools from which a generator picks. A repeated element is picked more often.
 var (
 	allKeys  = []string{"a", "n", "u:1", "u:2", "v:1", "job:1", "job:2", "7", "u:*", "é k"}
 	prefixes = []string{"u:", "v:", "job:"}
@@ -102,8 +115,8 @@ type generator struct {
 	all, everyday []string // names of commands, repeated by weight
 	hasRival      bool
 	onServer      bool
-	tokens        int
-	step          step // the one that is being made
+	tokens        int  // the number of calls of token
+	step          step // the step that is being generated
 }
 
 func newGenerator(r *rand.Rand, onServer bool) *generator {
@@ -113,7 +126,8 @@ func newGenerator(r *rand.Rand, onServer bool) *generator {
 	}
 	for _, name := range slices.Sorted(maps.Keys(generators)) {
 		source := generators[name]
-		stress := pick(g, 0, 1, 1, 3) // each session stresses some features and leaves others out
+		// Each session stresses some commands and leaves others out, but it always has set.
+		stress := pick(g, 0, 1, 1, 3)
 		if name == "set" {
 			stress = 1
 		}
@@ -129,6 +143,7 @@ func newGenerator(r *rand.Rand, onServer bool) *generator {
 	return g
 }
 
+// session returns length random steps, whose IDs count from 1.
 func (g *generator) session(length int) (steps []step) {
 	for id := 1; id <= length; id++ {
 		g.step = step{
@@ -136,7 +151,8 @@ func (g *generator) session(length int) (steps []step) {
 			form: alone, files: map[string]string{}, seed: g.r.Uint64(), hasRival: g.hasRival,
 		}
 		source := generators[pick(g, g.all...)]
-		if id <= 4 { // so that most later commands find something to work on
+		// The first steps add keys, so that most later commands find something to work on.
+		if id <= 4 {
 			source = generators[pick(g, "mset", "import", "set")]
 		}
 		if source.form == "" {
@@ -172,7 +188,7 @@ func words(words ...string) []string { return words }
 
 func (g *generator) key() string { return pick(g, g.keys...) }
 
-// prefix returns the start of one of the keys.
+// prefix returns one of the keys up to and including its first colon, or all of a key without one.
 func (g *generator) prefix() string {
 	key := g.key()
 	if group, _, ok := strings.Cut(key, ":"); ok {
@@ -181,11 +197,13 @@ func (g *generator) prefix() string {
 	return key
 }
 
+// rev returns a placeholder for the revision after a recent step.
 func (g *generator) rev() string {
 	return fmt.Sprintf("{rev:%d}", max(0, g.step.id-pick(g, 1, 2, 3, 4, 6, 10)))
 }
 
-// token returns a text that no other value has. kind is "val", or "hush" for a secret.
+// token returns a text that no other value has, such as "val00007x", so that a law can search files
+// and output for it. kind is "val", or "hush" for the plain text of a secret.
 func (g *generator) token(kind string) string {
 	g.tokens++
 	return fmt.Sprintf("%s%05dx", kind, g.tokens)
@@ -197,14 +215,17 @@ func (g *generator) value() string {
 	return pick(g, token, token, token+" 'q\"\n", "5", "", object, object)
 }
 
+// file adds an input file to the step, and returns its path.
 func (g *generator) file(extension, content string) string {
 	name := fmt.Sprintf("input%d-%d.%s", g.step.id, len(g.step.files), extension)
 	g.step.files[name] = content
 	return "{dir}/" + name
 }
 
+// lifetime returns a --ttl flag, or nothing. Only a command that runs alone may get expiredSoon.
+// Among several commands, timing would decide whether the next one still sees the key.
 func (g *generator) lifetime() []string {
-	if g.step.form != alone { // whether the next command still sees the key would depend on timing
+	if g.step.form != alone {
 		return g.maybe(30, "--ttl", pick(g, ttls...))
 	}
 	return g.maybe(30, "--ttl", pick(g, slices.Concat(ttls, ttls, words(expiredSoon))...))
@@ -254,6 +275,7 @@ func (g *generator) edit() []string {
 	)
 }
 
+// load returns a use of import.
 func (g *generator) load() []string {
 	secret := g.maybe(20, "--secret")
 	var input strings.Builder
@@ -273,7 +295,9 @@ func (g *generator) load() []string {
 
 func (g *generator) undo() []string {
 	ways := [][]string{nil, words("--again"), words("2"), words("--key", g.key()), words("--at", g.rev()), words("--author", pick(g, authors...))}
-	if !g.onServer { // the two stores number the revisions of a sync differently
+	// A server and a directory number the revisions of a sync differently, so --rev could select
+	// different writes in the two.
+	if !g.onServer {
 		ways = append(ways, words("--rev", g.rev()))
 	}
 	return slices.Concat(words("undo"), g.either(ways...), g.maybe(10, "-f"))

@@ -39,14 +39,16 @@ var initLines = []string{
 	"config", "config history.keep 30d",
 }
 
+// erasesHistory is the line after which the two databases of CheckInit are no longer compared.
 const erasesHistory = "compact --keep 0s"
 
-// An initException is a line whose status shows that a database has never been written to.
+// An initException describes a line whose exit status rightly differs between a database that has
+// never been written to and one whose only key was deleted.
 type initException struct {
-	afterInit, afterDelete int
+	afterInit, afterDelete int // the expected exit statuses
 	reason                 string
 
-	// isLocal means that a server is no exception, because init makes a commit there.
+	// isLocal means that the statuses differ only in a directory. On a server, init makes a commit.
 	isLocal bool
 }
 
@@ -98,6 +100,7 @@ func CheckInit(t *testing.T, o Options) {
 			pair.remove()
 		}
 
+		// Check that each exception still holds.
 		for _, line := range slices.Sorted(maps.Keys(initExceptions)) {
 			pair, e := newInitPair(t, o), initExceptions[line]
 			args := strings.Fields(line)
@@ -124,9 +127,12 @@ func (g *generator) withRandomFlags(line string) []string {
 	return slices.Concat(flags, route)
 }
 
-// An initPair is two worlds that differ only in how their third database came to be empty.
+// An initPair is two worlds (test directories; see world) that differ only in how their third
+// database came to be empty: by init, or by a set and a del.
 type initPair struct{ created, emptied *world }
 
+// thirdDatabase is the index, for world.path, of the database under test. newPlay has already
+// written to the first two.
 const thirdDatabase = 2
 
 func newInitPair(t *testing.T, o Options) initPair {

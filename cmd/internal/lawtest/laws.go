@@ -15,11 +15,19 @@ import (
 	"kvsh/scripts/testenv"
 )
 
+// Each law is a function of an event (see play.go): a step that has just run, with its result, the
+// states of the database before and after it, and the results of a dry run just before it. e.is
+// tests the name of the step's command, which is "" if it has several, and e.has tests its words.
+//
+// A law that needs to change the databases does so in a clone of the world, the directory that
+// holds them. e.clone() copies the world as it is after the step, and e.earlier.clone() as it was
+// before. Many laws end in difference(want, got), which returns "" if the data are equal.
+
 // A law is something that a user assumes of every step.
 type law struct {
 	name       string
-	percent    int  // of the steps after which it is checked
-	needsFiles bool // it copies the world, so it is not checked on a server
+	percent    int  // how often it is checked, as a percentage of the steps
+	needsFiles bool // it copies or reads the database's files, so it is not checked on a server
 
 	// check returns a complaint, or "" if the law holds or does not apply. It must not change the world of the event.
 	check func(*event) string
@@ -46,7 +54,7 @@ var laws = []law{
 	{"forget erases", 100, true, forgetErases},
 }
 
-// No command reports corruption, I/O trouble or a lock that is held.
+// noCrash checks that no command reports corruption, I/O trouble or a lock that is held.
 func noCrash(e *event) string {
 	if slices.Contains([]int{exit.Yes, exit.No, exit.Usage, exit.Refused, exit.BadInput}, e.result.status) {
 		return ""
@@ -54,7 +62,8 @@ func noCrash(e *event) string {
 	return fmt.Sprintf("exit status %d", e.result.status)
 }
 
-// A command that fails has changed nothing, unless it works piece by piece.
+// failureChangesNothing checks that a command that fails has changed nothing. work and conflicts
+// are exempt, because they proceed piece by piece.
 func failureChangesNothing(e *event) string {
 	if e.result.status == exit.Yes || e.is("work", "conflicts") {
 		return ""
@@ -62,7 +71,8 @@ func failureChangesNothing(e *event) string {
 	return difference(e.before.data, e.after.data)
 }
 
-// Housekeeping changes no data. Other commands change only their column family, or warn.
+// staysInBounds checks that housekeeping changes no data, and that other commands change only their
+// column family, or warn.
 func staysInBounds(e *event) string {
 	if e.is("compact", "config", "repair", "send", "snapshot", "rekey") || e.has("--keep-current", "--dismiss") {
 		return difference(e.meaning(e.before.data), e.meaning(e.after.data))
@@ -82,7 +92,9 @@ func dryRunWritesNothing(e *event) string {
 	return ""
 }
 
-// A dry run has the exit status and the counts of the real run, unless the outcome depends on a program that it holds back.
+// dryRunPredicts checks that a dry run has the exit status and the counts of the real run. work,
+// serve and send are exempt, because their outcome depends on a program that a dry run does not
+// start.
 func dryRunPredicts(e *event) string {
 	switch {
 	case e.is("work", "serve", "send"):
@@ -94,25 +106,30 @@ func dryRunPredicts(e *event) string {
 	return ""
 }
 
-// On a terminal, a dry run lists exactly the keys that the real run adds, changes and deletes.
+// previewListsChanges checks that, on a terminal, a dry run lists exactly the keys that the real
+// run adds (+), changes (~) and deletes (-).
 func previewListsChanges(e *event) string {
 	hasOwnPreview := e.is("forget", "work", "serve", "sync") || e.has("--replace")
 	if hasOwnPreview || e.result.status != exit.Yes || e.has(expiredSoon) {
 		return ""
 	}
+
 	var listed []string
 	for line := range strings.Lines(e.drySeen.out + "\n" + e.drySeen.errs) {
 		if len(line) > 2 && slices.Contains(words("+ ", "- ", "~ "), line[:2]) {
 			listed = append(listed, strings.TrimSuffix(line, "\n")+" ")
 		}
 	}
-	if (e.step.form == underTry && e.has("--diff", "--prefix")) || (e.step.form == afterBegin && e.has("--diff")) { // the command prints changes too
+
+	// Skip the steps in which a command prints changes of its own beside the preview.
+	if (e.step.form == underTry && e.has("--diff", "--prefix")) || (e.step.form == afterBegin && e.has("--diff")) {
 		return ""
 	}
 	printsChanges := e.has("--diff") || (e.has("edit") && e.has("--prefix"))
-	if len(e.step.commands) > 1 && printsChanges { // so may a line of a script
+	if len(e.step.commands) > 1 && printsChanges {
 		return ""
 	}
+
 	changed := e.changed()
 	if len(listed) != len(changed) {
 		return fmt.Sprintf("it lists %q, but %q changed", listed, changed)
@@ -126,7 +143,7 @@ func previewListsChanges(e *event) string {
 		}
 		want := sign + strings.TrimPrefix(n.family+"/", "/") + format.Word([]byte(n.key)) + " "
 		isWanted := func(line string) bool { return strings.HasPrefix(line, want) }
-		isReordered := e.is("import") && slices.ContainsFunc(listed, isWanted) // it lists deletions first
+		isReordered := e.is("import") && slices.ContainsFunc(listed, isWanted) // import lists deletions first
 		if !isWanted(listed[i]) && !isReordered {
 			return fmt.Sprintf("it lists %q, want %q", listed[i], want)
 		}
@@ -134,11 +151,13 @@ func previewListsChanges(e *event) string {
 	return ""
 }
 
-// undo right after a command restores the state before it, and redo restores the state after it.
+// undoAndRedo checks that undo right after a command restores the state before it, and that redo
+// restores the state after it.
 func undoAndRedo(e *event) string {
 	if len(e.changed()) == 0 || e.is("forget", "sync") || e.has("--replace") {
 		return ""
 	}
+
 	w := e.clone()
 	defer w.remove()
 	path := w.path(e.step.db)
@@ -153,7 +172,8 @@ func undoAndRedo(e *event) string {
 	return ""
 }
 
-// A command does the same alone, with --json, in a script, in a transaction, and under try or lock, unless it is refused there.
+// formsAgree checks that a command does the same alone, with --json, in a script, in a transaction,
+// and under try or lock, unless it is refused there. It repeats the step in one random form.
 func formsAgree(e *event) string {
 	forms := []form{asJSON, inScript, atomically, afterBegin, underTry, underLock}
 	switch {
@@ -163,18 +183,20 @@ func formsAgree(e *event) string {
 		forms = []form{asJSON, inScript, underLock}
 	}
 	f := forms[e.r.IntN(len(forms))]
+
 	w := e.earlier.clone()
 	defer w.remove()
 	r := w.execute(&e.step, f, invocation{})
 	e.awaitExpiry()
 	got := w.meaning(w.read(w.path(e.step.db)).data)
+
 	isUnchanged := difference(e.meaning(e.before.data), got) == ""
 	isRefused := (r.status == exit.Usage || r.status == exit.Refused) && regexp.MustCompile("transaction|try|script").MatchString(r.errs)
 	isAllOrNothing := e.name == "" || f == atomically || f == afterBegin || f == underTry
 	switch {
 	case isRefused && isUnchanged, isAllOrNothing && e.result.status != exit.Yes:
 		return ""
-	case e.name == "" && r.status == exit.No: // a script goes on after a "no"
+	case e.name == "" && r.status == exit.No: // a script continues after a negative answer
 		return ""
 	case (r.status == exit.Yes) != (e.result.status == exit.Yes):
 		return fmt.Sprintf("%s: exit status %d", f, r.status)
@@ -187,12 +209,14 @@ func formsAgree(e *event) string {
 	return ""
 }
 
-// While another writer counts in a column family of its own, a command has its usual effect, and every increment is kept.
+// rivalLosesNothing repeats the step while another writer increments a counter in a column family
+// of its own. The step must have its usual effect, and every increment must be kept.
 func rivalLosesNothing(e *event) string {
 	revertsRival := e.is("undo", "redo") || e.has("--replace")
 	if !e.step.hasRival || revertsRival {
 		return ""
 	}
+
 	w := e.earlier.clone()
 	defer w.remove()
 	path, counter := w.path(e.step.db), name{"rival", "count"}
@@ -210,6 +234,7 @@ func rivalLosesNothing(e *event) string {
 		default:
 		}
 	}
+
 	e.awaitExpiry()
 	got := w.meaning(w.read(path).data)
 	if got[counter].value != strconv.Itoa(count) {
@@ -222,7 +247,8 @@ func rivalLosesNothing(e *event) string {
 	return difference(e.meaning(e.after.data), got)
 }
 
-// --at shows the state that the database had at that revision, or refuses.
+// pastIsFixed checks that --at shows the state that the database had at a random earlier revision.
+// It may refuse only if the history may have been trimmed.
 func pastIsFixed(e *event) string {
 	if e.has("--replace") {
 		return ""
@@ -241,18 +267,21 @@ func pastIsFixed(e *event) string {
 	return ""
 }
 
-// undo --at and restore give the selected keys the values of that time, and leave the other keys alone.
+// goingBackArrives checks that undo --at and restore give the selected keys their values from that
+// revision or snapshot, and leave the other keys alone.
 func goingBackArrives(e *event) string {
 	goesBack := e.is("restore") || (e.is("undo") && e.has("--at"))
 	if !goesBack || e.result.status != exit.Yes {
 		return ""
 	}
+
 	then := e.db.snapshotState
 	for _, past := range e.db.past {
 		if strconv.Itoa(past.rev) == e.flag("--at") {
 			then = past.state
 		}
 	}
+
 	want := then.data
 	if e.is("restore") && !e.has("--replace") {
 		isSelected := func(n name) bool {
@@ -266,7 +295,8 @@ func goingBackArrives(e *event) string {
 	return difference(e.reliable(want), e.reliable(e.after.data))
 }
 
-// diff --patch turns one database into the other. If import refuses the patch, it applies after the commands of the hint.
+// patchApplies checks that importing the output of diff --patch turns one database into the other.
+// If import refuses the patch, it must accept it after the commands that its hint suggests.
 func patchApplies(e *event) string {
 	w := e.clone()
 	defer w.remove()
@@ -283,7 +313,8 @@ func patchApplies(e *event) string {
 	return difference(w.read(peer).data, w.read(path).data)
 }
 
-// An export that is imported, and a snapshot that is restored, have the same data as the database.
+// copiesAreExact checks that an imported export, or a restored snapshot, has the same data as the
+// database.
 func copiesAreExact(e *event) string {
 	dir := testenv.MemoryDir(e.t)
 	defer os.RemoveAll(dir)
@@ -302,7 +333,7 @@ func copiesAreExact(e *event) string {
 	return difference(e.after.data, e.read(copied).data)
 }
 
-// count and list agree with export, and check finds nothing.
+// readersAgree checks that count and list agree with export, and that kvsh check finds no damage.
 func readersAgree(e *event) string {
 	start := append(words(e.path(e.step.db)), familyFlag(e.step.family)...)
 	var keys strings.Builder
@@ -322,12 +353,17 @@ func readersAgree(e *event) string {
 	return ""
 }
 
-// A secret can be read, its plain text is neither shown nor stored, and ordinary writes do not replace it with plain text.
+// secretsStaySecret checks that a secret can be read, that its plain text is neither shown nor
+// stored, and that ordinary writes do not replace it with plain text. The plain text of a generated
+// secret begins with "hush0"; see generator.token.
 func secretsStaySecret(e *event) string {
 	if shown := fmt.Sprint(e.result, e.dry, e.drySeen); strings.Contains(shown, "hush0") {
 		return "the plain text was shown: " + shown
 	}
-	bringsBack := e.is("undo", "redo", "restore", "sync", "conflicts", "") // several commands may delete the secret first
+
+	// These commands may bring back a plain value. A step of several commands may delete the secret
+	// first.
+	bringsBack := e.is("undo", "redo", "restore", "sync", "conflicts", "")
 	for n, entry := range e.after.data {
 		if entry.isSecret() && !strings.HasPrefix(e.plain[entry.value], "hush") {
 			return fmt.Sprintf("%q cannot be decrypted", n)
@@ -344,7 +380,8 @@ func secretsStaySecret(e *event) string {
 	return ""
 }
 
-// After a sync the two sides are equal, and each key has a value that one of them had.
+// syncConverges checks that the two databases are equal after a sync, and that each key has a value
+// that one of them had.
 func syncConverges(e *event) string {
 	if !e.is("sync") {
 		return ""
@@ -359,7 +396,8 @@ func syncConverges(e *event) string {
 	return difference(now, e.databases[1-e.step.db].now.data.only(isSynced))
 }
 
-// After send, the replica equals its source. If send refuses, it says how to go on.
+// replicaEqualsSource checks that the replica equals its source after send, unless send has refused
+// and suggested --replace.
 func replicaEqualsSource(e *event) string {
 	if !e.is("send") || (e.result.status != exit.Yes && strings.Contains(e.result.errs, "--replace")) {
 		return ""
@@ -367,7 +405,8 @@ func replicaEqualsSource(e *event) string {
 	return difference(e.after.data, e.read(e.path(e.step.db)+"-replica.kv").data)
 }
 
-// After forget, no file of the database has a value that only the forgotten key had.
+// forgetErases checks that, after forget, no file of the database contains a value that only the
+// forgotten key had.
 func forgetErases(e *event) string {
 	if !e.is("forget") || e.result.status != exit.Yes {
 		return ""
@@ -378,10 +417,14 @@ func forgetErases(e *event) string {
 	return ""
 }
 
-// unerased returns the tokens that the forget of an event should have erased, and that are still in the files of w.
+// unerased returns the tokens (unique parts of values) that the forget of an event should have
+// erased, and that are still in the files of w.
 func unerased(e *event, w *world) (left []string) {
 	forgotten := name{e.step.family, e.words[len(e.words)-1]}
 	token := regexp.MustCompile(`val\d{5}x`)
+
+	// own collects every value that the key has had. kept collects the values that may remain: the
+	// key's current value, and all values of other keys, to which cp or mv may have taken a token.
 	kept := e.after.data[forgotten].value
 	var own string
 	for _, past := range slices.Concat(e.databases[0].past, e.databases[1].past) {
@@ -393,6 +436,7 @@ func unerased(e *event, w *world) (left []string) {
 			}
 		}
 	}
+
 	files := fmt.Sprint(w.files(w.path(e.step.db)))
 	for _, t := range slices.Compact(token.FindAllString(own, -1)) {
 		if strings.Contains(files, t) && !strings.Contains(kept, t) {

@@ -23,7 +23,7 @@ type Program func(ctx context.Context, args []string, streams terminal.Streams) 
 // Options say what Check runs.
 type Options struct {
 	Program  Program
-	Sessions int    // with fixed seeds
+	Sessions int    // the number of sessions with fixed seeds; see search.Rounds
 	Server   string // if it is not empty, each session also runs on this server, and must give the same data there
 }
 
@@ -54,7 +54,9 @@ func checkGenerators(t *testing.T, specs []*cmdline.Spec) {
 	}
 }
 
-// playSession runs the steps on new databases, and returns the first violation that is not known.
+// playSession runs the steps on new databases, and returns the first violation of a law. With a
+// server, it runs each step in a directory and on the server. It then checks the laws on the
+// server, and compares the data of the two.
 func playSession(t *testing.T, o Options, steps []step) error {
 	local := newPlay(t, o.Program, "")
 	defer local.remove()
@@ -64,11 +66,13 @@ func playSession(t *testing.T, o Options, steps []step) error {
 		defer remote.remove()
 		local.isReference = true
 	}
+
 	for _, s := range steps {
 		if err := local.step(s); err != nil {
 			return err
 		}
-		// On a server, compact --keep 0s commits an empty transaction, which undo 2 counts.
+		// On a server, compact --keep 0s commits an empty transaction, which undo 2 counts. So an
+		// undo 2 that has found too little history in the directory is not run on the server.
 		if remote == nil || local.isUndoPastTrim {
 			continue
 		}

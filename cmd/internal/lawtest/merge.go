@@ -15,15 +15,22 @@ import (
 	"kvsh/scripts/search"
 )
 
-// The fields of a record. The last two are in a nested object.
+// recordFields are the fields of a record. The last two are in a nested object.
 var recordFields = []string{"a", "b", "n.x", "n.y"}
 
-// A mirror stores each record twice: as the JSON object r7, and as the separate keys r7/a, r7/b and so on.
+// A mirror stores each record twice, as one JSON object and as a separate key for each field:
+//
+//	r7      {"a":1,"n":{"x":2}}
+//	r7/a    1
+//	r7/n.x  2
+//
+// Every write changes both forms alike. The separate keys then serve as the oracle: whatever an
+// undo does to them, its merge must do to the fields of the object.
 type mirror struct {
 	*world
 	r       *rand.Rand
 	records int
-	now     state
+	now     state // the database after the last command
 }
 
 // CheckMerge checks that undo --author --merge treats the fields of an object as undo --author treats keys. Three authors write
@@ -61,7 +68,8 @@ func (m *mirror) create() {
 	m.do("first", script.String(), "--atomic")
 }
 
-// write changes or deletes one field in most records, and may change their layout.
+// write changes or deletes one field in most records, in one transaction. It also varies the white
+// space of the objects.
 func (m *mirror) write(author string) {
 	var script strings.Builder
 	for i := range m.records {
@@ -79,6 +87,7 @@ func (m *mirror) write(author string) {
 			values[field] = (old + 1 + m.r.IntN(2)) % 3
 			fmt.Fprintf(&script, "set %s/%s %d\n", record, field, values[field])
 		}
+
 		nested := map[string]any{}
 		object := map[string]any{"n": nested}
 		for field, value := range values {
@@ -94,19 +103,23 @@ func (m *mirror) write(author string) {
 	m.do(author, script.String(), "--atomic")
 }
 
-// undo reverts an author, and sometimes reverts that undo.
+// undo reverts the writes of an author with --merge, and sometimes reverts that undo.
 func (m *mirror) undo(author string) {
 	args := words("undo", "--author", author)
 	if m.r.IntN(4) == 0 {
 		args = append(args, "--at", strconv.Itoa(1+m.r.IntN(m.now.rev)))
 	}
-	if m.r.IntN(3) == 0 { // without --merge, the object may fall behind its keys, so that undo is always taken back
+
+	// Sometimes try the undo without --merge first. It may leave an object different from its keys,
+	// so it is always taken back.
+	if m.r.IntN(3) == 0 {
 		r := m.do("owner", "", args...)
 		m.compare(r, false)
 		if r.status == exit.Yes {
 			m.do("owner", "", "undo")
 		}
 	}
+
 	r := m.do("owner", "", append(args, "--merge")...)
 	m.compare(r, true)
 	for r.status == exit.Yes && m.r.IntN(4) == 0 {
@@ -117,6 +130,8 @@ func (m *mirror) undo(author string) {
 // compare checks each object against its keys. After a merge, they have the same values, and the warnings name the same fields.
 // After any other undo, they have the same values unless a warning names the object.
 func (m *mirror) compare(r result, isMerge bool) {
+	// Collect what the warnings name: a key such as "r7/a", or an object such as "r7" or "r7
+	// (fields a, b)".
 	keptPattern := regexp.MustCompile(`\b(r\d+)(?:/([a-z.]+)| \(fields? ([^)]*)\))?`)
 	isNamed, keptKeys, keptFields := map[string]bool{}, map[string][]string{}, map[string][]string{}
 	for line := range strings.Lines(r.errs) {
@@ -132,6 +147,7 @@ func (m *mirror) compare(r result, isMerge bool) {
 			}
 		}
 	}
+
 	for i := range m.records {
 		record := fmt.Sprint("r", i)
 		got, want := m.fieldsOf(record), m.keysOf(record)
@@ -144,6 +160,7 @@ func (m *mirror) compare(r result, isMerge bool) {
 	}
 }
 
+// keysOf returns the fields of a record as its separate keys have them.
 func (m *mirror) keysOf(record string) map[string]int {
 	values := map[string]int{}
 	for _, field := range recordFields {
@@ -154,6 +171,7 @@ func (m *mirror) keysOf(record string) map[string]int {
 	return values
 }
 
+// fieldsOf returns the fields of a record as its JSON object has them.
 func (m *mirror) fieldsOf(record string) map[string]int {
 	var object struct {
 		A, B *int

@@ -15,13 +15,22 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// A play runs steps in one world, and remembers what the laws need to know about the past.
+// A play takes each generated step through these stages:
+//
+//	prepare    write its input files, and fill in the revisions and snapshots that it names
+//	rehearse   run it with --dry-run
+//	execute    run it, and read both databases back
+//	checkLaws  give the outcome, an event, to the laws in laws.go
+//	remember   record the new states, for later steps and laws that refer to the past
+
+// A play runs steps in one world (a directory with two databases), and remembers what the laws need
+// to know about the past.
 type play struct {
 	*world
 	databases   [2]database
 	isReference bool // the play only provides the data that another one must match, so no laws are checked
 
-	flags []string // come first on the line of each step
+	flags []string // global flags for each step
 	last  *event   // nil if the last step was skipped
 
 	isUndoPastTrim bool // the last step was an undo 2 that exited with 1 after the history was trimmed
@@ -34,7 +43,7 @@ type database struct {
 	trimmedTo int           // the revision before which compact may have removed the history
 	forgotten map[name]bool // keys whose past has been erased
 
-	snapshot      string // the newest one
+	snapshot      string // the path of the newest snapshot, or ""
 	snapshotState state
 }
 
@@ -46,6 +55,8 @@ type pastState struct {
 // plays numbers the databases on a server.
 var plays atomic.Int64
 
+// newPlay returns a play in a new world, whose two databases each have one key. If server is not
+// empty, the databases are on that server.
 func newPlay(t *testing.T, program Program, server string) *play {
 	p := &play{world: &world{
 		t: t, program: program, dir: testenv.MemoryDir(t), home: t.TempDir(),
@@ -73,26 +84,27 @@ type event struct {
 	*play
 	step  step
 	db    *database
-	words []string // of all its commands
-	name  string   // of its command, or "" if it has several
-	r     *rand.Rand
+	words []string   // the words of all its commands
+	name  string     // the name of its command, or "" if it has several
+	r     *rand.Rand // the source of the running law's random choices
 
 	before, after state
 	peerBefore    state
 	result        result
 	earlier       *world // a copy of the world before the step; nil on a server
 
-	dry, drySeen result // of a dry run just before the step, in a pipe and on a terminal
-	dryWrote     bool
+	dry, drySeen result // the results of a dry run just before the step, in a pipe and on a terminal
+	dryWrote     bool   // a dry run has changed the revision or a file
 }
 
-// step runs a step, and returns the first violation of a law that is not known.
+// step runs a step, and returns the first violation of a law.
 func (p *play) step(s step) error {
 	s, ok := p.prepare(s)
 	if !ok {
 		p.last = nil
 		return nil
 	}
+
 	db := &p.databases[s.db]
 	e := &event{play: p, step: s, db: db, words: slices.Concat(s.commands...), before: db.now, peerBefore: p.databases[1-s.db].now}
 	if len(s.commands) == 1 {
@@ -105,6 +117,7 @@ func (p *play) step(s step) error {
 		e.earlier = p.clone()
 		defer e.earlier.remove()
 	}
+
 	p.last = e
 	e.result = p.execute(&s, s.form, invocation{}, p.flags...)
 	e.awaitExpiry()
@@ -115,6 +128,7 @@ func (p *play) step(s step) error {
 	if e.name == "forget" && e.result.status == 0 {
 		db.forgotten[name{s.family, e.words[len(e.words)-1]}] = true
 	}
+
 	if err := e.checkLaws(); err != nil {
 		return err
 	}
@@ -122,7 +136,8 @@ func (p *play) step(s step) error {
 	return nil
 }
 
-// prepare writes the files of a step, and fills in the words that refer to the past. ok is false if there is no such past.
+// prepare writes the files of a step, and fills in its placeholders {rev:N} and {snapshot}. ok is
+// false if the step restores a snapshot, and none has been saved.
 func (p *play) prepare(s step) (_ step, ok bool) {
 	for name, content := range s.files {
 		if err := os.WriteFile(filepath.Join(p.dir, name), []byte(content), 0o600); err != nil {
@@ -130,8 +145,10 @@ func (p *play) prepare(s step) (_ step, ok bool) {
 		}
 		*p.transcript = append(*p.transcript, fmt.Sprintf("# %s holds %q", name, content))
 	}
+
 	db := &p.databases[s.db]
-	first := slices.Clone(s.commands[0]) // the others are everyday commands
+	// Only the first command can have these placeholders. Any others are plain writes of keys.
+	first := slices.Clone(s.commands[0])
 	for i, word := range first {
 		var id int
 		if _, err := fmt.Sscanf(word, "{rev:%d}", &id); err == nil {
@@ -156,11 +173,13 @@ func (db *database) stateAfter(step int) state {
 	return found.state
 }
 
-// rehearse runs the step dry. Only a violation needs these runs in the transcript.
+// rehearse runs the step with --dry-run, and notes whether that has written anything. It leaves
+// these runs out of the transcript.
 func (e *event) rehearse() {
 	files, shown := e.files(e.dir, e.home), len(*e.transcript)
 	e.dry = e.execute(&e.step, e.step.form, invocation{}, "--dry-run")
-	if e.step.form != underTry { // which prints its preview in a pipe too
+	// try prints its preview in a pipe too, so it needs no second run on a terminal.
+	if e.step.form != underTry {
 		e.drySeen = e.execute(&e.step, e.step.form, invocation{onTerminal: true}, "--dry-run")
 	} else {
 		e.drySeen = e.dry
@@ -177,6 +196,8 @@ func (e *event) awaitExpiry() {
 	}
 }
 
+// checkLaws returns the first violation of a law. Each law gets random numbers that depend only on
+// the step and the law, so its choices stay the same while a session is shrunk.
 func (e *event) checkLaws() error {
 	for i, law := range laws {
 		e.r = rand.New(rand.NewPCG(e.step.seed, uint64(i)))
@@ -194,6 +215,7 @@ func (e *event) checkLaws() error {
 	return nil
 }
 
+// remember records the effects of the step on the history and the snapshots of the databases.
 func (e *event) remember() {
 	e.isUndoPastTrim = e.is("undo") && slices.Index(e.words, "2") == 1 && e.result.status == exit.No && e.db.trimmedTo > 0
 	if e.has("--replace") && e.result.status == 0 {
@@ -232,6 +254,7 @@ func (e *event) changed() []name { return changedNames(e.before.data, e.after.da
 // reliable returns data without the keys whose past may look different now, because they were forgotten or have expired.
 func (e *event) reliable(d data) data {
 	return d.only(func(n name) bool {
+		// An hour is well below the shortest of ttls, so keys with those TTLs stay.
 		hasExpired := d[n].expires != 0 && time.Until(time.UnixMilli(d[n].expires)) < time.Hour
 		return !e.db.forgotten[n] && !hasExpired
 	})

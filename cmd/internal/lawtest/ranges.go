@@ -10,8 +10,13 @@ import (
 	"kvsh/scripts/search"
 )
 
-// CheckRanges checks undo --rev A..B --merge against the model of CheckStacks. A range has the
-// writes of several authors. Later undos of ranges and of authors must see through its merge.
+// CheckRanges checks undo --rev A..B --merge against stackModel, which keeps a stack of writes for
+// each field and predicts what an undo takes off it. A range has the writes of several authors.
+// Later undos of ranges and of authors must still attribute each field that the merge has restored
+// to its original write.
+//
+// In the subtest "fields", writes only set fields, and each undo must be complete. In "records",
+// they also delete and replace objects, so an undo may stop short if it warns.
 func CheckRanges(t *testing.T, o Options, records int) {
 	for _, kind := range []string{"fields", "records"} {
 		t.Run(kind, func(t *testing.T) {
@@ -24,6 +29,7 @@ func CheckRanges(t *testing.T, o Options, records int) {
 	}
 }
 
+// playRanges plays one session. Its steps are numbered from 1, and step 1 creates the records.
 func (m *stackModel) playRanges() {
 	m.writeEach("first", func(any) any { return object{"a": 0, "b": 0, "n": object{"x": 0}} })
 	change := m.change
@@ -37,7 +43,8 @@ func (m *stackModel) playRanges() {
 		writeAs(author)
 	}
 	writeAs("bob")
-	m.mergeRange(2, 3) // Every session has a range with two authors, one of whom has also written later.
+	// Every session has a range with two authors, one of whom has also written later.
+	m.mergeRange(2, 3)
 
 	for range 16 {
 		author := authors[m.r.IntN(len(authors))]
@@ -46,7 +53,8 @@ func (m *stackModel) playRanges() {
 		case kind < 5:
 			writeAs(author)
 		case kind < 6 && m.isExact:
-			// In a replaced object, this undo may stop short, and the values do not always show where.
+			// Authors are undone only if no object is replaced. In a replaced object, such an undo
+			// may stop short, and the values do not always show where.
 			hasUndone = m.undoAuthor("owner", author, true)
 		default:
 			first, last := m.randomRange()
@@ -64,7 +72,7 @@ func (m *stackModel) playRanges() {
 	m.mergeRange(m.randomRange())
 }
 
-// randomRange returns up to four steps after the one that has created the records.
+// randomRange returns a range of up to four steps, including both ends. It never includes step 1.
 func (m *stackModel) randomRange() (first, last int) {
 	last = 2 + m.r.IntN(len(m.states)-2)
 	return max(last-m.r.IntN(4), 2), last
@@ -91,11 +99,15 @@ func (m *stackModel) mergeRange(first, last int) bool {
 	return m.undo("owner", args, func(record int, s *stack) bool {
 		valueAt := func(step int) string { return m.states[step][record].text }
 		before, left, now := valueAt(first-1), valueAt(last), valueAt(len(m.states)-1)
-		// The first two rules hold for any undo of a range. They compare bytes, so the order of fields counts.
+
+		// The first two cases hold for any undo of a range, with or without --merge. They compare
+		// bytes, so the order of fields counts.
 		switch {
 		case before == left, before == now:
+			// The range has not changed the record, or the record is already as it was before.
 			return false
 		case now == left && m.isLastWrittenByUndo(record):
+			// An undo has returned the record to where the range left it, so later writes go too.
 			return first <= s.step
 		}
 		return first <= s.step && s.step <= last

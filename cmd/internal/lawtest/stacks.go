@@ -14,6 +14,19 @@ import (
 	"kvsh/scripts/search"
 )
 
+// This file is a model of undo. A record is a JSON value under a key such as r7, and a path is the
+// record or one of its fields. Each path has a stack of writes, and shows the value of the top one.
+// Undoing an author pops that author's writes off the top, and stops at a write of someone else:
+//
+//	stack of r7.a, oldest first   undo --author bob leaves
+//	ann:1 bob:2 bob:3             1
+//	ann:1 bob:2 cy:3              3
+//
+// The undo is itself pushed as a write, which points to the write that it has restored. The model
+// does not compute the result of an undo. It runs kvsh, reads the records back, and checks that
+// popping the stacks can explain each value. The numbered rules are those of "Undo" in
+// docs/design.md.
+
 // CheckStacks checks undo --author, with and without --merge, against the rules in the section "Undo" of docs/design.md. Authors
 // change fields, delete and overwrite whole records, and often undo their own writes. Every value is unique, so a value that
 // comes back after it was undone cannot go unnoticed. Each session has the given number of records.
@@ -23,6 +36,7 @@ func CheckStacks(t *testing.T, o Options, records int) {
 		m.write("first", func(any) any { return object{"a": 0, "b": 0, "n": object{"x": 0}} })
 		for step := range 14 {
 			author := []string{"ann", "bob", "cy"}[r.IntN(3)]
+			// takesBack is the probability that a plain undo follows, and reverts this step.
 			takesBack := 0.4
 			if step < 2 || r.IntN(5) < 3 {
 				m.write(author, func(value any) any { return m.change(author, value) })
@@ -50,7 +64,8 @@ type stackModel struct {
 
 	commands [][]string // the arguments of each step
 
-	// isExact is set if no object is deleted or replaced, so that a merge has no reason to stop short.
+	// isExact is set if no object is deleted or replaced. A merge must then remove all the selected
+	// writes from the top of a stack, even if it prints a warning.
 	isExact bool
 }
 
@@ -73,13 +88,13 @@ type stackedRecord struct {
 	stacks map[string]*stack
 }
 
-// A stack is a write on top of earlier writes.
+// A stack is a write on top of earlier writes. Stacks are immutable, and share their lower parts.
 type stack struct {
 	author   string
 	value    string // JSON text, anyObject, or "" if the path is missing
 	step     int    // the index of the state in which it was written
 	below    *stack
-	restores *stack   // what an undo has brought back
+	restores *stack   // for an undo, the stack whose value it has brought back
 	choices  []*stack // if it is not empty, the history does not tell which of these stacks the path has
 }
 
@@ -95,6 +110,7 @@ func (r stackedRecord) top(path string) *stack {
 	return emptyStack
 }
 
+// oneOf returns a stack that stands for any of the given stacks, which all show the same value.
 func oneOf(stacks ...*stack) *stack {
 	if !slices.ContainsFunc(stacks, func(s *stack) bool { return s != stacks[0] }) {
 		return stacks[0]
@@ -102,10 +118,17 @@ func oneOf(stacks ...*stack) *stack {
 	return &stack{value: stacks[0].value, step: stacks[0].step, choices: stacks}
 }
 
-// pop takes the selected writes off the top. It returns the stacks that it passes, and the stacks that can be left in the end.
+// pop takes the selected writes off the top of s. It returns every stack that it passes, and the
+// stacks that can be left in the end. There may be several of those if it meets choices.
+//
+// An undo that is not selected itself is looked through: it comes off if the write that it has
+// restored is selected (rule 4).
 func (s *stack) pop(isSelected func(*stack) bool) (passed, left []*stack) {
 	seen := map[[2]*stack]bool{}
-	var visit func(top, shown *stack) // top shows the write shown, possibly through undos
+
+	// top is the stack that is left so far. shown is the write whose value top shows: top itself,
+	// or a write that it has restored, possibly through several undos.
+	var visit func(top, shown *stack)
 	visit = func(top, shown *stack) {
 		if seen[[2]*stack{top, shown}] {
 			return
@@ -192,6 +215,8 @@ func (m *stackModel) change(author string, value any) any {
 	m.serial++
 	unique := fmt.Sprint(author, m.serial)
 	record, isObject := value.(object)
+
+	// Delete the record, or replace it with an array or a new object.
 	kind := m.r.IntN(100)
 	switch {
 	case kind < 20 && value != nil:
@@ -201,12 +226,16 @@ func (m *stackModel) change(author string, value any) any {
 	case kind < 32 || !isObject:
 		return object{[]string{"a", "b"}[m.r.IntN(2)]: unique}
 	}
+
+	// Or delete or replace the nested object.
 	record = maps.Clone(record)
 	if kind < 42 {
 		record["n"] = []any{nil, nil, unique, object{"x": unique}}[m.r.IntN(4)]
 		maps.DeleteFunc(record, func(_ string, field any) bool { return field == nil })
 		return record
 	}
+
+	// Or, most often, set or delete one field of the record or of the nested object.
 	inner, field := record, []string{"a", "b", "c"}[m.r.IntN(3)]
 	nested, isNested := record["n"].(object)
 	if m.r.IntN(5) < 2 && (isNested || record["n"] == nil) {
@@ -246,6 +275,7 @@ func (m *stackModel) writeEach(author string, change func(value any) any) {
 			fmt.Fprintf(&script, "set r%d '%s'\n", i, jsonText(value))
 		}
 	}
+
 	_, records := m.do(author, script.String(), "--atomic")
 	for i, old := range m.current() {
 		values := flatten(records[i].value)
@@ -260,8 +290,9 @@ func (m *stackModel) writeEach(author string, change func(value any) any) {
 	m.states = append(m.states, records)
 }
 
-// goBack returns the stack after an undo, which is a write of whoever ran it (rule 4). If the undo does not change the value, it
-// need not leave a trace in the history.
+// goBack returns the stack of a path after an undo has taken it from top back to earlier. The undo
+// is a write of runner, the author who ran it (rule 4). If it does not change the value, it need
+// not leave a trace in the history, so either stack is possible.
 func (m *stackModel) goBack(runner string, top, earlier *stack) *stack {
 	if earlier.value == top.value {
 		return oneOf(earlier, top)
@@ -310,22 +341,33 @@ func (m *stackModel) undo(runner string, args []string, isSelected func(record i
 	return r.status == exit.Yes
 }
 
-// popRecord returns the stacks to which an undo has returned in record i. Each path must have lost
-// the selected writes (rule 2), unless mayStopShort is set because of a warning (rules 3 and 5).
+// popRecord returns, for each path of record i, the stack to which an undo has returned it. values
+// is the flattened record after the undo. Each path must have lost the selected writes (rule 2), or
+// the test fails. If mayStopShort is set because a warning names the record, a path may keep some
+// of them (rules 3 and 5).
 func (m *stackModel) popRecord(i int, isSelected func(*stack) bool, values map[string]string, mayStopShort bool) map[string]*stack {
 	old := m.current()[i]
 	stacks := map[string]*stack{}
-	removed := map[string]stackedRecord{} // for each path in an object that the undo removes, the record before that object
+
+	// removed has the paths of the objects that the undo removes, and all paths inside them. It
+	// maps each to the record as it was before that object. pathsOf lists an object before its
+	// fields.
+	removed := map[string]stackedRecord{}
 	for _, path := range pathsOf(values, old) {
 		top := old.top(path)
 		parent := path[:max(strings.LastIndex(path, "."), 0)]
 		hasPlace := path == "" || values[parent] == anyObject
 		passed, left := top.pop(isSelected)
+
+		// isOfAnother means that the path holds a value that an unselected, ordinary write has set.
+		// complete has the stacks that explain the actual value with all selected writes popped,
+		// and partial has the stacks that explain it anywhere on the way there.
 		isOfAnother := slices.Equal(left, []*stack{top}) && top.value != "" && top.value != anyObject && top.restores == nil
 		differs := func(s *stack) bool { return s.value != values[path] }
 		complete := slices.DeleteFunc(slices.Clone(left), differs)
 		partial := slices.DeleteFunc(passed, differs)
 		before, isRemoved := removed[parent]
+
 		switch {
 		case isRemoved && !isOfAnother:
 			stacks[path] = before.top(path)
@@ -336,6 +378,7 @@ func (m *stackModel) popRecord(i int, isSelected func(*stack) bool, values map[s
 		default:
 			m.fail(i, path, values[path], left[0].value)
 		}
+
 		if isRemoved {
 			removed[path] = before
 		} else if top.value == anyObject && stacks[path].value != anyObject {

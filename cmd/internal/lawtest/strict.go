@@ -19,7 +19,10 @@ import (
 //  1. A refusal changes nothing, in the database or beside it.
 //  2. A command that strict mode accepts has the same effect and output as without it.
 //
-// Each session runs every command that writes, once as it is and once with a slip, on random routes.
+// Each session runs every command that writes, once as it is and once with a slip. A slip is a
+// deliberate mistake that should raise a doubt, the kind of warning that strict mode turns into a
+// refusal. The commands run in random forms, such as alone, in a script or in a transaction, and in
+// two sets of databases, of which only one is strict (see twins).
 func CheckStrict(t *testing.T, o Options) {
 	search.Rounds(t, o.Sessions, func(t *testing.T, r *rand.Rand) {
 		steps := newGenerator(r, o.Server != "").strictSession()
@@ -47,10 +50,10 @@ type strictStep struct {
 	step
 	isDry     bool
 	isGrouped bool // its command stands between two sets in a script, with which it may share an fsync
-	mustFail  bool // it has a slip that is a doubt in any state
+	mustFail  bool // it has a slip that strict mode must refuse, whatever the database holds
 }
 
-// strictSession returns steps that fill the databases, and then two for each command.
+// strictSession returns four steps that fill the databases, and then the steps under test.
 func (g *generator) strictSession() (steps []strictStep) {
 	names := slices.Sorted(maps.Keys(generators))
 	names = slices.DeleteFunc(names, func(name string) bool { return g.onServer && generators[name].needsFiles })
@@ -60,6 +63,9 @@ func (g *generator) strictSession() (steps []strictStep) {
 	for _, s := range g.session(4) {
 		steps = append(steps, strictStep{step: s})
 	}
+
+	// The index into uses decides the slip. The first copy of names gets a slip in its flags, the
+	// second gets none, and the remaining steps end in a command from dataSlip.
 	uses := slices.Concat(names, names, everyday, everyday)
 	for _, i := range g.r.Perm(len(uses)) {
 		s := g.strictStep(len(steps)+1, uses[i])
@@ -77,7 +83,7 @@ func (g *generator) strictSession() (steps []strictStep) {
 	return steps
 }
 
-// strictStep returns a use of the named command on a random route.
+// strictStep returns a use of the named command in a random form.
 func (g *generator) strictStep(id int, name string) strictStep {
 	source := generators[name]
 	g.step = step{id: id, db: pick(g, 0, 0, 1), author: pick(g, authors...), files: map[string]string{}, form: source.form}
@@ -96,7 +102,8 @@ func (g *generator) strictStep(id int, name string) strictStep {
 	return strictStep{step: g.step, isDry: isDry, isGrouped: source.isEveryday && g.step.form == inScript}
 }
 
-// addFlagSlip lets --cf swallow another flag, as it would after an empty variable.
+// addFlagSlip inserts "--cf --readonly" into the last command, so that --cf takes the other flag as
+// its value. That happens to "--cf $FAMILY --readonly" if the variable is empty.
 func (s *strictStep) addFlagSlip() {
 	last := len(s.commands) - 1
 	command := slices.Clone(s.commands[last])
@@ -111,8 +118,8 @@ func (s *strictStep) addFlagSlip() {
 	s.mustFail = true
 }
 
-// dataSlip returns a command that is a doubt only in some states. Most are found inside the
-// transaction.
+// dataSlip returns a command that raises a doubt or not, depending on what the database holds. Most
+// of these doubts are found inside the transaction.
 func (g *generator) dataSlip() []string {
 	return g.either(
 		words("set", g.key(), ""),
@@ -154,8 +161,10 @@ func (w twins) step(s strictStep) error {
 		}
 		return nil
 	case isRefused:
+		// The refused command was the second of a script, so only the first has taken effect.
 		s.commands = s.commands[:1]
-	case s.isGrouped && e.result.status == exit.No: // The "no" has ended the script.
+	case s.isGrouped && e.result.status == exit.No:
+		// In strict mode, the negative answer of the second command has ended the script.
 		s.commands = s.commands[:2]
 	}
 
@@ -168,12 +177,14 @@ func (w twins) step(s strictStep) error {
 	return nil
 }
 
-// checkMissingDatabase runs a step in a copy of the world that has lost the database.
+// checkMissingDatabase runs a step in a copy of the world whose database has been removed. The step
+// must fail, and must neither create the database nor change a file.
 func (w twins) checkMissingDatabase(s strictStep) error {
 	isMeantToCreate := s.commands[0][0] == "restore" || s.commands[0][0] == "init"
 	if w.strict.server != "" || isMeantToCreate {
 		return nil
 	}
+
 	prepared, _ := w.strict.prepare(s.step)
 	lost := w.strict.clone()
 	defer lost.remove()

@@ -13,11 +13,12 @@ import (
 	"kvsh/scripts/search"
 )
 
-// CheckStrictNo checks that status 1 ends a strict script, unless the command has selected nothing
-// or has only read a field that no value has. undo and export have no such exemption.
+// CheckStrictNo checks that a negative answer (exit status 1, exit.No) ends a script in strict
+// mode, unless the command has selected nothing or has only read a field that no value has. undo
+// and export have no such exemption.
 //
 // Each session plays some random steps. It then tries every command that writes and many queries,
-// each on a copy of the databases.
+// each on a copy of the databases. Such a trial is called a probe.
 func CheckStrictNo(t *testing.T, o Options) {
 	search.Rounds(t, o.Sessions, func(t *testing.T, r *rand.Rand) {
 		g := newGenerator(r, false)
@@ -48,14 +49,15 @@ func CheckStrictNo(t *testing.T, o Options) {
 // absentField is a field that no value of a session has.
 const absentField = "absent"
 
-// certainNos have status 1 in every session. PERIOD stands for the result of emptyPeriod.
+// certainNos are commands that have status 1 in every session, so the check cannot pass for lack of
+// negative answers. PERIOD stands for the result of emptyPeriod.
 var certainNos = []string{
 	"get nothing", "exists nothing", "history nothing", "export --at 999", "undo --rev PERIOD", "log PERIOD",
 	"export --sort " + absentField + " -o {dir}/out.jsonl", "list --sort " + absentField, "del -y --prefix none",
 }
 
-// emptyPeriod returns a range of times that lies between two commits of the first database. The
-// second of them sets the key "last".
+// emptyPeriod returns a range of times in which the first database has no commit. It then sets the
+// key "last", so that the range lies between two commits.
 func (p *play) emptyPeriod() string {
 	var ends [2]string
 	for i := range ends {
@@ -69,6 +71,7 @@ func (p *play) emptyPeriod() string {
 
 // probe returns a step with one command, in the first database.
 func (g *generator) probe(generate func(*generator) []string) step {
+	// IDs above 100 keep the names of the probe's input files apart from those of the session.
 	g.step = step{id: max(g.step.id, 100) + 1, author: authors[0], files: map[string]string{}, form: inScript}
 	g.step.commands = [][]string{generate(g)}
 	return g.step
@@ -96,8 +99,9 @@ func (g *generator) randomProbes() (steps []step) {
 	return steps
 }
 
-// checkStrictNo runs a command by itself to learn its status, and then as the first line of a
-// script. It skips a command that needs a snapshot if there is none.
+// checkStrictNo runs a command by itself to learn its status. If that is 1, it runs the command
+// again as the first line of a script, and returns a violation if the script wrongly continues or
+// ends. It skips a command that needs a snapshot if there is none.
 func (p *play) checkStrictNo(s step) (status int, err error) {
 	s, ok := p.prepare(s)
 	if !ok {
@@ -126,7 +130,7 @@ func (p *play) checkStrictNo(s step) (status int, err error) {
 }
 
 // isExemptFromStrictNo reports whether a strict script should go on after a command with status 1.
-// It judges by the words of the command, and asks count what they select.
+// It judges by the words of the command, and runs kvsh count to learn whether they select any key.
 func (p *play) isExemptFromStrictNo(command []string) bool {
 	switch command[0] {
 	case "undo", "export":

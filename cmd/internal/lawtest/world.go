@@ -19,16 +19,19 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// A world is a directory with two databases, their snapshots and replicas, and the input files of the steps.
+// A world is the sandbox of a session: a directory with two databases, their snapshots and
+// replicas, and the input files of the steps. It runs kvsh in this process, and keeps a transcript
+// of the commands for the report of a failure. It reads a database back with kvsh export, as a user
+// would.
 type world struct {
 	t       *testing.T
 	program Program
 	dir     string
-	home    string // has the identity file; copies of the world share it
+	home    string // $HOME, with the identity file that decrypts secrets; clones share it
 	server  string // the start of the URLs of the databases, or "" if they are in dir
 
 	plain      map[string]string // the plain text of each ciphertext that was read
-	transcript *[]string
+	transcript *[]string         // clones share it
 }
 
 // A result is what a command has returned and printed.
@@ -45,6 +48,7 @@ type invocation struct {
 	onTerminal bool
 }
 
+// path returns the path or URL of database 0, 1 or 2. Only CheckInit uses the third.
 func (w *world) path(db int) string {
 	name := "abc"[db : db+1]
 	if w.server != "" {
@@ -97,10 +101,15 @@ func familyFlag(family string) []string {
 	return words("--cf", family)
 }
 
-// execute runs the commands of a step in a form. flags come first on the line, and in is completed with the arguments.
+// execute runs the commands of a step in the form f, and returns the result of the last run of
+// kvsh. flags are global flags, which precede the command. execute sets the arguments and the
+// author of in.
 func (w *world) execute(s *step, f form, in invocation, flags ...string) (r result) {
 	fill := strings.NewReplacer("{dir}", w.dir, "{self}", w.path(s.db), "{peer}", w.path(1-s.db))
 	start := slices.Concat(words(w.path(s.db)), flags, familyFlag(s.family))
+
+	// Spell the commands in three ways: as arguments, as the -c flags of a script, and as lines of
+	// sh for try and lock.
 	var commands [][]string
 	var script, program []string
 	for _, command := range s.commands {
@@ -112,12 +121,14 @@ func (w *world) execute(s *step, f form, in invocation, flags ...string) (r resu
 		script = append(script, "-c", quote.Command(command, true))
 		program = append(program, shellLine(slices.Concat(words("kvsh", w.path(s.db)), familyFlag(s.family), command)))
 	}
+
 	in.author = s.author
 	run := func(args ...[]string) result {
 		in.args = slices.Concat(args...)
 		return w.record(in)
 	}
 	child := words("--", "env", "HOME="+w.home, "KVSH_AUTHOR="+s.author, "sh", "-c", strings.Join(program, " && "))
+
 	switch f {
 	case asJSON:
 		return run(start, words("--json"), commands[0])
@@ -126,7 +137,8 @@ func (w *world) execute(s *step, f form, in invocation, flags ...string) (r resu
 	case atomically:
 		return run(start, words("--atomic"), script)
 	case afterBegin:
-		// A dry run does not allow begin. A script has the exit status of its last command, so a no-op stands in for commit.
+		// A dry run does not allow begin, so it uses --atomic. A script has the exit status of its
+		// last command, so a command without effect stands in for commit.
 		if slices.Contains(flags, "--dry-run") {
 			return run(start, words("--atomic"), script, words("-c", ".set timer off"))
 		}
@@ -136,6 +148,8 @@ func (w *world) execute(s *step, f form, in invocation, flags ...string) (r resu
 	case underLock:
 		return run(words(w.path(s.db)), flags, words("lock", "name"), child)
 	}
+
+	// Run each command alone, up to the first that fails.
 	for _, command := range commands {
 		if r = run(start, command); r.status != 0 {
 			break
@@ -154,7 +168,8 @@ func (w *world) clone() *world {
 	return &other
 }
 
-func (w *world) remove() { _ = os.RemoveAll(w.dir) } // the test removes what is left
+// remove deletes the world's directory. The cleanup of the test removes whatever is left.
+func (w *world) remove() { _ = os.RemoveAll(w.dir) }
 
 // files returns the contents of the files below some paths, except for locks and the input of the steps.
 func (w *world) files(paths ...string) map[string]string {
@@ -185,6 +200,7 @@ type entry struct {
 
 func (e entry) isSecret() bool { return secret.Is([]byte(e.value)) }
 
+// data is the content of a database, in all column families.
 type data map[name]entry
 
 // A state is a database at one revision.
@@ -226,7 +242,8 @@ func (w *world) read(path string, flags ...string) (s state) {
 	return s
 }
 
-// meaning returns data without what differs from run to run: the ciphertexts, and the exact times of expiry.
+// meaning returns d in a form that can be compared between runs. It replaces each ciphertext with
+// its plain text, and each expiry with the hours that remain, rounded to a multiple of two.
 func (w *world) meaning(d data) data {
 	meant := data{}
 	for name, e := range d {
