@@ -15,10 +15,22 @@ import (
 	"kvsh/format/secret"
 )
 
+// A comparison breaks the change of a value into parts. Two JSON objects, or two arrays, are
+// compared field by field. From {"a":1,"n":{"x":"p"},"l":[1,2]} to {"a":2,"n":{},"l":[0,1,2]}, the
+// parts are:
+//
+//	Name  Old  New
+//	a     1    2
+//	n.x   p    nil
+//	l.0   nil  0
+//
+// Other values are compared line by line if one of them has several lines. Anything else, including
+// a secret, is a single part without a name.
+
 // A Part is a field or a line that differs between two values.
 type Part struct {
 	Name     string // the path of a field, or "line 3"; empty for the whole value
-	Old, New []byte // nil if the part was added or removed
+	Old, New []byte // Old is nil if the part was added, and New is nil if it was removed
 
 	isJSON     bool // Old and New are JSON texts, which need no further quotes
 	isTooLarge bool // comparing Old and New would take too much memory
@@ -29,7 +41,8 @@ func HasParts(value []byte) bool {
 	return !secret.Is(value) && (isContainer(field.Parse(value)) || hasLines(value))
 }
 
-// Parts returns every part in which two different values differ. There is none if they are the same JSON in another layout.
+// Parts returns the parts in which two values differ. The values must not be equal. The result is
+// empty if they are the same JSON object or array in another layout.
 func Parts(before, after []byte) []Part {
 	c := comparison{budget: math.MaxInt}
 	c.compareValues(before, after)
@@ -87,6 +100,8 @@ func orEmpty(b []byte) []byte {
 	return b
 }
 
+// hasLines reports whether value is a text of at least two lines. A value with a NUL byte is
+// binary.
 func hasLines(value []byte) bool {
 	return bytes.Contains(bytes.TrimSuffix(value, []byte("\n")), []byte("\n")) && bytes.IndexByte(value, 0) < 0
 }
@@ -96,9 +111,12 @@ func (c *comparison) compareLines(before, after []byte) {
 	if !c.spend(sliceCost * (bytes.Count(before, []byte("\n")) + bytes.Count(after, []byte("\n")))) {
 		return
 	}
+
 	a, b := splitLines(before), splitLines(after)
 	name := func(i int) string { return fmt.Sprintf("line %d", i+1) }
 	for _, h := range findHunks(a, b) {
+		// If a hunk has as many new lines as old ones, pair them up as changed lines. Otherwise
+		// list the old lines as removed and the new lines as added.
 		if h.oldEnd-h.oldStart == h.newEnd-h.newStart {
 			for i, j := h.oldStart, h.newStart; i < h.oldEnd; i, j = i+1, j+1 {
 				if !bytes.Equal(a[i], b[j]) {
@@ -114,6 +132,7 @@ func (c *comparison) compareLines(before, after []byte) {
 			c.record(Part{Name: name(j), New: b[j]})
 		}
 	}
+
 	if endsInNewline(before) != endsInNewline(after) && len(before) > 0 && len(after) > 0 {
 		yesOrNo := map[bool][]byte{true: []byte("yes"), false: []byte("no")}
 		c.record(changed("final newline", yesOrNo[endsInNewline(before)], yesOrNo[endsInNewline(after)]))
@@ -131,7 +150,8 @@ func splitLines(text []byte) [][]byte {
 
 func isContainer(v field.Value) bool { return v.Kind == field.Object || v.Kind == field.List }
 
-// maxDepth is the level below which fields are compared as a whole. Each level parses its content again.
+// maxDepth is the depth from which nested values are compared as a whole. It bounds the cost,
+// because each level parses its content again.
 const maxDepth = 32
 
 // compare collects the fields in which two JSON values differ.
@@ -149,17 +169,20 @@ func (c *comparison) compare(path string, before, after field.Value, depth int) 
 	}
 }
 
+// compareStrings compares two JSON strings by their decoded text, so escapes do not count.
 func (c *comparison) compareStrings(path string, before, after field.Value) {
 	a, b := before.Text(), after.Text()
 	switch {
 	case !bytes.Equal(a, b):
 		c.record(changed(path, a, b))
-	case bytes.Contains(a, []byte("\uFFFD")): // Text also shows any unpaired surrogate this way
+	case bytes.Contains(a, []byte("\uFFFD")):
+		// Text decodes every unpaired surrogate as U+FFFD, so the strings may differ after all.
 		c.compareAsText(path, before, after)
 	}
 }
 
-// compareAsText keeps the quotes of strings, so that a change from 1 to "1" is visible.
+// compareAsText compares two values as compact JSON text. It keeps the quotes of strings, so that a
+// change from 1 to "1" is visible.
 func (c *comparison) compareAsText(path string, before, after field.Value) {
 	a, b := field.Compact(before.Raw), field.Compact(after.Raw)
 	if !bytes.Equal(a, b) {
@@ -192,6 +215,7 @@ func (c *comparison) compareObjects(path string, before, after field.Value, dept
 		c.compareAsText(path, before, after)
 		return
 	}
+
 	for _, name := range oldNames {
 		if v, ok := updated[name]; ok {
 			c.compare(join(path, name), old[name], v, depth+1)
@@ -211,6 +235,8 @@ func countMembers(object field.Value) (n int) {
 	return n
 }
 
+// membersOf returns the names of an object's members in order, and their values. If a name is
+// repeated, names is longer than values.
 func membersOf(object field.Value) (names []string, values map[string]field.Value) {
 	values = make(map[string]field.Value)
 	field.Members(object.Raw, func(quotedName, value []byte) {
@@ -231,6 +257,7 @@ func (c *comparison) compareArrays(path string, before, after field.Value, depth
 	value := func(text []byte) field.Value { return field.Value{Kind: field.KindOf(text[0]), Raw: text} }
 	for _, h := range findHunks(a, b) {
 		i, j := h.oldStart, h.newStart
+		// Pair up as many elements as possible. The rest were removed or added.
 		for ; i < h.oldEnd && j < h.newEnd; i, j = i+1, j+1 {
 			c.compare(join(path, strconv.Itoa(j)), value(a[i]), value(b[j]), depth+1)
 		}
@@ -258,7 +285,8 @@ func elementsOf(array field.Value, count int) [][]byte {
 	return elements
 }
 
-// join appends a name to a path, spelled as --field takes it.
+// join appends a name to a path, in the syntax of the flag --field. It escapes characters that must
+// not reach a terminal.
 func join(path, name string) string {
 	if name == "" || strings.ContainsAny(name, `."`) {
 		name = string(field.Quote(name))

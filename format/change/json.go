@@ -7,7 +7,8 @@ import (
 	"kvsh/format/field"
 )
 
-// JSON is the format in which undo merges values. It implements [kvsh/engine/history.Format].
+// JSON lets undo --merge revert single fields of a JSON object, by taking objects apart and putting
+// fields back. It implements [kvsh/engine/history.Format].
 type JSON struct{}
 
 // Fields returns the members of a JSON object. It returns nil for any other value, and for an object that repeats a name.
@@ -23,7 +24,8 @@ func (JSON) Fields(value []byte) map[string][]byte {
 	return fields
 }
 
-// Same reports whether two values are equal, apart from the white space, escapes and order of names in JSON. Nil equals only nil.
+// Same reports whether two values are equal. In JSON, white space, escapes and the order of members
+// do not count. Other values must have the same bytes, and nil equals only nil.
 func (JSON) Same(a, b []byte) bool {
 	before, after := field.Parse(a), field.Parse(b)
 	if before.Kind == field.Text || after.Kind == field.Text {
@@ -43,7 +45,8 @@ func (JSON) Put(object []byte, name string, value []byte) ([]byte, error) {
 	return field.Put(object, path, func(field.Value) ([]byte, error) { return value, nil })
 }
 
-// Path spells the names that lead to a field as --field takes them.
+// Path joins the names that lead to a nested field, in the syntax of the flag --field. For example,
+// the names n and x give n.x.
 func Path(names []string) (path string) {
 	for _, name := range names {
 		path = join(path, name)

@@ -11,9 +11,18 @@ import (
 	"kvsh/repl/abbrev"
 )
 
-// A View lays out parts for people.
+// A View lays out the parts in which two values differ (see Part), for people to read. Lines shows
+// a changed, a removed and an added field like this:
+//
+//	  port  80 -> 81
+//	- ttl   60
+//	+ tls   true
+//
+// If a changed part is too long for a line, it is compared word by word, and only excerpts around
+// the differences are shown. That does not apply to a secret, or to a binary or very large part. If
+// "old -> new" still does not fit, each side gets a line.
 type View struct {
-	Width int // columns of the terminal; 0: nothing is shortened
+	Width int // the columns of the terminal, or 0 if nothing is to be shortened
 
 	// Removed and Added color the old and the new text.
 	Removed, Added func(text string) string
@@ -53,7 +62,8 @@ func hasWords(side []byte) bool {
 
 const arrow = " -> "
 
-// Inline returns "old -> new" if that fits after the given number of columns.
+// Inline returns "old -> new" for a changed part, if that fits in the rest of a line. used is the
+// number of columns that are already taken.
 func (v *View) Inline(p Part, used int) (text string, fits bool) {
 	before, after := p.text(p.Old, v.Width), p.text(p.New, v.Width)
 	if v.Width > 0 && used+format.Width(before+arrow+after) > v.Width {
@@ -73,12 +83,14 @@ func (v *View) Lines(parts []Part) []string {
 	if v.Width > 0 {
 		labels = abbrev.Fit(labels, v.Width/2)
 	}
-	column := 0
+
+	column := 0 // the width to which the labels are padded
 	for _, label := range labels {
 		if width := format.Width(label); width <= maxAligned {
 			column = max(column, width)
 		}
 	}
+
 	var lines []string
 	for i, p := range parts {
 		label := labels[i]
@@ -92,9 +104,10 @@ func (v *View) Lines(parts []Part) []string {
 
 const indent = "    "
 
+// appendPart appends the lines that show one part. label is its name, already padded.
 func (v *View) appendPart(lines []string, label string, p Part) []string {
 	used := len(indent) + format.Width(label)
-	room := 0
+	room := 0 // the columns that are left for a value; 0 means no limit
 	if v.Width > 0 {
 		room = max(v.Width-used, 1)
 	}
@@ -111,6 +124,7 @@ func (v *View) appendPart(lines []string, label string, p Part) []string {
 	if _, fits := v.Inline(p, used); !fits && isWordwise {
 		pieces = excerpts(p)
 	}
+
 	for _, piece := range pieces {
 		if text, fits := v.Inline(piece, used); fits {
 			lines = append(lines, indent+label+text)
@@ -142,6 +156,8 @@ const contextWords = 4
 // excerpts returns each difference between the two sides of a part, with the words around it.
 func excerpts(p Part) []Part {
 	a, b := splitWords(string(p.Old)), splitWords(string(p.New))
+
+	// Join differences that are at most contextWords apart.
 	var hunks []hunk
 	for _, h := range findHunks(a, b) {
 		if last := len(hunks) - 1; last >= 0 && h.oldStart-hunks[last].oldEnd <= contextWords {
@@ -150,6 +166,7 @@ func excerpts(p Part) []Part {
 			hunks = append(hunks, h)
 		}
 	}
+
 	var pieces []Part
 	for _, h := range hunks {
 		pieces = append(pieces, Part{Old: excerpt(a, h.oldStart, h.oldEnd), New: excerpt(b, h.newStart, h.newEnd), isJSON: p.isJSON})
@@ -157,6 +174,7 @@ func excerpts(p Part) []Part {
 	return pieces
 }
 
+// excerpt joins words[start:end] and their context, with an ellipsis where it leaves text out.
 func excerpt(words []string, start, end int) []byte {
 	start, end = max(start-contextWords, 0), min(end+contextWords, len(words))
 	text := strings.Join(words[start:end], "")
@@ -172,7 +190,8 @@ func excerpt(words []string, start, end int) []byte {
 // maxWord is the size in bytes at which a word is split, so that long tokens and text without spaces have excerpts too.
 const maxWord = 16
 
-// splitWords splits a text into runs of letters and digits, and single other characters.
+// splitWords splits a text into runs of letters and digits, and single other characters. Joining
+// the results gives the text again.
 func splitWords(text string) []string {
 	var words []string
 	isInWord := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) }
