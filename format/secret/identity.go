@@ -20,6 +20,15 @@ import (
 	"filippo.io/age"
 )
 
+// An identity is a private key of the encryption tool age. The user's identities come from a
+// Source: a file, or a command that prints one. The first identity encrypts new secrets, and all of
+// them are tried for decrypting. To rotate a key, AddKey puts a new one at the top of the file and
+// marks the others as replaced (see replaced.go).
+//
+// Two concerns shape this file. Losing a key loses every secret that was encrypted to it, so a file
+// is normally written under a temporary name and synced before it takes its place. And a key must
+// not leak into a message, so errors quote neither the file's content nor the command.
+
 // The environment variables that say where the identity is.
 const (
 	FileVariable    = "KVSH_IDENTITY"
@@ -45,7 +54,8 @@ func Locate(getenv func(string) string, configDir string) (Source, error) {
 	switch {
 	case file != "" && command != "":
 		return Source{}, fmt.Errorf("both %s and %s are set; unset one of them", FileVariable, CommandVariable)
-	case matches(privateKey, file), matches(`(?m:^)\s*`+privateKey, command): // later messages would quote it
+	case matches(privateKey, file), matches(`(?m:^)\s*`+privateKey, command):
+		// Refuse a key here, because later messages could quote it.
 		return Source{}, ErrKeyInVariable
 	case command != "":
 		return Source{Command: command}, nil
@@ -109,6 +119,7 @@ func (s Source) run(ctx context.Context, stderr io.Writer) ([]age.Identity, erro
 	c.Env = append(os.Environ(), CommandVariable+"=") // a command that runs kvsh must not recurse
 	c.Stderr = stderr
 	c.WaitDelay = time.Second // an agent that the command starts may keep the pipe open
+
 	out, err := c.Output()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -119,19 +130,23 @@ func (s Source) run(ctx context.Context, stderr io.Writer) ([]age.Identity, erro
 	return s.parse(bytes.NewReader(out))
 }
 
+// parse reads an identity file, and moves the keys that it marks as replaced to the end.
 func (s Source) parse(r io.Reader) ([]age.Identity, error) {
 	var text strings.Builder
 	identities, err := age.ParseIdentities(io.TeeReader(r, &text))
 	if _, isReadError := errors.AsType[*fs.PathError](err); isReadError {
 		return nil, fmt.Errorf("cannot read the identity: %v", err)
 	}
-	if err != nil { // the errors of age can quote the line
+	if err != nil {
+		// Leave out age's error, which can quote a line of the file.
 		return nil, fmt.Errorf("%s is not an age identity (AGE-SECRET-KEY-1…)", s)
 	}
 	return demoteReplaced(identities, replacedKeys(text.String())), nil
 }
 
-// Recipient returns the public key of an identity that Load returned. It fails for the first one if all have been replaced.
+// Recipient returns the public key of an identity that Load returned. If all keys of the source
+// have been replaced, it fails for the first identity, so that nothing is encrypted to a replaced
+// key.
 func Recipient(identity age.Identity) (age.Recipient, error) {
 	switch identity := identity.(type) {
 	case *age.X25519Identity:
@@ -188,6 +203,8 @@ func (s Source) AddKey() error {
 	return nil
 }
 
+// prependKey atomically replaces s.File with a file that holds a new key, the lines that mark the
+// old keys as replaced, and the old content. If s.File is a symbolic link, it replaces the target.
 func (s Source) prependKey() error {
 	name, err := filepath.EvalSymlinks(s.File)
 	if err != nil {
@@ -233,8 +250,8 @@ func (s Source) prependKey() error {
 	return syncDirectory(dir.Name())
 }
 
-// keepOwner gives f to the owner of the file that it will replace, who could not read a file of
-// root. It does nothing where that is not allowed.
+// keepOwner gives f the owner and group of the file that it will replace. Otherwise a run as root
+// would leave a file that the user cannot read. It does nothing where that is not allowed.
 func keepOwner(f *os.File, replaced string) {
 	var old syscall.Stat_t
 	if syscall.Stat(replaced, &old) == nil {
@@ -258,12 +275,15 @@ func generateLike(model age.Identity) (string, error) {
 	return keyText(identity, identity.Recipient()), nil
 }
 
-// createFile links a complete temporary file to name, so that neither a crash nor a concurrent reader sees a partial file.
+// createFile durably creates a file, or fails with fs.ErrExist. It links a complete temporary file
+// to name, so that neither a crash nor a concurrent reader sees a partial file. On a file system
+// without hard links, it writes to name directly.
 func createFile(name, text string) error {
 	dir := ospath.Dir(name)
 	if err := createDirectory(dir); err != nil {
 		return err
 	}
+
 	f, err := os.CreateTemp(dir, ".identity-*")
 	if err != nil {
 		return err
@@ -272,6 +292,7 @@ func createFile(name, text string) error {
 	if err := writeAndClose(f, text); err != nil {
 		return err
 	}
+
 	if err := os.Link(f.Name(), name); err != nil {
 		// Either name exists, which O_EXCL reports too, or the file system has no hard links.
 		f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

@@ -10,13 +10,23 @@ import (
 	"filippo.io/age"
 )
 
-// replacedPrefix begins a line of an identity file that names the public key of a replaced key. For age, the line is a comment.
-// It counts wherever it stands, so the files of two machines can be joined in either order.
+// When a key is rotated, the old keys stay in the identity file so that they can still decrypt, but
+// they must not encrypt again. The file records that in comment lines, which age ignores:
+//
+//	AGE-SECRET-KEY-1NEW…
+//	# replaced: age1old…
+//	AGE-SECRET-KEY-1OLD…
+//
+// Such a line counts wherever it stands, so the files of two machines can be joined in either
+// order.
+
+// replacedPrefix begins a line that names the public key of a replaced key.
 const replacedPrefix = "# replaced: "
 
 var errAllReplaced = errors.New("every key in the identity has been replaced; add the new key to it, or run rekey --new-key")
 
-// A decryptOnly stands in for the first identity if all have been replaced. Recipient refuses it.
+// A decryptOnly wraps the first identity, which would normally encrypt, if all identities have been
+// replaced. It still decrypts, but Recipient returns errAllReplaced for it.
 type decryptOnly struct{ age.Identity }
 
 // HasReplaced reports whether s.File marks a public key as replaced. It reads only a regular file, never a pipe or a command.
@@ -39,7 +49,8 @@ func replacedKeys(text string) map[string]bool {
 	return keys
 }
 
-// demoteReplaced moves the identities whose public keys were replaced behind the others.
+// demoteReplaced moves the identities whose public keys were replaced behind the others. identities
+// must not be empty.
 func demoteReplaced(identities []age.Identity, isReplaced map[string]bool) []age.Identity {
 	var current, replaced []age.Identity
 	for _, identity := range identities {
@@ -55,7 +66,8 @@ func demoteReplaced(identities []age.Identity, isReplaced map[string]bool) []age
 	return append(current, replaced...)
 }
 
-// replacedText returns the lines that mark all the identities as replaced. If a file has leaked, all its keys have.
+// replacedText returns the lines that mark all the identities as replaced. Marking only the first
+// would not do, because a file that has leaked has exposed all its keys.
 func replacedText(identities []age.Identity) string {
 	var lines []string
 	for _, identity := range identities {

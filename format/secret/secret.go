@@ -25,7 +25,8 @@ const (
 	// Placeholder is what people see instead of a secret.
 	Placeholder = "(secret)"
 
-	// MaxSize is the most bytes of plain text in a secret. With base64, it still fits in the largest value.
+	// MaxSize is the maximum size of a secret's plain text, in bytes. Encrypted and in base64, that
+	// much still fits in the largest value that a database accepts.
 	MaxSize = 16 << 20
 )
 
@@ -103,8 +104,8 @@ func Decrypt(value []byte, identities []age.Identity) ([]byte, error) {
 	return plain, nil
 }
 
-// Holds reports whether value is a secret that the identities decrypt to plain. Encryption is randomized, so comparing
-// ciphertexts does not tell.
+// Holds reports whether value is a secret that the identities decrypt to plain. Encrypting plain
+// and comparing the ciphertexts would not work, because encryption is randomized.
 func Holds(value, plain []byte, identities []age.Identity) bool {
 	if !Is(value) {
 		return false
