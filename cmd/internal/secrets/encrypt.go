@@ -21,6 +21,14 @@ import (
 	"filippo.io/age"
 )
 
+// A secret is a value that is encrypted with the user's identity, a private key (see package
+// secret). The first write of a secret creates the identity file.
+//
+// The main risk is a user who has moved to another machine without that file. A new key would leave
+// the database with secrets that no single identity can decrypt. So createIdentity asks for
+// confirmation if the database already has secrets, and an Encrypter warns if it meets a secret
+// that the user's identities cannot decrypt.
+
 // EnsureIdentities returns the user's identities, and creates the identity file if it does not exist. A dry run gets a temporary identity.
 func EnsureIdentities(ctx context.Context, s *session.Session) ([]age.Identity, error) {
 	identities, err := s.Keys.Identities(ctx)
@@ -40,7 +48,8 @@ type Encrypter struct {
 	stored map[dbconn.QueuedKey][]byte // the values that ReadAhead has fetched
 }
 
-// NewEncrypter returns an Encrypter. It creates the identity file if it does not exist.
+// NewEncrypter returns an Encrypter. It creates the identity file if it does not exist, but first
+// checks that the command may write.
 func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
 	if err := cmp.Or(s.DB.CheckWritable(), s.DB.CheckStrict()); err != nil {
 		return nil, err
@@ -49,8 +58,10 @@ func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	e := &Encrypter{session: s, identities: identities}
-	existing, _ := findSecret(ctx, s, identityProbeKeys) // the write reports errors that concern it
+	// This search is only for the warning. The write will report any error that affects it.
+	existing, _ := findSecret(ctx, s, identityProbeKeys)
 	e.warnOfOtherIdentity(existing.Key, existing.Value)
 	e.recipient, err = secret.Recipient(identities[0])
 	return e, err
@@ -59,7 +70,9 @@ func NewEncrypter(ctx context.Context, s *session.Session) (*Encrypter, error) {
 // Encrypt returns value as a secret for a key. If the key already holds that secret, Encrypt returns the stored ciphertext, so
 // that import, diff and sync see no change.
 func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byte) ([]byte, error) {
-	if secret.Is(value) { // from an export; encrypted twice, it would come out of get as ciphertext
+	// A value that is already a secret, as in an export, is only checked. If it were encrypted
+	// twice, get would print ciphertext.
+	if secret.Is(value) {
 		_, err := secret.Decrypt(value, e.identities)
 		if err == nil {
 			e.warnOfOtherIdentity(key, e.storedValue(ctx, family, key))
@@ -69,6 +82,7 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 	if len(value) > secret.MaxSize {
 		return nil, engine.Errorf(engine.ErrTooLarge, "the limit for a secret is %d MiB", secret.MaxSize>>20)
 	}
+
 	stored := e.storedValue(ctx, family, key)
 	if secret.Holds(stored, value, e.identities[:1]) {
 		return stored, nil
@@ -77,12 +91,14 @@ func (e *Encrypter) Encrypt(ctx context.Context, family, key string, value []byt
 	return secret.Encrypt(value, e.recipient)
 }
 
-// storedValue returns the committed value of a key, or nil. The write that follows reports any error that concerns it.
+// storedValue returns the committed value of a key, or nil. It ignores errors, because the write
+// that follows reports any that affect it.
 func (e *Encrypter) storedValue(ctx context.Context, family, key string) (value []byte) {
 	if value, ok := e.stored[dbconn.QueuedKey{Family: family, Key: key}]; ok {
 		return value
 	}
-	if e.session.DB.Reader() == nil { // NewEncrypter has opened the database if it exists
+	if e.session.DB.Reader() == nil {
+		// NewEncrypter opens the database if it exists, so there is none yet.
 		return nil
 	}
 	_ = e.session.DB.Reader().View(ctx, func(tx engine.Tx) error {
@@ -105,13 +121,14 @@ func AddKey(ctx context.Context, s *session.Session) error {
 	if err != nil {
 		return err
 	}
-	source, _ := s.Keys.Source() // AddKey has used it
+	source, _ := s.Keys.Source() // cannot fail, since AddKey has succeeded
 	s.Tell(notice.Alert("added a new key to " + withTilde(s, source.File) + "; back the file up again, put it in front of the identity file on each other machine, and run rekey on your other databases"))
 	return nil
 }
 
-// createIdentity creates the identity file, whose absence missing reports. If the database has secrets, the user has probably
-// forgotten to bring their identity along, and must confirm.
+// createIdentity creates the identity file, and returns its identities. missing is the error that
+// reported its absence. If the database has secrets, the user has probably forgotten to bring their
+// identity along, and must confirm.
 func createIdentity(ctx context.Context, s *session.Session, missing error) ([]age.Identity, error) {
 	existing, err := findSecret(ctx, s, 0)
 	if err != nil {
@@ -148,7 +165,8 @@ func createIdentity(ctx context.Context, s *session.Session, missing error) ([]a
 	return s.Keys.Identities(ctx)
 }
 
-// identityProbeKeys is how many keys NewEncrypter searches for a secret, so that a write to a large database stays fast.
+// identityProbeKeys is how many keys of each column family NewEncrypter searches for a secret. The
+// limit keeps a write to a large database fast.
 const identityProbeKeys = 1000
 
 // warnOfOtherIdentity warns if the stored value of a key is a secret for another identity. It warns only once.

@@ -14,22 +14,30 @@ import (
 	"kvsh/format/secret"
 )
 
-// readAheadBytes is about how many bytes of values ReadAhead holds back.
+// readAheadBytes is the approximate limit on the bytes of values that ReadAhead buffers.
 const readAheadBytes = 1 << 20
 
-// ReadAhead passes on writes whose values the caller will encrypt. On a server, it first fetches their stored values in groups, so
-// that Encrypt needs no round trip. If batch is not 0, a group ends after each batch, whose commit must not wait for more input.
+// ReadAhead returns the same sequence of writes, for a caller that passes each value to Encrypt.
+// Encrypt looks up the value that a key already has, which on a server would take a round trip for
+// each write. So ReadAhead collects the writes in groups, and fetches the stored values of a whole
+// group before it yields them.
+//
+// If batch is not 0, the caller commits after that many writes. A group then ends with each batch,
+// so that the commit does not wait for more input.
 func (e *Encrypter) ReadAhead(ctx context.Context, writes iter.Seq2[engine.Write, error], batch int) iter.Seq2[engine.Write, error] {
 	return func(yield func(engine.Write, error) bool) {
 		var group []engine.Write
 		count, size := 0, 0
 		for w, err := range writes {
 			if err != nil {
+				// Yield the writes that came before the error first.
 				if e.passGroup(ctx, group, yield) {
 					yield(w, err)
 				}
 				return
 			}
+
+			// Copy the write, because the source may reuse its buffers.
 			w.Family, w.Key, w.Value = strings.Clone(w.Family), strings.Clone(w.Key), bytes.Clone(w.Value)
 			group = append(group, w)
 			count, size = count+1, size+len(w.Value)
@@ -46,7 +54,8 @@ func (e *Encrypter) ReadAhead(ctx context.Context, writes iter.Seq2[engine.Write
 	}
 }
 
-// passGroup yields some writes while e.stored has their stored values. It reports whether the caller wants more.
+// passGroup yields a group of writes. On a server, e.stored holds their stored values meanwhile. It
+// reports whether the caller wants more.
 func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield func(engine.Write, error) bool) bool {
 	if server, ok := e.session.DB.Reader().(remote.Store); ok && len(group) > 1 {
 		e.stored = storedSecrets(ctx, server, group)
@@ -60,7 +69,8 @@ func (e *Encrypter) passGroup(ctx context.Context, group []engine.Write, yield f
 	return true
 }
 
-// storedSecrets returns the secret that the key of each write holds, or nil if it holds none. After an error, keys are missing.
+// storedSecrets maps the key of each write to the secret that it holds, or to nil if it holds none.
+// After an error, the remaining keys are left out, and Encrypt reads them one by one.
 func storedSecrets(ctx context.Context, server remote.Store, writes []engine.Write) map[dbconn.QueuedKey][]byte {
 	keys := make([]dbconn.QueuedKey, len(writes))
 	for i, w := range writes {
