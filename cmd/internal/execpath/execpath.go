@@ -29,6 +29,7 @@ func Find(name string) (string, error) {
 
 	cause := exec.ErrNotFound
 	for dir := range strings.SplitSeq(dirs, ":") {
+		// An empty entry means the current directory. filepath.Join would clean the path.
 		path := cmp.Or(dir, ".") + "/" + name
 		if _, err := os.Stat(path); err != nil {
 			continue
