@@ -1,4 +1,8 @@
 // Package families warns that --cf does not limit a command which works on all column families.
+//
+// A column family is a separate key space within a database, and the flag --cf selects one. A user
+// who passes it to a command such as rekey may expect the other families to be left alone. The
+// warning matters only if the database has keys in another family, so this package checks that.
 package families
 
 import (
@@ -19,12 +23,15 @@ import (
 	"kvsh/format"
 )
 
-// Ignored declares that a command works on all column families. That matters only if the database has others.
+// Ignored declares that a command ignores --cf and works on all column families. instead is the
+// part of the warning that says what the command does. The warning appears only if AffectsOthers is
+// true.
 func Ignored(instead string) cmdline.Ignored {
 	return cmdline.Ignored{Flag: "cf", Instead: instead, Matters: AffectsOthers}
 }
 
-// WarnIfCopied is Ignored for a command that makes a database at path. Only the result tells whether --cf mattered.
+// WarnIfCopied prints the warning of Ignored for a command that has just copied a database to path.
+// It warns afterwards, because only the result shows whether there are other families.
 func WarnIfCopied(c *cobra.Command, s *session.Session, path, instead string) {
 	if s.Settings.Family != "" && HasOthers(c.Context(), path, s.Settings.Family) {
 		s.Tell(Ignored(instead).Warning())
@@ -43,8 +50,9 @@ func AffectsOthers(c *cobra.Command, s *session.Session) (found bool) {
 	return found && err == nil
 }
 
-// HasOthers reports whether the database at path has keys outside a column family. A command that changes every
-// family then refuses --cf. It returns false if the database cannot be read, so that it can still be restored.
+// HasOthers reports whether the local database at path has keys outside the given column family. A
+// command that changes every family then refuses --cf. HasOthers returns false if the database
+// cannot be read, so that a damaged database can still be restored.
 func HasOthers(ctx context.Context, path, family string) (has bool) {
 	db, err := local.Open(path, local.Options{MustExist: true, ReadOnly: true})
 	if err != nil {
@@ -64,18 +72,23 @@ func hasKeysOutside(tx engine.Tx, family string) bool {
 	return err == nil && slices.ContainsFunc(families, func(name string) bool { return name != family })
 }
 
-// OutsideKeys has the keys that a command changes outside the column family of --cf, by family.
+// OutsideKeys collects the keys that a command changes outside the column family of --cf, by
+// family, so that it can warn about them.
 type OutsideKeys map[string]*familyKeys
 
+// familyKeys summarizes the changed keys of one column family.
 type familyKeys struct {
 	first []string // at most maxNamedKeys, quoted
-	last  string
+	last  string   // the key that was added last
 	count int64
 }
 
+// maxNamedKeys is how many keys a warning names. It only counts the rest.
 const maxNamedKeys = 5
 
-// Add counts a changed key if it is outside --cf. The keys of a family come in order, and from the start again after a retry.
+// Add counts a changed key if it is outside --cf. The keys of a family must come in ascending
+// order. A key that breaks the order means that the transaction is being retried, so the count of
+// its family starts again.
 func (outside OutsideKeys) Add(s *session.Session, family, key string) {
 	if s.Settings.Family == "" || s.Settings.Family == family {
 		return
