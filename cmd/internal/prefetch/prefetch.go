@@ -9,7 +9,8 @@ import (
 	"kvsh/engine"
 )
 
-// A Tx is a transaction on a server. A type that wraps a transaction must pass Prefetch on.
+// A Tx is a transaction that can fetch keys ahead, as one on a server does. A type that wraps a
+// transaction must forward Prefetch to it.
 type Tx interface {
 	Prefetch(keys []string)
 }
@@ -17,8 +18,9 @@ type Tx interface {
 // BatchSize is how many keys to collect for one announcement. The store itself limits how many bytes it fetches ahead.
 const BatchSize = 500
 
-// Keys announces that some keys of the column family of tx will be read next. That includes keys that will only be written,
-// because the guard for secrets reads their old values.
+// Keys announces that some keys of the column family of tx will be read next. Announce keys that
+// will only be written too, because package dbconn reads their old values to keep plain text from
+// replacing a secret. Keys does nothing for a single key, or if tx is not a Tx.
 func Keys(tx engine.Tx, keys []string) {
 	if p, ok := tx.(Tx); ok && len(keys) > 1 {
 		p.Prefetch(keys)
