@@ -12,9 +12,11 @@ import (
 // maxWord is the length in bytes up to which a word is never truncated.
 const maxWord = 64
 
-// Word quotes a word for a message, truncating it if it is long. A path loses directories instead, and keeps the file's name.
+// Word quotes a word for a message, truncating it if it is long. A long path is shortened in its
+// directory part instead, so that the name of the file stays visible.
 func Word(word string) string {
 	const maxDir, maxName = maxWord, 255 // in bytes
+
 	word = beforeCut(word)
 	dir, name := filepath.Split(strings.TrimRight(word, "/"))
 	looksLikePath := dir != "" || filepath.Ext(name) != ""
@@ -22,7 +24,9 @@ func Word(word string) string {
 	if !looksLikePath || looksLikeValue {
 		return format.QuoteStart([]byte(word))
 	}
-	// A key with slashes looks the same, and may differ from others only in an ID, so keep as much of the start as for any word.
+
+	// A key with slashes looks like a path, and may differ from other keys only in an ID. So keep
+	// as much of its start as for any other word, and cut between two characters.
 	if len(dir) > maxDir+len("…/") {
 		end := maxDir
 		for end > 0 && !utf8.RuneStart(dir[end]) {
@@ -67,7 +71,8 @@ func Command(words []string, forPrompt bool) string {
 	return strings.Join(quoted, " ")
 }
 
-// promptWord is like format.Word, but does not quote flags.
+// promptWord quotes a word for the kvsh prompt, if necessary. Unlike format.Word, it does not quote
+// a word merely because it begins with a dash, so a flag stays a flag.
 func promptWord(word string) string {
 	rest := strings.TrimLeft(word, "-")
 	if (rest == "" && word != "") || format.Word([]byte(rest)) == rest {
