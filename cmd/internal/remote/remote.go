@@ -16,20 +16,26 @@ import (
 
 // A Store is a database on a server.
 type Store interface {
-	// These packages cannot import this one, so they declare their own parts.
+	// These two packages cannot import this one, so they declare the methods that they need.
 	backups.ServerStore
 	locks.Server
 
+	// ViewLazily is like View, but saves a round trip.
 	ViewLazily(ctx context.Context, fn func(engine.Tx) error) error
+	// UpdateConcurrently is like Update, but does not wait for other Updates of this process.
 	UpdateConcurrently(ctx context.Context, fn func(engine.Tx) error) error
+	// LoadComputed is a bulk load of writes that depend on the database.
 	LoadComputed(ctx context.Context, compute func(engine.Tx) iter.Seq2[engine.Write, error]) (engine.LoadResult, error)
+	// HasForeignKey reports whether another program keeps a key of this name on the server.
 	HasForeignKey(ctx context.Context, key string) (bool, error)
 
+	// These methods read the history. Each key of HadValue is a column family and a key in it.
 	Log(ctx context.Context, from, to engine.Rev) iter.Seq2[Commit, error]
 	Follow(ctx context.Context, after engine.Rev) iter.Seq2[Commit, error]
 	VersionsAndCommits(ctx context.Context, family, key string, passed func(engine.Commit)) iter.Seq2[engine.Entry, error]
 	HadValue(ctx context.Context, keys [][2]string, matches func(value []byte) bool) ([]bool, error)
 
+	// These methods serve the commands compact and forget, which erase old values.
 	Compact(ctx context.Context, keep *time.Duration) error
 	EachValue(ctx context.Context, family string, keys []string, f func(value []byte)) (int64, error)
 	Forget(ctx context.Context, family string, keys []string) error
@@ -39,6 +45,8 @@ type Store interface {
 // An OpenTx is what Begin of a Store returns.
 type OpenTx interface {
 	engine.OpenTx
+
+	// MeanToWrite marks the transaction as a write, even if it turns out to change nothing.
 	MeanToWrite()
 }
 
@@ -49,7 +57,7 @@ type Commit struct {
 	// Replaced returns the previous version of a key that the transaction has written. It may be a tombstone, or have expired.
 	Replaced func(family, key string) engine.Entry
 
-	// Previous is the stamp of the previous revision, or 0 if that revision has not been read.
+	// Previous is the commit time of the previous revision, or 0 if that has not been read.
 	Previous engine.Stamp
 }
 
