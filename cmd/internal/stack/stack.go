@@ -8,9 +8,13 @@ package stack
 
 func init() { grow(false) }
 
+// grow has a stack frame of 20 KiB, so calling it makes the runtime enlarge the stack. touch is
+// always false: the frame has room for the array either way, but clearing the array would fault in
+// its pages.
+//
 //go:noinline
 func grow(touch bool) {
-	if touch { // the frame has room for the array either way, but clearing it would fault in its pages
+	if touch {
 		var frame [20 << 10]byte
 		keepOnStack(frame[:])
 	}
