@@ -40,10 +40,11 @@ func isShortNumber(text string) bool {
 
 const digits = "0123456789"
 
-// parseAge parses a duration, or an age as git and journalctl write it, such as "2 hours ago".
+// parseAge parses a duration such as "2h", or an age as git and journalctl write it, such as "2
+// hours ago", which it rewrites to "2h".
 func parseAge(text string) (time.Duration, error) {
 	age, hasAgo := strings.CutSuffix(text, " ago")
-	word := strings.TrimLeft(age, digits+".")
+	word := strings.TrimLeft(age, digits+".") // the text after the number
 	units := map[string]string{
 		"sec": "s", "second": "s", "min": "m", "minute": "m", "hour": "h", "day": "d", "week": "w", "month": "mo", "year": "y",
 	}
