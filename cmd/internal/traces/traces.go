@@ -1,4 +1,7 @@
-// Package traces recognizes what try, work and sync leave behind, for the commands that come across it.
+// Package traces recognizes what the commands try, work and sync leave behind, for the other
+// commands that come across it: the private copy of a database that try works on, the commits in
+// which work records the results of jobs, and the conflicts that sync records when two databases
+// have both changed a key.
 package traces
 
 import (
@@ -13,7 +16,8 @@ import (
 	"kvsh/engine/syncer"
 )
 
-// NoteConflicts tells the user about the unresolved conflicts of a key, after show or history.
+// NoteConflicts tells the user about the unresolved sync conflicts of a key, after show or history.
+// The last note suggests the command that shows both values.
 func NoteConflicts(ctx context.Context, s *session.Session, key string) {
 	if s.DB.Reader() == nil {
 		return
@@ -34,7 +38,8 @@ func NoteConflicts(ctx context.Context, s *session.Session, key string) {
 	}
 }
 
-// ConflictCommand returns the words of a command that has the key of a conflict as its operand.
+// ConflictCommand appends the column family and the key of a conflict to the words of a command, as
+// in "conflicts --cf users jo".
 func ConflictCommand(c syncer.Conflict, words ...string) []string {
 	if c.Family != "" {
 		words = append(words, "--cf", c.Family)
@@ -45,6 +50,7 @@ func ConflictCommand(c syncer.Conflict, words ...string) []string {
 	return append(words, c.Key)
 }
 
+// describeWrite describes one side of a conflict, as in "a delete by ann (2026-01-31 08:00:00)".
 func describeWrite(side syncer.Side) string {
 	text := "a write"
 	if side.Deleted {
@@ -59,7 +65,8 @@ func describeWrite(side syncer.Side) string {
 	return text
 }
 
-// TryInfix follows the name of the database in the name of the directory that holds a private copy.
+// TryInfix is part of the name of the directory in which try keeps its private copy of a database.
+// For app.kv, that is app.kv.try- followed by a number.
 const TryInfix = ".try-"
 
 // JobResultPrefix begins the message of a commit that records the result of a job.
