@@ -13,17 +13,23 @@ import (
 	"kvsh/engine"
 )
 
+// A call sends a request to one member ("machine") of the etcd cluster after another, until one
+// answers. store.Connection.Repeat decides when to give up. This file runs each try, and classifies
+// its failure for Repeat.
+//
+// A try has no limit on its total time, because a large answer can take long. Instead, a watchdog
+// cancels the try when the machine has been silent for too long. That limit starts short, so that a
+// dead machine is soon skipped, and doubles with each try: 1 s, 2 s, 4 s, up to electionTime.
+
 // electionTime is how long a call may wait for a leader. etcd needs about a second to elect one.
 const electionTime = 10 * time.Second
 
-// answerTime is how long the first machine may send nothing. Then the next one is asked, and may
-// take twice as long. Tests change it.
+// answerTime is how long the machine may be silent during the first try of a call. Tests change it.
 var answerTime = time.Second
 
 // uploadRate is the slowest uplink that a request allows for, in bytes per second. The progress of
 // an upload cannot be observed, because the buffers of the kernel and of proxies can hold a whole
-// request. So a slow uplink looks like a silent machine, until that machine answers a small
-// request.
+// request. So only a probe, a small extra request, can tell a slow uplink from a dead machine.
 const uploadRate = 16 << 10
 
 // quickTries is how many tries must time out before a request gets time for a slow upload. That
@@ -35,11 +41,11 @@ const quickTries = 2
 type timeLimits struct {
 	connect time.Duration
 	silence time.Duration // how long the machine may send nothing
-	upload  time.Duration // how much longer it may take to begin its answer, once it has answered a probe
+	upload  time.Duration // extra time for the answer to begin, after a successful probe; may be 0
 }
 
-// call calls a method of etcd and returns the answer. After a failure, it tries the next machine.
-// So the request can arrive several times, and must be idempotent.
+// call calls a gRPC method of etcd, such as "KV/Txn", and returns the answer. After a failure, it
+// tries the next machine. So the request can arrive several times, and must be idempotent.
 func (c *client) call(ctx context.Context, method string, request message) (message, error) {
 	budget := newTimeBudget(request)
 	var latest tryResult
@@ -125,7 +131,7 @@ type try struct {
 	// firstByteTime for the answer to begin, and then limits.silence for each read of the answer.
 	watchdog      *time.Timer
 	firstByteTime time.Duration
-	isConnected   bool
+	isConnected   bool // a connection was obtained, so the request may have been sent
 }
 
 // run sends the request and reads the answer.
@@ -173,8 +179,8 @@ func (t *try) onConnect(httptrace.GotConnInfo) {
 	t.watchdog.Reset(t.firstByteTime)
 }
 
-// fail works out why the try has failed, and whether the machine may have processed the request.
-// If etcd asks for a new login, fail also discards the old one.
+// fail works out why the try has failed, and whether the machine may have processed the request. If
+// etcd asks for a new login, fail discards the session, so that the next try logs in again.
 func (t *try) fail(ctx context.Context, err error) tryResult {
 	c := t.c
 	if refused, ok := errors.AsType[*refusal](err); ok {
@@ -185,7 +191,8 @@ func (t *try) fail(ctx context.Context, err error) tryResult {
 		return tryResult{sent: t.isConnected && !refused.isFromLearner(), err: err}
 	}
 
-	// Until etcd has answered once, the address may name the wrong protocol.
+	// Until etcd has answered once, the cause may be a mistake in the setup: a certificate that is
+	// not accepted, or a port that speaks another protocol.
 	isFirstContact := !t.before.isKnown()
 	if isFirstContact && c.secure != nil {
 		secure := c.secure.Clone()

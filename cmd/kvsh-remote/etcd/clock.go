@@ -31,7 +31,7 @@ import (
 const maxClockLead = time.Minute
 
 // confirmLimit returns the part of a wanted trim that the server confirms. now is the client's time
-// from which the limit was derived.
+// from which the limit was derived. If mayTrim is false, nothing may be removed this time.
 func (b *backend) confirmLimit(ctx context.Context, wanted trimLimit, now time.Time) (_ trimLimit, mayTrim bool, _ error) {
 	serverNow, err := b.serverTime()
 	if err != nil {
@@ -86,8 +86,8 @@ func (b *backend) confirmByTimer(ctx context.Context, wanted trimLimit, now time
 	return limit, limit.first > 0, nil
 }
 
-// A measurement is one run of the timer. Once the timer has ended, all that existed at its start is
-// at least as old as its length.
+// A measurement is one run of the timer. Once the timer has ended, every commit up to newest is at
+// least length old, whatever the clients' clocks say.
 type measurement struct {
 	newest    engine.Rev // the newest revision at the start
 	startedAt time.Time  // by the client's clock
@@ -97,6 +97,7 @@ type measurement struct {
 // startMeasurement stores a measurement and starts its timer, unless another client has replaced
 // the previous measurement first. The timer is timerKey, which etcd removes when its lease ends.
 func (b *backend) startMeasurement(ctx context.Context, m measurement, previous pair) error {
+	// A lease lasts whole seconds, and must not end before m.length has passed.
 	seconds := uint64(m.length/time.Second) + 1
 	lease, err := b.grantLease(ctx, seconds)
 	if err != nil {

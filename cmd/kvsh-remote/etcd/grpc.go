@@ -13,6 +13,12 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
+// This file implements the part of gRPC that kvsh needs, on top of net/http. A call is an HTTP/2
+// POST to a path such as /etcdserverpb.KV/Txn, with one message in its body. The answer is one
+// message or, for a watch, a stream of them. A failed call usually still has the HTTP status 200,
+// and reports its error in Grpc-Status and Grpc-Message. Such an error becomes a refusal
+// (refusal.go).
+
 // gRPC sends each message in a frame: one byte that says whether the message is compressed, its
 // length in four big-endian bytes, and the message.
 const (
@@ -24,7 +30,8 @@ const (
 // length in the frame may be wrong.
 const maxPreallocation = 1 << 20
 
-// open logs in if necessary, sends a request, and returns when the answer begins.
+// open logs in if necessary, sends a request, and returns when the answer begins. It does not
+// retry. The caller reads the answer with readMessage, and must close its body.
 func (c *client) open(ctx context.Context, host string, method string, request message) (*http.Response, error) {
 	token, err := c.login(ctx, host)
 	if err != nil {
@@ -43,6 +50,7 @@ func (c *client) send(ctx context.Context, host, method, token string, request m
 	connections, done := c.connections(request)
 	answer, err := connections.Do(r)
 	done()
+	// Drop the method and the URL that net/http adds to the text of an error.
 	if wrapper, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapper.Err
 	}
@@ -80,7 +88,8 @@ func newRequest(ctx context.Context, address, token string, m message) (*http.Re
 	return r, nil
 }
 
-// readMessage returns the next message of an answer.
+// readMessage returns the next message of an answer. It refuses to download a message that is
+// longer than store.AnswerLimit(ctx).
 func readMessage(ctx context.Context, answer *http.Response) (message, error) {
 	var header [frameHeaderSize]byte
 	if _, err := io.ReadFull(answer.Body, header[:]); err != nil {
@@ -88,10 +97,12 @@ func readMessage(ctx context.Context, answer *http.Response) (message, error) {
 	}
 	size := int64(binary.BigEndian.Uint32(header[1:]))
 	if size > int64(store.AnswerLimit(ctx)) {
+		// explain recognizes this text, and turns it into a store.ErrLongAnswer.
 		return nil, &refusal{text: "sends an answer that is too long for etcd"}
 	}
 
 	var m bytes.Buffer
+	// Buffer.ReadFrom wants MinRead spare bytes, and would otherwise grow the buffer at the end.
 	m.Grow(int(min(size, maxPreallocation)) + bytes.MinRead)
 	if _, err := io.CopyN(&m, answer.Body, size); err != nil {
 		return nil, cmp.Or(statusError(answer), err)
@@ -99,7 +110,8 @@ func readMessage(ctx context.Context, answer *http.Response) (message, error) {
 	return m.Bytes(), nil
 }
 
-// statusError returns the refusal in the gRPC status of an answer that has ended, or nil.
+// statusError returns the refusal in the gRPC status of an answer that has ended, or nil. The
+// status is in the trailers, or in the headers if the answer has no body.
 func statusError(answer *http.Response) error {
 	for _, h := range []http.Header{answer.Trailer, answer.Header} {
 		code := h.Get("Grpc-Status")

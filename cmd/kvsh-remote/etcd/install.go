@@ -85,6 +85,7 @@ func (s *restoreState) isExpectedBy(step *store.Step) bool {
 
 // resolveFullStep handles a step that etcd has answered with "out of space". It returns nil if etcd
 // has applied the step nevertheless, as it does with the transaction that crosses its quota.
+// hasSameHead is the condition with which the step was sent.
 func (b *backend) resolveFullStep(ctx context.Context, step *store.Step, hasSameHead message) error {
 	// A full etcd still accepts a transaction that only deletes, so the step can at least make
 	// room. etcd keeps refusing writes until its alarm is disarmed, so the step fails all the same.
@@ -102,7 +103,7 @@ func (b *backend) resolveFullStep(ctx context.Context, step *store.Step, hasSame
 // stepOperations returns all writes of a step.
 func (b *backend) stepOperations(step *store.Step) []operation {
 	// etcd limits the operations of one transaction, so the content goes into nested transactions.
-	// The step's ID stays outside, because an older etcd checks its quota only for such a put.
+	// The step's ID stays outside, because an older etcd checks its quota only for a top-level put.
 	ops := nested(b.contentOperations(step))
 	ops = append(ops, put(b.prefix+stepKey, step.ID))
 

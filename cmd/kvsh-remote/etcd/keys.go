@@ -6,8 +6,22 @@ import (
 	"kvsh/engine"
 )
 
-// These are the keys of a database. Each follows backend.prefix, which is kvsh/NAME/. All releases share them, so none may change.
-// Numbers in a key have 16 hexadecimal digits. Numbers in a value are decimal, and separated by spaces.
+// This file defines how a database is laid out in etcd. A key of the database is stored as its
+// newest version: the value or a tombstone, with its revision, its stamp (the timestamp of the
+// commit) and its expiry. For example, a commit with revision 7 that sets port in the database app
+// writes:
+//
+//	kvsh/app/h                   the revision 7 and its stamp
+//	kvsh/app/d\x00port           the new version
+//	kvsh/app/l0000000000000007   the log entry
+//
+// KEY below is an internal key: the column family (empty in this example), a NUL and the user's
+// key. A trim removes old log entries, and the tombstones and expired values that it finds in the
+// index of expiries, under expiryPrefix.
+
+// These are the keys of a database. Each follows backend.prefix, which is kvsh/NAME/. All releases
+// share them, so none may change. Numbers in a key have 16 hexadecimal digits, so that they sort
+// numerically. Numbers in a value are decimal, and separated by spaces.
 const (
 	// The head, the header of the database, is all keys that begin with headKey; see parseHead.
 	headKey     = "h"  // the newest revision and its stamp; every commit compares it, which puts the commits in order
@@ -30,6 +44,7 @@ const (
 // all returns the range of the keys that begin with one of the letters above.
 func (b *backend) all(letter string) (from, to string) { return b.prefix + letter, b.endOf(letter) }
 
+// endOf returns the exclusive upper bound of the keys that begin with a letter: the next letter.
 func (b *backend) endOf(letter string) string { return b.prefix + string(rune(letter[0]+1)) }
 
 func (b *backend) logKey(rev engine.Rev) string {
@@ -44,8 +59,9 @@ func (b *backend) versionKey(key string, isDeleted bool) string {
 	return b.prefix + livePrefix + key
 }
 
-// expiryKey returns the entry of a version in the index of expiries, which says when the key was
-// deleted or will expire. It returns "" for a value without a TTL.
+// expiryKey returns the etcd key of a version's entry in the index of expiries, which says when the
+// key was deleted or will expire. It returns "" for a value without a TTL, and for a key that does
+// not exist (e.Rev is 0).
 func (b *backend) expiryKey(e *engine.Entry) string {
 	at := e.Expires
 	if e.Deleted {

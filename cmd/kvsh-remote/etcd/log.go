@@ -10,7 +10,11 @@ import (
 	"kvsh/engine"
 )
 
-// Log implements store.Backend. It always includes the changes.
+// The log is the history of a database. Each commit has one etcd key, logKey(rev), whose value
+// holds the commit's metadata and the old and new version of each key that it changed.
+
+// Log implements store.Backend. It returns one page of the commits in the inclusive range from..to,
+// so it may stop early. It always includes the changes.
 func (b *backend) Log(ctx context.Context, from, to engine.Rev, _ bool) ([]store.Record, error) {
 	end := b.endOf(logPrefix)
 	if to != engine.Newest {
@@ -31,7 +35,8 @@ func (b *backend) Log(ctx context.Context, from, to engine.Rev, _ bool) ([]store
 	return records, nil
 }
 
-// Wait implements store.Backend.
+// Wait implements store.Backend. It waits up to waitTime for a commit with a revision greater than
+// after. It also returns nil if none has arrived.
 func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
 	from, to := b.logKey(after+1), b.endOf(logPrefix)
 	var later result
@@ -40,6 +45,7 @@ func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
 		return err
 	}
 
+	// Watch from the etcd revision that follows the read, so that no commit in between is missed.
 	limited, cancel := context.WithTimeout(ctx, waitTime)
 	defer cancel()
 	if err := b.watch(limited, from, to, r.revision+1); err != nil && limited.Err() == nil {
@@ -49,7 +55,8 @@ func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
 	return ctx.Err()
 }
 
-// Rewrite implements store.Backend.
+// Rewrite implements store.Backend. It replaces log entries, each in its own transaction. It skips
+// an entry that has been trimmed, or that another client changes at the same moment.
 func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
 	for _, record := range records {
 		key := b.logKey(record.Rev)
@@ -74,6 +81,8 @@ func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
 // the message and the changes, with nothing between them:
 //
 //	ID STAMP AUTHOR_SIZE MESSAGE_SIZE TEXT
+//
+// ID identifies the transaction, STAMP is its timestamp, and store/encode.go defines the changes.
 const recordFields = 5
 
 // recordHeader returns the text of a transaction in the log up to its changes.
@@ -98,6 +107,7 @@ func (b *backend) parseRecord(p pair) (r store.Record, err error) {
 	if messageEnd > len(text) {
 		return r, damaged
 	}
+	// A huge size overflows an int.
 	if authorEnd < 0 || messageEnd < authorEnd {
 		return r, store.MalformedAnswer("a size is out of range")
 	}

@@ -9,10 +9,15 @@ import (
 	"kvsh/engine"
 )
 
-// A range of keys is read in pages. These are their sizes in bytes.
+// A range of keys is read in pages of about 1 MiB. etcd can limit an answer only by its number of
+// keys, so a pageSizer estimates that number from the previous page. For example, if a key and its
+// value take 2 KiB, the first page has 100 keys, and the following pages about 500. If the estimate
+// is far too high, readPage abandons the answer, and asks again for a tenth of the keys.
+
+// These are sizes of pages in bytes.
 const (
 	pageSize    = 1 << 20      // the size to aim for
-	maxPageSize = 8 * pageSize // a larger page is dropped
+	maxPageSize = 8 * pageSize // a larger page is not downloaded, unless it has a single key
 )
 
 // These are lengths of pages in keys.
@@ -25,7 +30,8 @@ const (
 // pageStep is the factor by which an oversized page shrinks, and by which a page grows at most.
 const pageStep = 10
 
-// Scan implements store.Backend.
+// Scan implements store.Backend. It returns the first page of the keys in a span, without
+// tombstones.
 func (b *backend) Scan(ctx context.Context, s store.Scan) (store.Page, error) {
 	// For each page in reverse, etcd reads the whole span. So a long scan takes larger pages.
 	const reverseFactor = 10
@@ -42,7 +48,7 @@ func (b *backend) Scan(ctx context.Context, s store.Scan) (store.Page, error) {
 	return store.Page{Newest: p.head.Newest, Entries: entries, Left: p.rangeKeys - len(p.pairs)}, err
 }
 
-// Tombstones implements store.Backend.
+// Tombstones implements store.Backend. It reads the whole span, page by page.
 func (b *backend) Tombstones(ctx context.Context, s store.Span) ([]engine.Entry, error) {
 	prefix := b.prefix + deletedPrefix
 	request := pageRequest{from: prefix + s.From, to: prefix + s.To, limit: bulkPageKeys}
@@ -60,6 +66,7 @@ func (b *backend) Tombstones(ctx context.Context, s store.Span) ([]engine.Entry,
 		if len(p.pairs) >= p.rangeKeys {
 			return tombstones, nil
 		}
+		// Go on at the smallest key after the last one.
 		request.from = p.pairs[len(p.pairs)-1].key + "\x00"
 	}
 }
@@ -83,7 +90,8 @@ type pageRequest struct {
 	reverse  bool
 }
 
-// A page has the first keys of a range, and the head at the time when they were read.
+// A page holds the first keys of a range, and the database's head (its newest revision) at the time
+// when they were read.
 type page struct {
 	head      head
 	pairs     []pair
@@ -133,10 +141,10 @@ func (b *backend) tryPage(ctx context.Context, request pageRequest) (page, error
 	return page{head: h, pairs: found.pairs, rangeKeys: int(found.count)}, nil
 }
 
-// A pageSizer estimates how many keys make a page of pageSize bytes. etcd can limit a page only in
-// keys, so the size of each page determines the limit of the next one.
+// A pageSizer estimates how many keys make a page of pageSize bytes. All reads of a backend share
+// it, and may use it concurrently.
 type pageSizer struct {
-	keys atomic.Int64
+	keys atomic.Int64 // the current estimate
 
 	// ceiling caps the next estimate, and drops after an oversized page. As in TCP's congestion
 	// control, it grows back slowly, or the next pages would run into the same large values.

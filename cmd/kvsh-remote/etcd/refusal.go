@@ -33,7 +33,7 @@ func (r *refusal) Error() string { return r.text }
 func (r *refusal) mentions(part string) bool { return strings.Contains(r.text, part) }
 
 // isUnclear reports whether the request may have had an effect, or may succeed later. etcd uses
-// these codes for time limits, elections and machines that stop.
+// these codes for timeouts, leader elections and machines that are shutting down.
 func (r *refusal) isUnclear() bool {
 	switch r.code {
 	case codeCanceled, codeUnknown, codeDeadlineExceeded, codeInternal, codeUnavailable, codeDataLoss:
@@ -59,7 +59,8 @@ func (r *refusal) isFromLearner() bool { return r.mentions("not supported for le
 
 const outOfSpace = "is out of space: use etcdctl compact, defrag and alarm disarm"
 
-// refusals maps a part of an error message of etcd to its explanation for the user.
+// refusals maps a substring of a refusal's text to an explanation for the user, which follows the
+// name of the host, and to the class by which callers recognize the error with errors.Is.
 var refusals = map[string]struct {
 	text  string
 	class error
@@ -89,7 +90,8 @@ var refusals = map[string]struct {
 	"no leader": {"cannot reach most machines of its cluster", engine.ErrUnavailable},
 }
 
-// explain returns an error that names the machine.
+// explain turns an error from host into a *store.Error for the user. A refusal that is not in
+// refusals keeps etcd's own words.
 func explain(host string, err error) error {
 	var refused *refusal
 	if !errors.As(err, &refused) {

@@ -33,9 +33,12 @@ type trimLimit struct {
 // endedByMillis returns endedBy as it is stored: in Unix milliseconds, and not negative.
 func (l trimLimit) endedByMillis() int64 { return max(l.endedBy.UnixMilli(), 0) }
 
-// Trim implements store.Backend. now is the client's time from which the other arguments were
-// derived. Unless it is zero, the server has to confirm it, so that a wrong clock destroys no
-// history.
+// Trim implements store.Backend. It removes the commits before revision first, and the keys that
+// have ended by the time expired, unless they were written after that revision.
+//
+// now is the client's time from which those arguments were derived. Unless it is zero, the server
+// has to confirm it (clock.go), so that a wrong clock destroys no history. Trim may then remove
+// less, or nothing, and still return nil.
 func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.Time) error {
 	limit := trimLimit{first: first, endedBy: expired}
 	if !now.IsZero() {
@@ -107,6 +110,7 @@ func (b *backend) removeEndedKeys(ctx context.Context, limit trimLimit) error {
 			return nil
 		}
 		lastEntry := page.pairs[len(page.pairs)-1]
+		// Go on at the smallest key after the last entry.
 		from = lastEntry.key + "\x00"
 	}
 }

@@ -105,7 +105,8 @@ func (b *backend) keysPerCall(keys []string) int {
 	return min(max(fitting, 1), maxKeysPerCall)
 }
 
-// keysThatFit returns the first keys whose versions are expected to fit in some bytes.
+// keysThatFit returns the first keys whose versions are expected to fit in the given number of
+// bytes. It returns at least minPartialKeys keys, if there are that many.
 func (b *backend) keysThatFit(keys []string, bytes int) []string {
 	bytesPerVersion := max(int(b.versionBytes.Load()), 1)
 	count := max(bytes/bytesPerVersion, minPartialKeys)
@@ -134,7 +135,7 @@ func totalLength(texts []string) (n int) {
 // A roundSizer decides how many keys each round reads.
 type roundSizer struct {
 	keysPerCall int
-	calls       int // of the next round
+	calls       int // the number of calls in the next round
 
 	// isUnpredictable means that a response was much longer than expected. From then on, each round
 	// has a single call.
@@ -148,7 +149,8 @@ func (s *roundSizer) nextKeys(remaining []string) []string {
 	return remaining[:min(s.calls, fullCalls)*s.keysPerCall]
 }
 
-// adapt sizes the next round after the previous one has received some keys in some bytes.
+// adapt sizes the next round from the result of the previous one. That round has received fewer
+// keys than it requested if one of its responses was too long.
 func (s *roundSizer) adapt(requestedKeys, receivedKeys, bytes int) {
 	if receivedKeys < requestedKeys {
 		s.isUnpredictable = true
