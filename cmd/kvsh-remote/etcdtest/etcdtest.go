@@ -15,16 +15,20 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// A Cluster is some machines with etcd, each of them a process.
+// A Cluster is an etcd cluster on the loopback interface. Each of its members ("machines") is a
+// process, which is killed at the end of the test.
 type Cluster struct{ Machines []*storetest.Process }
 
-// Start starts a cluster with so many machines. Without etcd it skips the test.
+// Start starts a cluster with the given number of machines, and waits until they accept
+// connections. options are further flags for etcd. In a quick run or without etcd, Start skips the
+// test.
 func Start(t testing.TB, machines int, options ...string) *Cluster {
 	t.Helper()
 	return start(t, machines, "http://", options...)
 }
 
-// StartSecure starts a machine that only accepts clients with a certificate, and returns its address.
+// StartSecure starts a single machine that requires TLS and a client certificate, and returns its
+// address. The file cert is both the server's certificate and the authority that it trusts.
 func StartSecure(t testing.TB, cert, key string) string {
 	t.Helper()
 	return start(t, 1, "https://", "--unsafe-no-fsync", "--client-cert-auth", "--cert-file", cert, "--key-file", key, "--trusted-ca-file", cert).Hosts()
@@ -33,6 +37,7 @@ func StartSecure(t testing.TB, cert, key string) string {
 func start(t testing.TB, machines int, scheme string, options ...string) *Cluster {
 	t.Helper()
 	etcd := testenv.NeedServer(t, "etcd")
+
 	c, all := &Cluster{}, []string(nil)
 	for i := range machines {
 		m, peer := storetest.NewProcess(t), fmt.Sprintf("http://127.0.0.1:%d", storetest.FreePort(t))
@@ -43,6 +48,8 @@ func start(t testing.TB, machines int, scheme string, options ...string) *Cluste
 		all = append(all, fmt.Sprintf("%d=%s", i, peer))
 		c.Machines = append(c.Machines, m)
 	}
+
+	// Each machine needs the peer addresses of all machines, so none could be started earlier.
 	for _, m := range c.Machines {
 		m.Args = append(m.Args, "--initial-cluster", strings.Join(all, ","))
 		m.Start()
@@ -53,7 +60,7 @@ func start(t testing.TB, machines int, scheme string, options ...string) *Cluste
 	return c
 }
 
-// Hosts returns the addresses of all machines, with commas.
+// Hosts returns the client addresses of all machines, separated by commas as in a database URL.
 func (c *Cluster) Hosts() string {
 	var hosts []string
 	for _, m := range c.Machines {
@@ -62,7 +69,7 @@ func (c *Cluster) Hosts() string {
 	return strings.Join(hosts, ",")
 }
 
-// Leader returns the machine that leads, or nil.
+// Leader returns the machine whose metrics say that it is the leader, or nil if there is none.
 func (c *Cluster) Leader() *storetest.Process {
 	for _, m := range c.Machines {
 		r, err := http.Get("http://" + m.Addr() + "/metrics")
