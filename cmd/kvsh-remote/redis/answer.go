@@ -8,11 +8,19 @@ import (
 	"kvsh/engine"
 )
 
-// items is a target of decode that takes a list apart. It has a target for each of the first items, or nil to skip one.
+// items is a target for decode that takes a list apart. It holds a target for each of the first
+// items of the list, or nil to skip an item. The list may be longer. For example, this decodes the
+// first and the third item:
+//
+//	decode(answer, items{&rev, nil, &keys})
 type items []any
 
-// decode stores an answer in a target, like Scan in database/sql. The answer may come from any program, so decode returns an error
-// if it does not fit. A *uint64 or *engine.Rev also accepts a number as text, and nil as 0.
+// decode stores a Redis reply in target, like Scan in database/sql. A reply is a string, an int64,
+// nil, or a []any of replies. The port may belong to something other than Redis, so a reply of the
+// wrong type is an error. A target of an unsupported type causes a panic.
+//
+// A *uint64 or *engine.Rev also accepts a number as text. It gets 0 for nil, and for any other
+// text.
 func decode(answer, target any) (err error) {
 	list, isList := answer.([]any)
 	text, isText := answer.(string)
@@ -36,7 +44,8 @@ func decode(answer, target any) (err error) {
 		}
 	case *engine.Rev:
 		return decode(answer, (*uint64)(target))
-	case *engine.Stamp: // See stampText.
+	case *engine.Stamp:
+		// The timestamp of a commit is stored as two numbers; see stampText.
 		high, low, _ := strings.Cut(text, " ")
 		*target, fits = store.DecodeStamp(high, low), isText
 	case *[]string:

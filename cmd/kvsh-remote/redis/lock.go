@@ -11,10 +11,17 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
-// Lock implements store.Backend.
+// A lock is a lease: the Redis key kvsh:{DB}:lock:NAME holds the name of the holder, and expires
+// unless it is renewed. Redis may evict a key with an expiry when it runs out of memory. So
+// lock.lua also records the holder in the field lock:NAME of the head, the hash with the database's
+// header.
+
+// Lock implements store.Backend. It takes or renews a lock for the time d, or releases it if d is
+// 0. If the lock has another holder, Lock changes nothing and returns that holder.
 func (b *backend) Lock(ctx context.Context, name, holder string, d time.Duration) (other string, err error) {
 	p := &b.renewals
-	if d == 0 { // A release is not urgent, so it shares the round trips of other jobs.
+	if d == 0 {
+		// A release is not urgent, so it shares its round trip with other writes.
 		p = b.forWrites()
 	}
 	holders, err := b.lock(ctx, p, []locks.Candidate{{Name: name}}, 1, holder, d)
@@ -24,13 +31,14 @@ func (b *backend) Lock(ctx context.Context, name, holder string, d time.Duration
 	return holders[0], nil
 }
 
-// LockFirst implements store.FirstLocker.
+// LockFirst implements store.FirstLocker. It takes the first n candidates whose locks are free and
+// whose keys exist, or as many as there are.
 func (b *backend) LockFirst(ctx context.Context, candidates []locks.Candidate, n int, holder string, d time.Duration) ([]string, error) {
 	return b.lock(ctx, b.forWrites(), candidates, n, holder, d)
 }
 
-// lock runs lock.lua. Like a commit, a lock counts only when enough replicas have it. A release need not wait for them: if it is
-// lost, the lock expires.
+// lock runs lock.lua, which takes, renews or releases up to n of the candidates' locks. It returns
+// the holder of each lock afterwards, or "" for a free lock.
 func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Candidate, n int, holder string, d time.Duration,
 ) (holders []string, err error) {
 	var keys []string
@@ -41,6 +49,9 @@ func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Cand
 		args = append(args, field, c.Key)
 	}
 	keys = append(keys, b.keys[headKey], b.keys[keysKey])
+
+	// Like a commit, a lock counts only when b.acks replicas have it. A release need not wait for
+	// them: if a failover loses the release, the lock expires.
 	replicate := func(cn *conn, answer any) error {
 		holders, _ := answer.([]any)
 		if b.acks == 0 || !slices.Contains(holders, any(holder)) {
@@ -52,6 +63,7 @@ func (b *backend) lock(ctx context.Context, p *pipeline, candidates []locks.Cand
 	if err != nil {
 		return nil, err
 	}
+
 	if err := cmp.Or(checkLength(answers[0], len(candidates)), decode(answers[0], &holders)); err != nil {
 		return nil, err
 	}

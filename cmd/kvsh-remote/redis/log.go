@@ -10,8 +10,13 @@ import (
 	"kvsh/engine"
 )
 
-// An entry of the log is a list of alternating names and values, which commit.lua writes. These are
-// the lengths of that list up to and including a field.
+// The log, the history of a database, is a Redis stream with one entry for each commit. commit.lua
+// gives the entry of revision N the stream ID N-0, and five fields in this order: id (of the
+// transaction), stamp (its timestamp), author, message and changes (the old and the new version of
+// each written key).
+
+// Redis returns an entry as a list of alternating field names and values. These are the lengths of
+// that list up to and including a field.
 const (
 	upToStamp   = 4
 	upToMessage = 8
@@ -27,7 +32,8 @@ const (
 // endOfStream is the upper bound that Redis uses for the newest entry of a stream.
 const endOfStream = "+"
 
-// Log implements store.Backend.
+// Log implements store.Backend. It returns the first commits in the inclusive range from..to: at
+// most 1,000, with about 1 MiB of changes. If changes is false, the records come without them.
 func (b *backend) Log(ctx context.Context, from, to engine.Rev, changes bool) ([]store.Record, error) {
 	var last any = to
 	if to == engine.Newest {
@@ -85,16 +91,21 @@ func parseRecord(entry any, length int) (r store.Record, err error) {
 	return r, err
 }
 
-// Wait implements store.Backend.
+// Wait implements store.Backend. It waits up to waitTime for a commit with a revision greater than
+// after. It also returns nil if none has arrived.
 func (b *backend) Wait(ctx context.Context, after engine.Rev) error {
 	command := []any{"XREAD", "COUNT", 1, "BLOCK", waitTime.Milliseconds(), "STREAMS", b.keys[logKey], after}
 
-	// A blocking read needs a connection of its own.
+	// A blocking read would hold up a shared pipeline, so it gets a pipeline, and thus a
+	// connection, of its own.
 	_, err := b.doAll(ctx, new(pipeline), nil, command)
 	return err
 }
 
-// Trim implements store.Backend. It works in batches, because a script blocks all other clients.
+// Trim implements store.Backend. It removes the commits before revision first, and the keys that
+// were deleted or have expired by the time expired, unless they were written after that revision.
+// It removes nothing if now, the client's time, is over a minute ahead of the server's. It works in
+// batches, because a script blocks all other clients.
 func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.Time) error {
 	for {
 		answer, err := b.run(ctx, "trim", first, max(expired.UnixMilli(), 0), now.UnixMilli())
@@ -104,7 +115,8 @@ func (b *backend) Trim(ctx context.Context, first engine.Rev, expired, now time.
 	}
 }
 
-// Rewrite implements store.Backend.
+// Rewrite implements store.Backend. It replaces the changes of some commits. A stream entry cannot
+// be edited, so rewrite.lua copies the whole log to a temporary key, and renames the copy.
 func (b *backend) Rewrite(ctx context.Context, records []store.Record) error {
 	var args []any
 	for _, r := range records {

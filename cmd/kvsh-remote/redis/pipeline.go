@@ -7,12 +7,21 @@ import (
 	"time"
 )
 
-// Callers that have just got an answer usually have another request. If a round trip took at least farTime, the next batch gives
-// them lingerTime to join it, which saves them the wait for a whole round trip.
+// A caller that has just received an answer usually has another request. So if several callers are
+// active and a batch took at least farTime, the pipeline pauses for lingerTime. That lets those
+// callers join the next batch, instead of waiting a whole round trip for the one after it.
 const farTime, lingerTime = 10 * time.Millisecond, time.Millisecond
 
-// A pipeline lets many goroutines share one connection. One batch of requests is under way at a time, and the requests that
-// arrive meanwhile form the next batch. A connection for each goroutine would exhaust the server's maxclients.
+// A pipeline lets many goroutines share one connection, because a connection for each goroutine
+// would exhaust the server's maxclients. One batch of requests is under way at a time, and the
+// requests that arrive meanwhile form the next batch. The zero value is ready to use.
+//
+// A batch goes through these states. A caller can leave it in any of them:
+//
+//	open     It is p.next, and requests join it.
+//	taken    run is acquiring a connection. A request that leaves now is still not sent.
+//	sealed   The requests are being sent, so the server may execute one that leaves.
+//	done     The outcomes are set, and the done channel is closed.
 type pipeline struct {
 	mu        sync.Mutex // guards the fields below, and those of the batches
 	next      *batch     // nil if no request is waiting
@@ -23,7 +32,7 @@ type pipeline struct {
 type request struct {
 	commands [][]any
 	then     followUp      // if not nil, it gets the connection and each answer
-	limit    time.Duration // for connecting
+	limit    time.Duration // the time allowed for connecting
 
 	// The outcome is valid once the batch is done.
 	answers []any
@@ -33,16 +42,17 @@ type request struct {
 
 // A batch is the requests that share a round trip.
 type batch struct {
-	requests []*request // those whose callers are still waiting
-	limit    time.Duration
-	isSealed bool // the requests may have reached the server
+	requests []*request    // the requests whose callers are still waiting
+	limit    time.Duration // the longest limit of any request that has joined
+	isSealed bool          // the requests may have reached the server
 
 	ctx    context.Context // ends when all callers have left
 	cancel context.CancelFunc
 	done   chan struct{}
 }
 
-// try sends a request once, as part of the next batch. The end of ctx does not disturb the other requests.
+// try sends a request once, as part of the next batch. sent reports whether the server may have
+// executed it. If ctx ends, try returns at once, and the other requests of the batch go on.
 func (p *pipeline) try(ctx context.Context, c *client, r *request) (answers []any, sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return nil, false, err
@@ -56,7 +66,7 @@ func (p *pipeline) try(ctx context.Context, c *client, r *request) (answers []an
 	}
 }
 
-// join adds a request to the next batch.
+// join adds a request to the next batch, and starts the sending goroutine if it is not running.
 func (p *pipeline) join(c *client, r *request) *batch {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,6 +76,7 @@ func (p *pipeline) join(c *client, r *request) *batch {
 	}
 	p.next.requests = append(p.next.requests, r)
 	p.next.limit = max(p.next.limit, r.limit)
+
 	if !p.isRunning {
 		p.isRunning = true
 		go p.run(c)
@@ -96,6 +107,7 @@ func (p *pipeline) run(c *client) {
 		if err == nil {
 			c.serve(b.ctx, cn, requests)
 		}
+
 		isShared := len(requests) > 1 || p.hasNext()
 		b.cancel()
 		close(b.done)
@@ -105,7 +117,8 @@ func (p *pipeline) run(c *client) {
 	}
 }
 
-// take removes the next batch. If there is none, run has to end.
+// take removes and returns the next batch. If there is none, it marks the pipeline as stopped and
+// returns nil. run must then return, because the next join starts a new goroutine.
 func (p *pipeline) take() *batch {
 	p.mu.Lock()
 	defer p.mu.Unlock()

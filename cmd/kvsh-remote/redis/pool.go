@@ -9,14 +9,21 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
-// The client keeps a pool of idle connections to one address, its target. When the master moves,
-// the target changes and the pool is emptied.
+// The client keeps a pool of idle connections to one address, its target. The target is c.master if
+// a sentinel or a cluster's redirect has named a master, and otherwise one of the hosts in the URL.
+// When an error suggests that the master has moved, the pool is emptied and the target changes:
+//
+//	the error                                     the new target
+//	a MOVED redirect                              the server that it names
+//	store.ErrAway (the server is unreachable)     the next host
+//	store.ErrSoon (a failover may be under way)   the next host
 
 // target returns the address of the master, or of a host that may know it. The caller has locked
 // mu.
 func (c *client) target() string { return cmp.Or(c.master, c.hosts[c.hostIndex]) }
 
 // acquire returns an idle connection, or opens a new one. limit is the time allowed for connecting.
+// The caller must pass the connection to release.
 func (c *client) acquire(ctx context.Context, limit time.Duration) (*conn, error) {
 	c.mu.Lock()
 	addr := c.target()
@@ -52,7 +59,8 @@ func (c *client) takeIdle() *conn {
 	return cn
 }
 
-// connect opens and checks a new connection to a server.
+// connect opens a new connection to a server, and vets it with c.checkConn. The handshake (the
+// greetings) is not sent until the first command.
 func (c *client) connect(ctx context.Context, addr string, limit time.Duration) (*conn, error) {
 	cn, err := c.dial(ctx, addr, limit)
 	if err != nil {
@@ -60,6 +68,7 @@ func (c *client) connect(ctx context.Context, addr string, limit time.Duration) 
 	}
 
 	cn.greetings = c.greet()
+	// Closing the connection interrupts the check if ctx ends.
 	defer context.AfterFunc(ctx, func() { cn.Close() })()
 	if err := c.checkConn(cn); err != nil {
 		cn.Close()
@@ -103,7 +112,7 @@ func mayHaveNewMaster(err error) bool {
 }
 
 // leaveServer changes the target from addr to newMaster or, if that is empty, to the next host. It
-// reports whether addr was still the named master.
+// reports whether addr was c.master, as opposed to a host from the URL or an outdated target.
 func (c *client) leaveServer(addr, newMaster string) (wasMaster bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

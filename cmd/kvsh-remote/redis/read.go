@@ -11,7 +11,13 @@ import (
 	"kvsh/engine"
 )
 
-// fewKeys is how many keys Read fetches whatever their size.
+// This file reads the newest version of keys: the value or a tombstone, with its revision and
+// expiry. The versions are in one hash, b.keys[dataKey], and a sorted set of the keys provides the
+// order for scans. The head is the header of the database, with the first and the newest revision
+// in its log.
+
+// fewKeys is how many keys a Read with store.NeedFirst fetches without a script, and so without a
+// limit on their size.
 const fewKeys = 4
 
 // Newest implements store.Backend.
@@ -23,8 +29,11 @@ func (b *backend) Newest(ctx context.Context, keys []string) (all []engine.Entry
 	return parseVersions(keys, answer)
 }
 
-// Read implements store.Backend. Redis copies a whole answer into its own memory, so a script
-// limits the answer for many keys. A user who may not run scripts gets a few keys at a time.
+// Read implements store.Backend. It returns the head and the versions of keys.
+//
+// With store.NeedFirst, it may leave out the last keys. Redis builds a whole answer in its own
+// memory, so for many keys a script then limits the size of the answer. A user who may not run
+// scripts gets fewKeys keys instead.
 func (b *backend) Read(ctx context.Context, keys []string, need store.Need) (store.Head, []engine.Entry, error) {
 	if need == store.NeedAll || len(keys) <= fewKeys {
 		return b.readAll(ctx, keys)
@@ -133,7 +142,7 @@ func parseVersions(keys []string, answer any) ([]engine.Entry, error) {
 	return all, nil
 }
 
-// Scan implements store.Backend.
+// Scan implements store.Backend. A page ends after s.Limit keys or about 1 MiB of versions.
 func (b *backend) Scan(ctx context.Context, s store.Scan) (store.Page, error) {
 	answer, err := b.run(ctx, "scan", scanArguments(s)...)
 	if err != nil {

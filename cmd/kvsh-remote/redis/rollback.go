@@ -7,8 +7,18 @@ import (
 	"kvsh/engine"
 )
 
+// A failover can lose the newest commits, because Redis replicates asynchronously. So can a restart
+// from an older copy of the data. To notice that, the backend remembers b.seen, the newest commit
+// in any answer. With the option acks=N it also remembers b.safe, its own newest commit that N
+// replicas have confirmed. For example, with acks, seen at revision 12 and safe at 10, a new
+// connection may find that the server has these commits up to:
+//
+//	12   Nothing is lost.
+//	11   store.ErrAgain: seen goes back to 10, and the transaction can start again.
+//	9    engine.ErrReplaced: a confirmed commit is lost, and the backend is of no further use.
+
 // A position identifies a transaction. A server that has lost transactions uses their revisions
-// again, but with other stamps.
+// again, but with other stamps (commit timestamps).
 type position struct {
 	rev   engine.Rev
 	stamp engine.Stamp
@@ -23,12 +33,9 @@ func (b *backend) advance(newest *position, p position) {
 	}
 }
 
-// detectRollback checks that the server of a new connection has the newest transaction that this
-// client has seen. A server lacks it if it has restarted from an older copy of its data, or if it
-// was a replica and became the master without having received everything.
-//
-// The error is then an engine.ErrReplaced. If the server still has the commits that replicas have
-// acknowledged, it is also a store.ErrAgain, and the backend remains usable.
+// detectRollback checks that the server of a new connection has b.seen. If not, the error is an
+// engine.ErrReplaced. With acks, if the server still has b.safe, the error is also a
+// store.ErrAgain, and the backend remains usable.
 func (b *backend) detectRollback(cn *conn) error {
 	b.mu.Lock()
 	seen, safe := b.seen, b.safe
@@ -55,7 +62,8 @@ func (b *backend) detectRollback(cn *conn) error {
 	return &store.Error{Text: text, Class: engine.ErrReplaced}
 }
 
-// hasCommit reports whether the server has a transaction, or has trimmed it.
+// hasCommit reports whether the server's log has the transaction at p. A revision before the start
+// of the log counts as present, because it has been trimmed and cannot be checked.
 func (b *backend) hasCommit(cn *conn, p position) (bool, error) {
 	// Every history begins with revision 0, the empty database.
 	if p.rev == 0 {

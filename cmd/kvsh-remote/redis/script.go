@@ -9,6 +9,11 @@ import (
 	"sync"
 )
 
+// Operations that must be atomic are Lua scripts, which are embedded from the *.lua files of this
+// directory. programOf prepares the text of a script once, script builds a command that refers to
+// it, and each connection's scriptCache decides whether to send the text (EVAL) or its hash
+// (EVALSHA).
+
 // plainEvals is how often a connection sends a script before it names the script by its hash. A user may lack the permission for
 // EVALSHA, and a short command should leave no refusal in the server's ACL LOG.
 const plainEvals = 3
@@ -18,35 +23,43 @@ const plainEvals = 3
 //go:embed *.lua
 var scripts embed.FS
 
-// A program is a script as the server gets it: after prelude.lua, and without indentation and comment lines.
+// A program is a script as the server gets it: prelude.lua followed by the script's own file,
+// without indentation and with the comment lines emptied.
 type program struct {
 	text []byte
-	hash string
+	hash string // the SHA-1 of text in hexadecimal, for EVALSHA
 }
 
 // programs maps the name of a script to its *program.
 var programs sync.Map
 
-// programOf returns a script. It replaces each [$name] by the position of that argument, and $UNNAMED by the position after the
-// named arguments. A script must always be called with the same names.
+// programOf returns the program for the file name.lua. It replaces each [$NAME] by the position of
+// that named argument, and $UNNAMED by the position after the named arguments. For example, with
+// the arguments id and since, ARGV[$since] becomes ARGV[2], and $UNNAMED becomes 3.
+//
+// The result is cached by name, so a script must always get the same names in the same order.
 func programOf(name string, named []argument) *program {
 	if p, ok := programs.Load(name); ok {
 		return p.(*program)
 	}
+
 	prelude, _ := scripts.ReadFile("prelude.lua")
 	body, _ := scripts.ReadFile(name + ".lua")
 	source := string(prelude) + strings.ReplaceAll(string(body), "$UNNAMED", fmt.Sprint(len(named)+1))
 	for i, a := range named {
 		source = strings.ReplaceAll(source, "[$"+a.name+"]", fmt.Sprintf("[%d]", i+1))
 	}
+
 	var text []byte
 	for line := range strings.Lines(source) {
 		line = strings.TrimLeft(line, " ")
 		if strings.HasPrefix(line, "--") {
-			line = "\n" // The server's errors have line numbers.
+			// Keep the line, so that the line numbers in the server's errors stay useful.
+			line = "\n"
 		}
 		text = append(text, line...)
 	}
+
 	p, _ := programs.LoadOrStore(name, &program{text, fmt.Sprintf("%x", sha1.Sum(text))})
 	return p.(*program)
 }
@@ -77,8 +90,8 @@ func scriptWith(name string, keys []string, named []argument, unnamed []any) []a
 
 // A scriptCache knows which scripts a connection has sent to its server.
 type scriptCache struct {
-	evals        map[*program]int
-	lacksEvalSHA bool
+	evals        map[*program]int // how often each script was sent with EVAL
+	lacksEvalSHA bool             // the server has forbidden or disabled EVALSHA
 }
 
 // wireForm returns the words to send for a command. It turns a script into EVAL or, if mayHash is
@@ -96,8 +109,9 @@ func (s *scriptCache) wireForm(command []any, mayHash bool) (words []any, isHash
 	return append([]any{"EVAL", p.text}, command[1:]...), false
 }
 
-// needsText reports whether EVALSHA was refused in a way that EVAL can cure. If the server does not allow EVALSHA at all, the
-// connection stops using it.
+// needsText reports whether err, the result of EVALSHA, calls for sending the script's text: the
+// server does not know the hash, or does not allow EVALSHA. In the second case, the connection
+// stops using EVALSHA.
 func (s *scriptCache) needsText(err error) bool {
 	refused, _ := errors.AsType[refusal](err)
 	if strings.Contains(strings.ToLower(string(refused)), "evalsha") {

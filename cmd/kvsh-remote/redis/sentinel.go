@@ -12,6 +12,12 @@ import (
 	"kvsh/cmd/kvsh-remote/store"
 )
 
+// With ?sentinel=MASTER in the URL, its hosts are Redis Sentinels: processes that monitor the
+// master, and promote a replica if it fails. A master that they have replaced may go on accepting
+// writes for a while, and these writes are later discarded. The client reduces that risk in two
+// ways. findMaster prefers a sentinel that can reach a quorum of its peers, and checkStillMaster
+// asks again after an answer of the master, unless a sentinel was asked within the last second.
+
 // An opinion is what one sentinel says about the master.
 type opinion struct {
 	sentinel, master string
@@ -27,13 +33,15 @@ const (
 	quorumLost
 )
 
-// secondOpinionTime is how long a silent sentinel may delay a client that already has the address of a master.
+// secondOpinionTime is how long a silent sentinel may delay a client that already has the address
+// of a master. It is a function because tests change store.Patience.
 func secondOpinionTime() time.Duration { return store.Patience / 8 }
 
-// findMaster finds the master, beginning with one sentinel, and records its address.
+// findMaster asks the given sentinel for the master, and makes that server the client's target.
+// limit is the time allowed for connecting and for each answer.
 //
-// A sentinel without a quorum may be cut off together with a master that the others have replaced. That master accepts writes,
-// and discards them when the network heals. So such a sentinel is believed only if no other sentinel has a quorum.
+// A sentinel without a quorum may be cut off together with a master that the others have replaced.
+// So such a sentinel is believed only if no other sentinel reports a quorum in time.
 func (c *client) findMaster(ctx context.Context, sentinel string, limit time.Duration) (master string, err error) {
 	begin := time.Now()
 	o, err := c.opinionOf(ctx, sentinel, limit)
@@ -41,15 +49,18 @@ func (c *client) findMaster(ctx context.Context, sentinel string, limit time.Dur
 		return "", c.rerouteAfter(sentinel, err)
 	}
 	if o.quorum == quorumLost {
-		travelTime := time.Since(begin) // The other sentinels are probably as far away as this one.
+		// The other sentinels are probably as far away as this one.
+		travelTime := time.Since(begin)
 		o = c.preferQuorum(ctx, o, travelTime+secondOpinionTime())
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.master != o.master {
 		c.closeIdle()
 	}
 	if o.sentinel != sentinel {
+		// Next time, ask the sentinel with the quorum first.
 		c.hostIndex = slices.Index(c.hosts, o.sentinel)
 	}
 	c.master, c.sentinelAskedAt = o.master, time.Now()
@@ -61,6 +72,7 @@ func (c *client) findMaster(ctx context.Context, sentinel string, limit time.Dur
 func (c *client) preferQuorum(ctx context.Context, fallback opinion, limit time.Duration) opinion {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	others := slices.DeleteFunc(slices.Clone(c.hosts), func(host string) bool { return host == fallback.sentinel })
 	opinions := make(chan opinion, len(others))
 	for _, sentinel := range others {
@@ -69,6 +81,7 @@ func (c *client) preferQuorum(ctx context.Context, fallback opinion, limit time.
 			opinions <- o
 		}()
 	}
+
 	for range others {
 		if o := <-opinions; o.quorum == quorumReached {
 			return o
@@ -88,12 +101,14 @@ func (c *client) opinionOf(ctx context.Context, sentinel string, limit time.Dura
 	if err := c.logInToSentinel(cn); err != nil {
 		return opinion{}, err
 	}
+
 	cn.send([]any{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", c.masterName})
 	cn.send([]any{"SENTINEL", "CKQUORUM", c.masterName})
 	if err := cn.w.Flush(); err != nil {
 		return opinion{}, err
 	}
 
+	// The first answer is the master's host and port.
 	answer, err := cn.answer()
 	if isRefusedWith(err, "NOAUTH") {
 		err = c.sentinelRefusal(sentinel)
@@ -107,6 +122,7 @@ func (c *client) opinionOf(ctx context.Context, sentinel string, limit time.Dura
 	}
 	o := opinion{sentinel: sentinel, master: net.JoinHostPort(fmt.Sprint(address[0]), fmt.Sprint(address[1]))}
 
+	// The second answer says whether the sentinel has a quorum.
 	_, err = cn.answer()
 	switch {
 	case err == nil:
@@ -117,7 +133,9 @@ func (c *client) opinionOf(ctx context.Context, sentinel string, limit time.Dura
 	return o, nil
 }
 
-// logInToSentinel tries each login. It ignores refusals, because a sentinel often needs no password, and then refuses any.
+// logInToSentinel tries each login until one is accepted. It ignores refusals, because a sentinel
+// often needs no password, and then refuses any. If it needs one and accepts no login, the next
+// command fails.
 func (c *client) logInToSentinel(cn *conn) error {
 	for _, command := range c.sentinelLogins() {
 		if _, err := cn.call(command); !isRefusal(err) {
@@ -133,8 +151,11 @@ func isRefusedWith(err error, code string) bool {
 	return strings.HasPrefix(string(refused), code)
 }
 
-// checkStillMaster returns an error if the sentinels have another master than addr by now. After a pause, as of its machine, an old
-// master answers for some seconds as if it were still the master, and then loses what it has written.
+// checkStillMaster returns an error if a sentinel names a master other than addr. It does nothing
+// without sentinels, or if one was asked within roleCheckInterval.
+//
+// A master that was paused, for example with its virtual machine, may have been replaced meanwhile.
+// It answers for some seconds as if it were still the master, and then loses those writes.
 func (c *client) checkStillMaster(ctx context.Context, addr string) error {
 	c.mu.Lock()
 	sentinel := c.hosts[c.hostIndex]
@@ -143,11 +164,14 @@ func (c *client) checkStillMaster(ctx context.Context, addr string) error {
 	if !needsCheck {
 		return nil
 	}
+
 	master, err := c.findMaster(ctx, sentinel, secondOpinionTime())
 	if err == nil && master != addr {
 		return &store.Error{Text: addr + " is no longer the master", Class: store.ErrSoon}
 	}
-	if err != nil { // the master is there, and that counts
+	if err != nil {
+		// The master has answered, so do not fail because of the sentinel. The next check asks the
+		// next sentinel.
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.sentinelAskedAt, c.hostIndex = time.Now(), (c.hostIndex+1)%len(c.hosts)

@@ -7,15 +7,21 @@ import (
 	"slices"
 )
 
-// tlsConfig returns the TLS settings for a server or a sentinel. A redirect usually names a server by its IP address, which few
-// certificates have. So after a redirect, a certificate for any host of the URL is accepted too.
+// tlsConfig returns the TLS settings for the server or sentinel at addr.
+//
+// An address that is not in the database's URL comes from a cluster's redirect or from a sentinel.
+// It is usually an IP address, which few certificates list. So for such an address, a certificate
+// for any host of the URL is accepted too.
 func (c *client) tlsConfig(addr string) *tls.Config {
 	config := c.secure.Clone()
 	config.ServerName = hostOf(addr)
 	if slices.Contains(c.hosts, addr) {
 		return config
 	}
-	config.InsecureSkipVerify = true // VerifyConnection makes the same checks, with more than one name
+
+	// The built-in verification accepts only one name. So turn it off, and make the same checks in
+	// VerifyConnection, against a name that the certificate matches if there is one.
+	config.InsecureSkipVerify = true
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		leaf := state.PeerCertificates[0]
 		options := x509.VerifyOptions{DNSName: hostOf(addr), Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
@@ -24,6 +30,7 @@ func (c *client) tlsConfig(addr string) *tls.Config {
 				options.DNSName = hostOf(host)
 			}
 		}
+
 		for _, intermediate := range state.PeerCertificates[1:] {
 			options.Intermediates.AddCert(intermediate)
 		}

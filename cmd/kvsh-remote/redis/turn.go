@@ -40,11 +40,11 @@ const (
 	turnAfterGap             = turnRequest(store.TurnGap / time.Millisecond)
 )
 
-// A turnBudget limits how often a client makes the other writers wait.
+// A turnBudget limits how often a client makes the other writers wait in vain.
 type turnBudget struct {
 	mu        sync.Mutex
-	rest      time.Duration
-	restUntil time.Time
+	rest      time.Duration // the length of the latest rest, or 0 after a turn that was used
+	restUntil time.Time     // the client asks for no turn before this time
 }
 
 func (b *turnBudget) mayAsk() bool {
@@ -87,15 +87,17 @@ func (b *backend) turnRequestFor(t *store.Transaction) turnRequest {
 	return noTurn
 }
 
-// acceptTurn records a turn that commit.lua has granted.
+// acceptTurn records a turn that commit.lua has granted. after is the revision that was the newest
+// at that time.
 func (b *backend) acceptTurn(t *store.Transaction, token string, after engine.Rev) {
 	b.turns.recordGrant()
 	release := func(ctx context.Context) { _ = b.SwapSetting(ctx, turnField, token, "") }
 	t.Turn = &store.Turn{Token: token, After: after, Release: release}
 }
 
-// awaitTurn waits until another client's turn is over, at most for the time that it has left. It only reads, so a timeout cannot
-// make the outcome of the commit unknown. It leaves errors to the next call.
+// awaitTurn polls until another client's turn is over, but no longer than left, the time until the
+// turn expires. It only reads, so a timeout cannot make the outcome of the commit unknown. An error
+// just ends the wait: if its cause persists, the next command reports it.
 func (b *backend) awaitTurn(ctx context.Context, token string, after engine.Rev, left time.Duration) {
 	ctx = store.Interruptible(ctx)
 	end := time.Now().Add(min(left, turnTime))

@@ -4,5 +4,6 @@ package redis
 
 import "syscall"
 
-// limitUnsent has an effect only on Linux.
+// limitUnsent does nothing on this system. On Linux, it is the net.Dialer.Control function that
+// limits the unsent bytes that the kernel buffers for a socket.
 func limitUnsent(_, _ string, _ syscall.RawConn) error { return nil }
