@@ -13,25 +13,30 @@ import (
 	"kvsh/cmd/kvsh-remote/storetest"
 )
 
-// A Cluster is some servers, of which one has a database. If that one is killed, one of its replicas replaces it.
+// A Cluster is a group of Redis servers with automatic failover: either a Redis Cluster
+// (StartCluster), or a master and a replica that sentinels monitor (StartSentinels). Its methods
+// take the name of a kvsh database, and cause failovers and migrations.
 type Cluster struct {
 	t         testing.TB
 	Servers   []*Server
-	Sentinels []*Server // nil: the servers do that
+	Sentinels []*Server // nil in a Redis Cluster
 }
 
 // NoFailover is a timeout for StartCluster that even a very busy machine does not reach. A failover drops the commits
 // that the replica has not received, so a test that expects every commit to last must not provoke one.
 const NoFailover = 10 * time.Minute
 
-// StartCluster starts three masters with a replica each. The others replace a master that does not answer for some time.
+// StartCluster starts a Redis Cluster of three masters with a replica each, and waits until it is
+// ready. A master that does not answer for the time timeout is replaced by its replica.
 func StartCluster(t testing.TB, timeout time.Duration) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
 	create := []string{"--cluster", "create"}
 	for range 6 {
+		// A validity factor of 0 lets a replica take over however long ago it last heard from its
+		// master, which can be long on a busy machine.
 		s := Start(t, "--cluster-enabled", "yes", "--cluster-node-timeout", fmt.Sprint(timeout.Milliseconds()), "--repl-diskless-sync-delay", "0",
-			"--cluster-replica-validity-factor", "0", "--cluster-allow-replica-migration", "no") // however long a busy machine takes
+			"--cluster-replica-validity-factor", "0", "--cluster-allow-replica-migration", "no")
 		c.Servers = append(c.Servers, s)
 		create = append(create, s.Addr())
 	}
@@ -39,6 +44,8 @@ func StartCluster(t testing.TB, timeout time.Duration) *Cluster {
 	if out, err := exec.Command("redis-cli", create...).CombinedOutput(); err != nil {
 		t.Fatalf("redis-cli %q: %v: %s", create, err, out)
 	}
+
+	// redis-cli has made the first three servers the masters. Wait for their replicas too.
 	for i, s := range c.Servers {
 		s.await("cluster_state:ok", "cluster", "info")
 		if i < 3 {
@@ -57,7 +64,8 @@ func StartPair(t testing.TB) (master, replica *Server) {
 	return master, replica
 }
 
-// StartSentinels starts a master with a replica, and three sentinels that call it main and replace it if it does not answer.
+// StartSentinels starts a master with a replica, and three sentinels. They know the master by the
+// name main, and replace it if it does not answer for two seconds.
 func StartSentinels(t testing.TB) *Cluster {
 	t.Helper()
 	master, replica := StartPair(t)
@@ -72,7 +80,7 @@ func StartSentinels(t testing.TB) *Cluster {
 	return c
 }
 
-// StartSentinel starts a sentinel with a configuration.
+// StartSentinel starts a sentinel. configuration is the text of its sentinel.conf.
 func StartSentinel(t testing.TB, configuration string) *Server {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "sentinel.conf")
@@ -91,11 +99,13 @@ func Addrs(servers []*Server) string {
 	return strings.Join(all, ",")
 }
 
-// Master returns the server that has a database.
+// Master returns the master that is responsible for a database. During a failover, it waits for the
+// new master.
 func (c *Cluster) Master(name string) *Server {
 	c.t.Helper()
 	for begin := time.Now(); time.Since(begin) < storetest.Limit; time.Sleep(10 * time.Millisecond) {
 		for _, s := range c.Servers {
+			// The responsible master answers EXISTS with one digit, and the others with a redirect.
 			if strings.HasPrefix(s.Ask("role"), "master") && len(s.Ask("exists", "kvsh:{"+name+"}:head")) == 1 {
 				return s
 			}
@@ -105,12 +115,12 @@ func (c *Cluster) Master(name string) *Server {
 	return nil
 }
 
-// withReplica waits until the replica of a database has all that its master has now, and returns the master. On a busy machine,
-// the others may replace a master that lives.
+// withReplica waits until the replica of a database has caught up with its master, and returns the
+// master. It looks the master up in each round, because a busy machine can cause a failover.
 func (c *Cluster) withReplica(name string) *Server {
 	c.t.Helper()
 	var last *Server
-	offset := 0 // of that master when it was found
+	offset := 0 // the replication offset of last when it was first seen as the master
 	for begin := time.Now(); time.Since(begin) < storetest.Limit; time.Sleep(10 * time.Millisecond) {
 		master := c.Master(name)
 		info := master.Ask("info", "replication")
@@ -139,10 +149,14 @@ func (c *Cluster) Replace(name string) {
 	c.await(name, old)
 }
 
-// ReplaceWithout is Replace, but the replica does not get what write writes.
+// ReplaceWithout is like Replace, but first cuts off the replica and calls write. So the failover
+// loses whatever write has written.
 func (c *Cluster) ReplaceWithout(name string, write func()) {
 	c.t.Helper()
 	old := c.withReplica(name)
+
+	// Suspend the replica. Once the master is dead, the deferred calls resume the replica, and then
+	// wait for the failover.
 	for _, s := range c.Servers {
 		if strings.Contains(s.Ask("role"), fmt.Sprintf("slave\n127.0.0.1\n%d\n", old.Port)) {
 			s.Signal(syscall.SIGSTOP)
@@ -150,20 +164,25 @@ func (c *Cluster) ReplaceWithout(name string, write func()) {
 			defer s.Signal(syscall.SIGCONT)
 		}
 	}
+
 	old.Ask("client", "kill", "type", "replica")
 	write()
 	old.Kill()
 }
 
-// await waits until the database has another master, and makes the old one its replica.
+// await waits until the database has a new master, and restarts the killed master old as its
+// replica.
 func (c *Cluster) await(name string, old *Server) {
 	c.t.Helper()
 	master := c.Master(name)
 	for _, s := range c.Sentinels {
 		s.await(fmt.Sprint(master.Port), "sentinel", "get-master-addr-by-name", "main")
 	}
+
+	// The sentinels would take ten seconds to make old a replica, so do it directly. A Redis
+	// Cluster refuses REPLICAOF, and reconfigures the server itself.
 	old.Restart()
-	old.Ask("replicaof", "127.0.0.1", fmt.Sprint(master.Port)) // sentinels need ten seconds for that; a cluster refuses it
+	old.Ask("replicaof", "127.0.0.1", fmt.Sprint(master.Port))
 	c.withReplica(name)
 	for _, s := range c.Sentinels {
 		s.await("flags\nslave\n", "sentinel", "replicas", "main")
@@ -176,7 +195,8 @@ func (c *Cluster) Move(name string) {
 	c.BeginMove(name)()
 }
 
-// BeginMove moves all keys of a database. Until end is called, the old master answers for those that it no longer has.
+// BeginMove migrates all keys of a database to another master, but leaves their hash slot assigned
+// to the old master, which answers with ASK redirects. Calling end reassigns the slot.
 func (c *Cluster) BeginMove(name string) (end func()) {
 	c.t.Helper()
 	from, to := c.Master(name), (*Server)(nil)
@@ -185,6 +205,7 @@ func (c *Cluster) BeginMove(name string) (end func()) {
 			to = s
 		}
 	}
+
 	slot := from.Ask("cluster", "keyslot", "{"+name+"}")
 	fromID, toID := from.Ask("cluster", "myid"), to.Ask("cluster", "myid")
 	to.Ask("cluster", "setslot", slot, "importing", fromID)
@@ -192,6 +213,7 @@ func (c *Cluster) BeginMove(name string) (end func()) {
 	for key := range strings.Lines(from.Ask("cluster", "getkeysinslot", slot, "100")) {
 		from.Ask("migrate", "127.0.0.1", fmt.Sprint(to.Port), strings.TrimSpace(key), "0", "5000")
 	}
+
 	return func() {
 		c.t.Helper()
 		for _, s := range []*Server{to, from} {

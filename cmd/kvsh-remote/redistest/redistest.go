@@ -16,16 +16,19 @@ import (
 	"kvsh/scripts/testenv"
 )
 
-// A Server is a redis-server of a test.
+// A Server is a redis-server process on the loopback interface. It is killed at the end of the
+// test.
 type Server struct{ *storetest.Process }
 
-// Start starts a server whose data survives kill -9. In a quick run or without redis-server, it skips the test.
+// Start starts a server whose data survives kill -9. options are further arguments for
+// redis-server. In a quick run or without redis-server, Start skips the test.
 func Start(t testing.TB, options ...string) *Server {
 	t.Helper()
 	return start(t, append([]string{"--save", "", "--appendonly", "yes", "--appendfsync", "always"}, options...)...)
 }
 
-// StartSecure starts a server that only accepts clients with a certificate.
+// StartSecure starts a server that requires TLS and a client certificate. The file cert is both the
+// server's certificate and the authority that it trusts.
 func StartSecure(t testing.TB, cert, key string) *Server {
 	t.Helper()
 	s := &Server{storetest.NewProcess(t)}
@@ -38,6 +41,7 @@ func start(t testing.TB, args ...string) *Server {
 	return s.run(append(args, "--port", fmt.Sprint(s.Port))...)
 }
 
+// run starts redis-server with args, and waits until it accepts connections.
 func (s *Server) run(args ...string) *Server {
 	s.T.Helper()
 	testenv.NeedServer(s.T, "redis-server")
@@ -47,7 +51,9 @@ func (s *Server) run(args ...string) *Server {
 	return s
 }
 
-// ACL returns the arguments of the ACL SETUSER line in the manual: the user app with the password PASSWORD, for the database app.
+// ACL returns the arguments of the ACL SETUSER line in docs/redis-etcd.md, so that tests use the
+// documented permissions. They define the user app, with the password PASSWORD, for the database
+// app.
 func ACL(t testing.TB) []string {
 	t.Helper()
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "kvsh").Output()
@@ -63,13 +69,13 @@ func ACL(t testing.TB) []string {
 	return strings.Fields(line)
 }
 
-// Ask runs a command with redis-cli and returns what that prints.
+// Ask runs a command with redis-cli, and returns its trimmed output, including any error message.
 func (s *Server) Ask(command ...string) string {
 	out, _ := exec.Command("redis-cli", append([]string{"-p", fmt.Sprint(s.Port)}, command...)...).CombinedOutput()
 	return strings.TrimSpace(string(out))
 }
 
-// await waits until the answer to a command has a text.
+// await repeats a command until its answer contains text. It fails the test after storetest.Limit.
 func (s *Server) await(text string, command ...string) {
 	s.T.Helper()
 	for begin := time.Now(); !strings.Contains(s.Ask(command...), text); time.Sleep(10 * time.Millisecond) {
